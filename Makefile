@@ -7,11 +7,12 @@ SHELL       := /bin/bash
 GO         ?= go
 BIN        := bin/pharos
 LAB        ?= anycast
-VERSION    := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
+ROOMS      := cmd node bgp vip proxy cluster lab
 
 # Tools, by exact version. They are built on first use and cached by Go.
 GOFUMPT     := $(GO) run mvdan.cc/gofumpt@v0.12.0
 STATICCHECK := $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
+NFPM        := $(GO) run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 PROTOC_GEN_GO      := google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12
 PROTOC_GEN_GO_GRPC := google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.2
 
@@ -19,11 +20,18 @@ PROTOC_GEN_GO_GRPC := google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.2
 TESTS := $(GO) run ./lab/presubmit/gotest -vet=off -ldflags=-w
 # The race detector allocates itself: these run without it.
 ALLOCATES := Allocat|CostNothing|HasMemoryFor
+# These only compute, and run without it as well.
+COMPUTES := $(shell grep ^Test lab/presubmit/norace.txt | paste -s -d '|')
+# By default, each process with the race detector sleeps for a second before it ends.
+RACE := GORACE='atexit_sleep_ms=0 suppressions=$(CURDIR)/lab/presubmit/races.txt'
+# Where `make package` writes, and what must pass before `make release`.
+PACKAGE_DIR ?= $(CURDIR)/bin/packages
+CHECKS ?= check test
 # How often `make test-drills` runs the drills that matter most.
 REPEAT ?= 5
 
-# OpenTofu takes ten minutes of CPU time to build, so its test has a target of its own.
-TOFU       := github.com/opentofu/opentofu@v1.12.6
+# OpenTofu runs the manual's example for Terraform.
+TOFU_VERSION := 1.11.5
 
 # An image of FRR for the routers of `make images`, such as quay.io/frrouting/frr:10.2.1; empty: the FRR that is installed here.
 FRR_IMAGE ?=
@@ -31,13 +39,17 @@ FRR_IMAGE ?=
 # Debian packages: what the lab runs on, and what tests and checks need beyond it.
 LAB_PACKAGES  := frr iproute2 nftables
 BENCH_PACKAGES := haproxy nginx-light libnginx-mod-stream wrk nghttp2-client util-linux mmdebstrap
-FAILOVER_PACKAGES := keepalived haproxy iputils-arping
+FAILOVER_PACKAGES := keepalived haproxy bird2 iputils-arping knot unbound
 KERNEL_PACKAGES := qemu-system-x86 busybox-static cpio iproute2 xz-utils
 # A kernel that runs as a process; Debian has it for x86 alone.
 UML_PACKAGES := $(if $(filter x86_64,$(shell uname -m)),user-mode-linux kmod)
 # Servers, commands and a browser that parts of Pharos are tested with.
-SERVER_PACKAGES := chromium-headless-shell postgresql mariadb-server redis-server knot curl apache2-utils openssl haproxy nginx-light libnginx-mod-stream slapd postfix ansible-core
-TEST_PACKAGES := docker.io mmdebstrap iptables gcc libc6-dev protobuf-compiler libprotobuf-dev bird2 clang-14 llvm-14 libbpf-dev systemd $(SERVER_PACKAGES) $(UML_PACKAGES)
+SERVER_PACKAGES := chromium-headless-shell postgresql mariadb-server redis-server knot curl apache2-utils openssl haproxy nginx-light libnginx-mod-stream slapd postfix ansible-core prometheus rsyslog rsyslog-gnutls goaccess rpm
+# From Debian 13 on, the command docker has a package of its own.
+DOCKER_PACKAGES := docker.io $(if $(filter 12.%,$(file </etc/debian_version)),,docker-cli)
+# Generated files depend on the versions of their compilers, so they are made on Debian 12.
+GENERATE_PACKAGES := protobuf-compiler libprotobuf-dev clang-14 llvm-14 libbpf-dev libc6-dev
+TEST_PACKAGES := $(DOCKER_PACKAGES) mmdebstrap e2fsprogs iptables gcc libc6-dev bird2 systemd $(SERVER_PACKAGES) $(UML_PACKAGES)
 
 # The routers of the next release of Debian, which tests run beside the installed ones.
 ROUTER_FROM := $(CURDIR)/bin/router-trixie
@@ -45,10 +57,10 @@ LAB_TESTS   := PHAROS_REQUIRE_ROOT=$(if $(CI),1,) PHAROS_BIN=$(CURDIR)/$(BIN) PH
 # The newest HAProxy and nginx that Debian has, which `make bench` measures beside, and tests compare imported files with.
 PEERS := $(CURDIR)/bin/peers
 BESIDE_PEERS := DoTheSame|DoWhatNginxDoes
-# How many labs are up at a time, and of how many packages the tests run at a time. They wait more than they work: two
-# processors carry these.
-LABS ?= 2
-PACKAGES ?= 4
+# How many labs are up at a time, and of how many packages the tests run at a time. A lab needs two processors: two labs
+# overloaded two slow ones, and drills failed. With the race detector, four packages there made tests run into their deadlines.
+LABS ?= $(shell [ "$$(nproc)" -ge 4 ] && echo 2 || echo 1)
+PACKAGES ?= 3
 
 # What to try in a lab that is up.
 NAMED := $(if $(filter anycast,$(LAB)),,--name $(LAB) )
@@ -63,14 +75,14 @@ printf '%s\n' '' 'The lab stays up. Try:' \
 	'  make lab-down'
 endef
 
-.PHONY: help build lab lab-down images unit test test-packages test-drills test-kernels bench bench-failover bench-l4 test-tofu check fmt generate drift deps-lab deps-test deps-bench deps-failover deps-kernels
+.PHONY: help build lab lab-down images unit test test-packages test-norace test-drills test-kernels package release test-package-systems bench bench-failover bench-idle bench-l4 check fmt generate drift deps-lab deps-test deps-generate deps-bench deps-failover deps-kernels
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## build the static binary, bin/pharos
 	@mkdir -p bin
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w -X main.version=$(VERSION)' -o $(BIN) ./cmd/pharos
+	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o $(BIN) ./cmd/pharos
 
 lab: deps-lab build ## three nodes, a router, a failover drill; leaves the lab up
 	@$(BIN) lab down --name $(LAB) >/dev/null
@@ -92,11 +104,18 @@ unit: ## tests that need neither root nor a network
 test: deps-lab deps-test deps-failover build ## all tests: unit, integration with the race detector, the lab with the real FRR
 	@$(MAKE) --no-print-directory -j 2 $(ROUTER_FROM) $(PEERS) test-packages # other releases are downloaded meanwhile
 	PHAROS_PEERS=$(PEERS) PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(TESTS) -run '$(BESIDE_PEERS)' ./cmd/pharos
-	$(TESTS) -run '$(ALLOCATES)' $$(grep -rlE 'func Test.*($(ALLOCATES))' --include=*_test.go proxy cluster | xargs -n 1 dirname | sort -u | sed 's,^,./,')
-	$(LAB_TESTS) -parallel $(LABS) -timeout 40m ./lab/endtoend
+	@$(MAKE) --no-print-directory test-norace
+	$(LAB_TESTS) -parallel $(LABS) -timeout 60m ./lab/endtoend
 
-test-packages:
-	RAPID_SEED=1 GORACE=suppressions=$(CURDIR)/lab/presubmit/races.txt PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(TESTS) -race -p $(PACKAGES) -timeout 15m $$($(GO) list ./... | grep -v /lab/endtoend)
+test-packages: bin/tofu
+	@echo "tests of packages, with the race detector"
+	@PHAROS_TOFU=$(CURDIR)/bin/tofu RAPID_SEED=1 $(RACE) PHAROS_REQUIRE_ROOT=$(if $(CI),1,) \
+		$(TESTS) -race -p $(PACKAGES) -timeout 15m -skip '^($(COMPUTES))$$' $$($(GO) list ./... | grep -v /lab/endtoend)
+
+test-norace:
+	@echo "tests of packages, without the race detector"
+	@RAPID_SEED=1 PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(TESTS) -run '$(ALLOCATES)|^($(COMPUTES))$$' \
+		$$(grep -rlE '^func (Test.*($(ALLOCATES))|($(COMPUTES))\()' --include=*_test.go $(ROOMS) | xargs -n 1 dirname | sort -u | sed 's,^,./,')
 
 $(ROUTER_FROM): | deps-test
 	@lab/images/debian-root.sh trixie $@
@@ -107,11 +126,30 @@ test-drills: deps-lab deps-test build ## run every drill alone on this machine, 
 test-kernels: deps-kernels ## run the packet tests on the kernels that Debian 12 has, in virtual machines without KVM
 	@GO="$(GO)" lab/kernels/test.sh bin/kernels
 
+# Debian has no OpenTofu. conda-forge has it as one static program; a build from its source takes ten minutes.
 bin/tofu:
-	@source=$$($(GO) mod download -json $(TOFU) | sed -n 's/^\t"Dir": "\(.*\)",$$/\1/p'); cd "$$source" && CGO_ENABLED=0 $(GO) build -o $(CURDIR)/$@ ./cmd/tofu
+	@mkdir -p bin; from=$$(mktemp -d); trap 'rm -rf "$$from"' EXIT; \
+	if command -v micromamba >/dev/null && micromamba create -q -y -p "$$from/env" --override-channels -c conda-forge opentofu=$(TOFU_VERSION); then \
+		cp "$$from/env/bin/tofu" $@; \
+	else \
+		echo "building OpenTofu $(TOFU_VERSION), which takes ten minutes"; \
+		source=$$($(GO) mod download -json github.com/opentofu/opentofu@v$(TOFU_VERSION) | sed -n 's/^\t"Dir": "\(.*\)",$$/\1/p'); \
+		cd "$$source" && CGO_ENABLED=0 $(GO) build -o $(CURDIR)/$@ ./cmd/tofu; \
+	fi
 
-test-tofu: deps-test bin/tofu ## run the documented example for Terraform with OpenTofu; root
-	PHAROS_TOFU=$(CURDIR)/bin/tofu $(TESTS) -count 1 -run TestTheExampleForTerraformWorks ./cmd/pharos
+package: ## deb, rpm and container images for amd64 and arm64, with their sums and lists of parts, in bin/packages
+	@GO="$(GO)" NFPM="$(NFPM)" lab/deploy/packaging/package.sh $(PACKAGE_DIR)
+
+release: ## check, build and package VERSION=v1.2.3, write its notes, and tag it here
+	@CHECKS="$(CHECKS)" lab/deploy/packaging/release.sh "$(VERSION)" $(PACKAGE_DIR)
+
+# Roots of Debian that the package is installed in.
+bin/debian-%: | deps-test
+	@VARIANT=apt lab/images/debian-root.sh $* $(CURDIR)/$@ systemd iproute2 nftables procps rpm
+
+test-package-systems: deps-lab deps-test build bin/debian-bookworm bin/debian-trixie ## install, upgrade and remove the package on Debian 12 and 13, and make it twice; root
+	for system in bookworm trixie; do PHAROS_SYSTEM=$(CURDIR)/bin/debian-$$system $(LAB_TESTS) -count 1 -timeout 20m -run TestSystemd ./lab/endtoend; done
+	PHAROS_LONG=1 $(TESTS) -count 1 -timeout 40m ./lab/deploy/packaging
 
 $(PEERS): | deps-bench
 	@lab/images/debian-root.sh unstable $@ haproxy nginx-light libnginx-mod-stream
@@ -122,19 +160,22 @@ bench: deps-lab deps-bench build $(PEERS) ## CPU beside today's HAProxy and ngin
 bench-failover: deps-lab deps-failover build ## failovers beside keepalived and FRR's BGP; CHECK=1 as above
 	@$(BIN) lab bench-failover $(if $(CHECK),--check,)
 
+bench-idle: deps-lab deps-failover build ## an idle node's CPU beside HAProxy, keepalived and BIRD; root; CHECK=1 as above
+	@$(BIN) lab bench-idle $(if $(CHECK),--check,)
+
 bench-l4: deps-lab deps-failover build ## a forwarded connection's cost beside nftables and HAProxy; root; CHECK=1 as above
 	@$(BIN) lab bench-l4 $(if $(CHECK),--check,)
 
 check: deps-test ## format, vet, lint and generated-code drift
-	@out=$$($(GOFUMPT) -l cmd node bgp vip proxy cluster lab); [ -z "$$out" ] || { echo "not gofumpt-formatted (run \`make fmt\`):"; echo "$$out"; exit 1; }
+	@out=$$($(GOFUMPT) -l $(ROOMS)); [ -z "$$out" ] || { echo "not gofumpt-formatted (run \`make fmt\`):"; echo "$$out"; exit 1; }
 	$(GO) vet ./...
 	$(STATICCHECK) ./...
 	@$(MAKE) --no-print-directory drift
 
 fmt: ## format the code
-	$(GOFUMPT) -w cmd node bgp vip proxy cluster lab
+	$(GOFUMPT) -w $(ROOMS)
 
-generate: deps-test ## regenerate what is made from pharos.proto, proxy/xdp/bpf and the configuration's schema
+generate: deps-generate ## regenerate what is made from pharos.proto, proxy/xdp/bpf and the configuration's schema
 	@tools=$$(mktemp -d); trap 'rm -rf "$$tools"' EXIT; \
 	GOBIN=$$tools $(GO) install $(PROTOC_GEN_GO); GOBIN=$$tools $(GO) install $(PROTOC_GEN_GO_GRPC); \
 	PATH=$$tools:$$PATH protoc --go_out=. --go_opt=module=github.com/pharos-lb/pharos \
@@ -159,19 +200,16 @@ deps-bench:
 	@if ! { command -v haproxy >/dev/null && command -v nginx >/dev/null && command -v wrk >/dev/null && command -v h2load >/dev/null && command -v mmdebstrap >/dev/null; }; then $(call install,$(BENCH_PACKAGES)); fi
 
 deps-failover:
-	@if ! { command -v keepalived >/dev/null && command -v haproxy >/dev/null && command -v arping >/dev/null; }; then $(call install,$(FAILOVER_PACKAGES)); fi
+	@if ! { command -v keepalived >/dev/null && command -v haproxy >/dev/null && [ -x /usr/sbin/bird ] && command -v arping >/dev/null && command -v knotd >/dev/null && command -v unbound >/dev/null; }; then $(call install,$(FAILOVER_PACKAGES)); fi
 
 deps-test:
-	@if ! { command -v gcc >/dev/null && command -v protoc >/dev/null && [ -e /usr/include/stdlib.h ] && [ -x /usr/sbin/bird ] && [ -x /usr/sbin/dockerd ] && command -v mmdebstrap >/dev/null && [ -x /usr/sbin/iptables ] && [ -x /lib/systemd/systemd ] && { [ -z "$(UML_PACKAGES)" ] || [ -x /usr/bin/linux.uml ]; } && command -v clang-14 >/dev/null && command -v llvm-strip-14 >/dev/null && [ -e /usr/include/bpf/bpf_helpers.h ] && dpkg -s $(SERVER_PACKAGES) >/dev/null 2>&1; }; then $(call install,$(TEST_PACKAGES)); fi
+	@if ! { command -v gcc >/dev/null && [ -e /usr/include/stdlib.h ] && [ -x /usr/sbin/bird ] && [ -x /usr/sbin/dockerd ] && command -v mmdebstrap >/dev/null && [ -x /usr/sbin/iptables ] && [ -x /lib/systemd/systemd ] && { [ -z "$(UML_PACKAGES)" ] || [ -x /usr/bin/linux.uml ]; } && dpkg -s $(SERVER_PACKAGES) >/dev/null 2>&1; }; then $(call install,$(TEST_PACKAGES)); fi
+
+deps-generate:
+	@if ! dpkg -s $(GENERATE_PACKAGES) >/dev/null 2>&1; then $(call install,$(GENERATE_PACKAGES)); fi
 
 deps-kernels:
 	@if ! { command -v qemu-system-x86_64 >/dev/null && command -v cpio >/dev/null && command -v ip >/dev/null && command -v xz >/dev/null && command -v busybox >/dev/null; }; then $(call install,$(KERNEL_PACKAGES)); fi
-
-# Tests of health checks ask these.
-.PHONY: deps-checked
-deps-test: deps-checked
-deps-checked:
-	@if ! { [ -x /usr/sbin/slapd ] && [ -x /usr/sbin/postfix ]; }; then $(call install,slapd postfix); fi
 
 # Another installation, such as an automatic upgrade, may be under way: apt-get waits for it.
 define install

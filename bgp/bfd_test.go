@@ -29,6 +29,8 @@ func watchedRouter(t *testing.T) *router {
 // bfdPeer is a part of what FRR reports about a BFD session.
 type bfdPeer struct {
 	Peer       string `json:"peer"`
+	Local      string `json:"local"`
+	ID         uint32 `json:"id"`
 	Status     string `json:"status"`
 	Diagnostic string `json:"diagnostic"`
 	Transmit   int    `json:"remote-transmit-interval"`
@@ -56,6 +58,20 @@ func bfdUp(st SessionStatus) bool {
 	return st.Established && st.BFD != nil && st.BFD.State == bfd.Up
 }
 
+// awaitBFD waits until the router has the BFD session with us that it keeps. If FRR 10 has begun one before BGP was up, it
+// replaces it by one with a local address. That counts as a failure here, so tests compare with the returned status.
+func awaitBFD(t *testing.T, s *Speaker, r *router, us string) SessionStatus {
+	t.Helper()
+	awaitStatus(t, s, "tor1", "BGP and BFD up", bfdUp)
+	var p bfdPeer
+	eventually(t, "FRR says up", func() bool {
+		p = r.bfd(us)
+		local, err := netip.ParseAddr(p.Local)
+		return p.Status == "up" && err == nil && !local.IsUnspecified()
+	})
+	return awaitStatus(t, s, "tor1", "that session up", func(st SessionStatus) bool { return bfdUp(st) && st.BFD.RemoteDiscriminator == p.ID })
+}
+
 func watched(n Neighbor, c bfd.Config) Neighbor {
 	n.BFD = &c
 	return n
@@ -72,7 +88,7 @@ func TestBFDWithFRR(t *testing.T) {
 			n := neighbor(1, 65000, 65010, route(vip4, "10.0.1.2"))
 			n.Address = netip.MustParseAddr(c.router)
 			reconcile(t, s, state(watched(n, wide)))
-			awaitStatus(t, s, "tor1", "BGP and BFD up", bfdUp)
+			first := awaitBFD(t, s, r, c.us)
 			eventually(t, "FRR says up, with our timers", func() bool {
 				p := r.bfd(c.us)
 				return p.Status == "up" && p.Transmit == 300 && p.Receive == 300 && p.Multiplier == 5
@@ -89,7 +105,7 @@ func TestBFDWithFRR(t *testing.T) {
 			awaitStatus(t, s, "tor1", "FRR's new timers in use", func(st SessionStatus) bool {
 				return st.BFD.Transmit == 500*time.Millisecond && st.BFD.Detection == 5*600*time.Millisecond
 			})
-			if st := s.Status()[0]; st.Flaps != 0 || st.BFD.Failures != 0 || r.bfd(c.us).Downs != 0 {
+			if st := s.Status()[0]; st.Flaps != 0 || st.BFD.Failures != first.BFD.Failures || r.bfd(c.us).Downs != 0 {
 				t.Errorf("a change of timers was not without an interruption: %+v, %+v; FRR: %+v", st, st.BFD, r.bfd(c.us))
 			}
 		})
@@ -101,19 +117,19 @@ func TestBFDAdminDownOfFRR(t *testing.T) {
 	r := watchedRouter(t)
 	s := startSpeaker(t)
 	reconcile(t, s, state(watched(neighbor(1, 65000, 65010, route(vip4, "10.0.1.2")), wide)))
-	awaitStatus(t, s, "tor1", "BGP and BFD up", bfdUp)
+	first := awaitBFD(t, s, r, "10.0.1.2")
 	profile := func(command string) {
 		t.Helper()
 		r.run("vtysh", "--vty_socket", r.dir, "-c", "configure", "-c", "bfd", "-c", "profile nodes", "-c", command)
 	}
 	profile("shutdown")
 	st := awaitStatus(t, s, "tor1", "AdminDown noticed", func(st SessionStatus) bool { return st.BFD.RemoteAdmin })
-	if st.BFD.Failures != 0 || !strings.Contains(st.BFD.Reason, "on purpose") {
+	if st.BFD.Failures != first.BFD.Failures || !strings.Contains(st.BFD.Reason, "on purpose") {
 		t.Errorf("BFD after AdminDown: %+v", st.BFD)
 	}
 	profile("no shutdown")
 	st = awaitStatus(t, s, "tor1", "up again", bfdUp)
-	if st.BFD.Failures != 0 {
+	if st.BFD.Failures != first.BFD.Failures {
 		t.Errorf("BFD after the return: %+v", st.BFD)
 	}
 }
@@ -126,8 +142,7 @@ func TestBFDThatIsNoLongerAskedForEndsWithTheRouters(t *testing.T) {
 	s := startSpeaker(t)
 	n := neighbor(1, 65000, 65010, route(vip4, "10.0.1.2"))
 	reconcile(t, s, state(watched(n, wide)))
-	awaitStatus(t, s, "tor1", "BGP and BFD up", bfdUp)
-	eventually(t, "FRR says up", func() bool { return r.bfd("10.0.1.2").Status == "up" })
+	awaitBFD(t, s, r, "10.0.1.2")
 	before := r.peer("10.0.1.2")
 
 	reconcile(t, s, state(n))
@@ -152,12 +167,12 @@ func TestBFDRestarts(t *testing.T) {
 	r := watchedRouter(t)
 	s := startSpeaker(t)
 	reconcile(t, s, state(watched(neighbor(1, 65000, 65010, route(vip4, "10.0.1.2")), wide)))
-	first := awaitStatus(t, s, "tor1", "BGP and BFD up", bfdUp)
+	first := awaitBFD(t, s, r, "10.0.1.2")
 
 	// The router's BFD daemon dies. This is a failure, whether the router falls
 	// silent or reports it.
 	r.kill("bfdd")
-	st := awaitStatus(t, s, "tor1", "the loss", func(st SessionStatus) bool { return st.BFD.Failures == 1 })
+	st := awaitStatus(t, s, "tor1", "the loss", func(st SessionStatus) bool { return st.BFD.Failures > first.BFD.Failures })
 	awaitStatus(t, s, "tor1", "the end of BGP", func(st SessionStatus) bool { return st.Flaps == 1 })
 	if st.BFD.Diag != bfd.DiagExpired {
 		t.Errorf("why: %+v", st.BFD)
@@ -174,15 +189,15 @@ func TestBFDGoesOnInASuccessorWithFRR(t *testing.T) {
 	st := state(watched(neighbor(1, 65000, 65010, route(vip4, "10.0.1.2")), wide))
 	var before SessionStatus
 	sessions := detached(t, st, func(s *Speaker) {
-		before = awaitStatus(t, s, "tor1", "BGP and BFD up", func(st SessionStatus) bool { return bfdUp(st) && len(st.Announced) == 1 })
-		eventually(t, "FRR says up", func() bool { return r.bfd("10.0.1.2").Status == "up" })
+		awaitBFD(t, s, r, "10.0.1.2")
+		before = awaitStatus(t, s, "tor1", "the route announced", func(st SessionStatus) bool { return bfdUp(st) && len(st.Announced) == 1 })
 	})
 	if len(sessions) != 1 || sessions[0].BFD == nil {
 		t.Fatalf("handed over: %+v", sessions)
 	}
 	s := successor(t, st, sessions)
 	after := awaitStatus(t, s, "tor1", "up in the successor", bfdUp)
-	if after.BFD.Discriminator != before.BFD.Discriminator || !after.BFD.Since.Equal(before.BFD.Since) || after.BFD.Failures != 0 {
+	if after.BFD.Discriminator != before.BFD.Discriminator || !after.BFD.Since.Equal(before.BFD.Since) || after.BFD.Failures > before.BFD.Failures {
 		t.Errorf("before %+v, after %+v", before.BFD, after.BFD)
 	}
 	// A change of the timers shows that the session is alive.
@@ -201,7 +216,8 @@ func TestBFDFloodOfForgedPackets(t *testing.T) {
 	r.run("ip", "addr", "add", "10.0.1.9/24", "dev", "eth0")
 	s := startSpeaker(t)
 	reconcile(t, s, state(watched(neighbor(1, 65000, 65010, route(vip4, "10.0.1.2")), wide)))
-	st := awaitStatus(t, s, "tor1", "BGP and BFD up", bfdUp)
+	st := awaitBFD(t, s, r, "10.0.1.2")
+	failures := st.BFD.Failures
 	packet := bfd.Packet{
 		State: bfd.Down, Diag: bfd.DiagExpired, DetectMult: 3, MyDiscriminator: 1, YourDiscriminator: st.BFD.Discriminator,
 		DesiredMinTx: time.Second, RequiredMinRx: time.Second,
@@ -231,7 +247,7 @@ func TestBFDFloodOfForgedPackets(t *testing.T) {
 	// arrives.
 	r.run("vtysh", "--vty_socket", r.dir, "-c", "configure", "-c", "bfd", "-c", "profile nodes", "-c", "transmit-interval 350")
 	st = awaitStatus(t, s, "tor1", "FRR's new timer", func(st SessionStatus) bool { return st.BFD.Detection == 5*350*time.Millisecond })
-	if !bfdUp(st) || st.BFD.Failures != 0 || st.Flaps != 0 || r.bfd("10.0.1.2").Downs != 0 {
+	if !bfdUp(st) || st.BFD.Failures != failures || st.Flaps != 0 || r.bfd("10.0.1.2").Downs != 0 {
 		t.Errorf("after %d packets of each kind: %+v, %+v", count, st, st.BFD)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -121,6 +122,8 @@ func startRouter(t *testing.T, c routerConfig) *router {
 	r := startMachine(t, c.index, frrOwnedDir(t))
 	if c.address != "" {
 		r.run("ip", "addr", "add", c.address+"/32", "dev", "lo")
+		// FRR 10 refuses a session for IPv6 routes on an interface that has no such address.
+		r.run("ip", "addr", "add", fmt.Sprintf("fd00:ff::%d/128", c.index), "dev", "lo")
 	}
 	neighbor4, neighbor6 := fmt.Sprintf("10.0.%d.2", c.index), fmt.Sprintf("fd00:%d::2", c.index)
 	r.config = fmt.Sprintf(`frr defaults datacenter
@@ -237,11 +240,28 @@ func (r *router) startDaemon(name string) {
 	if name == "bgpd" {
 		args = append(args, "-p", "179")
 	}
-	if name == "bfdd" {
+	if name == "bfdd" && hasControlSocket() {
 		args = append(args, "--bfdctl", at("bfdd.sock"))
 	}
-	r.run(args...)
+	// The daemons of FRR 10 keep their output open in the background, so a pipe would never end.
+	log, err := os.Create(at(name + ".log"))
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	defer log.Close()
+	cmd := r.inside(args...)
+	cmd.Stdout, cmd.Stderr = log, log
+	if err := cmd.Run(); err != nil {
+		said, _ := os.ReadFile(log.Name())
+		r.t.Fatalf("%v: %v\n%s", cmd.Args, err, said)
+	}
 }
+
+// hasControlSocket reports whether bfdd has a control socket, which two routers must not share. FRR 10 has none.
+var hasControlSocket = sync.OnceValue(func() bool {
+	help, _ := exec.Command(filepath.Join(frrDir, "bfdd"), "--help").CombinedOutput() // if it cannot run, its start fails as well
+	return bytes.Contains(help, []byte("--bfdctl"))
+})
 
 // kill ends a daemon by SIGKILL: the kernel closes its sessions.
 func (r *router) kill(name string) {

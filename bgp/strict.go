@@ -9,7 +9,7 @@ import (
 // This file decides whether BFD or BGP starts first. Normally, BFD starts after
 // BGP is established. The reason is FRR 8.4, which makes its BFD session again at
 // that moment, since it only then knows this node's address, and which ends BGP if
-// the old BFD session was up. But a router in strict mode (FRR 10.4 and later)
+// the old BFD session was up. But a router in strict mode (FRR 10.3 and later)
 // accepts no BGP session before BFD is up. Such a router is detected because it
 // sends BFD packets and closes BGP connections without a reason.
 

@@ -8,12 +8,14 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"github.com/pharos-lb/pharos/cluster/store"
 )
 
 // advise adds to a file system error how to solve the problem. Other errors stay as they are.
 func advise(dir string, err error) error {
 	var file *fs.PathError
-	if !errors.As(err, &file) || !strings.HasPrefix(file.Path, dir) {
+	if own := errors.As(err, &file) && strings.HasPrefix(file.Path, dir); !own && !errors.As(err, new(*store.StorageError)) {
 		return err
 	}
 	switch {
@@ -22,7 +24,11 @@ func advise(dir string, err error) error {
 	case errors.Is(err, syscall.EROFS):
 		return fmt.Errorf("%w: look for the reason in \"dmesg\", such as a failing disk, and then run \"mount -o remount,rw %s\"", err, mountOf(dir))
 	case errors.Is(err, syscall.ENOSPC):
-		return fmt.Errorf("%w: free some space in %s", err, mountOf(dir))
+		find := fmt.Sprintf("\"du -xhd 2 %s | sort -h | tail\" shows what fills the disk", mountOf(dir))
+		if _, missing := os.Stat(reserveName(dir)); missing != nil {
+			return fmt.Errorf("%w: free some space: %s", err, find)
+		}
+		return fmt.Errorf("%w: run \"rm %s\", a file that the node keeps for this case, and then free some space: %s", err, reserveName(dir), find)
 	}
 	return err
 }

@@ -21,6 +21,13 @@ import (
 func TestNodesRunWhatTheClusterAgreesOn(t *testing.T) {
 	running := serve(t, proxy.Options{Loops: 1}, proxy.Config{})
 	whole := full(t)
+	// With the race detector, the rules of a firewall take seconds to load. The cluster checks them by loading them.
+	for i := range whole.Listeners {
+		whole.Listeners[i].WAF = nil
+		for k := range whole.Listeners[i].Routes {
+			whole.Listeners[i].Routes[k].WAF = nil
+		}
+	}
 	var nodes []Config
 	for i, name := range []string{"n1", "n2", "n3"} {
 		nodes = append(nodes, Config{Name: name, Address: netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}).String()}.WithDefaults())
@@ -78,11 +85,12 @@ func onLoopback(c proxy.Config) proxy.Config {
 		}
 	}
 	for i, cert := range c.Certificates {
-		if registry.SealedPrefix == string(cert.Key[:min(len(cert.Key), len(registry.SealedPrefix))]) {
+		_, from := c.CertificateFiles[cert.Name] // which this machine does not have
+		if from || registry.SealedPrefix == string(cert.Key[:min(len(cert.Key), len(registry.SealedPrefix))]) {
 			c.Certificates[i].Chain, c.Certificates[i].Key = standIn()
 		}
 	}
-	c.CookieKeys = []sticky.Key{{1}}
+	c.CookieKeys, c.CertificateFiles = []sticky.Key{{1}}, nil
 	return c
 }
 

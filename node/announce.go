@@ -33,60 +33,83 @@ type announcement struct {
 	vip, neighbor string
 	route         bgp.Route // the route that is or would be announced; if there is none, only its prefix
 	announced     bool      // the router has the route
-	reasons       []Reason  // why it is not announced, or will soon be withdrawn; empty: it is announced
+	reasons       []Reason  // why it is not announced, or will soon be withdrawn; empty: it is announced. Others may share it.
 }
 
-// routeKey identifies a route.
-type routeKey struct {
-	neighbor string
-	prefix   netip.Prefix
+// peering is what all announcements to one neighbor have in common.
+type peering struct {
+	registry.Neighbor
+	routes    map[netip.Prefix]*bgp.Route // those that the speaker was handed
+	session   bgp.SessionStatus
+	announced map[netip.Prefix]bool
+	down      []Reason // why the session is not established; empty: it is
+}
+
+// peerings returns those of the neighbors that list this node.
+func peerings(c registry.Config, self Config, handed *bgp.State, sessions []bgp.SessionStatus) []*peering {
+	var all []*peering
+	named := make(map[string]*peering, len(c.Neighbors))
+	for _, n := range c.Neighbors {
+		if slices.Contains(n.Nodes, self.Name) {
+			named[n.Name] = &peering{Neighbor: n, down: []Reason{{Code: ReasonSessionDown, Message: "there is no BGP session with this neighbor yet"}}}
+			all = append(all, named[n.Name])
+		}
+	}
+	for _, s := range sessions {
+		if p := named[s.Neighbor]; p != nil {
+			p.see(s)
+		}
+	}
+	if handed == nil {
+		return all
+	}
+	for _, n := range handed.Neighbors {
+		if p := named[n.Name]; p != nil {
+			p.routes = make(map[netip.Prefix]*bgp.Route, len(n.Routes))
+			for i := range n.Routes {
+				p.routes[n.Routes[i].Prefix] = &n.Routes[i]
+			}
+		}
+	}
+	return all
+}
+
+// see takes up the state of the BGP session.
+func (p *peering) see(s bgp.SessionStatus) {
+	p.session, p.down = s, nil
+	if !s.Established {
+		message := fmt.Sprintf("the BGP session is %s", s.State)
+		if s.LastError != "" {
+			message += ": " + s.LastError
+		}
+		p.down = []Reason{{Code: ReasonSessionDown, Message: message, Since: s.Since}}
+		return
+	}
+	p.announced = make(map[netip.Prefix]bool, len(s.Announced))
+	for _, prefix := range s.Announced {
+		p.announced[prefix] = true
+	}
 }
 
 // announcements returns the state of each address of each VIP towards each neighbor that
 // lists this node: whether it is announced, and if not, why. handed is the state that the
 // speaker was last given. It is nil if the speaker has none, or refused it.
 func announcements(c registry.Config, self Config, gate func(vip string, a netip.Addr) Gate, handed *bgp.State, sessions []bgp.SessionStatus) []announcement {
-	routes := map[routeKey]bgp.Route{}
-	if handed != nil {
-		for _, n := range handed.Neighbors {
-			for _, r := range n.Routes {
-				routes[routeKey{n.Name, r.Prefix}] = r
-			}
-		}
-	}
-	sessionOf := make(map[string]int, len(sessions)) // by neighbor
-	for i, s := range sessions {
-		sessionOf[s.Neighbor] = i
-	}
-	// There may be 40,000.
-	all := make([]announcement, 0, len(vipAddresses(c))*len(c.Neighbors))
+	to := peerings(c, self, handed, sessions)
+	all := make([]announcement, 0, len(vipAddresses(c))*len(to)) // there may be 40,000
 	for _, v := range c.VIPs {
 		if v.Mode != registry.ModeBGP {
 			continue
 		}
-		for _, n := range c.Neighbors {
-			if !slices.Contains(n.Nodes, self.Name) {
-				continue
-			}
+		for _, p := range to {
 			for _, a := range v.Addresses {
-				route, refused, err := routeTo(n, v, self, a)
-				if err != nil {
-					refused = &Reason{Code: ReasonInvalid, Message: err.Error()}
-				}
-				route.Prefix = prefixOf(a)
-				one := announcement{vip: v.Name, neighbor: n.Name, route: route}
-				if r, ok := routes[routeKey{n.Name, route.Prefix}]; ok {
-					one.route = r
-				} else if refused != nil {
-					one.reasons = []Reason{*refused}
+				one := announcement{vip: v.Name, neighbor: p.Name}
+				if r := p.routes[prefixOf(a)]; r != nil {
+					one.route = *r
 				} else {
-					one.reasons = slices.Clone(gate(v.Name, a).Reasons)
+					one.route, one.reasons = withheld(p.Neighbor, v, self, a, gate)
 				}
-				if i, there := sessionOf[n.Name]; there {
-					one.see(sessions[i])
-				} else if len(one.reasons) == 0 {
-					one.reasons = []Reason{{Code: ReasonSessionDown, Message: "there is no BGP session with this neighbor yet"}}
-				}
+				one.see(p)
 				all = append(all, one)
 			}
 		}
@@ -94,10 +117,24 @@ func announcements(c registry.Config, self Config, gate func(vip string, a netip
 	return all
 }
 
+// withheld returns a route that the speaker was not handed, and the reasons for that.
+func withheld(n registry.Neighbor, v registry.VIP, self Config, a netip.Addr, gate func(vip string, a netip.Addr) Gate) (bgp.Route, []Reason) {
+	route, refused, err := routeTo(n, v, self, a)
+	route.Prefix = prefixOf(a)
+	switch {
+	case err != nil:
+		return route, []Reason{{Code: ReasonInvalid, Message: err.Error()}}
+	case refused != nil:
+		return route, []Reason{*refused}
+	}
+	return route, slices.Clip(gate(v.Name, a).Reasons)
+}
+
 // see adds the state of the BGP session: whether the router has the route, and if there is no
 // other reason, why it does not.
-func (a *announcement) see(s bgp.SessionStatus) {
-	a.announced = s.Established && slices.Contains(s.Announced, a.route.Prefix)
+func (a *announcement) see(p *peering) {
+	s := &p.session
+	a.announced = p.announced[a.route.Prefix]
 	wanted := len(a.reasons) == 0
 	add := func(code ReasonCode, message string) {
 		a.reasons = append(a.reasons, Reason{Code: code, Message: message, Since: s.Since})
@@ -106,10 +143,8 @@ func (a *announcement) see(s bgp.SessionStatus) {
 	case a.announced && !wanted:
 		add(ReasonWithdrawing, "the withdrawal has not been sent to the router yet")
 	case a.announced || !wanted:
-	case !s.Established && s.LastError != "":
-		add(ReasonSessionDown, fmt.Sprintf("the BGP session is %s: %s", s.State, s.LastError))
-	case !s.Established:
-		add(ReasonSessionDown, fmt.Sprintf("the BGP session is %s", s.State))
+	case p.down != nil:
+		a.reasons = p.down
 	case slices.Contains(s.Unspoken, a.route.Prefix) && s.OtherFamily != "":
 		add(ReasonOtherSession, fmt.Sprintf("the router uses the session %s for this address family", s.OtherFamily))
 	case slices.Contains(s.Unspoken, a.route.Prefix):

@@ -240,19 +240,25 @@ func (o *office) ask(node string, question func(context.Context, *api.Client) er
 // answering are the nodes that answer one ARP request for an address.
 func (o *office) answering(vip string) []string {
 	o.t.Helper()
+	// Each request has a new socket. An older one may still hold a late reply of the node that had the VIP before.
+	asker, err := arp.Dial(o.ifi)
+	if err != nil {
+		o.t.Fatal(err)
+	}
+	defer func() { _ = asker.Close() }()
 	p, err := arp.NewPacket(arp.OperationRequest, o.ifi.HardwareAddr, netip.MustParseAddr("10.0.50.31"), make(net.HardwareAddr, 6), netip.MustParseAddr(vip))
 	if err == nil {
-		err = o.asker.WriteTo(p, ethernet.Broadcast)
+		err = asker.WriteTo(p, ethernet.Broadcast)
 	}
 	if err != nil {
 		o.t.Fatal(err)
 	}
 	var nodes []string
-	if err := o.asker.SetReadDeadline(time.Now().Add(100 * time.Millisecond)); err != nil {
+	if err := asker.SetReadDeadline(time.Now().Add(100 * time.Millisecond)); err != nil {
 		o.t.Fatal(err)
 	}
 	for {
-		p, _, err := o.asker.Read()
+		p, _, err := asker.Read()
 		if err != nil {
 			return nodes
 		}
@@ -304,6 +310,22 @@ func (o *office) holder(not ...string) (name string) {
 	return name
 }
 
+// awaitAnycast waits until each node announces the VIP in mode bgp. Its gate waits for steering, which may
+// start later than another node takes the VIP in mode arp.
+func (o *office) awaitAnycast() {
+	o.t.Helper()
+	for node := range o.pids {
+		o.await(node+" to announce the VIP in mode bgp", func() (announces bool) {
+			o.ask(node, func(ctx context.Context, c *api.Client) error {
+				answer, err := c.Status(ctx, &pharosv1.StatusRequest{})
+				announces = slices.ContainsFunc(answer.GetNode().GetVips(), func(v *pharosv1.VIPStatus) bool { return v.GetName() == "anycast" && v.GetAnnouncing() })
+				return err
+			})
+			return announces
+		})
+	}
+}
+
 // arp returns a node's status of the VIP.
 func (o *office) arp(node string) *pharosv1.ARPStatus { return o.arpOf(node, "office") }
 
@@ -350,6 +372,7 @@ func TestOneNodeAnswersForAVIP(t *testing.T) {
 		_, err := c.Apply(ctx, &pharosv1.ApplyRequest{File: "cluster.yaml", Document: []byte(officeConfig), Wait: true, WaitTimeout: durationpb.New(patience)})
 		return err
 	})
+	o.awaitAnycast()
 	holder := o.holder()
 	o.await("all to agree", func() bool {
 		for name := range o.pids {

@@ -63,6 +63,9 @@ func (n *Node) keepCertificate(ctx context.Context) error {
 			return nil
 		case <-n.identity.Replaced(): // another process may have renewed it: check again
 			timer.Stop()
+			if err := n.takeGossipKeys(); err != nil { // "pharos recover" may have replaced them, too
+				n.logger.Error("the heartbeats cannot use the new keys", "error", err)
+			}
 		case <-timer.C:
 		}
 	}

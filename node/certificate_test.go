@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,8 +16,19 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/cluster/member"
 	"github.com/pharos-lb/pharos/cluster/security"
 )
+
+// certified returns a node that has what its certificates need.
+func certified(t *testing.T, dir string, identity *security.Identity) *Node {
+	t.Helper()
+	members, err := member.New(member.Config{Name: identity.Name(), BindAddr: netip.MustParseAddrPort("192.0.2.1:7946"), SecretKeys: identity.GossipKeys()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &Node{opts: Options{Dir: dir}, identity: identity, members: members, logger: slog.New(slog.DiscardHandler)}
+}
 
 // A node that runs for years must not lose its cluster to the date: certificates are
 // valid for one.
@@ -28,7 +40,7 @@ func TestANodeOutlivesItsCertificate(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n := &Node{opts: Options{Dir: dir}, identity: identity, logger: slog.New(slog.DiscardHandler)}
+		n := certified(t, dir, identity)
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- n.keepCertificate(ctx) }()
@@ -96,8 +108,7 @@ func TestNodesConnectForYears(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, identity := range []*security.Identity{first, second} {
-			n := &Node{opts: Options{Dir: filepath.Join(folder, identity.Name())}, identity: identity, logger: slog.New(slog.DiscardHandler)}
-			nodes = append(nodes, n)
+			nodes = append(nodes, certified(t, filepath.Join(folder, identity.Name()), identity))
 		}
 		run := func() (stop func()) {
 			ctx, cancel := context.WithCancel(t.Context())

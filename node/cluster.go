@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -42,7 +43,9 @@ func (c clusterAPI) Submit(ctx context.Context, command fsm.Command) (fsm.Result
 
 func (c clusterAPI) Leader() (name, address string) { return c.n.store.Leader() }
 
-func (c clusterAPI) Fault() error { return cmp.Or(c.n.store.Failure(), c.n.store.DiskFault()) }
+func (c clusterAPI) Fault() error {
+	return cmp.Or(c.n.store.Failure(), advise(c.n.opts.Dir, c.n.store.DiskFault()))
+}
 
 // State returns the state of the store, but with the configuration that runs here if that is
 // newer. After a restart without a leader, this node does not know which log entries are
@@ -64,10 +67,24 @@ func (c clusterAPI) Has(index uint64) bool { return c.n.store.Has(index) }
 
 func (c clusterAPI) Replayed() bool { return c.n.store.Replayed() }
 
+func (c clusterAPI) LastTerm() uint64 { return c.n.store.LastTerm() }
+
+func (c clusterAPI) Ahead(term uint64) (ahead, certain bool) { return c.n.store.Ahead(term) }
+
 func (c clusterAPI) Voters() []string {
 	var names []string
 	for _, v := range c.n.store.Voters() {
 		names = append(names, v.Name)
+	}
+	return names
+}
+
+func (c clusterAPI) Learners() []string {
+	var names []string
+	for _, v := range c.n.store.Voters() {
+		if !v.Voting {
+			names = append(names, v.Name)
+		}
 	}
 	return names
 }
@@ -127,6 +144,8 @@ func (a nodeAPI) WaitApplied(ctx context.Context, revision uint64) (applied uint
 	applied, failure, err := a.n.reconciler.WaitApplied(ctx, revision)
 	if failure != nil {
 		applyError = failure.Error()
+	} else if err == nil {
+		err = a.n.denier.wait(ctx, revision)
 	}
 	return applied, applyError, err
 }
@@ -153,7 +172,8 @@ func (n *Node) status() *pharosv1.NodeStatusResponse {
 	v := n.reconciler.View()
 	out := withARP(describe(v, n.reconciler.traffic(), n.speaker.Status()), n.holder.Status())
 	withDataplanes(out, v.Config, n.forwarding.Status())
-	withNames(out, v.Config, n.names.Result)
+	out.Certificates = n.certificates(v, n.proxy.Summary().Certificates)
+	withNames(out, v.Config, withRows(v.Desired.Rows, n.store.State().Follow, n.names.Result))
 	out.Name, out.SoftwareVersion, out.Started = n.config.Name, n.opts.Version, timestamppb.New(n.started)
 	out.CertificateEnds, out.AuthorityEnds = timestamppb.New(n.identity.NotAfter()), timestamppb.New(n.identity.AuthorityEnds())
 	leader, _ := n.store.Leader()
@@ -169,13 +189,15 @@ func (n *Node) status() *pharosv1.NodeStatusResponse {
 		out.Warnings = append(out.Warnings, outdated.Error())
 	}
 	if err := n.store.Failure(); err != nil {
-		out.Warnings = append(out.Warnings, "this node serves traffic, but takes no part in the cluster: "+err.Error())
+		out.Warnings = append(out.Warnings, n.failureWarning(err))
 	}
 	if err := n.store.DiskFault(); err != nil {
-		out.Warnings = append(out.Warnings, err.Error())
+		out.Warnings = append(out.Warnings, advise(n.opts.Dir, err).Error())
 	}
-	if trouble := n.access.Trouble(); trouble != "" {
-		out.Warnings = append(out.Warnings, trouble)
+	for _, sink := range n.access.Status() {
+		if sink.Trouble != "" {
+			out.Warnings = append(out.Warnings, sink.Trouble)
+		}
 	}
 	if trouble := n.api.AuditTrouble(); trouble != "" {
 		out.Warnings = append(out.Warnings, trouble)
@@ -190,8 +212,13 @@ func (n *Node) status() *pharosv1.NodeStatusResponse {
 		out.Warnings = append(out.Warnings, warning)
 	}
 	out.Warnings = append(out.Warnings, n.clockWarnings()...)
+	out.Warnings = append(out.Warnings, n.denier.warning()...)
+	out.Warnings = append(out.Warnings, tracingWarnings(n.traces.Status())...)
 	steered := n.steering.Status()
 	out.Steering = describeSteering(steered)
 	out.Warnings = append(out.Warnings, steeringWarnings(steered)...)
+	for i, w := range out.Warnings { // they may have the names of files, which are not always text
+		out.Warnings[i] = strings.ToValidUTF8(w, "\uFFFD")
+	}
 	return out
 }

@@ -77,16 +77,9 @@ func newTrio(t *testing.T) *trio {
 		own := config(i)
 		c.dirs[own.Name] = filepath.Join(t.TempDir(), own.Name)
 		if token == "" {
-			c.ask(t, "n1", func(ctx context.Context, client *api.Client) error {
-				answer, err := client.CreateToken(ctx, &pharosv1.CreateTokenRequest{})
-				token = answer.GetToken()
-				return err
-			})
+			token = c.token(t)
 		}
-		_, err := api.Join(t.Context(), api.Joining{Server: first.Address, Token: token, Name: own.Name, Address: own.Address, Dir: c.dirs[own.Name]})
-		if err != nil {
-			t.Fatal(err)
-		}
+		c.join(t, api.Joining{Server: first.Address, Token: token, Name: own.Name, Address: own.Address, Dir: c.dirs[own.Name]})
 		own.Peers, token = []string{first.Address}, ""
 		if err := WriteConfig(c.dirs[own.Name], own); err != nil {
 			t.Fatal(err)
@@ -109,6 +102,41 @@ func newTrio(t *testing.T) *trio {
 		return voting == 3 && alive == 3
 	})
 	return c
+}
+
+// token has n1 make a token for a join.
+func (c *trio) token(t *testing.T) (token string) {
+	t.Helper()
+	c.ask(t, "n1", func(ctx context.Context, client *api.Client) error {
+		answer, err := client.CreateToken(ctx, &pharosv1.CreateTokenRequest{})
+		token = answer.GetToken()
+		return err
+	})
+	return token
+}
+
+// join has a node join. If the leader changes meanwhile, nobody knows whether the node is a member. Then join does what
+// the error tells an operator: it removes the node, and has it join with a new token.
+func (c *trio) join(t *testing.T, j api.Joining) {
+	t.Helper()
+	c.await(t, "the join of "+j.Name, func() bool {
+		_, err := api.Join(t.Context(), j)
+		if err == nil {
+			return true
+		}
+		if !errors.Is(err, api.ErrUncertain) {
+			t.Fatal(err)
+		}
+		j.Token = c.token(t) // after this change, n1 knows what became of those before
+		c.ask(t, "n1", func(ctx context.Context, client *api.Client) error {
+			_, err := client.RemoveMember(ctx, &pharosv1.RemoveMemberRequest{Name: j.Name})
+			if answer := new(api.Error); errors.As(err, &answer) && answer.Code == grpccodes.NotFound {
+				return nil
+			}
+			return err
+		})
+		return false
+	})
 }
 
 // start runs a node but for its part on the loopback interface.

@@ -41,8 +41,9 @@ type Config struct {
 	// UpgradeTimeout is how long, after an upgrade, the old process lets the
 	// connections that it has accepted end by themselves.
 	UpgradeTimeout time.Duration `json:"upgrade_timeout" default:"1h" filled:"true" always:"true" range:"0s..168h"`
-	// AccessLog is the file that takes a line of JSON for each request, as an
-	// absolute path or below the node's folder. It is opened anew when it was moved away.
+	// AccessLog is the file that takes a line for each request, as an absolute path or below the node's
+	// folder, or stdout. Its folder must exist. It is opened anew when it was moved away. What a line says is access_log of the
+	// cluster's configuration.
 	AccessLog string `json:"access_log" default:"access.log" filled:"true" off:"off"`
 	// AccessLogFileMB is the size at which the access log's file is moved away, to be
 	// compressed, and a new one begins, in MB. Where logrotate moves it away, the node does
@@ -51,9 +52,14 @@ type Config struct {
 	// AccessLogFileAge is the age at which the same is done.
 	AccessLogFileAge time.Duration `json:"access_log_file_age" default:"24h" range:"1m..8760h"`
 	// AccessLogTotalMB is what all files of the access log may take, in MB, at least twice
-	// access_log_file_mb: the oldest are removed. The default is about a day at 1,000
-	// requests/s. Whatever it says, the last 10 % of the disk stay free of them.
+	// access_log_file_mb: the oldest are removed. 4000 MB have about a day at 1,000
+	// requests/s. Whatever it says, they leave 10 % of the disk free, 1 GB at most.
 	AccessLogTotalMB int `json:"access_log_total_mb" default:"4000" range:"2..1000000000"`
+	// AccessLogSyslog is a syslog server that gets the lines as well. Default: none.
+	AccessLogSyslog *AccessLogSyslog `json:"access_log_syslog"`
+	// AccessLogJournald has systemd's journal get the lines as well. With lines of JSON, each field is one of the
+	// journal too: journalctl PHAROS_STATUS=502 finds what had that status.
+	AccessLogJournald bool `json:"access_log_journald"`
 	// Engine moves the bytes: "epoll", "io_uring", or "auto", which is io_uring
 	// where the kernel allows it, as it takes up to a third less CPU time.
 	Engine string `json:"engine" default:"auto" words:"auto epoll io_uring"`
@@ -82,6 +88,9 @@ type Config struct {
 	CheckCommands string `json:"check_commands"`
 	// VIPHooks are told when a VIP comes to this node or goes. Default: none.
 	VIPHooks *VIPHooks `json:"vip_hooks"`
+	// ACMEDNS changes the DNS for certificates whose acme has challenge dns-01 and no dns. The leader of the
+	// cluster runs it, so each node needs it. Default: none.
+	ACMEDNS *ACMEDNS `json:"acme_dns"`
 	// Drills allows operators to break this node on purpose, for a while each time
 	// (`pharos drill run --cluster`).
 	Drills bool `json:"drills"`
@@ -186,9 +195,19 @@ func (c Config) check() registry.Faults {
 	if c.CheckCommands != "" && !filepath.IsAbs(c.CheckCommands) {
 		add("check_commands", "is %q, must be an absolute path, such as /etc/pharos/checks", c.CheckCommands)
 	}
+	if c.ACMEDNS != nil {
+		for _, f := range c.ACMEDNS.check() {
+			add("acme_dns"+f.Path, "%s", f.Message)
+		}
+	}
 	if c.VIPHooks != nil {
 		for _, f := range c.VIPHooks.check() {
 			add("vip_hooks"+f.Path, "%s", f.Message)
+		}
+	}
+	if c.AccessLogSyslog != nil {
+		for _, f := range c.AccessLogSyslog.check() {
+			add("access_log_syslog"+f.Path, "%s", f.Message)
 		}
 	}
 	if l := c.logLimits(); len(faults) == 0 && l.Total < 2*l.File {

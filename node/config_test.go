@@ -55,6 +55,9 @@ func TestConfigOfTheAccessLog(t *testing.T) {
 	if l := c.logLimits(); c.Validate() != nil || l.File != 10e6 || l.Total != 40e6 {
 		t.Errorf("limits %+v, fault %v", l, c.Validate())
 	}
+	if l := (Config{AccessLogFileMB: 3000}).logLimits(); l.File != 3e9 || l.Total != 6e9 || l.Age != 24*time.Hour {
+		t.Errorf("with the size of a file alone, the limits are %+v", l)
+	}
 	c.AccessLogFileMB = 21
 	if err := c.Validate(); err == nil || !strings.Contains(err.Error(), "at least twice access_log_file_mb, which is 21") {
 		t.Errorf("fault: %v", err)
@@ -203,5 +206,15 @@ func TestTheFirstReleaseReadsWhatIsWritten(t *testing.T) {
 	if got.Name != want.Name || got.Address != want.Address || got.Gossip != want.Gossip || got.Addresses[0] != want.Addresses[0] || got.Peers[0] != want.Peers[0] ||
 		got.DrainTimeout != want.DrainTimeout || got.UpgradeTimeout != want.UpgradeTimeout || got.AccessLog != want.AccessLog || got.Metrics != want.Metrics {
 		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestCheckingAConfigDoesNotChangeIt(t *testing.T) {
+	c := Config{Name: "n1", Address: "10.0.0.11", AccessLogSyslog: &AccessLogSyslog{To: "/dev/log"}}.WithDefaults()
+	if err := c.Validate(); err != nil {
+		t.Fatal(err)
+	}
+	if is := *c.AccessLogSyslog; is != (AccessLogSyslog{To: "/dev/log"}) {
+		t.Errorf("the syslog server is %+v now", is)
 	}
 }

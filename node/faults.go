@@ -100,7 +100,7 @@ func (f faultsAPI) order(o api.FaultOrder) (api.Break, error) {
 	}
 	b.Addresses = addressesOf(livenessAPI{n}.Members(), n.config.Name, o.From)
 	if len(o.Servers) > 0 {
-		b.Backends, err = backendsOf(n.reconciler.View().Config.Pools, n.names.Result, o.Servers, o.Kind == api.FaultServerError)
+		b.Backends, err = backendsOf(n.reconciler.View().Config.Pools, withRows(n.reconciler.View().Desired.Rows, nil, n.names.Result), o.Servers, o.Kind == api.FaultServerError)
 	}
 	return b, err
 }

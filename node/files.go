@@ -1,6 +1,7 @@
 package node
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -42,4 +43,29 @@ func saveDraining(dir string, draining bool) error {
 		return err
 	}
 	return errors.Join(d.Sync(), d.Close())
+}
+
+// writeDispensable replaces a file that the node can do without. It ignores errors, and the file may be lost in a crash
+// of the machine.
+func writeDispensable(path string, data []byte) {
+	next := path + ".new"
+	if os.WriteFile(next, data, 0o600) != nil || os.Rename(next, path) != nil {
+		_ = os.Remove(next)
+	}
+}
+
+// replaceJSON replaces a file as a whole by a value. If the value is empty, it removes the file.
+func replaceJSON(path string, value any, empty bool) error {
+	if empty {
+		_ = os.Remove(path) // mostly there is none
+		return nil
+	}
+	b, err := json.Marshal(value)
+	if err == nil {
+		err = os.WriteFile(path+".new", b, 0o600)
+	}
+	if err == nil {
+		err = os.Rename(path+".new", path)
+	}
+	return err
 }

@@ -97,7 +97,13 @@ func (r *reconciler) wantedTable(now time.Time) (t *forward.Table, known bool) {
 	if !k.told && now.Sub(r.began) < forwardPatience && slices.ContainsFunc(k.listeners, unchecked) {
 		return nil, false
 	}
-	return forwardTable(k.listeners, pools, r.self, *k.around, k.ending), true
+	t = forwardTable(k.listeners, pools, r.self, *k.around, k.ending)
+	if t.Native {
+		for _, one := range r.running.Denied {
+			t.AllUp = t.AllUp || now.Before(one.Until)
+		}
+	}
+	return t, true
 }
 
 // services returns the kernel's services for a listener: one for each address of its VIP.

@@ -60,10 +60,7 @@ func saveLearned(dir string, learned map[string]shed.Learned, now time.Time) {
 		text.Pools[pool] = learnedLimit{l.Limit, l.Latency}
 	}
 	b, _ := json.Marshal(text) // text and numbers
-	next := path + ".new"
-	if os.WriteFile(next, b, 0o600) != nil || os.Rename(next, path) != nil {
-		_ = os.Remove(next)
-	}
+	writeDispensable(path, b)
 }
 
 func (n *Node) rememberLimits() { saveLearned(n.opts.Dir, n.proxy.Learned(), time.Now()) }

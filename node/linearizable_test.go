@@ -101,9 +101,11 @@ func (r *replica) start(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.reconciler = newReconciler(r.config, nil, nil, nil, stateFiles{}, r.logger)
+	r.denier = newDenier(nil, r.logger)
 	r.mux = security.NewMux(security.MuxConfig{Listener: listener, Identity: r.identity})
 	config := r.storeConfig()
 	config.Transport, config.Locate = linkedTransport{config.Transport, r}, nil
+	config.Doubtful = false // there are no heartbeats, by which nodes end their doubt
 	config.SnapshotThreshold, config.SnapshotInterval = 32, 100*time.Millisecond
 	if r.store, err = store.Open(config); err != nil {
 		t.Fatal(err)
@@ -255,9 +257,15 @@ func (c *chronicle) add(o porcupine.Operation, out told) {
 // One that was made belongs to the operations, and can have been made at any time until now.
 func (c *chronicle) settle(t *testing.T, client *api.Client) {
 	t.Helper()
-	answer, err := client.History(t.Context(), &pharosv1.HistoryRequest{})
-	if err != nil || client.Stale() != "" || answer.GetOldestVersion() > 1 {
-		t.Fatalf("the history since version %d, %v, %s", answer.GetOldestVersion(), err, client.Stale())
+	// The last fault has only just ended: the node may have no leader yet, or lag behind it.
+	var answer *pharosv1.HistoryResponse
+	(&trio{}).await(t, "a history that is up to date", func() bool {
+		var err error
+		answer, err = client.History(t.Context(), &pharosv1.HistoryRequest{})
+		return err == nil && client.Stale() == ""
+	})
+	if answer.GetOldestVersion() > 1 {
+		t.Fatalf("the history begins with version %d", answer.GetOldestVersion())
 	}
 	made := map[string]uint64{}
 	for _, r := range answer.GetRecords() {

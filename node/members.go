@@ -67,7 +67,7 @@ func (n *Node) memberConfig() member.Config {
 	bind, _ := parseHostPort(n.config.Gossip) // LoadConfig has validated it
 	return member.Config{
 		Name: n.config.Name, BindAddr: bind, SecretKeys: n.identity.GossipKeys(),
-		Seeds: n.gossipSeeds, Logger: n.logger, Build: api.OwnBuild(),
+		Seeds: n.gossipSeeds, Logger: n.logger, Build: api.OwnBuild(), Heard: n.hearLimits,
 	}
 }
 

@@ -40,6 +40,15 @@ func (n *Node) openStore() (err error) {
 	return nil
 }
 
+// failureWarning returns the warning of a node whose store has failed. A node that was left behind restarts its control
+// plane within a second, and commands fail meanwhile. So it names them only afterwards.
+func (n *Node) failureWarning(failure error) string {
+	if errors.As(failure, new(*store.LeftBehindError)) && !n.store.Unopened() {
+		return "this node serves traffic, and is closing its log because it is no member any more: ask again in a moment for what to do"
+	}
+	return "this node serves traffic, but takes no part in the cluster: " + failure.Error()
+}
+
 // tryStore opens the store once. known reports whether there was Raft state on disk before.
 func (n *Node) tryStore() (s *store.Store, known bool, err error) {
 	defer func() { n.seen = n.storeFiles() }()
@@ -66,16 +75,19 @@ func (n *Node) awaitMended(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		failure, damaged := n.store.Failure(), new(store.CorruptError)
+		failure := n.store.Failure()
+		// Only other files can help against these.
+		damaged := errors.As(failure, new(*store.CorruptError)) || errors.As(failure, new(*store.LeftBehindError))
 		switch {
+		case askedAnew(n.opts.Dir): // the store may have failed since the operator's command has looked at it
+			mended = true
 		case failure == nil:
-			mended = askedAnew(n.opts.Dir)
 		case !n.store.Unopened():
 			// ^ The control plane restarts at most once per mendPause. Until then, status
 			// shows the failure.
-			mended = time.Since(opened) > mendPause
-		case errors.As(failure, &damaged) && n.storeFiles() == n.seen:
-		case !errors.As(failure, &damaged) && time.Since(tried) < mendRetry:
+			mended = time.Since(opened) > mendPause || store.LeftBehind(n.opts.Dir)
+		case damaged && n.storeFiles() == n.seen:
+		case !damaged && time.Since(tried) < mendRetry:
 		default:
 			tried = time.Now()
 			s, _, err := n.tryStore()

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"os/exec"
@@ -17,6 +18,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/security"
+	"github.com/pharos-lb/pharos/cluster/store"
 )
 
 // begin runs a node until the test ends.
@@ -39,22 +41,24 @@ func begin(t *testing.T, dir string) *Node {
 }
 
 // obey runs a command that is quoted in a text, exactly as it is printed. word is the
-// command's first word.
-func obey(t *testing.T, text, word string) {
+// command's first word. It returns what the command has printed.
+func obey(t *testing.T, text, word string) string {
 	t.Helper()
 	found := regexp.MustCompile(`"(` + word + ` [^"]*)"`).FindStringSubmatch(text)
 	if found == nil {
 		t.Fatalf("no %s in: %s", word, text)
 	}
-	if out, err := exec.Command("sh", "-c", found[1]).CombinedOutput(); err != nil {
+	out, err := exec.Command("sh", "-c", found[1]).CombinedOutput()
+	if err != nil {
 		t.Fatalf("%s: %v\n%s", found[1], err, out)
 	}
+	return string(out)
 }
 
 // small mounts a file system of its own.
 func small(t *testing.T) string {
 	dir := t.TempDir()
-	if err := syscall.Mount("pharos-test", dir, "tmpfs", 0, "size=4m"); errors.Is(err, syscall.EPERM) && os.Getenv("PHAROS_REQUIRE_ROOT") == "" {
+	if err := syscall.Mount("pharos-test", dir, "tmpfs", 0, "size=64m"); errors.Is(err, syscall.EPERM) && os.Getenv("PHAROS_REQUIRE_ROOT") == "" {
 		t.Skip("to mount a file system takes root")
 	} else if err != nil {
 		t.Fatal(err)
@@ -111,27 +115,106 @@ func TestAReadOnlyDisk(t *testing.T) {
 	awaitWord(t, dir, "the node's part in its cluster", within1)
 }
 
-func TestAFullDisk(t *testing.T) {
-	dir := small(t)
-	foundedIn(t, dir)
-	filler := filepath.Join(dir, "filler")
-	f, err := os.Create(filler)
-	for err == nil {
+// fill takes all free space of a file system, and returns the file that has it.
+func fill(t *testing.T, dir string) string {
+	t.Helper()
+	f, err := os.Create(filepath.Join(dir, "filler"))
+	for err == nil { // the file system is small
 		_, err = f.Write(make([]byte, 4096))
 	}
 	if !errors.Is(err, syscall.ENOSPC) {
 		t.Fatal(err)
 	}
 	_ = f.Close()
+	return f.Name()
+}
+
+// noSpace looks for the warning about the replicated log. The audit log has a warning of its own.
+func noSpace(_, warnings string) bool {
+	return regexp.MustCompile(`raft/log\.db.*no space left`).MatchString(warnings)
+}
+
+func TestAFullDiskAtTheStart(t *testing.T) {
+	dir := small(t)
+	foundedIn(t, dir)
+	if err := makeReserve(dir); err != nil {
+		t.Fatal(err)
+	}
+	fill(t, dir)
 	begin(t, dir)
-	said := awaitWord(t, dir, "a word on the disk", func(leader, warnings string) bool { return leader == "" && strings.Contains(warnings, "no space left") })
-	if !strings.Contains(said, "free some space") {
-		t.Errorf("it says %s", said)
+	said := awaitWord(t, dir, "a word on the disk", func(leader, warnings string) bool { return leader == "" && noSpace(leader, warnings) })
+	obey(t, said, "rm")
+	awaitWord(t, dir, "the node's part in its cluster", within1)
+}
+
+// The reserve has been used, and the disk is full once more.
+func TestAFullDiskWithoutAReserve(t *testing.T) {
+	dir := small(t)
+	foundedIn(t, dir)
+	folder := filepath.Join(dir, "other")
+	if err := os.Mkdir(folder, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	filler := fill(t, folder)
+	begin(t, dir)
+	said := awaitWord(t, dir, "a word on the disk", func(leader, warnings string) bool { return leader == "" && noSpace(leader, warnings) })
+	if shown := obey(t, said, "du"); !strings.Contains(shown, folder) || strings.Contains(said, `"rm `) {
+		t.Errorf("it says %s, and that shows\n%s", said, shown)
 	}
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}
 	awaitWord(t, dir, "the node's part in its cluster", within1)
+}
+
+func TestADiskThatFillsWhileTheNodeRuns(t *testing.T) {
+	dir := small(t)
+	c := foundedIn(t, dir)
+	begin(t, dir)
+	awaitWord(t, dir, "a leader with a reserve", func(leader, warnings string) bool {
+		_, err := os.Stat(reserveName(dir))
+		return err == nil && within1(leader, warnings)
+	})
+	client, err := api.DialDir(dir, c.Address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	apply := func(servers int) error {
+		document := []byte("pools:\n- name: app\n  servers:\n")
+		for i := range servers {
+			document = fmt.Appendf(document, "  - {name: b%d, address: '192.0.2.1:%d'}\n", i, i+1)
+		}
+		_, err := client.Apply(t.Context(), &pharosv1.ApplyRequest{Document: document, Wait: true})
+		return err
+	}
+	if err := apply(1); err != nil {
+		t.Fatal(err)
+	}
+	fill(t, dir)
+	const more = 500 // than the log has room for
+	if err := apply(more); err == nil {
+		t.Fatal("a change was stored on a full disk")
+	}
+	said := awaitWord(t, dir, "a word on the disk", noSpace)
+	obey(t, said, "rm")
+	awaitWord(t, dir, "the change to be stored", func(string, string) bool { return apply(more) == nil })
+	awaitWord(t, dir, "the end of the warning", func(leader, warnings string) bool { return !noSpace(leader, warnings) })
+}
+
+// "pharos recover" asks the node to replace its log if the log is open. The node may close it just then, since it has
+// failed, and must follow the request all the same.
+func TestANodeWithAFailedLogFollowsARequest(t *testing.T) {
+	dir, _ := founded(t)
+	if err := os.Truncate(filepath.Join(dir, "raft", "log.db"), 9000); err != nil {
+		t.Fatal(err)
+	}
+	begin(t, dir)
+	awaitWord(t, dir, "a word on the log", outside)
+	if _, err := RequestAnew(t.Context(), dir, false); err != nil {
+		t.Fatal(err)
+	}
+	awaitWord(t, dir, "a new log", func(leader, warnings string) bool { return !outside(leader, warnings) })
 }
 
 // asUser does something as a process of that user would.
@@ -240,5 +323,17 @@ func TestALostNodeFileIsWrittenAsAdvised(t *testing.T) {
 				t.Errorf("it reads %+v, %v", again, err)
 			}
 		})
+	}
+}
+
+// A command that the node named while its log was still open came just as the control plane restarted, and failed.
+func TestANodeThatWasLeftBehindNamesCommandsOnlyWhenTheyWork(t *testing.T) {
+	left := &store.LeftBehindError{Member: "n2", Address: "192.0.2.2:7443"}
+	open, closed := &Node{store: new(store.Store)}, &Node{store: store.Failed(store.Config{}, left)}
+	if early := open.failureWarning(left); strings.Contains(early, "pharos ") {
+		t.Errorf("before the restart, it says %q", early)
+	}
+	if late := closed.failureWarning(left); !strings.Contains(late, "pharos recover") {
+		t.Errorf("after the restart, it says %q", late)
 	}
 }

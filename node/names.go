@@ -12,6 +12,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 	"github.com/pharos-lb/pharos/node/resolve"
 	"github.com/pharos-lb/pharos/proxy"
+	"github.com/pharos-lb/pharos/proxy/policy/health"
 )
 
 // resolver lists the methods of resolve.Resolver that the reconciler uses.
@@ -29,6 +30,9 @@ type names struct {
 	resolver resolver // nil: host names have no addresses
 	// changed means that names may have other addresses than those that the proxy has.
 	changed bool
+	served  []proxy.Pool // as they were last located
+	interim interim
+	save    func(interim) // nil: interim is not kept for the next start
 }
 
 // namesPatience is how long a new configuration waits for the first answers about its host
@@ -46,18 +50,24 @@ func (n *names) changes() <-chan struct{} {
 	return n.resolver.Changes()
 }
 
-// locate gives the servers that have a host name in c their addresses. pc is what c was translated
-// into. It follows the names of c and of the configuration that runs, which goes on if c is refused.
-func (r *reconciler) locate(pc proxy.Config, c registry.Config) proxy.Config {
+// locate gives the servers that have a host name in d, or come from a database, their addresses. pc is
+// what d was translated into. It follows the names of d and of the configuration that runs, which goes on
+// if d is refused.
+func (r *reconciler) locate(pc proxy.Config, d fsm.Desired) proxy.Config {
 	if r.names.resolver == nil {
 		return pc
 	}
+	c := d.Snapshot.Config
 	questions := questionsOf(c)
 	if r.running != nil {
 		questions = append(questions, questionsOf(r.running.Snapshot.Config)...)
 	}
+	r.names.bridge(d, r.running)
+	all := len(questions)
+	questions = slices.DeleteFunc(questions, ofRows)
 	r.names.resolver.Follow(questions)
-	if len(questions) == 0 {
+	if all == 0 {
+		r.names.changed, r.names.served = false, pc.Pools
 		return pc
 	}
 	patience := namesPatience
@@ -72,8 +82,21 @@ func (r *reconciler) locate(pc proxy.Config, c registry.Config) proxy.Config {
 	case <-r.names.resolver.Changes(): // they are taken in now
 	default:
 	}
-	return located(pc, c, r.names.resolver.Result)
+	pc = r.names.interim.fill(located(pc, c, withRows(d.Rows, nil, r.names.resolver.Result)), d)
+	r.names.served = pc.Pools
+	return pc
 }
+
+// withKnown gives the servers that have a host name in d, or come from a database, the addresses that they had last.
+// So a process that takes over can check them before it has clients. pc is what d was translated into.
+func withKnown(pc proxy.Config, d fsm.Desired, names resolver) proxy.Config {
+	c := d.Snapshot.Config
+	names.Follow(slices.DeleteFunc(questionsOf(c), ofRows))
+	return located(pc, c, withRows(d.Rows, nil, names.Result))
+}
+
+// ofRows reports whether the cluster's state has the answer, so that no resolver is asked.
+func ofRows(q resolve.Question) bool { return q.Type == resolve.Rows }
 
 // relocate gives the proxy the new addresses of host names. The proxy lets what is in flight to
 // the old ones end.
@@ -105,6 +128,9 @@ func questionsFor(p registry.Pool, s registry.Server) []resolve.Question {
 		return nil
 	}
 	r := p.EffectiveResolvers()
+	if source := p.Source(); source != "" && s.Name == registry.Discovered {
+		return []resolve.Question{{Name: source, Type: resolve.Rows}}
+	}
 	q := resolve.Question{
 		Terms: resolve.Terms{MinTTL: r.MinTTL, MaxTTL: r.MaxTTL, HoldMissing: r.HoldMissing, HoldFailed: r.HoldFailed},
 	}
@@ -175,7 +201,7 @@ func recordsFor(p registry.Pool, s registry.Server, find func(resolve.Question) 
 	for _, q := range questionsFor(p, s) {
 		all = append(all, find(q).Records...)
 	}
-	if p.ServersFrom != nil && s.Name == registry.Discovered {
+	if p.ServersFrom != nil && s.Name == registry.Discovered && p.Source() == "" {
 		all = all[:min(len(all), p.ServersFrom.EffectiveMax())]
 	}
 	return all
@@ -186,9 +212,12 @@ func recordsFor(p registry.Pool, s registry.Server, find func(resolve.Question) 
 func at(s proxy.Server, records []resolve.Record) []proxy.Server {
 	var all []proxy.Server
 	seen := map[netip.AddrPort]bool{}
-	heaviest := uint16(fsm.MaxWeight)
+	heaviest, idle := uint16(1), false
 	for _, r := range records {
-		heaviest = max(heaviest, r.Weight)
+		heaviest, idle = max(heaviest, r.Weight), idle || r.Weight == 0
+	}
+	if !idle { // else the others get as much as possible: weight 0 is for a very small share (RFC 2782, Weight)
+		heaviest = max(heaviest, fsm.MaxWeight)
 	}
 	for _, r := range records {
 		one := s
@@ -202,6 +231,9 @@ func at(s proxy.Server, records []resolve.Record) []proxy.Server {
 			one.Weight = max(1, int(r.Weight)*fsm.MaxWeight/int(heaviest))
 		}
 		one.Backup = s.Backup || r.Priority > records[0].Priority
+		if s.State == health.InService { // else the operator's word counts
+			one.State = stateAt(r.State)
+		}
 		all = append(all, one)
 	}
 	return all

@@ -39,19 +39,7 @@ func loadNames(dir string, logger *slog.Logger) (known []resolve.Known) {
 
 // saveNames replaces the file as a whole. Without known addresses there is none.
 func saveNames(dir string, known []resolve.Known, logger *slog.Logger) {
-	path := filepath.Join(dir, namesFile)
-	if len(known) == 0 {
-		_ = os.Remove(path) // mostly there is none
-		return
-	}
-	b, err := json.Marshal(known)
-	if err == nil {
-		err = os.WriteFile(path+".new", b, 0o600)
-	}
-	if err == nil {
-		err = os.Rename(path+".new", path)
-	}
-	if err != nil {
+	if err := replaceJSON(filepath.Join(dir, namesFile), known, len(known) == 0); err != nil {
 		logger.Warn("the addresses of host names could not be saved, so a restart without a resolver would not know them", "error", err)
 	}
 }

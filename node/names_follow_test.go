@@ -110,5 +110,18 @@ func TestTheProxyFollowsHostNames(t *testing.T) {
 		z.say("soon.internal", "")
 		time.Sleep(2 * time.Minute)
 		uses("two minutes after the names have gone", "10.0.0.4:80", "10.0.0.3:80")
+
+		p.mu.Lock()
+		p.refuse = nil
+		p.mu.Unlock()
+		named(4, "10.0.0.9:80")
+		time.Sleep(time.Second)
+		z.say("shop.internal", "10.0.0.5") // the resolver still follows what the configuration before had
+		time.Sleep(2 * time.Minute)
+		p.take()
+		time.Sleep(10 * time.Second)
+		if again := p.take(); len(again) > 0 {
+			t.Errorf("a configuration without names is applied again and again: %v", again)
+		}
 	})
 }

@@ -182,6 +182,34 @@ func TestServersThatNodesFind(t *testing.T) {
 	}
 }
 
+// RFC 2782, Weight: beside others, a server with weight 0 gets a very small share.
+func TestServersWithoutWeightGetLittle(t *testing.T) {
+	record := func(address string, weight uint16) resolve.Record {
+		return resolve.Record{Address: netip.MustParseAddr(address), Port: 80, Weight: weight}
+	}
+	for _, tt := range []struct {
+		name    string
+		weights []uint16
+		want    []int
+	}{
+		{"one of them is 0", []uint16{4, 2, 0}, []int{256, 128, 1}},
+		{"all are 0", []uint16{0, 0}, []int{1, 1}},
+		{"none is 0", []uint16{4, 2}, []int{4, 2}},
+	} {
+		var records []resolve.Record
+		for i, weight := range tt.weights {
+			records = append(records, record(fmt.Sprintf("10.0.0.%d", i+1), weight))
+		}
+		var got []int
+		for _, s := range at(proxy.Server{Name: "a", Weight: 1}, records) {
+			got = append(got, s.Weight)
+		}
+		if !slices.Equal(got, tt.want) {
+			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
 // All that a pool finds is one server for operators.
 func TestWhatIsFoundDrainsTogether(t *testing.T) {
 	c := parsed(t, discoveredDocument)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/pharos-lb/pharos/bgp"
 	"github.com/pharos-lb/pharos/cluster/api"
+	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/lease/agent"
 	"github.com/pharos-lb/pharos/cluster/member"
 	"github.com/pharos-lb/pharos/cluster/security"
@@ -28,11 +29,15 @@ import (
 	"github.com/pharos-lb/pharos/node/holder"
 	"github.com/pharos-lb/pharos/node/hook"
 	"github.com/pharos-lb/pharos/node/memory"
+	"github.com/pharos-lb/pharos/node/otlp"
 	"github.com/pharos-lb/pharos/node/probe"
+	"github.com/pharos-lb/pharos/node/recent"
 	"github.com/pharos-lb/pharos/node/resolve"
 	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/accesslog"
 	"github.com/pharos-lb/pharos/proxy/l7/engine/choice"
+	"github.com/pharos-lb/pharos/proxy/step/trace"
+	"github.com/pharos-lb/pharos/proxy/tls/pairs"
 	"github.com/pharos-lb/pharos/proxy/xdp"
 	"github.com/pharos-lb/pharos/proxy/xdp/forward"
 	"github.com/pharos-lb/pharos/vip/addr"
@@ -64,15 +69,19 @@ type Node struct {
 	addrs      *addr.Manager
 	access     *accesslog.Log // nil: there is no access log
 	proxy      *proxy.Proxy
+	copies     *pairs.Copies // of certificates from files
 	vigil      *probe.Vigil
 	reconciler *reconciler
 	holder     *holder.Holder
 	steering   *xdp.Steering
 	forwarding *forward.Forwarding
 	names      *resolve.Resolver
-	hooks      *hook.Hooks   // nil: the node file has none
-	counting   counting      // what the proxy counts for a trial
-	around     *surroundings // the surroundings that the reconciler was last given; nil: none yet
+	denier     *denier
+	traces     *otlp.Exporter
+	hooks      *hook.Hooks             // nil: the node file has none
+	counting   counting                // what the proxy counts for a trial
+	recent     func() *recent.Recorder // the first call reads what the last process has left, up to 40 MB
+	around     *surroundings           // the surroundings that the reconciler was last given; nil: none yet
 
 	port    *net.TCPListener // the control port; each control plane uses a duplicate of this listener
 	mux     *security.Mux
@@ -87,7 +96,9 @@ type Node struct {
 	ended     chan struct{} // closed when Run accepts no more upgrades: see takeNoUpgrades
 	endedOnce sync.Once
 	mended    chan struct{} // receives a value when the store can be opened again: see awaitMended
-	seen      string        // the result of storeFiles at the last attempt to open the store
+	// gossipKeys is held while the keys of the heartbeats are replaced, so that the newest ones win.
+	gossipKeys sync.Mutex
+	seen       string // the result of storeFiles at the last attempt to open the store
 
 	refusal     atomic.Pointer[string] // why another member does not know this node; nil: none has said so
 	certificate atomic.Pointer[string] // why it could not be renewed; empty or nil: no problem
@@ -113,6 +124,7 @@ func New(opts Options) (_ *Node, err error) {
 		return nil, withLastConfig(opts.Dir, err)
 	}
 	n.logger = opts.Logger.With("node", n.config.Name)
+	n.traces = otlp.New(trace.Shared(), n.logger)
 	if n.identity, err = n.loadIdentity(); err != nil {
 		return nil, err
 	}
@@ -264,13 +276,15 @@ func (n *Node) newDataPlane() (err error) {
 	} else if err != nil {
 		return err
 	}
+	n.copies = &pairs.Copies{Dir: filepath.Join(n.opts.Dir, "certificates"), Sealer: n.identity}
 	options := proxy.Options{
 		Logger: n.logger, Node: n.config.Name, Engine: choice.Kind(n.config.Engine), AccessLog: n.access,
-		ListDir: filepath.Join(n.opts.Dir, "networks"), Learned: loadLearned(n.opts.Dir, time.Now()),
+		ListDir: filepath.Join(n.opts.Dir, "networks"), Pairs: n.copies, Learned: loadLearned(n.opts.Dir, time.Now()),
 	}
 	if n.proxy, err = proxy.New(options); err != nil {
 		return err
 	}
+	n.recent = sync.OnceValue(func() *recent.Recorder { return loadRecent(n.opts.Dir, n.started) })
 	n.proxy.AllowPrograms(n.config.CheckCommands)
 	n.hooks = n.newHooks()
 	draining, err := loadDraining(n.opts.Dir)
@@ -282,9 +296,11 @@ func (n *Node) newDataPlane() (err error) {
 	n.vigil = newVigil(n.proxy, askKernel(n.forwarding), n.opts.Dir, n.logger)
 	n.holder = n.newHolder()
 	n.steering = xdp.New(xdp.Config{Logger: n.logger})
+	n.denier = newDenier(n.proxy, n.logger)
+	applied := store.NewApplied(n.opts.Dir)
 	n.reconciler = newReconciler(n.config, n.speaker, n.addrs, n.proxy, stateFiles{
 		secrets:      n.identity,
-		saveApplied:  store.NewApplied(n.opts.Dir).Save,
+		saveApplied:  func(d fsm.Desired) error { return advise(n.opts.Dir, applied.Save(d)) },
 		saveDraining: func(d bool) error { return saveDraining(n.opts.Dir, d) },
 		draining:     draining,
 		vitals:       n.vigil,
@@ -292,6 +308,8 @@ func (n *Node) newDataPlane() (err error) {
 		steering:     n.steering,
 		forwarding:   n.forwarding,
 		names:        n.names,
+		interim:      loadInterim(n.opts.Dir, n.logger),
+		saveInterim:  func(i interim) { saveInterim(n.opts.Dir, i, n.logger) },
 	}, n.logger)
 	return nil
 }
@@ -299,7 +317,7 @@ func (n *Node) newDataPlane() (err error) {
 func (n *Node) storeConfig() store.Config {
 	return store.Config{
 		Dir: n.opts.Dir, Name: n.config.Name, Address: n.config.Address,
-		Transport: raftTransport{n.mux.Raft(), n.identity}, Logger: n.logger, Peer: peerOf, Locate: n.locate, Readers: readers{n},
+		Transport: raftTransport{n.mux.Raft(), n.identity}, Logger: n.logger, Peer: peerOf, Locate: n.locate, Doubtful: true, Readers: readers{n},
 	}
 }
 

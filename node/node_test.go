@@ -107,4 +107,7 @@ func TestANodeStartsWithoutItsLastConfiguration(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Errorf("the run ended with %v", err)
 	}
+	if _, err := os.Stat(filepath.Join(dir, recentFile)); err != nil {
+		t.Errorf("the next process will not know what this one has done: %v", err)
+	}
 }

@@ -31,6 +31,9 @@ func translate(d fsm.Desired, s secrets) (proxy.Config, error) {
 	if err != nil {
 		return proxy.Config{}, fmt.Errorf("open the secrets: %w", err)
 	}
+	if opened, err = withOrdered(opened, d.ACME, s); err != nil {
+		return proxy.Config{}, err
+	}
 	pc := withOperator(proxyConfig(opened), d.Servers)
 	if pc.TicketKeys, err = ticketKeys(d, s); err != nil {
 		return proxy.Config{}, err
@@ -86,14 +89,21 @@ func adminState(s fsm.ServerState) health.Admin {
 	return health.Admin(s)
 }
 
-// beside returns the running state with the servers' states and the shared keys of a newer
-// one. It keeps the revision of the running one.
+// beside returns the running state with the servers' states, the shared keys and the database's rows of a
+// newer one. It keeps the revision of the running one.
 func beside(running, newer fsm.Desired) fsm.Desired {
 	servers := maps.Clone(running.Servers)
 	if servers == nil {
 		servers = map[string]fsm.Server{}
 	}
 	maps.Copy(servers, newer.Servers)
-	running.Servers, running.Keys = servers, newer.Keys
+	running.Servers, running.Keys, running.ACME, running.Denied = servers, newer.Keys, newer.ACME, newer.Denied
+	running.Rows = maps.Clone(running.Rows) // the newer configuration may have no use for some of them
+	for source, rows := range newer.Rows {
+		if running.Rows == nil {
+			running.Rows = map[string]fsm.Rows{}
+		}
+		running.Rows[source] = rows
+	}
 	return running
 }

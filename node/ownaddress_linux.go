@@ -5,6 +5,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/pharos-lb/pharos/vip/link"
 )
 
 // OwnAddresses returns the addresses that a new node announces as next hops. told is one of
@@ -12,7 +14,7 @@ import (
 // without it, the node could not announce VIPs of that family. If there are several such
 // addresses, OwnAddresses returns only told.
 func OwnAddresses(told netip.Addr) []netip.Addr {
-	all, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
+	all, err := link.Addresses()
 	if err != nil {
 		return []netip.Addr{told} // as on a machine without other addresses
 	}

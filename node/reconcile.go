@@ -140,7 +140,7 @@ const stepInterval = time.Second
 func newReconciler(self Config, speaker announcer, addrs addresses, dp dataPlane, files stateFiles, logger *slog.Logger) *reconciler {
 	r := &reconciler{
 		self: self, speaker: speaker, addrs: addrs, proxy: dp, logger: logger,
-		vitals: files.vitals, answers: files.answers, steering: files.steering, kernel: kernelPlane{forwarding: files.forwarding}, names: names{resolver: files.names}, services: newServices(self.CheckCommands, logger), secrets: files.secrets, save: files.saveApplied, saveDraining: files.saveDraining,
+		vitals: files.vitals, answers: files.answers, steering: files.steering, kernel: kernelPlane{forwarding: files.forwarding}, names: names{resolver: files.names, interim: files.interim, save: files.saveInterim}, services: newServices(self.CheckCommands, logger), secrets: files.secrets, save: files.saveApplied, saveDraining: files.saveDraining,
 		draining: files.draining, drained: files.draining,
 		requests: make(chan func(context.Context)), ended: make(chan struct{}), latest: make(chan fsm.Desired, 1),
 		lacksIPv6: lacksIPv6,
@@ -374,10 +374,11 @@ func (r *reconciler) proxyConfig(desired fsm.Desired) (proxy.Config, error) {
 	if err != nil {
 		return proxy.Config{}, err
 	}
+	answerAuthorities(&pc, desired.Snapshot.Config, desired.ACME)
 	if r.drained {
 		pc.Listeners = nil
 	}
-	pc = r.locate(pc, desired.Snapshot.Config)
+	pc = r.locate(pc, desired)
 	return leaveOutIPv6(r.leaveToKernel(pc, desired.Snapshot.Config), r.lacksIPv6), nil
 }
 
@@ -524,6 +525,8 @@ type stateFiles struct {
 	steering     steering
 	forwarding   forwarding
 	names        resolver
+	interim      interim // as it was when the node started
+	saveInterim  func(interim)
 }
 
 // Errors for requests that the reconciler refuses.

@@ -24,10 +24,11 @@ func (t *translation) follow(d fsm.Desired, s secrets) (proxy.Config, error) {
 		old = *t.of
 	}
 	was, is := old.Snapshot.Config, d.Snapshot.Config
-	certificates := places(was.Certificates, is.Certificates, func(c *registry.Certificate) string { return c.Name }, nil)
+	certificates := places(was.Certificates, is.Certificates, func(c *registry.Certificate) string { return c.Name }, sameIssued(old.ACME, d.ACME))
 	pools := places(was.Pools, is.Pools, func(p *registry.Pool) string { return p.Name }, sameOperation(old.Servers, d.Servers))
+	sameSettings := reflect.DeepEqual(was.AccessLog, is.AccessLog) && reflect.DeepEqual(was.Tracing, is.Tracing)
 	listeners := places(was.Listeners, is.Listeners, func(l *registry.Listener) string { return l.Name }, func(*registry.Listener) bool {
-		return sameNetwork(registry.Config{VIPs: was.VIPs}, registry.Config{VIPs: is.VIPs}) // they have the addresses
+		return sameSettings && sameNetwork(registry.Config{VIPs: was.VIPs}, registry.Config{VIPs: is.VIPs}) // they have the addresses
 	})
 	part := d
 	part.Snapshot.Config.Certificates = missing(is.Certificates, certificates)
@@ -40,6 +41,7 @@ func (t *translation) follow(d fsm.Desired, s secrets) (proxy.Config, error) {
 	pc.Certificates = merged(t.into.Certificates, pc.Certificates, certificates)
 	pc.Listeners = merged(t.into.Listeners, pc.Listeners, listeners)
 	pc.Pools = merged(t.into.Pools, pc.Pools, pools)
+	pc.CertificateFiles = certificateFiles(is)
 	t.of, t.into = &d, pc
 	return pc, nil
 }

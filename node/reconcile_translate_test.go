@@ -22,7 +22,7 @@ func TestATranslationFollowsEachChange(t *testing.T) {
 		d := fsm.FromSnapshot(registry.Snapshot{Config: whole})
 		for range 6 {
 			c := &d.Snapshot.Config
-			switch rapid.SampledFrom([]string{"pool", "server", "listener", "certificate", "vip", "operator", "order", "removal", "nothing"}).Draw(rt, "change") {
+			switch rapid.SampledFrom([]string{"pool", "server", "listener", "certificate", "vip", "operator", "order", "removal", "tracing", "nothing"}).Draw(rt, "change") {
 			case "pool":
 				c.Pools = altered(rt, c.Pools, func(p *registry.Pool) { p.MaxRequests++ })
 			case "server":
@@ -43,6 +43,10 @@ func TestATranslationFollowsEachChange(t *testing.T) {
 				d.Servers[name] = server
 			case "order":
 				c.Pools = append(append([]registry.Pool{}, c.Pools[1:]...), c.Pools[0])
+			case "tracing":
+				own := *c.Tracing
+				share := *own.Sample / 2
+				own.Sample, c.Tracing = &share, &own
 			case "removal":
 				if len(c.Listeners) > 1 {
 					c.Listeners = c.Listeners[1:]

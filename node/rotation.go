@@ -80,17 +80,27 @@ func (n *Node) appliedWithout(ctx context.Context) error {
 	}
 }
 
+// takeGossipKeys has the heartbeats use the keys that the node's identity has now.
+func (n *Node) takeGossipKeys() error {
+	n.gossipKeys.Lock()
+	defer n.gossipKeys.Unlock()
+	return n.members.SetKeys(n.identity.GossipKeys())
+}
+
 // rotate carries out a step of a rotation, on disk and in the parts that run.
 func (n *Node) rotate(ctx context.Context, r fsm.Rotation) error {
 	if r.Secret == fsm.ClusterKey && r.Step == fsm.StepForget {
 		if err := n.appliedWithout(ctx); err != nil {
 			return err
 		}
+		if err := n.copies.Renew(); err != nil {
+			return err
+		}
 	}
 	if err := n.identity.Rotate(r); err != nil {
 		return fmt.Errorf("rotate the %s: %w", r.Secret, err)
 	}
-	if err := n.members.SetKeys(n.identity.GossipKeys()); err != nil {
+	if err := n.takeGossipKeys(); err != nil {
 		return err
 	}
 	n.logger.Info("this node has done its part in a rotation", "secret", string(r.Secret), "step", int(r.Step))

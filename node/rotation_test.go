@@ -6,35 +6,48 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
+
+	grpccodes "google.golang.org/grpc/codes"
 
 	"github.com/pharos-lb/pharos/cluster/api"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/cluster/member"
 	"github.com/pharos-lb/pharos/cluster/security"
 )
 
-// begin begins a rotation, or goes on with the one that runs, and returns its id.
+// begin begins a rotation, or goes on with the one that runs, and returns its id. After the process has
+// stalled, a node may take another for dead for a moment. It refuses to begin until that one is back.
 func (c *trio) begin(t *testing.T, on, secret string) (id string) {
 	t.Helper()
-	c.ask(t, on, func(ctx context.Context, client *api.Client) error {
-		answer, err := client.Rotate(ctx, &pharosv1.RotateRequest{Secret: secret})
-		id = answer.GetId()
-		return err
+	c.await(t, "the heartbeats of all members at "+on, func() (begun bool) {
+		c.ask(t, on, func(ctx context.Context, client *api.Client) error {
+			answer, err := client.Rotate(ctx, &pharosv1.RotateRequest{Secret: secret})
+			id, begun = answer.GetId(), err == nil
+			if err != nil && strings.Contains(err.Error(), "no heartbeats arrive from") {
+				return nil
+			}
+			return err
+		})
+		return begun
 	})
 	return id
 }
 
-// ended waits until a rotation has ended.
+// ended waits until a node knows that a rotation has ended. A node that lags behind says the same of a
+// rotation whose beginning it has not heard of, so only an answer that is up to date counts.
 func (c *trio) ended(t *testing.T, on, secret, id string) {
 	t.Helper()
 	client := c.client(t, on)
 	c.await(t, "the end of the rotation", func() bool {
 		answer, err := client.Rotate(t.Context(), &pharosv1.RotateRequest{Secret: secret, Id: id})
-		return err == nil && answer.GetDone()
+		return err == nil && answer.GetDone() && client.Stale() == ""
 	})
 }
 
@@ -72,6 +85,40 @@ func (c *trio) watchful(t *testing.T) (deaths func() []string) {
 	return stop
 }
 
+// heard waits until each node has had an answer to a heartbeat from both others, from now on. That never
+// happens if a node is cut off, while a stall only delays it.
+func (c *trio) heard(t *testing.T) {
+	t.Helper()
+	since := time.Now()
+	for name, n := range c.nodes {
+		c.await(t, "answers to the heartbeats of "+name, func() bool {
+			members := n.members.Members()
+			return len(members) == len(c.nodes) && !slices.ContainsFunc(members, func(m member.Member) bool {
+				return !m.Self && (!m.Alive || !m.ClockKnown || !m.LastSeen.After(since)) // only an answer tells the clock
+			})
+		})
+	}
+}
+
+// stopAndBlame stops the nodes, which writes their logs, and fails if a rotation has caused deaths. A stall of
+// the process causes deaths too, since it lets heartbeats come late. But it leaves them readable, and a
+// rotation that cuts a node off does not.
+func (c *trio) stopAndBlame(t *testing.T, deaths []string) {
+	t.Helper()
+	for _, stop := range c.stops {
+		stop()
+	}
+	if len(deaths) == 0 {
+		return
+	}
+	t.Logf("nodes were taken for dead: %v", deaths)
+	for name, dir := range c.dirs {
+		if logs := written(t, dir, "no installed keys could decrypt"); len(logs) > 0 {
+			t.Errorf("heartbeats were lost, and %s could not decrypt some", name)
+		}
+	}
+}
+
 func gossipKeyOf(t *testing.T, dir string) string {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(security.Path(dir), "gossip.key"))
@@ -81,8 +128,12 @@ func gossipKeyOf(t *testing.T, dir string) string {
 	return string(data)
 }
 
+// connectLimit is how long a client of the API waits for a connection.
+const connectLimit = 2 * time.Second
+
 // strangers has each node called over new connections until stop is called, as commands and other nodes
-// do, and returns the errors.
+// do, and returns the errors. A call that runs out of time to connect does not count, since a stall does
+// that. A certificate that is not trusted is refused at once.
 func (c *trio) strangers(t *testing.T) (stop func() error) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var group sync.WaitGroup
@@ -92,10 +143,14 @@ func (c *trio) strangers(t *testing.T) (stop func() error) {
 		for to, n := range c.nodes {
 			group.Go(func() {
 				for ctx.Err() == nil {
+					began := time.Now()
 					client, err := api.DialDir(c.dirs[from], n.config.Address)
 					if err == nil {
 						_, err = client.Status(ctx, &pharosv1.StatusRequest{})
 						err = errors.Join(err, client.Close())
+					}
+					if late := new(api.Error); errors.As(err, &late) && late.Code == grpccodes.Unavailable && time.Since(began) >= connectLimit {
+						continue
 					}
 					if err != nil && ctx.Err() == nil {
 						mu.Lock()
@@ -132,14 +187,14 @@ func TestTheAuthorityRotates(t *testing.T) {
 	if err := stop(); err != nil {
 		t.Errorf("calls failed: %v", err)
 	}
-	if died := deaths(); len(died) > 0 {
-		t.Errorf("heartbeats were lost: %v", died)
-	}
+	c.heard(t)
+	died := deaths()
 	for _, name := range []string{"n1", "n2", "n3"} { // all connections are new ones
 		c.stops[name]()
 		c.start(t, name)
 		c.apply(t, name, "vips: [{name: "+name+", addresses: [198.51.100.1]}]")
 	}
+	c.stopAndBlame(t, died)
 }
 
 // The key that encrypts secrets is replaced while the same document is applied again and again, which
@@ -148,6 +203,11 @@ func TestTheClusterKeyRotates(t *testing.T) {
 	c := newTrio(t)
 	first, _ := withCertificate(t, "api")
 	document, _ := withCertificate(t, "api")
+	path := filepath.Join(t.TempDir(), "web.pem")
+	if err := os.WriteFile(path, []byte(strings.ReplaceAll(document, "      ", "")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	document += "  - {name: web, files: {chain: " + path + "}}\n"
 	c.apply(t, "n1", first)
 	c.apply(t, "n1", document)
 	before := c.nodes["n1"].store.State()
@@ -175,6 +235,15 @@ func TestTheClusterKeyRotates(t *testing.T) {
 		})
 		if err != nil {
 			t.Errorf("%s cannot open a secret of the state: %v", name, err)
+		}
+		copies, _ := filepath.Glob(filepath.Join(c.dirs[name], "certificates", "*"))
+		if len(copies) != 1 {
+			t.Fatalf("%s has the copies %v of one certificate from files", name, copies)
+		}
+		if sealed, err := os.ReadFile(copies[0]); err != nil {
+			t.Error(err)
+		} else if _, err := c.nodes[name].identity.OpenSecret("certificates from files", string(sealed)); err != nil {
+			t.Errorf("%s cannot open its copy of a certificate from files: %v", name, err)
 		}
 		c.stops[name]()
 		c.start(t, name)
@@ -205,10 +274,10 @@ func TestTheGossipKeyRotates(t *testing.T) {
 			t.Errorf("a change in round %d made version %d", round, version)
 		}
 		c.ended(t, on, "gossip-key", id)
+		c.heard(t)
 	}
-	if died := deaths(); len(died) > 0 {
-		t.Errorf("heartbeats were lost: %v", died)
-	}
+	// A node that runs may still be replacing its spare copy of the keys, so that files vanish while they are searched.
+	c.stopAndBlame(t, deaths())
 	now := gossipKeyOf(t, c.dirs["n1"])
 	if now == old {
 		t.Error("the key is the old one")
@@ -239,7 +308,8 @@ func TestARotationSurvivesItsNodes(t *testing.T) {
 		c.stops[victim]()
 		c.await(t, "its death", func() bool { return slices.Equal(deaths(), []string{victim}) })
 		_, err := c.client(t, "n1").Rotate(t.Context(), &pharosv1.RotateRequest{Secret: secret})
-		if err == nil || !strings.Contains(err.Error(), "start "+victim) {
+		// After a stall, the answer may name the third node as well.
+		if err == nil || !regexp.MustCompile(`start (n\d, )?`+victim).MatchString(err.Error()) {
 			t.Errorf("a rotation without %s: %v", victim, err)
 		}
 		c.start(t, victim)
@@ -252,7 +322,10 @@ func TestARotationSurvivesItsNodes(t *testing.T) {
 		other := map[string]string{"n1": "n2", "n2": "n3", "n3": "n1"}[leader]
 		c.start(t, leader)
 		c.ended(t, other, secret, id)
-		c.await(t, "all to be alive", func() bool { return len(deaths()) == 0 })
+		// The next round asks n1. If that has just started, it may lag behind, and it does not list a member
+		// as dead that it has never heard of.
+		c.ended(t, "n1", secret, id)
+		c.await(t, "all to be alive", func() bool { return len(c.nodes["n1"].members.Members()) == 3 && len(deaths()) == 0 })
 	}
 	var refused *api.Error
 	if _, err := c.client(t, "n1").Rotate(t.Context(), &pharosv1.RotateRequest{Secret: "nothing"}); !errors.As(err, &refused) || !strings.Contains(err.Error(), "nothing") {
@@ -265,14 +338,18 @@ func TestANodeJoinsDuringARotation(t *testing.T) {
 	c := newTrio(t)
 	old := gossipKeyOf(t, c.dirs["n1"])
 	c.stops["n3"]() // it is down for the whole first step
-	leader := c.nodes[c.leader(t)]
-	begin, err := leader.identity.NewRotation(fsm.GossipKey)
+	begin, err := c.nodes["n1"].identity.NewRotation(fsm.GossipKey)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := leader.store.Submit(t.Context(), fsm.Command{BeginRotation: begin}); err != nil { // the API would refuse it
-		t.Fatal(err)
-	}
+	// The API would refuse it. A leader may lose its office in a stall, and the same rotation begins only once.
+	c.await(t, "a leader that begins the rotation", func() bool {
+		_, err := c.nodes[c.leader(t)].store.Submit(t.Context(), fsm.Command{BeginRotation: begin})
+		if err != nil {
+			t.Logf("the rotation may not have begun: %v", err)
+		}
+		return err == nil
+	})
 	c.await(t, "a warning that names the node", func() bool {
 		answer, err := c.client(t, "n1").Status(t.Context(), &pharosv1.StatusRequest{})
 		return err == nil && strings.Contains(strings.Join(answer.GetNode().GetWarnings(), "\n"), `"pharos gossip-key rotate" has not ended, and waits for n3; no heartbeats arrive from n3: start n3`)

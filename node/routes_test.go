@@ -52,6 +52,10 @@ listeners:
         limits: [{key: token, rate: 0.001, burst: 2}]
         rewrite: {path: /, reverse: true}
         error_pages: [{status: [500], body: sorry}]
+      - name: wiki
+        path_regex: /wiki/(.*)
+        pool: app
+        rewrite: {path: /$1, reverse: true}
       - name: moved
         path: /old
         variables: true
@@ -78,6 +82,7 @@ listeners:
 		{"/shop/cart", 200, "/cart host=127.0.0.1", "Location", "/shop/next"},
 		{"/shop/broken", 500, "sorry", "Location", "/shop/next"},
 		{"/shop", 429, "429", "Proxy-Status", `pharos; error=http_request_denied; details="route-rate"`},
+		{"/wiki/page", 200, "/page host=127.0.0.1", "Location", "/wiki/next"},
 		{"/old?x", 301, "", "Location", "http://www.127.0.0.1/new?from=/old"},
 	} {
 		res, err := client.Get("http://" + p.Status().Listeners[0].Addresses[0].String() + tt.path)

@@ -14,7 +14,7 @@ import (
 // These constants limit the time that a stop takes, even if a library or a disk hangs. The
 // node has drained by then, so no client is affected, and a service manager would soon kill
 // the process without a message. All is over within 10 s of the end of the drain: the
-// stopLimit, and partLeast for each part that still runs. TimeoutStopSec in the README relies
+// stopLimit, and partLeast for each part that still runs. TimeoutStopSec of the service relies
 // on that.
 const (
 	drainSlack = 2 * time.Second // time beyond the drain_timeout, to withdraw and to close
@@ -134,7 +134,11 @@ func (r *run) startData(p *part, name string, work func(context.Context) error) 
 	})
 }
 
-func (r *run) startProxy() { r.startData(r.proxyPart, "proxy", r.proxy.Run) }
+func (r *run) startProxy() {
+	r.startData(r.proxyPart, "proxy", r.proxy.Run)
+	r.startData(r.proxyPart, "traces", r.sendTraces) // after an upgrade, this process still has requests
+}
+
 func (r *run) startReconciler() {
 	r.startData(r.reconcilerPart, "reconciler", r.reconciler.Run)
 	r.startData(r.reconcilerPart, "self-probe", r.vigil.Run)
@@ -142,6 +146,7 @@ func (r *run) startReconciler() {
 	r.startData(r.reconcilerPart, "steering", r.steering.Run)
 	r.startData(r.reconcilerPart, "forwarding", r.forwarding.Run)
 	r.startData(r.reconcilerPart, "host names", r.names.Run)
+	r.startData(r.reconcilerPart, "denied clients", func(ctx context.Context) error { return r.denier.run(ctx, r.reconciler.View) })
 }
 func (r *run) startBGP() { r.startData(r.bgpPart, "BGP speaker", r.speaker.Run) }
 
@@ -161,13 +166,20 @@ func (n *Node) controlTasks() []task {
 		{"join server", func(ctx context.Context) error { return n.joins.Run(ctx, n.mux.Join()) }},
 		{"heartbeats", n.members.Run},
 		{"registration", n.register},
+		{"standing", n.keepStanding},
 		{"configuration watch", n.followStore},
 		{"heartbeat contents", n.describeToMembers},
 		{"metrics", n.serveMetrics},
+		{"recent activity", n.keepRecent},
 		{"learned limits", n.keepLimits},
+		{"shared limits", n.shareLimits},
 		{"certificate", n.keepCertificate},
+		{"certificates that end", n.watchEnds},
+		{"certificates from authorities", n.newIssuer().Run},
 		{"rotation of secrets", n.followRotation},
 		{"mending", n.awaitMended},
+		{"reserve on the disk", n.keepReserve},
+		{"registry", n.keepRegistry},
 		{"steering's members", n.followSteering},
 		{"shared keys", keeper{self: n.config.Name, cluster: n.store, secrets: n.identity, now: time.Now, logger: n.logger}.Run},
 	}
@@ -243,7 +255,7 @@ func (r *run) stop() error {
 	failure := context.Cause(r.failed)
 	r.takeNoUpgrades()
 	r.end(r.requestPart)
-	r.rememberLimits() // before the drain, which leaves the limits unused
+	files := r.remember()
 	drained := time.Now().Add(r.config.DrainTimeout)
 	if err := r.drain(); err != nil && failure == nil {
 		r.logger.Warn("the node stops before its drain has finished", "error", err)
@@ -253,6 +265,7 @@ func (r *run) stop() error {
 	}
 	r.over = drained.Add(stopLimit)
 	r.end(r.bgpPart)
+	r.end(files)
 	r.end(r.leasePart) // this node holds no VIP any more, and tells the others so
 	r.endHooks()
 	r.end(r.controlPart)
@@ -269,6 +282,17 @@ func (r *run) stop() error {
 		return failure
 	}
 	return nil
+}
+
+// remember begins to write what the next process starts with. It is for the time before a drain, which leaves the
+// limits unused and the listeners closed. The caller ends the part, so that a disk that hangs holds up nobody for long.
+func (r *run) remember() *part {
+	files, learned, last := newPart(r.base), r.proxy.Learned(), r.readings()
+	files.start("files for the next process", func() {
+		saveLearned(r.opts.Dir, learned, time.Now())
+		r.saveRecent(last)
+	})
+	return files
 }
 
 // drain takes the node out of service within the drain_timeout. If an operator has already

@@ -19,6 +19,7 @@ import (
 
 	"github.com/pharos-lb/pharos/bgp"
 	"github.com/pharos-lb/pharos/cluster/registry"
+	"github.com/pharos-lb/pharos/node/database"
 	"github.com/pharos-lb/pharos/proxy/policy/sticky"
 )
 
@@ -30,13 +31,13 @@ func Refusals(c registry.Config) registry.Faults { return refusalsOf(c) }
 // refusalsOf does the same as Refusals, and also checks the configuration with the addresses
 // of known nodes.
 func refusalsOf(c registry.Config, known ...Config) registry.Faults {
-	return slices.Concat(proxyRefusals(c), kernelRefusals(c), portRefusals(c, known), bfdRefusals(c), bgpRefusals(c, known))
+	return slices.Concat(proxyRefusals(c), kernelRefusals(c), portRefusals(c, known), bfdRefusals(c), bgpRefusals(c, known), registryRefusals(c))
 }
 
 func proxyRefusals(c registry.Config) (faults registry.Faults) {
 	pc := proxyConfig(c)
 	for i, cert := range c.Certificates {
-		if cert.Sealed() {
+		if cert.Sealed() || cert.Files != nil {
 			pc.Certificates[i].Chain, pc.Certificates[i].Key = standIn()
 		}
 	}
@@ -91,6 +92,17 @@ var standIn = sync.OnceValues(func() (chain, key []byte) {
 	keyDER, _ := x509.MarshalPKCS8PrivateKey(private)
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})
 })
+
+// registryRefusals checks where the registry's database is.
+func registryRefusals(c registry.Config) registry.Faults {
+	if c.Registry == nil || strings.HasPrefix(string(c.Registry.Postgres), registry.SealedPrefix) {
+		return nil
+	}
+	if reason := database.Fault(string(c.Registry.Postgres)); reason != "" {
+		return registry.Faults{{Path: "registry.postgres", Message: reason}}
+	}
+	return nil
+}
 
 // bfdRefusals checks the timing of all BFD sessions.
 func bfdRefusals(c registry.Config) (faults registry.Faults) {

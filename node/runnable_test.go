@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,7 +15,7 @@ import (
 func TestWhatNoNodeRunsIsRefused(t *testing.T) {
 	leaf, key := standIn()
 	listeners := full(t).Listeners
-	clientCA := listeners[len(listeners)-1].TLS.ClientCA
+	clientCA := listeners[slices.IndexFunc(listeners, func(l registry.Listener) bool { return l.TLS != nil && l.TLS.ClientCA != "" })].TLS.ClientCA
 	// document has a listener and a pool with these fields more.
 	document := func(listener, pool string) string {
 		return fmt.Sprintf(`vips: [{name: web, addresses: [198.51.100.1]}]
@@ -86,6 +87,9 @@ pools: [{name: app, servers: [{name: s, address: "10.0.0.9:80"}]}]
 		{"a time that BFD would round", router("bfd: {interval: 50.0005ms}", "port: 80, protocol: tcp"), "2:103: neighbors[0].bfd.interval: 50.0005ms is not a whole number of microseconds"},
 		{"a port for BFD", router("bfd: {}", "port: 3784, protocol: udp"), `3:50: listeners[0].port: is 3784, on which the nodes receive the BFD packets of neighbor "tor": use another port`},
 		{"a port for routers that connect", router("passive: true", "port: 179, protocol: tcp"), `3:50: listeners[0].port: is 179, on which the nodes wait for neighbor "tor", which is passive, at every address: use another port`},
+
+		{"a database that psql would refuse", "registry: {mode: mirror, postgres: \"postgres://ann:geheim@db:port/a\"}", "1:36: registry.postgres: is no text that psql takes: invalid port"},
+		{"a file of the database without its path", "registry: {mode: mirror, postgres: \"file:database\"}", "1:36: registry.postgres: must be file: with the whole path of a file, such as file:/etc/pharos/database"},
 
 		{"a path that cannot be decoded", pool("health_check: {http: /a%zz}"), `6:38: pools[0].health_check.http: is "/a%zz", has a % without two hexadecimal digits: write %25 for the character`},
 		{"HTTP/2 for connections", document("protocol: http}\n  - {name: b, vip: web, port: 81, pool: app, protocol: tcp", "http2: true"), `7:24: pools[0].http2: cannot be used by listener "b", which is tcp: give that one a pool of its own`},

@@ -84,7 +84,7 @@ func (s *services) follow(vips []registry.VIP) {
 // start starts a check. The caller holds mu.
 func (s *services) start(key serviceKey, h registry.HealthCheck) *service {
 	is := &service{asked: h, machine: health.New(h.Fall, h.Rise)}
-	timing := health.Config{Interval: h.Interval, FastInterval: h.FastInterval, DownInterval: h.DownInterval, Timeout: h.Timeout}.WithDefaults()
+	timing := health.Config{Interval: h.Interval, FastInterval: h.FastInterval, DownInterval: h.DownInterval, Timeout: h.Timeout}
 	is.task = s.runner.Start(check.Task{
 		Server: netip.AddrPortFrom(key.address, h.Port), Probe: s.compile(h), Timeout: timing.Timeout,
 		Report: func(r check.Result) check.Next {

@@ -33,8 +33,10 @@ func TestAVIPOfAnotherServiceFollowsItsCheck(t *testing.T) {
 			p := newParts()
 			r := reconcilerFor(t, p, false)
 			var down atomic.Bool
+			started := make(chan struct{})
 			r.services.compile = func(registry.HealthCheck) check.Probe {
 				return func(_ context.Context, server netip.AddrPort) error {
+					<-started
 					if down.Load() {
 						return errors.New("no answer of " + server.String())
 					}
@@ -42,8 +44,11 @@ func TestAVIPOfAnotherServiceFollowsItsCheck(t *testing.T) {
 				}
 			}
 			r.Offer(forDatabase(failOpen))
+			wantJournal(t, p, "addresses [198.51.100.1]", "listen []", "announce []")
+			close(started)
 			time.Sleep(stepInterval)
-			wantJournal(t, p, "addresses [198.51.100.1]", "listen []", "announce []", "announce [198.51.100.1/32]")
+			synctest.Wait()
+			wantJournal(t, p, "announce [198.51.100.1/32]")
 			down.Store(true)
 			time.Sleep(5 * time.Second)
 			synctest.Wait()

@@ -42,14 +42,15 @@ const (
 
 // steeringPending reports whether a closed gate must wait for steering.
 func (r *reconciler) steeringPending(now time.Time, othersWell bool) bool {
-	if r.steering == nil || r.running == nil || r.beside || !r.running.Snapshot.Config.EffectiveSteering().On() {
+	if r.steering == nil || r.running == nil || r.beside {
 		return false
 	}
 	patience := steeringPatience
 	if othersWell {
 		patience = steeringPatienceBeside
 	}
-	return now.Sub(r.began) < patience && !r.steering.Ready()
+	// This is asked for each address in each step, so the cheap conditions come first.
+	return now.Sub(r.began) < patience && !r.steering.Ready() && r.running.Snapshot.Config.EffectiveSteering().On()
 }
 
 // steers reports whether connections continue when the routers send their packets to other
@@ -64,9 +65,11 @@ func (n *Node) followSteering(ctx context.Context) error {
 	for {
 		view := n.reconciler.View()
 		live, news := n.members.Watch()
+		_, stored := n.store.Watch() // a new member announces soon, and must be no stranger by then
 		n.steer(ctx, view, live)
 		select {
 		case <-news:
+		case <-stored:
 		case <-view.replaced:
 		case <-ticker.C:
 		case <-ctx.Done():

@@ -126,6 +126,7 @@ func (r *run) giveBack(why error) {
 	r.end(r.leasePart)
 	r.end(r.controlPart)
 	r.end(r.bgpPart)
+	r.forwarding.Leave()
 	r.end(r.reconcilerPart)
 	r.refuse(why)
 	limit, cancel := context.WithTimeout(r.base, r.config.DrainTimeout)
@@ -178,7 +179,7 @@ func (r *run) warm(ctx context.Context) error {
 		return fmt.Errorf("configuration %d: %w", version, err)
 	}
 	whole.Listeners = nil
-	if err := r.proxy.Apply(ctx, whole); err != nil {
+	if err := r.proxy.Apply(ctx, loadInterim(r.opts.Dir, r.logger).fill(withKnown(whole, desired, r.names), desired)); err != nil {
 		return err
 	}
 	await(ctx, warmLimit, func() bool {

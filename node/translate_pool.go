@@ -21,8 +21,8 @@ func proxyPool(p registry.Pool) proxy.Pool {
 		Balance:    balance.Config{Algorithm: balance.Algorithm(p.Balance), HashName: p.Hash.Name, HashBound: p.Hash.Bound},
 		Limits:     limits(p),
 		Health:     health.Config{MaxFails: p.MaxFails, FailTimeout: p.FailTimeout, SlowStart: *p.SlowStart},
-		FailClosed: !*p.FailOpen,
-		TLS:        poolTLS(p.TLS), HTTP2: p.HTTP2, SendProxy: string(p.SendProxy), Timeouts: proxy.PoolTimeouts(p.Timeouts),
+		FailClosed: !*p.FailOpen, AllBackups: p.AllBackups, TLSSessions: p.TLSSessions,
+		TLS: poolTLS(p.TLS), HTTP2: p.HTTP2, SendProxy: string(p.SendProxy), Timeouts: proxy.PoolTimeouts(p.Timeouts),
 	}
 	if o := p.Outlier; o != nil {
 		out.Health.Outlier = &health.Outlier{
@@ -42,7 +42,7 @@ func proxyPool(p registry.Pool) proxy.Pool {
 		}
 	}
 	for _, s := range p.AllServers() {
-		server := proxy.Server{Name: s.Name, Address: s.Address.AddrPort(), Weight: *s.Weight, Backup: s.Backup, MaxInFlight: s.MaxRequests}
+		server := proxy.Server{Name: s.Name, Address: s.Address.AddrPort(), Weight: *s.Weight, Backup: s.Backup, Unchecked: s.Unchecked, MaxInFlight: s.MaxRequests}
 		if path := s.Address.Socket(); path != "" {
 			server.Address = endpoint.OfSocket(path)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/sources"
 	"github.com/pharos-lb/pharos/proxy/tls"
+	"github.com/pharos-lb/pharos/proxy/tls/pairs"
 	"github.com/pharos-lb/pharos/proxy/tls/revoked"
 )
 
@@ -25,12 +26,20 @@ func proxyConfig(c registry.Config) proxy.Config {
 	}
 	var out proxy.Config
 	for _, cert := range c.Certificates {
-		out.Certificates = append(out.Certificates, tls.Certificate{
-			Name: cert.Name, Chain: []byte(cert.Chain), Key: []byte(string(cert.Key)), OCSP: cert.OCSP,
-		})
+		one := tls.Certificate{Name: cert.Name, Chain: []byte(cert.Chain), Key: []byte(string(cert.Key)), OCSP: cert.OCSP}
+		if cert.ACME != nil {
+			if one.Renewed = true; cert.Chain == "" {
+				one.Expected = cert.ACME.Domains
+			}
+		}
+		out.Certificates = append(out.Certificates, one)
 	}
+	out.CertificateFiles = certificateFiles(c)
+	line := lineOf(c.AccessLog)
 	for _, l := range c.Listeners {
-		out.Listeners = append(out.Listeners, proxyListener(l, addresses[l.VIP]))
+		one := proxyListener(l, addresses[l.VIP], line)
+		addTracing(&one, l, c.Tracing)
+		out.Listeners = append(out.Listeners, one)
 	}
 	for _, p := range c.Pools {
 		out.Pools = append(out.Pools, proxyPool(p))
@@ -38,7 +47,21 @@ func proxyConfig(c registry.Config) proxy.Config {
 	return out
 }
 
-func proxyListener(l registry.Listener, addresses []netip.Addr) proxy.Listener {
+// certificateFiles returns where the nodes have certificates in files, by the certificates' names.
+func certificateFiles(c registry.Config) (all map[string]pairs.Source) {
+	for _, cert := range c.Certificates {
+		if cert.Files == nil {
+			continue
+		}
+		if all == nil {
+			all = map[string]pairs.Source{}
+		}
+		all[cert.Name] = pairs.Source(*cert.Files)
+	}
+	return all
+}
+
+func proxyListener(l registry.Listener, addresses []netip.Addr, line logLine) proxy.Listener {
 	out := proxy.Listener{
 		Name: l.Name, Protocol: proxy.Protocol(l.Protocol), Pool: l.Pool,
 		Clients: clientLimits(l.ClientLimit), AcceptProxy: l.AcceptProxy,
@@ -49,21 +72,27 @@ func proxyListener(l registry.Listener, addresses []netip.Addr) proxy.Listener {
 	}
 	if l.Protocol.HTTP() {
 		out.HTTP, out.Unrouted = httpTerms(l), unroutedSteps(l)
+		out.HTTP.LogFormat, out.HTTP.Noted = line.format, line.noted
 		out.RoutesListed = l.RouteOrder == registry.RouteOrderListed
 		for _, r := range l.Routes {
 			out.Routes = append(out.Routes, proxyRoute(r))
 		}
 		addCompression(&out, l)
 		addCaches(&out, l)
+		addFirewalls(&out, l)
 		addAuth(&out, l)
+		addNaming(&out, l)
 	} else {
-		out.Idle, out.Log = l.Timeouts.Idle, *l.AccessLog
+		out.Idle, out.Log, out.LogFormat = l.Timeouts.Idle, *l.AccessLog, line.format
 		for _, n := range l.ServerNames {
 			out.ServerNames = append(out.ServerNames, proxy.ServerName(n))
 		}
 	}
 	if o := l.Others; o != nil {
-		out.Others = proxy.Others(*o)
+		out.Others = proxy.Others{TLS: o.TLS, HTTP: o.HTTP, TCP: o.TCP}
+		for _, n := range o.ServerNames {
+			out.Others.ServerNames = append(out.Others.ServerNames, proxy.OtherName(n))
+		}
 	}
 	if t := l.TLS; t != nil {
 		out.TLS = &tls.ServerConfig{
@@ -80,16 +109,16 @@ func clientLimits(c *registry.ClientLimit) *shed.ClientConfig {
 		return nil
 	}
 	return &shed.ClientConfig{
-		Key: shed.ClientKey(c.Key), Name: c.Name, Rate: c.Rate, Burst: c.Burst, Connections: c.Connections, PrefixV6: c.IPv6Prefix,
+		Key: shed.ClientKey(c.Key), Name: c.Name, Rate: c.Rate, Burst: c.Burst, Connections: c.Connections, PrefixV6: c.IPv6Prefix, Exempt: c.Exempt,
 	}
 }
 
 func httpTerms(l registry.Listener) site.HTTP {
 	h := site.HTTP{
 		NoHTTP2: !*l.HTTP2, HalfClose: l.HalfClose, Trusted: l.TrustedSources, Forwarded: l.Forwarded, Via: l.Via,
-		Underscores: site.Underscores(l.Underscores),
-		Limits:      http1.Limits{Fields: l.Limits.HeaderFields, Line: l.Limits.HeaderLine, Head: l.Limits.HeaderSize, UTF8: l.UTF8Targets},
-		MaxBody:     l.Limits.Body, Log: *l.AccessLog,
+		Underscores: site.Underscores(l.Underscores), WaitForBody: site.Bodies(l.WaitForBody),
+		Limits:  http1.Limits{Fields: l.Limits.HeaderFields, Line: l.Limits.HeaderLine, Head: l.Limits.HeaderSize, UTF8: l.UTF8Targets},
+		MaxBody: l.Limits.Body, Log: *l.AccessLog,
 		Header: l.Timeouts.Header, Idle: l.Timeouts.Idle, Exchange: l.Timeouts.Exchange, Tunnel: l.Timeouts.Tunnel,
 	}
 	if s := l.HSTS; s != nil {

@@ -13,9 +13,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/registry"
 	"github.com/pharos-lb/pharos/cluster/registry/everykey"
 	"github.com/pharos-lb/pharos/node/holder"
+	"github.com/pharos-lb/pharos/node/otlp"
 	"github.com/pharos-lb/pharos/node/resolve"
 	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/check"
@@ -39,7 +41,7 @@ func TestProxyConfig(t *testing.T) {
 			Name: "http", Protocol: proxy.HTTP, Pool: "app",
 			Addresses: []netip.AddrPort{netip.MustParseAddrPort("198.51.100.1:80"), netip.MustParseAddrPort("[2001:db8:100::1]:80")},
 			HTTP: site.HTTP{
-				Underscores: site.DropUnderscores, Limits: http1.RequestLimits(), Log: true,
+				Underscores: site.DropUnderscores, WaitForBody: site.KnownLength, Limits: http1.RequestLimits(), Log: true,
 				Header: 10 * time.Second, Idle: time.Minute, Exchange: time.Minute, Tunnel: time.Hour,
 			},
 		}},
@@ -70,6 +72,14 @@ func full(t *testing.T) registry.Config {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return c
+}
+
+// untraced is the same without traces, which would be a step of each route.
+func untraced(t *testing.T) registry.Config {
+	t.Helper()
+	c := full(t)
+	c.Tracing = nil
 	return c
 }
 
@@ -106,6 +116,7 @@ func TestRoutesOfTheWholeConfiguration(t *testing.T) {
 				Path: "/v2", Prefix: "/v1/payments", Host: "backend.internal:8080",
 				RequestHeaders:  step.Edits{Set: []http1.Field{step.Field("X-A", "b")}, Add: []http1.Field{step.Field("X-B", "c")}, Remove: []string{"X-C"}},
 				ResponseHeaders: step.Edits{Set: []http1.Field{step.Field("X-D", "e")}, Add: []http1.Field{step.Field("X-E", "f")}, Remove: []string{"Server"}},
+				SuccessHeaders:  step.Edits{Set: []http1.Field{step.Field("Cache-Control", "max-age=3600")}, Add: []http1.Field{step.Field("X-F", "g")}, Remove: []string{"Expires"}},
 			}},
 		},
 		{Name: "exact", Match: route.Rule{Path: "/", PathKind: route.Exact}, Targets: []proxy.Target{{Pool: "app", Weight: 1}}},
@@ -122,7 +133,7 @@ func TestRoutesOfTheWholeConfiguration(t *testing.T) {
 			Steps: []step.Step{&step.Respond{Status: 403, Type: "text/plain", Body: []byte("no"), Headers: []http1.Field{step.Field("X-Why", "maintenance")}}},
 		},
 	}
-	got := proxyConfig(full(t)).Listeners[0].Routes
+	got := proxyConfig(untraced(t)).Listeners[0].Routes
 	equateRegexps := cmp.Comparer(func(a, b *regexp.Regexp) bool { return a == b || a != nil && b != nil && a.String() == b.String() })
 	if diff := cmp.Diff(want, got, equateAddrs, equateRegexps); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -130,7 +141,7 @@ func TestRoutesOfTheWholeConfiguration(t *testing.T) {
 }
 
 func TestTermsOfHTTP(t *testing.T) {
-	c := proxyConfig(full(t))
+	c := proxyConfig(untraced(t))
 	if got, want := string(c.Listeners[0].HTTP.HSTS), "max-age=31536000; includeSubDomains; preload"; got != want {
 		t.Errorf("HSTS = %q, want %q", got, want)
 	}
@@ -188,6 +199,11 @@ func TestNoFieldIsIgnored(t *testing.T) {
 		names []resolve.Question
 		// The leader reads these itself, and a test of cluster/api says what they do.
 		history registry.History
+		// The leader's work with the database has its own tests.
+		registry string
+		// The same goes for orders: package acme talks to a real authority in its tests.
+		orders []registry.ACME
+		traces otlp.Config
 	}
 	carried := func() outcome {
 		state, err := bgpState(c, self, func(string) bool { return true })
@@ -195,10 +211,19 @@ func TestNoFieldIsIgnored(t *testing.T) {
 		if err != nil {
 			o.bgp = err.Error()
 		}
+		for _, cert := range c.Certificates {
+			if cert.ACME != nil {
+				o.orders = append(o.orders, *cert.ACME)
+			}
+		}
 		for _, v := range c.VIPs {
 			o.gates = append(o.gates, v.MinHealthy, v.FailOpen == nil || *v.FailOpen, v.WithoutListener)
 		}
+		if c.Tracing != nil {
+			o.traces = collector(*c.EffectiveTracing(), self.Name, "v1", &parts{})
+		}
 		o.probe = probeTargets(c)
+		o.registry, _ = new(registryKeeper).job(fsm.State{Desired: fsm.Desired{Snapshot: registry.Snapshot{Config: c}}})
 		o.steer, _ = steeringTable(c, self, nil, nil, nil)
 		o.table = forwardTable(forwardedOf(c), healthy(c), self, surroundings{}, false)
 		o.arp = arpVIPs(c, self, []string{"n1", "n2"}, func(netip.Addr) bool { return true }, false)
@@ -294,18 +319,18 @@ func another(v reflect.Value) reflect.Value {
 	return to
 }
 
-// The configuration in the README is valid, and can be served.
-func TestConfigurationOfTheREADME(t *testing.T) {
-	text, err := os.ReadFile("../README.md")
+// The first configuration in the manual is valid, and can be served.
+func TestTheManualsFirstConfiguration(t *testing.T) {
+	text, err := os.ReadFile("../cmd/pharos/docs/install.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, rest, _ := strings.Cut(string(text), "```yaml\n")
 	doc, _, found := strings.Cut(rest, "```")
 	if !found {
-		t.Fatal("there is no configuration in the README")
+		t.Fatal("there is no configuration on the page")
 	}
-	c, err := registry.Parse("README.md", []byte(doc))
+	c, err := registry.Parse("install.md", []byte(doc))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -29,6 +29,9 @@ func proxyRoute(r registry.Route) proxy.Route {
 	for _, s := range r.Split {
 		out.Targets = append(out.Targets, proxy.Target{Pool: s.Pool, Weight: s.Weight})
 	}
+	for _, e := range r.ErrorPools {
+		out.ErrorPools = append(out.ErrorPools, proxy.ErrorPool(e))
+	}
 	if m := r.Mirror; m != nil {
 		out.Mirror = &proxy.Mirror{Pool: m.Pool, Percent: m.Percent}
 	}
@@ -37,7 +40,7 @@ func proxyRoute(r registry.Route) proxy.Route {
 
 func routeLimit(l registry.RouteLimit) shed.ClientConfig {
 	c := shed.ClientConfig{
-		Key: shed.ClientKey(l.Key), Name: l.Name, Rate: l.Rate, Burst: l.Burst, Connections: l.Requests, PrefixV6: l.IPv6Prefix,
+		Key: shed.ClientKey(l.Key), Name: l.Name, Rate: l.Rate, Burst: l.Burst, Statuses: l.Status, Connections: l.Requests, PrefixV6: l.IPv6Prefix,
 		Table: 20_000, // 1 MB, since there may be many routes
 	}
 	if l.Key == registry.RouteKeyToken {

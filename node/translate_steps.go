@@ -45,6 +45,8 @@ func routeSteps(r registry.Route) []step.Step {
 			out := &step.Reverse{Prefix: prefix(r), Path: w.Path, Host: w.Host}
 			if w.Path == "" {
 				out.Path = out.Prefix
+			} else if from, to, ok := registry.ReplacedPrefix(r.PathRegex, w.Path); ok {
+				out.Prefix, out.Path = from, to
 			}
 			steps = append(steps, out)
 		}
@@ -102,13 +104,14 @@ func routeSteps(r registry.Route) []step.Step {
 func rewrite(r registry.Route, w registry.Rewrite) *step.Rewrite {
 	out := &step.Rewrite{
 		Path: w.Path, Host: w.Host, TitleCase: w.TitleCase,
-		RequestHeaders: edits(w.RequestHeaders), ResponseHeaders: edits(w.ResponseHeaders),
+		RequestHeaders: edits(w.RequestHeaders), ResponseHeaders: edits(w.ResponseHeaders), SuccessHeaders: edits(w.SuccessHeaders),
 	}
 	if r.Variables {
 		t := newTexts(r)
 		t.Path, t.Host = text(w.Path), text(w.Host)
 		out.RequestHeaders, t.RequestHeaders = splitEdits(w.RequestHeaders)
 		out.ResponseHeaders, t.ResponseHeaders = splitEdits(w.ResponseHeaders)
+		out.SuccessHeaders, t.SuccessHeaders = splitEdits(w.SuccessHeaders)
 		out.Path, out.Host, out.Texts = "", "", t
 		if r.PathExact == "" && r.PathRegex == "" {
 			out.Prefix = prefix(r)

@@ -26,6 +26,7 @@ var variables = map[registry.Variable]step.Variable{
 	registry.VariableHeader:        step.Header,
 	registry.VariableCookie:        step.Cookie,
 	registry.VariableRequestID:     step.RequestID,
+	registry.VariableTraceID:       step.TraceID,
 	registry.VariableListener:      step.ListenerName,
 	registry.VariableRoute:         step.RouteName,
 	registry.VariablePool:          step.PoolName,
@@ -36,6 +37,7 @@ var variables = map[registry.Variable]step.Variable{
 	registry.VariableSubject:       step.Subject,
 	registry.VariableFingerprint:   step.Fingerprint,
 	registry.VariablePEM:           step.PEM,
+	registry.VariableHostGroup:     step.HostGroup,
 	registry.VariableGroup:         step.Group,
 }
 
@@ -47,17 +49,22 @@ func text(s string) step.Text {
 	}
 	var out step.Text
 	for _, p := range pieces {
-		v, known := variables[p.Variable]
-		if !known {
-			panic("the proxy does not know the variable " + p.Variable)
-		}
-		piece := step.Piece{Variable: v, Text: p.Text + p.Name}
-		if p.Variable == registry.VariableGroup {
-			piece.Group = int(p.Name[0] - '0')
-		}
-		out = append(out, piece)
+		out = append(out, pieceOf(p))
 	}
 	return out
+}
+
+// pieceOf translates a part of a text.
+func pieceOf(p registry.Piece) step.Piece {
+	v, known := variables[p.Variable]
+	if !known {
+		panic("the proxy does not know the variable " + p.Variable)
+	}
+	piece := step.Piece{Variable: v, Text: p.Text + p.Name}
+	if p.Variable == registry.VariableGroup || p.Variable == registry.VariableHostGroup {
+		piece.Group = int(p.Name[0] - '0')
+	}
+	return piece
 }
 
 // newTexts returns the texts with variables of a route, without any text yet.
@@ -65,6 +72,9 @@ func newTexts(r registry.Route) *step.Texts {
 	t := &step.Texts{}
 	if r.PathRegex != "" {
 		t.Regex = regexp.MustCompile(route.Whole(r.PathRegex))
+	}
+	if r.HostRegex != "" {
+		t.HostRegex = regexp.MustCompile(route.Whole(r.HostRegex))
 	}
 	return t
 }

@@ -67,7 +67,6 @@ func forTrial(c registry.Config) registry.Config {
 	})
 	for i := range c.Listeners {
 		l := &c.Listeners[i]
-		l.Others = nil // they are for clients that speak another protocol
 		l.Routes = slices.Clone(l.Routes)
 		for j := range l.Routes {
 			l.Routes[j].Mirror, l.Routes[j].Cache = nil, nil

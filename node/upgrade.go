@@ -121,7 +121,7 @@ func (r *run) upgrade(ctx context.Context, request handover.Request) handover.An
 	if request.StartTimeout <= 0 {
 		request.StartTimeout = handover.DefaultStartTimeout
 	}
-	r.rememberLimits() // the new process reads this file first
+	r.end(r.remember()) // the new process reads these files first
 	memory.Share()
 	child, err := r.opts.Process.Start(request.Binary)
 	if err == nil {
@@ -138,6 +138,8 @@ func (r *run) upgrade(ctx context.Context, request handover.Request) handover.An
 		}
 		child.End()
 		r.forwarding.Reclaim()
+		r.steering.Reclaim()
+		r.denier.reclaim()
 	}
 	memory.Keep()
 	r.logger.Error("upgrade failed, the old process goes on", "reason", string(handover.CodeOf(err)), "error", err)

@@ -53,6 +53,21 @@ func (r *reconciler) WaitApplied(ctx context.Context, revision uint64) (uint64, 
 	}
 }
 
+// WaitRunning returns when a configuration runs, or an error if ctx ends before.
+func (r *reconciler) WaitRunning(ctx context.Context) error {
+	for {
+		v := r.View()
+		if v.Applied {
+			return nil
+		}
+		select {
+		case <-v.replaced:
+		case <-ctx.Done():
+			return fmt.Errorf("wait for a configuration: %w", ctx.Err())
+		}
+	}
+}
+
 func (r *reconciler) publish() {
 	v := &View{
 		Draining: r.draining, Drained: r.drained, Failure: r.failure,

@@ -30,6 +30,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/l7/engine/uring"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/site/sitetest"
 	"github.com/pharos-lb/pharos/proxy/tls"
 )
 
@@ -68,15 +69,18 @@ func everyListener(t testing.TB, address netip.Addr) proxy.Config {
 	c := proxy.Config{
 		Certificates: []tls.Certificate{{Name: "web", Chain: chain, Key: key}},
 		TicketKeys:   []tls.TicketKey{{ID: "one", Key: [32]byte{1}, Encrypt: true}},
-		Pools:        []proxy.Pool{{Name: "dead", FailClosed: true, Servers: []proxy.Server{{Name: "a", Address: netip.MustParseAddrPort("127.0.0.1:1"), Weight: 1}}}},
+		Pools: []proxy.Pool{{
+			Name: "dead", FailClosed: true, Servers: []proxy.Server{{Name: "a", Address: netip.MustParseAddrPort("127.0.0.1:1"), Weight: 1}},
+			Timeouts: proxy.PoolTimeouts{Connect: time.Minute, Response: time.Minute, Idle: time.Minute},
+		}},
 	}
 	for _, p := range []proxy.Protocol{proxy.TCP, proxy.TLS, proxy.HTTP, proxy.HTTPS, proxy.UDP} {
 		l := proxy.Listener{Name: string(p), Addresses: at, Protocol: p, Pool: "dead", Clients: limit()}
 		switch p {
 		case proxy.HTTP:
-			l.AcceptProxy, l.HTTP = anywhere, site.HTTP{Log: true}
+			l.AcceptProxy, l.HTTP = anywhere, sitetest.Filled(site.HTTP{Log: true})
 		case proxy.HTTPS:
-			l.AcceptProxy, l.HTTP = anywhere, site.HTTP{Log: true}
+			l.AcceptProxy, l.HTTP = anywhere, sitetest.Filled(site.HTTP{Log: true})
 			l.TLS = &tls.ServerConfig{Certificates: []string{"web"}, ClientAuth: tls.RequireClientCert, ClientCA: chain}
 		case proxy.TCP, proxy.TLS:
 			l.AcceptProxy, l.Log = anywhere, true

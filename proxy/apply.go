@@ -59,7 +59,9 @@ type acceptor interface {
 //   - If an address cannot be bound, Apply returns a *BindError and changes
 //     nothing.
 //   - The sockets of addresses that are in both configurations stay open, even if
-//     the listener changes its name or protocol.
+//     the listener changes its name or protocol. If it changes its protocol, or
+//     begins to require certificates of its clients, its connections end as those
+//     of a removed listener do.
 //   - Servers that are in both configurations (same pool, name and address) keep
 //     their health and counters.
 //   - For each removed address, Apply accepts the connections that wait in the
@@ -178,6 +180,14 @@ func same[T any](a, b *T) bool {
 	return bytes.Equal(unsafe.Slice((*byte)(unsafe.Pointer(a)), size), unsafe.Slice((*byte)(unsafe.Pointer(b)), size))
 }
 
+// parts reports whether a listener that changes to next parts with the connections that it has: they speak
+// another protocol, and need the settings for it until they end, or their clients have shown no
+// certificate, which is required from now on.
+func (l *Listener) parts(next *Listener) bool {
+	requires := func(l *Listener) bool { return l.TLS != nil && l.TLS.ClientAuth == tls.RequireClientCert }
+	return l.Protocol != next.Protocol || requires(next) && !requires(l)
+}
+
 // prepare makes the bindings of config. It opens sockets for new addresses, and
 // makes acceptors for addresses that are new or have another listener or protocol
 // than before. It does not change what is served.
@@ -195,10 +205,15 @@ func (p *Proxy) prepare(config Config) (map[bindKey]*binding, error) {
 		}
 		return &BindError{Listener: l.Name, Address: l.Addresses[i], Err: err}
 	}
+	before := make(map[string]*Listener, len(p.state.config.Listeners))
+	for i := range p.state.config.Listeners {
+		before[p.state.config.Listeners[i].Name] = &p.state.config.Listeners[i]
+	}
 	for _, l := range config.Listeners {
 		owner := p.state.listeners[l.Name]
-		if owner == nil {
-			owner = listener.New(l.Name, &site.Site{HTTP: site.DefaultHTTP()})
+		if was := before[l.Name]; owner == nil || was != nil && was.parts(&l) {
+			owner = listener.New(l.Name, &site.Site{})
+			owner.Clients, owner.Denied = p.clients, &p.denied
 		}
 		for i := range l.Addresses {
 			key := keyOf(l, i)
@@ -246,11 +261,11 @@ func (p *Proxy) commit(config Config, made parts) {
 	for _, l := range config.Listeners {
 		owner := made.bindings[keyOf(l, 0)].owner
 		if d := made.drafts[l.Name]; d != nil {
-			owner.SetSite(d.site(p.state.pools, owner.Site()))
+			owner.SetSite(d.site(p.state.pools, owner.Site(), p.seed))
 			owner.Probed().SetSite(probedSite(owner.Site()))
 		}
-		if l.Others != (Others{}) {
-			owner.SetSite(p.withOthers(owner.Site(), l.Others, config, made.bindings))
+		if l.Others.any() {
+			owner.SetSite(p.withOthers(owner.Site(), &l, config, made.bindings))
 		}
 		owner.SetClosing(p.state.drain.begun)
 		p.state.listeners[l.Name] = owner
@@ -260,9 +275,18 @@ func (p *Proxy) commit(config Config, made parts) {
 		if r := owner.Site().Revoked; r != nil {
 			reloaded = append(reloaded, r)
 		}
+		for _, s := range firewalls(&l) {
+			reloaded = append(reloaded, s.Rules)
+		}
 	}
+	p.converse()
 	p.mu.Unlock()
+	p.pairs = p.nextPairs
+	for _, part := range p.pairs {
+		reloaded = append(reloaded, part)
+	}
 	p.files.Use(reloaded)
+	p.opts.Pairs.Forget(p.pairs)
 
 	// If a socket gets another owner, stop the old owner's acceptor before the
 	// new one starts. New connections wait in the kernel's queue meanwhile.
@@ -283,7 +307,7 @@ func (p *Proxy) commit(config Config, made parts) {
 		}
 	}
 	for name, l := range old.listeners {
-		if p.state.listeners[name] == nil {
+		if p.state.listeners[name] != l {
 			l.SetClosing(true)
 		}
 	}
@@ -344,13 +368,14 @@ func (p *Proxy) applyPools(config []Pool, made parts) map[string]*servedPool {
 			s.pool.Recall(p.opts.Learned[c.Name])
 			delete(p.opts.Learned, c.Name) // a later pool with this name must not use these values
 		}
-		spec := pool.Spec{Checked: c.Check != nil, Health: c.Health, FailOpen: !c.FailClosed, Balance: c.Balance, Limits: c.Limits, First: made.first[c.Name]}
+		spec := pool.Spec{Checked: c.Check != nil, Health: c.Health, FailOpen: !c.FailClosed, AllBackups: c.AllBackups, Balance: c.Balance, Limits: c.Limits, First: made.first[c.Name]}
 		for _, server := range c.Servers {
 			spec.Servers = append(spec.Servers, pool.ServerSpec(server))
 		}
 		s.pool.SetTerms(made.terms[c.Name])
 		s.update(spec)
 		s.pool.SetJar(made.jars[c.Name])
+		s.pool.KeepTLSSessions(c.TLSSessions, p.talk.Bell())
 		served[c.Name] = s
 	}
 	p.applyChecks(made.changed.Pools, served, made.probers)
@@ -365,6 +390,7 @@ func (p *Proxy) applyPools(config []Pool, made parts) map[string]*servedPool {
 func (p *Proxy) newPool(name string) *servedPool {
 	ctx, stop := context.WithCancel(context.Background())
 	s := &servedPool{pool: pool.New(name, p.log, p.changed), stop: stop, checks: make(map[*pool.Server]*sharedCheck)}
+	s.pool.Introduce(p.opts.Node, p.talk.Bell())
 	p.group.Go(func() { s.pool.Run(ctx) })
 	return s
 }

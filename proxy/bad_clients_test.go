@@ -84,9 +84,13 @@ type victim struct {
 	release chan struct{} // lets these requests go on
 	broken  chan error    // the errors of bodies that were cut short
 	writing atomic.Int64  // large responses that are under way
+	posts   atomic.Int64  // POST requests whose head has come
 }
 
 func (v *victim) serve(w http.ResponseWriter, r *http.Request) {
+	if r.Method == http.MethodPost {
+		v.posts.Add(1)
+	}
 	switch r.URL.Path {
 	case "/wait":
 		v.arrived <- r.URL.Path
@@ -306,7 +310,7 @@ func TestTheServerLearnsThatABodyIsCutShort(t *testing.T) {
 				s := besiege(t)
 				c := dial(t, s.address)
 				_, _ = io.WriteString(c, "POST / HTTP/1.1\r\nHost: x\r\n"+head)
-				proxytest.Eventually(t, "the request is under way", func() bool { return s.Status().InFlight == 1 })
+				proxytest.Eventually(t, "the server has the request", func() bool { return s.server.posts.Load() == 1 })
 				end(c)
 				select {
 				case err := <-s.server.broken:

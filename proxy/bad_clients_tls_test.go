@@ -176,7 +176,7 @@ func TestBadRecordsAfterTheHandshake(t *testing.T) {
 			if _, err := io.WriteString(c, "POST / HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n"); err != nil {
 				t.Fatal(err)
 			}
-			proxytest.Eventually(t, "the request is under way", func() bool { return s.Status().InFlight == 1 })
+			proxytest.Eventually(t, "the server has the request", func() bool { return s.server.posts.Load() == 1 })
 			spoil(tcp)
 			if err := <-s.server.broken; err == nil {
 				t.Error("the body looked complete to the server")

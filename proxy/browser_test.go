@@ -2,15 +2,11 @@ package proxy
 
 import (
 	"context"
-	"crypto/sha256"
 	"crypto/x509"
-	"encoding/base64"
 	"encoding/pem"
 	"fmt"
 	"maps"
 	"net/http"
-	"os"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -19,7 +15,7 @@ import (
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/chromedp"
 
-	"github.com/pharos-lb/pharos/proxy/proxytest"
+	"github.com/pharos-lb/pharos/lab/browser"
 	"github.com/pharos-lb/pharos/proxy/step"
 	"github.com/pharos-lb/pharos/proxy/step/cache"
 	"github.com/pharos-lb/pharos/proxy/step/compress"
@@ -29,40 +25,13 @@ import (
 // given for it.
 func chromium(t *testing.T, config Config, addresses map[string]string) context.Context {
 	t.Helper()
-	path := proxytest.Program(t, "chromium-headless-shell", "chromium-headless-shell")
 	block, _ := pem.Decode(config.Certificates[0].Chain)
 	certificate, err := x509.ParseCertificate(block.Bytes)
 	if err != nil {
 		t.Fatal(err)
 	}
-	rules := "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
-	for name, address := range addresses {
-		rules = "MAP " + name + " " + address + ", " + rules
-	}
-	key := sha256.Sum256(certificate.RawSubjectPublicKeyInfo)
-	options := append(slices.Clone(chromedp.DefaultExecAllocatorOptions[:]),
-		chromedp.ExecPath(path),
-		chromedp.Flag("host-resolver-rules", rules),
-		// Unlike a certificate whose errors are ignored, one with this key does not turn the
-		// browser's cache off.
-		chromedp.Flag("ignore-certificate-errors-spki-list", base64.StdEncoding.EncodeToString(key[:])),
-		chromedp.Flag("disable-component-update", true),
-		chromedp.Flag("no-proxy-server", true),
-		chromedp.WSURLReadTimeout(patience),
-	)
-	if os.Getuid() == 0 {
-		options = append(options, chromedp.NoSandbox) // it does not work for root, and only our own pages are loaded
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
-	t.Cleanup(cancel)
-	ctx, cancelBrowser := chromedp.NewExecAllocator(ctx, options...)
-	t.Cleanup(cancelBrowser)
-	ctx, cancelTab := chromedp.NewContext(ctx, chromedp.WithErrorf(t.Logf))
-	t.Cleanup(cancelTab)
-	if err := chromedp.Do(ctx); err != nil {
-		t.Fatal(err)
-	}
-	return ctx
+	// The limit is for the start of the browser and all of its pages together, on a machine that may be busy.
+	return browser.Start(t, certificate.RawSubjectPublicKeyInfo, addresses, 12*patience)
 }
 
 // surfer is a user with a tab and cookies of its own.
@@ -173,14 +142,14 @@ func TestABrowserReadsWhatIsCompressedAndStored(t *testing.T) {
 		}
 		addresses[name+".web.example"] = listening(start(t, config))
 	}
-	browser := chromium(t, config, addresses)
+	tabs := chromium(t, config, addresses)
 	for name := range codings {
 		t.Run(name, func(t *testing.T) {
 			mu.Lock()
 			clear(asked)
 			mu.Unlock()
 			for _, user := range []string{"alice", "bob"} {
-				s := newSurfer(t, browser)
+				s := newSurfer(t, tabs)
 				site := "https://" + name + ".web.example"
 				s.see(t, chromedp.Navigate(site+"/login?"+user))
 				for path, want := range map[string]string{"/all": long, "/private": page(user), "/vary": page(user)} {

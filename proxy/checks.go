@@ -121,7 +121,7 @@ func (p *Proxy) applyChecks(config []Pool, served map[string]*servedPool, made m
 		question := questionOf(c)
 		wanted := make(map[*pool.Server]bool)
 		for _, m := range s.pool.Members() {
-			wanted[m.Server] = c.Check != nil && m.State != health.Maintenance
+			wanted[m.Server] = c.Check != nil && !m.Unchecked && m.State != health.Maintenance
 		}
 		for server, running := range s.checks {
 			if !wanted[server] || running.key.question != question {

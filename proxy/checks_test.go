@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -49,7 +50,7 @@ func TestStatesOfServersAreCheckedAndShown(t *testing.T) {
 		Server{ID: "3", Name: "drains", Address: webServer(t, drains.ServeHTTP), Weight: 1, State: health.Draining},
 		Server{ID: "4", Name: "repaired", Address: webServer(t, repaired.ServeHTTP), Weight: 1, State: health.Maintenance})
 	config.Pools[0].Check = &check.Spec{Kind: check.KindHTTP, Path: "/first"}
-	config.Pools[0].Health = health.Config{Interval: 5 * time.Millisecond, Fall: 1}
+	config.Pools[0].Health = health.Config{Interval: 5 * time.Millisecond, Timeout: patience, Fall: 1}
 	p := start(t, config)
 	proxytest.Eventually(t, "the pool is checked", func() bool { st := p.Status().Pools[0]; return st.Checked && st.Tier == "primary" })
 	st := p.Status().Pools[0]
@@ -72,7 +73,7 @@ func TestStatesOfServersAreCheckedAndShown(t *testing.T) {
 
 	// The check changes. The results of the check before still count.
 	config.Pools[0].Check = &check.Spec{Kind: check.KindHTTP, Path: "/second"}
-	if err := p.Apply(t.Context(), config); err != nil {
+	if err := p.Apply(t.Context(), filled(config)); err != nil {
 		t.Fatal(err)
 	}
 	if st := p.Status().Pools[0]; !st.Checked || st.Healthy != 1 {
@@ -89,14 +90,14 @@ func TestStatesOfServersAreCheckedAndShown(t *testing.T) {
 	}
 
 	config.Pools[0].Servers = config.Pools[0].Servers[1:2]
-	if err := p.Apply(t.Context(), config); err != nil {
+	if err := p.Apply(t.Context(), filled(config)); err != nil {
 		t.Fatal(err)
 	}
 	if st := p.Status().Pools[0]; st.Tier != "fail-open" || st.Warning != "no server is healthy: failing open to all 1" {
 		t.Errorf("status of a pool whose only server is down: tier %s, warning %q", st.Tier, st.Warning)
 	}
 	config.Pools[0].FailClosed = true
-	if err := p.Apply(t.Context(), config); err != nil {
+	if err := p.Apply(t.Context(), filled(config)); err != nil {
 		t.Fatal(err)
 	}
 	if st := p.Status().Pools[0]; st.Tier != "none" || st.Warning != "no server may take work: requests are refused" {
@@ -113,7 +114,7 @@ func TestAPoolThatIsRemovedIsNotChecked(t *testing.T) {
 	proxytest.Eventually(t, "it is checked", func() bool { return server.count("/") > 0 })
 	other := oneListener(HTTP)
 	other.Pools[0].Name, other.Listeners[0].Pool = "other", "other"
-	if err := p.Apply(t.Context(), other); err != nil {
+	if err := p.Apply(t.Context(), filled(other)); err != nil {
 		t.Fatal(err)
 	}
 	p.checks.Wait() // returns only when no check runs any more
@@ -135,7 +136,7 @@ func TestChecksOverTLS(t *testing.T) {
 	config := oneListener(HTTP, Server{Name: "a", Address: netip.MustParseAddrPort(server.Listener.Addr().String()), Weight: 1})
 	pool := &config.Pools[0]
 	pool.Check = &check.Spec{Kind: check.KindHTTP}
-	pool.Health = health.Config{Interval: 5 * time.Millisecond, Fall: 1, Rise: 1}
+	pool.Health = health.Config{Interval: 5 * time.Millisecond, Timeout: patience, Fall: 1, Rise: 1}
 	p := start(t, config)
 	for _, tt := range []struct {
 		tls  *tls.ClientConfig
@@ -148,14 +149,43 @@ func TestChecksOverTLS(t *testing.T) {
 		{&tls.ClientConfig{ServerName: "web.example"}, "tls: certificate of an unknown authority"},
 	} {
 		pool.CheckTLS = tt.tls
-		if err := p.Apply(t.Context(), config); err != nil {
+		if err := p.Apply(t.Context(), filled(config)); err != nil {
 			t.Fatal(err)
 		}
 		proxytest.Eventually(t, fmt.Sprintf("%+v gives %q", tt.tls, tt.want), func() bool { return p.Status().Pools[0].Servers[0].LastReason == tt.want })
 	}
 
 	pool.CheckTLS = &tls.ClientConfig{Certificate: "gone"}
-	if err := p.Apply(t.Context(), config); err == nil || !strings.Contains(err.Error(), `there is no certificate "gone"`) {
+	if err := p.Apply(t.Context(), filled(config)); err == nil || !strings.Contains(err.Error(), `there is no certificate "gone"`) {
 		t.Errorf("a certificate that is not there: %v", err)
+	}
+}
+
+func TestBackupsThatAreNotChecked(t *testing.T) {
+	var servers []Server
+	for _, name := range []string{"main", "first", "second"} {
+		servers = append(servers, Server{Name: name, Address: proxytest.TCP(t, naming(name)), Weight: 1, Backup: name != "main", Unchecked: name != "main"})
+	}
+	config := oneListener(TCP, servers...)
+	config.Pools[0].FailClosed = true
+	config.Pools[0].Check = &check.Spec{Port: deadAddress(t).Port()} // no server could pass it
+	config.Pools[0].Health = health.Config{Interval: 10 * time.Millisecond, Timeout: patience, Fall: 1, Rise: 1}
+	p := start(t, config)
+	proxytest.Eventually(t, "the first check", func() bool { return p.Status().Pools[0].Checked })
+	for _, all := range []bool{false, true} {
+		config.Pools[0].AllBackups = all
+		if err := p.Apply(t.Context(), filled(config)); err != nil {
+			t.Fatal(err)
+		}
+		got := map[string]int{}
+		for range 4 {
+			got[ask(t, listening(p))]++
+		}
+		if want := map[bool]map[string]int{false: {"first": 4}, true: {"first": 2, "second": 2}}[all]; !maps.Equal(got, want) {
+			t.Errorf("with AllBackups %v, the answers are %v, want %v", all, got, want)
+		}
+	}
+	if s := p.Status().Pools[0].Servers[1]; !s.Healthy || !s.LastCheck.IsZero() {
+		t.Errorf("a server that is not checked has the status %+v", s)
 	}
 }

@@ -98,7 +98,7 @@ func (c *issuer) apply(p *Proxy, config Config, gone ...cryptotls.Certificate) {
 	c.t.Helper()
 	config.Listeners = []Listener{config.Listeners[0]}
 	config.Listeners[0].Revoked = revoked.Config{PEM: c.list(gone...)}
-	if err := p.Apply(c.t.Context(), config); err != nil {
+	if err := p.Apply(c.t.Context(), filled(config)); err != nil {
 		c.t.Fatal(err)
 	}
 }

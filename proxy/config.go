@@ -6,7 +6,9 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/pharos-lb/pharos/proxy/accesslog"
 	"github.com/pharos-lb/pharos/proxy/check"
+	"github.com/pharos-lb/pharos/proxy/meter"
 	"github.com/pharos-lb/pharos/proxy/policy/balance"
 	"github.com/pharos-lb/pharos/proxy/policy/health"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
@@ -16,6 +18,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/sources"
 	"github.com/pharos-lb/pharos/proxy/step"
 	"github.com/pharos-lb/pharos/proxy/tls"
+	"github.com/pharos-lb/pharos/proxy/tls/pairs"
 	"github.com/pharos-lb/pharos/proxy/tls/revoked"
 )
 
@@ -26,6 +29,9 @@ type Config struct {
 	Pools     []Pool     // names are unique
 
 	Certificates []tls.Certificate // for listeners and pools that name them
+	// CertificateFiles has those of the Certificates that are in files of the node, by name. Their Chain and Key
+	// are empty.
+	CertificateFiles map[string]pairs.Source
 	// TicketKeys are the cluster's keys for TLS session tickets. Without keys, no TLS
 	// session is resumed.
 	TicketKeys []tls.TicketKey
@@ -35,6 +41,14 @@ type Config struct {
 	// end of the list on every node before moving it to the front on any node. Signed
 	// and hidden cookies need at least one key.
 	CookieKeys []sticky.Key
+	// Challenges are answers for certificate authorities that check domains at this moment.
+	Challenges Challenges
+}
+
+// Challenges are answers for certificate authorities that check whether a domain is served here.
+type Challenges struct {
+	HTTP map[string]string // by token; listeners with Challenged give them
+	TLS  []tls.Challenge   // all listeners with TLS give them
 }
 
 // Protocol is the protocol that a listener speaks with its clients.
@@ -71,6 +85,8 @@ type Listener struct {
 	// Log writes each connection or flow to the access log when it ends. TCP, TLS and
 	// UDP only; for HTTP, set HTTP.Log.
 	Log bool
+	// LogFormat is how the lines are written, likewise.
+	LogFormat *accesslog.Format
 
 	Routes []Route // HTTP and HTTPS only
 	// RoutesListed says that the first route that matches a request applies, and not the most
@@ -79,7 +95,10 @@ type Listener struct {
 	// Steps process each request before a route is selected. Unrouted process the
 	// requests that match no route, before they go to Pool. HTTP and HTTPS only.
 	Steps, Unrouted []step.Step
-	HTTP            site.HTTP // HTTP and HTTPS only; zero fields take the default. The proxy sets Secure
+	HTTP            site.HTTP // HTTP and HTTPS only. The proxy sets Secure
+	// Challenged has the listener answer Challenges.HTTP, before all else that it does with requests. HTTP
+	// only.
+	Challenged bool
 	// Clients limits what one client may do; nil means no limit. For TCP, TLS and
 	// UDP, a connection or flow counts as a request, and clients are distinguished
 	// only by address.
@@ -107,7 +126,20 @@ type Listener struct {
 // Others has the names of listeners in the same Config for clients that begin with TLS, with an
 // HTTP request, or with something else. Clients that say nothing for a second, since they wait
 // for the server, are among the last. Clients for whom a name is empty stay with their listener.
-type Others struct{ TLS, HTTP, TCP string }
+type Others struct {
+	TLS, HTTP, TCP string
+	// ServerNames take clients of TLS by the name that they ask for, which is looked up as that of a ServerName is.
+	// The listener's own ServerNames are looked up with them. TLS is for all other names.
+	ServerNames []OtherName
+}
+
+// OtherName assigns TLS server names to a listener.
+type OtherName struct {
+	Names    []string
+	Listener string
+}
+
+func (o Others) any() bool { return o.names() != [3]string{} || len(o.ServerNames) > 0 }
 
 func (o Others) names() [3]string {
 	return [3]string{speaksTLS: o.TLS, speaksHTTP: o.HTTP, speaksElse: o.TCP}
@@ -134,6 +166,15 @@ type Route struct {
 	// RetryOn are the statuses for which a request goes to another server, if it can be sent
 	// again and the pool's retry budget allows it.
 	RetryOn []int
+	// ErrorPools are asked in place of the targets, by the status that a client would get.
+	ErrorPools []ErrorPool
+}
+
+// ErrorPool is a pool that is asked for some statuses.
+type ErrorPool struct {
+	Status []int
+	Pool   string
+	Path   string // that is asked for in place of the request's; empty: the same
 }
 
 // Mirror sends copies of requests to another pool and discards its answers.
@@ -165,10 +206,14 @@ type Pool struct {
 	// the pool then tries all servers except those that are draining or under
 	// maintenance.
 	FailClosed bool
+	// AllBackups spreads the work over all usable backups, where otherwise the first one has it all.
+	AllBackups bool
 	// Persistence uses a cookie to send an HTTP client to the same server each time,
 	// as long as that server is healthy and not under maintenance. nil turns this
 	// off.
 	Persistence *sticky.Config
+	// TLSSessions is the number of TLS sessions whose server the pool remembers; 0: none. Only listeners that forward TLS use it.
+	TLSSessions int
 	Servers     []Server
 
 	// TLS configures TLS to the servers; nil means that connections are not
@@ -194,6 +239,7 @@ type Server struct {
 	Host        string // the host name that has this address; TLS and HTTP checks name it if nothing else is configured. Empty: the address
 	Weight      int    // 0 to 256; a server with weight 0 gets no new requests
 	Backup      bool
+	Unchecked   bool // the pool's check leaves it out, and it counts as healthy
 	State       health.Admin
 	Created     time.Time // zero: not known
 	MaxInFlight int       // limit of concurrent requests or connections from this node; 0: no limit
@@ -209,8 +255,13 @@ type Status struct {
 	Connections int      // client connections open now, on all listeners
 	InFlight    int      // HTTP requests, TCP connections and UDP flows being served now
 	Warnings    []string // for example, certificates that expire soon
-	Datagrams   DatagramStatus
+	// Certificates has the ends of all that clients can trust.
+	Certificates []CertificateStatus
+	Datagrams    DatagramStatus
 }
+
+// CertificateStatus says until when a certificate is valid.
+type CertificateStatus = tls.End
 
 // DatagramStatus counts the datagrams of all UDP listeners since start.
 type DatagramStatus struct {
@@ -274,7 +325,9 @@ type ServerStatus struct {
 	EjectedUntil    time.Time // zero: the server is not ejected
 	Created         time.Time // zero: not known
 	InFlight        int
-	Connections     uint64 // requests or connections sent to it since start
+	Connections     uint64                // requests or connections sent to it since start
+	Responses       [meter.Classes]uint64 // what came of requests, by class of the status; 0: there was no response
+	Traffic         *meter.Light          // what was measured since start; it counts on
 }
 
 // DrainReport is the result of a drain.

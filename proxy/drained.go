@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -38,6 +39,10 @@ func (s *servedPool) update(spec pool.Spec) {
 	if !spec.Checked {
 		clear(d.servers) // no answer would end their drain
 	}
+	// A server that is no longer checked gives no answer either.
+	maps.DeleteFunc(d.servers, func(server *pool.Server, _ bool) bool {
+		return slices.ContainsFunc(spec.Servers, func(s pool.ServerSpec) bool { return s.Unchecked && s.Name == server.Name })
+	})
 	laid := d.lay(spec)
 	d.mu.Unlock()
 	s.pool.Update(laid)

@@ -34,6 +34,11 @@ func (c Config) Faults() []*policy.Fault {
 			err = l.Revoked.Validate(l.TLS.ClientCA)
 		}
 		note(err, "listeners[%d].tls", i)
+		for _, s := range firewalls(&l) {
+			if err := s.Terms.Validate(); err != nil {
+				all = append(all, faultsOf(fmt.Sprintf("listeners[%d].%s", i, s.Field), err)...)
+			}
+		}
 		if err == nil {
 			_, err = newDraft(l, held)
 			note(err, "listeners[%d]", i)

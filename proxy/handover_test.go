@@ -53,7 +53,7 @@ func succeed(t *testing.T, p *Proxy, config Config) (next *Proxy, end func()) {
 	if err := next.Inherit(t.Context(), sockets); err != nil {
 		t.Fatal(err)
 	}
-	if err := next.Apply(t.Context(), config); err != nil {
+	if err := next.Apply(t.Context(), filled(config)); err != nil {
 		t.Fatal(err)
 	}
 	return next, end
@@ -111,7 +111,7 @@ func TestSuccessorsTakeOverUnderLoadWithoutAFailure(t *testing.T) {
 			config := tt.config
 			config.Listeners[0].Addresses[0] = freeport.Local(t)
 			p, end := unstarted(t)
-			if err := p.Apply(t.Context(), config); err != nil {
+			if err := p.Apply(t.Context(), filled(config)); err != nil {
 				t.Fatal(err)
 			}
 			stop, answered := load(t, config.Listeners[0].Addresses[0].String(), 9, tt.client)
@@ -140,7 +140,7 @@ func TestWhatWaitsInTheQueueIsTakenByTheSuccessor(t *testing.T) {
 	config := oneListener(TCP, Server{Name: "a", Address: s, Weight: 1})
 	config.Listeners[0].Addresses[0] = freeport.Local(t)
 	p, end := unstarted(t)
-	if err := p.Apply(t.Context(), config); err != nil {
+	if err := p.Apply(t.Context(), filled(config)); err != nil {
 		t.Fatal(err)
 	}
 	sockets, err := p.Sockets()
@@ -154,7 +154,7 @@ func TestWhatWaitsInTheQueueIsTakenByTheSuccessor(t *testing.T) {
 	if err := next.Inherit(t.Context(), sockets); err != nil {
 		t.Fatal(err)
 	}
-	if err := next.Apply(t.Context(), config); err != nil {
+	if err := next.Apply(t.Context(), filled(config)); err != nil {
 		t.Fatal(err)
 	}
 	if b, err := io.ReadAll(waiting); err != nil || string(b) != "a" {
@@ -168,7 +168,7 @@ func TestEstablishedConnectionsEndWithTheOldOne(t *testing.T) {
 	config.Listeners[0].Addresses[0] = freeport.Local(t)
 	address := config.Listeners[0].Addresses[0].String()
 	p, _ := unstarted(t)
-	if err := p.Apply(t.Context(), config); err != nil {
+	if err := p.Apply(t.Context(), filled(config)); err != nil {
 		t.Fatal(err)
 	}
 	kept, cut := dial(t, address), dial(t, address)
@@ -199,7 +199,7 @@ func TestInheritClosesWhatIsNotUsedAndRefusesWhatIsNotASocket(t *testing.T) {
 	config := oneListener(TCP, s)
 	config.Listeners[0].Addresses = []netip.AddrPort{freeport.Local(t), freeport.Local(t)}
 	p, end := unstarted(t)
-	if err := p.Apply(t.Context(), config); err != nil {
+	if err := p.Apply(t.Context(), filled(config)); err != nil {
 		t.Fatal(err)
 	}
 	gone := config.Listeners[0].Addresses[1].String()
@@ -265,7 +265,7 @@ func TestUDPSocketsAreHandedOver(t *testing.T) {
 	config.Listeners[0].Addresses[0] = freeport.Local(t)
 	config.Listeners[0].Idle = 200 * time.Millisecond
 	p, end := unstarted(t)
-	if err := p.Apply(t.Context(), config); err != nil {
+	if err := p.Apply(t.Context(), filled(config)); err != nil {
 		t.Fatal(err)
 	}
 	c := flowTo(t, config.Listeners[0].Addresses[0].String())

@@ -565,7 +565,7 @@ func TestHTTPNothingFailsWhileTheConfigurationChanges(t *testing.T) {
 		if i%7 == 0 {
 			next.Listeners[0].Name = "renamed"
 		}
-		if err := p.Apply(ctx, next); err != nil {
+		if err := p.Apply(ctx, filled(next)); err != nil {
 			t.Fatal(err)
 		}
 		proxytest.Eventually(t, "requests go on", func() bool { return done.Load() > before+5 || failed.Load() > 0 })

@@ -156,7 +156,7 @@ func TestCertificateIsSwappedUnderConnections(t *testing.T) {
 	old := dial(trusting(config))
 	renewed := config
 	renewed.Certificates = []tls.Certificate{selfSigned(t, "web", "web.example", 10*24*time.Hour)}
-	if err := p.Apply(t.Context(), renewed); err != nil {
+	if err := p.Apply(t.Context(), filled(renewed)); err != nil {
 		t.Fatal(err)
 	}
 	dial(trusting(renewed))
@@ -175,7 +175,7 @@ func TestABadCertificateChangesNothing(t *testing.T) {
 	bad := config
 	bad.Certificates = []tls.Certificate{config.Certificates[0]}
 	bad.Certificates[0].Key = nil
-	err := p.Apply(t.Context(), bad)
+	err := p.Apply(t.Context(), filled(bad))
 	if err == nil || !strings.Contains(err.Error(), "certificates[0]") {
 		t.Fatalf("error %v, want one of certificates[0]", err)
 	}

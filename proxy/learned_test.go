@@ -24,7 +24,7 @@ func TestAPoolBeginsWithWhatWasLearned(t *testing.T) {
 	if err := p.Apply(t.Context(), Config{}); err != nil {
 		t.Fatal(err)
 	}
-	if err := p.Apply(t.Context(), config); err != nil {
+	if err := p.Apply(t.Context(), filled(config)); err != nil {
 		t.Fatal(err)
 	}
 	if l := limit(); l != 1000 {

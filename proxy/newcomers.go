@@ -53,7 +53,7 @@ func (p *Proxy) checkNewcomers(ctx context.Context, config []Pool, probers map[s
 				continue // applyChecks logs the error
 			}
 			awaited++
-			task.Timeout = c.Health.WithDefaults().Timeout
+			task.Timeout = c.Health.Timeout
 			task.Report = func(r check.Result) check.Next {
 				select {
 				case results <- result{c.Name, s.Name, r}:
@@ -88,7 +88,7 @@ func (p *Proxy) newcomers(c Pool) []Server {
 			return m.ID == s.ID && m.Name == s.Name && m.Host == s.Host && m.Address == s.Address
 		})
 		switch {
-		case s.State == health.Maintenance:
+		case s.State == health.Maintenance, s.Unchecked:
 		case i < 0:
 			all = append(all, s)
 		case s.State == health.InService && members[i].State == health.InService && members[i].Health().Healthy:

@@ -48,7 +48,7 @@ func TestTheServersBeforeServeUntilTheNewOnesAreChecked(t *testing.T) {
 			next.Listeners[0].Addresses = config.Listeners[0].Addresses
 			move(&next)
 			applied := make(chan error, 1)
-			go func() { applied <- p.Apply(t.Context(), next) }()
+			go func() { applied <- p.Apply(t.Context(), filled(next)) }()
 			<-asked
 			if !says("blue") {
 				t.Error("while the new server is checked, the one before does not serve")
@@ -71,7 +71,7 @@ func TestEqualChecksOfAServerAreMadeOnce(t *testing.T) {
 	address := webServer(t, server.ServeHTTP)
 	config := oneListener(HTTP, Server{Name: "a", Address: address, Weight: 1})
 	config.Pools[0].Check = &check.Spec{Kind: check.KindHTTP}
-	config.Pools[0].Health = health.Config{Interval: 5 * time.Millisecond}
+	config.Pools[0].Health = health.Config{Interval: 5 * time.Millisecond, Timeout: patience}
 	for _, name := range []string{"b", "c", "d"} {
 		other := config.Pools[0]
 		other.Name = name
@@ -97,7 +97,7 @@ func TestEqualChecksOfAServerAreMadeOnce(t *testing.T) {
 	}
 	config.Pools[1].Check = &check.Spec{Kind: check.KindHTTP, Path: "/other"}
 	config.Pools = config.Pools[:3]
-	if err := p.Apply(t.Context(), config); err != nil {
+	if err := p.Apply(t.Context(), filled(config)); err != nil {
 		t.Fatal(err)
 	}
 	proxytest.Eventually(t, "the other question is asked", func() bool { return server.count("/other") > 0 })
@@ -106,7 +106,7 @@ func TestEqualChecksOfAServerAreMadeOnce(t *testing.T) {
 	}
 	config.Pools = config.Pools[1:2]
 	config.Listeners[0].Pool = "b"
-	if err := p.Apply(t.Context(), config); err != nil {
+	if err := p.Apply(t.Context(), filled(config)); err != nil {
 		t.Fatal(err)
 	}
 	if n := made(); n != 1 {

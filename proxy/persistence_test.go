@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/cookiejar"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/check"
+	"github.com/pharos-lb/pharos/proxy/policy/balance"
 	"github.com/pharos-lb/pharos/proxy/policy/health"
 	"github.com/pharos-lb/pharos/proxy/policy/sticky"
 	"github.com/pharos-lb/pharos/proxy/proxytest"
@@ -96,7 +98,7 @@ func with(c Config, change map[string]func(*Server)) Config {
 
 func mustApply(t *testing.T, p *Proxy, c Config) {
 	t.Helper()
-	if err := p.Apply(t.Context(), c); err != nil {
+	if err := p.Apply(t.Context(), filled(c)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -190,7 +192,12 @@ func TestADeadServerHandsItsSessionsOver(t *testing.T) {
 	p := start(t, config)
 	healthy := func(n int) {
 		t.Helper()
-		proxytest.Eventually(t, fmt.Sprintf("%d servers are healthy", n), func() bool { return p.Status().Pools[0].Healthy == n })
+		// The pool changes its choice of servers a moment after their health has changed.
+		proxytest.Eventually(t, fmt.Sprintf("%d servers are healthy, and only these get requests", n), func() bool {
+			pool := p.Status().Pools[0]
+			lags := slices.ContainsFunc(pool.Servers, func(s ServerStatus) bool { return s.Healthy != (s.EffectiveWeight > 0) })
+			return pool.Healthy == n && pool.Tier == balance.Primary && !lags
+		})
 	}
 	healthy(3)
 	clients := visitors(t, 6)

@@ -107,17 +107,16 @@ func (p *Proxy) Beat(within time.Duration) (owed time.Duration, silent bool) {
 }
 
 // Waiting returns the addresses at which connections or datagrams wait for the proxy. If all is
-// well, they do not wait for long. It costs one system call for each address.
-func (p *Proxy) Waiting() (at []netip.AddrPort) {
+// well, they do not wait for long.
+func (p *Proxy) Waiting() []netip.AddrPort {
 	p.mu.RLock()
 	bindings := p.state.bindings
 	p.mu.RUnlock()
+	sockets := make([]*listener.Socket, 0, len(bindings))
 	for _, b := range bindings {
-		if b.socket.Waiting() {
-			at = append(at, b.socket.Address())
-		}
+		sockets = append(sockets, b.socket)
 	}
-	return at
+	return listener.Waiting(sockets)
 }
 
 // probedSite returns a site that answers every request itself, with the HTTP and

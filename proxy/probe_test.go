@@ -27,6 +27,9 @@ func TestALoopThatHangsOwesAnAnswer(t *testing.T) {
 		<-hangs
 		told := 0
 		proxytest.Eventually(t, "a loop owes an answer for 50 ms", func() bool {
+			if (*p.probes.loops.Load())[0].asked.Load() != 0 {
+				return false // on a busy machine, the loop that does not hang could count as silent too
+			}
 			owed, silent := p.Beat(20 * time.Millisecond)
 			if silent {
 				told++

@@ -11,13 +11,18 @@ import (
 
 	"github.com/pharos-lb/pharos/proxy/accesslog"
 	"github.com/pharos-lb/pharos/proxy/check"
+	"github.com/pharos-lb/pharos/proxy/crowd"
 	"github.com/pharos-lb/pharos/proxy/l4"
 	"github.com/pharos-lb/pharos/proxy/l7"
 	"github.com/pharos-lb/pharos/proxy/l7/engine/choice"
 	"github.com/pharos-lb/pharos/proxy/listener"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/reload"
+	"github.com/pharos-lb/pharos/proxy/sources"
+	"github.com/pharos-lb/pharos/proxy/step"
+	"github.com/pharos-lb/pharos/proxy/tally"
 	"github.com/pharos-lb/pharos/proxy/tls"
+	"github.com/pharos-lb/pharos/proxy/tls/pairs"
 )
 
 // Options are the settings of a Proxy that do not change while it runs. Fields left
@@ -41,6 +46,9 @@ type Options struct {
 	// they are known after a start even if a file has become unreadable. Empty: there are
 	// no copies.
 	ListDir string
+
+	// Pairs is where copies of certificates from files are kept, for the same purpose; nil: there are none.
+	Pairs *pairs.Copies
 
 	// Learned has the initial values of adaptive limits by pool. They are the result
 	// of Proxy.Learned in the previous process. The proxy takes ownership of the map.
@@ -75,8 +83,13 @@ type Proxy struct {
 	unsorted atomic.Int64
 
 	certificates *tls.Store
-	nonces       nonces // of cookies
-	files        *reload.Keeper
+	challenged   []tls.Challenge // those that certificates has; guarded by turn
+	answers      step.Challenges
+	// pairs has the certificates from files, and nextPairs those of the configuration that is being applied.
+	// Both are guarded by turn.
+	pairs, nextPairs []*pairs.Part
+	nonces           nonces // of cookies
+	files            *reload.Keeper
 
 	changes chan struct{}
 	started chan struct{} // closed when Run has finished its setup
@@ -93,6 +106,13 @@ type Proxy struct {
 	shared map[checkKey]*sharedCheck // the running checks; guarded by mu and turn
 
 	programs programs
+
+	clients *tally.Clients
+	denied  sources.Denied
+
+	talk  *crowd.Talk
+	seed  *shed.Seed // of the keys of clients
+	crowd shed.Crowd // guarded by mu
 
 	// inherited contains the listening sockets from the previous process that Apply
 	// has not used yet. Guarded by turn.
@@ -125,10 +145,12 @@ func New(opts Options) (*Proxy, error) {
 		checks: check.NewRunner(0), shared: make(map[checkKey]*sharedCheck),
 		certificates: tls.NewStore(nil),
 		files:        reload.NewKeeper(log, opts.ListDir),
-		changes:      make(chan struct{}, 1),
-		started:      make(chan struct{}),
-		stopped:      make(chan struct{}),
-		turn:         make(chan struct{}, 1),
+		clients:      tally.NewClients(),
+		talk:         crowd.NewTalk(opts.Node), seed: shed.NewSeed(),
+		changes: make(chan struct{}, 1),
+		started: make(chan struct{}),
+		stopped: make(chan struct{}),
+		turn:    make(chan struct{}, 1),
 		state: state{
 			listeners: make(map[string]*listener.Listener),
 			bindings:  make(map[bindKey]*binding),
@@ -162,7 +184,7 @@ func (p *Proxy) Run(ctx context.Context) error {
 		written := make(chan struct{})
 		go func() {
 			defer close(written)
-			l.Run(stopLog, func(err error) { p.log.Error("problem with the access log", "error", err) })
+			l.Run(stopLog, p.log)
 		}()
 		// Stop the log only after the event loops have ended and have handed over
 		// their last lines.

@@ -60,7 +60,7 @@ func startWith(t *testing.T, opts Options, config Config) *Proxy {
 		running.Delete(t)
 		proxytest.Eventually(t, "descriptors closed", func() bool { return descriptors(t) <= before })
 	})
-	if err := p.Apply(t.Context(), config); err != nil {
+	if err := p.Apply(t.Context(), filled(config)); err != nil {
 		t.Fatal(err)
 	}
 	return p
@@ -221,7 +221,7 @@ func TestApplyWithATakenPortChangesNothing(t *testing.T) {
 		Listener{Name: "free", Addresses: []netip.AddrPort{anyPort}, Protocol: TCP, Pool: "web"},
 		Listener{Name: "second", Addresses: []netip.AddrPort{taken.Addr().(*net.TCPAddr).AddrPort()}, Protocol: TCP, Pool: "web"})
 	sockets := descriptors(t)
-	err = p.Apply(t.Context(), next)
+	err = p.Apply(t.Context(), filled(next))
 	var bind *BindError
 	if !errors.As(err, &bind) || bind.Listener != "second" || !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(), "port taken") {
 		t.Fatalf("Apply = %v, want a BindError of listener second that says port taken", err)
@@ -264,7 +264,7 @@ func TestApplySwapsPoolsAndKeepsConnectionsAndSockets(t *testing.T) {
 		Listeners: []Listener{{Name: "renamed", Addresses: []netip.AddrPort{fixed}, Protocol: TCP, Pool: "new"}},
 		Pools:     []Pool{{Name: "new", Servers: []Server{{Name: "b", Address: proxytest.TCP(t, naming("b")), Weight: 1}}}},
 	}
-	if err := p.Apply(t.Context(), next); err != nil {
+	if err := p.Apply(t.Context(), filled(next)); err != nil {
 		t.Fatal(err)
 	}
 	if got := ask(t, fixed.String()); got != "b" {
@@ -323,7 +323,7 @@ func TestDrainOfTCP(t *testing.T) {
 		t.Errorf("the cut connection reads %v, want a reset", err)
 	}
 	// After a drain, Apply makes the proxy serve again.
-	if err := p.Apply(t.Context(), oneListener(TCP, Server{Name: "echo", Address: echo, Weight: 1})); err != nil {
+	if err := p.Apply(t.Context(), filled(oneListener(TCP, Server{Name: "echo", Address: echo, Weight: 1}))); err != nil {
 		t.Fatal(err)
 	}
 	roundTrip(t, dial(t, listening(p)))
@@ -334,7 +334,7 @@ func TestChecksTakeADeadServerOutAndBack(t *testing.T) {
 		Server{Name: "a", Address: proxytest.TCP(t, naming("a")), Weight: 1},
 		Server{Name: "b", Address: freeport.Local(t), Weight: 1})
 	config.Pools[0].Check = &check.Spec{}
-	config.Pools[0].Health = health.Config{Interval: 10 * time.Millisecond, Fall: 2, Rise: 2}
+	config.Pools[0].Health = health.Config{Interval: 10 * time.Millisecond, Timeout: patience, Fall: 2, Rise: 2}
 	p := start(t, config)
 	proxytest.Eventually(t, "both checked", func() bool {
 		pool := p.Status().Pools[0]

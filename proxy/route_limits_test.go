@@ -1,9 +1,11 @@
 package proxy
 
 import (
+	"io"
 	"net/http"
 	"testing"
 
+	"github.com/pharos-lb/pharos/proxy/clock"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/step"
@@ -12,12 +14,12 @@ import (
 // The access log also says who was refused by a limit.
 func TestALimitComesAfterTheFieldsOfTheLog(t *testing.T) {
 	rule := site.Rule{Steps: []step.Step{&step.Redirect{}, &step.LogFields{}, &step.Respond{}}}
-	limit(&rule, []shed.ClientConfig{{Rate: 1}}, &site.Site{})
+	limit(&rule, []shed.ClientConfig{{Rate: 1}}, &site.Site{}, shed.NewSeed())
 	if _, isLimit := rule.Steps[2].(*step.RouteLimit); !isLimit || len(rule.Steps) != 4 {
 		t.Errorf("the steps are %T", rule.Steps)
 	}
 	rule = site.Rule{Steps: []step.Step{&step.Respond{}}}
-	limit(&rule, []shed.ClientConfig{{Rate: 1}}, &site.Site{})
+	limit(&rule, []shed.ClientConfig{{Rate: 1}}, &site.Site{}, shed.NewSeed())
 	if _, isLimit := rule.Steps[0].(*step.RouteLimit); !isLimit {
 		t.Errorf("without such fields, the steps are %T", rule.Steps)
 	}
@@ -41,10 +43,53 @@ func TestARoutesLimitOutlivesAChange(t *testing.T) {
 	}
 	config.Listeners[0].Routes = append([]Route{{Name: "other", Targets: []Target{{Pool: config.Pools[0].Name}}}}, config.Listeners[0].Routes...)
 	config.Listeners[0].Routes[0].Match.Path = "/other"
-	if err := p.Apply(t.Context(), config); err != nil {
+	if err := p.Apply(t.Context(), filled(config)); err != nil {
 		t.Fatal(err)
 	}
 	if first, second := get(), get(); first != 200 || second != 429 {
 		t.Errorf("the second and third request got %d and %d, want 200 and 429", first, second)
+	}
+}
+
+// tell passes the news of one proxy to another.
+func tell(t *testing.T, from, to *Proxy) {
+	t.Helper()
+	messages, _ := from.Talk().Tell(clock.Now())
+	for _, m := range messages {
+		if err := to.Talk().Hear(m, clock.Now()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// The other nodes hear of a client's failures, as they do of its requests.
+func TestFailuresCountOnAllNodes(t *testing.T) {
+	config := oneListener(HTTP, Server{Name: "a", Address: webServer(t, http.NotFoundHandler().ServeHTTP), Weight: 1})
+	config.Listeners[0].Routes = []Route{{
+		Name: "r", Targets: []Target{{Pool: config.Pools[0].Name}}, Limits: []shed.ClientConfig{{Rate: 0.001, Burst: 3, Statuses: []int{404}}},
+	}}
+	first, second := startWith(t, Options{Node: "n1"}, config), startWith(t, Options{Node: "n2"}, config)
+	client := &http.Client{Timeout: patience}
+	defer client.CloseIdleConnections()
+	get := func(p *Proxy) int {
+		res, err := client.Get("http://" + listening(p) + "/")
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _ = io.Copy(io.Discard, res.Body) // so the next request has the same connection, and comes after the end of this one
+		_ = res.Body.Close()
+		return res.StatusCode
+	}
+	for _, p := range []*Proxy{first, second} {
+		p.Share(Crowd{Crowd: shed.Crowd{Nodes: 2}, Seed: [16]byte{1, 2, 3, 4, 5, 6, 7, 8, 9}})
+	}
+	for i, want := range []int{404, 404, 404, 429} {
+		if got := get(first); got != want {
+			t.Fatalf("request %d got %d, want %d", i, got, want)
+		}
+	}
+	tell(t, first, second)
+	if got := get(second); got != 429 {
+		t.Errorf("the other node answers %d", got)
 	}
 }

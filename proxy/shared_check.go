@@ -38,7 +38,7 @@ func questionOf(c Pool) question {
 	if c.Check == nil {
 		return question{}
 	}
-	h := c.Health.WithDefaults()
+	h := c.Health
 	spec := *c.Check
 	spec.TLS = nil // it is derived from the other fields
 	q := struct {
@@ -75,7 +75,7 @@ type sharedCheck struct {
 }
 
 func (p *Proxy) newSharedCheck(key checkKey, asks check.Task, of Pool) *sharedCheck {
-	c := &sharedCheck{key: key, asks: asks, kind: of.Check.Kind, terms: of.Health.WithDefaults(), members: make(map[*pool.Server]*servedPool)}
+	c := &sharedCheck{key: key, asks: asks, kind: of.Check.Kind, terms: of.Health, members: make(map[*pool.Server]*servedPool)}
 	if of.Check.CutOnDown {
 		c.cut = p.cut
 	}

@@ -3,14 +3,16 @@ package proxy
 import (
 	cryptotls "crypto/tls"
 	"fmt"
-	"hash/maphash"
 	"slices"
 
+	"github.com/pharos-lb/pharos/proxy/meter"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/sources"
 	"github.com/pharos-lb/pharos/proxy/step"
+	"github.com/pharos-lb/pharos/proxy/step/trace"
+	"github.com/pharos-lb/pharos/proxy/step/waf"
 	"github.com/pharos-lb/pharos/proxy/tls"
 	"github.com/pharos-lb/pharos/proxy/tls/revoked"
 )
@@ -20,10 +22,13 @@ import (
 type draft struct {
 	listener Listener
 	table    *route.Table
+	facts    *route.Facts   // of the table's rules
 	splits   []*route.Split // by route; nil if the route has at most one target
 	tls      *cryptotls.Config
-	sources  *sources.Filter // set by drafts; nil: all clients are served
-	revoked  *revoked.Lists  // set by drafts; nil: no certificate of a client is revoked
+	sources  *sources.Filter  // set by drafts; nil: all clients are served
+	revoked  *revoked.Lists   // set by drafts; nil: no certificate of a client is revoked
+	answers  *step.Challenges // set by drafts; nil: no authority is answered
+	denied   *sources.Denied  // set by drafts; nil: all clients are known by their connections
 }
 
 // newDraft compiles the routes of l and its TLS configuration, using the
@@ -52,6 +57,7 @@ func newDraft(l Listener, held *tls.Store) (*draft, error) {
 			d.splits[i] = split
 		}
 	}
+	d.facts = route.FactsOf(rules)
 	compile := route.Compile
 	if l.RoutesListed {
 		compile = route.CompileListed
@@ -81,15 +87,15 @@ func serverTLS(l Listener, held *tls.Store) (*cryptotls.Config, error) {
 // site completes the draft with its pools, which must exist. If possible, it
 // keeps the client limiter of the previous site, so that the clients' present
 // usage still counts.
-func (d *draft) site(pools map[string]*servedPool, before *site.Site) *site.Site {
+func (d *draft) site(pools map[string]*servedPool, before *site.Site, seed *shed.Seed) *site.Site {
 	s := &site.Site{
-		Table: d.table, TLS: d.tls, HTTP: httpTerms(d.listener.HTTP), AcceptProxy: d.listener.AcceptProxy,
+		Table: d.table, Facts: d.facts, TLS: d.tls, HTTP: d.listener.HTTP, AcceptProxy: d.listener.AcceptProxy,
 		Steps: d.listener.Steps, Unrouted: d.listener.Unrouted,
 	}
 	s.HTTP.Secure = d.tls != nil
 	if c := d.listener.Clients; c != nil {
 		if s.Clients = before.Clients; s.Clients == nil || !s.Clients.Retune(*c) {
-			s.Clients = shed.NewClientLimiter(*c, maphash.MakeSeed())
+			s.Clients = shed.NewClientLimiter(*c, seed)
 		}
 		if c.Rate > 0 {
 			s.Steps = append([]step.Step{&step.ClientRate{Clients: s.Clients}}, s.Steps...)
@@ -103,19 +109,37 @@ func (d *draft) site(pools map[string]*servedPool, before *site.Site) *site.Site
 		s.Sources = d.sources
 		s.Steps = append([]step.Step{d.sources}, s.Steps...)
 	}
+	if d.denied != nil {
+		s.Steps = append([]step.Step{d.denied}, s.Steps...)
+	}
+	if d.answers != nil {
+		s.Steps = append([]step.Step{d.answers}, s.Steps...)
+	}
 	if !d.listener.Protocol.web() {
 		s.Stream = stream(&d.listener, pools)
 	}
 	if d.listener.Pool != "" {
 		s.Pool = pools[d.listener.Pool].pool
 	}
+	traffic := meters(before)
 	for i, r := range d.listener.Routes {
-		rule := site.Rule{Name: r.Name, Match: r.Match, Steps: r.Steps, Split: d.splits[i], RetryOn: r.RetryOn}
+		rule := site.Rule{Name: r.Name, Match: r.Match, Traffic: traffic[r.Name], Steps: r.Steps, Split: d.splits[i], RetryOn: r.RetryOn}
+		if rule.Traffic == nil {
+			rule.Traffic = new(meter.Meter)
+		}
 		if len(r.Limits) > 0 {
-			limit(&rule, r.Limits, before)
+			limit(&rule, r.Limits, before, seed)
 		}
 		if m := r.Mirror; m != nil {
 			rule.Mirror = &site.Mirror{Pool: pools[m.Pool].pool, Percent: m.Percent}
+		}
+		for _, e := range r.ErrorPools {
+			if rule.ErrorPools == nil {
+				rule.ErrorPools = map[int]site.ErrorPool{}
+			}
+			for _, status := range e.Status {
+				rule.ErrorPools[status] = site.ErrorPool{Pool: pools[e.Pool].pool, Path: e.Path}
+			}
 		}
 		for _, t := range r.Targets {
 			rule.Targets = append(rule.Targets, pools[t.Pool].pool)
@@ -125,9 +149,18 @@ func (d *draft) site(pools map[string]*servedPool, before *site.Site) *site.Site
 	return s
 }
 
-// limit puts the limits of a route before its steps, but for the one that adds to the access log. If possible, it keeps the limiters of the
+// meters returns what measures the requests of each route of a site.
+func meters(s *site.Site) map[string]*meter.Meter {
+	all := make(map[string]*meter.Meter, len(s.Rules))
+	for i := range s.Rules {
+		all[s.Rules[i].Name] = s.Rules[i].Traffic
+	}
+	return all
+}
+
+// limit puts the limits of a route before its steps, but for those that tell of requests. If possible, it keeps the limiters of the
 // previous site, so that what clients have done still counts.
-func limit(rule *site.Rule, limits []shed.ClientConfig, before *site.Site) {
+func limit(rule *site.Rule, limits []shed.ClientConfig, before *site.Site, seed *shed.Seed) {
 	var known []*shed.ClientLimiter
 	if i := slices.IndexFunc(before.Rules, func(r site.Rule) bool { return r.Name == rule.Name }); i >= 0 {
 		known = before.Rules[i].Limits
@@ -138,53 +171,42 @@ func limit(rule *site.Rule, limits []shed.ClientConfig, before *site.Site) {
 		if i < len(known) && known[i].Retune(c) {
 			l = known[i]
 		} else {
-			l = shed.NewClientLimiter(c, maphash.MakeSeed())
+			l = shed.NewClientLimiter(c, seed)
 		}
 		rule.Limits = append(rule.Limits, l)
-		steps = append(steps, &step.RouteLimit{Clients: l, Rate: c.Rate > 0, InFlight: c.Connections > 0})
+		steps = append(steps, &step.RouteLimit{Clients: l, Rate: c.Rate > 0, InFlight: c.Connections > 0, Statuses: c.Statuses})
 	}
-	// The access log says who was refused.
-	at := 1 + slices.IndexFunc(rule.Steps, func(s step.Step) bool { _, logs := s.(*step.LogFields); return logs })
-	rule.Steps = slices.Insert(slices.Clone(rule.Steps), at, steps...)
-}
-
-// httpTerms returns h with the defaults in place of zero fields.
-func httpTerms(h site.HTTP) site.HTTP {
-	d := site.DefaultHTTP()
-	for _, f := range []struct{ field, value *int }{
-		{&h.Limits.Fields, &d.Limits.Fields},
-		{&h.Limits.Line, &d.Limits.Line},
-		{&h.Limits.Head, &d.Limits.Head},
-	} {
-		if *f.field == 0 {
-			*f.field = *f.value
+	at := 0 // behind the steps that tell of requests: they tell of refused ones, too
+	for i, s := range rule.Steps {
+		switch s.(type) {
+		case *step.LogFields, *trace.Step:
+			at = i + 1
 		}
 	}
-	if h.Header == 0 {
-		h.Header = d.Header
-	}
-	if h.Idle == 0 {
-		h.Idle = d.Idle
-	}
-	if h.Exchange == 0 {
-		h.Exchange = d.Exchange
-	}
-	if h.Tunnel == 0 {
-		h.Tunnel = d.Tunnel
-	}
-	return h
+	rule.Steps = slices.Insert(slices.Clone(rule.Steps), at, steps...)
 }
 
 // loadCertificates loads the certificates and ticket keys of config into
 // p.certificates, and returns warnings about them.
 func (p *Proxy) loadCertificates(config Config) ([]string, error) {
-	warned, err := p.certificates.Load(config.Certificates)
+	certificates, err := p.readPairs(config)
+	if err != nil {
+		return nil, err
+	}
+	warned, err := p.certificates.Load(certificates)
 	if err != nil {
 		return nil, err
 	}
 	if err := p.certificates.SetTicketKeys(config.TicketKeys); err != nil {
 		return nil, err
 	}
+	if !slices.Equal(config.Challenges.TLS, p.challenged) {
+		if err := p.certificates.SetChallenges(config.Challenges.TLS); err != nil {
+			return nil, err
+		}
+		p.challenged = config.Challenges.TLS
+	}
+	p.answers.Set(config.Challenges.HTTP)
 	var warnings []string
 	for _, w := range warned {
 		warnings = append(warnings, w.String())
@@ -211,9 +233,41 @@ func (p *Proxy) drafts(config Config) (map[string]*draft, error) {
 			return nil, err
 		}
 		d.revoked = lists
+		if len(l.HTTP.Trusted) > 0 {
+			d.denied = &p.denied
+		}
+		if l.Challenged {
+			d.answers = &p.answers
+		}
+		for _, s := range firewalls(&l) {
+			if s.Rules != nil { // the step is served already, and event loops read it
+				continue
+			}
+			rules, err := waf.Load(p.files, p.log, s.Terms)
+			if err != nil {
+				return nil, fmt.Errorf("listener %s: %s: %w", l.Name, s.Field, err)
+			}
+			s.Use(rules)
+		}
 		drafts[l.Name] = d
 	}
 	return drafts, nil
+}
+
+// firewalls returns the steps of a listener that look for attacks, each once.
+func firewalls(l *Listener) (all []*waf.Step) {
+	note := func(steps []step.Step) {
+		for _, s := range steps {
+			if w, is := s.(*waf.Step); is && !slices.Contains(all, w) {
+				all = append(all, w)
+			}
+		}
+	}
+	note(l.Unrouted)
+	for _, r := range l.Routes {
+		note(r.Steps)
+	}
+	return all
 }
 
 // revocations makes the revocation lists of a listener, and has its TLS obey them. It returns nil

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -9,27 +10,58 @@ import (
 	"github.com/pharos-lb/pharos/proxy/l7/engine"
 	"github.com/pharos-lb/pharos/proxy/proxyproto"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/sni"
 )
 
 // This file hands clients that speak another protocol than their listener to the listener for
-// it. The first bytes of a client decide. TLS and HTTP clients always speak first; of others,
-// some wait for the server.
+// it, and clients of TLS to the listener for their server name. The first bytes of a client decide.
+// TLS and HTTP clients always speak first; of others, some wait for the server.
 
-// withOthers returns a copy of a listener's site that hands clients to the other listeners in o.
+// withOthers returns a copy of a listener's site that hands clients to its other listeners.
 // These may have another protocol than before, even if the listener itself has not changed.
-func (p *Proxy) withOthers(at *site.Site, o Others, config Config, bindings map[bindKey]*binding) *site.Site {
-	next := *at
-	for i, name := range o.names() {
-		next.Others[i] = nil
-		if j := slices.IndexFunc(config.Listeners, func(l Listener) bool { return l.Name == name }); j >= 0 {
-			next.Others[i], next.Sorted = p.serving(bindings[keyOf(config.Listeners[j], 0)]), true
+func (p *Proxy) withOthers(at *site.Site, l *Listener, config Config, bindings map[bindKey]*binding) *site.Site {
+	serving := func(name string) site.Accept {
+		if i := slices.IndexFunc(config.Listeners, func(l Listener) bool { return l.Name == name }); i >= 0 {
+			return p.serving(bindings[keyOf(config.Listeners[i], 0)])
 		}
+		return nil
 	}
+	next, o := *at, l.Others
+	next.Sorted, next.ByName = true, nil
+	for i, name := range o.names() {
+		next.Others[i] = serving(name)
+	}
+	if len(o.ServerNames) > 0 || o.TLS != "" && len(l.ServerNames) > 0 {
+		next.ByName = takersOfTLS(l, serving)
+	}
+	next.SpeakFirst = next.ByName != nil && o.TCP == "" && (l.Protocol != TCP || l.TLS != nil)
 	return &next
 }
 
-// silence is how long a client may say nothing before it counts as one that waits for the server.
-const silence = time.Second
+// takersOfTLS returns the listener that serves a client of TLS, by the server name that it asks for. That can
+// be l itself. of makes a value of a listener's name.
+func takersOfTLS[T any](l *Listener, of func(listener string) T) *sni.Names[T] {
+	by, own := map[string]T{}, of(l.Name)
+	for _, n := range l.ServerNames {
+		for _, name := range n.Names {
+			by[name] = own
+		}
+	}
+	for _, n := range l.Others.ServerNames {
+		other := of(n.Listener)
+		for _, name := range n.Names {
+			by[name] = other
+		}
+	}
+	return sni.NewNames(by, of(cmp.Or(l.Others.TLS, l.Name)))
+}
+
+const (
+	// silence is how long a client may say nothing before it counts as one that waits for the server.
+	silence = time.Second
+	// slowest is how long a client may take to say which server name it asks for.
+	slowest = 10 * time.Second
+)
 
 // sorting is the handler of a client that has not shown its protocol yet. Then it passes
 // everything on to the handler of the right listener.
@@ -42,24 +74,56 @@ type sorting struct {
 	timer engine.Timer
 	said  []byte
 	next  engine.Handler // nil: the protocol is not known yet
+	hello bool           // the client's ClientHello is awaited
 	gone  bool
 }
 
 // sortClient begins to listen to a client. open counts such clients.
 func sortClient(loop engine.Loop, c engine.Conn, at *site.Site, own site.Accept, open *atomic.Int64) engine.Handler {
 	s := &sorting{loop: loop, conn: c, at: at, own: own, open: open}
-	s.timer.Fire = func() { s.give(speaksElse) }
-	loop.Arm(&s.timer, silence)
+	s.timer.Fire = s.late
+	if s.hello = at.SpeakFirst; s.hello {
+		loop.Arm(&s.timer, slowest)
+	} else {
+		loop.Arm(&s.timer, silence)
+	}
 	open.Add(1)
 	return s
 }
 
+// late ends the wait for a client. No listener may get one whose ClientHello is still to come, since
+// that could have the name of another listener.
+func (s *sorting) late() {
+	if s.hello {
+		s.conn.Abort()
+		s.Closed(nil)
+		return
+	}
+	s.give(speaksElse)
+}
+
 // give hands the client to the listener for its protocol.
 func (s *sorting) give(p speech) {
-	accept := s.own
 	if o := s.at.Others[p]; o != nil {
-		accept = o
+		s.hand(o)
+	} else {
+		s.hand(s.own)
 	}
+}
+
+// giveByName hands a client of TLS to the listener for its server name, once its ClientHello is complete.
+func (s *sorting) giveByName(hello []byte) {
+	switch name, state := sni.Parse(hello); {
+	case state != sni.More:
+		s.hand(s.at.ByName.Find(name)) // which refuses a malformed one, with the reason
+	case !s.hello:
+		s.hello = true
+		s.loop.Arm(&s.timer, slowest)
+	}
+}
+
+// hand gives the client to a listener, with all that it has said.
+func (s *sorting) hand(accept site.Accept) {
 	s.loop.Disarm(&s.timer)
 	s.next = accept(s.loop, s.conn)
 	s.open.Add(-1) // after the listener has counted it
@@ -95,7 +159,10 @@ func (s *sorting) Data(b []byte) {
 			return
 		}
 	}
-	if p, sure := speechOf(first); sure {
+	switch p, sure := speechOf(first); {
+	case p == speaksTLS && s.at.ByName != nil:
+		s.giveByName(first)
+	case sure:
 		s.give(p)
 	}
 }

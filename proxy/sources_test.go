@@ -173,7 +173,7 @@ func TestAFileOfNetworksThatIsMissing(t *testing.T) {
 	next.Listeners = []Listener{config.Listeners[0]}
 	path := filepath.Join(t.TempDir(), "blocked")
 	next.Listeners[0].Sources.DenyFiles = []string{path}
-	if err := p.Apply(t.Context(), next); err == nil || !strings.Contains(err.Error(), "listener front: networks of clients: stat "+path) {
+	if err := p.Apply(t.Context(), filled(next)); err == nil || !strings.Contains(err.Error(), "listener front: networks of clients: stat "+path) {
 		t.Errorf("got %v", err)
 	}
 	if got := ask(t, listening(p)); got != "a" {

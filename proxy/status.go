@@ -59,8 +59,9 @@ func (p *Proxy) status(servers bool) Status {
 	slices.SortFunc(st.Listeners, func(a, b ListenerStatus) int { return strings.Compare(a.Name, b.Name) })
 	slices.SortFunc(st.Pools, func(a, b PoolStatus) int { return strings.Compare(a.Name, b.Name) })
 	st.Warnings = append(slices.Clone(p.state.warnings), p.files.Warnings()...)
+	st.Certificates = p.certificates.Ends()
 	for _, e := range p.certificates.Expiring(time.Now()) {
-		st.Warnings = append(st.Warnings, fmt.Sprintf("certificate %s for %s ends at %s: renew it", e.Certificate, strings.Join(e.Names, ", "), e.NotAfter.UTC().Format(time.RFC3339)))
+		st.Warnings = append(st.Warnings, fmt.Sprintf("certificate %s for %s ends at %s: renew it", e.Name, strings.Join(e.Names, ", "), e.NotAfter.UTC().Format(time.RFC3339)))
 	}
 	if p.running() {
 		d := p.datagrams
@@ -118,6 +119,10 @@ func (s *servedPool) status(servers bool) PoolStatus {
 			Created:         m.Created,
 			InFlight:        int(m.InFlight.Load()),
 			Connections:     m.Connections.Load(),
+			Traffic:         &m.Traffic,
+		}
+		for class := range server.Responses {
+			server.Responses[class] = m.Responses[class].Load()
 		}
 		if h.Ejected > 0 {
 			server.EjectedUntil = time.Now().Add(h.Ejected - pool.Now())

@@ -19,7 +19,7 @@ const (
 
 // stream returns how the connections or flows of l are forwarded.
 func stream(l *Listener, pools map[string]*servedPool) site.Stream {
-	s := site.Stream{Idle: l.Idle, Log: l.Log}
+	s := site.Stream{Idle: l.Idle, Log: l.Log, LogFormat: l.LogFormat}
 	switch {
 	case s.Idle > 0:
 	case l.Protocol == UDP:

@@ -147,7 +147,7 @@ func TestTLSPassthroughByServerName(t *testing.T) {
 		}
 		// From now on, connections whose name matches nothing have a pool.
 		config.Listeners[0].Pool = "c"
-		if err := p.Apply(t.Context(), config); err != nil {
+		if err := p.Apply(t.Context(), filled(config)); err != nil {
 			t.Fatal(err)
 		}
 		for _, name := range []string{"nobody.example", ""} {
@@ -173,7 +173,7 @@ func TestTCPWithTLSToServers(t *testing.T) {
 		}
 		other := oneListener(TCP, config.Pools[0].Servers...)
 		other.Pools[0].TLS = &tls.ClientConfig{ServerName: "b.example", CA: ca}
-		if err := p.Apply(t.Context(), other); err != nil {
+		if err := p.Apply(t.Context(), filled(other)); err != nil {
 			t.Fatal(err)
 		}
 		wantReset(t, "with a server of another name", listening(p), "")
@@ -210,7 +210,7 @@ func TestUDPBesideTCPThroughChanges(t *testing.T) {
 	next := config
 	next.Listeners = []Listener{{Name: "renamed", Addresses: []netip.AddrPort{at}, Protocol: UDP, Pool: "new"}, config.Listeners[1]}
 	next.Pools = []Pool{{Name: "new", Servers: []Server{{Name: "2", Address: datagramsOn(t, "2"), Weight: 1}}}, config.Pools[1]}
-	if err := p.Apply(t.Context(), next); err != nil {
+	if err := p.Apply(t.Context(), filled(next)); err != nil {
 		t.Fatal(err)
 	}
 	if got := askFlow(t, old, "x"); got != "1x" {
@@ -232,7 +232,7 @@ func TestUDPBesideTCPThroughChanges(t *testing.T) {
 	stranger := flowTo(t, at.String())
 	_, _ = io.WriteString(stranger, "x")
 	proxytest.Eventually(t, "the stranger's datagram is dropped", func() bool { return p.Status().Datagrams.Dropped > before })
-	if err := p.Apply(t.Context(), next); err != nil {
+	if err := p.Apply(t.Context(), filled(next)); err != nil {
 		t.Fatal(err)
 	}
 	if got := askFlow(t, stranger, "y"); got != "2y" {
@@ -251,7 +251,7 @@ func TestUDPIdleFollowsTheConfiguration(t *testing.T) {
 		t.Fatalf("%d flows, want 1", n)
 	}
 	config.Listeners[0].Idle = time.Millisecond
-	if err := p.Apply(t.Context(), config); err != nil {
+	if err := p.Apply(t.Context(), filled(config)); err != nil {
 		t.Fatal(err)
 	}
 	_, _ = io.WriteString(flowTo(t, listening(p)), "x") // a new datagram makes the loop apply the new timeout
@@ -370,7 +370,7 @@ func TestPoolLimitsHoldForTCPAndUDP(t *testing.T) {
 	t.Run("udp drops", func(t *testing.T) {
 		config := oneListener(UDP, Server{Name: "a", Address: datagramsOn(t, "a"), Weight: 1})
 		config.Pools[0].Limits = shed.Config{MaxInFlight: 1}
-		config.Listeners[0].Idle = 100 * time.Millisecond
+		config.Listeners[0].Idle = 2 * time.Second // the first flow must outlast a pause of the machine
 		p := start(t, config)
 		one := flowTo(t, listening(p))
 		askFlow(t, one, "x")
@@ -402,7 +402,7 @@ func TestRemovedServerKeepsItsConnections(t *testing.T) {
 		roundTrip(t, c)
 		next := oneListener(TCP, Server{Name: "new", Address: proxytest.TCP(t, naming("new")), Weight: 1})
 		for range 3 {
-			if err := p.Apply(t.Context(), next); err != nil {
+			if err := p.Apply(t.Context(), filled(next)); err != nil {
 				t.Fatal(err)
 			}
 			roundTrip(t, c)

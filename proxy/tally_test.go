@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/pharos-lb/pharos/proxy/proxytest"
 	"github.com/pharos-lb/pharos/proxy/tally"
 )
 
@@ -29,6 +30,8 @@ func TestTalliesSayWhatBecameOfRequests(t *testing.T) {
 			t.Fatal(err)
 		}
 		_ = response.Body.Close()
+		// The client may have the answer before the proxy has counted it. A request leaves its pool after that.
+		proxytest.Eventually(t, "the request has left the pool", func() bool { return p.Traffic().Pools[0].InFlight == 0 })
 		return response.StatusCode
 	}
 	ask("/known")

@@ -136,10 +136,11 @@ func TestAUnixSocketComesAndGoes(t *testing.T) {
 		return res.StatusCode
 	}
 	for range 2 {
-		proxytest.Eventually(t, "the server is down", func() bool { return !seen().LastCheck.IsZero() && !seen().Healthy })
-		if why := seen().LastReason; why != "connect: no such file or directory" {
-			t.Errorf("the reason is %q", why)
-		}
+		// A check between the end of a server and the removal of its file has another reason.
+		proxytest.Eventually(t, "the server is down for want of its file", func() bool {
+			s := seen()
+			return !s.Healthy && s.LastReason == "connect: no such file or directory"
+		})
 		if got := status(); got != http.StatusBadGateway && got != http.StatusServiceUnavailable {
 			t.Errorf("status %d without a server", got)
 		}

@@ -14,8 +14,7 @@ const (
 	ProxyV2 = "v2"
 )
 
-// PoolTimeouts limit how long the proxy waits for a server. Fields left at zero
-// take the values of pool.DefaultTerms.
+// PoolTimeouts limit how long the proxy waits for a server. All are above 0.
 type PoolTimeouts struct {
 	Connect  time.Duration // for connecting to one server, including the TLS handshake
 	Response time.Duration // time without traffic while the proxy waits for the response's head. HTTP only
@@ -53,21 +52,12 @@ func (p *Proxy) terms(config Config) (map[string]*pool.Terms, error) {
 }
 
 func (p *Proxy) newTerms(c Pool) (*pool.Terms, error) {
-	t := pool.DefaultTerms()
-	t.HTTP2 = c.HTTP2
+	t := pool.Terms{HTTP2: c.HTTP2, Connect: c.Timeouts.Connect, Response: c.Timeouts.Response, Idle: c.Timeouts.Idle}
 	switch c.SendProxy {
 	case ProxyV1:
 		t.SendProxy = 1
 	case ProxyV2:
 		t.SendProxy = 2
-	}
-	for _, f := range []struct {
-		field *time.Duration
-		value time.Duration
-	}{{&t.Connect, c.Timeouts.Connect}, {&t.Response, c.Timeouts.Response}, {&t.Idle, c.Timeouts.Idle}} {
-		if f.value > 0 {
-			*f.field = f.value
-		}
 	}
 	if c.TLS == nil {
 		return &t, nil

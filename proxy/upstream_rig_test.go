@@ -86,7 +86,7 @@ func apply(t *testing.T, p *Proxy, c Config) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	if err := p.Apply(ctx, c); err != nil {
+	if err := p.Apply(ctx, filled(c)); err != nil {
 		t.Fatal(err)
 	}
 }

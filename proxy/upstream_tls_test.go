@@ -199,7 +199,7 @@ func TestKeptConnectionsFollowTheTerms(t *testing.T) {
 func TestACertificateForServersMustBeThere(t *testing.T) {
 	p := start(t, oneListener(HTTP, one(deadAddress(t))))
 	missing := pooled(func(p *Pool) { p.TLS = &tls.ClientConfig{Certificate: "none"} }, one(deadAddress(t)))
-	if err := p.Apply(t.Context(), missing); err == nil || !strings.Contains(err.Error(), `no certificate "none"`) {
+	if err := p.Apply(t.Context(), filled(missing)); err == nil || !strings.Contains(err.Error(), `no certificate "none"`) {
 		t.Errorf("Apply = %v", err)
 	}
 }

@@ -27,6 +27,11 @@ func (c Config) Validate() error {
 				f.Add(fmt.Sprintf("listeners[%d].others", i), "there is no listener %q for connections", name)
 			}
 		}
+		for j, n := range l.Others.ServerNames {
+			if !listeners[n.Listener] {
+				f.Add(fmt.Sprintf("listeners[%d].others.server_names[%d].listener", i, j), "there is no listener %q for connections", n.Listener)
+			}
+		}
 		sendsTo := func(pool, field string, at ...any) {
 			if !pools[pool] {
 				f.Add(fmt.Sprintf("listeners[%d].", i)+fmt.Sprintf(field, at...), "there is no pool %q", pool)
@@ -41,6 +46,9 @@ func (c Config) Validate() error {
 		for j, r := range l.Routes {
 			for k, t := range r.Targets {
 				sendsTo(t.Pool, "routes[%d].targets[%d].pool", j, k)
+			}
+			for k, e := range r.ErrorPools {
+				sendsTo(e.Pool, "routes[%d].error_pools[%d].pool", j, k)
 			}
 			if r.Mirror != nil {
 				sendsTo(r.Mirror.Pool, "routes[%d].mirror.pool", j)

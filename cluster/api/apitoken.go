@@ -56,7 +56,7 @@ func (s *Server) authenticate(ctx context.Context) (context.Context, security.Ca
 		return ctx, security.Caller{}, err
 	}
 	from, err := s.callerWith(token, time.Now())
-	if errors.Is(err, errNoAPIToken) && s.behindAtMost(ctx, readLimit) {
+	if errors.Is(err, errNoAPIToken) && s.behindAtMost(ctx, s.readWait) {
 		from, err = s.callerWith(token, time.Now()) // another node may have made it a moment ago
 	}
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -59,7 +60,7 @@ func (s *Server) Apply(ctx context.Context, request *pharosv1.ApplyRequest) (res
 	if request.GetDryRun() {
 		config = withoutGuesses(ctx, config, present.Config)
 	}
-	response = &pharosv1.ApplyResponse{Version: present.Version, Changes: changes(present.Config, config)}
+	response = &pharosv1.ApplyResponse{Version: present.Version, Changes: changes(present.Config, config), Warnings: config.Advice()}
 	if request.GetDryRun() {
 		if base := request.Base; base != nil && *base != present.Version {
 			return nil, refused(fsm.ErrConflict)
@@ -188,24 +189,24 @@ func changeList(all []registry.Change) []*pharosv1.Change {
 	return list
 }
 
-// withoutGuesses returns a configuration in which the neighbors' passwords are replaced by
-// their present ones, unless the caller is an administrator or a node. Otherwise, an operator
-// who may see everything except secrets could find out a password by trying: the list of
-// changes would show whether a guess is right.
+// withoutGuesses returns a configuration in which all secrets but the private keys of certificates are replaced by
+// their present ones, unless the caller is an administrator or a node. Otherwise, an operator who may see everything
+// except secrets could find out a password by trying: the list of changes would show whether a guess is right.
 func withoutGuesses(ctx context.Context, config, present registry.Config) registry.Config {
 	if from, err := security.CallerOf(ctx); err == nil && (!from.Operator || from.Role >= security.Admin) {
 		return config
 	}
-	now := map[string]registry.Secret{}
-	for _, n := range present.Neighbors {
-		now[n.Name] = n.Password
-	}
-	config.Neighbors = slices.Clone(config.Neighbors)
-	for i, n := range config.Neighbors {
-		if n.Password != "" && now[n.Name] != "" {
-			config.Neighbors[i].Password = now[n.Name]
+	now := map[string]string{}
+	_, _ = present.MapKeys(func(purpose, secret string) (string, error) { // never fails
+		now[purpose] = secret
+		return secret, nil
+	})
+	config, _ = config.MapKeys(func(purpose, secret string) (string, error) { // never fails
+		if before := now[purpose]; before != "" && secret != "" && !strings.HasPrefix(purpose, registry.KeyPurpose("")) {
+			return before, nil
 		}
-	}
+		return secret, nil
+	})
 	return config
 }
 

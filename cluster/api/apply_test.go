@@ -304,7 +304,7 @@ func TestApplyWaitSaysWhoDoesNotRunIt(t *testing.T) {
 		}
 	}
 	request := apply(document)
-	request.Wait, request.WaitTimeout = true, durationpb.New(500*time.Millisecond)
+	request.Wait, request.WaitTimeout = true, durationpb.New(beyondStall)
 	answer, err := h.client(t, "n1", "n1").Apply(t.Context(), request)
 	if err != nil {
 		t.Fatal(err)
@@ -321,13 +321,12 @@ func TestApplyWaitSaysWhoDoesNotRunIt(t *testing.T) {
 // If a node dies, the call stops waiting for it.
 func TestApplyWaitForANodeThatDies(t *testing.T) {
 	h := newHouse(t, "n2")
-	h.members["n2"].node.stuck = true
-	h.late = func(c fsm.Command) error {
-		if c.ApplyConfig != nil {
-			time.AfterFunc(50*time.Millisecond, func() { h.gossip.set(LiveMember{Name: "n2"}) })
-		}
-		return nil
-	}
+	n2 := h.members["n2"].node
+	n2.mu.Lock()
+	n2.stuck = true
+	// It dies only once it was asked, since the call leaves out a node that is dead already.
+	n2.awaiting = func() { h.gossip.set(LiveMember{Name: "n2"}) }
+	n2.mu.Unlock()
 	request := apply(document)
 	request.Wait, request.WaitTimeout = true, durationpb.New(5*time.Minute)
 	answer, err := h.client(t, "n1", "n1").Apply(t.Context(), request)

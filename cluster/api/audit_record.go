@@ -166,6 +166,12 @@ func objectOf(request, response any) string {
 		if answer, ok := response.(*pharosv1.DrainResponse); ok && answer != nil {
 			return fmt.Sprintf("%d connections finished, %d cut", answer.GetFinished(), answer.GetCut())
 		}
+	case *pharosv1.AcceptRemovalRequest:
+		return "pool " + r.GetPool() + ", change " + r.GetId()
+	case *pharosv1.DenyRequest:
+		return some(r.GetClients())
+	case *pharosv1.AllowRequest:
+		return some(r.GetClients())
 	case *pharosv1.PurgeCacheRequest:
 		return purgedObjects(r)
 	case *pharosv1.BeginDrillRequest:

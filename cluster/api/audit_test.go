@@ -107,6 +107,8 @@ func TestStrangersAndRevokedOperatorsAreRecorded(t *testing.T) {
 	if err == nil {
 		t.Fatal("a client without a certificate was let in")
 	}
+	// The node records the refusal only after it has told the client.
+	h.auditOf(t, "n1", &pharosv1.AuditLogRequest{Actions: []string{"connect"}, Wait: durationpb.New(patience)})
 	h.browser(t, "n1").refused(t, 401, "Authorization", "GET", "/v1/config", "")
 	ann := h.operator(t, "n1")
 	if _, err := ann.Get(t.Context(), &pharosv1.GetRequest{}); err != nil {
@@ -137,6 +139,17 @@ func TestEachCallThatChangesSomethingIsRecorded(t *testing.T) {
 		want := roleFor(method, nil) != security.View && !slices.Contains(exempt, m.MethodName)
 		if got := recorded(method, &emptypb.Empty{}); got != want {
 			t.Errorf("%s is recorded as %q: %v", m.MethodName, actionOf(method), got)
+		}
+	}
+}
+
+// Whoever adds a change says what its caller can do if the answer is lost.
+func TestEachChangeSaysWhatToDoWithoutAnAnswer(t *testing.T) {
+	exempt := []string{"Backup", "Rotate"} // a backup changes nothing, and a rotation is asked for again and again until its end
+	for _, m := range pharosv1.Control_ServiceDesc.Methods {
+		method := "/" + pharosv1.Control_ServiceDesc.ServiceName + "/" + m.MethodName
+		if recorded(method, &emptypb.Empty{}) && writes[method].look == "" && !slices.Contains(exempt, m.MethodName) {
+			t.Errorf("%s is not in the list of writes", m.MethodName)
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -23,43 +22,18 @@ const maxTags = 100
 
 // ListCaches implements pharosv1.ControlServer.
 func (s *Server) ListCaches(ctx context.Context, request *pharosv1.ListCachesRequest) (*pharosv1.ListCachesResponse, error) {
-	members := s.nodeNames(s.cluster.State())
-	if err := known("node", request.GetNode(), members); err != nil {
+	response := &pharosv1.ListCachesResponse{}
+	var err error
+	response.Unasked, err = askNodes(ctx, s, request, s.NodeCaches, pharosv1.PeerClient.NodeCaches, olderCache,
+		func(_ string, answer *pharosv1.NodeCachesResponse) { response.Nodes = append(response.Nodes, answer) })
+	if err != nil {
 		return nil, err
-	}
-	if request.GetNode() != "" {
-		members = []string{request.GetNode()}
-	}
-	ask, others := s.reachable(members)
-	answers, reasons := askEach(ctx, ask, func(ctx context.Context, m LiveMember) (*pharosv1.NodeCachesResponse, error) {
-		ctx, cancel := context.WithTimeout(ctx, s.timeout)
-		defer cancel()
-		if m.Name == s.identity.Name() {
-			return s.NodeCaches(ctx, request)
-		}
-		conn, err := s.peers.conn(m.Name, m.Control)
-		if err != nil {
-			return nil, err
-		}
-		answer, err := pharosv1.NewPeerClient(conn).NodeCaches(ctx, request, grpc.WaitForReady(true))
-		return answer, olderCache(err)
-	})
-	response := &pharosv1.ListCachesResponse{Unasked: unasked(reasons, others...)}
-	for _, m := range ask {
-		if answer := answers[m.Name]; answer != nil {
-			response.Nodes = append(response.Nodes, answer)
-		}
 	}
 	return response, nil
 }
 
 // olderCache says why a node of an earlier release gives no answer.
-func olderCache(err error) error {
-	if status.Code(err) == codes.Unimplemented {
-		return status.Error(codes.Unimplemented, "it runs an older build of pharos, which cannot list or purge its cache: upgrade it, or restart it to empty its cache")
-	}
-	return err
-}
+const olderCache = "which cannot list or purge its cache: upgrade it, or restart it to empty its cache"
 
 // NodeCaches implements pharosv1.PeerServer.
 func (s *Server) NodeCaches(context.Context, *pharosv1.ListCachesRequest) (*pharosv1.NodeCachesResponse, error) {
@@ -91,7 +65,7 @@ func (s *Server) PurgeCache(ctx context.Context, request *pharosv1.PurgeCacheReq
 			return nil, err
 		}
 		answer, err := pharosv1.NewPeerClient(conn).NodePurge(ctx, request)
-		return answer, olderCache(err)
+		return answer, blameAge(err, olderCache)
 	})
 	response = &pharosv1.PurgeCacheResponse{Unasked: unasked(reasons, others...)}
 	for _, m := range ask {

@@ -42,11 +42,11 @@ func TestAPurgeReachesAllNodes(t *testing.T) {
 
 // A node of the first release has no such calls.
 func TestAnOlderNodeIsNamed(t *testing.T) {
-	err := olderCache(status.Error(codes.Unimplemented, "unknown method NodePurge"))
+	err := blameAge(status.Error(codes.Unimplemented, "unknown method NodePurge"), olderCache)
 	if !strings.Contains(err.Error(), "older build") {
 		t.Error(err)
 	}
-	if olderCache(nil) != nil {
+	if blameAge(nil, olderCache) != nil {
 		t.Error("an answer counts as none")
 	}
 }

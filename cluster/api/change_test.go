@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -107,9 +106,6 @@ func TestAChangeWhoseAnswerIsLost(t *testing.T) {
 				return nil
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
-			if tt.gone {
-				ctx, cancel = context.WithTimeout(t.Context(), 2*time.Second)
-			}
 			defer cancel()
 			tt.request.Document = []byte(onePool)
 			answer, err := client.Apply(ctx, tt.request)
@@ -209,6 +205,7 @@ func TestAChangeIsNotMadeTwice(t *testing.T) {
 		{"it was made, and is still there", sinceUnknown, document, 2},
 		{"nobody knows whether it was made", sinceUnknown, onePool, 0},
 		{"it was not made", "1", onePool, 3},
+		{"it was made, and later made again by somebody else", "0", onePool, 1},
 	} {
 		var header metadata.MD
 		if tt.since != sinceUnknown {
@@ -221,5 +218,48 @@ func TestAChangeIsNotMadeTwice(t *testing.T) {
 	}
 	if state, _ := h.watch(); state.Snapshot.Version != 3 {
 		t.Errorf("the cluster has version %d, want 3", state.Snapshot.Version)
+	}
+}
+
+// The answer to a drain is lost, and the client repeats the call. In the meantime, somebody else has put the
+// server back into service, and it must stay there.
+func TestWhatIsSetForServersIsNotSetTwice(t *testing.T) {
+	h := newHouse(t, "n2")
+	mine, theirs := h.client(t, "n1", "n2"), h.client(t, "n2", "n2")
+	mustApply(t, mine, apply(document))
+	set := func(ctx context.Context, client *Client, state string) (uint64, error) {
+		answer, err := client.OperateServers(ctx, &pharosv1.OperateServersRequest{Servers: []string{"web/b1"}, State: state})
+		return answer.GetRevision(), err
+	}
+	for _, step := range []struct {
+		name     string
+		by       *Client
+		state    string
+		since    string // of a repeated call; empty: it is the first one
+		revision uint64 // 0: the outcome is unknown
+		left     fsm.ServerState
+	}{
+		{"a drain whose answer is lost", mine, StateDraining, "", 2, fsm.ServerDraining},
+		{"somebody else ends it", theirs, StateReady, "", 3, fsm.ServerReady},
+		{"it was made", mine, StateDraining, "1", 2, fsm.ServerReady},
+		{"nobody knows whether it was made", mine, StateDraining, sinceUnknown, 0, fsm.ServerReady},
+		{"it was not made", mine, StateDraining, "3", 4, fsm.ServerDraining},
+		{"it was made, and later made again by another call", mine, StateDraining, "1", 2, fsm.ServerDraining},
+	} {
+		ctx := t.Context()
+		switch step.since {
+		case "":
+		case sinceUnknown:
+			ctx = againFrom(ctx, nil)
+		default:
+			ctx = againFrom(ctx, metadata.Pairs(sinceHeader, step.since))
+		}
+		revision, err := set(ctx, step.by, step.state)
+		if step.revision == 0 && !errors.Is(err, ErrUncertain) || step.revision > 0 && (err != nil || revision != step.revision) {
+			t.Errorf("%s: revision %d, %v", step.name, revision, err)
+		}
+		if state, _ := h.watch(); state.Servers["web/b1"].State != step.left {
+			t.Errorf("%s: the server is %q", step.name, state.Servers["web/b1"].State)
+		}
 	}
 }

@@ -35,15 +35,17 @@ func CheckDocument(file string, document []byte, allowEmpty bool, refusals ...re
 		return Checked{Faults: registry.Faults{{File: file, Line: 1, Column: 1, Message: "the document has no VIP, neighbor, certificate, listener or pool, and would remove the whole configuration; if that is what you want, add --allow-empty"}}}
 	}
 	c := Checked{Config: config}
-	for _, cert := range config.Certificates {
-		if cert.Sealed() {
-			c.Sealed = append(c.Sealed, registry.KeyPurpose(cert.Name))
+	var neighbors []string                                               // they come last
+	_, _ = config.MapKeys(func(purpose, secret string) (string, error) { // never fails
+		switch {
+		case !strings.HasPrefix(secret, registry.SealedPrefix):
+		case strings.HasPrefix(purpose, registry.PasswordPurpose("")):
+			neighbors = append(neighbors, purpose)
+		default:
+			c.Sealed = append(c.Sealed, purpose)
 		}
-	}
-	for _, n := range config.Neighbors {
-		if strings.HasPrefix(string(n.Password), registry.SealedPrefix) {
-			c.Sealed = append(c.Sealed, registry.PasswordPurpose(n.Name))
-		}
-	}
+		return secret, nil
+	})
+	c.Sealed = append(c.Sealed, neighbors...)
 	return c
 }

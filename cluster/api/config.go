@@ -86,7 +86,7 @@ func (c *Client) DocumentOf(ctx context.Context, version *uint64) ([]byte, error
 func Kinds() []string {
 	return []string{
 		registry.KindVIP, registry.KindNeighbor, registry.KindCertificate, registry.KindListener, registry.KindRoute,
-		registry.KindPool, registry.KindServer, registry.KindSteering, registry.KindHistory,
+		registry.KindPool, registry.KindServer, registry.KindSteering, registry.KindHistory, registry.KindRegistry, registry.KindAccessLog, registry.KindTracing,
 	}
 }
 
@@ -137,6 +137,17 @@ func Select(config registry.Config, kind, name string) (kindFound string, part r
 	case registry.KindHistory:
 		history := config.EffectiveHistory()
 		part.History, names = &history, []string{registry.HistoryName}
+	case registry.KindRegistry:
+		if part.Registry = config.Registry; part.Registry != nil {
+			names = []string{registry.RegistryName}
+		}
+	case registry.KindAccessLog:
+		log := config.EffectiveAccessLog()
+		part.AccessLog, names = &log, []string{registry.AccessLogName}
+	case registry.KindTracing:
+		if part.Tracing = config.Tracing; part.Tracing != nil {
+			names = []string{registry.TracingName}
+		}
 	default:
 		return "", registry.Config{}, fmt.Errorf("there is no kind %q: the kinds are %s", asked, strings.Join(Kinds(), ", "))
 	}

@@ -275,11 +275,12 @@ func (s *Server) faultOn(ctx context.Context, node string, request *pharosv1.Nod
 	if node == s.identity.Name() {
 		return s.nodeFault(ctx, request)
 	}
-	i := slices.IndexFunc(s.live(), func(m LiveMember) bool { return m.Name == node })
+	live := s.live()
+	i := slices.IndexFunc(live, func(m LiveMember) bool { return m.Name == node })
 	if i < 0 {
 		return nil, status.Errorf(codes.Unavailable, "%s is down or unreachable: no heartbeats arrive from it", node)
 	}
-	member := s.live()[i]
+	member := live[i]
 	connect, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	// If a connection was lost while packets were dropped, as in drills, this only shows at the

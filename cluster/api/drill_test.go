@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,7 +14,37 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/fsm"
 )
+
+// leaving is a Liveness in which n2 dies after it was looked at once.
+type leaving struct {
+	n2     LiveMember
+	looked atomic.Bool
+}
+
+func (l *leaving) Members() []LiveMember {
+	if l.looked.Swap(true) {
+		return nil
+	}
+	return []LiveMember{l.n2}
+}
+
+func TestAFaultForANodeThatDiesAtThatMoment(t *testing.T) {
+	h := newHouse(t, "n2")
+	n1, n2 := h.members["n1"], h.members["n2"]
+	s, err := NewServer(Config{
+		Identity: n1.identity, Cluster: seat{h.quorum, "n1"}, Node: n1.node, Dir: t.TempDir(),
+		Liveness: &leaving{n2: LiveMember{Name: "n2", Control: n2.address, Alive: true}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.peers.close()
+	if answer, err := s.faultOn(t.Context(), "n2", &pharosv1.NodeFaultRequest{}); err != nil || answer.GetNode() != "n2" {
+		t.Errorf("n2 answers %v, %v", answer, err)
+	}
+}
 
 // fakeFaults simulates a node into which faults can be injected.
 type fakeFaults struct {
@@ -150,5 +181,24 @@ func TestFaultsAreRefused(t *testing.T) {
 	}
 	if h.members["n2"].faults.state != "" {
 		t.Error("n2 was broken")
+	}
+}
+
+// Otherwise the cluster would have a drill whose id nobody knows, and which refuses all others.
+func TestADrillBeginsThoughTheLeaderChanges(t *testing.T) {
+	h := newHouse(t, "n2", "n3")
+	lost := false
+	h.mu.Lock()
+	h.late = func(c fsm.Command) error {
+		if c.BeginDrill == nil || lost {
+			return nil
+		}
+		lost = true
+		return fmt.Errorf("leadership lost: %w", ErrUncertain)
+	}
+	h.mu.Unlock()
+	request := &pharosv1.BeginDrillRequest{Drill: "drain", Faults: []*pharosv1.DrillFault{{Kind: FaultDrain, Node: "n2"}}}
+	if begun, err := h.operator(t, "n3").BeginDrill(t.Context(), request); err != nil || begun.GetId() == "" || !lost {
+		t.Errorf("%v, %v", begun, err)
 	}
 }

@@ -72,7 +72,7 @@ func invalid(faults registry.Faults) error {
 func refused(err error) error {
 	code := codes.FailedPrecondition
 	switch {
-	case errors.Is(err, fsm.ErrMemberUnknown), errors.Is(err, fsm.ErrServerUnknown), errors.Is(err, fsm.ErrTokenUnknown), errors.Is(err, fsm.ErrAPITokenUnknown):
+	case errors.Is(err, fsm.ErrMemberUnknown), errors.Is(err, fsm.ErrServerUnknown), errors.Is(err, fsm.ErrTokenUnknown), errors.Is(err, fsm.ErrAPITokenUnknown), errors.Is(err, fsm.ErrRowsChanged):
 		code = codes.NotFound
 	case errors.Is(err, fsm.ErrNameTaken):
 		code = codes.AlreadyExists

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/cluster/registry"
 	"github.com/pharos-lb/pharos/cluster/security"
 	"github.com/pharos-lb/pharos/lab/freeport"
 )
@@ -24,6 +26,10 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const patience = 20 * time.Second // for an event that should happen at once
+
+// beyondStall is for a limit that must outlast a stall of a busy machine, but that some test also
+// waits for to its end.
+const beyondStall = 4 * time.Second
 
 // quorum simulates Raft. It has one state that all nodes see at once, a leader that the test
 // chooses, and errors that the test requests.
@@ -34,14 +40,17 @@ type quorum struct {
 	leader   string
 	address  map[string]string
 	voters   map[string]string
+	learners []string
 	commands []fsm.Command
+	behind   time.Duration // how much the leader's clock is behind
 	// onSubmit and late, if set, run before and after the leader carries out a command. Submit
 	// returns their errors.
 	onSubmit, late func(fsm.Command) error
 	fault          error // the reason that every node gives why it cannot elect a leader
 	// lags has the nodes that show an old state until they were asked a number of times whether
 	// they have the newest.
-	lags map[string]*lag
+	lags  map[string]*lag
+	terms map[string]uint64 // of each node's newest entry
 }
 
 type lag struct {
@@ -57,7 +66,14 @@ func (q *quorum) fallBehind(name string, asked int) {
 }
 
 func newQuorum() *quorum {
-	return &quorum{state: fsm.New(), changed: make(chan struct{}), address: map[string]string{}, voters: map[string]string{}, lags: map[string]*lag{}}
+	return &quorum{state: fsm.New(), changed: make(chan struct{}), address: map[string]string{}, voters: map[string]string{}, lags: map[string]*lag{}, terms: map[string]uint64{}}
+}
+
+// reach sets how far a node's log reaches.
+func (q *quorum) reach(name string, term uint64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.terms[name] = term
 }
 
 func (q *quorum) lead(name string) {
@@ -98,7 +114,7 @@ func (s seat) Submit(_ context.Context, c fsm.Command) (fsm.Result, error) {
 		}
 	}
 	if c.At.IsZero() {
-		c.At = time.Now()
+		c.At = time.Now().Add(-s.behind)
 	}
 	var result fsm.Result
 	s.state, result = s.state.Apply(c)
@@ -144,6 +160,16 @@ func (s seat) Has(index uint64) bool {
 
 func (s seat) Replayed() bool { return true }
 
+func (s seat) LastTerm() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.terms[s.name]
+}
+
+func (s seat) Ahead(term uint64) (ahead, certain bool) {
+	return s.LastTerm() > term, s.LastTerm() > term+1000
+}
+
 func (s seat) Leader() (string, string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -166,6 +192,12 @@ func (s seat) Voters() []string {
 	return names
 }
 
+func (s seat) Learners() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.learners
+}
+
 func (s seat) AddVoter(_ context.Context, name, address string) error {
 	return s.change(func() { s.voters[name] = address })
 }
@@ -186,6 +218,8 @@ func (s seat) change(do func()) error {
 
 // fakeNode runs each version as soon as the quorum has it, unless told not to.
 type fakeNode struct {
+	awaited atomic.Uint64 // the revision that it was last asked to wait for
+
 	seat
 	mu         sync.Mutex
 	applyError string
@@ -196,6 +230,7 @@ type fakeNode struct {
 	undrains   int
 	purges     []*pharosv1.PurgeCacheRequest
 	asked      func()                            // runs when its status is asked for
+	awaiting   func()                            // runs when it is asked to wait for a revision
 	tried      func(*pharosv1.NodeTrialResponse) // adds to what it says in a trial
 }
 
@@ -246,6 +281,13 @@ func (n *fakeNode) Routing(context.Context) *pharosv1.NodeRoutingResponse {
 }
 
 func (n *fakeNode) WaitApplied(ctx context.Context, revision uint64) (uint64, string, error) {
+	n.awaited.Store(revision)
+	n.mu.Lock()
+	awaiting := n.awaiting
+	n.mu.Unlock()
+	if awaiting != nil {
+		awaiting()
+	}
 	for {
 		n.mu.Lock()
 		applyError, stuck := n.applyError, n.stuck
@@ -280,6 +322,29 @@ func (n *fakeNode) Undrain(context.Context) error {
 	defer n.mu.Unlock()
 	n.undrains++
 	return nil
+}
+
+func (n *fakeNode) Clients() []*pharosv1.ClientLoad {
+	return []*pharosv1.ClientLoad{{Client: "192.0.2.1", Requests: 10, Bytes: 1}, {Client: "192.0.2.2", Requests: 1, Bytes: 10}}
+}
+
+func (n *fakeNode) Activity(r *pharosv1.ActivityRequest) *pharosv1.NodeActivityResponse {
+	return nodeActivity(r)
+}
+
+func (n *fakeNode) ExplainPath(q Inquiry) *pharosv1.PathExplanation {
+	return &pharosv1.PathExplanation{Listener: "web", Client: q.From.String(), Target: string(q.Head)}
+}
+
+func (n *fakeNode) CompareRequests(c registry.Config) (moves []*pharosv1.RequestMove, requests uint64, err error) {
+	for _, l := range c.Listeners {
+		moves = append(moves, &pharosv1.RequestMove{Method: "GET", Host: "example.com", Path: "/" + n.name, Requests: 2, After: &pharosv1.RequestDestination{Listener: l.Name}})
+	}
+	return moves, 7, nil
+}
+
+func (n *fakeNode) WAFReport(*pharosv1.WAFReportRequest) []*pharosv1.WAFFinding {
+	return []*pharosv1.WAFFinding{{Listener: "web", Rule: 942100, Requests: 2}}
 }
 
 func (n *fakeNode) Caches() []*pharosv1.CacheStatus {
@@ -420,7 +485,7 @@ func (h *house) start(t *testing.T, dir string, identity *security.Identity, add
 	h.mu.Unlock()
 	m.server, err = NewServer(Config{
 		Identity: identity, Cluster: seat, Node: m.node, Liveness: h.gossip, Faults: m.faults,
-		LeaderWait: 2 * time.Second, Logger: slog.New(slog.NewTextHandler(m.log, nil)), Dir: dir,
+		LeaderWait: 2 * time.Second, ReadWait: beyondStall, Logger: slog.New(slog.NewTextHandler(m.log, nil)), Dir: dir,
 	})
 	if err != nil {
 		t.Fatal(err)

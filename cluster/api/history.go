@@ -50,7 +50,9 @@ func (s *Server) limited(state fsm.State, c fsm.Command, now time.Time) fsm.Comm
 		}
 	}
 	if c.ApplyConfig != nil {
-		limits = c.ApplyConfig.Config.EffectiveHistory()
+		if next := c.ApplyConfig.Config; *limits.Versions > 0 || next.History != nil {
+			limits = next.EffectiveHistory()
+		} // else a cluster that goes back to the first release gets rid of the settings, too: it can read neither
 		note.Size = c.ApplyConfig.Config.PatchTo(state.Snapshot.Config).Size()
 	}
 	// Other changes may be on their way, so the records are not counted unless some must go.

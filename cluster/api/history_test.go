@@ -230,3 +230,27 @@ func TestAChangeInBetweenIsLookedAtToo(t *testing.T) {
 	_, err = ann.Apply(t.Context(), apply(strings.Replace(string(text), "weight: 1", "weight: 3", 1)))
 	failed(t, err, codes.FailedPrecondition, "version 2, by bob")
 }
+
+// The first release can read neither a history nor its settings, nor tokens of programs. CHANGELOG.md says how a cluster
+// gets rid of them.
+func TestTheWayBackToTheFirstRelease(t *testing.T) {
+	h := newHouse(t, "n2")
+	client := h.client(t, "n1", "n1")
+	mustApply(t, client, apply(document))
+	h.issue(t, "ci", "view")
+	if _, err := client.RevokeAPIToken(t.Context(), &pharosv1.RevokeAPITokenRequest{Name: "ci"}); err != nil {
+		t.Fatal(err)
+	}
+	if state := h.replicated(); len(state.History) == 0 || len(state.APITokens) == 0 {
+		t.Fatalf("there is nothing to get rid of: %+v", state)
+	}
+	mustApply(t, client, apply(document+"history: {versions: 0}\n"))
+	mustApply(t, client, apply(document))
+	if lacks, err := fsm.LacksState(fsm.Released(), h.replicated()); err != nil || len(lacks) > 0 {
+		t.Errorf("the release cannot read %v, %v", lacks, err)
+	}
+	mustApply(t, client, apply(weighted(2)))
+	if state := h.replicated(); len(state.History) != 1 {
+		t.Errorf("the next change is not in the history: %+v", state.History)
+	}
+}

@@ -12,7 +12,7 @@ import (
 // RunHTTP serves the same calls as Run over HTTP, on the connections of security.Mux.HTTP, until
 // ctx ends. Run must run at the same time.
 func (s *Server) RunHTTP(ctx context.Context, listener net.Listener) error {
-	return rest.New(rest.Config{Control: s, Intercept: s.admit, Identify: s.identify, MaxBody: maxDocument, Logger: s.logger}).Serve(ctx, listener)
+	return rest.New(rest.Config{Control: s, Intercept: s.admit, Identify: s.identify, MaxBody: maxDocument, Node: s.identity.Name(), Logger: s.logger}).Serve(ctx, listener)
 }
 
 // identify returns an error if the caller has not proven who it is.

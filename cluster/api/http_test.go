@@ -23,6 +23,7 @@ type browser struct {
 	client *http.Client
 	base   string
 	header http.Header // of each request
+	host   string      // in place of base's; empty: base's own
 }
 
 func (h *house) browser(t *testing.T, to string, certificates ...tls.Certificate) *browser {
@@ -59,7 +60,7 @@ func (b *browser) do(t *testing.T, method, path, body string, header ...string) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	request.Header = b.header.Clone()
+	request.Header, request.Host = b.header.Clone(), b.host
 	for i := 0; i < len(header); i += 2 {
 		request.Header.Set(header[i], header[i+1])
 	}

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -16,8 +17,12 @@ import (
 )
 
 // firstLine returns the comment that a document begins with. It says which version the document was
-// made from, so that applying it does not undo what others have changed meanwhile.
+// made from, so that applying it does not undo what others have changed meanwhile. If the cluster has gone on
+// without this node, that is at most the last version that the cluster has, too.
 func (s *Server) firstLine(version uint64) string {
+	if parted := Parted(nil); errors.As(s.cluster.Fault(), &parted) {
+		version = min(version, parted.SharedVersion())
+	}
 	return fmt.Sprintf("# version %d of cluster %s; keep this line, and apply notices if somebody else has changed something since\n", version, s.identity.ClusterID())
 }
 

@@ -49,7 +49,7 @@ func (s *Server) Status(ctx context.Context, _ *pharosv1.StatusRequest) (*pharos
 	node.Warnings = append(node.Warnings, s.rotating()...)
 	return &pharosv1.StatusResponse{
 		Node: node, Members: s.members(), Leader: leader, Version: s.cluster.State().Snapshot.Version,
-		Trial: runningTrial(s.cluster.State()),
+		Trial: runningTrial(s.cluster.State()), Registry: registryStatus(s.cluster.State()),
 	}, nil
 }
 
@@ -61,7 +61,7 @@ func (s *Server) Members(context.Context, *pharosv1.MembersRequest) (*pharosv1.M
 // members combines the data about the members from the log and from the heartbeats.
 func (s *Server) members() []*pharosv1.Member {
 	leader, _ := s.cluster.Leader()
-	voters := s.cluster.Voters()
+	voters, learners := s.cluster.Voters(), s.cluster.Learners()
 	seen := make(map[string]LiveMember)
 	for _, m := range s.liveness.Members() {
 		seen[m.Name] = m
@@ -73,7 +73,7 @@ func (s *Server) members() []*pharosv1.Member {
 		list = append(list, &pharosv1.Member{
 			Name: name, ControlAddress: cmp.Or(state.Members[name].Address, m.Control), Addresses: m.Addresses,
 			Alive: m.Alive || name == s.identity.Name(), Ready: m.Alive && m.Ready, Draining: m.Draining,
-			Voter: slices.Contains(voters, name), Leader: name == leader,
+			Voter: slices.Contains(voters, name) && !slices.Contains(learners, name), Leader: name == leader,
 			AppliedVersion: m.AppliedVersion, Load: m.Load, ClockOffset: durationpb.New(m.ClockOffset), NeedsUpgrade: m.Outdated, LogFailed: m.LogFailed,
 		})
 	}

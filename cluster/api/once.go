@@ -19,17 +19,26 @@ import (
 // An answer can get lost, together with the leader or with the node that was asked. Then the request
 // is repeated. If the first try was carried out, the second one must not be: it would undo what
 // others have changed in between. So each try has the present version as its base, and before the
-// next one, the versions since the beginning of the request are searched for its configuration.
+// next one, the history since the beginning of the request is searched for its change.
 
 const (
-	// sinceHeader is the header in which a node tells the client, before it begins with an Apply,
-	// which version the cluster has. The client sends it back if it has to repeat the call.
+	// sinceHeader is the header in which a node tells the client, before it begins with a change,
+	// which version the cluster has: see counted. The client sends it back if it has to repeat the call.
 	sinceHeader = "pharos-since"
 	// sinceUnknown is the value that a client sends back if it has not got the header.
 	sinceUnknown = "unknown"
 )
 
-// begun says when an Apply began.
+// counted returns the version that a call changes: that of the configuration, or the revision for what
+// operators set for servers.
+func counted(method string, state fsm.State) uint64 {
+	if method == pharosv1.Control_OperateServers_FullMethodName {
+		return state.Revision
+	}
+	return state.Snapshot.Version
+}
+
+// begun says when a change began.
 type begun struct {
 	since uint64 // the version that the cluster had; valid if known
 	known bool
@@ -38,10 +47,10 @@ type begun struct {
 
 type begunKey struct{}
 
-// begin adds to the context of an Apply when it began. caughtUp says that this node knows the
+// begin adds to the context of a change when it began. caughtUp says that this node knows the
 // present version.
-func (s *Server) begin(ctx context.Context, caughtUp bool) context.Context {
-	b := begun{since: s.cluster.State().Snapshot.Version, known: caughtUp}
+func (s *Server) begin(ctx context.Context, method string, caughtUp bool) context.Context {
+	b := begun{since: counted(method, s.cluster.State()), known: caughtUp}
 	if in, _ := metadata.FromIncomingContext(ctx); len(in.Get(sinceHeader)) > 0 {
 		since, err := strconv.ParseUint(in.Get(sinceHeader)[0], 10, 64)
 		b = begun{since: since, known: err == nil, again: true}
@@ -60,34 +69,45 @@ func againFrom(ctx context.Context, header metadata.MD) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, sinceHeader, since)
 }
 
-// overwrite has the leader replace the configuration, whichever it is, exactly once. allowed
-// returns an error if the change must not be made in a state. size is that of the document. The
-// errors are those of submit.
-func (s *Server) overwrite(ctx context.Context, command fsm.Command, size int, allowed func(fsm.State) error) (fsm.Result, error) {
+// exactly is a change that the leader makes exactly once.
+type exactly struct {
+	method string // of the API
+	// made looks for the change in the history since a request began. If another caller has made the
+	// same one, it counts as well: a second one would change nothing. known is false if the history
+	// does not go back so far.
+	made func(now fsm.State, b begun) (result fsm.Result, made, known bool)
+	// submit makes the change if the present version is the base. The errors are those of Server.submit.
+	submit func(base uint64) (fsm.Result, error)
+	// allowed returns an error if the change must not be made in a state; nil: it always may.
+	allowed func(fsm.State) error
+}
+
+// once has the leader make a change, whatever others change meanwhile. The errors are those of submit.
+func (s *Server) once(ctx context.Context, c exactly) (fsm.Result, error) {
 	b, _ := ctx.Value(begunKey{}).(begun)
-	config := command.ApplyConfig.Config
 	var doubt error         // why an earlier try may have been carried out, or may still be
 	var doubtfulBase uint64 // the highest version that the try can be based on
 	if b.again {
 		doubt, doubtfulBase = uncertain(errors.New("the connection was lost before the node answered")), math.MaxUint64
 	}
 	state := s.cluster.State()
-	base := state.Snapshot.Version
+	base := counted(c.method, state)
 	for first := true; ; first = false {
-		if !first || b.again {
+		// No try is made if the history has the change already. So the first one there is that of this request.
+		if !first || b.again || b.known && base > b.since {
 			if now, ok := s.settled(ctx, doubt != nil); ok {
-				version, made, known := madeSince(now, b, config)
+				result, made, known := c.made(now, b)
 				switch {
 				case made:
-					return fsm.Result{Version: version, Revision: now.Revision}, nil
+					return result, nil
 				case !known && doubt != nil:
 					return fsm.Result{}, doubt
-				case now.Snapshot.Version > doubtfulBase:
+				case counted(c.method, now) > doubtfulBase:
 					doubt = nil
 				}
 				// If there is a doubt left, the earlier try can only be carried out instead of the
 				// next one, which has the same base.
-				state, base = now, now.Snapshot.Version
+				state, base = now, counted(c.method, now)
 			} else if doubt != nil {
 				if leader, _ := s.cluster.Leader(); leader == "" {
 					doubt = uncertain(errLeaderLost)
@@ -95,11 +115,12 @@ func (s *Server) overwrite(ctx context.Context, command fsm.Command, size int, a
 				return fsm.Result{}, doubt
 			}
 		}
-		if err := allowed(state); err != nil {
-			return fsm.Result{}, err
+		if c.allowed != nil {
+			if err := c.allowed(state); err != nil {
+				return fsm.Result{}, err
+			}
 		}
-		command.ApplyConfig = &fsm.ApplyConfig{Config: config, Base: &base}
-		result, err := s.submitLarge(ctx, command, size)
+		result, err := c.submit(base)
 		_, unknown := detailOf[*pharosv1.Uncertain](err)
 		switch {
 		case unknown:
@@ -109,7 +130,7 @@ func (s *Server) overwrite(ctx context.Context, command fsm.Command, size int, a
 		case err != nil || !errors.Is(result.Err(), fsm.ErrConflict):
 			return result, err
 		default: // another change came first
-			base = result.Version
+			base = counted(c.method, fsm.State{Desired: fsm.Desired{Snapshot: registry.Snapshot{Version: result.Version}, Revision: result.Revision}})
 			if !b.known {
 				b.since, b.known = base, true
 			}
@@ -123,12 +144,70 @@ func (s *Server) overwrite(ctx context.Context, command fsm.Command, size int, a
 	}
 }
 
+// overwrite has the leader replace the configuration, whichever it is, exactly once. allowed
+// returns an error if the change must not be made in a state. size is that of the document. The
+// errors are those of submit.
+func (s *Server) overwrite(ctx context.Context, command fsm.Command, size int, allowed func(fsm.State) error) (fsm.Result, error) {
+	config := command.ApplyConfig.Config
+	return s.once(ctx, exactly{
+		method: pharosv1.Control_Apply_FullMethodName, allowed: allowed,
+		made: func(now fsm.State, b begun) (fsm.Result, bool, bool) {
+			version, made, known := madeSince(now, b, config)
+			return fsm.Result{Version: version, Revision: now.Revision}, made, known
+		},
+		submit: func(base uint64) (fsm.Result, error) {
+			command.ApplyConfig = &fsm.ApplyConfig{Config: config, Base: &base}
+			return s.submitLarge(ctx, command, size)
+		},
+	})
+}
+
+// operate has the leader change what is set for servers, exactly once. Members of an earlier release know no
+// base for it: then it is repeated as often as it takes. The errors are those of submit.
+func (s *Server) operate(ctx context.Context, command fsm.Command) (fsm.Result, error) {
+	change := *command.OperateServers
+	with := func(base uint64) fsm.Command {
+		based := change
+		based.Base, command.OperateServers = &base, &based
+		return command
+	}
+	if s.CanRead(ctx, s.cluster.State(), fsm.Command{OperateServers: with(0).OperateServers}) != nil {
+		command.OperateServers = &change
+		return s.submit(ctx, command)
+	}
+	return s.once(ctx, exactly{
+		method: pharosv1.Control_OperateServers_FullMethodName,
+		made: func(now fsm.State, b begun) (fsm.Result, bool, bool) {
+			return operatedSince(now, b, command.By, change)
+		},
+		submit: func(base uint64) (fsm.Result, error) { return s.submit(ctx, with(base)) },
+	})
+}
+
+// operatedSince returns the first record of a change of servers in the history since a request began.
+func operatedSince(state fsm.State, b begun, by string, change fsm.OperateServers) (result fsm.Result, made, known bool) {
+	if !b.known {
+		return result, false, false
+	}
+	for i := len(state.History) - 1; i >= 0; i-- {
+		r := state.History[i]
+		if r.Revision <= b.since {
+			return result, made, true
+		}
+		if r.Servers != nil && r.By == by && r.Servers.Same(change) {
+			result, made = fsm.Result{Version: r.Version, Revision: r.Revision}, true
+		}
+		known = r.Revision == b.since+1
+	}
+	return result, made, made || known || state.Revision == b.since
+}
+
 // settled returns the present state of the cluster, and false if this node cannot find it out. If
 // wait is true, it waits for a leader.
 func (s *Server) settled(ctx context.Context, wait bool) (fsm.State, bool) {
 	giveUp := time.Now().Add(s.wait)
 	for {
-		bound, cancel := context.WithTimeout(ctx, readLimit)
+		bound, cancel := context.WithTimeout(ctx, s.readWait)
 		reason := s.behind(bound, 0)
 		cancel()
 		if reason == "" {
@@ -145,21 +224,21 @@ func (s *Server) settled(ctx context.Context, wait bool) (fsm.State, bool) {
 	}
 }
 
-// madeSince looks for a configuration among the versions since a request began, the newest first.
-// If another caller has made the same one, it counts as well: a second one would change nothing.
-// known is false if the history does not go back so far.
+// madeSince returns the first version since a request began that has a configuration. A later one with the same
+// configuration is another caller's. If another caller has made the first one, it counts as well: a second one
+// would change nothing. known is false if the history does not go back so far.
 func madeSince(state fsm.State, b begun, config registry.Config) (version uint64, made, known bool) {
 	if !b.known {
 		return state.Snapshot.Version, state.Snapshot.Config.Equal(config), false
 	}
-	for version = state.Snapshot.Version; version > b.since; version-- {
-		snapshot, err := state.Config(version)
+	for v := state.Snapshot.Version; v > b.since; v-- {
+		snapshot, err := state.Config(v)
 		if err != nil {
-			return 0, false, false
+			return version, made, made
 		}
 		if snapshot.Config.Equal(config) {
-			return version, true, true
+			version, made = v, true
 		}
 	}
-	return 0, false, true
+	return version, made, true
 }

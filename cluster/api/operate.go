@@ -93,7 +93,7 @@ func (s *Server) OperateServers(ctx context.Context, request *pharosv1.OperateSe
 	if err != nil {
 		return nil, err
 	}
-	result, err := s.submit(ctx, fsm.Command{By: caller(ctx), Note: note, OperateServers: o})
+	result, err := s.operate(ctx, fsm.Command{By: caller(ctx), Note: note, OperateServers: o})
 	if err != nil {
 		return nil, err
 	}
@@ -151,8 +151,10 @@ func askEach[T any](ctx context.Context, members []LiveMember, ask func(context.
 	answers, reasons = map[string]T{}, map[string]string{}
 	var mu sync.Mutex
 	var asked sync.WaitGroup
+	faults := make(panics, 1)
 	for _, m := range members {
 		asked.Go(func() {
+			defer faults.catch()
 			answer, err := ask(ctx, m)
 			mu.Lock()
 			defer mu.Unlock()
@@ -164,6 +166,7 @@ func askEach[T any](ctx context.Context, members []LiveMember, ask func(context.
 		})
 	}
 	asked.Wait()
+	faults.pass()
 	return answers, reasons
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/registry"
+	"github.com/pharos-lb/pharos/cluster/security"
 )
 
 // ListOperators implements pharosv1.ControlServer.
@@ -32,10 +33,9 @@ func (s *Server) ListOperators(ctx context.Context, _ *pharosv1.ListOperatorsReq
 			}
 		}
 	}
-	revoked := s.cluster.State().Revoked
+	state := s.cluster.State()
 	for _, c := range response.GetCertificates() {
-		until, ok := revoked[c.GetName()]
-		c.Revoked = ok && !c.GetCreated().AsTime().After(until)
+		_, c.Revoked = state.RevokedAt(c.GetName(), c.GetSerial(), c.GetCreated().AsTime())
 	}
 	slices.SortFunc(response.Certificates, func(a, b *pharosv1.OperatorCertificate) int {
 		return cmp.Or(compareNames(a.GetName(), b.GetName()), a.GetCreated().AsTime().Compare(b.GetCreated().AsTime()), cmp.Compare(a.GetSerial(), b.GetSerial()))
@@ -83,17 +83,31 @@ func (s *Server) NodeOperators(context.Context, *pharosv1.ListOperatorsRequest) 
 // RevokeOperator implements pharosv1.ControlServer.
 func (s *Server) RevokeOperator(ctx context.Context, request *pharosv1.RevokeOperatorRequest) (response *pharosv1.RevokeOperatorResponse, err error) {
 	defer func() { s.audit(ctx, "revoke_operator", err, "operator", request.GetName()) }()
-	if !request.GetForce() {
-		if err := s.knownOperator(ctx, request.GetName()); err != nil {
-			return nil, err
-		}
+	name := request.GetName()
+	if err := registry.CheckName(name); err != nil {
+		return nil, status.Errorf(codes.InvalidArgument, "operator name %v", err)
 	}
-	result, err := s.submit(ctx, fsm.Command{By: caller(ctx), RevokeOperator: &fsm.RevokeOperator{Name: request.GetName()}})
+	list, err := s.ListOperators(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
-	if err := result.Err(); err != nil {
-		return nil, refused(err)
+	if _, before := s.cluster.State().Revoked[name]; !before && !request.GetForce() {
+		if err := knownOperator(list, name); err != nil {
+			return nil, err
+		}
+	}
+	if err := s.revoke(ctx, name); err != nil {
+		return nil, err
+	}
+	// The revocation has the leader's time. A certificate seems to be newer than that if the clock of the node
+	// that has signed it is ahead, or if the leader's is behind.
+	for _, c := range list.GetCertificates() {
+		if _, revoked := s.cluster.State().RevokedAt(name, c.GetSerial(), c.GetCreated().AsTime()); c.GetName() != name || revoked {
+			continue
+		}
+		if err := s.revoke(ctx, fsm.CertificateName(c.GetSerial())); err != nil {
+			return nil, err
+		}
 	}
 	// The time in a certificate has a precision of one second. So the call returns only in the
 	// next second: a certificate that is created afterwards must not count as revoked.
@@ -104,21 +118,30 @@ func (s *Server) RevokeOperator(ctx context.Context, request *pharosv1.RevokeOpe
 	return &pharosv1.RevokeOperatorResponse{}, nil
 }
 
-// knownOperator returns an error if no node knows a certificate with that name. Otherwise, an
-// administrator who mistypes a name would believe that its owner is locked out.
-func (s *Server) knownOperator(ctx context.Context, name string) error {
-	if err := registry.CheckName(name); err != nil {
-		return status.Errorf(codes.InvalidArgument, "operator name %v", err)
-	}
-	if _, revoked := s.cluster.State().Revoked[name]; revoked {
-		return nil
-	}
-	list, err := s.ListOperators(ctx, nil)
+// revoke has the leader revoke the certificates of a name.
+func (s *Server) revoke(ctx context.Context, name string) error {
+	result, err := s.submit(ctx, fsm.Command{By: caller(ctx), RevokeOperator: &fsm.RevokeOperator{Name: name}})
 	if err != nil {
 		return err
 	}
-	names := namesOf(list.GetCertificates(), (*pharosv1.OperatorCertificate).GetName)
-	err = known("operator", name, names)
+	if err := result.Err(); err != nil {
+		return refused(err)
+	}
+	return nil
+}
+
+// revokedAt returns when the certificate of an operator was revoked, and whether it was.
+func revokedAt(state fsm.State, operator security.Caller) (time.Time, bool) {
+	if operator.Token {
+		return time.Time{}, false
+	}
+	return state.RevokedAt(operator.Name, operator.Serial(), operator.Issued)
+}
+
+// knownOperator returns an error if no node knows a certificate with that name. Otherwise, an
+// administrator who mistypes a name would believe that its owner is locked out.
+func knownOperator(list *pharosv1.ListOperatorsResponse, name string) error {
+	err := known("operator", name, namesOf(list.GetCertificates(), (*pharosv1.OperatorCertificate).GetName))
 	if err == nil {
 		return nil
 	}

@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/security"
 )
 
@@ -43,8 +45,8 @@ func (h *house) operatorAs(t *testing.T, role, to string) *Client {
 
 // Every call that is not listed here needs the role admin, also each new one.
 func TestARoleAllowsSoMuch(t *testing.T) {
-	view := []string{"Get", "Status", "Explain", "Routing", "Members", "ListServers", "ListFaults", "ListOperators", "ListCaches", "History", "ListAPITokens", "AuditLog", "GetTrial"}
-	operate := append([]string{"Drain", "Undrain", "OperateServers", "PurgeCache"}, view...)
+	view := []string{"Get", "Status", "Explain", "ExplainPath", "CompareRequests", "Routing", "Members", "ListServers", "ListFaults", "ListOperators", "ListCaches", "TopClients", "Activity", "WAFReport", "History", "ListAPITokens", "AuditLog", "GetTrial", "ListCertificates", "GetRegistry", "ListDenied"}
+	operate := append([]string{"Drain", "Undrain", "OperateServers", "PurgeCache", "RenewCertificate", "AcceptRemoval", "Deny", "Allow"}, view...)
 	h := newHouse(t, "n2")
 	for role, allowed := range map[string][]string{"view": view, "operate": operate} {
 		ann := h.operatorAs(t, role, "n1")
@@ -58,6 +60,25 @@ func TestARoleAllowsSoMuch(t *testing.T) {
 	}
 	if _, err := NewOperator(h.members["n1"].dir, "ann", "king", time.Hour); err == nil || !strings.Contains(err.Error(), "view, operate or admin") {
 		t.Errorf("an unknown role: %v", err)
+	}
+}
+
+// The manual says what the role operate adds. Whoever adds a call for it adds words there, too.
+func TestTheManualSaysWhatOperatorsMay(t *testing.T) {
+	page, err := os.ReadFile("../../cmd/pharos/docs/security.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, row, _ := strings.Cut(string(page), "\n| `operate` |")
+	row, _, _ = strings.Cut(row, "\n")
+	words := map[string]string{
+		"Drain": "drain nodes", "Undrain": "drain nodes", "OperateServers": "set weights", "PurgeCache": "empty caches",
+		"RenewCertificate": "renew certificates", "AcceptRemoval": "accept [removals", "Deny": "deny clients", "Allow": "deny clients",
+	}
+	for call, role := range roles {
+		if name := path.Base(call); role == security.Operate && (words[name] == "" || !strings.Contains(row, words[name])) {
+			t.Errorf("the role operate may call %s, and the table in security.md does not say so", name)
+		}
 	}
 }
 
@@ -104,6 +125,31 @@ func TestARevokedOperatorIsRefused(t *testing.T) {
 	}
 	if got := h.operators(t, "n2"); !slices.Equal(got, []string{"ann admin revoked", "ann admin"}) {
 		t.Errorf("listed are %q", got)
+	}
+}
+
+// A node whose clock is ahead of the leader's signs certificates that seem to be newer than the revocation.
+func TestACertificateFromAClockThatIsAheadIsRevoked(t *testing.T) {
+	h := newHouse(t, "n2")
+	h.quorum.mu.Lock()
+	h.quorum.behind = time.Hour
+	h.quorum.mu.Unlock()
+	ann := h.operator(t, "n2")
+	if _, err := h.client(t, "n2", "n2").RevokeOperator(t.Context(), &pharosv1.RevokeOperatorRequest{Name: "ann"}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := ann.Members(t.Context(), &pharosv1.MembersRequest{}); err == nil || !strings.Contains(err.Error(), "revoked") {
+		t.Errorf("with the revoked certificate: %v", err)
+	}
+	if _, err := h.operator(t, "n1").Members(t.Context(), &pharosv1.MembersRequest{}); err != nil {
+		t.Errorf("with a certificate that was made afterwards: %v", err)
+	}
+	if got := h.operators(t, "n2"); !slices.Equal(got, []string{"ann admin revoked", "ann admin"}) {
+		t.Errorf("listed are %q", got)
+	}
+	state, _ := h.watch()
+	if lacks, err := fsm.LacksState(fsm.Released(), state); err != nil || len(lacks) > 0 {
+		t.Errorf("the first release cannot read %v, %v", lacks, err)
 	}
 }
 

@@ -17,7 +17,8 @@ import (
 // peers keeps a connection to each other node that this node has called, so that the next call
 // needs no handshake.
 type peers struct {
-	identity *security.Identity
+	identity  *security.Identity
+	reconnect time.Duration // reconnectTime, except in tests
 
 	mu     sync.Mutex
 	conns  map[peerKey]*grpc.ClientConn
@@ -33,7 +34,7 @@ type peerKey struct{ name, address string }
 const maxPeers = 64
 
 func newPeers(identity *security.Identity) *peers {
-	return &peers{identity: identity, conns: make(map[peerKey]*grpc.ClientConn)}
+	return &peers{identity: identity, reconnect: reconnectTime, conns: make(map[peerKey]*grpc.ClientConn)}
 }
 
 // conn returns the connection to a node. It may not be open yet.
@@ -87,7 +88,7 @@ func (p *peers) ready(ctx context.Context, name, address string) (*grpc.ClientCo
 			// off, and gRPC waits before the next attempt. Make it try now.
 			tried = true
 			conn.ResetConnectBackoff()
-			attempt, cancel := context.WithTimeout(ctx, reconnectTime)
+			attempt, cancel := context.WithTimeout(ctx, p.reconnect)
 			conn.WaitForStateChange(attempt, state)
 			cancel()
 			continue

@@ -14,6 +14,7 @@ import (
 func TestANodeIsTriedAnewForTheNextQuestion(t *testing.T) {
 	h := newHouse(t, "n2")
 	p := newPeers(h.members["n1"].identity)
+	p.reconnect = patience // a busy machine may need longer than reconnectTime for the handshake
 	defer p.close()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

@@ -19,10 +19,8 @@ import (
 func (s *Server) propose(ctx context.Context, command fsm.Command) (fsm.Result, error) {
 	command = s.limited(s.cluster.State(), s.readable(ctx, command), time.Now())
 	if c := command.ApplyConfig; c != nil {
-		for _, cert := range c.Config.Certificates {
-			if !cert.Sealed() {
-				return fsm.Result{}, status.Errorf(codes.InvalidArgument, "the key of certificate %s is not encrypted, so it must not be written to the log", cert.Name)
-			}
+		if secret := c.Config.Unsealed(); secret != "" {
+			return fsm.Result{}, status.Errorf(codes.InvalidArgument, "the key of %s is not encrypted, so it must not be written to the log", secret)
 		}
 		// If this node has just read the document itself, the same check has passed already.
 		if checked := s.checked.Load(); checked == nil || !checked.Is(c.Config) {

@@ -14,11 +14,7 @@ import (
 )
 
 const (
-	// readLimit limits how long a call waits until this node knows everything that the cluster
-	// has committed. A follower is usually milliseconds behind. If it is further behind, its
-	// answer says so.
-	readLimit = time.Second
-	readPoll  = 2 * time.Millisecond
+	readPoll = 2 * time.Millisecond
 	// staleTrailer is the trailer that says why an answer may be out of date. Its text is
 	// printable ASCII.
 	staleTrailer = "pharos-stale"
@@ -30,11 +26,12 @@ const (
 // reads lists the calls whose answers show the committed state of the cluster, or a comparison
 // with it.
 var reads = map[string]bool{
-	pharosv1.Control_Get_FullMethodName: true, pharosv1.Control_Apply_FullMethodName: true, pharosv1.Control_Status_FullMethodName: true,
+	pharosv1.Control_Get_FullMethodName: true, pharosv1.Control_Apply_FullMethodName: true, pharosv1.Control_OperateServers_FullMethodName: true, pharosv1.Control_Status_FullMethodName: true,
 	pharosv1.Control_Members_FullMethodName: true, pharosv1.Control_ListServers_FullMethodName: true,
 	pharosv1.Control_Explain_FullMethodName: true, pharosv1.Control_Routing_FullMethodName: true, pharosv1.Control_History_FullMethodName: true,
 	pharosv1.Control_Backup_FullMethodName: true, pharosv1.Control_Rotate_FullMethodName: true,
-	pharosv1.Control_ListAPITokens_FullMethodName: true,
+	pharosv1.Control_ListAPITokens_FullMethodName: true, pharosv1.Control_GetRegistry_FullMethodName: true,
+	pharosv1.Control_ListDenied_FullMethodName: true, pharosv1.Control_Allow_FullMethodName: true,
 }
 
 // agreed is what the leader has committed: up to a log index, or up to a revision if the leader
@@ -45,7 +42,7 @@ type agreed struct{ index, revision uint64 }
 // least the given revision. If that takes too long, it adds a trailer to the answer of the call
 // to which ctx belongs, to say that the answer may be out of date, and returns false.
 func (s *Server) catchUp(ctx context.Context, revision uint64) bool {
-	limit := readLimit
+	limit := s.readWait
 	if deadline, ok := ctx.Deadline(); ok { // the answer must still come in time
 		limit = min(limit, time.Until(deadline)/2)
 	}

@@ -19,8 +19,14 @@ import (
 
 // Rotate implements pharosv1.ControlServer.
 func (s *Server) Rotate(ctx context.Context, request *pharosv1.RotateRequest) (response *pharosv1.RotateResponse, err error) {
-	if request.GetId() != "" {
-		return s.rotation(request.GetId()), nil
+	if id := request.GetId(); id != "" {
+		// A node that has just started may not know the rotation yet, and must not take it for ended.
+		if s.rotation(id).GetDone() {
+			if _, current := s.settled(ctx, false); !current {
+				return &pharosv1.RotateResponse{Id: id}, nil
+			}
+		}
+		return s.rotation(id), nil
 	}
 	secret, grace := fsm.Rotated(request.GetSecret()), request.GetGrace().AsDuration()
 	runs := s.cluster.State().Rotation

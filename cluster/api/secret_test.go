@@ -18,6 +18,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/registry"
+	"github.com/pharos-lb/pharos/cluster/security"
 )
 
 // certificate creates a certificate, with its key in clear text.
@@ -126,5 +127,23 @@ func TestTheLeaderTakesNoKeyInClear(t *testing.T) {
 	}
 	if h.submitted() != before {
 		t.Error("it was proposed")
+	}
+}
+
+// The changes of a dry run would tell whether a secret in the document is the present one.
+func TestWhoMayNotSeeSecretsCannotTryThem(t *testing.T) {
+	with := func(secret registry.Secret) registry.Config {
+		return registry.Config{
+			Certificates: []registry.Certificate{{Name: "api", ACME: &registry.ACME{Account: &registry.ACMEAccount{ID: "a", HMAC: secret}, DNS: &registry.ACMEDNS{Key: "k", Secret: secret}}}},
+			Neighbors:    []registry.Neighbor{{Name: "tor1", Password: secret}},
+			Registry:     &registry.Registry{Mode: registry.RegistrySource, Postgres: secret},
+			Tracing:      &registry.Tracing{OTLP: "http://collector:4318", Headers: map[string]registry.Secret{"Authorization": secret}},
+		}
+	}
+	for role, told := range map[security.Role]int{security.View: 0, security.Operate: 0, security.Admin: 4} {
+		ctx := security.WithCaller(t.Context(), security.Caller{Name: "ann", Operator: true, Role: role})
+		if all := registry.Diff(with("right"), withoutGuesses(ctx, with("wrong"), with("right"))); len(all) != told {
+			t.Errorf("role %s is told %v", role, all)
+		}
 	}
 }

@@ -49,14 +49,21 @@ type Cluster interface {
 	// Replayed says whether State includes all that was in this node's log when the node
 	// started.
 	Replayed() bool
+	// LastTerm returns the term of the newest entry in this node's log, or 0 if that says nothing
+	// about the node's place in the cluster. Ahead compares it with that of another node: see
+	// store.Store.
+	LastTerm() uint64
+	Ahead(term uint64) (ahead, certain bool)
 	// Leader returns the leader's name and control address. Both are empty if this node knows
 	// no leader.
 	Leader() (name, address string)
 	// Fault returns the reason why this node cannot elect a leader, such as a full disk, in
 	// words for the operator. It returns nil if there is none.
 	Fault() error
-	// Voters returns the names of Raft's voting members.
+	// Voters returns the names of Raft's members, including those that have no vote yet.
 	Voters() []string
+	// Learners returns those of them that get a vote only when they have caught up with the log.
+	Learners() []string
 	// AddVoter and RemoveVoter change the voters. Only the leader can do this; the errors are
 	// those of Submit. It is no error if there is nothing to change.
 	AddVoter(ctx context.Context, name, address string) error
@@ -84,6 +91,17 @@ type Node interface {
 	Changes() <-chan struct{}
 	// Caches returns what the caches of the node's routes have.
 	Caches() []*pharosv1.CacheStatus
+	// Clients returns who causes the most load on the node now.
+	Clients() []*pharosv1.ClientLoad
+	// Activity returns what the node has done of late.
+	Activity(request *pharosv1.ActivityRequest) *pharosv1.NodeActivityResponse
+	// ExplainPath returns what the node would do with a request now.
+	ExplainPath(Inquiry) *pharosv1.PathExplanation
+	// CompareRequests returns which requests of the last hour the listeners of a configuration would
+	// send elsewhere, and how many there were. Only the VIPs and listeners of the configuration count.
+	CompareRequests(registry.Config) (moves []*pharosv1.RequestMove, requests uint64, err error)
+	// WAFReport returns what the node's web application firewall has found.
+	WAFReport(request *pharosv1.WAFReportRequest) []*pharosv1.WAFFinding
 	// PurgeCache removes responses from the node's caches, and returns how many there were, and
 	// how many bytes they took.
 	PurgeCache(request *pharosv1.PurgeCacheRequest) (entries, bytes int64)
@@ -136,6 +154,10 @@ type Config struct {
 	// PeerTimeout limits how long a request for the status of another node may take. Default
 	// 2s.
 	PeerTimeout time.Duration
+	// ReadWait limits how long a call waits until this node knows everything that the cluster
+	// has committed. If it takes longer, the answer says so. Default 1s, since a follower is
+	// usually milliseconds behind.
+	ReadWait time.Duration
 }
 
 const (
@@ -143,6 +165,7 @@ const (
 	maxMessage         = fsm.MaxCommand + 64<<10 // an ApplyRequest can use only a part of it
 	defaultLeaderWait  = 5 * time.Second
 	defaultPeerTimeout = 2 * time.Second
+	defaultReadWait    = time.Second
 	stopTimeout        = 2 * time.Second // for calls under way when Run ends
 )
 
@@ -159,6 +182,7 @@ type Server struct {
 	logger   *slog.Logger
 	wait     time.Duration
 	timeout  time.Duration
+	readWait time.Duration
 	made     time.Time
 	memory   uint64
 	peers    *peers
@@ -171,9 +195,11 @@ type Server struct {
 	parser  registry.Parser
 	checked atomic.Pointer[registry.Config] // the last result of parse; nil: none yet
 	// parsing is a lock that is held while a large document is parsed: see parse.
-	parsing  chan struct{}
-	watchers watchers
-	used     chan string // names of API tokens whose use has to be noted
+	parsing chan struct{}
+	// comparing is a lock that is held while this node compares requests: see NodeRequests.
+	comparing chan struct{}
+	watchers  watchers
+	used      chan string // names of API tokens whose use has to be noted
 }
 
 // NewServer makes a Server. It starts nothing.
@@ -190,9 +216,12 @@ func NewServer(c Config) (*Server, error) {
 	if c.PeerTimeout <= 0 {
 		c.PeerTimeout = defaultPeerTimeout
 	}
+	if c.ReadWait <= 0 {
+		c.ReadWait = defaultReadWait
+	}
 	s := &Server{
 		identity: c.Identity, cluster: c.Cluster, node: c.Node, liveness: c.Liveness, faults: c.Faults, logger: c.Logger,
-		wait: c.LeaderWait, timeout: c.PeerTimeout, made: time.Now(), memory: c.Memory, peers: newPeers(c.Identity), parsing: make(chan struct{}, 1), used: make(chan string, 16),
+		wait: c.LeaderWait, timeout: c.PeerTimeout, readWait: c.ReadWait, made: time.Now(), memory: c.Memory, peers: newPeers(c.Identity), parsing: make(chan struct{}, 1), comparing: make(chan struct{}, 1), used: make(chan string, 16),
 		audits: audit.Open(c.Dir, c.Identity.Name(), audit.Usual, c.Logger), stopping: make(chan struct{}),
 	}
 	s.builds = newBuilds(c.Identity.Name(), buildsIn(c.Dir), c.Liveness.Members, s.askBuild, c.Logger)
@@ -263,6 +292,7 @@ func (s *Server) Run(ctx context.Context, listener net.Listener) error {
 func (s *Server) admit(ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (response any, err error) {
 	record := s.witness(info.FullMethod, request)
 	defer func() { record(ctx, response, err) }() // with the caller that ctx has by then
+	defer s.survive(info.FullMethod, request, &err)
 	ctx, from, err := s.authenticate(ctx)
 	if err != nil {
 		return nil, err
@@ -277,7 +307,7 @@ func (s *Server) admit(ctx context.Context, request any, info *grpc.UnaryServerI
 		if !strings.HasPrefix(info.FullMethod, "/"+pharosv1.Control_ServiceDesc.ServiceName+"/") {
 			return nil, status.Errorf(codes.PermissionDenied, "%s is not a node, and only nodes may call %s", from, info.FullMethod)
 		}
-		if until, ok := s.cluster.State().Revoked[from.Name]; ok && !from.Token && !from.Issued.After(until) {
+		if until, revoked := revokedAt(s.cluster.State(), from); revoked {
 			return nil, status.Errorf(codes.PermissionDenied, "the certificate of %s was revoked at %s: create another one on a node with \"pharos operator create\"", from, until.Format(time.RFC3339))
 		}
 		if role := roleFor(info.FullMethod, request); from.Role < role {
@@ -294,7 +324,7 @@ func (s *Server) admit(ctx context.Context, request any, info *grpc.UnaryServerI
 	// A node that restarted without a majority knows only old members, and perhaps not even
 	// itself. Callers on this machine use the node's own certificate, and must be able to call
 	// it even then.
-	if from.Name != s.identity.Name() && !Admitted(s.cluster.State(), from.Name) {
+	if from.Name != s.identity.Name() && !Admitted(s.cluster.State(), from.Name) && info.FullMethod != pharosv1.Peer_Standing_FullMethodName {
 		return nil, status.Errorf(codes.PermissionDenied, "%s is not a member of this cluster: it was removed; to join again, empty its data directory and use a new token", from.Name)
 	}
 	return s.answer(ctx, request, info, handle)
@@ -304,8 +334,8 @@ func (s *Server) admit(ctx context.Context, request any, info *grpc.UnaryServerI
 func (s *Server) answer(ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 	if reads[info.FullMethod] {
 		caughtUp := s.catchUp(ctx, 0)
-		if info.FullMethod == pharosv1.Control_Apply_FullMethodName {
-			ctx = s.begin(ctx, caughtUp)
+		if info.FullMethod == pharosv1.Control_Apply_FullMethodName || info.FullMethod == pharosv1.Control_OperateServers_FullMethodName {
+			ctx = s.begin(ctx, info.FullMethod, caughtUp)
 		}
 	}
 	return handle(ctx, request)
@@ -313,14 +343,18 @@ func (s *Server) answer(ctx context.Context, request any, info *grpc.UnaryServer
 
 // roles lists the calls that need a lower role than Admin.
 var roles = map[string]security.Role{
-	pharosv1.Control_GetTrial_FullMethodName: security.View,
-	pharosv1.Control_Get_FullMethodName:      security.View, pharosv1.Control_Status_FullMethodName: security.View, pharosv1.Control_Explain_FullMethodName: security.View,
+	pharosv1.Control_GetTrial_FullMethodName: security.View, pharosv1.Control_GetRegistry_FullMethodName: security.View,
+	pharosv1.Control_Get_FullMethodName: security.View, pharosv1.Control_Status_FullMethodName: security.View, pharosv1.Control_Explain_FullMethodName: security.View,
+	pharosv1.Control_ExplainPath_FullMethodName: security.View, pharosv1.Control_CompareRequests_FullMethodName: security.View,
 	pharosv1.Control_Routing_FullMethodName: security.View, pharosv1.Control_Members_FullMethodName: security.View,
 	pharosv1.Control_ListServers_FullMethodName: security.View, pharosv1.Control_ListFaults_FullMethodName: security.View,
-	pharosv1.Control_ListOperators_FullMethodName: security.View, pharosv1.Control_ListCaches_FullMethodName: security.View, pharosv1.Control_History_FullMethodName: security.View,
+	pharosv1.Control_ListOperators_FullMethodName: security.View, pharosv1.Control_ListCaches_FullMethodName: security.View, pharosv1.Control_TopClients_FullMethodName: security.View, pharosv1.Control_Activity_FullMethodName: security.View, pharosv1.Control_WAFReport_FullMethodName: security.View, pharosv1.Control_History_FullMethodName: security.View,
 	pharosv1.Control_ListAPITokens_FullMethodName: security.View, pharosv1.Control_AuditLog_FullMethodName: security.View, pharosv1.Control_Watch_FullMethodName: security.View,
+	pharosv1.Control_ListCertificates_FullMethodName: security.View, pharosv1.Control_RenewCertificate_FullMethodName: security.Operate,
 	pharosv1.Control_Drain_FullMethodName: security.Operate, pharosv1.Control_Undrain_FullMethodName: security.Operate,
 	pharosv1.Control_OperateServers_FullMethodName: security.Operate, pharosv1.Control_PurgeCache_FullMethodName: security.Operate,
+	pharosv1.Control_AcceptRemoval_FullMethodName: security.Operate,
+	pharosv1.Control_ListDenied_FullMethodName:    security.View, pharosv1.Control_Deny_FullMethodName: security.Operate, pharosv1.Control_Allow_FullMethodName: security.Operate,
 }
 
 // roleFor returns the lowest role that may make a call. A dry run of Apply or BeginTrial needs only the
@@ -347,8 +381,8 @@ const (
 // node that is left must be able to see whether it serves traffic, and to drain it.
 var ofItself = []string{
 	pharosv1.Control_Get_FullMethodName, pharosv1.Control_Members_FullMethodName, pharosv1.Control_Explain_FullMethodName, pharosv1.Control_Routing_FullMethodName,
-	pharosv1.Control_ListServers_FullMethodName, pharosv1.Control_Drain_FullMethodName, pharosv1.Control_Undrain_FullMethodName,
-	pharosv1.Control_ListCaches_FullMethodName, pharosv1.Control_PurgeCache_FullMethodName, pharosv1.Control_AuditLog_FullMethodName,
+	pharosv1.Control_ExplainPath_FullMethodName, pharosv1.Control_ListServers_FullMethodName, pharosv1.Control_Drain_FullMethodName, pharosv1.Control_Undrain_FullMethodName,
+	pharosv1.Control_TopClients_FullMethodName, pharosv1.Control_Activity_FullMethodName, pharosv1.Control_WAFReport_FullMethodName, pharosv1.Control_ListCaches_FullMethodName, pharosv1.Control_PurgeCache_FullMethodName, pharosv1.Control_AuditLog_FullMethodName,
 }
 
 // awaitState waits until this node knows the committed state of the cluster. After a start,

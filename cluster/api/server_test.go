@@ -95,6 +95,9 @@ func TestMembers(t *testing.T) {
 	h.gossip.set(LiveMember{Name: "n2", Alive: false, Ready: true})
 	h.gossip.set(LiveMember{Name: "n10", Alive: true, Ready: true, AppliedVersion: 7, ClockOffset: time.Hour})
 	h.gossip.set(LiveMember{Name: "stranger", Alive: true})
+	h.mu.Lock()
+	h.learners = []string{"n10"}
+	h.mu.Unlock()
 	answer, err := h.client(t, "n1", "n1").Members(t.Context(), &pharosv1.MembersRequest{})
 	if err != nil {
 		t.Fatal(err)
@@ -106,7 +109,7 @@ func TestMembers(t *testing.T) {
 	want := []string{
 		"n1 alive=true ready=true voter=true leader=true v=0 off=0s",
 		"n2 alive=false ready=false voter=true leader=false v=0 off=0s",
-		"n10 alive=true ready=true voter=true leader=false v=7 off=1h0m0s",
+		"n10 alive=true ready=true voter=false leader=false v=7 off=1h0m0s",
 	}
 	if strings.Join(got, "\n") != strings.Join(want, "\n") {
 		t.Errorf("members:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))

@@ -36,11 +36,15 @@ func repeatable(c fsm.Command) bool {
 	switch {
 	case c.ApplyConfig != nil:
 		return c.ApplyConfig.Base == nil
-	case c.PutMember != nil, c.OperateServers != nil, c.RevokeOperator != nil, c.BeginTrial != nil, c.EndTrial != nil:
+	case c.OperateServers != nil:
+		return c.OperateServers.Base == nil
+	case c.PutMember != nil, c.RevokeOperator != nil, c.BeginTrial != nil, c.EndTrial != nil:
 		return true
 	case c.CreateToken != nil:
 		return true // see CreateToken
-	case c.BeginRotation != nil, c.StepRotation != nil, c.Reseal != nil, c.ChangeAPIToken != nil:
+	case c.BeginDrill != nil:
+		return true // the same id only extends the drill
+	case c.BeginRotation != nil, c.StepRotation != nil, c.Reseal != nil, c.ChangeAPIToken != nil, c.FollowRows != nil, c.Deny != nil, c.Allow != nil:
 		return true
 	default:
 		return false

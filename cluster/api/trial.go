@@ -125,10 +125,8 @@ func (s *Server) checkTrial(state fsm.State, c fsm.BeginTrial) error {
 	if err != nil {
 		return status.Error(codes.InvalidArgument, err.Error())
 	}
-	for _, cert := range config.Certificates {
-		if !cert.Sealed() {
-			return status.Errorf(codes.InvalidArgument, "the key of certificate %s is not encrypted, so it must not be written to the log", cert.Name)
-		}
+	if secret := config.Unsealed(); secret != "" {
+		return status.Errorf(codes.InvalidArgument, "the key of %s is not encrypted, so it must not be written to the log", secret)
 	}
 	if faults := config.ValidateWith(s.identity.OpenSecret, s.refusals...); len(faults) > 0 {
 		return invalid(faults)

@@ -91,8 +91,16 @@ func TestACanaryThatDoesNoWorseIsKept(t *testing.T) {
 	h := newHouse(t, "n2", "n3")
 	ann := h.operator(t, "n1")
 	mustApply(t, ann, apply(document))
+	// The leader changes with the command itself. Any later, n1 could have ended so short a trial.
+	h.mu.Lock()
+	h.late = func(c fsm.Command) error {
+		if c.BeginTrial != nil {
+			h.leader = "n2" // Submit holds the lock
+		}
+		return nil
+	}
+	h.mu.Unlock()
 	begin(t, ann, canaryOf(weighted(5), time.Second))
-	h.lead("n2")
 	state := h.ended(t)
 	if l := state.LastTrial; !l.Kept || !strings.Contains(l.Reason, "did no worse than the others in 1s; too few requests came") || state.Snapshot.Version != 2 {
 		t.Errorf("version %d, ended with %+v", state.Snapshot.Version, l)

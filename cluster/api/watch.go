@@ -283,8 +283,8 @@ func (s *Server) stillAdmitted(ctx context.Context) error {
 		t, there := state.APITokens[from.Name]
 		lost = lost || !there || t.Revoked != nil
 	case from.Operator:
-		until, revoked := state.Revoked[from.Name]
-		lost = lost || revoked && !from.Issued.After(until)
+		_, revoked := revokedAt(state, from)
+		lost = lost || revoked
 	default:
 		lost = from.Name != s.identity.Name() && !Admitted(state, from.Name)
 	}

@@ -83,6 +83,9 @@ func openJournal(dir string) (*journal, error) {
 		return j, err
 	}
 	newest.size = int64(bytes.LastIndexByte(data, '\n') + 1)
+	if newest.size == 0 {
+		j.last = max(newest.first, 1) - 1 // a crash came before the first record, so a copy still needs that one
+	}
 	for line := range bytes.Lines(data[:newest.size]) {
 		if id, err := check(line[:len(line)-1]); err == nil {
 			j.last = max(j.last, id)

@@ -83,6 +83,32 @@ func TestAJournalCutAtAnyByteIsReadableAndGoesOn(t *testing.T) {
 	}
 }
 
+// A crash can leave the file of a copy without its first record, which the copy must take over again.
+func TestACopyWithoutItsFirstRecordGetsIt(t *testing.T) {
+	l := open(t.TempDir(), "n1")
+	l.Add(event(0))
+	lines, err := l.Lines("n1", 0, 1<<20)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	copied := open(dir, "n2")
+	if err := copied.Extend("n1", lines); err != nil {
+		t.Fatal(err)
+	}
+	copied.write()
+	if err := os.Truncate(onlyFile(t, dir, "n1"), 0); err != nil {
+		t.Fatal(err)
+	}
+	copied = open(dir, "n2")
+	if err := copied.Extend("n1", lines); err != nil {
+		t.Fatal(err)
+	}
+	if got := objects(all(copied)); !slices.Equal(got, []string{"change 0"}) {
+		t.Errorf("the copy has the records %v", got)
+	}
+}
+
 func TestADamagedRecordIsNamedAndTheOthersStay(t *testing.T) {
 	dir := t.TempDir()
 	l := open(dir, "n1")

@@ -71,6 +71,16 @@ func (s State) changeAPIToken(c ChangeAPIToken, by string, at time.Time) (State,
 	return s, nil
 }
 
+// forgetAPITokens removes the tokens that are not valid any more, without the usual grace.
+func (s State) forgetAPITokens(at time.Time) State {
+	kept := maps.Clone(s.APITokens)
+	maps.DeleteFunc(kept, func(_ string, t APIToken) bool { return !t.ended().After(at) })
+	if s.APITokens = kept; len(kept) == 0 {
+		s.APITokens = nil
+	}
+	return s
+}
+
 func (s State) createAPIToken(t APIToken, by string, at time.Time) (State, error) {
 	if err := registry.CheckName(t.Name); err != nil {
 		return s, invalid("token name %w", err)

@@ -39,11 +39,14 @@ func (s State) apply(c Command) (State, error) {
 	if c.count() != 1 {
 		return s, ErrUnknownCommand
 	}
+	if o := c.OperateServers; o != nil && o.Base != nil && *o.Base != s.Revision {
+		return s, fmt.Errorf("%w: the change is for revision %d, and the current one is %d", ErrConflict, *o.Base, s.Revision)
+	}
 	at := normal(c.At)
 	// An expired drill is removed at the next change, so that snapshots can have the older
 	// format again.
 	s.Drill = s.DrillAt(at)
-	s = s.expireTrial(at)
+	s = s.expireTrial(at).expireDenied(at)
 	c, err := s.renewed(c)
 	if err != nil {
 		return s, invalid("%w", err)
@@ -84,6 +87,16 @@ func (s State) apply(c Command) (State, error) {
 		return s.reseal(*c.Reseal)
 	case c.ChangeAPIToken != nil:
 		return s.changeAPIToken(*c.ChangeAPIToken, c.By, at)
+	case c.PutACME != nil:
+		return s.putACME(*c.PutACME)
+	case c.FollowRows != nil:
+		return s.followRows(*c.FollowRows, at)
+	case c.AcceptRows != nil:
+		return s.acceptRows(*c.AcceptRows, at)
+	case c.Deny != nil:
+		return s.deny(*c.Deny, c.By, at)
+	case c.Allow != nil:
+		return s.allow(*c.Allow)
 	default:
 		return s.removeMember(*c.RemoveMember, at)
 	}
@@ -95,7 +108,8 @@ func (c Command) count() int {
 	for _, set := range []bool{
 		c.ApplyConfig != nil, c.CreateToken != nil, c.UseToken != nil, c.PutMember != nil, c.RemoveMember != nil,
 		c.OperateServers != nil, c.PutKeys != nil, c.BeginDrill != nil, c.EndDrill != nil, c.RevokeOperator != nil,
-		c.ChangeConfig != nil, c.BeginTrial != nil, c.EndTrial != nil, c.BeginRotation != nil, c.StepRotation != nil, c.Reseal != nil, c.ChangeAPIToken != nil,
+		c.ChangeConfig != nil, c.BeginTrial != nil, c.EndTrial != nil, c.BeginRotation != nil, c.StepRotation != nil, c.Reseal != nil, c.ChangeAPIToken != nil, c.PutACME != nil,
+		c.FollowRows != nil, c.AcceptRows != nil, c.Deny != nil, c.Allow != nil,
 	} {
 		if set {
 			n++
@@ -116,6 +130,9 @@ func (s State) applyConfig(c ApplyConfig, at time.Time) (State, error) {
 	}
 	if !sameServers(s.Snapshot.Config, c.Config) {
 		s.Servers = serversOf(c.Config, s.Servers, c.Seed, at)
+	}
+	if h := c.Config.History; h != nil && h.Versions != nil && *h.Versions == 0 {
+		s = s.forgetAPITokens(at) // the cluster goes back to the first release, which cannot read them
 	}
 	s.Snapshot, s.LastTrial = registry.Snapshot{Version: s.Snapshot.Version + 1, Config: c.Config}, nil
 	s.Revision++
@@ -220,7 +237,7 @@ func invalid(format string, args ...any) error {
 func sentinels() []error {
 	return []error{
 		ErrConflict, ErrTokenUnknown, ErrTokenUsed, ErrTokenExpired, ErrNameTaken, ErrMemberUnknown,
-		ErrServerUnknown, ErrDrillRuns, ErrDrillOver, ErrTrialRuns, ErrTrialOver, ErrRotationRuns, ErrUnknownCommand, ErrInvalid, ErrAPITokenUnknown,
+		ErrServerUnknown, ErrDrillRuns, ErrDrillOver, ErrTrialRuns, ErrTrialOver, ErrRotationRuns, ErrUnknownCommand, ErrInvalid, ErrAPITokenUnknown, ErrRowsChanged,
 	}
 }
 

@@ -20,7 +20,7 @@ type State struct {
 	// DrillAt.
 	Drill *Drill `json:"drill,omitempty"`
 	// Revoked has a time for each operator whose certificates were revoked, by name. It applies
-	// to the certificates that were created until then.
+	// to the certificates that were created until then. See also CertificateName.
 	Revoked map[string]time.Time `json:"revoked,omitempty"`
 	// History has the latest changes, the newest last.
 	History []Record `json:"history,omitempty"`
@@ -30,6 +30,8 @@ type State struct {
 	Rotation *Rotation `json:"rotation,omitempty"`
 	// APITokens has the tokens for the control API, by name.
 	APITokens map[string]APIToken `json:"api_tokens,omitempty"`
+	// Follow is how the leader follows the registry's database; nil: it does not.
+	Follow *Follow `json:"follow,omitempty"`
 }
 
 // Desired is the part of a State that every node carries out.
@@ -44,8 +46,15 @@ type Desired struct {
 	Servers map[string]Server `json:"servers,omitempty"`
 	// Keys has the keys that all nodes share, encrypted.
 	Keys map[KeyKind]KeySet `json:"keys,omitempty"`
+	// ACME has the certificates from ACME authorities, by name. One whose name the Snapshot does
+	// not have any more stays until it expires, so that a rollback need not order it again.
+	ACME map[string]ACMECertificate `json:"acme,omitempty"`
 	// Trial is a configuration that some or all nodes run in place of the Snapshot; nil: none.
 	Trial *Trial `json:"trial,omitempty"`
+	// Rows has the servers that the registry's database has for pools, by registry.Pool.Source.
+	Rows map[string]Rows `json:"rows,omitempty"`
+	// Denied has the clients whose packets all nodes drop, by network.
+	Denied map[string]Denial `json:"denied,omitempty"`
 }
 
 // Member is a node that joined and has not been removed.
@@ -86,6 +95,11 @@ type Command struct {
 	StepRotation   *StepRotation   `json:"step_rotation,omitempty"`
 	Reseal         *Reseal         `json:"reseal,omitempty"`
 	ChangeAPIToken *ChangeAPIToken `json:"change_api_token,omitempty"`
+	PutACME        *PutACME        `json:"put_acme,omitempty"`
+	FollowRows     *FollowRows     `json:"follow_rows,omitempty"`
+	AcceptRows     *AcceptRows     `json:"accept_rows,omitempty"`
+	Deny           *Deny           `json:"deny,omitempty"`
+	Allow          *Allow          `json:"allow,omitempty"`
 }
 
 // ApplyConfig replaces the whole configuration. A Config equal to the present

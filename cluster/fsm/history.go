@@ -41,7 +41,11 @@ func (s State) record(next State, c Command, at time.Time) State {
 	if next.Revision == s.Revision || c.Note == nil && len(s.History) == 0 {
 		return next
 	}
-	r := Record{Version: next.Snapshot.Version, Revision: next.Revision, At: at, By: c.By, Servers: c.OperateServers}
+	r := Record{Version: next.Snapshot.Version, Revision: next.Revision, At: at, By: c.By}
+	if c.OperateServers != nil {
+		operated := *c.OperateServers
+		operated.Base, r.Servers = nil, &operated
+	}
 	if next.Snapshot.Version != s.Snapshot.Version {
 		undo := next.Snapshot.Config.PatchTo(s.Snapshot.Config)
 		r.Undo = &undo

@@ -16,6 +16,7 @@ type KeyKind string
 const (
 	TicketKeys KeyKind = "ticket" // for TLS session tickets
 	CookieKeys KeyKind = "cookie" // for persistence cookies
+	ACMEKeys   KeyKind = "acme"   // of the account with ACME authorities
 )
 
 // KeySet is the keys of one kind, the oldest first.
@@ -40,7 +41,7 @@ const maxKeys = 16
 // If the present version is another one, the result is ErrConflict. So it does no harm if two
 // nodes both consider themselves the leader and replace the keys at the same time.
 type PutKeys struct {
-	Kind KeyKind `json:"kind" words:"ticket cookie"`
+	Kind KeyKind `json:"kind" words:"ticket cookie acme"`
 	Base uint64  `json:"base"`
 	Keys []Key   `json:"keys" max:"16"`
 }

@@ -12,6 +12,21 @@ type RevokeOperator struct {
 	Name string `json:"name"`
 }
 
+// CertificateName returns the name by which RevokeOperator revokes one certificate, whenever it was
+// created. No operator can have that name, since it has a dot. Nodes of the first release keep it as they keep
+// any other name, so the state needs no new format.
+func CertificateName(serial string) string { return "serial." + serial }
+
+// RevokedAt returns when a certificate of an operator was revoked, and whether it was. created is the time
+// in the certificate, which is by the clock of the node that has signed it.
+func (s State) RevokedAt(operator, serial string, created time.Time) (time.Time, bool) {
+	if at, ok := s.Revoked[operator]; ok && !created.After(at) {
+		return at, true
+	}
+	at, ok := s.Revoked[CertificateName(serial)]
+	return at, ok
+}
+
 // revocationLife is how long a revocation is kept. It is longer than the lifetime of an
 // operator's certificate.
 const revocationLife = 400 * 24 * time.Hour

@@ -79,8 +79,36 @@ func (s State) renewed(c Command) (Command, error) {
 		own := *c.BeginTrial
 		own.Patch, err = mapPatch(own.Patch, change)
 		c.BeginTrial = &own
+	case c.PutACME != nil && c.PutACME.Certificate != nil:
+		own, cert := *c.PutACME, *c.PutACME.Certificate
+		for _, secret := range cert.secrets(own.Name) {
+			*secret.sealed, _ = change(secret.purpose, *secret.sealed) // never fails
+		}
+		own.Certificate = &cert
+		c.PutACME = &own
 	}
 	return c, err
+}
+
+// renumbered returns a copy of the state in which the shared keys and the certificates from ACME authorities have
+// new versions. It is for the end of a rotation. An order takes minutes, so it may have read its secrets before the
+// rotation, and nobody can open that form any more. What it writes now is refused as a change of an older version,
+// and the leader goes on with the order from the present state.
+func (s State) renumbered() State {
+	if len(s.Keys)+len(s.ACME) == 0 {
+		return s
+	}
+	s.Keys, s.ACME = maps.Clone(s.Keys), maps.Clone(s.ACME)
+	for kind, set := range s.Keys {
+		set.Version++
+		s.Keys[kind] = set
+	}
+	for name, cert := range s.ACME {
+		cert.Version++
+		s.ACME[name] = cert
+	}
+	s.Revision++
+	return s
 }
 
 // mapSecrets returns a copy of the state in which each encrypted secret is replaced by the result of
@@ -125,6 +153,19 @@ func (s State) mapSecrets(change func(purpose, sealed string) (string, error)) (
 			}
 		}
 		s.Keys[kind] = set
+	}
+	s.ACME = maps.Clone(s.ACME)
+	for _, name := range slices.Sorted(maps.Keys(s.ACME)) {
+		cert := s.ACME[name]
+		for _, secret := range cert.secrets(name) {
+			if *secret.sealed == "" {
+				continue
+			}
+			if *secret.sealed, err = change(secret.purpose, *secret.sealed); err != nil {
+				return s, err
+			}
+		}
+		s.ACME[name] = cert
 	}
 	return s, nil
 }

@@ -135,6 +135,9 @@ func (s State) advanceRotation(at time.Time) State {
 		return s
 	}
 	if s.Rotation.Step == StepForget {
+		if s.Rotation.Secret == ClusterKey {
+			s = s.renumbered()
+		}
 		s.Rotation = nil
 		return s
 	}

@@ -44,6 +44,14 @@ type OperateServers struct {
 	Weight  *int         `json:"weight,omitempty" range:"0..256"`
 	// ResetWeight removes the operator's weight, so that the configured one applies again.
 	ResetWeight bool `json:"reset_weight,omitempty"`
+	// Base, if not nil, is the revision that the change is for. If the present one is another, the
+	// result is ErrConflict. Records of the history have no Base.
+	Base *uint64 `json:"base,omitempty"`
+}
+
+// Same says whether two changes set the same, whatever their bases are.
+func (c OperateServers) Same(other OperateServers) bool {
+	return slices.Equal(c.Servers, other.Servers) && equal(c.State, other.State) && equal(c.Weight, other.Weight) && c.ResetWeight == other.ResetWeight
 }
 
 // ServerName returns the name by which a server is known in the whole cluster: POOL/SERVER.
@@ -153,4 +161,4 @@ func (s State) knows(names []string) error {
 	return fmt.Errorf("%w: %s", ErrServerUnknown, strings.Join(unknown, ", "))
 }
 
-func equal(a, b *int) bool { return a == b || a != nil && b != nil && *a == *b }
+func equal[T comparable](a, b *T) bool { return a == b || a != nil && b != nil && *a == *b }

@@ -21,7 +21,7 @@ import (
 // Every released format stays readable: testdata has a snapshot of each.
 const (
 	snapshotMagic  = "PHAROSST"
-	snapshotFormat = 6 // 1 had no revision, servers and keys; 2 no drill; 3 no revoked operators; 4 no history; 5 no trial, rotation and API tokens
+	snapshotFormat = 7 // 1 had no revision, servers and keys; 2 no drill; 3 no revoked operators; 4 no history; 5 no trial, rotation and API tokens; 6 no certificates from ACME authorities, rows of a database and denied clients
 	headerSize     = 8 + 4 + 8
 	maxSnapshot    = 256 << 20 // bytes of JSON; a document of registry.MaxDocument gives a few MiB
 )
@@ -64,6 +64,8 @@ func EncodeSnapshot(w io.Writer, s State) error {
 // read a snapshot unless it has something that they do not know.
 func formatOf(s State) uint32 {
 	switch {
+	case len(s.ACME) > 0, len(s.Rows) > 0, s.Follow != nil, len(s.Denied) > 0:
+		return 7
 	case s.Trial != nil, s.LastTrial != nil, s.Rotation != nil, len(s.APITokens) > 0:
 		return 6
 	case len(s.History) > 0:

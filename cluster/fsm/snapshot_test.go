@@ -65,7 +65,31 @@ func fixture(t testing.TB, format int) State {
 	for _, c := range []ChangeAPIToken{{Create: &token}, {Used: "ci"}, {Revoke: "ci"}} {
 		s = applied(t, s, Command{At: noon.Add(time.Minute), By: "ann", ChangeAPIToken: &c})
 	}
-	return s
+	if format == 6 {
+		return s
+	}
+	return fixture7(t, s)
+}
+
+func fixture7(t testing.TB, s State) State {
+	t.Helper()
+	s = applied(t, s, Command{At: noon.Add(time.Minute), By: "n1", PutACME: &PutACME{Name: "api", Certificate: &ACMECertificate{
+		Chain: "chain", Key: "sealed:v1:REVG", Directory: "https://acme.example.com/directory", Asked: noon,
+		Renewal: &Renewal{Start: noon, End: noon.Add(time.Hour), At: noon.Add(time.Minute), Explanation: "https://example.com/why"},
+		Failure: &Failure{At: noon, Error: "no such name", Count: 2, Next: noon.Add(time.Minute), Settings: "0123"},
+		Order: &ACMEOrder{
+			URL: "https://acme.example.com/order/1", Directory: "https://acme.example.com/directory", Domains: []string{"api.example.com"}, Key: "sealed:v1:R0hJ",
+			Begun: noon, Challenges: []ACMEChallenge{{Type: "http-01", Domain: "api.example.com", Token: "t", Answer: "t.k"}},
+		},
+	}}})
+	rows := map[string]Row{"10.0.0.1:80": {Weight: 2}, "10.0.0.2:80": {Backup: true, State: RowDraining}}
+	return applied(t, s, Command{At: noon.Add(time.Minute), By: "n1", FollowRows: &FollowRows{
+		Sources: map[string]RowsFound{"/web": {Change: RowChange{Set: rows}}},
+		Follow: &Follow{
+			Read: noon, Failure: "refused", Skipped: []string{"row 1: port"}, Bad: 1,
+			Waiting: map[string]Waiting{"/web": {ID: "w", Since: noon, Change: RowChange{Set: rows, Gone: []string{"10.0.0.1:80"}}}},
+		},
+	}})
 }
 
 func fixture2(t testing.TB, s State) State {

@@ -37,7 +37,10 @@ type Config struct {
 	// Seeds returns the gossip addresses (host:port) of the nodes that should be in the
 	// cluster. It may include this node's own address. It is called regularly, to find missing
 	// nodes.
-	Seeds  func() []string
+	Seeds func() []string
+	// Heard receives what other members Broadcast. It must return within microseconds, and must not
+	// keep the message. nil: nothing is received.
+	Heard  func(message []byte)
 	Logger *slog.Logger
 
 	// Now returns the time of this node's clock, with which the others compare theirs. Default
@@ -114,6 +117,7 @@ type Membership struct {
 	keys   *memberlist.Keyring
 	roster *roster
 	ran    atomic.Bool
+	list   atomic.Pointer[memberlist.Memberlist] // nil while Run does not run
 
 	mu      sync.Mutex
 	want    Meta   // the metadata to send
@@ -183,6 +187,8 @@ func (m *Membership) Run(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("start the heartbeats: %w", err), sockets.Shutdown())
 	}
+	m.list.Store(list)
+	defer m.list.Store(nil)
 	var wg sync.WaitGroup
 	herald := &herald{list: list, roster: m.roster}
 	wg.Go(func() { m.gossipMeta(ctx, herald, told) })
@@ -291,7 +297,7 @@ func (m *Membership) seek(ctx context.Context, list *memberlist.Memberlist) {
 	}
 }
 
-// delegate gives memberlist this node's metadata. It takes no messages.
+// delegate gives memberlist this node's metadata, and takes messages: see Broadcast.
 type delegate struct{ m *Membership }
 
 func (d delegate) NodeMeta(int) []byte {
@@ -300,7 +306,6 @@ func (d delegate) NodeMeta(int) []byte {
 	return d.m.encoded
 }
 
-func (delegate) NotifyMsg([]byte)                {}
 func (delegate) GetBroadcasts(_, _ int) [][]byte { return nil }
 func (delegate) LocalState(bool) []byte          { return nil }
 func (delegate) MergeRemoteState([]byte, bool)   {}

@@ -160,6 +160,31 @@ func TestAPlannedLeaveIsSeen(t *testing.T) {
 	}
 }
 
+func TestABroadcastReachesTheOthers(t *testing.T) {
+	heard := make(chan string, 10)
+	nodes := group(t, func(c *Config) {
+		name := c.Name
+		c.Heard = func(m []byte) {
+			select {
+			case heard <- name + " " + string(m):
+			case <-t.Context().Done(): // a slow member may have more messages left than the channel holds
+			}
+		}
+	}, "n1", "n2", "n3")
+	got := map[string]bool{}
+	for !got["n2 news"] || !got["n3 news"] { // datagrams may get lost
+		nodes[0].Broadcast([]byte("news"))
+		select {
+		case what := <-heard:
+			got[what] = true
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+	if len(got) > 2 {
+		t.Errorf("heard %v, want n2 and n3 alone to hear of it", got)
+	}
+}
+
 func TestALateSeedIsFound(t *testing.T) {
 	late := freeport.Local(t)
 	seeds := func() []string { return []string{late.String()} }
@@ -170,6 +195,7 @@ func TestALateSeedIsFound(t *testing.T) {
 }
 
 func TestAClockAnHourOffIsSeen(t *testing.T) {
+	began := time.Now()
 	nodes := group(t, func(c *Config) {
 		if c.Name == "n2" {
 			c.Now = func() time.Time { return time.Now().Add(time.Hour) }
@@ -183,9 +209,12 @@ func TestAClockAnHourOffIsSeen(t *testing.T) {
 			if n.cfg.Name != c.by {
 				continue
 			}
-			n.await(t, "the clock of "+c.of, func(ms []Member) bool { return find(ms, c.of).ClockKnown })
-			m := find(n.Members(), c.of)
-			if off := (m.ClockOffset - c.want).Abs(); off > m.ClockError+time.Millisecond {
+			// A member that stalls is taken for dead, and its clock is unknown again when it is back.
+			// So the test must judge the very list in which the clock was known.
+			var m Member
+			n.await(t, "the clock of "+c.of, func(ms []Member) bool { m = find(ms, c.of); return m.ClockKnown })
+			// An answer may have waited in the process, but no longer than this test has run.
+			if off := m.ClockOffset - c.want; off > m.ClockError+time.Millisecond || off < -m.ClockError-time.Since(began) {
 				t.Errorf("%s takes the clock of %s to be %v off, to within %v; want %v", c.by, c.of, m.ClockOffset, m.ClockError, c.want)
 			}
 		}

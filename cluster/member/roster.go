@@ -23,8 +23,9 @@ type Member struct {
 	// has only the name.
 	MetaError string
 	// ClockOffset is the member's wall clock minus this node's, with an error of at most
-	// ClockError. Both are zero while ClockKnown is false: then the member has not answered a
-	// heartbeat yet.
+	// ClockError. On a busy machine it may be lower still: memberlist does not say how long an answer
+	// has waited in this process. Both are zero while ClockKnown is false: then the member has not
+	// answered a heartbeat yet.
 	ClockOffset time.Duration
 	ClockError  time.Duration
 	ClockKnown  bool

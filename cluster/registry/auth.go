@@ -37,10 +37,12 @@ type BasicAuth struct {
 type JWTAuth struct {
 	// Keys is the address of the issuer's keys (JWKS, RFC 7517). They are fetched again every 10
 	// minutes, and when a token names a new one.
-	Keys     string   `json:"keys" required:"true" format:"http_url"`
-	Issuer   string   `json:"issuer" format:"header_value" max:"1024"` // what the claim iss must be; absent: any issuer whose keys these are
-	Audience []string `json:"audience" format:"header_value" max:"32"` // the claim aud must have one of these; absent: any
-	Claim    string   `json:"claim" default:"sub" format:"token"`      // the claim that names the user
+	Keys   string `json:"keys" required:"true" format:"http_url"`
+	Issuer string `json:"issuer" format:"header_value" max:"1024"` // what the claim iss must be; absent: any issuer whose keys these are
+	// Audience has the names of your application at the issuer. The claim aud must have one of these, and "*" stands for any.
+	// Absent: only tokens without that claim pass (RFC 7519 section 4.1.3).
+	Audience []string `json:"audience" format:"header_value" max:"32"`
+	Claim    string   `json:"claim" default:"sub" format:"token"` // the claim that names the user
 }
 
 // ForwardAuth asks another server about each request, as auth_request of nginx does, and

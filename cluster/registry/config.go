@@ -29,6 +29,13 @@ type Config struct {
 	Steering *Steering `json:"steering" null:"write {} for the defaults, or take it out, which means the same"`
 	// History says how many earlier versions the cluster keeps. Absent: with the defaults.
 	History *History `json:"history" null:"write {} for the defaults, or take it out, which means the same"`
+	// Registry is a database with a table of servers, which other tools read and write as well.
+	// Absent: none.
+	Registry *Registry `json:"registry" null:"write {mode: source}, or take it out for no database"`
+	// AccessLog says what the lines of the access log say. Absent: with the defaults.
+	AccessLog *AccessLog `json:"access_log" null:"write {format: combined}, or take it out for the defaults"`
+	// Tracing sends traces of requests to a collector. Absent: none are made.
+	Tracing *Tracing `json:"tracing" null:"write {otlp: \"http://COLLECTOR:4318\"}, or take it out for no traces"`
 }
 
 // HasObjects reports whether a configuration has anything beside settings: a VIP,

@@ -18,6 +18,9 @@ const (
 	KindServer      = "server"
 	KindSteering    = "steering"
 	KindHistory     = "history"
+	KindRegistry    = "registry"
+	KindAccessLog   = "access_log"
+	KindTracing     = "tracing"
 
 	ActionAdd    = "add"
 	ActionChange = "change"
@@ -27,7 +30,7 @@ const (
 // Change is one difference between two configurations.
 type Change struct {
 	Kind   string `json:"kind"`
-	Name   string `json:"name"`   // of a route: listener/route; of a server: pool/server; of steering: SteeringName; of history: HistoryName
+	Name   string `json:"name"`   // of a route: listener/route; of a server: pool/server; of steering: SteeringName; of history, registry, access_log and tracing: HistoryName
 	Action string `json:"action"` // add, change or remove
 	// Fields are, of a change, the fields that differ, such as
 	// "weight: 1 -> 3"; "none" stands for an absent value. Of an addition, they
@@ -37,8 +40,8 @@ type Change struct {
 }
 
 // Diff returns the changes from one valid configuration to another. They are sorted by kind, in
-// the order vip, neighbor, certificate, listener, route, pool, server, steering, history, and then by
-// name. Objects are identified by their names, so a new name gives a removal and an addition.
+// the order vip, neighbor, certificate, listener, route, pool, server, steering, history, registry,
+// access_log, tracing, and then by name. Objects are identified by their names, so a new name gives a removal and an addition.
 // The order of objects in the document makes no difference, except for routes: if several
 // routes match equally well, their order decides.
 func Diff(from, to Config) []Change {
@@ -46,7 +49,7 @@ func Diff(from, to Config) []Change {
 	before, after := from.things(), to.things()
 	var all []Change
 	orders := reordered(from.Listeners, to.Listeners)
-	for _, kind := range []string{KindVIP, KindNeighbor, KindCertificate, KindListener, KindRoute, KindPool, KindServer, KindSteering, KindHistory} {
+	for _, kind := range []string{KindVIP, KindNeighbor, KindCertificate, KindListener, KindRoute, KindPool, KindServer, KindSteering, KindHistory, KindRegistry, KindAccessLog, KindTracing} {
 		changes := diffKind(kind, before[kind], after[kind])
 		if kind == KindListener {
 			changes = withOrders(changes, orders)
@@ -132,7 +135,8 @@ func withOrders(changes []Change, moved map[string]string) []Change {
 // returns false, they may still be equal.
 func (c Config) Is(other Config) bool {
 	return sameList(c.VIPs, other.VIPs) && sameList(c.Neighbors, other.Neighbors) && sameList(c.Certificates, other.Certificates) &&
-		sameList(c.Listeners, other.Listeners) && sameList(c.Pools, other.Pools) && c.Steering == other.Steering && c.History == other.History
+		sameList(c.Listeners, other.Listeners) && sameList(c.Pools, other.Pools) && c.Steering == other.Steering && c.History == other.History && c.Registry == other.Registry &&
+		c.AccessLog == other.AccessLog && c.Tracing == other.Tracing
 }
 
 // Same reports whether two objects are the same one in memory. Versions of a configuration share
@@ -185,6 +189,13 @@ func (c Config) things() map[string][]thing {
 	}
 	add(KindSteering, SteeringName, c.EffectiveSteering())
 	add(KindHistory, HistoryName, c.EffectiveHistory())
+	if r := c.EffectiveRegistry(); r != nil {
+		add(KindRegistry, RegistryName, *r)
+	}
+	add(KindAccessLog, AccessLogName, c.EffectiveAccessLog())
+	if t := c.EffectiveTracing(); t != nil {
+		add(KindTracing, TracingName, *t)
+	}
 	return all
 }
 

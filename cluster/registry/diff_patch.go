@@ -29,7 +29,7 @@ type Run struct {
 
 // PatchTo returns the patch that changes a valid configuration into another one.
 func (c Config) PatchTo(to Config) Patch {
-	p := Patch{Objects: Part{Steering: to.Steering, History: to.History}}
+	p := Patch{Objects: Part{Steering: to.Steering, History: to.History, Registry: to.Registry, AccessLog: to.AccessLog, Tracing: to.Tracing}}
 	p.VIPs, p.Objects.VIPs = runsOf(c.VIPs, to.VIPs)
 	p.Neighbors, p.Objects.Neighbors = runsOf(c.Neighbors, to.Neighbors)
 	p.Certificates, p.Objects.Certificates = runsOf(c.Certificates, to.Certificates)
@@ -41,7 +41,7 @@ func (c Config) PatchTo(to Config) Patch {
 // Patched returns the configuration that results from a patch, which must have been made for c.
 // It shares the objects that have not changed with c.
 func (c Config) Patched(p Patch) (Config, error) {
-	c.Steering, c.History = p.Objects.Steering, p.Objects.History
+	c.Steering, c.History, c.Registry, c.AccessLog, c.Tracing = p.Objects.Steering, p.Objects.History, p.Objects.Registry, p.Objects.AccessLog, p.Objects.Tracing
 	return c, errors.Join(
 		patch(&c.VIPs, p.VIPs, p.Objects.VIPs), patch(&c.Neighbors, p.Neighbors, p.Objects.Neighbors),
 		patch(&c.Certificates, p.Certificates, p.Objects.Certificates), patch(&c.Listeners, p.Listeners, p.Objects.Listeners),

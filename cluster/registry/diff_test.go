@@ -80,7 +80,7 @@ func TestDiffOfCertificatesAndRoutes(t *testing.T) {
 		},
 		{
 			name: "a staple and a removal", alter: func(c *Config) { c.Certificates[0].OCSP, c.Certificates = nil, c.Certificates[:1] },
-			want: []Change{{"certificate", "api", "change", []string{`ocsp: "MAkKAQCgBDACBQA=" -> none`}}, {"certificate", "www", "remove", nil}},
+			want: []Change{{"certificate", "api", "change", []string{`ocsp: "MAkKAQCgBDACBQA=" -> none`}}, {"certificate", "mail", "remove", nil}, {"certificate", "others", "remove", nil}, {"certificate", "shop", "remove", nil}, {"certificate", "www", "remove", nil}},
 		},
 		{
 			name: "a new certificate", alter: func(c *Config) {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// ServersFrom says where a node finds servers. One of dns and file is required.
+// ServersFrom says where servers are found. One of dns, file and rows is required.
 type ServersFrom struct {
 	// DNS is the name of SRV records (RFC 2782), such as _http._tcp.app.internal. They have a
 	// port, a weight and a priority: servers with the lowest number work, and the others are
@@ -16,7 +16,16 @@ type ServersFrom struct {
 	// File is the path of a file on each node, which is read again when it has changed. It
 	// has a server on each line: its address with the port, and its weight unless that is 1.
 	File string `json:"file" format:"file" max:"4096"`
-	Max  int    `json:"max" default:"100" range:"1..1000"` // of those found, the first so many by priority and address are used
+	// Rows is a pool_name in the table of the registry: its rows are the servers.
+	Rows  string `json:"rows" max:"200"`
+	Table string `json:"table" format:"table" max:"200"` // with the rows, if it is not registry.table
+	Max   int    `json:"max" range:"1..1000"`            // of those found by dns or file, the first so many by priority and address are used; default 100
+}
+
+func (f *ServersFrom) resolve() {
+	if f.Rows == "" {
+		orDefault(&f.Max, 100)
+	}
 }
 
 // Resolvers say who is asked for host names, and how long an answer holds.
@@ -84,6 +93,9 @@ func (f ServersFrom) where() Endpoint {
 	if f.File != "" {
 		return Endpoint(f.File)
 	}
+	if f.Rows != "" {
+		return Endpoint(rowsPrefix + f.Rows)
+	}
 	return f.DNS
 }
 
@@ -96,8 +108,13 @@ func (p Pool) resolved() bool {
 func (c *checker) discovery(p string, o Pool) {
 	if f := o.ServersFrom; f != nil {
 		at := p + ".servers_from"
-		if !c.alone(at, *f, "dns", "file") && c.sure(at+".dns") && c.sure(at+".file") {
-			c.add(at, "needs dns or file")
+		if !c.alone(at, *f, "dns", "file", "rows") && c.sure(at+".dns") && c.sure(at+".file") && c.sure(at+".rows") {
+			c.add(at, "needs dns, file or rows")
+		}
+		if f.Rows == "" && c.sure(at+".rows") {
+			c.useless(at, *f, "rows only", "table")
+		} else if f.Rows != "" {
+			c.useless(at, *f, "dns and file only: all rows are used", "max")
 		}
 		for i, s := range o.Servers {
 			if s.Name == Discovered {

@@ -9,7 +9,7 @@ import (
 )
 
 // Each testdata/faults/NAME.yaml is an invalid document, and NAME.faults has exactly the faults
-// that must be reported. PHAROS_UPDATE_GOLDEN=1 writes the .faults files again: check the diff
+// that must be reported. UPDATE_GOLDEN=1 writes the .faults files again: check the diff
 // then.
 func TestFaultsOfBadDocuments(t *testing.T) {
 	docs, err := filepath.Glob("testdata/faults/*.yaml")
@@ -39,7 +39,7 @@ func TestFaultsOfBadDocuments(t *testing.T) {
 			}
 			golden := strings.TrimSuffix(path, ".yaml") + ".faults"
 			got := err.Error() + "\n"
-			if os.Getenv("PHAROS_UPDATE_GOLDEN") == "1" {
+			if os.Getenv("UPDATE_GOLDEN") == "1" {
 				if err := os.WriteFile(golden, []byte(got), 0o644); err != nil {
 					t.Fatal(err)
 				}

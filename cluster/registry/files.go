@@ -15,6 +15,17 @@ type Files struct {
 	// Fallback is the file for paths that have none, as applications need that run in the
 	// browser. Without it, they get 404.
 	Fallback string `json:"fallback" format:"route_path"`
+	// NotFound is a file too, which is sent with status 404 for paths that have none.
+	NotFound string `json:"not_found" format:"route_path"`
+	// Endings are added to a path that no file has: with .html, /about is answered with about.html. They
+	// count before a directory of that name.
+	Endings []string `json:"endings" format:"token" max:"8"`
+	// First is a file that answers all requests as long as it is there, such as a page for times of
+	// maintenance.
+	First string `json:"first" format:"route_path"`
+	// List shows what is in a directory without an index file. Names that begin with a dot are left out,
+	// unless they are served.
+	List bool `json:"list"`
 	// Precompressed are looked for beside each file, for clients that take them: page.html.gz for
 	// gzip, .br for br and .zst for zstd.
 	Precompressed []string `json:"precompressed" words:"zstd br gzip" max:"3"`
@@ -23,6 +34,9 @@ type Files struct {
 	Hidden bool `json:"hidden"`
 	// Headers are added to responses with a file.
 	Headers map[string]string `json:"headers" keys:"response_header" format:"header_value" max:"64"`
+	// FallbackHeaders are added to responses with the fallback in place of Headers, such as Cache-Control:
+	// no-cache.
+	FallbackHeaders map[string]string `json:"fallback_headers" keys:"response_header" format:"header_value" max:"64"`
 }
 
 // InlineFile is a file in the document.
@@ -38,6 +52,15 @@ func (c *checker) files(p string, f Files) {
 	}
 	if f.Root != "" && (f.Root[0] != '/' || strings.Contains(f.Root, "\x00")) {
 		c.add(p+".root", "is %s, must be an absolute path such as /srv/www", quote(f.Root))
+	}
+	if f.List && f.Root == "" {
+		c.add(p+".list", "needs a root: files of the document are not listed")
+	}
+	if f.Fallback != "" && f.NotFound != "" {
+		c.add(p+".not_found", "is never sent, since the fallback is: leave one of them out")
+	}
+	if f.Fallback == "" && len(f.FallbackHeaders) > 0 {
+		c.useless(p, f, "fallback only", "fallback_headers")
 	}
 	seen := map[string]int{}
 	for i, one := range f.Content {

@@ -96,10 +96,28 @@ func checkFormat(format, s string) string {
 		return is(notGRPCService(s))
 	case "alpn":
 		return is(notALPN(s))
+	case "log_key":
+		return is(notLogKey(s))
 	case "file":
 		return is(notFile(s))
+	case "table":
+		return notTable(s)
 	case "cipher":
 		return is(notCipher(s))
+	case "acme_domain":
+		return is(notACMEDomain(s))
+	case "email":
+		return is(notEmail(s))
+	case "otlp":
+		return notOTLP(s) // the text may have a password
+	case "https_url":
+		return is(notHTTPSURL(s))
+	case "tsig_name":
+		return is(notTSIGName(s))
+	case "waf_rule":
+		return is(notWAFRule(s))
+	case "waf_text":
+		return is(notWAFText(s))
 	case "interface":
 		return is(notInterface(s))
 	}

@@ -24,12 +24,12 @@ func full(t testing.TB) Config {
 	return c
 }
 
-// golden compares a text with a file in testdata. PHAROS_UPDATE_GOLDEN=1 writes the file again:
+// golden compares a text with a file in testdata. UPDATE_GOLDEN=1 writes the file again:
 // check the diff then.
 func golden(t *testing.T, name string, got []byte) {
 	t.Helper()
 	path := "testdata/" + name
-	if os.Getenv("PHAROS_UPDATE_GOLDEN") == "1" {
+	if os.Getenv("UPDATE_GOLDEN") == "1" {
 		if err := os.WriteFile(path, got, 0o644); err != nil {
 			t.Fatal(err)
 		}

@@ -52,6 +52,10 @@ func (g *generator) listener(name, vip string, port uint16) Listener {
 		l.ErrorPages[i].Status = []int{400 + i, 500 + i}
 	}
 	g.mendAuth(l.Auth)
+	if !g.traced {
+		l.Tracing = nil
+	}
+	mendWAF(l.WAF)
 	for i := range l.Routes {
 		g.mendRoute(&l.Routes[i], i)
 	}
@@ -102,7 +106,10 @@ func mendOthers(c *Config) {
 				o.TLS = to.Name
 			}
 		}
-		if o != (Others{}) {
+		if o.TLS != "" && i%4 == 0 {
+			o.ServerNames = []OtherName{{Names: []string{"of-another-listener.example"}, Listener: o.TLS}}
+		}
+		if o.TLS+o.HTTP+o.TCP != "" {
 			l.Others = &o
 		}
 	}

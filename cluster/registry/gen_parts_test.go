@@ -14,7 +14,9 @@ import (
 	"maps"
 	"math/big"
 	"net/netip"
+	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -43,6 +45,21 @@ func (g *generator) vip() VIP {
 		v.ARP = g.arp()
 	}
 	return v
+}
+
+// acme returns settings for an authority.
+func (g *generator) acme() *ACME {
+	a := drawRecord[ACME](g)
+	a.TermsAgreed = true
+	if a.DNS = nil; g.bool("by DNS") {
+		d := drawRecord[ACMEDNS](g)
+		d.Key, d.Secret = g.text("tsig_name"), Secret(g.text("secret"))
+		a.Challenge, a.DNS = ChallengeDNS, &d
+	}
+	if a.Challenge == ChallengeDNS && g.bool("wildcard") {
+		a.Domains = append(a.Domains, "*.wildcard.example")
+	}
+	return &a
 }
 
 // group puts two VIPs in a group, for which the second has to be like the first.
@@ -238,4 +255,37 @@ func pemText(kind string, der []byte) string {
 		panic(err)
 	}
 	return b.String()
+}
+
+// accessLog returns lines of one of the three kinds.
+func (g *generator) accessLog() *AccessLog {
+	switch rapid.IntRange(0, 2).Draw(g.T, "kind of line") {
+	case 0:
+		return &AccessLog{Format: LogCombined}
+	case 1:
+		return &AccessLog{Format: "$$ ${status} " + genName().Draw(g.T, "template")}
+	}
+	a := &AccessLog{Fields: []LogField{logNone}, Add: map[string]string{"@" + genName().Draw(g.T, "key"): "${header.Referer}"}}
+	if g.bool("has fields") {
+		words := recordOf(reflect.TypeFor[AccessLog]()).byKey["fields"].words[1:]
+		a.Fields = nil
+		for _, word := range rapid.SliceOfNDistinct(rapid.SampledFrom(words), 1, 9, rapid.ID[string]).Draw(g.T, "fields") {
+			a.Fields = append(a.Fields, LogField(word))
+		}
+	}
+	return a
+}
+
+func (g *generator) tracing() *Tracing {
+	t := drawRecord[Tracing](g)
+	if t.CA = ""; strings.HasPrefix(t.OTLP, "https") && g.bool("has authorities") {
+		t.CA = g.text("certificates")
+	}
+	if t.Attributes != nil {
+		t.Attributes = map[string]string{"deployment.environment.name": g.text("header_value")}
+	}
+	for name := range t.Headers {
+		t.Headers[name] = Secret(rapid.StringMatching(`[!-~]{1,9}`).Draw(g.T, "header"))
+	}
+	return &t
 }

@@ -23,6 +23,7 @@ func (g *generator) pool(plain bool) Pool {
 		case !plain && p.HealthCheck == nil && g.bool("at a socket"):
 			s.Address = Endpoint(fmt.Sprintf("unix:/run/%s%d.sock", rapid.SampledFrom([]string{"", "App:80", "a %b/", "ä"}).Draw(g.T, "folder"), i))
 		}
+		s.Unchecked = s.Unchecked && p.HealthCheck != nil
 		p.Servers = append(p.Servers, s)
 	}
 	if plain {
@@ -90,16 +91,17 @@ func (g *generator) pool(plain bool) Pool {
 	return p
 }
 
-// mendALPN takes out what only pools of tcp listeners can have.
-func mendALPN(c *Config) {
+// mendUses takes out what only pools of tcp listeners, or of tls listeners, can have.
+func mendUses(c *Config) {
 	for _, l := range c.Listeners {
 		used := l.Pools()
 		for _, r := range l.Routes {
-			if r.Mirror != nil {
-				used = append(used, r.Mirror.Pool)
-			}
+			used = append(used, r.sidePools()...)
 		}
 		for i, p := range c.Pools {
+			if l.Protocol != ProtocolTLS && slices.Contains(used, p.Name) {
+				c.Pools[i].TLSSessions = 0
+			}
 			if l.Protocol.HTTP() && p.TLS != nil && slices.Contains(used, p.Name) {
 				c.Pools[i].TLS.ALPN = nil
 			}
@@ -109,8 +111,14 @@ func mendALPN(c *Config) {
 
 func (g *generator) mendDiscovery(p *Pool) {
 	if f := p.ServersFrom; f != nil {
-		if f.DNS != "" || f.File == "" {
+		switch {
+		case f.Rows != "" && rapid.Bool().Draw(g.T, "rows"):
+			*f = ServersFrom{Rows: f.Rows, Table: f.Table}
+		case f.DNS != "" || f.File == "":
 			f.DNS, f.File = Endpoint(rapid.SampledFrom([]string{"_http._tcp.app.internal", "app.internal:80"}).Draw(g.T, "dns")), ""
+			fallthrough
+		default:
+			f.Rows, f.Table = "", ""
 		}
 		p.Servers = slices.DeleteFunc(p.Servers, func(s Server) bool { return s.Name == Discovered })
 	}

@@ -39,6 +39,9 @@ func (g *generator) mendRoute(r *Route, i int) {
 		if l.Rate == 0 || float64(l.Burst) > l.Rate*86400 {
 			l.Burst = 0
 		}
+		if l.Rate == 0 {
+			l.Status = nil
+		}
 	}
 	if len(r.LogFields) > 0 {
 		r.LogFields = map[string]string{genName().Draw(g.T, "log field"): "5 $$ ${client.address}"}
@@ -52,7 +55,15 @@ func (g *generator) mendRoute(r *Route, i int) {
 		}
 	}
 	r.ErrorPages = slices.DeleteFunc(r.ErrorPages, func(e ErrorPage) bool { return len(e.Status) == 0 })
+	for i := range r.ErrorPools {
+		e := &r.ErrorPools[i]
+		e.Status = []int{500 + i}
+	}
 	g.mendAuth(r.Auth)
+	if !g.traced {
+		r.Tracing = nil
+	}
+	mendWAF(r.WAF)
 	if r.Cache != nil {
 		r.Cache.MaxObject = min(r.Cache.MaxObject, cmpOr(r.Cache.MaxSize, 64<<20))
 	}
@@ -104,16 +115,22 @@ func (g *generator) mendRoute(r *Route, i int) {
 		} else if f.Root != "" {
 			f.Content = nil
 		}
+		f.List = f.List && f.Root != ""
+		if f.Fallback == "" {
+			f.FallbackHeaders = nil
+		} else {
+			f.NotFound = ""
+		}
 		for i := range f.Content {
 			f.Content[i].Path = fmt.Sprintf("/%d", i)
 		}
 		r.Files = &f
 	}
 	if action > 1 {
-		r.Mirror, r.Rewrite, r.ErrorPages, r.RetryOn, r.Cache = nil, nil, nil, nil, nil
+		r.Mirror, r.Rewrite, r.ErrorPages, r.RetryOn, r.ErrorPools, r.Cache = nil, nil, nil, nil, nil, nil
 	}
 	if action == 2 || action == 3 {
-		r.Compress = nil
+		r.Compress, r.WAF = nil, nil
 	}
 	if w := r.Rewrite; w != nil {
 		w.Reverse = w.Reverse && w.Path != "" && r.PathExact == "" && r.PathRegex == "" && !r.Variables
@@ -138,6 +155,7 @@ func escapeTexts(r *Route) {
 	}
 	if d := r.Redirect; d != nil {
 		path(&d.Path)
+		all(d.Headers)
 	}
 	if d := r.Respond; d != nil {
 		escape(&d.Body)
@@ -145,9 +163,28 @@ func escapeTexts(r *Route) {
 	}
 	if w := r.Rewrite; w != nil {
 		path(&w.Path)
-		for _, e := range []HeaderEdit{w.RequestHeaders, w.ResponseHeaders} {
+		for _, e := range []HeaderEdit{w.RequestHeaders, w.ResponseHeaders, w.SuccessHeaders} {
 			all(e.Set)
 			all(e.Add)
+		}
+	}
+}
+
+// mendWAF makes exclusions name rules, and at most one part of a request.
+func mendWAF(w *WAF) {
+	if w == nil {
+		return
+	}
+	for i := range w.Exclude {
+		e := &w.Exclude[i]
+		if len(e.Rules)+len(e.Tags) == 0 {
+			e.Rules = []string{"942100"}
+		}
+		if e.Parameter != "" {
+			e.Header = ""
+		}
+		if e.Parameter+e.Header != "" {
+			e.Cookie = ""
 		}
 	}
 }

@@ -20,8 +20,18 @@ func genConfig() *rapid.Generator[Config] {
 		for i, name := range g.names(0, 2, "certificates") {
 			cert := testCertificates()[i]
 			cert.Name = name
-			if rapid.Bool().Draw(t, "sealed") {
+			switch rapid.IntRange(0, 3).Draw(t, "source") {
+			case 0:
 				cert.Key = SealedPrefix + "c2VhbGVk"
+			case 1:
+				cert = Certificate{Name: name, ACME: g.acme()}
+			case 2:
+				cert = Certificate{Name: name, Files: &CertificateFiles{Chain: g.text("file")}}
+				if g.bool("key") {
+					cert.Files.Key = g.text("file")
+				} else if g.bool("directory") {
+					cert.Files = &CertificateFiles{Directory: g.text("file")}
+				}
 			}
 			c.Certificates = append(c.Certificates, cert)
 			g.certificates = append(g.certificates, name)
@@ -62,6 +72,23 @@ func genConfig() *rapid.Generator[Config] {
 		if rapid.Bool().Draw(t, "steering") {
 			c.Steering = g.steering()
 		}
+		if rapid.Bool().Draw(t, "registry") || slices.ContainsFunc(c.Pools, func(p Pool) bool { return p.Source() != "" }) {
+			r := drawRecord[Registry](g)
+			if slices.ContainsFunc(c.Pools, func(p Pool) bool { return p.Source() != "" }) {
+				r.Mode = RegistrySource
+			}
+			if r.Mode == RegistryMirror {
+				r.MaxRemoval = nil
+			}
+			c.Registry = &r
+		}
+		if rapid.Bool().Draw(t, "access log") {
+			c.AccessLog = g.accessLog()
+		}
+		if rapid.Bool().Draw(t, "tracing") {
+			c.Tracing = g.tracing()
+		}
+		g.traced = c.Tracing != nil
 		if len(c.VIPs) == 0 || len(c.Pools) == 0 {
 			return c
 		}
@@ -69,7 +96,7 @@ func genConfig() *rapid.Generator[Config] {
 			c.Listeners = append(c.Listeners, g.listener(name, rapid.SampledFrom(c.VIPs).Draw(t, "vip").Name, uint16(80+i)))
 		}
 		mendForwarding(&c)
-		mendALPN(&c)
+		mendUses(&c)
 		mendOthers(&c)
 		return c
 	})
@@ -82,6 +109,7 @@ type generator struct {
 	certificates []string
 	pools        []string // all
 	plain        []string // those that any listener can use
+	traced       bool     // there is a collector of traces
 	shown        bool     // clients of the listener show certificates
 }
 
@@ -157,7 +185,7 @@ func (g *generator) value(v reflect.Value, f *field) {
 		v.Set(reflect.MakeMap(t))
 		for i := range rapid.IntRange(1, 3).Draw(g.T, f.key) {
 			key := fmt.Sprintf("%s-%d", rapid.SampledFrom([]string{"X-A", "yes", "X_b", "e.f", "!"}).Draw(g.T, "name"), i)
-			v.SetMapIndex(reflect.ValueOf(key), reflect.ValueOf(g.text("header_value")))
+			v.SetMapIndex(reflect.ValueOf(key), reflect.ValueOf(g.text("header_value")).Convert(t.Elem()))
 		}
 	case !isScalar(t):
 		g.fill(v)
@@ -206,7 +234,8 @@ func (g *generator) word(f *field) string {
 // text draws text of a format, or for a key that has none.
 func (g *generator) text(format string) string {
 	patterns := map[string]string{
-		"alpn": `[!-~]{1,9}`, "file": `/[a-z]{1,9}(/[a-z_. -]{0,5}[a-z])?`,
+		"otlp": `https?://[a-z]{1,9}(:4318)?(/[a-z]{1,5})?`,
+		"alpn": `[!-~]{1,9}`, "rows": `[a-zé /:.]{1,9}`, "postgres": `host=[a-z]{1,9}`, "table": `([a-z_]{1,5}\.)?([a-z][a-z0-9]{0,9}|"[a-z -]{1,5}")`, "file": `/[a-z]{1,9}(/[a-z_. -]{0,5}[a-z])?`,
 		"token": "[!#$%&'*+.^_`|~0-9A-Za-z-]{1,12}", "header": `[X!~][_A-Za-z0-9]{1,6}`,
 		"host": `[a-z0-9]{1,5}(\.[a-z]([a-z0-9-]{0,3}[a-z0-9])?){0,2}`, "method": `[A-Z_]{1,4}[0-9]`,
 		"path": `/([!"$&->@-~]|%2f){0,9}(\?[!"$-~]{0,9})?`, "route_path": `/([!"$&-.0-:<=>@A-Z\[\]^_a-z{|}~]|%20){1,9}z`, "redirect_path": `/([!"&->@-~]|%2f){0,9}`,
@@ -214,10 +243,18 @@ func (g *generator) text(format string) string {
 		"command": `[a-z][ -.0-~é]{0,9}`, "send": `[ -~é	\r\n]{1,9}`, "send_hex": "([0-9a-fA-F]{2} ?){1,4}", "expect_hex": "([0-9a-fA-F]{2} ?){1,4}",
 		"root": `/[a-z ]{1,9}`, "interface": `(eth|br-|bond0\.)[0-9]{1,3}`, "header_value": `([!-~]([ -~é	]{0,9}[!-~é])?)?`, "regexp": `[a-z\\./-]{0,5}([.*+]|\([a-z]*\)|[a-z]\{2,3\}|\[\^"#: \])`,
 		"fingerprint": `([0-9a-f]{2}:){31}[0-9a-f]{2}|[0-9A-F]{64}`, "client_crl": `-----BEGIN X509 CRL-----\n[a-z]{4}\n-----END X509 CRL-----\n`,
+		"tsig_name": `[a-z]{1,5}(_[a-z]{1,3})?\.?`, "hmac": `([A-Za-z0-9_-]{4}){1,9}`, "secret": `([A-Za-z0-9+/]{4}){1,9}`,
+		"waf_rule": `9[0-9]{5}`, "waf_text": `[a-z_/*\[\]]{1,9}`, "rules": `SecMarker [a-z]{1,9}\n`,
 		"from": `[ -~é\n]{1,9}`, "to": `[ -~é\n]{0,9}`,
 		"http_url": `https?://[a-z]{1,9}(:8080)?/[a-z]{0,5}`, "htpasswd": `[a-zé ]{0,9}[a-z]:\$2y\$05\$[./A-Za-z0-9]{53}`,
 	}
 	switch format {
+	case "email":
+		return g.text("host") + "@" + g.text("host")
+	case "https_url":
+		return "https" + strings.TrimPrefix(strings.TrimPrefix(g.text("http_url"), "https"), "http")
+	case "acme_domain":
+		return g.text("host") + ".example"
 	case "certificates":
 		return rapid.SampledFrom(testCertificates()).Draw(g.T, format).Chain
 	case "cipher":

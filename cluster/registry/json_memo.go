@@ -146,6 +146,12 @@ func readKnown(data []byte) (Config, bool) {
 					c.Steering = rest.Steering
 				case "history":
 					c.History = rest.History
+				case "registry":
+					c.Registry = rest.Registry
+				case "access_log":
+					c.AccessLog = rest.AccessLog
+				case "tracing":
+					c.Tracing = rest.Tracing
 				default:
 					ok = false
 				}

@@ -39,7 +39,7 @@ type Listener struct {
 	Protocol Protocol `json:"protocol" required:"true" words:"tcp udp tls http https"`
 	// Pool takes what no route or server name takes. It may be absent where
 	// there are some, or RedirectHTTPS: the rest is then answered by 404, on tls
-	// closed.
+	// closed. On tls, it may also be absent where Others take encrypted connections.
 	Pool        string       `json:"pool" ref:"pools"`
 	ServerNames []ServerName `json:"server_names" for:"tls" max:"1000"`
 	// TLS is required on https. On tcp, the nodes decrypt what clients send, whatever its
@@ -54,14 +54,23 @@ type Listener struct {
 	// the servers. Of all others these fields are taken out, but for X-Forwarded-For: it
 	// goes on, and always ends with the address that this node saw.
 	TrustedSources []netip.Prefix `json:"trusted_sources" for:"http https" max:"1000"`
-	Forwarded      bool           `json:"forwarded" for:"http https"`          // Forwarded (RFC 7239) is sent as well
-	Via            string         `json:"via" for:"http https" format:"token"` // the pseudonym in Via (RFC 9110 7.6.3); absent: none is sent
-	Underscores    Underscores    `json:"underscores" default:"drop" for:"http https" words:"drop keep refuse"`
-	Limits         Limits         `json:"limits" for:"http https"`
+	// RequestID has each request named by X-Request-ID to the server, to the client, and in the access log as
+	// fields.request_id. With new, the node makes the name, unless one of trusted_sources did. With keep, the names
+	// of all clients are kept that have at most 128 letters, digits and characters of -_.~+/=:@.
+	RequestID   RequestID   `json:"request_id" for:"http https" words:"new keep"`
+	Forwarded   bool        `json:"forwarded" for:"http https"`          // Forwarded (RFC 7239) is sent as well
+	Via         string      `json:"via" for:"http https" format:"token"` // the pseudonym in Via (RFC 9110 7.6.3); absent: none is sent
+	Underscores Underscores `json:"underscores" default:"drop" for:"http https" words:"drop keep refuse"`
+	Limits      Limits      `json:"limits" for:"http https"`
 	// HalfClose gives clients of HTTP/1.1 that close their side behind the request their
 	// response. Then those that have gone keep their place in a queue, and their server
 	// busy, since the two look the same.
 	HalfClose bool `json:"half_close" for:"http https"`
+	// WaitForBody says which requests get a server only when their body has come, or 16 KiB of it. So clients that send
+	// slowly keep no server busy. With known_length, bodies without Content-Length, calls of gRPC and requests with
+	// "Expect: 100-continue" go on at once. With always, these wait too, which stops streams whose client waits for the server
+	// in between. Tunnels that send a false length, such as RPC over HTTP, need never.
+	WaitForBody WaitForBody `json:"wait_for_body" default:"known_length" for:"http https" words:"known_length always never"`
 	// UTF8Targets takes requests whose path or query has characters beyond ASCII in clear.
 	// Servers get them percent-encoded, as the standard has it.
 	UTF8Targets bool `json:"utf8_targets" for:"http https"`
@@ -92,8 +101,10 @@ type Listener struct {
 	Forward    Forward          `json:"forward" for:"tcp udp"` // of use with dataplane kernel or auto
 	Timeouts   ListenerTimeouts `json:"timeouts"`
 	AccessLog  *bool            `json:"access_log"` // default true on http and https, false on others
+	Tracing    *Traced          `json:"tracing" for:"http https"`
 	Auth       *Auth            `json:"auth" for:"http https"`
 	Compress   *Compress        `json:"compress" for:"http https"`
+	WAF        *WAF             `json:"waf" for:"http https"`
 	ErrorPages []ErrorPage      `json:"error_pages" for:"http https" max:"100"`
 	// RouteOrder says which one of several routes that match a request applies.
 	RouteOrder RouteOrder `json:"route_order" default:"specific" for:"http https" words:"specific listed"`
@@ -120,15 +131,42 @@ const (
 	UnderscoresRefuse Underscores = "refuse" // the request, by 400
 )
 
+// WaitForBody says which requests get a server only when their body has come.
+type WaitForBody string
+
+// RequestID says who names requests.
+type RequestID string
+
+// The values of RequestID. Without one, nobody is told the name.
+const (
+	RequestIDNew  RequestID = "new"
+	RequestIDKeep RequestID = "keep"
+)
+
 // Others has a listener for each kind of client that does not stay with the one whose port it has
 // connected to. The first bytes of a client decide.
 type Others struct {
-	TLS  string `json:"tls" ref:"listeners"`  // for clients that begin an encrypted connection: a listener of https, of tls, or of tcp with tls
-	HTTP string `json:"http" ref:"listeners"` // for clients that begin with a request such as GET /: a listener of http
+	// TLS is for clients that begin an encrypted connection: a listener of https, of tls, or of tcp with tls. Clients
+	// that ask for a name in server_names, here or of this listener, are not among them.
+	TLS string `json:"tls" ref:"listeners"`
+	// ServerNames choose a listener by the server name (SNI) that an encrypted connection asks for. So one port
+	// can pass some names on unread, and decrypt others. As in the listener's own server_names, which
+	// count as well, a whole name comes before wildcards, and a longer wildcard before a shorter one.
+	ServerNames []OtherName `json:"server_names" max:"1000"`
+	HTTP        string      `json:"http" ref:"listeners"` // for clients that begin with a request such as GET /: a listener of http
 	// TCP is for all other clients: a listener of tcp. Clients that say nothing for 1 s, since
 	// they wait for the server, are among them.
 	TCP string `json:"tcp" ref:"listeners"`
 }
+
+// OtherName says which listener serves the clients that ask for some names.
+type OtherName struct {
+	Names    []string `json:"names" required:"true" format:"server_name" least:"have at least one name" max:"1000"`
+	Listener string   `json:"listener" required:"true" ref:"listeners"` // of https, of tls, or of tcp with tls
+}
+
+// takesTLS reports whether other listeners serve clients that begin with TLS. o may be nil.
+func (o *Others) takesTLS() bool { return o != nil && (o.TLS != "" || len(o.ServerNames) > 0) }
 
 // ServerName says where connections for some names go.
 type ServerName struct {
@@ -203,8 +241,11 @@ type Limits struct {
 	Body         int64 `json:"body" range:"0..1099511627776"`                   // bytes; 0: unlimited
 }
 
-// ClientLimit bounds what one client may do. It bounds the rate, the
-// connections or both.
+// ClientLimit bounds what one client may do on all nodes together. It bounds the
+// rate, the connections or both. Nodes tell each other what clients do that are near a
+// limit, a few milliseconds later. What a client gets too much meanwhile, through several nodes
+// at one moment, it lacks afterwards. A node that cannot reach half of the others
+// or more uses its share of the limit.
 type ClientLimit struct {
 	Key   ClientKey `json:"key" default:"address" words:"address header cookie"`
 	Name  string    `json:"name" format:"token"`                 // of the header field or cookie
@@ -215,6 +256,8 @@ type ClientLimit struct {
 	// IPv6Prefix is the length of the prefix that counts as one client, who has
 	// that many addresses to choose from.
 	IPv6Prefix int `json:"ipv6_prefix" default:"64" range:"16..128"`
+	// Exempt are the networks whose clients have no limit, such as your own monitoring.
+	Exempt []netip.Prefix `json:"exempt" max:"1000"`
 }
 
 // ClientKey says who counts as one client.

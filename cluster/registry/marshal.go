@@ -46,7 +46,10 @@ func (n node) document() []byte {
 			b.WriteString(line + "\n")
 		}
 		if section.value.kind == mappingKind {
-			b.WriteString(section.key + ": " + section.value.flow() + "\n")
+			section.value.comments = nil
+			for _, line := range (node{pairs: []pair{section}}).lines(0) {
+				b.WriteString(line + "\n")
+			}
 			continue
 		}
 		if len(section.value.items) == 0 {

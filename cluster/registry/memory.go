@@ -9,12 +9,23 @@ const (
 	memoryOfNode  = 60 << 20
 	memoryOfByte  = 24
 	memoryOfValue = 2560 // most of it while the YAML is read
+	// memoryOfLimit is for the table of what clients have done, which each limit of clients has.
+	memoryOfLimit = 200 << 10
 )
 
 // MemoryFor returns how much memory a node needs for a document, in bytes. It does not parse
 // the document, so it can be called before.
 func MemoryFor(doc []byte) uint64 {
-	return memoryOfNode + memoryOfByte*uint64(len(doc)) + memoryOfValue*uint64(Values(doc))
+	return memoryOfNode + memoryOfByte*uint64(len(doc)) + memoryOfValue*uint64(Values(doc)) + memoryOfLimit*uint64(limits(doc))
+}
+
+// limits estimates how many limits of clients a document has, by the keys that only those have.
+func limits(doc []byte) (all int) {
+	text := plainText(doc)
+	for _, key := range []string{"rate", "connections", "requests"} {
+		all += bytes.Count(text, []byte(" "+key+":")) + bytes.Count(text, []byte("{"+key+":")) + bytes.Count(text, []byte(`"`+key+`":`))
+	}
+	return all
 }
 
 // Values estimates how many values a document has: those of keys, and the elements of lists. In

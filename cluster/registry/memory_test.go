@@ -34,6 +34,16 @@ func TestMemoryForADocument(t *testing.T) {
 	if mib := MemoryFor([]byte(strings.Repeat(line, 17000))) >> 20; mib > 256 {
 		t.Errorf("17,000 routes take %d MiB", mib)
 	}
+	limited := strings.Repeat("  - {name: r, path: /v1, limits: [{rate: 5}]}\n", 1000)
+	free := strings.ReplaceAll(limited, "rate: 5", "xate: 5")
+	if mib := (MemoryFor([]byte(limited)) - MemoryFor([]byte(free))) >> 20; mib != 195 {
+		t.Errorf("1,000 limits of clients take %d MiB", mib)
+	}
+	for _, doc := range []string{"client_limit: {connections: 5}", "client_limit:\n  connections: 5", `{"client_limit":{"connections":5}}`, "limits:\n- requests: 5"} {
+		if n := limits([]byte(doc)); n != 1 {
+			t.Errorf("%q has %d limits, want 1", doc, n)
+		}
+	}
 	if mib := MemoryFor([]byte(strings.Repeat(strings.Repeat("x", 64)+"\n", MaxDocument/65))) >> 20; mib > 450 {
 		t.Errorf("a document of certificates takes %d MiB", mib)
 	}

@@ -83,6 +83,8 @@ func (a *accepted) follow(doc []byte, is outline, open Opener, refusals []Refusa
 	c := newChecker(next.config, nil, open)
 	c.ports(next.config)
 	c.others(next.config)
+	c.registry(next.config)
+	c.tracing(next.config)
 	c.uses(next.config)
 	c.forwarding(next.config)
 	c.minHealthy(next.config)
@@ -182,8 +184,8 @@ func (c changes) part(all Config) Config {
 			pools[name] = true
 		}
 		for _, r := range l.Routes {
-			if r.Mirror != nil {
-				pools[r.Mirror.Pool] = true
+			for _, name := range r.sidePools() {
+				pools[name] = true
 			}
 		}
 		if l.TLS != nil {

@@ -112,8 +112,8 @@ func edited(rt *rapid.T, lines, foreign []string) []string {
 	}
 }
 
-// A text in quotes can have lines that look like the structure of the document.
-// A change of one listener can be wrong because of another, which has not changed.
+// A change of one listener can be wrong because of what has not changed: another listener, or the settings of
+// the cluster.
 func TestAParserFindsFaultsBetweenListeners(t *testing.T) {
 	const doc = `vips:
   - {name: web, addresses: [198.51.100.1]}
@@ -123,7 +123,7 @@ listeners:
 pools:
   - {name: app, servers: [{name: a, address: 10.0.0.1:80}]}
 `
-	for old, changed := range map[string]string{"port: 81": "port: 80", "protocol: http": "protocol: tcp"} {
+	for old, changed := range map[string]string{"port: 81": "port: 80", "protocol: http": "protocol: tcp", "port: 81, protocol: http": "port: 81, protocol: http, tracing: {sample: 1}"} {
 		var p Parser
 		if _, err := p.Parse(nil, "f", []byte(doc)); err != nil || p.last == nil {
 			t.Fatalf("%v, kept %v", err, p.last)
@@ -136,6 +136,7 @@ pools:
 	}
 }
 
+// A text in quotes can have lines that look like the structure of the document.
 func TestAParserIsNotMisledByTextInQuotes(t *testing.T) {
 	const document = `vips: [{name: web, addresses: [198.51.100.1]}]
 listeners:

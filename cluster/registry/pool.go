@@ -34,19 +34,25 @@ type Pool struct {
 	Outlier     *Outlier       `json:"outlier"`                                          // absent: off
 	SlowStart   *time.Duration `json:"slow_start" default:"5m" range:"1s..24h" off:"0s"` // of a recovered server, until it has its whole weight; 0s: off
 	FailOpen    *bool          `json:"fail_open" default:"true"`                         // with no usable server, all are used; false: none, and a change that leaves only servers never checked waits for their first check, up to 2s
+	AllBackups  bool           `json:"all_backups"`                                      // while no primary is usable, all backups share the work; false: the first usable one has it all
 
 	// MaxRequests bounds the requests (on tcp, tls and udp: connections) in flight
-	// from one node. 0: no limit.
+	// from all nodes together. They divide it by what each needs, and each may always have
+	// one. With dataplane kernel, it is for each node. 0: no limit.
 	MaxRequests          int           `json:"max_requests" range:"0..10000000"`
 	MaxRequestsPerServer int           `json:"max_requests_per_server" range:"0..10000000"` // the same of each server
-	Queue                int           `json:"queue" range:"0..1000000"`                    // how many may wait at a limit
+	Queue                int           `json:"queue" range:"0..1000000"`                    // how many may wait at a limit; clients take turns, and one cannot fill it against the others
 	QueueTimeout         time.Duration `json:"queue_timeout" range:"1ms..10m"`              // default 1s; with queue
 	Adaptive             *Adaptive     `json:"adaptive"`                                    // absent: off
 
 	Retry       Retry        `json:"retry"`
 	Persistence *Persistence `json:"persistence"` // absent: none
-	TLS         *PoolTLS     `json:"tls"`         // absent: in clear
-	HTTP2       bool         `json:"http2"`       // by ALPN with TLS, by prior knowledge without (RFC 9113 3.3)
+	// TLSSessions brings a client that resumes a session by its ID to the server that has the session, through
+	// any node. It is how many sessions each node remembers at least, in up to 80 bytes each. It is for listeners with the
+	// protocol tls, and for servers of TLSv1.2 that give out no tickets: TLSv1.3 has no such IDs. 0: off.
+	TLSSessions int          `json:"tls_sessions" range:"0..10000000"`
+	TLS         *PoolTLS     `json:"tls"`   // absent: in clear
+	HTTP2       bool         `json:"http2"` // by ALPN with TLS, by prior knowledge without (RFC 9113 3.3)
 	SendProxy   ProxyHeader  `json:"send_proxy" words:"v1 v2"`
 	Timeouts    PoolTimeouts `json:"timeouts"`
 	Servers     []Server     `json:"servers" always:"true" empty:"ok"`
@@ -165,7 +171,8 @@ type Server struct {
 	// the user that Pharos runs as must be allowed to write to.
 	Address     Endpoint `json:"address" required:"true" format:"server_address"`
 	Weight      *int     `json:"weight" default:"1" filled:"true" range:"0..256"` // 0 takes no new work
-	Backup      bool     `json:"backup"`                                          // used only when no primary is usable
+	Backup      bool     `json:"backup"`                                          // used only when no primary is usable; see all_backups
+	Unchecked   bool     `json:"unchecked"`                                       // the pool's health check leaves the server out, so it counts as healthy; use it for a backup that only shows an error page
 	MaxRequests int      `json:"max_requests" range:"0..10000000"`                // in flight, in place of the pool's max_requests_per_server; 0: that one
 }
 

@@ -67,7 +67,7 @@ func TestDiffIsEmptyOfEqualConfigsAlone(t *testing.T) {
 		if len(forth) != len(back) {
 			rt.Fatalf("%d changes there, %d back:\n%v\n%v", len(forth), len(back), forth, back)
 		}
-		order := []string{KindVIP, KindNeighbor, KindCertificate, KindListener, KindRoute, KindPool, KindServer, KindSteering, KindHistory}
+		order := []string{KindVIP, KindNeighbor, KindCertificate, KindListener, KindRoute, KindPool, KindServer, KindSteering, KindHistory, KindRegistry, KindAccessLog, KindTracing}
 		if !slices.IsSortedFunc(forth, func(a, b Change) int { return slices.Index(order, a.Kind) - slices.Index(order, b.Kind) }) {
 			rt.Fatalf("the kinds are out of order: %v", forth)
 		}

@@ -34,6 +34,9 @@ func Read(file string, doc []byte, record any, check func() Faults) error {
 // that a program created. record is a pointer to a struct.
 func FillIn(record any) { fill(reflect.ValueOf(record).Elem(), false, "") }
 
+// FillInAll does the same, and sets defaults that are not stored, too.
+func FillInAll(record any) { fill(reflect.ValueOf(record).Elem(), true, "") }
+
 // Check returns what is wrong with the single fields of a record, according to their tags and
 // without positions. A field that is zero counts as left out.
 func Check(record any) Faults {

@@ -16,9 +16,9 @@ func NewRewind(c Config) *Rewind {
 // Back goes back by one patch. It returns the parts of the two configurations in which they differ, or
 // more, so that Diff finds the same changes in them.
 func (r *Rewind) Back(p Patch) (before, after Config, err error) {
-	before.Steering, before.History = p.Objects.Steering, p.Objects.History
-	after.Steering, after.History = r.now.Steering, r.now.History
-	r.now.Steering, r.now.History = before.Steering, before.History
+	before.Steering, before.History, before.Registry, before.AccessLog, before.Tracing = p.Objects.Steering, p.Objects.History, p.Objects.Registry, p.Objects.AccessLog, p.Objects.Tracing
+	after.Steering, after.History, after.Registry, after.AccessLog, after.Tracing = r.now.Steering, r.now.History, r.now.Registry, r.now.AccessLog, r.now.Tracing
+	r.now.Steering, r.now.History, r.now.Registry, r.now.AccessLog, r.now.Tracing = before.Steering, before.History, before.Registry, before.AccessLog, before.Tracing
 	for _, back := range []func() error{
 		func() error { return back(&r.now.VIPs, p.VIPs, p.Objects.VIPs, &before.VIPs, &after.VIPs) },
 		func() error {

@@ -1,6 +1,11 @@
 package registry
 
-import "net/netip"
+import (
+	"cmp"
+	"net/netip"
+	"regexp"
+	"strings"
+)
 
 // Route says what becomes of the requests that it matches. Conditions left out
 // match everything; all others must match; within a list, one must. It has one
@@ -47,12 +52,17 @@ type Route struct {
 	// RetryOn are statuses for which another server is asked, once: for requests without a body
 	// that may be sent twice, as GET may, and as long as the pool's retry budget lasts.
 	RetryOn []int `json:"retry_on" range:"400..599" max:"200"`
+	// ErrorPools answer in place of the route's servers: another application for pages that these do not
+	// have, or a site for times in which none of them works. After RetryOn.
+	ErrorPools []ErrorPool `json:"error_pools" max:"8"`
 
 	Mirror   *Mirror   `json:"mirror"`  // sends copies of requests to another pool; with Pool or Split
 	Rewrite  *Rewrite  `json:"rewrite"` // changes requests and responses; with Pool or Split
 	Auth     *Auth     `json:"auth"`
+	Tracing  *Traced   `json:"tracing"`  // in place of the listener's
 	Compress *Compress `json:"compress"` // compresses responses, in place of the listener's; with Pool, Split or Files
 	Cache    *Cache    `json:"cache"`    // answers from memory; with Pool or Split
+	WAF      *WAF      `json:"waf"`      // looks for attacks, in place of the listener's; with Pool, Split or Files
 }
 
 // Condition is what a header field, cookie or parameter must be like. Without Value, Regex and
@@ -97,6 +107,28 @@ type Respond struct {
 	Close bool `json:"close"`
 }
 
+// ErrorPool is asked for what the route's servers answer with some statuses. It gets the request as they
+// got it, and its response counts, whatever that is. Requests with a body are not sent again.
+type ErrorPool struct {
+	Status []int  `json:"status" required:"true" range:"400..599" least:"have at least one status" max:"200"` // of a server, or of the proxy itself: 502, 503 and 504 if no server works
+	Pool   string `json:"pool" required:"true" ref:"pools"`
+	// Path is asked for in place of the request's path and query, by GET, as applications need that run in
+	// the browser.
+	Path string `json:"path" format:"route_path"`
+}
+
+// sidePools returns the names of the pools that get requests beside those of Pool and Split.
+func (r Route) sidePools() []string {
+	var names []string
+	if r.Mirror != nil {
+		names = append(names, r.Mirror.Pool)
+	}
+	for _, e := range r.ErrorPools {
+		names = append(names, e.Pool)
+	}
+	return names
+}
+
 // Mirror sends copies of requests to a pool and drops its answers.
 type Mirror struct {
 	Pool    string  `json:"pool" required:"true" ref:"pools"`
@@ -112,14 +144,29 @@ type Rewrite struct {
 	Path string `json:"path" format:"redirect_path"`
 	Host string `json:"host" format:"authority"`
 	// Reverse undoes Path and Host in responses: in Location and Content-Location, and in what
-	// cookies say of their path and domain.
+	// cookies say of their path and domain. With PathRegex, only a prefix may be replaced, as by /app/(.*) and /$1.
 	Reverse bool `json:"reverse"`
 	// TitleCase has servers get the names of header fields as in Content-Type, also from clients
 	// that speak HTTP/2, which has them in lower case. Those of HTTP/1.1 always stay as they are.
 	TitleCase       bool       `json:"title_case"`
 	RequestHeaders  HeaderEdit `json:"request_headers"`
 	ResponseHeaders HeaderEdit `json:"response_headers"`
-	ResponseBody    *BodyEdit  `json:"response_body"`
+	// SuccessHeaders is like ResponseHeaders, for responses with a status from 200 to 399 only. Write Cache-Control
+	// here, so that browsers do not keep an error for as long.
+	SuccessHeaders HeaderEdit `json:"success_headers"`
+	ResponseBody   *BodyEdit  `json:"response_body"`
+}
+
+// ReplacedPrefix reports whether a route's path_regex and its new path do nothing but replace one prefix by
+// another, as /app/(.*) and /$1 do. It returns the two prefixes.
+func ReplacedPrefix(regex, path string) (from, to string, ok bool) {
+	quoted, rest := strings.CutSuffix(strings.TrimPrefix(regex, "(?s)"), "(.*)")
+	to, kept := strings.CutSuffix(path, "$1")
+	from = strings.ReplaceAll(quoted, `\`, "")
+	if !rest || !kept || !strings.HasPrefix(from, "/") || regexp.QuoteMeta(from) != quoted || strings.ContainsAny(to, "$?") {
+		return "", "", false
+	}
+	return from, cmp.Or(to, "/"), true
 }
 
 // BodyEdit replaces texts in the bodies of responses, as sub_filter of nginx does. Servers are asked not
@@ -147,7 +194,8 @@ func (b *BodyEdit) resolve() {
 	}
 }
 
-// HeaderEdit changes header fields: Remove first, then Set, then Add.
+// HeaderEdit changes header fields: Remove first, then Set, then Add. Remove and Set also apply to the fields that the proxy
+// adds, such as X-Forwarded-For.
 type HeaderEdit struct {
 	Set    map[string]string `json:"set" keys:"header" format:"header_value" max:"64"`
 	Add    map[string]string `json:"add" keys:"header" format:"header_value" max:"64"`

@@ -2,8 +2,8 @@ package registry
 
 import "math"
 
-// RouteLimit bounds what one client may do on a route, on each node: its rate, its requests in
-// flight, or both. More is answered by 429. All routes together may have 1000 limits, each of
+// RouteLimit bounds what one client may do on a route, on all nodes together (see ClientLimit): its
+// rate, its requests in flight, or both. More is answered by 429. All routes together may have 1000 limits, each of
 // which takes up to 1 MB of memory.
 type RouteLimit struct {
 	// Key says who counts as one client. One that does not send the header field, the cookie
@@ -12,8 +12,13 @@ type RouteLimit struct {
 	Name string   `json:"name" format:"token"`                 // of the header field or cookie
 	Rate float64  `json:"rate" range:"0.001..1000000" off:"0"` // requests a second; 0: off
 	// Burst is how many may come at one time. Default: rate, rounded up.
-	Burst    int `json:"burst" range:"1..10000000"`
-	Requests int `json:"requests" range:"0..1000000"` // in flight at one time; 0: off
+	Burst int `json:"burst" range:"1..10000000"`
+	// Status makes the rate count only requests that end with one of these statuses, such as failed logins: [401, 403],
+	// or all errors of clients: ["400-499"]. A client that has used up its burst gets 429 for each request to the route, until
+	// the rate allows it another one. Those that are in flight by then count afterwards, up to eight times the burst.
+	// What the auth of a listener refuses does not reach a route, and is not counted.
+	Status   []int `json:"status" statuses:"true"`
+	Requests int   `json:"requests" range:"0..1000000"` // in flight at one time; 0: off
 	// IPv6Prefix is the length of the prefix that counts as one client, who has that many
 	// addresses to choose from.
 	IPv6Prefix int `json:"ipv6_prefix" default:"64" range:"16..128"`
@@ -50,6 +55,9 @@ func (c *checker) routeLimit(p string, l RouteLimit) {
 		c.add(p+".name", "is required with key %s", l.Key)
 	case !byName && c.sure(p+".key"):
 		c.useless(p, l, "key header or cookie only", "name")
+	}
+	if l.Rate == 0 && c.sure(p+".rate") {
+		c.useless(p, l, "rate only", "status")
 	}
 	c.clientRate(p, l, l.Rate, l.Burst, "requests", l.Requests)
 }

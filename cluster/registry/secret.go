@@ -19,6 +19,9 @@ func KeyPurpose(certificate string) string { return "certificate " + certificate
 // PasswordPurpose returns the purpose for which the password of a neighbor is sealed.
 func PasswordPurpose(neighbor string) string { return "neighbor " + neighbor }
 
+// RegistryPurpose is the purpose for which the database of the registry is sealed.
+const RegistryPurpose = "registry"
+
 // Secret is text that is written to documents and to JSON, but never shown: not
 // by fmt, not by a Fault, not by Diff.
 type Secret string
@@ -32,10 +35,10 @@ func (s Secret) Format(f fmt.State, _ rune) {
 	_, _ = io.WriteString(f, shown)
 }
 
-// MapKeys returns a copy in which each certificate's key and each neighbor's password is
-// replaced by the result of change. It serves to encrypt secrets before they are stored, and to
+// MapKeys returns a copy in which each secret of a certificate, each neighbor's password, the
+// registry's database and the headers for the collector of traces are replaced by the result of change. It serves to encrypt secrets before they are stored, and to
 // decrypt them before they are used. It stops at the first error. The copy shares everything
-// with c except its certificates and neighbors.
+// with c except its certificates, neighbors, registry and tracing.
 func (c Config) MapKeys(change func(purpose, secret string) (string, error)) (Config, error) {
 	c.Certificates, c.Neighbors = slices.Clone(c.Certificates), slices.Clone(c.Neighbors)
 	if err := c.mapPasswords(change); err != nil {
@@ -43,11 +46,24 @@ func (c Config) MapKeys(change func(purpose, secret string) (string, error)) (Co
 	}
 	for i := range c.Certificates {
 		cert := &c.Certificates[i]
-		key, err := change(KeyPurpose(cert.Name), string(cert.Key))
-		if err != nil {
+		if err := cert.mapSecrets(change); err != nil {
 			return Config{}, fmt.Errorf("key of certificate %s: %w", cert.Name, err)
 		}
-		cert.Key = Secret(key)
+	}
+	if r := c.Registry; r != nil && r.Postgres != "" {
+		database, err := change(RegistryPurpose, string(r.Postgres))
+		if err != nil {
+			return Config{}, fmt.Errorf("database of the registry: %w", err)
+		}
+		own := *r
+		own.Postgres, c.Registry = Secret(database), &own
+	}
+	if t := c.Tracing; t != nil && len(t.Headers) > 0 {
+		own, err := t.mapSecrets(change)
+		if err != nil {
+			return Config{}, err
+		}
+		c.Tracing = &own
 	}
 	return c, nil
 }

@@ -97,7 +97,9 @@ func TestMapKeys(t *testing.T) {
 		if strings.HasPrefix(key, SealedPrefix) {
 			return key, nil
 		}
-		if (name != KeyPurpose("api") || !strings.Contains(key, clear)) && (name != PasswordPurpose("tor1") || key != password) {
+		ordered := name == AccountPurpose("shop") || name == TSIGPurpose("shop")
+		if (name != KeyPurpose("api") || !strings.Contains(key, clear)) && (name != PasswordPurpose("tor1") || key != password) && (!ordered || key != "c2VjcmV0") && (name != RegistryPurpose || !strings.HasPrefix(key, "postgres://")) &&
+			(name != TracingPurpose("Authorization") || !strings.HasPrefix(key, "Basic ")) {
 			t.Errorf("%s with %s", name, key)
 		}
 		return SealedPrefix + "b25l", nil
@@ -110,6 +112,15 @@ func TestMapKeys(t *testing.T) {
 	}
 	if sealed.Neighbors[0].Password != SealedPrefix+"b25l" || sealed.Neighbors[1].Password != "" {
 		t.Errorf("the passwords are %q and %q", string(sealed.Neighbors[0].Password), string(sealed.Neighbors[1].Password))
+	}
+	if a := sealed.Certificates[2].ACME; a.Account.HMAC != SealedPrefix+"b25l" || a.DNS.Secret != SealedPrefix+"b25l" {
+		t.Errorf("the secrets for the authority are %q and %q", string(a.Account.HMAC), string(a.DNS.Secret))
+	}
+	if sealed.Registry.Postgres != SealedPrefix+"b25l" {
+		t.Errorf("the registry's database is %q", string(sealed.Registry.Postgres))
+	}
+	if got := sealed.Tracing.Headers["Authorization"]; got != SealedPrefix+"b25l" {
+		t.Errorf("the header for the collector of traces is %q", string(got))
 	}
 	if faults := sealed.Validate(); len(faults) > 0 {
 		t.Error(faults)

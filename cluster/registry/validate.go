@@ -42,6 +42,10 @@ func check(cfg Config, doc *reader, open Opener) *checker {
 	}
 	c.ports(cfg)
 	c.others(cfg)
+	c.settings(cfg)
+	c.registry(cfg)
+	c.accessLog(cfg.AccessLog)
+	c.tracing(cfg)
 	c.uses(cfg)
 	c.forwarding(cfg)
 	c.announcers(cfg)
@@ -89,6 +93,16 @@ func (c *checker) section(key string, cfg Config) {
 	f := recordOf(reflect.TypeFor[Config]()).byKey[key]
 	if v := reflect.ValueOf(cfg).Field(f.index); v.Len() > 0 {
 		c.value(key, v, f)
+	}
+}
+
+// settings checks the fields of what is not in a list.
+func (c *checker) settings(cfg Config) {
+	v := reflect.ValueOf(cfg)
+	for _, f := range recordOf(v.Type()).fields {
+		if one := v.Field(f.index); one.Kind() == reflect.Pointer && !one.IsNil() {
+			c.record(f.key, one.Elem())
+		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 func (c *checker) certificates(certificates []Certificate) {
 	for i, cert := range certificates {
 		p := element("certificates", i)
+		c.source(p, cert)
 		if cert.Key != "" {
 			c.key(p, cert)
 		}
@@ -17,6 +18,46 @@ func (c *checker) certificates(certificates []Certificate) {
 			}
 		}
 	}
+}
+
+// source checks that a certificate comes from one place.
+func (c *checker) source(p string, cert Certificate) {
+	chain, key := c.has(p, "chain", cert), c.has(p, "key", cert)
+	if cert.Files != nil {
+		c.certificateFiles(p, cert, chain || key)
+		return
+	}
+	switch {
+	case cert.ACME != nil:
+		if chain || key {
+			c.add(p+".acme", "cannot stand beside chain and key: the cluster makes the key, and gets the certificate from the authority")
+		}
+		c.acme(p+".acme", cert)
+		c.useless(p, cert, "chain only", "ocsp")
+	case !c.sure(p+".acme") || !c.sure(p+".files"):
+	case !chain && !key:
+		c.add(p, "has no certificate: give it chain and key, acme, or files")
+	case !chain:
+		c.add(p+".chain", "is required with key")
+	case !key:
+		c.add(p+".key", "is required with chain")
+	case cert.Key == "" && c.sure(p+".key"):
+		c.add(p+".key", "is empty")
+	}
+}
+
+func (c *checker) certificateFiles(p string, cert Certificate, inDocument bool) {
+	if inDocument || cert.ACME != nil {
+		c.add(p+".files", "cannot stand beside chain, key and acme: write one of them")
+	}
+	f := *cert.Files
+	if !c.alone(p+".files", f, "directory", "chain") && c.sure(p+".files.chain") && c.sure(p+".files.directory") {
+		c.add(p+".files", "needs chain or directory")
+	}
+	if f.Chain == "" && c.sure(p+".files.chain") {
+		c.useless(p+".files", f, "chain only", "key")
+	}
+	c.useless(p, cert, "chain only", "ocsp")
 }
 
 func (c *checker) key(path string, cert Certificate) {

@@ -15,6 +15,7 @@ func (c *checker) listener(p string, l Listener) {
 			c.add(p+".pool", "cannot stand beside redirect_https, which takes what no route takes")
 		}
 	case c.has(p, "routes", l) && l.Protocol.HTTP(), c.has(p, "server_names", l) && l.Protocol == ProtocolTLS:
+	case l.Others.takesTLS() && l.Protocol == ProtocolTLS:
 	case !c.has(p, "pool", l):
 		c.add(p+".pool", "is required")
 	}
@@ -30,21 +31,36 @@ func (c *checker) listener(p string, l Listener) {
 	if l.ClientLimit != nil {
 		c.clientLimit(p+".client_limit", l.Protocol, *l.ClientLimit)
 	}
-	names := map[string]int{}
-	for i, s := range l.ServerNames {
-		for j, name := range s.Names {
-			if first, ok := names[name]; ok && first != i {
-				c.add(element(element(p+".server_names", i)+".names", j), "%s is in number %d of server_names already", quote(name), first+1)
-				continue
-			}
-			names[name] = i
-		}
-	}
+	c.serverNames(p, l)
 	c.errorPages(p+".error_pages", l.ErrorPages)
 	c.auth(p+".auth", l.Auth)
 	c.certificateAuth(p, l)
+	c.waf(p+".waf", l.WAF)
 	for i, r := range l.Routes {
 		c.route(element(p+".routes", i), r)
+	}
+}
+
+// serverNames refuses a name that a listener has for two pools or other listeners.
+func (c *checker) serverNames(p string, l Listener) {
+	places := map[string]string{}
+	add := func(key string, i int, names []string) {
+		place := fmt.Sprintf("number %d of %s", i+1, key)
+		for j, name := range names {
+			if first, ok := places[name]; ok && first != place {
+				c.add(element(element(p+"."+key, i)+".names", j), "%s is in %s already", quote(name), first)
+				continue
+			}
+			places[name] = place
+		}
+	}
+	for i, s := range l.ServerNames {
+		add("server_names", i, s.Names)
+	}
+	if l.Others != nil {
+		for i, s := range l.Others.ServerNames {
+			add("others.server_names", i, s.Names)
+		}
 	}
 }
 
@@ -84,8 +100,8 @@ func (c *checker) uses(cfg Config) {
 			users[name] = append(users[name], l)
 		}
 		for _, r := range l.Routes {
-			if r.Mirror != nil {
-				users[r.Mirror.Pool] = append(users[r.Mirror.Pool], l)
+			for _, name := range r.sidePools() {
+				users[name] = append(users[name], l)
 			}
 		}
 	}
@@ -104,6 +120,7 @@ func (c *checker) usedBy(path string, p Pool, users []Listener) {
 		by   []Protocol
 	}{
 		{"persistence", p.Persistence != nil, []Protocol{ProtocolUDP}},
+		{"tls_sessions", p.TLSSessions > 0, []Protocol{ProtocolUDP, ProtocolTCP, ProtocolHTTP, ProtocolHTTPS}},
 		{"http2", p.HTTP2, []Protocol{ProtocolUDP, ProtocolTLS, ProtocolTCP}},
 		{"tls", p.TLS != nil, []Protocol{ProtocolUDP, ProtocolTLS}},
 		{"send_proxy", p.SendProxy != "", []Protocol{ProtocolUDP}},

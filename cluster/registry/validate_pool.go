@@ -24,6 +24,13 @@ func (c *checker) pool(p string, o Pool) {
 			c.add(p+".outlier", "ejects nothing: both counts are off")
 		}
 	}
+	if o.HealthCheck == nil && c.sure(p+".health_check") {
+		for i, s := range o.Servers {
+			if s.Unchecked {
+				c.useless(element(p+".servers", i), s, "health_check only", "unchecked")
+			}
+		}
+	}
 	c.limits(p, o)
 	if o.Retry.Budget == -1 {
 		c.useless(p+".retry", o.Retry, "a budget only, and this one is off", "min_per_second")

@@ -29,6 +29,29 @@ func (c *checker) ports(cfg Config) {
 	}
 }
 
+// taker is a listener that Others names, with what kind of listener it must be.
+type taker struct {
+	key, name, what string
+	fits            func(Listener) bool
+}
+
+func (o Others) takers() []taker {
+	secure := func(key, name string) taker {
+		return taker{key, name, "https, of tls, or of tcp with tls", func(l Listener) bool {
+			return l.Protocol == ProtocolHTTPS || l.Protocol == ProtocolTLS || l.Protocol == ProtocolTCP && l.TLS != nil
+		}}
+	}
+	all := []taker{
+		secure("tls", o.TLS),
+		{"http", o.HTTP, "http", func(l Listener) bool { return l.Protocol == ProtocolHTTP }},
+		{"tcp", o.TCP, "tcp without tls", func(l Listener) bool { return l.Protocol == ProtocolTCP && l.TLS == nil }},
+	}
+	for i, n := range o.ServerNames {
+		all = append(all, secure(element("server_names", i)+".listener", n.Listener))
+	}
+	return all
+}
+
 // others checks the listeners that serve some clients of another one's port.
 func (c *checker) others(cfg Config) {
 	for i, l := range cfg.Listeners {
@@ -37,19 +60,10 @@ func (c *checker) others(cfg Config) {
 		}
 		path := element("listeners", i) + ".others"
 		o := *l.Others
-		if o == (Others{}) && c.sure(path+".tls") && c.sure(path+".http") && c.sure(path+".tcp") {
+		if !o.takesTLS() && o.HTTP == "" && o.TCP == "" && c.sure(path+".tls") && c.sure(path+".server_names") && c.sure(path+".http") && c.sure(path+".tcp") {
 			c.add(path, "has no effect: name a listener")
 		}
-		for _, by := range []struct {
-			key, name, what string
-			fits            func(Listener) bool
-		}{
-			{"tls", o.TLS, "https, of tls, or of tcp with tls", func(l Listener) bool {
-				return l.Protocol == ProtocolHTTPS || l.Protocol == ProtocolTLS || l.Protocol == ProtocolTCP && l.TLS != nil
-			}},
-			{"http", o.HTTP, "http", func(l Listener) bool { return l.Protocol == ProtocolHTTP }},
-			{"tcp", o.TCP, "tcp without tls", func(l Listener) bool { return l.Protocol == ProtocolTCP && l.TLS == nil }},
-		} {
+		for _, by := range o.takers() {
 			at, known := c.known["listeners"][by.name]
 			if !known {
 				continue // reported before, or none is named
@@ -57,13 +71,13 @@ func (c *checker) others(cfg Config) {
 			to := cfg.Listeners[at]
 			switch {
 			case at == i:
-				c.add(join(path, by.key), "is this listener itself: its clients stay without that")
+				c.add(path+"."+by.key, "is this listener itself: its clients stay without that")
 			case !by.fits(to):
-				c.add(join(path, by.key), "is %s, which has protocol %s: it must be a listener of %s", quote(to.Name), to.Protocol, by.what)
+				c.add(path+"."+by.key, "is %s, which has protocol %s: it must be a listener of %s", quote(to.Name), to.Protocol, by.what)
 			case to.Dataplane == DataplaneKernel:
-				c.add(join(path, by.key), "is %s, which has dataplane kernel: the clients of this port come through the process", quote(to.Name))
+				c.add(path+"."+by.key, "is %s, which has dataplane kernel: the clients of this port come through the process", quote(to.Name))
 			case !slices.Equal(to.AcceptProxy, l.AcceptProxy):
-				c.add(join(path, by.key), "is %s, which has another accept_proxy: both read the same header, so write the same there", quote(to.Name))
+				c.add(path+"."+by.key, "is %s, which has another accept_proxy: both read the same header, so write the same there", quote(to.Name))
 			}
 		}
 	}

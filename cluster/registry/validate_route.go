@@ -36,17 +36,18 @@ func (c *checker) route(p string, r Route) {
 	}
 	forwards := c.has(p, "pool", r) || c.has(p, "split", r)
 	if !forwards {
-		c.useless(p, r, "pool or split only", "mirror", "rewrite", "error_pages", "retry_on", "cache")
+		c.useless(p, r, "pool or split only", "mirror", "rewrite", "error_pages", "retry_on", "error_pools", "cache")
 	}
 	c.auth(p+".auth", r.Auth)
 	c.cache(p+".cache", r.Cache)
+	c.waf(p+".waf", r.WAF)
 	if r.Files != nil {
 		c.files(p+".files", *r.Files)
 		if forwards && r.Files.Fallback != "" && notRoutePath(r.Files.Fallback) == "" {
 			c.add(p+".files.fallback", "is of no use beside a pool, which gets the requests that no file is for")
 		}
 	} else if !forwards {
-		c.useless(p, r, "pool, split or files only", "compress")
+		c.useless(p, r, "pool, split or files only", "compress", "waf")
 	}
 	if len(r.Split) > 0 {
 		c.split(p+".split", r.Split)
@@ -67,6 +68,11 @@ func (c *checker) route(p string, r Route) {
 		c.rewrite(p+".rewrite", r, *r.Rewrite)
 	}
 	c.errorPages(p+".error_pages", r.ErrorPages)
+	statuses := make([][]int, len(r.ErrorPools))
+	for i, e := range r.ErrorPools {
+		statuses[i] = e.Status
+	}
+	c.onceEach(p+".error_pools", statuses, "pool")
 	for i, l := range r.Limits {
 		c.routeLimit(element(p+".limits", i), l)
 	}
@@ -78,11 +84,20 @@ func (c *checker) route(p string, r Route) {
 
 // errorPages refuses a second page for a status.
 func (c *checker) errorPages(p string, pages []ErrorPage) {
-	seen := map[int]int{}
+	statuses := make([][]int, len(pages))
 	for i, e := range pages {
-		for j, status := range e.Status {
+		statuses[i] = e.Status
+	}
+	c.onceEach(p, statuses, "page")
+}
+
+// onceEach refuses a status that two elements of a list have.
+func (c *checker) onceEach(p string, statuses [][]int, what string) {
+	seen := map[int]int{}
+	for i, all := range statuses {
+		for j, status := range all {
 			if first, ok := seen[status]; ok && first != i {
-				c.add(element(element(p, i)+".status", j), "%d has page number %d already", status, first+1)
+				c.add(element(element(p, i)+".status", j), "%d has "+what+" number %d already", status, first+1)
 				continue
 			}
 			seen[status] = i
@@ -131,20 +146,21 @@ func (c *checker) redirect(p string, r Route, d Redirect) {
 }
 
 func (c *checker) rewrite(p string, r Route, w Rewrite) {
-	if w.Path == "" && w.Host == "" && !w.TitleCase && w.RequestHeaders.isZero() && w.ResponseHeaders.isZero() && w.ResponseBody == nil && c.sure(p) {
+	if w.Path == "" && w.Host == "" && !w.TitleCase && w.RequestHeaders.isZero() && w.ResponseHeaders.isZero() && w.SuccessHeaders.isZero() && w.ResponseBody == nil && c.sure(p) {
 		c.add(p, "rewrites nothing: give it a path, host, headers or response_body, or take it out")
 	}
-	switch {
+	switch _, _, replaces := ReplacedPrefix(r.PathRegex, w.Path); {
 	case !w.Reverse:
 	case w.Path == "" && w.Host == "" && c.sure(p):
 		c.add(p+".reverse", "is of use with path or host only")
-	case w.Path != "" && (r.PathExact != "" || r.PathRegex != ""):
-		c.add(p+".reverse", "is of use with the route's path only, which is a prefix")
-	case r.Variables && strings.Contains(w.Path+w.Host, "$"):
+	case w.Path != "" && (r.PathExact != "" || r.PathRegex != "" && !replaces):
+		c.add(p+".reverse", "is of use only where a prefix is replaced: write path for the route, or a path_regex such as /app/(.*) with a new path such as /$1")
+	case r.Variables && (strings.Contains(w.Host, "$") || strings.Contains(w.Path, "$") && !replaces):
 		c.add(p+".reverse", "cannot undo a path or host with variables")
 	}
 	c.headerEdit(p+".request_headers", w.RequestHeaders)
 	c.headerEdit(p+".response_headers", w.ResponseHeaders)
+	c.headerEdit(p+".success_headers", w.SuccessHeaders)
 	if r.Variables || r.PathRegex == "" || !strings.Contains(w.Path, "$") {
 		return
 	}

@@ -18,7 +18,8 @@ func TestRoutesThatAreRefused(t *testing.T) {
 		{`pool: app, retry_on: [200]`, "listeners[0].routes[0].retry_on[0]: is 200, must be 400 to 599"},
 		{`pool: app, error_pages: [{status: [500], body: a}, {status: [502, 500], body: b}]`, "listeners[0].routes[0].error_pages[1].status[1]: 500 has page number 1 already"},
 		{`pool: app, rewrite: {request_headers: {remove: [X]}, reverse: true}`, "listeners[0].routes[0].rewrite.reverse: is of use with path or host only"},
-		{`path_exact: /a, pool: app, rewrite: {path: /b, reverse: true}`, "listeners[0].routes[0].rewrite.reverse: is of use with the route's path only, which is a prefix"},
+		{`path_exact: /a, pool: app, rewrite: {path: /b, reverse: true}`, "listeners[0].routes[0].rewrite.reverse: is of use only where a prefix is replaced: write path for the route, or a path_regex such as /app/(.*) with a new path such as /$1"},
+		{`path_regex: "/a+/(.*)", pool: app, rewrite: {path: /$1, reverse: true}`, "listeners[0].routes[0].rewrite.reverse: is of use only where a prefix is replaced: write path for the route, or a path_regex such as /app/(.*) with a new path such as /$1"},
 		{`path: /a, pool: app, variables: true, rewrite: {path: "/${host}", reverse: true}`, "listeners[0].routes[0].rewrite.reverse: cannot undo a path or host with variables"},
 	} {
 		document := "vips: [{name: web, addresses: [198.51.100.1]}]\npools: [{name: app, servers: [{name: a, address: 10.0.0.1:80}]}]\nlisteners:\n  - {name: a, vip: web, port: 80, protocol: http, routes: [{name: r, " + tt.route + "}]}\n"

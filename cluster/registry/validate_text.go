@@ -11,7 +11,7 @@ import (
 // texts has what the texts of one route are checked with.
 type texts struct {
 	*checker
-	groups int // of path_regex; -1: there is none, or it is invalid
+	groups, hostGroups int // of path_regex and host_regex; -1: there is none, or it is invalid
 }
 
 // place says where a text stands, and so which variables have a value there.
@@ -38,12 +38,7 @@ func (c *checker) texts(p string, r Route) {
 	if !r.Variables && len(r.LogFields) == 0 {
 		return
 	}
-	t := texts{checker: c, groups: -1}
-	if r.PathRegex != "" {
-		if n, err := c.groups(r.PathRegex); err == nil {
-			t.groups = n
-		}
-	}
+	t := texts{checker: c, groups: c.groupsOf(r.PathRegex), hostGroups: c.groupsOf(r.HostRegex)}
 	t.fields(p+".log_fields", r.LogFields, fromServer)
 	if !r.Variables {
 		return
@@ -67,7 +62,21 @@ func (c *checker) texts(p string, r Route) {
 		t.fields(p+".rewrite.request_headers.add", w.RequestHeaders.Add, toServer)
 		t.fields(p+".rewrite.response_headers.set", w.ResponseHeaders.Set, fromServer)
 		t.fields(p+".rewrite.response_headers.add", w.ResponseHeaders.Add, fromServer)
+		t.fields(p+".rewrite.success_headers.set", w.SuccessHeaders.Set, fromServer)
+		t.fields(p+".rewrite.success_headers.add", w.SuccessHeaders.Add, fromServer)
 	}
+}
+
+// groupsOf returns how many groups a route's regular expression has, or -1 if there is none or it is invalid.
+func (c *checker) groupsOf(regex string) int {
+	if regex == "" {
+		return -1
+	}
+	n, err := c.groups(regex)
+	if err != nil {
+		return -1
+	}
+	return n
 }
 
 func (t texts) fields(p string, values map[string]string, at place) {
@@ -114,10 +123,12 @@ func (t texts) text(p, s string, at place, not func(sample string) string) {
 		switch {
 		case piece.Variable == VariableGroup && t.groups < int(piece.Name[0]-'0'):
 			t.add(p, "has $%s, but the route has no path_regex with such a group", piece.Name)
+		case piece.Variable == VariableHostGroup && t.hostGroups < int(piece.Name[0]-'0'):
+			t.add(p, "has ${host.%s}, but the route has no host_regex with such a group", piece.Name)
 		case piece.Variable == VariablePool && at < toServer:
-			t.add(p, "has ${pool}, which is known in request_headers and response_headers only")
+			t.add(p, "has ${pool}, which is known in request_headers, response_headers and success_headers only")
 		case piece.Variable == VariableServer && at < fromServer:
-			t.add(p, "has ${server}, which is known in response_headers only")
+			t.add(p, "has ${server}, which is known in response_headers and success_headers only")
 		}
 	}
 	if reason := not(sample); reason != "" {

@@ -24,11 +24,12 @@ const (
 	VariableParameter     Variable = "query.NAME"     // the first parameter of that name: with ${query.id}, 42
 	VariableHeader        Variable = "header.NAME"    // the first header field of that name in the request, as in ${header.User-Agent}
 	VariableCookie        Variable = "cookie.NAME"    // the cookie of that name, as in ${cookie.session}
-	VariableRequestID     Variable = "request.id"     // 32 hexadecimal digits, new for each request; behind trusted_sources, their X-Request-ID if there is one
+	VariableRequestID     Variable = "request.id"     // 32 hexadecimal digits, new for each request; behind trusted_sources, or with request_id: keep, the X-Request-ID that came
+	VariableTraceID       Variable = "trace.id"       // 32 hexadecimal digits: the trace that the server is told by traceparent; empty: none
 	VariableListener      Variable = "listener"       // the listener's name
 	VariableRoute         Variable = "route"          // the route's name
-	VariablePool          Variable = "pool"           // the pool's name; in request_headers and response_headers
-	VariableServer        Variable = "server"         // the name of the server that answers; in response_headers
+	VariablePool          Variable = "pool"           // the pool's name; in request_headers, response_headers and success_headers
+	VariableServer        Variable = "server"         // the name of the server that answers; in response_headers and success_headers
 	VariableNode          Variable = "node"           // the name of the node that serves the request
 	VariableTLSVersion    Variable = "tls.version"    // TLSv1.3; empty on http
 	VariableTLSCipher     Variable = "tls.cipher"     // TLS_AES_128_GCM_SHA256; empty on http
@@ -37,15 +38,17 @@ const (
 	VariableFingerprint Variable = "certificate.fingerprint" // its SHA-256, in 64 hexadecimal digits
 	VariablePEM         Variable = "certificate.pem"         // the certificate in PEM, percent-encoded
 
-	VariableGroup Variable = "1" // a group of path_regex, up to 9; $1 means the same
+	VariableHostGroup Variable = "host.1" // a group of host_regex, up to ${host.9}
+	VariableGroup     Variable = "1"      // a group of path_regex, up to 9; $1 means the same
 )
 
 // variables lists all of them, in the order above.
 func variables() []Variable {
 	return []Variable{
 		VariableClientAddress, VariableClientPort, VariableMethod, VariableScheme, VariableHost, VariablePort, VariablePath, VariableQuery,
-		VariableParameter, VariableHeader, VariableCookie, VariableRequestID, VariableListener, VariableRoute, VariablePool, VariableServer,
-		VariableNode, VariableTLSVersion, VariableTLSCipher, VariableSubject, VariableFingerprint, VariablePEM, VariableGroup,
+		VariableParameter, VariableHeader, VariableCookie, VariableRequestID, VariableTraceID, VariableListener, VariableRoute, VariablePool, VariableServer,
+		VariableNode, VariableTLSVersion, VariableTLSCipher, VariableSubject, VariableFingerprint, VariablePEM,
+		VariableHostGroup, VariableGroup,
 	}
 }
 
@@ -58,7 +61,10 @@ type Piece struct {
 
 // ParseText parts a text into its pieces. The error says what is wrong with the text, and what
 // would be right.
-func ParseText(s string) ([]Piece, error) {
+func ParseText(s string) ([]Piece, error) { return parseText(s, variables()) }
+
+// parseText does the same for texts that may have the known variables.
+func parseText(s string, known []Variable) ([]Piece, error) {
 	var pieces []Piece
 	text := ""
 	end := func() {
@@ -82,12 +88,12 @@ func ParseText(s string) ([]Piece, error) {
 			if name, s, found = strings.Cut(after[1:], "}"); !found {
 				return nil, errors.New("has a ${ without a }: write $$ for the character $")
 			}
-		case after != "" && after[0] >= '1' && after[0] <= '9':
+		case after != "" && isGroup(after[:1]):
 			name, s = after[:1], after[1:]
 		default:
 			return nil, errors.New("has a $ that begins no variable: write ${NAME} for one, $$ for the character")
 		}
-		p, err := variableNamed(name)
+		p, err := variableNamed(name, known)
 		if err != nil {
 			return nil, err
 		}
@@ -98,15 +104,21 @@ func ParseText(s string) ([]Piece, error) {
 	return pieces, nil
 }
 
-// variableNamed returns the variable that stands in braces.
-func variableNamed(name string) (Piece, error) {
+// isGroup reports whether a name is the digit of a group.
+func isGroup(name string) bool { return len(name) == 1 && name[0] >= '1' && name[0] <= '9' }
+
+// variableNamed returns the one of the known variables that stands in braces.
+func variableNamed(name string, known []Variable) (Piece, error) {
 	lower := Variable(strings.ToLower(name))
-	if len(name) == 1 && name[0] >= '1' && name[0] <= '9' {
+	if isGroup(name) {
 		return Piece{Variable: VariableGroup, Name: name}, nil
 	}
 	family, argument, _ := strings.Cut(name, ".")
 	family = strings.ToLower(family)
-	for _, v := range variables() {
+	if family == "host" && isGroup(argument) {
+		return Piece{Variable: VariableHostGroup, Name: argument}, nil
+	}
+	for _, v := range known {
 		prefix, named := strings.CutSuffix(string(v), ".NAME")
 		switch {
 		case !named && lower == v && v != VariableGroup:
@@ -121,7 +133,7 @@ func variableNamed(name string) (Piece, error) {
 		}
 	}
 	var names []string
-	for _, v := range variables() {
+	for _, v := range known {
 		if v != VariableGroup {
 			names = append(names, string(v))
 		}

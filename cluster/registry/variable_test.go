@@ -21,6 +21,7 @@ func TestParseText(t *testing.T) {
 		{"${client.address}", []Piece{{Variable: VariableClientAddress}}},
 		{"<${Client.Address}>", []Piece{{Text: "<"}, {Variable: VariableClientAddress}, {Text: ">"}}},
 		{"/$2/${1}0", []Piece{{Text: "/"}, {Variable: VariableGroup, Name: "2"}, {Text: "/"}, {Variable: VariableGroup, Name: "1"}, {Text: "0"}}},
+		{"${host.2}${Host.1}", []Piece{{Variable: VariableHostGroup, Name: "2"}, {Variable: VariableHostGroup, Name: "1"}}},
 		{"${query}${query.a b}", []Piece{{Variable: VariableQuery}, {Variable: VariableParameter, Name: "a b"}}},
 		{"${Header.X-User}${cookie.SID}", []Piece{{Variable: VariableHeader, Name: "x-user"}, {Variable: VariableCookie, Name: "SID"}}},
 	} {
@@ -44,7 +45,7 @@ func TestTextsAreWhatTheyWere(t *testing.T) {
 					p.Name = rapid.StringMatching(`[a-z_.-]{1,5}`).Draw(t, "name")
 					v = Variable(family + p.Name)
 				}
-				if v == VariableGroup {
+				if v == VariableGroup || v == VariableHostGroup {
 					p.Name = "1"
 				}
 				written.WriteString("${" + string(v) + "}")
@@ -77,13 +78,14 @@ func TestTextsThatAreRefused(t *testing.T) {
 		{`path: /a, pool: app, variables: true, rewrite: {host: "${nothing.such}"}`, "4:124: listeners[0].routes[0].rewrite.host: has ${nothing.such}, which is no variable; known are " + known},
 		{`path: /a, pool: app, variables: true, rewrite: {host: "a$"}`, "4:124: listeners[0].routes[0].rewrite.host: has a $ that begins no variable: write ${NAME} for one, $$ for the character"},
 		{`path: /a, pool: app, variables: true, rewrite: {host: "${host"}`, "4:124: listeners[0].routes[0].rewrite.host: has a ${ without a }: write $$ for the character $"},
+		{`host_regex: "www[.](.+)", redirect: {host: "${host.2}"}, variables: true`, "4:113: listeners[0].routes[0].redirect.host: has ${host.2}, but the route has no host_regex with such a group"},
 		{`path: /a, pool: app, variables: true, rewrite: {path: /$1}`, "4:124: listeners[0].routes[0].rewrite.path: has $1, but the route has no path_regex with such a group"},
 		{`path_regex: "/(a)", pool: app, variables: true, rewrite: {path: /$2}`, "4:134: listeners[0].routes[0].rewrite.path: has $2, but the route has no path_regex with such a group"},
 		{`path: /a, pool: app, variables: true, rewrite: {path: "b/${host}"}`, "4:124: listeners[0].routes[0].rewrite.path: must begin with /"},
 		{`path: /a, pool: app, variables: true, rewrite: {path: "/../${host}"}`, "4:124: listeners[0].routes[0].rewrite.path: must not have . or .. for a segment"},
 		{`path: /a, pool: app, rewrite: {path: "/b?c"}`, `4:107: listeners[0].routes[0].rewrite.path: is "/b?c", must not have a ?: the request's query stays, unless the route says variables: true`},
-		{`path: /a, pool: app, variables: true, rewrite: {request_headers: {set: {X-A: "${server}"}}}`, "4:147: listeners[0].routes[0].rewrite.request_headers.set.X-A: has ${server}, which is known in response_headers only"},
-		{`path: /a, variables: true, respond: {status: 200, headers: {X-A: "${pool}"}}`, "4:135: listeners[0].routes[0].respond.headers.X-A: has ${pool}, which is known in request_headers and response_headers only"},
+		{`path: /a, pool: app, variables: true, rewrite: {request_headers: {set: {X-A: "${server}"}}}`, "4:147: listeners[0].routes[0].rewrite.request_headers.set.X-A: has ${server}, which is known in response_headers and success_headers only"},
+		{`path: /a, variables: true, respond: {status: 200, headers: {X-A: "${pool}"}}`, "4:135: listeners[0].routes[0].respond.headers.X-A: has ${pool}, which is known in request_headers, response_headers and success_headers only"},
 		{`path: /a, variables: true, respond: {status: 200, body: "5 $"}`, "4:126: listeners[0].routes[0].respond.body: has a $ that begins no variable: write ${NAME} for one, $$ for the character"},
 		{`path: /a, variables: true, redirect: {path: "/b?c", prefix: true}`, "4:114: listeners[0].routes[0].redirect.path: must not have a ? with prefix: the rest of the path would follow it"},
 		{`path: /a, pool: app, variables: true`, "4:102: listeners[0].routes[0].variables: is of use with redirect, respond or rewrite only"},

@@ -28,6 +28,9 @@ const (
 	gossipBothFile  = "gossip-rotation.key"  // two lines as in gossipKeyFile
 	caBothFile      = "ca-rotation.pem"      // certificate and sealed key of each
 	clusterBothFile = "cluster-rotation.key" // two lines as in clusterKeyFile
+
+	// A rotation of the CA leaves this file: see readEnds.
+	caEndedFile = "ca-ended.pem"
 )
 
 // Path returns the directory with the security files of a node that has the data directory dir.

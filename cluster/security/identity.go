@@ -32,6 +32,7 @@ type held struct {
 	certificate *tls.Certificate    // chain: node, CA
 	authorities []*x509.Certificate // the cluster's CA; during a rotation, the old and the new one
 	pool        *x509.CertPool      // has the authorities
+	ends        []*x509.Certificate // notices of former authorities: see readEnds
 	gossipKeys  [][]byte            // the first is in use
 	secrets     []secretKeys        // the first is in use
 	stamp       stamp               // of the files
@@ -84,7 +85,11 @@ func read(dir string) (*held, *parts, error) {
 	if _, err := parts.authority(dir); err != nil {
 		return nil, nil, err // otherwise, a damaged CA key would only show when the next node joins
 	}
-	h := &held{authorities: parts.authorities, pool: x509.NewCertPool(), gossipKeys: parts.gossipKeys, stamp: now}
+	ends, err := readEnds(dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	h := &held{ends: ends, authorities: parts.authorities, pool: x509.NewCertPool(), gossipKeys: parts.gossipKeys, stamp: now}
 	for _, ca := range parts.authorities {
 		h.pool.AddCert(ca)
 	}
@@ -145,11 +150,12 @@ func (id *Identity) present() *held {
 // certificate returns the node's present certificate.
 func (id *Identity) certificate() (*tls.Certificate, error) { return id.present().certificate, nil }
 
-// reload reads the files again, unless that has happened since the caller has looked.
+// reload reads the files again, unless that has happened since the caller has looked. If seen is
+// nil, it reads them in any case.
 func (id *Identity) reload(seen *held) error {
 	id.mu.Lock()
 	defer id.mu.Unlock()
-	if id.held.Load() != seen {
+	if seen != nil && id.held.Load() != seen {
 		return nil
 	}
 	next, _, err := read(id.dir)

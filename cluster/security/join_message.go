@@ -38,7 +38,7 @@ type joinAnswer struct {
 	ClusterKey []byte            `json:"cluster_key,omitempty"`
 	GossipKey  []byte            `json:"gossip_key,omitempty"`
 	Members    map[string]string `json:"members,omitempty"` // name to control address
-	// Rotation has the files that exist only during a rotation.
+	// Rotation has those of rotationFiles that exist.
 	Rotation map[string][]byte `json:"rotation,omitempty"`
 }
 

@@ -12,7 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -21,6 +20,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/lab/freeport"
 )
 
 // door is an Admitter with a fixed list of tokens.
@@ -206,14 +206,9 @@ func (e *electing) Admit(ctx context.Context, id string, hash []byte, node, addr
 
 func TestJoinAtADeadAddress(t *testing.T) {
 	_, id := create(t, "n1")
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := listener.Addr().String()
-	_ = listener.Close()
+	address := freeport.Local(t).String()
 	dir := filepath.Join(t.TempDir(), "data")
-	_, err = Join(t.Context(), JoinConfig{Server: address, Token: tokenFor(t, id), Name: "n2", Address: "127.0.0.1:7444", Dir: dir})
+	_, err := Join(t.Context(), JoinConfig{Server: address, Token: tokenFor(t, id), Name: "n2", Address: "127.0.0.1:7444", Dir: dir})
 	if err == nil || !strings.Contains(err.Error(), "pharos serve") || !strings.Contains(err.Error(), address) {
 		t.Errorf("Join: %v, want the address and advice", err)
 	}

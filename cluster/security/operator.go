@@ -35,7 +35,7 @@ type Role int
 // The roles.
 const (
 	View    Role = iota + 1 // see everything except secrets
-	Operate                 // drain nodes and servers, and put them back into service
+	Operate                 // also what keeps traffic going, such as draining servers and renewing certificates
 	Admin                   // change the configuration and the members, and run drills
 )
 

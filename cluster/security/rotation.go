@@ -19,8 +19,8 @@ import (
 // file. Each step can be carried out again, or when the ones before it were left out. So it does not
 // matter when a node is killed.
 
-// rotationFiles lists the files that exist only during a rotation.
-var rotationFiles = []string{gossipBothFile, caBothFile, clusterBothFile}
+// rotationFiles lists the files that exist only during a rotation, and the one that it leaves.
+var rotationFiles = []string{gossipBothFile, caBothFile, clusterBothFile, caEndedFile}
 
 // readRotation returns the contents of those rotationFiles that exist.
 func readRotation(dir string) (map[string][]byte, error) {
@@ -81,7 +81,9 @@ func (id *Identity) Rotate(r fsm.Rotation) error {
 	if err != nil {
 		return err
 	}
-	return id.reload(id.held.Load())
+	// A handshake may be reading the files as they were a moment ago. Their stamp need not show that, since
+	// the times of files advance in steps of some milliseconds.
+	return id.reload(nil)
 }
 
 func (id *Identity) rotateGossip(next []byte, step fsm.Step) error {

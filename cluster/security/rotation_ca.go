@@ -97,6 +97,9 @@ func (id *Identity) rotateCA(next []byte, step fsm.Step) error {
 		}
 	}
 	if step >= fsm.StepForget {
+		if err := id.endOthers(pair.Leaf, time.Now()); err != nil {
+			return err
+		}
 		return id.remove(caBothFile)
 	}
 	return nil
@@ -106,7 +109,8 @@ func (id *Identity) rotateCA(next []byte, step fsm.Step) error {
 func caName(ca Fingerprint) string { return hex.EncodeToString(ca[:16]) + ".ca." + domain }
 
 // certificateForToken returns the certificate for a connection of a client that knows the CA from a
-// token. During a rotation, the token may name either CA.
+// token. During a rotation, the token may name either CA. If that CA has ended, its notice goes with the
+// certificate: see Ended.
 func (id *Identity) certificateForToken(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	now := id.present()
 	for _, ca := range now.authorities {
@@ -126,6 +130,13 @@ func (id *Identity) certificateForToken(hello *tls.ClientHelloInfo) (*tls.Certif
 			return nil, err
 		}
 		return &tls.Certificate{Certificate: [][]byte{der, ca.Raw}, PrivateKey: now.certificate.PrivateKey}, nil
+	}
+	for _, end := range now.ends {
+		if hello.ServerName == endOf(end) {
+			with := *now.certificate
+			with.Certificate = append(slices.Clone(with.Certificate), end.Raw)
+			return &with, nil
+		}
 	}
 	return now.certificate, nil
 }

@@ -64,7 +64,8 @@ func TestARotationGoesOnAfterAnyFile(t *testing.T) {
 					}
 				}
 			}
-			if files, err := readRotation(dir); err != nil || len(files) > 0 {
+			files, err := readRotation(dir)
+			if delete(files, caEndedFile); err != nil || len(files) > 0 {
 				t.Errorf("left over: %v, %v", files, err)
 			}
 			if _, err := Load(dir); err != nil {

@@ -2,6 +2,7 @@ package store
 
 import (
 	"errors"
+	"io"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -21,6 +22,7 @@ type ballot struct {
 	log     *guard
 	snaps   raft.SnapshotStore
 	machine *machine
+	doubt   *doubt
 
 	mu   sync.Mutex
 	read raft.Log // index and term of the last entry that canLead could read
@@ -32,7 +34,9 @@ func (b *ballot) RequestVote(id raft.ServerID, address raft.ServerAddress, args 
 		resp.Term, resp.Granted = args.Term, false
 		return nil
 	}
-	return b.Transport.RequestVote(id, address, args, resp)
+	err := b.Transport.RequestVote(id, address, args, resp)
+	b.doubt.heard(args.Term, resp.Term)
+	return err
 }
 
 // RequestPreVote implements raft.WithPreVote, as all transports do that the store uses.
@@ -41,7 +45,23 @@ func (b *ballot) RequestPreVote(id raft.ServerID, address raft.ServerAddress, ar
 		resp.Term, resp.Granted = args.Term, false
 		return nil
 	}
-	return b.Transport.(raft.WithPreVote).RequestPreVote(id, address, args, resp)
+	err := b.Transport.(raft.WithPreVote).RequestPreVote(id, address, args, resp)
+	b.doubt.heard(args.Term, resp.Term)
+	return err
+}
+
+// AppendEntries implements raft.Transport.
+func (b *ballot) AppendEntries(id raft.ServerID, address raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	err := b.Transport.AppendEntries(id, address, args, resp)
+	b.doubt.heard(args.Term, resp.Term)
+	return err
+}
+
+// InstallSnapshot implements raft.Transport.
+func (b *ballot) InstallSnapshot(id raft.ServerID, address raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	err := b.Transport.InstallSnapshot(id, address, args, resp, data)
+	b.doubt.heard(args.Term, resp.Term)
+	return err
 }
 
 // Close implements raft.WithClose.
@@ -56,7 +76,7 @@ func (b *ballot) Close() error {
 // The check is made when votes are requested and not when entries arrive, so that it does not
 // slow down any change.
 func (b *ballot) canLead() bool {
-	if b.machine.outdated.Load() != nil {
+	if b.machine.outdated.Load() != nil || b.doubt.any() {
 		return false
 	}
 	b.mu.Lock()

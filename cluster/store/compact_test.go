@@ -3,6 +3,7 @@ package store
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -13,40 +14,42 @@ import (
 
 // Earlier, a node that started with a hundred large documents in its log ran out of memory.
 func TestALogOfFewLargeEntriesIsKeptShort(t *testing.T) {
-	cfg := testConfig(t, "n1")
-	cfg.HeartbeatTimeout = 50 * time.Millisecond // there is no other node to wait for
-	if err := Bootstrap(t.Context(), cfg, put(cfg.Name, cfg.Address)); err != nil {
-		t.Fatal(err)
-	}
-	const most = 100 << 10
-	n := runWith(t, cfg, func(s *Store) { s.machine.most = most })
-	leaderOf(t, n)
-	large := strings.Repeat("x", most/3)
-	for i := range 20 {
-		config := registry.Config{Certificates: []registry.Certificate{{Name: string(rune('a' + i)), Chain: large}}}
-		submit(t, n, fsm.Command{ApplyConfig: &fsm.ApplyConfig{Config: config}})
-	}
-	deadline := time.Now().Add(patience)
-	for {
-		snaps, err := n.snaps.List()
-		if err != nil {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := testConfig(t, "n1")
+		if err := Bootstrap(t.Context(), cfg, put(cfg.Name, cfg.Address)); err != nil {
 			t.Fatal(err)
 		}
-		first, err := n.guard.FirstIndex()
-		if err != nil {
-			t.Fatal(err)
+		const most = 100 << 10
+		n := runWith(t, cfg, func(s *Store) { s.machine.most = most })
+		leaderOf(t, n)
+		large := strings.Repeat("x", most/3)
+		for i := range 20 {
+			config := registry.Config{Certificates: []registry.Certificate{{Name: string(rune('a' + i)), Chain: large}}}
+			submit(t, n, fsm.Command{ApplyConfig: &fsm.ApplyConfig{Config: config}})
+			synctest.Wait() // otherwise, one late snapshot could answer all requests for one
 		}
-		if len(snaps) == retainedSnapshots && first > 1 && first <= snaps[1].Index+1 {
-			break
+		deadline := time.Now().Add(patience)
+		for {
+			snaps, err := n.snaps.List()
+			if err != nil {
+				t.Fatal(err)
+			}
+			first, err := n.guard.FirstIndex()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if len(snaps) == retainedSnapshots && first > 1 && first <= snaps[1].Index+1 {
+				break
+			}
+			if time.Now().After(deadline) {
+				t.Fatalf("%d snapshots, and the log begins with entry %d", len(snaps), first)
+			}
+			time.Sleep(5 * time.Millisecond) // polls, since raft does not report this
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%d snapshots, and the log begins with entry %d", len(snaps), first)
+		if got := n.restart(t).State().Snapshot; got.Version == 0 {
+			t.Error("the node has forgotten all")
 		}
-		time.Sleep(5 * time.Millisecond) // polls, since raft does not report this
-	}
-	if got := n.restart(t).State().Snapshot; got.Version == 0 {
-		t.Error("the node has forgotten all")
-	}
+	})
 }
 
 func TestLargeEntriesAreNotKeptInMemory(t *testing.T) {

@@ -38,6 +38,9 @@ type Config struct {
 	// than the Raft configuration, or an empty string if that source does not know the node. So
 	// the nodes find each other even after all their addresses have changed.
 	Locate func(name string) string
+	// Doubtful makes the store neither vote nor ask for votes until Trust is called. While this node
+	// was away, the cluster may have gone on without it: see Doubts.
+	Doubtful bool
 	// Readers checks each command before the leader accepts it. If it is nil, every command is
 	// accepted.
 	Readers Readers

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -26,6 +25,7 @@ func lonely(dir string) Config {
 	return Config{
 		Dir: dir, Name: "n1", Address: "127.0.0.1:1", NoNudge: true, Logger: slog.New(slog.DiscardHandler),
 		HeartbeatTimeout: 10 * time.Millisecond, SnapshotThreshold: 4, SnapshotInterval: 5 * time.Millisecond, TrailingLogs: 12,
+		StopTimeout: patience, // these processes run on the real clock, and a stall must not count as a hang
 	}.withDefaults()
 }
 
@@ -46,7 +46,7 @@ func writeStore(dir string, run int, done func(string)) error {
 		// What the first release has left is replaced later.
 		const body = `{"version":0,"config":{}}`
 		old := fmt.Sprintf(`{"format":1,"sha256":"%x","snapshot":%s}`, sha256.Sum256([]byte(body)), body)
-		if err := os.WriteFile(appliedName(dir), []byte(old), 0o600); err != nil {
+		if err := writeFile(appliedName(dir), []byte(old)); err != nil {
 			return err
 		}
 	}
@@ -107,7 +107,21 @@ func TestAProcessKilledWhileItWritesLosesNothing(t *testing.T) {
 		points = 40
 	}
 	acknowledged := 0
-	crash.Points(t, points, writeStore, func(t *testing.T, dir string, done []string) {
+	crash.Points(t, points, writeStore, nothingIsLost(&acknowledged))
+	t.Logf("%d things were acknowledged", acknowledged)
+}
+
+// The power fails while the same is written: what the node has confirmed must be on the disk, and not only in the
+// kernel's memory.
+func TestAPowerFailureLosesNothing(t *testing.T) {
+	acknowledged := 0
+	crash.PowerLosses(t, 40, writeStore, nothingIsLost(&acknowledged))
+	t.Logf("%d things were acknowledged", acknowledged)
+}
+
+// nothingIsLost checks what writeStore has left, and counts what was acknowledged.
+func nothingIsLost(acknowledged *int) crash.Check {
+	return func(t *testing.T, dir string, done []string) {
 		if has, err := HasState(dir); !has && err == nil && strings.Join(done, "") == "" {
 			return // it was killed before it had begun
 		}
@@ -119,7 +133,7 @@ func TestAProcessKilledWhileItWritesLosesNothing(t *testing.T) {
 		if err != nil {
 			t.Errorf("what ran cannot be read: %v", err)
 		}
-		acknowledged += len(done)
+		*acknowledged += len(done)
 		for _, name := range done {
 			_, kept := state.Tokens[name]
 			what, number, _ := strings.Cut(name, " ")
@@ -136,6 +150,5 @@ func TestAProcessKilledWhileItWritesLosesNothing(t *testing.T) {
 				t.Errorf("version %d is one that was refused, or cannot be made: %v", version, err)
 			}
 		}
-	})
-	t.Logf("%d things were acknowledged", acknowledged)
+	}
 }

@@ -17,7 +17,7 @@ func Failed(cfg Config, err error) *Store {
 	cfg = cfg.withDefaults()
 	return &Store{
 		cfg: cfg, machine: newMachine(fsm.New(), cfg.Logger), failure: err, unopened: true,
-		started: make(chan struct{}), ended: make(chan struct{}), leadersCh: make(chan struct{}),
+		started: make(chan struct{}), ended: make(chan struct{}), leadersCh: make(chan struct{}), doubt: newDoubt(false),
 	}
 }
 

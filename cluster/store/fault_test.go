@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -43,7 +44,12 @@ func edit(t *testing.T, name string, change func([]byte) []byte) {
 }
 
 func TestADamagedLogIsRefusedWithAdvice(t *testing.T) {
-	cfg, _ := stopped(t, nil)
+	var cfg Config
+	dir := t.TempDir() // outlives the virtual time, in which there can be no subtests
+	synctest.Test(t, func(t *testing.T) {
+		cfg, _ = stopped(t, func(c *Config) { c.Dir = dir })
+	})
+	cfg.Logger = testLogger(t, cfg.Name)
 	whole, err := os.ReadFile(logOf(cfg))
 	if err != nil {
 		t.Fatal(err)
@@ -107,50 +113,51 @@ func TestADamagedLogIsRefusedWithAdvice(t *testing.T) {
 // refuse to open, or run with exactly the state that it had. It may run because damage in free
 // pages and unused space does no harm.
 func TestEveryFlippedByteIsSafe(t *testing.T) {
-	cfg, want := stopped(t, nil)
-	whole, err := os.ReadFile(logOf(cfg))
-	if err != nil {
-		t.Fatal(err)
-	}
-	refused, ran := 0, 0
-	step := max(1, len(whole)/60)
-	step += 1 - step%2 // odd, so that all offsets within a page are tried
-	for at := 0; at < len(whole); at += step {
-		edit(t, logOf(cfg), func([]byte) []byte {
-			b := bytes.Clone(whole)
-			b[at] ^= 0x41
-			return b
-		})
-		s, err := Open(cfg)
+	synctest.Test(t, func(t *testing.T) {
+		cfg, want := stopped(t, nil)
+		whole, err := os.ReadFile(logOf(cfg))
 		if err != nil {
-			var damaged *CorruptError
-			if !errors.As(err, &damaged) {
-				t.Fatalf("byte %d: error %v, want a CorruptError", at, err)
-			}
-			refused++
-			continue
-		}
-		_ = s.Close()
-		ran++
-		if ran%20 != 1 {
-			continue // an election takes time, so only some of the cases run one
-		}
-		cfg := cfg
-		cfg.Transport = relisten(t, cfg.Address)
-		cfg.HeartbeatTimeout = 50 * time.Millisecond
-		n := run(t, cfg)
-		leaderOf(t, n)
-		if diff := cmp.Diff(want, n.State()); diff != "" {
-			t.Fatalf("byte %d: it runs with another state:\n%s", at, diff)
-		}
-		if err := n.stop(); err != nil {
 			t.Fatal(err)
 		}
-	}
-	t.Logf("%d refused, %d opened", refused, ran)
-	if refused == 0 {
-		t.Error("nothing was refused: the test damages nothing that matters")
-	}
+		refused, ran := 0, 0
+		step := max(1, len(whole)/60)
+		step += 1 - step%2 // odd, so that all offsets within a page are tried
+		for at := 0; at < len(whole); at += step {
+			edit(t, logOf(cfg), func([]byte) []byte {
+				b := bytes.Clone(whole)
+				b[at] ^= 0x41
+				return b
+			})
+			s, err := Open(cfg)
+			if err != nil {
+				var damaged *CorruptError
+				if !errors.As(err, &damaged) {
+					t.Fatalf("byte %d: error %v, want a CorruptError", at, err)
+				}
+				refused++
+				continue
+			}
+			_ = s.Close()
+			ran++
+			if ran%20 != 1 {
+				continue // a run writes to the disk, which takes time, so only some of the cases have one
+			}
+			cfg := cfg
+			cfg.Transport = relisten(t, cfg.Address)
+			n := run(t, cfg)
+			leaderOf(t, n)
+			if diff := cmp.Diff(want, n.State()); diff != "" {
+				t.Fatalf("byte %d: it runs with another state:\n%s", at, diff)
+			}
+			if err := n.stop(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		t.Logf("%d refused, %d opened", refused, ran)
+		if refused == 0 {
+			t.Error("nothing was refused: the test damages nothing that matters")
+		}
+	})
 }
 
 // snapshots lists the snapshot directories, oldest first.
@@ -207,131 +214,150 @@ func TestADamagedSnapshotFallsBackToTheOneBefore(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				cfg, want := withSnapshots(t, 1000)
+				damage(t, snapshots(t, cfg)[1])
+				cfg.Transport = relisten(t, cfg.Address)
+				n := run(t, cfg)
+				leaderOf(t, n)
+				if diff := cmp.Diff(want, n.State()); diff != "" {
+					t.Errorf("the state differs:\n%s", diff)
+				}
+				if _, err := os.Stat(filepath.Join(raftDir(cfg.Dir), "damaged")); err != nil {
+					t.Errorf("the damaged snapshot was not kept for a look: %v", err)
+				}
+			})
+		})
+	}
+}
+
+func TestADamagedSnapshotThatTheLogDoesNotCoverIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg, _ := withSnapshots(t, 2)
+		newest := snapshots(t, cfg)[1]
+		damageSnapshot(t, newest)
+		var damaged *CorruptError
+		_, err := Open(cfg)
+		if !errors.As(err, &damaged) || damaged.File != newest {
+			t.Fatalf("error %v, want a CorruptError for %s", err, newest)
+		}
+		if got := len(snapshots(t, cfg)); got != 2 {
+			t.Errorf("%d snapshots are left of 2: a refusal must not change anything", got)
+		}
+	})
+}
+
+func TestBothSnapshotsDamaged(t *testing.T) {
+	t.Run("the log has everything", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			cfg, want := withSnapshots(t, 1000)
-			damage(t, snapshots(t, cfg)[1])
+			for _, dir := range snapshots(t, cfg) {
+				damageSnapshot(t, dir)
+			}
 			cfg.Transport = relisten(t, cfg.Address)
 			n := run(t, cfg)
 			leaderOf(t, n)
 			if diff := cmp.Diff(want, n.State()); diff != "" {
 				t.Errorf("the state differs:\n%s", diff)
 			}
-			if _, err := os.Stat(filepath.Join(raftDir(cfg.Dir), "damaged")); err != nil {
-				t.Errorf("the damaged snapshot was not kept for a look: %v", err)
-			}
 		})
-	}
-}
-
-func TestADamagedSnapshotThatTheLogDoesNotCoverIsRefused(t *testing.T) {
-	cfg, _ := withSnapshots(t, 2)
-	newest := snapshots(t, cfg)[1]
-	damageSnapshot(t, newest)
-	var damaged *CorruptError
-	_, err := Open(cfg)
-	if !errors.As(err, &damaged) || damaged.File != newest {
-		t.Fatalf("error %v, want a CorruptError for %s", err, newest)
-	}
-	if got := len(snapshots(t, cfg)); got != 2 {
-		t.Errorf("%d snapshots are left of 2: a refusal must not change anything", got)
-	}
-}
-
-func TestBothSnapshotsDamaged(t *testing.T) {
-	t.Run("the log has everything", func(t *testing.T) {
-		cfg, want := withSnapshots(t, 1000)
-		for _, dir := range snapshots(t, cfg) {
-			damageSnapshot(t, dir)
-		}
-		cfg.Transport = relisten(t, cfg.Address)
-		n := run(t, cfg)
-		leaderOf(t, n)
-		if diff := cmp.Diff(want, n.State()); diff != "" {
-			t.Errorf("the state differs:\n%s", diff)
-		}
 	})
 	t.Run("the log has not", func(t *testing.T) {
-		cfg, _ := withSnapshots(t, 2)
-		for _, dir := range snapshots(t, cfg) {
-			damageSnapshot(t, dir)
-		}
-		var damaged *CorruptError
-		if _, err := Open(cfg); !errors.As(err, &damaged) {
-			t.Errorf("error %v, want a CorruptError", err)
-		}
+		synctest.Test(t, func(t *testing.T) {
+			cfg, _ := withSnapshots(t, 2)
+			for _, dir := range snapshots(t, cfg) {
+				damageSnapshot(t, dir)
+			}
+			var damaged *CorruptError
+			if _, err := Open(cfg); !errors.As(err, &damaged) {
+				t.Errorf("error %v, want a CorruptError", err)
+			}
+		})
 	})
 }
 
 func TestAnUnfinishedSnapshotIsSweptAway(t *testing.T) {
-	cfg, _ := withSnapshots(t, 1000)
-	tmp := filepath.Join(snapDir(raftDir(cfg.Dir)), "9-999-1.tmp")
-	if err := os.MkdirAll(tmp, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	s, err := Open(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.Close()
-	if _, err := os.Stat(tmp); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("it is there still: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		cfg, _ := withSnapshots(t, 1000)
+		tmp := filepath.Join(snapDir(raftDir(cfg.Dir)), "9-999-1.tmp")
+		if err := os.MkdirAll(tmp, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		s, err := Open(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close()
+		if _, err := os.Stat(tmp); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("it is there still: %v", err)
+		}
+	})
 }
 
 func TestOneProcessAtATime(t *testing.T) {
-	n := cluster(t, 1, nil)[0]
-	if _, err := Open(n.cfg); !errors.Is(err, ErrInUse) {
-		t.Errorf("Open: %v, want ErrInUse", err)
-	}
-	if err := Bootstrap(testContext(t), n.cfg); !errors.Is(err, ErrInUse) {
-		t.Errorf("Bootstrap: %v, want ErrInUse", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n := cluster(t, 1, nil)[0]
+		if _, err := Open(n.cfg); !errors.Is(err, ErrInUse) {
+			t.Errorf("Open: %v, want ErrInUse", err)
+		}
+		if err := Bootstrap(testContext(t), n.cfg); !errors.Is(err, ErrInUse) {
+			t.Errorf("Bootstrap: %v, want ErrInUse", err)
+		}
+	})
 }
 
 func TestAnotherNodesStoreIsRefused(t *testing.T) {
-	cfg, _ := stopped(t, nil)
-	cfg.Name = "other"
-	if _, err := Open(cfg); err == nil || !strings.Contains(err.Error(), `node "n1"`) {
-		t.Errorf("error %v, want one that names the owner", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		cfg, _ := stopped(t, nil)
+		cfg.Name = "other"
+		if _, err := Open(cfg); err == nil || !strings.Contains(err.Error(), `node "n1"`) {
+			t.Errorf("error %v, want one that names the owner", err)
+		}
+	})
 }
 
 func TestBootstrap(t *testing.T) {
-	ctx := testContext(t)
 	t.Run("refuses a second time", func(t *testing.T) {
-		cfg := testConfig(t, "n1")
-		if err := Bootstrap(ctx, cfg, put("n1", cfg.Address)); err != nil {
-			t.Fatal(err)
-		}
-		if err := Bootstrap(ctx, cfg, put("n1", cfg.Address)); !errors.Is(err, ErrExists) {
-			t.Errorf("error %v, want ErrExists", err)
-		}
+		synctest.Test(t, func(t *testing.T) {
+			cfg, ctx := testConfig(t, "n1"), testContext(t)
+			if err := Bootstrap(ctx, cfg, put("n1", cfg.Address)); err != nil {
+				t.Fatal(err)
+			}
+			if err := Bootstrap(ctx, cfg, put("n1", cfg.Address)); !errors.Is(err, ErrExists) {
+				t.Errorf("error %v, want ErrExists", err)
+			}
+		})
 	})
 	t.Run("leaves nothing when a command is refused", func(t *testing.T) {
-		cfg := testConfig(t, "n1")
-		err := Bootstrap(ctx, cfg, fsm.Command{RemoveMember: &fsm.RemoveMember{Name: "nobody"}})
-		if !errors.Is(err, fsm.ErrMemberUnknown) {
-			t.Fatalf("error %v, want ErrMemberUnknown", err)
-		}
-		if has, err := HasState(cfg.Dir); has || err != nil {
-			t.Errorf("HasState: %v, %v; want none", has, err)
-		}
-		if err := Bootstrap(ctx, cfg, put("n1", cfg.Address)); err != nil {
-			t.Errorf("a second try: %v", err)
-		}
+		synctest.Test(t, func(t *testing.T) {
+			cfg, ctx := testConfig(t, "n1"), testContext(t)
+			err := Bootstrap(ctx, cfg, fsm.Command{RemoveMember: &fsm.RemoveMember{Name: "nobody"}})
+			if !errors.Is(err, fsm.ErrMemberUnknown) {
+				t.Fatalf("error %v, want ErrMemberUnknown", err)
+			}
+			if has, err := HasState(cfg.Dir); has || err != nil {
+				t.Errorf("HasState: %v, %v; want none", has, err)
+			}
+			if err := Bootstrap(ctx, cfg, put("n1", cfg.Address)); err != nil {
+				t.Errorf("a second try: %v", err)
+			}
+		})
 	})
 	t.Run("records the real address", func(t *testing.T) {
-		cfg := testConfig(t, "n1")
-		if err := Bootstrap(ctx, cfg); err != nil {
-			t.Fatal(err)
-		}
-		if has, err := HasState(cfg.Dir); !has || err != nil {
-			t.Errorf("HasState: %v, %v; want state", has, err)
-		}
-		n := run(t, cfg)
-		leaderOf(t, n)
-		if diff := cmp.Diff([]Voter{{"n1", cfg.Address, true}}, n.Voters()); diff != "" {
-			t.Error(diff)
-		}
+		synctest.Test(t, func(t *testing.T) {
+			cfg, ctx := testConfig(t, "n1"), testContext(t)
+			if err := Bootstrap(ctx, cfg); err != nil {
+				t.Fatal(err)
+			}
+			if has, err := HasState(cfg.Dir); !has || err != nil {
+				t.Errorf("HasState: %v, %v; want state", has, err)
+			}
+			n := run(t, cfg)
+			leaderOf(t, n)
+			if diff := cmp.Diff([]Voter{{"n1", cfg.Address, true}}, n.Voters()); diff != "" {
+				t.Error(diff)
+			}
+		})
 	})
 }
 

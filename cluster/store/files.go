@@ -19,6 +19,7 @@ import (
 //	raft/store.json       marks a store that has been opened, and names its node
 //	raft/log.db           the log and the votes (bolt)
 //	raft/snapshots/       the newest states, one directory each
+//	raft/left-behind.json says that the cluster has gone on without this node
 //	raft/lock             held while a process has the store open
 //	applied.json[.prev]   the configuration that this node last ran
 //	raft.new/             an unfinished Bootstrap, Renew or Restore

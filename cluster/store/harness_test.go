@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"sync"
 	"testing"
@@ -14,35 +13,14 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pharos-lb/pharos/cluster/fsm"
-	"github.com/pharos-lb/pharos/lab/freeport"
 )
+
+// A test that runs a store does so inside synctest.Test. The clock there advances only while every
+// goroutine waits for it, so neither a slow disk nor a process that stalls can end a leader's lease.
+// The leader changes only when the test gives it a reason, and waiting for an election takes no time.
 
 // patience limits every wait for an event. It is not a measured value.
 const patience = 30 * time.Second
-
-// tcp is a Transport over plain loopback TCP.
-type tcp struct {
-	net.Listener
-}
-
-func listen(tb testing.TB) *tcp {
-	tb.Helper()
-	return relisten(tb, freeport.Local(tb).String()) // no other process may take the port between two runs of the node
-}
-
-func (*tcp) Dial(_, address string, timeout time.Duration) (net.Conn, error) {
-	return net.DialTimeout("tcp", address, timeout)
-}
-
-func relisten(tb testing.TB, address string) *tcp {
-	tb.Helper()
-	l, err := net.Listen("tcp", address)
-	if err != nil {
-		tb.Fatal(err)
-	}
-	tb.Cleanup(func() { _ = l.Close() })
-	return &tcp{Listener: l}
-}
 
 // node is a running store of a test.
 type node struct {
@@ -77,6 +55,9 @@ func run(tb testing.TB, cfg Config) *node {
 // runWith lets a test change the store between Open and Run.
 func runWith(tb testing.TB, cfg Config, change func(*Store)) *node {
 	tb.Helper()
+	if !measures(tb) && time.Now().Year() != 2000 { // the clock of synctest begins in this year
+		tb.Fatal("a test must run a store inside synctest.Test, or a stall of the machine can depose the leader")
+	}
 	s, err := Open(cfg)
 	if err != nil {
 		tb.Fatalf("open %s: %v", cfg.Name, err)
@@ -122,8 +103,7 @@ func testContext(tb testing.TB) context.Context {
 	return ctx
 }
 
-// steady keeps the same leader even if the machine stops for a moment. A node that starts alone
-// needs it if others join.
+// steady lets a benchmark, which runs on the real clock, keep its leader through a short delay.
 func steady(c *Config) { c.HeartbeatTimeout = 500 * time.Millisecond }
 
 // cluster makes n nodes that are all voters, the first of them leading.
@@ -133,9 +113,8 @@ func cluster(tb testing.TB, n int, adjust func(*Config)) []*node {
 	var nodes []*node
 	for i := range n {
 		cfg := testConfig(tb, fmt.Sprintf("n%d", i+1))
-		steady(&cfg)
-		if n == 1 {
-			cfg.HeartbeatTimeout = 50 * time.Millisecond // there is no other node to wait for
+		if measures(tb) {
+			steady(&cfg)
 		}
 		if adjust != nil {
 			adjust(&cfg)
@@ -158,8 +137,8 @@ func cluster(tb testing.TB, n int, adjust func(*Config)) []*node {
 			tb.Fatal(err)
 		}
 	}
-	awaitVotes(tb, nodes[0], n)
 	for _, node := range nodes {
+		awaitVotes(tb, node, n) // a follower that does not know of its vote yet could not replace the leader
 		await(tb, node, "the first member", func(s fsm.State) bool { return len(s.Members) == 1 })
 		if _, _, err := node.WaitLeader(ctx); err != nil {
 			tb.Fatal(err)

@@ -12,9 +12,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/pharos-lb/pharos/lab/freeport"
 )
 
 // childEnv makes the test binary run one node, in a process that a test can
@@ -28,7 +31,7 @@ func runChild(spec string) error {
 	if err != nil {
 		return err
 	}
-	s, err := Open(Config{Dir: parts[1], Name: parts[0], Address: parts[2], Transport: &tcp{l}})
+	s, err := Open(Config{Dir: parts[1], Name: parts[0], Address: parts[2], Transport: &tcp{l}, StopTimeout: patience})
 	if err != nil {
 		return err
 	}
@@ -119,18 +122,18 @@ func TestNothingAcknowledgedIsLostWhenLeadersAreKilled(t *testing.T) {
 	if testing.Short() {
 		rounds = 1
 	}
-	nodes := cluster(t, 3, nil)
+	// Only the processes use sockets and the real clock. It does not matter which of them leads.
+	names := []string{"n1", "n2", "n3"}
 	dirs, addresses := map[string]string{}, map[string]string{}
-	var names []string
-	for _, n := range nodes {
-		names = append(names, n.cfg.Name)
-		dirs[n.cfg.Name], addresses[n.cfg.Name] = n.cfg.Dir, n.cfg.Address
+	for _, name := range names {
+		dirs[name], addresses[name] = t.TempDir(), freeport.Local(t).String()
 	}
-	for _, n := range nodes {
-		if err := n.stop(); err != nil {
-			t.Fatal(err)
-		}
+	place := func(t *testing.T, c *Config) {
+		c.Dir, c.Address, c.Transport = dirs[c.Name], addresses[c.Name], relisten(t, addresses[c.Name])
 	}
+	synctest.Test(t, func(t *testing.T) {
+		cluster(t, len(names), func(c *Config) { place(t, c) })
+	})
 	acks := make(chan ack)
 	acked := map[string]bool{}
 	children := map[string]*child{}
@@ -182,29 +185,32 @@ func TestNothingAcknowledgedIsLostWhenLeadersAreKilled(t *testing.T) {
 		}
 	}
 
-	var again []*node
-	for _, n := range nodes {
-		n.cfg.Transport = relisten(t, n.cfg.Address)
-		again = append(again, run(t, n.cfg))
-	}
-	leader := leaderOf(t, again...)
-	submit(t, leader, put("last", "192.0.2.1:1"))
-	t.Logf("%d commands acknowledged in %d rounds", len(acked), rounds)
-	for _, n := range again {
-		await(t, n, "the last command", has("last"))
-		lost := 0
-		for name := range acked {
-			if !has(name)(n.State()) {
-				lost++
+	synctest.Test(t, func(t *testing.T) {
+		var again []*node
+		for _, name := range names {
+			cfg := testConfig(t, name)
+			place(t, &cfg)
+			again = append(again, run(t, cfg))
+		}
+		leader := leaderOf(t, again...)
+		submit(t, leader, put("last", "192.0.2.1:1"))
+		t.Logf("%d commands acknowledged in %d rounds", len(acked), rounds)
+		for _, n := range again {
+			await(t, n, "the last command", has("last"))
+			lost := 0
+			for name := range acked {
+				if !has(name)(n.State()) {
+					lost++
+				}
+			}
+			if lost > 0 {
+				t.Errorf("%s has lost %d of %d acknowledged commands", n.cfg.Name, lost, len(acked))
+			}
+			if diff := cmp.Diff(leader.State(), n.State()); diff != "" {
+				t.Errorf("%s differs from the leader:\n%s", n.cfg.Name, diff)
 			}
 		}
-		if lost > 0 {
-			t.Errorf("%s has lost %d of %d acknowledged commands", n.cfg.Name, lost, len(acked))
-		}
-		if diff := cmp.Diff(leader.State(), n.State()); diff != "" {
-			t.Errorf("%s differs from the leader:\n%s", n.cfg.Name, diff)
-		}
-	}
+	})
 	if len(acked) < 20*rounds {
 		t.Errorf("%d commands acknowledged, want %d or more: the test has tested nothing", len(acked), 20*rounds)
 	}

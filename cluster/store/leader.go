@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/hashicorp/raft"
 )
@@ -23,6 +24,12 @@ func (s *Store) Leader() (name, address string) {
 		return "", ""
 	}
 	a, id := s.raft.LeaderWithID()
+	// A node that asks for votes has no leader. Raft may still name one whose heartbeat came while that one
+	// handed its lead over to this node, and then ended. Without a majority, this would stay so, and an operator
+	// could not begin the cluster anew.
+	if s.raft.State() == raft.Candidate {
+		return "", ""
+	}
 	return string(id), string(a)
 }
 
@@ -106,6 +113,34 @@ func (s *Store) Voters() []Voter {
 		voters = append(voters, Voter{Name: string(server.ID), Address: string(server.Address), Voting: server.Suffrage == raft.Voter})
 	}
 	return voters
+}
+
+// Yield makes another voter the leader, and returns when that has happened or has failed. Only the
+// leader can do this; the errors are those of Submit.
+func (s *Store) Yield(ctx context.Context, name string) error {
+	r, err := s.leading(ctx)
+	if err != nil {
+		return err
+	}
+	for _, v := range s.Voters() {
+		if v.Name != name || !v.Voting {
+			continue
+		}
+		done := make(chan error, 1)
+		go func() {
+			done <- r.LeadershipTransferToServer(raft.ServerID(v.Name), raft.ServerAddress(v.Address)).Error()
+		}() // returns at the latest when raft ends
+		select {
+		case err := <-done:
+			if err != nil {
+				return fmt.Errorf("make %s the leader: %w", name, err)
+			}
+			return nil
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return fmt.Errorf("make %s the leader: it has no vote", name)
 }
 
 // AddVoter adds a node to the Raft configuration, or changes its address. Only the leader can

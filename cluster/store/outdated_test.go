@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/raft"
@@ -88,57 +89,61 @@ func awaitOutdated(t *testing.T, n *node) *OutdatedError {
 }
 
 func TestANodeStopsAtWhatItCannotReadAndGoesOnOnceUpgraded(t *testing.T) {
-	nodes := cluster(t, 3, nil)
-	write(t, nodes[0], ofANewerBuild(t))
-	for _, n := range nodes {
-		awaitOutdated(t, n)
-	}
-	ctx := testContext(t)
-	if _, err := nodes[0].Submit(ctx, put("m", "192.0.2.1:1")); !errors.As(err, new(*OutdatedError)) {
-		t.Errorf("a leader that cannot read the log takes a change: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		nodes := cluster(t, 3, nil)
+		write(t, nodes[0], ofANewerBuild(t))
+		for _, n := range nodes {
+			awaitOutdated(t, n)
+		}
+		ctx := testContext(t)
+		if _, err := nodes[0].Submit(ctx, put("m", "192.0.2.1:1")); !errors.As(err, new(*OutdatedError)) {
+			t.Errorf("a leader that cannot read the log takes a change: %v", err)
+		}
 
-	// One newer node is enough for the cluster to accept changes. The others vote for it, and
-	// store the entries that they cannot apply.
-	newer := upgrade(t, nodes[1])
-	makeLead(t, newer, nodes[0], nodes[2])
-	submit(t, newer, put("after", "192.0.2.1:1"))
-	if !has("later")(newer.State()) {
-		t.Error("the newer node has not applied the entry that the others stopped at")
-	}
-	for _, n := range []*node{nodes[0], nodes[2]} {
-		if s := n.State(); has("later")(s) || has("after")(s) {
-			t.Errorf("%s went on after an entry that it could not read: %v", n.cfg.Name, s.Members)
+		// One newer node is enough for the cluster to accept changes. The others vote for it, and
+		// store the entries that they cannot apply.
+		newer := upgrade(t, nodes[1])
+		makeLead(t, newer, nodes[0], nodes[2])
+		submit(t, newer, put("after", "192.0.2.1:1"))
+		if !has("later")(newer.State()) {
+			t.Error("the newer node has not applied the entry that the others stopped at")
 		}
-		if err := n.raft.Snapshot().Error(); err == nil {
-			t.Errorf("%s made a snapshot of a state that lacks an entry", n.cfg.Name)
+		for _, n := range []*node{nodes[0], nodes[2]} {
+			if s := n.State(); has("later")(s) || has("after")(s) {
+				t.Errorf("%s went on after an entry that it could not read: %v", n.cfg.Name, s.Members)
+			}
+			if err := n.raft.Snapshot().Error(); err == nil {
+				t.Errorf("%s made a snapshot of a state that lacks an entry", n.cfg.Name)
+			}
+			n = upgrade(t, n)
+			await(t, n, "all that came since", has("after"))
+			if diff := cmp.Diff(newer.State(), n.State()); diff != "" || n.Outdated() != nil {
+				t.Errorf("%s after its upgrade: %v\n%s", n.cfg.Name, n.Outdated(), diff)
+			}
 		}
-		n = upgrade(t, n)
-		await(t, n, "all that came since", has("after"))
-		if diff := cmp.Diff(newer.State(), n.State()); diff != "" || n.Outdated() != nil {
-			t.Errorf("%s after its upgrade: %v\n%s", n.cfg.Name, n.Outdated(), diff)
-		}
-	}
+	})
 }
 
 // If a node has such an entry in its log, but has not tried to apply it yet, it must not be
 // elected. Otherwise, the cluster would have a leader that can do nothing.
 func TestWhoCannotReadTheLogIsNotElected(t *testing.T) {
-	nodes := cluster(t, 3, nil)
-	write(t, nodes[0], ofANewerBuild(t))
-	for _, n := range nodes {
-		awaitOutdated(t, n)
-	}
-	// The leader stops. One of the remaining nodes can read the log. The other one was just
-	// started, and has not found out yet that it cannot.
-	newer, old := upgrade(t, nodes[1]), nodes[2].restart(t)
-	if err := nodes[0].stop(); err != nil {
-		t.Fatal(err)
-	}
-	if leader := leaderOf(t, old, newer); leader != newer {
-		t.Errorf("%s leads, and cannot read the log", leader.cfg.Name)
-	}
-	submit(t, newer, put("after", "192.0.2.1:1"))
+	synctest.Test(t, func(t *testing.T) {
+		nodes := cluster(t, 3, nil)
+		write(t, nodes[0], ofANewerBuild(t))
+		for _, n := range nodes {
+			awaitOutdated(t, n)
+		}
+		// The leader stops. One of the remaining nodes can read the log. The other one was just
+		// started, and has not found out yet that it cannot.
+		newer, old := upgrade(t, nodes[1]), nodes[2].restart(t)
+		if err := nodes[0].stop(); err != nil {
+			t.Fatal(err)
+		}
+		if leader := leaderOf(t, old, newer); leader != newer {
+			t.Errorf("%s leads, and cannot read the log", leader.cfg.Name)
+		}
+		submit(t, newer, put("after", "192.0.2.1:1"))
+	})
 }
 
 // encodeNewer writes a snapshot as a newer build would.
@@ -181,34 +186,36 @@ func replaceSnapshot(t *testing.T, dir string, state []byte) {
 
 func TestASnapshotOfANewerBuild(t *testing.T) {
 	t.Run("on disk at the start", func(t *testing.T) {
-		cfg, want := withSnapshots(t, 1000)
-		newest := filepath.Join(snapshots(t, cfg)[1], "state.bin")
-		readable, err := os.ReadFile(newest)
-		if err != nil {
-			t.Fatal(err)
-		}
-		replaceSnapshot(t, filepath.Dir(newest), encodeNewer(t, want))
-		cfg.Transport = relisten(t, cfg.Address)
-		n := run(t, cfg)
-		if outdated := awaitOutdated(t, n); outdated.Index != 0 {
-			t.Errorf("outdated at entry %d, not at a snapshot", outdated.Index)
-		}
-		if len(n.State().Members) == 0 {
-			t.Error("the snapshot before it could be read, and is not used")
-		}
-		if err := n.stop(); err != nil {
-			t.Fatal(err)
-		}
-		if got := snapshots(t, cfg); !slices.Contains(got, filepath.Dir(newest)) {
-			t.Fatalf("the newer build's snapshot is gone: %v", got)
-		}
-		replaceSnapshot(t, filepath.Dir(newest), readable) // the upgrade
-		cfg.Transport = relisten(t, cfg.Address)
-		n = run(t, cfg)
-		leaderOf(t, n)
-		if diff := cmp.Diff(want, n.State()); diff != "" || n.Outdated() != nil {
-			t.Errorf("after the upgrade: %v\n%s", n.Outdated(), diff)
-		}
+		synctest.Test(t, func(t *testing.T) {
+			cfg, want := withSnapshots(t, 1000)
+			newest := filepath.Join(snapshots(t, cfg)[1], "state.bin")
+			readable, err := os.ReadFile(newest)
+			if err != nil {
+				t.Fatal(err)
+			}
+			replaceSnapshot(t, filepath.Dir(newest), encodeNewer(t, want))
+			cfg.Transport = relisten(t, cfg.Address)
+			n := run(t, cfg)
+			if outdated := awaitOutdated(t, n); outdated.Index != 0 {
+				t.Errorf("outdated at entry %d, not at a snapshot", outdated.Index)
+			}
+			if len(n.State().Members) == 0 {
+				t.Error("the snapshot before it could be read, and is not used")
+			}
+			if err := n.stop(); err != nil {
+				t.Fatal(err)
+			}
+			if got := snapshots(t, cfg); !slices.Contains(got, filepath.Dir(newest)) {
+				t.Fatalf("the newer build's snapshot is gone: %v", got)
+			}
+			replaceSnapshot(t, filepath.Dir(newest), readable) // the upgrade
+			cfg.Transport = relisten(t, cfg.Address)
+			n = run(t, cfg)
+			leaderOf(t, n)
+			if diff := cmp.Diff(want, n.State()); diff != "" || n.Outdated() != nil {
+				t.Errorf("after the upgrade: %v\n%s", n.Outdated(), diff)
+			}
+		})
 	})
 	t.Run("from the leader", func(t *testing.T) {
 		m := newMachine(fsm.New(), testLogger(t, "n1"))
@@ -316,17 +323,19 @@ func lacking(lacks []string, err error) error {
 }
 
 func TestTheLeaderTakesNothingThatAMemberCannotRead(t *testing.T) {
-	n := cluster(t, 1, func(c *Config) { c.Readers = released{} })[0]
-	submit(t, n, put("a", "192.0.2.1:1"))
-	ctx := testContext(t)
-	if err := n.AddVoter(ctx, "n2", "192.0.2.2:1"); err != nil {
-		t.Errorf("a node that can read all is refused: %v", err)
-	}
-	if err := n.RemoveVoter(ctx, "n2"); err != nil {
-		t.Fatal(err)
-	}
-	write(t, n, ofANewerBuild(t))
-	if err := n.AddVoter(ctx, "n2", "192.0.2.2:1"); !errors.Is(err, errLacking) {
-		t.Errorf("a node that cannot read the log may join: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n := cluster(t, 1, func(c *Config) { c.Readers = released{} })[0]
+		submit(t, n, put("a", "192.0.2.1:1"))
+		ctx := testContext(t)
+		if err := n.AddVoter(ctx, "n2", "192.0.2.2:1"); err != nil {
+			t.Errorf("a node that can read all is refused: %v", err)
+		}
+		if err := n.RemoveVoter(ctx, "n2"); err != nil {
+			t.Fatal(err)
+		}
+		write(t, n, ofANewerBuild(t))
+		if err := n.AddVoter(ctx, "n2", "192.0.2.2:1"); !errors.Is(err, errLacking) {
+			t.Errorf("a node that cannot read the log may join: %v", err)
+		}
+	})
 }

@@ -55,7 +55,8 @@ func Restore(cfg Config) (Restored, error) {
 	if err != nil {
 		return Restored{}, err
 	}
-	aside, err := replace(cfg, func(s *Store) error { return s.begin(alone(cfg, state)) })
+	term := firstTermAfter(lastTerm(cfg), cfg.Now().Unix())
+	aside, err := replace(cfg, func(s *Store) error { return s.begin(alone(cfg, state), term) })
 	return Restored{Version: state.Snapshot.Version, Aside: aside, Whole: whole}, err
 }
 
@@ -80,7 +81,7 @@ func Begin(cfg Config, state fsm.State) error {
 		return fmt.Errorf("make a cluster in %s: %w", cfg.Dir, ErrExists)
 	}
 	state.Tokens = map[string]fsm.Token{} // they were given to nodes that had other members to join
-	aside, err := replace(cfg, func(s *Store) error { return s.begin(alone(cfg, state)) })
+	aside, err := replace(cfg, func(s *Store) error { return s.begin(alone(cfg, state), firstTermAfter(0, cfg.Now().Unix())) })
 	if err != nil {
 		return err
 	}
@@ -135,14 +136,10 @@ func replace(cfg Config, fill func(*Store) error) (aside string, err error) {
 
 // begin writes the first snapshot of an empty store, with the given state and with this node as
 // the only voter.
-func (s *Store) begin(state fsm.State) error {
+func (s *Store) begin(state fsm.State, term uint64) error {
 	address := raft.ServerAddress(s.cfg.Address)
 	_, trans := raft.NewInmemTransport(address)
 	alone := raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: raft.ServerID(s.cfg.Name), Address: address}}}
-	// Raft identifies entries by index and term, so the new log must begin with a term that the
-	// old one never reached. The Unix time is high enough: terms count elections, and there
-	// were always fewer elections than seconds.
-	term := uint64(s.cfg.Now().Unix())
 	if err := s.votes().SetUint64(currentTerm, term); err != nil {
 		return err
 	}

@@ -42,6 +42,7 @@ type Store struct {
 	nudger  *nudger         // set before started is closed
 	stop    func() error    // ends raft and waits for it; set before started is closed
 
+	doubt   *doubt
 	settled atomic.Uint64 // the last term in which ReadIndex confirmed the committed entries
 
 	unopened bool // true if Failed made the store
@@ -55,13 +56,21 @@ type Store struct {
 // the node waits until a leader adds it. Open does not start raft: see Run.
 //
 // It returns ErrInUse if another process has the store open. It returns a *CorruptError, which
-// says how to repair the store, if a file is damaged.
+// says how to repair the store, if a file is damaged, and a *LeftBehindError if the cluster has gone
+// on without this node.
 func Open(cfg Config) (*Store, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 	if cfg.Transport == nil {
 		return nil, errors.New("store configuration: transport: missing")
+	}
+	// Restore makes a new cluster of such a store, so open does not refuse it.
+	if left := leftBehind(raftDir(cfg.Dir)); left != nil {
+		if err := Unused(cfg.Dir); err != nil {
+			return nil, err
+		}
+		return nil, left
 	}
 	return open(cfg.withDefaults(), raftDir(cfg.Dir))
 }
@@ -90,6 +99,7 @@ func open(cfg Config, dir string) (_ *Store, err error) {
 		started:   make(chan struct{}),
 		ended:     make(chan struct{}),
 		leadersCh: make(chan struct{}),
+		doubt:     newDoubt(cfg.Doubtful),
 	}
 	if s.bolt, err = openBolt(dir); err != nil {
 		return nil, err
@@ -223,10 +233,12 @@ func (s *Store) start(logs raft.LogStore, trans raft.Transport) (r *raft.Raft, e
 			err = corrupt(s.guard.file, fmt.Sprint(cause))
 		}
 	}()
-	return raft.NewRaft(s.cfg.raftConfig(), s.machine, logs, s.votes(), s.snaps, &ballot{Transport: trans, log: s.guard, snaps: s.snaps, machine: s.machine})
+	return raft.NewRaft(s.cfg.raftConfig(), s.machine, logs, s.votes(), s.snaps, &ballot{Transport: trans, log: s.guard, snaps: s.snaps, machine: s.machine, doubt: s.doubt})
 }
 
-func (s *Store) votes() votes { return votes{guard: s.guard, self: s.cfg.Address, snaps: s.snaps} }
+func (s *Store) votes() votes {
+	return votes{guard: s.guard, self: s.cfg.Address, snaps: s.snaps, doubt: s.doubt}
+}
 
 // handOver transfers the leadership to the most up-to-date follower, so that the cluster need
 // not wait for an election timeout after a planned stop. If the transfer fails, the stop

@@ -10,11 +10,13 @@ import (
 //
 // After Restore has started a new cluster on this node, members of the old cluster may come
 // back. They have the majority of the old cluster, and their leader would replace this node's
-// log by theirs. Raft does not check whether the sender of entries is a member, since a leader
-// may have joined while this node was away. That is impossible while the cluster has at most
-// two members, since this node then confirms each change of the members. So admits refuses all
-// other nodes during that time. Once the new cluster has three members from the old one, the
-// rest of the old cluster is too small to elect a leader, unless it had more than six members.
+// log by theirs. Such nodes find out by themselves that the cluster has gone on without them (see
+// doubt), but those of the first release do not. Raft does not check whether the sender of entries
+// is a member, since a leader may have joined while this node was away. That is impossible while the
+// cluster has at most two members, since this node then confirms each change of the members. So
+// admits refuses all other nodes during that time. Once the new cluster has three members from the
+// old one, the rest of the old cluster is too small to elect a leader, unless it had more than six
+// members, all of the first release.
 func (s *Store) admits(conn net.Conn) bool {
 	if s.cfg.Peer == nil {
 		return true

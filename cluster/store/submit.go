@@ -45,6 +45,12 @@ func (s *Store) Submit(ctx context.Context, cmd fsm.Command) (fsm.Result, error)
 	return answer.result, nil
 }
 
+// Started waits until Run has started Raft, and returns an error if this node takes no part in it.
+func (s *Store) Started(ctx context.Context) error {
+	_, err := s.running(ctx)
+	return err
+}
+
 // running waits until raft runs, and returns it.
 func (s *Store) running(ctx context.Context) (*raft.Raft, error) {
 	if s.unopened {

@@ -31,12 +31,14 @@ type votes struct {
 	*guard
 	self  string // address
 	snaps raft.SnapshotStore
+	doubt *doubt
 }
 
 // SetUint64 implements raft.StableStore.
 func (v votes) SetUint64(key []byte, value uint64) error {
-	if bytes.Equal(key, currentTerm) {
-		if _, err := v.Get(currentTerm); isNotFound(err) {
+	// Raft writes the term 0 when it starts with an empty store. That is no term of a cluster.
+	if bytes.Equal(key, currentTerm) && value > 0 {
+		if was, err := v.GetUint64(currentTerm); isNotFound(err) || err == nil && was == 0 {
 			if err := v.guard.SetUint64(firstTerm, value); err != nil {
 				return err
 			}
@@ -48,6 +50,9 @@ func (v votes) SetUint64(key []byte, value uint64) error {
 // Set implements raft.StableStore.
 func (v votes) Set(key, value []byte) error {
 	if bytes.Equal(key, votedFor) {
+		if v.doubt.any() {
+			return errDoubt
+		}
 		if term, known := v.configured(); !known || string(value) == v.self && v.before(term) {
 			return errPast
 		}

@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 )
@@ -24,6 +25,9 @@ func TestWhoReadsOfOldVotesDoesNotStandForElection(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	if err := v.SetUint64(currentTerm, 0); err != nil { // as raft does when it starts
+		t.Fatal(err)
+	}
 	if err := v.SetUint64(currentTerm, 5); err != nil { // the leader's term, at its first call
 		t.Fatal(err)
 	}
@@ -44,4 +48,15 @@ func TestWhoReadsOfOldVotesDoesNotStandForElection(t *testing.T) {
 	if err := v.Set(votedFor, []byte(cfg.Address)); err != nil {
 		t.Errorf("a vote for itself by the present configuration: %v", err)
 	}
+}
+
+// Raft's own start once made the first term of each new member 0, so that no configuration counted as old.
+func TestANewMemberKnowsTheTermInWhichItHasJoined(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, n := range cluster(t, 2, nil) {
+			if first, err := n.votes().GetUint64(firstTerm); err != nil || first == 0 || n.votes().inPast() {
+				t.Errorf("%s has the first term %d, %v; its configuration is an old one: %v", n.cfg.Name, first, err, n.votes().inPast())
+			}
+		}
+	})
 }

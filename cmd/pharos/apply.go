@@ -9,10 +9,8 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/pharos-lb/pharos/cluster/api"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
@@ -38,10 +36,12 @@ type applyView struct {
 	Changes []changeView  `json:"changes"`
 	Nodes   []appliedView `json:"nodes,omitempty"`
 	Trial   *trialView    `json:"trial,omitempty"`
+	// Warnings is about what is valid, but probably a mistake.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 func applyViewOf(answer *pharosv1.ApplyResponse) applyView {
-	view := applyView{Version: answer.GetVersion(), Changes: changeViews(answer.GetChanges())}
+	view := applyView{Version: answer.GetVersion(), Changes: changeViews(answer.GetChanges()), Warnings: answer.GetWarnings()}
 	for _, n := range answer.GetNodes() {
 		view.Nodes = append(view.Nodes, appliedView{Node: n.GetNode(), Applied: n.GetApplied(), Reason: n.GetReason(), Took: short(n.GetTook().AsDuration())})
 	}
@@ -86,13 +86,21 @@ func removed(w io.Writer, changes []changeView, removes string) {
 	}
 }
 
+// warnAbout prints what the cluster or this command finds strange in a document.
+func warnAbout(cmd *cobra.Command, request *pharosv1.ApplyRequest, view applyView) {
+	warnCut(cmd, request, view.Changes)
+	for _, text := range view.Warnings {
+		fmt.Fprintf(cmd.ErrOrStderr(), "pharos: warning: %s\n", text)
+	}
+}
+
 // warnCut warns that a document may be incomplete if it removes objects and its last line
 // has no newline: the command that wrote it may have ended too early. It is no error, since
 // some editors leave the last newline out.
-func (d *documentFlags) warnCut(cmd *cobra.Command, name string, document []byte, changes []changeView) {
+func warnCut(cmd *cobra.Command, request *pharosv1.ApplyRequest, changes []changeView) {
 	removes := slices.ContainsFunc(changes, func(c changeView) bool { return c.Action == "remove" })
-	if removes && !d.allowEmpty && !bytes.HasSuffix(document, []byte("\n")) {
-		fmt.Fprintf(cmd.ErrOrStderr(), "pharos: warning: %s does not end with a newline, and it removes objects: check that the file is complete\n", name)
+	if removes && request.OfVersion == nil && !request.GetAllowEmpty() && !bytes.HasSuffix(request.GetDocument(), []byte("\n")) {
+		fmt.Fprintf(cmd.ErrOrStderr(), "pharos: warning: %s does not end with a newline, and it removes objects: check that the file is complete\n", request.GetFile())
 	}
 }
 
@@ -153,12 +161,9 @@ func readDocument(cmd *cobra.Command, file string) (name string, document []byte
 
 func newApplyCommand(o *options) *cobra.Command {
 	var from documentFlags
-	var trial trialFlags
-	var wait, dryRun bool
-	var waitTimeout time.Duration
+	var flags changing
 	var base uint64
 	var force bool
-	var comment string
 	cmd := &cobra.Command{
 		Use:   "apply -f FILE",
 		Short: "Apply a configuration document to the cluster",
@@ -180,56 +185,38 @@ changed the same objects since then, apply says who and what, and changes nothin
 replaces them. Of other documents, the last one wins, unless --if-version is given.
 
 With --canary 5m, one node tries the document for five minutes while the others stay as they are.
-As soon as that node certainly has more errors, slower answers or fewer healthy servers than the others,
-it goes back. Otherwise, all nodes follow. Errors are answers with a status of 5xx, requests that no
-route takes, and connections that fail; traffic that the kernel forwards is not counted. The command
-waits for the end, and fails if the change was taken back; with --wait=false, it returns at once.
+As soon as that node certainly has more errors, slower answers or fewer healthy servers than the
+others, it goes back. Otherwise, all nodes follow. Errors are answers with a status of 5xx, requests
+that no route takes, and connections that fail; traffic that the kernel forwards is not counted. The
+command waits for the end, and fails if the change was taken back; with --wait=false, it returns at
+once.
 
-With --confirm 2m, all nodes run the document, and go back after two minutes unless "pharos confirm" is
-run. This is for changes that may lock you out: the nodes need neither you nor each other to go back.
-Until then, "pharos get" shows the version before.`,
+With --confirm 2m, all nodes run the document, and go back after two minutes unless "pharos confirm"
+is run. This is for changes that may lock you out: the nodes need neither you nor each other to go
+back. Until then, "pharos get" shows the version before.`,
 		Example: "  pharos apply -f cluster.yaml --wait\n  pharos apply -f cluster.yaml --canary 5m\n  pharos apply -f cluster.yaml --confirm 2m",
 		Args:    arguments(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if waitTimeout <= 0 {
-				return usage(cmd, "--wait-timeout %v: must be more than 0", waitTimeout)
+			if err := flags.check(cmd); err != nil {
+				return err
 			}
 			name, document, err := from.read(cmd)
 			if err != nil {
 				return err
 			}
-			request := &pharosv1.ApplyRequest{File: name, Document: document, DryRun: dryRun, Wait: wait, WaitTimeout: durationpb.New(waitTimeout), AllowEmpty: from.allowEmpty, Force: force, Comment: comment}
+			request := &pharosv1.ApplyRequest{File: name, Document: document, AllowEmpty: from.allowEmpty, Force: force}
 			if cmd.Flags().Changed("if-version") {
 				request.Base = &base
 			}
-			if try, err := trial.asked(cmd); err != nil {
-				return err
-			} else if try {
-				return trial.try(o, cmd, &from, request, wait || !cmd.Flags().Changed("wait"))
-			}
-			return o.ask(cmd, waitTimeout, func(ctx context.Context, client *api.Client) error {
-				answer, err := client.Apply(ctx, request)
-				if err != nil {
-					return err
-				}
-				view := applyViewOf(answer)
-				view.DryRun = dryRun
-				from.warnCut(cmd, name, document, view.Changes)
-				if err := o.show(cmd, view, func(w io.Writer) { applyTable(w, view) }); err != nil {
-					return err
-				}
-				return view.unapplied()
+			return o.ask(cmd, flags.allowance(), func(ctx context.Context, client *api.Client) error {
+				return flags.make(ctx, o, cmd, client, request)
 			})
 		},
 	}
 	from.add(cmd)
-	trial.add(cmd)
-	cmd.Flags().BoolVar(&wait, "wait", false, "return when every live node runs the new version")
-	cmd.Flags().DurationVar(&waitTimeout, "wait-timeout", 10*time.Second, "how long --wait waits, at most 10m")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "validate and show the changes only")
+	flags.addLong(cmd)
 	cmd.Flags().Uint64Var(&base, "if-version", 0, "refuse if the cluster's version is not this one any more")
 	cmd.Flags().BoolVar(&force, "force", false, "also undo what others have changed since the version that the document names")
-	addComment(cmd, &comment)
 	return cmd
 }
 
@@ -276,7 +263,7 @@ var errDiffers = errors.New("")
 
 func newDiffCommand(o *options) *cobra.Command {
 	var from documentFlags
-	var exitCode bool
+	var exitCode, requests bool
 	cmd := &cobra.Command{
 		Use:   "diff -f FILE | VERSION [VERSION]",
 		Short: "Show what apply would change, or what versions have changed",
@@ -284,10 +271,19 @@ func newDiffCommand(o *options) *cobra.Command {
 asked node has; or compare an earlier version with another one, or with the present one.
 Nothing changes. The exit code is 0 whether there are differences
 or not; with --exit-code it is 1 if there are. An operator with the role view may
-do this too, but is not told whether a password differs.`,
-		Example: "  pharos diff -f cluster.yaml\n  pharos diff 41\n  pharos diff 41 43",
+do this too, but is not told whether a password differs.
+
+With --requests, it shows which requests of the last hour the document or the version
+would send elsewhere: to another route's pool, to another path, or to an answer of the
+nodes. Each node remembers some thousand distinct requests, without the values of their
+header fields and cookies, so the figures of rare ones are estimates. Nothing is sent to
+a server.`,
+		Example: "  pharos diff -f cluster.yaml\n  pharos diff 41\n  pharos diff 41 43\n  pharos diff --requests cluster.yaml",
 		Args:    arguments(0, 2, "one or two VERSIONs, or none and -f FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if requests {
+				return diffRequests(o, cmd, from, args, exitCode)
+			}
 			compare := compareVersions(cmd, args)
 			if len(args) == 0 {
 				name, document, err := from.read(cmd)
@@ -295,9 +291,10 @@ do this too, but is not told whether a password differs.`,
 					return err
 				}
 				compare = func(ctx context.Context, client *api.Client) (applyView, error) {
-					answer, err := client.Apply(ctx, &pharosv1.ApplyRequest{File: name, Document: document, DryRun: true, AllowEmpty: from.allowEmpty})
+					request := &pharosv1.ApplyRequest{File: name, Document: document, DryRun: true, AllowEmpty: from.allowEmpty}
+					answer, err := client.Apply(ctx, request)
 					view := applyViewOf(answer)
-					from.warnCut(cmd, name, document, view.Changes)
+					warnAbout(cmd, request, view)
 					return view, err
 				}
 			} else if from.file != "" {
@@ -320,6 +317,7 @@ do this too, but is not told whether a password differs.`,
 	}
 	from.add(cmd)
 	cmd.Flags().BoolVar(&exitCode, "exit-code", false, "exit with 1 if there are differences")
+	cmd.Flags().BoolVar(&requests, "requests", false, "show which requests of the last hour would go elsewhere; the FILE may stand without -f")
 	return cmd
 }
 

@@ -128,7 +128,7 @@ func (f *auditFlags) request(cmd *cobra.Command, now time.Time) (*pharosv1.Audit
 		}
 		since, err := timeOf(f.since, now)
 		if err != nil {
-			return nil, usage(cmd, "--since %q: must be a time such as 24h, 2026-12-24 or 2026-12-24T18:00:00Z", f.since)
+			return nil, usage(cmd, "--since %q: must be a time such as 24h, 7d, 2026-12-24 or 2026-12-24T18:00:00Z", f.since)
 		}
 		request.Since = timestamppb.New(since)
 		return request, nil
@@ -142,7 +142,7 @@ func (f *auditFlags) request(cmd *cobra.Command, now time.Time) (*pharosv1.Audit
 
 // timeOf reads a time, or how long ago it was.
 func timeOf(text string, now time.Time) (time.Time, error) {
-	if ago, err := time.ParseDuration(text); err == nil && ago >= 0 {
+	if ago, err := api.ParseDuration(strings.TrimSuffix(text, " ago")); err == nil && ago >= 0 {
 		return now.Add(-ago), nil
 	}
 	if day, err := time.ParseInLocation(time.DateOnly, text, time.Local); err == nil {

@@ -74,8 +74,16 @@ func (l *lock) recipient(cmd *cobra.Command) (agefile.Recipient, error) {
 	if err != nil {
 		return nil, err
 	}
-	return agefile.NewScryptRecipient(passphrase)
+	recipient, err := agefile.NewScryptRecipient(passphrase)
+	if err == nil {
+		recipient.SetWorkFactor(passphraseWork)
+	}
+	return recipient, err
 }
+
+// passphraseWork is what it costs to try a passphrase: two to the power of it steps of scrypt, about a second. Tests
+// lower it, since the race detector makes each step ten times as slow.
+var passphraseWork = 18
 
 // open decrypts a backup.
 func (l *lock) open(cmd *cobra.Command, name string) (*api.Backup, error) {
@@ -85,6 +93,9 @@ func (l *lock) open(cmd *cobra.Command, name string) (*api.Backup, error) {
 	}
 	defer file.Close()
 	var identities []agefile.Identity
+	if l.key != "" && l.passphraseFile != "" {
+		return nil, usage(cmd, "--identity cannot be used with --passphrase-file: a backup has one of them")
+	}
 	if l.key != "" {
 		key, err := os.ReadFile(l.key)
 		if err != nil {
@@ -120,29 +131,36 @@ type backupView struct {
 
 func newBackupCommand(o *options) *cobra.Command {
 	var encrypt, decrypt lock
-	var verify bool
+	var verify, yes bool
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Write all that the cluster needs to begin again elsewhere",
 		Long: `Write the configuration with its history, what operators have set for servers, and the
 cluster's certificate authority and keys into one encrypted file. Run it on a node: it needs that
-node's keys. The file is in the format of age, so that "age -d" opens it, too.
+node's keys. The file is in the format of age, so that "age -d" opens it, too. If the file
+exists, the command asks before it replaces it. Scripts add --yes.
 
 With --verify, a node is made from the file in a temporary folder, and removed again.
 
 What is a node's own is not in it: its node file, and its access log.`,
 		Example: `  pharos backup cluster.age
-  pharos backup cluster.age --passphrase-file /root/passphrase
+  pharos backup cluster.age --passphrase-file /root/passphrase --yes
   pharos backup cluster.age --recipient age1...
   pharos backup cluster.age --verify`,
 		Args: arguments(1, 1, "a FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if encrypt.key != "" && (verify || encrypt.passphraseFile != "") {
+				return usage(cmd, "--recipient cannot be used with --passphrase-file or --verify")
+			}
 			if verify {
 				decrypt.passphraseFile = encrypt.passphraseFile
 				return o.verifyBackup(cmd, args[0], decrypt)
 			}
 			if decrypt.key != "" {
 				return usage(cmd, "--identity can only be used with --verify")
+			}
+			if err := mayReplace(cmd, args[0], yes); err != nil {
+				return err
 			}
 			recipient, err := encrypt.recipient(cmd)
 			if err != nil {
@@ -163,7 +181,7 @@ What is a node's own is not in it: its node file, and its access log.`,
 			if err := errors.Join(backup.Write(w), w.Close()); err != nil {
 				return err
 			}
-			if err := writeNew(args[0], sealed.Bytes()); err != nil {
+			if err := writeWhole(args[0], sealed.Bytes()); err != nil {
 				return err
 			}
 			view := backupView{args[0], backup.Cluster, backup.Version, backup.Made}
@@ -173,6 +191,7 @@ What is a node's own is not in it: its node file, and its access log.`,
 		},
 	}
 	encrypt.add(cmd, "recipient", "encrypt for this age recipient (age1...) in place of a passphrase")
+	cmd.Flags().BoolVar(&yes, "yes", false, "replace the file without asking")
 	cmd.Flags().BoolVar(&verify, "verify", false, "prove that the file can be restored, and change nothing")
 	cmd.Flags().StringVar(&decrypt.key, "identity", "", "with --verify: a file with the age identity that opens the backup")
 	return cmd
@@ -217,13 +236,14 @@ own. Then join the other nodes, with tokens from "pharos token create".`,
 		Example: "  pharos restore cluster.age --name n1 --address 10.0.9.2",
 		Args:    arguments(1, 1, "a FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			config, err := flags.config(cmd)
+			config, err := flags.config(cmd, o.node)
 			if err != nil {
 				return err
 			}
 			if err := errors.Join(vacant(o.dir), hasAddress(config.Address)); err != nil {
 				return err
 			}
+			held := placeHeld(o.dir)
 			backup, err := l.open(cmd, args[0])
 			if err != nil {
 				return err
@@ -235,7 +255,8 @@ own. Then join the other nodes, with tokens from "pharos token create".`,
 			view := backupView{args[0], backup.Cluster, backup.Version, backup.Made}
 			return o.show(cmd, view, func(w io.Writer) {
 				fmt.Fprintf(w, "%s is the first node of cluster %s, with version %d of its configuration.\n\n", config.Name, view.Cluster, view.Version)
-				fmt.Fprintf(w, "Start the node, and create a token for each other one:\n\npharos serve --dir %s\npharos token create --dir %s\n", o.dir, o.dir)
+				tellStart(w, o.dir, held, held && awaitStart(cmd.Context(), config.Address))
+				fmt.Fprintf(w, "\nThen create a token for each other node:\n\npharos token create --dir %s\n", o.dir)
 			})
 		},
 	}

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -100,7 +102,7 @@ func (c *control) Status(context.Context, *pharosv1.StatusRequest) (*pharosv1.St
 				{Name: "dns", Addresses: []string{"198.51.100.2"}, Reasons: []*pharosv1.Reason{{Code: "draining", Message: "the node is draining", Since: dawn}, {Code: "listener_not_bound", Message: "listener dns is not bound"}}},
 				office("n1"), office("n2"),
 			},
-			Sessions: sessions(),
+			Sessions: sessions(), Certificates: certificates(),
 			Listeners: []*pharosv1.ListenerStatus{
 				{Name: "http", Protocol: "http", Addresses: []string{"198.51.100.1:80"}, Accepting: true, Connections: 12, Accepted: 100, Requests: 900, Failed: 1, Dataplane: "user"},
 				{Name: "dns", Protocol: "udp", Addresses: []string{"198.51.100.1:53"}, Accepting: true, Connections: 3, Accepted: 5, Requests: 2, Dataplane: "kernel (nat)"},
@@ -149,8 +151,13 @@ func (c *control) Apply(_ context.Context, r *pharosv1.ApplyRequest) (*pharosv1.
 		return nil, st.Err()
 	case strings.Contains(text, "leaderless"):
 		return nil, status.Error(codes.Unavailable, "no answer is possible")
+	case strings.Contains(text, "unsure"):
+		return nil, status.Error(codes.Canceled, "the node stops")
 	case strings.Contains(text, "same"):
 		return &pharosv1.ApplyResponse{Version: 7}, nil
+	}
+	if strings.Contains(string(r.GetDocument()), "doubtful") {
+		return &pharosv1.ApplyResponse{Version: 8, Warnings: []string{"no listener has certificate shop: add it to tls.certificates of one"}}, nil
 	}
 	if strings.Contains(string(r.GetDocument()), "removal") {
 		return &pharosv1.ApplyResponse{Version: 8, Changes: []*pharosv1.Change{
@@ -316,6 +323,17 @@ func TestGoldens(t *testing.T) {
 		{name: "explain-vip-arp-json", args: "explain vip office -o json"},
 		{name: "explain-vip-unknown", args: "explain vip dns"},
 		{name: "explain-what", args: "explain"},
+		{name: "explain-request", args: "explain request https://api.example.com/v1/x -H Cookie:beta=1 --from 192.0.2.7"},
+		{name: "explain-request-json", args: "explain request -X post api.example.com/v1/x -o json"},
+		{name: "explain-request-redirect", args: "explain request GET http://api.example.com/old"},
+		{name: "explain-request-nobody", args: "explain request http://api.example.com:8443/"},
+		{name: "explain-request-method", args: "explain request GET api.example.com -X POST"},
+		{name: "explain-request-what", args: "explain request"},
+		{name: "diff-requests", args: "diff --requests -f - --exit-code", stdin: "new\n"},
+		{name: "diff-requests-json", args: "diff --requests 6 -o json"},
+		{name: "diff-requests-same", args: "diff --requests -f - --exit-code", stdin: "same\n"},
+		{name: "diff-requests-missing", args: "diff --requests no-such-file.yaml"},
+		{name: "diff-requests-both", args: "diff --requests 6 -f -"},
 		{name: "apply", args: "apply -f -", stdin: "new\n"},
 		{name: "apply-json", args: "apply -f - -o json --wait", stdin: "new\n"},
 		{name: "apply-same", args: "apply -f -", stdin: "same\n"},
@@ -326,6 +344,7 @@ func TestGoldens(t *testing.T) {
 		{name: "apply-no-file", args: "apply"},
 		{name: "apply-missing-file", args: "apply -f no-such-file.yaml"},
 		{name: "apply-wait-timeout", args: "apply -f - --wait-timeout 0s", stdin: "new\n"},
+		{name: "apply-warns", args: "apply -f - -o json", stdin: "doubtful\n"},
 		{name: "apply-removes", args: "apply -f - --dry-run", stdin: "removal"}, // cut off within a line
 		{name: "apply-empty", args: "apply -f -", stdin: "# nothing\n"},
 		{name: "apply-allow-empty", args: "apply -f - --allow-empty", stdin: "# removal\n"},
@@ -357,6 +376,8 @@ func TestGoldens(t *testing.T) {
 		{name: "history-show-what", args: "history show latest"},
 		{name: "rollback", args: "rollback 6"},
 		{name: "rollback-dry-run", args: "rollback 6 --dry-run"},
+		{name: "rollback-confirm", args: "rollback 6 --confirm 2m"},
+		{name: "rollback-canary", args: "rollback 6 --canary 5m"},
 		{name: "audit", args: "audit"},
 		{name: "audit-json", args: "audit --since 24h -o json"},
 		{name: "audit-yaml", args: "audit --last 1 -o yaml"},
@@ -391,6 +412,10 @@ func TestGoldens(t *testing.T) {
 		{name: "version-flag", args: "--version"},
 		{name: "join-foreign-address", args: "join 127.0.0.1:1 --token x --name n9 --address 192.0.2.7 --dir testdata/none"},
 		{name: "drill-describe-json", args: "drill describe node-kill -o json"},
+		{name: "drill-schedule-list", args: "drill schedule list"},
+		{name: "drill-schedule-list-json", args: "drill schedule list -o json"},
+		{name: "drill-schedule-add-when", args: "drill schedule add x --drill node-kill --weekly noon --cluster 127.0.0.1"},
+		{name: "drill-schedule-remove-unknown", args: "drill schedule remove x"},
 		{name: "server-list", args: "server list"},
 		{name: "server-list-wide", args: "server list -o wide"},
 		{name: "get-announcements-wide", args: "get announcements -o wide"},
@@ -418,6 +443,8 @@ func TestGoldens(t *testing.T) {
 		{name: "server-remove", args: "server remove app/b1 --dry-run"},
 		{name: "server-remove-unknown", args: "server remove app/b9"},
 		{name: "set", args: "set pools.app.servers.b1.weight 5 -m power"},
+		{name: "set-canary", args: "set pools.app.servers.b1.weight 5 --canary 5m --wait=false"},
+		{name: "server-remove-confirm", args: "server remove app/b1 --confirm 2m"},
 		{name: "set-fault", args: "set pools.app.balance fault"},
 		{name: "set-unknown", args: "set pools.app.balanse random"},
 		{name: "set-nothing", args: "set pools.app.balance"},
@@ -425,6 +452,32 @@ func TestGoldens(t *testing.T) {
 		{name: "unset-not-set", args: "unset pools.app.max_fails"},
 		{name: "complete-path", args: "__complete set pools.app.he"},
 		{name: "complete-path-name", args: "__complete unset pools."},
+		{name: "certificate-list", args: "certificate list"},
+		{name: "certificate-list-json", args: "certificate list -o json"},
+		{name: "certificate-renew", args: "certificate renew api"},
+		{name: "certificate-renew-own", args: "certificate renew own"},
+		{name: "complete-certificate", args: "__complete certificate renew a"},
+		{name: "waf-report", args: "waf report"},
+		{name: "waf-report-json", args: "waf report --node n1 -o json"},
+		{name: "waf-report-id", args: "waf report 9f"},
+		{name: "waf-report-unknown", args: "waf report 00"},
+		{name: "top", args: "top"},
+		{name: "top-pools-wide", args: "top --view pools -o wide"},
+		{name: "top-pools-json", args: "top --view pools -o json"},
+		{name: "top-routes", args: "top --view routes --limit 1"},
+		{name: "top-view-clients", args: "top --view clients --filter 192."},
+		{name: "top-view", args: "top --view vips"},
+		{name: "top-by", args: "top --view routes --by open"},
+		{name: "top-node", args: "top --node n9"},
+		{name: "top-alone", args: "top client"},
+		{name: "top-clients", args: "top clients"},
+		{name: "deny", args: "deny 192.0.2.7 --for 2h -m flood"},
+		{name: "deny-node", args: "deny 10.0.1.2"},
+		{name: "deny-list", args: "deny"},
+		{name: "deny-list-json", args: "deny list -o json"},
+		{name: "deny-nobody", args: "deny --for 1h"},
+		{name: "allow", args: "allow 192.0.2.7"},
+		{name: "top-clients-json", args: "top clients --limit 1 --by bytes -o json"},
 		{name: "cache-list", args: "cache list"},
 		{name: "cache-list-json", args: "cache list --node n2 -o json"},
 		{name: "cache-purge", args: "cache purge http/pay --path /v1/*"},
@@ -509,6 +562,9 @@ func TestVersion(t *testing.T) {
 	}
 }
 
+// twoDefaults finds a flag whose text names another default than the one that is printed by itself.
+var twoDefaults = regexp.MustCompile(`.*\(default.*\(default.*`)
+
 // Each command has a line of help, and none of the shared flags is shadowed
 // without a purpose: init and join mean another address than the rest.
 func TestEveryCommandIsDescribed(t *testing.T) {
@@ -521,6 +577,14 @@ func TestEveryCommandIsDescribed(t *testing.T) {
 		commands = append(commands[1:], cmd.Commands()...)
 		if cmd.Short == "" || cmd.RunE == nil {
 			t.Errorf("%s has no help, or does nothing", cmd.CommandPath())
+		}
+		for line := range strings.SplitSeq(cmd.Long, "\n") {
+			if utf8.RuneCountInString(line) > 100 {
+				t.Errorf("%s has a line in its help that is wider than a terminal: %s", cmd.CommandPath(), line)
+			}
+		}
+		if twice := twoDefaults.FindString(cmd.Flags().FlagUsages()); twice != "" {
+			t.Errorf("%s has a flag with two defaults: %s", cmd.CommandPath(), twice)
 		}
 	}
 }

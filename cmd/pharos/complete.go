@@ -23,8 +23,8 @@ type names func(context.Context, *api.Client) ([]string, error)
 func (o *options) addCompletions(root *cobra.Command) {
 	for path, of := range map[string]names{
 		"server drain": serversOf, "server maintenance": serversOf, "server ready": serversOf, "server weight": serversOf,
-		"explain vip": vipsOf, "drain": nodesOf, "undrain": nodesOf, "member remove": nodesOf, "operator revoke": operatorsOf, "token revoke": tokensOf,
-		"cache purge": httpRoutesOf,
+		"explain vip": vipsOf, "drain": nodesOf, "undrain": nodesOf, "member remove": nodesOf, "operator revoke": operatorsOf, "token revoke": tokensOf, "allow": deniedOf,
+		"cache purge": httpRoutesOf, "certificate renew": orderedOf,
 	} {
 		cmd, _, err := root.Find(strings.Fields(path))
 		if err != nil {
@@ -39,7 +39,7 @@ func (o *options) addCompletions(root *cobra.Command) {
 		}
 	}
 	flags := map[string]names{"node": nodesOf, "canary-node": nodesOf, "pool": poolsOf, "vip": vipsOf, "neighbor": neighborsOf}
-	for _, path := range []string{"server list", "cache list", "get", "apply", "audit"} {
+	for _, path := range []string{"server list", "cache list", "get", "apply", "rollback", "edit", "set", "unset", "server add", "server remove", "audit", "top", "top clients", "waf report", "explain request"} {
 		cmd, _, _ := root.Find(strings.Fields(path))
 		for name, of := range flags {
 			if cmd.Flags().Lookup(name) == nil {

@@ -4,25 +4,25 @@ import (
 	"bytes"
 	"errors"
 	"io/fs"
-	"log/slog"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/pharos-lb/pharos/node"
 )
 
-// Each file that a node has stored is damaged in each way. The node serves the configuration all the
+// Each file that a node has stored is damaged. The node serves the configuration all the
 // same, or says which file is the reason. The first command that it names as the remedy is run as it
-// is printed, and then the node is whole again.
+// is printed, by a shell, and then the node is whole again.
 func TestEachDamagedFileIsMendedAsAdvised(t *testing.T) {
 	l := runs(t, 1)[0]
 	l.must(t, "", "operator", "create", "ann", "--out", filepath.Join(t.TempDir(), "ann.yaml"))
 	l.stop()
+	sh := newShell(t)
+	if err := os.Remove(filepath.Join(l.dir, "reserve")); err != nil && !errors.Is(err, fs.ErrNotExist) { // it is large, and never read
+		t.Fatal(err)
+	}
 	pristine := filepath.Join(t.TempDir(), "pristine")
 	if err := os.CopyFS(pristine, os.DirFS(l.dir)); err != nil {
 		t.Fatal(err)
@@ -52,8 +52,8 @@ func TestEachDamagedFileIsMendedAsAdvised(t *testing.T) {
 				return os.WriteFile(path, data, 0o600)
 			}},
 		} {
-			if k == i%2 {
-				continue // each file is either empty or cut, to save time
+			if k%2 == i%2 {
+				continue // each file is either empty or missing, or cut or altered, to save time
 			}
 			t.Run(file+" "+damage.name, func(t *testing.T) {
 				if err := errors.Join(os.RemoveAll(l.dir), os.CopyFS(l.dir, os.DirFS(pristine))); err != nil {
@@ -70,28 +70,23 @@ func TestEachDamagedFileIsMendedAsAdvised(t *testing.T) {
 				if err := damage.do(path, data); err != nil {
 					t.Fatal(err)
 				}
-				options := node.Options{Dir: l.dir, Logger: slog.New(slog.DiscardHandler)}
-				n, err := node.New(options)
-				if err != nil { // of the node file: nothing can be served without an address
-					command := regexp.MustCompile(`"(cp [^"]*)"`).FindStringSubmatch(err.Error())
-					if command == nil || file != "pharos.yaml" || !strings.Contains(err.Error(), path) {
-						t.Fatalf("it does not start, and names no remedy: %v", err)
+				if refused := l.serve(t, sh); refused != "" { // of the node file: nothing can be served without an address
+					command := regexp.MustCompile(`"(cp [^"]*)"`).FindStringSubmatch(refused)
+					if command == nil || file != "pharos.yaml" || !strings.Contains(refused, path) {
+						t.Fatalf("it does not start, and names no remedy: %v", refused)
 					}
-					if out, err := exec.Command("sh", "-c", command[1]).CombinedOutput(); err != nil {
-						t.Fatalf("%s: %v: %s", command[1], err, out)
-					}
-					if n, err = node.New(options); err != nil {
-						t.Fatalf("after %s: %v", command[1], err)
+					sh.run(t, command[1])
+					if refused = l.serve(t, sh); refused != "" {
+						t.Fatalf("after %s: %v", command[1], refused)
 					}
 				}
-				l.startNode(t, n)
 				defer l.stop()
 				view := l.await(t, "the configuration, or a word on the file", func(v statusView) bool { return v.AppliedVersion == 1 && (v.Leader != "" || lost(v) != "") })
 				if said := lost(view); said != "" {
 					if !strings.Contains(said, path) {
 						t.Errorf("it does not name the file: %s", said)
 					}
-					obey(t, printed(t, said, 2)[1]) // the one for a node without others
+					sh.run(t, "pharos "+strings.Join(printed(t, said, 2)[1], " ")) // the one for a node without others
 				}
 				l.await(t, "a whole node", func(v statusView) bool { return voters(1)(v) && v.AppliedVersion == 1 && v.Version == 1 })
 			})

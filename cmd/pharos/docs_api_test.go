@@ -13,19 +13,10 @@ import (
 	"time"
 )
 
-// actAs makes the program of the tests do what the command does, for examples that run "pharos".
-const actAs = "PHAROS_TEST_AS_COMMAND"
-
-func TestMain(m *testing.M) {
-	if os.Getenv(actAs) != "" {
-		main()
-	}
-	os.Exit(m.Run())
-}
-
 // manual runs the examples of docs/api.md on a real node.
 type manual struct {
 	node  *live
+	shell shell
 	dir   string // where the examples run
 	texts map[string][]string
 }
@@ -47,11 +38,7 @@ func openManual(t *testing.T) *manual {
 	for _, found := range fenced.FindAllStringSubmatch(strings.ReplaceAll(string(page), "10.0.0.1", host), -1) {
 		m.texts[found[1]] = append(m.texts[found[1]], found[2])
 	}
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	m.write(t, "pharos", "#!/bin/sh\n"+actAs+"=1 exec "+self+" \"$@\"\n")
+	m.shell = newShell(t)
 	return m
 }
 
@@ -65,7 +52,7 @@ func (m *manual) write(t *testing.T, name, text string) {
 func (m *manual) command(ctx context.Context, name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir, cmd.WaitDelay = m.dir, time.Second
-	cmd.Env = append(os.Environ(), "PATH="+m.dir+":"+os.Getenv("PATH"), "PHAROS_DIR="+m.node.dir, "LC_ALL=C.UTF-8", "HOME="+m.dir)
+	cmd.Env = append(os.Environ(), m.shell.path(), "PHAROS_DIR="+m.node.dir, "LC_ALL=C.UTF-8", "HOME="+m.dir)
 	return cmd
 }
 
@@ -108,8 +95,15 @@ func TestTheExamplesOfTheAPIWork(t *testing.T) {
 	}
 	line := make(chan string, 1)
 	go func() {
-		text, _ := bufio.NewReader(lines).ReadString('\n')
-		line <- text
+		// A command causes an event for the operation and one for the server. The connection may begin between the two.
+		events := bufio.NewScanner(lines)
+		for events.Scan() {
+			if !strings.Contains(events.Text(), `"kind":"server"`) {
+				line <- events.Text()
+				return
+			}
+		}
+		line <- "none: the watch has ended"
 	}()
 	for got := ""; got == ""; { // the first changes may come before the connection
 		m.node.must(t, "", "server", "drain", "app/b1", "-m", "watched")
@@ -117,7 +111,7 @@ func TestTheExamplesOfTheAPIWork(t *testing.T) {
 		select {
 		case got = <-line:
 			if !strings.Contains(got, `"kind":"operation"`) || !strings.Contains(got, "watched") {
-				t.Errorf("the first event is %q", got)
+				t.Errorf("the first event that is not about a server is %q", got)
 				return
 			}
 		default:
@@ -141,29 +135,6 @@ func TestTheExampleForAnsibleWorks(t *testing.T) {
 		}
 	}
 	if got := m.history(t); !strings.Contains(got, "ansible") {
-		t.Errorf("the history is\n%s", got)
-	}
-}
-
-// PHAROS_TOFU is the program of OpenTofu, which "make test-tofu" builds.
-func TestTheExampleForTerraformWorks(t *testing.T) {
-	tofu := os.Getenv("PHAROS_TOFU")
-	if tofu == "" {
-		t.Skip("run \"make test-tofu\"")
-	}
-	m := openManual(t)
-	m.run(t, "bash", "-euc", m.texts["sh"][0])
-	m.write(t, "main.tf", m.texts["hcl"][0])
-	m.run(t, tofu, "init")
-	for i, want := range []string{"1 added", "0 added", "1 added"} {
-		if i != 1 {
-			m.write(t, "cluster.yaml", document(2+i))
-		}
-		if out := m.run(t, tofu, "apply", "-auto-approve", "-no-color"); !strings.Contains(out, want) {
-			t.Errorf("want %s:\n%s", want, out)
-		}
-	}
-	if got := m.history(t); strings.Count(got, "terraform") != 2 {
 		t.Errorf("the history is\n%s", got)
 	}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -51,7 +52,7 @@ the drill added to the configuration are removed.`,
 				if members, err = client.Members(ctx, &pharosv1.MembersRequest{}); err != nil {
 					return err
 				}
-				answer, err := client.EndDrill(ctx, &pharosv1.EndDrillRequest{})
+				answer, err := endAnyDrill(ctx, client)
 				if err != nil {
 					return err
 				}
@@ -74,6 +75,16 @@ the drill added to the configuration are removed.`,
 			return o.show(cmd, view, view.table)
 		},
 	}
+}
+
+// endAnyDrill ends the drill that runs. To mend its fault can change the leader, and then it is
+// uncertain whether the drill has ended. It does no harm to end it twice.
+func endAnyDrill(ctx context.Context, client *api.Client) (*pharosv1.EndDrillResponse, error) {
+	answer, err := client.EndDrill(ctx, &pharosv1.EndDrillRequest{})
+	if doubt := new(api.Error); errors.As(err, &doubt) && doubt.Uncertain && ctx.Err() == nil {
+		return client.EndDrill(ctx, &pharosv1.EndDrillRequest{})
+	}
+	return answer, err
 }
 
 // unstage removes the listener and the pool that a drill added for itself.

@@ -21,13 +21,15 @@ func newDrillARPCampaignCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "arp-campaign",
 		Short: "Break a cluster in ARP mode many times, and see that no VIP ever has two holders",
-		Long: fmt.Sprintf(`Breaks the lab's nodes and the switch between them at random, each fault for up to 1.8 s and mended after that, while a
-sniffer at the switch asks every node all the time who has the VIPs. The VIPs are held strictly meanwhile (takeover:
-strict), and as before afterwards.
+		Long: fmt.Sprintf(`Break the lab's nodes and the switch between them at random. Each fault lasts up to
+1.8 s, and is then mended. Meanwhile, a sniffer at the switch asks all nodes who has
+the VIPs, and the VIPs are held strictly (takeover: strict).
 
-Judged, from what was heard alone: no VIP has two holders at one time, and each has one soon after each repair (--settle).
+The verdict rests on what the sniffer heard alone: no VIP has two holders at one time,
+and each has one soon after each repair (--settle).
 
-The kinds of fault: %s.`, strings.Join(campaignKinds(), ", ")),
+The kinds of fault:
+  %s`, strings.Join(campaignKinds(), "\n  ")),
 		Example: "  pharos lab up --topology l2\n  pharos drill arp-campaign\n  pharos drill arp-campaign --seed 7 --faults 20 --kind freeze,partition",
 		Args:    drillArgs(cobra.NoArgs),
 		RunE: inLabNamespace(false, func(cmd *cobra.Command, _ []string) error {

@@ -45,7 +45,7 @@ func newDrillAttackCommand() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&kind, "kind", "", "burst, loris, flood or bodies")
+	f.StringVar(&kind, "kind", "", "what the clients do, such as burst")
 	f.StringVar(&target, "target", "", "ADDRESS:PORT to connect to")
 	f.IntVar(&config.Connections, "connections", 100, "connections open at once")
 	f.DurationVar(&config.Duration, "duration", time.Minute, "how long at most")

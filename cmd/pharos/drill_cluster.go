@@ -58,6 +58,9 @@ func (f *drillFlags) clusterSite(ctx context.Context, binary string) (drill.Site
 	return drill.NewCluster(ctx, c)
 }
 
+// errWouldRefuse means that guards would refuse a drill now.
+var errWouldRefuse = errors.New("the drill would be refused")
+
 // drillPreview prints what a drill would do. It returns an error if the drill would be
 // refused.
 func drillPreview(ctx context.Context, w io.Writer, site drill.Site, s drill.Scenario, o drill.Options) error {
@@ -83,7 +86,7 @@ func drillPreview(ctx context.Context, w io.Writer, site drill.Site, s drill.Sce
 		refused = refused || g.Refuses
 	}
 	if refused {
-		return &drillError{code: drillUsage, err: errors.New("the drill would be refused")}
+		return &drillError{code: drillUsage, err: errWouldRefuse}
 	}
 	return nil
 }

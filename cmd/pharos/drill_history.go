@@ -89,8 +89,8 @@ func newDrillHistoryCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "history",
 		Short: "List past runs of drills",
-		Long: fmt.Sprintf(`Lists the drills that were run, the newest first: the last %d are kept. Files that cannot be read are told, and
-skipped.`, history.Keep),
+		Long: fmt.Sprintf(`List the drills that were run, the newest first. The last %d are kept. Files that
+cannot be read are skipped, and named.`, history.Keep),
 		Args: drillArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			usage := func(err error) error { return &drillError{code: drillUsage, err: err} }

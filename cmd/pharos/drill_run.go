@@ -21,6 +21,7 @@ type drillLimits struct {
 	returnFailed int
 	cut          int
 	deviation    float64
+	slow         time.Duration
 }
 
 func (l *drillLimits) register(cmd *cobra.Command) {
@@ -29,6 +30,7 @@ func (l *drillLimits) register(cmd *cobra.Command) {
 	flags.IntVar(&l.failed, "max-failed", 0, "limit of failed new connections (default the drill's; negative: none)")
 	flags.IntVar(&l.returnFailed, "max-return-failed", 0, "limit of those while the node comes back (default the drill's; negative: none)")
 	flags.IntVar(&l.cut, "max-cut", 0, "limit of established connections that the router's re-hash cut (default none)")
+	flags.DurationVar(&l.slow, "max-slow", 0, "how long answers may take in a flood, unless twice the usual time is more (default 100ms; negative: no limit), and in cascade (1s at least)")
 	flags.Float64Var(&l.deviation, "max-deviation", 0, "limit of a node's share from even, in percent, before and after (default none)")
 }
 
@@ -50,6 +52,9 @@ func (l *drillLimits) over(cmd *cobra.Command, limits oracle.Limits) oracle.Limi
 	if given("max-deviation") {
 		limits.MaxDeviation = drillLimit(l.deviation)
 	}
+	if given("max-slow") {
+		limits.MaxSlow = drillLimit(l.slow)
+	}
 	return limits
 }
 
@@ -64,6 +69,7 @@ func newDrillRunCommand() *cobra.Command {
 	var (
 		flags    drillFlags
 		limits   drillLimits
+		care     drillCare
 		repeat   int
 		held     int
 		heldPath string
@@ -92,6 +98,9 @@ func newDrillRunCommand() *cobra.Command {
 				return usage(err)
 			}
 			options := flags.options
+			if options.Care, err = care.options(); err != nil {
+				return usage(err)
+			}
 			options.Limits = func(usual oracle.Limits) oracle.Limits {
 				judged := limits.over(cmd, usual)
 				judged.MaxLate = flags.maxLate
@@ -106,6 +115,11 @@ func newDrillRunCommand() *cobra.Command {
 			}
 			ctx, cancel := drillContext(cmd)
 			defer cancel()
+			if mustChoose(site, options.Node) {
+				if options.Node, err = chooseAny(ctx, site, scenario); err != nil {
+					return usage(err)
+				}
+			}
 			if flags.cluster.dryRun {
 				return drillPreview(ctx, cmd.OutOrStdout(), site, scenario, options)
 			}
@@ -133,10 +147,11 @@ func newDrillRunCommand() *cobra.Command {
 	}
 	flags.register(cmd)
 	limits.register(cmd)
+	care.register(cmd)
 	flags.history.register(cmd)
 	flags.cluster.register(cmd)
 	f := cmd.Flags()
-	f.StringVar(&flags.options.Node, "node", "", "the node to break (default the middle one, with --repeat each in turn; without a router the one that has the VIP; or the one that the drill is about)")
+	f.StringVar(&flags.options.Node, "node", "", "the node to break, or any (default the middle one, with --repeat each in turn; without a router the one that has the VIP; or the one that the drill is about)")
 	f.IntVar(&repeat, "repeat", 1, "how often to run it")
 	f.IntVar(&held, "held", 0, "connections to hold open with requests in flight, beside the probes")
 	f.StringVar(&heldPath, "held-path", "/slow?ms=200", "path of the requests on held connections")

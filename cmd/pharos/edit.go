@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"strings"
@@ -19,17 +18,22 @@ import (
 )
 
 func newEditCommand(o *options) *cobra.Command {
-	var comment string
+	var flags changing
 	cmd := &cobra.Command{
 		Use:   "edit",
 		Short: "Change the configuration in an editor",
 		Long: `Open the configuration in the editor that VISUAL or EDITOR names, and apply it after it was
 saved. If it has faults, or if somebody else has changed the same objects meanwhile, the
 command shows this and offers to go on with the text. A text that was not applied stays in a
-file, which the command names.`,
+file, which the command names.
+
+--canary and --confirm try the change first, as they do for "pharos apply".`,
 		Example: "  EDITOR=nano pharos edit -m \"a server more\"",
 		Args:    arguments(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := flags.check(cmd); err != nil {
+				return err
+			}
 			var before []byte
 			if err := o.ask(cmd, 0, func(ctx context.Context, client *api.Client) (err error) {
 				before, err = client.Document(ctx)
@@ -41,10 +45,10 @@ file, which the command names.`,
 			if err != nil {
 				return err
 			}
-			return o.edit(cmd, name, before, comment)
+			return o.edit(cmd, name, before, flags)
 		},
 	}
-	addComment(cmd, &comment)
+	flags.addTrial(cmd)
 	return cmd
 }
 
@@ -59,7 +63,7 @@ func writeDraft(document []byte) (name string, err error) {
 }
 
 // edit lets the user change a file until it is applied, is as it was, or is given up.
-func (o *options) edit(cmd *cobra.Command, name string, before []byte, comment string) error {
+func (o *options) edit(cmd *cobra.Command, name string, before []byte, flags changing) error {
 	answers := bufio.NewReader(cmd.InOrStdin())
 	for {
 		if err := runEditor(cmd, name); err != nil {
@@ -73,16 +77,14 @@ func (o *options) edit(cmd *cobra.Command, name string, before []byte, comment s
 			fmt.Fprintln(cmd.OutOrStdout(), "Nothing was changed.")
 			return os.Remove(name)
 		}
-		err = o.ask(cmd, 0, func(ctx context.Context, client *api.Client) error {
-			answer, err := client.Apply(ctx, &pharosv1.ApplyRequest{File: name, Document: after, Comment: comment})
-			if err != nil {
-				return err
-			}
-			view := applyViewOf(answer)
-			return o.show(cmd, view, func(w io.Writer) { applyTable(w, view) })
+		err = o.ask(cmd, flags.allowance(), func(ctx context.Context, client *api.Client) error {
+			return flags.make(ctx, o, cmd, client, &pharosv1.ApplyRequest{File: name, Document: after})
 		})
 		if err == nil {
 			return os.Remove(name)
+		}
+		if errors.Is(err, api.ErrUncertain) {
+			return fmt.Errorf("%w; your text is in %s", err, name)
 		}
 		tell(cmd.ErrOrStderr(), err)
 		fmt.Fprint(cmd.ErrOrStderr(), "Edit the text again? [Y/n] ")

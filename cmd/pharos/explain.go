@@ -47,6 +47,7 @@ func newExplainCommand(o *options) *cobra.Command {
 			})
 		},
 	})
+	cmd.AddCommand(newExplainRequestCommand(o))
 	return cmd
 }
 

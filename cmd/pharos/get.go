@@ -16,11 +16,13 @@ import (
 func newGetCommand(o *options) *cobra.Command {
 	var node, neighbor string
 	var version uint64
+	kinds := api.Kinds()
 	cmd := &cobra.Command{
 		Use:   "get [KIND [NAME]]",
 		Short: "Show the cluster's configuration, its neighbors and its announcements",
-		Long: `Show the cluster's configuration, whole or in part. The kinds are vip, neighbor,
-certificate, listener, route, pool and server. The name of a route is
+		Long: `Show the cluster's configuration, whole or in part. The kinds are
+` + strings.Join(kinds[:7], ", ") + `,
+` + strings.Join(kinds[7:], ", ") + `. The name of a route is
 LISTENER/ROUTE, that of a server POOL/SERVER. The whole configuration with -o yaml
 is a document that apply takes. With --version, it is the one that an earlier version had.
 

@@ -71,6 +71,12 @@ func certificateTable(w io.Writer, config api.Configuration) {
 				names, ends = subjects(leaf), clock(&leaf.NotAfter)
 			}
 		}
+		if c.ACME != nil {
+			names, ends = list(c.ACME.Domains), "see \"pharos certificate list\""
+		}
+		if c.Files != nil {
+			names, ends = c.Files.Chain+c.Files.Directory, "see \"pharos certificate list\""
+		}
 		row(w, c.Name, names, ends, yesNo(len(c.OCSP) > 0))
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/pharos-lb/pharos/cluster/api"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
@@ -154,47 +153,32 @@ func versionOf(cmd *cobra.Command, text string) (uint64, error) {
 }
 
 func newRollbackCommand(o *options) *cobra.Command {
-	var wait, dryRun bool
-	var comment string
-	waitTimeout := 10 * time.Second
+	var flags changing
 	cmd := &cobra.Command{
 		Use:   "rollback VERSION",
 		Short: "Bring an earlier configuration back",
 		Long: `Apply the configuration that an earlier version had. It becomes a new version, so that
 nothing of the history is lost, and a rollback can be rolled back. What operators have set
-for servers stays as it is.`,
+for servers stays as it is. --canary and --confirm try it first, as they do for "pharos apply".`,
 		Example: "  pharos rollback 41 --dry-run\n  pharos rollback 41 -m \"errors since the change of today\" --wait",
 		Args:    arguments(1, 1, "a VERSION"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if waitTimeout <= 0 {
-				return usage(cmd, "--wait-timeout %v: must be more than 0", waitTimeout)
+			if err := flags.check(cmd); err != nil {
+				return err
 			}
 			version, err := versionOf(cmd, args[0])
 			if err != nil {
 				return err
 			}
-			if comment == "" {
-				comment = fmt.Sprintf("rollback to version %d", version)
+			if flags.comment == "" {
+				flags.comment = fmt.Sprintf("rollback to version %d", version)
 			}
-			request := &pharosv1.ApplyRequest{OfVersion: &version, DryRun: dryRun, Wait: wait, WaitTimeout: durationpb.New(waitTimeout), Comment: comment}
-			return o.ask(cmd, waitTimeout, func(ctx context.Context, client *api.Client) error {
-				answer, err := client.Apply(ctx, request)
-				if err != nil {
-					return err
-				}
-				view := applyViewOf(answer)
-				view.DryRun = dryRun
-				if err := o.show(cmd, view, func(w io.Writer) { applyTable(w, view) }); err != nil {
-					return err
-				}
-				return view.unapplied()
+			return o.ask(cmd, flags.allowance(), func(ctx context.Context, client *api.Client) error {
+				return flags.make(ctx, o, cmd, client, &pharosv1.ApplyRequest{OfVersion: &version})
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&wait, "wait", false, "return when every live node runs the new version")
-	cmd.Flags().DurationVar(&waitTimeout, "wait-timeout", waitTimeout, "how long --wait waits, at most 10m")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the changes only")
-	addComment(cmd, &comment)
+	flags.addLong(cmd)
 	return cmd
 }
 

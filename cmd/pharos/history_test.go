@@ -42,6 +42,7 @@ func TestAnEditedConfigurationIsApplied(t *testing.T) {
 		{name: "with a fault, and then without", editor: `f() { if grep -q fault "$1"; then echo "# new" >"$1"; else echo "# fault" >>"$1"; fi; }; f`, answers: "\n", applied: []string{"# fault", "# new"}, says: "Version 8"},
 		{name: "given up", editor: `echo "# fault" >>`, answers: "no\n", applied: []string{"# fault"}, code: exitFailed, says: "pharos apply -f", kept: true},
 		{name: "without anybody to ask", editor: `echo "# fault" >>`, applied: []string{"# fault"}, code: exitFailed, says: "pharos apply -f", kept: true},
+		{name: "nobody knows the outcome", editor: `echo "# unsure" >>`, answers: "no\n", applied: []string{"# unsure"}, code: exitUncertain, says: "your text is in", kept: true},
 		{name: "the editor fails", editor: "false", code: exitFailed, says: "set EDITOR", kept: true},
 	} {
 		t.Run(x.name, func(t *testing.T) {

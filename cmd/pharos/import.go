@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -22,7 +20,7 @@ import (
 type importFlags struct {
 	from, write, report string
 	vips                []string
-	strict              bool
+	strict, yes         bool
 	proof               proofFlags
 }
 
@@ -61,6 +59,7 @@ code is 1 if there are differences.`,
 	cmd.Flags().StringVar(&flags.from, "from", "", "the format of the files, if it is not recognised: "+strings.Join(names, ", "))
 	cmd.Flags().StringSliceVar(&flags.vips, "vip", nil, "an address that clients connect to, where the files do not say it; may be repeated")
 	cmd.Flags().StringVar(&flags.write, "write", "", "write the document to this file")
+	cmd.Flags().BoolVar(&flags.yes, "yes", false, "with --write: replace the file without asking")
 	cmd.Flags().StringVar(&flags.report, "report", "text", "form of the report: text, json or none")
 	cmd.Flags().BoolVar(&flags.strict, "strict", false, "write nothing, and exit with code 1, if anything is not possible")
 	flags.proof.add(cmd)
@@ -103,12 +102,18 @@ func runImport(cmd *cobra.Command, o *options, formats []convert.Format, flags i
 		return err
 	}
 	lost := slices.ContainsFunc(draft.Entries, func(e convert.Entry) bool { return e.Outcome == convert.Lost })
+	if flags.strict && lost && flags.report == "json" {
+		return errors.New("") // the report says it, and programs read nothing else there
+	}
 	if flags.strict && lost {
 		return errors.New("something is not possible, so no document was written: see the report")
 	}
 	switch {
 	case flags.write != "":
-		if err := writeNew(flags.write, document); err != nil {
+		if err := mayReplace(cmd, flags.write, flags.yes); err != nil {
+			return err
+		}
+		if err := writeWhole(flags.write, document); err != nil {
 			return err
 		}
 	case !flags.proof.asked():
@@ -205,19 +210,4 @@ func reportImport(w io.Writer, form string, entries []convert.Entry) error {
 	}
 	fmt.Fprintf(w, "%d converted, %d not needed, %d not possible\n", count[convert.Converted], count[convert.NotNeeded], count[convert.Lost])
 	return nil
-}
-
-// writeNew writes a file at once or not at all. The document has keys of certificates, so only its
-// owner may read it.
-func writeNew(name string, data []byte) error {
-	f, err := os.CreateTemp(filepath.Dir(name), ".pharos-import-*")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
-	_, err = f.Write(data)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), name)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"log/slog"
+	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -52,12 +53,28 @@ func besideNginx(t *testing.T, s *sandbox.Sandbox, name string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := strings.ReplaceAll(string(data), "/srv/", folder+"/srv/") // where the test has files
+	here := func(text []byte) string { return strings.ReplaceAll(string(text), "/srv/", folder+"/srv/") } // where the test has files
+	text := here(data)
 	text = template.ReplaceAllStringFunc(text, func(found string) string {
 		value, _ := converttest.System{}.LookupEnv(strings.Trim(found, "${}"))
 		return value
 	})
-	prepare(t, folder, text)
+	all := text
+	if strings.Contains(text, "include sites/") {
+		sites, err := filepath.Glob(filepath.Join(folder, "sites/*"))
+		if err != nil || len(sites) == 0 {
+			t.Fatalf("no sites: %v", err)
+		}
+		for _, site := range sites {
+			data, err := os.ReadFile(site)
+			if err != nil {
+				t.Fatal(err)
+			}
+			write(t, site, here(data))
+			all += here(data)
+		}
+	}
+	prepare(t, folder, all)
 	main := file
 	if !strings.Contains(text, "events") { // a file of conf.d
 		main = filepath.Join(folder, "main.conf")
@@ -80,7 +97,7 @@ func besideNginx(t *testing.T, s *sandbox.Sandbox, name string) {
 	}
 
 	s.Own(address, netip.MustParseAddr("2001:db8::1"))
-	s.Serve(text)
+	s.Serve(all)
 	var listening []string
 	for _, l := range found.Config.Listeners {
 		if l.Protocol != "udp" && l.VIP == found.Config.VIPs[0].Name {
@@ -109,6 +126,7 @@ func besideNginx(t *testing.T, s *sandbox.Sandbox, name string) {
 		if l.VIP == found.Config.VIPs[0].Name && l.Protocol.HTTP() {
 			door := &compare.Door{Name: l.Name, Old: netip.AddrPortFrom(address, l.Port).String(), New: place.Address.String(), TLS: l.Protocol == "https", ProxyNew: true}
 			asked = append(asked, requestsFor(door, l)...)
+			asked = append(asked, requestsIn(all, door, l.Port)...)
 		}
 	}
 	servers := map[string]string{}
@@ -166,12 +184,37 @@ func requestsFor(door *compare.Door, l api.Listener) []compare.Request {
 	return all
 }
 
+// asking finds comments such as "# Ask 8080: /a POST /b", by which an example names requests of its own.
+var asking = regexp.MustCompile(`# Ask (\d+): (.*)`)
+
+// requestsIn returns the requests that an example names for a port. Those that are made from the routes
+// do not show that a route is missing.
+func requestsIn(text string, door *compare.Door, port uint16) []compare.Request {
+	var all []compare.Request
+	for _, m := range asking.FindAllStringSubmatch(text, -1) {
+		if m[1] != strconv.Itoa(int(port)) {
+			continue
+		}
+		method := http.MethodGet
+		for word := range strings.FieldsSeq(m[2]) {
+			if !strings.HasPrefix(word, "/") {
+				method = word
+				continue
+			}
+			all = append(all, compare.Request{Door: door, Method: method, Host: samples.Stranger + ":" + m[1], Target: word})
+		}
+	}
+	return all
+}
+
 // alike reports whether a difference is one that the report of the import speaks of, or that no
 // configuration could avoid.
 func alike(o compare.Outcome, d compare.Difference, servers map[string]string) bool {
 	switch d.Fact {
 	case "Cache-Status": // says what the cache did
 		return true
+	case "Expires": // is not sent, since Cache-Control counts before it
+		return strings.Contains(o.New.Header.Get("Cache-Control"), "max-age=")
 	case "Www-Authenticate": // names the character set of the password
 		return strings.HasPrefix(d.New, d.Old)
 	case compare.FactStatus: // for a directory without an index

@@ -30,6 +30,7 @@ const (
 type shadow struct {
 	*proof
 	queue  chan compare.Request
+	own    ownRequests
 	missed atomic.Int64 // requests that there was no time for
 }
 
@@ -75,6 +76,7 @@ func (p *proof) follow(ctx context.Context, cmd *cobra.Command, o compare.Option
 		return err
 	}
 	s := &shadow{proof: p, queue: make(chan compare.Request, shadowQueue)}
+	o.Sending = s.own.add
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	source, err := s.source(ctx, cmd.InOrStdin())
@@ -159,7 +161,7 @@ func (s *shadow) read(in io.Reader) error {
 	r, err := logs.NewReader(in)
 	for err == nil {
 		var line logs.Line
-		if line, err = r.Next(); err == nil {
+		if line, err = r.Next(); err == nil && !s.own.take(line.Method, line.Target) {
 			line.Origin = s.shadow + ":" + strconv.Itoa(line.Number)
 			for _, request := range s.requestsOf(line) {
 				s.offer(request)
@@ -177,7 +179,7 @@ func (s *shadow) listen(ctx context.Context) (func() error, error) {
 		return nil, fmt.Errorf("listen for mirrored requests: %w", err)
 	}
 	server := &http.Server{ReadHeaderTimeout: 10 * time.Second, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if request, ok := s.mirrored(r); ok {
+		if request, ok := s.mirrored(r); ok && !s.own.take(request.Method, request.Target) {
 			s.offer(request)
 		}
 		w.WriteHeader(http.StatusNoContent)

@@ -38,10 +38,15 @@ func TestRequestsOfClientsAreCompared(t *testing.T) {
 			f := proofFlags{noted: func(out compare.Outcome) {
 				if !asked { // the planned requests have begun, and so has the shadow
 					asked = true
-					go ask(t, "http://192.0.2.10/api/of-a-client")
+					ask(t, "http://192.0.2.10/api/of-a-client")
 				}
-				if strings.HasSuffix(out.Request.Target, "/of-a-client") {
+				switch {
+				case strings.HasSuffix(out.Request.Target, "/of-a-client"):
 					found <- out
+					if len(found) == 1 { // nginx has now seen the comparison's own requests for this one
+						ask(t, "http://192.0.2.10/the-last")
+					}
+				case out.Request.Target == "/the-last":
 					cancel()
 				}
 			}}
@@ -52,6 +57,15 @@ func TestRequestsOfClientsAreCompared(t *testing.T) {
 			}
 			if o := <-found; o.Place.Pool != "blog" || len(o.Differences) == 0 || o.Request.Header.Get(mirrorPort) != "" {
 				t.Errorf("%+v", o)
+			}
+			// A log names no host, so its line is tried with several.
+			hosts := map[string]bool{}
+			for len(found) > 0 {
+				host := (<-found).Request.Host
+				if hosts[host] {
+					t.Fatalf("the comparison took its own requests to %s for those of a client", host)
+				}
+				hosts[host] = true
 			}
 		})
 	}

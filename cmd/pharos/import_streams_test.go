@@ -35,22 +35,47 @@ func sameServers(t *testing.T, config api.Configuration, places []node.TrialList
 			pools[string(s.Address)] = p.Name
 		}
 	}
+	named := func(name string) api.Listener {
+		return config.Listeners[slices.IndexFunc(config.Listeners, func(l api.Listener) bool { return l.Name == name })]
+	}
+	door := map[string]node.TrialListener{} // by the names of listeners that get clients from another one's port
 	for _, place := range places {
-		l := config.Listeners[slices.IndexFunc(config.Listeners, func(l api.Listener) bool { return l.Name == place.Name })]
-		if l.Protocol.HTTP() {
+		if o := named(place.Name).Others; o != nil {
+			door[o.TLS], door[o.HTTP], door[o.TCP] = place, place, place
+			for _, n := range o.ServerNames {
+				door[n.Listener] = place
+			}
+		}
+	}
+	for _, place := range places {
+		l := named(place.Name)
+		at, aside := door[l.Name]
+		if l.Protocol.HTTP() && !aside || aside && l.Protocol == "tcp" { // the servers here speak HTTP alone
 			continue
 		}
 		old := vips[l.VIP]
+		port := l.Port
+		if aside {
+			place, port = at, named(at.Name).Port
+		}
+		was := netip.AddrPortFrom(old, port)
+		if slices.Contains(l.Allow, netip.PrefixFrom(old, old.BitLen())) { // for programs of the same machine
+			was = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), port)
+		}
 		names := []string{"unknown.example"}
 		for _, n := range l.ServerNames {
-			for _, name := range n.Names {
-				names = append(names, strings.Replace(name, "*", "any", 1))
+			names = append(names, n.Names...)
+		}
+		if l.Others != nil {
+			for _, n := range l.Others.ServerNames {
+				names = append(names, n.Names...)
 			}
 		}
 		secure := l.Protocol == "tls" || l.TLS != nil
 		for _, name := range names {
-			before := servers(netip.AddrPortFrom(old, l.Port).String(), "", name, secure, pools)
-			after := servers(place.Address.String(), fmt.Sprintf("PROXY TCP4 %s %s 40000 %d\r\n", old, old, l.Port), name, secure, pools)
+			name = strings.Replace(name, "*", "any", 1)
+			before := servers(was.String(), "", name, secure, pools)
+			after := servers(place.Address.String(), fmt.Sprintf("PROXY TCP4 %s %s 40000 %d\r\n", old, old, port), name, secure, pools)
 			if before != after {
 				t.Errorf("listener %s, name %s: %s became %s", l.Name, name, before, after)
 			}
@@ -96,6 +121,9 @@ func answering(address, introduction, name string, secure bool) string {
 		return "no answer"
 	}
 	_ = response.Body.Close()
+	if response.StatusCode == http.StatusBadRequest {
+		return "no answer" // a server closes behind it, and its answer may get lost
+	}
 	if response.StatusCode != http.StatusOK {
 		return response.Status // of a server that does not expect the header of PROXY
 	}

@@ -59,6 +59,13 @@ func TestImportWritesADocumentAndAReport(t *testing.T) {
 	}
 }
 
+// The file may have what somebody has added by hand since the last import.
+func TestImportAsksBeforeItReplacesAFile(t *testing.T) {
+	t.Parallel()
+	name := files(t, oldFile)[0]
+	replacesOnlyIfAllowed(t, func(file string) []string { return []string{"import", name, "--vip", "192.0.2.10", "--write", file} })
+}
+
 func TestImportReportsToPrograms(t *testing.T) {
 	t.Parallel()
 	name := files(t, oldFile+"  # f\xfcr Lua\n  http-request lua.check\n")[0]
@@ -70,6 +77,10 @@ func TestImportReportsToPrograms(t *testing.T) {
 	last := report[len(report)-1]
 	if last["file"] != name || last["line"] != 11.0 || last["text"] != "http-request lua.check" || last["outcome"] != "not possible" || last["note"] == "" {
 		t.Errorf("the last line is %v", last)
+	}
+	stdout, strict, code := pharos(t, nodeFiles(), "", "import", name, "--vip", "192.0.2.10", "--report", "json", "--strict")
+	if code != 1 || stdout != "" || strict != stderr {
+		t.Errorf("with --strict: exit code %d\n%s%s", code, stdout, strict)
 	}
 }
 

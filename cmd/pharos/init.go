@@ -21,15 +21,26 @@ type nodeFlags struct {
 }
 
 func (f *nodeFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.name, "name", "", "the node's name, unique in the cluster (required)")
+	cmd.Flags().StringVar(&f.name, "name", "", "the node's name, unique in the cluster (default: this machine's name)")
 	// In these commands, --address is the address of the new node, not that of a node to ask.
-	cmd.Flags().StringVar(&f.address, "address", "", "where other nodes reach this one, IP or IP:PORT (required; port 7443 by default)")
+	cmd.Flags().StringVar(&f.address, "address", "", "where other nodes reach this one, IP or IP:PORT (default: this machine's address, if it has only one; port 7443)")
 	cmd.Flags().StringSliceVar(&f.own, "node-address", nil, "an address of this node towards the routers, the BGP next hop; once for each family (default: --address, and its interface's one address of the other family)")
 }
 
-func (f *nodeFlags) config(cmd *cobra.Command) (node.Config, error) {
-	if f.name == "" || f.address == "" {
-		return node.Config{}, usage(cmd, "--name and --address are required")
+func (f *nodeFlags) config(cmd *cobra.Command, home nodeHome) (node.Config, error) {
+	if f.name == "" {
+		name, err := home.machineName()
+		if err != nil {
+			return node.Config{}, usage(cmd, "--name is required: %v", err)
+		}
+		f.name = name
+	}
+	if f.address == "" {
+		address, err := home.machineAddress()
+		if err != nil {
+			return node.Config{}, usage(cmd, "--address is required: %v", err)
+		}
+		f.address = address.String()
 	}
 	return newConfig(f.name, f.address, f.own)
 }
@@ -41,6 +52,7 @@ type initView struct {
 	Token       string    `json:"token"`
 	Expires     time.Time `json:"expires"`
 	JoinCommand string    `json:"join_command"`
+	Running     bool      `json:"running,omitempty"` // a service that waited has started the node
 }
 
 func newInitCommand(o *options) *cobra.Command {
@@ -52,14 +64,18 @@ func newInitCommand(o *options) *cobra.Command {
 		Long: `Create a new cluster in the data directory: its certificate authority, the
 certificate and node file of this node, the first state, and a token with which one
 more node can join. The command to join with is printed. If the directory has a
-node already, nothing changes; if a step fails, nothing is left behind.`,
-		Example: "  pharos init --name n1 --address 10.0.1.2",
-		Args:    arguments(0, 0, ""),
+node already, nothing changes; if a step fails, nothing is left behind.
+
+A service that waits for the node, as after the installation of the package, starts it.`,
+		Example: `  pharos init
+  pharos init --name n1 --address 10.0.1.2`,
+		Args: arguments(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			config, err := flags.config(cmd)
+			config, err := flags.config(cmd, o.node)
 			if err != nil {
 				return err
 			}
+			held := placeHeld(o.dir)
 			founded, err := o.node.found(cmd.Context(), o.dir, config, ttl)
 			if err != nil {
 				return err
@@ -68,12 +84,12 @@ node already, nothing changes; if a step fails, nothing is left behind.`,
 			view := initView{
 				ClusterID: founded.ClusterID, Name: config.Name, Address: config.Address,
 				Token: founded.JoinToken, Expires: founded.Token.Expires.UTC(),
-				JoinCommand: joinCommand(config.Address, founded.JoinToken),
+				JoinCommand: joinCommand(config.Address, founded.JoinToken), Running: held && awaitStart(cmd.Context(), config.Address),
 			}
 			return o.show(cmd, view, func(w io.Writer) {
 				fmt.Fprintf(w, "Created cluster %s with its first node, %s, in %s.\n\n", view.ClusterID, view.Name, o.dir)
-				fmt.Fprintf(w, "Start the node:\n\npharos serve --dir %s\n\n", o.dir)
-				fmt.Fprintf(w, "Then join another node. Run this on it before %s:\n\n%s\n\n", clock(&view.Expires), view.JoinCommand)
+				tellStart(w, o.dir, held, view.Running)
+				fmt.Fprintf(w, "\nThen join another node. Run this on it before %s:\n\n%s\n\n", clock(&view.Expires), view.JoinCommand)
 				fmt.Fprintln(w, "The token works once: \"pharos token create\" creates one for each further node.")
 			})
 		},

@@ -23,6 +23,7 @@ type joinView struct {
 	Members     map[string]string `json:"members"`
 	ClockOffset string            `json:"clock_offset"`
 	Warning     string            `json:"warning,omitempty"`
+	Running     bool              `json:"running,omitempty"` // a service that waited has started the node
 }
 
 func newJoinCommand(o *options) *cobra.Command {
@@ -34,14 +35,16 @@ func newJoinCommand(o *options) *cobra.Command {
 		Long: `Join the cluster of the member at the address MEMBER (HOST or HOST:PORT), with a
 token from "pharos init" or "pharos token create". The token names the cluster's
 certificate authority, so that a server of another cluster learns nothing. If a
-step fails, nothing is left behind.`,
+step fails, nothing is left behind.
+
+A service that waits for the node, as after the installation of the package, starts it.`,
 		Example: "  pharos join 10.0.1.2:7443 --token TOKEN --name n2 --address 10.0.2.2",
 		Args:    arguments(1, 1, "the address of a member"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if token == "" {
 				return usage(cmd, "--token is required: run \"pharos token create\" on a member to get one")
 			}
-			config, err := flags.config(cmd)
+			config, err := flags.config(cmd, o.node)
 			if err != nil {
 				return err
 			}
@@ -51,7 +54,7 @@ step fails, nothing is left behind.`,
 			if err := hasAddress(config.Address); err != nil {
 				return fmt.Errorf("%w: nothing was changed, and the token is still valid", err)
 			}
-			fresh := !exists(o.dir)
+			fresh, held := !exists(o.dir), placeHeld(o.dir)
 			joined, err := api.Join(cmd.Context(), api.Joining{
 				Server: withPort(args[0]), Token: token, Name: config.Name, Address: config.Address, Dir: o.dir,
 			})
@@ -72,9 +75,11 @@ step fails, nothing is left behind.`,
 				ClusterID: joined.ClusterID, Name: config.Name, Address: config.Address,
 				Warning: quorumWarning(len(joined.Members)+1, len(joined.Members)+1), // it votes once it runs
 				Members: joined.Members, ClockOffset: joined.ClockOffset.Round(time.Millisecond).String(),
+				Running: held && awaitStart(cmd.Context(), config.Address),
 			}
 			return o.show(cmd, view, func(w io.Writer) {
-				fmt.Fprintf(w, "Node %s has joined cluster %s. Start the node:\n\npharos serve --dir %s\n", view.Name, view.ClusterID, o.dir)
+				fmt.Fprintf(w, "Node %s has joined cluster %s.\n\n", view.Name, view.ClusterID)
+				tellStart(w, o.dir, held, view.Running)
 				warn(w, view.Warning)
 			})
 		},

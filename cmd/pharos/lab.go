@@ -62,6 +62,7 @@ kernel gives users their own namespaces.`,
 		newLabArpwatchCommand(),
 		newLabBenchCommand(),
 		newLabBenchFailoverCommand(&name),
+		newLabBenchIdleCommand(&name),
 		newLabBenchL4Command(),
 		newLabBackendCommand(),
 		newLabHoldCommand(),
@@ -79,7 +80,7 @@ func newLabUpCommand(name *string) *cobra.Command {
 		Args:  labArguments(0, 0, "no arguments"),
 	}
 	cmd.Flags().StringVar(&topology, "topology", topo.DefaultName, "containerlab topology file, or one that is built in: "+strings.Join(topo.Names(), ", "))
-	cmd.Flags().StringVar(&driver, "driver", string(driverNetns), "what runs the machines: netns (network namespaces), docker, or containerlab (containers; `make images` first)")
+	cmd.Flags().StringVar(&driver, "driver", string(driverNetns), "what runs the machines: netns (network namespaces), docker, or containerlab (containers; run \"make images\" first)")
 	cmd.Flags().BoolVar(&bare, "bare", false, "only machines, router and backends: deploy no cluster")
 	cmd.Flags().Uint64Var(&disk, "disk", 0, "give each node a disk of its own for its data, in memory, of so many MiB (default: this machine's disk)")
 	cmd.Flags().StringVar(&routerFrom, "router-from", "", "run the router's FRR or BIRD from this folder, which another release of it was unpacked into (default: what this machine has)")

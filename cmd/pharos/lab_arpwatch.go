@@ -29,9 +29,10 @@ func newLabArpwatchCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "arpwatch --port INTERFACE --address VIP",
 		Short: "Ask a segment all the time who has an address, and record who says so",
-		Long: `Arpwatch asks by ARP and neighbor discovery who has an address, again and again, and writes each answer and each
-announcement as a line of JSON, with the time at which the kernel had it. It asks as the machine that it runs on, or,
-at the ports of a switch, as --self-mac with --self-ipv4 and --self-ipv6, which must be nobody else's.`,
+		Long: `Arpwatch asks by ARP and neighbor discovery who has an address, again and again. It
+writes each answer and each announcement as a line of JSON, with the time at which the
+kernel received it. It asks as the machine that it runs on. At the ports of a switch, it
+asks as --self-mac with --self-ipv4 and --self-ipv6, which nobody else may have.`,
 		Example: "  pharos lab exec client -- pharos lab arpwatch --port eth1 --address 10.0.50.100",
 		Args:    labArguments(0, 0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {

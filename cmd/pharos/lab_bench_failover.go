@@ -24,15 +24,22 @@ func newLabBenchFailoverCommand(name *string) *cobra.Command {
 	allContenders, allFaults := failover.Names()
 	cmd := &cobra.Command{
 		Use:   "bench-failover",
-		Short: "Measure failovers of Pharos beside keepalived and FRR's BGP",
+		Short: "Measure failovers of Pharos beside keepalived, FRR's BGP and DNS round robin",
 		Long: fmt.Sprintf(`Bench-failover breaks one node of a lab, and mends it, while a client makes a new
 connection every 2 ms. It does so to Pharos, to keepalived and to FRR's BGP
 without BFD in turns, the latter two with HAProxy, and prints what the client saw
 and the ratios. Each turn has a lab of its own, which takes 15 to 30 s. It needs
 Debian's keepalived, haproxy and frr.
 
-The contenders: %s.
-The faults: %s.`, strings.Join(allContenders, ", "), strings.Join(allFaults, ", ")),
+With dns-round-robin, a name has the addresses of two servers, with a TTL of 60 s, and
+an operator's health check removes the dead one after 30 s. A client every 100 ms asks a
+resolver (Unbound) and takes the first address. A turn takes up to 3 minutes, and needs
+Debian's knot and unbound.
+
+The contenders:
+  %s
+
+The faults: %s.`, strings.Join(allContenders, "\n  "), strings.Join(allFaults, ", ")),
 		Example: "  pharos lab bench-failover\n  pharos lab bench-failover --contender pharos-arp,keepalived-1s --fault kill,partition --rounds 1\n" +
 			"  pharos lab bench-failover --fault kill -o json >kill.json && pharos lab bench-failover --fault freeze --add kill.json",
 		Args: labArguments(0, 0, "no arguments"),

@@ -62,17 +62,7 @@ Debian's haproxy, nftables and iproute2.`,
 			if err != nil {
 				return err
 			}
-			write := report.Table
-			if output == "json" {
-				write = report.JSON
-			}
-			if err := write(cmd.OutOrStdout()); err != nil {
-				return err
-			}
-			if check && len(report.Faults) > 0 {
-				return errFallsShort
-			}
-			return nil
+			return showBench(cmd.OutOrStdout(), report, output, check && len(report.Faults) > 0)
 		},
 	}
 	flags := cmd.Flags()

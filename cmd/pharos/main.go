@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pharos-lb/pharos/cluster/api"
+	"github.com/pharos-lb/pharos/cmd/pharos/top"
 	"github.com/pharos-lb/pharos/node/memory"
 )
 
@@ -90,12 +91,13 @@ whether the change was made.`,
 		newInitCommand(o), newJoinCommand(o), newRecoverCommand(o), newBackupCommand(o), newRestoreCommand(o), newMemberCommand(o), newTokenCommand(o), newOperatorCommand(o), newAuthorityCommand(o), newGossipKeyCommand(o), newSecretsCommand(o),
 		newApplyCommand(o), newDiffCommand(o), newCheckCommand(o), newImportCommand(o), newGetCommand(o), newEditCommand(o), newSetCommand(o), newUnsetCommand(o), newHistoryCommand(o), newRollbackCommand(o),
 		newConfirmCommand(o), newTrialCommand(o),
-		newAuditCommand(o),
+		newAuditCommand(o), newRegistryCommand(o), newExportCommand(o),
 		newStatusCommand(o), newWatchCommand(o), newExplainCommand(o), newDrainCommand(o), newUndrainCommand(o),
-		newServerCommand(o), newCacheCommand(o),
-		newVersionCommand(o),
+		newServerCommand(o), newCacheCommand(o), newTopCommand(o), newWAFCommand(o), newCertificateCommand(o),
+		newDocsCommand(o), newVersionCommand(o), newManPagesCommand(),
 		newServeCommand(&o.dir), newUpgradeCommand(o), newDecapCommand(), newLabCommand(), newDrillCommand(o),
 	)
+	root.AddCommand(newDenyCommand(o), newAllowCommand(o))
 	o.addCompletions(root)
 	return root
 }
@@ -125,16 +127,17 @@ func exitCode(err error) int {
 	return exitFailed
 }
 
-// tell prints an error: first the faults of a document, one in each line, then the message.
+// tell prints an error: first the faults of a document, one in each line, then the message. Both may quote what
+// others have sent, which must not change the terminal.
 func tell(w io.Writer, err error) {
 	var answer *api.Error
 	if errors.As(err, &answer) {
 		for _, fault := range answer.Faults {
-			fmt.Fprintln(w, fault.Error())
+			fmt.Fprintln(w, top.Printable(fault.Error(), "\n\t"))
 		}
 	}
 	if text := err.Error(); text != "" {
-		fmt.Fprintf(w, "pharos: %s\n", text)
+		fmt.Fprintf(w, "pharos: %s\n", top.Printable(text, "\n\t"))
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"strconv"
 	"strings"
 	"syscall"
@@ -26,6 +27,10 @@ type nodeHome struct {
 	write func(dir string, c node.Config) error
 	// bootstrap creates the first state of a new cluster, either all of it or nothing.
 	bootstrap func(ctx context.Context, dir string, founded api.Founded) error
+	// machineName and machineAddress return what a new node is called, and where others reach
+	// it, if nobody says so.
+	machineName    func() (string, error)
+	machineAddress func() (netip.Addr, error)
 }
 
 // nodeFiles returns the nodeHome that works on the real files.
@@ -35,7 +40,22 @@ func nodeFiles() nodeHome {
 		bootstrap: func(ctx context.Context, dir string, founded api.Founded) error {
 			return node.Bootstrap(ctx, dir, founded.Token)
 		},
+		machineName:    machineName,
+		machineAddress: node.MainAddress,
 	}
+}
+
+// machineName returns the name of this machine without its domain.
+func machineName() (string, error) {
+	host, err := os.Hostname()
+	if err != nil {
+		return "", err
+	}
+	name, _, _ := strings.Cut(strings.ToLower(host), ".")
+	if name == "" || name == "localhost" {
+		return "", fmt.Errorf("this machine is called %q", host)
+	}
+	return name, nil
 }
 
 // newConfig creates the contents of a node file from the values of the flags. If own has no

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -22,6 +23,11 @@ type operatorView struct {
 	Certificate string    `json:"certificate,omitempty"` // with its key, unless it was written to a file
 }
 
+// roleHelp says what the roles of operators and of tokens for the API allow.
+const roleHelp = `  view     see everything but secrets
+  operate  the same, and drain nodes and servers, set weights, and deny clients
+  admin    everything: change the configuration and the members, and run drills`
+
 func newOperatorCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{Use: "operator", Short: "Create, list and revoke certificates for people who manage the cluster from other machines"}
 	group(cmd)
@@ -31,7 +37,7 @@ func newOperatorCommand(o *options) *cobra.Command {
 
 func newOperatorCreateCommand(o *options) *cobra.Command {
 	var (
-		ttl       time.Duration
+		life      = lifetime(30 * 24 * time.Hour)
 		out, role string
 	)
 	cmd := &cobra.Command{
@@ -42,13 +48,12 @@ Put the file into the --dir of the machine where they work, under the name
 ` + api.OperatorFile + `, and name a node there by --address. The certificate is valid until its
 --ttl ends or "pharos operator revoke" revokes it. Its --role says what it allows:
 
-  view     see the configuration, nodes, servers, and why something is as it is
-  operate  the same, and drain nodes and servers, and bring them back
-  admin    everything: change the configuration and the members, and run drills`,
+` + roleHelp,
 		Example: `  pharos operator create ann --out ann.pem
   scp ann.pem client:/var/lib/pharos/` + api.OperatorFile,
 		Args: arguments(1, 1, "the operator's NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			ttl := time.Duration(life)
 			contents, err := api.NewOperator(o.dir, args[0], role, ttl)
 			if err != nil {
 				return err
@@ -68,14 +73,14 @@ Put the file into the --dir of the machine where they work, under the name
 				err = closed
 			}
 			if err != nil {
-				return fmt.Errorf("write the certificate: %w", err)
+				return fmt.Errorf("write the certificate: %w", errors.Join(err, os.Remove(out)))
 			}
 			return o.show(cmd, view, func(w io.Writer) {
 				fmt.Fprintf(w, "%s has the certificate of operator %s, which is valid until %s.\n", out, view.Name, view.Until.Format(time.DateOnly))
 			})
 		},
 	}
-	cmd.Flags().DurationVar(&ttl, "ttl", 30*24*time.Hour, "how long the certificate is valid, 1m to 8760h")
+	cmd.Flags().Var(&life, "ttl", "how long the certificate is valid, such as 12h or 90d, 1m to 365d")
 	cmd.Flags().StringVar(&role, "role", "admin", "what the certificate allows: view, operate or admin")
 	cmd.Flags().StringVar(&out, "out", "", "new file to write it to (default standard output)")
 	return cmd

@@ -12,6 +12,8 @@ import (
 	"github.com/goccy/go-yaml"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/pharos-lb/pharos/cmd/pharos/top"
 )
 
 const (
@@ -77,13 +79,17 @@ func yamlOfJSON(data []byte) ([]byte, error) {
 // ".inf" is a number, and for YAML 1.1 the community 65010:1 is a number to the base of 60.
 var needsQuotes = regexp.MustCompile(`[[:cntrl:]]|^[?.]|^[0-9]+(:[0-9]+)+$`)
 
-// row writes one line of a table.
+// row writes one line of a table. A text with tabs or line breaks stays in its cell.
 func row(w io.Writer, cells ...any) {
 	for i, cell := range cells {
 		if i > 0 {
 			fmt.Fprint(w, "\t")
 		}
-		if text := fmt.Sprint(cell); text != "" {
+		text := fmt.Sprint(cell)
+		if _, heading := cell.(wide); !heading {
+			text = top.Printable(strings.ReplaceAll(text, "\n", " "), "")
+		}
+		if text != "" {
 			fmt.Fprint(w, text)
 		} else {
 			fmt.Fprint(w, "-")

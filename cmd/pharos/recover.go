@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -346,22 +345,22 @@ func (r *recovery) confirm(lost string) error {
 	if r.yes {
 		return nil
 	}
-	fmt.Fprintf(r.cmd.ErrOrStderr(), "%s will be the only member of its cluster, which takes changes again, and goes on serving.\n"+
-		"Removed will be: %s. Changes are lost that only they have. One that comes back is refused until it joins again.\nGo on? [y/N] ", r.config.Name, lost)
-	answer, _ := bufio.NewReader(r.cmd.InOrStdin()).ReadString('\n') // without an answer, it is no
-	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
-		return errors.New("nothing was changed: answer \"y\", or add --yes")
-	}
-	return nil
+	return confirm(r.cmd, fmt.Sprintf("%s will be the only member of its cluster, which takes changes again, and goes on serving.\n"+
+		"Removed will be: %s. Changes are lost that only they have. One that comes back is refused until it joins again.\n", r.config.Name, lost))
 }
 
-// own asks the node that runs here for its status.
+// own asks the node that runs here for its status. A node restarts its control plane just after it has named this
+// command as the remedy, so own asks again for a while if there is no answer.
 func (r *recovery) own() (status *pharosv1.StatusResponse, err error) {
-	err = r.look(r.config.Address, func(ctx context.Context, client *api.Client) (err error) {
-		status, err = client.Status(ctx, &pharosv1.StatusRequest{})
-		return err
-	})
-	return status, err
+	for start := time.Now(); ; time.Sleep(lookEach) {
+		err = r.look(r.config.Address, func(ctx context.Context, client *api.Client) (err error) {
+			status, err = client.Status(ctx, &pharosv1.StatusRequest{})
+			return err
+		})
+		if failure := new(api.Error); !r.runs || !errors.As(err, &failure) || failure.Code != codes.Unavailable || time.Since(start) > 2*lookFor {
+			return status, err
+		}
+	}
 }
 
 // aloneFor is how long the running node may take to lead its new cluster.

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -116,8 +117,17 @@ func voters(n int) func(statusView) bool {
 	}
 }
 
-// runs makes a cluster of nodes that run, with version 1 of a configuration.
+// nodesMade counts the nodes of all tests.
+var nodesMade atomic.Int32
+
+// newAddress returns an address of this machine that no other node of the tests has.
+func newAddress() string {
+	return fmt.Sprintf("127.%d.%d.%d", 1+os.Getpid()>>8&0x7f, os.Getpid()&0xff, nodesMade.Add(1))
+}
+
+// runs makes a cluster of nodes that run, with version 1 of a configuration. Beside it run those of other tests.
 func runs(t *testing.T, count int) []*live {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("real nodes")
 	}
@@ -126,7 +136,7 @@ func runs(t *testing.T, count int) []*live {
 	}
 	var nodes []*live
 	for i := range count {
-		l := &live{dir: filepath.Join(t.TempDir(), "data"), address: fmt.Sprintf("127.%d.%d.%d", 1+os.Getpid()>>8&0x7f, os.Getpid()&0xff, 100+i)}
+		l := &live{dir: filepath.Join(t.TempDir(), "data"), address: newAddress()}
 		if i == 0 {
 			l.must(t, "", "init", "--name", "n1", "--address", l.address)
 		} else {
@@ -193,9 +203,15 @@ func TestTheRemediesForADamagedLogWork(t *testing.T) {
 			return v.Leader != "" && v.Leader != name && strings.Contains(strings.Join(v.Warnings, " "), "2 of 3 voting members") &&
 				slices.ContainsFunc(v.Members, func(m memberView) bool { return m.Name == name && m.Alive && m.LogFailed })
 		})
-		if _, stderr, code := pharos(t, nodeFiles(), "", commands[1]...); code == 0 || !strings.Contains(stderr, "the cluster still works") {
-			t.Errorf("a cluster was begun beside the one that lives: %s", stderr)
-		}
+		others.await(t, "the refusal to begin a cluster beside the one that lives", func(statusView) bool {
+			_, stderr, code := pharos(t, nodeFiles(), "", commands[1]...)
+			works := strings.Contains(stderr, "the cluster still works")
+			electing := strings.Contains(stderr, "is intact, so less is lost") // the member that was asked knows no leader just now
+			if code == 0 || !works && !electing {
+				t.Fatalf("a cluster was begun beside the one that lives: %s", stderr)
+			}
+			return works
+		})
 		obey(t, commands[0])
 		l.await(t, "its part in the cluster", voters(3))
 		l.must(t, document(i+2), "apply", "-f", "-", "--wait")
@@ -232,9 +248,13 @@ func TestAClusterBeginsAnewWithOneNode(t *testing.T) {
 func TestTheLastOfThreeGoesOnAlone(t *testing.T) {
 	nodes := runs(t, 3)
 	last := nodes[2]
-	if _, stderr, code := pharos(t, nodeFiles(), "y\n", "recover", "--alone", "--dir", last.dir); code == 0 || !strings.Contains(stderr, "the cluster still works") {
-		t.Errorf("a cluster that works was split: %s", stderr)
-	}
+	last.await(t, "the refusal to split a cluster that works", func(statusView) bool { // while it elects a leader, there is another reason
+		_, stderr, code := pharos(t, nodeFiles(), "y\n", "recover", "--alone", "--dir", last.dir)
+		if code == 0 {
+			t.Fatalf("a cluster that works was split: %s", stderr)
+		}
+		return strings.Contains(stderr, "the cluster still works")
+	})
 	nodes[0].stop()
 	nodes[1].stop()
 	started := last.await(t, "no leader", func(v statusView) bool { return v.Node != "" && v.Leader == "" }).Started
@@ -246,12 +266,84 @@ func TestTheLastOfThreeGoesOnAlone(t *testing.T) {
 	last.await(t, "a cluster of one", func(v statusView) bool { return voters(1)(v) && v.Version == 1 && v.Started.Equal(*started) })
 	last.must(t, document(2), "apply", "-f", "-", "--wait")
 
+	// Both come back at the same time. They are the majority of the old cluster.
+	nodes[0].start(t)
+	nodes[1].start(t)
 	for _, l := range nodes[:2] {
-		l.start(t)
-		l.await(t, "a word to the lost node", func(v statusView) bool { return strings.Contains(strings.Join(v.Warnings, " "), "was removed") })
+		said := lost(l.await(t, "a word to the lost node", func(v statusView) bool { return lost(v) != "" }))
+		if !strings.Contains(said, "gone on without this node") || strings.Contains(said, "lacks") {
+			t.Errorf("it says %s", said)
+		}
 		l.must(t, "", withToken(t, told, "\npharos ", "\n", last)...)
 	}
 	last.await(t, "a cluster of three", func(v statusView) bool { return voters(3)(v) && v.Version == 2 })
+}
+
+// Two of three nodes are lost, and the third one goes on alone. Then it replaces all by which the lost ones know the
+// cluster, since they may have been stolen. So they cannot verify it any more when they return, nor it them.
+func TestLostNodesReturnAfterRotations(t *testing.T) {
+	nodes := runs(t, 3)
+	last := nodes[2]
+	nodes[0].stop()
+	nodes[1].stop()
+	last.await(t, "no leader", func(v statusView) bool { return v.Node != "" && v.Leader == "" })
+	told := last.must(t, "", "recover", "--alone", "--yes")
+	last.await(t, "a cluster of one", voters(1))
+	for _, kind := range []string{"gossip-key", "ca", "secrets"} {
+		last.must(t, "", kind, "rotate")
+	}
+	nodes[0].start(t)
+	nodes[1].start(t)
+	for _, l := range nodes[:2] {
+		v := l.await(t, "a word to the lost node, or a leader of the old cluster", func(v statusView) bool { return lost(v) != "" || v.Leader != "" })
+		if said := lost(v); !strings.Contains(said, "gone on without this node") || !strings.Contains(said, "replaced its authority") {
+			t.Fatalf("the lost nodes have elected %q, and it says %q", v.Leader, said)
+		}
+		if kept := obey(t, printed(t, lost(v), 3)[0]); !strings.Contains(kept, "192.0.2.1:1") {
+			t.Errorf("its configuration cannot be kept: %s", kept)
+		}
+		l.must(t, "", withToken(t, told, "\npharos ", "\n", last)...)
+	}
+	last.await(t, "a cluster of three", voters(3))
+}
+
+// Two lost nodes come back while the third one, which has begun the cluster anew, is off. So they elect a leader
+// and take a change. When they hear of the third one, they leave it the cluster, and name what only they have.
+func TestTheOldMajorityGivesWay(t *testing.T) {
+	nodes := runs(t, 3)
+	last := nodes[2]
+	nodes[0].stop()
+	nodes[1].stop()
+	last.await(t, "no leader", func(v statusView) bool { return v.Node != "" && v.Leader == "" })
+	last.must(t, "", "recover", "--alone", "--yes")
+	last.await(t, "a cluster of one", voters(1))
+	last.must(t, document(2), "apply", "-f", "-", "--wait")
+	last.stop()
+
+	nodes[0].start(t)
+	nodes[1].start(t)
+	nodes[0].await(t, "a leader of the old cluster", func(v statusView) bool { return v.Leader != "" })
+	nodes[0].must(t, document(7), "apply", "-f", "-", "--wait", "-m", "made apart")
+	last.start(t)
+	var kept string
+	for _, l := range nodes[:2] {
+		said := lost(l.await(t, "the end of the old cluster", func(v statusView) bool { return lost(v) != "" }))
+		if !strings.Contains(said, "made apart") {
+			t.Errorf("the change that the cluster lacks is not named: %s", said)
+		}
+		if kept = obey(t, printed(t, said, 3)[0]); !strings.Contains(kept, "192.0.2.1:7") {
+			t.Errorf("the change cannot be kept: %s", kept)
+		}
+		l.must(t, "", withToken(t, said, "here \"pharos ", "\"", last)...)
+	}
+	last.await(t, "a cluster of three", func(v statusView) bool { return voters(3)(v) && v.Version == 2 })
+	nodes[0].await(t, "the cluster's version 2 in place of its own", func(statusView) bool {
+		stdout, _, _ := pharos(t, nodeFiles(), "", "get", "-o", "yaml", "--dir", nodes[0].dir)
+		return strings.Contains(stdout, "192.0.2.1:2")
+	})
+	if _, stderr, code := pharos(t, nodeFiles(), kept, "apply", "-f", "-", "--dir", nodes[0].dir); code == 0 || !strings.Contains(stderr, "made from version 1") || !strings.Contains(stderr, "by n3") {
+		t.Errorf("what the cluster has changed since would be undone: %s", stderr)
+	}
 }
 
 // withToken is a command that a text names, with a token from a node.
@@ -325,4 +417,25 @@ func TestANodeWhoseClusterKeysAreLostJoinsAnew(t *testing.T) {
 	l.must(t, "", strings.Fields(command)...)
 	l.start(t)
 	l.await(t, "three voters", voters(3))
+}
+
+// The same happens to a node without others. It can only begin a new cluster.
+func TestTheOnlyNodeBeginsAgainWithoutItsKeys(t *testing.T) {
+	l := runs(t, 1)[0]
+	l.stop()
+	for _, name := range []string{"cluster.key", "spare"} {
+		if err := os.RemoveAll(filepath.Join(l.dir, "security", name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	_, err := node.New(node.Options{Dir: l.dir})
+	if err == nil {
+		t.Fatal("a node started without the cluster's key")
+	}
+	if err := os.RemoveAll(l.dir); err != nil {
+		t.Fatal(err)
+	}
+	l.must(t, "", append(printed(t, err.Error(), 3)[2], "--name", "n1", "--address", l.address)...)
+	l.start(t)
+	l.await(t, "a cluster of one", voters(1))
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -102,8 +101,8 @@ func TestBackupsAroundARotation(t *testing.T) {
 	}
 	n1.must(t, "", "backup", files[1], "--passphrase-file", passphrase)
 	n1.stop()
-	for i, file := range files {
-		again := &live{dir: filepath.Join(t.TempDir(), "data"), address: strings.Replace(n1.address, ".100", fmt.Sprintf(".%d", 120+i), 1)}
+	for _, file := range files {
+		again := &live{dir: filepath.Join(t.TempDir(), "data"), address: newAddress()}
 		again.must(t, "", "restore", file, "--passphrase-file", passphrase, "--name", "new", "--address", again.address)
 		again.start(t)
 		again.await(t, "the restored node to lead", voters(1))

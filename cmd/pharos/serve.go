@@ -102,6 +102,7 @@ stands for the node, also in a container.`,
 func (s *serving) awaitNode(ctx context.Context, dir string, signals <-chan os.Signal) (made bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	defer holdPlace(dir)()
 	ended := make(chan error, 1)
 	waited := false
 	tell := func(missing string) {

@@ -4,40 +4,27 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/pharos-lb/pharos/cluster/api"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 )
 
-// modification holds the flags of commands that change a part of the configuration.
-type modification struct {
-	wait, dryRun bool
-	comment      string
-}
-
-func (m *modification) add(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&m.wait, "wait", false, "return when every live node runs the new version, or after --timeout")
-	cmd.Flags().BoolVar(&m.dryRun, "dry-run", false, "validate and show the changes only")
-	addComment(cmd, &m.comment)
-}
-
 func newSetCommand(o *options) *cobra.Command {
-	var flags modification
+	var flags changing
 	cmd := &cobra.Command{
 		Use:   "set PATH VALUE",
 		Short: "Change one value of the configuration",
 		Long: `Change one value of the configuration, and leave everything else as it is. The path has the
 keys and the names that lead to the value. An element that a list does not have yet is added.
 
-A value is written as in a document: text needs no quotes, and a list has commas.`,
+A value is written as in a document: text needs no quotes, and a list has commas.
+
+--canary and --confirm try the change first, as they do for "pharos apply".`,
 		Example: `  pharos set pools.app.balance least_conn
   pharos set pools.app.servers.app1.weight 5 --wait
   pharos set vips.web.addresses 192.0.2.1,192.0.2.2
@@ -53,11 +40,12 @@ A value is written as in a document: text needs no quotes, and a list has commas
 }
 
 func newUnsetCommand(o *options) *cobra.Command {
-	var flags modification
+	var flags changing
 	cmd := &cobra.Command{
-		Use:               "unset PATH",
-		Short:             "Take a value or an object out of the configuration",
-		Long:              `Take a value out of the configuration, so that its default holds, or remove an object. See "pharos set".`,
+		Use:   "unset PATH",
+		Short: "Take a value or an object out of the configuration",
+		Long: `Take a value out of the configuration, so that its default holds, or remove an
+object. See "pharos set".`,
 		Example:           "  pharos unset pools.app.max_requests\n  pharos unset listeners.http.routes.old",
 		Args:              arguments(1, 1, "a PATH"),
 		ValidArgsFunction: o.completePath,
@@ -70,7 +58,7 @@ func newUnsetCommand(o *options) *cobra.Command {
 }
 
 func newServerAddCommand(o *options) *cobra.Command {
-	var flags modification
+	var flags changing
 	var backup bool
 	weight := 1
 	cmd := &cobra.Command{
@@ -116,7 +104,7 @@ func withServer(c api.Configuration, pool string, added api.PoolServer) ([]byte,
 }
 
 func newServerRemoveCommand(o *options) *cobra.Command {
-	var flags modification
+	var flags changing
 	cmd := &cobra.Command{
 		Use:   "remove POOL/SERVER",
 		Short: "Remove a server from a pool",
@@ -141,8 +129,11 @@ const mostTries = 10
 
 // modify applies the document that change makes of the present configuration. If somebody else
 // changes the configuration meanwhile, it begins anew, so that both changes hold.
-func (o *options) modify(cmd *cobra.Command, flags modification, change func(api.Configuration) ([]byte, error)) error {
-	return o.ask(cmd, 0, func(ctx context.Context, client *api.Client) error {
+func (o *options) modify(cmd *cobra.Command, flags changing, change func(api.Configuration) ([]byte, error)) error {
+	if err := flags.check(cmd); err != nil {
+		return err
+	}
+	return o.ask(cmd, flags.allowance(), func(ctx context.Context, client *api.Client) error {
 		for try := 1; ; try++ {
 			before, err := client.Config(ctx)
 			if err != nil {
@@ -152,28 +143,12 @@ func (o *options) modify(cmd *cobra.Command, flags modification, change func(api
 			if err != nil {
 				return err
 			}
-			answer, err := client.Apply(ctx, &pharosv1.ApplyRequest{
-				Document: document, Base: &before.Version, AllowEmpty: true, DryRun: flags.dryRun, Wait: flags.wait, WaitTimeout: durationpb.New(waitWithin(o.timeout)), Comment: flags.comment,
-			})
-			if err != nil {
-				if try < mostTries && o.overtaken(ctx, client, err, before.Version) {
-					continue
-				}
+			err = flags.make(ctx, o, cmd, client, &pharosv1.ApplyRequest{Document: document, Base: &before.Version, AllowEmpty: true})
+			if err == nil || try == mostTries || !o.overtaken(ctx, client, err, before.Version) {
 				return withoutPositions(err)
 			}
-			view := applyViewOf(answer)
-			view.DryRun = flags.dryRun
-			if err := o.show(cmd, view, func(w io.Writer) { applyTable(w, view) }); err != nil {
-				return err
-			}
-			return view.unapplied()
 		}
 	})
-}
-
-// waitWithin returns how long the nodes may take, so that the answer comes before a timeout.
-func waitWithin(timeout time.Duration) time.Duration {
-	return min(max(timeout-answerMargin, timeout/2), 10*time.Minute)
 }
 
 // overtaken reports whether a change was refused because another one came first.

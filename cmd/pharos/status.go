@@ -58,6 +58,9 @@ func (v statusView) table(w io.Writer) {
 	row(w, "connections", fmt.Sprintf("%d, requests in flight %d", v.Connections, v.InFlight))
 	row(w, "servers", serverCounts(v.Pools))
 	row(w, "steering", v.Steering.sentence())
+	if v.Registry != nil {
+		row(w, "registry", v.Registry.sentence(v.Leader != ""))
+	}
 	if v.CertificateEnds != nil && v.AuthorityEnds != nil {
 		row(w, "certificate", fmt.Sprintf("until %s, the cluster's authority until %s", v.CertificateEnds.Format(time.DateOnly), v.AuthorityEnds.Format(time.DateOnly)))
 	}
@@ -85,6 +88,10 @@ func (v statusView) table(w io.Writer) {
 		}
 	}
 	fmt.Fprintln(w)
+	if len(v.Certificates) > 0 {
+		servedCertificateTable(w, v.Certificates)
+		fmt.Fprintln(w)
+	}
 	memberTable(w, v.Members)
 }
 

@@ -1,12 +1,15 @@
 package main
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 	"text/tabwriter"
 	"unicode/utf8"
+
+	"github.com/pharos-lb/pharos/cmd/pharos/top"
 )
 
 // wide is the heading of a column that only `-o wide` shows.
@@ -37,7 +40,8 @@ func layOut(out io.Writer, text string, all bool) error {
 		}
 		table = nil
 	}
-	for line := range strings.Lines(text) {
+	// Clients, servers and routers have a say in some texts.
+	for line := range strings.Lines(top.Printable(text, "\n\t"+wideMark)) {
 		line = strings.TrimSuffix(line, "\n")
 		if strings.Contains(line, "\t") {
 			table = append(table, strings.Split(line, "\t"))
@@ -51,12 +55,11 @@ func layOut(out io.Writer, text string, all bool) error {
 		return err
 	}
 	// Empty cells at the end of a line leave blanks there. Remove them.
+	whole := bufio.NewWriterSize(out, 64<<10) // there may be 10,000 lines
 	for line := range strings.Lines(aligned.String()) {
-		if _, err := fmt.Fprintln(out, strings.TrimRight(line, " \n")); err != nil {
-			return err
-		}
+		fmt.Fprintln(whole, strings.TrimRight(line, " \n"))
 	}
-	return nil
+	return whole.Flush()
 }
 
 // narrow returns a table without the columns for `-o wide`, and breaks its cells so that

@@ -3,9 +3,13 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/pharos-lb/pharos/cluster/api"
+	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 )
 
 func TestTablesFit(t *testing.T) {
@@ -51,6 +55,32 @@ func TestColumnsStayInLineBelowABrokenCell(t *testing.T) {
 	lines := strings.Split(out.String(), "\n")
 	if at := strings.Index(lines[0], "OPEN"); strings.Index(lines[1], "0") != at || strings.Index(lines[3], "12") != at {
 		t.Errorf("the columns are out of line:\n%s", out.String())
+	}
+}
+
+// A client chooses the names of its parameters, which "pharos waf report" shows.
+func TestTextsFromElsewhereChangeNoTerminal(t *testing.T) {
+	const evil = "\x1b]0;owned\x07\u009b31m\tx\ny\x01\xff"
+	var rows, out strings.Builder
+	row(&rows, "NAME", wide("ID"), "EXAMPLE")
+	row(&rows, "a", 1, evil)
+	rows.WriteString("n3: \x1b[2J\n")
+	if err := layOut(&out, rows.String(), false); err != nil {
+		t.Fatal(err)
+	}
+	if want := "NAME  EXAMPLE\na     ?]0;owned??31m?x y??\nn3: ?[2J\n"; out.String() != want {
+		t.Errorf("got %q, want %q", out.String(), want)
+	}
+	out.Reset()
+	refused := &api.Error{Message: "the authority says \x1b[2J"}
+	refused.Faults = slices.Grow(refused.Faults, 1)[:1]
+	refused.Faults[0].Message = "no \x07"
+	tell(&out, refused)
+	if err := new(options).showEvent(&out, &pharosv1.Event{Kind: "server", Reason: "it answers \x1b[2J"}); err != nil {
+		t.Fatal(err)
+	}
+	if text := out.String(); strings.ContainsAny(text, "\x1b\x07") || !strings.Contains(text, "the authority says ?[2J\n") {
+		t.Errorf("an error is printed as %q", text)
 	}
 }
 

@@ -41,9 +41,7 @@ With --role, create a token for the API instead. A program sends it in the heade
 "Authorization: Bearer TOKEN", and the commands of pharos take it from the file that
 --token-file names, or from PHAROS_TOKEN. It is shown once. Its role says what it allows:
 
-  view     see the configuration, nodes, servers, and why something is as it is
-  operate  the same, and drain nodes and servers, and bring them back
-  admin    everything: change the configuration and the members, and run drills`,
+` + roleHelp,
 		Example: "  pharos token create\n  pharos token create --role operate --for 90d --name deploy -m \"deployment of the shop\"",
 		Args:    arguments(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {

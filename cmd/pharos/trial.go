@@ -130,9 +130,10 @@ func newTrialCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "trial",
 		Short: "Show the configuration that is on trial, or what became of the last one",
-		Long: `Show the configuration that "pharos apply --canary" or "--confirm" has put on trial: what it
-changes, who has begun it and when it ends. Of a canary, it also shows how the requests fared on that
-node and on the others. After the end, it shows the outcome, until the configuration changes again.`,
+		Long: `Show the configuration that "pharos apply --canary" or "--confirm" has put on trial: what
+it changes, who has begun it and when it ends. Of a canary, it also shows how the requests
+fared on that node and on the others. After the end, it shows the outcome, until the
+configuration changes again.`,
 		Args: arguments(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return o.ask(cmd, 0, func(ctx context.Context, client *api.Client) error {
@@ -169,9 +170,9 @@ func newConfirmCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "confirm",
 		Short: "Keep the configuration that is on trial",
-		Long: `Keep the configuration that "pharos apply --confirm" has put on trial. Without this, the cluster
-goes back to the version before when the time is over. A canary is kept at once, on all nodes, and is
-judged no further.`,
+		Long: `Keep the configuration that "pharos apply --confirm" has put on trial. Without this, the
+cluster goes back to the version before when the time is over. A canary is kept at once, on
+all nodes, and is judged no further.`,
 		Args: arguments(0, 0, ""),
 		RunE: o.endTrial(true),
 	}

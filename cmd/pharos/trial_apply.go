@@ -23,7 +23,7 @@ const (
 	trialLate = 30 * time.Second
 )
 
-// trialFlags are the flags of apply that try a configuration first.
+// trialFlags are the flags that try a configuration first.
 type trialFlags struct {
 	canary, confirm time.Duration
 	node            string
@@ -50,38 +50,36 @@ func (f *trialFlags) asked(cmd *cobra.Command) (bool, error) {
 }
 
 // try begins a trial. It waits for the end of a canary, unless wait is false.
-func (f *trialFlags) try(o *options, cmd *cobra.Command, from *documentFlags, apply *pharosv1.ApplyRequest, wait bool) error {
+func (f *trialFlags) try(ctx context.Context, o *options, cmd *cobra.Command, client *api.Client, apply *pharosv1.ApplyRequest, wait bool) error {
 	request := &pharosv1.BeginTrialRequest{
-		File: apply.GetFile(), Document: apply.GetDocument(), DryRun: apply.GetDryRun(), WaitTimeout: apply.GetWaitTimeout(), Base: apply.Base,
+		File: apply.GetFile(), Document: apply.GetDocument(), DryRun: apply.GetDryRun(), WaitTimeout: apply.GetWaitTimeout(), Base: apply.Base, OfVersion: apply.OfVersion,
 		AllowEmpty: apply.GetAllowEmpty(), Comment: apply.GetComment(), Force: apply.GetForce(),
 		For: durationpb.New(f.canary + f.confirm), Canary: f.canary > 0, Node: f.node,
 	}
-	return o.ask(cmd, apply.GetWaitTimeout().AsDuration()+f.canary+trialLate, func(ctx context.Context, client *api.Client) error {
-		answer, err := client.BeginTrial(ctx, request)
-		if err != nil {
+	answer, err := client.BeginTrial(ctx, request)
+	if err != nil {
+		return err
+	}
+	view := applyViewOf(&pharosv1.ApplyResponse{Changes: answer.GetChanges(), Nodes: answer.GetNodes()})
+	view.DryRun, view.Trial = request.GetDryRun(), trialViewOf(answer.GetTrial())
+	warnCut(cmd, apply, view.Changes)
+	if !request.GetDryRun() && request.GetCanary() && wait {
+		if o.asTable() {
+			fmt.Fprintln(cmd.ErrOrStderr(), view.Trial.sentence()+".")
+		}
+		if view.Trial, err = f.await(ctx, cmd, client, view.Trial, o.asTable()); err != nil {
 			return err
 		}
-		view := applyViewOf(&pharosv1.ApplyResponse{Changes: answer.GetChanges(), Nodes: answer.GetNodes()})
-		view.DryRun, view.Trial = request.GetDryRun(), trialViewOf(answer.GetTrial())
-		from.warnCut(cmd, request.GetFile(), request.GetDocument(), view.Changes)
-		if !request.GetDryRun() && request.GetCanary() && wait {
-			if o.asTable() {
-				fmt.Fprintln(cmd.ErrOrStderr(), view.Trial.sentence()+".")
-			}
-			if view.Trial, err = f.await(ctx, cmd, client, view.Trial, o.asTable()); err != nil {
-				return err
-			}
-			view.Nodes = nil // the outcome says it
-		}
-		view.Version = view.Trial.present()
-		if err := o.show(cmd, view, func(w io.Writer) { triedTable(w, view) }); err != nil {
-			return err
-		}
-		if view.Trial.State == api.TrialTakenBack {
-			return fmt.Errorf("the change was taken back, and the nodes run version %d", view.Version)
-		}
-		return view.untried()
-	})
+		view.Nodes = nil // the outcome says it
+	}
+	view.Version = view.Trial.present()
+	if err := o.show(cmd, view, func(w io.Writer) { triedTable(w, view) }); err != nil {
+		return err
+	}
+	if view.Trial.State == api.TrialTakenBack {
+		return fmt.Errorf("the change was taken back, and the nodes run version %d", view.Version)
+	}
+	return view.untried()
 }
 
 // untried returns an error if a node cannot run the configuration on trial.

@@ -94,12 +94,15 @@ type statusView struct {
 	Steering        *steeringView  `json:"steering,omitempty"`
 	CertificateEnds *time.Time     `json:"certificate_ends,omitempty"`
 	AuthorityEnds   *time.Time     `json:"authority_ends,omitempty"`
+	Registry        *registryView  `json:"registry,omitempty"`
 	Warnings        []string       `json:"warnings,omitempty"`
 	VIPs            []vipView      `json:"vips"`
 	Sessions        []sessionView  `json:"sessions"`
 	Listeners       []listenerView `json:"listeners"`
 	Pools           []poolView     `json:"pools"`
 	Members         []memberView   `json:"members"`
+	// Certificates has those of the configuration.
+	Certificates []servedCertificateView `json:"certificates,omitempty"`
 }
 
 func statusViewOf(s *pharosv1.StatusResponse) statusView {
@@ -110,8 +113,10 @@ func statusViewOf(s *pharosv1.StatusResponse) statusView {
 		Trial: trialViewOf(s.GetTrial()), Draining: n.GetDraining(), Connections: n.GetConnections(), InFlight: n.GetInFlight(), Warnings: n.GetWarnings(),
 		VIPs: []vipView{}, Listeners: []listenerView{}, Pools: []poolView{}, Steering: steeringOf(n.GetSteering()),
 		CertificateEnds: stamp(n.GetCertificateEnds()), AuthorityEnds: stamp(n.GetAuthorityEnds()),
-		Sessions: sessionsOf(n.GetSessions()), Members: membersOf(s.GetMembers()),
+		Sessions: sessionsOf(n.GetSessions()), Members: membersOf(s.GetMembers()), Certificates: certificatesOf(n.GetCertificates()),
+		Registry: registryOf(s.GetRegistry()),
 	}
+	view.Warnings = append(view.Warnings, view.Registry.warnings()...)
 	for _, v := range n.GetVips() {
 		view.VIPs = append(view.VIPs, vipOf(v))
 	}

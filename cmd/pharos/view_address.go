@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -68,7 +67,7 @@ func (v *vipView) take(routes vipRoutes) {
 		one := addressView{Address: address}
 		var mine []*pharosv1.Announcement
 		for _, r := range routes[v.Name] {
-			if p, err := netip.ParsePrefix(r.GetPrefix()); err != nil || p.Addr().String() != address {
+			if host, _, _ := strings.Cut(r.GetPrefix(), "/"); host != address {
 				continue
 			}
 			mine = append(mine, r)
@@ -79,7 +78,6 @@ func (v *vipView) take(routes vipRoutes) {
 		if len(mine) == 0 {
 			continue // the address has no announcements: the reasons of the VIP explain that
 		}
-		there := make(map[[2]string]bool)
 		for _, r := range mine {
 			for _, reason := range reasonsOf(r.GetReasons()) {
 				if one.Announced && slices.Contains(byDesign, node.ReasonCode(reason.Code)) {
@@ -88,28 +86,29 @@ func (v *vipView) take(routes vipRoutes) {
 				if slices.Contains(ofNeighbor, node.ReasonCode(reason.Code)) {
 					reason.Message = "to " + r.GetNeighbor() + ": " + reason.Message
 				}
-				if key := [2]string{reason.Code, reason.Message}; !there[key] { // there may be hundreds
-					there[key] = true
-					one.Reasons = append(one.Reasons, reason)
-				}
+				one.Reasons = append(one.Reasons, reason)
 			}
 		}
+		one.Reasons = distinct(one.Reasons)
 		v.AddressStatus = append(v.AddressStatus, one)
 	}
 	if v.open && !v.Announcing {
 		for _, one := range v.AddressStatus {
-			for _, r := range one.Reasons {
-				v.Reasons = addReason(v.Reasons, r)
-			}
+			v.Reasons = append(v.Reasons, one.Reasons...)
 		}
+		v.Reasons = distinct(v.Reasons)
 	}
 }
 
-func addReason(to []reasonView, r reasonView) []reasonView {
-	if slices.ContainsFunc(to, func(o reasonView) bool { return o.Code == r.Code && o.Message == r.Message }) {
-		return to
-	}
-	return append(to, r)
+// distinct removes reasons that repeat an earlier one. There may be hundreds.
+func distinct(reasons []reasonView) []reasonView {
+	there := make(map[[2]string]bool, len(reasons))
+	return slices.DeleteFunc(reasons, func(r reasonView) bool {
+		key := [2]string{r.Code, r.Message}
+		repeats := there[key]
+		there[key] = true
+		return repeats
+	})
 }
 
 // told returns the addresses that a router has received.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cmd/pharos/top"
 )
 
 // watchView is a change, as "watch" shows it.
@@ -116,7 +117,7 @@ func (o *options) showEvent(w io.Writer, e *pharosv1.Event) error {
 	if o.output == formatJSON {
 		return json.NewEncoder(w).Encode(view)
 	}
-	_, err := fmt.Fprintln(w, clock(view.Time)+"  "+view.sentence())
+	_, err := fmt.Fprintln(w, top.Printable(clock(view.Time)+"  "+view.sentence(), "")) // servers have a say in reasons
 	return err
 }
 

@@ -233,6 +233,9 @@ func (o *Outcome) judge(c benchCase) {
 	if c.most > 0 && ours.CPU > c.most {
 		o.Faults = append(o.Faults, fmt.Sprintf("it used %v of CPU time for each of the %s, and the goal is at most %v", ours.CPU.Round(time.Millisecond), c.unit, c.most))
 	}
+	if c.within > 0 && ours.P50 > c.within {
+		o.Faults = append(o.Faults, fmt.Sprintf("the median of the %s is %v, and the goal is at most %v", c.unit, ours.P50.Round(time.Millisecond), c.within))
+	}
 	if c.peak > 0 && ours.Memory > c.peak {
 		o.Faults = append(o.Faults, fmt.Sprintf("it used up to %d MB of memory, and the goal is at most %d MB", ours.Memory/1e6, c.peak/1e6))
 	}

@@ -26,6 +26,7 @@ type benchCase struct {
 	pools     int           // of the configuration; 0: another case
 	operation string        // one of operations
 	most      time.Duration // the most CPU time for each unit; 0: no limit
+	within    time.Duration // the longest time that half of the units may take; 0: no limit
 	peak      int64         // the most memory that the node may use at any time, in bytes; 0: no limit
 }
 

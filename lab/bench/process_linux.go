@@ -145,7 +145,7 @@ func (p *Process) Said() string {
 func (p *Process) cpu() (time.Duration, error) {
 	var sum time.Duration
 	for _, pid := range p.pids() {
-		t, err := cpuOf(pid)
+		t, err := CPUOf(pid)
 		if err != nil {
 			continue // the process has just ended
 		}
@@ -173,9 +173,9 @@ func (p *Process) pids() []int {
 	return pids
 }
 
-// cpuOf returns the CPU time of a process in nanoseconds, for all of its threads, including
+// CPUOf returns the CPU time of a process in nanoseconds, for all of its threads, including
 // those that have ended.
-func cpuOf(pid int) (time.Duration, error) {
+func CPUOf(pid int) (time.Duration, error) {
 	var ts unix.Timespec
 	// This is the id of another process's clock (clock_getcpuclockid(3)): ~pid<<3 |
 	// CPUCLOCK_SCHED.

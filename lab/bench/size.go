@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,7 +24,7 @@ import (
 const sizedRounds = 3
 
 // sizedCases returns the cases for a hundredth, a tenth and the whole of the largest configuration.
-// The goals are for the whole.
+// The goals are for the whole, but that of the dashboard is for a tenth.
 func sizedCases() []benchCase {
 	var all []benchCase
 	for _, c := range []benchCase{
@@ -33,13 +34,15 @@ func sizedCases() []benchCase {
 		{operation: "get", unit: "commands", most: 300 * time.Millisecond},
 		{operation: "start", unit: "starts", most: time.Second},
 		{operation: "rest", unit: "seconds", most: 250 * time.Millisecond},
+		{operation: "scrape", unit: "scrapes", most: 300 * time.Millisecond},
+		{operation: "dashboard", unit: "overviews", within: 100 * time.Millisecond},
 	} {
 		for _, part := range []int{100, 10, 1} {
 			sized := c
 			sized.pools, sized.only = large.Pools/part, []string{"pharos"}
 			sized.name = fmt.Sprintf("%s-%d-servers", c.operation, sized.pools*large.Servers)
-			if part > 1 {
-				sized.most, sized.peak = 0, 0
+			if dashboard := c.operation == "dashboard"; dashboard && part != 10 || !dashboard && part != 1 {
+				sized.most, sized.peak, sized.within = 0, 0, 0
 			}
 			all = append(all, sized)
 		}
@@ -65,15 +68,19 @@ type sized struct {
 	document []byte
 	weight   int           // of the server that has changed last
 	commands time.Duration // CPU time of the commands
+	client   http.Client
+	token    string // for the API; empty: there is none
 }
 
 var operations = map[string]operation{
-	"apply":  {run: (*sized).applyWhole, times: 1},
-	"change": {prepare: (*sized).applyWhole, run: (*sized).changeServer, times: 20},
-	"status": {prepare: (*sized).applyWhole, run: func(s *sized) error { return s.command("status") }, times: 5},
-	"get":    {prepare: (*sized).applyWhole, run: func(s *sized) error { return s.command("get", "-o", "yaml") }, times: 5},
-	"start":  {prepare: (*sized).applyWhole, run: nil, times: 1},
-	"rest":   {prepare: (*sized).applyWhole, run: (*sized).rest, times: 1},
+	"apply":     {run: (*sized).applyWhole, times: 1},
+	"change":    {prepare: (*sized).applyWhole, run: (*sized).changeServer, times: 20},
+	"status":    {prepare: (*sized).applyWhole, run: func(s *sized) error { return s.command("status") }, times: 5},
+	"get":       {prepare: (*sized).applyWhole, run: func(s *sized) error { return s.command("get", "-o", "yaml") }, times: 5},
+	"start":     {prepare: (*sized).applyWhole, run: nil, times: 1},
+	"rest":      {prepare: (*sized).applyWhole, run: (*sized).rest, times: 1},
+	"scrape":    {prepare: (*sized).applyWhole, run: (*sized).scrape, times: 10},
+	"dashboard": {prepare: (*sized).logIn, run: (*sized).showOverview, times: 20},
 }
 
 // restFor is how long a node at rest is watched: all servers are checked several times.
@@ -119,15 +126,21 @@ func (s *sized) apply(document []byte) error {
 
 // command runs a command of Pharos, and adds its CPU time.
 func (s *sized) command(args ...string) error {
+	_, err := s.output(args...)
+	return err
+}
+
+// output does the same as command, and returns what it has printed.
+func (s *sized) output(args ...string) (string, error) {
 	cmd := exec.CommandContext(s.ctx, s.binary, append(args, "--dir", s.dir)...)
-	var said strings.Builder
-	cmd.Stderr = &said
+	var out, said strings.Builder
+	cmd.Stdout, cmd.Stderr = &out, &said
 	if err := cmd.Run(); err != nil {
 		text := said.String() // may have a line for each object
-		return fmt.Errorf("pharos %s: %w: %s", args[0], err, text[:min(len(text), 600)])
+		return "", fmt.Errorf("pharos %s: %w: %s", args[0], err, text[:min(len(text), 600)])
 	}
 	s.commands += cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
-	return nil
+	return out.String(), nil
 }
 
 // serveChecks answers the health checks of all servers. They are addresses of the loopback
@@ -173,6 +186,7 @@ func (b *box) sizedTurn(ctx context.Context, c benchCase, p proxy) (Sample, erro
 	}
 	defer func() { running.End() }()
 	s := &sized{ctx: ctx, binary: p.binary, dir: dir, pools: c.pools, document: large.Document(c.pools)}
+	defer s.client.CloseIdleConnections()
 	o := operations[c.operation]
 	if o.prepare != nil {
 		if err := o.prepare(s); err != nil {

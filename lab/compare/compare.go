@@ -27,6 +27,9 @@ type Options struct {
 	// Explain says what the new load balancer did with a request. It may take out header fields that
 	// only serve this. Nil: nobody knows.
 	Explain func(*Door, *Answer) Place
+	// Sending is called each time before the old load balancer gets a request, by several workers at
+	// once. It may be nil.
+	Sending func(Request)
 }
 
 // Place is what a load balancer chose for a request. Parts that are not known are empty.
@@ -219,6 +222,9 @@ func (p *pair) compare(ctx context.Context, r Request) (Outcome, error) {
 	var was, is samples
 	try := func(last bool) (done bool, err error) {
 		p.wait(ctx)
+		if p.Sending != nil {
+			p.Sending(r)
+		}
 		if out.Old, out.Err = p.ask(ctx, &p.old, r, p.toOld); out.Err != nil {
 			return true, nil
 		}

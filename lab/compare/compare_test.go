@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -13,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/pharos-lb/pharos/lab/freeport"
 )
 
 // pool returns a handler behind which several servers answer in turn, each with its name.
@@ -163,16 +164,11 @@ func TestNobodyElseIsAsked(t *testing.T) {
 func TestTheOldLoadBalancerGoes(t *testing.T) {
 	t.Parallel()
 	d := door(t, pool("a"), pool("a"), false)
-	gone, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = gone.Close()
 	away := *d
-	away.Old = gone.Addr().String()
+	away.Old = freeport.Local(t).String() // the kernel gives this port to no server of another test
 	requests := slices.Concat(slices.Repeat([]Request{get(d, "/")}, 3), slices.Repeat([]Request{get(&away, "/")}, 100))
 	agreed, unreached := 0, 0
-	err = Run(t.Context(), Options{Workers: 1, GiveUp: 5}, slices.Values(requests), func(out Outcome) {
+	err := Run(t.Context(), Options{Workers: 1, GiveUp: 5}, slices.Values(requests), func(out Outcome) {
 		if out.Err == nil && len(out.Differences) == 0 {
 			agreed++
 		} else {

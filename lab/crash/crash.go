@@ -32,18 +32,30 @@ const (
 //
 // After each kill, check looks at the folder, with the names of all that was acknowledged there.
 // The test is started again in each process, so it must do nothing before it calls Points.
-func Points(t *testing.T, points int, work func(dir string, run int, done func(name string)) error, check func(t *testing.T, dir string, done []string)) {
+func Points(t *testing.T, points int, work Work, check Check) {
 	t.Helper()
 	if dir := os.Getenv(env); dir != "" {
 		writeIn(dir, work)
 	}
+	interrupt(t, points, t.TempDir(), func(writers *os.Process) { _ = writers.Kill() }, func() {}, check)
+}
+
+// Work is what is interrupted, and Check looks at what is left: see Points.
+type (
+	Work  func(dir string, run int, done func(name string)) error
+	Check func(t *testing.T, dir string, done []string)
+)
+
+// interrupt has processes write below root. At some moment it calls end, which must end the process, and then
+// restore, after which the checks can read the files.
+func interrupt(t *testing.T, points int, root string, end func(*os.Process), restore func(), check Check) {
+	t.Helper()
 	exe, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
 	seed := uint64(len(t.Name())) // the same delays each time; where they meet the writers still differs
 	random := rand.New(rand.NewPCG(seed, seed))
-	root := t.TempDir()
 	acknowledged := make([][]string, lanes)
 	for run := 0; run*lanes < points && !t.Failed(); run++ {
 		cmd := exec.Command(exe, "-test.run=^"+t.Name()+"$")
@@ -68,12 +80,13 @@ func Points(t *testing.T, points int, work func(dir string, run int, done func(n
 			begun[i] = true
 			if len(begun) == lanes && working { // all of them write
 				working = false
-				time.AfterFunc(time.Duration(random.Int64N(int64(latest))), func() { _ = cmd.Process.Kill() })
+				time.AfterFunc(time.Duration(random.Int64N(int64(latest))), func() { end(cmd.Process) })
 			}
 		}
 		if err := cmd.Wait(); working {
 			t.Fatalf("run %d: the process ended by itself: %v\n%s", run, err, complaints.String())
 		}
+		restore()
 		for i := range lanes {
 			check(t, laneDir(root, i), acknowledged[i])
 		}
@@ -83,7 +96,7 @@ func Points(t *testing.T, points int, work func(dir string, run int, done func(n
 func laneDir(root string, i int) string { return filepath.Join(root, strconv.Itoa(i)) }
 
 // writeIn is the life of a process that is to be killed.
-func writeIn(where string, work func(string, int, func(string)) error) {
+func writeIn(where string, work Work) {
 	root, number, _ := strings.Cut(where, ",")
 	run, err := strconv.Atoi(number)
 	failed := make(chan error, lanes+1)

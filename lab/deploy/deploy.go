@@ -162,13 +162,29 @@ func (d *deployment) token(ctx context.Context) (JoinCommand, error) {
 	return command, nil
 }
 
+// exitUncertain is the exit code of a command whose change may have been made, or not.
+const exitUncertain = 4
+
+// joinWith lets a node join. If the leader changes meanwhile, nobody knows whether the node is a member. Then joinWith
+// does what the error tells an operator, twice at most: it removes the node, and lets it join with a new token.
 func (d *deployment) joinWith(ctx context.Context, n netns.Node, command JoinCommand) error {
 	identity, err := d.identity(n)
 	if err != nil {
 		return err
 	}
-	_, err = d.pharos(ctx, n, append([]string{"join", command.Address, "--token", command.Token}, identity...)...)
-	return err
+	for again := 2; ; again-- {
+		_, err = d.pharos(ctx, n, append([]string{"join", command.Address, "--token", command.Token}, identity...)...)
+		if exit := new(exec.ExitError); again == 0 || !errors.As(err, &exit) || exit.ExitCode() != exitUncertain {
+			return err
+		}
+		// The token comes first. After that change, the first node knows what became of those before.
+		if command, err = d.token(ctx); err != nil {
+			return err
+		}
+		if err := d.remove(ctx, n); err != nil {
+			return err
+		}
+	}
 }
 
 func (d *deployment) apply(ctx context.Context) error {

@@ -86,16 +86,24 @@ func Preview(ctx context.Context, site Site, s Scenario, o Options) (Plan, []Gua
 		return Plan{}, nil, err
 	}
 	r.plan.Stage = stage.Words
-	g, ok := site.(Guarded)
-	if !ok {
-		return r.plan, nil, nil
+	guards, err := r.condition(ctx)
+	if g, ok := site.(Guarded); ok && err == nil {
+		var more []Guard
+		more, err = g.Ask(ctx, r.scenario, r.plan)
+		guards = append(guards, more...)
 	}
-	guards, err := g.Ask(ctx, r.scenario, r.plan)
 	return r.plan, guards, err
 }
 
 // begin registers the drill with the site's guards, if the site has any.
 func (r *run) begin(ctx context.Context) (context.Context, func(context.Context) error, error) {
+	guards, err := r.condition(ctx)
+	if err == nil {
+		err = refusalOf(guards)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
 	if g, ok := r.site.(Guarded); ok {
 		return g.Begin(ctx, r.scenario, r.plan)
 	}

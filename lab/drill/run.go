@@ -11,6 +11,7 @@ import (
 
 	"github.com/pharos-lb/pharos/lab/drill/oracle"
 	"github.com/pharos-lb/pharos/lab/fault"
+	"github.com/pharos-lb/pharos/lab/traffic/follow"
 	"github.com/pharos-lb/pharos/lab/traffic/record"
 )
 
@@ -38,6 +39,7 @@ type Options struct {
 	// DetectedGap means that the default limit of the gap depends on the router's detection
 	// time, for drills that set BeyondDetection.
 	DetectedGap bool
+	Care        Care
 }
 
 // DefaultOptions returns the default options of the CLI.
@@ -181,7 +183,10 @@ type run struct {
 
 	router  *watcher
 	others  []*watcher // for the other routers
+	probes  *follow.Prober
 	history oracle.History
+
+	staysOut bool // see waitsForRevert
 }
 
 // observe records the traffic and the router's routes during the fault and its end.
@@ -214,13 +219,14 @@ func (r *run) observe(ctx context.Context, injector fault.Injector) (oracle.Hist
 	if err := within(ctx, firstAnswer, probes.AwaitFirst); err != nil {
 		return oracle.History{}, fmt.Errorf("ask %s from where clients are: %w", r.site.Target(), err)
 	}
+	r.probes = probes
 	r.say("traffic runs: a new connection every %v", r.options.Interval)
 	r.history.Victim, r.history.Nodes = r.node, r.site.NodeNames()
 	if _, r.history.Segment = r.site.(Segment); r.history.Segment && r.scenario.Stays {
 		r.say("%s has the VIP, and is to keep it", r.node)
 	}
 	if r.scenario.Rolls {
-		err = r.roll(ctx)
+		err = r.rollAttended(ctx)
 	} else {
 		err = r.breakAndMend(ctx, injector)
 	}
@@ -239,6 +245,7 @@ func (r *run) observe(ctx context.Context, injector fault.Injector) (oracle.Hist
 	changes, doubts := r.router.finish(ctx)
 	r.history.Router, r.history.Doubts = changes, append(r.history.Doubts, doubts...)
 	r.finishOthers(ctx)
+	r.checkLost(written.Probes)
 	// If the clock was set during the run, the wall time and the monotonic time differ.
 	if step := time.Now().Round(0).Sub(clock.Round(0)) - time.Since(clock); step > maxClockStep || step < -maxClockStep {
 		r.history.Doubts = append(r.history.Doubts, oracle.ClockStep(step))
@@ -274,24 +281,26 @@ func (r *run) breakAndMend(ctx context.Context, injector fault.Injector) error {
 	return fault.With(ctx, injector, func(ctx context.Context, injected fault.Moment, revert fault.Revert) error {
 		leaves, returns := r.scenario.effects()
 		r.step(oracle.Step{Name: r.scenario.Inject, Effect: leaves, Abrupt: r.scenario.Abrupt}, injected)
-		if err := r.whileBroken(ctx, injector, injected); err != nil {
+		early, err := r.whileAttended(ctx, func(ctx context.Context) error { return r.whileBroken(ctx, injector, injected) })
+		if err != nil {
 			return err
 		}
-		if r.scenario.Passing {
+		if r.scenario.Passing && !r.staysOut {
 			returns = oracle.Stays
+		}
+		effect := returns
+		if early || r.options.Lenient && returns == oracle.Returns {
+			effect = oracle.NoEffect
 		}
 		mended, err := revert(ctx)
 		if err != nil {
 			return err
 		}
 		if r.scenario.Revert != "" {
-			r.step(oracle.Step{Name: r.scenario.Revert, Effect: returns}, mended)
+			r.step(oracle.Step{Name: r.scenario.Revert, Effect: effect}, mended)
 		}
 		switch returns {
 		case oracle.Returns:
-			if r.options.Lenient {
-				r.history.Steps[len(r.history.Steps)-1].Effect = oracle.NoEffect
-			}
 			err = r.awaitReturn(ctx)
 		case oracle.Refill:
 			err = r.awaitAll(ctx, hops)
@@ -334,7 +343,7 @@ func (r *run) whileBroken(ctx context.Context, injector fault.Injector, injected
 	if err != nil {
 		return err
 	}
-	if r.scenario.Passing {
+	if r.scenario.Passing && !r.waitsForRevert(ctx) {
 		// The return is judged from the moment when the router dropped the node, since the
 		// node may be back already.
 		dropped := r.router.lastWithout(r.node)
@@ -359,6 +368,23 @@ func (r *run) whileBroken(ctx context.Context, injector fault.Injector, injected
 		r.history.Doubts = append(r.history.Doubts, oracle.NotMet(r.scenario.Inject))
 	}
 	return ctx.Err()
+}
+
+// selfReturn is how long a node is given to come back while its fault lasts. It dials again within a second.
+const selfReturn = 10 * time.Second
+
+// waitsForRevert reports whether a node that could come back by itself stays out, as long as the fault lasts. A router
+// that waits for BFD keeps it out. Then its return is judged from the revert on.
+func (r *run) waitsForRevert(ctx context.Context) bool {
+	if r.scenario.Revert == "" {
+		return false
+	}
+	var late *lateError
+	err := within(ctx, selfReturn, func(ctx context.Context) error { return r.router.await(ctx, r.node, true) })
+	if r.staysOut = errors.As(err, &late); r.staysOut {
+		r.say("%s stays out while the fault lasts", r.node)
+	}
+	return r.staysOut
 }
 
 func (r *run) awaitLeave(ctx context.Context) error {

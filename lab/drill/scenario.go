@@ -78,6 +78,7 @@ func Scenarios() []Scenario {
 		rollingRestart(), rollingUpgrade(), cpuStarve(), memoryPressure(), oomKill(), descriptorsExhausted(), clockJump(),
 		packetLoss(), latency(), routerRestart(), arpConflict(), gossipCut(), leave(),
 		burst(), slowLoris(), connectionFlood(), largeBodies(),
+		slowBodies(), slowReaders(), synFlood(), http2Resets(), greedyClient(),
 		backendKill(), backendFlap(), backendSlow(), backendErrors(), cascade(), allDown(),
 	}
 }

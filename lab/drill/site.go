@@ -54,6 +54,12 @@ const (
 	Loris  Kind = "loris"  // clients never finish their requests
 	Flood  Kind = "flood"  // clients connect, and send nothing
 	Bodies Kind = "bodies" // clients send and fetch large bodies
+
+	Uploads Kind = "uploads" // clients send bodies byte by byte
+	Readers Kind = "readers" // clients take bodies byte by byte
+	Resets  Kind = "resets"  // clients take back each request by HTTP/2 at once
+	Greedy  Kind = "greedy"  // one client asks without a pause, by many connections
+	Syns    Kind = "syns"    // connections are begun that nobody ends
 )
 
 // RouterStop stops the router's routing daemons, and is reverted by starting them. It

@@ -62,6 +62,9 @@ func (s *Cluster) Faults(p Plan) (fault.Injector, error) {
 // refuse returns an error if a fault is not possible on a real cluster.
 func (s *Cluster) refuse(part Part) error {
 	if _, ok := crowds[part.Kind]; ok {
+		if inLabs(part.Kind) && s.crew == nil {
+			return fmt.Errorf("%w: %s: it takes place in a lab only: run it with --lab", ErrNoFault, part.Kind)
+		}
 		return nil
 	}
 	server := slices.Contains(s.servers, part.Node)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/pharos-lb/pharos/lab/drill/oracle"
 	"github.com/pharos-lb/pharos/lab/fault"
 )
 
@@ -29,15 +30,56 @@ func burst() Scenario {
 		`Has 200 clients connect at the same moment, ask for a page and be answered, again and again, twice a second.`, Burst)
 }
 
+// flood returns a drill with traffic that is meant to take the place of others.
+func flood(name, summary, story string, kind Kind) Scenario {
+	s := crowd(name, summary, story, kind)
+	s.Story += ` Of the others, 95 % are answered within twice the usual time; less than
+100 ms is never too late, since the machine of a lab has to be client and server at once.`
+	s.Demands = func(Plan) []oracle.Demand {
+		return []oracle.Demand{oracle.AsUsual{Percent: 95, Times: 2}}
+	}
+	s.Limits.MaxSlow = limit(100 * time.Millisecond)
+	return s
+}
+
 func slowLoris() Scenario {
-	return crowd("slow-loris", "1000 clients that send their requests byte by byte, and never end them",
+	return flood("slow-loris", "1000 clients that send their requests byte by byte, and never end them",
 		`Opens 1000 connections that begin a request and go on with it by a byte twice a second, so that it never ends: each
 takes a place for as long as it is let.`, Loris)
 }
 
+func slowBodies() Scenario {
+	return flood("slow-bodies", "1000 clients that send a body byte by byte",
+		`Has 1000 clients begin to send a body of 64 MiB, and go on with a byte twice a second.`, Uploads)
+}
+
+func slowReaders() Scenario {
+	return flood("slow-readers", "50 clients that ask for large responses, and do not take them",
+		`Has 50 clients ask for 64 MiB each, and take a byte of it twice a second. With more of them, the one kernel that all
+machines of a lab share runs short of memory for TCP, and ends everybody's connections late.`, Readers)
+}
+
 func connectionFlood() Scenario {
-	return crowd("connection-flood", "3000 connections opened at once, and left silent",
+	return flood("connection-flood", "3000 connections opened at once, and left silent",
 		`Opens 3000 connections as fast as they are taken, and says nothing on them; one that is closed is opened again.`, Flood)
+}
+
+func synFlood() Scenario {
+	return flood("syn-flood", "10,000 connections a second that are begun, and never come about",
+		`Begins 10,000 connections a second in the name of addresses that nobody has, so that the nodes wait for the end
+of each handshake. It takes place in a lab only.`, Syns)
+}
+
+func http2Resets() Scenario {
+	return flood("http2-resets", "clients that ask by HTTP/2, and take each request back at once",
+		`Has 5 clients ask by HTTP/2 without a pause, and reset each stream at once: the work for a request is done, and counts
+against no limit of streams. A client that is sent away comes back within half a second.
+It takes place in a lab only.`, Resets)
+}
+
+func greedyClient() Scenario {
+	return flood("greedy-client", "one client that asks without a pause, by 100 connections",
+		`Has one client send a request as soon as it has the answer to the one before, by 100 connections at once.`, Greedy)
 }
 
 func largeBodies() Scenario {
@@ -46,7 +88,12 @@ func largeBodies() Scenario {
 }
 
 // crowds has the number of clients for each kind.
-var crowds = map[Kind]int{Burst: 200, Loris: 1000, Flood: 3000, Bodies: 4}
+var crowds = map[Kind]int{
+	Burst: 200, Loris: 1000, Flood: 3000, Bodies: 4, Uploads: 1000, Readers: 50, Resets: 5, Greedy: 100, Syns: 1,
+}
+
+// inLabs reports whether a kind of traffic is for labs only: a network outside of them would take it for an attack.
+func inLabs(kind Kind) bool { return kind == Syns || kind == Resets }
 
 // crowdOf returns an injector that starts the additional clients. command returns a command
 // that runs pharos with these arguments on the client's machine.

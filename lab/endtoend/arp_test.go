@@ -18,7 +18,7 @@ func TestARP(t *testing.T) {
 	t.Parallel()
 	s := bringUp(t, "arp", "--topology", "l2")
 	drill := func(args ...string) result {
-		return s.run(append([]string{s.binary, "drill"}, append(args, "--lab", s.name)...)...)
+		return s.conclusive(t, append([]string{s.binary, "drill"}, append(args, "--lab", s.name)...)...)
 	}
 	t.Run("a drill that is killed leaves nothing changed", func(t *testing.T) { killedOnSegment(t, s) })
 	t.Run("campaign", func(t *testing.T) {

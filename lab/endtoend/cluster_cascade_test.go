@@ -53,11 +53,11 @@ func TestDrillWithServersOfItsOwn(t *testing.T) {
 	before, staged := a.config(), ""
 	// Fewer connections, whose requests take longer, are the same to the servers, and less to
 	// a busy machine.
-	cascade := a.drill("cascade", append(a.watched(), "--interval", "5ms", "--hold", "5s", "--after", "2s", "--max-gap", "-1s")...)
+	cascade := a.drill("cascade", append(a.watched(), "--interval", "5ms", "--hold", "8s", "--after", "2s", "--max-gap", "-1s")...)
 
 	t.Run("a dry run says what it would do", func(t *testing.T) {
 		s.t = t
-		out := s.must("client", append(cascade, "--dry-run")...)
+		out := a.passes(append(cascade, "--dry-run"))
 		if !strings.Contains(out, "run servers d1 to d5 on this machine, at 10.0.31.2:8090 to 8094") || !strings.Contains(out, "198.51.100.1:8070") {
 			t.Error(out)
 		}
@@ -68,17 +68,26 @@ func TestDrillWithServersOfItsOwn(t *testing.T) {
 	t.Run("it passes, and another change survives it", func(t *testing.T) {
 		s.t = t
 		heavier := func(config string) string { return strings.Replace(config, "weight: 1", "weight: 7", 1) }
-		d := a.begin(t, cascade, "the drill's listener", a.isServed)
-		staged = a.config()
-		s.must("n2", "pharos", "apply", "-f", s.write("heavier.yaml", heavier(staged)))
-		s.refused("client", cascade, "a listener drill already", "pharos drill abort")
-		if err := <-d.ended; err != nil || !strings.Contains(d.said.String(), "new connections go to d3, d4 again: yes") {
-			t.Errorf("%v\n%s", err, d.said)
+		for again := 2; ; again-- {
+			d := a.begin(t, cascade, "the drill's listener", a.isServed)
+			staged = a.config()
+			s.must("n2", "pharos", "apply", "-f", s.write("heavier.yaml", heavier(staged)))
+			s.refused("client", cascade, "a listener drill already", "pharos drill abort")
+			ended := <-d.ended
+			if err := a.isGone(heavier(before)); err != nil {
+				t.Error(err)
+			}
+			s.must("n1", "pharos", "apply", "--wait", "-f", s.write("before.yaml", before))
+			// A pause before the fault lets a request time out in the queue, and then the run proves nothing.
+			if d.cmd.ProcessState.ExitCode() == invalid && again > 0 {
+				t.Logf("AGAIN  %s", d.said)
+				continue
+			}
+			if ended != nil || !strings.Contains(d.said.String(), "new connections go to d3, d4 again: yes") {
+				t.Errorf("%v\n%s", ended, d.said)
+			}
+			return
 		}
-		if err := a.isGone(heavier(before)); err != nil {
-			t.Error(err)
-		}
-		s.must("n1", "pharos", "apply", "--wait", "-f", s.write("before.yaml", before))
 	})
 	t.Run("it leaves nothing behind when it is killed", func(t *testing.T) {
 		s.t = t
@@ -99,7 +108,7 @@ func TestDrillWithServersOfItsOwn(t *testing.T) {
 	t.Run("a firewall between a node and the servers", func(t *testing.T) {
 		s.t = t
 		s.must("client", "nft", "add table inet wall; add chain inet wall in { type filter hook input priority 0; }; add rule inet wall in ip saddr 10.0.2.2 tcp dport 8090-8094 drop")
-		s.refused("client", cascade, "n2 cannot reach the drill's servers", "by TCP, to 10.0.31.2:8090, ", "10.0.31.2:8094")
+		a.refusedWhenWell(cascade, "n2 cannot reach the drill's servers", "by TCP, to 10.0.31.2:8090, ", "10.0.31.2:8094")
 		if err := a.isGone(before); err != nil {
 			t.Error(err)
 		}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -52,27 +53,59 @@ func (a ann) command(args ...string) []string {
 // whether a fault comes and goes.
 func (a ann) drill(name string, args ...string) []string {
 	return a.command(append([]string{
-		"drill", "run", name, "--cluster", a.node, "--max-late", "900ms", "--max-gap", "2s", "--max-failed", "-1", "--max-return-failed", "-1", "--max-cut", "-1",
+		"drill", "run", name, "--cluster", a.node, "--max-late", "900ms", "--max-slow", "2s", "--max-gap", "2s", "--max-failed", "-1", "--max-return-failed", "-1", "--max-cut", "-1",
 		"--interval", "10ms", "--before", "500ms", "--settle", "500ms", "--after", "500ms", "--hold", "2s",
 	}, args...)...)
 }
 
-// passes runs a drill that has to pass, and gives its report. On a busy machine a node may be taken for dead just when
-// the drill begins: then the cluster refuses it, and breaks nothing. Such a run is tried again, as is one that is
-// invalid.
-func (a ann) passes(argv []string) string {
+// lateIsAnswered is a flag for drills in which nothing may fail. Without it, a node that stands still for a second
+// makes probes time out.
+const lateIsAnswered = "--probe-timeout=5s"
+
+// unwell is what a drill says when the guard of the cluster's health refuses it.
+const unwell = "REFUSED (healthy)"
+
+// whenWell runs a drill on a cluster that is well. On a busy machine a node may be taken for dead just when the drill
+// begins: then the cluster refuses it, and breaks nothing. Such a run is tried again, as is one that is invalid, unless
+// it says all of the wanted words.
+func (a ann) whenWell(argv []string, wanted ...string) result {
 	a.t.Helper()
 	var r result
 	a.await("a cluster that is well", func() error {
-		if r = a.on("client", argv...); r.code == invalid || r.code != 0 && strings.Contains(r.stderr, "REFUSED (healthy)") {
-			return errors.New(r.stderr)
+		if r = a.on("client", argv...); len(wanted) > 0 && saysAll(r.stderr, wanted) {
+			return nil
+		}
+		// A dry run has the answers of the guards on its standard output.
+		if r.code == invalid || r.code != 0 && strings.Contains(r.stdout+r.stderr, unwell) {
+			return errors.New(r.stdout + r.stderr)
 		}
 		return nil
 	})
+	return r
+}
+
+func saysAll(text string, words []string) bool {
+	return !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(text, w) })
+}
+
+// passes runs a drill that has to pass, and gives its report.
+func (a ann) passes(argv []string) string {
+	a.t.Helper()
+	r := a.whenWell(argv)
 	if r.code != 0 {
 		a.t.Fatalf("%s: exit code %d\n%s%s", strings.Join(argv, " "), r.code, r.stdout, r.stderr)
 	}
 	return r.stdout
+}
+
+// refusedWhenWell runs a drill that has to be refused with all of these words. It is for a refusal that only a cluster
+// that is well gives.
+func (a ann) refusedWhenWell(argv []string, words ...string) {
+	a.t.Helper()
+	r := a.whenWell(argv, words...)
+	if r.code == 0 || !saysAll(r.stderr, words) {
+		a.t.Errorf("%s: exit code %d, want a refusal that says %q\n%s%s", strings.Join(argv, " "), r.code, words, r.stdout, r.stderr)
+	}
 }
 
 // watched has the router asked, too.
@@ -111,20 +144,30 @@ type running struct {
 	ended chan error
 }
 
-// begin starts a drill, and returns once what it does shows.
+// begin starts a drill, and returns once what it does shows. Like passes, it starts one again that is invalid, or
+// that is refused because the cluster is not well.
 func (a ann) begin(t *testing.T, argv []string, what string, shows func() error) running {
 	t.Helper()
-	d := running{a.lab.Command(context.Background(), "client", argv...), &strings.Builder{}, make(chan error, 1)}
-	d.cmd.Stdout, d.cmd.Stderr = d.said, d.said
-	d.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := d.cmd.Start(); err != nil {
-		t.Fatal(err)
+	start := func() running {
+		d := running{a.lab.Command(context.Background(), "client", argv...), &strings.Builder{}, make(chan error, 1)}
+		d.cmd.Stdout, d.cmd.Stderr = d.said, d.said
+		d.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+		if err := d.cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		go func() { d.ended <- d.cmd.Wait() }()
+		return d
 	}
-	go func() { d.ended <- d.cmd.Wait() }()
+	d := start()
 	a.await(what, func() error {
 		select {
 		case err := <-d.ended:
-			t.Fatalf("the drill ended: %v\n%s", err, d.said.String())
+			said := d.said.String()
+			if !strings.Contains(said, unwell) && d.cmd.ProcessState.ExitCode() != invalid {
+				t.Fatalf("the drill ended: %v\n%s", err, said)
+			}
+			d = start()
+			return errors.New(said)
 		default:
 		}
 		return shows()
@@ -208,9 +251,13 @@ func TestDrillsOfACluster(t *testing.T) {
 	s.refused("client", viewer.command("drain", "n2", "--address", a.node), "operator ann has the role", "--role operate")
 	s.refused("client", viewer.drill("drain", "--node", "n2"), "operator ann has the role", "--role admin")
 	s.refused("client", a.drill("partition", "--split", "n1|n2|n3"), "quorum", "1 of 3 voters", "--force")
-	s.refused("client", a.drill("drain", "--node", "n2", "--keep", "3"), "keep", "2 of web", "--force")
+	a.refusedWhenWell(a.drill("drain", "--node", "n2", "--keep", "3"), "keep", "2 of web", "--force")
 	s.refused("client", a.drill("disk-full", "--node", "n2"), "n2", "on a disk that others use")
 
+	t.Run("an operator finds and drains a failing server in the browser", func(t *testing.T) {
+		a.awaitReady()
+		a.usesDashboard(t)
+	})
 	t.Run("a dry run changes nothing", func(t *testing.T) {
 		out := a.passes(a.drill("silent-loss", "--node", "n2", "--dry-run"))
 		if !strings.Contains(out, "inject silence into n2") || !strings.Contains(out, "2 of 3 voters still reach each other") || a.silenced("n2") {
@@ -269,7 +316,7 @@ func TestDrillsOfACluster(t *testing.T) {
 	})
 	t.Run("each node goes on in a new process", func(t *testing.T) {
 		a.awaitReady()
-		a.passes(append(a.drill("rolling-upgrade", a.watched()...), "--max-failed", "0"))
+		a.passes(append(a.drill("rolling-upgrade", a.watched()...), "--max-failed", "0", lateIsAnswered))
 	})
 	t.Run("the router ends a session", func(t *testing.T) {
 		a.awaitReady()
@@ -281,7 +328,7 @@ func TestDrillsOfACluster(t *testing.T) {
 		a.awaitReady()
 		s.refused("client", a.drill("all-down"), "no healthy server would be left", "--force")
 		for _, drill := range []string{"backend-kill", "backend-flap", "backend-slow"} {
-			out := a.passes(append(a.drill(drill, append(a.watched(), "--hold", "3s", "--after", "2s")...), "--max-failed", "0"))
+			out := a.passes(append(a.drill(drill, append(a.watched(), "--hold", "3s", "--after", "2s")...), "--max-failed", "0", lateIsAnswered))
 			if !strings.Contains(out, "web/") {
 				t.Errorf("no server in the report:\n%s", out)
 			}
@@ -300,7 +347,7 @@ func TestDrillsOfACluster(t *testing.T) {
 	s.t = t
 	t.Run("nodes are answered wrongly", func(t *testing.T) {
 		a.awaitReady()
-		a.passes(a.drill("backend-errors", append(a.watched(), "--after", "2s")...))
+		a.passes(a.drill("backend-errors", append(a.watched(), "--after", "2s", lateIsAnswered)...))
 	})
 	t.Run("a node whose certificate ends is trusted again", func(t *testing.T) {
 		a.awaitReady()
@@ -308,10 +355,12 @@ func TestDrillsOfACluster(t *testing.T) {
 	})
 	t.Run("a node runs out of memory", func(t *testing.T) {
 		a.awaitReady()
-		if r := s.on("client", a.drill("oom-kill", append(a.watched(), "--node", "n3", "--hold", "4s")...)...); r.code != 0 && !strings.Contains(r.stderr, "no memory controller") {
+		if r := a.whenWell(a.drill("oom-kill", append(a.watched(), "--node", "n3", "--hold", "4s")...)); r.code != 0 && !strings.Contains(r.stderr, "no memory controller") {
 			t.Errorf("exit code %d\n%s%s", r.code, r.stdout, r.stderr)
 		}
 	})
+	// From here on, nodes are killed and start again by themselves: the lab no longer knows their processes.
+	t.Run("the clients' machine has a schedule", a.carriesOutItsSchedule)
 	t.Run("a killed node is started again", func(t *testing.T) {
 		a.awaitReady()
 		out := a.passes(a.drill("node-kill", append(a.watched(), "--node", "n3", "--hold", "4s")...))

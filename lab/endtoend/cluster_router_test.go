@@ -22,17 +22,19 @@ bgpd=yes
 zebra_options="-u root -g root"
 bgpd_options="-u root -g root"
 staticd_options="-u root -g root"
+mgmtd_options="-u root -g root"
 END
-for daemon in bfdd bgpd zebra; do
-	pid=$(cat /run/frr/$daemon.pid)
+for daemon in bfdd bgpd zebra mgmtd; do
+	pid=$(cat /run/frr/$daemon.pid) || continue # FRR 8 has no mgmtd
 	kill "$pid"
 	while kill -0 "$pid" 2>/dev/null; do sleep 0.05; done
 done
-exec `+frrinit+` start`)
+# The daemons of FRR 10 keep their output open, so a pipe would never end.
+`+frrinit+` start >/run/frr/start.log 2>&1 || { cat /run/frr/start.log; exit 1; }`)
 	systemctl := s.write("systemctl", `#!/bin/sh
 case "$*" in
 "is-active --quiet frr") exec `+frrinit+` status >/dev/null ;;
-"stop frr" | "start frr") exec `+frrinit+` "$1" >/dev/null ;;
+"stop frr" | "start frr") exec `+frrinit+` "$1" >/dev/null 2>&1 ;;
 esac
 `)
 	if err := os.Chmod(systemctl, 0o755); err != nil {
@@ -130,7 +132,7 @@ func TestDrillsOfAClustersRouter(t *testing.T) {
 
 	s.refused("client", drill("link-down-router", "--router", "env FROM=10.0.2.2 "+way.script), "own way", "eth2")
 	s.refused("client", drill("router-restart"), "keep", "0 of web", "--keep")
-	out := s.must("client", drill("link-down-router", "--node", "n2", "--dry-run")...)
+	out := a.passes(drill("link-down-router", "--node", "n2", "--dry-run"))
 	if !strings.Contains(out, "set eth2 of the router down, which leads to n2 alone") || len(s.nextHops()) != 3 {
 		t.Errorf("a dry run says:\n%s", out)
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -12,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/pharos-lb/pharos/lab/deploy"
 )
 
 const (
@@ -33,6 +36,7 @@ func TestCluster(t *testing.T) {
 	}{
 		{"both families are served", bothFamilies},
 		{"without IPv6 on any node, IPv4 is served", withoutIPv6},
+		{"limits hold for the cluster", clusterLimits},
 		{"a bad document is refused whole", badDocument},
 		{"a second init is refused", secondInit},
 		{"a second node in one directory is refused", secondServe},
@@ -64,9 +68,13 @@ func bothFamilies(t *testing.T, s *site) {
 			t.Error(err)
 		}
 	}
-	if out := s.must("n3", "pharos", "explain", "vip", "web"); !strings.Contains(out, "3 of 3 nodes announce") {
-		t.Errorf("explain vip web:\n%s", out)
-	}
+	// n3 does not ask a node whose heartbeats it has just missed.
+	s.await("explain to count three nodes", func() error {
+		if out := s.must("n3", "pharos", "explain", "vip", "web"); !strings.Contains(out, "3 of 3 nodes announce") {
+			return fmt.Errorf("it says\n%s", out)
+		}
+		return nil
+	})
 }
 
 // withoutIPv6 switches a family off on all nodes at one time: the VIP's other address has
@@ -94,6 +102,14 @@ func withoutIPv6(t *testing.T, s *site) {
 	}
 	each("sysctl", "-qw", "net.ipv6.conf.lo.disable_ipv6=0")
 	told("all nodes to announce both", ": announces 198.51.100.1, 2001:db8:100::1 since")
+	// The router refuses connections until what it was told is in its kernel.
+	s.await("the router's next hops for IPv6", func() error {
+		hops, err := deploy.RouterNextHops(t.Context(), s.lab, "tor1", netip.MustParseAddr("2001:db8:100::1"))
+		if err == nil && len(hops) != len(nodes) {
+			err = fmt.Errorf("it has %v", hops)
+		}
+		return err
+	})
 	if _, err := s.fetch(vip6); err != nil {
 		t.Error(err)
 	}
@@ -228,7 +244,7 @@ func takenPort(t *testing.T, s *site) {
 	s.must("n1", "pharos", "apply", "-f", s.lab.ClusterFile(), "--wait")
 }
 
-func drainSurvives(t *testing.T, s *site) {
+func drainSurvives(_ *testing.T, s *site) {
 	s.must("n1", "pharos", "drain", "n3")
 	s.awaitNextHops(hop1, hop2)
 	s.end("n3", syscall.SIGTERM)
@@ -239,9 +255,13 @@ func drainSurvives(t *testing.T, s *site) {
 		}
 		return nil
 	})
-	if out := s.must("n1", "pharos", "explain", "vip", "web"); !strings.Contains(out, "drain") {
-		t.Errorf("explain does not say that n3 is drained:\n%s", out)
-	}
+	// n3 answers before its heartbeats have reached n1, which does not ask it until then.
+	s.await("explain to say that n3 is drained", func() error {
+		if out := s.must("n1", "pharos", "explain", "vip", "web"); !strings.Contains(out, "drain") {
+			return fmt.Errorf("it says\n%s", out)
+		}
+		return nil
+	})
 	s.must("n1", "pharos", "undrain", "n3")
 	s.awaitNextHops(hop1, hop2, hop3)
 }
@@ -325,6 +345,9 @@ func leaderKilled(t *testing.T, s *site) {
 		s.leader(other)
 		close(stop)
 		acked := <-done
+		// Otherwise the next wait could be satisfied by the route of the dead process.
+		dead := slices.Index(nodes, leader)
+		s.awaitNextHops(slices.Delete([]string{hop1, hop2, hop3}, dead, dead+1)...)
 		s.start(leader)
 		s.awaitNextHops(hop1, hop2, hop3)
 		s.must("n1", "pharos", "member", "list")
@@ -360,6 +383,7 @@ func (s *site) weight(asked string) int {
 
 func damagedLog(t *testing.T, s *site) {
 	s.end("n2", syscall.SIGTERM)
+	s.awaitNextHops(hop1, hop3) // so that three next hops mean that the new process runs
 	path := filepath.Join(s.lab.NodeDir("n2"), "raft", "log.db")
 	info, err := os.Stat(path)
 	if err != nil {

@@ -54,6 +54,7 @@ func TestDocker(t *testing.T) {
 		}
 	})
 	d := &containers{t: t, binary: build(t, false), name: fmt.Sprintf("docker-%d", os.Getpid()), env: []string{"DOCKER_HOST=" + e.Host()}}
+	d.loadsReleasedImage(dir)
 	d.run("../images/build.sh", "node", d.binary)
 	d.run("../images/build.sh", "router")
 	for _, tt := range []struct {
@@ -207,16 +208,19 @@ func (d *containers) anycast() {
 		}
 		return nil
 	})
-	for _, drill := range [][]string{{"drain", "--node", "n2"}, {"node-kill", "--node", "n2"}, {"silent-loss", "--node", "n2"}, {"cascade", "--interval", "5ms"}} {
+	for _, drill := range [][]string{{"drain", "--node", "n2"}, {"node-kill", "--node", "n2"}, {"silent-loss", "--node", "n2"}} {
 		// Whether containers break and mend is asked here; how fast, labs in network namespaces
-		// show. On a busy machine BFD may have a node away just when a drill begins.
+		// show. On a busy machine BFD may have a node away just when a drill begins. Such a run
+		// proves nothing, and only that is repeated.
 		(&site{t: d.t}).await(drill[0], func() error {
 			out, err := d.command(d.binary, append([]string{
-				"drill", "run", "--lab", d.name, "--history", "off",
+				"drill", "run", "--lab", d.name, "--history", "off", "--interval", "10ms",
 				"--max-gap", "5s", "--max-failed", "-1", "--max-return-failed", "-1", "--max-late", "1s",
 			}, drill...)...).CombinedOutput()
-			if err != nil {
+			if exit := new(exec.ExitError); errors.As(err, &exit) && exit.ExitCode() == invalid {
 				return fmt.Errorf("%w: %s", err, out)
+			} else if err != nil {
+				d.t.Errorf("%s: %v\n%s", drill[0], err, out)
 			}
 			return nil
 		})
@@ -231,17 +235,20 @@ func withoutBFD(t *testing.T) string {
 	if err := os.CopyFS(dir, os.DirFS("../topo")); err != nil {
 		t.Fatal(err)
 	}
-	cluster := filepath.Join(dir, "anycast", "cluster.yaml")
-	with, err := os.ReadFile(cluster)
-	if err != nil {
-		t.Fatal(err)
-	}
-	without := bytes.ReplaceAll(with, []byte("bfd: {}, "), nil)
-	if bytes.Contains(without, []byte("bfd")) || len(without) == len(with) {
-		t.Fatalf("%s asks for BFD in other words than this test knows:\n%s", cluster, with)
-	}
-	if err := os.WriteFile(cluster, without, 0o644); err != nil {
-		t.Fatal(err)
+	// The router must not ask for it either: FRR 10.3 would wait for it.
+	for name, words := range map[string]string{"cluster.yaml": "bfd: {}, ", "bgpd.conf": " neighbor NODES bfd profile nodes\n"} {
+		file := filepath.Join(dir, "anycast", name)
+		with, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		without := bytes.ReplaceAll(with, []byte(words), nil)
+		if bytes.Contains(without, []byte("bfd")) || len(without) == len(with) {
+			t.Fatalf("%s asks for BFD in other words than this test knows:\n%s", file, with)
+		}
+		if err := os.WriteFile(file, without, 0o644); err != nil {
+			t.Fatal(err)
+		}
 	}
 	return filepath.Join(dir, "anycast.clab.yml")
 }
@@ -251,7 +258,14 @@ func withoutBFD(t *testing.T) string {
 // data. It is to be there after the container's end, to fill its disk, and to be gone for good.
 func (d *containers) planned() {
 	d.keepsData("n1")
-	for _, row := range []drillRow{{name: "node-kill", gap: "1500ms"}, {name: "node-restart"}, {name: "disk-full"}, {name: "certificate-expired"}, {name: "leave"}} {
+	for _, row := range []drillRow{
+		{name: "cascade", args: "--hold 8s --after 2s"}, // the router must keep all nodes, which BFD does not on a busy machine
+		{name: "node-kill", gap: "1500ms"},
+		{name: "node-restart"},
+		{name: "disk-full"},
+		{name: "certificate-expired"},
+		{name: "leave"},
+	} {
 		d.t.Run(row.name, func(t *testing.T) { row.run(t, &site{t: t, name: d.name, binary: d.binary, env: d.env}) })
 	}
 }

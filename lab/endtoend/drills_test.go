@@ -2,10 +2,12 @@ package endtoend
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -16,33 +18,33 @@ import (
 func TestDrills(t *testing.T) {
 	t.Parallel()
 	s := bringUp(t, "drills")
-	drill := func(args ...string) result {
-		return s.run(append([]string{s.binary, "drill"}, append(args, "--lab", s.name)...)...)
+	drill := func(t *testing.T, args ...string) result {
+		return s.conclusive(t, append([]string{s.binary, "drill"}, append(args, "--lab", s.name)...)...)
 	}
-	if r := drill("run", "drain", "--max-late", "900ms", "--probe-timeout", "5s"); r.code != 0 || !strings.Contains(r.stdout, "PASSED") {
+	if r := drill(t, "run", "drain", "--max-late", "900ms", "--probe-timeout", "5s"); r.code != 0 || !strings.Contains(r.stdout, "PASSED") {
 		t.Errorf("exit code %d\n%s%s", r.code, r.stdout, r.stderr)
 	}
 	t.Run("a limit that is broken is told", func(t *testing.T) {
 		// By a fault that costs something for certain: one process's death may not.
-		if r := drill("run", "silent-loss", "--node", "n2", "--max-gap", "1us", "--max-late", "900ms"); r.code != 1 {
+		if r := drill(t, "run", "silent-loss", "--node", "n2", "--max-gap", "1us", "--max-late", "900ms"); r.code != 1 {
 			t.Errorf("exit code %d, want 1\n%s%s", r.code, r.stdout, r.stderr)
 		}
 	})
 	t.Run("what was run is kept", func(t *testing.T) { keptDrills(t, s) })
 	t.Run("a drill that is killed leaves nothing broken", func(t *testing.T) { killedDrill(t, s) })
 	t.Run("spread", func(t *testing.T) {
-		if r := drill("spread", "--connections", "10000", "--max-late", "900ms"); r.code != 0 {
+		if r := drill(t, "spread", "--connections", "10000", "--max-late", "900ms", lateIsAnswered); r.code != 0 {
 			t.Errorf("exit code %d\n%s%s", r.code, r.stdout, r.stderr)
 		}
 	})
 	t.Run("apply latency", func(t *testing.T) {
-		r := drill("apply-latency", "--changes", "20", "--max-p99", "0", "-o", "json")
+		r := drill(t, "apply-latency", "--changes", "20", "--max-p99", "0", "-o", "json")
 		if r.code != 0 || !strings.Contains(r.stdout, "p99") {
 			t.Errorf("exit code %d\n%s%s", r.code, r.stdout, r.stderr)
 		}
 	})
 	t.Run("unknown drill", func(t *testing.T) {
-		if r := drill("run", "no-such-drill"); r.code != 2 || !strings.Contains(r.stderr, "node-kill") {
+		if r := drill(t, "run", "no-such-drill"); r.code != 2 || !strings.Contains(r.stderr, "node-kill") {
 			t.Errorf("exit code %d, want 2 and a list\n%s", r.code, r.stderr)
 		}
 	})
@@ -52,15 +54,30 @@ func TestDrills(t *testing.T) {
 // they broke must be mended without them.
 func killedDrill(t *testing.T, s *site) {
 	whole := func() { s.awaitNextHops(hop1, hop2, hop3) }
-	served := func(want bool) func() {
-		return func() {
-			s.await(fmt.Sprintf("an answer: %v", want), func() error {
-				if _, err := s.fetch("http://198.51.100.1/"); (err == nil) != want {
-					return fmt.Errorf("it is %v", err)
+	unserved := func() {
+		s.await("a request that fails", func() error {
+			if _, err := s.fetch(vip4); err == nil {
+				return errors.New("it is answered")
+			}
+			return nil
+		})
+	}
+	// The servers do not all start at once, and nothing may fail in the drill that comes next.
+	servedByAll := func() {
+		answered := map[string]bool{}
+		s.await("an answer of each server", func() error {
+			for range 10 { // a server in its slow start gets few requests
+				backend, _, err := s.fetchFrom(vip4)
+				if err != nil {
+					return err
 				}
-				return nil
-			})
-		}
+				answered[backend] = true
+			}
+			if len(answered) != 3 {
+				return fmt.Errorf("these have answered: %v", answered)
+			}
+			return nil
+		})
 	}
 	for _, tt := range []struct {
 		name, node     string
@@ -73,7 +90,7 @@ func killedDrill(t *testing.T, s *site) {
 		{"silent-loss", "n2", func() { s.awaitNextHops(hop1, hop3) }, whole},
 		{"leave", "n2", func() { s.awaitNextHops(hop1, hop3) }, whole},
 		{"router-restart", "n2", func() { s.awaitNextHops() }, whole},
-		{"all-down", "b2", served(false), served(true)},
+		{"all-down", "b2", unserved, servedByAll},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s.t = t
@@ -98,14 +115,17 @@ func killedDrill(t *testing.T, s *site) {
 // keptDrills looks at the last drills in the history: the last broke its limit.
 func keptDrills(t *testing.T, s *site) {
 	r := s.run(s.binary, "drill", "history", "-o", "json")
+	type entry struct {
+		ID            string
+		Valid, Passed bool
+	}
 	var list struct {
-		Drills []struct {
-			ID     string
-			Passed bool
-		}
+		Drills  []entry
 		Skipped []any
 	}
-	if err := json.Unmarshal([]byte(r.stdout), &list); err != nil || r.code != 0 || len(list.Drills) < 2 || len(list.Skipped) > 0 || list.Drills[0].Passed || !list.Drills[1].Passed {
+	err := json.Unmarshal([]byte(r.stdout), &list)
+	list.Drills = slices.DeleteFunc(list.Drills, func(e entry) bool { return !e.Valid }) // these were run again
+	if err != nil || r.code != 0 || len(list.Drills) != 2 || len(list.Skipped) > 0 || list.Drills[0].Passed || !list.Drills[1].Passed {
 		t.Fatalf("exit code %d, %v\n%s%s", r.code, err, r.stdout, r.stderr)
 	}
 	last, before := list.Drills[0].ID, list.Drills[1].ID

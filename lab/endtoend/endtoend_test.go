@@ -1,6 +1,3 @@
-// Package endtoend proves the whole product: a lab with a real FRR router, a
-// cluster deployed by the product's own command line, and what an operator does
-// with it and to it. It needs root.
 package endtoend
 
 import (
@@ -34,7 +31,7 @@ const patience = 60 * time.Second
 func TestMain(m *testing.M) {
 	state, err := os.MkdirTemp("", "pharos-endtoend")
 	if err == nil {
-		err = errors.Join(os.Setenv("XDG_STATE_HOME", state), os.Setenv("GORACE", "halt_on_error=1 exitcode=66"))
+		err = errors.Join(os.Setenv("XDG_STATE_HOME", state), os.Setenv("GORACE", "halt_on_error=1 exitcode=66 atexit_sleep_ms=0"))
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -66,6 +63,8 @@ func bringUp(t *testing.T, name string, flags ...string) *site {
 func bringUpBy(t *testing.T, binary, name string, flags ...string) *site {
 	t.Helper()
 	s := &site{t: t, name: fmt.Sprintf("%s-%d", name, os.Getpid()), binary: binary}
+	// Labs run side by side. With one history for all, the last drill could be that of another lab.
+	s.env = []string{"XDG_STATE_HOME=" + t.TempDir()}
 	s.goesDown()
 	up := s.run(append([]string{s.binary, "lab", "up", "--name", s.name}, flags...)...)
 	s.lab, _ = netns.Open(s.name)
@@ -228,18 +227,24 @@ func (s *site) awaitNextHops(want ...string) {
 // fetch asks the VIP for a page as the client, and says which node's address
 // the backend saw.
 func (s *site) fetch(url string) (peer string, err error) {
+	_, peer, err = s.fetchFrom(url)
+	return peer, err
+}
+
+// fetchFrom is fetch, and also says which backend has answered.
+func (s *site) fetchFrom(url string) (backend, peer string, err error) {
 	transport := &http.Transport{DisableKeepAlives: true, DialContext: s.dialFromClient}
 	defer transport.CloseIdleConnections()
 	response, err := (&http.Client{Transport: transport, Timeout: 10 * time.Second}).Get(url)
 	if err != nil {
-		return "", err
+		return "", "", err
 	}
 	defer response.Body.Close()
 	var answer struct{ Backend, Peer string }
 	if err := json.NewDecoder(response.Body).Decode(&answer); err != nil || answer.Backend == "" {
-		return "", fmt.Errorf("fetch %s: %s, %+v, %w", url, response.Status, answer, err)
+		return "", "", fmt.Errorf("fetch %s: %s, %+v, %w", url, response.Status, answer, err)
 	}
-	return answer.Peer, nil
+	return answer.Backend, answer.Peer, nil
 }
 
 // dialFromClient makes a connection in the client's network namespace.

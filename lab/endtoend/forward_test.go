@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -24,6 +26,38 @@ type flow struct {
 	peer netip.Addr
 }
 
+// insistent sends its last datagram again while no answer comes, as clients of UDP do. On a busy machine a node may be
+// away for a moment, and that loses a datagram without cutting the flow.
+type insistent struct {
+	net.Conn
+	last     []byte
+	deadline time.Time
+}
+
+func (c *insistent) SetDeadline(t time.Time) error {
+	c.deadline = t
+	return c.Conn.SetDeadline(t)
+}
+
+func (c *insistent) Write(b []byte) (int, error) {
+	c.last = slices.Clone(b)
+	return c.Conn.Write(b)
+}
+
+func (c *insistent) Read(b []byte) (int, error) {
+	for {
+		// This is longer than a pause of the machine, so that no second answer is left for the next question.
+		_ = c.SetReadDeadline(time.Now().Add(3 * time.Second))
+		n, err := c.Conn.Read(b)
+		if !errors.Is(err, os.ErrDeadlineExceeded) || time.Now().After(c.deadline) {
+			return n, err
+		}
+		if _, err := c.Conn.Write(c.last); err != nil {
+			return 0, err
+		}
+	}
+}
+
 // flows opens connections and learns who carries each.
 func (s *site) flows(network, address string, n int) []flow {
 	s.t.Helper()
@@ -34,6 +68,9 @@ func (s *site) flows(network, address string, n int) []flow {
 			s.t.Fatal(err)
 		}
 		s.t.Cleanup(func() { _ = c.Close() })
+		if network == "udp" {
+			c = &insistent{Conn: c}
+		}
 		_ = c.SetDeadline(time.Now().Add(patience))
 		if network == "udp" { // nobody greets one who has said nothing
 			_, _ = c.Write([]byte("\n"))
@@ -170,7 +207,8 @@ func TestForwarding(t *testing.T) {
 		_ = f.Close() // a drain would wait for them
 	}
 	s.awaitNextHops(hop1, hop2, hop3)
-	nat, tunnelled := s.flows("tcp", "198.51.100.1:81", 24), s.flows("tcp", "198.51.100.1:8081", 24)
+	// The router's hash leaves a node without any of 40 connections once in three million runs.
+	nat, tunnelled := s.flows("tcp", "198.51.100.1:81", 40), s.flows("tcp", "198.51.100.1:8081", 24)
 	by := map[netip.Addr]int{}
 	for _, f := range nat {
 		by[f.peer]++

@@ -18,13 +18,12 @@ import (
 // common, or that the kernel of this machine may not know: one of the nodes has a kernel of
 // its own, with its own clock and netem.
 func drillsOfAWholeMachine(t *testing.T) {
-	t.Parallel()
 	s := bringUp(t, "kernel", "--topology", withoutBFD(t))
 	a := newAnn(t, s, "10.0.1.2")
 	a.allowed()
 	a.awaitReady()
 	// That kernel is slow, and its node must not withdraw the VIP because of that.
-	s.must("n1", "pharos", "apply", "--wait", "-f", s.clusterYAML("  - name: web\n    addresses:", "  - name: web\n    probe: {interval: 0s}\n    addresses:"))
+	s.apply(s.clusterYAML("  - name: web\n    addresses:", "  - name: web\n    probe: {interval: 0s}\n    addresses:"))
 	s.end("n3", syscall.SIGTERM)
 	s.bootKernel("n3")
 	for _, tt := range []struct {
@@ -36,7 +35,8 @@ func drillsOfAWholeMachine(t *testing.T) {
 	} {
 		t.Run(tt.drill, func(t *testing.T) {
 			s.t = t
-			argv := append(a.drill(tt.drill, a.watched()...), "--node", "n3", "--interval", "50ms", "--probe-timeout", "5s", "--max-failed", "0", "--max-return-failed", "0", "--max-cut", "0")
+			// The fault lasts long enough for the test to see it, even if the machine stands still for a second.
+			argv := append(a.drill(tt.drill, a.watched()...), "--node", "n3", "--hold", "4s", "--interval", "50ms", "--probe-timeout", "5s", "--max-failed", "0", "--max-return-failed", "0", "--max-cut", "0")
 			a.awaitReady()
 			shows := func(want bool) func() error {
 				return func() error {
@@ -50,17 +50,44 @@ func drillsOfAWholeMachine(t *testing.T) {
 			if err := shows(false)(); err != nil {
 				t.Fatal(err)
 			}
-			d := a.begin(t, argv, "the fault of n3", shows(true))
-			if err := <-d.ended; err != nil {
-				t.Errorf("%v\n%s", err, d.said.String())
+			for again := 2; ; again-- {
+				if tt.drill == "clock-jump" {
+					a.unseat("n3") // by the clock of a leader that is an hour ahead, the drill is over
+				}
+				d := a.begin(t, argv, "the fault of n3", shows(true))
+				err := <-d.ended
+				s.await("the end of the fault", shows(false))
+				if d.cmd.ProcessState.ExitCode() != invalid || again == 0 {
+					if err != nil {
+						t.Errorf("%v\n%s", err, d.said.String())
+					}
+					return
+				}
+				t.Logf("AGAIN  %s", d.said.String())
+				a.awaitReady()
 			}
-			s.await("the end of the fault", shows(false))
 		})
 	}
 	s.t = t
 }
 
-// clockAhead says whether a node's clock is that much ahead of the leader's, or nearly.
+// unseat has another node lead, if the one with a kernel of its own does. It unplugs that kernel until n1 knows another leader.
+func (a ann) unseat(node string) {
+	a.t.Helper()
+	for a.leader("n1") == node {
+		a.must(node, "ip", "link", "set", "eth1", "nomaster")
+		a.await("another leader than "+node, func() error {
+			if a.leader("n1") == node {
+				return errors.New("it still leads")
+			}
+			return nil
+		})
+		a.must(node, "ip", "link", "set", "eth1", "master", "br0")
+		a.awaitReady()
+	}
+}
+
+// clockAhead says whether a node's clock is that much ahead of that of n1, or nearly.
 func (s *site) clockAhead(node string, by time.Duration) (bool, error) {
 	for _, m := range s.members("n1") {
 		if m.Name == node {

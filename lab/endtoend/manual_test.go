@@ -14,27 +14,27 @@ import (
 	"github.com/pharos-lb/pharos/lab/topo"
 )
 
-// page is the manual's page on routers.
-const page = "cmd/pharos/docs/routers.md"
+// The manual's pages on routers, and on how to install Pharos.
+const (
+	page    = "cmd/pharos/docs/routers.md"
+	install = "cmd/pharos/docs/install.md"
+)
 
 // A reader of the manual copies what stands there, and it works: this test does the same,
 // word for word, with a real router.
 func TestTheManualsRouters(t *testing.T) {
 	t.Parallel()
-	readme := section(t, "README.md", "**3. Tell the routers.**", "**4. Describe the service**")
 	kernel := section(t, page, "## The router's kernel", "## FRR")
 	frr, bird := kernel+section(t, page, "## FRR", "## BIRD"), kernel+section(t, page, "## BIRD", "")
 	for i, tt := range []struct {
 		name, image string
 		text        string // what the reader of the manual finds
-		bfd         bool
-		another     bool // the release of routerFrom
+		another     bool   // the release of routerFrom
 	}{
-		{"the README's FRR", "frr", readme, false, false},
-		{"FRR", "frr", frr, true, false},
-		{"BIRD", "bird", bird, true, false},
-		{"another FRR", "frr", frr, true, true},
-		{"another BIRD", "bird", bird, true, true},
+		{"FRR", "frr", frr, false},
+		{"BIRD", "bird", bird, false},
+		{"another FRR", "frr", frr, true},
+		{"another BIRD", "bird", bird, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -46,14 +46,11 @@ func TestTheManualsRouters(t *testing.T) {
 				flags = []string{"--router-from", routerFrom()}
 			}
 			s := bringUpManual(t, fmt.Sprintf("manual%d", i), tt.image, filesIn(tt.text), flags...)
-			s.followReadme(tt.bfd)
+			newReader(s, openManual(t)).installs()
 			s.spreads("tor1")
 			for _, vip := range s.lab.VIPs() {
 				s.reaches(vip, "10.0.1.2", "10.0.2.2", "10.0.3.2")
 				s.resolves(vip)
-			}
-			if !tt.bfd {
-				return
 			}
 			s.takesBack("n2")
 			if tt.image == "frr" {
@@ -85,10 +82,9 @@ func section(t *testing.T, file, from, to string) string {
 }
 
 var (
-	fileBlock   = regexp.MustCompile("(?s)`(/etc/[^`\n]+)`:\n\n```\n(.*?)```\n")
-	daemonWord  = regexp.MustCompile(`(?m)\b([a-z]+d)=yes\b`)
-	commandLine = regexp.MustCompile("(?m)^pharos .*$")
-	yamlBlock   = regexp.MustCompile("(?s)```yaml\n(.*?)```\n")
+	fileBlock  = regexp.MustCompile("(?s)`(/etc/[^`\n]+)`:\n\n```\n(.*?)```\n")
+	daemonWord = regexp.MustCompile(`(?m)\b([a-z]+d)=yes\b`)
+	yamlBlock  = regexp.MustCompile("(?s)```yaml\n(.*?)```\n")
 )
 
 // filesIn are the files that a text has the reader write, by name.
@@ -110,7 +106,7 @@ func filesIn(text string) map[string]string {
 	return files
 }
 
-// bringUpManual brings the network of the README's example up, with a router that has
+// bringUpManual brings the network of the manual's example up, with a router that has
 // these files. There is no node yet.
 func bringUpManual(t *testing.T, name, image string, files map[string]string, flags ...string) *site {
 	t.Helper()
@@ -120,9 +116,9 @@ func bringUpManual(t *testing.T, name, image string, files map[string]string, fl
 	if err != nil {
 		t.Fatal(err)
 	}
-	document := yamlBlock.FindStringSubmatch(section(t, "README.md", "**4. Describe the service**", "**5. Operate it:**"))
+	document := yamlBlock.FindStringSubmatch(section(t, install, "## 4. Describe the service", "## 5. See that it works"))
 	if document == nil {
-		t.Fatal("the README has no document")
+		t.Fatal("the page has no document")
 	}
 	write := func(name, text string) {
 		t.Helper()
@@ -161,63 +157,4 @@ func bringUpManual(t *testing.T, name, image string, files map[string]string, fl
 	router := topo.Variables{"MANUAL_ROUTER": image, "MANUAL_BINDS": asJSON(binds), "MANUAL_SYSCTLS": asJSON(sysctls)}
 	write("manual.clab.yml", router.Expand(string(topology)))
 	return bringUp(t, name, append([]string{"--bare", "--topology", filepath.Join(dir, "manual.clab.yml")}, flags...)...)
-}
-
-// followReadme makes the cluster by the README's own commands, and applies its document.
-// With bfd, that has the neighbors of the page on routers.
-func (s *site) followReadme(bfd bool) {
-	s.t.Helper()
-	for _, line := range commandLine.FindAllString(section(s.t, "README.md", "**1. Make the cluster**", "**2. Join the others**"), -1) {
-		s.enter("n1", line)
-	}
-	commands := commandLine.FindAllString(section(s.t, "README.md", "**2. Join the others**", "**3. Tell the routers.**"), -1)
-	for _, n := range []string{"2", "3"} {
-		token := ""
-		for _, line := range commands {
-			if line == "pharos token create" {
-				s.await("a token", func() error {
-					r := s.on("n1", strings.Fields(line)...)
-					m := regexp.MustCompile(`--token (\S+)`).FindStringSubmatch(r.stdout)
-					if m == nil {
-						return fmt.Errorf("exit code %d: %s%s", r.code, r.stdout, r.stderr)
-					}
-					token = m[1]
-					return nil
-				})
-				continue
-			}
-			line = strings.NewReplacer("TOKEN", token, "--name n2", "--name n"+n, "--address 10.0.2.2", "--address 10.0."+n+".2").Replace(line)
-			s.enter("n"+n, line)
-		}
-	}
-	document, err := s.lab.ClusterConfig()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	if bfd {
-		neighbors := yamlBlock.FindStringSubmatch(section(s.t, page, "## The cluster's side", "## The router's kernel"))
-		before, rest, _ := strings.Cut(string(document), "neighbors:\n")
-		_, after, ok := strings.Cut(rest, "listeners:\n")
-		if neighbors == nil || !ok {
-			s.t.Fatalf("the page on routers, or the README's document, has no neighbors: %q", neighbors)
-		}
-		document = []byte(before + neighbors[1] + "listeners:\n" + after)
-	}
-	s.must("n1", "pharos", "apply", "-f", s.write("cluster.yaml", string(document)), "--wait")
-}
-
-// enter types one line of the README on a machine.
-func (s *site) enter(machine, line string) {
-	s.t.Helper()
-	if line == "pharos serve" {
-		s.start(machine)
-		s.await(machine+" to answer", func() error {
-			if r := s.on(machine, "pharos", "status"); r.code != 0 {
-				return fmt.Errorf("%s", r.stderr)
-			}
-			return nil
-		})
-		return
-	}
-	s.must(machine, strings.Fields(line)...)
 }

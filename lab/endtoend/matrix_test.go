@@ -3,6 +3,7 @@ package endtoend
 import (
 	"encoding/json"
 	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/lab/drill"
+	"github.com/pharos-lb/pharos/lab/topo"
 )
 
 // drillRow is a drill of the matrix. On a busy machine nothing is judged by its
@@ -23,6 +25,8 @@ type drillRow struct {
 	gap     string // the limit of it; empty: nothing may fail, or the drill says what may
 	steered bool   // held connections of the nodes that live must stay whole, wherever the router brings them
 	core    bool   // one of the most important drills: "make test-drills" runs it several times
+	bfd     bool   // only BFD finds the fault in time, so the drill waits for the router's sessions
+	lease   string // of the VIP on a busy machine, where a pause must not move it; empty: the usual one
 	refused string // what the lab cannot do, in the words of the refusal; it may be able to elsewhere
 }
 
@@ -32,15 +36,21 @@ var ofNodes = []drillRow{
 	{name: "node-kill", args: "--vip 2001:db8:100::1", gap: "1s"},
 	{name: "drain", args: "--node n1", steered: true, core: true},
 	{name: "node-restart", steered: true, core: true},
-	{name: "silent-loss", gap: "1s", steered: true, core: true},
+	{name: "silent-loss", gap: "1s", steered: true, core: true, bfd: true},
 	{name: "link-down", gap: "1s", core: true},
 	{name: "link-down-router", args: "--node n1", gap: "1s"},
 	{name: "listener-hang", args: "--settle 2500ms", gap: "2s"},
-	{name: "node-freeze", args: "--settle 2500ms", gap: "2s"},
+	{name: "node-freeze", args: "--settle 2500ms", gap: "2s", bfd: true},
 	{name: "bgp-reset", args: "--node n1", steered: true},
-	{name: "bfd-cut", args: "--node n3"},
+	{name: "bfd-cut", args: "--node n3", bfd: true},
 	{name: "router-restart", args: "--after 2s"},
 	{name: "leader-kill", gap: "1s"},
+	{name: "memory-pressure", args: "--hold 10s", gap: "2s", bfd: true, refused: "no memory controller"},
+	{name: "oom-kill", args: "--node n3", gap: "1s", bfd: true, refused: "no memory controller"},
+}
+
+// ofControl are those of such a lab that cut the nodes off from each other.
+var ofControl = []drillRow{
 	{name: "leader-cut"},
 	{name: "quorum-loss"},
 	{name: "control-cut"},
@@ -49,32 +59,41 @@ var ofNodes = []drillRow{
 	{name: "gossip-cut"},
 }
 
-// ofTheRest are further ones of such a lab.
-var ofTheRest = []drillRow{
+// ofMachines are those of such a lab that take something away from the nodes' machines, and those that end nodes in order.
+var ofMachines = []drillRow{
 	{name: "disk-full"},
 	{name: "disk-full-everywhere"},
-	{name: "fd-exhaustion"},
-	{name: "cpu-starve"},
-	{name: "memory-pressure", args: "--hold 10s", gap: "2s", refused: "no memory controller"},
-	{name: "oom-kill", args: "--node n3", gap: "1s", refused: "no memory controller"},
+	// The node has 40 descriptors left, and each connection that has come during a pause of the machine takes two.
+	{name: "fd-exhaustion", args: "--interval 25ms --before 1s"},
+	{name: "cpu-starve", args: "--hold 6s"}, // so long that a pause of the machine does not delay half of the answers
 	{name: "certificate-expired"},
 	{name: "packet-loss"},
 	{name: "latency", refused: "delays no packets"},
 	{name: "clock-jump", refused: "has this machine's clock"},
 	{name: "arp-conflict", refused: "has a router"},
-	{name: "backend-kill", args: "--after 2s"},
-	{name: "backend-flap", args: "--after 2s"},
+	{name: "leave"},
+	{name: "rolling-restart"},
+	{name: "rolling-upgrade"},
+}
+
+// ofServers are those of servers and clients. A server that is back has to start and to pass two checks, and then gets a
+// tenth of its share. It takes up to 2 s until it answers a probe, if the machine does not pause.
+var ofServers = []drillRow{
+	{name: "backend-kill", args: "--after 3s"},
+	{name: "backend-flap", args: "--after 3s"},
 	{name: "backend-slow", args: "--after 2s"},
-	{name: "backend-errors", args: "--after 2s"},
-	{name: "cascade", args: "--hold 4s --after 2s"},
-	{name: "all-down", args: "--after 2s"},
+	{name: "backend-errors", args: "--after 3s"},
+	{name: "cascade", args: "--hold 8s --after 2s"}, // so long that a pause of the machine leaves 70 % served
+	{name: "all-down", args: "--after 3s"},
 	{name: "burst"},
 	{name: "slow-loris"},
 	{name: "connection-flood"},
 	{name: "large-bodies"},
-	{name: "leave"},
-	{name: "rolling-restart"},
-	{name: "rolling-upgrade"},
+	{name: "slow-bodies"},
+	{name: "slow-readers"},
+	{name: "syn-flood"},
+	{name: "http2-resets"},
+	{name: "greedy-client"},
 }
 
 // switched has the drills in the lab without a router that differ from the others.
@@ -87,7 +106,7 @@ var switched = []drillRow{
 	{name: "arp-conflict", gap: "1s"},
 	{name: "certificate-expired", gap: "1s"},
 	{name: "leave"},
-	{name: "rolling-restart"},
+	{name: "rolling-restart", args: "--settle 3500ms", lease: "2s"}, // a node that has started grants none for as long as a lease lasts
 	{name: "bgp-reset", refused: "no router"},
 }
 
@@ -95,14 +114,20 @@ var switched = []drillRow{
 // it alone, and the drills that matter most several times.
 func TestDrillMatrix(t *testing.T) {
 	t.Parallel()
+	patient := "anycast"
+	if !alone() {
+		patient = withPatientBFD(t)
+	}
 	for _, lab := range []struct {
 		name  string
 		flags []string
 		rows  []drillRow
 	}{
-		{"nodes", nil, ofNodes},
-		{"rest", []string{"--disk", "128"}, ofTheRest},
+		{"nodes", []string{"--disk", "128"}, ofNodes},
+		{"machines", []string{"--topology", patient, "--disk", "128"}, ofMachines},
+		{"servers", []string{"--topology", patient}, ofServers},
 		{"switched", []string{"--topology", "l2"}, switched},
+		{"control", []string{"--topology", patient}, ofControl},
 	} {
 		t.Run(lab.name, func(t *testing.T) {
 			t.Parallel()
@@ -115,8 +140,40 @@ func TestDrillMatrix(t *testing.T) {
 			}
 		})
 	}
+}
+
+// alone reports whether the drills have the machine for themselves, as in "make test-drills".
+func alone() bool { return os.Getenv("PHAROS_DRILL_REPEAT") != "" }
+
+// withPatientBFD is the lab's first topology with BFD that waits for 1.5 s. It is for drills in which the router must keep
+// its next hops. With the usual 150 ms, the router rightly drops nodes whenever a busy machine stands still.
+func withPatientBFD(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS("../topo")); err != nil {
+		t.Fatal(err)
+	}
+	// Each end waits for as many packets as the other one names (RFC 5880 section 6.8.4).
+	for _, change := range []struct{ file, old, replacement string }{
+		{"cluster.yaml", "bfd: {}", "bfd: {multiplier: 30}"},
+		{"bfdd.conf", "detect-multiplier 3\n", "detect-multiplier 30\n"},
+	} {
+		file := filepath.Join(dir, "anycast", change.file)
+		text, err := os.ReadFile(file)
+		if err != nil || !strings.Contains(string(text), change.old) {
+			t.Fatalf("%s does not say %q: %v", file, change.old, err)
+		}
+		if err := os.WriteFile(file, []byte(strings.ReplaceAll(string(text), change.old, change.replacement)), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return filepath.Join(dir, "anycast.clab.yml")
+}
+
+// This lab runs alone. Its kernel keeps the processors so busy that nodes of a lab beside it lost their leases.
+func TestDrillMatrixOfAWholeMachine(t *testing.T) {
 	if runtime.GOARCH == "amd64" { // Debian has kernels that run as a process for x86 alone
-		t.Run("machine", drillsOfAWholeMachine)
+		drillsOfAWholeMachine(t)
 	}
 }
 
@@ -124,11 +181,42 @@ func TestDrillMatrix(t *testing.T) {
 // machine a record may be late, or a change too quick to be seen. It is run again.
 const invalid = 3
 
+// conclusive runs a drill, and up to two more times while it proves nothing.
+func (s *site) conclusive(t *testing.T, argv ...string) result {
+	t.Helper()
+	return s.conclusiveAfter(t, func() {}, argv...)
+}
+
+// conclusiveAfter is conclusive, and calls ready before each run.
+func (s *site) conclusiveAfter(t *testing.T, ready func(), argv ...string) result {
+	t.Helper()
+	ready()
+	r := s.run(argv...)
+	for range 2 {
+		if r.code != invalid {
+			break
+		}
+		t.Logf("AGAIN  %s", strings.TrimSpace(r.stderr))
+		ready()
+		r = s.run(argv...)
+	}
+	return r
+}
+
+// awaitWhole waits until the router has all nodes, if the lab has one and is in network namespaces. A node may still be
+// away after the run before. A drill then ends at once, three times within a second, or takes the node's return for a change.
+func (s *site) awaitWhole() {
+	s.t.Helper()
+	if s.lab != nil && len(s.lab.NodesOf(topo.RoleRouter)) > 0 {
+		s.awaitNextHops(hop1, hop2, hop3)
+	}
+}
+
 // unsteered is a drill that cuts connections: else those that are steered prove nothing.
 func unsteered(t *testing.T, s *site) {
 	s.t = t
 	s.apply(s.clusterYAML("vips:", "steering: {enabled: false}\n\nvips:"))
-	r := s.run(s.binary, "drill", "run", "drain", "--node", "n1", "--lab", s.name, "--max-late", "900ms", "--held", "60", "--max-cut", "0", "-o", "json")
+	r := s.conclusiveAfter(t, s.awaitWhole, s.binary, "drill", "run", "drain", "--node", "n1", "--lab", s.name, "--max-late", "900ms", "--held", "60", "--max-cut", "0", "-o", "json")
 	if r.code != 1 || !json.Valid([]byte(r.stdout)) {
 		t.Errorf("exit code %d, want 1: nothing was cut\n%s%s", r.code, r.stdout, r.stderr)
 	}
@@ -136,7 +224,7 @@ func unsteered(t *testing.T, s *site) {
 
 func (row drillRow) run(t *testing.T, s *site) {
 	args := []string{
-		s.binary, "drill", "run", row.name, "--lab", s.name, "-o", "json", "--max-late", "900ms",
+		s.binary, "drill", "run", row.name, "--lab", s.name, "-o", "json", "--max-late", "900ms", "--max-slow", "2s",
 		"--interval", "5ms", "--before", "500ms", "--settle", "500ms", "--after", "500ms", "--hold", "3s",
 	}
 	if row.gap != "" {
@@ -150,16 +238,21 @@ func (row drillRow) run(t *testing.T, s *site) {
 	if times := os.Getenv("PHAROS_DRILL_REPEAT"); row.core && times != "" {
 		args = append(args, "--repeat", times)
 	}
+	own := *s
+	own.t = t
+	if row.lease != "" && !alone() {
+		own.apply(own.clusterYAML("mode: arp}", "mode: arp, arp: {lease: "+row.lease+"}}")) // the first VIP is the one that is probed
+		defer own.apply(s.lab.ClusterFile())
+	}
+	ready := func() {
+		own.awaitWhole()
+		if row.bfd { // The run before has ended when the route was back, and BFD comes up later than BGP.
+			own.watchBFD()
+		}
+	}
 	began := time.Now()
 	args = append(args, strings.Fields(row.args)...)
-	r := s.run(args...)
-	for range 2 {
-		if r.code != invalid {
-			break
-		}
-		t.Logf("AGAIN  %s", strings.TrimSpace(r.stderr))
-		r = s.run(args...)
-	}
+	r := own.conclusiveAfter(t, ready, args...)
 	if row.refused != "" && r.code == 2 && strings.Contains(r.stderr, row.refused) {
 		t.Logf("REFUSED  %s", strings.TrimSpace(r.stderr))
 		return
@@ -174,11 +267,11 @@ func (row drillRow) run(t *testing.T, s *site) {
 // TestTheMatrixHasEveryDrill needs no lab.
 func TestTheMatrixHasEveryDrill(t *testing.T) {
 	for _, s := range drill.Scenarios() {
-		if !slices.ContainsFunc(slices.Concat(ofNodes, ofTheRest), func(row drillRow) bool { return row.name == s.Name }) {
+		if !slices.ContainsFunc(slices.Concat(ofNodes, ofControl, ofMachines, ofServers), func(row drillRow) bool { return row.name == s.Name }) {
 			t.Errorf("%s is in no row: `make test-drills` would not run it", s.Name)
 		}
 	}
-	for _, row := range slices.Concat(ofNodes, ofTheRest, switched) {
+	for _, row := range slices.Concat(ofNodes, ofControl, ofMachines, ofServers, switched) {
 		if _, err := drill.Find(row.name); err != nil {
 			t.Error(err)
 		}

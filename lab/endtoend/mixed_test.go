@@ -1,8 +1,11 @@
 package endtoend
 
 import (
+	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -35,7 +38,13 @@ func TestARollingUpgrade(t *testing.T) {
 	s.install(previous)
 	s.upgradeTo(previous, "n2") // there is a way back
 	s.shown("max_requests: 202", "get", "-o", "yaml")
+	load := s.startLoadBy(s.dialWithoutTimeWait)
 	s.upgradeTo(s.binary, "n1", "n2", "n3")
+	s.historyBegins("max_requests: 202")
+	load.stop()
+	if load.answered.Load() == 0 {
+		t.Error("no request was answered during the upgrade")
+	}
 
 	s.upgradeTo(later, "n1")
 	document := s.poolYAML("retry_after: 5s")
@@ -63,6 +72,57 @@ func (s rolling) upgradeTo(binary string, nodes ...string) {
 		s.runs[n] = binary
 	}
 	s.awaitNextHops(hop1, hop2, hop3)
+	s.awaitHeartbeats()
+}
+
+// dialWithoutTimeWait makes a connection that the client ends by a reset, so that no node keeps it in TIME-WAIT. The
+// load uses each port again within seconds. If the router then moved the new connection, a node of the previous
+// release would take its packets for those of the old one, and would not hand them on.
+func (s rolling) dialWithoutTimeWait(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := s.dialFromClient(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	if err := conn.(*net.TCPConn).SetLinger(0); err != nil {
+		return nil, errors.Join(err, conn.Close())
+	}
+	return conn, nil
+}
+
+// awaitHeartbeats waits until each node hears the others. The old process of an upgrade says that it leaves, and the
+// command does not wait for the first heartbeat of the new one. Until that comes, the others go by the old build.
+func (s rolling) awaitHeartbeats() {
+	s.t.Helper()
+	for asked, own := range s.runs {
+		s.await(asked+" to hear all nodes", func() error {
+			var list []node
+			r := s.on(asked, own, "member", "list", "-o", "json")
+			if err := json.Unmarshal([]byte(r.stdout), &list); err != nil {
+				return fmt.Errorf("%w: %s", err, r.stderr)
+			}
+			if len(list) != len(s.runs) || slices.ContainsFunc(list, func(n node) bool { return !n.Alive }) {
+				return errors.New(r.stdout)
+			}
+			return nil
+		})
+	}
+}
+
+// historyBegins checks that the configuration from before the upgrade, which has a text, is the first version
+// of the history.
+func (s rolling) historyBegins(text string) {
+	s.t.Helper()
+	var history struct {
+		Version uint64 `json:"version"`
+		Oldest  uint64 `json:"oldest_version"`
+	}
+	s.must("n1", s.binary, "set", "pools.web.max_requests", "300", "--wait")
+	if err := json.Unmarshal([]byte(s.must("n1", s.binary, "history", "-o", "json")), &history); err != nil || history.Oldest != history.Version-1 {
+		s.t.Fatalf("the history has the versions %+v, %v", history, err)
+	}
+	if first := s.must("n2", s.binary, "get", "-o", "yaml", "--version", fmt.Sprint(history.Oldest)); !strings.Contains(first, text) {
+		s.t.Errorf("the first version of the history is\n%s", first)
+	}
 }
 
 // lead has the leadership go from node to node until one of this binary has it.

@@ -94,7 +94,11 @@ func repository(t *testing.T) string {
 func bringUpOf(t *testing.T, name, binary string) *site {
 	t.Helper()
 	s := &site{t: t, name: fmt.Sprintf("%s-%d", name, os.Getpid()), binary: build(t, false)}
-	bundle, err := topo.Open(topo.DefaultName)
+	topology := topo.DefaultName
+	if _, err := os.Stat("/usr/lib/frr/mgmtd"); err == nil {
+		topology = withoutBFD(t) // the FRR of Debian 13 waits for BFD, and the first release waits for BGP
+	}
+	bundle, err := topo.Open(topology)
 	if err != nil {
 		t.Fatal(err)
 	}

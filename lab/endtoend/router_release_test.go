@@ -22,7 +22,7 @@ func TestAnotherReleaseOfTheRouter(t *testing.T) {
 	}
 	s := bringUp(t, "release", "--router-from", routerFrom())
 	t.Log(s.must("tor1", "vtysh", "-c", "show version"))
-	for _, name := range coreDrills {
+	for _, name := range append(slices.Clone(coreDrills), "bfd-cut") { // that release waits for BFD
 		i := slices.IndexFunc(ofNodes, func(row drillRow) bool { return row.name == name })
 		t.Run(name, func(t *testing.T) { ofNodes[i].run(t, s) })
 	}

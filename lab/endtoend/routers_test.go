@@ -40,7 +40,7 @@ func TestTwoRouters(t *testing.T) {
 		s.losesRouter("tor1", "2001:db8:100::1")
 	})
 	t.Run("a node dies", func(t *testing.T) {
-		r := s.run(s.binary, "drill", "run", "node-kill", "--lab", s.name, "--max-gap", "1s", "--max-late", "900ms")
+		r := s.conclusive(t, s.binary, "drill", "run", "node-kill", "--lab", s.name, "--max-gap", "1s", "--max-late", "900ms", "--interval", "5ms")
 		if r.code != 0 || !strings.Contains(r.stdout, "tor1: next hops n1 n3") || !strings.Contains(r.stdout, "tor2: next hops n1 n3") {
 			t.Errorf("exit code %d, want each router to drop n2\n%s%s", r.code, r.stdout, r.stderr)
 		}

@@ -1,6 +1,7 @@
 package endtoend
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,8 +15,8 @@ import (
 	"testing"
 )
 
-// TestSystemd has systemd run a node as the README says, and breaks it there: who holds a
-// fault must outlive the service, and start it again.
+// TestSystemd installs the Debian package on a node, has systemd run it there, and breaks it: who holds a
+// fault must outlive the service, and start it again. Then it upgrades the package, removes it and purges it.
 func TestSystemd(t *testing.T) {
 	t.Parallel()
 	s := bringUp(t, "systemd")
@@ -23,6 +24,11 @@ func TestSystemd(t *testing.T) {
 	a.allowed()
 	s.end("n2", syscall.SIGTERM)
 	n2 := s.boot("n2")
+	n2.manual = openManual(t)
+	n2.runsPrograms()
+	n2.makePackages("deb")
+	n2.enter("install", "apt install ./")
+	n2.override("[Service]\nRestart=no\n")
 	subtest := func(name string, do func()) {
 		t.Run(name, func(t *testing.T) { s.t = t; do() })
 		s.t = t
@@ -53,8 +59,7 @@ func TestSystemd(t *testing.T) {
 			s.t.Errorf("systemd takes process %s for the node still", before)
 		}
 	})
-	n2.install(true)
-	n2.systemctl("daemon-reload")
+	n2.override("")
 	for _, drill := range []string{"node-kill", "node-restart"} {
 		subtest(drill+", systemd starts it first", func() {
 			before := n2.show("NRestarts")
@@ -66,6 +71,12 @@ func TestSystemd(t *testing.T) {
 	}
 	subtest("it dies after an upgrade", func() { n2.diesAfterUpgrade(a) })
 	subtest("its address comes late", func() { n2.getsItsAddressLate(a, hop2, "10.0.2.1") })
+	subtest("the limits of the service", n2.worksWithinItsLimits)
+	subtest("upgrades of the package", func() { n2.upgradesPackage(a) })
+	subtest("a service of one's own", n2.givesUpItsOwnService)
+	subtest("removal of the package", func() { n2.removesPackage(a) })
+	subtest("the first node after an installation", n2.startsAfterInstallation)
+	subtest("rpm", n2.worksWithRPM)
 }
 
 // diesAfterUpgrade has the node die while the process before it still serves a connection.
@@ -108,12 +119,13 @@ func (m *machine) getsItsAddressLate(a ann, address, router string) {
 	}
 }
 
-// machine is one of the lab's that has a systemd of its own.
+// machine is one of the lab's that has a Debian with a systemd of its own.
 type machine struct {
 	*site
-	node  string
-	units string // the folder that systemd has its units from
-	pid   int    // of systemd
+	node     string
+	packages string // the folder that it has as /srv/packages
+	pid      int    // of systemd
+	manual   *manual
 }
 
 // breaks runs a drill, after which the service must run.
@@ -121,40 +133,51 @@ func (m *machine) breaks(a ann, drill string, args ...string) {
 	m.t.Helper()
 	argv := append(a.drill(drill, a.watched()...), "--probe-timeout", "5s")
 	a.awaitReady()
+	m.watchBFD() // it comes up later than BGP, and without it a silent node is found too late
 	a.passes(append(argv, args...))
 	if state := m.show("ActiveState"); state != "active" {
 		m.t.Errorf("the service is %s", state)
 	}
 }
 
-// bootScript makes what it is in a machine where pharos was installed as the README says,
-// and becomes its systemd. That may not change the kernel's settings for all machines.
+// bootScript makes a copy of a Debian in memory, with the network and the data of a node of the lab, and becomes
+// its systemd. Only what the package brings is started there. It may not change the kernel's settings for all machines.
 const bootScript = `set -e
-log=$1 data=$2 binary=$3
-mount -t proc proc /proc
-mount --bind /proc/sys/net /proc/sys/net
-mount -o bind,ro /proc/sys /proc/sys
-mount -t cgroup2 cgroup2 /sys/fs/cgroup
-mount --bind "$log" /var/log
-mount -t tmpfs tmpfs /var/lib
-mkdir /var/lib/pharos
-mount --bind "$data" /var/lib/pharos
-mount -t tmpfs tmpfs /usr/local/bin
-cp "$binary" /usr/local/bin/pharos
-mount -t tmpfs tmpfs /run
-exec /lib/systemd/systemd --system --unit=pharos.service --log-target=null --show-status=no`
+system=$1 log=$2 data=$3 packages=$4
+mount -t tmpfs tmpfs /mnt
+cd /mnt
+mkdir upper work root
+mount -t overlay overlay -o lowerdir="$system",upperdir=/mnt/upper,workdir=/mnt/work root
+cd root
+mount -t proc proc proc
+mount --bind proc/sys proc/sys
+mount -o remount,bind,ro proc/sys
+mount --bind proc/sys/net proc/sys/net
+mount -o remount,bind,rw proc/sys/net
+mount --rbind /sys sys
+mount -t cgroup2 cgroup2 sys/fs/cgroup
+mount --rbind /dev dev
+mount -t tmpfs tmpfs run
+mount -t tmpfs tmpfs tmp
+mkdir -p srv/packages var/lib/pharos
+mount --bind "$log" var/log
+mount --bind "$data" var/lib/pharos
+mount --bind "$packages" srv/packages
+rm -rf etc/systemd/system/* usr/lib/systemd/system/*.wants usr/sbin/policy-rc.d
+for target in sysinit basic shutdown network-online multi-user; do
+	printf '[Unit]\nDefaultDependencies=no\n' >etc/systemd/system/$target.target
+done
+pivot_root . mnt
+umount -l /mnt
+exec /lib/systemd/systemd --system --unit=multi-user.target --log-target=null --show-status=no`
 
-// boot has a systemd run a node that has ended. It goes away with the test, and all that
-// it has started.
+// boot has a systemd of its own on a node that has ended. It goes away with the test, and all that it has started.
 func (s *site) boot(node string) *machine {
 	s.t.Helper()
-	m := &machine{site: s, node: node, units: s.t.TempDir()}
-	for _, target := range []string{"sysinit", "basic", "shutdown", "network-online"} { // the unit names them, or every service does
-		m.writeUnit(target+".target", "[Unit]\nDefaultDependencies=no\n")
-	}
-	m.install(false)
-	cmd := exec.Command("sh", "-c", bootScript, "sh", filepath.Dir(s.lab.LogFile(node, "main")), s.lab.NodeDir(node), s.binary)
-	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "container=lab", "SYSTEMD_UNIT_PATH=" + m.units}
+	m := &machine{site: s, node: node, packages: s.t.TempDir()}
+	system := cmp.Or(os.Getenv("PHAROS_SYSTEM"), "/") // where a Debian was unpacked, such as another release
+	cmd := exec.Command("sh", "-c", bootScript, "sh", system, filepath.Dir(s.lab.LogFile(node, "main")), s.lab.NodeDir(node), m.packages)
+	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "container=lab"}
 	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags:   syscall.CLONE_NEWPID | syscall.CLONE_NEWIPC | syscall.CLONE_NEWUTS,
@@ -174,6 +197,14 @@ func (s *site) boot(node string) *machine {
 		_ = cmd.Process.Kill() // the kernel ends all others with their process 1
 		_ = cmd.Wait()
 	})
+	m.await("systemd to have started", func() error {
+		if r := m.run(m.argv("is-active", "multi-user.target")...); r.code != 0 {
+			return errors.New(r.stdout + r.stderr)
+		}
+		return nil
+	})
+	// There is no journal, and the lab knows this log.
+	m.writeOverride("log", "[Service]\nStandardOutput=append:/var/log/"+filepath.Base(s.lab.LogFile(node, "main"))+"\nStandardError=inherit\n")
 	return m
 }
 
@@ -212,30 +243,18 @@ func controlGroup(t *testing.T) *os.File {
 	return f
 }
 
-// install writes the unit that the README has, with a log that the lab knows.
-func (m *machine) install(restarts bool) {
+// override sets a part of the service that the package has otherwise, as "systemctl edit" does.
+func (m *machine) override(text string) {
 	m.t.Helper()
-	readme, err := os.ReadFile("../../README.md")
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	_, unit, _ := strings.Cut(string(readme), "```ini\n[Unit]\n")
-	unit, _, _ = strings.Cut(unit, "```")
-	const restart, service = "Restart=always\n", "[Service]\n"
-	if !strings.Contains(unit, restart) || !strings.Contains(unit, service) {
-		m.t.Fatalf("the README has the unit\n%s", unit)
-	}
-	if !restarts {
-		unit = strings.Replace(unit, restart, "", 1)
-	}
-	log := "StandardOutput=append:/var/log/" + filepath.Base(m.lab.LogFile(m.node, "main")) + "\nStandardError=inherit\n"
-	m.writeUnit("pharos.service", "[Unit]\n"+strings.Replace(unit, service, service+log, 1))
+	m.writeOverride("test", text)
+	m.systemctl("daemon-reload")
 }
 
-func (m *machine) writeUnit(name, text string) {
+func (m *machine) writeOverride(name, text string) {
 	m.t.Helper()
-	if err := os.WriteFile(filepath.Join(m.units, name), []byte(text), 0o644); err != nil {
-		m.t.Fatal(err)
+	const script = `mkdir -p /etc/systemd/system/pharos.service.d && printf %s "$2" >/etc/systemd/system/pharos.service.d/"$1".conf`
+	if r := m.run(m.inside("sh", "-c", script, "sh", name, text)...); r.code != 0 {
+		m.t.Fatal(r.stderr)
 	}
 }
 

@@ -132,15 +132,18 @@ func (s *site) startShopping() *shopping {
 	l := &shopping{errors: map[string]int{}}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	for range 12 {
-		running.Go(func() { s.shop(ctx, l) })
+	// Each node gets four clients. Left to the router's hash, the canary would have none in one of 130 runs, and a
+	// canary without requests is kept.
+	for i := range 12 {
+		running.Go(func() { s.shop(ctx, l, []string{"n1", "n2", "n3"}[i%3]) })
 	}
 	l.stop = func() { cancel(); running.Wait() }
 	s.t.Cleanup(l.stop)
 	return l
 }
 
-func (s *site) shop(ctx context.Context, l *shopping) {
+// shop is one client. It connects again until the router has brought it to the wanted node.
+func (s *site) shop(ctx context.Context, l *shopping, wanted string) {
 	nodes := map[string]string{hop1: "n1", hop2: "n2", hop3: "n3"}
 	node := ""
 	transport := &http.Transport{DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -175,6 +178,10 @@ func (s *site) shop(ctx context.Context, l *shopping) {
 			l.mu.Lock()
 			l.errors[node]++
 			l.mu.Unlock()
+		}
+		if node != wanted {
+			transport.CloseIdleConnections()
+			node = ""
 		}
 		select {
 		case <-pace.C:

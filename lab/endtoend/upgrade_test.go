@@ -3,6 +3,7 @@ package endtoend
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -119,17 +120,18 @@ func (s *site) upgradesThatFail(t *testing.T) {
 	before := status()
 	for _, tt := range []struct {
 		name, binary string
+		limit        string // short only where it has to run out
 		words        []string
 	}{
-		{"a binary that is missing", filepath.Join(dir, "missing"), []string{"runs as before", "no such file"}},
-		{"one that is none", s.write("text", "nothing"), []string{"runs as before", "permission denied"}},
-		{"one that ends at once", script("ends", "exit 3"), []string{"runs as before", "exit status 3"}},
-		{"one that crashes", script("crashes", "kill -SEGV $$"), []string{"runs as before", "signal: segmentation fault"}},
-		{"one that hangs", script("hangs", "exec sleep 600"), []string{"runs as before", "was not ready within 300ms"}},
+		{"a binary that is missing", filepath.Join(dir, "missing"), patience.String(), []string{"runs as before", "no such file"}},
+		{"one that is none", s.write("text", "nothing"), patience.String(), []string{"runs as before", "permission denied"}},
+		{"one that ends at once", script("ends", "exit 3"), patience.String(), []string{"runs as before", "exit status 3"}},
+		{"one that crashes", script("crashes", "kill -SEGV $$"), patience.String(), []string{"runs as before", "signal: segmentation fault"}},
+		{"one that hangs", script("hangs", "exec sleep 600"), "300ms", []string{"runs as before", "was not ready within 300ms"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s.t = t
-			s.refused("n1", []string{"pharos", "upgrade", "--binary", tt.binary, "--start-timeout", "300ms"}, tt.words...)
+			s.refused("n1", []string{"pharos", "upgrade", "--binary", tt.binary, "--start-timeout", tt.limit}, tt.words...)
 		})
 	}
 	s.t = t
@@ -185,7 +187,10 @@ type load struct {
 	stop                    func() time.Duration
 }
 
-func (s *site) startLoad() *load {
+func (s *site) startLoad() *load { return s.startLoadBy(s.dialFromClient) }
+
+// startLoadBy is startLoad with another way to make connections.
+func (s *site) startLoadBy(dial func(ctx context.Context, network, address string) (net.Conn, error)) *load {
 	l := &load{}
 	var ended atomic.Bool
 	var running sync.WaitGroup
@@ -194,7 +199,7 @@ func (s *site) startLoad() *load {
 		running.Go(func() {
 			fresh := i%3 == 0
 			// POST: what a client may not send again on its own is not sent again.
-			transport := &http.Transport{DisableKeepAlives: fresh, DialContext: s.dialFromClient}
+			transport := &http.Transport{DisableKeepAlives: fresh, DialContext: dial}
 			defer transport.CloseIdleConnections()
 			client := &http.Client{Transport: transport, Timeout: patience}
 			for !ended.Load() {

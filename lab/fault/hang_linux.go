@@ -157,10 +157,10 @@ func waits(line string, first int) bool {
 	if err != nil {
 		return false // "running"
 	}
-	switch call {
-	case unix.SYS_IO_URING_ENTER:
+	switch {
+	case call == unix.SYS_IO_URING_ENTER:
 		return true
-	case unix.SYS_EPOLL_WAIT, unix.SYS_EPOLL_PWAIT:
+	case call == epollWait, call == unix.SYS_EPOLL_PWAIT:
 		text, _, _ := strings.Cut(rest, " ")
 		fd, err := strconv.ParseInt(strings.TrimPrefix(text, "0x"), 16, 32)
 		return err == nil && int(fd) != first

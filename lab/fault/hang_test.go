@@ -56,6 +56,16 @@ func TestHangStopsWhatWaitsAlone(t *testing.T) {
 	if line, err := lines.ReadString('\n'); err != nil || line != "ready\n" {
 		t.Fatalf("%q, %v", line, err)
 	}
+	// The child says that before its thread waits, and Inject looks for the thread only briefly.
+	for deadline := time.Now().Add(time.Minute); ; {
+		_, err := waiters(child.Process.Pid)
+		if err == nil {
+			break
+		}
+		if !errors.Is(err, errNoLoops) || time.Now().After(deadline) {
+			t.Fatal(err)
+		}
+	}
 	h := &Hang{Name: "the child", Pid: func() (int, error) { return child.Process.Pid, nil }}
 	if _, err := h.Inject(t.Context()); err != nil {
 		if errors.Is(err, unix.EPERM) {

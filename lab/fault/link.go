@@ -51,14 +51,15 @@ func (l *Link) remember(ctx context.Context) error {
 		}
 	}
 	for _, family := range []string{"-4", "-6"} {
-		routes, err := l.ask(ctx, family, "route", "show", "dev", l.Device)
+		routes, err := l.ask(ctx, family, "-o", "route", "show", "dev", l.Device)
 		if err != nil {
 			return err
 		}
 		for line := range strings.Lines(routes) {
 			// The kernel and routing daemons add their own routes again by themselves.
 			byHand := !strings.Contains(line, " proto ") || strings.Contains(line, " proto static") || strings.Contains(line, " proto dhcp")
-			if strings.Contains(line, " via ") && byHand {
+			// A route with several next hops outlives the loss of one. Only newer versions of ip list it here.
+			if strings.Contains(line, " via ") && byHand && !strings.Contains(line, "nexthop ") {
 				fmt.Fprintf(&up, "route replace %s dev %s\n", strings.TrimSpace(line), l.Device)
 			}
 		}

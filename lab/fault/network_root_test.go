@@ -44,10 +44,23 @@ func newMachines(t *testing.T) machines {
 		m.must(append(in, "addr", "add", fmt.Sprintf("10.9.0.%d/24", i+1), "dev", "eth1")...)
 		m.must(append(in, "addr", "add", fmt.Sprintf("fd09::%d/64", i+1), "dev", "eth1", "nodad")...)
 		m.must(append(in, "link", "set", "lo", "up")...)
-		m.must(append(in, "link", "set", "eth1", "up")...)
+		m.must(append(in, "link", "set", "eth1", "address", hardware(i+1), "up")...)
+	}
+	// The kernel may notice a carrier a second late. Until then it drops what is sent, and marks
+	// routes as down. It gives an interface its link-local address only after that.
+	deadline := time.Now().Add(time.Minute)
+	for _, name := range []string{m.here, m.there} {
+		for !strings.Contains(m.must("ip", "-n", name, "-6", "addr", "show", "dev", "eth1"), "fe80:") {
+			if time.Now().After(deadline) {
+				t.Fatalf("the link of %s did not come up", name)
+			}
+		}
 	}
 	return m
 }
+
+// hardware returns the hardware address of the machine whose IP addresses end with this number.
+func hardware(host int) string { return fmt.Sprintf("02:00:00:00:00:%02d", host) }
 
 func (m machines) must(argv ...string) string {
 	m.t.Helper()
@@ -126,6 +139,11 @@ func (m machines) reaches(address string, port int, counter Injector) bool {
 
 func TestLoss(t *testing.T) {
 	m := newMachines(t)
+	// The loss of all packets would also hit the search for the neighbor. When that is given up, the
+	// kernel drops the datagrams that wait for it, even those that were sent after the revert.
+	for _, address := range []string{"10.9.0.1", "fd09::1"} {
+		m.must("ip", "-n", m.there, "neigh", "replace", address, "lladdr", hardware(1), "dev", "eth1", "nud", "permanent")
+	}
 	peer4, peer6, other := netip.MustParseAddr("10.9.0.2"), netip.MustParseAddr("fd09::2"), netip.MustParseAddr("10.9.0.77")
 	for _, tc := range []struct {
 		name   string
@@ -180,6 +198,7 @@ func TestLinkComesBackAsItWas(t *testing.T) {
 	m.must("ip", "-n", m.here, "route", "add", "default", "via", "10.9.0.2")
 	m.must("ip", "-n", m.here, "-6", "route", "add", "default", "via", "fd09::2")
 	m.must("ip", "-n", m.here, "route", "add", "10.10.0.0/16", "via", "10.9.0.2", "proto", "bgp") // not ours to put back
+	m.must("ip", "-n", m.here, "route", "add", "10.11.0.0/16", "proto", "bgp", "nexthop", "via", "10.9.0.2", "nexthop", "via", "10.9.0.3")
 	state := func() string {
 		var lines []string
 		for _, args := range [][]string{{"-4", "addr"}, {"-6", "addr"}, {"-4", "route"}, {"-6", "route"}} {

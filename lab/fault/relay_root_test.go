@@ -94,9 +94,12 @@ func relayHere(t *testing.T, servers []string) {
 func revertUnderLoad(t *testing.T, i Injector, url string) {
 	t.Helper()
 	stop := make(chan struct{})
-	var clients sync.WaitGroup
+	var clients, connected sync.WaitGroup
 	for range 4 {
+		connected.Add(1)
 		clients.Go(func() {
+			answered := sync.OnceFunc(connected.Done)
+			defer answered()
 			client := &http.Client{Transport: &http.Transport{}}
 			for {
 				answer, err := client.Get(url)
@@ -106,6 +109,7 @@ func revertUnderLoad(t *testing.T, i Injector, url string) {
 				}
 				_, _ = io.Copy(io.Discard, answer.Body)
 				_ = answer.Body.Close()
+				answered()
 				select {
 				case <-stop:
 					return
@@ -114,6 +118,8 @@ func revertUnderLoad(t *testing.T, i Injector, url string) {
 			}
 		})
 	}
+	// The relay cuts a connection whose first request has not come yet, and no client repeats that one.
+	connected.Wait()
 	if _, err := i.Revert(t.Context()); err != nil {
 		t.Error(err)
 	}

@@ -60,6 +60,7 @@ router)
 	mkdir -p "$root/etc/pam.d"
 	printf 'auth sufficient pam_permit.so\naccount sufficient pam_permit.so\n' >"$root/etc/pam.d/frr"
 	for daemon in zebra staticd bgpd bfdd; do add "/usr/lib/frr/$daemon"; done
+	if [ -x /usr/lib/frr/mgmtd ]; then add /usr/lib/frr/mgmtd; fi
 	cp "$here/frr-start" "$root/usr/local/bin/frr-start"
 	import frr:lab /usr/local/bin/frr-start
 	;;

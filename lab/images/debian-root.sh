@@ -4,7 +4,8 @@
 #
 #   debian-root.sh SUITE DIR [PACKAGE...]    SUITE: trixie, or unstable for the newest
 #
-# Without packages, it unpacks FRR and BIRD, for `pharos lab up --router-from DIR`.
+# Without packages, it unpacks FRR and BIRD, for `pharos lab up --router-from DIR`. With VARIANT=apt, the packages are
+# also configured, so that more can be installed there.
 set -eu
 usage="usage: debian-root.sh SUITE DIR [PACKAGE...]"
 suite=${1:?$usage} dir=${2:?$usage}
@@ -18,7 +19,7 @@ trap 'rm -rf "$dir.new" "$dir.log"' EXIT
 rm -rf "$dir.new"
 mkdir -p "$(dirname "$dir")"
 # Only a lab runs it: a copy of the archive that is older than its own date of expiry will do.
-if ! mmdebstrap --variant=extract --aptopt='Acquire::Check-Valid-Until "false"' --include="$(IFS=,; echo "$*")" \
+if ! mmdebstrap --variant="${VARIANT:-extract}" --aptopt='Acquire::Check-Valid-Until "false"' --include="$(IFS=,; echo "$*")" \
 	"$suite" "$dir.new" "deb $mirror $suite main" >"$dir.log" 2>&1; then
 	echo "$* of Debian's $suite cannot be unpacked from $mirror:" >&2
 	tail -n 5 "$dir.log" >&2

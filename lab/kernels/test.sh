@@ -11,7 +11,7 @@ dir=$(realpath -m "${1:?usage: test.sh DIR}")
 # Package, and which of its tests. Those that make a network, or load a program anew each time, are few:
 # emulation is slow.
 tests='
-./proxy/xdp PacketsOfTheTunnel|Famil|Asked|Fragments|TooBig|Probes|Model
+./proxy/xdp PacketsOfTheTunnel|Famil|Asked|Fragments|TooBig|Probes|Model|LaterConnection/IPv4_to
 ./proxy/xdp/forward NotForwarded|AnotherNodes|Errors|Model|ClientsReach/3
 ./proxy/xdp/filter .
 ./proxy/l7/engine/uring TestEngine/loop/under_load

@@ -54,7 +54,8 @@ func remove(ctx context.Context, name string) error {
 		}
 	}
 	for node := range s.Namespaces {
-		if err := UnmountDisk((&Lab{state: s}).NodeDir(node)); err != nil {
+		// The last threads of a killed process can hold its files for a moment after it has ended.
+		if err := poll(ctx, func() error { return UnmountDisk((&Lab{state: s}).NodeDir(node)) }); err != nil {
 			return fmt.Errorf("remove lab %s: %w", name, err)
 		}
 	}

@@ -116,7 +116,7 @@ func TestProgramsOf(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			programs, err := programsOf(tt.node, "")
+			programs, err := programsOf(tt.node, t.TempDir()) // the FRR of this machine may have other daemons
 			if (err == nil) != (tt.err == "") || (err != nil && !strings.Contains(err.Error(), tt.err)) {
 				t.Fatalf("error %v, want %q", err, tt.err)
 			}

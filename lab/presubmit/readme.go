@@ -33,7 +33,7 @@ func Readme(root string, help Help) (Report, error) {
 		switch {
 		case err != nil:
 			return err
-		case entry.IsDir() && file != root && strings.HasPrefix(entry.Name(), "."):
+		case entry.IsDir() && file != root && (strings.HasPrefix(entry.Name(), ".") || entry.Name() == "bin"):
 			return filepath.SkipDir
 		case entry.IsDir() || path.Ext(file) != ".md":
 			return nil

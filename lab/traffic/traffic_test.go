@@ -71,6 +71,10 @@ func answerWith(text string) func(int, *net.TCPConn) {
 
 const good = "HTTP/1.1 200 OK\r\nContent-Length: 50\r\nConnection: close\r\n\r\n" + lab
 
+// expires is the time limit in the cases that wait for it to pass. The same limit holds for the steps that
+// must succeed before, so it has to outlast a pause of a busy machine.
+const expires = 2 * time.Second
+
 func config(target netip.AddrPort) Config {
 	return Config{
 		Target: target, Interval: time.Millisecond, Timeout: 10 * time.Second, Duration: time.Minute, Count: 20,
@@ -128,10 +132,10 @@ func TestEachFaultIsRecordedAsWhatItIs(t *testing.T) {
 		}), outcome: record.Reset, stage: record.Established},
 		{name: "closed without an answer", target: server(t, answerWith("")), outcome: record.Closed, stage: record.Established},
 		{name: "closed inside the answer", target: server(t, answerWith(good[:70])), outcome: record.Closed, stage: record.Established},
-		{name: "never answers", target: server(t, func(int, *net.TCPConn) {}), timeout: 20 * time.Millisecond, outcome: record.TimedOut, stage: record.Established},
+		{name: "never answers", target: server(t, func(int, *net.TCPConn) {}), timeout: expires, outcome: record.TimedOut, stage: record.Established},
 		{name: "half an answer, then nothing", target: server(t, func(_ int, c *net.TCPConn) {
 			_, _ = io.WriteString(c, good[:70])
-		}), timeout: 20 * time.Millisecond, outcome: record.TimedOut, stage: record.Established},
+		}), timeout: expires, outcome: record.TimedOut, stage: record.Established},
 		{name: "an error page", target: server(t, answerWith("HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\n\r\n")), outcome: record.WrongAnswer, stage: record.Established},
 		{name: "another server", target: server(t, answerWith("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi")), outcome: record.WrongAnswer, stage: record.Established},
 		{name: "another protocol", target: server(t, answerWith("220 mail ESMTP\r\n\r\n")), outcome: record.WrongAnswer, stage: record.Established},
@@ -269,7 +273,7 @@ func TestHeldConnections(t *testing.T) {
 				_ = c.Close()
 			}
 		}},
-		{name: "hangs", protocol: HeldHTTP, timeout: 50 * time.Millisecond, outcome: record.TimedOut, count: 2, serve: serveHTTP(func(*net.TCPConn) {})},
+		{name: "hangs", protocol: HeldHTTP, timeout: expires, outcome: record.TimedOut, count: 2, serve: serveHTTP(func(*net.TCPConn) {})},
 		{name: "echo, closed while idle", protocol: HeldEcho, every: 5 * time.Second, outcome: record.Closed, count: 1, serve: func(n int, c *net.TCPConn) {
 			_, _ = fmt.Fprintf(c, "b1 10.0.1.2:77\n")
 			if line, err := bufio.NewReader(c).ReadString('\n'); err == nil && n == 0 {

@@ -26,18 +26,26 @@ var keepalived = map[State]string{Active: "MASTER", Standby: "BACKUP", Fault: "F
 // run runs the program for an event. Its arguments are those of keepalived's notify scripts, so that
 // these can be used as they are.
 func (c Config) run(ctx context.Context, e Event) error {
-	path, err := c.program()
-	if err != nil {
-		return err
-	}
-	cmd := exec.Command(path, "INSTANCE", e.VIP, keepalived[e.State], strconv.Itoa(e.Priority))
 	addresses := make([]string, 0, len(e.Addresses))
 	for _, a := range e.Addresses {
 		addresses = append(addresses, a.String())
 	}
-	cmd.Env = append(programs.Environment(),
-		"PHAROS_NODE="+c.Node, "PHAROS_VIP="+e.VIP, "PHAROS_VIP_ADDRESSES="+strings.Join(addresses, " "), "PHAROS_VIP_MODE="+e.Mode,
-		"PHAROS_VIP_STATE="+string(e.State), "PHAROS_VIP_BEFORE="+string(e.Before), "PHAROS_VIP_REASON="+strings.ReplaceAll(e.Reason, "\x00", " "))
+	environment := []string{
+		"PHAROS_NODE=" + c.Node, "PHAROS_VIP=" + e.VIP, "PHAROS_VIP_ADDRESSES=" + strings.Join(addresses, " "), "PHAROS_VIP_MODE=" + e.Mode,
+		"PHAROS_VIP_STATE=" + string(e.State), "PHAROS_VIP_BEFORE=" + string(e.Before), "PHAROS_VIP_REASON=" + strings.ReplaceAll(e.Reason, "\x00", " "),
+	}
+	return c.Call(ctx, environment, "INSTANCE", e.VIP, keepalived[e.State], strconv.Itoa(e.Priority))
+}
+
+// Call runs the program with other arguments, and with these variables added to its environment. Only
+// Command and User count.
+func (c Config) Call(ctx context.Context, environment []string, arguments ...string) error {
+	path, err := c.program()
+	if err != nil {
+		return err
+	}
+	cmd := exec.Command(path, arguments...)
+	cmd.Env = append(programs.Environment(), environment...)
 	if cmd.SysProcAttr, err = c.credential(); err != nil {
 		return err
 	}

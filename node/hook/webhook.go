@@ -32,16 +32,23 @@ var client = &http.Client{
 	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 }
 
-// post sends an event to the webhook. Its errors do not show the URL, which often has a secret.
+// post sends an event to the webhook.
 func (c Config) post(ctx context.Context, e Event) error {
 	body, err := json.Marshal(message{c.Node, e.VIP, e.Addresses, e.Mode, e.State, e.Before, e.Reason, e.At})
 	if err != nil {
 		return err
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.Webhook, bytes.NewReader(body))
+	return Post(ctx, c.Webhook, http.Header{}, body)
+}
+
+// Post sends JSON to a webhook, once. Its errors do not show the URL, which often has a secret.
+func Post(ctx context.Context, webhook string, header http.Header, body []byte) error {
+	began := time.Now()
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, webhook, bytes.NewReader(body))
 	if err != nil {
 		return errors.New("the webhook's URL cannot be used")
 	}
+	request.Header = header
 	request.Header.Set("Content-Type", "application/json")
 	request.Header.Set("User-Agent", "pharos")
 	answer, err := client.Do(request)
@@ -51,7 +58,7 @@ func (c Config) post(ctx context.Context, e Event) error {
 			err = sent.Err
 		}
 		if errors.Is(err, context.DeadlineExceeded) {
-			return fmt.Errorf("%s did not answer within %s", request.URL.Host, c.Timeout)
+			return fmt.Errorf("%s did not answer within %s", request.URL.Host, time.Since(began).Round(time.Millisecond))
 		}
 		return fmt.Errorf("%s could not be reached: %w", request.URL.Host, err)
 	}

@@ -1,23 +1,17 @@
 package metrics
 
 import (
+	"maps"
+	"slices"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/pharos-lb/pharos/bgp/bfd"
 	"github.com/pharos-lb/pharos/proxy"
+	"github.com/pharos-lb/pharos/proxy/meter"
 	"github.com/pharos-lb/pharos/proxy/policy/balance"
 	"github.com/pharos-lb/pharos/proxy/xdp"
 	"github.com/pharos-lb/pharos/proxy/xdp/forward"
 )
-
-// node is a prometheus.Collector.
-type node struct{ snapshot func() Snapshot }
-
-func describe(name, help string, labels ...string) *prometheus.Desc {
-	return prometheus.NewDesc("pharos_"+name, help, labels, nil)
-}
 
 var (
 	buildInfo     = describe("build_info", "1, with the version of the software.", "version")
@@ -44,6 +38,7 @@ var (
 	bfdRefused  = describe("bfd_refused_total", "BFD packets that came to no session, or were malformed; the socket's filter drops most of them uncounted.")
 	bfdPriority = describe("bfd_sender_priority", "1, with how the thread that sends is scheduled: real-time, nice or ordinary.", "priority")
 
+	deniedPackets   = describe("denied_packets_total", "Packets of denied clients that the kernel has dropped: see pharos deny.")
 	steeringOn      = describe("steering_on", "1 while packets that come to the wrong node are handed on to the others.")
 	steeringWorks   = describe("steering_node_works", "1 while packets can be handed on to that node.", "node")
 	steeringPackets = describe("steering_packets_total", "Packets, by what became of them: handed on from here; received from other nodes, and of those taken; unknown to all nodes; awaited, which is dropped while not all can be asked; excess, dropped since too many would have to be asked for; of strangers to the tunnel; too_big for it; failed in the kernel.", "fate")
@@ -51,11 +46,13 @@ var (
 	forwardingOn      = describe("forwarding_on", "1 while the kernel forwards listeners that are left to it.")
 	forwardingRefused = describe("forwarding_refused_total", "New flows that the kernel gave to no server: too many were opening, no server took any, or ports or the table of flows were used up.", "listener", "reason")
 
-	connections = describe("connections", "Connections of clients that are open.")
-	inFlight    = describe("in_flight", "HTTP requests and TCP connections that are being served.")
-	datagrams   = describe("udp_datagrams_total", "Datagrams, by what became of them: forwarded, or dropped: a limit is reached, no server takes them, a socket is full, or the node drains.", "fate")
-	evicted     = describe("udp_flows_evicted_total", "UDP flows that made room for others before their time.")
-	warnings    = describe("proxy_warnings", "What the proxy warns of, such as certificates that end soon: `pharos status` tells.")
+	connections    = describe("connections", "Connections of clients that are open.")
+	inFlight       = describe("in_flight", "HTTP requests and TCP connections that are being served.")
+	datagrams      = describe("udp_datagrams_total", "Datagrams, by what became of them: forwarded, or dropped: a limit is reached, no server takes them, a socket is full, or the node drains.", "fate")
+	evicted        = describe("udp_flows_evicted_total", "UDP flows that made room for others before their time.")
+	certificateEnd = describe("certificate_expiry_timestamp_seconds", "When the certificate ends that listeners show to clients, in Unix time.", "certificate")
+	logDropped     = describe("access_log_dropped_total", "Lines of the access log that a sink did not get, since it was full, too slow or not there: file, stdout, syslog or journald.", "sink")
+	warnings       = describe("proxy_warnings", "What the proxy warns of, such as certificates that end soon: `pharos status` tells.")
 
 	listenerOpen         = describe("listener_connections", "Connections of clients that are open.", "listener")
 	listenerUp           = describe("listener_accepting", "1 while the listener accepts.", "listener")
@@ -67,11 +64,19 @@ var (
 	listenerRefused      = describe("listener_refused_total", "Connections and UDP flows of clients whose network the listener does not serve.", "listener")
 	listenerUnintroduced = describe("listener_unintroduced_total", "Connections that were closed since they lacked a PROXY header.", "listener")
 
+	wafChecked = describe("waf_checked_total", "Requests that the rules of the web application firewall have looked at.", "listener", "route")
+	wafMatched = describe("waf_matched_total", "Requests and responses that the rules took for attacks.", "listener", "route")
+	wafBlocked = describe("waf_blocked_total", "Requests and responses that were blocked, by the rules or by a limit.", "listener", "route")
+	wafSkipped = describe("waf_skipped_total", "Requests that the rules have not looked at completely, since they were beyond max_body (body) or max_time (time).", "listener", "route", "limit")
+	wafTime    = describe("waf_duration_seconds_total", "Time that the rules took.", "listener", "route")
+
+	tracingSpans = describe("tracing_spans_total", "Spans of traces, by what became of them: sent to the collector; refused by it; lost, since it could not be reached in time; or dropped, since too many waited for it.", "fate")
+
 	cacheResponses = describe("cache_responses", "Responses that the cache of the route has stored.", "listener", "route")
 	cacheBytes     = describe("cache_bytes", "Memory that the cache of the route takes.", "listener", "route")
 	cacheRequests  = describe("cache_requests_total", "Requests that the cache of the route has answered (hit), and those that a server had to (miss).", "listener", "route", "result")
 
-	poolSessions = describe("pool_sessions_total", "Cookie persistence: sessions that were begun, were moved to another server, or came with a cookie of no use.", "pool", "event")
+	poolSessions = describe("pool_sessions_total", "Persistence by a cookie or a TLS session ID: sessions that were begun, were moved to another server, or came with a cookie of no use.", "pool", "event")
 	poolHealthy  = describe("pool_healthy_servers", "Servers that take new work: healthy, in service, with a weight.", "pool")
 	poolTier     = describe("pool_tier", "1 for the servers that take new work now: primary, backup, fail-open or none.", "pool", "tier")
 
@@ -79,6 +84,7 @@ var (
 	serverWeight      = describe("server_effective_weight", "Weight with slow start taken into account; 0 while it takes no new work.", "pool", "server")
 	serverInFlight    = describe("server_in_flight", "Requests or connections at the server, of this node.", "pool", "server")
 	serverConnections = describe("server_requests_total", "Requests or connections sent to the server.", "pool", "server")
+	serverResponses   = describe("server_responses_total", "HTTP requests sent to the server, by class of the response's status; none: no connection could be made, or no response came.", "pool", "server", "status")
 	serverFailures    = describe("server_check_failures", "Consecutive failed checks.", "pool", "server")
 	serverEjected     = describe("server_ejected", "1 while the answers to requests keep the server out.", "pool", "server")
 )
@@ -89,28 +95,23 @@ var (
 	states = []string{"HEALTHY", "UNHEALTHY", "DRAINING", "MAINTENANCE"}
 )
 
-// Describe sends nothing, because the set of series depends on the configuration.
-func (n *node) Describe(chan<- *prometheus.Desc) {}
-
-// Collect sends the metrics of the node's current state.
-func (n *node) Collect(out chan<- prometheus.Metric) {
-	s := n.snapshot()
-	c := collection{out}
+// node writes the metrics of a node's state.
+func (c *page) node(s *Snapshot) {
 	c.gauge(buildInfo, 1, s.Version)
 	c.gauge(configuration, float64(s.Applied))
 	c.flag(applyFailed, s.Failing)
 	c.flag(draining, s.Draining)
 	c.flag(leader, s.HasLeader)
 	c.flag(needsUpgrade, s.Outdated)
-	for vip, announced := range s.VIPs {
-		c.flag(vipAnnounced, announced, vip)
+	for _, vip := range sorted(s.VIPs) {
+		c.flag(vipAnnounced, s.VIPs[vip], vip)
 	}
 	for _, v := range s.Held {
 		c.flag(vipHeld, v.Held, v.VIP)
 		c.counter(vipTaken, v.Transitions, v.VIP)
 		c.counter(vipConflicts, v.Conflicts, v.VIP)
 	}
-	c.out <- prometheus.MustNewConstSummary(leaseLate, s.Leases.Count, s.Leases.Sum.Seconds(), nil)
+	c.summary(leaseLate, s.Leases.Count, s.Leases.Sum)
 	c.gauge(leaseLatest, s.Leases.Max.Seconds())
 	for _, b := range s.Sessions {
 		c.flag(sessionUp, b.Established, b.Neighbor)
@@ -121,6 +122,7 @@ func (n *node) Collect(out chan<- prometheus.Metric) {
 		}
 	}
 	c.steering(s.Steering)
+	c.counter(deniedPackets, s.Denied)
 	c.forwarding(s.Forwarding)
 	c.sender(s.Sender)
 	c.gauge(connections, float64(s.Proxy.Connections))
@@ -129,11 +131,29 @@ func (n *node) Collect(out chan<- prometheus.Metric) {
 	c.counter(datagrams, s.Proxy.Datagrams.Dropped, "dropped")
 	c.counter(evicted, s.Proxy.Datagrams.Evicted)
 	c.gauge(warnings, float64(len(s.Proxy.Warnings)))
+	for _, one := range s.AccessLog {
+		c.counter(logDropped, one.Dropped, one.Sink)
+	}
+	for _, one := range s.Proxy.Certificates {
+		c.gauge(certificateEnd, float64(one.NotAfter.Unix()), one.Name)
+	}
 	for _, one := range s.Caches {
 		c.gauge(cacheResponses, float64(one.Entries), one.Listener, one.Route)
 		c.gauge(cacheBytes, float64(one.Bytes), one.Listener, one.Route)
 		c.counter(cacheRequests, one.Hits, one.Listener, one.Route, "hit")
 		c.counter(cacheRequests, one.Misses, one.Listener, one.Route, "miss")
+	}
+	c.counter(tracingSpans, s.Tracing.Sent, "sent")
+	c.counter(tracingSpans, s.Tracing.Refused, "refused")
+	c.counter(tracingSpans, s.Tracing.Lost, "lost")
+	c.counter(tracingSpans, s.Tracing.Dropped, "dropped")
+	for _, one := range s.Firewalls {
+		c.counter(wafChecked, one.Checked, one.Listener, one.Route)
+		c.counter(wafMatched, one.Matched, one.Listener, one.Route)
+		c.counter(wafBlocked, one.Blocked, one.Listener, one.Route)
+		c.counter(wafSkipped, one.Cut, one.Listener, one.Route, "body")
+		c.counter(wafSkipped, one.Late, one.Listener, one.Route, "time")
+		c.spent(wafTime, one.Time, one.Listener, one.Route)
 	}
 	for _, l := range s.Proxy.Listeners {
 		c.gauge(listenerOpen, float64(l.Connections), l.Name)
@@ -146,28 +166,34 @@ func (n *node) Collect(out chan<- prometheus.Metric) {
 		c.counter(listenerRefused, l.Refused, l.Name)
 		c.counter(listenerUnintroduced, l.Unintroduced, l.Name)
 	}
-	for _, p := range s.Proxy.Pools {
-		c.pool(p)
+	for i := range s.Proxy.Pools {
+		c.pool(&s.Proxy.Pools[i])
 	}
+	c.traffic(&s.Traffic)
+	c.members(s)
 }
 
-// collection sends metrics to Prometheus's client library.
-type collection struct{ out chan<- prometheus.Metric }
-
-func (c collection) steering(s xdp.Status) {
+func (c *page) steering(s xdp.Status) {
 	c.flag(steeringOn, s.On)
 	for _, n := range s.Nodes {
 		c.flag(steeringWorks, n.Works, n.Name)
 	}
-	for what, n := range map[string]uint64{
-		"handed": s.Counts.Handed, "received": s.Counts.Received, "taken": s.Counts.Taken, "unknown": s.Counts.Unknown,
-		"awaited": s.Counts.Awaited, "excess": s.Counts.Excess, "strangers": s.Counts.Strangers, "too_big": s.Counts.TooBig, "failed": s.Counts.Failed,
-	} {
-		c.counter(steeringPackets, n, what)
-	}
+	n := &s.Counts
+	c.counter(steeringPackets, n.Handed, "handed")
+	c.counter(steeringPackets, n.Received, "received")
+	c.counter(steeringPackets, n.Taken, "taken")
+	c.counter(steeringPackets, n.Unknown, "unknown")
+	c.counter(steeringPackets, n.Awaited, "awaited")
+	c.counter(steeringPackets, n.Excess, "excess")
+	c.counter(steeringPackets, n.Strangers, "strangers")
+	c.counter(steeringPackets, n.TooBig, "too_big")
+	c.counter(steeringPackets, n.Failed, "failed")
 }
 
-func (c collection) forwarding(s forward.Status) {
+// sorted returns the keys of m in their order, so that a page looks the same each time, and is compressed better.
+func sorted[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
+
+func (c *page) forwarding(s forward.Status) {
 	c.flag(forwardingOn, s.On)
 	refused := map[string]forward.Refused{} // a listener has a service for each address
 	for _, service := range s.Services {
@@ -178,7 +204,8 @@ func (c collection) forwarding(s forward.Status) {
 		r.Table += service.Refused.Table
 		refused[service.Name] = r
 	}
-	for listener, r := range refused {
+	for _, listener := range sorted(refused) {
+		r := refused[listener]
 		c.counter(forwardingRefused, r.Opening, listener, "opening")
 		c.counter(forwardingRefused, r.Server, listener, "no_server")
 		c.counter(forwardingRefused, r.Ports, listener, "ports")
@@ -186,25 +213,18 @@ func (c collection) forwarding(s forward.Status) {
 	}
 }
 
-func (c collection) sender(s bfd.Sender) {
+func (c *page) sender(s bfd.Sender) {
 	if s.Priority == "" {
 		return // it does not run
 	}
-	buckets := make(map[float64]uint64, len(bfd.LatenessBounds))
-	var count uint64
-	for i, n := range s.Lateness {
-		if count += n; i < len(bfd.LatenessBounds) {
-			buckets[bfd.LatenessBounds[i].Seconds()] = count
-		}
-	}
-	c.out <- prometheus.MustNewConstHistogram(bfdLateness, count, s.Sum.Seconds(), buckets)
+	c.histogram(bfdLateness, bfd.LatenessBounds[:], s.Lateness[:], s.Sum)
 	c.gauge(bfdLatest, s.Max.Seconds())
 	c.counter(bfdUnsent, s.Unsent)
 	c.counter(bfdRefused, s.Refused)
 	c.gauge(bfdPriority, 1, string(s.Priority))
 }
 
-func (c collection) pool(p proxy.PoolStatus) {
+func (c *page) pool(p *proxy.PoolStatus) {
 	c.gauge(poolHealthy, float64(p.Healthy), p.Name)
 	c.counter(poolSessions, p.Sessions.Begun, p.Name, "begun")
 	c.counter(poolSessions, p.Sessions.Moved, p.Name, "moved")
@@ -212,30 +232,22 @@ func (c collection) pool(p proxy.PoolStatus) {
 	for _, t := range tiers {
 		c.flag(poolTier, p.Tier == t, p.Name, string(t))
 	}
-	for _, s := range p.Servers {
+	now := time.Now()
+	for i := range p.Servers {
+		s := &p.Servers[i]
 		for _, state := range states {
 			c.flag(serverState, s.State == state, p.Name, s.Name, state)
 		}
 		c.gauge(serverWeight, s.EffectiveWeight, p.Name, s.Name)
 		c.gauge(serverInFlight, float64(s.InFlight), p.Name, s.Name)
 		c.counter(serverConnections, s.Connections, p.Name, s.Name)
+		for class, n := range s.Responses {
+			if n > 0 {
+				c.counter(serverResponses, n, p.Name, s.Name, meter.Class(class).String())
+			}
+		}
 		c.gauge(serverFailures, float64(s.Failures), p.Name, s.Name)
-		c.flag(serverEjected, s.EjectedUntil.After(time.Now()), p.Name, s.Name)
+		c.flag(serverEjected, s.EjectedUntil.After(now), p.Name, s.Name)
+		c.serverTraffic(s.Traffic.Counts(), p.Name, s.Name)
 	}
-}
-
-func (c collection) gauge(d *prometheus.Desc, v float64, labels ...string) {
-	c.out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
-}
-
-func (c collection) counter(d *prometheus.Desc, v uint64, labels ...string) {
-	c.out <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(v), labels...)
-}
-
-func (c collection) flag(d *prometheus.Desc, is bool, labels ...string) {
-	v := 0.0
-	if is {
-		v = 1
-	}
-	c.gauge(d, v, labels...)
 }

@@ -13,16 +13,17 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
-
 	"github.com/pharos-lb/pharos/bgp"
 	"github.com/pharos-lb/pharos/bgp/bfd"
 	"github.com/pharos-lb/pharos/cluster/lease/agent"
+	"github.com/pharos-lb/pharos/cluster/member"
+	"github.com/pharos-lb/pharos/cluster/store"
 	"github.com/pharos-lb/pharos/node/holder"
+	"github.com/pharos-lb/pharos/node/otlp"
 	"github.com/pharos-lb/pharos/proxy"
+	"github.com/pharos-lb/pharos/proxy/accesslog"
 	"github.com/pharos-lb/pharos/proxy/step/cache"
+	"github.com/pharos-lb/pharos/proxy/step/waf"
 	"github.com/pharos-lb/pharos/proxy/xdp"
 	"github.com/pharos-lb/pharos/proxy/xdp/forward"
 )
@@ -42,8 +43,15 @@ type Snapshot struct {
 	Held       []holder.Status // VIPs in mode arp
 	Leases     agent.Lateness
 	Steering   xdp.Status
+	Denied     uint64 // packets of denied clients that the kernel has dropped
 	Forwarding forward.Status
 	Caches     []Cache
+	Firewalls  []Firewall
+	Tracing    otlp.Status
+	Traffic    proxy.Traffic
+	AccessLog  []accesslog.SinkStatus
+	Raft       store.Progress
+	Members    []member.Member // nodes that the heartbeats know, this one included
 }
 
 // Cache is what the cache of one route has and does.
@@ -52,8 +60,11 @@ type Cache struct {
 	cache.Usage
 }
 
-// Path is the HTTP path of the metrics.
-const Path = "/metrics"
+// Firewall is what the web application firewall has done for one route.
+type Firewall struct {
+	Listener, Route string
+	waf.Usage
+}
 
 // Serve answers scrapes at address until ctx ends. Only clients in the networks in from may
 // scrape, or all if there are none. Serve returns an error if it cannot listen.
@@ -91,17 +102,4 @@ func only(from []netip.Prefix, next http.Handler) http.Handler {
 		}
 		next.ServeHTTP(w, r)
 	})
-}
-
-// Handler returns the HTTP handler of the metrics. It answers GET requests for Path.
-func Handler(snapshot func() Snapshot) http.Handler {
-	registry := prometheus.NewRegistry()
-	registry.MustRegister(
-		&node{snapshot},
-		collectors.NewGoCollector(),
-		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-	)
-	mux := http.NewServeMux()
-	mux.Handle("GET "+Path, promhttp.HandlerFor(registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4}))
-	return mux
 }

@@ -23,6 +23,7 @@ const (
 	IPv6 Type = "AAAA"
 	SRV  Type = "SRV"  // with the addresses of the hosts that the records name
 	File Type = "file" // the servers in a file
+	Rows Type = "rows" // the rows of a database, which the cluster knows: a Resolver is never asked for them
 )
 
 // Question is what is asked for, and how.
@@ -53,7 +54,17 @@ type Record struct {
 	Weight   uint16     `json:"weight,omitempty"`   // 0: not known
 	Priority uint16     `json:"priority,omitempty"` // servers with a higher number wait until none with a lower one works
 	Host     string     `json:"host,omitempty"`     // that an SRV record names, without the dot at the end
+	State    State      `json:"state,omitempty"`    // that a row has
 }
+
+// State says that a server is there, but not for all work.
+type State string
+
+// The states.
+const (
+	Draining State = "draining" // no new clients
+	Resting  State = "resting"  // no requests, and no checks
+)
 
 // Answer is the answer to a Question.
 type Answer struct {

@@ -1,7 +1,9 @@
 package resolve
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -50,5 +52,9 @@ func (s *System) services(ctx context.Context, q Question) Answer {
 		return Answer{Err: err}
 	}
 	answer.Records = sorted(answer.Records)
+	// Of backups, the first one that works gets the work: with one priority, that is the heaviest.
+	slices.SortStableFunc(answer.Records, func(a, b Record) int {
+		return cmp.Or(cmp.Compare(a.Priority, b.Priority), cmp.Compare(b.Weight, a.Weight))
+	})
 	return answer
 }

@@ -4,8 +4,8 @@ import (
 	"compress/gzip"
 	"context"
 	"errors"
-	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"time"
 
@@ -24,7 +24,7 @@ const (
 )
 
 // tidyIfDue calls tidy for the old files once a minute, in a separate goroutine.
-func (l *Log) tidyIfDue(ctx context.Context, failed func(error)) {
+func (l *file) tidyIfDue(ctx context.Context, logger *slog.Logger) {
 	if l.old.path == "" || time.Since(l.tidied) < settled || l.busy.Load() {
 		return
 	}
@@ -33,19 +33,19 @@ func (l *Log) tidyIfDue(ctx context.Context, failed func(error)) {
 	old := l.old
 	l.tidying.Go(func() {
 		defer l.busy.Store(false)
-		old.tidy(ctx, failed)
+		old.tidy(ctx, logger)
 	})
 }
 
 // tidy removes the oldest files beyond the size limit, and compresses the others.
-func (a archive) tidy(ctx context.Context, failed func(error)) {
+func (a archive) tidy(ctx context.Context, logger *slog.Logger) {
 	a.prune()
 	for _, f := range a.files() {
 		if !f.plain() || time.Since(f.at) < settled || ctx.Err() != nil {
 			continue
 		}
 		if err := f.compress(ctx); err != nil {
-			failed(fmt.Errorf("compress an old access log: %w", err))
+			logger.Error("cannot compress an old access log", "error", err)
 			return
 		}
 	}

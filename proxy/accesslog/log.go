@@ -1,12 +1,9 @@
 package accesslog
 
 import (
-	"bytes"
 	"context"
-	"errors"
-	"fmt"
 	"io"
-	"os"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,166 +13,117 @@ const (
 	// bufferSize is the number of bytes that a Buffer collects before it passes them to
 	// the Log.
 	bufferSize = 32 << 10
-	// waiting is how many full buffers may wait for the disk.
+	// waiting is how many full buffers may wait for a sink.
 	waiting = 64
-	// patience is the timeout of a write to a pipe that nobody reads. After it, the log
+	// patience is the timeout of a write to something that nobody reads. After it, the sink
 	// checks whether it should end, and tries again if not.
 	patience = time.Second
 )
 
-// Log writes records to a file. Make it with [Open] or [New], and run it.
+// Log passes records to its sinks, such as a file. Each sink has a queue of its own, so a slow one
+// delays neither traffic nor the others. Make it with [New] or [Open], and run it.
 type Log struct {
-	path  string // empty: the log writes to out and never reopens it
-	out   io.Writer
-	file  *os.File
-	disk  bool // file is a regular file
-	old   archive
-	since time.Time             // time of the file's first line; zero: the file is empty
-	later time.Time             // the next rotation may not start before this time
-	space func(*os.File) uint64 // spaceOf
-	short bool                  // the disk has too little left
-	torn  bool                  // the last line was written only in part
+	// Node is the name of this node, for lines that have it. Set it before the log is used.
+	Node string
 
-	tidied  time.Time // when tidy was last started
-	tidying sync.WaitGroup
-	busy    atomic.Bool // tidy is running
-
-	full    chan []byte
-	spare   chan []byte
-	dropped atomic.Uint64 // number of dropped lines since the last line about them in the log
-	wanting atomic.Bool   // copy of short for other goroutines
+	feeds []*feed
+	timed bool // a sink needs the time of each line
+	spare chan *block
 }
 
 // New returns a Log that writes to out.
 func New(out io.Writer) *Log {
-	return &Log{out: out, space: spaceOf, full: make(chan []byte, waiting), spare: make(chan []byte, waiting)}
+	l := &Log{spare: make(chan *block, waiting)}
+	l.add("file", &file{out: out, space: spaceOf})
+	return l
 }
 
 // Open returns a Log that appends to the file at path, within limits. If the file is moved
-// away or removed, as logrotate does, the log creates a new one within a second.
+// away or removed, as logrotate does, the log creates a new one within a second. An empty path is
+// for a log that has only other sinks.
 func Open(path string, limits Limits) (*Log, error) {
-	l := New(nil)
-	l.path, l.old.limits = path, limits.WithDefaults()
-	if err := l.open(); err != nil {
+	l := &Log{spare: make(chan *block, waiting)}
+	if path == "" {
+		return l, nil
+	}
+	f := &file{path: path, old: archive{limits: limits}, space: spaceOf}
+	if err := f.open(); err != nil {
 		return nil, err
 	}
+	name := "file"
+	if standard[path] > 0 {
+		name = "stdout"
+	}
+	l.add(name, f)
 	return l, nil
 }
 
+// add adds a sink. It must be called before Buffer and Run.
+func (l *Log) add(name string, to sink) *feed {
+	f := &feed{name: name, to: to, full: make(chan *block, waiting), spare: l.spare}
+	l.feeds = append(l.feeds, f)
+	return f
+}
+
 // Run writes the records from all Buffers until ctx ends, and then those that were passed
-// on before. After a failure, it calls failed once, and again only after writing has
-// succeeded in between.
-func (l *Log) Run(ctx context.Context, failed func(error)) {
-	defer l.tidying.Wait()
+// on before. It logs when a sink begins to drop lines, and when it has ceased to.
+func (l *Log) Run(ctx context.Context, logger *slog.Logger) {
+	var feeds sync.WaitGroup
+	for _, f := range l.feeds {
+		feeds.Go(func() { f.run(ctx, logger) })
+	}
 	look := time.NewTicker(time.Second)
 	defer look.Stop()
-	well := true
-	note := func(err error) {
-		if err != nil && well {
-			failed(err)
-		}
-		well = err == nil
-	}
 	for {
 		select {
-		case b := <-l.full:
-			note(l.write(ctx, b))
 		case <-look.C:
-			if err := l.look(ctx); err != nil {
-				note(err)
-			}
-			l.tidyIfDue(ctx, failed)
 		case <-ctx.Done():
-			l.finish(ctx, note)
+			feeds.Wait()
+			for _, f := range l.feeds {
+				f.tell(logger, time.Now())
+			}
 			return
 		}
+		for _, f := range l.feeds {
+			f.tell(logger, time.Now())
+		}
 	}
 }
 
-// look reopens the file if necessary and reports dropped lines in the log. It is called
-// once a second.
-func (l *Log) look(ctx context.Context) error {
-	if err := l.reopen(); err != nil {
-		return err
-	}
-	if l.short && l.space(l.file) < resumeShare {
+// SinkStatus is what became of the lines for one sink.
+type SinkStatus struct {
+	Sink    string // file, stdout, syslog or journald
+	Dropped uint64 // number of lines that the sink did not get
+	// Trouble says why lines are being dropped, and how many were since that began. It is empty if
+	// none are.
+	Trouble string
+}
+
+// Status returns the state of each sink. l may be nil.
+func (l *Log) Status() []SinkStatus {
+	if l == nil {
 		return nil
 	}
-	l.setShort(false)
-	if n := l.dropped.Swap(0); n > 0 {
-		return l.put(ctx, fmt.Appendf(nil, `{"time":"%s","dropped_lines":%d}`+"\n", time.Now().UTC().Format(timeFormat), n))
+	all := make([]SinkStatus, 0, len(l.feeds))
+	for _, f := range l.feeds {
+		all = append(all, SinkStatus{Sink: f.name, Dropped: f.dropped.Load(), Trouble: f.trouble()})
 	}
-	return nil
+	return all
 }
 
-// finish writes the remaining records, unless the log is a pipe that nobody reads.
-func (l *Log) finish(ctx context.Context, note func(error)) {
-	for {
-		select {
-		case b := <-l.full:
-			err := l.write(ctx, b)
-			note(err)
-			if !errors.Is(err, os.ErrDeadlineExceeded) {
-				continue
-			}
-		default:
-		}
-		if l.file != nil {
-			_ = l.file.Close()
-		}
-		return
-	}
+// block is a number of whole lines on their way to the sinks.
+type block struct {
+	text  []byte
+	times []time.Time // of each line, if a sink needs them
+	lines uint64
+	json  bool         // the last line is JSON
+	users atomic.Int32 // sinks that have not written it yet
 }
-
-// write writes whole lines, or counts them as dropped.
-func (l *Log) write(ctx context.Context, b []byte) error {
-	defer func() {
-		select {
-		case l.spare <- b[:0]:
-		default:
-		}
-	}()
-	if err := l.makeRoom(); err != nil {
-		l.drop(b)
-		return err
-	}
-	return errors.Join(l.rotateIfDue(time.Now(), int64(len(b))), l.put(ctx, b))
-}
-
-// put writes b to the file.
-func (l *Log) put(ctx context.Context, b []byte) error {
-	if l.torn { // end the incomplete line first
-		if _, err := l.out.Write([]byte("\n")); err != nil {
-			l.drop(b)
-			return err
-		}
-		l.torn = false
-	}
-	for {
-		if l.file != nil && !l.disk {
-			_ = l.file.SetWriteDeadline(time.Now().Add(patience)) // only pipes and similar files support deadlines
-		}
-		n, err := l.out.Write(b)
-		l.torn = n > 0 && b[n-1] != '\n'
-		b = b[n:]
-		if errors.Is(err, os.ErrDeadlineExceeded) && ctx.Err() == nil {
-			continue
-		}
-		if err != nil {
-			l.drop(b)
-		}
-		return err
-	}
-}
-
-// drop counts the lines in b as dropped.
-func (l *Log) drop(b []byte) { l.dropped.Add(uint64(bytes.Count(b, []byte("\n")))) }
 
 // Buffer collects the records of one goroutine. It must not be shared.
 type Buffer struct {
-	log   *Log
-	b     []byte
-	lines uint64
+	log *Log
+	b   *block // nil: there are no records
 }
 
 // Buffer returns a new Buffer for the log.
@@ -187,29 +135,44 @@ func (b *Buffer) Add(r *Record) {
 		select {
 		case b.b = <-b.log.spare:
 		default:
-			b.b = make([]byte, 0, bufferSize+4<<10)
+			b.b = &block{text: make([]byte, 0, bufferSize+4<<10)}
 		}
 	}
-	b.b = Append(b.b, r)
-	b.lines++
-	if len(b.b) >= bufferSize {
+	to := b.b
+	if r.Format == nil {
+		to.text = Append(to.text, r)
+	} else {
+		r.Node = b.log.Node
+		to.text = r.Format.Append(to.text, r)
+	}
+	to.lines++
+	to.json = r.Format.json()
+	if b.log.timed {
+		to.times = append(to.times, r.At)
+	}
+	if len(to.text) >= bufferSize {
 		b.Flush()
 	}
 }
 
 // Empty reports whether the buffer has no records.
-func (b *Buffer) Empty() bool { return b.lines == 0 }
+func (b *Buffer) Empty() bool { return b.b == nil }
 
-// Flush passes the collected records to the log. It never blocks: if the log is too slow,
-// the records are dropped.
+// Flush passes the collected records to the log. It never blocks: if a sink is too slow,
+// it does not get them.
 func (b *Buffer) Flush() {
-	if b.lines == 0 {
+	if b.b == nil {
 		return
 	}
-	select {
-	case b.log.full <- b.b:
-	default:
-		b.log.dropped.Add(b.lines)
+	to := b.b
+	b.b = nil
+	to.users.Store(int32(len(b.log.feeds)))
+	for _, f := range b.log.feeds {
+		select {
+		case f.full <- to:
+		default:
+			f.dropped.Add(to.lines)
+			f.release(to)
+		}
 	}
-	b.b, b.lines = nil, 0
 }

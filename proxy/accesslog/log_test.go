@@ -109,7 +109,8 @@ func TestWhatIsTooMuchIsDroppedAndCounted(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
-		go func() { defer close(done); l.Run(ctx, func(err error) { t.Error(err) }) }()
+		said := newTold()
+		go func() { defer close(done); l.Run(ctx, said.Logger) }()
 		time.Sleep(1100 * time.Millisecond)
 		synctest.Wait()
 		if got := strings.Count(out.String(), `"why"`); got != waiting {
@@ -117,6 +118,9 @@ func TestWhatIsTooMuchIsDroppedAndCounted(t *testing.T) {
 		}
 		if !strings.Contains(out.String(), `"dropped_lines":3}`) {
 			t.Error("it is not said that 3 lines were dropped")
+		}
+		if want := `level=ERROR msg="lines of the access log are dropped" sink=file reason="it is too slow"` + "\n"; said.String() != want {
+			t.Errorf("it says %q, want %q", said.String(), want)
 		}
 		b.Add(sample())
 		b.Flush()
@@ -130,12 +134,9 @@ func TestWhatIsTooMuchIsDroppedAndCounted(t *testing.T) {
 
 func TestARotatedFileIsOpenedAnew(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.log")
-	l, err := Open(path, Limits{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := opened(t, path, usual)
 	write := func(text string) {
-		if err := l.write(t.Context(), []byte(text)); err != nil {
+		if _, err := l.write(t.Context(), &block{text: []byte(text), lines: 1}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // standard has the descriptors of this process's standard outputs by path. These paths
@@ -16,7 +18,7 @@ import (
 // user.
 var standard = map[string]int{"/dev/stdout": 1, "/dev/stderr": 2}
 
-func (l *Log) open() error {
+func (l *file) open() error {
 	f, err := openToAppend(l.path)
 	if err != nil {
 		return fmt.Errorf("open the access log: %w", err)
@@ -33,7 +35,7 @@ func (l *Log) open() error {
 	l.disk, l.old.path = info.Mode().IsRegular(), movable(l.path)
 	l.since = time.Time{}
 	if l.old.path != "" && info.Size() > 0 {
-		l.since = firstTime(l.old.path)
+		l.since = firstTime(f)
 	}
 	return nil
 }
@@ -85,23 +87,27 @@ func movable(path string) string {
 	return ""
 }
 
-// firstTime returns when the first line of a log file was written. If the file does not
-// begin like a log, it returns the present time.
-func firstTime(path string) time.Time {
+// firstTime returns when the first line of a log file was written. If that is not JSON, it is when
+// the file was created, or the present time if the disk does not know that.
+func firstTime(f *os.File) time.Time {
 	const before = `{"time":"`
 	line := make([]byte, len(before)+len(timeFormat))
-	if f, err := os.Open(path); err == nil {
-		_, _ = f.Read(line)
-		_ = f.Close()
+	if r, err := os.Open(f.Name()); err == nil { // f is open for writing only
+		_, _ = r.Read(line)
+		_ = r.Close()
 	}
 	if at, err := time.Parse(timeFormat, string(line[len(before):])); err == nil {
 		return at
+	}
+	var st unix.Statx_t
+	if unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &st) == nil && st.Mask&unix.STATX_BTIME != 0 {
+		return time.Unix(st.Btime.Sec, int64(st.Btime.Nsec))
 	}
 	return time.Now()
 }
 
 // reopen opens a new file if the present one is no longer at its path.
-func (l *Log) reopen() error {
+func (l *file) reopen() error {
 	if l.path == "" || standard[l.path] > 0 {
 		return nil
 	}

@@ -55,6 +55,10 @@ type Record struct {
 	Detail string
 
 	Fields []http1.Field // that the route adds; their names need no escaping
+
+	Format *Format // of the line; nil: JSON with the usual fields
+	Notes  *Notes  // that the Format needs; nil: there are none
+	Node   string  // set by the log
 }
 
 // Append appends the record as a line of JSON.
@@ -103,14 +107,14 @@ func Append(dst []byte, r *Record) []byte {
 	dst = appendName(dst, `,"why":"`, r.Why)
 	dst = appendName(dst, `,"detail":"`, r.Detail)
 	if len(r.Fields) > 0 {
-		dst = appendFields(dst, r.Fields)
+		dst = appendFields(append(dst, `,"fields":`...), r.Fields)
 	}
 	return append(dst, '}', '\n')
 }
 
 // appendFields appends an object with the fields that have a value.
 func appendFields(dst []byte, fields []http1.Field) []byte {
-	dst = append(dst, `,"fields":{`...)
+	dst = append(dst, '{')
 	at := len(dst)
 	for i := range fields {
 		if f := &fields[i]; len(f.Value) > 0 {
@@ -148,9 +152,12 @@ func appendTime(dst []byte, key string, d time.Duration) []byte {
 
 // appendMillis appends a duration in milliseconds, to the microsecond.
 func appendMillis(dst []byte, d time.Duration) []byte {
-	us := max(d.Microseconds(), 0)
-	dst = strconv.AppendInt(dst, us/1000, 10)
-	f := us % 1000
+	return appendThousandths(dst, max(d.Microseconds(), 0))
+}
+
+func appendThousandths(dst []byte, n int64) []byte {
+	dst = strconv.AppendInt(dst, n/1000, 10)
+	f := n % 1000
 	return append(dst, '.', byte('0'+f/100), byte('0'+f/10%10), byte('0'+f%10))
 }
 

@@ -61,7 +61,7 @@ func (f oldFile) plain() bool {
 
 // rotateIfDue begins a new file if the present one is too old, or too large to add more
 // bytes.
-func (l *Log) rotateIfDue(now time.Time, more int64) error {
+func (l *file) rotateIfDue(now time.Time, more int64) error {
 	if l.old.path == "" || now.Before(l.later) {
 		return nil
 	}
@@ -88,7 +88,7 @@ func (l *Log) rotateIfDue(now time.Time, more int64) error {
 // rotate moves the file away and begins a new one. During an upgrade, two processes write to
 // the same file. One of them moves it, and the other notices this within a second. Until
 // then, its lines go to the old file.
-func (l *Log) rotate(now time.Time) error {
+func (l *file) rotate(now time.Time) error {
 	if l.old.othersRotate(now) {
 		return errOthersRotate
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -51,17 +52,65 @@ func content(t *testing.T, dir string) (lines, names []string) {
 	return lines, names
 }
 
-// run runs l until the returned function is called.
-func run(t *testing.T, l *Log) (end func()) {
-	return runTelling(t, l, func(err error) { t.Error(err) })
+// told collects what a log says to the node's own log, a line for each message.
+type told struct {
+	safe
+	*slog.Logger
 }
 
-func runTelling(t *testing.T, l *Log, failed func(error)) (end func()) {
+func newTold() *told {
+	t := &told{}
+	t.Logger = slog.New(slog.NewTextHandler(&t.safe, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+		if a.Key == slog.TimeKey {
+			return slog.Attr{}
+		}
+		return a
+	}}))
+	return t
+}
+
+// run runs l until the returned function is called. Then l must have said nothing.
+func run(t *testing.T, l *Log) (end func()) {
+	said := newTold()
+	stop := runTelling(t, l, said)
+	return func() {
+		stop()
+		if s := said.String(); s != "" {
+			t.Error(s)
+		}
+	}
+}
+
+func runTelling(t *testing.T, l *Log, to *told) (end func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
-	go func() { defer close(done); l.Run(ctx, failed) }()
+	go func() { defer close(done); l.Run(ctx, to.Logger) }()
 	return func() { cancel(); <-done }
 }
+
+// send puts text into the queue of the log's first sink.
+func send(l *Log, text []byte) { l.feeds[0].full <- &block{text: text, lines: 1, json: true} }
+
+// opened is the file of a log that writes to one.
+func opened(t *testing.T, path string, limits Limits) *file {
+	t.Helper()
+	l, err := Open(path, limits)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fileOf(l)
+}
+
+func fileOf(l *Log) *file { return l.feeds[0].to.(*file) }
+
+// put writes text without the check of its size.
+func put(t *testing.T, l *file, text []byte) error {
+	_, err := l.put(t.Context(), text)
+	return err
+}
+
+// usual are limits that most tests do not reach.
+var usual = Limits{File: 100e6, Age: 24 * time.Hour, Total: 4e9}
 
 // During an upgrade, two processes write to one log. Whichever moves the file away, each
 // line is complete in exactly one file, and all old files are compressed in the end.
@@ -81,7 +130,7 @@ func TestTwoProcessesRotateOneLogWithoutLosingALine(t *testing.T) {
 		}
 		for i := range each {
 			for of, l := range logs {
-				l.full <- line(of*each + i)
+				send(l, line(of*each+i))
 			}
 			time.Sleep(50 * time.Millisecond)
 		}
@@ -108,13 +157,10 @@ func TestTwoProcessesRotateOneLogWithoutLosingALine(t *testing.T) {
 
 func TestTheOldestFilesGoWhenAllHaveTheirTotal(t *testing.T) {
 	dir := t.TempDir()
-	l, err := Open(filepath.Join(dir, "access.log"), Limits{File: 1_000, Age: time.Hour, Total: 5_000})
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := opened(t, filepath.Join(dir, "access.log"), Limits{File: 1_000, Age: time.Hour, Total: 5_000})
 	for i := range 200 {
 		at := time.Date(2026, 12, 1, 0, 0, i, 0, time.UTC)
-		if err := errors.Join(l.rotateIfDue(at, 100), l.put(t.Context(), line(i))); err != nil {
+		if err := errors.Join(l.rotateIfDue(at, 100), put(t, l, line(i))); err != nil {
 			t.Fatal(err)
 		}
 		lines, _ := content(t, dir)
@@ -135,10 +181,7 @@ func TestAnOldFileIsMovedAway(t *testing.T) {
 	if err := os.WriteFile(path, fmt.Appendf(nil, `{"time":"%s"}`+"\n", began.Format(timeFormat)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	l, err := Open(path, Limits{}) // as after a restart
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := opened(t, path, usual) // as after a restart
 	for _, at := range []struct {
 		after time.Duration
 		files int
@@ -182,16 +225,13 @@ func TestALogOfBeforeThatIsLargerThanAllMayBeIsKept(t *testing.T) {
 	if err := os.WriteFile(path, []byte(strings.Repeat("x", 9_000)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	l, err := Open(path, Limits{File: 1_000, Total: 5_000})
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := opened(t, path, Limits{File: 1_000, Age: 24 * time.Hour, Total: 5_000})
 	now := time.Now()
 	if err := l.rotateIfDue(now, 100); err == nil || !strings.Contains(err.Error(), "is kept as") {
 		t.Errorf("error %v does not say where the file is", err)
 	}
 	for i := range 100 {
-		if err := errors.Join(l.rotateIfDue(now.Add(time.Duration(i)*time.Minute), 100), l.put(t.Context(), line(i))); err != nil {
+		if err := errors.Join(l.rotateIfDue(now.Add(time.Duration(i)*time.Minute), 100), put(t, l, line(i))); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -203,17 +243,17 @@ func TestALogOfBeforeThatIsLargerThanAllMayBeIsKept(t *testing.T) {
 func TestTheLastTenthOfTheDiskIsNotForTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		l, err := Open(filepath.Join(dir, "access.log"), Limits{File: 1_000, Total: 1e6})
+		l, err := Open(filepath.Join(dir, "access.log"), Limits{File: 1_000, Age: 24 * time.Hour, Total: 1e6})
 		if err != nil {
 			t.Fatal(err)
 		}
-		var told []error
+		said := newTold()
 		var left atomic.Uint64
 		left.Store(500)
-		l.space = func(*os.File) uint64 { return left.Load() }
-		defer runTelling(t, l, func(err error) { told = append(told, err) })()
+		fileOf(l).space = func(*os.File) uint64 { return left.Load() }
+		defer runTelling(t, l, said)()
 		send := func(n int) {
-			l.full <- line(n)
+			send(l, line(n))
 			synctest.Wait()
 		}
 		for i := range 25 {
@@ -231,11 +271,12 @@ func TestTheLastTenthOfTheDiskIsNotForTheLog(t *testing.T) {
 		if lines, names := content(t, dir); len(names) != 1 || len(lines) != 5 {
 			t.Errorf("%d lines in %v, want the 5 of the present file alone", len(lines), names)
 		}
-		if len(told) != 1 || !errors.Is(told[0], errNoSpace) {
-			t.Errorf("told %v, want once that there is no space", told)
+		const begun = `level=ERROR msg="lines of the access log are dropped" sink=file reason="the disk is nearly full`
+		if s := said.String(); !strings.HasPrefix(s, begun) || strings.Count(s, "\n") != 1 {
+			t.Errorf("it says %q, want once that there is no space", s)
 		}
-		if s := l.Trouble(); !strings.Contains(s, "7 lines were dropped") {
-			t.Errorf("status says %q", s)
+		if s := l.Status()[0]; s.Sink != "file" || s.Dropped != 7 || !strings.Contains(s.Trouble, "7 lines were dropped: the disk is nearly full") {
+			t.Errorf("status says %v", s)
 		}
 		left.Store(105) // enough for a line, but too little to begin again
 		time.Sleep(2 * time.Second)
@@ -244,8 +285,16 @@ func TestTheLastTenthOfTheDiskIsNotForTheLog(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		send(300)
 		lines, _ := content(t, dir)
-		if len(lines) != 7 || !strings.HasSuffix(lines[5], `"dropped_lines":8}`) || lines[6] != "300" || l.Trouble() != "" {
-			t.Errorf("lines %q, trouble %q", lines, l.Trouble())
+		if len(lines) != 7 || !strings.HasSuffix(lines[5], `"dropped_lines":8}`) || lines[6] != "300" {
+			t.Errorf("lines %q", lines)
+		}
+		time.Sleep(calm)
+		synctest.Wait()
+		if s := l.Status()[0]; s.Dropped != 8 || s.Trouble != "" {
+			t.Errorf("status says %v", s)
+		}
+		if s := said.String(); !strings.HasSuffix(s, `level=INFO msg="the access log is complete again" sink=file dropped=8`+"\n") || strings.Count(s, "\n") != 2 {
+			t.Errorf("it says %q, want one line at the beginning and one at the end", s)
 		}
 	})
 }
@@ -260,6 +309,20 @@ func TestShareIsAsDfShowsIt(t *testing.T) {
 	}
 }
 
+// A tenth of a large disk is more than anything needs. The log once dropped all lines with 20 GB free.
+func TestALargeDiskKeepsOneGigabyteFree(t *testing.T) {
+	for _, c := range []struct {
+		size, free uint64
+		writes     bool
+	}{
+		{250e9, 20e9, true}, {250e9, 1e9, true}, {250e9, 0.9e9, false}, {1 << 60, 1 << 59, true}, {5e9, 0.5e9, true}, {5e9, 0.4e9, false},
+	} {
+		if got := share(c.size, c.free, c.free) >= reservedShare; got != c.writes {
+			t.Errorf("with %d of %d bytes free, the log writes: %v, want %v", c.free, c.size, got, c.writes)
+		}
+	}
+}
+
 // The node can start and stop although nobody reads the pipe that it logs to.
 func TestAPipeThatNobodyReads(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "pipe")
@@ -270,12 +333,8 @@ func TestAPipeThatNobodyReads(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	end := runTelling(t, l, func(err error) {
-		if !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Error(err)
-		}
-	})
-	l.full <- line(1)
+	end := runTelling(t, l, newTold())
+	send(l, line(1))
 	r, err := os.Open(path)
 	if err != nil {
 		t.Fatal(err)
@@ -286,9 +345,12 @@ func TestAPipeThatNobodyReads(t *testing.T) {
 	}
 	_ = r.Close()
 	for range 3 {
-		l.full <- make([]byte, 64<<10) // more than a pipe holds
+		send(l, append(make([]byte, 64<<10), '\n')) // more than a pipe holds
 	}
 	end()
+	if n := l.Status()[0].Dropped; n != 3 {
+		t.Errorf("%d lines were dropped, want 3", n)
+	}
 }
 
 // Only a regular file can be moved away, and not a descriptor that the process was given.

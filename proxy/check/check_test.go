@@ -17,6 +17,10 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // machine.
 const patience = 20 * time.Second
 
+// silence is the timeout of checks whose server says nothing. It includes the time
+// to connect, so with less a slow machine would report a timeout of that step.
+const silence = 2 * time.Second
+
 func addrOf(t testing.TB, s string) netip.AddrPort {
 	t.Helper()
 	a, err := netip.ParseAddrPort(s)
@@ -162,7 +166,8 @@ func TestADeafServerTimesOut(t *testing.T) {
 	server := deaf(t)
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Millisecond)
+			t.Parallel()
+			ctx, cancel := context.WithTimeout(t.Context(), silence)
 			defer cancel()
 			if err := compile(t, tt.spec)(ctx, server); err == nil || err.Error() != tt.want {
 				t.Errorf("probe = %v, want %s", err, tt.want)

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -99,6 +100,8 @@ func TestAnswersOfServices(t *testing.T) {
 
 func TestServicesThatCloseOrSayNothing(t *testing.T) {
 	closes, silent := serve(t, func(c net.Conn) { _, _ = bufio.NewReader(c).Peek(1) }), deaf(t)
+	var waiting sync.WaitGroup
+	defer waiting.Wait()
 	for _, kind := range []Kind{KindPostgres, KindMySQL, KindRedis, KindSMTP, KindLDAP} {
 		p := compile(t, Spec{Kind: kind})
 		if kind != KindMySQL && kind != KindSMTP { // those speak first
@@ -107,11 +110,13 @@ func TestServicesThatCloseOrSayNothing(t *testing.T) {
 				t.Errorf("%s server that closes: %q", kind, got)
 			}
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Millisecond)
-		if err := p(ctx, silent); err == nil || err.Error() != string(kind)+": timeout" {
-			t.Errorf("%s server that says nothing: %v", kind, err)
-		}
-		cancel()
+		waiting.Go(func() {
+			ctx, cancel := context.WithTimeout(t.Context(), silence)
+			defer cancel()
+			if err := p(ctx, silent); err == nil || err.Error() != string(kind)+": timeout" {
+				t.Errorf("%s server that says nothing: %v", kind, err)
+			}
+		})
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pharos-lb/pharos/lab/freeport"
 	"github.com/pharos-lb/pharos/proxy/proxytest"
 )
 
@@ -34,7 +35,7 @@ type service struct {
 // newService makes the folder and chooses the port of a server. Databases refuse to run as root.
 func newService(t *testing.T) *service {
 	t.Helper()
-	s := &service{t: t, dir: t.TempDir(), address: dead(t), ended: make(chan struct{})}
+	s := &service{t: t, dir: t.TempDir(), address: freeport.Local(t), ended: make(chan struct{})}
 	if os.Getuid() == 0 {
 		if err := os.Chown(s.dir, nobody, nobody); err != nil {
 			t.Fatal(err)

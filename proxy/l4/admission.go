@@ -17,6 +17,7 @@ func (r *relay) enter(p *pool.Pool) {
 	if r.waiter.Wake == nil {
 		r.waiter.Wake = r.wake
 	}
+	r.waiter.Client = r.source.Addr()
 	switch v := p.Gate().Admit(&r.waiter, r.crew.loop.Now()); v {
 	case shed.Admitted:
 		r.admit()
@@ -49,9 +50,15 @@ func (r *relay) wake() {
 
 func (r *relay) woken() {
 	if r.waiter.Claim() {
-		r.queued = false
+		r.unqueue()
 		r.admit()
 	}
+}
+
+// unqueue notes that the connection no longer waits in the queue.
+func (r *relay) unqueue() {
+	r.queued = false
+	r.pool.Queued(r.crew.loop.Now() - r.entered)
 }
 
 // admit continues after the pool has admitted the connection.
@@ -60,7 +67,7 @@ func (r *relay) admit() {
 	r.admitted = true
 	r.waited = now - r.entered // without the time for a PROXY header and TLS
 	r.phase = connecting
-	r.pick = choose(r.pool, r.source.Addr(), now)
+	r.pick = choose(r.pool, r.sessionServer(), r.source.Addr(), now)
 	r.connect()
 }
 
@@ -68,7 +75,7 @@ func (r *relay) admit() {
 // timeout.
 func (r *relay) overdue() {
 	v := r.pool.Gate().Cancel(&r.waiter, r.crew.loop.Now())
-	r.queued = false
+	r.unqueue()
 	if v == shed.Admitted {
 		r.admit()
 		return
@@ -81,7 +88,7 @@ func (r *relay) overdue() {
 func (r *relay) leave(kind pool.OutcomeKind) {
 	now := r.crew.loop.Now()
 	if r.queued {
-		r.queued = false
+		r.unqueue()
 		r.admitted = r.pool.Gate().Cancel(&r.waiter, now) == shed.Admitted
 	}
 	r.pick.end(kind, now)

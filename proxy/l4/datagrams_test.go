@@ -20,6 +20,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/proxytest"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/site/sitetest"
 )
 
 // udpBench is a UDP listener on loopback.
@@ -201,7 +202,7 @@ func TestUDPWhatADeadServerRefusesIsSentToAnotherOne(t *testing.T) {
 			_ = conn.Close()
 			alive, _ := proxytest.UDP(t, "127.0.0.1:0", "alive")
 			b := newUDPBench(t, "127.0.0.1:0", patience, DefaultFlows)
-			p := pool.New("p", slog.New(slog.DiscardHandler), func() {})
+			p := sitetest.Pool("p", slog.New(slog.DiscardHandler))
 			p.Update(pool.Spec{Balance: balance.Config{Algorithm: algorithm}, FailOpen: true, Servers: []pool.ServerSpec{
 				{Name: "dead", Address: dead, Weight: 1}, {Name: "alive", Address: alive, Weight: 1},
 			}})
@@ -411,7 +412,7 @@ func BenchmarkUDPExchange(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	p := pool.New("p", slog.New(slog.DiscardHandler), func() {})
+	p := sitetest.Pool("p", slog.New(slog.DiscardHandler))
 	p.Update(pool.Spec{FailOpen: true, Servers: []pool.ServerSpec{{Name: "a", Address: server.LocalAddr().(*net.UDPAddr).AddrPort(), Weight: 1}}})
 	a, err := d.Acceptor(fd, socket.Address(), listener.New("front", udpSite(p, patience)))
 	if err != nil {

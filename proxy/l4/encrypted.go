@@ -65,6 +65,7 @@ func (r *relay) secured(c engine.Conn, state tls.ConnectionState) engine.Handler
 		c.Abort() // the relay was cut during the handshake
 		return nil
 	}
+	r.l.Secured(state.DidResume)
 	r.client.conn = c
 	r.name, r.protocol = state.ServerName, state.NegotiatedProtocol
 	r.found(r.site.Pool)

@@ -15,6 +15,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/tally"
 )
 
 // flowKey identifies a flow of a socket.
@@ -54,14 +55,17 @@ func (p *packets) begin(key flowKey) *flow {
 		return nil
 	}
 	at := l.Site()
-	if client := key.client.addrPort(); at.Sources != nil && !at.Sources.Admits(client.Addr()) {
+	if client := key.client.addrPort(); l.Denied.Has(client.Addr()) || at.Sources != nil && !at.Sources.Admits(client.Addr()) {
 		l.Refused.Add(1)
+		l.Ended.Add(notAllowed.String())
 		return nil
 	}
 	f := &flow{key: key, l: l, site: at, client: key.client.addrPort(), pool: at.Pool, fd: -1, began: p.now, active: p.now, looked: p.clock}
 	l.Accepted.Add(1)
+	l.Clients.Note(0, f.client.Addr(), p.clock, tally.Load{Connections: 1})
 	if !p.admit(f) {
 		l.Failed.Add(1)
+		l.Clients.Note(0, f.client.Addr(), p.clock, tally.Load{Refusals: 1})
 		l.Requests.Add(1)
 		return nil
 	}
@@ -108,7 +112,7 @@ func (p *packets) admit(f *flow) bool {
 
 // connect finds a server for f and connects to it. It does not choose the server but.
 func (p *packets) connect(f *flow, but *pool.Server) bool {
-	f.pick = choose(f.pool, f.client.Addr(), p.clock)
+	f.pick = choose(f.pool, nil, f.client.Addr(), p.clock)
 	for f.pick.next() {
 		if f.pick.server == but {
 			f.pick.end(pool.Cancelled, p.clock)
@@ -250,6 +254,10 @@ func (p *packets) touch(f *flow) {
 // caused an ICMP error.
 func (p *packets) end(f *flow, why reason) {
 	f.waits.forget(&p.spare)
+	lasted := p.now.Sub(f.began)
+	if f.pick.server != nil {
+		f.pick.server.Traffic.Stream(lasted, f.bytesIn, f.bytesOut)
+	}
 	p.hangUp(f, pool.OK)
 	f.pool.Leave(p.clock)
 	if f.site.Clients != nil {
@@ -262,6 +270,10 @@ func (p *packets) end(f *flow, why reason) {
 	}
 	f.l.Requests.Add(1)
 	f.l.Tally.Note(why.fault(), 0)
+	f.l.Ended.Add(why.String())
+	f.l.Traffic.Stream(0, lasted, f.bytesIn, f.bytesOut)
+	f.pool.Traffic.Stream(0, lasted, f.bytesIn, f.bytesOut)
+	f.l.Clients.Note(0, f.client.Addr(), p.clock, tally.Load{Bytes: uint64(f.bytesIn + f.bytesOut)})
 	f.l.Open.Add(-1)
 	p.record(f, why)
 	if p.d.open.Add(-1) == 0 {
@@ -284,6 +296,7 @@ func (p *packets) record(f *flow, why reason) {
 	p.accessed.Add(&accesslog.Record{
 		At: p.now, Listener: f.l.Name, Client: f.client, Protocol: "udp", Pool: f.pool.Name(), Server: f.serverName,
 		BytesIn: f.bytesIn, BytesOut: f.bytesOut, Total: p.now.Sub(f.began), Why: why.String(),
+		Format: f.site.Stream.LogFormat,
 	})
 }
 

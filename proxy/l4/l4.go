@@ -40,6 +40,7 @@ type Forwarder struct {
 type crew struct {
 	*Forwarder
 	loop   engine.Loop
+	number int          // of the loop, from 0
 	tls    *secure.Loop // nil: there was no TLS connection yet; see tlsLoop
 	relays []*relay
 
@@ -56,8 +57,8 @@ func New(log *slog.Logger, access *accesslog.Log, loops []engine.Loop) *Forwarde
 		log: log, access: access, handshakes: secure.NewHandshakes(secure.Limits{}),
 		crews: make(map[engine.Loop]*crew, len(loops)), empty: make(chan struct{}, 1),
 	}
-	for _, l := range loops {
-		w := &crew{Forwarder: f, loop: l}
+	for i, l := range loops {
+		w := &crew{Forwarder: f, loop: l, number: i}
 		if access != nil {
 			w.accessed = access.Buffer()
 			w.logTimer.Fire = w.accessed.Flush

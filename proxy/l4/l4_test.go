@@ -88,7 +88,8 @@ func TestOneWayTrafficKeepsAConnection(t *testing.T) {
 }
 
 func testOneWayTrafficKeepsAConnection(t *testing.T, kind choice.Kind) {
-	const idle = 300 * time.Millisecond
+	// The traffic lasts for one and a half timeouts, and a pause of the machine must not look like one.
+	const idle, ticks = 2 * time.Second, 30
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -100,11 +101,11 @@ func testOneWayTrafficKeepsAConnection(t *testing.T, kind choice.Kind) {
 			return
 		}
 		defer func() { _ = c.Close() }()
-		for range 15 {
+		for range ticks {
 			if _, err := io.WriteString(c, "tick"); err != nil {
 				return
 			}
-			time.Sleep(idle / 5) // the test is about the pace of the traffic
+			time.Sleep(idle / 20) // the test is about the pace of the traffic
 		}
 	}()
 	_, _, address := serve(t, kind, idle, ln.Addr().(*net.TCPAddr).AddrPort())
@@ -115,8 +116,8 @@ func testOneWayTrafficKeepsAConnection(t *testing.T, kind choice.Kind) {
 	defer func() { _ = c.Close() }()
 	_ = c.SetDeadline(time.Now().Add(patience))
 	b, err := io.ReadAll(c)
-	if err != nil || len(b) != 60 {
-		t.Errorf("%d bytes, %v; want 60 and a clean end", len(b), err)
+	if err != nil || len(b) != ticks*len("tick") {
+		t.Errorf("%d bytes, %v; want %d and a clean end", len(b), err, ticks*len("tick"))
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"hash/maphash"
 	"log/slog"
 	"testing"
 	"time"
@@ -18,7 +17,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/site"
 )
 
-var seed = maphash.MakeSeed()
+var seed = shed.NewSeed()
 
 // logs gives b's forwarder an access log.
 func (b *bench) logs() {
@@ -33,7 +32,7 @@ func (b *bench) lines() []map[string]any {
 	b.loop.Advance(flushLogEvery + time.Second)
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	b.log.Run(ctx, func(err error) { b.t.Error(err) })
+	b.log.Run(ctx, slog.New(slog.DiscardHandler))
 	var lines []map[string]any
 	for _, text := range bytes.Split(bytes.TrimSpace(b.out.Bytes()), []byte("\n")) {
 		if len(text) == 0 {

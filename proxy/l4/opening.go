@@ -6,6 +6,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/proxyproto"
 	"github.com/pharos-lb/pharos/proxy/sni"
+	"github.com/pharos-lb/pharos/proxy/tally"
 )
 
 // This file reads what a client sends before a server is chosen: a PROXY header
@@ -71,7 +72,8 @@ const errNoHeader proxyproto.Error = "no PROXY protocol header"
 
 // introduced continues after the client's address is known.
 func (r *relay) introduced() {
-	if f := r.site.Sources; f != nil && !f.Admits(r.source.Addr()) {
+	r.l.Clients.Note(r.crew.number, r.source.Addr(), r.crew.loop.Now(), tally.Load{Connections: 1})
+	if f := r.site.Sources; r.l.Denied.Has(r.source.Addr()) || f != nil && !f.Admits(r.source.Addr()) {
 		r.l.Refused.Add(1)
 		r.cut(notAllowed)
 		return

@@ -11,7 +11,9 @@ import (
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/proxyproto"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/site/sitetest"
 	"github.com/pharos-lb/pharos/proxy/sni"
+	"github.com/pharos-lb/pharos/proxy/tally"
 )
 
 var (
@@ -61,7 +63,7 @@ func TestProxyHeaderGoesThrough(t *testing.T) {
 			for _, pieces := range []bool{false, true} {
 				b := newBench(t)
 				b.introduces(nil)
-				terms := pool.DefaultTerms()
+				terms := sitetest.Terms()
 				terms.SendProxy = version
 				b.pool.SetTerms(&terms)
 				client := b.connect()
@@ -153,7 +155,7 @@ func TestProxyHeaderOfOthersIsPassedOn(t *testing.T) {
 func TestProxyHeaderThenTLS(t *testing.T) {
 	b := newBench(t)
 	b.introduces(func(s *site.Site) { s.Stream.Names = sni.NewNames(map[string]*pool.Pool{"a.example": b.pool}, nil) })
-	terms := pool.DefaultTerms()
+	terms := sitetest.Terms()
 	terms.SendProxy = 2
 	b.pool.SetTerms(&terms)
 	hello := said(t, "a.example")
@@ -190,6 +192,7 @@ func TestClientLimits(t *testing.T) {
 			b := newBench(t)
 			b.logs()
 			b.introduces(func(s *site.Site) { s.Clients, s.Stream.Log = shed.NewClientLimiter(row.limits, seed), true })
+			b.l.Clients = tally.NewClients()
 			another := netip.AddrPortFrom(realTarget.Addr().Next(), 1)
 			var ends []string
 			for _, from := range []netip.AddrPort{realClient, another, realClient} {
@@ -204,6 +207,11 @@ func TestClientLimits(t *testing.T) {
 			lines := b.lines()
 			if len(lines) != 1 || lines[0]["why"] != row.why || lines[0]["client"] != realClient.String() || lines[0]["proxied_by"] != "203.0.113.7" {
 				t.Errorf("logged %v, want one line that says %s", lines, row.why)
+			}
+			for _, c := range b.l.Clients.Top(b.loop.Now(), 2) {
+				if refused := c.Refusals > 0; refused != c.Client.Contains(realClient.Addr()) {
+					t.Errorf("client %s counts as refused: %t", c.Client, refused)
+				}
 			}
 		})
 	}

@@ -19,9 +19,9 @@ type pick struct {
 	timedOut  bool // the last server did not answer in time
 }
 
-// choose begins the selection of a server in p for a client.
-func choose(p *pool.Pool, client netip.Addr, now time.Duration) pick {
-	return pick{pool: p, selection: p.Select(balance.AddrKey(client), now)}
+// choose begins the selection of a server in p for a client. first is tried before the others; nil: none is.
+func choose(p *pool.Pool, first *pool.Server, client netip.Addr, now time.Duration) pick {
+	return pick{pool: p, selection: p.SelectFrom(first, balance.AddrKey(client), now)}
 }
 
 // next takes a slot of the next available server. It returns false if there is
@@ -34,7 +34,9 @@ func (p *pick) next() bool {
 		}
 		if p.pool.Begin(s) {
 			p.server = s
-			p.tried++
+			if p.tried++; p.tried > 1 {
+				p.pool.Retries.Add(1)
+			}
 			return true
 		}
 		p.full = true

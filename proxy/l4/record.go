@@ -21,6 +21,7 @@ func (r *relay) record(why reason) {
 		At: time.Now(), Listener: r.l.Name, Client: r.source, Proxied: r.proxied, Protocol: "tcp",
 		Server: r.serverName, Tries: r.pick.tried, BytesIn: r.client.bytes, BytesOut: r.server.bytes,
 		Wait: r.waited, Connect: r.connected, Total: w.loop.Now() - r.start, Why: why.String(),
+		Format: r.site.Stream.LogFormat,
 	}
 	if r.site.Stream.Names != nil {
 		line.Protocol = "tls"

@@ -11,6 +11,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/tally"
 )
 
 // phase is the state of a relay.
@@ -38,11 +39,12 @@ type relay struct {
 	source, target netip.AddrPort // address of the client, and address that it connected to (invalid until it is needed)
 	proxied        netip.Addr     // address of the proxy that sent a PROXY header for source, if any
 	place          shed.ClientSlot
-	placed         bool   // place must be released
-	front          *front // nil: the listener does not end TLS
-	name           string // server name that the client asks for
-	protocol       string // the client and the proxy have agreed on it by ALPN; empty: none
-	said           []byte // data from the client that was not sent to a server yet
+	placed         bool       // place must be released
+	front          *front     // nil: the listener does not end TLS
+	name           string     // server name that the client asks for
+	protocol       string     // the client and the proxy have agreed on it by ALPN; empty: none
+	handshake      *handshake // nil: nothing more is read of the TLS that is forwarded
+	said           []byte     // data from the client that was not sent to a server yet
 
 	pool       *pool.Pool  // nil: not chosen yet
 	waiter     shed.Waiter // place in the queue of the pool's gate
@@ -106,6 +108,9 @@ func (s *side) Data(b []byte) {
 	case relaying:
 	default:
 		return
+	}
+	if r.handshake != nil && s == &r.server {
+		r.overhear(b)
 	}
 	s.bytes += int64(len(b))
 	r.moved = r.crew.loop.Now()
@@ -244,6 +249,10 @@ func (r *relay) end(why reason) {
 	}
 	kind := r.outcome(why)
 	r.phase = over
+	lasted := r.crew.loop.Now() - r.start
+	if r.pick.server != nil {
+		r.pick.server.Traffic.Stream(lasted, r.client.bytes, r.server.bytes)
+	}
 	r.crew.loop.Disarm(&r.timer)
 	r.leave(kind)
 	if why != noReason {
@@ -251,7 +260,17 @@ func (r *relay) end(why reason) {
 	}
 	r.l.Requests.Add(1)
 	r.l.Tally.Note(why.fault(), 0)
+	r.l.Ended.Add(why.String())
+	r.l.Traffic.Stream(r.crew.number, lasted, r.client.bytes, r.server.bytes)
+	if r.pool != nil {
+		r.pool.Traffic.Stream(r.crew.number, lasted, r.client.bytes, r.server.bytes)
+	}
 	r.l.Open.Add(-1)
+	load := tally.Load{Bytes: uint64(r.client.bytes + r.server.bytes)}
+	if why == notAllowed || why == clientConnections || why == clientRate {
+		load.Refusals = 1
+	}
+	r.l.Clients.Note(r.crew.number, r.source.Addr(), r.crew.loop.Now(), load)
 	r.record(why)
 	r.said = nil
 	r.crew.forget(r)

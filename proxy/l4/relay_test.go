@@ -17,6 +17,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/listener"
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/site/sitetest"
 	"github.com/pharos-lb/pharos/proxy/sni"
 )
 
@@ -63,7 +64,7 @@ func newBench(t *testing.T) *bench {
 }
 
 func newPool(name string, servers ...netip.AddrPort) *pool.Pool {
-	p := pool.New(name, slog.New(slog.DiscardHandler), func() {})
+	p := sitetest.Pool(name, slog.New(slog.DiscardHandler))
 	spec := pool.Spec{FailOpen: true}
 	for i, a := range servers {
 		spec.Servers = append(spec.Servers, pool.ServerSpec{Name: string(rune('a' + i)), Address: a, Weight: 1})

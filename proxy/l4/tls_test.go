@@ -18,9 +18,9 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/l7/engine/choice"
-	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/proxyproto"
 	"github.com/pharos-lb/pharos/proxy/proxytest"
+	"github.com/pharos-lb/pharos/proxy/site/sitetest"
 	"github.com/pharos-lb/pharos/proxy/tls"
 )
 
@@ -76,8 +76,9 @@ func testTLSToServers(t *testing.T, kind choice.Kind) {
 	told := make(chan string, 10)
 	server, ca := tlsEcho(t, told)
 	_, l, address := serve(t, kind, patience, server)
-	terms := pool.DefaultTerms()
+	terms := sitetest.Terms()
 	terms.SendProxy = 2
+	terms.Connect = patience // the handshake counts as well, and a busy machine may stall in it
 	var err error
 	if terms.TLS, err = tls.NewStore(nil).Client(tls.ClientConfig{ServerName: "server.example", CA: ca}); err != nil {
 		t.Fatal(err)

@@ -11,9 +11,10 @@ import (
 // admission is an exchange's place among the requests that its pool takes at a time.
 type admission struct {
 	x        *exchange
-	pool     *pool.Pool // nil: not chosen
-	inQueue  bool       // waits for the pool's gate
-	admitted bool       // holds a slot of the pool
+	pool     *pool.Pool    // nil: not chosen
+	inQueue  bool          // waits for the pool's gate
+	admitted bool          // holds a slot of the pool
+	queuedAt time.Duration // when it began to wait for the gate
 	waited   time.Duration
 }
 
@@ -29,12 +30,13 @@ func (a *admission) enter(target *pool.Pool) {
 	} else if waiter.Wake == nil {
 		waiter.Wake = a.wake
 	}
+	x.waiter.Client = x.request.client
 	switch v := target.Gate().Admit(waiter, now); v {
 	case shed.Admitted:
 		a.admit()
 	case shed.Queued:
 		x.become(queued)
-		a.inQueue = true
+		a.inQueue, a.queuedAt = true, now
 		x.w.loop.Arm(&x.timer, target.QueueTimeout())
 	default:
 		a.refuse(v)
@@ -78,7 +80,7 @@ func (a *admission) wake() {
 
 func (a *admission) woken() {
 	if a.x.waiter.Claim() {
-		a.inQueue = false
+		a.unqueue()
 		a.admit()
 		a.x.goOn()
 	}
@@ -100,10 +102,20 @@ func (a *admission) leaveQueue() shed.Verdict {
 	if !a.inQueue {
 		return shed.Canceled
 	}
-	a.inQueue = false
+	a.unqueue()
 	v := a.pool.Gate().Cancel(&a.x.waiter, a.x.w.loop.Now())
 	a.admitted = v == shed.Admitted
 	return v
+}
+
+// unqueue notes that the request no longer waits in the queue.
+func (a *admission) unqueue() {
+	a.inQueue = false
+	now := a.x.w.loop.Now()
+	a.pool.Queued(now - a.queuedAt)
+	if p := a.x.passing; p != nil && p.witness != nil {
+		p.witness.Queued(a.pool.Name(), a.queuedAt, now)
+	}
 }
 
 // leave gives back what the request holds of the pool.

@@ -2,6 +2,7 @@ package l7
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -27,13 +28,16 @@ func (a *answer) interim(res *http1.Response) {
 
 // head passes the final head on.
 func (a *answer) head(res *http1.Response) {
+	if a.tried(res) {
+		return
+	}
 	x := a.x
 	x.become(responding)
 	x.request.again = reclaim(x.request.again)
 	a.begun, a.status, a.first = true, res.Status, x.w.loop.Now()
 	x.attempt.outcome = pool.OK
-	if res.Status < 500 && x.admission.pool != nil {
-		x.admission.pool.Answered(a.first-x.attempt.sent, a.first)
+	if x.attempt.said == 0 {
+		a.timed(res.Status)
 	}
 	if x.passing != nil {
 		x.passing.respond(x, res)
@@ -41,9 +45,20 @@ func (a *answer) head(res *http1.Response) {
 	x.down.head(res)
 }
 
+// timed tells the pool how long its server took for the head of a response that has just come.
+func (a *answer) timed(status int) {
+	if p := a.x.admission.pool; p != nil && status < 500 {
+		p.Answered(a.first-a.x.attempt.sent, a.first)
+	}
+}
+
 // data passes on a piece of the body, or of what the server sends through a tunnel. It
 // reports false if a step has ended the exchange for it.
 func (a *answer) data(b []byte) bool {
+	if t := a.x.trial; t != nil {
+		t.take(b)
+		return true
+	}
 	if p := a.x.passing; p != nil && a.x.state == responding {
 		p.read(b, false)
 		return a.through(p, b, false)
@@ -74,8 +89,15 @@ func (a *answer) through(p *passing, b []byte, last bool) bool {
 
 // end passes the end of the body on, and reports false as data does.
 func (a *answer) end(trailer []http1.Field) bool {
+	if t := a.x.trial; t != nil {
+		t.end(trailer)
+		return true
+	}
 	if p := a.x.passing; p != nil {
 		p.read(nil, true)
+		if p.witness != nil && len(trailer) > 0 {
+			p.witness.Trailer(trailer)
+		}
 		if p.apart != nil {
 			p.apart.end(trailer)
 			a.x.down.flush() // the head, which must not wait for the steps
@@ -93,6 +115,9 @@ func (a *answer) end(trailer []http1.Field) bool {
 // pending is the number of bytes that came from the server, and that the client has not
 // taken yet.
 func (a *answer) pending() int {
+	if a.x.trial != nil {
+		return a.x.trial.pending()
+	}
 	if a.x.changing() {
 		return a.x.passing.apart.pending()
 	}
@@ -174,14 +199,14 @@ func (a *answer) fieldsOut(res *http1.Response) []http1.Field {
 		out = x.bond.appendCookie(out, x)
 	}
 	if res.Status >= 200 {
-		if !dated {
+		if !dated && !edits.drop(nameDate) {
 			out = append(out, http1.Field{Name: nameDate, Value: w.date(), Kind: http1.Date})
 		}
 		h := &x.site.HTTP
-		if len(h.HSTS) > 0 {
+		if len(h.HSTS) > 0 && !edits.drop(nameHSTS) {
 			out = append(out, http1.Field{Name: nameHSTS, Value: h.HSTS})
 		}
-		if h.Via != "" {
+		if h.Via != "" && !edits.drop(nameVia) {
 			w.viaText = appendVia(w.viaText[:0], h.Via, res.Minor, res.HTTP2)
 			out = append(out, http1.Field{Name: nameVia, Value: w.viaText})
 		}
@@ -189,8 +214,18 @@ func (a *answer) fieldsOut(res *http1.Response) []http1.Field {
 	if len(edits) > 0 {
 		out = edits.appendAdded(out)
 	}
+	if x.passing != nil && x.passing.mark != nil && (res.Status >= 200 || res.Status == 101) {
+		for _, f := range x.passing.mark.Set {
+			out = append(without(out, f.Name), f)
+		}
+	}
 	w.fields = out
 	return out
+}
+
+// without takes the fields of a name out of a list.
+func without(fields []http1.Field, name []byte) []http1.Field {
+	return slices.DeleteFunc(fields, func(f http1.Field) bool { return http1.EqualNames(f.Name, name) })
 }
 
 var (

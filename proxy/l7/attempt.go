@@ -1,6 +1,7 @@
 package l7
 
 import (
+	"cmp"
 	"net/netip"
 	"time"
 
@@ -46,10 +47,15 @@ type attempt struct {
 	x         *exchange
 	selection pool.Selection // the servers, in the order in which they are tried
 	server    *pool.Server   // the present server, one of whose slots the request holds; nil: none
-	terms     *pool.Terms    // TLS, HTTP version and timeouts for that server
+	terms     *pool.Terms    // TLS, HTTP version and timeouts for that server; nil while a step answers
 	up        upstream       // the connection or stream that carries the request; nil: none
+	began     time.Duration  // when it was chosen
 	sent      time.Duration  // when the request was sent to it
 	outcome   pool.OutcomeKind
+	// said and saidAt are the status of a response that a step looks at before the client gets it, and when it came;
+	// 0: see answer.
+	said   int
+	saidAt time.Duration
 
 	tried     int    // number of servers that were tried
 	full      bool   // at least one server was skipped, since it was at its limit
@@ -58,6 +64,8 @@ type attempt struct {
 	plain     bool   // the server asks for HTTP/1.1 for this request (RFC 9113 section 7)
 	retried   bool   // a kept connection was dead, and a new one was made
 	elsewhere bool   // a server closed a new connection without an answer, and another server was chosen
+	streamed  bool   // with a witness: the request was sent by HTTP/2
+	sends     int    // with a witness: how often the request was sent to the present server
 }
 
 // freshEnough is how long a kept connection may have been idle to carry a
@@ -71,19 +79,22 @@ func (a *attempt) next() {
 	server := a.nextServer()
 	if server == nil {
 		switch {
-		case a.tried == 0 && a.full:
+		case a.unmade == nil && a.full: // none has failed
 			x.admission.refuse(shed.ServersFull)
-		case a.tried == 0:
+		case a.unmade == nil:
 			x.fail(503, noServer)
 		default:
 			x.fail(statusOf(a.unmade), a.unmade)
 		}
 		return
 	}
-	a.tried++
+	if a.tried++; a.tried > 1 {
+		x.admission.pool.Retries.Add(1)
+	}
 	a.server, a.outcome = server, pool.Cancelled
 	a.terms = x.admission.pool.Terms()
 	x.touch()
+	a.began = x.moved
 	a.reach(false)
 }
 
@@ -105,16 +116,20 @@ func (a *attempt) leaveServer() {
 	if a.server == nil {
 		return
 	}
+	a.witnessed(a.unmade)
 	x := a.x
 	now := x.w.loop.Now()
 	o := pool.Outcome{Kind: a.outcome, Now: now}
 	switch {
 	case a.outcome == pool.OK:
-		o.Status, o.Latency = x.answer.status, x.answer.first-a.sent
+		o.Status, o.Latency = cmp.Or(a.said, x.answer.status), cmp.Or(a.saidAt, x.answer.first)-a.sent
 	case a.sent > 0:
 		o.Latency = now - a.sent
 	}
 	x.admission.pool.End(a.server, o)
+	if o.Kind != pool.Cancelled {
+		a.measure(&o)
+	}
 	a.server = nil
 }
 
@@ -174,6 +189,10 @@ func (a *attempt) send() {
 	x.touch()
 	a.sent = x.moved
 	a.server.Connections.Add(1)
+	if x.passing != nil && x.passing.witness != nil {
+		_, a.streamed = a.up.(*serverStream)
+		a.sends++
+	}
 	a.up.start(x.request.head)
 	if r := &x.request; r.withBody && (r.done || r.bytes > 0) {
 		a.up.body(r.again, r.done, r.late) // what was sent before must be sent again

@@ -40,7 +40,7 @@ func (w *worker) buffered() int {
 }
 
 func (x *exchange) buffered() int {
-	n := cap(x.request.head) + cap(x.request.asked.text)
+	n := cap(x.request.head) + cap(x.request.asked.text) + x.request.notes.Size()
 	if x.attempt.up != nil {
 		n += x.attempt.up.pending()
 	}

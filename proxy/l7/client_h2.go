@@ -24,6 +24,7 @@ type multiplex struct {
 func (s *session) beginHTTP2() {
 	config := http2.ServerConfig()
 	config.Limits = s.l.Site().HTTP.Limits
+	config.Strikes = s.w.strikes.of(s.x.peer.Addr(), s.w.loop.Now())
 	m := &multiplex{w: s.w, s: s}
 	m.h2 = http2.NewServerConn(s.w.shared2, s.conn, &config, m)
 	s.m = m
@@ -52,10 +53,17 @@ func (m *multiplex) after(err *http2.Error) {
 	switch {
 	case s.gone:
 	case err != nil:
+		// A trusted proxy stands for many clients, who must not pay for one of them.
+		if (err == http2.ErrResets || err == http2.ErrProvoked) && !s.l.Site().HTTP.Trusts(s.x.peer.Addr()) {
+			m.w.strikes.add(s.x.peer.Addr(), m.w.loop.Now())
+		}
+		if err.Code == http2.EnhanceYourCalm {
+			s.lingered = maxLinger - floodLinger
+		}
 		s.linger() // the GOAWAY is on its way
+	case s.phase == lingering:
 	case m.h2.Finished():
-		s.conn.Close()
-		s.leave()
+		s.linger() // frames that are still on their way would have the kernel reset the connection
 	case len(m.streams) == 0 && !s.timer.Armed():
 		m.w.loop.Arm(&s.timer, s.l.Site().HTTP.Idle)
 	}
@@ -96,9 +104,7 @@ func (m *multiplex) close() {
 
 // Refused implements [http2.ServerHandler].
 func (m *multiplex) Refused(err *http2.Error) {
-	m.w.recordRefused(m.s.l, m.s.x.peer, err.Status, err.Reason, "HTTP/2.0")
-	m.s.l.Requests.Add(1)
-	m.s.l.Failed.Add(1)
+	m.w.refused(m.s.l, m.s.x.peer, err.Status, err.Reason, "HTTP/2.0")
 }
 
 // Request implements [http2.ServerHandler].

@@ -2,6 +2,8 @@ package l7
 
 import (
 	"bytes"
+	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +13,7 @@ import (
 
 	"github.com/pharos-lb/pharos/proxy/l7/engine/inmem"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/site/sitetest"
 )
 
 // peer2 is an HTTP/2 client in memory that writes frames as it likes.
@@ -119,9 +122,9 @@ func TestSlowHTTP2Clients(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			r := newRig()
 			c := newPeer2(r.client())
-			limit := site.DefaultHTTP().Header
+			limit := sitetest.HTTP().Header
 			if tt.served {
-				limit = site.DefaultHTTP().Idle
+				limit = sitetest.HTTP().Idle
 				c.Write(c.start() + c.get(1))
 				r.loop.Run()
 				r.server(t, 0).Write(reply)
@@ -167,7 +170,7 @@ func TestACompleteResponseThatTheClientDoesNotTakeIsGivenUp(t *testing.T) {
 			if got := strings.Join(c.seen(), ", "); !strings.HasSuffix(got, "HEADERS") {
 				t.Fatalf("frames %s, want the head last", got)
 			}
-			limit := site.DefaultHTTP().Exchange
+			limit := sitetest.HTTP().Exchange
 			r.loop.Advance(limit - 2*time.Second)
 			if got := c.seen(); len(got) != 0 {
 				t.Fatalf("frames %q before the limit", got)
@@ -199,7 +202,7 @@ func TestACompleteResponseThatTheClientTakesLate(t *testing.T) {
 	c.Write(c.start(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 0}) + c.get(1))
 	r.loop.Run()
 	r.server(t, 0).Write(reply)
-	r.loop.Advance(site.DefaultHTTP().Exchange - time.Second)
+	r.loop.Advance(sitetest.HTTP().Exchange - time.Second)
 	c.seen()
 	_ = c.fr.WriteWindowUpdate(1, 1000)
 	c.Write(c.take())
@@ -208,4 +211,80 @@ func TestACompleteResponseThatTheClientTakesLate(t *testing.T) {
 		t.Errorf("frames %q, want the body alone", got)
 	}
 	r.settled(t)
+}
+
+// A client that has flooded an event loop cannot do as much again by connecting anew. A trusted proxy can, since it has
+// other clients as well.
+func TestFloodsOfOneClientBecomeShorter(t *testing.T) {
+	for _, trusted := range []bool{false, true} {
+		r := newRig()
+		if trusted {
+			r.serve(func(at *site.Site) { at.HTTP.Trusted = []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")} })
+		}
+		before := 0
+		for i := range 4 {
+			c := newPeer2(r.client())
+			c.Write(c.start())
+			resets := 0
+			for !c.EOF && resets < 1000 {
+				id := uint32(2*resets + 1)
+				head := c.get(id)
+				_ = c.fr.WriteRSTStream(id, http2.ErrCodeCancel)
+				c.Write(head + c.take())
+				r.loop.Run()
+				resets++
+				if frames := c.seen(); slices.Contains(frames, "GOAWAY ENHANCE_YOUR_CALM") {
+					break
+				}
+			}
+			if most := before/2 + 1; i > 0 && (resets > most) != trusted {
+				t.Fatalf("trusted: %v: connection %d ended after %d resets, and the one before after %d", trusted, i, resets, before)
+			}
+			before = resets
+		}
+	}
+}
+
+func TestLittleIsReadOfAFloodAfterItsGOAWAY(t *testing.T) {
+	r := newRig()
+	c := newPeer2(r.client())
+	c.Write(c.start())
+	r.loop.Run()
+	s := r.w.sessions[0]
+	for range 100 {
+		_ = c.fr.WritePriority(3, http2.PriorityParam{})
+	}
+	frames := c.take()
+	for sent := 0; !s.gone; sent += len(frames) {
+		if sent > 2*floodLinger {
+			t.Fatalf("the connection is still read after %d bytes", sent)
+		}
+		c.Write(frames)
+		r.loop.Run()
+	}
+	if seen := c.seen(); !slices.Contains(seen, "GOAWAY ENHANCE_YOUR_CALM") {
+		t.Errorf("the client has seen %q", seen)
+	}
+}
+
+// A connection that was closed at once was reset by the next frame of its client, who then lost responses that it
+// had not read yet.
+func TestAClientThatIsSentAwayMayStillWrite(t *testing.T) {
+	r := newRig()
+	c := newPeer2(r.client())
+	c.Write(c.start())
+	r.loop.Run()
+	s := r.w.sessions[0]
+	s.m.sendAway(false)
+	s.m.sendAway(true)
+	r.loop.Run()
+	c.Write(c.get(1))
+	r.loop.Run()
+	if !c.EOF || s.gone || len(r.servers) > 0 {
+		t.Errorf("the client has seen the end: %v; the connection is closed: %v; %d servers were asked", c.EOF, s.gone, len(r.servers))
+	}
+	r.loop.Advance(DefaultTimeouts().Linger + time.Second)
+	if !s.gone {
+		t.Error("the connection is still open")
+	}
 }

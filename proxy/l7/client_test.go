@@ -10,6 +10,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/site/sitetest"
 )
 
 // Clients that give up close their connection, which looks as if they closed their side
@@ -25,7 +26,7 @@ func TestAClientThatClosesItsSideIsGone(t *testing.T) {
 			r := newRig()
 			server := specOf(1)
 			server.MaxInFlight = 1
-			r.pool.Update(pool.Spec{FailOpen: true, Servers: []pool.ServerSpec{server}, Limits: shed.Config{Queue: 5}})
+			r.pool.Update(filled(pool.Spec{FailOpen: true, Servers: []pool.ServerSpec{server}, Limits: shed.Config{Queue: 5}}))
 			first, waiting := r.client(), r.client()
 			first.Write(request)
 			r.loop.Run()
@@ -129,7 +130,7 @@ func TestEmptyLinesBeforeARequestAreSkipped(t *testing.T) {
 		}
 	}
 	c.Write("\r\n")
-	r.loop.Advance(site.DefaultHTTP().Idle + DefaultTimeouts().Linger)
+	r.loop.Advance(sitetest.HTTP().Idle + DefaultTimeouts().Linger)
 	if got := c.Read(); got != "" || !c.EOF {
 		t.Errorf("an empty line is no request that could be late: got %q, closed %v", got, c.EOF)
 	}
@@ -146,12 +147,12 @@ func TestRefusedRequestsAreLogged(t *testing.T) {
 	r.client().Write("GET /" + strings.Repeat("a", 9000) + " HTTP/1.1\r\nHost: x\r\n\r\n")
 	r.client().Write("GET / HTTP/1.1\r\nHost: x\r\nCookie: " + strings.Repeat("a", 9000) + "\r\n\r\n")
 	r.client().Write("GET / HTTP/1.1\r\nHost: x\r\n")
-	r.loop.Advance(site.DefaultHTTP().Header + DefaultTimeouts().Linger)
+	r.loop.Advance(sitetest.HTTP().Header + DefaultTimeouts().Linger)
 
 	r.w.accessed.Flush()
 	done, stop := context.WithCancel(t.Context())
 	stop()
-	log.Run(done, func(err error) { t.Error(err) })
+	log.Run(done, slog.New(slog.DiscardHandler))
 	for _, want := range []string{
 		`"status":400`, `"detail":"malformed request line"`, `"status":414`, `"status":431`, `"status":408`, `"client":"192.0.2.1:4000"`,
 	} {

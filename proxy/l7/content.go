@@ -40,6 +40,7 @@ var contentBroke = &step.Reason{Word: "content-broke", Kind: "http_response_inco
 
 // serve sends the request in view what a step has for it.
 func (x *exchange) serve(c *step.Content) {
+	x.dropGathered()
 	u := &content{x: x, c: c}
 	x.attempt.up = u
 	if x.passing != nil {
@@ -147,7 +148,7 @@ func (u *content) got(b []byte, err error) {
 // reports false if that is not possible now.
 func (u *content) send() bool {
 	x, left := u.x, u.c.Length-u.at
-	if left < sendFrom || u.copies || u.full || x.passing.needsBody() {
+	if left < sendFrom || u.copies || u.full || x.trial != nil || x.passing.needsBody() {
 		return false
 	}
 	outer, offset, _ := u.c.File.Outer()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/site/sitetest"
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
@@ -111,7 +112,7 @@ func TestWhileADiskIsRead(t *testing.T) {
 		reading(t, 3*pieceOfFile, func(r *rig, proceed func()) {
 			c := r.client()
 			c.Write(get)
-			r.loop.Advance(2 * site.DefaultHTTP().Exchange)
+			r.loop.Advance(2 * sitetest.HTTP().Exchange)
 			if !c.EOF {
 				t.Error("the client still waits")
 			}

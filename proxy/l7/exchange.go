@@ -12,6 +12,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/step"
+	"github.com/pharos-lb/pharos/proxy/tally"
 )
 
 // downstream is where an exchange's response goes: an HTTP/1.1 connection, or
@@ -63,6 +64,7 @@ type exchange struct {
 	// wait in a queue.
 	timer   engine.Timer
 	waiter  shed.Waiter // for the pool's gate
+	upload  *gathering  // is used again for each body that the listener waits for; nil: there was none yet
 	request request
 	progress
 }
@@ -75,12 +77,15 @@ type progress struct {
 	site       *site.Site // the listener's site at the time when the request came
 	rule       *site.Rule // nil: no route takes it, or none was looked for yet
 	routed     bool       // one was looked for
+	turned     bool       // it has gone to a pool of the route for errors
 	generation uint32
 	began      time.Duration // when the request's head had been read
 	moved      time.Duration // when anything moved last
 
-	passing   *passing // what the steps have asked for; nil: nothing
-	held      *held    // the step that it waits for; nil: none
+	passing   *passing   // what the steps have asked for; nil: nothing
+	trial     *trial     // the response that a step looks at before the client gets it; nil: none
+	held      *held      // the step that it waits for; nil: none
+	gathering *gathering // a part of the request's body that no server has got yet; nil: none
 	admission admission
 	attempt   attempt
 	answer    answer
@@ -104,6 +109,9 @@ func (x *exchange) begin(req *http1.Request) {
 	v.set(req, x)
 	if x.logs() {
 		x.request.asked.keep(req)
+		if len(h.Noted) > 0 {
+			x.note()
+		}
 	}
 	switch {
 	case h.MaxBody > 0 && req.Body == http1.Length && req.ContentLength > h.MaxBody:
@@ -139,6 +147,7 @@ func (x *exchange) route() {
 		return
 	}
 	x.rule, x.routed = rule, true
+	x.remember()
 	steps := x.site.Unrouted
 	if rule != nil {
 		steps = rule.Steps
@@ -167,12 +176,18 @@ func (x *exchange) forward() {
 		p.protocol = req.Upgrade
 		x.request.replayable = false
 	}
+	waits, expects := x.waitsForBody(req), req.Continue
+	req.Continue = expects && !waits // the server must not invite the body again
 	x.request.write(&x.w.view, &p)
 	x.request.key = target.Key(&x.w.view)
 	if x.rule != nil && x.rule.Mirror != nil {
 		x.mirrored()
 	}
-	x.admission.enter(target)
+	if waits {
+		x.awaitBody(target, expects)
+	} else if x.ungather() {
+		x.admission.enter(target)
+	}
 }
 
 // target is the pool for the request in view; nil: there is none.
@@ -203,6 +218,9 @@ func (x *exchange) touch() { x.moved = x.w.loop.Now() }
 // takesBody reports whether the server takes a piece of the request's body now;
 // if not, down.more will tell.
 func (x *exchange) takesBody() bool {
+	if x.gathering != nil {
+		return x.gathering.open
+	}
 	up := x.attempt.up
 	return up != nil && up.open() && up.pending() == 0
 }
@@ -216,21 +234,55 @@ func (x *exchange) body(b []byte, done bool, trailer []http1.Field) {
 		x.fail(413, requestTooLarge)
 		return
 	}
-	r.done = done
-	if x.passing != nil {
-		var refused *step.Refusal
-		if b, refused = x.passing.request.next(b, done); refused != nil {
-			x.shed(refused.Status, refused.Reason, refused.RetryAfter)
-			return
-		}
+	if x.gathering != nil {
+		x.gathering.take(b, done, trailer)
+		return
 	}
-	if !x.headSent() && x.attempt.terms.HTTP2 {
+	r.done = done
+	trailer = x.allowed(trailer)
+	b, passes := x.throughSteps(b, done)
+	if !passes {
+		return
+	}
+	if t := x.attempt.terms; t != nil && t.HTTP2 && !x.headSent() {
 		r.remember(b, trailer)
 	}
 	if x.mirror != nil {
 		x.mirror.feed(b, done, trailer)
 	}
 	x.attempt.up.body(b, done, trailer)
+}
+
+// allowed leaves out of a request's trailer what steps take out of its head, such as the name of a user: some servers
+// treat both alike.
+func (x *exchange) allowed(trailer []http1.Field) []http1.Field {
+	if len(trailer) == 0 || x.passing == nil {
+		return trailer
+	}
+	var kept []http1.Field
+	for _, f := range trailer {
+		if !x.passing.requestEdits.drop(f.Name) {
+			kept = append(kept, f)
+		}
+	}
+	return kept
+}
+
+// throughSteps gives a piece of the request's body to the steps that asked for it, and reports
+// false if one of them has ended the exchange for it.
+func (x *exchange) throughSteps(b []byte, done bool) (out []byte, passes bool) {
+	if x.passing == nil {
+		return b, true
+	}
+	for _, r := range x.passing.senders {
+		r.Read(b, done)
+	}
+	out, refused := x.passing.request.next(b, done)
+	if refused != nil {
+		x.shed(refused.Status, refused.Reason, refused.RetryAfter)
+		return nil, false
+	}
+	return out, true
 }
 
 // goOn asks the client's connection for the request's body. It is needed where the request
@@ -244,7 +296,7 @@ func (x *exchange) goOn() {
 // drained is called when the client has taken all bytes that were pending.
 func (x *exchange) drained() {
 	x.touch()
-	if x.attempt.up != nil && !x.changing() {
+	if x.attempt.up != nil && !x.changing() && x.trial == nil {
 		x.attempt.up.resume()
 	}
 }
@@ -256,8 +308,11 @@ func (x *exchange) fail(status int, why reason) { x.shed(status, why, 0) }
 // shed is fail, and also tells the client after how many seconds to try again; 0: the
 // client is told nothing.
 func (x *exchange) shed(status int, why reason, retryAfter int) {
-	if status >= 500 && x.replaced(nil, false) {
-		return
+	if status >= 500 {
+		x.attempt.witnessed(why)
+		if x.replaced(nil, false) || x.turns(status, false) {
+			return
+		}
 	}
 	x.count(true)
 	begun, at := x.headSent(), x.site
@@ -265,9 +320,9 @@ func (x *exchange) shed(status int, why reason, retryAfter int) {
 		x.answer.status = status
 	}
 	x.conclude(why)
-	challenge, encode := "", x.encoder()
+	challenge, id, encode, marks := "", "", x.encoder(), x.marks()
 	if x.passing != nil {
-		challenge = x.passing.challenge
+		challenge, id = x.passing.challenge, x.passing.refusal
 	}
 	x.release()
 	if begun || why == serverCancelled && x.request.spoken == "HTTP/2.0" {
@@ -275,14 +330,17 @@ func (x *exchange) shed(status int, why reason, retryAfter int) {
 		return
 	}
 	if x.request.grpc {
-		x.down.reply(x.w.grpcFailure(x, status, why))
+		a := x.w.grpcFailure(x, status, why)
+		a.Fields = append(a.Fields, marks...)
+		x.down.reply(a)
 		return
 	}
-	a := x.w.failure(status, why, retryAfter, &at.HTTP)
+	a := x.w.failure(status, why, retryAfter, id, &at.HTTP)
 	if challenge != "" {
 		a.Add("WWW-Authenticate", challenge)
 	}
 	encode(a)
+	a.Fields = append(a.Fields, marks...)
 	x.down.reply(sized(a))
 }
 
@@ -316,9 +374,10 @@ func (x *exchange) reply(a *step.Answer) {
 		return
 	}
 	x.conclude(nil)
-	encode := x.encoder()
+	encode, marks := x.encoder(), x.marks()
 	x.release()
 	encode(a)
+	a.Fields = append(a.Fields, marks...)
 	x.down.reply(sized(a))
 }
 
@@ -336,7 +395,7 @@ func (x *exchange) cancel() {
 func (x *exchange) complete(keep bool) {
 	u := x.attempt.up
 	x.attempt.up = nil
-	if x.passing != nil && x.passing.apart != nil {
+	if x.trial != nil || x.passing != nil && x.passing.apart != nil {
 		u.finish(keep, x.request.done)
 		return // steps have the rest of the body
 	}
@@ -352,8 +411,12 @@ func (x *exchange) succeed() {
 	x.release()
 }
 
-// conclude tells the access log and the steps how the exchange ends.
+// conclude tells the metrics, the access log and the steps how the exchange ends.
 func (x *exchange) conclude(why reason) {
+	if !x.isCopy {
+		x.measure(why)
+		x.blame(why)
+	}
 	if x.l.Tally.On() && !x.isCopy {
 		x.tally(why)
 	}
@@ -361,8 +424,18 @@ func (x *exchange) conclude(why reason) {
 		x.record(why)
 	}
 	if x.passing != nil {
-		x.passing.end(step.Outcome{Status: x.answer.status, Reason: why, BytesIn: x.request.bytes, BytesOut: x.answer.bytes})
+		x.witnessed(why)
+		x.passing.end(step.Outcome{Status: x.answer.status, Reason: why, BytesIn: x.request.bytes, BytesOut: x.answer.bytes, Now: x.w.loop.Now()})
 	}
+}
+
+// blame counts the request as load of its client.
+func (x *exchange) blame(why reason) {
+	l := tally.Load{Requests: 1, Bytes: uint64(x.request.bytes + x.answer.bytes)}
+	if why != nil && x.answer.status/100 == 4 {
+		l.Refusals = 1
+	}
+	x.l.Clients.Note(x.w.number, x.request.client, x.w.loop.Now(), l)
 }
 
 // tally counts the request for a trial. A request without a route counts as an error, since a changed
@@ -388,6 +461,8 @@ func (x *exchange) release() {
 		x.mirror = nil
 	}
 	x.w.loop.Disarm(&x.timer)
+	x.dropGathered()
+	x.dropTrial()
 	if !x.isCopy && !x.l.Probe {
 		x.w.inFlight.Add(-1)
 	}

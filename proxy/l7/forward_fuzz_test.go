@@ -51,8 +51,9 @@ func FuzzForwardedRequestsAgainstNetHTTP(f *testing.F) {
 		"DELETE / HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\nX_Y: z\r\nForwarded: for=a\r\nX-Forwarded-For: b\r\n\r\n",
 		"OPTIONS * HTTP/1.0\r\nConnection: keep-alive\r\n\r\n" + get,
 	} {
-		f.Add([]byte(s), 1000)
-		f.Add([]byte(s), 3)
+		for _, piece := range []int{999, 1000, 1001, 3, 4, 5} {
+			f.Add([]byte(s), piece)
+		}
 	}
 	f.Fuzz(func(t *testing.T, sent []byte, piece int) {
 		if piece < 1 || len(sent) > 4000 {
@@ -60,6 +61,7 @@ func FuzzForwardedRequestsAgainstNetHTTP(f *testing.F) {
 		}
 		r := newRig()
 		r.serve(func(s *site.Site) { s.HTTP.NoHTTP2, s.HTTP.Underscores = true, site.KeepUnderscores })
+		r.serve(func(s *site.Site) { s.HTTP.WaitForBody = []site.Bodies{"", site.KnownLength, site.AllBodies}[piece%3] })
 		r.pool.SetJar(jar(t, sticky.Config{Format: sticky.Plain}))
 		c := r.client()
 		got := map[int][]byte{} // by connection to the server

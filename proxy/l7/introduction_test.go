@@ -1,7 +1,6 @@
 package l7
 
 import (
-	"hash/maphash"
 	"net/netip"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/proxyproto"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/site/sitetest"
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
@@ -118,7 +118,7 @@ func TestConnectionsWithoutThePROXYHeaderTheyMustHave(t *testing.T) {
 		{"a header that is wrong later", toldLine[:20] + "x" + toldLine[21:], nil},
 		{"nothing", "", func(_ *rig, c interface{ CloseWrite() }) { c.CloseWrite() }},
 		{"a part of a header", toldLine[:20], func(_ *rig, c interface{ CloseWrite() }) { c.CloseWrite() }},
-		{"nothing, for long", "", func(r *rig, _ interface{ CloseWrite() }) { r.loop.Advance(site.DefaultHTTP().Header + time.Second) }},
+		{"nothing, for long", "", func(r *rig, _ interface{ CloseWrite() }) { r.loop.Advance(sitetest.HTTP().Header + time.Second) }},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -151,7 +151,7 @@ func TestConnectionsWithoutThePROXYHeaderTheyMustHave(t *testing.T) {
 func TestASlowPROXYHeaderIsCutOff(t *testing.T) {
 	r := introducing()
 	c := r.client()
-	limit := site.DefaultHTTP().Header
+	limit := sitetest.HTTP().Header
 	for i := range int(limit/time.Second) - 1 {
 		c.Write(toldLine[i : i+1])
 		r.loop.Advance(time.Second)
@@ -207,7 +207,7 @@ func TestAPROXYHeaderOfAStrangerIsMalformedHTTP(t *testing.T) {
 func TestLimitsAndRoutesGoByTheToldAddress(t *testing.T) {
 	r := introducing()
 	r.serve(func(s *site.Site) {
-		s.Clients = shed.NewClientLimiter(shed.ClientConfig{Connections: 2}, maphash.MakeSeed())
+		s.Clients = shed.NewClientLimiter(shed.ClientConfig{Connections: 2}, shed.NewSeed())
 	})
 	r.routes(t,
 		site.Rule{Match: route.Rule{Sources: []netip.Prefix{netip.MustParsePrefix("203.0.113.0/24")}}, Steps: []step.Step{&step.Respond{Status: 403}}},

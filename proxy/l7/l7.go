@@ -18,7 +18,7 @@ type state uint8
 const (
 	idle       state = iota // there is no request
 	routing                 // steps see the request, and its route is looked for
-	waiting                 // a step waits for something that takes time
+	waiting                 // a step waits for something that takes time, or the listener for the body
 	queued                  // the request waits until its pool takes it
 	connecting              // a server was chosen, and the request needs a connection to it
 	awaiting                // the server has the request's head, and has not answered yet
@@ -31,9 +31,9 @@ var transitions = [...][]state{
 	idle:       {routing},
 	routing:    {waiting, queued, connecting, responding, idle}, // responding at once: a step has the content
 	waiting:    {routing, idle},
-	queued:     {connecting, responding, idle},           // responding: a step has a response for the place of an error
-	connecting: {connecting, awaiting, responding, idle}, // connecting again: to another server
-	awaiting:   {connecting, responding, tunnelling, idle},
+	queued:     {queued, connecting, responding, idle},           // responding: a step has a response for the place of an error
+	connecting: {connecting, awaiting, queued, responding, idle}, // connecting again: to another server; queued: for another pool
+	awaiting:   {connecting, queued, responding, tunnelling, idle},
 	responding: {idle},
 	tunnelling: {idle},
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/site/sitetest"
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
@@ -46,13 +47,19 @@ func TestTransitions(t *testing.T) {
 	busy := func(t *testing.T, r *rig, _ *inmem.Peer) { // another client has the server's only slot
 		server := specOf(1)
 		server.MaxInFlight = 1
-		r.pool.Update(pool.Spec{FailOpen: true, Servers: []pool.ServerSpec{server}, Limits: shed.Config{Queue: 5, QueueTimeout: time.Second}})
+		r.pool.Update(filled(pool.Spec{FailOpen: true, Servers: []pool.ServerSpec{server}, Limits: shed.Config{Queue: 5, QueueTimeout: time.Second}}))
 		r.client().Write(get)
 		r.loop.Run()
 		r.server(t, 0)
 	}
 	twoServers := func(_ *testing.T, r *rig, _ *inmem.Peer) {
-		r.pool.Update(pool.Spec{FailOpen: true, Servers: []pool.ServerSpec{specOf(1), specOf(2)}})
+		r.pool.Update(filled(pool.Spec{FailOpen: true, Servers: []pool.ServerSpec{specOf(1), specOf(2)}}))
+	}
+	otherPool := func(t *testing.T, r *rig, _ *inmem.Peer) { // for errors, whose only place is taken
+		other := sitetest.Pool("other", r.w.log)
+		other.Update(pool.Spec{FailOpen: true, Servers: []pool.ServerSpec{specOf(2)}, Limits: shed.Config{MaxInFlight: 1, Queue: 5, QueueTimeout: time.Minute}})
+		other.Gate().Admit(nil, r.loop.Now())
+		r.routes(t, site.Rule{Targets: r.targets(), ErrorPools: map[int]site.ErrorPool{404: {Pool: other}, 502: {Pool: other}, 503: {Pool: other}}})
 	}
 	waitFor := func(f func(context.Context) func(step.Request) step.Result) act {
 		return func(_ *testing.T, r *rig, _ *inmem.Peer) {
@@ -104,6 +111,13 @@ func TestTransitions(t *testing.T) {
 			}
 		}, send(get), answer(0, reply)}, []state{routing, connecting, connecting, awaiting, responding, idle}},
 		{"a server that dies", []act{twoServers, send(get), breakOff(0), answer(1, reply)}, []state{routing, connecting, awaiting, connecting, awaiting, responding, idle}},
+		{"an answer that has another pool asked", []act{otherPool, send(get), answer(0, "HTTP/1.1 404 N\r\nContent-Length: 0\r\n\r\n"), leave}, []state{routing, connecting, awaiting, queued, idle}},
+		{"a server that cannot be reached", []act{otherPool, func(_ *testing.T, r *rig, _ *inmem.Peer) {
+			r.loop.Accept = func(netip.AddrPort, *inmem.Peer) error { return inmem.ErrRefused }
+		}, send(get), leave}, []state{routing, connecting, queued, idle}},
+		{"a queue that does not move", []act{busy, otherPool, send(get), func(_ *testing.T, r *rig, _ *inmem.Peer) {
+			r.loop.Advance(2 * time.Second)
+		}, leave}, []state{routing, queued, queued, idle}},
 		{"another protocol", []act{send(upgrade), answer(0, "HTTP/1.1 101 S\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n"), leave}, []state{routing, connecting, awaiting, tunnelling, idle}},
 	}
 	taken := map[[2]state]bool{}

@@ -1,7 +1,6 @@
 package l7
 
 import (
-	"hash/maphash"
 	"net/netip"
 	"strings"
 	"testing"
@@ -11,13 +10,14 @@ import (
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/site/sitetest"
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
 func TestAClientOverItsRateGets429WithoutTouchingAServer(t *testing.T) {
 	r := newRig()
 	r.serve(func(s *site.Site) {
-		clients := shed.NewClientLimiter(shed.ClientConfig{Rate: 1, Burst: 2}, maphash.MakeSeed())
+		clients := shed.NewClientLimiter(shed.ClientConfig{Rate: 1, Burst: 2}, shed.NewSeed())
 		s.Steps = []step.Step{&step.ClientRate{Clients: clients}}
 	})
 	c := r.client()
@@ -54,7 +54,7 @@ func TestAClientOverItsRateGets429WithoutTouchingAServer(t *testing.T) {
 func TestAClientWithTooManyConnectionsIsClosed(t *testing.T) {
 	r := newRig()
 	r.serve(func(s *site.Site) {
-		s.Clients = shed.NewClientLimiter(shed.ClientConfig{Connections: 2}, maphash.MakeSeed())
+		s.Clients = shed.NewClientLimiter(shed.ClientConfig{Connections: 2}, shed.NewSeed())
 	})
 	one, two, three := r.client(), r.client(), r.client()
 	r.loop.Run()
@@ -89,14 +89,14 @@ func TestAnswersThatNobodyWaitsForLowerAnAdaptiveLimit(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			const most = 60
 			r := newRig()
-			terms := pool.DefaultTerms()
+			terms := sitetest.Terms()
 			terms.Response = 2 * time.Second
 			r.pool.SetTerms(&terms)
 			spec := pool.Spec{
 				FailOpen: true, Limits: shed.Config{Adaptive: &shed.Adaptive{Max: most}},
 				Servers: []pool.ServerSpec{{Name: "a", Address: netip.MustParseAddrPort("10.0.0.1:80"), Weight: 1}},
 			}
-			r.pool.Update(spec)
+			r.pool.Update(filled(spec))
 			for range 5 {
 				var clients []*inmem.Peer
 				for range most {
@@ -108,7 +108,7 @@ func TestAnswersThatNobodyWaitsForLowerAnAdaptiveLimit(t *testing.T) {
 				tt.giveUp(r, clients)
 				r.loop.Run()
 			}
-			r.pool.Update(spec) // sets the gate, as the pool does when it runs
+			r.pool.Update(filled(spec)) // sets the gate, as the pool does when it runs
 			if l := r.pool.Gate().Limit(); l >= most {
 				t.Errorf("limit %d after %d requests without an answer", l, 5*most)
 			}

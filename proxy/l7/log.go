@@ -34,6 +34,15 @@ func (a *asked) keep(req *http1.Request) {
 	a.name = len(a.text)
 }
 
+// note keeps the parts of the request in view that lines of the access log have beside those.
+func (x *exchange) note() {
+	notes, noted := &x.request.notes, x.site.HTTP.Noted
+	notes.Reset()
+	for i := range noted {
+		notes.Add(func(dst []byte) []byte { return noted[i].Append(dst, &x.w.view) })
+	}
+}
+
 // flushLogEvery is how long a line waits at most before it is handed over.
 const flushLogEvery = 500 * time.Millisecond
 
@@ -47,7 +56,7 @@ func (x *exchange) record(why reason) {
 		At: w.wall(), Listener: x.l.Name, Client: netip.AddrPortFrom(x.request.client, 0), Protocol: x.request.spoken, Secure: x.site.HTTP.Secure,
 		Method: a.text[:a.method], Host: a.text[a.method:a.host], Target: a.text[a.host:a.target], Agent: a.text[a.target:a.name],
 		Status: x.answer.status, Tries: x.attempt.tried, BytesIn: x.request.bytes, BytesOut: x.answer.bytes,
-		Wait: x.admission.waited, Total: now - x.began,
+		Wait: x.admission.waited, Total: now - x.began, Format: x.site.HTTP.LogFormat, Notes: &x.request.notes,
 	}
 	if x.request.client == x.peer.Addr() {
 		r.Client = x.peer
@@ -85,8 +94,7 @@ func (x *exchange) record(why reason) {
 	}
 }
 
-// recordRefused logs a request that could not be read, or was refused before anything
-// was known of it.
+// recordRefused logs a refused request.
 func (w *worker) recordRefused(l *listener.Listener, peer netip.AddrPort, status int, detail, protocol string) {
 	h := &l.Site().HTTP
 	if w.accessed == nil || !h.Log {
@@ -94,7 +102,7 @@ func (w *worker) recordRefused(l *listener.Listener, peer netip.AddrPort, status
 	}
 	w.accessed.Add(&accesslog.Record{
 		At: w.wall(), Listener: l.Name, Client: peer, Protocol: protocol, Secure: h.Secure,
-		Status: status, Why: refusal(status).String(), Detail: detail,
+		Status: status, Why: refusal(status).String(), Detail: detail, Format: h.LogFormat,
 	})
 	if !w.logTimer.Armed() {
 		w.loop.Arm(&w.logTimer, flushLogEvery)
@@ -103,10 +111,11 @@ func (w *worker) recordRefused(l *listener.Listener, peer netip.AddrPort, status
 
 // recordConnection logs a connection that was refused before it sent a request.
 func (w *worker) recordConnection(l *listener.Listener, peer netip.AddrPort, why reason) {
-	if w.accessed == nil || !l.Site().HTTP.Log {
+	h := &l.Site().HTTP
+	if w.accessed == nil || !h.Log {
 		return
 	}
-	w.accessed.Add(&accesslog.Record{At: w.wall(), Listener: l.Name, Client: peer, Protocol: "tcp", Why: why.String()})
+	w.accessed.Add(&accesslog.Record{At: w.wall(), Listener: l.Name, Client: peer, Protocol: "tcp", Why: why.String(), Format: h.LogFormat})
 	if !w.logTimer.Armed() {
 		w.loop.Arm(&w.logTimer, flushLogEvery)
 	}

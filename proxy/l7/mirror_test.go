@@ -9,14 +9,15 @@ import (
 	"github.com/pharos-lb/pharos/proxy/l7/engine/inmem"
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/site/sitetest"
 )
 
 // mirrorRig is a rig whose only route mirrors everything to the server 10.9.9.9.
 func mirrorRig(t *testing.T) (r *rig, shadow func(i int) *inmem.Peer) {
 	r = newRig()
-	p := pool.New("shadow", slog.New(slog.DiscardHandler), func() {})
+	p := sitetest.Pool("shadow", slog.New(slog.DiscardHandler))
 	address := netip.MustParseAddrPort("10.9.9.9:80")
-	p.Update(pool.Spec{FailOpen: true, Servers: []pool.ServerSpec{{Name: "s", Address: address, Weight: 1}}})
+	p.Update(filled(pool.Spec{FailOpen: true, Servers: []pool.ServerSpec{{Name: "s", Address: address, Weight: 1}}}))
 	r.routes(t, site.Rule{Targets: r.targets(), Mirror: &site.Mirror{Pool: p, Percent: 100}})
 	var shadows []*inmem.Peer
 	accept := r.loop.Accept

@@ -1,6 +1,7 @@
 package l7
 
 import (
+	"bytes"
 	"net/netip"
 	"strconv"
 
@@ -99,6 +100,7 @@ func appendRequestHead(dst []byte, v *view, p *passage) []byte {
 			}
 		}
 	}
+	own := len(dst)
 	dst = append(dst, "X-Forwarded-For: "...)
 	if forwardedFor {
 		dst = appendList(dst, req, http1.ForwardedFor)
@@ -127,6 +129,12 @@ func appendRequestHead(dst []byte, v *view, p *passage) []byte {
 		dst = append(appendVia(dst, h.Via, req.Minor, req.HTTP2), '\r', '\n')
 	}
 	if len(edits) > 0 {
+		dst = dst[:own+len(edits.dropLines(dst[own:]))]
+	}
+	if r := &v.x.request; r.addedName != nil && !edits.drop(r.addedName) {
+		dst = http1.AppendField(dst, r.addedName, r.added)
+	}
+	if len(edits) > 0 {
 		v.added = edits.appendAdded(v.added[:0])
 		for _, f := range v.added {
 			dst = http1.AppendField(dst, f.Name, f.Value)
@@ -146,6 +154,18 @@ func appendRequestHead(dst []byte, v *view, p *passage) []byte {
 		dst = append(dst, '\r', '\n')
 	}
 	return append(dst, '\r', '\n')
+}
+
+// dropLines takes the fields that are replaced or removed out of whole lines of a head, in place. A route that sets
+// X-Forwarded-Proto means the field that the proxy writes as well: a server would not know which of two to believe.
+func (e edits) dropLines(lines []byte) []byte {
+	kept := lines[:0]
+	for line := range bytes.Lines(lines) {
+		if name, _, _ := bytes.Cut(line, []byte(":")); !e.drop(name) {
+			kept = append(kept, line...)
+		}
+	}
+	return kept
 }
 
 // capitalise writes a name as in Content-Type.

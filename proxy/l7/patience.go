@@ -20,7 +20,7 @@ func (x *exchange) patience() (limit time.Duration, server bool) {
 		return h.Exchange, true // connecting is timed by itself
 	}
 	server = x.request.done || x.attempt.up.pending() > 0
-	if !x.headSent() && (server || x.request.grpc) {
+	if x.attempt.terms != nil && !x.headSent() && (server || x.request.grpc) {
 		return x.attempt.terms.Response, true
 	}
 	return h.Exchange, server
@@ -30,8 +30,8 @@ func (x *exchange) patience() (limit time.Duration, server bool) {
 // either of what is timed then or afterwards: the timer is not moved whenever a
 // byte does, nor when somebody else is waited for.
 func (x *exchange) watch(d time.Duration) {
-	if !x.headSent() {
-		d = min(d, x.attempt.terms.Response, x.site.HTTP.Exchange)
+	if t := x.attempt.terms; t != nil && !x.headSent() {
+		d = min(d, t.Response, x.site.HTTP.Exchange)
 	}
 	x.w.loop.Arm(&x.timer, d)
 }
@@ -46,7 +46,13 @@ func (x *exchange) expired() {
 		x.admission.expired()
 		return
 	case waiting:
-		x.fail(504, stepTimeout)
+		if x.gathering == nil || !x.gathering.open {
+			x.fail(504, stepTimeout)
+		} else if quiet := x.w.loop.Now() - x.moved; quiet < x.site.HTTP.Exchange {
+			x.w.loop.Arm(&x.timer, x.site.HTTP.Exchange-quiet)
+		} else {
+			x.fail(408, requestTimeout)
+		}
 		return
 	}
 	limit, server := x.patience()

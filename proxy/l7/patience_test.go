@@ -4,15 +4,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/site/sitetest"
 )
 
 // The wait for the body is timed from the head on, though that came when much
 // more time was allowed for.
 func TestABodyIsNotGivenTheTimeOfTheHead(t *testing.T) {
 	r := newRig()
-	terms := pool.DefaultTerms()
+	terms := sitetest.Terms()
 	terms.Response = time.Minute
 	r.pool.SetTerms(&terms)
 	r.serve(func(s *site.Site) { s.HTTP.Exchange = 5 * time.Second })

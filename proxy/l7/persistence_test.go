@@ -16,6 +16,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/policy/sticky"
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/site/sitetest"
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
@@ -54,7 +55,7 @@ type trio struct {
 func newTrio(j *sticky.Jar) *trio {
 	r := &trio{rig: newRig(), heads: map[string]string{}, dead: map[string]bool{}, conns: map[string][]*inmem.Peer{}}
 	r.spec = pool.Spec{FailOpen: true, Servers: []pool.ServerSpec{specOf(0), specOf(1), specOf(2)}}
-	r.pool.Update(r.spec)
+	r.pool.Update(filled(r.spec))
 	r.pool.SetJar(j)
 	r.loop.Accept = func(a netip.AddrPort, p *inmem.Peer) error {
 		name := string(rune('a' + a.Addr().As4()[3]))
@@ -169,7 +170,7 @@ func TestWhoKeepsItsSessions(t *testing.T) {
 			_, set, _ := r.ask("")
 			cookie := pair(set[0])
 			tt.change(r, &r.spec.Servers[0])
-			r.pool.Update(r.spec)
+			r.pool.Update(filled(r.spec))
 			for range 3 {
 				_, set, _ := r.ask(cookie)
 				if stays := len(set) == 0; stays != tt.stays {
@@ -193,7 +194,7 @@ func TestWhoKeepsItsSessions(t *testing.T) {
 func TestAFullServerKeepsItsSessions(t *testing.T) {
 	r := newTrio(jar(t, sticky.Config{}))
 	r.spec.Servers[0].MaxInFlight = 1
-	r.pool.Update(r.spec)
+	r.pool.Update(filled(r.spec))
 	_, set, _ := r.ask("")
 	cookie := pair(set[0])
 	if !r.pool.Begin(r.pool.Members()[0].Server) {
@@ -215,14 +216,14 @@ func TestASessionsServerLeavesWhileTheRequestWaits(t *testing.T) {
 	_, set, _ := r.ask("")
 	// The pool's own clock is not the loop's in memory: long enough for both.
 	r.spec.Limits.MaxInFlight, r.spec.Limits.Queue, r.spec.Limits.QueueTimeout = 1, 1, 1<<62
-	r.pool.Update(r.spec)
+	r.pool.Update(filled(r.spec))
 	holder, waiter := r.client(), r.client()
 	holder.Write(get)
 	r.loop.Run()
 	waiter.Write("GET / HTTP/1.1\r\nHost: x\r\nCookie: " + pair(set[0]) + "\r\n\r\n")
 	r.loop.Advance(time.Second)
 	r.spec.Servers[0].State = health.Maintenance
-	r.pool.Update(r.spec)
+	r.pool.Update(filled(r.spec))
 	r.answer()
 	r.answer()
 	if got := waiter.Read(); !strings.Contains(got, "Set-Cookie: SRV=") || strings.Contains(got, "X-Server: a\r\n") {
@@ -281,17 +282,17 @@ func TestSessionsOverAChangeOfKeys(t *testing.T) {
 // there stays in its pool, also when that has a weight of 0 by now.
 func TestASplitKeepsSessionsInTheirPools(t *testing.T) {
 	r := newTrio(jar(t, sticky.Config{}))
-	canary := pool.New("canary", r.w.log, func() {})
+	canary := sitetest.Pool("canary", r.w.log)
 	spec := specOf(2)
 	spec.Name = "a" // as one of the other pool
-	canary.Update(pool.Spec{FailOpen: true, Servers: []pool.ServerSpec{spec}})
+	canary.Update(filled(pool.Spec{FailOpen: true, Servers: []pool.ServerSpec{spec}}))
 	j, err := sticky.New(sticky.Config{Name: "SRV"}, "canary", []sticky.Key{cookieKey}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	canary.SetJar(j)
 	r.spec.Servers = r.spec.Servers[:2]
-	r.pool.Update(r.spec)
+	r.pool.Update(filled(r.spec))
 	weigh := func(weights ...int) {
 		split, err := route.NewSplit(weights)
 		if err != nil {
@@ -313,7 +314,7 @@ func TestASplitKeepsSessionsInTheirPools(t *testing.T) {
 			t.Error("a new session came to the canary pool, whose weight is 0")
 		}
 	}
-	canary.Update(pool.Spec{FailOpen: true})
+	canary.Update(filled(pool.Spec{FailOpen: true}))
 	if server, set, _ := r.ask(pair(set[0])); server == "c" || len(set) != 1 {
 		t.Errorf("after the canary pool has lost its server: answered by %s, set %q", server, set)
 	}
@@ -374,7 +375,7 @@ func TestSessionsAreCounted(t *testing.T) {
 	r.ask(pair(set[0]))
 	r.ask("SRV=forged")
 	r.spec.Servers[0].State = health.Maintenance
-	r.pool.Update(r.spec)
+	r.pool.Update(filled(r.spec))
 	r.ask(pair(set[0]))
 	n := &r.pool.Sessions
 	if begun, moved, unusable := n.Begun.Load(), n.Moved.Load(), n.Unusable.Load(); begun != 2 || moved != 1 || unusable != 1 {
@@ -437,7 +438,7 @@ func TestSessionsHoldProperty(t *testing.T) {
 				s.Weight = rapid.SampledFrom([]int{0, 1, 3}).Draw(t, "weight")
 				s.Backup = rapid.Bool().Draw(t, "backup")
 				s.State = rapid.SampledFrom([]health.Admin{health.InService, health.InService, health.Draining, health.Maintenance}).Draw(t, "state")
-				r.pool.Update(r.spec)
+				r.pool.Update(filled(r.spec))
 			},
 			"kill or revive": func(t *rapid.T) {
 				name := fmt.Sprintf("%c", 'a'+rapid.IntRange(0, 2).Draw(t, "server"))
@@ -450,7 +451,7 @@ func TestSessionsHoldProperty(t *testing.T) {
 			"replace a server": func(t *rapid.T) {
 				i := rapid.IntRange(0, 2).Draw(t, "server")
 				r.spec.Servers[i].ID = fmt.Sprint(rapid.IntRange(0, 1).Draw(t, "id"))
-				r.pool.Update(r.spec)
+				r.pool.Update(filled(r.spec))
 			},
 		})
 	})

@@ -1,6 +1,8 @@
 package l7
 
 import (
+	"bytes"
+	"cmp"
 	"net/http"
 	"strconv"
 
@@ -78,9 +80,9 @@ func (w *worker) newAnswer(status int, h *site.HTTP) *step.Answer {
 
 // failure is the answer that says why a request failed: in its status, in
 // Proxy-Status (RFC 9209), and in the body for people, whose words are fixed,
-// or the site's own page. retryAfter is in seconds; 0: none is said. The length of the body
-// is still missing: see sized.
-func (w *worker) failure(status int, why reason, retryAfter int, h *site.HTTP) *step.Answer {
+// or the site's own page. retryAfter is in seconds; 0: none is said. id names the request to the
+// client; empty: it is not named. The length of the body is still missing: see sized.
+func (w *worker) failure(status int, why reason, retryAfter int, id string, h *site.HTTP) *step.Answer {
 	a := w.newAnswer(status, h)
 	a.Add("Cache-Control", "no-store")
 	addProxyStatus(a, why)
@@ -90,13 +92,24 @@ func (w *worker) failure(status int, why reason, retryAfter int, h *site.HTTP) *
 	if page, ok := h.Pages[status]; ok {
 		a.Add("Content-Type", page.Type)
 		a.Body = page.Body
+		if bytes.Contains(page.Body, idInPage) {
+			a.Body = bytes.ReplaceAll(page.Body, idInPage, []byte(cmp.Or(id, "-")))
+		}
 		return a
 	}
 	a.Add("Content-Type", "text/plain; charset=utf-8")
 	var number [8]byte
-	a.Body = a.Text(string(strconv.AppendInt(number[:0], int64(status), 10)), " ", reasonPhrase(status), "\n")
+	text := strconv.AppendInt(number[:0], int64(status), 10)
+	if id != "" {
+		a.Body = a.Text(string(text), " ", reasonPhrase(status), "\nid: ", id, "\n")
+		return a
+	}
+	a.Body = a.Text(string(text), " ", reasonPhrase(status), "\n")
 	return a
 }
+
+// idInPage stands in pages for the id of a request that was refused.
+var idInPage = []byte("${request.id}")
 
 // addProxyStatus says why a request failed to programs (RFC 9209).
 func addProxyStatus(a *step.Answer, why reason) {

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"net/netip"
 
+	"github.com/pharos-lb/pharos/proxy/accesslog"
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/meter"
 )
 
 // request is what a client asked for. Its buffers are used again.
@@ -14,6 +16,8 @@ type request struct {
 	head  []byte
 	again []byte // the part of the body that was sent, as long as it may have to be sent again
 	asked asked
+	notes accesslog.Notes
+	added []byte // the value of addedName
 	requestFacts
 }
 
@@ -21,12 +25,15 @@ type request struct {
 type requestFacts struct {
 	client     netip.Addr // the address of the client that sent it
 	spoken     string     // protocol and version that the client speaks
-	isHead     bool       // the method is HEAD
-	replayable bool       // it may be sent twice: it is idempotent and has no body
-	protocol   []byte     // the protocol that the client asks to switch to, as a part of head; nil: none
-	chunked    bool       // the body has no length in advance
+	method     meter.Method
+	isHead     bool   // the method is HEAD
+	replayable bool   // it may be sent twice: it is idempotent and has no body
+	protocol   []byte // the protocol that the client asks to switch to, as a part of head; nil: none
+	chunked    bool   // the body has no length in advance
 	withBody   bool
 	grpc       bool // it is a call of gRPC
+
+	addedName []byte // a field for the server that a step has added; nil: none
 
 	key    uint64        // the hash by which a server is chosen
 	bytes  int64         // length of the body so far, as the client sent it
@@ -40,11 +47,25 @@ func (r *request) begin(req *http1.Request, client netip.Addr, spoken string) {
 	r.again = r.again[:0]
 	r.requestFacts = requestFacts{}
 	r.client, r.spoken = client, spoken
-	r.isHead = string(req.Method) == "HEAD"
+	r.method = meter.MethodOf(req.Method)
+	r.isHead = r.method == meter.Head
 	r.chunked, r.withBody = req.Body == http1.Chunked, req.Body != http1.NoBody
 	r.done = !r.withBody
 	r.replayable = !r.withBody && idempotent(req.Method)
 	r.grpc = isGRPC(req)
+}
+
+// add has servers get a field that the client has not sent.
+func (r *request) add(f *http1.Field) {
+	r.addedName, r.added = f.Name, append(r.added[:0], f.Value...)
+}
+
+// appendAdded appends what add was given to a list of fields.
+func (r *request) appendAdded(fields []http1.Field, e edits) []http1.Field {
+	if r.addedName == nil || e.drop(r.addedName) {
+		return fields
+	}
+	return append(fields, http1.Field{Name: r.addedName, Value: r.added})
 }
 
 // idempotent reports whether doing it twice does what once does (RFC 9110
@@ -98,4 +119,5 @@ func (r *request) copied() request {
 // reclaim gives back the memory of a request that has ended, if it was a large one.
 func (r *request) reclaim() {
 	r.head, r.again, r.asked.text = reclaim(r.head), reclaim(r.again), reclaim(r.asked.text)
+	r.notes.Reset()
 }

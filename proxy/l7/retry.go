@@ -116,7 +116,12 @@ func (a *attempt) declines(res *http1.Response) bool {
 	if x.rule == nil || !slices.Contains(x.rule.RetryOn, res.Status) || !x.request.replayable || x.answer.begun || a.elsewhere {
 		return false
 	}
-	if others := a.selection; others.Next() == nil || !x.admission.pool.MaySendAgain(x.w.loop.Now()) {
+	others := a.selection
+	other := others.Next()
+	for other != nil && other.Full() {
+		other = others.Next()
+	}
+	if other == nil || !x.admission.pool.MaySendAgain(x.w.loop.Now()) {
 		return false // this answer is better than none
 	}
 	a.elsewhere = true

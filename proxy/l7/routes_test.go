@@ -2,10 +2,12 @@ package l7
 
 import (
 	"context"
+	"log/slog"
 	"strings"
 	"testing"
 
 	"github.com/pharos-lb/pharos/proxy/accesslog"
+	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/step"
@@ -86,7 +88,7 @@ func TestAnotherServerForAStatus(t *testing.T) {
 			for i := range tt.servers {
 				spec.Servers = append(spec.Servers, specOf(i+1))
 			}
-			r.pool.Update(spec)
+			r.pool.Update(filled(spec))
 			r.routes(t, site.Rule{Targets: r.targets(), RetryOn: []int{502, 503}})
 			c := r.client()
 			c.Write(tt.request)
@@ -132,12 +134,13 @@ func TestNamesOfFieldsForOldServers(t *testing.T) {
 }
 
 func TestALogHasTheFieldsOfARoute(t *testing.T) {
+	traced := &wanting{Log: &step.Made{Edits: step.Edits{Set: []http1.Field{step.Field("trace_id", "1")}}}}
 	var out strings.Builder
 	log := accesslog.New(&out)
 	r := newRig()
 	r.w.accessed = log.Buffer()
 	r.serve(func(s *site.Site) { s.HTTP.Log = true })
-	r.routes(t, site.Rule{Name: "r", Targets: r.targets(), Steps: []step.Step{&step.LogFields{Texts: &step.Texts{RequestHeaders: []step.FieldText{
+	r.routes(t, site.Rule{Name: "r", Targets: r.targets(), Steps: []step.Step{traced, &step.LogFields{Texts: &step.Texts{RequestHeaders: []step.FieldText{
 		{Name: "who", Value: step.Text{{Variable: step.Header, Text: "x-user"}, {Text: "@"}, {Variable: step.ServerName}}},
 		{Name: "none", Value: step.Text{{Variable: step.Subject}}},
 	}}}}})
@@ -149,18 +152,49 @@ func TestALogHasTheFieldsOfARoute(t *testing.T) {
 	r.w.accessed.Flush()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	log.Run(ctx, func(err error) { t.Error(err) })
-	if want := `"fields":{"who":"\"bob\"@` + r.pool.Members()[0].Name + `"}}`; !strings.Contains(out.String(), want) {
+	log.Run(ctx, slog.New(slog.DiscardHandler))
+	if want := `"fields":{"trace_id":"1","who":"\"bob\"@` + r.pool.Members()[0].Name + `"}}`; !strings.Contains(out.String(), want) {
 		t.Errorf("the log has %s, want %s in it", out.String(), want)
 	}
 	r.settled(t)
+}
+
+// What a line says of a request's head is kept until the end, also when the next request comes at once.
+func TestALineHasPartsOfTheRequest(t *testing.T) {
+	var out strings.Builder
+	log := accesslog.New(&out)
+	r := newRig()
+	r.w.accessed = log.Buffer()
+	r.serve(func(s *site.Site) {
+		s.HTTP.Log, s.HTTP.Noted = true, step.Text{{Variable: step.Header, Text: "referer"}, {Variable: step.Cookie, Text: "a"}, {Variable: step.Query}}
+		s.HTTP.LogFormat = accesslog.Template([]accesslog.Piece{
+			{Value: accesslog.Request}, {Text: " "}, {Value: accesslog.Noted}, {Text: " "}, {Value: accesslog.Noted, Note: 1}, {Text: " "}, {Value: accesslog.Noted, Note: 2},
+		})
+	})
+	r.routes(t, site.Rule{Name: "r", Targets: r.targets()})
+	c := r.client()
+	c.Write("GET /1?x=1 HTTP/1.1\r\nHost: x\r\nReferer: one\r\nCookie: b=2; a=1\r\n\r\nGET /2 HTTP/1.1\r\nHost: x\r\nReferer: two\r\n\r\n")
+	for range 2 {
+		r.loop.Run()
+		r.server(t, 0).Write(reply)
+		r.loop.Run()
+	}
+	r.client().Write("nonsense\r\n\r\n")
+	r.loop.Run()
+	r.w.accessed.Flush()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	log.Run(ctx, slog.New(slog.DiscardHandler))
+	if want := "GET /1?x=1 HTTP/1.1 one 1 x=1\nGET /2 HTTP/1.1 two - -\n- - - -\n"; out.String() != want {
+		t.Errorf("the log has\n%swant\n%s", out.String(), want)
+	}
 }
 
 // The same with servers that speak HTTP/2: the stream is reset, and its connection stays.
 func TestAnotherServerForAStatusOfHTTP2(t *testing.T) {
 	for _, end := range []bool{true, false} {
 		r := h2rig()
-		r.pool.Update(pool.Spec{FailOpen: true, Servers: []pool.ServerSpec{specOf(1), specOf(2)}})
+		r.pool.Update(filled(pool.Spec{FailOpen: true, Servers: []pool.ServerSpec{specOf(1), specOf(2)}}))
 		r.routes(t, site.Rule{Targets: r.targets(), RetryOn: []int{503}})
 		c := r.client()
 		c.Write(get)
@@ -177,4 +211,23 @@ func TestAnotherServerForAStatusOfHTTP2(t *testing.T) {
 			t.Error("the connection to the first server was closed")
 		}
 	}
+}
+
+// If all others are full, the client gets what the first server has said.
+func TestNoOtherServerHasRoomForAnotherTry(t *testing.T) {
+	r := newRig()
+	full := specOf(2)
+	full.MaxInFlight = 1
+	r.pool.Update(filled(pool.Spec{FailOpen: true, Servers: []pool.ServerSpec{specOf(1), full}}))
+	if !r.pool.Begin(r.pool.Members()[1].Server) {
+		t.Fatal("the second server has no room for one request")
+	}
+	r.routes(t, site.Rule{Targets: r.targets(), RetryOn: []int{503}})
+	c := r.client()
+	c.Write(get)
+	r.loop.Run()
+	r.server(t, 0).Write("HTTP/1.1 503 U\r\nContent-Length: 4\r\n\r\nbusy")
+	r.loop.Run()
+	has(t, "the client", c.Read(), []string{"HTTP/1.1 503 ", "busy"})
+	r.settled(t)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/l7/engine/socket"
 	"github.com/pharos-lb/pharos/proxy/l7/http2"
 	"github.com/pharos-lb/pharos/proxy/listener"
+	"github.com/pharos-lb/pharos/proxy/recent"
 )
 
 // Server serves HTTP listeners on event loops. Make one with [New], start it
@@ -61,7 +62,7 @@ func New(log *slog.Logger, timeouts Timeouts, loops int, opts ...Option) (*Serve
 		return nil, err
 	}
 	s := &Server{shared: shared{log: log, access: o.access, node: o.node, handshakes: secure.NewHandshakes(secure.Limits{}), timeouts: timeouts, windows: http2.NewWindows(memory() / windowShare)}, engine: chosen, workers: make(map[engine.Loop]*worker)}
-	for range loops {
+	for i := range loops {
 		l, err := chosen.New()
 		if err != nil {
 			s.ending.Store(true)
@@ -69,6 +70,8 @@ func New(log *slog.Logger, timeouts Timeouts, loops int, opts ...Option) (*Serve
 		}
 		s.loops = append(s.loops, l)
 		s.workers[l] = newWorker(&s.shared, l)
+		s.workers[l].number = i
+		s.workers[l].recent = recent.New(recent.Places / loops)
 	}
 	return s, nil
 }

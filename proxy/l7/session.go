@@ -62,8 +62,12 @@ type turn struct {
 // maxAhead bounds what a client may send ahead of what is used of it.
 const maxAhead = 16 << 10
 
-// maxLinger bounds what is dropped while lingering.
-const maxLinger = 1 << 20
+const (
+	// maxLinger bounds what is dropped while lingering.
+	maxLinger = 1 << 20
+	// floodLinger is the same for a client that is sent away for a flood, and will not stop by itself.
+	floodLinger = 64 << 10
+)
 
 // Opened implements [engine.Handler]; client connections are open from the
 // beginning.
@@ -355,11 +359,9 @@ func (s *session) expired() {
 // refuse answers a request that was not understood, or not completed, and
 // ends the connection: where the next request begins is unknown.
 func (s *session) refuse(err *http1.Error) {
-	s.l.Requests.Add(1)
-	s.l.Failed.Add(1)
-	s.w.recordRefused(s.l, s.x.peer, err.Status, err.Reason, "HTTP/1.1")
+	s.w.refused(s.l, s.x.peer, err.Status, err.Reason, "HTTP/1.1")
 	s.turn = turn{closeAfter: true}
-	s.reply(sized(s.w.failure(err.Status, refusal(err.Status), 0, &s.l.Site().HTTP)))
+	s.reply(sized(s.w.failure(err.Status, refusal(err.Status), 0, "", &s.l.Site().HTTP)))
 }
 
 var errLate = &http1.Error{Status: 408, Reason: "the head did not come in time"}

@@ -12,8 +12,11 @@ import (
 	"github.com/pharos-lb/pharos/proxy/l7/engine"
 	"github.com/pharos-lb/pharos/proxy/l7/engine/inmem"
 	"github.com/pharos-lb/pharos/proxy/listener"
+	"github.com/pharos-lb/pharos/proxy/policy/policytest"
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/site/sitetest"
+	"github.com/pharos-lb/pharos/proxy/tally"
 )
 
 // rig is a worker on an engine in memory, with one server.
@@ -27,9 +30,10 @@ type rig struct {
 
 func newRig() *rig {
 	quiet := slog.New(slog.DiscardHandler)
-	r := &rig{loop: inmem.New(), pool: pool.New("web", quiet, func() {})}
-	r.pool.Update(pool.Spec{FailOpen: true, Servers: []pool.ServerSpec{{Name: "a", Address: netip.MustParseAddrPort("10.0.0.1:80"), Weight: 1}}})
-	r.l = listener.New("front", &site.Site{Pool: r.pool, HTTP: site.DefaultHTTP()})
+	r := &rig{loop: inmem.New(), pool: sitetest.Pool("web", quiet)}
+	r.pool.Update(filled(pool.Spec{FailOpen: true, Servers: []pool.ServerSpec{{Name: "a", Address: netip.MustParseAddrPort("10.0.0.1:80"), Weight: 1}}}))
+	r.l = listener.New("front", &site.Site{Pool: r.pool, HTTP: sitetest.HTTP()})
+	r.l.Clients = tally.NewClients()
 	r.w = newWorker(&shared{log: quiet, timeouts: DefaultTimeouts()}, r.loop)
 	r.w.watch = func(x *exchange, to state) {
 		if !slices.Contains(transitions[x.state], to) {
@@ -81,7 +85,7 @@ func TestTimeouts(t *testing.T) {
 		site.HTTP
 		Timeouts
 		Connect time.Duration
-	}{site.DefaultHTTP(), DefaultTimeouts(), pool.DefaultTerms().Connect}
+	}{sitetest.HTTP(), DefaultTimeouts(), sitetest.Terms().Connect}
 	// Each ends with a last wait of the limit: just before it the connection
 	// must stand, just after it must be answered so, and closed.
 	tests := []struct {
@@ -173,7 +177,7 @@ func TestRequestOnADyingServerMovesOn(t *testing.T) {
 			for i := range 4 {
 				servers = append(servers, pool.ServerSpec{Name: fmt.Sprint(i), Address: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 80), Weight: 1})
 			}
-			r.pool.Update(pool.Spec{FailOpen: true, Servers: servers})
+			r.pool.Update(filled(pool.Spec{FailOpen: true, Servers: servers}))
 			c := r.client()
 			c.Write(tt.request)
 			r.loop.Run()
@@ -213,7 +217,7 @@ func TestKeptConnectionIsReusedAndTimesOut(t *testing.T) {
 	if len(r.servers) != 1 {
 		t.Errorf("%d connections to the server, want 1", len(r.servers))
 	}
-	r.loop.Advance(pool.DefaultTerms().Idle)
+	r.loop.Advance(sitetest.Terms().Idle)
 	if !r.servers[0].EOF {
 		t.Error("the idle connection to the server was kept beyond its time")
 	}
@@ -563,4 +567,10 @@ func TestTunnelTakesWhatTheClientSentAhead(t *testing.T) {
 		t.Errorf("after both ended: client closed %v, server closed %v, %d sessions", c.EOF, s.EOF, len(r.w.sessions))
 	}
 	r.settled(t)
+}
+
+// filled returns s with values for what a test leaves out. In a node, the cluster's configuration has them.
+func filled(s pool.Spec) pool.Spec {
+	s.Health, s.Limits = policytest.Health(s.Health), policytest.Limits(s.Limits)
+	return s
 }

@@ -2,6 +2,7 @@ package l7
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
+	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/step"
 )
@@ -95,6 +97,12 @@ func TestRequestHead(t *testing.T) {
 		}, "/v1/x?q=1", "A: 1\r\nB: 1\r\nC: 1\r\n", []string{
 			"GET /api/x?q=1 HTTP/1.1", "B: 1", "X-Forwarded-For: 192.0.2.1", "X-Real-IP: 192.0.2.1", "X-Forwarded-Proto: http", "X-Forwarded-Host: x", "A: set", "B: 2",
 		}},
+		{"a rule replaces and removes the fields that the proxy writes", func(h *site.HTTP) { h.Forwarded, h.Via = true, "edge" }, &site.Rule{
+			Steps: []step.Step{&step.Rewrite{Host: "inner", RequestHeaders: step.Edits{
+				Set:    []http1.Field{step.Field("x-forwarded-for", "192.0.2.1"), step.Field("X-Forwarded-Proto", "https")},
+				Remove: []string{"X-Forwarded-Host", "via", "Forwarded"},
+			}}},
+		}, "/", forged, []string{"GET / HTTP/1.1", "X-Real-IP: 192.0.2.1", "x-forwarded-for: 192.0.2.1", "X-Forwarded-Proto: https"}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -368,5 +376,46 @@ func TestOtherUpgradesThanWebSocket(t *testing.T) {
 				t.Errorf("a switch that nobody asked for: %q", got)
 			}
 		})
+	}
+}
+
+func TestSomeFieldsAreNotForErrors(t *testing.T) {
+	lifetime := step.Edits{Set: []http1.Field{step.Field("Cache-Control", "max-age=60")}}
+	for name, rewrite := range map[string]*step.Rewrite{
+		"fixed": {SuccessHeaders: lifetime},
+		"with variables": {Texts: &step.Texts{SuccessHeaders: []step.FieldText{
+			{Name: "Cache-Control", Value: step.Text{{Variable: step.Literal, Text: "max-age=60"}}}, {Name: "X-Pool", Value: step.Text{{Variable: step.PoolName}}},
+		}}},
+	} {
+		for status, changed := range map[string]bool{"200 OK": true, "304 Not Modified": true, "400 Bad Request": false, "500 Internal Server Error": false} {
+			r := newRig()
+			r.routes(t, site.Rule{Targets: []*pool.Pool{r.pool}, Steps: []step.Step{rewrite}})
+			c := r.client()
+			c.Write("GET / HTTP/1.1\r\nHost: x\r\n\r\n")
+			r.loop.Run()
+			r.server(t, 0).Write("HTTP/1.1 " + status + "\r\nCache-Control: no-store\r\nContent-Length: 0\r\n\r\n")
+			r.loop.Run()
+			head := lines(c.Read())
+			if slices.Contains(head, "Cache-Control: max-age=60") != changed || slices.Contains(head, "Cache-Control: no-store") == changed ||
+				slices.Contains(head, "X-Pool: web") != (changed && rewrite.Texts != nil) {
+				t.Errorf("%s, %s: the head is %q", name, status, head)
+			}
+		}
+	}
+}
+
+func TestARuleReplacesTheFieldsThatTheProxyAddsToAResponse(t *testing.T) {
+	r := newRig()
+	r.serve(func(s *site.Site) { s.HTTP.HSTS, s.HTTP.Via = []byte("max-age=31536000"), "edge" })
+	r.routes(t, site.Rule{Targets: []*pool.Pool{r.pool}, Steps: []step.Step{&step.Rewrite{ResponseHeaders: step.Edits{
+		Set: []http1.Field{step.Field("Strict-Transport-Security", "max-age=0")}, Remove: []string{"Via", "Date"},
+	}}}})
+	c := r.client()
+	c.Write("GET / HTTP/1.1\r\nHost: x\r\n\r\n")
+	r.loop.Run()
+	r.server(t, 0).Write("HTTP/1.1 204 No Content\r\n\r\n")
+	r.loop.Run()
+	if diff := cmp.Diff([]string{"HTTP/1.1 204 No Content", "Strict-Transport-Security: max-age=0"}, lines(c.Read())); diff != "" {
+		t.Errorf("head (-want +got):\n%s", diff)
 	}
 }

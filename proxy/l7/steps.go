@@ -17,6 +17,7 @@ type passing struct {
 	host          string
 	user          string // who sent the request; empty: unknown
 	challenge     string // WWW-Authenticate of a refusal; empty: none
+	refusal       string // the id that the client is told of a refusal; empty: none
 	encode        func(*step.Answer)
 	requestEdits  edits
 	responseEdits edits
@@ -27,8 +28,12 @@ type passing struct {
 	responders        []step.Responder
 	enders            []step.Ender
 	fields            []step.Fields
-	readers           []step.Reader
+	readers           []step.Reader // of the response's body
+	senders           []step.Reader // of the request's
 	substitute        step.Substitute
+	judge             step.Judge // nil: no step wants to see the response before the client does
+	witness           step.Witness
+	mark              *step.Edits // for each final response; nil: none
 
 	titleCase bool       // see step.Result
 	log       *step.Made // fields for the access log; nil: none
@@ -55,12 +60,22 @@ func (x *exchange) heed(r *step.Result, rest []step.Step) bool {
 		x.hold(r.Wait, rest)
 		return false
 	}
+	if r.Gather != nil {
+		x.gather(r.Gather, rest)
+		return false
+	}
 	if r.Ender != nil {
 		x.wants().enders = append(x.wants().enders, r.Ender)
 	}
+	if r.Witness != nil {
+		x.wants().witness = r.Witness
+	}
+	if r.Mark != nil {
+		x.wants().mark = r.Mark
+	}
 	if r.Log != nil {
 		if log := x.wants().log; log != nil {
-			log.Set = append(log.Set, r.Log.Set...)
+			log.Join(r.Log)
 		} else {
 			x.passing.log = r.Log
 		}
@@ -79,8 +94,14 @@ func (x *exchange) heed(r *step.Result, rest []step.Step) bool {
 		if r.Refusal.Challenge != "" {
 			x.wants().challenge = r.Refusal.Challenge
 		}
+		if r.Refusal.ID != "" {
+			x.wants().refusal = r.Refusal.ID
+		}
 		x.shed(r.Refusal.Status, r.Refusal.Reason, r.Refusal.RetryAfter)
 		return false
+	}
+	if len(r.Add.Name) > 0 {
+		x.request.add(&r.Add)
 	}
 	if r.User != "" {
 		x.wants().user = r.User
@@ -104,8 +125,14 @@ func (x *exchange) heed(r *step.Result, rest []step.Step) bool {
 		x.wants().request.add(r.Body)
 		x.request.chunked = true // the step may change the length
 	}
+	if r.Reader != nil && x.request.withBody {
+		x.wants().senders = append(x.wants().senders, r.Reader)
+	}
 	if r.Substitute != nil {
 		x.wants().substitute = r.Substitute
+	}
+	if r.Judge != nil {
+		x.wants().judge = r.Judge
 	}
 	if r.Responder != nil {
 		x.wants().responders = append(x.wants().responders, r.Responder)
@@ -140,6 +167,7 @@ func (w *worker) recyclePassing(p *passing) {
 	clear(p.enders)
 	clear(p.fields)
 	clear(p.readers)
+	clear(p.senders)
 	p.request.clear()
 	p.response.clear()
 	for _, e := range p.made[:p.lent] {
@@ -149,7 +177,7 @@ func (w *worker) recyclePassing(p *passing) {
 		id: p.id[:0], made: p.made,
 		requestEdits: p.requestEdits[:0], responseEdits: p.responseEdits[:0],
 		request: p.request[:0], response: p.response[:0], responders: p.responders[:0], enders: p.enders[:0], fields: p.fields[:0],
-		readers: p.readers[:0],
+		readers: p.readers[:0], senders: p.senders[:0],
 	}
 	w.passings = append(w.passings, p)
 }
@@ -179,6 +207,8 @@ func (p *passing) respond(x *exchange, res *http1.Response) {
 	}
 	p.recoded = true
 	if res.Body == http1.NoBody && (!always || x.request.isHead || res.Status == 204 || res.Status == 304) {
+		// The length stays if it is that of this response, and not of the one to GET.
+		p.recoded = x.request.isHead || res.Status == 304
 		p.response.clear()
 		p.response = p.response[:0]
 		return
@@ -191,7 +221,9 @@ func (p *passing) respond(x *exchange, res *http1.Response) {
 
 // needsBody reports whether steps take part in the response's body, so that it has to pass
 // through the process.
-func (p *passing) needsBody() bool { return p != nil && len(p.response)+len(p.readers) > 0 }
+func (p *passing) needsBody() bool {
+	return p != nil && (len(p.response)+len(p.readers) > 0 || p.judge != nil)
+}
 
 // read shows a piece of the body to the steps that read it as the server sends it.
 func (p *passing) read(b []byte, last bool) {
@@ -230,13 +262,25 @@ type held struct {
 
 // hold has the request in view wait for what takes a step time.
 func (x *exchange) hold(wait func(context.Context) func(step.Request) step.Result, rest []step.Step) {
-	ctx, cancel := context.WithCancel(context.Background())
-	h := &held{request: x.w.view.req.Clone(), rest: rest, cancel: cancel}
+	x.await(x.suspend(rest), wait)
+}
+
+// suspend keeps the request in view, whose next steps are rest.
+func (x *exchange) suspend(rest []step.Step) *held {
+	h := &held{request: x.w.view.req.Clone(), rest: rest, cancel: func() {}}
 	if x.passing != nil {
 		x.passing.target = bytes.Clone(x.passing.target) // other requests overwrite the scratch that it is in
 	}
 	x.held = h
 	x.become(waiting)
+	x.w.loop.Arm(&x.timer, x.site.HTTP.Exchange)
+	return h
+}
+
+// await has a step do what takes time for a request that was suspended.
+func (x *exchange) await(h *held, wait func(context.Context) func(step.Request) step.Result) {
+	ctx, cancel := context.WithCancel(context.Background())
+	h.cancel = cancel
 	loop := x.w.loop
 	loop.Arm(&x.timer, x.site.HTTP.Exchange)
 	go func() {
@@ -258,10 +302,12 @@ func (x *exchange) resume(h *held, then func(step.Request) step.Result) {
 	x.w.view.set(&h.request, x)
 	if then != nil {
 		if r := then(&x.w.view); !x.heed(&r, h.rest) {
+			x.goOn()
 			return
 		}
 	}
 	if !x.pass(h.rest) {
+		x.goOn() // the next step may wait for the body
 		return
 	}
 	if x.routed {

@@ -3,15 +3,20 @@ package l7
 import (
 	"bytes"
 	"context"
+	"fmt"
+	"net/netip"
 	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
+	"golang.org/x/net/http2"
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/site/sitetest"
 	"github.com/pharos-lb/pharos/proxy/step"
+	"github.com/pharos-lb/pharos/proxy/step/cache"
 )
 
 // wanting is a step that always wants the same.
@@ -295,7 +300,7 @@ func TestAStepWaits(t *testing.T) {
 			r.serve(func(s *site.Site) { s.Steps = []step.Step{wait} })
 			c := r.client()
 			c.Write(get)
-			r.loop.Advance(site.DefaultHTTP().Exchange)
+			r.loop.Advance(sitetest.HTTP().Exchange)
 			if got := c.Read(); !strings.HasPrefix(got, "HTTP/1.1 504 ") || !strings.Contains(got, `details="step-timeout"`) {
 				t.Errorf("the client got %q", got)
 			}
@@ -438,6 +443,96 @@ func TestAStepReadsTheServersBody(t *testing.T) {
 			r.loop.Run()
 			if got := strings.Join(reader.got, " "); got != "ab" {
 				t.Errorf("of a body that breaks off, the step read %q", got)
+			}
+		})
+	}
+}
+
+// A client that is not told that there is no body would wait for the end of the connection.
+func TestAResponseWithoutABodyThatAStepWouldChange(t *testing.T) {
+	r := newRig()
+	r.serve(func(s *site.Site) { s.Steps = []step.Step{shouting{}} })
+	for request, length := range map[string]bool{get: true, "HEAD / HTTP/1.1\r\nHost: x\r\n\r\n": false} {
+		c := r.client()
+		c.Write(request)
+		r.loop.Run()
+		r.server(t, 0).Write("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
+		r.loop.Run()
+		if got := c.Read(); !strings.HasPrefix(got, "HTTP/1.1 200 ") || strings.Contains(got, "Content-Length: 0\r\n") != length {
+			t.Errorf("%.4s: the client got %q", request, got)
+		}
+	}
+	r.settled(t)
+}
+
+// The proxy does not pass on all that clients send: they can name any field in Connection, and only trusted sources are
+// believed. A cache that went by the fields of the client would store the response for others, whose fields are passed on.
+func TestACacheGoesByTheFieldsThatTheServerGets(t *testing.T) {
+	r := newRig()
+	r.serve(func(s *site.Site) {
+		s.Steps = []step.Step{&cache.Step{MaxSize: 1 << 20, MaxObject: 1 << 16, Store: cache.NewStore(1 << 20)}}
+	})
+	for i, tt := range []struct {
+		fields, response string
+		trusted          bool
+	}{
+		{"Connection: accept-language\r\nAccept-Language: fr\r\n", "en", false},
+		{"Accept-Language: fr\r\n", "fr", false},
+		{"Accept-Language: de\r\nX-Forwarded-Proto: https\r\n", "to https", false},
+		{"Accept-Language: de\r\nX-Forwarded-Proto: https\r\n", "by https", true},
+	} {
+		r.serve(func(s *site.Site) {
+			if tt.trusted {
+				s.HTTP.Trusted = []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}
+			}
+		})
+		c := r.client()
+		c.Write("GET / HTTP/1.1\r\nHost: x\r\n" + tt.fields + "\r\n")
+		r.loop.Run()
+		if got := r.server(t, 0).Read(); !strings.HasPrefix(got, "GET / ") {
+			t.Fatalf("request %d: the server got %q", i, got)
+		}
+		r.server(t, 0).Write("HTTP/1.1 200 OK\r\nCache-Control: max-age=60\r\nVary: Accept-Language\r\nContent-Length: " + fmt.Sprint(len(tt.response)) + "\r\n\r\n" + tt.response)
+		r.loop.Run()
+		if got := c.Read(); !strings.HasSuffix(got, "\r\n\r\n"+tt.response) {
+			t.Errorf("request %d: the client got %q", i, got)
+		}
+	}
+	r.settled(t)
+}
+
+// A response may depend on the request's body, also if no field tells of that.
+func TestACacheHasNoPartInARequestWithABody(t *testing.T) {
+	r := newRig()
+	r.serve(func(s *site.Site) {
+		s.Steps = []step.Step{&cache.Step{MaxSize: 1 << 20, MaxObject: 1 << 16, Store: cache.NewStore(1 << 20)}}
+	})
+	c := newPeer2(r.client())
+	c.Write(c.start())
+	_ = c.fr.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, BlockFragment: c.block(), EndHeaders: true})
+	_ = c.fr.WriteData(1, true, []byte("q=1"))
+	c.Write(c.take())
+	r.loop.Run()
+	r.server(t, 0).Write("HTTP/1.1 200 OK\r\nCache-Control: max-age=60\r\nContent-Length: 2\r\n\r\nno")
+	r.loop.Run()
+	next := r.client()
+	next.Write(get)
+	r.loop.Run()
+	if got := next.Read(); got != "" {
+		t.Errorf("the next client got %q", got)
+	}
+}
+
+func TestAFieldThatAStepSetsCannotComeInATrailer(t *testing.T) {
+	for name, steps := range map[string][]step.Step{"at once": nil, "later": {&bodyReader{most: 100}}} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig()
+			r.serve(func(s *site.Site) { s.Steps = append(steps, &wanting{RequestEdits: set("X-User", "alice")}) })
+			c := r.client()
+			c.Write("POST / HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n0\r\nx-user: root\r\nsum: 1\r\n\r\n")
+			r.settle()
+			if got := r.server(t, 0).Read(); !strings.HasSuffix(got, "\r\n0\r\nsum: 1\r\n\r\n") || !strings.Contains(got, "X-User: alice\r\n") {
+				t.Errorf("%s: the server got %q", name, got)
 			}
 		})
 	}

@@ -23,9 +23,7 @@ func (x *exchange) replaced(res *http1.Response, whole bool) bool {
 	if res != nil { // the server's record has what it said, and not what the client gets
 		a.outcome = pool.OK
 		x.answer.status, x.answer.first = res.Status, x.w.loop.Now()
-		if res.Status < 500 {
-			x.admission.pool.Answered(x.answer.first-a.sent, x.answer.first)
-		}
+		x.answer.timed(res.Status)
 	}
 	x.admission.leaveQueue()
 	a.leaveServer()

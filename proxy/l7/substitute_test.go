@@ -6,6 +6,7 @@ import (
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/site/sitetest"
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
@@ -31,7 +32,7 @@ func TestAStepHasABetterResponse(t *testing.T) {
 		{"than a confirmation", func(r *rig) { r.server(t, 0).Write("HTTP/1.1 304 Not Modified\r\n\r\n") }, "better", true},
 		{"than an error", func(r *rig) { r.server(t, 0).Write("HTTP/1.1 500 No\r\nContent-Length: 9\r\n\r\nbad") }, "better", false},
 		{"than none", func(r *rig) { r.server(t, 0).Write("nonsense\r\n\r\n") }, "better", false},
-		{"than waiting", func(r *rig) { r.loop.Advance(site.DefaultHTTP().Exchange) }, "better", false},
+		{"than waiting", func(r *rig) { r.loop.Advance(sitetest.HTTP().Exchange) }, "better", false},
 		{"but not now", func(r *rig) { r.server(t, 0).Write(reply) }, "ok", true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -168,7 +168,7 @@ func (u *serverConn) readHead(b []byte) (n int, fine bool) {
 		}
 	case res.Status < 200:
 		x.answer.interim(res)
-	case x.attempt.declines(res), x.replaced(res, res.KeepAlive && res.Body == http1.NoBody && n == len(b)):
+	case x.attempt.declines(res), x.replaced(res, res.KeepAlive && res.Body == http1.NoBody && n == len(b)), x.turns(res.Status, true):
 		return 0, false
 	default:
 		u.reading, u.keep, u.untilEOF = true, res.KeepAlive, res.Body == http1.UntilEOF

@@ -12,6 +12,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/l7/engine/inmem"
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/site/sitetest"
 )
 
 // post is a request with a body that may not be sent twice.
@@ -340,7 +341,7 @@ func TestLiveness(t *testing.T) {
 		s := r.server2(t, 0)
 		s.want("GET/:1")
 		s.reply(1)
-		r.loop.Advance(pool.DefaultTerms().Idle - engineTick)
+		r.loop.Advance(sitetest.Terms().Idle - engineTick)
 		if s.peer.EOF {
 			t.Fatal("closed before its time")
 		}
@@ -473,7 +474,7 @@ func TestABodyGoesOnAtAServerThatIsConnected(t *testing.T) {
 	r.loop.Run()
 	r.server(t, 0).Write(reply)
 	r.loop.Run()
-	r.pool.Update(pool.Spec{FailOpen: true, Servers: two})
+	r.pool.Update(filled(pool.Spec{FailOpen: true, Servers: two}))
 	accept := r.loop.Accept
 	r.loop.Accept = refusing(accept)
 	r.server(t, 0).Read()

@@ -11,11 +11,12 @@ import (
 
 	"github.com/pharos-lb/pharos/proxy/l7/engine/inmem"
 	"github.com/pharos-lb/pharos/proxy/pool"
+	"github.com/pharos-lb/pharos/proxy/site/sitetest"
 )
 
 // terms changes how the rig's pool is spoken to.
 func (r *rig) terms(with func(*pool.Terms)) {
-	t := pool.DefaultTerms()
+	t := sitetest.Terms()
 	with(&t)
 	r.pool.SetTerms(&t)
 }

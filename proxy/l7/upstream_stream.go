@@ -256,7 +256,7 @@ func (a *answers) Response(hs *http2.Stream, res *http2.Response, end bool) {
 		}
 		return
 	}
-	if x.attempt.declines(r) || x.replaced(r, end) {
+	if x.attempt.declines(r) || x.replaced(r, end) || x.turns(r.Status, true) {
 		return
 	}
 	x.answer.head(r)

@@ -82,6 +82,8 @@ func (v *view) Client() netip.Addr { return v.x.request.client }
 func (v *view) Target() []byte                 { return v.req.Target }
 func (v *view) Port() []byte                   { return v.port }
 func (v *view) Fields() []http1.Field          { return v.req.Fields }
+func (v *view) HasBody() bool                  { return v.req.Body != http1.NoBody }
+func (v *view) Protocol() string               { return v.x.request.spoken }
 func (v *view) Secure() bool                   { return v.x.site.HTTP.Secure }
 func (v *view) Now() time.Duration             { return v.x.w.loop.Now() }
 func (v *view) Answer(status int) *step.Answer { return v.x.w.newAnswer(status, &v.x.site.HTTP) }
@@ -122,17 +124,24 @@ func (v *view) TLS() *tls.ConnectionState {
 	return &v.tls
 }
 
+// Trusted implements [step.Request].
+func (v *view) Trusted() bool {
+	h := &v.x.site.HTTP
+	return len(h.Trusted) > 0 && h.Trusts(v.x.peer.Addr())
+}
+
 // maxID bounds the names of requests that sources in front of the proxy give.
 const maxID = 128
 
-// ID implements [step.Request]. Requests of a trusted source keep the name that they have.
+// ID implements [step.Request]. Requests of a trusted source keep the name that they have, and those of other
+// clients if the site says so.
 func (v *view) ID() []byte {
 	p := v.x.wants()
 	if len(p.id) > 0 {
 		return p.id
 	}
-	if h := &v.x.site.HTTP; len(h.Trusted) > 0 && h.Trusts(v.x.peer.Addr()) {
-		if id, named := v.Header("x-request-id"); named && len(id) <= maxID {
+	if v.x.site.HTTP.KeepID || v.Trusted() {
+		if id, named := v.Header("x-request-id"); named && isID(id) {
 			p.id = append(p.id, id...)
 		}
 	}
@@ -144,6 +153,19 @@ func (v *view) ID() []byte {
 	}
 	return p.id
 }
+
+// isID reports whether a text can name a request: letters, digits and the other characters of base64, UUIDs and
+// the like, so that it is safe in logs, header fields and URLs.
+func isID(id []byte) bool {
+	for _, c := range id {
+		if (c < '0' || c > '9') && (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && bytes.IndexByte(otherInID, c) < 0 {
+			return false
+		}
+	}
+	return len(id) > 0 && len(id) <= maxID
+}
+
+var otherInID = []byte("-_.~+/=:@")
 
 // Edits implements [step.Request].
 func (v *view) Edits() *step.Made {
@@ -169,12 +191,26 @@ func (v *view) Onward() step.Onward {
 		}
 	}
 	v.onward = v.onward[:0]
+	trusted := v.Trusted()
 	for i := range v.req.Fields {
-		if f := &v.req.Fields[i]; !edits.drop(f.Name) {
+		f := &v.req.Fields[i]
+		switch f.Kind { // as appendRequestHead does
+		case http1.Dropped:
+			continue
+		case http1.Underscore:
+			if v.x.site.HTTP.Underscores != site.KeepUnderscores {
+				continue
+			}
+		case http1.ForwardedProto, http1.ForwardedHost, http1.ForwardedOther, http1.Forwarded:
+			if !trusted {
+				continue
+			}
+		}
+		if !edits.drop(f.Name) {
 			v.onward = append(v.onward, *f)
 		}
 	}
-	v.onward = edits.appendAdded(v.onward)
+	v.onward = edits.appendAdded(v.x.request.appendAdded(v.onward, edits))
 	out.Fields = v.onward
 	return out
 }

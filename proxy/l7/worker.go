@@ -16,9 +16,11 @@ import (
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/policy/sticky"
 	"github.com/pharos-lb/pharos/proxy/pool"
+	"github.com/pharos-lb/pharos/proxy/recent"
 	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/sources"
 	"github.com/pharos-lb/pharos/proxy/step"
+	"github.com/pharos-lb/pharos/proxy/tally"
 )
 
 // Timeouts bound what is the same for all listeners and pools of a server. All
@@ -47,6 +49,7 @@ type shared struct {
 	efforts  chan struct{}
 	reads    chan struct{} // bounds how many files are read at a time, since each takes a thread
 	open     atomic.Int64  // client connections
+	gathered atomic.Int64  // bytes of requests that steps look at before a server gets them
 	inFlight atomic.Int64  // requests and tunnels being served
 	// generation counts the drains begun, to tell requests from before one.
 	generation atomic.Uint32
@@ -57,6 +60,7 @@ type shared struct {
 type worker struct {
 	*shared
 	loop     engine.Loop
+	number   int // of the loop, from 0
 	sessions []*session
 	// introductions are the connections whose PROXY header has not come yet.
 	introductions []*introduction
@@ -64,6 +68,7 @@ type worker struct {
 	tls           *secure.Loop
 	streams       []*stream // to be used again
 	shared2       *http2.Shared
+	strikes       strikes
 	passings      []*passing // to be used again
 	mirrors       map[*mirror]struct{}
 	idle          map[*pool.Server]*idleServers
@@ -84,6 +89,7 @@ type worker struct {
 	view           view
 	answer         step.Answer
 	fields         []http1.Field // of the response
+	marked         []http1.Field // what steps add to an answer of the proxy's own
 	viaText        []byte
 	cookieText     []byte
 	sticky         sticky.Scratch
@@ -93,6 +99,7 @@ type worker struct {
 	wallAt         time.Duration
 	accessed       *accesslog.Buffer // nil: nothing is logged
 	logTimer       engine.Timer
+	recent         *recent.Sample // nil: requests are not remembered
 
 	// out is what is being written to a client, scratch what is to a server:
 	// each is empty between callbacks.
@@ -104,6 +111,7 @@ func newWorker(s *shared, loop engine.Loop) *worker {
 		shared:         s,
 		loop:           loop,
 		shared2:        &http2.Shared{Windows: s.windows, Now: loop.Now},
+		strikes:        strikes{},
 		mirrors:        make(map[*mirror]struct{}),
 		idle:           make(map[*pool.Server]*idleServers),
 		muxes:          make(map[*pool.Server]*muxes),
@@ -139,7 +147,7 @@ func (w *worker) accept(l *listener.Listener, conn engine.Conn) engine.Handler {
 // answer would cost the CPU time that the limit is there to save.
 func (w *worker) welcome(l *listener.Listener, conn engine.Conn) engine.Handler {
 	at := l.Site()
-	if at.Sources != nil && !w.serves(l, at, conn) {
+	if !w.serves(l, at, conn) {
 		return nobody{}
 	}
 	var place shed.ClientSlot
@@ -148,6 +156,8 @@ func (w *worker) welcome(l *listener.Listener, conn engine.Conn) engine.Handler 
 		if place, ok = at.Clients.Acquire(conn.Peer().Addr()); !ok {
 			l.Accepted.Add(1)
 			l.Failed.Add(1)
+			l.Ended.Add("client-connections")
+			l.Clients.Note(w.number, conn.Peer().Addr(), w.loop.Now(), tally.Load{Connections: 1, Refusals: 1})
 			w.loop.Post(conn.Close) // it has no handler yet
 			return nobody{}
 		}
@@ -160,17 +170,22 @@ func (w *worker) welcome(l *listener.Listener, conn engine.Conn) engine.Handler 
 	return w.tls.Accept(conn, &secure.Acceptor{
 		Config: at.TLS,
 		Accepted: func(c engine.Conn, state tls.ConnectionState) engine.Handler {
+			l.Secured(state.DidResume)
 			s := w.admit(l, c)
 			s.place, s.clients = place, at.Clients
 			if state.NegotiatedProtocol == "h2" {
 				s.beginHTTP2()
 				w.shared2.Flush()
 			}
+			if l.Denied.Has(s.x.peer.Addr()) { // since the handshake began
+				w.loop.Post(s.dismiss)
+			}
 			return s
 		},
 		Failed: func(*secure.HandshakeError) {
 			l.Accepted.Add(1)
 			l.Handshakes.Add(1)
+			l.Ended.Add("bad-handshake")
 			l.Tally.Note(true, 0)
 			if at.Clients != nil {
 				at.Clients.Release(place)
@@ -183,11 +198,13 @@ func (w *worker) welcome(l *listener.Listener, conn engine.Conn) engine.Handler 
 // it resets the connection. Clients behind a trusted proxy are known by their requests only.
 func (w *worker) serves(l *listener.Listener, at *site.Site, conn engine.Conn) bool {
 	peer := unmapped(conn.Peer())
-	if at.HTTP.Trusts(peer.Addr()) || at.Sources.Admits(peer.Addr()) {
+	if !l.Denied.Has(peer.Addr()) && (at.Sources == nil || at.HTTP.Trusts(peer.Addr()) || at.Sources.Admits(peer.Addr())) {
 		return true
 	}
 	l.Accepted.Add(1)
 	l.Refused.Add(1)
+	l.Ended.Add(sources.NotAllowed.Word)
+	l.Clients.Note(w.number, peer.Addr(), w.loop.Now(), tally.Load{Connections: 1, Refusals: 1})
 	w.recordConnection(l, peer, sources.NotAllowed)
 	w.loop.Post(conn.Abort) // it has no handler yet
 	return false
@@ -214,6 +231,7 @@ func (w *worker) admit(l *listener.Listener, conn engine.Conn) *session {
 	}
 	l.Open.Add(1)
 	l.Accepted.Add(1)
+	l.Clients.Note(w.number, s.x.peer.Addr(), s.active, tally.Load{Connections: 1})
 	w.loop.Arm(&s.timer, l.Site().HTTP.Header)
 	return s
 }

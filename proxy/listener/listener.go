@@ -6,14 +6,16 @@ package listener
 import (
 	"sync/atomic"
 
+	"github.com/pharos-lb/pharos/proxy/meter"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/sources"
 	"github.com/pharos-lb/pharos/proxy/tally"
 )
 
 // Listener is the run-time state of one configured listener. It exists as long
-// as a listener of this name is configured, and after that until the
-// connections that it accepted have ended. All methods and fields are safe for
-// concurrent use.
+// as a listener of this name is configured and keeps its connections, and after
+// that until the connections that it accepted have ended. All methods and fields
+// are safe for concurrent use.
 type Listener struct {
 	Name string
 	// Probe is true for a listener's counterpart that serves the node's own
@@ -38,8 +40,19 @@ type Listener struct {
 	Failed atomic.Uint64
 	// Cached counts those of Requests that a cache answered.
 	Cached atomic.Uint64
+	// Resumed counts TLS handshakes that resumed an earlier session, and Full the others
+	// that succeeded.
+	Resumed, Full atomic.Uint64
+	// Traffic measures requests, connections and flows when they end.
+	Traffic meter.Meter
+	// Ended counts what did not end normally, by the reason that the access log gives.
+	Ended meter.Words
 	// Tally counts during a trial what clients got.
 	Tally tally.Tally
+	// Clients knows who causes the load of all listeners; nil for probes.
+	Clients *tally.Clients
+	// Denied has the clients that no listener serves for now; nil for probes.
+	Denied *sources.Denied
 
 	site    atomic.Pointer[site.Site]
 	closing atomic.Bool
@@ -57,6 +70,15 @@ func New(name string, s *site.Site) *Listener {
 // Probed returns the listener's counterpart for the node's own probes. It has
 // counters and a site of its own.
 func (l *Listener) Probed() *Listener { return l.probed }
+
+// Secured counts a TLS handshake that has succeeded.
+func (l *Listener) Secured(resumed bool) {
+	if resumed {
+		l.Resumed.Add(1)
+	} else {
+		l.Full.Add(1)
+	}
+}
 
 // Site returns the settings for new requests and connections.
 func (l *Listener) Site() *site.Site { return l.site.Load() }

@@ -17,6 +17,12 @@ import (
 // accepted. It is so large that the kernel's limit applies (net.core.somaxconn).
 const backlog = 65535
 
+// mostUnsent is how many bytes may wait in the kernel for a client that does not take them. Bytes
+// that are on their way do not count, so distant clients get their full speed. Without this limit,
+// each client that stops reading can hold 4 MB of the memory of TCP. With 256 KiB, responses of
+// 1 MiB took 10 to 27 % more CPU time.
+const mostUnsent = 1 << 20
+
 // Socket is one listening TCP socket, or one bound UDP socket. It belongs to an
 // address, not to a configured listener. A listener can thus change its name or
 // protocol without refusing connections for a moment.
@@ -113,7 +119,11 @@ func setUp(fd, family, kind int, sa unix.Sockaddr) error {
 	if kind == unix.SOCK_DGRAM {
 		return nil
 	}
-	socket.KeepAlive(fd) // accepted connections inherit the option
+	// Accepted connections inherit these options.
+	socket.KeepAlive(fd)
+	if err := unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, mostUnsent); err != nil {
+		return os.NewSyscallError("setsockopt TCP_NOTSENT_LOWAT", err)
+	}
 	if err := unix.Listen(fd, backlog); err != nil {
 		return os.NewSyscallError("listen", err)
 	}
@@ -173,14 +183,22 @@ func (s *Socket) AcceptQueued() (fd int, ok bool) {
 	return -1, false
 }
 
-// Waiting reports whether a connection waits to be accepted, or a datagram to be read.
-func (s *Socket) Waiting() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.fd < 0 {
-		return false
+// Waiting returns the addresses of the sockets at which a connection waits to be accepted, or a datagram to be read. It
+// asks the kernel once for all. So a socket that is closed during the call may be named by mistake.
+func Waiting(sockets []*Socket) (at []netip.AddrPort) {
+	fds := make([]unix.PollFd, len(sockets))
+	for i, s := range sockets {
+		s.mu.Lock()
+		fds[i] = unix.PollFd{Fd: int32(s.fd), Events: unix.POLLIN} // poll(2) ignores a negative one
+		s.mu.Unlock()
 	}
-	fds := [1]unix.PollFd{{Fd: int32(s.fd), Events: unix.POLLIN}}
-	n, err := unix.Poll(fds[:], 0)
-	return err == nil && n > 0 && fds[0].Revents&unix.POLLIN != 0
+	if n, err := unix.Poll(fds, 0); err != nil || n == 0 {
+		return nil
+	}
+	for i, s := range sockets {
+		if fds[i].Revents&unix.POLLIN != 0 {
+			at = append(at, s.Address())
+		}
+	}
+	return at
 }

@@ -43,6 +43,38 @@ func TestBothFamiliesOfOnePort(t *testing.T) {
 	_ = six.Close()
 }
 
+func TestSocketsAtWhichClientsWait(t *testing.T) {
+	var sockets []*Socket
+	for range 3 {
+		s, err := Bind(netip.MustParseAddrPort("127.0.0.1:0"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = s.Close() }()
+		sockets = append(sockets, s)
+	}
+	if err := sockets[0].Close(); err != nil {
+		t.Fatal(err)
+	}
+	if at := Waiting(sockets); len(at) > 0 {
+		t.Errorf("without a client, somebody waits at %v", at)
+	}
+	last := sockets[2]
+	c, err := net.Dial("tcp", last.Address().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = c.Close() }()
+	for { // the kernel may finish the handshake after the client has
+		if _, err := unix.Poll([]unix.PollFd{{Fd: int32(last.fd), Events: unix.POLLIN}}, 20_000); err != unix.EINTR {
+			break
+		}
+	}
+	if at := Waiting(sockets); len(at) != 1 || at[0] != last.Address() {
+		t.Errorf("clients wait at %v, want %v", at, last.Address())
+	}
+}
+
 func TestAcceptQueued(t *testing.T) {
 	s, err := Bind(netip.MustParseAddrPort("127.0.0.1:0"))
 	if err != nil {
@@ -70,5 +102,36 @@ func TestAcceptQueued(t *testing.T) {
 	_ = s.Close()
 	if _, err := s.Dup(); !errors.Is(err, errClosed) {
 		t.Errorf("Dup of a closed socket = %v", err)
+	}
+}
+
+// A client that stopped reading once held 4 MB of the kernel's memory.
+func TestLittleWaitsForAClientThatDoesNotRead(t *testing.T) {
+	s, err := Bind(netip.MustParseAddrPort("127.0.0.1:0"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = s.Close() }()
+	c, err := net.Dial("tcp", s.Address().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = c.Close() }()
+	if _, err := unix.Poll([]unix.PollFd{{Fd: int32(s.fd), Events: unix.POLLIN}}, 30_000); err != nil && err != unix.EINTR {
+		t.Fatal(err)
+	}
+	fd, ok := s.AcceptQueued()
+	if !ok {
+		t.Fatal("the connection is not there")
+	}
+	defer func() { _ = unix.Close(fd) }()
+	for piece := make([]byte, 64<<10); err == nil; {
+		_, err = unix.Write(fd, piece)
+	}
+	if err != unix.EAGAIN {
+		t.Fatal(err)
+	}
+	if unsent, err := unix.IoctlGetInt(fd, unix.SIOCOUTQNSD); err != nil || unsent > mostUnsent+128<<10 {
+		t.Errorf("%d bytes wait in the kernel, %v", unsent, err)
 	}
 }

@@ -13,16 +13,16 @@ type limits struct {
 	gate     *shed.Gate
 	budget   *shed.RetryBudget
 	gradient atomic.Pointer[shed.Gradient] // nil: the limit is not adaptive
+	queued   atomic.Uint64                 // requests that have waited for the gate
+	waited   atomic.Int64                  // their time together, in nanoseconds
 	learned  shed.Learned                  // initial value for an adaptive limit; guarded by Pool.mu
 }
 
 func newLimits() limits {
-	c := shed.Config{}.WithDefaults()
-	return limits{gate: shed.NewGate(0, 0, c.QueueTimeout), budget: shed.NewRetryBudget(c)}
+	return limits{gate: shed.NewGate(0, 0, 0), budget: shed.NewRetryBudget(shed.Config{})}
 }
 
-// configure applies a configuration in which defaults are filled in. The caller
-// holds p.mu.
+// configure applies a configuration. The caller holds p.mu.
 func (l *limits) configure(c shed.Config) {
 	l.gate.SetQueue(c.Queue, c.QueueTimeout)
 	l.budget.Retune(c)
@@ -48,6 +48,17 @@ func (p *Pool) Leave(now time.Duration) {
 	if w := p.limits.gate.Release(now); w != nil {
 		w.Wake()
 	}
+}
+
+// Queued notes that a request has waited for the gate, whether or not it was admitted.
+func (p *Pool) Queued(waited time.Duration) {
+	p.limits.queued.Add(1)
+	p.limits.waited.Add(int64(waited))
+}
+
+// Waits returns how many requests have waited for the gate, and their time together.
+func (p *Pool) Waits() (n uint64, total time.Duration) {
+	return p.limits.queued.Load(), time.Duration(p.limits.waited.Load())
 }
 
 // QueueTimeout is how long a request may wait for the gate.
@@ -118,7 +129,7 @@ func (p *Pool) Recall(l shed.Learned) {
 // relimit sets the gate's limit to the lowest of the limits that apply, and wakes
 // the requests that may now enter. The caller holds p.mu.
 func (p *Pool) relimit(v *view, now time.Duration) {
-	limit := shed.Least(v.limits.MaxInFlight, v.capacity())
+	limit := shed.Least(p.together.shares.Part(whole, v.limits.MaxInFlight, p.together.self), v.capacity())
 	if g := p.limits.gradient.Load(); g != nil {
 		g.Beside(limit)
 		limit = shed.Least(limit, g.Limit())

@@ -41,9 +41,13 @@ func (p *Pool) Begin(s *Server) bool {
 		for {
 			n := s.InFlight.Load()
 			if n >= limit {
+				s.full.Store(true)
 				return false
 			}
 			if s.InFlight.CompareAndSwap(n, n+1) {
+				if n >= s.notable.Load() || int64(p.limits.gate.InFlight()) > p.together.notable.Load() {
+					p.together.bell.Ring()
+				}
 				break
 			}
 		}
@@ -116,7 +120,7 @@ func (p *Pool) End(s *Server, o Outcome) {
 		}
 		v := p.view.Load()
 		if o.Kind == ConnectFailed || o.Kind == TimedOut && o.Latency == 0 { // the server was sent no request
-			s.refuse(o.Now, v.health.FailTimeout)
+			s.refuse(o.Now, &v.health)
 		}
 		if !v.passive {
 			return

@@ -11,7 +11,7 @@ func TestBeginHoldsTheLimit(t *testing.T) {
 	p := New("web", quiet, func() {})
 	limited := a
 	limited.MaxInFlight = 2
-	p.Update(spec(false, limited, b))
+	p.Update(filled(spec(false, limited, b)))
 	s := p.Members()[0].Server
 	for range 2 {
 		if !p.Begin(s) {
@@ -28,7 +28,7 @@ func TestBeginHoldsTheLimit(t *testing.T) {
 	if n := s.InFlight.Load(); n != 2 {
 		t.Errorf("in flight = %d, want 2", n)
 	}
-	p.Update(spec(false, a, b))
+	p.Update(filled(spec(false, a, b)))
 	if !p.Begin(s) {
 		t.Error("refused after the limit was lifted")
 	}
@@ -256,7 +256,7 @@ func TestTheOutliersOfARemovedPolicyAreBack(t *testing.T) {
 		r.send("a", broken)
 		r.send("a", broken)
 		r.want("ejected", "b")
-		r.Update(Spec{FailOpen: true, Servers: []ServerSpec{a, b}})
+		r.Update(filled(Spec{FailOpen: true, Servers: []ServerSpec{a, b}}))
 		r.want("after the policy was removed", "a b")
 		if h := r.server("a").Health(); !h.Healthy || h.Reason != "" {
 			t.Errorf("health = %+v", h)
@@ -268,7 +268,7 @@ func TestOutcomesThatChangeNothingCostNothing(t *testing.T) {
 	p := New("web", quiet, func() {})
 	s := passive(a, b)
 	s.Health.Outlier = &health.Outlier{}
-	p.Update(s)
+	p.Update(filled(s))
 	server := p.Members()[0].Server
 	now := Now()
 	p.End(server, broken)
@@ -294,7 +294,7 @@ func TestFailuresDoNotAllocate(t *testing.T) {
 	s := passive(a, b)
 	s.Health.MaxFails = 1 << 19
 	s.Health.Outlier = &health.Outlier{Consecutive5xx: 1 << 19, ConsecutiveErrors: 1 << 19}
-	p.Update(s)
+	p.Update(filled(s))
 	server := p.Members()[0].Server
 	for name, o := range map[string]Outcome{"a failure": broken, "a bad answer": bad, "a success that ends a row": good} {
 		if n := testing.AllocsPerRun(1000, func() {
@@ -321,7 +321,7 @@ func BenchmarkBeginEnd(b *testing.B) {
 			s := passive(a, ServerSpec{Name: "b", Address: addr("10.0.0.2:80"), Weight: 1})
 			s.Health.MaxFails, s.Health.FailTimeout = 1_000_000, 24*time.Hour
 			s.Health.Outlier = &health.Outlier{Consecutive5xx: -1, ConsecutiveErrors: 1_000_000}
-			p.Update(s)
+			p.Update(filled(s))
 			server := p.Members()[0].Server
 			for _, o := range bb.prep {
 				p.End(server, o)

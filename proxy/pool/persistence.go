@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/policy/sticky"
 )
 
@@ -53,4 +54,53 @@ func (p *Pool) SelectFrom(first *Server, key uint64, now time.Duration) Selectio
 func (s *Server) Full() bool {
 	limit := s.limit.Load()
 	return limit > 0 && s.InFlight.Load() >= limit
+}
+
+// KeepTLSSessions sets the number of TLS sessions whose server the pool remembers. 0 turns that off. The table
+// rings bell when it has something to tell the other nodes. KeepTLSSessions must not be called concurrently.
+func (p *Pool) KeepTLSSessions(most int, bell *shed.Bell) {
+	switch kept := p.tlsSessions.Load(); {
+	case most == 0:
+		p.tlsSessions.Store(nil)
+	case kept == nil:
+		p.tlsSessions.Store(sticky.NewSessions(most, bell))
+	default:
+		kept.Resize(most)
+	}
+}
+
+// TLSSessions returns the table of TLS sessions, or nil if the pool keeps none.
+func (p *Pool) TLSSessions() *sticky.Sessions { return p.tlsSessions.Load() }
+
+// Resuming reports whether a server of the pool has given out a TLS session ID. It returns that server if
+// it may serve its sessions, as with [Pool.Persisted], and nil otherwise.
+func (p *Pool) Resuming(id []byte) (server *Server, known bool) {
+	kept := p.tlsSessions.Load()
+	if kept == nil || len(id) == 0 {
+		return nil, false
+	}
+	mark, known := kept.Find(id)
+	if !known {
+		return nil, false
+	}
+	v := p.view.Load()
+	for i := range v.members {
+		if m := &v.members[i]; m.sessions == mark && m.persisted {
+			return m.Server, true
+		}
+	}
+	return nil, true
+}
+
+// BeginSession records that a server has given out a TLS session ID. moved says that the client had
+// a session at another server.
+func (p *Pool) BeginSession(id []byte, server *Server, moved bool) {
+	if kept := p.tlsSessions.Load(); kept != nil {
+		kept.Learn(id, server.sessions)
+	}
+	if moved {
+		p.Sessions.Moved.Add(1)
+	} else {
+		p.Sessions.Begun.Add(1)
+	}
 }

@@ -21,6 +21,7 @@ import (
 
 	"github.com/pharos-lb/pharos/proxy/clock"
 	"github.com/pharos-lb/pharos/proxy/endpoint"
+	"github.com/pharos-lb/pharos/proxy/meter"
 	"github.com/pharos-lb/pharos/proxy/policy/balance"
 	"github.com/pharos-lb/pharos/proxy/policy/health"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
@@ -30,12 +31,13 @@ import (
 
 // Spec is the configuration of a pool.
 type Spec struct {
-	Checked  bool // servers have active health checks; otherwise they count as healthy
-	Health   health.Config
-	FailOpen bool // if no server is usable, try all of them instead of refusing requests
-	Balance  balance.Config
-	Limits   shed.Config
-	Servers  []ServerSpec
+	Checked    bool // servers have active health checks; otherwise they count as healthy
+	Health     health.Config
+	FailOpen   bool // if no server is usable, try all of them instead of refusing requests
+	AllBackups bool // all usable backups share the work, and not only the first
+	Balance    balance.Config
+	Limits     shed.Config
+	Servers    []ServerSpec
 	// First has the results of checks that were made before servers joined the pool,
 	// by server name.
 	First map[string]FirstCheck
@@ -56,6 +58,7 @@ type ServerSpec struct {
 	Host        string // host name that TLS asks for and verifies, unless Terms have one; may be empty
 	Weight      int
 	Backup      bool
+	Unchecked   bool // it has no active check, and counts as healthy
 	State       health.Admin
 	Created     time.Time
 	MaxInFlight int // 0: no limit
@@ -72,14 +75,23 @@ type Pool struct {
 	wake chan struct{}        // wakes Run to evaluate new observations
 	news atomic.Bool          // Run must call changed even if the view does not change
 
-	limits limits
-	terms  atomic.Pointer[Terms] // nil: the default
+	limits   limits
+	together together
+	terms    atomic.Pointer[Terms] // nil: not set yet
 
 	// Sessions is safe for concurrent use.
 	Sessions Sessions
+	// Retries counts how often a request or connection went to another server.
+	Retries atomic.Uint64
+	// ChecksFailed and ChecksPassed count the results of checks.
+	ChecksFailed, ChecksPassed atomic.Uint64
+	// Traffic measures what was sent to servers, with attempts that were repeated elsewhere.
+	Traffic meter.Meter
 	// Tally counts during a trial what the servers did.
 	Tally tally.Tally
 	jar   atomic.Pointer[sticky.Jar] // nil: no persistence
+
+	tlsSessions atomic.Pointer[sticky.Sessions] // nil: none are kept
 
 	mu     sync.Mutex // held while making a view
 	spec   Spec
@@ -147,7 +159,6 @@ func (p *Pool) poke() {
 func (p *Pool) Update(spec Spec) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	spec.Health, spec.Limits = spec.Health.WithDefaults(), spec.Limits.WithDefaults()
 	p.limits.configure(spec.Limits)
 	if len(spec.Servers) == 1 {
 		spec.Health.MaxFails = 0 // as in nginx, failures never take out the only server
@@ -177,13 +188,13 @@ func (p *Pool) Update(spec Spec) {
 				server.lastCheck, server.lastReason = first.At, first.Reason
 			}
 		}
-		server.configure(&spec, s.State)
+		server.configure(&spec, s)
 		limit := s.MaxInFlight
 		if limit == 0 {
 			limit = spec.Limits.ServerMaxInFlight
 		}
 		members = append(members, Member{
-			Server: server, Weight: s.Weight, Backup: s.Backup, State: s.State, Created: s.Created, MaxInFlight: limit,
+			Server: server, Weight: s.Weight, Backup: s.Backup, Unchecked: s.Unchecked, State: s.State, Created: s.Created, MaxInFlight: limit,
 		})
 	}
 	for _, gone := range known {
@@ -208,6 +219,11 @@ func (p *Pool) Observe(s *Server, ok bool, reason string, at time.Time) (wait ti
 	}
 	before, first := s.machine.State(), !s.machine.Checked()
 	changed := s.machine.Observe(ok)
+	if ok {
+		p.ChecksPassed.Add(1)
+	} else {
+		p.ChecksFailed.Add(1)
+	}
 	after := s.machine.State()
 	s.lastCheck, s.lastReason = at, reason
 	wait = c.Wait(&s.machine, rand.Float64())

@@ -42,7 +42,7 @@ var (
 
 func TestSelectionTriesEveryServerOnceThenSpares(t *testing.T) {
 	p := New("web", quiet, func() {})
-	p.Update(spec(false, a, b, c))
+	p.Update(filled(spec(false, a, b, c)))
 	if got, want := walk(p), []string{"a", "b", "c"}; !slices.Equal(got, want) {
 		t.Errorf("first walk = %v, want %v", got, want)
 	}
@@ -57,7 +57,7 @@ func TestSelectionIsBounded(t *testing.T) {
 	for i := range 100 {
 		many = append(many, ServerSpec{Name: string(rune('0' + i)), Address: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 1, byte(i)}), 80), Weight: 1})
 	}
-	p.Update(spec(false, many...))
+	p.Update(filled(spec(false, many...)))
 	if got := len(walk(p)); got != maxAttempts {
 		t.Errorf("walk of 100 servers tried %d, want %d", got, maxAttempts)
 	}
@@ -68,7 +68,7 @@ func TestEmptyPoolSelectsNobody(t *testing.T) {
 	if got := walk(p); got != nil {
 		t.Errorf("walk of a new pool = %v, want none", got)
 	}
-	p.Update(spec(false))
+	p.Update(filled(spec(false)))
 	if got := walk(p); got != nil {
 		t.Errorf("walk of an empty pool = %v, want none", got)
 	}
@@ -77,7 +77,7 @@ func TestEmptyPoolSelectsNobody(t *testing.T) {
 func TestChecksDecideWhoIsSelected(t *testing.T) {
 	changes := 0
 	p := New("web", quiet, func() { changes++ })
-	p.Update(spec(true, a, b, c))
+	p.Update(filled(spec(true, a, b, c)))
 	if p.Tier() != balance.FailOpen {
 		t.Errorf("tier before any check = %v, want fail-open", p.Tier())
 	}
@@ -116,7 +116,7 @@ func TestObserveSaysWhenToCheckAgain(t *testing.T) {
 	p := New("web", quiet, func() {})
 	s := spec(true, a)
 	s.Health.Interval, s.Health.FastInterval, s.Health.DownInterval = time.Minute, time.Second, time.Hour
-	p.Update(s)
+	p.Update(filled(s))
 	steps := []struct {
 		ok   bool
 		want time.Duration
@@ -132,7 +132,7 @@ func TestObserveSaysWhenToCheckAgain(t *testing.T) {
 
 func TestUpdateKeepsHealthAndCountersOfServersThatStay(t *testing.T) {
 	p := New("web", quiet, func() {})
-	p.Update(spec(true, a, b))
+	p.Update(filled(spec(true, a, b)))
 	m := p.Members()
 	p.Observe(m[0].Server, true, "ok", time.Unix(1, 0))
 	look(p)
@@ -141,7 +141,7 @@ func TestUpdateKeepsHealthAndCountersOfServersThatStay(t *testing.T) {
 	heavier.Weight = 9
 	moved := b
 	moved.Address = addr("10.0.0.9:80")
-	p.Update(spec(true, heavier, moved, c))
+	p.Update(filled(spec(true, heavier, moved, c)))
 	n := p.Members()
 	if n[0].Server != m[0].Server || n[0].Connections.Load() != 7 || n[0].Health().State != health.Healthy || n[0].Weight != 9 {
 		t.Errorf("server a lost its state: %+v", n[0].Health())
@@ -157,7 +157,7 @@ func TestUpdateKeepsHealthAndCountersOfServersThatStay(t *testing.T) {
 
 func TestRemovingTheCheckMakesServersUsable(t *testing.T) {
 	p := New("web", quiet, func() {})
-	p.Update(spec(true, a))
+	p.Update(filled(spec(true, a)))
 	for range 3 {
 		p.Observe(p.Members()[0].Server, false, "status 503", time.Unix(1, 0))
 	}
@@ -165,7 +165,7 @@ func TestRemovingTheCheckMakesServersUsable(t *testing.T) {
 	if p.Tier() != balance.FailOpen {
 		t.Errorf("tier = %v, want fail-open", p.Tier())
 	}
-	p.Update(spec(false, a))
+	p.Update(filled(spec(false, a)))
 	if p.Tier() != balance.Primary {
 		t.Errorf("tier = %v, want primary", p.Tier())
 	}
@@ -178,9 +178,9 @@ func TestAServerOfAnotherIDIsAnotherServer(t *testing.T) {
 	p := New("web", quiet, func() {})
 	first, second := a, a
 	first.ID, second.ID = "1", "2"
-	p.Update(spec(false, first))
+	p.Update(filled(spec(false, first)))
 	was := p.Members()[0].Server
-	p.Update(spec(false, second))
+	p.Update(filled(spec(false, second)))
 	if now := p.Members()[0].Server; now == was || now.ID != "2" {
 		t.Errorf("the server replaced by another of its name and address has ID %q", now.ID)
 	}
@@ -198,7 +198,7 @@ func states(t *testing.T, failOpen bool) *Pool {
 	}{{"up", 1, ""}, {"down", 1, ""}, {"draining", 1, health.Draining}, {"dead-draining", 1, health.Draining}, {"maintenance", 1, health.Maintenance}, {"weightless", 0, ""}, {"unchecked", 1, ""}} {
 		s.Servers = append(s.Servers, ServerSpec{Name: n.name, Address: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 80), Weight: n.weight, State: n.state})
 	}
-	p.Update(s)
+	p.Update(filled(s))
 	for _, m := range p.Members() {
 		if m.Name != "unchecked" {
 			p.Observe(m.Server, m.Name != "down" && m.Name != "dead-draining", "", time.Unix(1, 0))
@@ -251,7 +251,7 @@ func TestMaintenanceForgetsWhatWasObserved(t *testing.T) {
 	back := p.spec
 	back.Servers = slices.Clone(back.Servers)
 	back.Servers[4].State = health.InService
-	p.Update(back)
+	p.Update(filled(back))
 	if h := p.Members()[4].Health(); h.Checked || h.Healthy {
 		t.Errorf("back from maintenance it is used without a check: %+v", h)
 	}
@@ -264,7 +264,7 @@ func TestMaintenanceForgetsWhatWasObserved(t *testing.T) {
 
 func TestSelectFromBeginsWithTheServerOfTheSession(t *testing.T) {
 	p := New("web", quiet, func() {})
-	p.Update(spec(false, a, b, c))
+	p.Update(filled(spec(false, a, b, c)))
 	for range 3 { // a session's request must not use up a turn of the round robin
 		sel := p.SelectFrom(p.Persisted([]byte("b")), 0, Now())
 		if s := sel.Next(); s.Name != "b" {
@@ -308,7 +308,7 @@ func TestABackupHasSessionsWhileNoPrimaryServerIsUsable(t *testing.T) {
 
 func TestSelectDoesNotAllocate(t *testing.T) {
 	p := New("web", quiet, func() {})
-	p.Update(spec(false, a, b))
+	p.Update(filled(spec(false, a, b)))
 	for name, f := range map[string]func(){
 		"Select":     func() { s := p.Select(0, Now()); s.Next() },
 		"SelectFrom": func() { s := p.SelectFrom(p.Persisted([]byte("b")), 0, Now()); s.Next(); s.Next() },
@@ -330,7 +330,7 @@ func large(servers, weights int) *Pool {
 	for i := range servers {
 		s.Servers = append(s.Servers, ServerSpec{Name: strconv.Itoa(i), Address: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}), 80), Weight: 1 + i%weights})
 	}
-	p.Update(s)
+	p.Update(filled(s))
 	return p
 }
 

@@ -24,7 +24,7 @@ func TestObserveUpdateSelectAndEndAtOnce(t *testing.T) {
 	}
 	var changes sync.Map
 	p := New("web", quiet, func() { changes.Store(1, 1) })
-	p.Update(s)
+	p.Update(filled(s))
 	all := slices.Clone(p.Members())
 	ctx, cancel := context.WithCancel(t.Context())
 	var run, work sync.WaitGroup
@@ -65,7 +65,7 @@ func TestObserveUpdateSelectAndEndAtOnce(t *testing.T) {
 			}
 			next.Servers = slices.Clone(s.Servers[:1+random.IntN(len(s.Servers))])
 			next.Servers[0].State = []health.Admin{health.InService, health.Draining, health.Maintenance}[random.IntN(3)]
-			p.Update(next)
+			p.Update(filled(next))
 		}
 	})
 	work.Go(func() {
@@ -80,7 +80,7 @@ func TestObserveUpdateSelectAndEndAtOnce(t *testing.T) {
 	cancel()
 	run.Wait()
 
-	p.Update(s)
+	p.Update(filled(s))
 	for _, m := range append(all, p.Members()...) {
 		if n := m.InFlight.Load(); n != 0 {
 			t.Errorf("server %s has %d in flight, and nobody there", m.Name, n)

@@ -165,7 +165,7 @@ func TestRareRequestsDoNotStarveARampingServer(t *testing.T) {
 			p.Observe(m.Server, ok, "", time.Unix(1, 0))
 			p.step(now)
 		}
-		p.Update(s)
+		p.Update(filled(s))
 		for _, m := range p.Members() {
 			check(m, true)
 		}
@@ -233,21 +233,21 @@ func TestAServerThatJoinsWarmOnesRamps(t *testing.T) {
 		joins := a
 		joins.Name, joins.Address = "2", addr("10.0.0.3:80")
 		s.Servers = append(slices.Clone(s.Servers), joins)
-		r.Update(s)
+		r.Update(filled(s))
 		r.wantWeights("not checked yet", 1, 1, 0)
 		r.check("2", true)
 		r.wantWeights("checked", 1, 1, 0.1)
 		s.Servers = slices.Clone(s.Servers)
 		s.Servers[0].State = health.Draining
-		r.Update(s)
+		r.Update(filled(s))
 		s.Servers = slices.Clone(s.Servers)
 		s.Servers[0].State = health.InService
 		s.Servers[1].State = health.Maintenance
-		r.Update(s)
+		r.Update(filled(s))
 		r.wantWeights("one is back from draining, one under maintenance", 1, 0, 0.1)
 		s.Servers = slices.Clone(s.Servers)
 		s.Servers[1].State = health.InService
-		r.Update(s)
+		r.Update(filled(s))
 		r.check("1", true)
 		r.wantWeights("back from maintenance", 1, 0.1, 0.1)
 	})

@@ -53,7 +53,7 @@ func TestAStandingConnectionEndsNoRow(t *testing.T) {
 
 func TestStoodCostsNothingWhileAllIsWell(t *testing.T) {
 	p := New("web", quiet, func() {})
-	p.Update(passive(a, b))
+	p.Update(filled(passive(a, b)))
 	s := p.Members()[0].Server
 	s.mu.Lock() // the test hangs if the calls below take this lock
 	defer s.mu.Unlock()

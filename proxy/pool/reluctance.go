@@ -1,6 +1,10 @@
 package pool
 
-import "time"
+import (
+	"time"
+
+	"github.com/pharos-lb/pharos/proxy/policy/health"
+)
 
 // reluctance is how long other servers are preferred after a server did not accept a
 // connection. Without it, each client of a pool without check results would have to find out
@@ -14,8 +18,12 @@ const reluctance = time.Second
 const trying = 1
 
 // refuse records that the server did not accept a connection at the time now.
-func (s *Server) refuse(now, failTimeout time.Duration) {
-	s.refused.Store(int64(now+min(reluctance, failTimeout)) << 1)
+func (s *Server) refuse(now time.Duration, c *health.Config) {
+	until := now + reluctance
+	if c.MaxFails > 0 {
+		until = min(until, now+c.FailTimeout)
+	}
+	s.refused.Store(int64(until) << 1)
 }
 
 // takes records that the server has accepted a connection.

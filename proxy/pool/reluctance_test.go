@@ -42,7 +42,7 @@ func TestWorkOfADeadServerIsSpreadOverTheOthers(t *testing.T) {
 			for i := range 10 {
 				s.Servers = append(s.Servers, ServerSpec{Name: fmt.Sprint(i), Address: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 80), Weight: 1})
 			}
-			p.Update(s)
+			p.Update(filled(s))
 			tries, shares := serving(p, "4", time.Hour)
 			if tries < 1 || tries > 4 {
 				t.Errorf("the dead server was tried %d times in 3 s, want once in a second", tries)
@@ -61,7 +61,7 @@ func TestWorkOfADeadServerIsSpreadOverTheOthers(t *testing.T) {
 
 func TestAServerThatRefusedIsTriedByOneAndThenIsBack(t *testing.T) {
 	p := New("web", quiet, func() {})
-	p.Update(spec(false, a, b))
+	p.Update(filled(spec(false, a, b)))
 	dead := p.Members()[0].Server
 	first := func(at time.Duration) string {
 		sel := p.Select(0, at)
@@ -99,7 +99,7 @@ func TestAServerThatRefusedIsTriedByOneAndThenIsBack(t *testing.T) {
 // If all servers have refused connections, each is still tried once.
 func TestServersThatAllRefusedAreAllTried(t *testing.T) {
 	p := New("web", quiet, func() {})
-	p.Update(spec(false, a, b, c))
+	p.Update(filled(spec(false, a, b, c)))
 	for _, m := range p.Members() {
 		p.End(m.Server, Outcome{Kind: ConnectFailed, Now: Now()})
 	}

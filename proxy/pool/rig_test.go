@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/pharos-lb/pharos/proxy/policy/policytest"
 )
 
 // rig is a pool that runs in virtual time.
@@ -23,7 +25,7 @@ func live(t *testing.T, s Spec, f func(r *rig)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &rig{t: t, log: &bytes.Buffer{}}
 		r.Pool = New("web", slog.New(slog.NewTextHandler(r.log, nil)), func() {})
-		r.Update(s)
+		r.Update(filled(s))
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan struct{})
 		go func() {
@@ -110,3 +112,9 @@ var (
 	bad    = Outcome{Kind: OK, Status: 503}
 	broken = Outcome{Kind: Broken}
 )
+
+// filled returns s with values for what a test leaves out. In a node, the cluster's configuration has them.
+func filled(s Spec) Spec {
+	s.Health, s.Limits = policytest.Health(s.Health), policytest.Limits(s.Limits)
+	return s
+}

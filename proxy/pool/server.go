@@ -6,8 +6,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pharos-lb/pharos/proxy/meter"
 	"github.com/pharos-lb/pharos/proxy/policy/balance"
 	"github.com/pharos-lb/pharos/proxy/policy/health"
+	"github.com/pharos-lb/pharos/proxy/policy/sticky"
 )
 
 // Server is the run-time state of one server. It is kept, with its counters, as
@@ -25,14 +27,23 @@ type Server struct {
 	// Connections counts the requests or connections sent to the server since
 	// start.
 	Connections atomic.Uint64
+	// Responses counts what came of HTTP requests, by the class of the status; 0: there was no
+	// response. It is changed right after InFlight, so it stands in the same cache line.
+	Responses [meter.Classes]atomic.Uint64
 
 	// heeds is the time (by [Now]) from which successes must be recorded. It is
 	// never while a success would change nothing.
 	heeds atomic.Int64
-	limit atomic.Int64 // of InFlight; 0: none
-	aside atomic.Bool  // the server gets no new requests now; see view.capacity
-	load  balance.Load // data for the balancing algorithm
-	gate  atomic.Uint32
+	limit atomic.Int64 // of InFlight on this node; 0: none
+	// Above notable requests in flight, the other nodes have to know. full says that a request
+	// found the limit reached. Both are used only where there is a limit.
+	notable  atomic.Int64
+	full     atomic.Bool
+	key      uint64       // by which the nodes talk about the server
+	sessions sticky.Mark  // by which they talk about its TLS sessions
+	aside    atomic.Bool  // the server gets no new requests now; see view.capacity
+	load     balance.Load // data for the balancing algorithm
+	gate     atomic.Uint32
 
 	refused atomic.Int64 // see reluctance
 
@@ -40,6 +51,9 @@ type Server struct {
 	relayTLS atomic.Pointer[relayTLS]  // the same for relayed connections
 	logged   atomic.Int64              // time of the last logged failure, in Unix nanoseconds
 	muted    atomic.Uint64             // number of failures since then that were not logged
+
+	// Traffic measures requests, connections and flows when they end.
+	Traffic meter.Light
 
 	mu         sync.Mutex // taken after Pool.mu, where both are
 	checked    bool       // active checks run and their results count
@@ -72,6 +86,8 @@ const (
 func newServer(s ServerSpec) *Server {
 	server := &Server{ID: s.ID, Name: s.Name, Address: s.Address, Host: s.Host}
 	server.heeds.Store(never)
+	server.notable.Store(never)
+	server.key, server.sessions = serverKey(server), sticky.MarkOf(server.Name)
 	return server
 }
 
@@ -164,17 +180,17 @@ func (s *Server) stand(c *health.Config, now time.Duration) (st standing, next t
 }
 
 // configure applies the configuration of the server.
-func (s *Server) configure(spec *Spec, admin health.Admin) {
+func (s *Server) configure(spec *Spec, own ServerSpec) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.checked = spec.Checked && admin != health.Maintenance
+	s.checked = spec.Checked && !own.Unchecked && own.State != health.Maintenance
 	if s.checked {
 		s.machine.Retune(spec.Health.Fall, spec.Health.Rise)
 	} else {
 		// Results of checks that no longer run must not count any more.
 		s.machine, s.lastReason, s.lastCheck = health.New(spec.Health.Fall, spec.Health.Rise), "", time.Time{}
 	}
-	if admin == health.Maintenance {
+	if own.State == health.Maintenance {
 		s.forget(&health.Config{})
 	}
 	s.forget(&spec.Health)

@@ -22,17 +22,8 @@ type Terms struct {
 	Idle     time.Duration // how long an unused connection is kept; must be below the servers' own limit, and above 0
 }
 
-// DefaultTerms returns the terms of a pool whose configuration does not set
-// them.
-func DefaultTerms() Terms {
-	return Terms{
-		Connect:  2 * time.Second,
-		Response: 60 * time.Second,
-		Idle:     4 * time.Second, // Node.js closes after 5 s
-	}
-}
-
-var defaultTerms = DefaultTerms()
+// noTerms are those of a pool that has not got any, and does not serve yet.
+var noTerms Terms
 
 // Terms returns the present terms. Keep the pointer with each connection that
 // is made with them; if Terms later returns another pointer, the terms have
@@ -41,10 +32,10 @@ func (p *Pool) Terms() *Terms {
 	if t := p.terms.Load(); t != nil {
 		return t
 	}
-	return &defaultTerms
+	return &noTerms
 }
 
-// SetTerms replaces the terms. t must not be changed afterwards.
+// SetTerms replaces the terms. Call it before the pool serves. t must not be changed afterwards.
 func (p *Pool) SetTerms(t *Terms) { p.terms.Store(t) }
 
 // serverTLS has the TLS configurations of one server, made from terms.

@@ -28,6 +28,9 @@ func (p *Pool) Warning() string {
 	v := p.view.Load()
 	switch v.choice.Tier {
 	case balance.Backup:
+		if n := len(v.choice.Active); n > 1 {
+			return fmt.Sprintf("no primary server is usable: %d backups take the work", n)
+		}
 		return fmt.Sprintf("no primary server is usable: backup %s takes the work", v.members[v.choice.Active[0]].Name)
 	case balance.FailOpen:
 		if v.settled() {

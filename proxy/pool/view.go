@@ -16,6 +16,7 @@ type Member struct {
 	*Server
 	Weight      int
 	Backup      bool
+	Unchecked   bool
 	State       health.Admin
 	Created     time.Time
 	MaxInFlight int
@@ -33,9 +34,9 @@ type view struct {
 	names     map[string]int // indexes of members
 	standings []standing
 	checked   bool
-	health    health.Config // with its defaults
-	passive   bool          // outcomes of requests affect health
-	limits    shed.Config   // with its defaults
+	health    health.Config
+	passive   bool        // outcomes of requests affect health
+	limits    shed.Config // with its defaults
 	choice    balance.Choice
 	picker    balance.Picker // over choice.Active; nil: there is none
 	keyer     balance.Keyer
@@ -165,8 +166,7 @@ func (p *Pool) build(members []Member, standings []standing, now time.Duration) 
 		m.aside.Store(true)
 		// A slow start reduces only a server's weight, not its limit. If the other
 		// servers are full, requests must not wait or be refused while this one is nearly
-		// idle.
-		m.limit.Store(int64(m.MaxInFlight))
+		// idle. See share.
 		// A backup serves sessions only until the primary servers are back.
 		m.persisted = m.State != health.Maintenance && standings[i] >= trial && !(m.Backup && v.choice.Tier == balance.Primary)
 	}
@@ -186,6 +186,7 @@ func (p *Pool) build(members []Member, standings []standing, now time.Duration) 
 	}
 	v.picker = balance.New(p.spec.Balance, active, old.picker)
 	p.ramped = now
+	p.share(v)
 	p.view.Store(v)
 	p.relimit(v, now)
 	p.say(v)
@@ -210,7 +211,11 @@ func (p *Pool) choose(members []Member, standings []standing) balance.Choice {
 		m.setGate(onTrial, try)
 		candidates[i].Usable = candidates[i].Usable || onTrial
 	}
-	return balance.Choose(candidates, p.spec.FailOpen)
+	choice := balance.Choose(candidates, p.spec.FailOpen)
+	if choice.Tier == balance.Backup && p.spec.AllBackups {
+		choice.Active, choice.Spare = slices.Concat(choice.Active, choice.Spare), nil
+	}
+	return choice
 }
 
 // ramps begins and ends slow starts, and returns the slow-start factors of the active

@@ -30,7 +30,8 @@ func (k *Keeper) copyOf(path string) string {
 	return filepath.Join(k.dir, hex.EncodeToString(name[:16]))
 }
 
-// readFile has a file read. If all of it could be read, it writes a copy.
+// readFile has a file read. If all of it could be read, it keeps a copy. The node does without one if the
+// disk is full.
 func (k *Keeper) readFile(path, copied string, use func(io.Reader) error) error {
 	fail := func(err error) error { return fmt.Errorf("%s: %w", path, err) }
 	if info, err := os.Stat(path); err != nil {
@@ -43,23 +44,50 @@ func (k *Keeper) readFile(path, copied string, use func(io.Reader) error) error 
 		return err
 	}
 	defer func() { _ = file.Close() }()
-	from, keep := io.Reader(file), func() error { return nil }
-	if copied != "" {
-		if err := os.MkdirAll(k.dir, 0o700); err != nil {
-			return err
-		}
-		out, err := os.CreateTemp(k.dir, unfinished)
-		if err != nil {
-			return err
-		}
-		defer func() { _, _ = out.Close(), os.Remove(out.Name()) }()
-		from = io.TeeReader(file, out)
-		keep = func() error { return errors.Join(out.Sync(), os.Rename(out.Name(), copied)) }
-	}
-	if err := use(from); err != nil {
+	c := k.beginCopy(copied)
+	defer c.end()
+	if err := use(io.TeeReader(file, c)); err != nil {
 		return fail(err)
 	}
-	return keep()
+	c.keep(copied)
+	return nil
+}
+
+// fileCopy is a copy that is being written.
+type fileCopy struct {
+	out *os.File // nil: there is none
+	err error    // why it is of no use
+}
+
+// beginCopy begins a copy, unless its path is empty.
+func (k *Keeper) beginCopy(path string) *fileCopy {
+	c := &fileCopy{}
+	if path != "" && os.MkdirAll(k.dir, 0o700) == nil {
+		c.out, c.err = os.CreateTemp(k.dir, unfinished)
+	}
+	return c
+}
+
+// Write implements [io.Writer]. It never fails, since the reader goes on without the copy.
+func (c *fileCopy) Write(b []byte) (int, error) {
+	if c.out != nil && c.err == nil {
+		_, c.err = c.out.Write(b)
+	}
+	return len(b), nil
+}
+
+// keep puts the copy in the place of an earlier one, if all of it is on the disk.
+func (c *fileCopy) keep(path string) {
+	if c.out != nil && c.err == nil && c.out.Sync() == nil {
+		_ = os.Rename(c.out.Name(), path)
+	}
+}
+
+// end removes what is left of a copy that was not kept.
+func (c *fileCopy) end() {
+	if c.out != nil {
+		_, _ = c.out.Close(), os.Remove(c.out.Name())
+	}
 }
 
 // mark tells versions of a file apart.

@@ -19,6 +19,10 @@ import (
 // the same for that long, since a program may still be writing it.
 const lookEvery = time.Second
 
+// retryEvery is how often a file is read again that could not be read, though it has not changed.
+// The cause may have been another one: its permissions, a full disk, or too many open files.
+const retryEvery = time.Minute
+
 // Part is what is made of files. It embeds a [State].
 type Part interface {
 	// Files returns the paths of the files, always the same ones.
@@ -39,6 +43,7 @@ type Read func(path string, use func(io.Reader) error) error
 // State is what a [Keeper] remembers of a part.
 type State struct {
 	read, seen []mark                 // of the files, when they were read, and when they were last looked at
+	tried      time.Time              // when they were last read
 	problem    atomic.Pointer[string] // why the present version of a file is not in use; nil: it is
 }
 
@@ -143,7 +148,8 @@ func (k *Keeper) look() (files bool) {
 		}
 		files = true
 		now := marksOf(p.Files())
-		if slices.EqualFunc(now, s.seen, mark.same) && !slices.EqualFunc(now, s.read, mark.same) {
+		again := s.problem.Load() != nil && time.Since(s.tried) >= retryEvery
+		if slices.EqualFunc(now, s.seen, mark.same) && (again || !slices.EqualFunc(now, s.read, mark.same)) {
 			if err := k.Load(p); err != nil {
 				k.blame(s, err.Error()+": what was read before stays in use")
 			}
@@ -159,7 +165,7 @@ func (k *Keeper) Load(p Part) error {
 	files, s := p.Files(), p.FileState()
 	if len(files) > 0 { // before they are read, so that later changes are noticed
 		s.read = marksOf(files)
-		s.seen = s.read
+		s.seen, s.tried = s.read, time.Now()
 	}
 	problem := ""
 	entries, err := p.Make(func(path string, use func(io.Reader) error) error {
@@ -172,17 +178,20 @@ func (k *Keeper) Load(p Part) error {
 	if err != nil {
 		return err
 	}
-	s.problem.Store(nil)
 	if problem != "" {
 		k.blame(s, problem)
-	} else if len(files) > 0 {
+		return nil
+	}
+	s.problem.Store(nil)
+	if len(files) > 0 {
 		k.log.Info("read files", "files", files, "entries", entries)
 	}
 	return nil
 }
 
-// blame records what is wrong with a file of a part.
+// blame records what is wrong with a file of a part, and logs it once.
 func (k *Keeper) blame(s *State, problem string) {
-	s.problem.Store(&problem)
-	k.log.Error("could not read a file", "error", problem)
+	if before := s.problem.Swap(&problem); before == nil || *before != problem {
+		k.log.Error("could not read a file", "error", problem)
+	}
 }

@@ -8,12 +8,15 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/pharos-lb/pharos/proxy/accesslog"
 	"github.com/pharos-lb/pharos/proxy/l7/engine"
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/meter"
 	"github.com/pharos-lb/pharos/proxy/policy"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/pool"
+	"github.com/pharos-lb/pharos/proxy/sni"
 	"github.com/pharos-lb/pharos/proxy/sources"
 	"github.com/pharos-lb/pharos/proxy/step"
 	"github.com/pharos-lb/pharos/proxy/tls/revoked"
@@ -26,6 +29,7 @@ type Site struct {
 	Pool  *pool.Pool
 	Table *route.Table // nil: no routes
 	Rules []Rule       // by the index that Table gives
+	Facts *route.Facts // the conditions of Rules on header fields and cookies; nil: there are none
 
 	// Steps process each request before a route is selected, and Unrouted process the
 	// requests that match no route.
@@ -52,6 +56,11 @@ type Site struct {
 	// another listener does. Sorted is true if there are any.
 	Others [3]Accept
 	Sorted bool
+	// ByName serves the clients that speak TLS, by the server name that they ask for; nil: the name
+	// does not matter.
+	ByName *sni.Names[Accept]
+	// SpeakFirst is true if there is ByName, and no listener for clients that wait for the server.
+	SpeakFirst bool
 
 	HTTP HTTP
 
@@ -71,8 +80,12 @@ type HTTP struct {
 	// HalfClose allows an HTTP/1.1 client to close its sending side and still get its
 	// response. Otherwise the proxy assumes that such a client has disconnected.
 	HalfClose bool
+	// WaitForBody says which requests go to a server only when their body has come; empty: none.
+	WaitForBody Bodies
 	// Trusted lists the sources whose forwarding header fields are trusted.
 	Trusted []netip.Prefix
+	// KeepID lets all clients name their requests by X-Request-ID, and not only trusted sources.
+	KeepID bool
 	// Forwarded also sends the Forwarded field of RFC 7239 to servers.
 	Forwarded bool
 	// Via is the pseudonym to send in Via (RFC 9110 section 7.6.3); empty: none.
@@ -87,6 +100,10 @@ type HTTP struct {
 	Pages map[int]Page
 
 	Log bool // write to the access log
+	// LogFormat is how the lines are written; nil: JSON with the usual fields. It needs Noted, which are parts of
+	// each request that are not known any more at its end.
+	LogFormat *accesslog.Format
+	Noted     step.Text
 
 	Header   time.Duration // limit from a request's first byte to the end of its head
 	Idle     time.Duration // limit between two requests of a client
@@ -94,16 +111,14 @@ type HTTP struct {
 	Tunnel   time.Duration // limit without any traffic in an upgraded connection
 }
 
-// DefaultHTTP returns the default settings, which suit most sites.
-func DefaultHTTP() HTTP {
-	return HTTP{
-		Limits:   http1.RequestLimits(),
-		Header:   10 * time.Second,
-		Idle:     60 * time.Second,
-		Exchange: 60 * time.Second,
-		Tunnel:   time.Hour,
-	}
-}
+// Bodies selects requests by their body.
+type Bodies string
+
+// The values of Bodies. All others select no request.
+const (
+	KnownLength Bodies = "known_length" // those with Content-Length that their client sends at once
+	AllBodies   Bodies = "always"
+)
 
 // Underscores says how to handle header fields with an underscore in their name.
 // Servers may confuse these with other fields, since CGI turns - into _.
@@ -122,15 +137,25 @@ type Page struct {
 	Body []byte
 }
 
+// ErrorPool is a pool that answers in place of another one.
+type ErrorPool struct {
+	Pool *pool.Pool
+	Path string // that is asked for, by GET; empty: what the client asked for
+}
+
 // Rule says how a route handles the requests that match it. They pass through the
 // steps, and go to one of the targets if no step answers them.
 type Rule struct {
 	Name  string
 	Match route.Rule
-	Steps []step.Step
+	// Traffic measures the requests. Routes of one name keep it when the configuration changes.
+	Traffic *meter.Meter
+	Steps   []step.Step
 
 	Limits  []*shed.ClientLimiter // that steps check
 	RetryOn []int                 // the statuses of servers for which another server is asked
+	// ErrorPools are asked in place of the targets, by the status that the client would get; nil: none.
+	ErrorPools map[int]ErrorPool
 
 	Targets []*pool.Pool // none, one, or as many as Split has weights
 	Split   *route.Split // nil: at most one target

@@ -3,6 +3,7 @@ package site
 import (
 	"time"
 
+	"github.com/pharos-lb/pharos/proxy/accesslog"
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/sni"
 )
@@ -18,4 +19,6 @@ type Stream struct {
 	// closed. It is above 0, except on HTTP sites, which do not use it.
 	Idle time.Duration
 	Log  bool // write to the access log
+	// LogFormat is how the lines are written; nil: JSON with the usual fields.
+	LogFormat *accesslog.Format
 }

@@ -1,4 +1,4 @@
-// Package sni reads the server name (SNI) from the first bytes of a TLS
+// Package sni reads the server name (SNI) and the session ID from the first bytes of a TLS
 // connection. It is for listeners that forward TLS without terminating it.
 package sni
 

@@ -1,5 +1,8 @@
 package step
 
+// Append appends the value of a piece for a request.
+func (p *Piece) Append(dst []byte, r Request) []byte { return (&filling{r: r}).appendValue(dst, p) }
+
 // LogFields is a step that adds fields to what the access log says of a request.
 type LogFields struct{ Texts *Texts } // its RequestHeaders are the fields
 

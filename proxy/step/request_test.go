@@ -35,11 +35,14 @@ func (a *asked) Query() []byte {
 
 func (a *asked) Client() netip.Addr        { return netip.AddrFrom4([4]byte{192, 0, 2, 1}) }
 func (a *asked) Port() []byte              { return []byte(a.port) }
+func (a *asked) Protocol() string          { return "HTTP/1.1" }
+func (a *asked) HasBody() bool             { return false }
 func (a *asked) Secure() bool              { return a.secure }
 func (a *asked) Now() time.Duration        { return a.now }
 func (a *asked) Scratch() []byte           { return nil }
 func (a *asked) ClientPort() uint16        { return 50312 }
 func (a *asked) ID() []byte                { return []byte("5f1d") }
+func (a *asked) Trusted() bool             { return false }
 func (a *asked) TLS() *tls.ConnectionState { return a.state }
 
 func (a *asked) Names() Names { return Names{Node: "n1", Listener: "https", Route: "shop"} }

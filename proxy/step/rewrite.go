@@ -3,6 +3,7 @@ package step
 import (
 	"regexp"
 
+	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 )
 
@@ -19,6 +20,7 @@ type Rewrite struct {
 	TitleCase       bool   // see Result
 	RequestHeaders  Edits
 	ResponseHeaders Edits
+	SuccessHeaders  Edits // only for responses with a status from 200 to 399
 
 	Texts *Texts // texts with variables; nil: there are none
 }
@@ -29,6 +31,7 @@ func (w *Rewrite) Request(r Request) Result {
 		return w.fillIn(r)
 	}
 	result := Result{Host: w.Host, TitleCase: w.TitleCase, RequestEdits: orNone(&w.RequestHeaders), ResponseEdits: orNone(&w.ResponseHeaders)}
+	result.Responder = onSuccess(orNone(&w.SuccessHeaders))
 	if w.Path != "" {
 		result.Target = w.appendTarget(r.Scratch(), r)
 	}
@@ -39,6 +42,7 @@ func (w *Rewrite) Request(r Request) Result {
 func (w *Rewrite) fillIn(r Request) Result {
 	t, f := w.Texts, w.Texts.filling(r)
 	result := Result{Host: w.Host, TitleCase: w.TitleCase, RequestEdits: f.edits(&w.RequestHeaders, t.RequestHeaders), ResponseEdits: f.edits(&w.ResponseHeaders, t.ResponseHeaders)}
+	result.Responder = onSuccess(f.edits(&w.SuccessHeaders, t.SuccessHeaders))
 	if len(t.Host) > 0 {
 		result.Host = string(f.appendHost(r.Scratch(), t.Host))
 	}
@@ -65,6 +69,25 @@ func (f *filling) appendRewritten(dst []byte, t Text, prefix string) []byte {
 		dst = appendReplaced(dst[:at], prefix, with, path)
 	}
 	return append(dst, f.r.Target()[len(path):]...)
+}
+
+// successEdits change a response unless it is an error.
+type successEdits Edits
+
+// onSuccess returns nil if e is nil.
+func onSuccess(e *Edits) Responder {
+	if e == nil {
+		return nil
+	}
+	return (*successEdits)(e)
+}
+
+// Response implements [Responder].
+func (e *successEdits) Response(head *http1.Response) Response {
+	if head.Status < 200 || head.Status >= 400 {
+		return Response{}
+	}
+	return Response{Edits: (*Edits)(e)}
 }
 
 func orNone(e *Edits) *Edits {

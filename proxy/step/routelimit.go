@@ -1,6 +1,7 @@
 package step
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
@@ -10,8 +11,9 @@ import (
 // than the route's limit allows, or has more of them in flight.
 type RouteLimit struct {
 	Clients  *shed.ClientLimiter
-	Rate     bool // there is a limit on the rate
-	InFlight bool // and one on the requests in flight
+	Rate     bool  // there is a limit on the rate
+	InFlight bool  // and one on the requests in flight
+	Statuses []int // the rate counts only requests that end with one of these; empty: all
 }
 
 var (
@@ -21,35 +23,46 @@ var (
 
 // Request implements [Step].
 func (l *RouteLimit) Request(r Request) Result {
-	key := l.Clients.Key(r)
+	key, byStatus := l.Clients.Key(r), len(l.Statuses) > 0
 	if l.Rate {
-		if ok, wait := l.Clients.Allow(key, r.Now()); !ok {
+		allow := (*shed.ClientLimiter).Allow
+		if byStatus {
+			allow = (*shed.ClientLimiter).Peek
+		}
+		if ok, wait := allow(l.Clients, key, r.Now()); !ok {
 			return Result{Refusal: Refusal{Status: 429, Reason: routeRate, RetryAfter: shed.RetryAfter(wait)}}
 		}
 	}
-	if !l.InFlight {
+	if !l.InFlight && !byStatus {
 		return Result{}
 	}
-	slot, ok := l.Clients.AcquireKey(key)
-	if !ok {
-		return Result{Refusal: Refusal{Status: 429, Reason: routeRequests}}
+	var slot shed.ClientSlot
+	if l.InFlight {
+		var ok bool
+		if slot, ok = l.Clients.AcquireKey(key); !ok {
+			return Result{Refusal: Refusal{Status: 429, Reason: routeRequests}}
+		}
 	}
 	c := counted.Get().(*countedRequest)
-	c.clients, c.slot = l.Clients, slot
+	*c = countedRequest{limit: l, key: key, slot: slot}
 	return Result{Ender: c}
 }
 
 // countedRequest is a request that is in flight.
 type countedRequest struct {
-	clients *shed.ClientLimiter
-	slot    shed.ClientSlot
+	limit *RouteLimit
+	key   uint64
+	slot  shed.ClientSlot
 }
 
 var counted = sync.Pool{New: func() any { return &countedRequest{} }}
 
 // End implements [Ender].
-func (c *countedRequest) End(Outcome) {
-	c.clients.Release(c.slot)
+func (c *countedRequest) End(o Outcome) {
+	c.limit.Clients.Release(c.slot)
+	if slices.Contains(c.limit.Statuses, o.Status) {
+		c.limit.Clients.Spend(c.key, o.Now)
+	}
 	*c = countedRequest{}
 	counted.Put(c)
 }

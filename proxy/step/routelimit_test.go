@@ -1,8 +1,8 @@
 package step
 
 import (
-	"hash/maphash"
 	"testing"
+	"time"
 
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 )
@@ -10,7 +10,7 @@ import (
 func TestRouteLimit(t *testing.T) {
 	from := func(user string) *asked { return &asked{headers: map[string]string{"x-user": user}} }
 	limits := shed.ClientConfig{Key: shed.ByHeader, Name: "X-User", Rate: 0.5, Burst: 3, Connections: 2}
-	l := &RouteLimit{Clients: shed.NewClientLimiter(limits, maphash.MakeSeed()), Rate: true, InFlight: true}
+	l := &RouteLimit{Clients: shed.NewClientLimiter(limits, shed.NewSeed()), Rate: true, InFlight: true}
 	first, second := l.Request(from("a")), l.Request(from("a"))
 	if first.Refusal.Status != 0 || second.Refusal.Status != 0 {
 		t.Fatalf("refused within the limits: %v, %v", first.Refusal, second.Refusal)
@@ -29,5 +29,38 @@ func TestRouteLimit(t *testing.T) {
 	r.now = 3e9
 	if got := l.Request(r); got.Refusal.Status != 0 {
 		t.Errorf("after a while, with one request in flight: %+v", got.Refusal)
+	}
+}
+
+func TestARouteLimitCountsOnlyItsStatuses(t *testing.T) {
+	limits := shed.ClientConfig{Key: shed.ByHeader, Name: "X-User", Rate: 1, Burst: 3, Statuses: []int{401, 403}}
+	l := &RouteLimit{Clients: shed.NewClientLimiter(limits, shed.NewSeed()), Rate: true, Statuses: limits.Statuses}
+	ask := func(user string, now time.Duration) Result {
+		return l.Request(&asked{headers: map[string]string{"x-user": user}, now: now})
+	}
+	for i, status := range []int{200, 200, 200, 404, 0, 401, 200, 403, 401} {
+		got := ask("a", 0)
+		if got.Refusal.Status != 0 {
+			t.Fatalf("request %d: %+v", i, got.Refusal)
+		}
+		got.Ender.End(Outcome{Status: status})
+	}
+	if got := ask("a", 0).Refusal; got.Status != 429 || got.Reason != routeRate || got.RetryAfter != 1 {
+		t.Errorf("after three failures: %+v", got)
+	}
+	if got := ask("a", time.Second).Refusal; got.Status != 0 {
+		t.Errorf("a second later: %+v", got)
+	}
+
+	// A client that sends all its guesses at once has to wait for as long as it would have needed for them.
+	var flying []Ender
+	for range 10 {
+		flying = append(flying, ask("b", 0).Ender)
+	}
+	for _, e := range flying {
+		e.End(Outcome{Status: 401})
+	}
+	if early, late := ask("b", 7*time.Second).Refusal, ask("b", 8*time.Second).Refusal; early.Status != 429 || late.Status != 0 {
+		t.Errorf("after ten failures at once: %+v after 7 s, and %+v after 8 s", early, late)
 	}
 }

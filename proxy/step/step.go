@@ -39,6 +39,10 @@ type Request interface {
 	Port() []byte
 	// Fields are all header fields, as the client sent them.
 	Fields() []http1.Field
+	// HasBody reports whether the request has a body. By HTTP/2, no field needs to say so.
+	HasBody() bool
+	// Protocol is what the client speaks, such as HTTP/1.1 or HTTP/2.0.
+	Protocol() string
 	// Secure reports whether the request came by TLS.
 	Secure() bool
 	// Now is the time on the clock of package clock.
@@ -58,6 +62,8 @@ type Request interface {
 	ClientPort() uint16
 	// ID names this request, and stays the same until it ends.
 	ID() []byte
+	// Trusted reports whether the request came from one of the listener's trusted sources.
+	Trusted() bool
 	// Names says where the request has come to.
 	Names() Names
 	// TLS is the state of the client's connection; nil: it is not encrypted.
@@ -95,6 +101,10 @@ type Result struct {
 	// as long as the listener's timeout allows. All other fields are ignored.
 	Wait func(context.Context) func(Request) Result
 
+	// Gather is Wait for a step that needs the request's body before a server gets it. All other
+	// fields are ignored.
+	Gather *Gather
+
 	// Target and Host replace those that the server gets; empty: they stay. The last
 	// step that sets them counts.
 	Target []byte
@@ -105,6 +115,14 @@ type Result struct {
 	// the client gets of the server's response, informational ones (1xx) included; nil:
 	// nothing changes.
 	RequestEdits, ResponseEdits *Edits
+
+	// Mark has fields in its Set that the client gets with each final response, also with those that the proxy
+	// itself makes; nil: none. The last step that sets it counts.
+	Mark *Edits
+
+	// Add is a field that the server gets, and that the client has not sent; without a name: none. It costs less
+	// than RequestEdits. The value is copied. The last step that sets it counts.
+	Add http1.Field
 
 	// TitleCase has the server get the names of fields as in Content-Type, where the client
 	// speaks HTTP/2, which has them in lower case.
@@ -120,14 +138,44 @@ type Result struct {
 	// Body is given the request's body; nil: the step does not need it. The server gets
 	// the body in chunks then, since its length may change.
 	Body Body
+	// Reader is shown the request's body as the client sends it; nil: the step does not need it. The
+	// body keeps its length.
+	Reader Reader
 	// Responder is shown the server's response; nil: the step does not need it.
 	Responder Responder
+	// Judge is asked about the response before the client gets anything of it; nil: the step need not see
+	// it. The last step that sets it counts.
+	Judge Judge
 	// Substitute may have a better response than the one that the client would get; nil: the
 	// step has none. Only the last step may set it.
 	Substitute Substitute
 	// Ender is told how the request ended; nil: the step does not need it.
 	Ender Ender
+	// Witness is told how the request gets to servers; nil: the step does not need it. The last step that
+	// sets it counts.
+	Witness Witness
 }
+
+// Gather is how a step sees a request's body before a server gets it.
+type Gather struct {
+	// Most is how many bytes the step wants at most. What comes behind them is passed on as ever.
+	Most int
+	// Wait is as in [Result], and is called when the body has come, or Most bytes of it. whole is false if
+	// there is more, or if the proxy has no memory left for such bodies.
+	Wait func(ctx context.Context, body []byte, whole bool) func(Request) Result
+}
+
+// Judge decides whether the client gets a response.
+type Judge interface {
+	// Head is called with the head of a final response, on the event loop. It returns what looks at the response,
+	// and how many bytes of the body that wants to see at most; nil: the client need not wait. If another pool
+	// answers in place of a response, Head is called again, maybe while the first response is still looked at.
+	Head(head *http1.Response) (look Look, most int)
+}
+
+// Look looks at the beginning of a response's body, on a goroutine of its own. Of its result, Refusal and Log count.
+// The context ends when the client has gone, or gets another response.
+type Look func(ctx context.Context, body []byte) Result
 
 // Substitute has a response for the place of another one.
 type Substitute interface {
@@ -194,9 +242,10 @@ type Ender interface {
 
 // Outcome is how a request ended.
 type Outcome struct {
-	Status            int     // that the client got; 0: it had gone before
-	Reason            *Reason // why the proxy refused or cut it; nil: it did not
-	BytesIn, BytesOut int64   // of the bodies
+	Status            int           // that the client got; 0: it had gone before
+	Reason            *Reason       // why the proxy refused or cut it; nil: it did not
+	BytesIn, BytesOut int64         // of the bodies
+	Now               time.Duration // on the clock of package clock
 }
 
 // Refusal is why a step does not let a request pass. The zero value is none.
@@ -204,6 +253,9 @@ type Refusal struct {
 	Status     int
 	Reason     *Reason
 	RetryAfter int // seconds, for the field Retry-After; 0: the client is told nothing
+	// ID is what the client is told, so that its user can name the request to an operator; empty: nothing. It is
+	// also put into an error page, for ${request.id}.
+	ID string
 	// Challenge is the value of WWW-Authenticate, for status 401 (RFC 9110 section 11.6.1).
 	Challenge string
 }

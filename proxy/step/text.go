@@ -1,7 +1,6 @@
 package step
 
 import (
-	"regexp"
 	"strings"
 
 	"github.com/pharos-lb/pharos/proxy/policy/route"
@@ -15,16 +14,16 @@ type Text []Piece
 type Piece struct {
 	Variable Variable
 	Text     string // of a Literal; for a Parameter, Header or Cookie the name, that of a Header in lower case
-	Group    int    // the number of a Group
+	Group    int    // the number of a Group or HostGroup
 }
 
 // filling is one request, whose values are filled in for variables.
 type filling struct {
 	r     Request
-	regex *regexp.Regexp // the route's, for Group; nil: there is none
-	read  route.Reading  // of the path
-	match []int          // of regex in read; nil: not looked for yet
-	value []byte         // of one variable; its memory is used again
+	texts *Texts        // whose regular expressions Group and HostGroup are of
+	read  route.Reading // of the path
+	match []int         // of the path's expression in read; nil: not looked for yet
+	value []byte        // of one variable; its memory is used again
 }
 
 // appendField appends the text as the value of a header field. Whatever a client sends, it cannot
@@ -50,7 +49,7 @@ func (f *filling) appendField(dst []byte, t Text) []byte {
 func (f *filling) appendHost(dst []byte, t Text) []byte {
 	for i := range t {
 		p := &t[i]
-		if p.Variable == Literal || p.Variable == Host {
+		if p.Variable == Literal || p.Variable == Host || p.Variable == HostGroup {
 			dst = f.appendValue(dst, p)
 			continue
 		}
@@ -154,12 +153,23 @@ func (f *filling) reading() *route.Reading {
 
 // group returns what a group of the route's regular expression has matched, as the client sent it.
 func (f *filling) group(n int) []byte {
-	if f.regex == nil {
+	if f.texts.Regex == nil {
 		return nil
 	}
 	read := f.reading()
 	if f.match == nil {
-		f.match = f.regex.FindSubmatchIndex(read.Text)
+		f.match = f.texts.Regex.FindSubmatchIndex(read.Text)
 	}
 	return read.Group(f.match, n)
+}
+
+// hostGroup returns what a group of the route's regular expression for the host has matched.
+func (f *filling) hostGroup(n int) []byte {
+	if f.texts.HostRegex == nil {
+		return nil
+	}
+	if match := f.texts.HostRegex.FindSubmatch(f.r.Host()); n < len(match) {
+		return match[n]
+	}
+	return nil
 }

@@ -24,7 +24,7 @@ func literal(s string) Piece { return Piece{Text: s} }
 
 // setting is a rewrite that sets the field X for the server.
 func setting(t Text) *Rewrite {
-	return &Rewrite{Texts: &Texts{Regex: regexp.MustCompile(`\A(?:/u/(.*))\z`), RequestHeaders: []FieldText{{Name: "X", Value: t}}}}
+	return &Rewrite{Texts: &Texts{Regex: regexp.MustCompile(`\A(?:/u/(.*))\z`), HostRegex: regexp.MustCompile(`\A(?:www\.(.*))\z`), RequestHeaders: []FieldText{{Name: "X", Value: t}}}}
 }
 
 func TestVariables(t *testing.T) {
@@ -37,7 +37,7 @@ func TestVariables(t *testing.T) {
 	for v, want := range map[Variable]string{
 		ClientAddress: "192.0.2.1", ClientPort: "50312", Method: "GET", Scheme: "https", Host: "www.example", Port: "443",
 		Path: "/u/a%20b", Query: "id=4%2B2&q", RequestID: "5f1d", ListenerName: "https", RouteName: "shop", NodeName: "n1",
-		TLSVersion: "TLSv1.3", TLSCipher: "TLS_AES_128_GCM_SHA256", Subject: "CN=al  ice,O=Example", Group: "a%20b",
+		TLSVersion: "TLSv1.3", TLSCipher: "TLS_AES_128_GCM_SHA256", Subject: "CN=al  ice,O=Example", Group: "a%20b", HostGroup: "example",
 		Fingerprint: "", PEM: "", // below
 	} {
 		edits := setting(of(v)).Request(r).RequestEdits

@@ -9,13 +9,15 @@ import (
 // Texts are the texts with variables of a [Redirect], [Respond] or [Rewrite]. What is empty is as
 // the step's other fields say.
 type Texts struct {
-	Regex *regexp.Regexp // the route's, whose groups the texts can have; nil: there is none
-	Path  Text           // with a question mark, it replaces the whole path and the query
-	Host  Text
-	Body  Text // of an answer
+	Regex     *regexp.Regexp // the route's for the path, whose groups the texts can have; nil: there is none
+	HostRegex *regexp.Regexp // the same for the host
+	Path      Text           // with a question mark, it replaces the whole path and the query
+	Host      Text
+	Body      Text // of an answer
 
 	// RequestHeaders are for the server, and ResponseHeaders for the client.
 	RequestHeaders, ResponseHeaders []FieldText
+	SuccessHeaders                  []FieldText // of a Rewrite
 }
 
 // FieldText is a header field whose value has variables. If the value is empty, there is no field.
@@ -34,7 +36,7 @@ type Made struct {
 
 // filling begins to fill in the texts for a request.
 func (t *Texts) filling(r Request) filling {
-	return filling{r: r, regex: t.Regex, value: r.Scratch()}
+	return filling{r: r, texts: t, value: r.Scratch()}
 }
 
 // addTo adds the fields for the client to an answer. t may be nil.
@@ -85,6 +87,19 @@ func (f *filling) made(texts []FieldText) *Made {
 		}
 	}
 	return e
+}
+
+// Put adds a field that takes the place of others with its name. The value is copied.
+func (e *Made) Put(name, value []byte) {
+	at := len(e.text)
+	e.text = append(e.text, value...)
+	e.Set = append(e.Set, http1.Field{Name: name, Value: e.text[at:len(e.text):len(e.text)]})
+}
+
+// Join adds the fields that other sets behind those of e.
+func (e *Made) Join(other *Made) {
+	e.Set = append(e.Set, other.Set...)
+	e.later = e.later || other.later
 }
 
 // Complete fills in the names of the pool and the server, which were not known when a step made

@@ -8,7 +8,9 @@ import (
 	"encoding/hex"
 	"strconv"
 
+	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
+	"github.com/pharos-lb/pharos/proxy/policy/tracecontext"
 )
 
 // Variable is a part of a request that a [Text] can have.
@@ -29,6 +31,7 @@ const (
 	Header
 	Cookie
 	RequestID
+	TraceID
 	ListenerName
 	RouteName
 	PoolName   // in a header field for or from a server
@@ -39,6 +42,7 @@ const (
 	Subject
 	Fingerprint
 	PEM
+	HostGroup
 	Group
 )
 
@@ -93,6 +97,14 @@ func (f *filling) appendValue(dst []byte, p *Piece) []byte {
 		return append(dst, value...)
 	case RequestID:
 		return append(dst, r.ID()...)
+	case TraceID:
+		for _, f := range r.Onward().Fields {
+			if http1.EqualNames(f.Name, "traceparent") {
+				if parent, ok := tracecontext.Parse(f.Value); ok {
+					return hex.AppendEncode(dst, parent.Trace[:])
+				}
+			}
+		}
 	case ListenerName:
 		return append(dst, r.Names().Listener...)
 	case RouteName:
@@ -103,6 +115,8 @@ func (f *filling) appendValue(dst []byte, p *Piece) []byte {
 		return append(dst, laterPool)
 	case ServerName:
 		return append(dst, laterServer)
+	case HostGroup:
+		return append(dst, f.hostGroup(p.Group)...)
 	case Group:
 		return append(dst, f.group(p.Group)...)
 	default:

@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/asn1"
 	"encoding/pem"
 	"errors"
@@ -35,10 +36,24 @@ type entry struct {
 	warnings []string // warnings that do not depend on the time
 
 	notBefore, notAfter time.Time // the period in which the whole chain is valid
+
+	others   []*entry // see Certificate.Others
+	renewed  bool     // see Certificate.Renewed
+	expected []string // see Certificate.Expected; nil: the certificate is there
 }
 
 // valid reports whether the chain is valid at the time now (RFC 5280 section 4.1.2.5).
-func (e *entry) valid(now time.Time) bool { return !now.Before(e.notBefore) && !now.After(e.notAfter) }
+func (e *entry) valid(now time.Time) bool {
+	return e.expected == nil && !now.Before(e.notBefore) && !now.After(e.notAfter)
+}
+
+// notice returns how long before its end operators hear of it.
+func (e *entry) notice() time.Duration {
+	if e.renewed {
+		return min(ExpiryWarning, e.notAfter.Sub(e.notBefore)/6)
+	}
+	return ExpiryWarning
+}
 
 // at returns the certificate to serve at the time now, with an OCSP response if there
 // is a current one.
@@ -55,15 +70,31 @@ func (c Certificate) sum() (sum [sha256.Size]byte) {
 		_, _ = fmt.Fprintf(h, "%d:", len(part))
 		h.Write(part)
 	}
+	for _, name := range c.Expected {
+		_, _ = fmt.Fprintf(h, "%d:%s", len(name), name)
+	}
+	for _, other := range c.Others {
+		sum := other.sum()
+		h.Write(sum[:])
+	}
 	h.Sum(sum[:0])
 	return sum
+}
+
+// Check returns an error if a [Store] would refuse the certificate.
+func (c Certificate) Check() error {
+	_, err := parse(c)
+	return err
 }
 
 // parse makes an entry without an OCSP response. It does not check whether clients will
 // accept the certificate. This was checked when the cluster accepted the configuration.
 func parse(c Certificate) (*entry, error) {
+	if len(c.Expected) > 0 {
+		return standIn(c)
+	}
 	var f policy.Faults
-	e := &entry{name: c.Name, sum: c.sum()}
+	e := &entry{name: c.Name, sum: c.sum(), renewed: c.Renewed}
 	chain, err := parseChain(c.Chain)
 	if err != nil {
 		f.Add("chain", "%v", err)
@@ -89,7 +120,28 @@ func parse(c Certificate) (*entry, error) {
 	}
 	e.names, e.warnings = servedNames(chain[0])
 	e.warnings = append(e.warnings, weaknesses(chain)...)
+	for _, c := range c.Others {
+		other, err := parse(c)
+		if err != nil {
+			return nil, err
+		}
+		e.others = append(e.others, other)
+		e.warnings = append(e.warnings, other.warnings...)
+	}
 	return e, nil
+}
+
+// standIn makes an entry for a certificate that is not there yet.
+func standIn(c Certificate) (*entry, error) {
+	now := time.Now()
+	made, err := selfSigned(&x509.Certificate{
+		Subject: pkix.Name{CommonName: "Pharos waits for this certificate"}, DNSNames: c.Expected, NotBefore: now.Add(-time.Hour), NotAfter: now.Add(ExpiryWarning),
+	})
+	if err != nil {
+		return nil, err
+	}
+	names, _ := servedNames(made.Leaf)
+	return &entry{name: c.Name, sum: c.sum(), plain: made, names: names, notBefore: made.Leaf.NotBefore, notAfter: made.Leaf.NotAfter, expected: c.Expected}, nil
 }
 
 func parseChain(chainPEM []byte) ([]*x509.Certificate, error) {
@@ -235,6 +287,9 @@ func weaknesses(chain []*x509.Certificate) (warnings []string) {
 
 // due returns the warnings that depend on the time.
 func (e *entry) due(now time.Time) (warnings []string) {
+	if e.expected != nil {
+		return nil // the one who orders it says what is wrong
+	}
 	for i, raw := range e.plain.Certificate {
 		cert := e.plain.Leaf
 		if i > 0 {
@@ -256,6 +311,9 @@ func (e *entry) due(now time.Time) (warnings []string) {
 				warnings = append(warnings, "requires a stapled OCSP response (RFC 7633), and there is none: some clients will refuse it")
 			}
 		}
+	}
+	for _, other := range e.others {
+		warnings = append(warnings, other.due(now)...)
 	}
 	return warnings
 }

@@ -152,7 +152,7 @@ func TestExpiring(t *testing.T) {
 	s := loaded(t, list...)
 	var got []string
 	for _, e := range s.Expiring(now) {
-		got = append(got, e.Certificate)
+		got = append(got, e.Name)
 		if diff := cmp.Diff([]string{"a.example"}, e.Names); diff != "" {
 			t.Error(diff)
 		}
@@ -162,5 +162,12 @@ func TestExpiring(t *testing.T) {
 	}
 	if n := len(s.Expiring(now.Add(40 * 24 * time.Hour))); n != 4 {
 		t.Errorf("%d expire within 70 days, want 4", n)
+	}
+	if err := s.SetTicketKeys(nil); err != nil || len(s.Ends()) != 4 {
+		t.Errorf("with other ticket keys, %d certificates are known: %v", len(s.Ends()), err)
+	}
+	// The node asks many times a second.
+	if n := testing.AllocsPerRun(10, func() { s.Ends() }); n > 0 {
+		t.Errorf("asking for the ends makes the list anew, with %v allocations", n)
 	}
 }

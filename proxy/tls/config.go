@@ -14,6 +14,13 @@ type Certificate struct {
 	Chain []byte // PEM, the leaf first
 	Key   []byte // PEM: PKCS #8, PKCS #1 or SEC 1
 	OCSP  []byte // a DER response to staple; empty: none
+	// Others are further certificates with the same use, such as those of one directory.
+	Others []Certificate
+	// Renewed says that the certificate is renewed without an operator.
+	Renewed bool
+	// Expected are the domains of a certificate that is not there yet. Chain and Key are empty then, and
+	// clients get one that they do not trust, unless the listener has another for the name.
+	Expected []string
 }
 
 // TicketKey encrypts session tickets on every node of the cluster.

@@ -80,7 +80,12 @@ func (s *Store) Server(c ServerConfig) (*tls.Config, error) {
 	}
 	v.laidOut.Store(v.layOut(held, nil))
 	return &tls.Config{
-		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return v.current(), nil },
+		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			if c := s.challenged(hello); c != nil {
+				return c, nil
+			}
+			return v.current(), nil
+		},
 		// These settings apply until the ClientHello has been read.
 		MinVersion:             v.minVersion,
 		SessionTicketsDisabled: true,
@@ -117,7 +122,7 @@ func (v *server) layOut(held *snapshot, before *layout) *layout {
 		}
 		if e != nil {
 			l.entries[name] = e
-			entries = append(entries, e)
+			entries = append(append(entries, e), e.others...)
 		}
 	}
 	found := newNames(entries)

@@ -1,8 +1,10 @@
 package tls
 
 import (
+	"crypto/tls"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,10 +20,14 @@ type Store struct {
 	now      func() time.Time
 	mu       sync.Mutex // one writer at a time
 	snapshot atomic.Pointer[snapshot]
+	// challenges has what certificate authorities get, by domain. It is nil, or has a nil map, if none checks
+	// anything.
+	challenges atomic.Pointer[map[string]*tls.Config]
 }
 
 type snapshot struct {
 	entries map[string]*entry // by the certificates' names
+	ends    []End             // of the entries: see Ends
 	tickets *tickets          // nil: no session is resumed
 }
 
@@ -70,6 +76,7 @@ func (s *Store) Load(certificates []Certificate) ([]Warning, error) {
 	if err := f.Err(); err != nil {
 		return nil, err
 	}
+	next.ends = ends(next.entries)
 	s.snapshot.Store(next)
 	return warnings, nil
 }
@@ -103,34 +110,47 @@ func (s *Store) SetTicketKeys(keys []TicketKey) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.snapshot.Store(&snapshot{entries: s.snapshot.Load().entries, tickets: t})
+	old := s.snapshot.Load()
+	s.snapshot.Store(&snapshot{entries: old.entries, ends: old.ends, tickets: t})
 	return nil
 }
 
-// Expiry describes a certificate that expires soon or has expired.
-type Expiry struct {
-	Certificate string    // its name in the configuration
-	Names       []string  // the server names it is served for
-	NotAfter    time.Time // the earliest expiry in its chain
+// End is when a certificate ends.
+type End struct {
+	Name     string        // of the certificate in the configuration
+	Names    []string      // the server names it is served for
+	NotAfter time.Time     // the earliest end in its chain
+	Notice   time.Duration // how long before that something is wrong, if the certificate is still in use
 }
 
-// Expiring returns the certificates that expire within ExpiryWarning after now or
-// have expired, sorted by expiry.
-func (s *Store) Expiring(now time.Time) []Expiry {
-	var list []Expiry
-	for _, e := range s.snapshot.Load().entries {
-		if e.notAfter.Sub(now) <= ExpiryWarning {
-			list = append(list, Expiry{Certificate: e.name, Names: slices.Clone(e.names), NotAfter: e.notAfter})
+// ends returns the ends of all certificates that clients can trust, sorted by name.
+func ends(entries map[string]*entry) []End {
+	var list []End
+	for _, one := range entries {
+		for _, e := range append([]*entry{one}, one.others...) {
+			if e.expected == nil {
+				list = append(list, End{e.name, e.names, e.notAfter, e.notice()})
+			}
 		}
 	}
-	slices.SortFunc(list, func(a, b Expiry) int {
-		if c := a.NotAfter.Compare(b.NotAfter); c != 0 {
-			return c
+	slices.SortFunc(list, func(a, b End) int { return strings.Compare(a.Name, b.Name) })
+	return list
+}
+
+// Ends returns the ends of all certificates that clients can trust, sorted by name. The list stays the same until
+// the next Load, and must not be changed.
+func (s *Store) Ends() []End { return s.snapshot.Load().ends }
+
+// Expiring returns the certificates that expire soon or have expired, sorted by expiry. Soon is within
+// ExpiryWarning or, for those that are renewed by themselves, within a sixth of the time for which
+// they are valid: then something is wrong.
+func (s *Store) Expiring(now time.Time) []End {
+	var list []End
+	for _, e := range s.Ends() {
+		if e.NotAfter.Sub(now) <= e.Notice {
+			list = append(list, e)
 		}
-		if a.Certificate < b.Certificate {
-			return -1
-		}
-		return 1
-	})
+	}
+	slices.SortStableFunc(list, func(a, b End) int { return a.NotAfter.Compare(b.NotAfter) })
 	return list
 }

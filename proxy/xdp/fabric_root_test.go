@@ -67,6 +67,7 @@ func newFabricOf(t testing.TB, nodes, mtu int) *fabric {
 	f.In("r", func() {
 		f.Command("sysctl", "-qw", "net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1")
 	})
+	f.AwaitLinks()
 	f.bring("n1")
 	return f
 }

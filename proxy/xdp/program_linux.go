@@ -34,6 +34,7 @@ type program struct {
 	active  uint32 // index of the table that the program reads
 	vips    map[netip.Addr]bool
 	members map[netip.Addr]uint32
+	blind   error // why the program cannot read sockets in TIME-WAIT: see bpf/timewait.h
 }
 
 // load loads the program into the kernel. The error wraps ErrUnsupported.
@@ -51,7 +52,10 @@ func load() (*program, error) {
 		return nil, err
 	}
 	spec.Maps["counts"].MaxEntries = uint32(cpus)
-	if err := spec.LoadAndAssign(&p.objects, nil); err != nil {
+	if p.blind = spec.LoadAndAssign(&p.objects, nil); p.blind != nil {
+		err = p.loadBlind(spec)
+	}
+	if err != nil {
 		if errors.Is(err, unix.EPERM) { // EACCES means that the verifier has refused the program
 			return nil, fmt.Errorf("%w: the kernel does not let this process load programs: it needs the capabilities CAP_NET_ADMIN and CAP_BPF: %w", ErrUnsupported, err)
 		}
@@ -72,6 +76,15 @@ func load() (*program, error) {
 		return nil, fmt.Errorf("%w: the program does not work on this kernel: %w", ErrUnsupported, err)
 	}
 	return p, nil
+}
+
+// loadBlind loads the program without the part that reads the kernel's sockets.
+func (p *program) loadBlind(spec *ebpf.CollectionSpec) error {
+	if err := spec.Variables["reads_sockets"].Set(uint32(0)); err != nil {
+		return err
+	}
+	// The kernel may have no BTF. The program's own types are enough for code that never runs.
+	return spec.LoadAndAssign(&p.objects, &ebpf.CollectionOptions{Programs: ebpf.ProgramOptions{KernelTypes: spec.Types}})
 }
 
 func (p *program) fd() int { return p.objects.Steer.FD() }

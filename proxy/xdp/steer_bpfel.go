@@ -109,18 +109,19 @@ type steerTable struct {
 //
 // Used for safe lookups in a Collection or CollectionSpec.
 const (
-	steerMapActive     = "active"
-	steerMapCounts     = "counts"
-	steerMapEndings    = "endings"
-	steerMapFlows      = "flows"
-	steerMapFragments  = "fragments"
-	steerMapMembers    = "members"
-	steerMapOwners     = "owners"
-	steerMapSearches   = "searches"
-	steerMapTables     = "tables"
-	steerMapVips       = "vips"
-	steerProgSteer     = "steer"
-	steerVarCountForGo = "count_for_go"
+	steerMapActive       = "active"
+	steerMapCounts       = "counts"
+	steerMapEndings      = "endings"
+	steerMapFlows        = "flows"
+	steerMapFragments    = "fragments"
+	steerMapMembers      = "members"
+	steerMapOwners       = "owners"
+	steerMapSearches     = "searches"
+	steerMapTables       = "tables"
+	steerMapVips         = "vips"
+	steerProgSteer       = "steer"
+	steerVarCountForGo   = "count_for_go"
+	steerVarReadsSockets = "reads_sockets"
 )
 
 // loadSteer returns the embedded CollectionSpec for steer.
@@ -188,7 +189,8 @@ type steerMapSpecs struct {
 //
 // It can be passed ebpf.CollectionSpec.Assign.
 type steerVariableSpecs struct {
-	CountForGo *ebpf.VariableSpec `ebpf:"count_for_go"`
+	CountForGo   *ebpf.VariableSpec `ebpf:"count_for_go"`
+	ReadsSockets *ebpf.VariableSpec `ebpf:"reads_sockets"`
 }
 
 // steerObjects contains all objects after they have been loaded into the kernel.
@@ -242,7 +244,8 @@ func (m *steerMaps) Close() error {
 //
 // It can be passed to loadSteerObjects or ebpf.CollectionSpec.LoadAndAssign.
 type steerVariables struct {
-	CountForGo *ebpf.Variable `ebpf:"count_for_go"`
+	CountForGo   *ebpf.Variable `ebpf:"count_for_go"`
+	ReadsSockets *ebpf.Variable `ebpf:"reads_sockets"`
 }
 
 // steerPrograms contains all programs after they have been loaded into the kernel.

@@ -25,6 +25,7 @@ type Steering struct {
 	mu      sync.Mutex
 	want    *Table // nil: steering is off
 	given   bool   // Apply was called
+	reclaim bool   // the process that took over has ended, see Reclaim
 	refused error  // error of the last table, if it was invalid
 	state   state
 	changed chan struct{} // closed at the next change of the state
@@ -69,6 +70,27 @@ func (s *Steering) Apply(t *Table) error {
 	default:
 	}
 	return fault
+}
+
+// Reclaim puts the program back on the interfaces, after another process that had replaced it
+// there has ended. If that one was killed, its program would steer by an old table.
+func (s *Steering) Reclaim() {
+	s.mu.Lock()
+	s.reclaim = true
+	s.mu.Unlock()
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// reclaimed reports whether Reclaim was called since the last call of reclaimed.
+func (s *Steering) reclaimed() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	was := s.reclaim
+	s.reclaim = false
+	return was
 }
 
 // Ready reports whether the start of steering is complete: steering is on, and it
@@ -171,6 +193,9 @@ func (s *Steering) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-s.wake:
+			if s.reclaimed() {
+				r.on, r.cleaned = nil, false
+			}
 			r.adopt(s.wanted())
 		case a := <-echoes:
 			r.heard(a)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -127,11 +128,12 @@ func TestANodeThatHearsNoHeartbeatsSteers(t *testing.T) {
 	for i, n := range alone.Nodes {
 		alone.Nodes[i].Alive = n.Name == "n2"
 	}
-	changes := all["n2"].Changes()
 	if err := all["n2"].Apply(&alone); err != nil {
 		t.Fatal(err)
 	}
-	<-changes
+	f.await(all["n2"], "n1 counts as dead", func(s *Steering) bool {
+		return slices.ContainsFunc(s.Status().Nodes, func(n NodeStatus) bool { return n.Name == "n1" && !n.Alive })
+	})
 	f.bring("n2")
 	if err := c.Exchange(1); err != nil {
 		t.Errorf("a connection of n1, brought to n2: %v", err)
@@ -238,4 +240,34 @@ func TestDatagramsOfAKilledProcessAreServedByAnother(t *testing.T) {
 	if got := f.Ask(f.datagrams(vip4), 1); got != "n2" {
 		t.Errorf("served by %s, want n2", got)
 	}
+}
+
+// In an upgrade that fails, the new process may be killed after it has replaced the program.
+func TestAProcessTakesItsInterfacesBack(t *testing.T) {
+	f := newFabric(t, 2)
+	s := f.steer(false)["n1"]
+	f.In("n1", func() {
+		ours, err := place.Attached("eth1")
+		if err != nil {
+			t.Fatal(err)
+		}
+		other, err := load()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := place.Attach("eth1", other.fd()); err != nil {
+			t.Fatal(err)
+		}
+		other.close()
+		s.Reclaim()
+		next := f.table("n1", false)
+		next.Nodes[1].Alive = false
+		if err := s.Apply(&next); err != nil {
+			t.Fatal(err)
+		}
+		f.await(s, "the table is in use", func(s *Steering) bool { return !s.Status().Nodes[0].Alive })
+		if now, err := place.Attached("eth1"); err != nil || now != ours {
+			t.Errorf("the interface has program %d, want %d: %v", now, ours, err)
+		}
+	})
 }

@@ -13,6 +13,8 @@ import (
 	"sync"
 
 	"github.com/vishvananda/netlink"
+
+	"github.com/pharos-lb/pharos/vip/link"
 )
 
 // Config has the settings of a Manager.
@@ -225,7 +227,7 @@ func (m *Manager) reconcile(want []netip.Addr) (removed []netip.Addr, err error)
 // present lists the unicast addresses of this network namespace, each with the
 // names of the interfaces that have it.
 func present() (map[netip.Addr][]string, error) {
-	links, err := netlink.LinkList()
+	links, err := link.Links()
 	if err != nil {
 		return nil, fmt.Errorf("list interfaces: %w", err)
 	}
@@ -233,7 +235,7 @@ func present() (map[netip.Addr][]string, error) {
 	for _, l := range links {
 		names[l.Attrs().Index] = l.Attrs().Name
 	}
-	list, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
+	list, err := link.Addresses()
 	if err != nil {
 		return nil, fmt.Errorf("list addresses: %w", err)
 	}

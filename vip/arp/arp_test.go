@@ -13,6 +13,7 @@ import (
 
 	"github.com/mdlayher/arp"
 	"github.com/mdlayher/ethernet"
+	"github.com/vishvananda/netlink"
 
 	"github.com/pharos-lb/pharos/vip/netnstest"
 )
@@ -28,6 +29,7 @@ type bench struct {
 	link   *Link
 	held   atomic.Bool
 	rivals chan net.HardwareAddr
+	asked  chan struct{} // the link has asked whether it may answer
 	far    *arp.Client
 	farMAC net.HardwareAddr
 	heard  chan *arp.Packet // the packets that the far end has received
@@ -44,12 +46,16 @@ func newBench(t *testing.T) *bench {
 	}
 	running(t, "near")
 	running(t, "far")
-	b := &bench{rivals: make(chan net.HardwareAddr, 16), heard: make(chan *arp.Packet, 64)}
+	b := &bench{rivals: make(chan net.HardwareAddr, 16), asked: make(chan struct{}, 16), heard: make(chan *arp.Packet, 64)}
 	link, err := Open(Config{
 		Interface: "near",
 		WhileHeld: func(_ netip.Addr, send func()) {
 			if b.held.Load() {
 				send()
+			}
+			select {
+			case b.asked <- struct{}{}:
+			default:
 			}
 		},
 		Rival: func(_ netip.Addr, other net.HardwareAddr) {
@@ -102,7 +108,8 @@ func newBench(t *testing.T) *bench {
 func running(t *testing.T, name string) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); ; {
-		if ifi, err := net.InterfaceByName(name); err == nil && ifi.Flags&net.FlagRunning != 0 {
+		// A new interface also has the flag "running" while its state is still unknown.
+		if link, err := netlink.LinkByName(name); err == nil && link.Attrs().OperState == netlink.OperUp {
 			return
 		}
 		if time.Now().After(deadline) {
@@ -195,6 +202,18 @@ func TestAnnouncesOnlyWhileHeld(t *testing.T) {
 	}
 }
 
+// meanwhile is a context that holds a probe up. Probe asks for Done when it has sent a packet and
+// waits for answers. It waits for only 200 ms, which a busy machine may need for an answer.
+type meanwhile struct {
+	context.Context
+	do func()
+}
+
+func (m meanwhile) Done() <-chan struct{} {
+	m.do()
+	return m.Context.Done()
+}
+
 func TestProbeFindsWhoHasTheAddress(t *testing.T) {
 	b := newBench(t)
 	if answered, err := b.link.Probe(t.Context(), vip); err != nil || answered {
@@ -208,15 +227,18 @@ func TestProbeFindsWhoHasTheAddress(t *testing.T) {
 			for len(b.heard) > 0 {
 				<-b.heard
 			}
-			done := make(chan bool)
-			go func() {
-				answered, _ := b.link.Probe(t.Context(), vip)
-				done <- answered
-			}()
-			b.hearProbe(t)
-			say()
-			if !<-done {
-				t.Fatal("the probe found nobody")
+			ctx := meanwhile{t.Context(), sync.OnceFunc(func() {
+				b.hearProbe(t)
+				say()
+				select {
+				case <-b.rivals:
+				case <-b.asked:
+				case <-time.After(patience):
+					t.Fatal("the link did not hear it")
+				}
+			})}
+			if answered, err := b.link.Probe(ctx, vip); err != nil || !answered {
+				t.Fatalf("the probe found nobody: %v", err)
 			}
 		})
 	}
@@ -228,6 +250,7 @@ func TestALinkThatGoesDownAndUpIsHeardAgain(t *testing.T) {
 	netnstest.IP(t, "link", "set", "near", "down")
 	netnstest.IP(t, "link", "set", "near", "up")
 	running(t, "near")
+	running(t, "far") // it has lost its carrier, too
 	b.send(t, arp.OperationRequest, netip.MustParseAddr("192.0.2.11"), vip)
 	b.hear(t)
 }

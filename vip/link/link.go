@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/netip"
 
-	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 )
 
@@ -26,11 +25,11 @@ type Interface struct {
 
 // List returns the interfaces of this network namespace.
 func List() ([]Interface, error) {
-	links, err := netlink.LinkList()
+	links, err := Links()
 	if err != nil {
 		return nil, fmt.Errorf("list interfaces: %w", err)
 	}
-	addresses, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
+	addresses, err := Addresses()
 	if err != nil {
 		return nil, fmt.Errorf("list addresses: %w", err)
 	}

@@ -3,6 +3,7 @@ package link
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"log/slog"
 	"net"
 	"sync"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/pharos-lb/pharos/vip/netnstest"
@@ -85,6 +87,9 @@ func TestWatchTellsOfEachChange(t *testing.T) {
 		t.Helper()
 		await(what, func(int) bool {
 			all, err := List()
+			if errors.Is(err, netlink.ErrDumpInterrupted) {
+				return false // something has changed meanwhile, and Watch tells of that next
+			}
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/mdlayher/ndp"
 	"github.com/mdlayher/packet"
+	"github.com/vishvananda/netlink"
 	"golang.org/x/net/ipv6"
 	"golang.org/x/sys/unix"
 
@@ -118,7 +119,8 @@ func newBench(t *testing.T) *bench {
 func running(t *testing.T, name string) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); ; {
-		if ifi, err := net.InterfaceByName(name); err == nil && ifi.Flags&net.FlagRunning != 0 {
+		// A new interface also has the flag "running" while its state is still unknown.
+		if link, err := netlink.LinkByName(name); err == nil && link.Attrs().OperState == netlink.OperUp {
 			return
 		}
 		if time.Now().After(deadline) {
@@ -326,6 +328,18 @@ func TestMessagesFromOtherLinksAreIgnored(t *testing.T) {
 	}
 }
 
+// meanwhile is a context that holds a probe up. Probe asks for Done when it has sent a packet and
+// waits for answers. It waits for only 200 ms, which a busy machine may need for an answer.
+type meanwhile struct {
+	context.Context
+	do func()
+}
+
+func (m meanwhile) Done() <-chan struct{} {
+	m.do()
+	return m.Context.Done()
+}
+
 func TestProbeFindsWhoHasTheAddress(t *testing.T) {
 	b := newBench(t)
 	if answered, err := b.link.Probe(t.Context(), vip); err != nil || answered {
@@ -337,15 +351,13 @@ func TestProbeFindsWhoHasTheAddress(t *testing.T) {
 	for len(b.heard) > 0 {
 		<-b.heard
 	}
-	done := make(chan bool)
-	go func() {
-		answered, _ := b.link.Probe(t.Context(), vip)
-		done <- answered
-	}()
-	b.hearProbe(t)
-	b.claim(t, b.control())
-	if !<-done {
-		t.Fatal("the probe found nobody")
+	ctx := meanwhile{t.Context(), sync.OnceFunc(func() {
+		b.hearProbe(t)
+		b.claim(t, b.control())
+		b.awaitRival(t)
+	})}
+	if answered, err := b.link.Probe(ctx, vip); err != nil || !answered {
+		t.Fatalf("the probe found nobody: %v", err)
 	}
 }
 

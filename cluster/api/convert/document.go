@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -63,6 +64,12 @@ func (d *Draft) Document(vips []netip.Addr) ([]byte, error) {
 			}
 			placed := l.Listener
 			placed.VIP = vip.Name
+			if l.Local {
+				placed.Allow = nil
+				for _, a := range vip.Addresses {
+					placed.Allow = append(placed.Allow, netip.PrefixFrom(a, a.BitLen()))
+				}
+			}
 			at := slices.Index(d.VIPs, vip)
 			c.VIPs[at].WithoutListener = false
 			delete(comments, fmt.Sprintf("vips[%d].without_listener", at))
@@ -74,6 +81,9 @@ func (d *Draft) Document(vips []netip.Addr) ([]byte, error) {
 		}
 	}
 	for i, p := range d.Pools {
+		if recovers := p.HealthCheck != nil || p.MaxFails > 0; recovers && p.SlowStart == nil && (len(p.Servers) > 1 || p.ServersFrom != nil) {
+			p.SlowStart = new(time.Duration) // the old load balancer gives a server that is back its whole share at once
+		}
 		c.Pools = append(c.Pools, p.Pool)
 		keep("pools", i, p.Comments)
 	}

@@ -65,6 +65,9 @@ type Listener struct {
 	// Bind is the address that the old load balancer listens to. Empty, "*", "0.0.0.0" and "::" mean
 	// all, and thus each VIP.
 	Bind string
+	// Local is for a listener that only programs of its own machine can reach. It gets the VIP, and serves
+	// those alone who connect from that address, as these programs do.
+	Local bool
 }
 
 // AddVIP adds a VIP. It gets the wished name, or a similar one that is valid and free. The same is

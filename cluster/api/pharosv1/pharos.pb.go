@@ -1467,7 +1467,8 @@ type ApplyResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	Changes       []*Change              `protobuf:"bytes,2,rep,name=changes,proto3" json:"changes,omitempty"`
-	Nodes         []*NodeApplied         `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"` // with wait: each live node
+	Nodes         []*NodeApplied         `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`       // with wait: each live node
+	Warnings      []string               `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"` // what is valid in the document, but probably a mistake
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1519,6 +1520,13 @@ func (x *ApplyResponse) GetChanges() []*Change {
 func (x *ApplyResponse) GetNodes() []*NodeApplied {
 	if x != nil {
 		return x.Nodes
+	}
+	return nil
+}
+
+func (x *ApplyResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -2511,9 +2519,10 @@ type StatusResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          *NodeStatusResponse    `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"` // the asked node
 	Members       []*Member              `protobuf:"bytes,2,rep,name=members,proto3" json:"members,omitempty"`
-	Leader        string                 `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`    // name, empty if there is none
-	Version       uint64                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"` // latest known to the asked node
-	Trial         *Trial                 `protobuf:"bytes,5,opt,name=trial,proto3" json:"trial,omitempty"`      // that runs, without its figures
+	Leader        string                 `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`     // name, empty if there is none
+	Version       uint64                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`  // latest known to the asked node
+	Trial         *Trial                 `protobuf:"bytes,5,opt,name=trial,proto3" json:"trial,omitempty"`       // that runs, without its figures
+	Registry      *RegistryStatus        `protobuf:"bytes,6,opt,name=registry,proto3" json:"registry,omitempty"` // absent: there is none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2583,6 +2592,376 @@ func (x *StatusResponse) GetTrial() *Trial {
 	return nil
 }
 
+func (x *StatusResponse) GetRegistry() *RegistryStatus {
+	if x != nil {
+		return x.Registry
+	}
+	return nil
+}
+
+type GetRegistryRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetRegistryRequest) Reset() {
+	*x = GetRegistryRequest{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetRegistryRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetRegistryRequest) ProtoMessage() {}
+
+func (x *GetRegistryRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetRegistryRequest.ProtoReflect.Descriptor instead.
+func (*GetRegistryRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{37}
+}
+
+// RegistryStatus is how the cluster follows the registry's database.
+type RegistryStatus struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Mode          string                 `protobuf:"bytes,1,opt,name=mode,proto3" json:"mode,omitempty"`                                   // source or mirror
+	Read          *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=read,proto3" json:"read,omitempty"`                                   // when the leader last spoke with the database, to a minute
+	Failure       string                 `protobuf:"bytes,3,opt,name=failure,proto3" json:"failure,omitempty"`                             // why it could not since; empty: it could
+	Skipped       []string               `protobuf:"bytes,4,rep,name=skipped,proto3" json:"skipped,omitempty"`                             // rows that cannot be used, each with the reason: the first 20
+	SkippedRows   int32                  `protobuf:"varint,5,opt,name=skipped_rows,json=skippedRows,proto3" json:"skipped_rows,omitempty"` // how many there are
+	Pools         []*RegistryPool        `protobuf:"bytes,6,rep,name=pools,proto3" json:"pools,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RegistryStatus) Reset() {
+	*x = RegistryStatus{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RegistryStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RegistryStatus) ProtoMessage() {}
+
+func (x *RegistryStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RegistryStatus.ProtoReflect.Descriptor instead.
+func (*RegistryStatus) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *RegistryStatus) GetMode() string {
+	if x != nil {
+		return x.Mode
+	}
+	return ""
+}
+
+func (x *RegistryStatus) GetRead() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Read
+	}
+	return nil
+}
+
+func (x *RegistryStatus) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
+func (x *RegistryStatus) GetSkipped() []string {
+	if x != nil {
+		return x.Skipped
+	}
+	return nil
+}
+
+func (x *RegistryStatus) GetSkippedRows() int32 {
+	if x != nil {
+		return x.SkippedRows
+	}
+	return 0
+}
+
+func (x *RegistryStatus) GetPools() []*RegistryPool {
+	if x != nil {
+		return x.Pools
+	}
+	return nil
+}
+
+// RegistryPool is a pool whose servers are rows.
+type RegistryPool struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Servers       int32                  `protobuf:"varint,2,opt,name=servers,proto3" json:"servers,omitempty"`
+	Changed       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=changed,proto3" json:"changed,omitempty"` // when its rows last changed here; absent: they were never read
+	Waiting       *PoolChange            `protobuf:"bytes,4,opt,name=waiting,proto3" json:"waiting,omitempty"` // for an operator; absent: nothing does
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RegistryPool) Reset() {
+	*x = RegistryPool{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RegistryPool) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RegistryPool) ProtoMessage() {}
+
+func (x *RegistryPool) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RegistryPool.ProtoReflect.Descriptor instead.
+func (*RegistryPool) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *RegistryPool) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RegistryPool) GetServers() int32 {
+	if x != nil {
+		return x.Servers
+	}
+	return 0
+}
+
+func (x *RegistryPool) GetChanged() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Changed
+	}
+	return nil
+}
+
+func (x *RegistryPool) GetWaiting() *PoolChange {
+	if x != nil {
+		return x.Waiting
+	}
+	return nil
+}
+
+// PoolChange is a change of rows that waits for an operator.
+type PoolChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Since         *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=since,proto3" json:"since,omitempty"`
+	Removed       []string               `protobuf:"bytes,3,rep,name=removed,proto3" json:"removed,omitempty"` // addresses
+	Added         []string               `protobuf:"bytes,4,rep,name=added,proto3" json:"added,omitempty"`
+	Changed       []string               `protobuf:"bytes,5,rep,name=changed,proto3" json:"changed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PoolChange) Reset() {
+	*x = PoolChange{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PoolChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PoolChange) ProtoMessage() {}
+
+func (x *PoolChange) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PoolChange.ProtoReflect.Descriptor instead.
+func (*PoolChange) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *PoolChange) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *PoolChange) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *PoolChange) GetRemoved() []string {
+	if x != nil {
+		return x.Removed
+	}
+	return nil
+}
+
+func (x *PoolChange) GetAdded() []string {
+	if x != nil {
+		return x.Added
+	}
+	return nil
+}
+
+func (x *PoolChange) GetChanged() []string {
+	if x != nil {
+		return x.Changed
+	}
+	return nil
+}
+
+type AcceptRemovalRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Pool          string                 `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
+	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"` // of the change, from GetRegistry
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcceptRemovalRequest) Reset() {
+	*x = AcceptRemovalRequest{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcceptRemovalRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcceptRemovalRequest) ProtoMessage() {}
+
+func (x *AcceptRemovalRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcceptRemovalRequest.ProtoReflect.Descriptor instead.
+func (*AcceptRemovalRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *AcceptRemovalRequest) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *AcceptRemovalRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+type AcceptRemovalResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"` // with which all nodes have the change
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcceptRemovalResponse) Reset() {
+	*x = AcceptRemovalResponse{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcceptRemovalResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcceptRemovalResponse) ProtoMessage() {}
+
+func (x *AcceptRemovalResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcceptRemovalResponse.ProtoReflect.Descriptor instead.
+func (*AcceptRemovalResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *AcceptRemovalResponse) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
 type WatchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// after_revision is that of the last event that the caller has. The changes of the configuration
@@ -2595,7 +2974,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[37]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2607,7 +2986,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[37]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2620,7 +2999,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{37}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *WatchRequest) GetAfterRevision() uint64 {
@@ -2659,7 +3038,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[38]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2671,7 +3050,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[38]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2684,7 +3063,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{38}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Event) GetTime() *timestamppb.Timestamp {
@@ -2772,7 +3151,7 @@ type NodeStatusRequest struct {
 
 func (x *NodeStatusRequest) Reset() {
 	*x = NodeStatusRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[39]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2784,7 +3163,7 @@ func (x *NodeStatusRequest) String() string {
 func (*NodeStatusRequest) ProtoMessage() {}
 
 func (x *NodeStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[39]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2797,7 +3176,7 @@ func (x *NodeStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatusRequest.ProtoReflect.Descriptor instead.
 func (*NodeStatusRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{39}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{45}
 }
 
 type NodeStatusResponse struct {
@@ -2821,13 +3200,14 @@ type NodeStatusResponse struct {
 	Steering        *SteeringStatus        `protobuf:"bytes,17,opt,name=steering,proto3" json:"steering,omitempty"`
 	CertificateEnds *timestamppb.Timestamp `protobuf:"bytes,18,opt,name=certificate_ends,json=certificateEnds,proto3" json:"certificate_ends,omitempty"` // of this node; it is renewed before
 	AuthorityEnds   *timestamppb.Timestamp `protobuf:"bytes,19,opt,name=authority_ends,json=authorityEnds,proto3" json:"authority_ends,omitempty"`       // of the cluster
+	Certificates    []*CertificateStatus   `protobuf:"bytes,20,rep,name=certificates,proto3" json:"certificates,omitempty"`                              // of the configuration that runs here
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *NodeStatusResponse) Reset() {
 	*x = NodeStatusResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[40]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2839,7 +3219,7 @@ func (x *NodeStatusResponse) String() string {
 func (*NodeStatusResponse) ProtoMessage() {}
 
 func (x *NodeStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[40]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2852,7 +3232,7 @@ func (x *NodeStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatusResponse.ProtoReflect.Descriptor instead.
 func (*NodeStatusResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{40}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *NodeStatusResponse) GetName() string {
@@ -2988,6 +3368,258 @@ func (x *NodeStatusResponse) GetAuthorityEnds() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *NodeStatusResponse) GetCertificates() []*CertificateStatus {
+	if x != nil {
+		return x.Certificates
+	}
+	return nil
+}
+
+// CertificateStatus is the state of a certificate that listeners show to clients.
+type CertificateStatus struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Source        string                 `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`   // document, acme, or files
+	Names         []string               `protobuf:"bytes,3,rep,name=names,proto3" json:"names,omitempty"`     // that it is for
+	Ends          *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=ends,proto3" json:"ends,omitempty"`       // absent: there is none yet
+	Renews        *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=renews,proto3" json:"renews,omitempty"`   // when the cluster orders the next one; absent: now, or never
+	Trouble       string                 `protobuf:"bytes,6,opt,name=trouble,proto3" json:"trouble,omitempty"` // why there is none yet, or why the last order has failed; empty: nothing is wrong
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CertificateStatus) Reset() {
+	*x = CertificateStatus{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CertificateStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CertificateStatus) ProtoMessage() {}
+
+func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CertificateStatus.ProtoReflect.Descriptor instead.
+func (*CertificateStatus) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *CertificateStatus) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *CertificateStatus) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *CertificateStatus) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *CertificateStatus) GetEnds() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Ends
+	}
+	return nil
+}
+
+func (x *CertificateStatus) GetRenews() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Renews
+	}
+	return nil
+}
+
+func (x *CertificateStatus) GetTrouble() string {
+	if x != nil {
+		return x.Trouble
+	}
+	return ""
+}
+
+type ListCertificatesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListCertificatesRequest) Reset() {
+	*x = ListCertificatesRequest{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListCertificatesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListCertificatesRequest) ProtoMessage() {}
+
+func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
+func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{48}
+}
+
+type ListCertificatesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Certificates  []*CertificateStatus   `protobuf:"bytes,1,rep,name=certificates,proto3" json:"certificates,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListCertificatesResponse) Reset() {
+	*x = ListCertificatesResponse{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListCertificatesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListCertificatesResponse) ProtoMessage() {}
+
+func (x *ListCertificatesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListCertificatesResponse.ProtoReflect.Descriptor instead.
+func (*ListCertificatesResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *ListCertificatesResponse) GetCertificates() []*CertificateStatus {
+	if x != nil {
+		return x.Certificates
+	}
+	return nil
+}
+
+type RenewCertificateRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewCertificateRequest) Reset() {
+	*x = RenewCertificateRequest{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewCertificateRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewCertificateRequest) ProtoMessage() {}
+
+func (x *RenewCertificateRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewCertificateRequest.ProtoReflect.Descriptor instead.
+func (*RenewCertificateRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *RenewCertificateRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+type RenewCertificateResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewCertificateResponse) Reset() {
+	*x = RenewCertificateResponse{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewCertificateResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewCertificateResponse) ProtoMessage() {}
+
+func (x *RenewCertificateResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewCertificateResponse.ProtoReflect.Descriptor instead.
+func (*RenewCertificateResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{51}
+}
+
 // SteeringStatus is whether packets that come to the wrong node are handed on.
 type SteeringStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3001,7 +3633,7 @@ type SteeringStatus struct {
 
 func (x *SteeringStatus) Reset() {
 	*x = SteeringStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[41]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3013,7 +3645,7 @@ func (x *SteeringStatus) String() string {
 func (*SteeringStatus) ProtoMessage() {}
 
 func (x *SteeringStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[41]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3026,7 +3658,7 @@ func (x *SteeringStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SteeringStatus.ProtoReflect.Descriptor instead.
 func (*SteeringStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{41}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SteeringStatus) GetOn() bool {
@@ -3069,7 +3701,7 @@ type SteeringNode struct {
 
 func (x *SteeringNode) Reset() {
 	*x = SteeringNode{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[42]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3081,7 +3713,7 @@ func (x *SteeringNode) String() string {
 func (*SteeringNode) ProtoMessage() {}
 
 func (x *SteeringNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[42]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3094,7 +3726,7 @@ func (x *SteeringNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SteeringNode.ProtoReflect.Descriptor instead.
 func (*SteeringNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{42}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SteeringNode) GetName() string {
@@ -3136,7 +3768,7 @@ type Reason struct {
 
 func (x *Reason) Reset() {
 	*x = Reason{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[43]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3148,7 +3780,7 @@ func (x *Reason) String() string {
 func (*Reason) ProtoMessage() {}
 
 func (x *Reason) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[43]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3161,7 +3793,7 @@ func (x *Reason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reason.ProtoReflect.Descriptor instead.
 func (*Reason) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{43}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Reason) GetCode() string {
@@ -3200,7 +3832,7 @@ type VIPStatus struct {
 
 func (x *VIPStatus) Reset() {
 	*x = VIPStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[44]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3212,7 +3844,7 @@ func (x *VIPStatus) String() string {
 func (*VIPStatus) ProtoMessage() {}
 
 func (x *VIPStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[44]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3225,7 +3857,7 @@ func (x *VIPStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VIPStatus.ProtoReflect.Descriptor instead.
 func (*VIPStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{44}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *VIPStatus) GetName() string {
@@ -3298,7 +3930,7 @@ type ARPStatus struct {
 
 func (x *ARPStatus) Reset() {
 	*x = ARPStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[45]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3310,7 +3942,7 @@ func (x *ARPStatus) String() string {
 func (*ARPStatus) ProtoMessage() {}
 
 func (x *ARPStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[45]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3323,7 +3955,7 @@ func (x *ARPStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ARPStatus.ProtoReflect.Descriptor instead.
 func (*ARPStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{45}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ARPStatus) GetHeld() bool {
@@ -3402,7 +4034,7 @@ type ARPAddress struct {
 
 func (x *ARPAddress) Reset() {
 	*x = ARPAddress{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[46]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3414,7 +4046,7 @@ func (x *ARPAddress) String() string {
 func (*ARPAddress) ProtoMessage() {}
 
 func (x *ARPAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[46]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3427,7 +4059,7 @@ func (x *ARPAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ARPAddress.ProtoReflect.Descriptor instead.
 func (*ARPAddress) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{46}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ARPAddress) GetAddress() string {
@@ -3475,7 +4107,7 @@ type SessionStatus struct {
 
 func (x *SessionStatus) Reset() {
 	*x = SessionStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[47]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3487,7 +4119,7 @@ func (x *SessionStatus) String() string {
 func (*SessionStatus) ProtoMessage() {}
 
 func (x *SessionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[47]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3500,7 +4132,7 @@ func (x *SessionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionStatus.ProtoReflect.Descriptor instead.
 func (*SessionStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{47}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SessionStatus) GetNeighbor() string {
@@ -3585,7 +4217,7 @@ type BFDStatus struct {
 
 func (x *BFDStatus) Reset() {
 	*x = BFDStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[48]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3597,7 +4229,7 @@ func (x *BFDStatus) String() string {
 func (*BFDStatus) ProtoMessage() {}
 
 func (x *BFDStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[48]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3610,7 +4242,7 @@ func (x *BFDStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BFDStatus.ProtoReflect.Descriptor instead.
 func (*BFDStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{48}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *BFDStatus) GetState() string {
@@ -3715,7 +4347,7 @@ type Announcement struct {
 
 func (x *Announcement) Reset() {
 	*x = Announcement{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[49]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3727,7 +4359,7 @@ func (x *Announcement) String() string {
 func (*Announcement) ProtoMessage() {}
 
 func (x *Announcement) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[49]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3740,7 +4372,7 @@ func (x *Announcement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
 func (*Announcement) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{49}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Announcement) GetVip() string {
@@ -3846,7 +4478,7 @@ type RoutingRequest struct {
 
 func (x *RoutingRequest) Reset() {
 	*x = RoutingRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[50]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3858,7 +4490,7 @@ func (x *RoutingRequest) String() string {
 func (*RoutingRequest) ProtoMessage() {}
 
 func (x *RoutingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[50]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3871,7 +4503,7 @@ func (x *RoutingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutingRequest.ProtoReflect.Descriptor instead.
 func (*RoutingRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{50}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RoutingRequest) GetNode() string {
@@ -3926,7 +4558,7 @@ type RoutingResponse struct {
 
 func (x *RoutingResponse) Reset() {
 	*x = RoutingResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[51]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3938,7 +4570,7 @@ func (x *RoutingResponse) String() string {
 func (*RoutingResponse) ProtoMessage() {}
 
 func (x *RoutingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[51]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3951,7 +4583,7 @@ func (x *RoutingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutingResponse.ProtoReflect.Descriptor instead.
 func (*RoutingResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{51}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RoutingResponse) GetNodes() []*NodeRoutingResponse {
@@ -3982,7 +4614,7 @@ type NodeRoutingResponse struct {
 
 func (x *NodeRoutingResponse) Reset() {
 	*x = NodeRoutingResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[52]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3994,7 +4626,7 @@ func (x *NodeRoutingResponse) String() string {
 func (*NodeRoutingResponse) ProtoMessage() {}
 
 func (x *NodeRoutingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[52]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4007,7 +4639,7 @@ func (x *NodeRoutingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRoutingResponse.ProtoReflect.Descriptor instead.
 func (*NodeRoutingResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{52}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *NodeRoutingResponse) GetNode() string {
@@ -4058,7 +4690,7 @@ type BriefRouting struct {
 
 func (x *BriefRouting) Reset() {
 	*x = BriefRouting{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[53]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4070,7 +4702,7 @@ func (x *BriefRouting) String() string {
 func (*BriefRouting) ProtoMessage() {}
 
 func (x *BriefRouting) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[53]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4083,7 +4715,7 @@ func (x *BriefRouting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BriefRouting.ProtoReflect.Descriptor instead.
 func (*BriefRouting) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{53}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *BriefRouting) GetNeighbors() []string {
@@ -4116,7 +4748,7 @@ type Reasons struct {
 
 func (x *Reasons) Reset() {
 	*x = Reasons{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[54]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4128,7 +4760,7 @@ func (x *Reasons) String() string {
 func (*Reasons) ProtoMessage() {}
 
 func (x *Reasons) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[54]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4141,7 +4773,7 @@ func (x *Reasons) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reasons.ProtoReflect.Descriptor instead.
 func (*Reasons) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{54}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Reasons) GetReasons() []*Reason {
@@ -4165,7 +4797,7 @@ type AddressRoutes struct {
 
 func (x *AddressRoutes) Reset() {
 	*x = AddressRoutes{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[55]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4177,7 +4809,7 @@ func (x *AddressRoutes) String() string {
 func (*AddressRoutes) ProtoMessage() {}
 
 func (x *AddressRoutes) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[55]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4190,7 +4822,7 @@ func (x *AddressRoutes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressRoutes.ProtoReflect.Descriptor instead.
 func (*AddressRoutes) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{55}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *AddressRoutes) GetVip() string {
@@ -4246,7 +4878,7 @@ type ListenerStatus struct {
 
 func (x *ListenerStatus) Reset() {
 	*x = ListenerStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[56]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4258,7 +4890,7 @@ func (x *ListenerStatus) String() string {
 func (*ListenerStatus) ProtoMessage() {}
 
 func (x *ListenerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[56]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4271,7 +4903,7 @@ func (x *ListenerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListenerStatus.ProtoReflect.Descriptor instead.
 func (*ListenerStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{56}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ListenerStatus) GetName() string {
@@ -4355,7 +4987,7 @@ type PoolStatus struct {
 
 func (x *PoolStatus) Reset() {
 	*x = PoolStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[57]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4367,7 +4999,7 @@ func (x *PoolStatus) String() string {
 func (*PoolStatus) ProtoMessage() {}
 
 func (x *PoolStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[57]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4380,7 +5012,7 @@ func (x *PoolStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolStatus.ProtoReflect.Descriptor instead.
 func (*PoolStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{57}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *PoolStatus) GetName() string {
@@ -4432,7 +5064,7 @@ type ServerStatus struct {
 
 func (x *ServerStatus) Reset() {
 	*x = ServerStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[58]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4444,7 +5076,7 @@ func (x *ServerStatus) String() string {
 func (*ServerStatus) ProtoMessage() {}
 
 func (x *ServerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[58]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4457,7 +5089,7 @@ func (x *ServerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerStatus.ProtoReflect.Descriptor instead.
 func (*ServerStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{58}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ServerStatus) GetName() string {
@@ -4600,7 +5232,7 @@ type ServerAddress struct {
 
 func (x *ServerAddress) Reset() {
 	*x = ServerAddress{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[59]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4612,7 +5244,7 @@ func (x *ServerAddress) String() string {
 func (*ServerAddress) ProtoMessage() {}
 
 func (x *ServerAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[59]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4625,7 +5257,7 @@ func (x *ServerAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerAddress.ProtoReflect.Descriptor instead.
 func (*ServerAddress) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{59}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ServerAddress) GetAddress() string {
@@ -4679,7 +5311,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[60]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4691,7 +5323,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[60]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4704,7 +5336,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{60}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ExplainRequest) GetVip() string {
@@ -4723,7 +5355,7 @@ type ExplainResponse struct {
 
 func (x *ExplainResponse) Reset() {
 	*x = ExplainResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[61]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4735,7 +5367,7 @@ func (x *ExplainResponse) String() string {
 func (*ExplainResponse) ProtoMessage() {}
 
 func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[61]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4748,7 +5380,7 @@ func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{61}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ExplainResponse) GetNodes() []*NodeExplanation {
@@ -4773,7 +5405,7 @@ type NodeExplanation struct {
 
 func (x *NodeExplanation) Reset() {
 	*x = NodeExplanation{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[62]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4785,7 +5417,7 @@ func (x *NodeExplanation) String() string {
 func (*NodeExplanation) ProtoMessage() {}
 
 func (x *NodeExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[62]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4798,7 +5430,7 @@ func (x *NodeExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeExplanation.ProtoReflect.Descriptor instead.
 func (*NodeExplanation) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{62}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *NodeExplanation) GetNode() string {
@@ -4871,7 +5503,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[63]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4883,7 +5515,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[63]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4896,7 +5528,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{63}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Member) GetName() string {
@@ -4998,7 +5630,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[64]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5010,7 +5642,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[64]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5023,7 +5655,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{64}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{75}
 }
 
 type MembersResponse struct {
@@ -5035,7 +5667,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[65]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5047,7 +5679,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[65]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5060,7 +5692,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{65}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -5079,7 +5711,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[66]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5091,7 +5723,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[66]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5104,7 +5736,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{66}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *CreateTokenRequest) GetTtl() *durationpb.Duration {
@@ -5125,7 +5757,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[67]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5137,7 +5769,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[67]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5150,7 +5782,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{67}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -5183,7 +5815,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[68]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5195,7 +5827,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[68]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5208,7 +5840,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{68}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *RemoveMemberRequest) GetName() string {
@@ -5226,7 +5858,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[69]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5238,7 +5870,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[69]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5251,7 +5883,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{69}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{80}
 }
 
 type ListOperatorsRequest struct {
@@ -5262,7 +5894,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[70]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5274,7 +5906,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[70]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5287,7 +5919,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{70}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{81}
 }
 
 type ListOperatorsResponse struct {
@@ -5300,7 +5932,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[71]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5312,7 +5944,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[71]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5325,7 +5957,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{71}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ListOperatorsResponse) GetCertificates() []*OperatorCertificate {
@@ -5357,7 +5989,7 @@ type OperatorCertificate struct {
 
 func (x *OperatorCertificate) Reset() {
 	*x = OperatorCertificate{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[72]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5369,7 +6001,7 @@ func (x *OperatorCertificate) String() string {
 func (*OperatorCertificate) ProtoMessage() {}
 
 func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[72]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5382,7 +6014,7 @@ func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCertificate.ProtoReflect.Descriptor instead.
 func (*OperatorCertificate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{72}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *OperatorCertificate) GetSerial() string {
@@ -5437,7 +6069,7 @@ type RevokeOperatorRequest struct {
 
 func (x *RevokeOperatorRequest) Reset() {
 	*x = RevokeOperatorRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[73]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5449,7 +6081,7 @@ func (x *RevokeOperatorRequest) String() string {
 func (*RevokeOperatorRequest) ProtoMessage() {}
 
 func (x *RevokeOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[73]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5462,7 +6094,7 @@ func (x *RevokeOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeOperatorRequest.ProtoReflect.Descriptor instead.
 func (*RevokeOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{73}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RevokeOperatorRequest) GetName() string {
@@ -5487,7 +6119,7 @@ type RevokeOperatorResponse struct {
 
 func (x *RevokeOperatorResponse) Reset() {
 	*x = RevokeOperatorResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[74]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5499,7 +6131,7 @@ func (x *RevokeOperatorResponse) String() string {
 func (*RevokeOperatorResponse) ProtoMessage() {}
 
 func (x *RevokeOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[74]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5512,7 +6144,7 @@ func (x *RevokeOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeOperatorResponse.ProtoReflect.Descriptor instead.
 func (*RevokeOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{74}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{85}
 }
 
 type RotateRequest struct {
@@ -5526,7 +6158,7 @@ type RotateRequest struct {
 
 func (x *RotateRequest) Reset() {
 	*x = RotateRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[75]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5538,7 +6170,7 @@ func (x *RotateRequest) String() string {
 func (*RotateRequest) ProtoMessage() {}
 
 func (x *RotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[75]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5551,7 +6183,7 @@ func (x *RotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRequest.ProtoReflect.Descriptor instead.
 func (*RotateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{75}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RotateRequest) GetSecret() string {
@@ -5589,7 +6221,7 @@ type RotateResponse struct {
 
 func (x *RotateResponse) Reset() {
 	*x = RotateResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[76]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5601,7 +6233,7 @@ func (x *RotateResponse) String() string {
 func (*RotateResponse) ProtoMessage() {}
 
 func (x *RotateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[76]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5614,7 +6246,7 @@ func (x *RotateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateResponse.ProtoReflect.Descriptor instead.
 func (*RotateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{76}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RotateResponse) GetId() string {
@@ -5663,7 +6295,7 @@ type RotationMember struct {
 
 func (x *RotationMember) Reset() {
 	*x = RotationMember{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[77]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5675,7 +6307,7 @@ func (x *RotationMember) String() string {
 func (*RotationMember) ProtoMessage() {}
 
 func (x *RotationMember) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[77]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5688,7 +6320,7 @@ func (x *RotationMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotationMember.ProtoReflect.Descriptor instead.
 func (*RotationMember) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{77}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RotationMember) GetName() string {
@@ -5724,7 +6356,7 @@ type CreateAPITokenRequest struct {
 
 func (x *CreateAPITokenRequest) Reset() {
 	*x = CreateAPITokenRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[78]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5736,7 +6368,7 @@ func (x *CreateAPITokenRequest) String() string {
 func (*CreateAPITokenRequest) ProtoMessage() {}
 
 func (x *CreateAPITokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[78]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5749,7 +6381,7 @@ func (x *CreateAPITokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAPITokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateAPITokenRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{78}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *CreateAPITokenRequest) GetRole() string {
@@ -5790,7 +6422,7 @@ type CreateAPITokenResponse struct {
 
 func (x *CreateAPITokenResponse) Reset() {
 	*x = CreateAPITokenResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[79]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5802,7 +6434,7 @@ func (x *CreateAPITokenResponse) String() string {
 func (*CreateAPITokenResponse) ProtoMessage() {}
 
 func (x *CreateAPITokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[79]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5815,7 +6447,7 @@ func (x *CreateAPITokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAPITokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateAPITokenResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{79}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *CreateAPITokenResponse) GetToken() string {
@@ -5840,7 +6472,7 @@ type ListAPITokensRequest struct {
 
 func (x *ListAPITokensRequest) Reset() {
 	*x = ListAPITokensRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[80]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5852,7 +6484,7 @@ func (x *ListAPITokensRequest) String() string {
 func (*ListAPITokensRequest) ProtoMessage() {}
 
 func (x *ListAPITokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[80]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5865,7 +6497,7 @@ func (x *ListAPITokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAPITokensRequest.ProtoReflect.Descriptor instead.
 func (*ListAPITokensRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{80}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{91}
 }
 
 type ListAPITokensResponse struct {
@@ -5877,7 +6509,7 @@ type ListAPITokensResponse struct {
 
 func (x *ListAPITokensResponse) Reset() {
 	*x = ListAPITokensResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[81]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5889,7 +6521,7 @@ func (x *ListAPITokensResponse) String() string {
 func (*ListAPITokensResponse) ProtoMessage() {}
 
 func (x *ListAPITokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[81]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5902,7 +6534,7 @@ func (x *ListAPITokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAPITokensResponse.ProtoReflect.Descriptor instead.
 func (*ListAPITokensResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{81}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ListAPITokensResponse) GetTokens() []*APIToken {
@@ -5930,7 +6562,7 @@ type APIToken struct {
 
 func (x *APIToken) Reset() {
 	*x = APIToken{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[82]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5942,7 +6574,7 @@ func (x *APIToken) String() string {
 func (*APIToken) ProtoMessage() {}
 
 func (x *APIToken) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[82]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5955,7 +6587,7 @@ func (x *APIToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use APIToken.ProtoReflect.Descriptor instead.
 func (*APIToken) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{82}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *APIToken) GetName() string {
@@ -6030,7 +6662,7 @@ type RevokeAPITokenRequest struct {
 
 func (x *RevokeAPITokenRequest) Reset() {
 	*x = RevokeAPITokenRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[83]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6042,7 +6674,7 @@ func (x *RevokeAPITokenRequest) String() string {
 func (*RevokeAPITokenRequest) ProtoMessage() {}
 
 func (x *RevokeAPITokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[83]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6055,7 +6687,7 @@ func (x *RevokeAPITokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeAPITokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeAPITokenRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{83}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *RevokeAPITokenRequest) GetName() string {
@@ -6073,7 +6705,7 @@ type RevokeAPITokenResponse struct {
 
 func (x *RevokeAPITokenResponse) Reset() {
 	*x = RevokeAPITokenResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[84]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6085,7 +6717,7 @@ func (x *RevokeAPITokenResponse) String() string {
 func (*RevokeAPITokenResponse) ProtoMessage() {}
 
 func (x *RevokeAPITokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[84]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6098,7 +6730,7 @@ func (x *RevokeAPITokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeAPITokenResponse.ProtoReflect.Descriptor instead.
 func (*RevokeAPITokenResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{84}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{95}
 }
 
 type DrainRequest struct {
@@ -6110,7 +6742,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[85]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6122,7 +6754,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[85]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6135,7 +6767,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{85}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *DrainRequest) GetDeadline() *durationpb.Duration {
@@ -6160,7 +6792,7 @@ type DrainResponse struct {
 
 func (x *DrainResponse) Reset() {
 	*x = DrainResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[86]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6172,7 +6804,7 @@ func (x *DrainResponse) String() string {
 func (*DrainResponse) ProtoMessage() {}
 
 func (x *DrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[86]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6185,7 +6817,7 @@ func (x *DrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainResponse.ProtoReflect.Descriptor instead.
 func (*DrainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{86}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *DrainResponse) GetFinished() int32 {
@@ -6245,7 +6877,7 @@ type UndrainRequest struct {
 
 func (x *UndrainRequest) Reset() {
 	*x = UndrainRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[87]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6257,7 +6889,7 @@ func (x *UndrainRequest) String() string {
 func (*UndrainRequest) ProtoMessage() {}
 
 func (x *UndrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[87]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6270,7 +6902,7 @@ func (x *UndrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndrainRequest.ProtoReflect.Descriptor instead.
 func (*UndrainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{87}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{98}
 }
 
 type UndrainResponse struct {
@@ -6281,7 +6913,7 @@ type UndrainResponse struct {
 
 func (x *UndrainResponse) Reset() {
 	*x = UndrainResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[88]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6293,7 +6925,7 @@ func (x *UndrainResponse) String() string {
 func (*UndrainResponse) ProtoMessage() {}
 
 func (x *UndrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[88]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6306,7 +6938,7 @@ func (x *UndrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndrainResponse.ProtoReflect.Descriptor instead.
 func (*UndrainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{88}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{99}
 }
 
 type RegisterRequest struct {
@@ -6320,7 +6952,7 @@ type RegisterRequest struct {
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[89]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6332,7 +6964,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[89]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6345,7 +6977,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{89}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *RegisterRequest) GetName() string {
@@ -6377,7 +7009,7 @@ type RegisterResponse struct {
 
 func (x *RegisterResponse) Reset() {
 	*x = RegisterResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[90]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6389,7 +7021,7 @@ func (x *RegisterResponse) String() string {
 func (*RegisterResponse) ProtoMessage() {}
 
 func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[90]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6402,7 +7034,7 @@ func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResponse.ProtoReflect.Descriptor instead.
 func (*RegisterResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{90}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{101}
 }
 
 type ListServersRequest struct {
@@ -6419,7 +7051,7 @@ type ListServersRequest struct {
 
 func (x *ListServersRequest) Reset() {
 	*x = ListServersRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[91]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6431,7 +7063,7 @@ func (x *ListServersRequest) String() string {
 func (*ListServersRequest) ProtoMessage() {}
 
 func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[91]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6444,7 +7076,7 @@ func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersRequest.ProtoReflect.Descriptor instead.
 func (*ListServersRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{91}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ListServersRequest) GetPool() string {
@@ -6487,7 +7119,7 @@ type ListServersResponse struct {
 
 func (x *ListServersResponse) Reset() {
 	*x = ListServersResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[92]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6499,7 +7131,7 @@ func (x *ListServersResponse) String() string {
 func (*ListServersResponse) ProtoMessage() {}
 
 func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[92]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6512,7 +7144,7 @@ func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersResponse.ProtoReflect.Descriptor instead.
 func (*ListServersResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{92}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ListServersResponse) GetServers() []*Server {
@@ -6563,7 +7195,7 @@ type Server struct {
 
 func (x *Server) Reset() {
 	*x = Server{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6575,7 +7207,7 @@ func (x *Server) String() string {
 func (*Server) ProtoMessage() {}
 
 func (x *Server) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6588,7 +7220,7 @@ func (x *Server) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Server.ProtoReflect.Descriptor instead.
 func (*Server) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{93}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *Server) GetId() string {
@@ -6679,7 +7311,7 @@ type ServerOnNode struct {
 
 func (x *ServerOnNode) Reset() {
 	*x = ServerOnNode{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6691,7 +7323,7 @@ func (x *ServerOnNode) String() string {
 func (*ServerOnNode) ProtoMessage() {}
 
 func (x *ServerOnNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6704,7 +7336,7 @@ func (x *ServerOnNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerOnNode.ProtoReflect.Descriptor instead.
 func (*ServerOnNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{94}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ServerOnNode) GetNode() string {
@@ -6731,7 +7363,7 @@ type Unasked struct {
 
 func (x *Unasked) Reset() {
 	*x = Unasked{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6743,7 +7375,7 @@ func (x *Unasked) String() string {
 func (*Unasked) ProtoMessage() {}
 
 func (x *Unasked) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6756,7 +7388,7 @@ func (x *Unasked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unasked.ProtoReflect.Descriptor instead.
 func (*Unasked) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{95}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *Unasked) GetNode() string {
@@ -6789,7 +7421,7 @@ type OperateServersRequest struct {
 
 func (x *OperateServersRequest) Reset() {
 	*x = OperateServersRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6801,7 +7433,7 @@ func (x *OperateServersRequest) String() string {
 func (*OperateServersRequest) ProtoMessage() {}
 
 func (x *OperateServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6814,7 +7446,7 @@ func (x *OperateServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperateServersRequest.ProtoReflect.Descriptor instead.
 func (*OperateServersRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{96}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *OperateServersRequest) GetServers() []string {
@@ -6886,7 +7518,7 @@ type OperateServersResponse struct {
 
 func (x *OperateServersResponse) Reset() {
 	*x = OperateServersResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6898,7 +7530,7 @@ func (x *OperateServersResponse) String() string {
 func (*OperateServersResponse) ProtoMessage() {}
 
 func (x *OperateServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6911,7 +7543,7 @@ func (x *OperateServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperateServersResponse.ProtoReflect.Descriptor instead.
 func (*OperateServersResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{97}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *OperateServersResponse) GetRevision() uint64 {
@@ -6958,7 +7590,7 @@ type WaitAppliedRequest struct {
 
 func (x *WaitAppliedRequest) Reset() {
 	*x = WaitAppliedRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6970,7 +7602,7 @@ func (x *WaitAppliedRequest) String() string {
 func (*WaitAppliedRequest) ProtoMessage() {}
 
 func (x *WaitAppliedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6983,7 +7615,7 @@ func (x *WaitAppliedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitAppliedRequest.ProtoReflect.Descriptor instead.
 func (*WaitAppliedRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{98}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *WaitAppliedRequest) GetRevision() uint64 {
@@ -7003,7 +7635,7 @@ type WaitAppliedResponse struct {
 
 func (x *WaitAppliedResponse) Reset() {
 	*x = WaitAppliedResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7015,7 +7647,7 @@ func (x *WaitAppliedResponse) String() string {
 func (*WaitAppliedResponse) ProtoMessage() {}
 
 func (x *WaitAppliedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7028,7 +7660,7 @@ func (x *WaitAppliedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitAppliedResponse.ProtoReflect.Descriptor instead.
 func (*WaitAppliedResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{99}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *WaitAppliedResponse) GetApplyError() string {
@@ -7054,7 +7686,7 @@ type SubmitRequest struct {
 
 func (x *SubmitRequest) Reset() {
 	*x = SubmitRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7066,7 +7698,7 @@ func (x *SubmitRequest) String() string {
 func (*SubmitRequest) ProtoMessage() {}
 
 func (x *SubmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7079,7 +7711,7 @@ func (x *SubmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitRequest.ProtoReflect.Descriptor instead.
 func (*SubmitRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{100}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *SubmitRequest) GetCommand() []byte {
@@ -7099,7 +7731,7 @@ type SubmitResponse struct {
 
 func (x *SubmitResponse) Reset() {
 	*x = SubmitResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7111,7 +7743,7 @@ func (x *SubmitResponse) String() string {
 func (*SubmitResponse) ProtoMessage() {}
 
 func (x *SubmitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7124,7 +7756,7 @@ func (x *SubmitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitResponse.ProtoReflect.Descriptor instead.
 func (*SubmitResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{101}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *SubmitResponse) GetIndex() uint64 {
@@ -7149,7 +7781,7 @@ type BuildRequest struct {
 
 func (x *BuildRequest) Reset() {
 	*x = BuildRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7161,7 +7793,7 @@ func (x *BuildRequest) String() string {
 func (*BuildRequest) ProtoMessage() {}
 
 func (x *BuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7174,7 +7806,7 @@ func (x *BuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildRequest.ProtoReflect.Descriptor instead.
 func (*BuildRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{102}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{113}
 }
 
 type BuildResponse struct {
@@ -7186,7 +7818,7 @@ type BuildResponse struct {
 
 func (x *BuildResponse) Reset() {
 	*x = BuildResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7198,7 +7830,7 @@ func (x *BuildResponse) String() string {
 func (*BuildResponse) ProtoMessage() {}
 
 func (x *BuildResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7211,12 +7843,118 @@ func (x *BuildResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildResponse.ProtoReflect.Descriptor instead.
 func (*BuildResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{103}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *BuildResponse) GetReads() []string {
 	if x != nil {
 		return x.Reads
+	}
+	return nil
+}
+
+type StandingRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Term          uint64                 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`    // of the newest entry in the caller's log
+	Joined        *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=joined,proto3" json:"joined,omitempty"` // when the caller became a member, as it knows it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StandingRequest) Reset() {
+	*x = StandingRequest{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StandingRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StandingRequest) ProtoMessage() {}
+
+func (x *StandingRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StandingRequest.ProtoReflect.Descriptor instead.
+func (*StandingRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{115}
+}
+
+func (x *StandingRequest) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *StandingRequest) GetJoined() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Joined
+	}
+	return nil
+}
+
+type StandingResponse struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	LeftBehind bool                   `protobuf:"varint,1,opt,name=left_behind,json=leftBehind,proto3" json:"left_behind,omitempty"` // the caller is no member of this cluster, which is newer than what it knows
+	// These are the times of the changes in this cluster's history. By them, the caller finds out
+	// which of its own changes this cluster does not have.
+	Changes       []*timestamppb.Timestamp `protobuf:"bytes,2,rep,name=changes,proto3" json:"changes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StandingResponse) Reset() {
+	*x = StandingResponse{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StandingResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StandingResponse) ProtoMessage() {}
+
+func (x *StandingResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StandingResponse.ProtoReflect.Descriptor instead.
+func (*StandingResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{116}
+}
+
+func (x *StandingResponse) GetLeftBehind() bool {
+	if x != nil {
+		return x.LeftBehind
+	}
+	return false
+}
+
+func (x *StandingResponse) GetChanges() []*timestamppb.Timestamp {
+	if x != nil {
+		return x.Changes
 	}
 	return nil
 }
@@ -7231,7 +7969,7 @@ type ExpelRequest struct {
 
 func (x *ExpelRequest) Reset() {
 	*x = ExpelRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7243,7 +7981,7 @@ func (x *ExpelRequest) String() string {
 func (*ExpelRequest) ProtoMessage() {}
 
 func (x *ExpelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7256,7 +7994,7 @@ func (x *ExpelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpelRequest.ProtoReflect.Descriptor instead.
 func (*ExpelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{104}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ExpelRequest) GetName() string {
@@ -7281,7 +8019,7 @@ type ExpelResponse struct {
 
 func (x *ExpelResponse) Reset() {
 	*x = ExpelResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7293,7 +8031,7 @@ func (x *ExpelResponse) String() string {
 func (*ExpelResponse) ProtoMessage() {}
 
 func (x *ExpelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7306,7 +8044,7 @@ func (x *ExpelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpelResponse.ProtoReflect.Descriptor instead.
 func (*ExpelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{105}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{118}
 }
 
 // DrillFault is something to break.
@@ -7323,7 +8061,7 @@ type DrillFault struct {
 
 func (x *DrillFault) Reset() {
 	*x = DrillFault{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7335,7 +8073,7 @@ func (x *DrillFault) String() string {
 func (*DrillFault) ProtoMessage() {}
 
 func (x *DrillFault) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7348,7 +8086,7 @@ func (x *DrillFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillFault.ProtoReflect.Descriptor instead.
 func (*DrillFault) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{106}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *DrillFault) GetKind() string {
@@ -7403,7 +8141,7 @@ type BeginDrillRequest struct {
 
 func (x *BeginDrillRequest) Reset() {
 	*x = BeginDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7415,7 +8153,7 @@ func (x *BeginDrillRequest) String() string {
 func (*BeginDrillRequest) ProtoMessage() {}
 
 func (x *BeginDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7428,7 +8166,7 @@ func (x *BeginDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginDrillRequest.ProtoReflect.Descriptor instead.
 func (*BeginDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{107}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *BeginDrillRequest) GetDrill() string {
@@ -7505,7 +8243,7 @@ type BeginDrillResponse struct {
 
 func (x *BeginDrillResponse) Reset() {
 	*x = BeginDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7517,7 +8255,7 @@ func (x *BeginDrillResponse) String() string {
 func (*BeginDrillResponse) ProtoMessage() {}
 
 func (x *BeginDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7530,7 +8268,7 @@ func (x *BeginDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginDrillResponse.ProtoReflect.Descriptor instead.
 func (*BeginDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{108}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *BeginDrillResponse) GetId() string {
@@ -7569,7 +8307,7 @@ type Guard struct {
 
 func (x *Guard) Reset() {
 	*x = Guard{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7581,7 +8319,7 @@ func (x *Guard) String() string {
 func (*Guard) ProtoMessage() {}
 
 func (x *Guard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7594,7 +8332,7 @@ func (x *Guard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Guard.ProtoReflect.Descriptor instead.
 func (*Guard) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{109}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Guard) GetCode() string {
@@ -7649,7 +8387,7 @@ type RenewDrillRequest struct {
 
 func (x *RenewDrillRequest) Reset() {
 	*x = RenewDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7661,7 +8399,7 @@ func (x *RenewDrillRequest) String() string {
 func (*RenewDrillRequest) ProtoMessage() {}
 
 func (x *RenewDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7674,7 +8412,7 @@ func (x *RenewDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewDrillRequest.ProtoReflect.Descriptor instead.
 func (*RenewDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{110}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *RenewDrillRequest) GetId() string {
@@ -7700,7 +8438,7 @@ type RenewDrillResponse struct {
 
 func (x *RenewDrillResponse) Reset() {
 	*x = RenewDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7712,7 +8450,7 @@ func (x *RenewDrillResponse) String() string {
 func (*RenewDrillResponse) ProtoMessage() {}
 
 func (x *RenewDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7725,7 +8463,7 @@ func (x *RenewDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewDrillResponse.ProtoReflect.Descriptor instead.
 func (*RenewDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{111}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *RenewDrillResponse) GetExpires() *timestamppb.Timestamp {
@@ -7744,7 +8482,7 @@ type EndDrillRequest struct {
 
 func (x *EndDrillRequest) Reset() {
 	*x = EndDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7756,7 +8494,7 @@ func (x *EndDrillRequest) String() string {
 func (*EndDrillRequest) ProtoMessage() {}
 
 func (x *EndDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7769,7 +8507,7 @@ func (x *EndDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndDrillRequest.ProtoReflect.Descriptor instead.
 func (*EndDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{112}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *EndDrillRequest) GetId() string {
@@ -7791,7 +8529,7 @@ type EndDrillResponse struct {
 
 func (x *EndDrillResponse) Reset() {
 	*x = EndDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7803,7 +8541,7 @@ func (x *EndDrillResponse) String() string {
 func (*EndDrillResponse) ProtoMessage() {}
 
 func (x *EndDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7816,7 +8554,7 @@ func (x *EndDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndDrillResponse.ProtoReflect.Descriptor instead.
 func (*EndDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{113}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *EndDrillResponse) GetDrill() string {
@@ -7858,7 +8596,7 @@ type InjectFaultRequest struct {
 
 func (x *InjectFaultRequest) Reset() {
 	*x = InjectFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7870,7 +8608,7 @@ func (x *InjectFaultRequest) String() string {
 func (*InjectFaultRequest) ProtoMessage() {}
 
 func (x *InjectFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7883,7 +8621,7 @@ func (x *InjectFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InjectFaultRequest.ProtoReflect.Descriptor instead.
 func (*InjectFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{114}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *InjectFaultRequest) GetDrill() string {
@@ -7918,7 +8656,7 @@ type RenewFaultRequest struct {
 
 func (x *RenewFaultRequest) Reset() {
 	*x = RenewFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7930,7 +8668,7 @@ func (x *RenewFaultRequest) String() string {
 func (*RenewFaultRequest) ProtoMessage() {}
 
 func (x *RenewFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7943,7 +8681,7 @@ func (x *RenewFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewFaultRequest.ProtoReflect.Descriptor instead.
 func (*RenewFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{115}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *RenewFaultRequest) GetDrill() string {
@@ -7977,7 +8715,7 @@ type RevertFaultRequest struct {
 
 func (x *RevertFaultRequest) Reset() {
 	*x = RevertFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7989,7 +8727,7 @@ func (x *RevertFaultRequest) String() string {
 func (*RevertFaultRequest) ProtoMessage() {}
 
 func (x *RevertFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8002,7 +8740,7 @@ func (x *RevertFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertFaultRequest.ProtoReflect.Descriptor instead.
 func (*RevertFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{116}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *RevertFaultRequest) GetDrill() string {
@@ -8028,7 +8766,7 @@ type ListFaultsRequest struct {
 
 func (x *ListFaultsRequest) Reset() {
 	*x = ListFaultsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8040,7 +8778,7 @@ func (x *ListFaultsRequest) String() string {
 func (*ListFaultsRequest) ProtoMessage() {}
 
 func (x *ListFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8053,7 +8791,7 @@ func (x *ListFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ListFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{117}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ListFaultsRequest) GetNode() string {
@@ -8076,7 +8814,7 @@ type ListFaultsResponse struct {
 
 func (x *ListFaultsResponse) Reset() {
 	*x = ListFaultsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8088,7 +8826,7 @@ func (x *ListFaultsResponse) String() string {
 func (*ListFaultsResponse) ProtoMessage() {}
 
 func (x *ListFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8101,7 +8839,7 @@ func (x *ListFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ListFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{118}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ListFaultsResponse) GetFaults() []*FaultStatus {
@@ -8161,7 +8899,7 @@ type FaultStatus struct {
 
 func (x *FaultStatus) Reset() {
 	*x = FaultStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8173,7 +8911,7 @@ func (x *FaultStatus) String() string {
 func (*FaultStatus) ProtoMessage() {}
 
 func (x *FaultStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8186,7 +8924,7 @@ func (x *FaultStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FaultStatus.ProtoReflect.Descriptor instead.
 func (*FaultStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{119}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *FaultStatus) GetNode() string {
@@ -8294,7 +9032,7 @@ type NodeFaultRequest struct {
 
 func (x *NodeFaultRequest) Reset() {
 	*x = NodeFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8306,7 +9044,7 @@ func (x *NodeFaultRequest) String() string {
 func (*NodeFaultRequest) ProtoMessage() {}
 
 func (x *NodeFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8319,7 +9057,7 @@ func (x *NodeFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFaultRequest.ProtoReflect.Descriptor instead.
 func (*NodeFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{120}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *NodeFaultRequest) GetInject() *InjectFaultRequest {
@@ -8357,6 +9095,1410 @@ func (x *NodeFaultRequest) GetDryRun() bool {
 	return false
 }
 
+type DenyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Clients       []string               `protobuf:"bytes,1,rep,name=clients,proto3" json:"clients,omitempty"`   // addresses and networks, such as 192.0.2.7 or 2001:db8:1::/64
+	Lifetime      *durationpb.Duration   `protobuf:"bytes,2,opt,name=lifetime,proto3" json:"lifetime,omitempty"` // 1s to 8760h (a year); default 1h
+	Comment       string                 `protobuf:"bytes,3,opt,name=comment,proto3" json:"comment,omitempty"`   // why
+	Force         bool                   `protobuf:"varint,4,opt,name=force,proto3" json:"force,omitempty"`      // deny even the address from which the request comes
+	Operator      string                 `protobuf:"bytes,5,opt,name=operator,proto3" json:"operator,omitempty"` // another address from which the caller works, which is not denied without force
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DenyRequest) Reset() {
+	*x = DenyRequest{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DenyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DenyRequest) ProtoMessage() {}
+
+func (x *DenyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DenyRequest.ProtoReflect.Descriptor instead.
+func (*DenyRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{134}
+}
+
+func (x *DenyRequest) GetClients() []string {
+	if x != nil {
+		return x.Clients
+	}
+	return nil
+}
+
+func (x *DenyRequest) GetLifetime() *durationpb.Duration {
+	if x != nil {
+		return x.Lifetime
+	}
+	return nil
+}
+
+func (x *DenyRequest) GetComment() string {
+	if x != nil {
+		return x.Comment
+	}
+	return ""
+}
+
+func (x *DenyRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
+func (x *DenyRequest) GetOperator() string {
+	if x != nil {
+		return x.Operator
+	}
+	return ""
+}
+
+type DenyResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Denials       []*Denial              `protobuf:"bytes,1,rep,name=denials,proto3" json:"denials,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DenyResponse) Reset() {
+	*x = DenyResponse{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DenyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DenyResponse) ProtoMessage() {}
+
+func (x *DenyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DenyResponse.ProtoReflect.Descriptor instead.
+func (*DenyResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{135}
+}
+
+func (x *DenyResponse) GetDenials() []*Denial {
+	if x != nil {
+		return x.Denials
+	}
+	return nil
+}
+
+type AllowRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Clients       []string               `protobuf:"bytes,1,rep,name=clients,proto3" json:"clients,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AllowRequest) Reset() {
+	*x = AllowRequest{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AllowRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AllowRequest) ProtoMessage() {}
+
+func (x *AllowRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AllowRequest.ProtoReflect.Descriptor instead.
+func (*AllowRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{136}
+}
+
+func (x *AllowRequest) GetClients() []string {
+	if x != nil {
+		return x.Clients
+	}
+	return nil
+}
+
+type AllowResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ended         []*Denial              `protobuf:"bytes,1,rep,name=ended,proto3" json:"ended,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AllowResponse) Reset() {
+	*x = AllowResponse{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AllowResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AllowResponse) ProtoMessage() {}
+
+func (x *AllowResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AllowResponse.ProtoReflect.Descriptor instead.
+func (*AllowResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{137}
+}
+
+func (x *AllowResponse) GetEnded() []*Denial {
+	if x != nil {
+		return x.Ended
+	}
+	return nil
+}
+
+type ListDeniedRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListDeniedRequest) Reset() {
+	*x = ListDeniedRequest{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDeniedRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDeniedRequest) ProtoMessage() {}
+
+func (x *ListDeniedRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDeniedRequest.ProtoReflect.Descriptor instead.
+func (*ListDeniedRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{138}
+}
+
+type ListDeniedResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Denials       []*Denial              `protobuf:"bytes,1,rep,name=denials,proto3" json:"denials,omitempty"` // the one that ends first comes first
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListDeniedResponse) Reset() {
+	*x = ListDeniedResponse{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDeniedResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDeniedResponse) ProtoMessage() {}
+
+func (x *ListDeniedResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDeniedResponse.ProtoReflect.Descriptor instead.
+func (*ListDeniedResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{139}
+}
+
+func (x *ListDeniedResponse) GetDenials() []*Denial {
+	if x != nil {
+		return x.Denials
+	}
+	return nil
+}
+
+// Denial is a network of clients whose packets the nodes drop.
+type Denial struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Clients       string                 `protobuf:"bytes,1,opt,name=clients,proto3" json:"clients,omitempty"` // the network
+	By            string                 `protobuf:"bytes,2,opt,name=by,proto3" json:"by,omitempty"`           // who has denied it
+	Comment       string                 `protobuf:"bytes,3,opt,name=comment,proto3" json:"comment,omitempty"`
+	Since         *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=since,proto3" json:"since,omitempty"`
+	Until         *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=until,proto3" json:"until,omitempty"`
+	Left          *durationpb.Duration   `protobuf:"bytes,6,opt,name=left,proto3" json:"left,omitempty"` // until then, by the node's clock
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Denial) Reset() {
+	*x = Denial{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Denial) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Denial) ProtoMessage() {}
+
+func (x *Denial) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Denial.ProtoReflect.Descriptor instead.
+func (*Denial) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{140}
+}
+
+func (x *Denial) GetClients() string {
+	if x != nil {
+		return x.Clients
+	}
+	return ""
+}
+
+func (x *Denial) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *Denial) GetComment() string {
+	if x != nil {
+		return x.Comment
+	}
+	return ""
+}
+
+func (x *Denial) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *Denial) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
+func (x *Denial) GetLeft() *durationpb.Duration {
+	if x != nil {
+		return x.Left
+	}
+	return nil
+}
+
+type TopClientsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`    // empty: of all
+	By            string                 `protobuf:"bytes,2,opt,name=by,proto3" json:"by,omitempty"`        // what the clients are sorted by: requests (the default), connections, bytes or refusals
+	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"` // how many clients; 0: 20
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TopClientsRequest) Reset() {
+	*x = TopClientsRequest{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TopClientsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TopClientsRequest) ProtoMessage() {}
+
+func (x *TopClientsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TopClientsRequest.ProtoReflect.Descriptor instead.
+func (*TopClientsRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{141}
+}
+
+func (x *TopClientsRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *TopClientsRequest) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *TopClientsRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+type TopClientsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Clients       []*ClientLoad          `protobuf:"bytes,1,rep,name=clients,proto3" json:"clients,omitempty"`
+	Unasked       []*Unasked             `protobuf:"bytes,2,rep,name=unasked,proto3" json:"unasked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TopClientsResponse) Reset() {
+	*x = TopClientsResponse{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TopClientsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TopClientsResponse) ProtoMessage() {}
+
+func (x *TopClientsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TopClientsResponse.ProtoReflect.Descriptor instead.
+func (*TopClientsResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{142}
+}
+
+func (x *TopClientsResponse) GetClients() []*ClientLoad {
+	if x != nil {
+		return x.Clients
+	}
+	return nil
+}
+
+func (x *TopClientsResponse) GetUnasked() []*Unasked {
+	if x != nil {
+		return x.Unasked
+	}
+	return nil
+}
+
+type NodeClientsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Clients       []*ClientLoad          `protobuf:"bytes,1,rep,name=clients,proto3" json:"clients,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeClientsResponse) Reset() {
+	*x = NodeClientsResponse{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeClientsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeClientsResponse) ProtoMessage() {}
+
+func (x *NodeClientsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeClientsResponse.ProtoReflect.Descriptor instead.
+func (*NodeClientsResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{143}
+}
+
+func (x *NodeClientsResponse) GetClients() []*ClientLoad {
+	if x != nil {
+		return x.Clients
+	}
+	return nil
+}
+
+// ClientLoad is what a client has caused in each of the last 10 to 20 seconds.
+type ClientLoad struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Client        string                 `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"` // an IPv4 address, or a /64 of IPv6
+	Requests      float64                `protobuf:"fixed64,2,opt,name=requests,proto3" json:"requests,omitempty"`
+	Connections   float64                `protobuf:"fixed64,3,opt,name=connections,proto3" json:"connections,omitempty"`
+	Bytes         float64                `protobuf:"fixed64,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Refusals      float64                `protobuf:"fixed64,5,opt,name=refusals,proto3" json:"refusals,omitempty"` // requests and connections that the nodes have refused
+	Nodes         []string               `protobuf:"bytes,6,rep,name=nodes,proto3" json:"nodes,omitempty"`         // that have seen the client
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClientLoad) Reset() {
+	*x = ClientLoad{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClientLoad) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClientLoad) ProtoMessage() {}
+
+func (x *ClientLoad) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClientLoad.ProtoReflect.Descriptor instead.
+func (*ClientLoad) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{144}
+}
+
+func (x *ClientLoad) GetClient() string {
+	if x != nil {
+		return x.Client
+	}
+	return ""
+}
+
+func (x *ClientLoad) GetRequests() float64 {
+	if x != nil {
+		return x.Requests
+	}
+	return 0
+}
+
+func (x *ClientLoad) GetConnections() float64 {
+	if x != nil {
+		return x.Connections
+	}
+	return 0
+}
+
+func (x *ClientLoad) GetBytes() float64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *ClientLoad) GetRefusals() float64 {
+	if x != nil {
+		return x.Refusals
+	}
+	return 0
+}
+
+func (x *ClientLoad) GetNodes() []string {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+type ActivityRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"` // empty: of all
+	Kind  string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"` // what it is about: cluster (the default), node, listener, route, pool or server
+	// names are the things that are wanted; none: all. A route is named LISTENER/ROUTE, and a server
+	// POOL/SERVER. The name of a listener or a pool stands for all that it has.
+	Names []string `protobuf:"bytes,3,rep,name=names,proto3" json:"names,omitempty"`
+	// last is how far back the figures go, up to 1h. Up to 5m they are known for each 10 s, and beyond
+	// that for each minute, so they may go back that much further. 0: the last 10 to 20 seconds.
+	Last          *durationpb.Duration `protobuf:"bytes,4,opt,name=last,proto3" json:"last,omitempty"`
+	By            string               `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`             // what things are sorted by: requests (the default), errors, refusals, connections, bytes, latency (that of 95 %) or name
+	Limit         uint32               `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`      // how many things, up to 1000; 0: 20
+	History       bool                 `protobuf:"varint,7,opt,name=history,proto3" json:"history,omitempty"`  // tell also how the figures have changed; for 100 things at most
+	Contains      string               `protobuf:"bytes,8,opt,name=contains,proto3" json:"contains,omitempty"` // only things with this text in their names
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ActivityRequest) Reset() {
+	*x = ActivityRequest{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActivityRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActivityRequest) ProtoMessage() {}
+
+func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActivityRequest.ProtoReflect.Descriptor instead.
+func (*ActivityRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{145}
+}
+
+func (x *ActivityRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *ActivityRequest) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *ActivityRequest) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *ActivityRequest) GetLast() *durationpb.Duration {
+	if x != nil {
+		return x.Last
+	}
+	return nil
+}
+
+func (x *ActivityRequest) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *ActivityRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *ActivityRequest) GetHistory() bool {
+	if x != nil {
+		return x.History
+	}
+	return false
+}
+
+func (x *ActivityRequest) GetContains() string {
+	if x != nil {
+		return x.Contains
+	}
+	return ""
+}
+
+type ActivityResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Activities    []*Activity            `protobuf:"bytes,1,rep,name=activities,proto3" json:"activities,omitempty"`
+	Unasked       []*Unasked             `protobuf:"bytes,2,rep,name=unasked,proto3" json:"unasked,omitempty"`
+	All           uint32                 `protobuf:"varint,3,opt,name=all,proto3" json:"all,omitempty"` // how many things there are, with those beyond the limit
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ActivityResponse) Reset() {
+	*x = ActivityResponse{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActivityResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActivityResponse) ProtoMessage() {}
+
+func (x *ActivityResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActivityResponse.ProtoReflect.Descriptor instead.
+func (*ActivityResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{146}
+}
+
+func (x *ActivityResponse) GetActivities() []*Activity {
+	if x != nil {
+		return x.Activities
+	}
+	return nil
+}
+
+func (x *ActivityResponse) GetUnasked() []*Unasked {
+	if x != nil {
+		return x.Unasked
+	}
+	return nil
+}
+
+func (x *ActivityResponse) GetAll() uint32 {
+	if x != nil {
+		return x.All
+	}
+	return 0
+}
+
+// Activity is what one thing has done.
+type Activity struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`       // empty: the cluster
+	Figures *ActivityFigures       `protobuf:"bytes,2,opt,name=figures,proto3" json:"figures,omitempty"` // on all nodes together
+	Nodes   []*NodeFigures         `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`     // on each of them
+	// history has the figures for each 10 s, or for each minute if more than 5m were asked for. The last
+	// one may be of a minute that has not ended. The oldest comes first.
+	History       []*ActivityMoment `protobuf:"bytes,4,rep,name=history,proto3" json:"history,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Activity) Reset() {
+	*x = Activity{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Activity) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Activity) ProtoMessage() {}
+
+func (x *Activity) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Activity.ProtoReflect.Descriptor instead.
+func (*Activity) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{147}
+}
+
+func (x *Activity) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Activity) GetFigures() *ActivityFigures {
+	if x != nil {
+		return x.Figures
+	}
+	return nil
+}
+
+func (x *Activity) GetNodes() []*NodeFigures {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+func (x *Activity) GetHistory() []*ActivityMoment {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
+type NodeFigures struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Node    string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Figures *ActivityFigures       `protobuf:"bytes,2,opt,name=figures,proto3" json:"figures,omitempty"`
+	State   string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"` // of a server: HEALTHY, UNHEALTHY, DRAINING or MAINTENANCE
+	// Of a pool: how many servers it has, and how many of them take new work.
+	Servers       uint32 `protobuf:"varint,4,opt,name=servers,proto3" json:"servers,omitempty"`
+	Healthy       uint32 `protobuf:"varint,5,opt,name=healthy,proto3" json:"healthy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeFigures) Reset() {
+	*x = NodeFigures{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeFigures) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeFigures) ProtoMessage() {}
+
+func (x *NodeFigures) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeFigures.ProtoReflect.Descriptor instead.
+func (*NodeFigures) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{148}
+}
+
+func (x *NodeFigures) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *NodeFigures) GetFigures() *ActivityFigures {
+	if x != nil {
+		return x.Figures
+	}
+	return nil
+}
+
+func (x *NodeFigures) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *NodeFigures) GetServers() uint32 {
+	if x != nil {
+		return x.Servers
+	}
+	return 0
+}
+
+func (x *NodeFigures) GetHealthy() uint32 {
+	if x != nil {
+		return x.Healthy
+	}
+	return 0
+}
+
+type ActivityMoment struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Time          *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"` // when it began
+	Figures       *ActivityFigures       `protobuf:"bytes,2,opt,name=figures,proto3" json:"figures,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ActivityMoment) Reset() {
+	*x = ActivityMoment{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActivityMoment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActivityMoment) ProtoMessage() {}
+
+func (x *ActivityMoment) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActivityMoment.ProtoReflect.Descriptor instead.
+func (*ActivityMoment) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{149}
+}
+
+func (x *ActivityMoment) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *ActivityMoment) GetFigures() *ActivityFigures {
+	if x != nil {
+		return x.Figures
+	}
+	return nil
+}
+
+// ActivityFigures are per second, but for the last four.
+type ActivityFigures struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Requests float64                `protobuf:"fixed64,1,opt,name=requests,proto3" json:"requests,omitempty"` // HTTP requests, connections and flows that have ended
+	// errors are those of the requests that failed by a fault of a node or a server. They were answered
+	// with a status of 5xx, or a server did not answer. Those of connections are known of listeners alone.
+	Errors      float64 `protobuf:"fixed64,2,opt,name=errors,proto3" json:"errors,omitempty"`
+	Refusals    float64 `protobuf:"fixed64,3,opt,name=refusals,proto3" json:"refusals,omitempty"`              // requests and connections that the nodes have refused; known of nodes, listeners and routes
+	Connections float64 `protobuf:"fixed64,4,opt,name=connections,proto3" json:"connections,omitempty"`        // that clients have opened; known of listeners and nodes
+	BytesIn     float64 `protobuf:"fixed64,5,opt,name=bytes_in,json=bytesIn,proto3" json:"bytes_in,omitempty"` // bodies of requests, and what clients sent
+	BytesOut    float64 `protobuf:"fixed64,6,opt,name=bytes_out,json=bytesOut,proto3" json:"bytes_out,omitempty"`
+	// Half of the responses to HTTP requests began within median_ms, in milliseconds, 95 % within p95_ms,
+	// and 99 % within p99_ms. 0: there were none.
+	MedianMs float64 `protobuf:"fixed64,7,opt,name=median_ms,json=medianMs,proto3" json:"median_ms,omitempty"`
+	P95Ms    float64 `protobuf:"fixed64,8,opt,name=p95_ms,json=p95Ms,proto3" json:"p95_ms,omitempty"`
+	P99Ms    float64 `protobuf:"fixed64,9,opt,name=p99_ms,json=p99Ms,proto3" json:"p99_ms,omitempty"`
+	// open is what is open now: connections of clients, or requests and connections at pools and servers.
+	Open          int64 `protobuf:"varint,10,opt,name=open,proto3" json:"open,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ActivityFigures) Reset() {
+	*x = ActivityFigures{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActivityFigures) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActivityFigures) ProtoMessage() {}
+
+func (x *ActivityFigures) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActivityFigures.ProtoReflect.Descriptor instead.
+func (*ActivityFigures) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{150}
+}
+
+func (x *ActivityFigures) GetRequests() float64 {
+	if x != nil {
+		return x.Requests
+	}
+	return 0
+}
+
+func (x *ActivityFigures) GetErrors() float64 {
+	if x != nil {
+		return x.Errors
+	}
+	return 0
+}
+
+func (x *ActivityFigures) GetRefusals() float64 {
+	if x != nil {
+		return x.Refusals
+	}
+	return 0
+}
+
+func (x *ActivityFigures) GetConnections() float64 {
+	if x != nil {
+		return x.Connections
+	}
+	return 0
+}
+
+func (x *ActivityFigures) GetBytesIn() float64 {
+	if x != nil {
+		return x.BytesIn
+	}
+	return 0
+}
+
+func (x *ActivityFigures) GetBytesOut() float64 {
+	if x != nil {
+		return x.BytesOut
+	}
+	return 0
+}
+
+func (x *ActivityFigures) GetMedianMs() float64 {
+	if x != nil {
+		return x.MedianMs
+	}
+	return 0
+}
+
+func (x *ActivityFigures) GetP95Ms() float64 {
+	if x != nil {
+		return x.P95Ms
+	}
+	return 0
+}
+
+func (x *ActivityFigures) GetP99Ms() float64 {
+	if x != nil {
+		return x.P99Ms
+	}
+	return 0
+}
+
+func (x *ActivityFigures) GetOpen() int64 {
+	if x != nil {
+		return x.Open
+	}
+	return 0
+}
+
+type NodeActivityResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Lasted        *durationpb.Duration   `protobuf:"bytes,1,opt,name=lasted,proto3" json:"lasted,omitempty"` // the time that the totals are for
+	Bounds        []*durationpb.Duration `protobuf:"bytes,2,rep,name=bounds,proto3" json:"bounds,omitempty"` // of latency; the last element there is what took longer
+	Spans         []*ActivitySpan        `protobuf:"bytes,3,rep,name=spans,proto3" json:"spans,omitempty"`   // those of history
+	Activities    []*NodeActivity        `protobuf:"bytes,4,rep,name=activities,proto3" json:"activities,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeActivityResponse) Reset() {
+	*x = NodeActivityResponse{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeActivityResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeActivityResponse) ProtoMessage() {}
+
+func (x *NodeActivityResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeActivityResponse.ProtoReflect.Descriptor instead.
+func (*NodeActivityResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{151}
+}
+
+func (x *NodeActivityResponse) GetLasted() *durationpb.Duration {
+	if x != nil {
+		return x.Lasted
+	}
+	return nil
+}
+
+func (x *NodeActivityResponse) GetBounds() []*durationpb.Duration {
+	if x != nil {
+		return x.Bounds
+	}
+	return nil
+}
+
+func (x *NodeActivityResponse) GetSpans() []*ActivitySpan {
+	if x != nil {
+		return x.Spans
+	}
+	return nil
+}
+
+func (x *NodeActivityResponse) GetActivities() []*NodeActivity {
+	if x != nil {
+		return x.Activities
+	}
+	return nil
+}
+
+type ActivitySpan struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Time          *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"` // when it began
+	Lasted        *durationpb.Duration   `protobuf:"bytes,2,opt,name=lasted,proto3" json:"lasted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ActivitySpan) Reset() {
+	*x = ActivitySpan{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActivitySpan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActivitySpan) ProtoMessage() {}
+
+func (x *ActivitySpan) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActivitySpan.ProtoReflect.Descriptor instead.
+func (*ActivitySpan) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{152}
+}
+
+func (x *ActivitySpan) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *ActivitySpan) GetLasted() *durationpb.Duration {
+	if x != nil {
+		return x.Lasted
+	}
+	return nil
+}
+
+type NodeActivity struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Open          int64                  `protobuf:"varint,2,opt,name=open,proto3" json:"open,omitempty"`
+	Total         *ActivityCounts        `protobuf:"bytes,3,opt,name=total,proto3" json:"total,omitempty"`
+	History       []*ActivityCounts      `protobuf:"bytes,4,rep,name=history,proto3" json:"history,omitempty"` // one for each span
+	State         string                 `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`
+	Servers       uint32                 `protobuf:"varint,6,opt,name=servers,proto3" json:"servers,omitempty"`
+	Healthy       uint32                 `protobuf:"varint,7,opt,name=healthy,proto3" json:"healthy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeActivity) Reset() {
+	*x = NodeActivity{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeActivity) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeActivity) ProtoMessage() {}
+
+func (x *NodeActivity) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeActivity.ProtoReflect.Descriptor instead.
+func (*NodeActivity) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{153}
+}
+
+func (x *NodeActivity) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *NodeActivity) GetOpen() int64 {
+	if x != nil {
+		return x.Open
+	}
+	return 0
+}
+
+func (x *NodeActivity) GetTotal() *ActivityCounts {
+	if x != nil {
+		return x.Total
+	}
+	return nil
+}
+
+func (x *NodeActivity) GetHistory() []*ActivityCounts {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
+func (x *NodeActivity) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *NodeActivity) GetServers() uint32 {
+	if x != nil {
+		return x.Servers
+	}
+	return 0
+}
+
+func (x *NodeActivity) GetHealthy() uint32 {
+	if x != nil {
+		return x.Healthy
+	}
+	return 0
+}
+
+type ActivityCounts struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Requests      uint64                 `protobuf:"varint,1,opt,name=requests,proto3" json:"requests,omitempty"`
+	Errors        uint64                 `protobuf:"varint,2,opt,name=errors,proto3" json:"errors,omitempty"`
+	Refusals      uint64                 `protobuf:"varint,3,opt,name=refusals,proto3" json:"refusals,omitempty"`
+	Connections   uint64                 `protobuf:"varint,4,opt,name=connections,proto3" json:"connections,omitempty"`
+	BytesIn       uint64                 `protobuf:"varint,5,opt,name=bytes_in,json=bytesIn,proto3" json:"bytes_in,omitempty"`
+	BytesOut      uint64                 `protobuf:"varint,6,opt,name=bytes_out,json=bytesOut,proto3" json:"bytes_out,omitempty"`
+	Latency       []uint64               `protobuf:"varint,7,rep,packed,name=latency,proto3" json:"latency,omitempty"` // how many responses began within each bound; zeros at the end are left out
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ActivityCounts) Reset() {
+	*x = ActivityCounts{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActivityCounts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActivityCounts) ProtoMessage() {}
+
+func (x *ActivityCounts) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActivityCounts.ProtoReflect.Descriptor instead.
+func (*ActivityCounts) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{154}
+}
+
+func (x *ActivityCounts) GetRequests() uint64 {
+	if x != nil {
+		return x.Requests
+	}
+	return 0
+}
+
+func (x *ActivityCounts) GetErrors() uint64 {
+	if x != nil {
+		return x.Errors
+	}
+	return 0
+}
+
+func (x *ActivityCounts) GetRefusals() uint64 {
+	if x != nil {
+		return x.Refusals
+	}
+	return 0
+}
+
+func (x *ActivityCounts) GetConnections() uint64 {
+	if x != nil {
+		return x.Connections
+	}
+	return 0
+}
+
+func (x *ActivityCounts) GetBytesIn() uint64 {
+	if x != nil {
+		return x.BytesIn
+	}
+	return 0
+}
+
+func (x *ActivityCounts) GetBytesOut() uint64 {
+	if x != nil {
+		return x.BytesOut
+	}
+	return 0
+}
+
+func (x *ActivityCounts) GetLatency() []uint64 {
+	if x != nil {
+		return x.Latency
+	}
+	return nil
+}
+
 type ListCachesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"` // empty: of all
@@ -8366,7 +10508,7 @@ type ListCachesRequest struct {
 
 func (x *ListCachesRequest) Reset() {
 	*x = ListCachesRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8378,7 +10520,7 @@ func (x *ListCachesRequest) String() string {
 func (*ListCachesRequest) ProtoMessage() {}
 
 func (x *ListCachesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8391,7 +10533,7 @@ func (x *ListCachesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCachesRequest.ProtoReflect.Descriptor instead.
 func (*ListCachesRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{121}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ListCachesRequest) GetNode() string {
@@ -8411,7 +10553,7 @@ type ListCachesResponse struct {
 
 func (x *ListCachesResponse) Reset() {
 	*x = ListCachesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8423,7 +10565,7 @@ func (x *ListCachesResponse) String() string {
 func (*ListCachesResponse) ProtoMessage() {}
 
 func (x *ListCachesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8436,7 +10578,7 @@ func (x *ListCachesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCachesResponse.ProtoReflect.Descriptor instead.
 func (*ListCachesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{122}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ListCachesResponse) GetNodes() []*NodeCachesResponse {
@@ -8463,7 +10605,7 @@ type NodeCachesResponse struct {
 
 func (x *NodeCachesResponse) Reset() {
 	*x = NodeCachesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8475,7 +10617,7 @@ func (x *NodeCachesResponse) String() string {
 func (*NodeCachesResponse) ProtoMessage() {}
 
 func (x *NodeCachesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8488,7 +10630,7 @@ func (x *NodeCachesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCachesResponse.ProtoReflect.Descriptor instead.
 func (*NodeCachesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{123}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *NodeCachesResponse) GetNode() string {
@@ -8522,7 +10664,7 @@ type CacheStatus struct {
 
 func (x *CacheStatus) Reset() {
 	*x = CacheStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8534,7 +10676,7 @@ func (x *CacheStatus) String() string {
 func (*CacheStatus) ProtoMessage() {}
 
 func (x *CacheStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8547,7 +10689,7 @@ func (x *CacheStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheStatus.ProtoReflect.Descriptor instead.
 func (*CacheStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{124}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *CacheStatus) GetListener() string {
@@ -8592,6 +10734,307 @@ func (x *CacheStatus) GetMisses() uint64 {
 	return 0
 }
 
+type WAFReportRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"` // empty: of all
+	// The id of a request that was refused: the answer has this request alone.
+	Id            string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WAFReportRequest) Reset() {
+	*x = WAFReportRequest{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WAFReportRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WAFReportRequest) ProtoMessage() {}
+
+func (x *WAFReportRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WAFReportRequest.ProtoReflect.Descriptor instead.
+func (*WAFReportRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{159}
+}
+
+func (x *WAFReportRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *WAFReportRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+type WAFReportResponse struct {
+	state         protoimpl.MessageState   `protogen:"open.v1"`
+	Nodes         []*NodeWAFReportResponse `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	Unasked       []*Unasked               `protobuf:"bytes,2,rep,name=unasked,proto3" json:"unasked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WAFReportResponse) Reset() {
+	*x = WAFReportResponse{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WAFReportResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WAFReportResponse) ProtoMessage() {}
+
+func (x *WAFReportResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WAFReportResponse.ProtoReflect.Descriptor instead.
+func (*WAFReportResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{160}
+}
+
+func (x *WAFReportResponse) GetNodes() []*NodeWAFReportResponse {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+func (x *WAFReportResponse) GetUnasked() []*Unasked {
+	if x != nil {
+		return x.Unasked
+	}
+	return nil
+}
+
+type NodeWAFReportResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// At most 500, those with the most requests first.
+	Findings      []*WAFFinding `protobuf:"bytes,2,rep,name=findings,proto3" json:"findings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeWAFReportResponse) Reset() {
+	*x = NodeWAFReportResponse{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeWAFReportResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeWAFReportResponse) ProtoMessage() {}
+
+func (x *NodeWAFReportResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeWAFReportResponse.ProtoReflect.Descriptor instead.
+func (*NodeWAFReportResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{161}
+}
+
+func (x *NodeWAFReportResponse) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *NodeWAFReportResponse) GetFindings() []*WAFFinding {
+	if x != nil {
+		return x.Findings
+	}
+	return nil
+}
+
+// WAFFinding is a rule that requests for a path have met since the node's process started, and that were
+// blocked or would have been. What was found longest ago makes room for others.
+type WAFFinding struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Listener string                 `protobuf:"bytes,1,opt,name=listener,proto3" json:"listener,omitempty"`
+	Route    string                 `protobuf:"bytes,2,opt,name=route,proto3" json:"route,omitempty"` // empty: none
+	Path     string                 `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
+	Rule     uint32                 `protobuf:"varint,4,opt,name=rule,proto3" json:"rule,omitempty"`      // 0: a limit has refused the request
+	Message  string                 `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"` // what the rule says
+	Requests uint64                 `protobuf:"varint,6,opt,name=requests,proto3" json:"requests,omitempty"`
+	Blocked  uint64                 `protobuf:"varint,7,opt,name=blocked,proto3" json:"blocked,omitempty"` // of these
+	// The last request. Secrets in it are masked.
+	Where         string                 `protobuf:"bytes,8,opt,name=where,proto3" json:"where,omitempty"` // the part that has met the rule
+	Value         string                 `protobuf:"bytes,9,opt,name=value,proto3" json:"value,omitempty"`
+	Id            string                 `protobuf:"bytes,10,opt,name=id,proto3" json:"id,omitempty"`
+	Time          *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=time,proto3" json:"time,omitempty"`
+	Client        string                 `protobuf:"bytes,12,opt,name=client,proto3" json:"client,omitempty"`       // with an id in the question alone
+	Exclusion     string                 `protobuf:"bytes,13,opt,name=exclusion,proto3" json:"exclusion,omitempty"` // an element for exclude, in YAML, with which such requests pass
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WAFFinding) Reset() {
+	*x = WAFFinding{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WAFFinding) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WAFFinding) ProtoMessage() {}
+
+func (x *WAFFinding) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WAFFinding.ProtoReflect.Descriptor instead.
+func (*WAFFinding) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{162}
+}
+
+func (x *WAFFinding) GetListener() string {
+	if x != nil {
+		return x.Listener
+	}
+	return ""
+}
+
+func (x *WAFFinding) GetRoute() string {
+	if x != nil {
+		return x.Route
+	}
+	return ""
+}
+
+func (x *WAFFinding) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *WAFFinding) GetRule() uint32 {
+	if x != nil {
+		return x.Rule
+	}
+	return 0
+}
+
+func (x *WAFFinding) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *WAFFinding) GetRequests() uint64 {
+	if x != nil {
+		return x.Requests
+	}
+	return 0
+}
+
+func (x *WAFFinding) GetBlocked() uint64 {
+	if x != nil {
+		return x.Blocked
+	}
+	return 0
+}
+
+func (x *WAFFinding) GetWhere() string {
+	if x != nil {
+		return x.Where
+	}
+	return ""
+}
+
+func (x *WAFFinding) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+func (x *WAFFinding) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *WAFFinding) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *WAFFinding) GetClient() string {
+	if x != nil {
+		return x.Client
+	}
+	return ""
+}
+
+func (x *WAFFinding) GetExclusion() string {
+	if x != nil {
+		return x.Exclusion
+	}
+	return ""
+}
+
 type PurgeCacheRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Each of these narrows what is removed. If all are empty, everything must be set.
@@ -8607,7 +11050,7 @@ type PurgeCacheRequest struct {
 
 func (x *PurgeCacheRequest) Reset() {
 	*x = PurgeCacheRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8619,7 +11062,7 @@ func (x *PurgeCacheRequest) String() string {
 func (*PurgeCacheRequest) ProtoMessage() {}
 
 func (x *PurgeCacheRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8632,7 +11075,7 @@ func (x *PurgeCacheRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeCacheRequest.ProtoReflect.Descriptor instead.
 func (*PurgeCacheRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{125}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *PurgeCacheRequest) GetListener() string {
@@ -8687,7 +11130,7 @@ type PurgeCacheResponse struct {
 
 func (x *PurgeCacheResponse) Reset() {
 	*x = PurgeCacheResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8699,7 +11142,7 @@ func (x *PurgeCacheResponse) String() string {
 func (*PurgeCacheResponse) ProtoMessage() {}
 
 func (x *PurgeCacheResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8712,7 +11155,7 @@ func (x *PurgeCacheResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeCacheResponse.ProtoReflect.Descriptor instead.
 func (*PurgeCacheResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{126}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *PurgeCacheResponse) GetNodes() []*NodePurgeResponse {
@@ -8740,7 +11183,7 @@ type NodePurgeResponse struct {
 
 func (x *NodePurgeResponse) Reset() {
 	*x = NodePurgeResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8752,7 +11195,7 @@ func (x *NodePurgeResponse) String() string {
 func (*NodePurgeResponse) ProtoMessage() {}
 
 func (x *NodePurgeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8765,7 +11208,7 @@ func (x *NodePurgeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodePurgeResponse.ProtoReflect.Descriptor instead.
 func (*NodePurgeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{127}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *NodePurgeResponse) GetNode() string {
@@ -8785,6 +11228,1053 @@ func (x *NodePurgeResponse) GetEntries() int64 {
 func (x *NodePurgeResponse) GetBytes() int64 {
 	if x != nil {
 		return x.Bytes
+	}
+	return 0
+}
+
+type ExplainPathRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Such as https://api.example.com/v1/x. Without a scheme and a port, the request comes to port 443 if a listener has
+	// that, and otherwise to port 80.
+	Url     string   `protobuf:"bytes,1,opt,name=url,proto3" json:"url,omitempty"`
+	Method  string   `protobuf:"bytes,2,opt,name=method,proto3" json:"method,omitempty"`   // empty: GET
+	Headers []string `protobuf:"bytes,3,rep,name=headers,proto3" json:"headers,omitempty"` // such as "Cookie: beta=1"
+	From    string   `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"`       // the client's address; empty: 192.0.2.1, which nobody has
+	// The address that the client connects to, with or without a port. Empty: whichever listener has the port.
+	To            string `protobuf:"bytes,5,opt,name=to,proto3" json:"to,omitempty"`
+	Node          string `protobuf:"bytes,6,opt,name=node,proto3" json:"node,omitempty"` // empty: all
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExplainPathRequest) Reset() {
+	*x = ExplainPathRequest{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExplainPathRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExplainPathRequest) ProtoMessage() {}
+
+func (x *ExplainPathRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExplainPathRequest.ProtoReflect.Descriptor instead.
+func (*ExplainPathRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{166}
+}
+
+func (x *ExplainPathRequest) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+func (x *ExplainPathRequest) GetMethod() string {
+	if x != nil {
+		return x.Method
+	}
+	return ""
+}
+
+func (x *ExplainPathRequest) GetHeaders() []string {
+	if x != nil {
+		return x.Headers
+	}
+	return nil
+}
+
+func (x *ExplainPathRequest) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *ExplainPathRequest) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+func (x *ExplainPathRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+type ExplainPathResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Nodes         []*PathExplanation     `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	Unasked       []*Unasked             `protobuf:"bytes,2,rep,name=unasked,proto3" json:"unasked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExplainPathResponse) Reset() {
+	*x = ExplainPathResponse{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExplainPathResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExplainPathResponse) ProtoMessage() {}
+
+func (x *ExplainPathResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExplainPathResponse.ProtoReflect.Descriptor instead.
+func (*ExplainPathResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{167}
+}
+
+func (x *ExplainPathResponse) GetNodes() []*PathExplanation {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+func (x *ExplainPathResponse) GetUnasked() []*Unasked {
+	if x != nil {
+		return x.Unasked
+	}
+	return nil
+}
+
+// PathExplanation is what one node would do with a request.
+type PathExplanation struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Node        string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Listener    string                 `protobuf:"bytes,2,opt,name=listener,proto3" json:"listener,omitempty"` // empty: there is none; refusal says why
+	Protocol    string                 `protobuf:"bytes,3,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	Address     string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"` // of the listener
+	Vip         string                 `protobuf:"bytes,5,opt,name=vip,proto3" json:"vip,omitempty"`
+	Announced   bool                   `protobuf:"varint,6,opt,name=announced,proto3" json:"announced,omitempty"` // the node draws the VIP's traffic to itself now
+	Beside      []string               `protobuf:"bytes,7,rep,name=beside,proto3" json:"beside,omitempty"`        // other listeners with the same port
+	Refusal     string                 `protobuf:"bytes,8,opt,name=refusal,proto3" json:"refusal,omitempty"`      // why the client gets no answer; empty: it gets one
+	Notes       []string               `protobuf:"bytes,9,rep,name=notes,proto3" json:"notes,omitempty"`
+	Client      string                 `protobuf:"bytes,10,opt,name=client,proto3" json:"client,omitempty"` // as the trusted sources name it
+	Route       string                 `protobuf:"bytes,11,opt,name=route,proto3" json:"route,omitempty"`   // that takes the request; empty: none
+	Routes      []*RouteLook           `protobuf:"bytes,12,rep,name=routes,proto3" json:"routes,omitempty"`
+	OtherRoutes uint32                 `protobuf:"varint,13,opt,name=other_routes,json=otherRoutes,proto3" json:"other_routes,omitempty"` // that are left out, since they are for other hosts, or too many
+	Steps       []*StepLook            `protobuf:"bytes,14,rep,name=steps,proto3" json:"steps,omitempty"`
+	// What the client gets if the node answers itself.
+	Status   int32  `protobuf:"varint,15,opt,name=status,proto3" json:"status,omitempty"`
+	Location string `protobuf:"bytes,16,opt,name=location,proto3" json:"location,omitempty"`
+	Reason   string `protobuf:"bytes,17,opt,name=reason,proto3" json:"reason,omitempty"` // as in the access log
+	// What a server gets.
+	Pools         []*PathPool   `protobuf:"bytes,18,rep,name=pools,proto3" json:"pools,omitempty"`
+	Method        string        `protobuf:"bytes,19,opt,name=method,proto3" json:"method,omitempty"`
+	Target        string        `protobuf:"bytes,20,opt,name=target,proto3" json:"target,omitempty"`
+	Host          string        `protobuf:"bytes,21,opt,name=host,proto3" json:"host,omitempty"`
+	Servers       []*PathServer `protobuf:"bytes,22,rep,name=servers,proto3" json:"servers,omitempty"`                         // of the pool; of several, of one of them
+	Pool          string        `protobuf:"bytes,23,opt,name=pool,proto3" json:"pool,omitempty"`                               // that servers is about
+	Session       string        `protobuf:"bytes,24,opt,name=session,proto3" json:"session,omitempty"`                         // the server that the client's cookie names
+	ApplyError    string        `protobuf:"bytes,25,opt,name=apply_error,json=applyError,proto3" json:"apply_error,omitempty"` // why the node does not run the newest configuration
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PathExplanation) Reset() {
+	*x = PathExplanation{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PathExplanation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PathExplanation) ProtoMessage() {}
+
+func (x *PathExplanation) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PathExplanation.ProtoReflect.Descriptor instead.
+func (*PathExplanation) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{168}
+}
+
+func (x *PathExplanation) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *PathExplanation) GetListener() string {
+	if x != nil {
+		return x.Listener
+	}
+	return ""
+}
+
+func (x *PathExplanation) GetProtocol() string {
+	if x != nil {
+		return x.Protocol
+	}
+	return ""
+}
+
+func (x *PathExplanation) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *PathExplanation) GetVip() string {
+	if x != nil {
+		return x.Vip
+	}
+	return ""
+}
+
+func (x *PathExplanation) GetAnnounced() bool {
+	if x != nil {
+		return x.Announced
+	}
+	return false
+}
+
+func (x *PathExplanation) GetBeside() []string {
+	if x != nil {
+		return x.Beside
+	}
+	return nil
+}
+
+func (x *PathExplanation) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
+func (x *PathExplanation) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+func (x *PathExplanation) GetClient() string {
+	if x != nil {
+		return x.Client
+	}
+	return ""
+}
+
+func (x *PathExplanation) GetRoute() string {
+	if x != nil {
+		return x.Route
+	}
+	return ""
+}
+
+func (x *PathExplanation) GetRoutes() []*RouteLook {
+	if x != nil {
+		return x.Routes
+	}
+	return nil
+}
+
+func (x *PathExplanation) GetOtherRoutes() uint32 {
+	if x != nil {
+		return x.OtherRoutes
+	}
+	return 0
+}
+
+func (x *PathExplanation) GetSteps() []*StepLook {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+func (x *PathExplanation) GetStatus() int32 {
+	if x != nil {
+		return x.Status
+	}
+	return 0
+}
+
+func (x *PathExplanation) GetLocation() string {
+	if x != nil {
+		return x.Location
+	}
+	return ""
+}
+
+func (x *PathExplanation) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *PathExplanation) GetPools() []*PathPool {
+	if x != nil {
+		return x.Pools
+	}
+	return nil
+}
+
+func (x *PathExplanation) GetMethod() string {
+	if x != nil {
+		return x.Method
+	}
+	return ""
+}
+
+func (x *PathExplanation) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *PathExplanation) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *PathExplanation) GetServers() []*PathServer {
+	if x != nil {
+		return x.Servers
+	}
+	return nil
+}
+
+func (x *PathExplanation) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *PathExplanation) GetSession() string {
+	if x != nil {
+		return x.Session
+	}
+	return ""
+}
+
+func (x *PathExplanation) GetApplyError() string {
+	if x != nil {
+		return x.ApplyError
+	}
+	return ""
+}
+
+// RouteLook says whether a route takes a request.
+type RouteLook struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Route         string                 `protobuf:"bytes,1,opt,name=route,proto3" json:"route,omitempty"`
+	Taken         bool                   `protobuf:"varint,2,opt,name=taken,proto3" json:"taken,omitempty"`
+	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"` // the first condition that does not hold
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RouteLook) Reset() {
+	*x = RouteLook{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RouteLook) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RouteLook) ProtoMessage() {}
+
+func (x *RouteLook) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RouteLook.ProtoReflect.Descriptor instead.
+func (*RouteLook) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{169}
+}
+
+func (x *RouteLook) GetRoute() string {
+	if x != nil {
+		return x.Route
+	}
+	return ""
+}
+
+func (x *RouteLook) GetTaken() bool {
+	if x != nil {
+		return x.Taken
+	}
+	return false
+}
+
+func (x *RouteLook) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+// StepLook says what a step does with a request.
+type StepLook struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Step          string                 `protobuf:"bytes,1,opt,name=step,proto3" json:"step,omitempty"`
+	OfRoute       bool                   `protobuf:"varint,2,opt,name=of_route,json=ofRoute,proto3" json:"of_route,omitempty"` // and not of the listener
+	Does          string                 `protobuf:"bytes,3,opt,name=does,proto3" json:"does,omitempty"`
+	Note          string                 `protobuf:"bytes,4,opt,name=note,proto3" json:"note,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StepLook) Reset() {
+	*x = StepLook{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StepLook) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StepLook) ProtoMessage() {}
+
+func (x *StepLook) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StepLook.ProtoReflect.Descriptor instead.
+func (*StepLook) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{170}
+}
+
+func (x *StepLook) GetStep() string {
+	if x != nil {
+		return x.Step
+	}
+	return ""
+}
+
+func (x *StepLook) GetOfRoute() bool {
+	if x != nil {
+		return x.OfRoute
+	}
+	return false
+}
+
+func (x *StepLook) GetDoes() string {
+	if x != nil {
+		return x.Does
+	}
+	return ""
+}
+
+func (x *StepLook) GetNote() string {
+	if x != nil {
+		return x.Note
+	}
+	return ""
+}
+
+type PathPool struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Pool          string                 `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
+	Share         float64                `protobuf:"fixed64,2,opt,name=share,proto3" json:"share,omitempty"` // of the requests, from 0 to 1
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PathPool) Reset() {
+	*x = PathPool{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PathPool) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PathPool) ProtoMessage() {}
+
+func (x *PathPool) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PathPool.ProtoReflect.Descriptor instead.
+func (*PathPool) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{171}
+}
+
+func (x *PathPool) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *PathPool) GetShare() float64 {
+	if x != nil {
+		return x.Share
+	}
+	return 0
+}
+
+type PathServer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	Share         float64                `protobuf:"fixed64,3,opt,name=share,proto3" json:"share,omitempty"` // how likely the request goes there, from 0 to 1
+	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"` // why it gets none, or only if others refuse
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PathServer) Reset() {
+	*x = PathServer{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PathServer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PathServer) ProtoMessage() {}
+
+func (x *PathServer) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PathServer.ProtoReflect.Descriptor instead.
+func (*PathServer) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{172}
+}
+
+func (x *PathServer) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *PathServer) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *PathServer) GetShare() float64 {
+	if x != nil {
+		return x.Share
+	}
+	return 0
+}
+
+func (x *PathServer) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+type CompareRequestsRequest struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	File     string                 `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`         // the name to show in faults
+	Document []byte                 `protobuf:"bytes,2,opt,name=document,proto3" json:"document,omitempty"` // YAML
+	// of_version takes the configuration that this version had, in place of a document.
+	OfVersion     *uint64 `protobuf:"varint,3,opt,name=of_version,json=ofVersion,proto3,oneof" json:"of_version,omitempty"`
+	Node          string  `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"` // empty: all
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompareRequestsRequest) Reset() {
+	*x = CompareRequestsRequest{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompareRequestsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompareRequestsRequest) ProtoMessage() {}
+
+func (x *CompareRequestsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompareRequestsRequest.ProtoReflect.Descriptor instead.
+func (*CompareRequestsRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{173}
+}
+
+func (x *CompareRequestsRequest) GetFile() string {
+	if x != nil {
+		return x.File
+	}
+	return ""
+}
+
+func (x *CompareRequestsRequest) GetDocument() []byte {
+	if x != nil {
+		return x.Document
+	}
+	return nil
+}
+
+func (x *CompareRequestsRequest) GetOfVersion() uint64 {
+	if x != nil && x.OfVersion != nil {
+		return *x.OfVersion
+	}
+	return 0
+}
+
+func (x *CompareRequestsRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+type CompareRequestsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Moves         []*RequestMove         `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`        // those with the most requests first
+	Requests      uint64                 `protobuf:"varint,2,opt,name=requests,proto3" json:"requests,omitempty"` // of the last hour, that were compared
+	Unasked       []*Unasked             `protobuf:"bytes,3,rep,name=unasked,proto3" json:"unasked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompareRequestsResponse) Reset() {
+	*x = CompareRequestsResponse{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompareRequestsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompareRequestsResponse) ProtoMessage() {}
+
+func (x *CompareRequestsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompareRequestsResponse.ProtoReflect.Descriptor instead.
+func (*CompareRequestsResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{174}
+}
+
+func (x *CompareRequestsResponse) GetMoves() []*RequestMove {
+	if x != nil {
+		return x.Moves
+	}
+	return nil
+}
+
+func (x *CompareRequestsResponse) GetRequests() uint64 {
+	if x != nil {
+		return x.Requests
+	}
+	return 0
+}
+
+func (x *CompareRequestsResponse) GetUnasked() []*Unasked {
+	if x != nil {
+		return x.Unasked
+	}
+	return nil
+}
+
+// RequestMove is a group of requests that would go elsewhere.
+type RequestMove struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Method   string                 `protobuf:"bytes,1,opt,name=method,proto3" json:"method,omitempty"`
+	Host     string                 `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
+	Path     string                 `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
+	Below    bool                   `protobuf:"varint,4,opt,name=below,proto3" json:"below,omitempty"` // path is the beginning of several
+	Requests uint64                 `protobuf:"varint,5,opt,name=requests,proto3" json:"requests,omitempty"`
+	Before   *RequestDestination    `protobuf:"bytes,6,opt,name=before,proto3" json:"before,omitempty"`
+	After    *RequestDestination    `protobuf:"bytes,7,opt,name=after,proto3" json:"after,omitempty"`
+	// unsure says that it depends on a header field or a cookie that no route has looked at yet.
+	Unsure        bool `protobuf:"varint,8,opt,name=unsure,proto3" json:"unsure,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RequestMove) Reset() {
+	*x = RequestMove{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RequestMove) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RequestMove) ProtoMessage() {}
+
+func (x *RequestMove) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RequestMove.ProtoReflect.Descriptor instead.
+func (*RequestMove) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{175}
+}
+
+func (x *RequestMove) GetMethod() string {
+	if x != nil {
+		return x.Method
+	}
+	return ""
+}
+
+func (x *RequestMove) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *RequestMove) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *RequestMove) GetBelow() bool {
+	if x != nil {
+		return x.Below
+	}
+	return false
+}
+
+func (x *RequestMove) GetRequests() uint64 {
+	if x != nil {
+		return x.Requests
+	}
+	return 0
+}
+
+func (x *RequestMove) GetBefore() *RequestDestination {
+	if x != nil {
+		return x.Before
+	}
+	return nil
+}
+
+func (x *RequestMove) GetAfter() *RequestDestination {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+func (x *RequestMove) GetUnsure() bool {
+	if x != nil {
+		return x.Unsure
+	}
+	return false
+}
+
+type RequestDestination struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Listener      string                 `protobuf:"bytes,1,opt,name=listener,proto3" json:"listener,omitempty"`
+	Route         string                 `protobuf:"bytes,2,opt,name=route,proto3" json:"route,omitempty"`   // empty: none takes the request
+	Pools         string                 `protobuf:"bytes,3,opt,name=pools,proto3" json:"pools,omitempty"`   // with their shares if there are several; empty: the node answers itself
+	Answer        string                 `protobuf:"bytes,4,opt,name=answer,proto3" json:"answer,omitempty"` // that the client gets then
+	Host          string                 `protobuf:"bytes,5,opt,name=host,proto3" json:"host,omitempty"`     // what the server gets, of one request of the group
+	Target        string                 `protobuf:"bytes,6,opt,name=target,proto3" json:"target,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RequestDestination) Reset() {
+	*x = RequestDestination{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RequestDestination) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RequestDestination) ProtoMessage() {}
+
+func (x *RequestDestination) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RequestDestination.ProtoReflect.Descriptor instead.
+func (*RequestDestination) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{176}
+}
+
+func (x *RequestDestination) GetListener() string {
+	if x != nil {
+		return x.Listener
+	}
+	return ""
+}
+
+func (x *RequestDestination) GetRoute() string {
+	if x != nil {
+		return x.Route
+	}
+	return ""
+}
+
+func (x *RequestDestination) GetPools() string {
+	if x != nil {
+		return x.Pools
+	}
+	return ""
+}
+
+func (x *RequestDestination) GetAnswer() string {
+	if x != nil {
+		return x.Answer
+	}
+	return ""
+}
+
+func (x *RequestDestination) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *RequestDestination) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+type NodeRequestsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	ConfigJson    []byte                 `protobuf:"bytes,2,opt,name=config_json,json=configJson,proto3" json:"config_json,omitempty"` // its VIPs and listeners
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeRequestsRequest) Reset() {
+	*x = NodeRequestsRequest{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeRequestsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeRequestsRequest) ProtoMessage() {}
+
+func (x *NodeRequestsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeRequestsRequest.ProtoReflect.Descriptor instead.
+func (*NodeRequestsRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{177}
+}
+
+func (x *NodeRequestsRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *NodeRequestsRequest) GetConfigJson() []byte {
+	if x != nil {
+		return x.ConfigJson
+	}
+	return nil
+}
+
+type NodeRequestsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Moves         []*RequestMove         `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`
+	Requests      uint64                 `protobuf:"varint,2,opt,name=requests,proto3" json:"requests,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeRequestsResponse) Reset() {
+	*x = NodeRequestsResponse{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeRequestsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeRequestsResponse) ProtoMessage() {}
+
+func (x *NodeRequestsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeRequestsResponse.ProtoReflect.Descriptor instead.
+func (*NodeRequestsResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{178}
+}
+
+func (x *NodeRequestsResponse) GetMoves() []*RequestMove {
+	if x != nil {
+		return x.Moves
+	}
+	return nil
+}
+
+func (x *NodeRequestsResponse) GetRequests() uint64 {
+	if x != nil {
+		return x.Requests
 	}
 	return 0
 }
@@ -8908,11 +12398,12 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
 	"\x06action\x18\x03 \x01(\tR\x06action\x12\x16\n" +
-	"\x06fields\x18\x04 \x03(\tR\x06fields\"\x84\x01\n" +
+	"\x06fields\x18\x04 \x03(\tR\x06fields\"\xa0\x01\n" +
 	"\rApplyResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12+\n" +
 	"\achanges\x18\x02 \x03(\v2\x11.pharos.v1.ChangeR\achanges\x12,\n" +
-	"\x05nodes\x18\x03 \x03(\v2\x16.pharos.v1.NodeAppliedR\x05nodes\"\x82\x01\n" +
+	"\x05nodes\x18\x03 \x03(\v2\x16.pharos.v1.NodeAppliedR\x05nodes\x12\x1a\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\x82\x01\n" +
 	"\vNodeApplied\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\aapplied\x18\x02 \x01(\bR\aapplied\x12\x16\n" +
@@ -9006,13 +12497,39 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\vconfig_json\x18\x02 \x01(\fR\n" +
 	"configJson\x12\x1a\n" +
 	"\bdocument\x18\x03 \x01(\fR\bdocument\"\x0f\n" +
-	"\rStatusRequest\"\xca\x01\n" +
+	"\rStatusRequest\"\x81\x02\n" +
 	"\x0eStatusResponse\x121\n" +
 	"\x04node\x18\x01 \x01(\v2\x1d.pharos.v1.NodeStatusResponseR\x04node\x12+\n" +
 	"\amembers\x18\x02 \x03(\v2\x11.pharos.v1.MemberR\amembers\x12\x16\n" +
 	"\x06leader\x18\x03 \x01(\tR\x06leader\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\x04R\aversion\x12&\n" +
-	"\x05trial\x18\x05 \x01(\v2\x10.pharos.v1.TrialR\x05trial\"c\n" +
+	"\x05trial\x18\x05 \x01(\v2\x10.pharos.v1.TrialR\x05trial\x125\n" +
+	"\bregistry\x18\x06 \x01(\v2\x19.pharos.v1.RegistryStatusR\bregistry\"\x14\n" +
+	"\x12GetRegistryRequest\"\xda\x01\n" +
+	"\x0eRegistryStatus\x12\x12\n" +
+	"\x04mode\x18\x01 \x01(\tR\x04mode\x12.\n" +
+	"\x04read\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04read\x12\x18\n" +
+	"\afailure\x18\x03 \x01(\tR\afailure\x12\x18\n" +
+	"\askipped\x18\x04 \x03(\tR\askipped\x12!\n" +
+	"\fskipped_rows\x18\x05 \x01(\x05R\vskippedRows\x12-\n" +
+	"\x05pools\x18\x06 \x03(\v2\x17.pharos.v1.RegistryPoolR\x05pools\"\xa3\x01\n" +
+	"\fRegistryPool\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aservers\x18\x02 \x01(\x05R\aservers\x124\n" +
+	"\achanged\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\achanged\x12/\n" +
+	"\awaiting\x18\x04 \x01(\v2\x15.pharos.v1.PoolChangeR\awaiting\"\x98\x01\n" +
+	"\n" +
+	"PoolChange\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x120\n" +
+	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x18\n" +
+	"\aremoved\x18\x03 \x03(\tR\aremoved\x12\x14\n" +
+	"\x05added\x18\x04 \x03(\tR\x05added\x12\x18\n" +
+	"\achanged\x18\x05 \x03(\tR\achanged\":\n" +
+	"\x14AcceptRemovalRequest\x12\x12\n" +
+	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\"3\n" +
+	"\x15AcceptRemovalResponse\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\"c\n" +
 	"\fWatchRequest\x12*\n" +
 	"\x0eafter_revision\x18\x01 \x01(\x04H\x00R\rafterRevision\x88\x01\x01\x12\x14\n" +
 	"\x05kinds\x18\x02 \x03(\tR\x05kindsB\x11\n" +
@@ -9030,7 +12547,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x02by\x18\n" +
 	" \x01(\tR\x02by\x12\x18\n" +
 	"\acomment\x18\v \x01(\tR\acomment\"\x13\n" +
-	"\x11NodeStatusRequest\"\xa4\x06\n" +
+	"\x11NodeStatusRequest\"\xe6\x06\n" +
 	"\x12NodeStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12)\n" +
 	"\x10software_version\x18\x02 \x01(\tR\x0fsoftwareVersion\x124\n" +
@@ -9053,7 +12570,21 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x06engine\x18\x10 \x01(\tR\x06engine\x125\n" +
 	"\bsteering\x18\x11 \x01(\v2\x19.pharos.v1.SteeringStatusR\bsteering\x12E\n" +
 	"\x10certificate_ends\x18\x12 \x01(\v2\x1a.google.protobuf.TimestampR\x0fcertificateEnds\x12A\n" +
-	"\x0eauthority_ends\x18\x13 \x01(\v2\x1a.google.protobuf.TimestampR\rauthorityEnds\"\x87\x01\n" +
+	"\x0eauthority_ends\x18\x13 \x01(\v2\x1a.google.protobuf.TimestampR\rauthorityEnds\x12@\n" +
+	"\fcertificates\x18\x14 \x03(\v2\x1c.pharos.v1.CertificateStatusR\fcertificates\"\xd3\x01\n" +
+	"\x11CertificateStatus\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06source\x18\x02 \x01(\tR\x06source\x12\x14\n" +
+	"\x05names\x18\x03 \x03(\tR\x05names\x12.\n" +
+	"\x04ends\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04ends\x122\n" +
+	"\x06renews\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x06renews\x12\x18\n" +
+	"\atrouble\x18\x06 \x01(\tR\atrouble\"\x19\n" +
+	"\x17ListCertificatesRequest\"\\\n" +
+	"\x18ListCertificatesResponse\x12@\n" +
+	"\fcertificates\x18\x01 \x03(\v2\x1c.pharos.v1.CertificateStatusR\fcertificates\"-\n" +
+	"\x17RenewCertificateRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\x1a\n" +
+	"\x18RenewCertificateResponse\"\x87\x01\n" +
 	"\x0eSteeringStatus\x12\x0e\n" +
 	"\x02on\x18\x01 \x01(\bR\x02on\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1e\n" +
@@ -9386,7 +12917,14 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x06result\x18\x02 \x01(\fR\x06result\"\x0e\n" +
 	"\fBuildRequest\"%\n" +
 	"\rBuildResponse\x12\x14\n" +
-	"\x05reads\x18\x01 \x03(\tR\x05reads\"2\n" +
+	"\x05reads\x18\x01 \x03(\tR\x05reads\"Y\n" +
+	"\x0fStandingRequest\x12\x12\n" +
+	"\x04term\x18\x01 \x01(\x04R\x04term\x122\n" +
+	"\x06joined\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x06joined\"i\n" +
+	"\x10StandingResponse\x12\x1f\n" +
+	"\vleft_behind\x18\x01 \x01(\bR\n" +
+	"leftBehind\x124\n" +
+	"\achanges\x18\x02 \x03(\v2\x1a.google.protobuf.TimestampR\achanges\"2\n" +
 	"\fExpelRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02by\x18\x02 \x01(\tR\x02by\"\x0f\n" +
@@ -9474,7 +13012,113 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x05renew\x18\x02 \x01(\v2\x1c.pharos.v1.RenewFaultRequestR\x05renew\x125\n" +
 	"\x06revert\x18\x03 \x01(\v2\x1d.pharos.v1.RevertFaultRequestR\x06revert\x12\x0e\n" +
 	"\x02by\x18\x04 \x01(\tR\x02by\x12\x17\n" +
-	"\adry_run\x18\x05 \x01(\bR\x06dryRun\"'\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\"\xaa\x01\n" +
+	"\vDenyRequest\x12\x18\n" +
+	"\aclients\x18\x01 \x03(\tR\aclients\x125\n" +
+	"\blifetime\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\blifetime\x12\x18\n" +
+	"\acomment\x18\x03 \x01(\tR\acomment\x12\x14\n" +
+	"\x05force\x18\x04 \x01(\bR\x05force\x12\x1a\n" +
+	"\boperator\x18\x05 \x01(\tR\boperator\";\n" +
+	"\fDenyResponse\x12+\n" +
+	"\adenials\x18\x01 \x03(\v2\x11.pharos.v1.DenialR\adenials\"(\n" +
+	"\fAllowRequest\x12\x18\n" +
+	"\aclients\x18\x01 \x03(\tR\aclients\"8\n" +
+	"\rAllowResponse\x12'\n" +
+	"\x05ended\x18\x01 \x03(\v2\x11.pharos.v1.DenialR\x05ended\"\x13\n" +
+	"\x11ListDeniedRequest\"A\n" +
+	"\x12ListDeniedResponse\x12+\n" +
+	"\adenials\x18\x01 \x03(\v2\x11.pharos.v1.DenialR\adenials\"\xdf\x01\n" +
+	"\x06Denial\x12\x18\n" +
+	"\aclients\x18\x01 \x01(\tR\aclients\x12\x0e\n" +
+	"\x02by\x18\x02 \x01(\tR\x02by\x12\x18\n" +
+	"\acomment\x18\x03 \x01(\tR\acomment\x120\n" +
+	"\x05since\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x120\n" +
+	"\x05until\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12-\n" +
+	"\x04left\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x04left\"M\n" +
+	"\x11TopClientsRequest\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x0e\n" +
+	"\x02by\x18\x02 \x01(\tR\x02by\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\"s\n" +
+	"\x12TopClientsResponse\x12/\n" +
+	"\aclients\x18\x01 \x03(\v2\x15.pharos.v1.ClientLoadR\aclients\x12,\n" +
+	"\aunasked\x18\x02 \x03(\v2\x12.pharos.v1.UnaskedR\aunasked\"F\n" +
+	"\x13NodeClientsResponse\x12/\n" +
+	"\aclients\x18\x01 \x03(\v2\x15.pharos.v1.ClientLoadR\aclients\"\xaa\x01\n" +
+	"\n" +
+	"ClientLoad\x12\x16\n" +
+	"\x06client\x18\x01 \x01(\tR\x06client\x12\x1a\n" +
+	"\brequests\x18\x02 \x01(\x01R\brequests\x12 \n" +
+	"\vconnections\x18\x03 \x01(\x01R\vconnections\x12\x14\n" +
+	"\x05bytes\x18\x04 \x01(\x01R\x05bytes\x12\x1a\n" +
+	"\brefusals\x18\x05 \x01(\x01R\brefusals\x12\x14\n" +
+	"\x05nodes\x18\x06 \x03(\tR\x05nodes\"\xda\x01\n" +
+	"\x0fActivityRequest\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x14\n" +
+	"\x05names\x18\x03 \x03(\tR\x05names\x12-\n" +
+	"\x04last\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04last\x12\x0e\n" +
+	"\x02by\x18\x05 \x01(\tR\x02by\x12\x14\n" +
+	"\x05limit\x18\x06 \x01(\rR\x05limit\x12\x18\n" +
+	"\ahistory\x18\a \x01(\bR\ahistory\x12\x1a\n" +
+	"\bcontains\x18\b \x01(\tR\bcontains\"\x87\x01\n" +
+	"\x10ActivityResponse\x123\n" +
+	"\n" +
+	"activities\x18\x01 \x03(\v2\x13.pharos.v1.ActivityR\n" +
+	"activities\x12,\n" +
+	"\aunasked\x18\x02 \x03(\v2\x12.pharos.v1.UnaskedR\aunasked\x12\x10\n" +
+	"\x03all\x18\x03 \x01(\rR\x03all\"\xb7\x01\n" +
+	"\bActivity\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x124\n" +
+	"\afigures\x18\x02 \x01(\v2\x1a.pharos.v1.ActivityFiguresR\afigures\x12,\n" +
+	"\x05nodes\x18\x03 \x03(\v2\x16.pharos.v1.NodeFiguresR\x05nodes\x123\n" +
+	"\ahistory\x18\x04 \x03(\v2\x19.pharos.v1.ActivityMomentR\ahistory\"\xa1\x01\n" +
+	"\vNodeFigures\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x124\n" +
+	"\afigures\x18\x02 \x01(\v2\x1a.pharos.v1.ActivityFiguresR\afigures\x12\x14\n" +
+	"\x05state\x18\x03 \x01(\tR\x05state\x12\x18\n" +
+	"\aservers\x18\x04 \x01(\rR\aservers\x12\x18\n" +
+	"\ahealthy\x18\x05 \x01(\rR\ahealthy\"v\n" +
+	"\x0eActivityMoment\x12.\n" +
+	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x124\n" +
+	"\afigures\x18\x02 \x01(\v2\x1a.pharos.v1.ActivityFiguresR\afigures\"\x9a\x02\n" +
+	"\x0fActivityFigures\x12\x1a\n" +
+	"\brequests\x18\x01 \x01(\x01R\brequests\x12\x16\n" +
+	"\x06errors\x18\x02 \x01(\x01R\x06errors\x12\x1a\n" +
+	"\brefusals\x18\x03 \x01(\x01R\brefusals\x12 \n" +
+	"\vconnections\x18\x04 \x01(\x01R\vconnections\x12\x19\n" +
+	"\bbytes_in\x18\x05 \x01(\x01R\abytesIn\x12\x1b\n" +
+	"\tbytes_out\x18\x06 \x01(\x01R\bbytesOut\x12\x1b\n" +
+	"\tmedian_ms\x18\a \x01(\x01R\bmedianMs\x12\x15\n" +
+	"\x06p95_ms\x18\b \x01(\x01R\x05p95Ms\x12\x15\n" +
+	"\x06p99_ms\x18\t \x01(\x01R\x05p99Ms\x12\x12\n" +
+	"\x04open\x18\n" +
+	" \x01(\x03R\x04open\"\xe4\x01\n" +
+	"\x14NodeActivityResponse\x121\n" +
+	"\x06lasted\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06lasted\x121\n" +
+	"\x06bounds\x18\x02 \x03(\v2\x19.google.protobuf.DurationR\x06bounds\x12-\n" +
+	"\x05spans\x18\x03 \x03(\v2\x17.pharos.v1.ActivitySpanR\x05spans\x127\n" +
+	"\n" +
+	"activities\x18\x04 \x03(\v2\x17.pharos.v1.NodeActivityR\n" +
+	"activities\"q\n" +
+	"\fActivitySpan\x12.\n" +
+	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x121\n" +
+	"\x06lasted\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x06lasted\"\xe6\x01\n" +
+	"\fNodeActivity\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04open\x18\x02 \x01(\x03R\x04open\x12/\n" +
+	"\x05total\x18\x03 \x01(\v2\x19.pharos.v1.ActivityCountsR\x05total\x123\n" +
+	"\ahistory\x18\x04 \x03(\v2\x19.pharos.v1.ActivityCountsR\ahistory\x12\x14\n" +
+	"\x05state\x18\x05 \x01(\tR\x05state\x12\x18\n" +
+	"\aservers\x18\x06 \x01(\rR\aservers\x12\x18\n" +
+	"\ahealthy\x18\a \x01(\rR\ahealthy\"\xd4\x01\n" +
+	"\x0eActivityCounts\x12\x1a\n" +
+	"\brequests\x18\x01 \x01(\x04R\brequests\x12\x16\n" +
+	"\x06errors\x18\x02 \x01(\x04R\x06errors\x12\x1a\n" +
+	"\brefusals\x18\x03 \x01(\x04R\brefusals\x12 \n" +
+	"\vconnections\x18\x04 \x01(\x04R\vconnections\x12\x19\n" +
+	"\bbytes_in\x18\x05 \x01(\x04R\abytesIn\x12\x1b\n" +
+	"\tbytes_out\x18\x06 \x01(\x04R\bbytesOut\x12\x18\n" +
+	"\alatency\x18\a \x03(\x04R\alatency\"'\n" +
 	"\x11ListCachesRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\"w\n" +
 	"\x12ListCachesResponse\x123\n" +
@@ -9489,7 +13133,32 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\aentries\x18\x03 \x01(\x03R\aentries\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\x12\x12\n" +
 	"\x04hits\x18\x05 \x01(\x04R\x04hits\x12\x16\n" +
-	"\x06misses\x18\x06 \x01(\x04R\x06misses\"\xa1\x01\n" +
+	"\x06misses\x18\x06 \x01(\x04R\x06misses\"6\n" +
+	"\x10WAFReportRequest\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\"y\n" +
+	"\x11WAFReportResponse\x126\n" +
+	"\x05nodes\x18\x01 \x03(\v2 .pharos.v1.NodeWAFReportResponseR\x05nodes\x12,\n" +
+	"\aunasked\x18\x02 \x03(\v2\x12.pharos.v1.UnaskedR\aunasked\"^\n" +
+	"\x15NodeWAFReportResponse\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x121\n" +
+	"\bfindings\x18\x02 \x03(\v2\x15.pharos.v1.WAFFindingR\bfindings\"\xd8\x02\n" +
+	"\n" +
+	"WAFFinding\x12\x1a\n" +
+	"\blistener\x18\x01 \x01(\tR\blistener\x12\x14\n" +
+	"\x05route\x18\x02 \x01(\tR\x05route\x12\x12\n" +
+	"\x04path\x18\x03 \x01(\tR\x04path\x12\x12\n" +
+	"\x04rule\x18\x04 \x01(\rR\x04rule\x12\x18\n" +
+	"\amessage\x18\x05 \x01(\tR\amessage\x12\x1a\n" +
+	"\brequests\x18\x06 \x01(\x04R\brequests\x12\x18\n" +
+	"\ablocked\x18\a \x01(\x04R\ablocked\x12\x14\n" +
+	"\x05where\x18\b \x01(\tR\x05where\x12\x14\n" +
+	"\x05value\x18\t \x01(\tR\x05value\x12\x0e\n" +
+	"\x02id\x18\n" +
+	" \x01(\tR\x02id\x12.\n" +
+	"\x04time\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x16\n" +
+	"\x06client\x18\f \x01(\tR\x06client\x12\x1c\n" +
+	"\texclusion\x18\r \x01(\tR\texclusion\"\xa1\x01\n" +
 	"\x11PurgeCacheRequest\x12\x1a\n" +
 	"\blistener\x18\x01 \x01(\tR\blistener\x12\x14\n" +
 	"\x05route\x18\x02 \x01(\tR\x05route\x12\x12\n" +
@@ -9505,7 +13174,97 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x11NodePurgeResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\aentries\x18\x02 \x01(\x03R\aentries\x12\x14\n" +
-	"\x05bytes\x18\x03 \x01(\x03R\x05bytes2\x8b\x13\n" +
+	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\"\x90\x01\n" +
+	"\x12ExplainPathRequest\x12\x10\n" +
+	"\x03url\x18\x01 \x01(\tR\x03url\x12\x16\n" +
+	"\x06method\x18\x02 \x01(\tR\x06method\x12\x18\n" +
+	"\aheaders\x18\x03 \x03(\tR\aheaders\x12\x12\n" +
+	"\x04from\x18\x04 \x01(\tR\x04from\x12\x0e\n" +
+	"\x02to\x18\x05 \x01(\tR\x02to\x12\x12\n" +
+	"\x04node\x18\x06 \x01(\tR\x04node\"u\n" +
+	"\x13ExplainPathResponse\x120\n" +
+	"\x05nodes\x18\x01 \x03(\v2\x1a.pharos.v1.PathExplanationR\x05nodes\x12,\n" +
+	"\aunasked\x18\x02 \x03(\v2\x12.pharos.v1.UnaskedR\aunasked\"\xd4\x05\n" +
+	"\x0fPathExplanation\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1a\n" +
+	"\blistener\x18\x02 \x01(\tR\blistener\x12\x1a\n" +
+	"\bprotocol\x18\x03 \x01(\tR\bprotocol\x12\x18\n" +
+	"\aaddress\x18\x04 \x01(\tR\aaddress\x12\x10\n" +
+	"\x03vip\x18\x05 \x01(\tR\x03vip\x12\x1c\n" +
+	"\tannounced\x18\x06 \x01(\bR\tannounced\x12\x16\n" +
+	"\x06beside\x18\a \x03(\tR\x06beside\x12\x18\n" +
+	"\arefusal\x18\b \x01(\tR\arefusal\x12\x14\n" +
+	"\x05notes\x18\t \x03(\tR\x05notes\x12\x16\n" +
+	"\x06client\x18\n" +
+	" \x01(\tR\x06client\x12\x14\n" +
+	"\x05route\x18\v \x01(\tR\x05route\x12,\n" +
+	"\x06routes\x18\f \x03(\v2\x14.pharos.v1.RouteLookR\x06routes\x12!\n" +
+	"\fother_routes\x18\r \x01(\rR\votherRoutes\x12)\n" +
+	"\x05steps\x18\x0e \x03(\v2\x13.pharos.v1.StepLookR\x05steps\x12\x16\n" +
+	"\x06status\x18\x0f \x01(\x05R\x06status\x12\x1a\n" +
+	"\blocation\x18\x10 \x01(\tR\blocation\x12\x16\n" +
+	"\x06reason\x18\x11 \x01(\tR\x06reason\x12)\n" +
+	"\x05pools\x18\x12 \x03(\v2\x13.pharos.v1.PathPoolR\x05pools\x12\x16\n" +
+	"\x06method\x18\x13 \x01(\tR\x06method\x12\x16\n" +
+	"\x06target\x18\x14 \x01(\tR\x06target\x12\x12\n" +
+	"\x04host\x18\x15 \x01(\tR\x04host\x12/\n" +
+	"\aservers\x18\x16 \x03(\v2\x15.pharos.v1.PathServerR\aservers\x12\x12\n" +
+	"\x04pool\x18\x17 \x01(\tR\x04pool\x12\x18\n" +
+	"\asession\x18\x18 \x01(\tR\asession\x12\x1f\n" +
+	"\vapply_error\x18\x19 \x01(\tR\n" +
+	"applyError\"O\n" +
+	"\tRouteLook\x12\x14\n" +
+	"\x05route\x18\x01 \x01(\tR\x05route\x12\x14\n" +
+	"\x05taken\x18\x02 \x01(\bR\x05taken\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"a\n" +
+	"\bStepLook\x12\x12\n" +
+	"\x04step\x18\x01 \x01(\tR\x04step\x12\x19\n" +
+	"\bof_route\x18\x02 \x01(\bR\aofRoute\x12\x12\n" +
+	"\x04does\x18\x03 \x01(\tR\x04does\x12\x12\n" +
+	"\x04note\x18\x04 \x01(\tR\x04note\"4\n" +
+	"\bPathPool\x12\x12\n" +
+	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x14\n" +
+	"\x05share\x18\x02 \x01(\x01R\x05share\"h\n" +
+	"\n" +
+	"PathServer\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
+	"\x05share\x18\x03 \x01(\x01R\x05share\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\x8f\x01\n" +
+	"\x16CompareRequestsRequest\x12\x12\n" +
+	"\x04file\x18\x01 \x01(\tR\x04file\x12\x1a\n" +
+	"\bdocument\x18\x02 \x01(\fR\bdocument\x12\"\n" +
+	"\n" +
+	"of_version\x18\x03 \x01(\x04H\x00R\tofVersion\x88\x01\x01\x12\x12\n" +
+	"\x04node\x18\x04 \x01(\tR\x04nodeB\r\n" +
+	"\v_of_version\"\x91\x01\n" +
+	"\x17CompareRequestsResponse\x12,\n" +
+	"\x05moves\x18\x01 \x03(\v2\x16.pharos.v1.RequestMoveR\x05moves\x12\x1a\n" +
+	"\brequests\x18\x02 \x01(\x04R\brequests\x12,\n" +
+	"\aunasked\x18\x03 \x03(\v2\x12.pharos.v1.UnaskedR\aunasked\"\x83\x02\n" +
+	"\vRequestMove\x12\x16\n" +
+	"\x06method\x18\x01 \x01(\tR\x06method\x12\x12\n" +
+	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +
+	"\x04path\x18\x03 \x01(\tR\x04path\x12\x14\n" +
+	"\x05below\x18\x04 \x01(\bR\x05below\x12\x1a\n" +
+	"\brequests\x18\x05 \x01(\x04R\brequests\x125\n" +
+	"\x06before\x18\x06 \x01(\v2\x1d.pharos.v1.RequestDestinationR\x06before\x123\n" +
+	"\x05after\x18\a \x01(\v2\x1d.pharos.v1.RequestDestinationR\x05after\x12\x16\n" +
+	"\x06unsure\x18\b \x01(\bR\x06unsure\"\xa0\x01\n" +
+	"\x12RequestDestination\x12\x1a\n" +
+	"\blistener\x18\x01 \x01(\tR\blistener\x12\x14\n" +
+	"\x05route\x18\x02 \x01(\tR\x05route\x12\x14\n" +
+	"\x05pools\x18\x03 \x01(\tR\x05pools\x12\x16\n" +
+	"\x06answer\x18\x04 \x01(\tR\x06answer\x12\x12\n" +
+	"\x04host\x18\x05 \x01(\tR\x04host\x12\x16\n" +
+	"\x06target\x18\x06 \x01(\tR\x06target\"J\n" +
+	"\x13NodeRequestsRequest\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1f\n" +
+	"\vconfig_json\x18\x02 \x01(\fR\n" +
+	"configJson\"`\n" +
+	"\x14NodeRequestsResponse\x12,\n" +
+	"\x05moves\x18\x01 \x03(\v2\x16.pharos.v1.RequestMoveR\x05moves\x12\x1a\n" +
+	"\brequests\x18\x02 \x01(\x04R\brequests2\xa2\x1a\n" +
 	"\aControl\x12:\n" +
 	"\x05Apply\x12\x17.pharos.v1.ApplyRequest\x1a\x18.pharos.v1.ApplyResponse\x124\n" +
 	"\x03Get\x12\x15.pharos.v1.GetRequest\x1a\x16.pharos.v1.GetResponse\x12I\n" +
@@ -9518,7 +13277,9 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x06Backup\x12\x18.pharos.v1.BackupRequest\x1a\x19.pharos.v1.BackupResponse\x12=\n" +
 	"\x06Status\x12\x18.pharos.v1.StatusRequest\x1a\x19.pharos.v1.StatusResponse\x124\n" +
 	"\x05Watch\x12\x17.pharos.v1.WatchRequest\x1a\x10.pharos.v1.Event0\x01\x12@\n" +
-	"\aExplain\x12\x19.pharos.v1.ExplainRequest\x1a\x1a.pharos.v1.ExplainResponse\x12@\n" +
+	"\aExplain\x12\x19.pharos.v1.ExplainRequest\x1a\x1a.pharos.v1.ExplainResponse\x12L\n" +
+	"\vExplainPath\x12\x1d.pharos.v1.ExplainPathRequest\x1a\x1e.pharos.v1.ExplainPathResponse\x12X\n" +
+	"\x0fCompareRequests\x12!.pharos.v1.CompareRequestsRequest\x1a\".pharos.v1.CompareRequestsResponse\x12@\n" +
 	"\aRouting\x12\x19.pharos.v1.RoutingRequest\x1a\x1a.pharos.v1.RoutingResponse\x12@\n" +
 	"\aMembers\x12\x19.pharos.v1.MembersRequest\x1a\x1a.pharos.v1.MembersResponse\x12L\n" +
 	"\vCreateToken\x12\x1d.pharos.v1.CreateTokenRequest\x1a\x1e.pharos.v1.CreateTokenResponse\x12O\n" +
@@ -9534,9 +13295,21 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\vListServers\x12\x1d.pharos.v1.ListServersRequest\x1a\x1e.pharos.v1.ListServersResponse\x12U\n" +
 	"\x0eOperateServers\x12 .pharos.v1.OperateServersRequest\x1a!.pharos.v1.OperateServersResponse\x12I\n" +
 	"\n" +
+	"TopClients\x12\x1c.pharos.v1.TopClientsRequest\x1a\x1d.pharos.v1.TopClientsResponse\x12C\n" +
+	"\bActivity\x12\x1a.pharos.v1.ActivityRequest\x1a\x1b.pharos.v1.ActivityResponse\x127\n" +
+	"\x04Deny\x12\x16.pharos.v1.DenyRequest\x1a\x17.pharos.v1.DenyResponse\x12:\n" +
+	"\x05Allow\x12\x17.pharos.v1.AllowRequest\x1a\x18.pharos.v1.AllowResponse\x12I\n" +
+	"\n" +
+	"ListDenied\x12\x1c.pharos.v1.ListDeniedRequest\x1a\x1d.pharos.v1.ListDeniedResponse\x12I\n" +
+	"\n" +
 	"ListCaches\x12\x1c.pharos.v1.ListCachesRequest\x1a\x1d.pharos.v1.ListCachesResponse\x12I\n" +
 	"\n" +
-	"PurgeCache\x12\x1c.pharos.v1.PurgeCacheRequest\x1a\x1d.pharos.v1.PurgeCacheResponse\x12I\n" +
+	"PurgeCache\x12\x1c.pharos.v1.PurgeCacheRequest\x1a\x1d.pharos.v1.PurgeCacheResponse\x12[\n" +
+	"\x10ListCertificates\x12\".pharos.v1.ListCertificatesRequest\x1a#.pharos.v1.ListCertificatesResponse\x12[\n" +
+	"\x10RenewCertificate\x12\".pharos.v1.RenewCertificateRequest\x1a#.pharos.v1.RenewCertificateResponse\x12F\n" +
+	"\tWAFReport\x12\x1b.pharos.v1.WAFReportRequest\x1a\x1c.pharos.v1.WAFReportResponse\x12G\n" +
+	"\vGetRegistry\x12\x1d.pharos.v1.GetRegistryRequest\x1a\x19.pharos.v1.RegistryStatus\x12R\n" +
+	"\rAcceptRemoval\x12\x1f.pharos.v1.AcceptRemovalRequest\x1a .pharos.v1.AcceptRemovalResponse\x12I\n" +
 	"\n" +
 	"BeginDrill\x12\x1c.pharos.v1.BeginDrillRequest\x1a\x1d.pharos.v1.BeginDrillResponse\x12I\n" +
 	"\n" +
@@ -9547,7 +13320,8 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"RenewFault\x12\x1c.pharos.v1.RenewFaultRequest\x1a\x16.pharos.v1.FaultStatus\x12D\n" +
 	"\vRevertFault\x12\x1d.pharos.v1.RevertFaultRequest\x1a\x16.pharos.v1.FaultStatus\x12I\n" +
 	"\n" +
-	"ListFaults\x12\x1c.pharos.v1.ListFaultsRequest\x1a\x1d.pharos.v1.ListFaultsResponse2\x9f\a\n" +
+	"ListFaults\x12\x1c.pharos.v1.ListFaultsRequest\x1a\x1d.pharos.v1.ListFaultsResponse2\xe6\n" +
+	"\n" +
 	"\x04Peer\x12C\n" +
 	"\bRegister\x12\x1a.pharos.v1.RegisterRequest\x1a\x1b.pharos.v1.RegisterResponse\x12L\n" +
 	"\vWaitApplied\x12\x1d.pharos.v1.WaitAppliedRequest\x1a\x1e.pharos.v1.WaitAppliedResponse\x12=\n" +
@@ -9558,12 +13332,18 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\vNodeRouting\x12\x19.pharos.v1.RoutingRequest\x1a\x1e.pharos.v1.NodeRoutingResponse\x12@\n" +
 	"\tNodeFault\x12\x1b.pharos.v1.NodeFaultRequest\x1a\x16.pharos.v1.FaultStatus\x12F\n" +
 	"\tNodeTrial\x12\x1b.pharos.v1.NodeTrialRequest\x1a\x1c.pharos.v1.NodeTrialResponse\x12R\n" +
-	"\rNodeOperators\x12\x1f.pharos.v1.ListOperatorsRequest\x1a .pharos.v1.ListOperatorsResponse\x12I\n" +
+	"\rNodeOperators\x12\x1f.pharos.v1.ListOperatorsRequest\x1a .pharos.v1.ListOperatorsResponse\x12K\n" +
+	"\vNodeClients\x12\x1c.pharos.v1.TopClientsRequest\x1a\x1e.pharos.v1.NodeClientsResponse\x12K\n" +
+	"\fNodeActivity\x12\x1a.pharos.v1.ActivityRequest\x1a\x1f.pharos.v1.NodeActivityResponse\x12E\n" +
+	"\bNodePath\x12\x1d.pharos.v1.ExplainPathRequest\x1a\x1a.pharos.v1.PathExplanation\x12O\n" +
+	"\fNodeRequests\x12\x1e.pharos.v1.NodeRequestsRequest\x1a\x1f.pharos.v1.NodeRequestsResponse\x12I\n" +
 	"\n" +
 	"NodeCaches\x12\x1c.pharos.v1.ListCachesRequest\x1a\x1d.pharos.v1.NodeCachesResponse\x12G\n" +
-	"\tNodePurge\x12\x1c.pharos.v1.PurgeCacheRequest\x1a\x1c.pharos.v1.NodePurgeResponse\x12F\n" +
+	"\tNodePurge\x12\x1c.pharos.v1.PurgeCacheRequest\x1a\x1c.pharos.v1.NodePurgeResponse\x12N\n" +
+	"\rNodeWAFReport\x12\x1b.pharos.v1.WAFReportRequest\x1a .pharos.v1.NodeWAFReportResponse\x12F\n" +
 	"\tNodeAudit\x12\x1b.pharos.v1.NodeAuditRequest\x1a\x1c.pharos.v1.NodeAuditResponse\x12:\n" +
-	"\x05Build\x12\x17.pharos.v1.BuildRequest\x1a\x18.pharos.v1.BuildResponseB2Z0github.com/pharos-lb/pharos/cluster/api/pharosv1b\x06proto3"
+	"\x05Build\x12\x17.pharos.v1.BuildRequest\x1a\x18.pharos.v1.BuildResponse\x12C\n" +
+	"\bStanding\x12\x1a.pharos.v1.StandingRequest\x1a\x1b.pharos.v1.StandingResponseB2Z0github.com/pharos-lb/pharos/cluster/api/pharosv1b\x06proto3"
 
 var (
 	file_cluster_api_pharosv1_pharos_proto_rawDescOnce sync.Once
@@ -9577,389 +13357,530 @@ func file_cluster_api_pharosv1_pharos_proto_rawDescGZIP() []byte {
 	return file_cluster_api_pharosv1_pharos_proto_rawDescData
 }
 
-var file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 131)
+var file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 182)
 var file_cluster_api_pharosv1_pharos_proto_goTypes = []any{
-	(*Fault)(nil),                  // 0: pharos.v1.Fault
-	(*Faults)(nil),                 // 1: pharos.v1.Faults
-	(*NotLeader)(nil),              // 2: pharos.v1.NotLeader
-	(*Uncertain)(nil),              // 3: pharos.v1.Uncertain
-	(*ApplyRequest)(nil),           // 4: pharos.v1.ApplyRequest
-	(*BeginTrialRequest)(nil),      // 5: pharos.v1.BeginTrialRequest
-	(*BeginTrialResponse)(nil),     // 6: pharos.v1.BeginTrialResponse
-	(*EndTrialRequest)(nil),        // 7: pharos.v1.EndTrialRequest
-	(*EndTrialResponse)(nil),       // 8: pharos.v1.EndTrialResponse
-	(*GetTrialRequest)(nil),        // 9: pharos.v1.GetTrialRequest
-	(*GetTrialResponse)(nil),       // 10: pharos.v1.GetTrialResponse
-	(*Trial)(nil),                  // 11: pharos.v1.Trial
-	(*TrialFigure)(nil),            // 12: pharos.v1.TrialFigure
-	(*TrialMeasure)(nil),           // 13: pharos.v1.TrialMeasure
-	(*NodeTrialRequest)(nil),       // 14: pharos.v1.NodeTrialRequest
-	(*NodeTrialResponse)(nil),      // 15: pharos.v1.NodeTrialResponse
-	(*TrialCounts)(nil),            // 16: pharos.v1.TrialCounts
-	(*TrialBucket)(nil),            // 17: pharos.v1.TrialBucket
-	(*PoolServers)(nil),            // 18: pharos.v1.PoolServers
-	(*TrialTrouble)(nil),           // 19: pharos.v1.TrialTrouble
-	(*Change)(nil),                 // 20: pharos.v1.Change
-	(*ApplyResponse)(nil),          // 21: pharos.v1.ApplyResponse
-	(*NodeApplied)(nil),            // 22: pharos.v1.NodeApplied
-	(*GetRequest)(nil),             // 23: pharos.v1.GetRequest
-	(*BackupRequest)(nil),          // 24: pharos.v1.BackupRequest
-	(*BackupResponse)(nil),         // 25: pharos.v1.BackupResponse
-	(*HistoryRequest)(nil),         // 26: pharos.v1.HistoryRequest
-	(*HistoryResponse)(nil),        // 27: pharos.v1.HistoryResponse
-	(*HistoryRecord)(nil),          // 28: pharos.v1.HistoryRecord
-	(*AuditLogRequest)(nil),        // 29: pharos.v1.AuditLogRequest
-	(*AuditLogResponse)(nil),       // 30: pharos.v1.AuditLogResponse
-	(*AuditRecord)(nil),            // 31: pharos.v1.AuditRecord
-	(*NodeAuditRequest)(nil),       // 32: pharos.v1.NodeAuditRequest
-	(*NodeAuditResponse)(nil),      // 33: pharos.v1.NodeAuditResponse
-	(*GetResponse)(nil),            // 34: pharos.v1.GetResponse
-	(*StatusRequest)(nil),          // 35: pharos.v1.StatusRequest
-	(*StatusResponse)(nil),         // 36: pharos.v1.StatusResponse
-	(*WatchRequest)(nil),           // 37: pharos.v1.WatchRequest
-	(*Event)(nil),                  // 38: pharos.v1.Event
-	(*NodeStatusRequest)(nil),      // 39: pharos.v1.NodeStatusRequest
-	(*NodeStatusResponse)(nil),     // 40: pharos.v1.NodeStatusResponse
-	(*SteeringStatus)(nil),         // 41: pharos.v1.SteeringStatus
-	(*SteeringNode)(nil),           // 42: pharos.v1.SteeringNode
-	(*Reason)(nil),                 // 43: pharos.v1.Reason
-	(*VIPStatus)(nil),              // 44: pharos.v1.VIPStatus
-	(*ARPStatus)(nil),              // 45: pharos.v1.ARPStatus
-	(*ARPAddress)(nil),             // 46: pharos.v1.ARPAddress
-	(*SessionStatus)(nil),          // 47: pharos.v1.SessionStatus
-	(*BFDStatus)(nil),              // 48: pharos.v1.BFDStatus
-	(*Announcement)(nil),           // 49: pharos.v1.Announcement
-	(*RoutingRequest)(nil),         // 50: pharos.v1.RoutingRequest
-	(*RoutingResponse)(nil),        // 51: pharos.v1.RoutingResponse
-	(*NodeRoutingResponse)(nil),    // 52: pharos.v1.NodeRoutingResponse
-	(*BriefRouting)(nil),           // 53: pharos.v1.BriefRouting
-	(*Reasons)(nil),                // 54: pharos.v1.Reasons
-	(*AddressRoutes)(nil),          // 55: pharos.v1.AddressRoutes
-	(*ListenerStatus)(nil),         // 56: pharos.v1.ListenerStatus
-	(*PoolStatus)(nil),             // 57: pharos.v1.PoolStatus
-	(*ServerStatus)(nil),           // 58: pharos.v1.ServerStatus
-	(*ServerAddress)(nil),          // 59: pharos.v1.ServerAddress
-	(*ExplainRequest)(nil),         // 60: pharos.v1.ExplainRequest
-	(*ExplainResponse)(nil),        // 61: pharos.v1.ExplainResponse
-	(*NodeExplanation)(nil),        // 62: pharos.v1.NodeExplanation
-	(*Member)(nil),                 // 63: pharos.v1.Member
-	(*MembersRequest)(nil),         // 64: pharos.v1.MembersRequest
-	(*MembersResponse)(nil),        // 65: pharos.v1.MembersResponse
-	(*CreateTokenRequest)(nil),     // 66: pharos.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),    // 67: pharos.v1.CreateTokenResponse
-	(*RemoveMemberRequest)(nil),    // 68: pharos.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),   // 69: pharos.v1.RemoveMemberResponse
-	(*ListOperatorsRequest)(nil),   // 70: pharos.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),  // 71: pharos.v1.ListOperatorsResponse
-	(*OperatorCertificate)(nil),    // 72: pharos.v1.OperatorCertificate
-	(*RevokeOperatorRequest)(nil),  // 73: pharos.v1.RevokeOperatorRequest
-	(*RevokeOperatorResponse)(nil), // 74: pharos.v1.RevokeOperatorResponse
-	(*RotateRequest)(nil),          // 75: pharos.v1.RotateRequest
-	(*RotateResponse)(nil),         // 76: pharos.v1.RotateResponse
-	(*RotationMember)(nil),         // 77: pharos.v1.RotationMember
-	(*CreateAPITokenRequest)(nil),  // 78: pharos.v1.CreateAPITokenRequest
-	(*CreateAPITokenResponse)(nil), // 79: pharos.v1.CreateAPITokenResponse
-	(*ListAPITokensRequest)(nil),   // 80: pharos.v1.ListAPITokensRequest
-	(*ListAPITokensResponse)(nil),  // 81: pharos.v1.ListAPITokensResponse
-	(*APIToken)(nil),               // 82: pharos.v1.APIToken
-	(*RevokeAPITokenRequest)(nil),  // 83: pharos.v1.RevokeAPITokenRequest
-	(*RevokeAPITokenResponse)(nil), // 84: pharos.v1.RevokeAPITokenResponse
-	(*DrainRequest)(nil),           // 85: pharos.v1.DrainRequest
-	(*DrainResponse)(nil),          // 86: pharos.v1.DrainResponse
-	(*UndrainRequest)(nil),         // 87: pharos.v1.UndrainRequest
-	(*UndrainResponse)(nil),        // 88: pharos.v1.UndrainResponse
-	(*RegisterRequest)(nil),        // 89: pharos.v1.RegisterRequest
-	(*RegisterResponse)(nil),       // 90: pharos.v1.RegisterResponse
-	(*ListServersRequest)(nil),     // 91: pharos.v1.ListServersRequest
-	(*ListServersResponse)(nil),    // 92: pharos.v1.ListServersResponse
-	(*Server)(nil),                 // 93: pharos.v1.Server
-	(*ServerOnNode)(nil),           // 94: pharos.v1.ServerOnNode
-	(*Unasked)(nil),                // 95: pharos.v1.Unasked
-	(*OperateServersRequest)(nil),  // 96: pharos.v1.OperateServersRequest
-	(*OperateServersResponse)(nil), // 97: pharos.v1.OperateServersResponse
-	(*WaitAppliedRequest)(nil),     // 98: pharos.v1.WaitAppliedRequest
-	(*WaitAppliedResponse)(nil),    // 99: pharos.v1.WaitAppliedResponse
-	(*SubmitRequest)(nil),          // 100: pharos.v1.SubmitRequest
-	(*SubmitResponse)(nil),         // 101: pharos.v1.SubmitResponse
-	(*BuildRequest)(nil),           // 102: pharos.v1.BuildRequest
-	(*BuildResponse)(nil),          // 103: pharos.v1.BuildResponse
-	(*ExpelRequest)(nil),           // 104: pharos.v1.ExpelRequest
-	(*ExpelResponse)(nil),          // 105: pharos.v1.ExpelResponse
-	(*DrillFault)(nil),             // 106: pharos.v1.DrillFault
-	(*BeginDrillRequest)(nil),      // 107: pharos.v1.BeginDrillRequest
-	(*BeginDrillResponse)(nil),     // 108: pharos.v1.BeginDrillResponse
-	(*Guard)(nil),                  // 109: pharos.v1.Guard
-	(*RenewDrillRequest)(nil),      // 110: pharos.v1.RenewDrillRequest
-	(*RenewDrillResponse)(nil),     // 111: pharos.v1.RenewDrillResponse
-	(*EndDrillRequest)(nil),        // 112: pharos.v1.EndDrillRequest
-	(*EndDrillResponse)(nil),       // 113: pharos.v1.EndDrillResponse
-	(*InjectFaultRequest)(nil),     // 114: pharos.v1.InjectFaultRequest
-	(*RenewFaultRequest)(nil),      // 115: pharos.v1.RenewFaultRequest
-	(*RevertFaultRequest)(nil),     // 116: pharos.v1.RevertFaultRequest
-	(*ListFaultsRequest)(nil),      // 117: pharos.v1.ListFaultsRequest
-	(*ListFaultsResponse)(nil),     // 118: pharos.v1.ListFaultsResponse
-	(*FaultStatus)(nil),            // 119: pharos.v1.FaultStatus
-	(*NodeFaultRequest)(nil),       // 120: pharos.v1.NodeFaultRequest
-	(*ListCachesRequest)(nil),      // 121: pharos.v1.ListCachesRequest
-	(*ListCachesResponse)(nil),     // 122: pharos.v1.ListCachesResponse
-	(*NodeCachesResponse)(nil),     // 123: pharos.v1.NodeCachesResponse
-	(*CacheStatus)(nil),            // 124: pharos.v1.CacheStatus
-	(*PurgeCacheRequest)(nil),      // 125: pharos.v1.PurgeCacheRequest
-	(*PurgeCacheResponse)(nil),     // 126: pharos.v1.PurgeCacheResponse
-	(*NodePurgeResponse)(nil),      // 127: pharos.v1.NodePurgeResponse
-	nil,                            // 128: pharos.v1.NodeAuditRequest.AfterEntry
-	nil,                            // 129: pharos.v1.NodeAuditResponse.LastEntry
-	nil,                            // 130: pharos.v1.NodeAuditResponse.LinesEntry
-	(*durationpb.Duration)(nil),    // 131: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),  // 132: google.protobuf.Timestamp
+	(*Fault)(nil),                    // 0: pharos.v1.Fault
+	(*Faults)(nil),                   // 1: pharos.v1.Faults
+	(*NotLeader)(nil),                // 2: pharos.v1.NotLeader
+	(*Uncertain)(nil),                // 3: pharos.v1.Uncertain
+	(*ApplyRequest)(nil),             // 4: pharos.v1.ApplyRequest
+	(*BeginTrialRequest)(nil),        // 5: pharos.v1.BeginTrialRequest
+	(*BeginTrialResponse)(nil),       // 6: pharos.v1.BeginTrialResponse
+	(*EndTrialRequest)(nil),          // 7: pharos.v1.EndTrialRequest
+	(*EndTrialResponse)(nil),         // 8: pharos.v1.EndTrialResponse
+	(*GetTrialRequest)(nil),          // 9: pharos.v1.GetTrialRequest
+	(*GetTrialResponse)(nil),         // 10: pharos.v1.GetTrialResponse
+	(*Trial)(nil),                    // 11: pharos.v1.Trial
+	(*TrialFigure)(nil),              // 12: pharos.v1.TrialFigure
+	(*TrialMeasure)(nil),             // 13: pharos.v1.TrialMeasure
+	(*NodeTrialRequest)(nil),         // 14: pharos.v1.NodeTrialRequest
+	(*NodeTrialResponse)(nil),        // 15: pharos.v1.NodeTrialResponse
+	(*TrialCounts)(nil),              // 16: pharos.v1.TrialCounts
+	(*TrialBucket)(nil),              // 17: pharos.v1.TrialBucket
+	(*PoolServers)(nil),              // 18: pharos.v1.PoolServers
+	(*TrialTrouble)(nil),             // 19: pharos.v1.TrialTrouble
+	(*Change)(nil),                   // 20: pharos.v1.Change
+	(*ApplyResponse)(nil),            // 21: pharos.v1.ApplyResponse
+	(*NodeApplied)(nil),              // 22: pharos.v1.NodeApplied
+	(*GetRequest)(nil),               // 23: pharos.v1.GetRequest
+	(*BackupRequest)(nil),            // 24: pharos.v1.BackupRequest
+	(*BackupResponse)(nil),           // 25: pharos.v1.BackupResponse
+	(*HistoryRequest)(nil),           // 26: pharos.v1.HistoryRequest
+	(*HistoryResponse)(nil),          // 27: pharos.v1.HistoryResponse
+	(*HistoryRecord)(nil),            // 28: pharos.v1.HistoryRecord
+	(*AuditLogRequest)(nil),          // 29: pharos.v1.AuditLogRequest
+	(*AuditLogResponse)(nil),         // 30: pharos.v1.AuditLogResponse
+	(*AuditRecord)(nil),              // 31: pharos.v1.AuditRecord
+	(*NodeAuditRequest)(nil),         // 32: pharos.v1.NodeAuditRequest
+	(*NodeAuditResponse)(nil),        // 33: pharos.v1.NodeAuditResponse
+	(*GetResponse)(nil),              // 34: pharos.v1.GetResponse
+	(*StatusRequest)(nil),            // 35: pharos.v1.StatusRequest
+	(*StatusResponse)(nil),           // 36: pharos.v1.StatusResponse
+	(*GetRegistryRequest)(nil),       // 37: pharos.v1.GetRegistryRequest
+	(*RegistryStatus)(nil),           // 38: pharos.v1.RegistryStatus
+	(*RegistryPool)(nil),             // 39: pharos.v1.RegistryPool
+	(*PoolChange)(nil),               // 40: pharos.v1.PoolChange
+	(*AcceptRemovalRequest)(nil),     // 41: pharos.v1.AcceptRemovalRequest
+	(*AcceptRemovalResponse)(nil),    // 42: pharos.v1.AcceptRemovalResponse
+	(*WatchRequest)(nil),             // 43: pharos.v1.WatchRequest
+	(*Event)(nil),                    // 44: pharos.v1.Event
+	(*NodeStatusRequest)(nil),        // 45: pharos.v1.NodeStatusRequest
+	(*NodeStatusResponse)(nil),       // 46: pharos.v1.NodeStatusResponse
+	(*CertificateStatus)(nil),        // 47: pharos.v1.CertificateStatus
+	(*ListCertificatesRequest)(nil),  // 48: pharos.v1.ListCertificatesRequest
+	(*ListCertificatesResponse)(nil), // 49: pharos.v1.ListCertificatesResponse
+	(*RenewCertificateRequest)(nil),  // 50: pharos.v1.RenewCertificateRequest
+	(*RenewCertificateResponse)(nil), // 51: pharos.v1.RenewCertificateResponse
+	(*SteeringStatus)(nil),           // 52: pharos.v1.SteeringStatus
+	(*SteeringNode)(nil),             // 53: pharos.v1.SteeringNode
+	(*Reason)(nil),                   // 54: pharos.v1.Reason
+	(*VIPStatus)(nil),                // 55: pharos.v1.VIPStatus
+	(*ARPStatus)(nil),                // 56: pharos.v1.ARPStatus
+	(*ARPAddress)(nil),               // 57: pharos.v1.ARPAddress
+	(*SessionStatus)(nil),            // 58: pharos.v1.SessionStatus
+	(*BFDStatus)(nil),                // 59: pharos.v1.BFDStatus
+	(*Announcement)(nil),             // 60: pharos.v1.Announcement
+	(*RoutingRequest)(nil),           // 61: pharos.v1.RoutingRequest
+	(*RoutingResponse)(nil),          // 62: pharos.v1.RoutingResponse
+	(*NodeRoutingResponse)(nil),      // 63: pharos.v1.NodeRoutingResponse
+	(*BriefRouting)(nil),             // 64: pharos.v1.BriefRouting
+	(*Reasons)(nil),                  // 65: pharos.v1.Reasons
+	(*AddressRoutes)(nil),            // 66: pharos.v1.AddressRoutes
+	(*ListenerStatus)(nil),           // 67: pharos.v1.ListenerStatus
+	(*PoolStatus)(nil),               // 68: pharos.v1.PoolStatus
+	(*ServerStatus)(nil),             // 69: pharos.v1.ServerStatus
+	(*ServerAddress)(nil),            // 70: pharos.v1.ServerAddress
+	(*ExplainRequest)(nil),           // 71: pharos.v1.ExplainRequest
+	(*ExplainResponse)(nil),          // 72: pharos.v1.ExplainResponse
+	(*NodeExplanation)(nil),          // 73: pharos.v1.NodeExplanation
+	(*Member)(nil),                   // 74: pharos.v1.Member
+	(*MembersRequest)(nil),           // 75: pharos.v1.MembersRequest
+	(*MembersResponse)(nil),          // 76: pharos.v1.MembersResponse
+	(*CreateTokenRequest)(nil),       // 77: pharos.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),      // 78: pharos.v1.CreateTokenResponse
+	(*RemoveMemberRequest)(nil),      // 79: pharos.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),     // 80: pharos.v1.RemoveMemberResponse
+	(*ListOperatorsRequest)(nil),     // 81: pharos.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),    // 82: pharos.v1.ListOperatorsResponse
+	(*OperatorCertificate)(nil),      // 83: pharos.v1.OperatorCertificate
+	(*RevokeOperatorRequest)(nil),    // 84: pharos.v1.RevokeOperatorRequest
+	(*RevokeOperatorResponse)(nil),   // 85: pharos.v1.RevokeOperatorResponse
+	(*RotateRequest)(nil),            // 86: pharos.v1.RotateRequest
+	(*RotateResponse)(nil),           // 87: pharos.v1.RotateResponse
+	(*RotationMember)(nil),           // 88: pharos.v1.RotationMember
+	(*CreateAPITokenRequest)(nil),    // 89: pharos.v1.CreateAPITokenRequest
+	(*CreateAPITokenResponse)(nil),   // 90: pharos.v1.CreateAPITokenResponse
+	(*ListAPITokensRequest)(nil),     // 91: pharos.v1.ListAPITokensRequest
+	(*ListAPITokensResponse)(nil),    // 92: pharos.v1.ListAPITokensResponse
+	(*APIToken)(nil),                 // 93: pharos.v1.APIToken
+	(*RevokeAPITokenRequest)(nil),    // 94: pharos.v1.RevokeAPITokenRequest
+	(*RevokeAPITokenResponse)(nil),   // 95: pharos.v1.RevokeAPITokenResponse
+	(*DrainRequest)(nil),             // 96: pharos.v1.DrainRequest
+	(*DrainResponse)(nil),            // 97: pharos.v1.DrainResponse
+	(*UndrainRequest)(nil),           // 98: pharos.v1.UndrainRequest
+	(*UndrainResponse)(nil),          // 99: pharos.v1.UndrainResponse
+	(*RegisterRequest)(nil),          // 100: pharos.v1.RegisterRequest
+	(*RegisterResponse)(nil),         // 101: pharos.v1.RegisterResponse
+	(*ListServersRequest)(nil),       // 102: pharos.v1.ListServersRequest
+	(*ListServersResponse)(nil),      // 103: pharos.v1.ListServersResponse
+	(*Server)(nil),                   // 104: pharos.v1.Server
+	(*ServerOnNode)(nil),             // 105: pharos.v1.ServerOnNode
+	(*Unasked)(nil),                  // 106: pharos.v1.Unasked
+	(*OperateServersRequest)(nil),    // 107: pharos.v1.OperateServersRequest
+	(*OperateServersResponse)(nil),   // 108: pharos.v1.OperateServersResponse
+	(*WaitAppliedRequest)(nil),       // 109: pharos.v1.WaitAppliedRequest
+	(*WaitAppliedResponse)(nil),      // 110: pharos.v1.WaitAppliedResponse
+	(*SubmitRequest)(nil),            // 111: pharos.v1.SubmitRequest
+	(*SubmitResponse)(nil),           // 112: pharos.v1.SubmitResponse
+	(*BuildRequest)(nil),             // 113: pharos.v1.BuildRequest
+	(*BuildResponse)(nil),            // 114: pharos.v1.BuildResponse
+	(*StandingRequest)(nil),          // 115: pharos.v1.StandingRequest
+	(*StandingResponse)(nil),         // 116: pharos.v1.StandingResponse
+	(*ExpelRequest)(nil),             // 117: pharos.v1.ExpelRequest
+	(*ExpelResponse)(nil),            // 118: pharos.v1.ExpelResponse
+	(*DrillFault)(nil),               // 119: pharos.v1.DrillFault
+	(*BeginDrillRequest)(nil),        // 120: pharos.v1.BeginDrillRequest
+	(*BeginDrillResponse)(nil),       // 121: pharos.v1.BeginDrillResponse
+	(*Guard)(nil),                    // 122: pharos.v1.Guard
+	(*RenewDrillRequest)(nil),        // 123: pharos.v1.RenewDrillRequest
+	(*RenewDrillResponse)(nil),       // 124: pharos.v1.RenewDrillResponse
+	(*EndDrillRequest)(nil),          // 125: pharos.v1.EndDrillRequest
+	(*EndDrillResponse)(nil),         // 126: pharos.v1.EndDrillResponse
+	(*InjectFaultRequest)(nil),       // 127: pharos.v1.InjectFaultRequest
+	(*RenewFaultRequest)(nil),        // 128: pharos.v1.RenewFaultRequest
+	(*RevertFaultRequest)(nil),       // 129: pharos.v1.RevertFaultRequest
+	(*ListFaultsRequest)(nil),        // 130: pharos.v1.ListFaultsRequest
+	(*ListFaultsResponse)(nil),       // 131: pharos.v1.ListFaultsResponse
+	(*FaultStatus)(nil),              // 132: pharos.v1.FaultStatus
+	(*NodeFaultRequest)(nil),         // 133: pharos.v1.NodeFaultRequest
+	(*DenyRequest)(nil),              // 134: pharos.v1.DenyRequest
+	(*DenyResponse)(nil),             // 135: pharos.v1.DenyResponse
+	(*AllowRequest)(nil),             // 136: pharos.v1.AllowRequest
+	(*AllowResponse)(nil),            // 137: pharos.v1.AllowResponse
+	(*ListDeniedRequest)(nil),        // 138: pharos.v1.ListDeniedRequest
+	(*ListDeniedResponse)(nil),       // 139: pharos.v1.ListDeniedResponse
+	(*Denial)(nil),                   // 140: pharos.v1.Denial
+	(*TopClientsRequest)(nil),        // 141: pharos.v1.TopClientsRequest
+	(*TopClientsResponse)(nil),       // 142: pharos.v1.TopClientsResponse
+	(*NodeClientsResponse)(nil),      // 143: pharos.v1.NodeClientsResponse
+	(*ClientLoad)(nil),               // 144: pharos.v1.ClientLoad
+	(*ActivityRequest)(nil),          // 145: pharos.v1.ActivityRequest
+	(*ActivityResponse)(nil),         // 146: pharos.v1.ActivityResponse
+	(*Activity)(nil),                 // 147: pharos.v1.Activity
+	(*NodeFigures)(nil),              // 148: pharos.v1.NodeFigures
+	(*ActivityMoment)(nil),           // 149: pharos.v1.ActivityMoment
+	(*ActivityFigures)(nil),          // 150: pharos.v1.ActivityFigures
+	(*NodeActivityResponse)(nil),     // 151: pharos.v1.NodeActivityResponse
+	(*ActivitySpan)(nil),             // 152: pharos.v1.ActivitySpan
+	(*NodeActivity)(nil),             // 153: pharos.v1.NodeActivity
+	(*ActivityCounts)(nil),           // 154: pharos.v1.ActivityCounts
+	(*ListCachesRequest)(nil),        // 155: pharos.v1.ListCachesRequest
+	(*ListCachesResponse)(nil),       // 156: pharos.v1.ListCachesResponse
+	(*NodeCachesResponse)(nil),       // 157: pharos.v1.NodeCachesResponse
+	(*CacheStatus)(nil),              // 158: pharos.v1.CacheStatus
+	(*WAFReportRequest)(nil),         // 159: pharos.v1.WAFReportRequest
+	(*WAFReportResponse)(nil),        // 160: pharos.v1.WAFReportResponse
+	(*NodeWAFReportResponse)(nil),    // 161: pharos.v1.NodeWAFReportResponse
+	(*WAFFinding)(nil),               // 162: pharos.v1.WAFFinding
+	(*PurgeCacheRequest)(nil),        // 163: pharos.v1.PurgeCacheRequest
+	(*PurgeCacheResponse)(nil),       // 164: pharos.v1.PurgeCacheResponse
+	(*NodePurgeResponse)(nil),        // 165: pharos.v1.NodePurgeResponse
+	(*ExplainPathRequest)(nil),       // 166: pharos.v1.ExplainPathRequest
+	(*ExplainPathResponse)(nil),      // 167: pharos.v1.ExplainPathResponse
+	(*PathExplanation)(nil),          // 168: pharos.v1.PathExplanation
+	(*RouteLook)(nil),                // 169: pharos.v1.RouteLook
+	(*StepLook)(nil),                 // 170: pharos.v1.StepLook
+	(*PathPool)(nil),                 // 171: pharos.v1.PathPool
+	(*PathServer)(nil),               // 172: pharos.v1.PathServer
+	(*CompareRequestsRequest)(nil),   // 173: pharos.v1.CompareRequestsRequest
+	(*CompareRequestsResponse)(nil),  // 174: pharos.v1.CompareRequestsResponse
+	(*RequestMove)(nil),              // 175: pharos.v1.RequestMove
+	(*RequestDestination)(nil),       // 176: pharos.v1.RequestDestination
+	(*NodeRequestsRequest)(nil),      // 177: pharos.v1.NodeRequestsRequest
+	(*NodeRequestsResponse)(nil),     // 178: pharos.v1.NodeRequestsResponse
+	nil,                              // 179: pharos.v1.NodeAuditRequest.AfterEntry
+	nil,                              // 180: pharos.v1.NodeAuditResponse.LastEntry
+	nil,                              // 181: pharos.v1.NodeAuditResponse.LinesEntry
+	(*durationpb.Duration)(nil),      // 182: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),    // 183: google.protobuf.Timestamp
 }
 var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	0,   // 0: pharos.v1.Faults.faults:type_name -> pharos.v1.Fault
-	131, // 1: pharos.v1.ApplyRequest.wait_timeout:type_name -> google.protobuf.Duration
-	131, // 2: pharos.v1.BeginTrialRequest.wait_timeout:type_name -> google.protobuf.Duration
-	131, // 3: pharos.v1.BeginTrialRequest.for:type_name -> google.protobuf.Duration
+	182, // 1: pharos.v1.ApplyRequest.wait_timeout:type_name -> google.protobuf.Duration
+	182, // 2: pharos.v1.BeginTrialRequest.wait_timeout:type_name -> google.protobuf.Duration
+	182, // 3: pharos.v1.BeginTrialRequest.for:type_name -> google.protobuf.Duration
 	11,  // 4: pharos.v1.BeginTrialResponse.trial:type_name -> pharos.v1.Trial
 	20,  // 5: pharos.v1.BeginTrialResponse.changes:type_name -> pharos.v1.Change
 	22,  // 6: pharos.v1.BeginTrialResponse.nodes:type_name -> pharos.v1.NodeApplied
 	11,  // 7: pharos.v1.EndTrialResponse.trial:type_name -> pharos.v1.Trial
 	11,  // 8: pharos.v1.GetTrialResponse.trial:type_name -> pharos.v1.Trial
 	20,  // 9: pharos.v1.GetTrialResponse.changes:type_name -> pharos.v1.Change
-	95,  // 10: pharos.v1.GetTrialResponse.unasked:type_name -> pharos.v1.Unasked
-	132, // 11: pharos.v1.Trial.began:type_name -> google.protobuf.Timestamp
-	132, // 12: pharos.v1.Trial.ends:type_name -> google.protobuf.Timestamp
-	131, // 13: pharos.v1.Trial.for:type_name -> google.protobuf.Duration
+	106, // 10: pharos.v1.GetTrialResponse.unasked:type_name -> pharos.v1.Unasked
+	183, // 11: pharos.v1.Trial.began:type_name -> google.protobuf.Timestamp
+	183, // 12: pharos.v1.Trial.ends:type_name -> google.protobuf.Timestamp
+	182, // 13: pharos.v1.Trial.for:type_name -> google.protobuf.Duration
 	12,  // 14: pharos.v1.Trial.figures:type_name -> pharos.v1.TrialFigure
 	13,  // 15: pharos.v1.TrialFigure.canary:type_name -> pharos.v1.TrialMeasure
 	13,  // 16: pharos.v1.TrialFigure.others:type_name -> pharos.v1.TrialMeasure
-	131, // 17: pharos.v1.TrialMeasure.median:type_name -> google.protobuf.Duration
-	131, // 18: pharos.v1.TrialMeasure.p95:type_name -> google.protobuf.Duration
+	182, // 17: pharos.v1.TrialMeasure.median:type_name -> google.protobuf.Duration
+	182, // 18: pharos.v1.TrialMeasure.p95:type_name -> google.protobuf.Duration
 	16,  // 19: pharos.v1.NodeTrialResponse.counts:type_name -> pharos.v1.TrialCounts
 	18,  // 20: pharos.v1.NodeTrialResponse.pools:type_name -> pharos.v1.PoolServers
 	19,  // 21: pharos.v1.NodeTrialResponse.troubles:type_name -> pharos.v1.TrialTrouble
 	17,  // 22: pharos.v1.TrialCounts.latency:type_name -> pharos.v1.TrialBucket
-	131, // 23: pharos.v1.TrialBucket.from:type_name -> google.protobuf.Duration
-	131, // 24: pharos.v1.TrialBucket.to:type_name -> google.protobuf.Duration
-	131, // 25: pharos.v1.TrialTrouble.patience:type_name -> google.protobuf.Duration
+	182, // 23: pharos.v1.TrialBucket.from:type_name -> google.protobuf.Duration
+	182, // 24: pharos.v1.TrialBucket.to:type_name -> google.protobuf.Duration
+	182, // 25: pharos.v1.TrialTrouble.patience:type_name -> google.protobuf.Duration
 	20,  // 26: pharos.v1.ApplyResponse.changes:type_name -> pharos.v1.Change
 	22,  // 27: pharos.v1.ApplyResponse.nodes:type_name -> pharos.v1.NodeApplied
-	131, // 28: pharos.v1.NodeApplied.took:type_name -> google.protobuf.Duration
+	182, // 28: pharos.v1.NodeApplied.took:type_name -> google.protobuf.Duration
 	28,  // 29: pharos.v1.HistoryResponse.records:type_name -> pharos.v1.HistoryRecord
 	11,  // 30: pharos.v1.HistoryResponse.trial:type_name -> pharos.v1.Trial
-	132, // 31: pharos.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
+	183, // 31: pharos.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
 	20,  // 32: pharos.v1.HistoryRecord.changes:type_name -> pharos.v1.Change
-	132, // 33: pharos.v1.AuditLogRequest.since:type_name -> google.protobuf.Timestamp
-	131, // 34: pharos.v1.AuditLogRequest.wait:type_name -> google.protobuf.Duration
+	183, // 33: pharos.v1.AuditLogRequest.since:type_name -> google.protobuf.Timestamp
+	182, // 34: pharos.v1.AuditLogRequest.wait:type_name -> google.protobuf.Duration
 	31,  // 35: pharos.v1.AuditLogResponse.records:type_name -> pharos.v1.AuditRecord
-	95,  // 36: pharos.v1.AuditLogResponse.incomplete:type_name -> pharos.v1.Unasked
-	132, // 37: pharos.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
-	132, // 38: pharos.v1.AuditRecord.first:type_name -> google.protobuf.Timestamp
-	128, // 39: pharos.v1.NodeAuditRequest.after:type_name -> pharos.v1.NodeAuditRequest.AfterEntry
-	131, // 40: pharos.v1.NodeAuditRequest.wait:type_name -> google.protobuf.Duration
-	129, // 41: pharos.v1.NodeAuditResponse.last:type_name -> pharos.v1.NodeAuditResponse.LastEntry
-	130, // 42: pharos.v1.NodeAuditResponse.lines:type_name -> pharos.v1.NodeAuditResponse.LinesEntry
-	40,  // 43: pharos.v1.StatusResponse.node:type_name -> pharos.v1.NodeStatusResponse
-	63,  // 44: pharos.v1.StatusResponse.members:type_name -> pharos.v1.Member
+	106, // 36: pharos.v1.AuditLogResponse.incomplete:type_name -> pharos.v1.Unasked
+	183, // 37: pharos.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
+	183, // 38: pharos.v1.AuditRecord.first:type_name -> google.protobuf.Timestamp
+	179, // 39: pharos.v1.NodeAuditRequest.after:type_name -> pharos.v1.NodeAuditRequest.AfterEntry
+	182, // 40: pharos.v1.NodeAuditRequest.wait:type_name -> google.protobuf.Duration
+	180, // 41: pharos.v1.NodeAuditResponse.last:type_name -> pharos.v1.NodeAuditResponse.LastEntry
+	181, // 42: pharos.v1.NodeAuditResponse.lines:type_name -> pharos.v1.NodeAuditResponse.LinesEntry
+	46,  // 43: pharos.v1.StatusResponse.node:type_name -> pharos.v1.NodeStatusResponse
+	74,  // 44: pharos.v1.StatusResponse.members:type_name -> pharos.v1.Member
 	11,  // 45: pharos.v1.StatusResponse.trial:type_name -> pharos.v1.Trial
-	132, // 46: pharos.v1.Event.time:type_name -> google.protobuf.Timestamp
-	132, // 47: pharos.v1.NodeStatusResponse.started:type_name -> google.protobuf.Timestamp
-	44,  // 48: pharos.v1.NodeStatusResponse.vips:type_name -> pharos.v1.VIPStatus
-	47,  // 49: pharos.v1.NodeStatusResponse.sessions:type_name -> pharos.v1.SessionStatus
-	56,  // 50: pharos.v1.NodeStatusResponse.listeners:type_name -> pharos.v1.ListenerStatus
-	57,  // 51: pharos.v1.NodeStatusResponse.pools:type_name -> pharos.v1.PoolStatus
-	41,  // 52: pharos.v1.NodeStatusResponse.steering:type_name -> pharos.v1.SteeringStatus
-	132, // 53: pharos.v1.NodeStatusResponse.certificate_ends:type_name -> google.protobuf.Timestamp
-	132, // 54: pharos.v1.NodeStatusResponse.authority_ends:type_name -> google.protobuf.Timestamp
-	42,  // 55: pharos.v1.SteeringStatus.nodes:type_name -> pharos.v1.SteeringNode
-	132, // 56: pharos.v1.Reason.since:type_name -> google.protobuf.Timestamp
-	43,  // 57: pharos.v1.VIPStatus.reasons:type_name -> pharos.v1.Reason
-	132, // 58: pharos.v1.VIPStatus.since:type_name -> google.protobuf.Timestamp
-	45,  // 59: pharos.v1.VIPStatus.arp:type_name -> pharos.v1.ARPStatus
-	132, // 60: pharos.v1.ARPStatus.since:type_name -> google.protobuf.Timestamp
-	46,  // 61: pharos.v1.ARPStatus.addresses:type_name -> pharos.v1.ARPAddress
-	132, // 62: pharos.v1.SessionStatus.since:type_name -> google.protobuf.Timestamp
-	48,  // 63: pharos.v1.SessionStatus.bfd:type_name -> pharos.v1.BFDStatus
-	132, // 64: pharos.v1.BFDStatus.since:type_name -> google.protobuf.Timestamp
-	131, // 65: pharos.v1.BFDStatus.transmit:type_name -> google.protobuf.Duration
-	131, // 66: pharos.v1.BFDStatus.detection:type_name -> google.protobuf.Duration
-	43,  // 67: pharos.v1.Announcement.reasons:type_name -> pharos.v1.Reason
-	52,  // 68: pharos.v1.RoutingResponse.nodes:type_name -> pharos.v1.NodeRoutingResponse
-	47,  // 69: pharos.v1.NodeRoutingResponse.sessions:type_name -> pharos.v1.SessionStatus
-	49,  // 70: pharos.v1.NodeRoutingResponse.announcements:type_name -> pharos.v1.Announcement
-	53,  // 71: pharos.v1.NodeRoutingResponse.brief:type_name -> pharos.v1.BriefRouting
-	54,  // 72: pharos.v1.BriefRouting.reasons:type_name -> pharos.v1.Reasons
-	55,  // 73: pharos.v1.BriefRouting.addresses:type_name -> pharos.v1.AddressRoutes
-	43,  // 74: pharos.v1.Reasons.reasons:type_name -> pharos.v1.Reason
-	58,  // 75: pharos.v1.PoolStatus.servers:type_name -> pharos.v1.ServerStatus
-	132, // 76: pharos.v1.ServerStatus.last_check:type_name -> google.protobuf.Timestamp
-	132, // 77: pharos.v1.ServerStatus.created:type_name -> google.protobuf.Timestamp
-	132, // 78: pharos.v1.ServerStatus.ejected_until:type_name -> google.protobuf.Timestamp
-	59,  // 79: pharos.v1.ServerStatus.addresses:type_name -> pharos.v1.ServerAddress
-	131, // 80: pharos.v1.ServerStatus.age:type_name -> google.protobuf.Duration
-	62,  // 81: pharos.v1.ExplainResponse.nodes:type_name -> pharos.v1.NodeExplanation
-	44,  // 82: pharos.v1.NodeExplanation.vip:type_name -> pharos.v1.VIPStatus
-	47,  // 83: pharos.v1.NodeExplanation.sessions:type_name -> pharos.v1.SessionStatus
-	41,  // 84: pharos.v1.NodeExplanation.steering:type_name -> pharos.v1.SteeringStatus
-	56,  // 85: pharos.v1.NodeExplanation.listeners:type_name -> pharos.v1.ListenerStatus
-	131, // 86: pharos.v1.Member.clock_offset:type_name -> google.protobuf.Duration
-	63,  // 87: pharos.v1.MembersResponse.members:type_name -> pharos.v1.Member
-	131, // 88: pharos.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	132, // 89: pharos.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
-	72,  // 90: pharos.v1.ListOperatorsResponse.certificates:type_name -> pharos.v1.OperatorCertificate
-	95,  // 91: pharos.v1.ListOperatorsResponse.unasked:type_name -> pharos.v1.Unasked
-	132, // 92: pharos.v1.OperatorCertificate.created:type_name -> google.protobuf.Timestamp
-	132, // 93: pharos.v1.OperatorCertificate.expires:type_name -> google.protobuf.Timestamp
-	131, // 94: pharos.v1.RotateRequest.grace:type_name -> google.protobuf.Duration
-	77,  // 95: pharos.v1.RotateResponse.members:type_name -> pharos.v1.RotationMember
-	132, // 96: pharos.v1.RotateResponse.until:type_name -> google.protobuf.Timestamp
-	131, // 97: pharos.v1.CreateAPITokenRequest.lifetime:type_name -> google.protobuf.Duration
-	82,  // 98: pharos.v1.CreateAPITokenResponse.details:type_name -> pharos.v1.APIToken
-	82,  // 99: pharos.v1.ListAPITokensResponse.tokens:type_name -> pharos.v1.APIToken
-	132, // 100: pharos.v1.APIToken.created:type_name -> google.protobuf.Timestamp
-	132, // 101: pharos.v1.APIToken.expires:type_name -> google.protobuf.Timestamp
-	132, // 102: pharos.v1.APIToken.revoked:type_name -> google.protobuf.Timestamp
-	132, // 103: pharos.v1.APIToken.used:type_name -> google.protobuf.Timestamp
-	131, // 104: pharos.v1.DrainRequest.deadline:type_name -> google.protobuf.Duration
-	131, // 105: pharos.v1.DrainResponse.withdraw_took:type_name -> google.protobuf.Duration
-	131, // 106: pharos.v1.DrainResponse.took:type_name -> google.protobuf.Duration
-	131, // 107: pharos.v1.DrainResponse.linger_took:type_name -> google.protobuf.Duration
-	131, // 108: pharos.v1.DrainResponse.shut_took:type_name -> google.protobuf.Duration
-	93,  // 109: pharos.v1.ListServersResponse.servers:type_name -> pharos.v1.Server
-	95,  // 110: pharos.v1.ListServersResponse.unasked:type_name -> pharos.v1.Unasked
-	132, // 111: pharos.v1.Server.created:type_name -> google.protobuf.Timestamp
-	94,  // 112: pharos.v1.Server.nodes:type_name -> pharos.v1.ServerOnNode
-	58,  // 113: pharos.v1.ServerOnNode.status:type_name -> pharos.v1.ServerStatus
-	131, // 114: pharos.v1.OperateServersRequest.wait_timeout:type_name -> google.protobuf.Duration
-	93,  // 115: pharos.v1.OperateServersResponse.servers:type_name -> pharos.v1.Server
-	22,  // 116: pharos.v1.OperateServersResponse.nodes:type_name -> pharos.v1.NodeApplied
-	95,  // 117: pharos.v1.OperateServersResponse.unasked:type_name -> pharos.v1.Unasked
-	106, // 118: pharos.v1.BeginDrillRequest.faults:type_name -> pharos.v1.DrillFault
-	131, // 119: pharos.v1.BeginDrillRequest.for:type_name -> google.protobuf.Duration
-	109, // 120: pharos.v1.BeginDrillResponse.guards:type_name -> pharos.v1.Guard
-	132, // 121: pharos.v1.BeginDrillResponse.expires:type_name -> google.protobuf.Timestamp
-	131, // 122: pharos.v1.RenewDrillRequest.for:type_name -> google.protobuf.Duration
-	132, // 123: pharos.v1.RenewDrillResponse.expires:type_name -> google.protobuf.Timestamp
-	119, // 124: pharos.v1.EndDrillResponse.faults:type_name -> pharos.v1.FaultStatus
-	95,  // 125: pharos.v1.EndDrillResponse.unasked:type_name -> pharos.v1.Unasked
-	106, // 126: pharos.v1.InjectFaultRequest.fault:type_name -> pharos.v1.DrillFault
-	131, // 127: pharos.v1.InjectFaultRequest.for:type_name -> google.protobuf.Duration
-	131, // 128: pharos.v1.RenewFaultRequest.for:type_name -> google.protobuf.Duration
-	119, // 129: pharos.v1.ListFaultsResponse.faults:type_name -> pharos.v1.FaultStatus
-	95,  // 130: pharos.v1.ListFaultsResponse.unasked:type_name -> pharos.v1.Unasked
-	132, // 131: pharos.v1.ListFaultsResponse.expires:type_name -> google.protobuf.Timestamp
-	106, // 132: pharos.v1.FaultStatus.fault:type_name -> pharos.v1.DrillFault
-	132, // 133: pharos.v1.FaultStatus.break_began:type_name -> google.protobuf.Timestamp
-	132, // 134: pharos.v1.FaultStatus.break_done:type_name -> google.protobuf.Timestamp
-	132, // 135: pharos.v1.FaultStatus.until:type_name -> google.protobuf.Timestamp
-	132, // 136: pharos.v1.FaultStatus.mend_began:type_name -> google.protobuf.Timestamp
-	132, // 137: pharos.v1.FaultStatus.mend_done:type_name -> google.protobuf.Timestamp
-	132, // 138: pharos.v1.FaultStatus.now:type_name -> google.protobuf.Timestamp
-	114, // 139: pharos.v1.NodeFaultRequest.inject:type_name -> pharos.v1.InjectFaultRequest
-	115, // 140: pharos.v1.NodeFaultRequest.renew:type_name -> pharos.v1.RenewFaultRequest
-	116, // 141: pharos.v1.NodeFaultRequest.revert:type_name -> pharos.v1.RevertFaultRequest
-	123, // 142: pharos.v1.ListCachesResponse.nodes:type_name -> pharos.v1.NodeCachesResponse
-	95,  // 143: pharos.v1.ListCachesResponse.unasked:type_name -> pharos.v1.Unasked
-	124, // 144: pharos.v1.NodeCachesResponse.caches:type_name -> pharos.v1.CacheStatus
-	127, // 145: pharos.v1.PurgeCacheResponse.nodes:type_name -> pharos.v1.NodePurgeResponse
-	95,  // 146: pharos.v1.PurgeCacheResponse.unasked:type_name -> pharos.v1.Unasked
-	4,   // 147: pharos.v1.Control.Apply:input_type -> pharos.v1.ApplyRequest
-	23,  // 148: pharos.v1.Control.Get:input_type -> pharos.v1.GetRequest
-	5,   // 149: pharos.v1.Control.BeginTrial:input_type -> pharos.v1.BeginTrialRequest
-	7,   // 150: pharos.v1.Control.EndTrial:input_type -> pharos.v1.EndTrialRequest
-	9,   // 151: pharos.v1.Control.GetTrial:input_type -> pharos.v1.GetTrialRequest
-	26,  // 152: pharos.v1.Control.History:input_type -> pharos.v1.HistoryRequest
-	29,  // 153: pharos.v1.Control.AuditLog:input_type -> pharos.v1.AuditLogRequest
-	24,  // 154: pharos.v1.Control.Backup:input_type -> pharos.v1.BackupRequest
-	35,  // 155: pharos.v1.Control.Status:input_type -> pharos.v1.StatusRequest
-	37,  // 156: pharos.v1.Control.Watch:input_type -> pharos.v1.WatchRequest
-	60,  // 157: pharos.v1.Control.Explain:input_type -> pharos.v1.ExplainRequest
-	50,  // 158: pharos.v1.Control.Routing:input_type -> pharos.v1.RoutingRequest
-	64,  // 159: pharos.v1.Control.Members:input_type -> pharos.v1.MembersRequest
-	66,  // 160: pharos.v1.Control.CreateToken:input_type -> pharos.v1.CreateTokenRequest
-	68,  // 161: pharos.v1.Control.RemoveMember:input_type -> pharos.v1.RemoveMemberRequest
-	70,  // 162: pharos.v1.Control.ListOperators:input_type -> pharos.v1.ListOperatorsRequest
-	73,  // 163: pharos.v1.Control.RevokeOperator:input_type -> pharos.v1.RevokeOperatorRequest
-	75,  // 164: pharos.v1.Control.Rotate:input_type -> pharos.v1.RotateRequest
-	78,  // 165: pharos.v1.Control.CreateAPIToken:input_type -> pharos.v1.CreateAPITokenRequest
-	80,  // 166: pharos.v1.Control.ListAPITokens:input_type -> pharos.v1.ListAPITokensRequest
-	83,  // 167: pharos.v1.Control.RevokeAPIToken:input_type -> pharos.v1.RevokeAPITokenRequest
-	85,  // 168: pharos.v1.Control.Drain:input_type -> pharos.v1.DrainRequest
-	87,  // 169: pharos.v1.Control.Undrain:input_type -> pharos.v1.UndrainRequest
-	91,  // 170: pharos.v1.Control.ListServers:input_type -> pharos.v1.ListServersRequest
-	96,  // 171: pharos.v1.Control.OperateServers:input_type -> pharos.v1.OperateServersRequest
-	121, // 172: pharos.v1.Control.ListCaches:input_type -> pharos.v1.ListCachesRequest
-	125, // 173: pharos.v1.Control.PurgeCache:input_type -> pharos.v1.PurgeCacheRequest
-	107, // 174: pharos.v1.Control.BeginDrill:input_type -> pharos.v1.BeginDrillRequest
-	110, // 175: pharos.v1.Control.RenewDrill:input_type -> pharos.v1.RenewDrillRequest
-	112, // 176: pharos.v1.Control.EndDrill:input_type -> pharos.v1.EndDrillRequest
-	114, // 177: pharos.v1.Control.InjectFault:input_type -> pharos.v1.InjectFaultRequest
-	115, // 178: pharos.v1.Control.RenewFault:input_type -> pharos.v1.RenewFaultRequest
-	116, // 179: pharos.v1.Control.RevertFault:input_type -> pharos.v1.RevertFaultRequest
-	117, // 180: pharos.v1.Control.ListFaults:input_type -> pharos.v1.ListFaultsRequest
-	89,  // 181: pharos.v1.Peer.Register:input_type -> pharos.v1.RegisterRequest
-	98,  // 182: pharos.v1.Peer.WaitApplied:input_type -> pharos.v1.WaitAppliedRequest
-	100, // 183: pharos.v1.Peer.Submit:input_type -> pharos.v1.SubmitRequest
-	104, // 184: pharos.v1.Peer.Expel:input_type -> pharos.v1.ExpelRequest
-	39,  // 185: pharos.v1.Peer.NodeStatus:input_type -> pharos.v1.NodeStatusRequest
-	50,  // 186: pharos.v1.Peer.NodeRouting:input_type -> pharos.v1.RoutingRequest
-	120, // 187: pharos.v1.Peer.NodeFault:input_type -> pharos.v1.NodeFaultRequest
-	14,  // 188: pharos.v1.Peer.NodeTrial:input_type -> pharos.v1.NodeTrialRequest
-	70,  // 189: pharos.v1.Peer.NodeOperators:input_type -> pharos.v1.ListOperatorsRequest
-	121, // 190: pharos.v1.Peer.NodeCaches:input_type -> pharos.v1.ListCachesRequest
-	125, // 191: pharos.v1.Peer.NodePurge:input_type -> pharos.v1.PurgeCacheRequest
-	32,  // 192: pharos.v1.Peer.NodeAudit:input_type -> pharos.v1.NodeAuditRequest
-	102, // 193: pharos.v1.Peer.Build:input_type -> pharos.v1.BuildRequest
-	21,  // 194: pharos.v1.Control.Apply:output_type -> pharos.v1.ApplyResponse
-	34,  // 195: pharos.v1.Control.Get:output_type -> pharos.v1.GetResponse
-	6,   // 196: pharos.v1.Control.BeginTrial:output_type -> pharos.v1.BeginTrialResponse
-	8,   // 197: pharos.v1.Control.EndTrial:output_type -> pharos.v1.EndTrialResponse
-	10,  // 198: pharos.v1.Control.GetTrial:output_type -> pharos.v1.GetTrialResponse
-	27,  // 199: pharos.v1.Control.History:output_type -> pharos.v1.HistoryResponse
-	30,  // 200: pharos.v1.Control.AuditLog:output_type -> pharos.v1.AuditLogResponse
-	25,  // 201: pharos.v1.Control.Backup:output_type -> pharos.v1.BackupResponse
-	36,  // 202: pharos.v1.Control.Status:output_type -> pharos.v1.StatusResponse
-	38,  // 203: pharos.v1.Control.Watch:output_type -> pharos.v1.Event
-	61,  // 204: pharos.v1.Control.Explain:output_type -> pharos.v1.ExplainResponse
-	51,  // 205: pharos.v1.Control.Routing:output_type -> pharos.v1.RoutingResponse
-	65,  // 206: pharos.v1.Control.Members:output_type -> pharos.v1.MembersResponse
-	67,  // 207: pharos.v1.Control.CreateToken:output_type -> pharos.v1.CreateTokenResponse
-	69,  // 208: pharos.v1.Control.RemoveMember:output_type -> pharos.v1.RemoveMemberResponse
-	71,  // 209: pharos.v1.Control.ListOperators:output_type -> pharos.v1.ListOperatorsResponse
-	74,  // 210: pharos.v1.Control.RevokeOperator:output_type -> pharos.v1.RevokeOperatorResponse
-	76,  // 211: pharos.v1.Control.Rotate:output_type -> pharos.v1.RotateResponse
-	79,  // 212: pharos.v1.Control.CreateAPIToken:output_type -> pharos.v1.CreateAPITokenResponse
-	81,  // 213: pharos.v1.Control.ListAPITokens:output_type -> pharos.v1.ListAPITokensResponse
-	84,  // 214: pharos.v1.Control.RevokeAPIToken:output_type -> pharos.v1.RevokeAPITokenResponse
-	86,  // 215: pharos.v1.Control.Drain:output_type -> pharos.v1.DrainResponse
-	88,  // 216: pharos.v1.Control.Undrain:output_type -> pharos.v1.UndrainResponse
-	92,  // 217: pharos.v1.Control.ListServers:output_type -> pharos.v1.ListServersResponse
-	97,  // 218: pharos.v1.Control.OperateServers:output_type -> pharos.v1.OperateServersResponse
-	122, // 219: pharos.v1.Control.ListCaches:output_type -> pharos.v1.ListCachesResponse
-	126, // 220: pharos.v1.Control.PurgeCache:output_type -> pharos.v1.PurgeCacheResponse
-	108, // 221: pharos.v1.Control.BeginDrill:output_type -> pharos.v1.BeginDrillResponse
-	111, // 222: pharos.v1.Control.RenewDrill:output_type -> pharos.v1.RenewDrillResponse
-	113, // 223: pharos.v1.Control.EndDrill:output_type -> pharos.v1.EndDrillResponse
-	119, // 224: pharos.v1.Control.InjectFault:output_type -> pharos.v1.FaultStatus
-	119, // 225: pharos.v1.Control.RenewFault:output_type -> pharos.v1.FaultStatus
-	119, // 226: pharos.v1.Control.RevertFault:output_type -> pharos.v1.FaultStatus
-	118, // 227: pharos.v1.Control.ListFaults:output_type -> pharos.v1.ListFaultsResponse
-	90,  // 228: pharos.v1.Peer.Register:output_type -> pharos.v1.RegisterResponse
-	99,  // 229: pharos.v1.Peer.WaitApplied:output_type -> pharos.v1.WaitAppliedResponse
-	101, // 230: pharos.v1.Peer.Submit:output_type -> pharos.v1.SubmitResponse
-	105, // 231: pharos.v1.Peer.Expel:output_type -> pharos.v1.ExpelResponse
-	40,  // 232: pharos.v1.Peer.NodeStatus:output_type -> pharos.v1.NodeStatusResponse
-	52,  // 233: pharos.v1.Peer.NodeRouting:output_type -> pharos.v1.NodeRoutingResponse
-	119, // 234: pharos.v1.Peer.NodeFault:output_type -> pharos.v1.FaultStatus
-	15,  // 235: pharos.v1.Peer.NodeTrial:output_type -> pharos.v1.NodeTrialResponse
-	71,  // 236: pharos.v1.Peer.NodeOperators:output_type -> pharos.v1.ListOperatorsResponse
-	123, // 237: pharos.v1.Peer.NodeCaches:output_type -> pharos.v1.NodeCachesResponse
-	127, // 238: pharos.v1.Peer.NodePurge:output_type -> pharos.v1.NodePurgeResponse
-	33,  // 239: pharos.v1.Peer.NodeAudit:output_type -> pharos.v1.NodeAuditResponse
-	103, // 240: pharos.v1.Peer.Build:output_type -> pharos.v1.BuildResponse
-	194, // [194:241] is the sub-list for method output_type
-	147, // [147:194] is the sub-list for method input_type
-	147, // [147:147] is the sub-list for extension type_name
-	147, // [147:147] is the sub-list for extension extendee
-	0,   // [0:147] is the sub-list for field type_name
+	38,  // 46: pharos.v1.StatusResponse.registry:type_name -> pharos.v1.RegistryStatus
+	183, // 47: pharos.v1.RegistryStatus.read:type_name -> google.protobuf.Timestamp
+	39,  // 48: pharos.v1.RegistryStatus.pools:type_name -> pharos.v1.RegistryPool
+	183, // 49: pharos.v1.RegistryPool.changed:type_name -> google.protobuf.Timestamp
+	40,  // 50: pharos.v1.RegistryPool.waiting:type_name -> pharos.v1.PoolChange
+	183, // 51: pharos.v1.PoolChange.since:type_name -> google.protobuf.Timestamp
+	183, // 52: pharos.v1.Event.time:type_name -> google.protobuf.Timestamp
+	183, // 53: pharos.v1.NodeStatusResponse.started:type_name -> google.protobuf.Timestamp
+	55,  // 54: pharos.v1.NodeStatusResponse.vips:type_name -> pharos.v1.VIPStatus
+	58,  // 55: pharos.v1.NodeStatusResponse.sessions:type_name -> pharos.v1.SessionStatus
+	67,  // 56: pharos.v1.NodeStatusResponse.listeners:type_name -> pharos.v1.ListenerStatus
+	68,  // 57: pharos.v1.NodeStatusResponse.pools:type_name -> pharos.v1.PoolStatus
+	52,  // 58: pharos.v1.NodeStatusResponse.steering:type_name -> pharos.v1.SteeringStatus
+	183, // 59: pharos.v1.NodeStatusResponse.certificate_ends:type_name -> google.protobuf.Timestamp
+	183, // 60: pharos.v1.NodeStatusResponse.authority_ends:type_name -> google.protobuf.Timestamp
+	47,  // 61: pharos.v1.NodeStatusResponse.certificates:type_name -> pharos.v1.CertificateStatus
+	183, // 62: pharos.v1.CertificateStatus.ends:type_name -> google.protobuf.Timestamp
+	183, // 63: pharos.v1.CertificateStatus.renews:type_name -> google.protobuf.Timestamp
+	47,  // 64: pharos.v1.ListCertificatesResponse.certificates:type_name -> pharos.v1.CertificateStatus
+	53,  // 65: pharos.v1.SteeringStatus.nodes:type_name -> pharos.v1.SteeringNode
+	183, // 66: pharos.v1.Reason.since:type_name -> google.protobuf.Timestamp
+	54,  // 67: pharos.v1.VIPStatus.reasons:type_name -> pharos.v1.Reason
+	183, // 68: pharos.v1.VIPStatus.since:type_name -> google.protobuf.Timestamp
+	56,  // 69: pharos.v1.VIPStatus.arp:type_name -> pharos.v1.ARPStatus
+	183, // 70: pharos.v1.ARPStatus.since:type_name -> google.protobuf.Timestamp
+	57,  // 71: pharos.v1.ARPStatus.addresses:type_name -> pharos.v1.ARPAddress
+	183, // 72: pharos.v1.SessionStatus.since:type_name -> google.protobuf.Timestamp
+	59,  // 73: pharos.v1.SessionStatus.bfd:type_name -> pharos.v1.BFDStatus
+	183, // 74: pharos.v1.BFDStatus.since:type_name -> google.protobuf.Timestamp
+	182, // 75: pharos.v1.BFDStatus.transmit:type_name -> google.protobuf.Duration
+	182, // 76: pharos.v1.BFDStatus.detection:type_name -> google.protobuf.Duration
+	54,  // 77: pharos.v1.Announcement.reasons:type_name -> pharos.v1.Reason
+	63,  // 78: pharos.v1.RoutingResponse.nodes:type_name -> pharos.v1.NodeRoutingResponse
+	58,  // 79: pharos.v1.NodeRoutingResponse.sessions:type_name -> pharos.v1.SessionStatus
+	60,  // 80: pharos.v1.NodeRoutingResponse.announcements:type_name -> pharos.v1.Announcement
+	64,  // 81: pharos.v1.NodeRoutingResponse.brief:type_name -> pharos.v1.BriefRouting
+	65,  // 82: pharos.v1.BriefRouting.reasons:type_name -> pharos.v1.Reasons
+	66,  // 83: pharos.v1.BriefRouting.addresses:type_name -> pharos.v1.AddressRoutes
+	54,  // 84: pharos.v1.Reasons.reasons:type_name -> pharos.v1.Reason
+	69,  // 85: pharos.v1.PoolStatus.servers:type_name -> pharos.v1.ServerStatus
+	183, // 86: pharos.v1.ServerStatus.last_check:type_name -> google.protobuf.Timestamp
+	183, // 87: pharos.v1.ServerStatus.created:type_name -> google.protobuf.Timestamp
+	183, // 88: pharos.v1.ServerStatus.ejected_until:type_name -> google.protobuf.Timestamp
+	70,  // 89: pharos.v1.ServerStatus.addresses:type_name -> pharos.v1.ServerAddress
+	182, // 90: pharos.v1.ServerStatus.age:type_name -> google.protobuf.Duration
+	73,  // 91: pharos.v1.ExplainResponse.nodes:type_name -> pharos.v1.NodeExplanation
+	55,  // 92: pharos.v1.NodeExplanation.vip:type_name -> pharos.v1.VIPStatus
+	58,  // 93: pharos.v1.NodeExplanation.sessions:type_name -> pharos.v1.SessionStatus
+	52,  // 94: pharos.v1.NodeExplanation.steering:type_name -> pharos.v1.SteeringStatus
+	67,  // 95: pharos.v1.NodeExplanation.listeners:type_name -> pharos.v1.ListenerStatus
+	182, // 96: pharos.v1.Member.clock_offset:type_name -> google.protobuf.Duration
+	74,  // 97: pharos.v1.MembersResponse.members:type_name -> pharos.v1.Member
+	182, // 98: pharos.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	183, // 99: pharos.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
+	83,  // 100: pharos.v1.ListOperatorsResponse.certificates:type_name -> pharos.v1.OperatorCertificate
+	106, // 101: pharos.v1.ListOperatorsResponse.unasked:type_name -> pharos.v1.Unasked
+	183, // 102: pharos.v1.OperatorCertificate.created:type_name -> google.protobuf.Timestamp
+	183, // 103: pharos.v1.OperatorCertificate.expires:type_name -> google.protobuf.Timestamp
+	182, // 104: pharos.v1.RotateRequest.grace:type_name -> google.protobuf.Duration
+	88,  // 105: pharos.v1.RotateResponse.members:type_name -> pharos.v1.RotationMember
+	183, // 106: pharos.v1.RotateResponse.until:type_name -> google.protobuf.Timestamp
+	182, // 107: pharos.v1.CreateAPITokenRequest.lifetime:type_name -> google.protobuf.Duration
+	93,  // 108: pharos.v1.CreateAPITokenResponse.details:type_name -> pharos.v1.APIToken
+	93,  // 109: pharos.v1.ListAPITokensResponse.tokens:type_name -> pharos.v1.APIToken
+	183, // 110: pharos.v1.APIToken.created:type_name -> google.protobuf.Timestamp
+	183, // 111: pharos.v1.APIToken.expires:type_name -> google.protobuf.Timestamp
+	183, // 112: pharos.v1.APIToken.revoked:type_name -> google.protobuf.Timestamp
+	183, // 113: pharos.v1.APIToken.used:type_name -> google.protobuf.Timestamp
+	182, // 114: pharos.v1.DrainRequest.deadline:type_name -> google.protobuf.Duration
+	182, // 115: pharos.v1.DrainResponse.withdraw_took:type_name -> google.protobuf.Duration
+	182, // 116: pharos.v1.DrainResponse.took:type_name -> google.protobuf.Duration
+	182, // 117: pharos.v1.DrainResponse.linger_took:type_name -> google.protobuf.Duration
+	182, // 118: pharos.v1.DrainResponse.shut_took:type_name -> google.protobuf.Duration
+	104, // 119: pharos.v1.ListServersResponse.servers:type_name -> pharos.v1.Server
+	106, // 120: pharos.v1.ListServersResponse.unasked:type_name -> pharos.v1.Unasked
+	183, // 121: pharos.v1.Server.created:type_name -> google.protobuf.Timestamp
+	105, // 122: pharos.v1.Server.nodes:type_name -> pharos.v1.ServerOnNode
+	69,  // 123: pharos.v1.ServerOnNode.status:type_name -> pharos.v1.ServerStatus
+	182, // 124: pharos.v1.OperateServersRequest.wait_timeout:type_name -> google.protobuf.Duration
+	104, // 125: pharos.v1.OperateServersResponse.servers:type_name -> pharos.v1.Server
+	22,  // 126: pharos.v1.OperateServersResponse.nodes:type_name -> pharos.v1.NodeApplied
+	106, // 127: pharos.v1.OperateServersResponse.unasked:type_name -> pharos.v1.Unasked
+	183, // 128: pharos.v1.StandingRequest.joined:type_name -> google.protobuf.Timestamp
+	183, // 129: pharos.v1.StandingResponse.changes:type_name -> google.protobuf.Timestamp
+	119, // 130: pharos.v1.BeginDrillRequest.faults:type_name -> pharos.v1.DrillFault
+	182, // 131: pharos.v1.BeginDrillRequest.for:type_name -> google.protobuf.Duration
+	122, // 132: pharos.v1.BeginDrillResponse.guards:type_name -> pharos.v1.Guard
+	183, // 133: pharos.v1.BeginDrillResponse.expires:type_name -> google.protobuf.Timestamp
+	182, // 134: pharos.v1.RenewDrillRequest.for:type_name -> google.protobuf.Duration
+	183, // 135: pharos.v1.RenewDrillResponse.expires:type_name -> google.protobuf.Timestamp
+	132, // 136: pharos.v1.EndDrillResponse.faults:type_name -> pharos.v1.FaultStatus
+	106, // 137: pharos.v1.EndDrillResponse.unasked:type_name -> pharos.v1.Unasked
+	119, // 138: pharos.v1.InjectFaultRequest.fault:type_name -> pharos.v1.DrillFault
+	182, // 139: pharos.v1.InjectFaultRequest.for:type_name -> google.protobuf.Duration
+	182, // 140: pharos.v1.RenewFaultRequest.for:type_name -> google.protobuf.Duration
+	132, // 141: pharos.v1.ListFaultsResponse.faults:type_name -> pharos.v1.FaultStatus
+	106, // 142: pharos.v1.ListFaultsResponse.unasked:type_name -> pharos.v1.Unasked
+	183, // 143: pharos.v1.ListFaultsResponse.expires:type_name -> google.protobuf.Timestamp
+	119, // 144: pharos.v1.FaultStatus.fault:type_name -> pharos.v1.DrillFault
+	183, // 145: pharos.v1.FaultStatus.break_began:type_name -> google.protobuf.Timestamp
+	183, // 146: pharos.v1.FaultStatus.break_done:type_name -> google.protobuf.Timestamp
+	183, // 147: pharos.v1.FaultStatus.until:type_name -> google.protobuf.Timestamp
+	183, // 148: pharos.v1.FaultStatus.mend_began:type_name -> google.protobuf.Timestamp
+	183, // 149: pharos.v1.FaultStatus.mend_done:type_name -> google.protobuf.Timestamp
+	183, // 150: pharos.v1.FaultStatus.now:type_name -> google.protobuf.Timestamp
+	127, // 151: pharos.v1.NodeFaultRequest.inject:type_name -> pharos.v1.InjectFaultRequest
+	128, // 152: pharos.v1.NodeFaultRequest.renew:type_name -> pharos.v1.RenewFaultRequest
+	129, // 153: pharos.v1.NodeFaultRequest.revert:type_name -> pharos.v1.RevertFaultRequest
+	182, // 154: pharos.v1.DenyRequest.lifetime:type_name -> google.protobuf.Duration
+	140, // 155: pharos.v1.DenyResponse.denials:type_name -> pharos.v1.Denial
+	140, // 156: pharos.v1.AllowResponse.ended:type_name -> pharos.v1.Denial
+	140, // 157: pharos.v1.ListDeniedResponse.denials:type_name -> pharos.v1.Denial
+	183, // 158: pharos.v1.Denial.since:type_name -> google.protobuf.Timestamp
+	183, // 159: pharos.v1.Denial.until:type_name -> google.protobuf.Timestamp
+	182, // 160: pharos.v1.Denial.left:type_name -> google.protobuf.Duration
+	144, // 161: pharos.v1.TopClientsResponse.clients:type_name -> pharos.v1.ClientLoad
+	106, // 162: pharos.v1.TopClientsResponse.unasked:type_name -> pharos.v1.Unasked
+	144, // 163: pharos.v1.NodeClientsResponse.clients:type_name -> pharos.v1.ClientLoad
+	182, // 164: pharos.v1.ActivityRequest.last:type_name -> google.protobuf.Duration
+	147, // 165: pharos.v1.ActivityResponse.activities:type_name -> pharos.v1.Activity
+	106, // 166: pharos.v1.ActivityResponse.unasked:type_name -> pharos.v1.Unasked
+	150, // 167: pharos.v1.Activity.figures:type_name -> pharos.v1.ActivityFigures
+	148, // 168: pharos.v1.Activity.nodes:type_name -> pharos.v1.NodeFigures
+	149, // 169: pharos.v1.Activity.history:type_name -> pharos.v1.ActivityMoment
+	150, // 170: pharos.v1.NodeFigures.figures:type_name -> pharos.v1.ActivityFigures
+	183, // 171: pharos.v1.ActivityMoment.time:type_name -> google.protobuf.Timestamp
+	150, // 172: pharos.v1.ActivityMoment.figures:type_name -> pharos.v1.ActivityFigures
+	182, // 173: pharos.v1.NodeActivityResponse.lasted:type_name -> google.protobuf.Duration
+	182, // 174: pharos.v1.NodeActivityResponse.bounds:type_name -> google.protobuf.Duration
+	152, // 175: pharos.v1.NodeActivityResponse.spans:type_name -> pharos.v1.ActivitySpan
+	153, // 176: pharos.v1.NodeActivityResponse.activities:type_name -> pharos.v1.NodeActivity
+	183, // 177: pharos.v1.ActivitySpan.time:type_name -> google.protobuf.Timestamp
+	182, // 178: pharos.v1.ActivitySpan.lasted:type_name -> google.protobuf.Duration
+	154, // 179: pharos.v1.NodeActivity.total:type_name -> pharos.v1.ActivityCounts
+	154, // 180: pharos.v1.NodeActivity.history:type_name -> pharos.v1.ActivityCounts
+	157, // 181: pharos.v1.ListCachesResponse.nodes:type_name -> pharos.v1.NodeCachesResponse
+	106, // 182: pharos.v1.ListCachesResponse.unasked:type_name -> pharos.v1.Unasked
+	158, // 183: pharos.v1.NodeCachesResponse.caches:type_name -> pharos.v1.CacheStatus
+	161, // 184: pharos.v1.WAFReportResponse.nodes:type_name -> pharos.v1.NodeWAFReportResponse
+	106, // 185: pharos.v1.WAFReportResponse.unasked:type_name -> pharos.v1.Unasked
+	162, // 186: pharos.v1.NodeWAFReportResponse.findings:type_name -> pharos.v1.WAFFinding
+	183, // 187: pharos.v1.WAFFinding.time:type_name -> google.protobuf.Timestamp
+	165, // 188: pharos.v1.PurgeCacheResponse.nodes:type_name -> pharos.v1.NodePurgeResponse
+	106, // 189: pharos.v1.PurgeCacheResponse.unasked:type_name -> pharos.v1.Unasked
+	168, // 190: pharos.v1.ExplainPathResponse.nodes:type_name -> pharos.v1.PathExplanation
+	106, // 191: pharos.v1.ExplainPathResponse.unasked:type_name -> pharos.v1.Unasked
+	169, // 192: pharos.v1.PathExplanation.routes:type_name -> pharos.v1.RouteLook
+	170, // 193: pharos.v1.PathExplanation.steps:type_name -> pharos.v1.StepLook
+	171, // 194: pharos.v1.PathExplanation.pools:type_name -> pharos.v1.PathPool
+	172, // 195: pharos.v1.PathExplanation.servers:type_name -> pharos.v1.PathServer
+	175, // 196: pharos.v1.CompareRequestsResponse.moves:type_name -> pharos.v1.RequestMove
+	106, // 197: pharos.v1.CompareRequestsResponse.unasked:type_name -> pharos.v1.Unasked
+	176, // 198: pharos.v1.RequestMove.before:type_name -> pharos.v1.RequestDestination
+	176, // 199: pharos.v1.RequestMove.after:type_name -> pharos.v1.RequestDestination
+	175, // 200: pharos.v1.NodeRequestsResponse.moves:type_name -> pharos.v1.RequestMove
+	4,   // 201: pharos.v1.Control.Apply:input_type -> pharos.v1.ApplyRequest
+	23,  // 202: pharos.v1.Control.Get:input_type -> pharos.v1.GetRequest
+	5,   // 203: pharos.v1.Control.BeginTrial:input_type -> pharos.v1.BeginTrialRequest
+	7,   // 204: pharos.v1.Control.EndTrial:input_type -> pharos.v1.EndTrialRequest
+	9,   // 205: pharos.v1.Control.GetTrial:input_type -> pharos.v1.GetTrialRequest
+	26,  // 206: pharos.v1.Control.History:input_type -> pharos.v1.HistoryRequest
+	29,  // 207: pharos.v1.Control.AuditLog:input_type -> pharos.v1.AuditLogRequest
+	24,  // 208: pharos.v1.Control.Backup:input_type -> pharos.v1.BackupRequest
+	35,  // 209: pharos.v1.Control.Status:input_type -> pharos.v1.StatusRequest
+	43,  // 210: pharos.v1.Control.Watch:input_type -> pharos.v1.WatchRequest
+	71,  // 211: pharos.v1.Control.Explain:input_type -> pharos.v1.ExplainRequest
+	166, // 212: pharos.v1.Control.ExplainPath:input_type -> pharos.v1.ExplainPathRequest
+	173, // 213: pharos.v1.Control.CompareRequests:input_type -> pharos.v1.CompareRequestsRequest
+	61,  // 214: pharos.v1.Control.Routing:input_type -> pharos.v1.RoutingRequest
+	75,  // 215: pharos.v1.Control.Members:input_type -> pharos.v1.MembersRequest
+	77,  // 216: pharos.v1.Control.CreateToken:input_type -> pharos.v1.CreateTokenRequest
+	79,  // 217: pharos.v1.Control.RemoveMember:input_type -> pharos.v1.RemoveMemberRequest
+	81,  // 218: pharos.v1.Control.ListOperators:input_type -> pharos.v1.ListOperatorsRequest
+	84,  // 219: pharos.v1.Control.RevokeOperator:input_type -> pharos.v1.RevokeOperatorRequest
+	86,  // 220: pharos.v1.Control.Rotate:input_type -> pharos.v1.RotateRequest
+	89,  // 221: pharos.v1.Control.CreateAPIToken:input_type -> pharos.v1.CreateAPITokenRequest
+	91,  // 222: pharos.v1.Control.ListAPITokens:input_type -> pharos.v1.ListAPITokensRequest
+	94,  // 223: pharos.v1.Control.RevokeAPIToken:input_type -> pharos.v1.RevokeAPITokenRequest
+	96,  // 224: pharos.v1.Control.Drain:input_type -> pharos.v1.DrainRequest
+	98,  // 225: pharos.v1.Control.Undrain:input_type -> pharos.v1.UndrainRequest
+	102, // 226: pharos.v1.Control.ListServers:input_type -> pharos.v1.ListServersRequest
+	107, // 227: pharos.v1.Control.OperateServers:input_type -> pharos.v1.OperateServersRequest
+	141, // 228: pharos.v1.Control.TopClients:input_type -> pharos.v1.TopClientsRequest
+	145, // 229: pharos.v1.Control.Activity:input_type -> pharos.v1.ActivityRequest
+	134, // 230: pharos.v1.Control.Deny:input_type -> pharos.v1.DenyRequest
+	136, // 231: pharos.v1.Control.Allow:input_type -> pharos.v1.AllowRequest
+	138, // 232: pharos.v1.Control.ListDenied:input_type -> pharos.v1.ListDeniedRequest
+	155, // 233: pharos.v1.Control.ListCaches:input_type -> pharos.v1.ListCachesRequest
+	163, // 234: pharos.v1.Control.PurgeCache:input_type -> pharos.v1.PurgeCacheRequest
+	48,  // 235: pharos.v1.Control.ListCertificates:input_type -> pharos.v1.ListCertificatesRequest
+	50,  // 236: pharos.v1.Control.RenewCertificate:input_type -> pharos.v1.RenewCertificateRequest
+	159, // 237: pharos.v1.Control.WAFReport:input_type -> pharos.v1.WAFReportRequest
+	37,  // 238: pharos.v1.Control.GetRegistry:input_type -> pharos.v1.GetRegistryRequest
+	41,  // 239: pharos.v1.Control.AcceptRemoval:input_type -> pharos.v1.AcceptRemovalRequest
+	120, // 240: pharos.v1.Control.BeginDrill:input_type -> pharos.v1.BeginDrillRequest
+	123, // 241: pharos.v1.Control.RenewDrill:input_type -> pharos.v1.RenewDrillRequest
+	125, // 242: pharos.v1.Control.EndDrill:input_type -> pharos.v1.EndDrillRequest
+	127, // 243: pharos.v1.Control.InjectFault:input_type -> pharos.v1.InjectFaultRequest
+	128, // 244: pharos.v1.Control.RenewFault:input_type -> pharos.v1.RenewFaultRequest
+	129, // 245: pharos.v1.Control.RevertFault:input_type -> pharos.v1.RevertFaultRequest
+	130, // 246: pharos.v1.Control.ListFaults:input_type -> pharos.v1.ListFaultsRequest
+	100, // 247: pharos.v1.Peer.Register:input_type -> pharos.v1.RegisterRequest
+	109, // 248: pharos.v1.Peer.WaitApplied:input_type -> pharos.v1.WaitAppliedRequest
+	111, // 249: pharos.v1.Peer.Submit:input_type -> pharos.v1.SubmitRequest
+	117, // 250: pharos.v1.Peer.Expel:input_type -> pharos.v1.ExpelRequest
+	45,  // 251: pharos.v1.Peer.NodeStatus:input_type -> pharos.v1.NodeStatusRequest
+	61,  // 252: pharos.v1.Peer.NodeRouting:input_type -> pharos.v1.RoutingRequest
+	133, // 253: pharos.v1.Peer.NodeFault:input_type -> pharos.v1.NodeFaultRequest
+	14,  // 254: pharos.v1.Peer.NodeTrial:input_type -> pharos.v1.NodeTrialRequest
+	81,  // 255: pharos.v1.Peer.NodeOperators:input_type -> pharos.v1.ListOperatorsRequest
+	141, // 256: pharos.v1.Peer.NodeClients:input_type -> pharos.v1.TopClientsRequest
+	145, // 257: pharos.v1.Peer.NodeActivity:input_type -> pharos.v1.ActivityRequest
+	166, // 258: pharos.v1.Peer.NodePath:input_type -> pharos.v1.ExplainPathRequest
+	177, // 259: pharos.v1.Peer.NodeRequests:input_type -> pharos.v1.NodeRequestsRequest
+	155, // 260: pharos.v1.Peer.NodeCaches:input_type -> pharos.v1.ListCachesRequest
+	163, // 261: pharos.v1.Peer.NodePurge:input_type -> pharos.v1.PurgeCacheRequest
+	159, // 262: pharos.v1.Peer.NodeWAFReport:input_type -> pharos.v1.WAFReportRequest
+	32,  // 263: pharos.v1.Peer.NodeAudit:input_type -> pharos.v1.NodeAuditRequest
+	113, // 264: pharos.v1.Peer.Build:input_type -> pharos.v1.BuildRequest
+	115, // 265: pharos.v1.Peer.Standing:input_type -> pharos.v1.StandingRequest
+	21,  // 266: pharos.v1.Control.Apply:output_type -> pharos.v1.ApplyResponse
+	34,  // 267: pharos.v1.Control.Get:output_type -> pharos.v1.GetResponse
+	6,   // 268: pharos.v1.Control.BeginTrial:output_type -> pharos.v1.BeginTrialResponse
+	8,   // 269: pharos.v1.Control.EndTrial:output_type -> pharos.v1.EndTrialResponse
+	10,  // 270: pharos.v1.Control.GetTrial:output_type -> pharos.v1.GetTrialResponse
+	27,  // 271: pharos.v1.Control.History:output_type -> pharos.v1.HistoryResponse
+	30,  // 272: pharos.v1.Control.AuditLog:output_type -> pharos.v1.AuditLogResponse
+	25,  // 273: pharos.v1.Control.Backup:output_type -> pharos.v1.BackupResponse
+	36,  // 274: pharos.v1.Control.Status:output_type -> pharos.v1.StatusResponse
+	44,  // 275: pharos.v1.Control.Watch:output_type -> pharos.v1.Event
+	72,  // 276: pharos.v1.Control.Explain:output_type -> pharos.v1.ExplainResponse
+	167, // 277: pharos.v1.Control.ExplainPath:output_type -> pharos.v1.ExplainPathResponse
+	174, // 278: pharos.v1.Control.CompareRequests:output_type -> pharos.v1.CompareRequestsResponse
+	62,  // 279: pharos.v1.Control.Routing:output_type -> pharos.v1.RoutingResponse
+	76,  // 280: pharos.v1.Control.Members:output_type -> pharos.v1.MembersResponse
+	78,  // 281: pharos.v1.Control.CreateToken:output_type -> pharos.v1.CreateTokenResponse
+	80,  // 282: pharos.v1.Control.RemoveMember:output_type -> pharos.v1.RemoveMemberResponse
+	82,  // 283: pharos.v1.Control.ListOperators:output_type -> pharos.v1.ListOperatorsResponse
+	85,  // 284: pharos.v1.Control.RevokeOperator:output_type -> pharos.v1.RevokeOperatorResponse
+	87,  // 285: pharos.v1.Control.Rotate:output_type -> pharos.v1.RotateResponse
+	90,  // 286: pharos.v1.Control.CreateAPIToken:output_type -> pharos.v1.CreateAPITokenResponse
+	92,  // 287: pharos.v1.Control.ListAPITokens:output_type -> pharos.v1.ListAPITokensResponse
+	95,  // 288: pharos.v1.Control.RevokeAPIToken:output_type -> pharos.v1.RevokeAPITokenResponse
+	97,  // 289: pharos.v1.Control.Drain:output_type -> pharos.v1.DrainResponse
+	99,  // 290: pharos.v1.Control.Undrain:output_type -> pharos.v1.UndrainResponse
+	103, // 291: pharos.v1.Control.ListServers:output_type -> pharos.v1.ListServersResponse
+	108, // 292: pharos.v1.Control.OperateServers:output_type -> pharos.v1.OperateServersResponse
+	142, // 293: pharos.v1.Control.TopClients:output_type -> pharos.v1.TopClientsResponse
+	146, // 294: pharos.v1.Control.Activity:output_type -> pharos.v1.ActivityResponse
+	135, // 295: pharos.v1.Control.Deny:output_type -> pharos.v1.DenyResponse
+	137, // 296: pharos.v1.Control.Allow:output_type -> pharos.v1.AllowResponse
+	139, // 297: pharos.v1.Control.ListDenied:output_type -> pharos.v1.ListDeniedResponse
+	156, // 298: pharos.v1.Control.ListCaches:output_type -> pharos.v1.ListCachesResponse
+	164, // 299: pharos.v1.Control.PurgeCache:output_type -> pharos.v1.PurgeCacheResponse
+	49,  // 300: pharos.v1.Control.ListCertificates:output_type -> pharos.v1.ListCertificatesResponse
+	51,  // 301: pharos.v1.Control.RenewCertificate:output_type -> pharos.v1.RenewCertificateResponse
+	160, // 302: pharos.v1.Control.WAFReport:output_type -> pharos.v1.WAFReportResponse
+	38,  // 303: pharos.v1.Control.GetRegistry:output_type -> pharos.v1.RegistryStatus
+	42,  // 304: pharos.v1.Control.AcceptRemoval:output_type -> pharos.v1.AcceptRemovalResponse
+	121, // 305: pharos.v1.Control.BeginDrill:output_type -> pharos.v1.BeginDrillResponse
+	124, // 306: pharos.v1.Control.RenewDrill:output_type -> pharos.v1.RenewDrillResponse
+	126, // 307: pharos.v1.Control.EndDrill:output_type -> pharos.v1.EndDrillResponse
+	132, // 308: pharos.v1.Control.InjectFault:output_type -> pharos.v1.FaultStatus
+	132, // 309: pharos.v1.Control.RenewFault:output_type -> pharos.v1.FaultStatus
+	132, // 310: pharos.v1.Control.RevertFault:output_type -> pharos.v1.FaultStatus
+	131, // 311: pharos.v1.Control.ListFaults:output_type -> pharos.v1.ListFaultsResponse
+	101, // 312: pharos.v1.Peer.Register:output_type -> pharos.v1.RegisterResponse
+	110, // 313: pharos.v1.Peer.WaitApplied:output_type -> pharos.v1.WaitAppliedResponse
+	112, // 314: pharos.v1.Peer.Submit:output_type -> pharos.v1.SubmitResponse
+	118, // 315: pharos.v1.Peer.Expel:output_type -> pharos.v1.ExpelResponse
+	46,  // 316: pharos.v1.Peer.NodeStatus:output_type -> pharos.v1.NodeStatusResponse
+	63,  // 317: pharos.v1.Peer.NodeRouting:output_type -> pharos.v1.NodeRoutingResponse
+	132, // 318: pharos.v1.Peer.NodeFault:output_type -> pharos.v1.FaultStatus
+	15,  // 319: pharos.v1.Peer.NodeTrial:output_type -> pharos.v1.NodeTrialResponse
+	82,  // 320: pharos.v1.Peer.NodeOperators:output_type -> pharos.v1.ListOperatorsResponse
+	143, // 321: pharos.v1.Peer.NodeClients:output_type -> pharos.v1.NodeClientsResponse
+	151, // 322: pharos.v1.Peer.NodeActivity:output_type -> pharos.v1.NodeActivityResponse
+	168, // 323: pharos.v1.Peer.NodePath:output_type -> pharos.v1.PathExplanation
+	178, // 324: pharos.v1.Peer.NodeRequests:output_type -> pharos.v1.NodeRequestsResponse
+	157, // 325: pharos.v1.Peer.NodeCaches:output_type -> pharos.v1.NodeCachesResponse
+	165, // 326: pharos.v1.Peer.NodePurge:output_type -> pharos.v1.NodePurgeResponse
+	161, // 327: pharos.v1.Peer.NodeWAFReport:output_type -> pharos.v1.NodeWAFReportResponse
+	33,  // 328: pharos.v1.Peer.NodeAudit:output_type -> pharos.v1.NodeAuditResponse
+	114, // 329: pharos.v1.Peer.Build:output_type -> pharos.v1.BuildResponse
+	116, // 330: pharos.v1.Peer.Standing:output_type -> pharos.v1.StandingResponse
+	266, // [266:331] is the sub-list for method output_type
+	201, // [201:266] is the sub-list for method input_type
+	201, // [201:201] is the sub-list for extension type_name
+	201, // [201:201] is the sub-list for extension extendee
+	0,   // [0:201] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_pharosv1_pharos_proto_init() }
@@ -9971,17 +13892,18 @@ func file_cluster_api_pharosv1_pharos_proto_init() {
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[5].OneofWrappers = []any{}
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[23].OneofWrappers = []any{}
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[26].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[37].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[49].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[96].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[119].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[43].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[60].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[107].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[132].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[173].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_api_pharosv1_pharos_proto_rawDesc), len(file_cluster_api_pharosv1_pharos_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   131,
+			NumMessages:   182,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

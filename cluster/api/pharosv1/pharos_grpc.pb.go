@@ -21,40 +21,52 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Control_Apply_FullMethodName          = "/pharos.v1.Control/Apply"
-	Control_Get_FullMethodName            = "/pharos.v1.Control/Get"
-	Control_BeginTrial_FullMethodName     = "/pharos.v1.Control/BeginTrial"
-	Control_EndTrial_FullMethodName       = "/pharos.v1.Control/EndTrial"
-	Control_GetTrial_FullMethodName       = "/pharos.v1.Control/GetTrial"
-	Control_History_FullMethodName        = "/pharos.v1.Control/History"
-	Control_AuditLog_FullMethodName       = "/pharos.v1.Control/AuditLog"
-	Control_Backup_FullMethodName         = "/pharos.v1.Control/Backup"
-	Control_Status_FullMethodName         = "/pharos.v1.Control/Status"
-	Control_Watch_FullMethodName          = "/pharos.v1.Control/Watch"
-	Control_Explain_FullMethodName        = "/pharos.v1.Control/Explain"
-	Control_Routing_FullMethodName        = "/pharos.v1.Control/Routing"
-	Control_Members_FullMethodName        = "/pharos.v1.Control/Members"
-	Control_CreateToken_FullMethodName    = "/pharos.v1.Control/CreateToken"
-	Control_RemoveMember_FullMethodName   = "/pharos.v1.Control/RemoveMember"
-	Control_ListOperators_FullMethodName  = "/pharos.v1.Control/ListOperators"
-	Control_RevokeOperator_FullMethodName = "/pharos.v1.Control/RevokeOperator"
-	Control_Rotate_FullMethodName         = "/pharos.v1.Control/Rotate"
-	Control_CreateAPIToken_FullMethodName = "/pharos.v1.Control/CreateAPIToken"
-	Control_ListAPITokens_FullMethodName  = "/pharos.v1.Control/ListAPITokens"
-	Control_RevokeAPIToken_FullMethodName = "/pharos.v1.Control/RevokeAPIToken"
-	Control_Drain_FullMethodName          = "/pharos.v1.Control/Drain"
-	Control_Undrain_FullMethodName        = "/pharos.v1.Control/Undrain"
-	Control_ListServers_FullMethodName    = "/pharos.v1.Control/ListServers"
-	Control_OperateServers_FullMethodName = "/pharos.v1.Control/OperateServers"
-	Control_ListCaches_FullMethodName     = "/pharos.v1.Control/ListCaches"
-	Control_PurgeCache_FullMethodName     = "/pharos.v1.Control/PurgeCache"
-	Control_BeginDrill_FullMethodName     = "/pharos.v1.Control/BeginDrill"
-	Control_RenewDrill_FullMethodName     = "/pharos.v1.Control/RenewDrill"
-	Control_EndDrill_FullMethodName       = "/pharos.v1.Control/EndDrill"
-	Control_InjectFault_FullMethodName    = "/pharos.v1.Control/InjectFault"
-	Control_RenewFault_FullMethodName     = "/pharos.v1.Control/RenewFault"
-	Control_RevertFault_FullMethodName    = "/pharos.v1.Control/RevertFault"
-	Control_ListFaults_FullMethodName     = "/pharos.v1.Control/ListFaults"
+	Control_Apply_FullMethodName            = "/pharos.v1.Control/Apply"
+	Control_Get_FullMethodName              = "/pharos.v1.Control/Get"
+	Control_BeginTrial_FullMethodName       = "/pharos.v1.Control/BeginTrial"
+	Control_EndTrial_FullMethodName         = "/pharos.v1.Control/EndTrial"
+	Control_GetTrial_FullMethodName         = "/pharos.v1.Control/GetTrial"
+	Control_History_FullMethodName          = "/pharos.v1.Control/History"
+	Control_AuditLog_FullMethodName         = "/pharos.v1.Control/AuditLog"
+	Control_Backup_FullMethodName           = "/pharos.v1.Control/Backup"
+	Control_Status_FullMethodName           = "/pharos.v1.Control/Status"
+	Control_Watch_FullMethodName            = "/pharos.v1.Control/Watch"
+	Control_Explain_FullMethodName          = "/pharos.v1.Control/Explain"
+	Control_ExplainPath_FullMethodName      = "/pharos.v1.Control/ExplainPath"
+	Control_CompareRequests_FullMethodName  = "/pharos.v1.Control/CompareRequests"
+	Control_Routing_FullMethodName          = "/pharos.v1.Control/Routing"
+	Control_Members_FullMethodName          = "/pharos.v1.Control/Members"
+	Control_CreateToken_FullMethodName      = "/pharos.v1.Control/CreateToken"
+	Control_RemoveMember_FullMethodName     = "/pharos.v1.Control/RemoveMember"
+	Control_ListOperators_FullMethodName    = "/pharos.v1.Control/ListOperators"
+	Control_RevokeOperator_FullMethodName   = "/pharos.v1.Control/RevokeOperator"
+	Control_Rotate_FullMethodName           = "/pharos.v1.Control/Rotate"
+	Control_CreateAPIToken_FullMethodName   = "/pharos.v1.Control/CreateAPIToken"
+	Control_ListAPITokens_FullMethodName    = "/pharos.v1.Control/ListAPITokens"
+	Control_RevokeAPIToken_FullMethodName   = "/pharos.v1.Control/RevokeAPIToken"
+	Control_Drain_FullMethodName            = "/pharos.v1.Control/Drain"
+	Control_Undrain_FullMethodName          = "/pharos.v1.Control/Undrain"
+	Control_ListServers_FullMethodName      = "/pharos.v1.Control/ListServers"
+	Control_OperateServers_FullMethodName   = "/pharos.v1.Control/OperateServers"
+	Control_TopClients_FullMethodName       = "/pharos.v1.Control/TopClients"
+	Control_Activity_FullMethodName         = "/pharos.v1.Control/Activity"
+	Control_Deny_FullMethodName             = "/pharos.v1.Control/Deny"
+	Control_Allow_FullMethodName            = "/pharos.v1.Control/Allow"
+	Control_ListDenied_FullMethodName       = "/pharos.v1.Control/ListDenied"
+	Control_ListCaches_FullMethodName       = "/pharos.v1.Control/ListCaches"
+	Control_PurgeCache_FullMethodName       = "/pharos.v1.Control/PurgeCache"
+	Control_ListCertificates_FullMethodName = "/pharos.v1.Control/ListCertificates"
+	Control_RenewCertificate_FullMethodName = "/pharos.v1.Control/RenewCertificate"
+	Control_WAFReport_FullMethodName        = "/pharos.v1.Control/WAFReport"
+	Control_GetRegistry_FullMethodName      = "/pharos.v1.Control/GetRegistry"
+	Control_AcceptRemoval_FullMethodName    = "/pharos.v1.Control/AcceptRemoval"
+	Control_BeginDrill_FullMethodName       = "/pharos.v1.Control/BeginDrill"
+	Control_RenewDrill_FullMethodName       = "/pharos.v1.Control/RenewDrill"
+	Control_EndDrill_FullMethodName         = "/pharos.v1.Control/EndDrill"
+	Control_InjectFault_FullMethodName      = "/pharos.v1.Control/InjectFault"
+	Control_RenewFault_FullMethodName       = "/pharos.v1.Control/RenewFault"
+	Control_RevertFault_FullMethodName      = "/pharos.v1.Control/RevertFault"
+	Control_ListFaults_FullMethodName       = "/pharos.v1.Control/ListFaults"
 )
 
 // ControlClient is the client API for Control service.
@@ -90,6 +102,12 @@ type ControlClient interface {
 	Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Event], error)
 	// Explain says, for each live node, why it does or does not announce a VIP.
 	Explain(ctx context.Context, in *ExplainRequest, opts ...grpc.CallOption) (*ExplainResponse, error)
+	// ExplainPath says, for each live node, what it would do with a request now: which listener and which route take it,
+	// what the steps of the request do, and which server gets it. Nothing is sent to a server, and nothing is counted.
+	ExplainPath(ctx context.Context, in *ExplainPathRequest, opts ...grpc.CallOption) (*ExplainPathResponse, error)
+	// CompareRequests says which requests of the last hour another configuration would send elsewhere. Nothing is sent to
+	// a server.
+	CompareRequests(ctx context.Context, in *CompareRequestsRequest, opts ...grpc.CallOption) (*CompareRequestsResponse, error)
 	// Routing says, for each node, how its BGP sessions are, and what it
 	// announces to each of its neighbors, or why it does not.
 	Routing(ctx context.Context, in *RoutingRequest, opts ...grpc.CallOption) (*RoutingResponse, error)
@@ -126,11 +144,38 @@ type ControlClient interface {
 	// weight, in the whole cluster: all that are named, or, if one is not there
 	// (NOT_FOUND), none. No configuration undoes it.
 	OperateServers(ctx context.Context, in *OperateServersRequest, opts ...grpc.CallOption) (*OperateServersResponse, error)
+	// TopClients says who causes the most load now, on all live nodes together.
+	TopClients(ctx context.Context, in *TopClientsRequest, opts ...grpc.CallOption) (*TopClientsResponse, error)
+	// Activity says how many requests there were of late, how many failed and how long they took, for
+	// the cluster or each of its nodes, listeners, routes, pools or servers. Each node keeps the last hour
+	// in memory. The last release answers UNIMPLEMENTED.
+	Activity(ctx context.Context, in *ActivityRequest, opts ...grpc.CallOption) (*ActivityResponse, error)
+	// Deny has all nodes drop what clients send to VIPs, in the kernel, for a time. Their connections end. It is
+	// refused for addresses of nodes, routers and VIPs.
+	Deny(ctx context.Context, in *DenyRequest, opts ...grpc.CallOption) (*DenyResponse, error)
+	// Allow ends denials early. NOT_FOUND: there is none of that address or network.
+	Allow(ctx context.Context, in *AllowRequest, opts ...grpc.CallOption) (*AllowResponse, error)
+	// ListDenied says which clients are denied, by whom, why and until when.
+	ListDenied(ctx context.Context, in *ListDeniedRequest, opts ...grpc.CallOption) (*ListDeniedResponse, error)
 	// ListCaches says what the caches of the routes have, on each live node.
 	ListCaches(ctx context.Context, in *ListCachesRequest, opts ...grpc.CallOption) (*ListCachesResponse, error)
 	// PurgeCache removes responses from the caches of all nodes. What servers were asked for before
 	// is not stored after it.
 	PurgeCache(ctx context.Context, in *PurgeCacheRequest, opts ...grpc.CallOption) (*PurgeCacheResponse, error)
+	// ListCertificates says of each certificate when it ends and, if the cluster orders it, when it is renewed,
+	// or why that fails.
+	ListCertificates(ctx context.Context, in *ListCertificatesRequest, opts ...grpc.CallOption) (*ListCertificatesResponse, error)
+	// RenewCertificate has the cluster order a certificate from its authority now, also if an order has failed
+	// a moment ago. It returns at once. Authorities limit how many certificates they issue for a domain.
+	RenewCertificate(ctx context.Context, in *RenewCertificateRequest, opts ...grpc.CallOption) (*RenewCertificateResponse, error)
+	// WAFReport says what the web application firewall has found of late, on each live node.
+	WAFReport(ctx context.Context, in *WAFReportRequest, opts ...grpc.CallOption) (*WAFReportResponse, error)
+	// GetRegistry says which servers are from the table of the registry's database, how old that is, and
+	// which changes there wait for an operator. The first release answers UNIMPLEMENTED.
+	GetRegistry(ctx context.Context, in *GetRegistryRequest, opts ...grpc.CallOption) (*RegistryStatus, error)
+	// AcceptRemoval carries out a change that waits, since it removes more of a pool's servers than
+	// registry.max_removal. NOT_FOUND: no such change waits (any more).
+	AcceptRemoval(ctx context.Context, in *AcceptRemovalRequest, opts ...grpc.CallOption) (*AcceptRemovalResponse, error)
 	// BeginDrill says what speaks against breaking nodes now. If nothing does, the
 	// drill is the one that runs in the cluster until it ends or is not renewed.
 	BeginDrill(ctx context.Context, in *BeginDrillRequest, opts ...grpc.CallOption) (*BeginDrillResponse, error)
@@ -278,6 +323,26 @@ func (c *controlClient) Explain(ctx context.Context, in *ExplainRequest, opts ..
 	return out, nil
 }
 
+func (c *controlClient) ExplainPath(ctx context.Context, in *ExplainPathRequest, opts ...grpc.CallOption) (*ExplainPathResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ExplainPathResponse)
+	err := c.cc.Invoke(ctx, Control_ExplainPath_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) CompareRequests(ctx context.Context, in *CompareRequestsRequest, opts ...grpc.CallOption) (*CompareRequestsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CompareRequestsResponse)
+	err := c.cc.Invoke(ctx, Control_CompareRequests_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *controlClient) Routing(ctx context.Context, in *RoutingRequest, opts ...grpc.CallOption) (*RoutingResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(RoutingResponse)
@@ -418,6 +483,56 @@ func (c *controlClient) OperateServers(ctx context.Context, in *OperateServersRe
 	return out, nil
 }
 
+func (c *controlClient) TopClients(ctx context.Context, in *TopClientsRequest, opts ...grpc.CallOption) (*TopClientsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(TopClientsResponse)
+	err := c.cc.Invoke(ctx, Control_TopClients_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) Activity(ctx context.Context, in *ActivityRequest, opts ...grpc.CallOption) (*ActivityResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ActivityResponse)
+	err := c.cc.Invoke(ctx, Control_Activity_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) Deny(ctx context.Context, in *DenyRequest, opts ...grpc.CallOption) (*DenyResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DenyResponse)
+	err := c.cc.Invoke(ctx, Control_Deny_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) Allow(ctx context.Context, in *AllowRequest, opts ...grpc.CallOption) (*AllowResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AllowResponse)
+	err := c.cc.Invoke(ctx, Control_Allow_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) ListDenied(ctx context.Context, in *ListDeniedRequest, opts ...grpc.CallOption) (*ListDeniedResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListDeniedResponse)
+	err := c.cc.Invoke(ctx, Control_ListDenied_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *controlClient) ListCaches(ctx context.Context, in *ListCachesRequest, opts ...grpc.CallOption) (*ListCachesResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListCachesResponse)
@@ -432,6 +547,56 @@ func (c *controlClient) PurgeCache(ctx context.Context, in *PurgeCacheRequest, o
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(PurgeCacheResponse)
 	err := c.cc.Invoke(ctx, Control_PurgeCache_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) ListCertificates(ctx context.Context, in *ListCertificatesRequest, opts ...grpc.CallOption) (*ListCertificatesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListCertificatesResponse)
+	err := c.cc.Invoke(ctx, Control_ListCertificates_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) RenewCertificate(ctx context.Context, in *RenewCertificateRequest, opts ...grpc.CallOption) (*RenewCertificateResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RenewCertificateResponse)
+	err := c.cc.Invoke(ctx, Control_RenewCertificate_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) WAFReport(ctx context.Context, in *WAFReportRequest, opts ...grpc.CallOption) (*WAFReportResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(WAFReportResponse)
+	err := c.cc.Invoke(ctx, Control_WAFReport_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) GetRegistry(ctx context.Context, in *GetRegistryRequest, opts ...grpc.CallOption) (*RegistryStatus, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RegistryStatus)
+	err := c.cc.Invoke(ctx, Control_GetRegistry_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) AcceptRemoval(ctx context.Context, in *AcceptRemovalRequest, opts ...grpc.CallOption) (*AcceptRemovalResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AcceptRemovalResponse)
+	err := c.cc.Invoke(ctx, Control_AcceptRemoval_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -541,6 +706,12 @@ type ControlServer interface {
 	Watch(*WatchRequest, grpc.ServerStreamingServer[Event]) error
 	// Explain says, for each live node, why it does or does not announce a VIP.
 	Explain(context.Context, *ExplainRequest) (*ExplainResponse, error)
+	// ExplainPath says, for each live node, what it would do with a request now: which listener and which route take it,
+	// what the steps of the request do, and which server gets it. Nothing is sent to a server, and nothing is counted.
+	ExplainPath(context.Context, *ExplainPathRequest) (*ExplainPathResponse, error)
+	// CompareRequests says which requests of the last hour another configuration would send elsewhere. Nothing is sent to
+	// a server.
+	CompareRequests(context.Context, *CompareRequestsRequest) (*CompareRequestsResponse, error)
 	// Routing says, for each node, how its BGP sessions are, and what it
 	// announces to each of its neighbors, or why it does not.
 	Routing(context.Context, *RoutingRequest) (*RoutingResponse, error)
@@ -577,11 +748,38 @@ type ControlServer interface {
 	// weight, in the whole cluster: all that are named, or, if one is not there
 	// (NOT_FOUND), none. No configuration undoes it.
 	OperateServers(context.Context, *OperateServersRequest) (*OperateServersResponse, error)
+	// TopClients says who causes the most load now, on all live nodes together.
+	TopClients(context.Context, *TopClientsRequest) (*TopClientsResponse, error)
+	// Activity says how many requests there were of late, how many failed and how long they took, for
+	// the cluster or each of its nodes, listeners, routes, pools or servers. Each node keeps the last hour
+	// in memory. The last release answers UNIMPLEMENTED.
+	Activity(context.Context, *ActivityRequest) (*ActivityResponse, error)
+	// Deny has all nodes drop what clients send to VIPs, in the kernel, for a time. Their connections end. It is
+	// refused for addresses of nodes, routers and VIPs.
+	Deny(context.Context, *DenyRequest) (*DenyResponse, error)
+	// Allow ends denials early. NOT_FOUND: there is none of that address or network.
+	Allow(context.Context, *AllowRequest) (*AllowResponse, error)
+	// ListDenied says which clients are denied, by whom, why and until when.
+	ListDenied(context.Context, *ListDeniedRequest) (*ListDeniedResponse, error)
 	// ListCaches says what the caches of the routes have, on each live node.
 	ListCaches(context.Context, *ListCachesRequest) (*ListCachesResponse, error)
 	// PurgeCache removes responses from the caches of all nodes. What servers were asked for before
 	// is not stored after it.
 	PurgeCache(context.Context, *PurgeCacheRequest) (*PurgeCacheResponse, error)
+	// ListCertificates says of each certificate when it ends and, if the cluster orders it, when it is renewed,
+	// or why that fails.
+	ListCertificates(context.Context, *ListCertificatesRequest) (*ListCertificatesResponse, error)
+	// RenewCertificate has the cluster order a certificate from its authority now, also if an order has failed
+	// a moment ago. It returns at once. Authorities limit how many certificates they issue for a domain.
+	RenewCertificate(context.Context, *RenewCertificateRequest) (*RenewCertificateResponse, error)
+	// WAFReport says what the web application firewall has found of late, on each live node.
+	WAFReport(context.Context, *WAFReportRequest) (*WAFReportResponse, error)
+	// GetRegistry says which servers are from the table of the registry's database, how old that is, and
+	// which changes there wait for an operator. The first release answers UNIMPLEMENTED.
+	GetRegistry(context.Context, *GetRegistryRequest) (*RegistryStatus, error)
+	// AcceptRemoval carries out a change that waits, since it removes more of a pool's servers than
+	// registry.max_removal. NOT_FOUND: no such change waits (any more).
+	AcceptRemoval(context.Context, *AcceptRemovalRequest) (*AcceptRemovalResponse, error)
 	// BeginDrill says what speaks against breaking nodes now. If nothing does, the
 	// drill is the one that runs in the cluster until it ends or is not renewed.
 	BeginDrill(context.Context, *BeginDrillRequest) (*BeginDrillResponse, error)
@@ -643,6 +841,12 @@ func (UnimplementedControlServer) Watch(*WatchRequest, grpc.ServerStreamingServe
 func (UnimplementedControlServer) Explain(context.Context, *ExplainRequest) (*ExplainResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Explain not implemented")
 }
+func (UnimplementedControlServer) ExplainPath(context.Context, *ExplainPathRequest) (*ExplainPathResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ExplainPath not implemented")
+}
+func (UnimplementedControlServer) CompareRequests(context.Context, *CompareRequestsRequest) (*CompareRequestsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CompareRequests not implemented")
+}
 func (UnimplementedControlServer) Routing(context.Context, *RoutingRequest) (*RoutingResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Routing not implemented")
 }
@@ -685,11 +889,41 @@ func (UnimplementedControlServer) ListServers(context.Context, *ListServersReque
 func (UnimplementedControlServer) OperateServers(context.Context, *OperateServersRequest) (*OperateServersResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method OperateServers not implemented")
 }
+func (UnimplementedControlServer) TopClients(context.Context, *TopClientsRequest) (*TopClientsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method TopClients not implemented")
+}
+func (UnimplementedControlServer) Activity(context.Context, *ActivityRequest) (*ActivityResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Activity not implemented")
+}
+func (UnimplementedControlServer) Deny(context.Context, *DenyRequest) (*DenyResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Deny not implemented")
+}
+func (UnimplementedControlServer) Allow(context.Context, *AllowRequest) (*AllowResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Allow not implemented")
+}
+func (UnimplementedControlServer) ListDenied(context.Context, *ListDeniedRequest) (*ListDeniedResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListDenied not implemented")
+}
 func (UnimplementedControlServer) ListCaches(context.Context, *ListCachesRequest) (*ListCachesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListCaches not implemented")
 }
 func (UnimplementedControlServer) PurgeCache(context.Context, *PurgeCacheRequest) (*PurgeCacheResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method PurgeCache not implemented")
+}
+func (UnimplementedControlServer) ListCertificates(context.Context, *ListCertificatesRequest) (*ListCertificatesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListCertificates not implemented")
+}
+func (UnimplementedControlServer) RenewCertificate(context.Context, *RenewCertificateRequest) (*RenewCertificateResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RenewCertificate not implemented")
+}
+func (UnimplementedControlServer) WAFReport(context.Context, *WAFReportRequest) (*WAFReportResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method WAFReport not implemented")
+}
+func (UnimplementedControlServer) GetRegistry(context.Context, *GetRegistryRequest) (*RegistryStatus, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetRegistry not implemented")
+}
+func (UnimplementedControlServer) AcceptRemoval(context.Context, *AcceptRemovalRequest) (*AcceptRemovalResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AcceptRemoval not implemented")
 }
 func (UnimplementedControlServer) BeginDrill(context.Context, *BeginDrillRequest) (*BeginDrillResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method BeginDrill not implemented")
@@ -920,6 +1154,42 @@ func _Control_Explain_Handler(srv interface{}, ctx context.Context, dec func(int
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ControlServer).Explain(ctx, req.(*ExplainRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_ExplainPath_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ExplainPathRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).ExplainPath(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_ExplainPath_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).ExplainPath(ctx, req.(*ExplainPathRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_CompareRequests_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CompareRequestsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).CompareRequests(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_CompareRequests_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).CompareRequests(ctx, req.(*CompareRequestsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1176,6 +1446,96 @@ func _Control_OperateServers_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Control_TopClients_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(TopClientsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).TopClients(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_TopClients_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).TopClients(ctx, req.(*TopClientsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_Activity_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ActivityRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).Activity(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_Activity_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).Activity(ctx, req.(*ActivityRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_Deny_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DenyRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).Deny(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_Deny_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).Deny(ctx, req.(*DenyRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_Allow_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AllowRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).Allow(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_Allow_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).Allow(ctx, req.(*AllowRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_ListDenied_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListDeniedRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).ListDenied(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_ListDenied_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).ListDenied(ctx, req.(*ListDeniedRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Control_ListCaches_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListCachesRequest)
 	if err := dec(in); err != nil {
@@ -1208,6 +1568,96 @@ func _Control_PurgeCache_Handler(srv interface{}, ctx context.Context, dec func(
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ControlServer).PurgeCache(ctx, req.(*PurgeCacheRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_ListCertificates_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListCertificatesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).ListCertificates(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_ListCertificates_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).ListCertificates(ctx, req.(*ListCertificatesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_RenewCertificate_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RenewCertificateRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).RenewCertificate(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_RenewCertificate_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).RenewCertificate(ctx, req.(*RenewCertificateRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_WAFReport_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(WAFReportRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).WAFReport(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_WAFReport_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).WAFReport(ctx, req.(*WAFReportRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_GetRegistry_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetRegistryRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).GetRegistry(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_GetRegistry_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).GetRegistry(ctx, req.(*GetRegistryRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_AcceptRemoval_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AcceptRemovalRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).AcceptRemoval(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_AcceptRemoval_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).AcceptRemoval(ctx, req.(*AcceptRemovalRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1386,6 +1836,14 @@ var Control_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Control_Explain_Handler,
 		},
 		{
+			MethodName: "ExplainPath",
+			Handler:    _Control_ExplainPath_Handler,
+		},
+		{
+			MethodName: "CompareRequests",
+			Handler:    _Control_CompareRequests_Handler,
+		},
+		{
 			MethodName: "Routing",
 			Handler:    _Control_Routing_Handler,
 		},
@@ -1442,12 +1900,52 @@ var Control_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Control_OperateServers_Handler,
 		},
 		{
+			MethodName: "TopClients",
+			Handler:    _Control_TopClients_Handler,
+		},
+		{
+			MethodName: "Activity",
+			Handler:    _Control_Activity_Handler,
+		},
+		{
+			MethodName: "Deny",
+			Handler:    _Control_Deny_Handler,
+		},
+		{
+			MethodName: "Allow",
+			Handler:    _Control_Allow_Handler,
+		},
+		{
+			MethodName: "ListDenied",
+			Handler:    _Control_ListDenied_Handler,
+		},
+		{
 			MethodName: "ListCaches",
 			Handler:    _Control_ListCaches_Handler,
 		},
 		{
 			MethodName: "PurgeCache",
 			Handler:    _Control_PurgeCache_Handler,
+		},
+		{
+			MethodName: "ListCertificates",
+			Handler:    _Control_ListCertificates_Handler,
+		},
+		{
+			MethodName: "RenewCertificate",
+			Handler:    _Control_RenewCertificate_Handler,
+		},
+		{
+			MethodName: "WAFReport",
+			Handler:    _Control_WAFReport_Handler,
+		},
+		{
+			MethodName: "GetRegistry",
+			Handler:    _Control_GetRegistry_Handler,
+		},
+		{
+			MethodName: "AcceptRemoval",
+			Handler:    _Control_AcceptRemoval_Handler,
 		},
 		{
 			MethodName: "BeginDrill",
@@ -1498,10 +1996,16 @@ const (
 	Peer_NodeFault_FullMethodName     = "/pharos.v1.Peer/NodeFault"
 	Peer_NodeTrial_FullMethodName     = "/pharos.v1.Peer/NodeTrial"
 	Peer_NodeOperators_FullMethodName = "/pharos.v1.Peer/NodeOperators"
+	Peer_NodeClients_FullMethodName   = "/pharos.v1.Peer/NodeClients"
+	Peer_NodeActivity_FullMethodName  = "/pharos.v1.Peer/NodeActivity"
+	Peer_NodePath_FullMethodName      = "/pharos.v1.Peer/NodePath"
+	Peer_NodeRequests_FullMethodName  = "/pharos.v1.Peer/NodeRequests"
 	Peer_NodeCaches_FullMethodName    = "/pharos.v1.Peer/NodeCaches"
 	Peer_NodePurge_FullMethodName     = "/pharos.v1.Peer/NodePurge"
+	Peer_NodeWAFReport_FullMethodName = "/pharos.v1.Peer/NodeWAFReport"
 	Peer_NodeAudit_FullMethodName     = "/pharos.v1.Peer/NodeAudit"
 	Peer_Build_FullMethodName         = "/pharos.v1.Peer/Build"
+	Peer_Standing_FullMethodName      = "/pharos.v1.Peer/Standing"
 )
 
 // PeerClient is the client API for Peer service.
@@ -1533,14 +2037,26 @@ type PeerClient interface {
 	NodeTrial(ctx context.Context, in *NodeTrialRequest, opts ...grpc.CallOption) (*NodeTrialResponse, error)
 	// NodeOperators is the asked node's part of Control.ListOperators.
 	NodeOperators(ctx context.Context, in *ListOperatorsRequest, opts ...grpc.CallOption) (*ListOperatorsResponse, error)
+	// NodeClients is the asked node's part of Control.TopClients.
+	NodeClients(ctx context.Context, in *TopClientsRequest, opts ...grpc.CallOption) (*NodeClientsResponse, error)
+	// NodeActivity is the asked node's part of Control.Activity.
+	NodeActivity(ctx context.Context, in *ActivityRequest, opts ...grpc.CallOption) (*NodeActivityResponse, error)
+	// NodePath is the asked node's part of Control.ExplainPath.
+	NodePath(ctx context.Context, in *ExplainPathRequest, opts ...grpc.CallOption) (*PathExplanation, error)
+	// NodeRequests is the asked node's part of Control.CompareRequests.
+	NodeRequests(ctx context.Context, in *NodeRequestsRequest, opts ...grpc.CallOption) (*NodeRequestsResponse, error)
 	// NodeCaches is the asked node's part of Control.ListCaches.
 	NodeCaches(ctx context.Context, in *ListCachesRequest, opts ...grpc.CallOption) (*NodeCachesResponse, error)
 	// NodePurge is the asked node's part of Control.PurgeCache.
 	NodePurge(ctx context.Context, in *PurgeCacheRequest, opts ...grpc.CallOption) (*NodePurgeResponse, error)
+	// NodeWAFReport is the asked node's part of Control.WAFReport.
+	NodeWAFReport(ctx context.Context, in *WAFReportRequest, opts ...grpc.CallOption) (*NodeWAFReportResponse, error)
 	// NodeAudit returns records of the asked node's audit log, and of its copies of others'.
 	NodeAudit(ctx context.Context, in *NodeAuditRequest, opts ...grpc.CallOption) (*NodeAuditResponse, error)
 	// Build says what the asked node's build can read of the cluster's log.
 	Build(ctx context.Context, in *BuildRequest, opts ...grpc.CallOption) (*BuildResponse, error)
+	// Standing says whether the cluster has gone on without the caller, which may be no member.
+	Standing(ctx context.Context, in *StandingRequest, opts ...grpc.CallOption) (*StandingResponse, error)
 }
 
 type peerClient struct {
@@ -1641,6 +2157,46 @@ func (c *peerClient) NodeOperators(ctx context.Context, in *ListOperatorsRequest
 	return out, nil
 }
 
+func (c *peerClient) NodeClients(ctx context.Context, in *TopClientsRequest, opts ...grpc.CallOption) (*NodeClientsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(NodeClientsResponse)
+	err := c.cc.Invoke(ctx, Peer_NodeClients_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *peerClient) NodeActivity(ctx context.Context, in *ActivityRequest, opts ...grpc.CallOption) (*NodeActivityResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(NodeActivityResponse)
+	err := c.cc.Invoke(ctx, Peer_NodeActivity_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *peerClient) NodePath(ctx context.Context, in *ExplainPathRequest, opts ...grpc.CallOption) (*PathExplanation, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PathExplanation)
+	err := c.cc.Invoke(ctx, Peer_NodePath_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *peerClient) NodeRequests(ctx context.Context, in *NodeRequestsRequest, opts ...grpc.CallOption) (*NodeRequestsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(NodeRequestsResponse)
+	err := c.cc.Invoke(ctx, Peer_NodeRequests_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *peerClient) NodeCaches(ctx context.Context, in *ListCachesRequest, opts ...grpc.CallOption) (*NodeCachesResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(NodeCachesResponse)
@@ -1661,6 +2217,16 @@ func (c *peerClient) NodePurge(ctx context.Context, in *PurgeCacheRequest, opts 
 	return out, nil
 }
 
+func (c *peerClient) NodeWAFReport(ctx context.Context, in *WAFReportRequest, opts ...grpc.CallOption) (*NodeWAFReportResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(NodeWAFReportResponse)
+	err := c.cc.Invoke(ctx, Peer_NodeWAFReport_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *peerClient) NodeAudit(ctx context.Context, in *NodeAuditRequest, opts ...grpc.CallOption) (*NodeAuditResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(NodeAuditResponse)
@@ -1675,6 +2241,16 @@ func (c *peerClient) Build(ctx context.Context, in *BuildRequest, opts ...grpc.C
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(BuildResponse)
 	err := c.cc.Invoke(ctx, Peer_Build_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *peerClient) Standing(ctx context.Context, in *StandingRequest, opts ...grpc.CallOption) (*StandingResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(StandingResponse)
+	err := c.cc.Invoke(ctx, Peer_Standing_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -1710,14 +2286,26 @@ type PeerServer interface {
 	NodeTrial(context.Context, *NodeTrialRequest) (*NodeTrialResponse, error)
 	// NodeOperators is the asked node's part of Control.ListOperators.
 	NodeOperators(context.Context, *ListOperatorsRequest) (*ListOperatorsResponse, error)
+	// NodeClients is the asked node's part of Control.TopClients.
+	NodeClients(context.Context, *TopClientsRequest) (*NodeClientsResponse, error)
+	// NodeActivity is the asked node's part of Control.Activity.
+	NodeActivity(context.Context, *ActivityRequest) (*NodeActivityResponse, error)
+	// NodePath is the asked node's part of Control.ExplainPath.
+	NodePath(context.Context, *ExplainPathRequest) (*PathExplanation, error)
+	// NodeRequests is the asked node's part of Control.CompareRequests.
+	NodeRequests(context.Context, *NodeRequestsRequest) (*NodeRequestsResponse, error)
 	// NodeCaches is the asked node's part of Control.ListCaches.
 	NodeCaches(context.Context, *ListCachesRequest) (*NodeCachesResponse, error)
 	// NodePurge is the asked node's part of Control.PurgeCache.
 	NodePurge(context.Context, *PurgeCacheRequest) (*NodePurgeResponse, error)
+	// NodeWAFReport is the asked node's part of Control.WAFReport.
+	NodeWAFReport(context.Context, *WAFReportRequest) (*NodeWAFReportResponse, error)
 	// NodeAudit returns records of the asked node's audit log, and of its copies of others'.
 	NodeAudit(context.Context, *NodeAuditRequest) (*NodeAuditResponse, error)
 	// Build says what the asked node's build can read of the cluster's log.
 	Build(context.Context, *BuildRequest) (*BuildResponse, error)
+	// Standing says whether the cluster has gone on without the caller, which may be no member.
+	Standing(context.Context, *StandingRequest) (*StandingResponse, error)
 	mustEmbedUnimplementedPeerServer()
 }
 
@@ -1755,17 +2343,35 @@ func (UnimplementedPeerServer) NodeTrial(context.Context, *NodeTrialRequest) (*N
 func (UnimplementedPeerServer) NodeOperators(context.Context, *ListOperatorsRequest) (*ListOperatorsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method NodeOperators not implemented")
 }
+func (UnimplementedPeerServer) NodeClients(context.Context, *TopClientsRequest) (*NodeClientsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method NodeClients not implemented")
+}
+func (UnimplementedPeerServer) NodeActivity(context.Context, *ActivityRequest) (*NodeActivityResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method NodeActivity not implemented")
+}
+func (UnimplementedPeerServer) NodePath(context.Context, *ExplainPathRequest) (*PathExplanation, error) {
+	return nil, status.Error(codes.Unimplemented, "method NodePath not implemented")
+}
+func (UnimplementedPeerServer) NodeRequests(context.Context, *NodeRequestsRequest) (*NodeRequestsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method NodeRequests not implemented")
+}
 func (UnimplementedPeerServer) NodeCaches(context.Context, *ListCachesRequest) (*NodeCachesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method NodeCaches not implemented")
 }
 func (UnimplementedPeerServer) NodePurge(context.Context, *PurgeCacheRequest) (*NodePurgeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method NodePurge not implemented")
 }
+func (UnimplementedPeerServer) NodeWAFReport(context.Context, *WAFReportRequest) (*NodeWAFReportResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method NodeWAFReport not implemented")
+}
 func (UnimplementedPeerServer) NodeAudit(context.Context, *NodeAuditRequest) (*NodeAuditResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method NodeAudit not implemented")
 }
 func (UnimplementedPeerServer) Build(context.Context, *BuildRequest) (*BuildResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Build not implemented")
+}
+func (UnimplementedPeerServer) Standing(context.Context, *StandingRequest) (*StandingResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Standing not implemented")
 }
 func (UnimplementedPeerServer) mustEmbedUnimplementedPeerServer() {}
 func (UnimplementedPeerServer) testEmbeddedByValue()              {}
@@ -1950,6 +2556,78 @@ func _Peer_NodeOperators_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Peer_NodeClients_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(TopClientsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).NodeClients(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_NodeClients_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).NodeClients(ctx, req.(*TopClientsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Peer_NodeActivity_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ActivityRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).NodeActivity(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_NodeActivity_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).NodeActivity(ctx, req.(*ActivityRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Peer_NodePath_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ExplainPathRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).NodePath(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_NodePath_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).NodePath(ctx, req.(*ExplainPathRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Peer_NodeRequests_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(NodeRequestsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).NodeRequests(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_NodeRequests_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).NodeRequests(ctx, req.(*NodeRequestsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Peer_NodeCaches_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListCachesRequest)
 	if err := dec(in); err != nil {
@@ -1986,6 +2664,24 @@ func _Peer_NodePurge_Handler(srv interface{}, ctx context.Context, dec func(inte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Peer_NodeWAFReport_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(WAFReportRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).NodeWAFReport(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_NodeWAFReport_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).NodeWAFReport(ctx, req.(*WAFReportRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Peer_NodeAudit_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(NodeAuditRequest)
 	if err := dec(in); err != nil {
@@ -2018,6 +2714,24 @@ func _Peer_Build_Handler(srv interface{}, ctx context.Context, dec func(interfac
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(PeerServer).Build(ctx, req.(*BuildRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Peer_Standing_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(StandingRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).Standing(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_Standing_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).Standing(ctx, req.(*StandingRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -2066,6 +2780,22 @@ var Peer_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Peer_NodeOperators_Handler,
 		},
 		{
+			MethodName: "NodeClients",
+			Handler:    _Peer_NodeClients_Handler,
+		},
+		{
+			MethodName: "NodeActivity",
+			Handler:    _Peer_NodeActivity_Handler,
+		},
+		{
+			MethodName: "NodePath",
+			Handler:    _Peer_NodePath_Handler,
+		},
+		{
+			MethodName: "NodeRequests",
+			Handler:    _Peer_NodeRequests_Handler,
+		},
+		{
 			MethodName: "NodeCaches",
 			Handler:    _Peer_NodeCaches_Handler,
 		},
@@ -2074,12 +2804,20 @@ var Peer_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Peer_NodePurge_Handler,
 		},
 		{
+			MethodName: "NodeWAFReport",
+			Handler:    _Peer_NodeWAFReport_Handler,
+		},
+		{
 			MethodName: "NodeAudit",
 			Handler:    _Peer_NodeAudit_Handler,
 		},
 		{
 			MethodName: "Build",
 			Handler:    _Peer_Build_Handler,
+		},
+		{
+			MethodName: "Standing",
+			Handler:    _Peer_Standing_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

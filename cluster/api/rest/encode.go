@@ -15,7 +15,10 @@ import (
 // numbers of 64 bits as numbers, since jq and Ansible cannot compare texts. All such numbers here
 // are below 2^53. Fields that have a default are always there. Messages and optional fields are
 // there if they are set.
-func encode(m proto.Message) []byte { return append(appendMessage(nil, m.ProtoReflect()), '\n') }
+func encode(m proto.Message) []byte {
+	room := make([]byte, 0, 3*proto.Size(m)) // enough for most answers, so that long ones are not copied again and again
+	return append(appendMessage(room, m.ProtoReflect()), '\n')
+}
 
 func appendMessage(b []byte, m protoreflect.Message) []byte {
 	b = append(b, '{')

@@ -80,7 +80,13 @@ func writeProblem(w http.ResponseWriter, code int, s *status.Status) {
 	if code == http.StatusPreconditionFailed {
 		k = outdated
 	}
-	p := Problem{Title: http.StatusText(code), Status: code, Code: k.word, Detail: s.Message(), Remedy: k.remedy}
+	k.http = code
+	k.write(w, s)
+}
+
+// write answers with a problem of this kind.
+func (k kind) write(w http.ResponseWriter, s *status.Status) {
+	p := Problem{Title: http.StatusText(k.http), Status: k.http, Code: k.word, Detail: s.Message(), Remedy: k.remedy}
 	for _, detail := range s.Details() {
 		if faults, ok := detail.(*pharosv1.Faults); ok {
 			p.Remedy = "correct the faults, and send the document again"
@@ -89,11 +95,11 @@ func writeProblem(w http.ResponseWriter, code int, s *status.Status) {
 			}
 		}
 	}
-	if code == http.StatusUnauthorized {
+	if k.http == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", "Bearer")
 	}
 	w.Header().Set("Content-Type", problemType)
-	w.WriteHeader(code)
+	w.WriteHeader(k.http)
 	body, _ := json.Marshal(p) // texts and numbers
 	_, _ = w.Write(append(body, '\n'))
 }

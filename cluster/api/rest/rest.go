@@ -47,14 +47,20 @@ type Config struct {
 	// Identify returns an error if the caller is unknown. It is called before the body is read.
 	Identify func(context.Context) error
 	MaxBody  int64 // bytes
+	Node     string
 	Logger   *slog.Logger
 }
 
 // Handler answers the requests.
-type Handler struct{ Config }
+type Handler struct {
+	Config
+	sessions sessions
+	failures failures
+	origins  http.CrossOriginProtection
+}
 
 // New makes a Handler.
-func New(c Config) *Handler { return &Handler{c} }
+func New(c Config) *Handler { return &Handler{Config: c} }
 
 // Serve serves the connections of security.Mux.HTTP until ctx ends. Then it lets the requests
 // under way finish for 2 s.
@@ -92,6 +98,10 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = connection.SetWriteDeadline(time.Time{})
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
+	if !h.checkOrigin(w, r) || h.browse(w, r) {
+		return
+	}
 	if r.URL.Path == openAPIPath {
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = w.Write(openAPI)
@@ -110,9 +120,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := &call{Handler: h, route: found, values: values, w: w, r: r}
 	c.ctx = c.context()
 	if err := h.Identify(c.ctx); err != nil {
-		// The interceptor refuses the call as well, and notes that in the audit log.
-		_, err = h.Intercept(c.ctx, nil, &grpc.UnaryServerInfo{Server: h.Control, FullMethod: c.method()}, func(context.Context, any) (any, error) { return nil, err })
-		c.fail(err)
+		c.refuse(err)
 		return
 	}
 	if found.serve != nil {
@@ -133,15 +141,34 @@ type call struct {
 	trailer metadata.MD
 }
 
+// refuse answers a caller who is unknown. The interceptor refuses the call as well, and notes that in the
+// audit log.
+func (c *call) refuse(err error) {
+	_, err = c.Intercept(c.ctx, nil, &grpc.UnaryServerInfo{Server: c.Control, FullMethod: c.method()}, func(context.Context, any) (any, error) { return nil, err })
+	c.fail(err)
+}
+
 // context returns the context that the gRPC server would have made for this call.
 func (c *call) context() context.Context {
+	if token := c.sessionToken(c.r); token != "" {
+		return c.contextWith([]string{"Bearer " + token})
+	}
+	return c.contextWith(c.r.Header.Values("Authorization"))
+}
+
+// contextWith returns the context of a call with this header Authorization.
+func (c *call) contextWith(authorization []string) context.Context {
 	ctx := c.r.Context()
 	from := &peer.Peer{Addr: address(c.r.RemoteAddr)}
 	if c.r.TLS != nil {
-		from.AuthInfo = credentials.TLSInfo{State: *c.r.TLS, CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}
+		state := *c.r.TLS
+		if atPublicName(c.r) {
+			state.PeerCertificates, state.VerifiedChains = nil, nil
+		}
+		from.AuthInfo = credentials.TLSInfo{State: state, CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}
 	}
 	ctx = peer.NewContext(ctx, from)
-	ctx = metadata.NewIncomingContext(ctx, metadata.MD{"authorization": c.r.Header.Values("Authorization")})
+	ctx = metadata.NewIncomingContext(ctx, metadata.MD{"authorization": authorization})
 	return grpc.NewContextWithServerTransportStream(ctx, trailers{c})
 }
 
@@ -189,13 +216,16 @@ func (c *call) invoke(fill func(proto.Message) error) (proto.Message, error) {
 // staleHeader says why an answer may be older than what the cluster has agreed on.
 const staleHeader = "Pharos-Stale"
 
-// reply sends an answer.
+// reply sends an answer. One with an ETag stays as it is, since the tag is for these bytes.
 func (c *call) reply(contentType string, body []byte) {
 	for _, reason := range c.trailer.Get("pharos-stale") {
 		c.w.Header().Set(staleHeader, reason)
 	}
 	c.w.Header().Set("Content-Type", contentType)
 	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(writeTime))
+	if c.w.Header().Get("ETag") == "" {
+		body = compressed(c.w, c.r, body)
+	}
 	_, _ = c.w.Write(body)
 }
 

@@ -52,6 +52,8 @@ var routes = []route{
 	{verb: "GET", path: "/v1/status", call: "Status"},
 	{verb: "GET", path: "/v1/vips/{vip}", call: "Explain"},
 	{verb: "GET", path: "/v1/routing", call: "Routing"},
+	{verb: "POST", path: "/v1/requests:explain", call: "ExplainPath"},
+	{verb: "POST", path: "/v1/requests:compare", call: "CompareRequests"},
 
 	{verb: "GET", path: "/v1/servers", call: "ListServers"},
 	{verb: "POST", path: "/v1/servers:operate", call: "OperateServers"},
@@ -77,8 +79,19 @@ var routes = []route{
 	{verb: "POST", path: "/v1/tokens", call: "CreateAPIToken"},
 	{verb: "DELETE", path: "/v1/tokens/{name}", call: "RevokeAPIToken"},
 
+	{verb: "GET", path: "/v1/clients:top", call: "TopClients"},
+	{verb: "GET", path: "/v1/activity", call: "Activity"},
+	{verb: "GET", path: "/v1/denied", call: "ListDenied"},
+	{verb: "POST", path: "/v1/denied", call: "Deny"},
+	{verb: "POST", path: "/v1/denied:allow", call: "Allow"},
+	{verb: "GET", path: "/v1/waf-report", call: "WAFReport"},
 	{verb: "GET", path: "/v1/caches", call: "ListCaches"},
 	{verb: "POST", path: "/v1/caches:purge", call: "PurgeCache"},
+
+	{verb: "GET", path: "/v1/certificates", call: "ListCertificates"},
+	{verb: "POST", path: "/v1/certificates/{name}:renew", call: "RenewCertificate"},
+	{verb: "GET", path: "/v1/registry", call: "GetRegistry"},
+	{verb: "POST", path: "/v1/registry/{pool}:accept", call: "AcceptRemoval"},
 
 	{verb: "POST", path: "/v1/drills", call: "BeginDrill"},
 	{verb: "POST", path: "/v1/drills:end", call: "EndDrill"},

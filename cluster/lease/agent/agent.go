@@ -189,6 +189,7 @@ func (a *Agent) Forget(resource string) {
 		a.machine.Forget(resource, now)
 		delete(a.want, resource)
 		delete(a.ours, resource)
+		delete(a.bids, resource)
 		delete(a.last, resource)
 	})
 }

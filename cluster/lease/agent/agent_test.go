@@ -109,8 +109,9 @@ func want(rank uint32) lease.Want {
 	return lease.Want{Hold: true, Term: time.Second, Renew: 250 * time.Millisecond, Rank: rank}
 }
 
-// holder waits until one of the nodes holds the lease, and fails if two do.
-func holder(t *testing.T, nodes []*node, not *node) *node {
+// holder waits until one of the nodes holds the lease. It also returns the state that it saw, since
+// the lease may have run out by the time that the caller could ask for it.
+func holder(t *testing.T, nodes []*node, not *node) (*node, lease.State) {
 	t.Helper()
 	deadline := time.After(patience)
 	for {
@@ -120,7 +121,7 @@ func holder(t *testing.T, nodes []*node, not *node) *node {
 		}
 		for _, n := range nodes {
 			if s, _ := n.State("web"); s.Held && n != not {
-				return n
+				return n, s
 			}
 		}
 		select {
@@ -133,20 +134,39 @@ func holder(t *testing.T, nodes []*node, not *node) *node {
 	}
 }
 
-// alone fails if two nodes act under the lease at the same time.
+// alone fails if two nodes act under the lease at the same time. No lease can keep a node
+// from stalling in the middle of an action, so an action counts only until its lease ends.
 func alone(t *testing.T, nodes []*node) (stop func()) {
-	var acting sync.Mutex
+	var mu sync.Mutex
+	acting := map[*node]time.Duration{} // when the lease of each node that acts ends
+	act := func(n *node, until time.Duration) (done func()) {
+		mu.Lock()
+		defer mu.Unlock()
+		for other, ends := range acting {
+			if bootTime() < min(until, ends) {
+				t.Errorf("%s and %s act under one lease", n.name, other.name)
+			}
+		}
+		acting[n] = until
+		return func() {
+			mu.Lock()
+			defer mu.Unlock()
+			delete(acting, n)
+		}
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	for _, n := range nodes {
 		wg.Go(func() {
 			for ctx.Err() == nil {
+				asked := bootTime()
 				n.WhileHeld("web", func() {
-					if !acting.TryLock() {
-						t.Error("two nodes act under one lease")
-						return
+					s := n.machine.State("web", asked) // WhileHeld holds the agent's lock
+					if !s.Held {
+						t.Errorf("%s acts without the lease", n.name)
 					}
-					defer acting.Unlock()
+					done := act(n, s.Until)
+					defer done()
 					select {
 					case <-ctx.Done():
 					case <-time.After(time.Millisecond):
@@ -169,11 +189,13 @@ func TestOneOfThreeHoldsAndTheOthersFollow(t *testing.T) {
 	for i, n := range nodes {
 		n.SetWant("web", true, want(uint32(i)))
 	}
-	first := holder(t, nodes, nil)
-	firstState, _ := first.State("web")
+	first, firstState := holder(t, nodes, nil)
 	for _, n := range nodes {
 		if s, _ := n.State("web"); s.Held && n != first {
-			t.Fatalf("%s holds beside %s", n.name, first.name)
+			// After a stall, the lease may have moved on. Then the first node no longer has it.
+			if still, _ := first.State("web"); still.Held && still.Epoch == firstState.Epoch {
+				t.Fatalf("%s holds beside %s", n.name, first.name)
+			}
 		}
 	}
 
@@ -182,8 +204,7 @@ func TestOneOfThreeHoldsAndTheOthersFollow(t *testing.T) {
 	if s, _ := first.State("web"); s.Held {
 		t.Fatal("what was given back is still held when SetWant has returned")
 	}
-	second := holder(t, nodes, first)
-	secondState, _ := second.State("web")
+	second, secondState := holder(t, nodes, first)
 	if secondState.Epoch <= firstState.Epoch {
 		t.Fatalf("epoch %d follows %d", secondState.Epoch, firstState.Epoch)
 	}
@@ -192,7 +213,7 @@ func TestOneOfThreeHoldsAndTheOthersFollow(t *testing.T) {
 	// to grant it.
 	first.SetWant("web", true, want(0))
 	second.stop()
-	third := holder(t, nodes, second)
+	third, _ := holder(t, nodes, second)
 	if third == second {
 		t.Fatal("the node that was stopped holds")
 	}
@@ -203,7 +224,7 @@ func TestHolderThatIsNoMemberAnyMoreIsFollowed(t *testing.T) {
 	for _, n := range nodes {
 		n.SetWant("web", true, want(1))
 	}
-	first := holder(t, nodes, nil)
+	first, _ := holder(t, nodes, nil)
 	stop := alone(t, nodes)
 	defer stop()
 

@@ -29,6 +29,7 @@ listeners:
     via: pharos
     underscores: refuse
     half_close: true
+    wait_for_body: always
     utf8_targets: true
     route_order: listed
     limits: {header_fields: 50, header_line: 4096, header_size: 8192, body: 1048576}
@@ -37,7 +38,7 @@ listeners:
     deny: [192.0.2.7/32]
     allow_files: [/etc/pharos/office.txt]
     deny_files: [/etc/pharos/blocked.txt]
-    client_limit: {key: header, name: X-User, rate: 100, burst: 200, connections: 50, ipv6_prefix: 56}
+    client_limit: {key: header, name: X-User, rate: 100, burst: 200, connections: 50, ipv6_prefix: 56, exempt: [10.9.0.0/16]}
     timeouts: {header: 5s, idle: 30s, exchange: 2m, tunnel: 30m}
     access_log: false
     error_pages:
@@ -62,6 +63,7 @@ listeners:
           host: backend.internal:8080
           request_headers: {set: {X-A: b}, add: {X-B: c}, remove: [X-C]}
           response_headers: {set: {X-D: e}, add: {X-E: f}, remove: [Server]}
+          success_headers: {set: {Cache-Control: max-age=3600}, add: {X-F: g}, remove: [Expires]}
       - {name: exact, path_exact: /, pool: app}
       - {name: regex, path_regex: "/u/([0-9]+)", pool: app, rewrite: {path: /user/$1}}
       - {name: moved, host: old.example.com, redirect: {scheme: https, host: www.example.com, port: 8443, path: /new, prefix: true, status: 301, headers: {X-Moved: "yes"}}}
@@ -77,8 +79,8 @@ listeners:
     protocol: tls
     pool: plain
     server_names:
-      - {names: [a.example.com, "*.b.example.com"], pool: plain}
-    others: {http: http, tcp: dns-tcp}
+      - {names: [a.example.com, "*.b.example.com"], pool: forwarded}
+    others: {server_names: [{names: [mqtt.example.com], listener: mqtt}], http: http, tcp: dns-tcp}
   - {name: dns-tcp, vip: web, port: 53, protocol: tcp, pool: plain, client_limit: {rate: 0.5}, others: {tls: mqtt}}
   - {name: mqtt, vip: web, port: 8883, protocol: tcp, pool: plain, tls: {certificates: [www], alpn: [mqtt]}}
   - {name: dns-udp, vip: web, port: 53, protocol: udp, pool: plain, timeouts: {idle: 10s}, access_log: true}

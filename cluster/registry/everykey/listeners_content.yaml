@@ -8,12 +8,31 @@
       enabled: true
       basic: {realm: staff, users: ["alice:$2y$05$MkPnIP1jx0j6Xm8RKzXQxOR05CJR6bj6l29yx96i/6qFG5vCEcyNW"]}
       user_header: X-User
+    waf:
+      enabled: true
+      mode: block
+      paranoia: 2
+      exclude:
+        - {rules: [942100, 941100-941199], parameter: "content[*]", path: /admin/*}
+        - {tags: [attack-sqli], cookie: prefs}
+        - {rule: 920300, header: Accept}
+      applications: [wordpress, mediawiki]
+      rules: |
+        SecRule REQUEST_FILENAME "@beginsWith /old" "id:1,phase:1,deny,status:410,msg:'Gone'"
+      rules_files: [/etc/pharos/waf.conf]
+      responses: true
+      max_body: 262144
+      max_time: 500ms
+      beyond_limits: block
     routes:
       - {name: login, path: /app, pool: app, auth: {forward: {url: "http://10.0.0.5:9091/verify", headers: [Remote-Groups], timeout: 2s}}}
       - {name: api, path: /api, pool: app, auth: {jwt: {keys: "https://login.example.com/keys", issuer: "https://login.example.com", audience: [api], claim: email}}}
       - name: files
         path: /docs
-        files: {root: /srv/www, index: index.htm, fallback: /index.html, precompressed: [br, gzip], hidden: true, headers: {Cache-Control: max-age=3600}}
+        files: {root: /srv/www, index: index.htm, fallback: /index.html, precompressed: [br, gzip], hidden: true, headers: {Cache-Control: max-age=3600}, fallback_headers: {Cache-Control: no-cache}}
         compress: {encodings: [gzip]}
+      - name: downloads
+        path: /downloads
+        files: {root: /srv/downloads, not_found: /404.html, endings: [.html], first: /maintenance.html, list: true}
       - {name: robots, path_exact: /robots.txt, files: {content: [{path: /robots.txt, body: "User-agent: *\nDisallow: /\n"}]}}
-      - {name: as-it-is, path: /secret, pool: app, compress: {enabled: false}}
+      - {name: as-it-is, path: /secret, pool: app, compress: {enabled: false}, waf: {enabled: false}}

@@ -26,16 +26,18 @@
           response_headers:
             set:
               X-Served-By: ${node} ${listener} ${route} ${pool} ${server}
+      - {name: without-www, host_regex: "www[.](.+)", variables: true, redirect: {host: "${host.1}"}}
       - {name: hung-up, path: /wp-login.php, respond: {status: 444, close: true}}
       - name: limited
         host_regex: www\..*
         path: /shop
         pool: app
         limits:
-          - {key: token, rate: 10, burst: 20}
+          - {key: token, rate: 10, burst: 20, status: [401, 403]}
           - {key: header, name: X-User, requests: 5, ipv6_prefix: 56}
         rewrite: {path: /, reverse: true, title_case: true}
         log_fields: {user: "${header.X-User}", tls: "${tls.version}"}
         retry_on: [502, 503]
+        error_pools: [{status: [404], pool: shadow, path: /index.html}]
         error_pages:
           - {status: [500], content_type: text/html, body: <h1>Sorry</h1>}

@@ -103,5 +103,36 @@ certificates:
       EkmgV18EpZ5pJV4qelF2
       -----END CERTIFICATE-----
     key: "sealed:v1:c2VhbGVk"
+  - name: shop
+    acme:
+      domains: [shop.example.com, "*.shop.example.com"]
+      terms_agreed: true
+      email: admin@example.com
+      directory: https://acme.example.com/directory
+      ca: |
+        -----BEGIN CERTIFICATE-----
+        MIIBizCCATGgAwIBAgIUWte7cVmdOs877q+r4uCH1B54fC4wCgYIKoZIzj0EAwIw
+        GjEYMBYGA1UEAwwPd3d3LmV4YW1wbGUuY29tMCAXDTI2MTEyNDIxMjYyMloYDzIx
+        MjYxMDMxMjEyNjIyWjAaMRgwFgYDVQQDDA93d3cuZXhhbXBsZS5jb20wWTATBgcq
+        hkjOPQIBBggqhkjOPQMBBwNCAAROZ0IhiYr1Skm+4kNXpmMQjp+dj6d1NfWC6WuV
+        mSMbsPDpwNBtzdb10m7xRyhnEbRJ3CR9Fw9a4Kv9bLEIIFvwo1MwUTAdBgNVHQ4E
+        FgQU0bD8XNjfaEkMJ6lMASTZ+klGvaUwHwYDVR0jBBgwFoAU0bD8XNjfaEkMJ6lM
+        ASTZ+klGvaUwDwYDVR0TAQH/BAUwAwEB/zAKBggqhkjOPQQDAgNIADBFAiAtZmak
+        QDa0TJXG8i4yNkrNpuKViY9JDkOHoDppIHvp5QIhAIN58OUesdPGBr84MD2FOShN
+        EkmgV18EpZ5pJV4qelF2
+        -----END CERTIFICATE-----
+      account: {id: kid-1, hmac: c2VjcmV0}
+      challenge: dns-01
+      dns: {server: "10.0.0.53:5353", zone: example.com, key: pharos-key, algorithm: hmac-sha512, secret: c2VjcmV0, wait: 30s}
+      key_type: p384
+      renew_before: 240h
+  - name: mail
+    files: {chain: /etc/letsencrypt/live/mail.example.com/fullchain.pem, key: /etc/letsencrypt/live/mail.example.com/privkey.pem}
+  - name: others
+    files: {directory: /etc/letsencrypt/live}
 steering: {enabled: false, port: 7480}
 history: {versions: 500, age: 720h}
+access_log:
+  format: json
+  fields: [time, client, method, host, target, status, bytes_out, total_ms, why]
+  add: {referer: "${header.Referer}", http.version: "${protocol}"}

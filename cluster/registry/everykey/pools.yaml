@@ -47,7 +47,7 @@ pools:
     timeouts: {connect: 1s, response: 30s, idle: 2s}
     servers:
       - {name: node_01, address: 10.0.1.10:8080, weight: 3, max_requests: 20}
-      - {name: node_02, address: 10.0.1.11:8080, weight: 0, backup: true}
+      - {name: node_02, address: 10.0.1.11:8080, weight: 0, backup: true, unchecked: true}
       - {name: node_03, address: "app.internal:8080"}
       - {name: node_04, address: "unix:/run/app.sock"}
   - name: shadow
@@ -61,5 +61,9 @@ pools:
   - name: plain
     health_check: {}
     servers: [{name: a, address: 10.0.1.30:53}]
+  - name: forwarded
+    tls_sessions: 30000
+    all_backups: true
+    servers: [{name: a, address: 10.0.1.60:443}]
   - name: syslog
     servers: [{name: a, address: 10.0.1.40:514}]

@@ -134,6 +134,41 @@ certificates:
       EkmgV18EpZ5pJV4qelF2
       -----END CERTIFICATE-----
     key: "sealed:v1:c2VhbGVk"
+  - name: shop
+    acme:
+      domains: [shop.example.com, "*.shop.example.com"]
+      terms_agreed: true
+      email: "admin@example.com"
+      directory: "https://acme.example.com/directory"
+      ca: |
+        -----BEGIN CERTIFICATE-----
+        MIIBizCCATGgAwIBAgIUWte7cVmdOs877q+r4uCH1B54fC4wCgYIKoZIzj0EAwIw
+        GjEYMBYGA1UEAwwPd3d3LmV4YW1wbGUuY29tMCAXDTI2MTEyNDIxMjYyMloYDzIx
+        MjYxMDMxMjEyNjIyWjAaMRgwFgYDVQQDDA93d3cuZXhhbXBsZS5jb20wWTATBgcq
+        hkjOPQIBBggqhkjOPQMBBwNCAAROZ0IhiYr1Skm+4kNXpmMQjp+dj6d1NfWC6WuV
+        mSMbsPDpwNBtzdb10m7xRyhnEbRJ3CR9Fw9a4Kv9bLEIIFvwo1MwUTAdBgNVHQ4E
+        FgQU0bD8XNjfaEkMJ6lMASTZ+klGvaUwHwYDVR0jBBgwFoAU0bD8XNjfaEkMJ6lM
+        ASTZ+klGvaUwDwYDVR0TAQH/BAUwAwEB/zAKBggqhkjOPQQDAgNIADBFAiAtZmak
+        QDa0TJXG8i4yNkrNpuKViY9JDkOHoDppIHvp5QIhAIN58OUesdPGBr84MD2FOShN
+        EkmgV18EpZ5pJV4qelF2
+        -----END CERTIFICATE-----
+      account: {id: kid-1, hmac: c2VjcmV0}
+      challenge: dns-01
+      dns:
+        server: "10.0.0.53:5353"
+        zone: example.com
+        key: pharos-key
+        algorithm: hmac-sha512
+        secret: c2VjcmV0
+        wait: 30s
+      key_type: p384
+      renew_before: 240h
+  - name: mail
+    files:
+      chain: /etc/letsencrypt/live/mail.example.com/fullchain.pem
+      key: /etc/letsencrypt/live/mail.example.com/privkey.pem
+  - name: others
+    files: {directory: /etc/letsencrypt/live}
 listeners:
   - name: https
     vip: web
@@ -166,13 +201,21 @@ listeners:
     underscores: refuse
     limits: {header_fields: 50, header_line: 4096, header_size: 8192, body: 1048576}
     half_close: true
+    wait_for_body: always
     utf8_targets: true
     accept_proxy: ["10.0.0.0/8"]
     allow: ["192.0.2.0/24", "2001:db8::/32"]
     deny: ["192.0.2.7/32"]
     allow_files: [/etc/pharos/office.txt]
     deny_files: [/etc/pharos/blocked.txt]
-    client_limit: {key: header, name: X-User, rate: 100, burst: 200, connections: 50, ipv6_prefix: 56}
+    client_limit:
+      key: header
+      name: X-User
+      rate: 100
+      burst: 200
+      connections: 50
+      ipv6_prefix: 56
+      exempt: ["10.9.0.0/16"]
     timeouts: {header: 5s, idle: 30s, exchange: 2m, tunnel: 30m}
     access_log: false
     error_pages:
@@ -206,6 +249,7 @@ listeners:
           host: "backend.internal:8080"
           request_headers: {set: {X-A: b}, add: {X-B: c}, remove: [X-C]}
           response_headers: {set: {X-D: e}, add: {X-E: f}, remove: [Server]}
+          success_headers: {set: {Cache-Control: "max-age=3600"}, add: {X-F: g}, remove: [Expires]}
       - {name: exact, path_exact: /, pool: app}
       - {name: regex, path_regex: "/u/([0-9]+)", pool: app, rewrite: {path: "/user/$1"}}
       - name: moved
@@ -232,8 +276,8 @@ listeners:
     protocol: tls
     pool: plain
     server_names:
-      - {names: [a.example.com, "*.b.example.com"], pool: plain}
-    others: {http: http, tcp: dns-tcp}
+      - {names: [a.example.com, "*.b.example.com"], pool: forwarded}
+    others: {server_names: [{names: [mqtt.example.com], listener: mqtt}], http: http, tcp: dns-tcp}
   - name: dns-tcp
     vip: web
     port: 53
@@ -271,6 +315,21 @@ listeners:
       basic: {realm: staff, users: ["alice:$2y$05$MkPnIP1jx0j6Xm8RKzXQxOR05CJR6bj6l29yx96i/6qFG5vCEcyNW"]}
       user_header: X-User
     compress: {enabled: true, encodings: [gzip, br], types: ["text/*", application/json], min_size: 2048}
+    waf:
+      enabled: true
+      mode: block
+      paranoia: 2
+      exclude:
+        - {rules: ["942100", "941100-941199"], parameter: "content[*]", path: "/admin/*"}
+        - {tags: [attack-sqli], cookie: prefs}
+        - {rules: ["920300"], header: Accept}
+      applications: [wordpress, mediawiki]
+      rules: "SecRule REQUEST_FILENAME \"@beginsWith /old\" \"id:1,phase:1,deny,status:410,msg:'Gone'\"\n"
+      rules_files: [/etc/pharos/waf.conf]
+      responses: true
+      max_body: 262144
+      max_time: 500ms
+      beyond_limits: block
     routes:
       - name: login
         path: /app
@@ -294,7 +353,11 @@ listeners:
           precompressed: [br, gzip]
           hidden: true
           headers: {Cache-Control: "max-age=3600"}
+          fallback_headers: {Cache-Control: no-cache}
         compress: {encodings: [gzip]}
+      - name: downloads
+        path: /downloads
+        files: {root: /srv/downloads, not_found: /404.html, endings: [".html"], first: /maintenance.html, list: true}
       - name: robots
         path_exact: /robots.txt
         files:
@@ -303,7 +366,7 @@ listeners:
               body: |
                 User-agent: *
                 Disallow: /
-      - {name: as-it-is, path: /secret, pool: app, compress: {enabled: false}}
+      - {name: as-it-is, path: /secret, pool: app, compress: {enabled: false}, waf: {enabled: false}}
   - name: variables
     vip: web
     port: 8444
@@ -330,6 +393,7 @@ listeners:
               X-User-Certificate: "${certificate.pem}"
               X-User-Fingerprint: "${certificate.fingerprint}"
           response_headers: {set: {X-Served-By: "${node} ${listener} ${route} ${pool} ${server}"}}
+      - {name: without-www, host_regex: "www[.](.+)", redirect: {host: "${host.1}"}, variables: true}
       - {name: hung-up, path: /wp-login.php, respond: {status: 444, close: true}}
       - name: limited
         host_regex: "www\\..*"
@@ -337,11 +401,13 @@ listeners:
         pool: app
         log_fields: {tls: "${tls.version}", user: "${header.X-User}"}
         limits:
-          - {key: token, rate: 10, burst: 20}
+          - {key: token, rate: 10, burst: 20, status: [401, 403]}
           - {key: header, name: X-User, requests: 5, ipv6_prefix: 56}
         error_pages:
           - {status: [500], content_type: text/html, body: "<h1>Sorry</h1>"}
         retry_on: [502, 503]
+        error_pools:
+          - {status: [404], pool: shadow, path: /index.html}
         rewrite: {path: /, reverse: true, title_case: true}
   - name: cached
     vip: web
@@ -395,6 +461,16 @@ listeners:
           certificate:
             names: ["spiffe://example.com/orders/*"]
             fingerprints: ["9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08"]
+  - name: traced
+    vip: web
+    port: 8085
+    protocol: http
+    pool: app
+    request_id: keep
+    tracing: {enabled: true, sample: 0.1}
+    routes:
+      - {name: login, path: /login, pool: app, log_fields: {trace: "${trace.id}"}, tracing: {sample: 1}}
+      - {name: health, path: /health, pool: app, tracing: {enabled: false}}
 pools:
   - name: app
     balance: header_hash
@@ -454,7 +530,7 @@ pools:
     timeouts: {connect: 1s, response: 30s, idle: 2s}
     servers:
       - {name: node_01, address: "10.0.1.10:8080", weight: 3, max_requests: 20}
-      - {name: node_02, address: "10.0.1.11:8080", weight: 0, backup: true}
+      - {name: node_02, address: "10.0.1.11:8080", weight: 0, backup: true, unchecked: true}
       - {name: node_03, address: "app.internal:8080", weight: 1}
       - {name: node_04, address: "unix:/run/app.sock", weight: 1}
   - name: shadow
@@ -474,6 +550,12 @@ pools:
     health_check: {interval: 2s, timeout: 2s, fall: 3, rise: 5}
     servers:
       - {name: a, address: "10.0.1.30:53", weight: 1}
+  - name: forwarded
+    balance: round_robin
+    all_backups: true
+    tls_sessions: 30000
+    servers:
+      - {name: a, address: "10.0.1.60:443", weight: 1}
   - name: syslog
     balance: round_robin
     servers:
@@ -574,5 +656,37 @@ pools:
     balance: round_robin
     servers: []
     servers_from: {file: /etc/pharos/servers}
+  - name: rows
+    balance: round_robin
+    servers: []
+    servers_from: {rows: payments, table: inventory.upstream_servers}
 steering: {enabled: false, port: 7480}
 history: {versions: 500, age: 720h}
+registry:
+  mode: source
+  postgres: "postgres://pharos:secret@db.internal/inventory?sslmode=verify-full"
+  table: upstream_servers
+  max_removal: 0.3
+access_log:
+  format: json
+  fields: [time, client, method, host, target, status, bytes_out, total_ms, why]
+  add: {http.version: "${protocol}", referer: "${header.Referer}"}
+tracing:
+  otlp: "https://collector.internal:4318"
+  sample: 0.01
+  callers: all
+  service: shop-edge
+  attributes: {deployment.environment.name: production}
+  headers: {Authorization: "Basic c2hvcDpzZWNyZXQ="}
+  ca: |
+    -----BEGIN CERTIFICATE-----
+    MIIBizCCATGgAwIBAgIUWte7cVmdOs877q+r4uCH1B54fC4wCgYIKoZIzj0EAwIw
+    GjEYMBYGA1UEAwwPd3d3LmV4YW1wbGUuY29tMCAXDTI2MTEyNDIxMjYyMloYDzIx
+    MjYxMDMxMjEyNjIyWjAaMRgwFgYDVQQDDA93d3cuZXhhbXBsZS5jb20wWTATBgcq
+    hkjOPQIBBggqhkjOPQMBBwNCAAROZ0IhiYr1Skm+4kNXpmMQjp+dj6d1NfWC6WuV
+    mSMbsPDpwNBtzdb10m7xRyhnEbRJ3CR9Fw9a4Kv9bLEIIFvwo1MwUTAdBgNVHQ4E
+    FgQU0bD8XNjfaEkMJ6lMASTZ+klGvaUwHwYDVR0jBBgwFoAU0bD8XNjfaEkMJ6lM
+    ASTZ+klGvaUwDwYDVR0TAQH/BAUwAwEB/zAKBggqhkjOPQQDAgNIADBFAiAtZmak
+    QDa0TJXG8i4yNkrNpuKViY9JDkOHoDppIHvp5QIhAIN58OUesdPGBr84MD2FOShN
+    EkmgV18EpZ5pJV4qelF2
+    -----END CERTIFICATE-----

@@ -23,17 +23,13 @@ const (
 // topology.
 func (c Contender) prepare(lab *netns.Lab) (*machines, error) {
 	m := &machines{lab: lab, programs: map[string][]program{}, running: map[string]*process{}}
-	var servers []server
-	for _, b := range lab.NodesOf(topo.RoleBackend) {
-		servers = append(servers, server{b.Name, netip.AddrPortFrom(b.Addresses[0], backendPort)})
-	}
 	for i, n := range lab.NodesOf(topo.RoleNode) {
 		dir := lab.NodeDir(n.Name)
-		haproxy, err := write(dir, "haproxy.cfg", haproxyConfig(httpPort, servers))
+		haproxy, err := write(dir, "haproxy.cfg", haproxyConfig(httpPort, serversOf(lab)))
 		if err != nil {
 			return nil, err
 		}
-		m.programs[n.Name] = []program{{name: "haproxy", argv: []string{"haproxy", "-db", "-f", haproxy}, port: httpPort}}
+		m.programs[n.Name] = []program{haproxyOf(haproxy)}
 		announcers := c.announceByBGP
 		if c.Segment {
 			announcers = c.announceByVRRP
@@ -47,6 +43,18 @@ func (c Contender) prepare(lab *netns.Lab) (*machines, error) {
 	return m, nil
 }
 
+// serversOf returns the web servers of a lab.
+func serversOf(lab *netns.Lab) (servers []server) {
+	for _, b := range lab.NodesOf(topo.RoleBackend) {
+		servers = append(servers, server{b.Name, netip.AddrPortFrom(b.Addresses[0], backendPort)})
+	}
+	return servers
+}
+
+func haproxyOf(config string) program {
+	return program{name: "haproxy", argv: []string{"haproxy", "-db", "-f", config}, port: httpPort}
+}
+
 // announceByVRRP returns keepalived for a node. The first node is the VIP's home.
 func (c Contender) announceByVRRP(lab *netns.Lab, n netns.Node, i int) ([]program, error) {
 	own, _, err := lab.Cable(n.Name)
@@ -54,15 +62,19 @@ func (c Contender) announceByVRRP(lab *netns.Lab, n netns.Node, i int) ([]progra
 		return nil, err
 	}
 	k := keepalivedNode{name: n.Name, device: own.Interface, priority: 150 - 10*i, advert: c.advert, vip: lab.VIPs()[0]}
-	dir := lab.NodeDir(n.Name)
-	conf, err := write(dir, "keepalived.conf", k.config())
+	conf, err := write(lab.NodeDir(n.Name), "keepalived.conf", k.config())
 	if err != nil {
 		return nil, err
 	}
+	return []program{keepalivedOf(conf)}, nil
+}
+
+func keepalivedOf(conf string) program {
 	// Each node needs files of its own, since all nodes use the same file system here.
+	dir := filepath.Dir(conf)
 	parent, child := filepath.Join(dir, "keepalived.pid"), filepath.Join(dir, "vrrp.pid")
 	argv := []string{"keepalived", "--dont-fork", "--log-console", "--vrrp", "--use-file", conf, "--pid", parent, "--vrrp_pid", child}
-	return []program{{name: "keepalived", argv: argv, files: []string{parent, child}, announces: true}}, nil
+	return program{name: "keepalived", argv: argv, files: []string{parent, child}, announces: true}
 }
 
 // inVTYGroup is a script that runs an FRR daemon as root. It mounts another /etc/group, in
@@ -104,6 +116,17 @@ func (c Contender) announceByBGP(lab *netns.Lab, n netns.Node, _ int) ([]program
 	return programs, nil
 }
 
+// withoutBFD takes BFD out of the routers' configuration, for nodes that do not speak it. FRR 10.3 would refuse their BGP sessions.
+func withoutBFD(ctx context.Context, lab *netns.Lab) error {
+	for _, r := range lab.NodesOf(topo.RoleRouter) {
+		cmd := lab.Command(ctx, r.Name, "vtysh", "-c", "configure", "-c", "router bgp 65000", "-c", "no neighbor NODES bfd profile nodes", "-c", "no neighbor NODES bfd")
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return fmt.Errorf("turn BFD off on %s: %w: %s", r.Name, err, out)
+		}
+	}
+	return nil
+}
+
 // neighborOf returns a router's address in the /24 network of a node.
 func neighborOf(lab *netns.Lab, router string, node netip.Addr) (netip.Addr, error) {
 	subnet, err := node.Prefix(24)
@@ -141,10 +164,15 @@ func (m *machines) announced(ctx context.Context) error {
 			return err
 		}
 	}
+	return awaitAllNodes(ctx, m.lab, vip)
+}
+
+// awaitAllNodes waits until the router has all nodes as next hops of a VIP.
+func awaitAllNodes(ctx context.Context, lab *netns.Lab, vip netip.Addr) error {
 	return await(ctx, upLimit, func(ctx context.Context) error {
-		hops, err := deploy.RouterNextHops(ctx, m.lab, m.lab.NodesOf(topo.RoleRouter)[0].Name, vip)
-		if err == nil && len(hops) != len(m.programs) {
-			err = fmt.Errorf("the router sends VIP %s to %v, want all %d nodes", vip, hops, len(m.programs))
+		hops, err := deploy.RouterNextHops(ctx, lab, lab.NodesOf(topo.RoleRouter)[0].Name, vip)
+		if nodes := len(lab.NodesOf(topo.RoleNode)); err == nil && len(hops) != nodes {
+			err = fmt.Errorf("the router sends VIP %s to %v, want all %d nodes", vip, hops, nodes)
 		}
 		return err
 	})

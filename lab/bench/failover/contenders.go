@@ -25,6 +25,7 @@ type Contender struct {
 
 	lease  time.Duration // lease time of Pharos on a segment
 	advert time.Duration // advertisement interval of keepalived
+	names  bool          // no address is shared: a name has those of two servers (see roundRobin)
 }
 
 // These are the contenders that Pharos on a segment is compared with, the slowest first.
@@ -40,6 +41,7 @@ func Contenders() []Contender {
 		{Name: keepaliveds[0], Segment: true, advert: time.Second},
 		{Name: keepaliveds[1], Segment: true, advert: 100 * time.Millisecond},
 		{Name: keepaliveds[2], Segment: true, advert: 50 * time.Millisecond},
+		{Name: "dns-round-robin", names: true},
 	}
 }
 
@@ -60,8 +62,14 @@ const (
 func Faults() []Fault { return []Fault{Kill, Silence, Link, Freeze, Stop, Partition} }
 
 // hits reports whether a contender gets a fault. A partition makes no sense if a router
-// distributes the traffic, since the nodes then need not agree.
-func (f Fault) hits(c Contender) bool { return f != Partition || c.Segment }
+// distributes the traffic, since the nodes then need not agree. Servers with a common name are
+// killed or silenced: to their clients, the other faults look the same.
+func (f Fault) hits(c Contender) bool {
+	if c.names {
+		return f == Kill || f == Silence
+	}
+	return f != Partition || c.Segment
+}
 
 // Names returns the names of all contenders and faults.
 func Names() (contenders, faults []string) {

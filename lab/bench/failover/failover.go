@@ -6,6 +6,8 @@
 //
 // Each turn has a new lab, which is removed after it. So no addresses, neighbor entries or
 // programs are left from an earlier turn.
+//
+// RunIdle measures what it costs to be ready for a failover.
 package failover
 
 import "time"

@@ -135,6 +135,8 @@ func checkPrograms(contenders []Contender) error {
 		switch {
 		case c.Ours:
 			continue
+		case c.names:
+			needed["knotd"], needed["unbound"] = "knot", "unbound"
 		case c.Segment:
 			needed["keepalived"] = "keepalived"
 		default:
@@ -142,6 +144,11 @@ func checkPrograms(contenders []Contender) error {
 		}
 		needed["haproxy"] = "haproxy"
 	}
+	return missing(needed)
+}
+
+// missing returns an error if some of these programs are not installed. needed has Debian's package for each.
+func missing(needed map[string]string) error {
 	var missing []string
 	for program, debian := range needed {
 		if _, err := exec.LookPath(program); err != nil {

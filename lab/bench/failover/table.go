@@ -101,7 +101,7 @@ func (r *Report) Table(out io.Writer) error {
 	r.matrix(&b, func(f Figure) string {
 		return fmt.Sprintf("%d (%d)", whole(f.Gap.Median), whole(f.Gap.Worst))
 	})
-	fmt.Fprintf(&b, "\nNew connections that failed, of 500 a second, median (worst):\n\n")
+	fmt.Fprintf(&b, "\nNew connections that failed, of 500 a second (dns-round-robin: 10), median (worst):\n\n")
 	r.matrix(&b, func(f Figure) string {
 		return fmt.Sprintf("%d (%d)", f.Failed.Median, f.Failed.Worst)
 	})

@@ -36,7 +36,12 @@ func (o Options) turn(ctx context.Context, c Contender, f Fault, round int) (t T
 	limited, cancel := context.WithTimeoutCause(ctx, turnLimit, fmt.Errorf("the turn took more than %v", turnLimit))
 	defer cancel()
 	t = Turn{Contender: c.Name, Fault: f, Round: round}
-	result, err := o.drill(limited, c, f, round)
+	var result drill.Result
+	if c.names {
+		err = o.roundRobin(limited, &t)
+	} else {
+		result, err = o.drill(limited, c, f, round)
+	}
 	switch {
 	case ctx.Err() != nil:
 		return t, errors.Join(context.Cause(ctx), err)
@@ -45,29 +50,44 @@ func (o Options) turn(ctx context.Context, c Contender, f Fault, round int) (t T
 	case err != nil:
 		t.Invalid = []string{err.Error()}
 		return t, nil
+	case c.names:
+		return t, nil
 	}
 	t.take(result.Victim, result.Verdict)
 	return t, nil
 }
 
-func (o Options) drill(ctx context.Context, c Contender, f Fault, round int) (_ drill.Result, err error) {
-	topology := "anycast"
-	if c.Segment {
-		topology = "l2"
-	}
+// inLab brings a lab up, calls do, and removes the lab.
+func inLab(ctx context.Context, name, topology, binary string, do func(*netns.Lab) error) (err error) {
 	bundle, err := topo.Open(topology)
 	if err != nil {
-		return drill.Result{}, err
+		return err
 	}
-	lab, err := netns.Up(ctx, netns.Config{Name: o.Lab, Bundle: bundle, Binary: o.Binary})
+	lab, err := netns.Up(ctx, netns.Config{Name: name, Bundle: bundle, Binary: binary})
 	if err != nil {
-		return drill.Result{}, err
+		return err
 	}
 	defer func() {
 		clean, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 		defer cancel()
-		err = errors.Join(err, netns.Down(clean, o.Lab))
+		err = errors.Join(err, netns.Down(clean, name))
 	}()
+	return do(lab)
+}
+
+func (o Options) drill(ctx context.Context, c Contender, f Fault, round int) (result drill.Result, err error) {
+	topology := "anycast"
+	if c.Segment {
+		topology = "l2"
+	}
+	err = inLab(ctx, o.Lab, topology, o.Binary, func(lab *netns.Lab) (err error) {
+		result, err = o.drillIn(ctx, lab, c, f, round)
+		return err
+	})
+	return result, err
+}
+
+func (o Options) drillIn(ctx context.Context, lab *netns.Lab, c Contender, f Fault, round int) (drill.Result, error) {
 	site, err := o.deploy(ctx, lab, c)
 	if err != nil {
 		return drill.Result{}, fmt.Errorf("bring %s up: %w", c.Name, err)
@@ -108,6 +128,8 @@ func (o Options) deploy(ctx context.Context, lab *netns.Lab, c Contender) (drill
 		begin := theirs.announced
 		if c.Segment {
 			begin = theirs.shared
+		} else if err := withoutBFD(ctx, lab); err != nil {
+			return nil, err
 		}
 		err = begin(ctx)
 	}

@@ -163,6 +163,8 @@ func introduce(w http.ResponseWriter, r *http.Request) {
 	for _, name := range slices.Sorted(maps.Keys(r.Header)) {
 		if !unsaid.MatchString(name) {
 			fmt.Fprintf(w, "%s: %s\n", name, strings.Join(r.Header[name], ", "))
+		} else if n := len(r.Header[name]); n > 1 && name != "X-Forwarded-For" {
+			fmt.Fprintf(w, "%s: %d times\n", name, n) // whatever the values are, a server would not know which to believe
 		}
 	}
 }

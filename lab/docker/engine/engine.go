@@ -122,6 +122,8 @@ func (e *Engine) Stop() error {
 		_ = syscall.Kill(-e.daemon.Process.Pid, syscall.SIGKILL)
 		<-e.ended
 	}
+	// dockerd mounts this folder on itself, and does not always undo that. An error means that it has.
+	_ = syscall.Unmount(filepath.Join(e.dir, "data"), syscall.MNT_DETACH)
 	return e.forget()
 }
 

@@ -71,7 +71,7 @@ func Run(ctx context.Context, site Site, o Options, progress func(string)) (_ Re
 	}
 	defer func() {
 		cancel()
-		<-s.done
+		<-s.Done()
 	}()
 	c := &campaign{site: site, options: o, sniffer: s, judge: holders.NewJudge(holders.DefaultLimits), progress: progress}
 	c.result = Result{Site: site.Name(), Seed: o.Seed, Started: time.Now(), Interval: o.Interval, Settle: o.Settle}
@@ -105,7 +105,7 @@ func (c *campaign) run(ctx context.Context, rounds []Round) error {
 	}
 	stopping, cancel := context.WithTimeout(ctx, stopLimit)
 	defer cancel()
-	if err := c.sniffer.stop(stopping); err != nil {
+	if err := c.sniffer.Stop(stopping); err != nil {
 		return err
 	}
 	if err := c.listen(time.Now()); err != nil {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -26,7 +27,7 @@ import (
 // TestMain makes the test binary the sniffer of the fake site, too.
 func TestMain(m *testing.M) {
 	if file := os.Getenv("CAMPAIGN_TEST_SNIFFER"); file != "" {
-		if err := fakeSniffer(file, os.Args[1:]); err != nil {
+		if err := fakeSniffer(file); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
@@ -35,50 +36,66 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// fakeSniffer "hears" what a file says: one line for each address, with the
-// nodes that answer for it. One that is new announces itself, unless a line
-// "deaf" says that nothing is heard.
-func fakeSniffer(file string, args []string) error {
+// fakeState is what the nodes of the fake site answer from a time on.
+type fakeState struct {
+	From    time.Time
+	Holders map[string][]string // by address
+	Lost    bool                // the sniffer loses frames
+}
+
+// fakeSniffer "hears" what the states in a file say. A holder that is new announces itself.
+//
+// The claims have the times at which they were due, however late this process runs. Otherwise, a
+// stall of the machine would look like a silence of the holders.
+func fakeSniffer(file string) error {
+	const step = 5 * time.Millisecond
 	ended := make(chan struct{})
 	go func() { defer close(ended); _, _ = io.Copy(io.Discard, os.Stdin) }()
 	emit := func(l arpwatch.Line) {
 		text, _ := arpwatch.Append(nil, l)
 		_, _ = os.Stdout.Write(text)
 	}
-	emit(arpwatch.Line{Begin: &arpwatch.Begin{At: time.Now()}})
-	ticker := time.NewTicker(2 * time.Millisecond)
+	due := time.Now()
+	emit(arpwatch.Line{Begin: &arpwatch.Begin{At: due}})
+	ticker := time.NewTicker(step)
 	defer ticker.Stop()
-	known := map[string]string{}
+	var known map[string][]string
 	end := arpwatch.End{Asked: 1}
 	for running := true; running; {
 		select {
 		case <-ended:
 			running = false
 		case <-ticker.C:
-			text, err := os.ReadFile(file)
-			if err != nil {
-				return err
+		}
+		end.At = time.Now() // is read first, so that the file has each state that was written until then
+		text, err := os.ReadFile(file)
+		if err != nil {
+			return err
+		}
+		var states []fakeState
+		if err := json.Unmarshal(text, &states); err != nil {
+			return err
+		}
+		for ; due.Before(end.At); due = due.Add(step) {
+			for len(states) > 1 && !states[1].From.After(due) {
+				states = states[1:]
 			}
-			for line := range strings.Lines(string(text)) {
-				words := strings.Fields(line)
-				if words[0] == "lost" {
-					end.Lost = 7
-					continue
-				}
-				address := netip.MustParseAddr(words[0])
-				for _, node := range words[1:] {
+			if states[0].Lost {
+				end.Lost = 7
+			}
+			for address, nodes := range states[0].Holders {
+				for _, node := range nodes {
 					kind := arpwatch.Answer
-					if !slices.Contains(strings.Fields(known[words[0]]), node) {
+					if !slices.Contains(known[address], node) {
 						kind = arpwatch.Announcement
 					}
 					end.Claims++
-					emit(arpwatch.Line{Claim: &arpwatch.Claim{At: time.Now(), Port: node, Address: address, MAC: macOf(node), Kind: kind}})
+					emit(arpwatch.Line{Claim: &arpwatch.Claim{At: due, Port: node, Address: netip.MustParseAddr(address), MAC: macOf(node), Kind: kind}})
 				}
-				known[words[0]] = strings.Join(words[1:], " ")
 			}
+			known = states[0].Holders
 		}
 	}
-	end.At = time.Now()
 	emit(arpwatch.Line{End: &end})
 	return nil
 }
@@ -90,6 +107,7 @@ type fakeSite struct {
 	t         *testing.T
 	file      string
 	holders   map[string][]string // by address
+	states    []fakeState         // all that were written
 	inject    func(*fakeSite, Fault)
 	lost      bool
 	restored  int
@@ -122,16 +140,14 @@ func (s *fakeSite) moveFrom(broken string) {
 	}
 }
 
-// write puts the whole file in place at once.
+// write adds the present state to the file, which it puts in place at once.
 func (s *fakeSite) write() {
-	var b strings.Builder
-	for a, held := range s.holders {
-		fmt.Fprintln(&b, a, strings.Join(held, " "))
+	s.states = append(s.states, fakeState{From: time.Now(), Holders: maps.Clone(s.holders), Lost: s.lost})
+	text, err := json.Marshal(s.states)
+	if err != nil {
+		s.t.Error(err)
 	}
-	if s.lost {
-		b.WriteString("lost\n")
-	}
-	if err := os.WriteFile(s.file+".new", []byte(b.String()), 0o600); err != nil {
+	if err := os.WriteFile(s.file+".new", text, 0o600); err != nil {
 		s.t.Error(err)
 	}
 	if err := os.Rename(s.file+".new", s.file); err != nil {
@@ -171,10 +187,16 @@ func (f *fakeFault) Inject(context.Context) (fault.Moment, error) {
 
 func (f *fakeFault) Revert(context.Context) (fault.Moment, error) { return fault.Moment{}, nil }
 
-func runFake(t *testing.T, s *fakeSite) Result {
+// A campaign waits for holders as long as Options.Settle allows, and ends the wait once it has them.
+const (
+	patience = 20 * time.Second // for VIPs that get a holder, which a busy machine may learn late
+	inVain   = time.Second      // for a VIP that never gets one
+)
+
+func runFake(t *testing.T, s *fakeSite, settle time.Duration) Result {
 	t.Helper()
 	o := DefaultOptions()
-	o.Faults, o.Settle, o.Kinds = 2, time.Second, []Kind{Kill}
+	o.Faults, o.Settle, o.Kinds = 2, settle, []Kind{Kill}
 	for { // a seed by which they come one after the other
 		rounds, err := Plan(o.Seed, o.Faults, s.Nodes(), o.Kinds)
 		if err != nil {
@@ -208,7 +230,7 @@ func TestACampaignPasses(t *testing.T) {
 	t.Parallel()
 	s := newFakeSite(t)
 	s.inject = func(s *fakeSite, _ Fault) { s.moveFrom("") }
-	r := runFake(t, s)
+	r := runFake(t, s, patience)
 	if !r.Passed || r.Faults != 2 || len(r.Rounds) != 2 || r.Claims == 0 {
 		text, _ := json.MarshalIndent(r, "", " ")
 		t.Fatalf("%s", text)
@@ -226,7 +248,7 @@ func TestACampaignFindsTwoHolders(t *testing.T) {
 	t.Parallel()
 	s := newFakeSite(t)
 	s.inject = func(s *fakeSite, _ Fault) { s.holders[fakeAddresses[1].String()] = []string{"n1", "n3"} }
-	r := runFake(t, s)
+	r := runFake(t, s, inVain)
 	if r.Passed || len(r.Violations) == 0 || r.Violations[0].Code != holders.TwoHolders || r.Violations[0].Address != fakeAddresses[1] {
 		t.Errorf("passed %v, violations %v", r.Passed, r.Violations)
 	}
@@ -250,7 +272,7 @@ func TestACampaignFindsAVIPWithoutAHolder(t *testing.T) {
 		s.moveFrom("")
 		s.holders[fakeAddresses[0].String()] = nil
 	}
-	r := runFake(t, s)
+	r := runFake(t, s, inVain)
 	if v := r.Rounds[0].VIPs[0]; r.Passed || !v.Unsettled || v.Silence < 200*time.Millisecond {
 		t.Errorf("passed %v, %+v", r.Passed, v)
 	}
@@ -275,7 +297,7 @@ func TestACampaignThatShowsNothingIsInvalid(t *testing.T) {
 			s := newFakeSite(t)
 			tt.change(s)
 			s.write()
-			if r := runFake(t, s); r.Passed || len(r.Invalid) != 1 || !strings.Contains(r.Invalid[0], tt.want) {
+			if r := runFake(t, s, patience); r.Passed || len(r.Invalid) != 1 || !strings.Contains(r.Invalid[0], tt.want) {
 				t.Errorf("passed %v, invalid %v, want %q", r.Passed, r.Invalid, tt.want)
 			}
 		})

@@ -5,17 +5,18 @@ package fib
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/pharos-lb/pharos/lab/drill/monitor"
 )
 
 // Errors about text that ip would not print wrap ErrFormat.
-var ErrFormat = errors.New("not iproute2 output")
+var ErrFormat = monitor.ErrFormat
 
 // NextHop is one next hop of a route: a gateway, or only a device. It is comparable.
 type NextHop struct {
@@ -48,29 +49,14 @@ type Event struct {
 // routeTypes are the words that may come before a prefix (ip-route(8)).
 var routeTypes = []string{"unicast", "unreachable", "blackhole", "prohibit", "local", "broadcast", "throw", "nat", "anycast", "multicast"}
 
-// stampFormat is the format of times in the output of "ip -ts": ISO 8601 with microseconds,
-// without a time zone.
-const stampFormat = "2006-01-02T15:04:05.999999"
-
 // ParseMonitor reads one line of "ip -ts -o monitor route". zone is the time zone in which ip
 // runs, which the line does not contain. The error wraps ErrFormat.
 func ParseMonitor(line string, zone *time.Location) (Event, error) {
-	stamp, rest, ok := strings.Cut(strings.TrimSpace(line), "] ")
-	if !ok || !strings.HasPrefix(stamp, "[") {
-		return Event{}, fmt.Errorf("%w: no time stamp in %q", ErrFormat, line)
-	}
-	at, err := time.ParseInLocation(stampFormat, stamp[1:], zone)
+	l, err := monitor.Parse(line, "[ROUTE]", zone)
 	if err != nil {
-		return Event{}, fmt.Errorf("%w: %w", ErrFormat, err)
+		return Event{}, err
 	}
-	e := Event{At: at}
-	// "ip monitor all" adds this label to the lines.
-	rest = strings.TrimPrefix(rest, "[ROUTE]")
-	// -o writes a backslash for each line break.
-	words := strings.Fields(strings.ReplaceAll(rest, `\`, " "))
-	if len(words) > 0 && words[0] == "Deleted" {
-		e.Deleted, words = true, words[1:]
-	}
+	e, words := Event{At: l.At, Deleted: l.Deleted}, l.Words
 	if len(words) > 0 && slices.Contains(routeTypes, words[0]) {
 		e.Type, words = words[0], words[1:]
 		if e.Type == "unicast" {

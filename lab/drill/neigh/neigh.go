@@ -5,17 +5,18 @@
 package neigh
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/pharos-lb/pharos/lab/drill/monitor"
 )
 
 // Errors about text that ip would not print wrap ErrFormat.
-var ErrFormat = errors.New("not iproute2 output")
+var ErrFormat = monitor.ErrFormat
 
 // Event is one line of ip monitor: an entry that was added, changed or deleted.
 type Event struct {
@@ -38,27 +39,14 @@ func (e Event) Usable() bool {
 	return !e.Deleted && e.MAC != "" && !slices.ContainsFunc(e.States, func(s string) bool { return slices.Contains(unusable, s) })
 }
 
-// stampFormat is the format of times in the output of "ip -ts": ISO 8601 with microseconds,
-// without a time zone.
-const stampFormat = "2006-01-02T15:04:05.999999"
-
 // ParseMonitor reads one line of "ip -ts -o monitor neigh". zone is the time zone in which ip
 // runs, which the line does not contain. The error wraps ErrFormat.
 func ParseMonitor(line string, zone *time.Location) (Event, error) {
-	stamp, rest, ok := strings.Cut(strings.TrimSpace(line), "] ")
-	if !ok || !strings.HasPrefix(stamp, "[") {
-		return Event{}, fmt.Errorf("%w: no time stamp in %q", ErrFormat, line)
-	}
-	at, err := time.ParseInLocation(stampFormat, stamp[1:], zone)
+	l, err := monitor.Parse(line, "[NEIGH]", zone)
 	if err != nil {
-		return Event{}, fmt.Errorf("%w: %w", ErrFormat, err)
+		return Event{}, err
 	}
-	e := Event{At: at}
-	// "ip monitor all" adds this label to the lines.
-	words := strings.Fields(strings.TrimPrefix(rest, "[NEIGH]"))
-	if len(words) > 0 && words[0] == "Deleted" {
-		e.Deleted, words = true, words[1:]
-	}
+	e, words := Event{At: l.At, Deleted: l.Deleted}, l.Words
 	if len(words) == 0 {
 		return Event{}, fmt.Errorf("%w: no address in %q", ErrFormat, line)
 	}

@@ -116,6 +116,35 @@ func (d HalfWithin) judge(j *judge, f span) (string, time.Duration, string, *Rea
 	return fmt.Sprintf("half of the new connections are answered within %v", d.Limit), f.from, wrong, nil
 }
 
+// AsUsual demands that this share of the connections is answered during the fault within a
+// multiple of what it took before, or within [Limits].MaxSlow.
+type AsUsual struct {
+	Percent, Times float64
+}
+
+func (d AsUsual) judge(j *judge, f span) (string, time.Duration, string, *Reason) {
+	all := func(Probe) bool { return true }
+	before, during := j.answers(span{from: j.relative(j.starts[0]), to: 0}, all), j.answers(f, all)
+	if len(before) == 0 || len(during) == 0 {
+		return "", 0, "", &Reason{Code: WindowEmpty, Message: "no probe was answered before or during the fault, so there is nothing to compare"}
+	}
+	slices.Sort(before)
+	slices.Sort(during)
+	usual, now := Percentile(before, d.Percent), Percentile(during, d.Percent)
+	what := fmt.Sprintf("%g %% of the new connections are answered within %v (%v before)", d.Percent, round(now), round(usual))
+	limit := j.v.Limits.MaxSlow
+	if limit == nil {
+		return what, f.from, "", nil
+	}
+	what += fmt.Sprintf(", at most %g times as long or %v", d.Times, *limit)
+	wrong := ""
+	if now > max(time.Duration(d.Times*float64(usual)), *limit) {
+		wrong = fmt.Sprintf("they took %v, and %v before", round(now), round(usual))
+		what = fmt.Sprintf("%g %% of the new connections take at most %g times as long as before, or %v", d.Percent, d.Times, *limit)
+	}
+	return what, f.from, wrong, nil
+}
+
 // ServersOut demands that these servers answer again after the last step. They must not have
 // answered during the fault, or the run proves nothing.
 type ServersOut struct {

@@ -45,10 +45,11 @@ func TestDemands(t *testing.T) {
 			})
 		}
 	}
-	out := ServersOut{Names: []string{"b2"}}
+	out, second := ServersOut{Names: []string{"b2"}}, time.Second
 	for _, tc := range []struct {
 		name    string
 		demand  Demand
+		limits  Limits
 		plant   func(h *History)
 		wrong   string
 		silent  bool // nothing is said of it
@@ -78,6 +79,9 @@ func TestDemands(t *testing.T) {
 		{name: "what is too much is refused", demand: Shed{Served: 70, Within: time.Second}, plant: func(h *History) { fail(h, killAt, startAt, 5, record.WrongAnswer, record.Established) }},
 		{name: "too much is refused", demand: Shed{Served: 70, Within: time.Second}, wrong: "49 % were served", plant: func(h *History) { fail(h, killAt, startAt, 2, record.WrongAnswer, record.Established) }},
 		{name: "some are left waiting", demand: Shed{Served: 70, Within: 100 * time.Microsecond}, wrong: "300 were not answered at all, one waited for 1ms", plant: func(h *History) { fail(h, killAt, startAt, 5, record.TimedOut, record.Established) }},
+		{name: "the operator allows more time", demand: Shed{Served: 70, Within: 100 * time.Microsecond}, limits: Limits{MaxSlow: &second}, plant: func(h *History) {
+			fail(h, killAt, startAt, 5, record.WrongAnswer, record.Established)
+		}},
 		{name: "it was not too much", demand: Shed{Served: 70, Within: time.Second}, invalid: []Code{FaultNotSeen}},
 		{name: "it was over too soon", demand: Shed{Settled: time.Hour, Served: 70, Within: time.Second}, invalid: []Code{WindowEmpty}},
 
@@ -119,7 +123,7 @@ func TestDemands(t *testing.T) {
 			if tc.plant != nil {
 				tc.plant(&h)
 			}
-			v := Judge(h, Limits{})
+			v := Judge(h, tc.limits)
 			if diff := cmp.Diff(tc.invalid, codes(v.Invalid)); diff != "" {
 				t.Fatalf("invalid (-want +got):\n%s\n%v", diff, v.Invalid)
 			}

@@ -128,6 +128,8 @@ type Limits struct {
 	MaxReturnFailed *int           // the same, but only from the first Returns step on
 	MaxCut          *int           // number of connections that the re-hash has cut, with held ones
 	MaxDeviation    *float64       // largest deviation of a node's share from an even one, in percent
+	// MaxSlow is the time within which answers are in time whatever was usual before: see [AsUsual].
+	MaxSlow *time.Duration
 	// MaxLate is how late the prober may send a probe. If it is later, it may have missed an
 	// outage of that length, and the run is invalid.
 	MaxLate time.Duration

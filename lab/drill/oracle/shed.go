@@ -10,8 +10,8 @@ import (
 
 // Shed demands that the cluster handles an overload well. From Settled after the fault until
 // its end, at least Served percent of the connections must be served. The others must be
-// refused, and none may wait longer than Within. If none was refused, there was no overload,
-// and the run proves nothing.
+// refused, and none may wait longer than Within, or than [Limits].MaxSlow if that is longer. If
+// none was refused, there was no overload, and the run proves nothing.
 type Shed struct {
 	Settled time.Duration
 	Served  int // at least this many percent
@@ -19,6 +19,9 @@ type Shed struct {
 }
 
 func (d Shed) judge(j *judge, f span) (string, time.Duration, string, *Reason) {
+	if slow := j.v.Limits.MaxSlow; slow != nil {
+		d.Within = max(d.Within, *slow)
+	}
 	from := f.from + d.Settled
 	served, refused, silent, slowest := 0, 0, 0, time.Duration(0)
 	for _, p := range j.v.Probes {

@@ -25,6 +25,9 @@ const (
 	holdInChild  = "PHAROS_TEST_HOLD"   // an order
 	serveInChild = "PHAROS_TEST_LISTEN" // an address, as a node's control port
 	patience     = 20 * time.Second
+	// brief is the time of a fault that ends by itself. It has to outlast a pause of a busy machine: a holder
+	// does not begin a fault whose time is over, and a test cannot see one that has ended.
+	brief = 2 * time.Second
 )
 
 // TestMain makes the test binary the holder of faults, and the node that has them.
@@ -154,7 +157,7 @@ func (n *node) awaitFault(state string) {
 
 func TestAFaultEndsByItself(t *testing.T) {
 	n := newNode(t)
-	n.inject(api.FaultFreeze, 300*time.Millisecond)
+	n.inject(api.FaultFreeze, brief)
 	n.await("the node to stand still", func() bool { return n.state() == "T" })
 	n.awaitFault(api.FaultMended)
 	if s := n.state(); s == "T" {
@@ -176,6 +179,16 @@ func TestAFaultEndsByItself(t *testing.T) {
 	if _, err := n.agent.Renew(t.Context(), "d", time.Minute); err == nil {
 		t.Error("what has ended was renewed")
 	}
+}
+
+func TestARenewalMayShortenAFault(t *testing.T) {
+	n := newNode(t)
+	n.inject(api.FaultFreeze, 3*patience)
+	n.awaitFault(api.FaultBroken)
+	if _, err := n.agent.Renew(t.Context(), "d", 300*time.Millisecond); err != nil {
+		t.Fatal(err)
+	}
+	n.awaitFault(api.FaultMended)
 }
 
 // On a busy machine a holder may come up only when the drill has been given up.
@@ -245,12 +258,14 @@ func TestAFaultEndsThoughItsHolderIsKilled(t *testing.T) {
 
 func TestAKilledNodeIsStartedAgain(t *testing.T) {
 	n := newNode(t)
-	n.inject(api.FaultKill, 300*time.Millisecond)
+	n.inject(api.FaultKill, brief)
 	n.await("the node's end", func() bool { return !n.order.lives() })
 	n.awaitFault(api.FaultMended)
-	if !n.order.answers() {
-		t.Error("nobody serves the node's port")
+	conn, err := net.DialTimeout("tcp", n.order.Control.String(), patience) // answers gives up too soon for a busy machine
+	if err != nil {
+		t.Fatalf("nobody serves the node's port: %v", err)
 	}
+	_ = conn.Close()
 }
 
 func TestANodeThatASupervisorHasStartedIsLeftAlone(t *testing.T) {

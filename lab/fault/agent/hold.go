@@ -215,7 +215,7 @@ func (h *held) count() {
 
 // wait waits for a time. It returns true, at once, if the fault must end.
 func (h *held) wait(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
+	timer, end := time.NewTimer(d), time.Now().Add(d)
 	defer timer.Stop()
 	for {
 		select {
@@ -224,9 +224,11 @@ func (h *held) wait(ctx context.Context, d time.Duration) bool {
 		case <-ctx.Done():
 			return true
 		case <-h.news:
-			if h.remaining() <= 0 {
+			left := h.remaining()
+			if left <= 0 {
 				return true
 			}
+			timer.Reset(min(left, time.Until(end))) // a renewal may have shortened the fault
 		}
 	}
 }

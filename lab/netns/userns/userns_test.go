@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 )
 
 // TestMain lets this binary be the program that enters, the holder, and the
@@ -68,6 +69,7 @@ func inside(what string) int {
 		io.Copy(io.Discard, os.Stdin)
 	case "die":
 		syscall.Kill(os.Getpid(), syscall.SIGTERM)
+		<-time.After(time.Minute) // another thread may get the signal, and this one must not exit first
 	case "fail":
 		return 42
 	}

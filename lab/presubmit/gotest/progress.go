@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -81,6 +82,9 @@ func (p *progress) ended(e event) {
 	if e.Test != "" {
 		p.counts[e.Action]++
 	}
+	if e.Action == "fail" && e.Test == "" {
+		p.unfinished(e.Package)
+	}
 	if out := p.wrote[e.name()]; e.Action == "fail" && out != nil {
 		fmt.Fprint(p.w, out)
 		p.failed = append(p.failed, e)
@@ -115,4 +119,14 @@ func (p *progress) end() {
 	}
 	fmt.Fprintf(p.w, "%d of %d in %s: %d tests passed, %d failed, %d skipped\n",
 		p.done, len(p.units), p.now().Sub(p.began).Round(time.Second), p.counts["pass"], p.counts["fail"], p.counts["skip"])
+}
+
+// unfinished writes the output of a package's tests that have not ended. After a timeout, it has the stack of the test that hangs.
+func (p *progress) unfinished(of string) {
+	for _, name := range slices.Sorted(maps.Keys(p.wrote)) {
+		if test, ok := strings.CutPrefix(name, of+" "); ok && test != "" {
+			fmt.Fprint(p.w, p.wrote[name])
+			delete(p.wrote, name)
+		}
+	}
 }

@@ -72,3 +72,14 @@ the end of n2's log
 		t.Errorf("%s\nwant\n%s", got, want)
 	}
 }
+
+func TestATestThatHangsIsShown(t *testing.T) {
+	got := told(t, []string{module + "bgp", module + "vip"},
+		[4]string{"output", module + "vip", "TestOther", "=== RUN   TestOther\n"},
+		[4]string{"output", module + "bgp", "TestHangs", "panic: test timed out after 15m0s\n"},
+		[4]string{"fail", module + "bgp", "", ""},
+	)
+	if !strings.HasPrefix(got, "panic: test timed out") || strings.Contains(got, "TestOther") {
+		t.Errorf("the output is\n%s", got)
+	}
+}

@@ -61,7 +61,7 @@ func example(document yaml.MapSlice, path []string) string {
 	return string(text)
 }
 
-// exampleOf shows the first mapping of a list at a path that has a key, in its place in the document.
+// exampleOf shows the first mapping at a path that has a key, in its place in the document.
 func exampleOf(document yaml.MapSlice, path []string, key string) string {
 	var all func(v any, path []string) any
 	all = func(v any, path []string) any {
@@ -70,7 +70,7 @@ func exampleOf(document yaml.MapSlice, path []string, key string) string {
 			for _, item := range v {
 				switch {
 				case len(path) == 0 && item.Key == key:
-					return []any{v}
+					return v
 				case len(path) == 0 || item.Key != path[0]:
 				default:
 					if found := all(item.Value, path[1:]); found != nil {
@@ -80,10 +80,7 @@ func exampleOf(document yaml.MapSlice, path []string, key string) string {
 			}
 		case []any:
 			for _, element := range v {
-				switch found := all(element, path).(type) {
-				case []any:
-					return found
-				case yaml.MapSlice:
+				if found := all(element, path); found != nil {
 					return []any{found}
 				}
 			}

@@ -9,11 +9,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/pharos-lb/pharos/lab/netns"
 )
 
 // Kind is the kind of traffic.
@@ -25,7 +29,19 @@ const (
 	Loris  Kind = "loris"  // each client sends the head of a request byte by byte, and never ends it
 	Flood  Kind = "flood"  // each connects and sends nothing, and connects again if closed
 	Bodies Kind = "bodies" // each client alternately sends a large body and asks for one
+
+	Uploads Kind = "uploads" // each sends the body of a request byte by byte
+	Readers Kind = "readers" // each asks for a large body, and takes it byte by byte
+	Resets  Kind = "resets"  // each asks by HTTP/2 without a pause, and takes each request back; in a lab only
+	Greedy  Kind = "greedy"  // each asks without a pause: many connections of one client
+	Syns    Kind = "syns"    // each begins 10,000 connections a second for which no address answers; in a lab only
 )
+
+// kinds has the function that opens and uses one connection, for each kind of traffic.
+var kinds = map[Kind]func(*Attack, context.Context) error{
+	Burst: (*Attack).burst, Loris: (*Attack).loris, Flood: (*Attack).flood, Bodies: (*Attack).bodies,
+	Uploads: (*Attack).uploads, Readers: (*Attack).readers, Resets: (*Attack).resets, Greedy: (*Attack).greedy, Syns: (*Attack).syns,
+}
 
 // Config describes the traffic, and limits it.
 type Config struct {
@@ -39,8 +55,11 @@ type Config struct {
 // Validate reports every fault at once.
 func (c Config) Validate() error {
 	var errs []error
-	if client(c.Kind) == nil {
-		errs = append(errs, fmt.Errorf("kind: %q must be %s, %s, %s or %s", c.Kind, Burst, Loris, Flood, Bodies))
+	if kinds[c.Kind] == nil {
+		errs = append(errs, fmt.Errorf("kind: %q is none of %v", c.Kind, slices.Sorted(maps.Keys(kinds))))
+	}
+	if (c.Kind == Syns || c.Kind == Resets) && !netns.Inside() {
+		errs = append(errs, fmt.Errorf("kind: %s takes place in the network of a lab only", c.Kind))
 	}
 	if !c.Target.IsValid() || c.Target.Port() == 0 {
 		errs = append(errs, errors.New("target: it must be an address and a port"))
@@ -81,7 +100,7 @@ func (a *Attack) Met() uint64 { return a.met.Load() }
 func (a *Attack) Run(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, a.config.Duration)
 	defer cancel()
-	run := client(a.config.Kind)
+	run := kinds[a.config.Kind]
 	var clients sync.WaitGroup
 	for range a.config.Connections {
 		clients.Go(func() {
@@ -93,21 +112,6 @@ func (a *Attack) Run(ctx context.Context) {
 		})
 	}
 	clients.Wait()
-}
-
-// client returns the function that opens and uses one connection, for a kind of traffic.
-func client(k Kind) func(*Attack, context.Context) error {
-	switch k {
-	case Burst:
-		return (*Attack).burst
-	case Loris:
-		return (*Attack).loris
-	case Flood:
-		return (*Attack).flood
-	case Bodies:
-		return (*Attack).bodies
-	}
-	return nil
 }
 
 // wait waits until the next full tick of the clock, which is the same for all clients.

@@ -38,6 +38,9 @@ func TestAttacks(t *testing.T) {
 		{kind: Loris, open: clients},
 		{kind: Flood, open: clients},
 		{kind: Bodies, requests: 1, bytes: 5000},
+		{kind: Uploads, open: clients},
+		{kind: Readers, requests: clients},
+		{kind: Greedy, requests: 100},
 	} {
 		t.Run(string(tc.kind), func(t *testing.T) {
 			var open, requests, bytes atomic.Int64
@@ -81,6 +84,16 @@ func TestAttacks(t *testing.T) {
 			cancel()
 			<-over
 		})
+	}
+}
+
+// Some kinds are for the network of a lab. The tests run in the machine's own.
+func TestSomeFloodsTakePlaceInLabsOnly(t *testing.T) {
+	for _, kind := range []Kind{Syns, Resets} {
+		_, err := New(Config{Kind: kind, Target: netip.MustParseAddrPort("127.0.0.1:1"), Connections: 1, Duration: time.Second})
+		if err == nil || !strings.Contains(err.Error(), "in the network of a lab only") {
+			t.Errorf("%s: %v", kind, err)
+		}
 	}
 }
 

@@ -3,9 +3,7 @@
 package follow
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os/exec"
@@ -18,12 +16,10 @@ import (
 
 // Prober is a running or ended prober.
 type Prober struct {
-	stdin io.Closer
-	done  chan struct{}
+	*Process
 
 	mu     sync.Mutex
 	record Record
-	err    error
 	news   chan struct{} // closed and replaced with each probe
 }
 
@@ -35,42 +31,14 @@ type Record struct {
 	Held   []record.Held
 }
 
-// Start starts the command of a prober. The prober must end with its standard input
-// (--stop-with-stdin), so that it also ends if this process dies. It ends with ctx, or when
-// Stop is called.
+// Start starts the command of a prober. It ends with ctx, or when Stop is called.
 func Start(ctx context.Context, cmd *exec.Cmd) (*Prober, error) {
-	fail := func(err error) error {
-		return fmt.Errorf("start the probes: %s: %w", strings.Join(cmd.Args, " "), err)
-	}
-	var stderr bytes.Buffer
-	cmd.Stderr, cmd.WaitDelay = &stderr, time.Second
-	stdin, err := cmd.StdinPipe()
+	p := &Prober{news: make(chan struct{})}
+	var err error
+	p.Process, err = Run(ctx, cmd, "the probes", func(out io.Reader) error { return record.Read(out, p.take) })
 	if err != nil {
-		return nil, fail(err)
+		return nil, err
 	}
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		return nil, fail(err)
-	}
-	if err := cmd.Start(); err != nil {
-		return nil, fail(err)
-	}
-	p := &Prober{stdin: stdin, done: make(chan struct{}), news: make(chan struct{})}
-	go func() {
-		defer close(p.done)
-		// If a child process of the command lives longer than the command, do not wait for
-		// it.
-		defer context.AfterFunc(ctx, func() { _ = out.Close() })()
-		read := record.Read(out, p.take)
-		if read != nil {
-			_, _ = io.Copy(io.Discard, out) // read the rest, so that the command does not block, and can end
-		}
-		if err := errors.Join(read, cmd.Wait()); err != nil {
-			p.mu.Lock()
-			p.err = fmt.Errorf("the probes failed: %s: %w: %s", strings.Join(cmd.Args, " "), err, bytes.TrimSpace(stderr.Bytes()))
-			p.mu.Unlock()
-		}
-	}()
 	return p, nil
 }
 
@@ -115,9 +83,9 @@ func (p *Prober) AwaitRun(ctx context.Context, since time.Time, length int, matc
 		}
 		select {
 		case <-news:
-		case <-p.done:
+		case <-p.Done():
 			p.mu.Lock()
-			err, more := p.err, len(p.record.Probes) > seen
+			err, more := p.Err(), len(p.record.Probes) > seen
 			p.mu.Unlock()
 			switch {
 			case more:
@@ -140,23 +108,6 @@ func (p *Prober) last() string {
 	}
 	l := p.record.Probes[n-1]
 	return strings.TrimSuffix(fmt.Sprintf("the last of %d: %s while %s: %s", n, l.Outcome, l.Stage, l.Detail), ": ")
-}
-
-// Done returns a channel that is closed when the prober has ended and its record is complete.
-func (p *Prober) Done() <-chan struct{} { return p.done }
-
-// Stop closes the prober's input, which makes it end, and waits for that. It returns the
-// error of the prober, or an error if it has not ended in time.
-func (p *Prober) Stop(ctx context.Context) error {
-	_ = p.stdin.Close() // an error: the prober has ended by itself
-	select {
-	case <-p.done:
-	case <-ctx.Done():
-		return fmt.Errorf("waited for the prober to end: %w", context.Cause(ctx))
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.err
 }
 
 // Record returns the record so far. The caller must not change it.

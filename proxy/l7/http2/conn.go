@@ -67,8 +67,8 @@ func (c *conn) init(shared *Shared, out Output, config *Config) {
 	c.sendWindow, c.recvWindow, c.initialWindow = defaultWindow, defaultWindow, defaultWindow
 	c.peerStreams = assumedStreams
 	c.peerLast = maxStreamID
-	c.resets = newBudget(resetBurst, resetRate)
-	c.provocations = newBudget(provokedBurst, provokedRate)
+	c.resets = newBudget(max(resetBurst>>config.Strikes, 1), resetRate)
+	c.provocations = newBudget(max(provokedBurst>>config.Strikes, 1), provokedRate)
 	c.nowhere = newBudget(overheadBurst, overheadRate)
 }
 

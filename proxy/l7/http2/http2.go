@@ -53,6 +53,10 @@ type Config struct {
 	// 65,535, the protocol's default, to 2^30. They grow on paths with a higher
 	// capacity, see Shared.Windows.
 	StreamWindow, ConnWindow int
+	// Strikes is how many connections of the same client have lately ended since it reset too many streams, or
+	// provoked resets. Each halves what this one may do before it ends, so that a client gains nothing by
+	// connecting again.
+	Strikes int
 }
 
 // ServerConfig returns the default for connections from clients.

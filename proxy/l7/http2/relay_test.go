@@ -100,7 +100,7 @@ func (k *link) write() {
 		k.unsent, k.taken = nil, len(b)
 		k.mu.Unlock()
 		if len(b) == 0 {
-			_ = k.conn.Close()
+			_ = k.conn.(*net.TCPConn).CloseWrite() // it lingers, as a session of package l7 does
 			return
 		}
 		_, err := k.conn.Write(b)
@@ -128,6 +128,7 @@ func (k *link) finish() {
 
 // run serves the link until the other end closes it or an error occurs.
 func (k *link) run() *Error {
+	defer func() { _ = k.conn.Close() }()
 	var writer sync.WaitGroup
 	writer.Go(k.write)
 	defer writer.Wait()

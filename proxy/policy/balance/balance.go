@@ -63,7 +63,7 @@ type Tier string
 // The tiers, in their order of preference.
 const (
 	Primary  Tier = "primary"   // usable servers that are not backups
-	Backup   Tier = "backup"    // the first usable backup, in order of configuration
+	Backup   Tier = "backup"    // the first usable backup, in order of configuration, unless the pool uses all
 	FailOpen Tier = "fail-open" // no server is usable, so all are tried instead of refusing requests
 	None     Tier = "none"      // no server may get requests
 )

@@ -8,7 +8,7 @@ import (
 )
 
 func TestEjectorIsDue(t *testing.T) {
-	o := Config{Outlier: &Outlier{Consecutive5xx: 3, ConsecutiveErrors: 2}}.WithDefaults().Outlier
+	o := &Outlier{Consecutive5xx: 3, ConsecutiveErrors: 2}
 	tests := []struct {
 		name    string
 		outlier *Outlier

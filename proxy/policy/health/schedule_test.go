@@ -9,7 +9,7 @@ import (
 )
 
 func TestWaitFollowsTheState(t *testing.T) {
-	c := Config{Fall: 2, Rise: 2, Interval: 10 * time.Second, FastInterval: time.Second, DownInterval: time.Minute}.WithDefaults()
+	c := Config{Fall: 2, Rise: 2, Interval: 10 * time.Second, FastInterval: time.Second, DownInterval: time.Minute}
 	tests := []struct {
 		name    string
 		results string // + and -
@@ -77,7 +77,7 @@ func TestTenThousandChecksDoNotBurst(t *testing.T) {
 		// longer interval, all checks run within the first 2 s.
 		interval := rapid.SampledFrom([]time.Duration{50 * time.Millisecond, time.Second, 2 * time.Second, 5 * time.Second, time.Minute}).Draw(t, "interval")
 		random := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
-		c := Config{Interval: interval}.WithDefaults()
+		c := Config{Fall: 3, Rise: 5, Interval: interval, FastInterval: interval, DownInterval: interval}
 		m := New(c.Fall, c.Rise)
 		m.Observe(true)
 		filled := min(interval, 2*time.Second)

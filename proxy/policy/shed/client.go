@@ -1,7 +1,7 @@
 package shed
 
 import (
-	"hash/maphash"
+	"cmp"
 	"net/netip"
 	"strings"
 	"sync/atomic"
@@ -27,14 +27,17 @@ import (
 // servers refuse if they are unknown. Over TCP, a client cannot invent addresses,
 // provided that forwarding fields are trusted only from trusted peers.
 type ClientLimiter struct {
-	config ClientConfig // with defaults; Retune does not update Rate, Burst and Connections here
+	config ClientConfig // guarded by mu, but for what Retune does not change
 	name   string       // name of the field, in lower case, or of the cookie
-	seed   maphash.Seed
+	seed   *Seed
+	sharedState
 
 	// Each table is nil until its limit is first set. It is kept when the limit
 	// is removed, since its counted connections must still be released.
 	rates       atomic.Pointer[rates]
 	connections atomic.Pointer[connections]
+
+	exempt atomic.Pointer[[]netip.Prefix] // nil: nobody is
 
 	limited, uncounted            atomic.Uint64
 	refused, uncountedConnections atomic.Uint64
@@ -48,10 +51,10 @@ type ClientStats struct {
 	UncountedConnections uint64 // connections admitted without counting because the table was full
 }
 
-// NewClientLimiter returns a limiter without clients. Use maphash.MakeSeed for
-// seed, which makes it unpredictable which clients share a set of the table.
-func NewClientLimiter(c ClientConfig, seed maphash.Seed) *ClientLimiter {
-	c = c.WithDefaults()
+// NewClientLimiter returns a limiter without clients, whose limits are those of this node
+// alone: see Join.
+func NewClientLimiter(c ClientConfig, seed *Seed) *ClientLimiter {
+	c.Table = cmp.Or(c.Table, clientTable)
 	l := &ClientLimiter{config: c, name: c.Name, seed: seed}
 	if c.Key == ByHeader {
 		l.name = strings.ToLower(c.Name)
@@ -60,16 +63,19 @@ func NewClientLimiter(c ClientConfig, seed maphash.Seed) *ClientLimiter {
 	return l
 }
 
-// Retune changes Rate, Burst and Connections, and keeps the counts. If c differs
+// Retune changes Rate, Burst, Statuses, Connections and Exempt, and keeps the counts. If c differs
 // in other settings, it changes nothing and returns false. The caller then needs
 // a new limiter, but must release existing connections at the old one.
 // Connections that were opened while their limit was off stay uncounted. Retune
 // must not be called concurrently.
 func (l *ClientLimiter) Retune(c ClientConfig) bool {
-	c = c.WithDefaults()
+	c.Table = cmp.Or(c.Table, clientTable)
 	if c.Key != l.config.Key || c.Name != l.config.Name || c.PrefixV6 != l.config.PrefixV6 || c.Table != l.config.Table {
 		return false
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.config.Rate, l.config.Burst, l.config.Statuses, l.config.Connections = c.Rate, c.Burst, c.Statuses, c.Connections
 	r, t := l.rates.Load(), l.connections.Load()
 	if r == nil && c.Rate > 0 {
 		r = newRates(c.Table)
@@ -77,14 +83,14 @@ func (l *ClientLimiter) Retune(c ClientConfig) bool {
 	if t == nil && c.Connections > 0 {
 		t = newConnections(c.Table)
 	}
-	if r != nil {
-		r.tune(c.Rate, c.Burst)
-		l.rates.Store(r)
+	if len(c.Exempt) > 0 {
+		l.exempt.Store(&c.Exempt)
+	} else {
+		l.exempt.Store(nil)
 	}
-	if t != nil {
-		t.limit.Store(int64(c.Connections))
-		l.connections.Store(t)
-	}
+	l.rates.Store(r)
+	l.connections.Store(t)
+	l.tune()
 	return true
 }
 
@@ -93,10 +99,11 @@ func (l *ClientLimiter) Retune(c ClientConfig) bool {
 // with [RetryAfter].
 func (l *ClientLimiter) Allow(key uint64, now time.Duration) (ok bool, wait time.Duration) {
 	r := l.rates.Load()
-	if r == nil {
+	if r == nil || key == exemptKey {
 		return true, 0
 	}
-	o, wait := r.take(key, now)
+	o, wait, news := r.take(key, now)
+	l.note(key, news)
 	switch o {
 	case exceeds:
 		l.limited.Add(1)
@@ -105,6 +112,32 @@ func (l *ClientLimiter) Allow(key uint64, now time.Duration) (ok bool, wait time
 		l.uncounted.Add(1)
 	}
 	return true, 0
+}
+
+// Peek is Allow, but takes no token. It is for limits with Statuses, where only the end of a request shows whether it counts.
+func (l *ClientLimiter) Peek(key uint64, now time.Duration) (ok bool, wait time.Duration) {
+	r := l.rates.Load()
+	if r == nil || key == exemptKey {
+		return true, 0
+	}
+	if wait = r.wait(key, now); wait > 0 {
+		l.limited.Add(1)
+	}
+	return wait == 0, wait
+}
+
+// Spend takes one token for a request that Peek has let pass. If there is none left, the client gets into debt: otherwise
+// it would gain by sending all its requests at the same time.
+func (l *ClientLimiter) Spend(key uint64, now time.Duration) {
+	r := l.rates.Load()
+	if r == nil || key == exemptKey {
+		return
+	}
+	o, _, news := r.takeUpTo(key, now, true)
+	l.note(key, news)
+	if o == noEntry {
+		l.uncounted.Add(1)
+	}
 }
 
 // ClientSlot is one counted connection of a client. The zero value is a
@@ -121,10 +154,18 @@ func (l *ClientLimiter) Acquire(address netip.Addr) (ClientSlot, bool) {
 // AddressKey.
 func (l *ClientLimiter) AcquireKey(key uint64) (ClientSlot, bool) {
 	t := l.connections.Load()
-	if t == nil {
+	if t == nil || key == exemptKey {
 		return ClientSlot{}, true
 	}
-	at, o := t.acquire(key)
+	elsewhere, s := int64(0), l.shared.Load()
+	if s != nil {
+		elsewhere = max(s.elsewhere.get(key), 0)
+	}
+	at, o := t.acquire(key, uint64(elsewhere))
+	if s != nil && o == conforms && at >= 0 && int64(t.words[at].Load()&countMask)+elsewhere > s.notable.Load() {
+		s.opened.add(key, 1)
+		s.bell.Ring()
+	}
 	switch o {
 	case exceeds:
 		l.refused.Add(1)

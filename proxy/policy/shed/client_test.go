@@ -1,7 +1,6 @@
 package shed
 
 import (
-	"hash/maphash"
 	"net/netip"
 	"testing"
 	"time"
@@ -46,24 +45,24 @@ func TestWhoIsOneClient(t *testing.T) {
 		l2 = netip.MustParseAddr("fe80::1%eth1")
 	)
 	a16 := a.As16()
-	header := ClientConfig{Key: ByHeader, Name: "X-API-Key"}
-	cookie := ClientConfig{Key: ByCookie, Name: "Session"}
+	header := ClientConfig{Key: ByHeader, Name: "X-API-Key", PrefixV6: 64}
+	cookie := ClientConfig{Key: ByCookie, Name: "Session", PrefixV6: 64}
 	tests := []struct {
 		name string
 		c    ClientConfig
 		x, y request
 		same bool
 	}{
-		{"one address", ClientConfig{}, request{client: a}, request{client: a}, true},
-		{"two addresses", ClientConfig{}, request{client: a}, request{client: b}, false},
-		{"IPv4 mapped into IPv6", ClientConfig{}, request{client: a}, request{client: a6}, true},
-		{"IPv4 mapped into IPv6 is not cut by the prefix", ClientConfig{}, request{client: a6}, request{client: netip.AddrFrom16(b.As16())}, false},
-		{"a /64 of IPv6", ClientConfig{}, request{client: p1}, request{client: p2}, true},
-		{"two /64 of IPv6", ClientConfig{}, request{client: p1}, request{client: q}, false},
+		{"one address", ClientConfig{PrefixV6: 64}, request{client: a}, request{client: a}, true},
+		{"two addresses", ClientConfig{PrefixV6: 64}, request{client: a}, request{client: b}, false},
+		{"IPv4 mapped into IPv6", ClientConfig{PrefixV6: 64}, request{client: a}, request{client: a6}, true},
+		{"IPv4 mapped into IPv6 is not cut by the prefix", ClientConfig{PrefixV6: 64}, request{client: a6}, request{client: netip.AddrFrom16(b.As16())}, false},
+		{"a /64 of IPv6", ClientConfig{PrefixV6: 64}, request{client: p1}, request{client: p2}, true},
+		{"two /64 of IPv6", ClientConfig{PrefixV6: 64}, request{client: p1}, request{client: q}, false},
 		{"two /64 with a prefix of 56", ClientConfig{PrefixV6: 56}, request{client: p1}, request{client: q}, true},
 		{"two /64 with a prefix of 63", ClientConfig{PrefixV6: 63}, request{client: p1}, request{client: q}, true},
 		{"one /64 with a prefix of 128", ClientConfig{PrefixV6: 128}, request{client: p1}, request{client: p2}, false},
-		{"zones", ClientConfig{}, request{client: l1}, request{client: l2}, true},
+		{"zones", ClientConfig{PrefixV6: 64}, request{client: l1}, request{client: l2}, true},
 		{"one value of the field, two addresses", header, request{client: a, header: "k"}, request{client: b, header: "k"}, true},
 		{"two values of the field, one address", header, request{client: a, header: "k"}, request{client: a, header: "l"}, false},
 		{"without the field", header, request{client: a, bare: true}, request{client: a, bare: true}, true},
@@ -76,7 +75,7 @@ func TestWhoIsOneClient(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			l := NewClientLimiter(tt.c, maphash.MakeSeed())
+			l := NewClientLimiter(tt.c, NewSeed())
 			if x, y := l.Key(&tt.x), l.Key(&tt.y); (x == y) != tt.same {
 				t.Errorf("keys %x and %x, want the same: %v", x, y, tt.same)
 			}
@@ -85,7 +84,7 @@ func TestWhoIsOneClient(t *testing.T) {
 }
 
 func TestClientRate(t *testing.T) {
-	l := NewClientLimiter(ClientConfig{Rate: 0.5, Burst: 2}, maphash.MakeSeed())
+	l := NewClientLimiter(ClientConfig{Rate: 0.5, Burst: 2}, NewSeed())
 	key := l.AddressKey(netip.MustParseAddr("192.0.2.1"))
 	for range 2 {
 		if ok, _ := l.Allow(key, 0); !ok {
@@ -105,7 +104,7 @@ func TestClientRate(t *testing.T) {
 }
 
 func TestFullTableLetsStrangersIn(t *testing.T) {
-	l := NewClientLimiter(ClientConfig{Rate: 1, Burst: 1, Connections: 1, Table: 1}, maphash.MakeSeed())
+	l := NewClientLimiter(ClientConfig{Rate: 1, Burst: 1, Connections: 1, Table: 1}, NewSeed())
 	address := netip.MustParseAddr("192.0.2.1")
 	var known []netip.Addr
 	for range 100 {
@@ -139,7 +138,7 @@ func TestFullTableLetsStrangersIn(t *testing.T) {
 
 func TestConnectionsOutliveAChangeOfTheirLimit(t *testing.T) {
 	c := ClientConfig{Connections: 2}
-	l := NewClientLimiter(c, maphash.MakeSeed())
+	l := NewClientLimiter(c, NewSeed())
 	a := netip.MustParseAddr("192.0.2.1")
 	first, _ := l.Acquire(a)
 	second, _ := l.Acquire(a)
@@ -164,20 +163,20 @@ func TestConnectionsOutliveAChangeOfTheirLimit(t *testing.T) {
 }
 
 func TestRetuneSaysWhenALimiterCannotChange(t *testing.T) {
-	old := ClientConfig{Rate: 1}
+	old := ClientConfig{Rate: 1, Burst: 1, PrefixV6: 64}
 	for _, tt := range []struct {
 		name string
 		c    ClientConfig
 		want bool
 	}{
-		{"rate", ClientConfig{Rate: 2, Burst: 9, Connections: 3}, true},
-		{"defaults spelt out", ClientConfig{Key: ByAddress, PrefixV6: 64, Table: 100_000}, true},
-		{"key", ClientConfig{Key: ByHeader, Name: "x"}, false},
+		{"rate", ClientConfig{Rate: 2, Burst: 9, Connections: 3, PrefixV6: 64}, true},
+		{"the usual size of the table", ClientConfig{PrefixV6: 64, Table: 100_000}, true},
+		{"key", ClientConfig{Key: ByHeader, Name: "x", PrefixV6: 64}, false},
 		{"prefix", ClientConfig{PrefixV6: 48}, false},
-		{"table", ClientConfig{Table: 10}, false},
+		{"table", ClientConfig{PrefixV6: 64, Table: 10}, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if got := NewClientLimiter(old, maphash.MakeSeed()).Retune(tt.c); got != tt.want {
+			if got := NewClientLimiter(old, NewSeed()).Retune(tt.c); got != tt.want {
 				t.Errorf("Retune = %v, want %v", got, tt.want)
 			}
 		})
@@ -185,7 +184,7 @@ func TestRetuneSaysWhenALimiterCannotChange(t *testing.T) {
 }
 
 func TestClientLimiterDoesNotAllocate(t *testing.T) {
-	l := NewClientLimiter(ClientConfig{Key: ByCookie, Name: "x", Rate: 1, Burst: 10, Connections: 10}, maphash.MakeSeed())
+	l := NewClientLimiter(ClientConfig{Key: ByCookie, Name: "x", Rate: 1, Burst: 10, Connections: 10}, NewSeed())
 	r := &request{client: netip.MustParseAddr("2001:db8::1"), bare: true}
 	if n := testing.AllocsPerRun(1000, func() {
 		l.Allow(l.Key(r), 0)
@@ -197,7 +196,7 @@ func TestClientLimiterDoesNotAllocate(t *testing.T) {
 }
 
 func BenchmarkClientAllowByAddress(b *testing.B) {
-	l := NewClientLimiter(ClientConfig{Rate: 1000}, maphash.MakeSeed())
+	l := NewClientLimiter(ClientConfig{Rate: 1000, Burst: 1000}, NewSeed())
 	r := &request{client: netip.MustParseAddr("2001:db8::1"), bare: true}
 	var now time.Duration
 	b.ReportAllocs()
@@ -208,11 +207,48 @@ func BenchmarkClientAllowByAddress(b *testing.B) {
 }
 
 func BenchmarkClientConnection(b *testing.B) {
-	l := NewClientLimiter(ClientConfig{Connections: 1000}, maphash.MakeSeed())
+	l := NewClientLimiter(ClientConfig{Connections: 1000}, NewSeed())
 	a := netip.MustParseAddr("192.0.2.1")
 	b.ReportAllocs()
 	for b.Loop() {
 		s, _ := l.Acquire(a)
 		l.Release(s)
+	}
+}
+
+func TestExemptClientsHaveNoLimit(t *testing.T) {
+	config := ClientConfig{
+		Key: ByHeader, Name: "X-API-Key", Rate: 1, Burst: 1, Connections: 1, PrefixV6: 64, Table: 100,
+		Exempt: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")},
+	}
+	l := NewClientLimiter(config, NewSeed())
+	// admitted makes three requests and connections of a client, and returns how many of each were admitted.
+	admitted := func(address, key string) (n [2]int) {
+		r := &request{client: netip.MustParseAddr(address), header: key}
+		for range 3 {
+			if ok, _ := l.Allow(l.Key(r), time.Hour); ok {
+				n[0]++
+			}
+			if _, ok := l.Acquire(r.client); ok {
+				n[1]++
+			}
+		}
+		return n
+	}
+	for _, tt := range []struct {
+		name, address, key string
+		want               int
+	}{
+		{"by its address", "10.0.0.1", "", 3},
+		{"mapped into IPv6", "::ffff:10.0.0.2", "", 3},
+		{"with a key", "10.0.0.3", "shared", 3},
+		{"another client with that key, of which the first has used nothing", "192.0.2.1", "shared", 1},
+	} {
+		if got := admitted(tt.address, tt.key); got != [2]int{tt.want, tt.want} {
+			t.Errorf("%s: %v requests and connections were admitted, want %d", tt.name, got, tt.want)
+		}
+	}
+	if config.Exempt = nil; !l.Retune(config) || admitted("10.0.0.1", "") != [2]int{1, 1} {
+		t.Error("a client is still exempt after a change")
 	}
 }

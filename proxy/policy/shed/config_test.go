@@ -1,28 +1,10 @@
 package shed
 
 import (
+	"cmp"
 	"testing"
 	"time"
-
-	"github.com/google/go-cmp/cmp"
 )
-
-func TestDefaults(t *testing.T) {
-	c := Config{Adaptive: &Adaptive{}}
-	got := c.WithDefaults()
-	want := Config{QueueTimeout: time.Second, RetryBudget: 0.2, RetryMin: 10, Adaptive: &Adaptive{Min: 10, Max: 1000, Tolerance: 1.5}}
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("Config (-want +got):\n%s", diff)
-	}
-	if *c.Adaptive != (Adaptive{}) {
-		t.Error("WithDefaults wrote to what it was called on")
-	}
-	gotClient := ClientConfig{Rate: 0.5}.WithDefaults()
-	wantClient := ClientConfig{Key: ByAddress, Rate: 0.5, Burst: 1, PrefixV6: 64, Table: 100_000}
-	if diff := cmp.Diff(wantClient, gotClient); diff != "" {
-		t.Errorf("ClientConfig (-want +got):\n%s", diff)
-	}
-}
 
 func TestRetryAfter(t *testing.T) {
 	for _, tt := range []struct {
@@ -32,5 +14,14 @@ func TestRetryAfter(t *testing.T) {
 		if got := RetryAfter(tt.d); got != tt.want {
 			t.Errorf("RetryAfter(%v) = %d, want %d", tt.d, got, tt.want)
 		}
+	}
+}
+
+// tuned returns a with values that suit most pools for those that a test leaves out.
+func tuned(a Adaptive) Adaptive {
+	return Adaptive{
+		Max:       cmp.Or(a.Max, max(1000, a.Min)),
+		Min:       cmp.Or(a.Min, min(10, cmp.Or(a.Max, 10))),
+		Tolerance: cmp.Or(a.Tolerance, 1.5),
 	}
 }

@@ -40,13 +40,18 @@ func newConnections(clients int) *connections {
 	return &connections{words: make([]atomic.Uint64, setsFor(clients)*setSize)}
 }
 
-// acquire counts one more connection of key and returns its position. If o is
-// noEntry, or the position is -1, the connection is not counted.
-func (c *connections) acquire(key uint64) (at int, o outcome) {
+// acquire counts one more connection of key and returns its position. elsewhere is the number
+// of its connections at other nodes. If o is noEntry, or the position is -1, the connection
+// is not counted.
+func (c *connections) acquire(key, elsewhere uint64) (at int, o outcome) {
 	limit := uint64(c.limit.Load())
 	if limit == 0 {
 		return -1, conforms
 	}
+	if elsewhere >= limit {
+		return 0, exceeds
+	}
+	limit -= elsewhere
 	tag := key << keyShift
 	sets := choices(key, len(c.words)/setSize)
 	for {
@@ -76,6 +81,18 @@ func (c *connections) acquire(key uint64) (at int, o outcome) {
 			return free, conforms
 		}
 	}
+}
+
+// count returns the number of connections of key.
+func (c *connections) count(key uint64) int {
+	for _, set := range choices(key, len(c.words)/setSize) {
+		for i := int(set) * setSize; i < int(set+1)*setSize; i++ {
+			if w := c.words[i].Load(); w != 0 && w&(keyMask|claimed|spoiled) == key<<keyShift {
+				return int(w & countMask)
+			}
+		}
+	}
+	return 0
 }
 
 // enter makes the word at position at a member for tag with one connection. It

@@ -32,7 +32,7 @@ func TestConnectionsModel(t *testing.T) {
 			"acquire": func(t *rapid.T) {
 				n := rapid.Uint64Range(0, 20).Draw(t, "n")
 				key := rapid.SampledFrom([]uint64{n, n * 0x9e3779b97f4a7c15}).Draw(t, "key")
-				at, o := c.acquire(key)
+				at, o := c.acquire(key, 0)
 				switch {
 				case o == noEntry:
 					if len(open) < setSize || open[key] > 0 {
@@ -91,7 +91,7 @@ func TestConnectionsAreExactUnderStress(t *testing.T) {
 			rng := rand.New(rand.NewPCG(5, uint64(l)))
 			for range steps {
 				i := rng.IntN(keys)
-				at, o := c.acquire(uint64(i+1) * 0x9e3779b97f4a7c15)
+				at, o := c.acquire(uint64(i+1)*0x9e3779b97f4a7c15, 0)
 				switch o {
 				case exceeds:
 					refused.Add(1)
@@ -118,7 +118,7 @@ func TestConnectionsAreExactUnderStress(t *testing.T) {
 	}
 	for i := range keys {
 		for range limit {
-			if _, o := c.acquire(uint64(i+1) * 0x9e3779b97f4a7c15); o != conforms {
+			if _, o := c.acquire(uint64(i+1)*0x9e3779b97f4a7c15, 0); o != conforms {
 				t.Errorf("client %d in the end: %v, want its whole limit", i, o)
 			}
 		}
@@ -132,18 +132,18 @@ func BenchmarkConnections(b *testing.B) {
 	var key uint64
 	for b.Loop() {
 		key += 0x9e3779b97f4a7c15
-		at, _ := c.acquire(key)
+		at, _ := c.acquire(key, 0)
 		c.release(at)
 	}
 }
 
 func BenchmarkConnectionsParallelOneClient(b *testing.B) {
 	c := newLimitedConnections(100_000, 1000)
-	c.acquire(1)
+	c.acquire(1, 0)
 	b.ReportAllocs()
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {
-			at, _ := c.acquire(1)
+			at, _ := c.acquire(1, 0)
 			c.release(at)
 		}
 	})

@@ -1,6 +1,7 @@
 package shed
 
 import (
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -40,8 +41,8 @@ func pack(limit, taken int, waiting bool) uint64 {
 }
 
 // Gate admits requests or connections to a pool, up to a limit on how many are
-// in flight. Above it, a limited number of them may wait for a limited time, in
-// the order of arrival.
+// in flight. Above it, a limited number of them may wait for a limited time. Their
+// clients take turns.
 //
 // While the limit is not reached and there are no waiters, admission and
 // release take one compare-and-swap each. Otherwise they take a lock, which is
@@ -54,7 +55,8 @@ type Gate struct {
 	_     [56]byte // padding, so that state has a cache line for itself
 
 	mu         sync.Mutex
-	head, tail *Waiter
+	head, tail *Waiter // in the order of arrival, and so of their timeouts
+	lanes      lanes
 	capacity   int           // maximum number of waiters
 	timeout    time.Duration // above 0
 	drain      drain
@@ -75,18 +77,25 @@ type Waiter struct {
 	// waits again, so the owner must call Claim. If the owner's loop has ended,
 	// Wake must call Claim itself, and release the slot if the result is true.
 	Wake func()
+	// Client is who has sent the request. Set it before each Admit.
+	Client netip.Addr
 
-	next, prev *Waiter       // guarded by the gate's lock
-	since      time.Duration // guarded by the gate's lock
-	place      atomic.Uint32
+	place atomic.Uint32
+
+	// The rest is guarded by the gate's lock.
+	next, prev    *Waiter // in the queue
+	lane          *lane
+	ahead, behind *Waiter // in the lane
+	since         time.Duration
 }
 
 // The states of a Waiter. They are changed under the gate's lock and by Claim.
 const (
 	nowhere uint32 = iota
 	inQueue
-	holding // admitted, but the owner has not called Claim yet
-	overdue // removed by the gate after the timeout; the owner's timer is about to fire
+	holding   // admitted, but the owner has not called Claim yet
+	overdue   // removed by the gate after the timeout; the owner's timer is about to fire
+	pushedOut // removed by the gate for another client's request; the owner learns that by its timer
 )
 
 // Claim returns true once for each admission from the queue. The owner calls it
@@ -94,7 +103,7 @@ const (
 func (w *Waiter) Claim() bool { return w.place.CompareAndSwap(holding, nowhere) }
 
 // NewGate returns an empty Gate. limit is the number of slots; 0 means no
-// limit. queue and timeout are as in [Config], after WithDefaults.
+// limit. queue and timeout are as in [Config].
 func NewGate(limit, queue int, timeout time.Duration) *Gate {
 	g := &Gate{capacity: queue, timeout: timeout}
 	g.state.Store(pack(orUnlimited(limit), 0, false))
@@ -142,7 +151,7 @@ func (g *Gate) admitSaturated(w *Waiter, now time.Duration) Verdict {
 		case w == nil || g.capacity <= 0:
 			g.refused[PoolFull].Add(1)
 			return PoolFull
-		case int(g.waiting.Load()) >= g.capacity:
+		case int(g.waiting.Load()) >= g.capacity && !g.makeRoom(w):
 			g.refused[QueueFull].Add(1)
 			return QueueFull
 		case g.head == nil && !g.state.CompareAndSwap(s, s|waitingBit):
@@ -189,7 +198,7 @@ func (g *Gate) releaseSaturated(now time.Duration) (w *Waiter, done bool) {
 	s := g.state.Load()
 	n := taken(s) - 1
 	if g.head != nil && n < limit(s) {
-		w = g.admitHead()
+		w = g.admitNext()
 		g.drain.admitted(1, now)
 		n++
 	}
@@ -200,9 +209,9 @@ func (g *Gate) releaseSaturated(now time.Duration) (w *Waiter, done bool) {
 // Cancel removes w from the queue, because its client has disconnected or the
 // timeout has expired. If the result is Admitted, w had been admitted
 // meanwhile, and the caller must use or release the slot. QueueTimeout means
-// that w has waited for the whole timeout, and Canceled that it has not. Only
-// w's owner may call Cancel. If a Wake is still on its way, Claim will return
-// false.
+// that w has waited for the whole timeout, and Canceled that it has not.
+// QueueFull means that w has lost its place to another client. Only w's owner
+// may call Cancel. If a Wake is still on its way, Claim will return false.
 func (g *Gate) Cancel(w *Waiter, now time.Duration) Verdict {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -221,6 +230,10 @@ func (g *Gate) Cancel(w *Waiter, now time.Duration) Verdict {
 		}
 	case overdue:
 		w.place.Store(nowhere)
+	case pushedOut:
+		w.place.Store(nowhere)
+		g.refused[QueueFull].Add(1)
+		return QueueFull
 	default:
 		return Canceled
 	}
@@ -244,7 +257,7 @@ func (g *Gate) SetLimit(n int, now time.Duration, woken []*Waiter) []*Waiter {
 	g.dropOverdue(now)
 	inside, before := taken(g.state.Load()), len(woken)
 	for ; g.head != nil && inside < n; inside++ {
-		woken = append(woken, g.admitHead())
+		woken = append(woken, g.admitNext())
 	}
 	g.drain.admitted(len(woken)-before, now)
 	g.state.Store(pack(n, inside, g.head != nil))

@@ -78,7 +78,6 @@ const (
 
 // NewGradient returns a Gradient whose limit begins at the maximum.
 func NewGradient(a Adaptive) *Gradient {
-	a = a.withDefaults()
 	g := &Gradient{control: newControl(a)}
 	g.config.Store(&a)
 	g.limit.Store(int64(a.Max))
@@ -89,7 +88,6 @@ func NewGradient(a Adaptive) *Gradient {
 // Retune changes the settings and keeps what was learned. The limit is within the new
 // bounds after the next window.
 func (g *Gradient) Retune(a Adaptive) {
-	a = a.withDefaults()
 	g.config.Store(&a)
 }
 

@@ -99,11 +99,11 @@ func TestGradientFindsTheKnee(t *testing.T) {
 		service time.Duration
 		a       Adaptive
 	}{
-		{"many workers", 200, 50 * ms, Adaptive{}},
-		{"few workers", 20, 20 * ms, Adaptive{Min: 3}},
-		{"slow requests", 100, time.Second, Adaptive{}},
-		{"a narrow tolerance", 40, 50 * ms, Adaptive{Tolerance: 1.1}},
-		{"a wide tolerance", 40, 50 * ms, Adaptive{Tolerance: 2.5}},
+		{"many workers", 200, 50 * ms, tuned(Adaptive{})},
+		{"few workers", 20, 20 * ms, tuned(Adaptive{Min: 3})},
+		{"slow requests", 100, time.Second, tuned(Adaptive{})},
+		{"a narrow tolerance", 40, 50 * ms, tuned(Adaptive{Tolerance: 1.1})},
+		{"a wide tolerance", 40, 50 * ms, tuned(Adaptive{Tolerance: 2.5})},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -114,7 +114,7 @@ func TestGradientFindsTheKnee(t *testing.T) {
 			p.watch(20*time.Second + 20*tt.service)
 			f := p.watch(30 * time.Second)
 			t.Logf("limit %.0f, served a second %.0f of %.0f, latency %v", f.limit, f.rate, s.capacity(), f.latency)
-			tolerance := tt.a.withDefaults().Tolerance
+			tolerance := tt.a.Tolerance
 			within(t, "limit", f.limit, 0.7*float64(tt.workers), 1.4*tolerance*float64(tt.workers))
 			within(t, "served a second", f.rate, 0.8*s.capacity(), 1.1*s.capacity())
 			within(t, "latency", f.latency, tt.service*9/10, time.Duration(1.5*tolerance*float64(tt.service)))
@@ -127,7 +127,7 @@ func TestGradientFindsTheKnee(t *testing.T) {
 func TestGradientFollowsTheServers(t *testing.T) {
 	w := newWorld(2)
 	s := &station{w: w, workers: 40, service: 50 * ms}
-	p := newProxyTo(w, s, Adaptive{}, 100)
+	p := newProxyTo(w, s, tuned(Adaptive{}), 100)
 	w.arrivals(func() float64 { return 1200 }, p.request)
 	steps := []struct {
 		name    string
@@ -164,7 +164,7 @@ func TestNodesDoNotRaiseEachOthersBaseline(t *testing.T) {
 			s := &station{w: w, workers: 40, service: 50 * ms}
 			var nodes []*proxyTo
 			for i := range 3 {
-				p := newProxyTo(w, s, Adaptive{Min: 4}, 40)
+				p := newProxyTo(w, s, tuned(Adaptive{Min: 4}), 40)
 				p.ahead = time.Duration(i) * skew
 				nodes = append(nodes, p)
 				w.arrivals(func() float64 { return 480 }, p.request)
@@ -190,7 +190,7 @@ func TestNodesDoNotRaiseEachOthersBaseline(t *testing.T) {
 func TestUnusedLimitDoesNotGrow(t *testing.T) {
 	w := newWorld(4)
 	s := &station{w: w, workers: 100, service: 50 * ms}
-	p := newProxyTo(w, s, Adaptive{}, 0)
+	p := newProxyTo(w, s, tuned(Adaptive{}), 0)
 	w.arrivals(func() float64 { return 600 }, p.request) // usually 30 are in flight, rarely 50
 	p.watch(2 * time.Minute)
 	f := p.watch(time.Minute)
@@ -233,7 +233,7 @@ func TestGradientStaysWithinItsBounds(t *testing.T) {
 // A probe lowers the limit. If the requests stop in the middle of it, the next
 // ones, whenever they come, end it.
 func TestProbeWithoutRequestsIsGivenUp(t *testing.T) {
-	g := NewGradient(Adaptive{Max: 100})
+	g := NewGradient(tuned(Adaptive{Max: 100}))
 	now := unixTime
 	for range 20 * 1000 {
 		if now += ms; g.control.probe > 0 {
@@ -253,7 +253,7 @@ func TestProbeWithoutRequestsIsGivenUp(t *testing.T) {
 }
 
 func TestFewLongPollsMoveTheLatencyLittle(t *testing.T) {
-	g := NewGradient(Adaptive{})
+	g := NewGradient(tuned(Adaptive{}))
 	g.ends.Store(int64(time.Hour))
 	for i := range 1000 {
 		d := 50 * ms
@@ -286,8 +286,8 @@ func TestLogarithm(t *testing.T) {
 }
 
 func TestRetunedBoundsHoldAfterAWindow(t *testing.T) {
-	g := NewGradient(Adaptive{Min: 50})
-	g.Retune(Adaptive{Min: 5, Max: 20})
+	g := NewGradient(tuned(Adaptive{Min: 50}))
+	g.Retune(tuned(Adaptive{Min: 5, Max: 20}))
 	now := time.Duration(0)
 	for range 500 {
 		now += 10 * ms
@@ -299,7 +299,7 @@ func TestRetunedBoundsHoldAfterAWindow(t *testing.T) {
 }
 
 func TestGradientUnderStress(t *testing.T) {
-	a := Adaptive{Min: 5, Max: 100}
+	a := Adaptive{Min: 5, Max: 100, Tolerance: 1.5}
 	g := NewGradient(a)
 	var clock, closed atomic.Int64
 	var wg sync.WaitGroup
@@ -327,7 +327,7 @@ func TestGradientUnderStress(t *testing.T) {
 }
 
 func TestSampleDoesNotAllocate(t *testing.T) {
-	g := NewGradient(Adaptive{})
+	g := NewGradient(tuned(Adaptive{}))
 	var now time.Duration
 	if n := testing.AllocsPerRun(10_000, func() {
 		now += ms
@@ -338,7 +338,7 @@ func TestSampleDoesNotAllocate(t *testing.T) {
 }
 
 func BenchmarkGradientSample(b *testing.B) {
-	g := NewGradient(Adaptive{})
+	g := NewGradient(tuned(Adaptive{}))
 	var now time.Duration
 	b.ReportAllocs()
 	for b.Loop() {
@@ -348,7 +348,7 @@ func BenchmarkGradientSample(b *testing.B) {
 }
 
 func BenchmarkGradientSampleParallel(b *testing.B) {
-	g := NewGradient(Adaptive{})
+	g := NewGradient(tuned(Adaptive{}))
 	b.ReportAllocs()
 	b.RunParallel(func(pb *testing.PB) {
 		var now time.Duration

@@ -31,7 +31,7 @@ func newCrowd(w *world, server *station, nodes int, rate func() float64) *crowd 
 	w.now = unixTime
 	c := &crowd{w: w, server: server, patience: max(time.Second, 5*server.service)}
 	for range nodes {
-		g := NewGradient(Adaptive{})
+		g := NewGradient(tuned(Adaptive{}))
 		e := &entrance{NewGate(g.Limit(), 0, time.Second), g}
 		c.nodes = append(c.nodes, e)
 		w.arrivals(func() float64 { return rate() / float64(nodes) }, func() { c.ask(e) })
@@ -196,7 +196,7 @@ func TestWhatLastsDoesNotKeepOthersOut(t *testing.T) {
 }
 
 func TestClientsThatLeaveSoonSayNothing(t *testing.T) {
-	g := NewGradient(Adaptive{})
+	g := NewGradient(tuned(Adaptive{}))
 	now := unixTime
 	for range 2000 {
 		now += ms

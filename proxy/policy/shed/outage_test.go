@@ -59,8 +59,10 @@ func newOutage(seed uint64, shedding bool) *outage {
 		ServerMaxInFlight: 40,
 		Queue:             100,
 		QueueTimeout:      250 * ms,
-		Adaptive:          &Adaptive{},
-	}.WithDefaults()
+		Adaptive:          &Adaptive{Min: 10, Max: 1000, Tolerance: 1.5},
+		RetryBudget:       0.2,
+		RetryMin:          10,
+	}
 	for range fleet {
 		b := &backend{alive: true, usable: true, station: &station{w: o.w, workers: 10, service: 50 * ms, burden: 0.1}}
 		b.slot.SetLimit(o.config.ServerMaxInFlight)

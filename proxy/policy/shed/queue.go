@@ -2,7 +2,7 @@ package shed
 
 import "time"
 
-// push, remove, admitHead and dropOverdue change the queue. The caller must
+// The following methods change the queue. The caller must
 // hold the gate's lock and update the state word.
 
 func (g *Gate) push(w *Waiter, now time.Duration) {
@@ -17,6 +17,7 @@ func (g *Gate) push(w *Waiter, now time.Duration) {
 		g.tail.next = w
 	}
 	g.tail = w
+	g.lanes.push(w)
 	w.place.Store(inQueue)
 	g.waiting.Add(1)
 }
@@ -33,11 +34,23 @@ func (g *Gate) remove(w *Waiter) {
 		w.next.prev = w.prev
 	}
 	w.next, w.prev = nil, nil
+	g.lanes.remove(w)
 	g.waiting.Add(-1)
 }
 
-func (g *Gate) admitHead() *Waiter {
-	w := g.head
+// makeRoom frees a place in a full queue for w if another client has too many, and reports
+// whether it has. That client keeps at least one, so the queue does not become empty.
+func (g *Gate) makeRoom(w *Waiter) bool {
+	other := g.lanes.yielding(w, g.capacity)
+	if other != nil {
+		g.remove(other)
+		other.place.Store(pushedOut)
+	}
+	return other != nil
+}
+
+func (g *Gate) admitNext() *Waiter {
+	w := g.lanes.next()
 	g.remove(w)
 	// This must come last, since the owner may now claim the slot and queue w
 	// again.

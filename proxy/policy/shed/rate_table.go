@@ -21,7 +21,7 @@ import (
 // would overflow long before the table is full (Azar, Broder, Karlin and Upfal,
 // "Balanced Allocations", 1994).
 //
-// An entry is changed by a compare-and-swap of its TAT, which contains 8 bits of
+// An entry is changed by a compare-and-swap of its TAT, which contains 7 bits of
 // the key as a tag. To take over an entry, a caller first writes the key and then
 // swaps the TAT. If several callers do this at the same time, only one swap
 // succeeds, and the key may be that of another caller. It then does not match the
@@ -39,19 +39,31 @@ type rates struct {
 type pace struct {
 	interval int64 // for each token; at least 1
 	depth    int64 // size of a bucket: burst x interval
+	most     int64 // how far a TAT may be ahead; above depth if a client can get into debt
+
+	// The other nodes are told of a client that has used more than notable of its bucket, or that
+	// comes back less than often after its bucket was full again. Both are 0 if there are no
+	// other nodes.
+	notable, often int64
 }
+
+// mostDebt is how many buckets a client can have used at once, through other nodes or by Spend. What it uses
+// beyond that is forgotten.
+const mostDebt = 8
 
 const setSize = 8
 
 type rateSet struct {
-	tats [setSize]atomic.Uint64 // tag in the upper 8 bits, ns in the lower 56
+	tats [setSize]atomic.Uint64 // tag in the upper 7 bits, told in the next, ns in the lower 56
 	keys [setSize]atomic.Uint64
 }
 
 const (
 	timeBits = 56 // more than two years
 	timeMask = 1<<timeBits - 1
-	tagMask  = 1<<(64-timeBits) - 1 // bits of a key that are in the tag
+	told     = 1 << timeBits // the other nodes know of all tokens that were taken from this bucket
+	tagShift = timeBits + 1
+	tagMask  = 1<<(64-tagShift) - 1 // bits of a key that are in the tag
 )
 
 func newRates(clients int) *rates {
@@ -73,15 +85,24 @@ func choices(key uint64, n int) [2]uint64 {
 	return [2]uint64{first, second}
 }
 
-// tune sets the rate, in tokens per second, and the burst. A rate of 0 means no
-// limit.
-func (r *rates) tune(rate float64, burst int) {
+// tune sets the rate, in tokens per second, and the burst. A rate of 0 means no limit. notable is
+// the part of a limit from which on its use is told to other nodes; 0 means that there are none. debt
+// says that this node itself takes tokens that are not there.
+func (r *rates) tune(rate float64, burst int, notable float64, debt bool) {
 	if rate <= 0 {
 		r.pace.Store(nil)
 		return
 	}
 	interval := max(int64(math.Round(float64(time.Second)/rate)), 1)
-	r.pace.Store(&pace{interval: interval, depth: interval * int64(max(burst, 1))})
+	p := &pace{interval: interval, depth: interval * int64(max(burst, 1))}
+	p.most = p.depth
+	if notable > 0 || debt {
+		p.most = mostDebt * p.depth
+	}
+	if notable > 0 {
+		p.notable, p.often = int64(notable*float64(p.depth)), int64(float64(interval)/notable)
+	}
+	r.pace.Store(p)
 }
 
 // outcome is the result of a request for a token or a connection.
@@ -93,42 +114,102 @@ const (
 	noEntry // all possible entries of the key are used by other keys
 )
 
+// onTheWay is how long a message may take. Its level is that much too high when it comes.
+const onTheWay = int64(20 * time.Millisecond)
+
 // slack is the maximum difference between the times of two callers.
 const slack = int64(time.Second)
 
 // take requests a token for key. If o is exceeds, wait is the time until there is
-// one.
-func (r *rates) take(key uint64, now time.Duration) (o outcome, wait time.Duration) {
+// one. news is the number of tokens that the other nodes have to be told of.
+func (r *rates) take(key uint64, now time.Duration) (o outcome, wait time.Duration, news int64) {
+	return r.takeUpTo(key, now, false)
+}
+
+// wait returns the time until the bucket of key has a token; 0: it has one.
+func (r *rates) wait(key uint64, now time.Duration) time.Duration {
 	p := r.pace.Load()
 	if p == nil {
-		return conforms, 0
+		return 0
+	}
+	e := r.find(key, now, p)
+	return time.Duration(max(e.used()+p.interval-p.depth, 0))
+}
+
+// takeUpTo is take. With debt, it also takes tokens that are not there yet.
+func (r *rates) takeUpTo(key uint64, now time.Duration, debt bool) (o outcome, wait time.Duration, news int64) {
+	p := r.pace.Load()
+	if p == nil {
+		return conforms, 0, 0
 	}
 	interval, depth := p.interval, p.depth
+	if debt {
+		depth = p.most
+	}
 	for {
-		e := r.find(key, now, depth)
+		e := r.find(key, now, p)
 		if e.set == nil {
-			return noEntry, 0
+			return noEntry, 0, 0
 		}
-		used := max(ahead(e.tat, now), 0)
-		if !e.mine {
-			used = 0
-		}
+		used := e.used()
 		if used+interval > depth {
-			return exceeds, time.Duration(used + interval - depth)
+			return exceeds, time.Duration(used + interval - depth), 0
 		}
-		tat := key<<timeBits | uint64(int64(now)+used+interval)&timeMask
-		owner := &e.set.keys[e.at]
-		if !e.mine {
-			owner.Store(key)
-		}
-		if !e.set.tats[e.at].CompareAndSwap(e.tat, tat) {
+		tell := e.told || p.often > 0 && (used+interval > p.notable || e.mine && e.idle < p.often)
+		if !e.change(key, now, used+interval, tell) {
 			continue // another loop has changed the entry: try again
 		}
-		if owner.Load() != key {
-			owner.Store(key)
+		switch {
+		case !tell:
+			return conforms, 0, 0
+		case e.told:
+			return conforms, 0, 1
 		}
-		return conforms, 0
+		return conforms, 0, (used + interval + interval/2) / interval
 	}
+}
+
+// charge takes tokens from the bucket of key that the client has spent at another node, whether
+// they are there or not. level is how much of the bucket is used as far as that node
+// knows, in tokens. It makes up for messages that this node has not got. news is the number of
+// tokens that the others now have to be told of.
+func (r *rates) charge(key uint64, spent, level float64, now time.Duration) (news int64) {
+	p := r.pace.Load()
+	if p == nil {
+		return 0
+	}
+	interval := float64(p.interval)
+	for {
+		e := r.find(key, now, p)
+		if e.set == nil {
+			return 0
+		}
+		used := e.used()
+		next := min(max(used+int64(spent*interval), int64(level*interval)-onTheWay), p.most)
+		if next <= 0 {
+			return 0
+		}
+		if !e.change(key, now, next, true) {
+			continue
+		}
+		if e.told {
+			return 0
+		}
+		return (used + p.interval/2) / p.interval
+	}
+}
+
+// level returns how many tokens of its bucket key has used.
+func (r *rates) level(key uint64, now time.Duration) float64 {
+	p := r.pace.Load()
+	if p == nil {
+		return 0
+	}
+	e := r.find(key, now, p)
+	if e.set == nil {
+		return 0
+	}
+	return float64(e.used()) / float64(p.interval)
 }
 
 // entry is the position of a key's bucket, or a free position for it.
@@ -136,30 +217,62 @@ type entry struct {
 	set  *rateSet // nil: there is no position
 	at   int
 	tat  uint64 // the value that was read
-	mine bool   // the key's bucket is at this position
+	mine bool   // the key's bucket is at this position, or was the last one there
+	told bool   // the other nodes know of the bucket
+	idle int64  // how long ago the TAT has passed; negative while it has not
 }
 
-// find returns the position of the bucket of key or, if there is none, the first
-// free position.
-func (r *rates) find(key uint64, now time.Duration, depth int64) (e entry) {
+// used returns how much of its bucket the key of e has used, in ns.
+func (e *entry) used() int64 {
+	if !e.mine {
+		return 0
+	}
+	return max(-e.idle, 0)
+}
+
+// change sets how much of its bucket key has used, and whether the other nodes know. It
+// returns false if the entry has changed.
+func (e *entry) change(key uint64, now time.Duration, used int64, tell bool) bool {
+	owner := &e.set.keys[e.at]
+	if !e.mine {
+		owner.Store(key)
+	}
+	tat := key<<tagShift | uint64(int64(now)+used)&timeMask
+	if tell {
+		tat |= told
+	}
+	if !e.set.tats[e.at].CompareAndSwap(e.tat, tat) {
+		return false
+	}
+	if owner.Load() != key {
+		owner.Store(key)
+	}
+	return true
+}
+
+// find returns the position of the bucket of key or, if there is none, the free
+// position that was used longest ago.
+func (r *rates) find(key uint64, now time.Duration, p *pace) (e entry) {
+	most, often, tag := p.most+slack, max(p.often, 1), key&tagMask
+	longest := int64(-1)
 	for _, choice := range choices(key, len(r.sets)) {
 		set := &r.sets[choice]
 		for i := range setSize {
 			tat := set.tats[i].Load()
+			idle := -ahead(tat, now)
 			// The entry is free if its TAT has passed, or if it is further ahead
 			// than possible. The latter happens after a change of the rate, or if
 			// the entry is so old that the time has wrapped around.
-			if used := ahead(tat, now); used <= 0 || used > depth+slack {
-				if e.set == nil {
-					e = entry{set: set, at: i, tat: tat}
+			if tat == 0 || -idle > most {
+				idle = math.MaxInt64
+			}
+			if tat>>tagShift == tag && idle < often {
+				if k := set.keys[i].Load(); k == key || k&tagMask != tag {
+					return entry{set: set, at: i, tat: tat, mine: true, told: tat&told != 0, idle: idle}
 				}
-				continue
 			}
-			if tat>>timeBits != key&tagMask {
-				continue
-			}
-			if k := set.keys[i].Load(); k == key || k&tagMask != key&tagMask {
-				return entry{set: set, at: i, tat: tat, mine: true}
+			if idle > longest {
+				longest, e.set, e.at, e.tat = idle, set, i, tat
 			}
 		}
 	}

@@ -15,7 +15,7 @@ const unixTime = 1_800_000_000*time.Second + 999_999_999
 
 func newTunedRates(clients int, rate float64, burst int) *rates {
 	r := newRates(clients)
-	r.tune(rate, burst)
+	r.tune(rate, burst, 0, false)
 	return r
 }
 
@@ -47,7 +47,7 @@ func TestRateOfOneClient(t *testing.T) {
 					pass := 0
 					var wait time.Duration
 					for range a.n {
-						o, d := r.take(1, start+a.at)
+						o, d, _ := r.take(1, start+a.at)
 						if o == conforms {
 							pass++
 						} else {
@@ -86,7 +86,7 @@ func TestNobodyIsRefusedForOthers(t *testing.T) {
 			if over := left - now - interval*int64(burst); over > 0 {
 				want, wantWait = exceeds, time.Duration(over)
 			}
-			got, wait := r.take(key, time.Duration(now))
+			got, wait, _ := r.take(key, time.Duration(now))
 			if got == noEntry {
 				others := 0
 				for k, tat := range tats {
@@ -117,12 +117,12 @@ func TestTableHoldsTheClientsItWasMadeFor(t *testing.T) {
 	lost := 0
 	for i := range keys {
 		keys[i] = rng.Uint64()
-		if o, _ := r.take(keys[i], 0); o == noEntry {
+		if o, _, _ := r.take(keys[i], 0); o == noEntry {
 			lost++
 		}
 	}
 	for _, k := range keys {
-		if o, _ := r.take(k, 0); o == conforms {
+		if o, _, _ := r.take(k, 0); o == conforms {
 			t.Fatalf("key %x has a second bucket", k)
 		}
 	}
@@ -133,7 +133,7 @@ func TestTableHoldsTheClientsItWasMadeFor(t *testing.T) {
 	// All buckets are full again after a second, so that other clients can take
 	// their entries.
 	for range clients {
-		if o, _ := r.take(rng.Uint64(), time.Second); o == exceeds {
+		if o, _, _ := r.take(rng.Uint64(), time.Second); o == exceeds {
 			t.Fatal("a new client was refused")
 		}
 	}
@@ -144,20 +144,20 @@ func TestChangedRateHoldsAtOnce(t *testing.T) {
 	for range 1000 {
 		r.take(7, 0)
 	}
-	r.tune(10, 5)
+	r.tune(10, 5, 0, false)
 	// A debt of 1000 s exceeds what the new bucket can owe, so that the bucket
 	// begins full.
 	pass := 0
 	for range 100 {
-		if o, _ := r.take(7, 0); o == conforms {
+		if o, _, _ := r.take(7, 0); o == conforms {
 			pass++
 		}
 	}
 	if pass != 5 {
 		t.Errorf("%d passed after the change, want the burst of 5", pass)
 	}
-	r.tune(0, 0)
-	if o, _ := r.take(7, 0); o != conforms {
+	r.tune(0, 0, 0, false)
+	if o, _, _ := r.take(7, 0); o != conforms {
 		t.Error("refused without a limit")
 	}
 }
@@ -187,7 +187,7 @@ func TestRateIsExactUnderStress(t *testing.T) {
 				for n := range burst {
 					for i := range keys {
 						i := (i + l + n) % keys
-						switch o, _ := r.take(key[i], 0); o {
+						switch o, _, _ := r.take(key[i], 0); o {
 						case conforms:
 							passed[i].Add(1)
 						case noEntry:
@@ -233,7 +233,7 @@ func TestRateHoldsWhileEntriesChangeHands(t *testing.T) {
 			rng := rand.New(rand.NewPCG(9, uint64(l)))
 			for range steps {
 				i := rng.IntN(keys)
-				if o, _ := r.take(uint64(i)*0x9e3779b97f4a7c15, time.Duration(clock.Add(5))); o == conforms {
+				if o, _, _ := r.take(uint64(i)*0x9e3779b97f4a7c15, time.Duration(clock.Add(5))); o == conforms {
 					passed[i].Add(1)
 				}
 			}

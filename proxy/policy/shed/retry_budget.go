@@ -32,7 +32,7 @@ type RetryBudget struct {
 }
 
 // NewRetryBudget returns an empty budget with the settings RetryBudget and
-// RetryMin of c. It fills in their defaults.
+// RetryMin of c.
 func NewRetryBudget(c Config) *RetryBudget {
 	b := &RetryBudget{}
 	b.Retune(c)
@@ -41,7 +41,6 @@ func NewRetryBudget(c Config) *RetryBudget {
 
 // Retune changes the settings and keeps the counts.
 func (b *RetryBudget) Retune(c Config) {
-	c = c.WithDefaults()
 	b.share.Store(math.Float64bits(c.RetryBudget))
 	b.least.Store(int64(c.RetryMin))
 }

@@ -18,7 +18,6 @@ func TestRetryBudget(t *testing.T) {
 	}{
 		{"a quiet pool may retry the least", Config{RetryBudget: 0.2, RetryMin: 10}, 0, 10},
 		{"a share beyond that", Config{RetryBudget: 0.2, RetryMin: 10}, 1000, 210},
-		{"defaults", Config{}, 1000, 210},
 		{"no retries at all", Config{RetryBudget: -1}, 1000, 0},
 		{"every request once more", Config{RetryBudget: 1, RetryMin: 1}, 50, 51},
 	}
@@ -155,7 +154,7 @@ func TestRetryBudgetIsNeverExceededUnderStress(t *testing.T) {
 }
 
 func BenchmarkRetryBudgetRequest(b *testing.B) {
-	budget := NewRetryBudget(Config{})
+	budget := NewRetryBudget(Config{RetryBudget: 0.2, RetryMin: 10})
 	var now time.Duration
 	b.ReportAllocs()
 	for b.Loop() {
@@ -165,7 +164,7 @@ func BenchmarkRetryBudgetRequest(b *testing.B) {
 }
 
 func BenchmarkRetryBudgetRequestParallel(b *testing.B) {
-	budget := NewRetryBudget(Config{})
+	budget := NewRetryBudget(Config{RetryBudget: 0.2, RetryMin: 10})
 	b.ReportAllocs()
 	b.RunParallel(func(pb *testing.PB) {
 		var now time.Duration
@@ -177,7 +176,7 @@ func BenchmarkRetryBudgetRequestParallel(b *testing.B) {
 }
 
 func BenchmarkRetryBudgetRetry(b *testing.B) {
-	budget := NewRetryBudget(Config{})
+	budget := NewRetryBudget(Config{RetryBudget: 0.2, RetryMin: 10})
 	var now time.Duration
 	b.ReportAllocs()
 	for b.Loop() {

@@ -1,6 +1,6 @@
 // Package sticky keeps a client on its server by a cookie, like HAProxy's "cookie
 // NAME insert indirect nocache". It is pure: callers pass the time, keys and
-// random numbers.
+// random numbers. [Sessions] does the same by the ID of a TLS session.
 //
 // The proxy uses a [Jar] as follows:
 //

@@ -2,9 +2,11 @@ package auth
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
+	"unicode"
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
@@ -17,7 +19,7 @@ import (
 type Tokens struct {
 	Keys     string   // the address of the issuer's keys
 	Issuer   string   // empty: any whose keys these are
-	Audience []string // one of them must be the token's; empty: any
+	Audience []string // one of them must be the token's, and * stands for any; empty: the token must have none
 	Claim    string   // names the user
 	Header   string   // tells the server the name
 }
@@ -105,9 +107,13 @@ func (j *JWT) verify(token *jwt.JSONWebToken, key jose.JSONWebKey) (identity, bo
 		return identity{}, false
 	}
 	now := time.Now()
-	expected := jwt.Expected{Issuer: j.Issuer, AnyAudience: j.Audience, Time: now}
+	expected := jwt.Expected{Issuer: j.Issuer, Time: now}
+	if !j.isFor(claims.Audience) {
+		return identity{}, false
+	}
 	user, _ := all[j.Claim].(string)
-	if claims.Expiry == nil || claims.ValidateWithLeeway(expected, jwt.DefaultLeeway) != nil || user == "" {
+	// Many issuers let users choose their names, and one with a line break could add a field to what the server gets.
+	if claims.Expiry == nil || claims.ValidateWithLeeway(expected, jwt.DefaultLeeway) != nil || user == "" || strings.ContainsFunc(user, unicode.IsControl) {
 		return identity{}, false
 	}
 	until := now.Add(provenFor)
@@ -115,6 +121,15 @@ func (j *JWT) verify(token *jwt.JSONWebToken, key jose.JSONWebKey) (identity, bo
 		until = end
 	}
 	return identity{user, until}, true
+}
+
+// isFor reports whether a token with an audience is meant for us. One that names others must be refused (RFC 7519
+// section 4.1.3), since an issuer signs the tokens for all of its applications with the same keys.
+func (j *JWT) isFor(audience jwt.Audience) bool {
+	if len(j.Audience) == 0 {
+		return len(audience) == 0
+	}
+	return slices.Contains(j.Audience, "*") || slices.ContainsFunc(j.Audience, audience.Contains)
 }
 
 func (j *JWT) remember(c credentials, who identity) {

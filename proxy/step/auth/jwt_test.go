@@ -93,6 +93,10 @@ func TestTokens(t *testing.T) {
 		return c
 	}
 	good := token(t, "one", jose.RS256, one, with(nil))
+	changed, at := []byte(good), len(good)-9
+	if changed[at] = 'A'; good[at] == 'A' {
+		changed[at] = 'B'
+	}
 	for _, tt := range []struct {
 		name, authorization, want string
 		slow                      bool
@@ -107,13 +111,14 @@ func TestTokens(t *testing.T) {
 		{"another algorithm than the key's", token(t, "one", jose.PS256, one, with(nil)), "unauthorized", true},
 		{"a secret that is published", token(t, "shared", jose.HS256, secret, with(nil)), "unauthorized", true},
 		{"no signature (alg none)", "Bearer eyJhbGciOiJub25lIn0." + strings.Split(good, ".")[1] + ".", "unauthorized", true},
-		{"a changed token", good[:len(good)-9] + "A" + good[len(good)-8:], "unauthorized", true},
+		{"a changed token", string(changed), "unauthorized", true},
 		{"nonsense", "Bearer x", "unauthorized", true},
 		{"an expired one (4.1.4)", token(t, "one", jose.RS256, one, with(map[string]any{"exp": time.Now().Add(-time.Hour).Unix()})), "unauthorized", true},
 		{"one that never expires", token(t, "one", jose.RS256, one, with(map[string]any{"exp": nil})), "unauthorized", true},
 		{"a later one (4.1.5)", token(t, "one", jose.RS256, one, with(map[string]any{"nbf": soon})), "unauthorized", true},
 		{"of another issuer (4.1.1)", token(t, "one", jose.RS256, one, with(map[string]any{"iss": "https://evil.example"})), "unauthorized", true},
 		{"for another audience (4.1.3)", token(t, "one", jose.RS256, one, with(map[string]any{"aud": "shop"})), "unauthorized", true},
+		{"for a name that would add a field", token(t, "one", jose.RS256, one, with(map[string]any{"sub": "alice\r\nX-Role: admin"})), "unauthorized", true},
 		{"for nobody", token(t, "one", jose.RS256, one, with(map[string]any{"sub": nil})), "unauthorized", true},
 	} {
 		if got, slow := ask(t, j, tt.authorization); got != tt.want || slow != tt.slow {

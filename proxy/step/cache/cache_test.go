@@ -29,6 +29,7 @@ func (r request) Port() []byte          { return nil }
 func (r request) Target() []byte        { return r.asked.Target }
 func (r request) Names() step.Names     { return step.Names{Listener: "web", Route: "shop"} }
 func (r request) Fields() []http1.Field { return r.asked.Fields }
+func (r request) HasBody() bool         { return r.asked.Body != http1.NoBody }
 func (r request) Scratch() []byte       { return nil }
 func (r request) Onward() step.Onward {
 	return step.Onward{Host: r.asked.Host, Target: r.asked.Target, Fields: append(r.onward, r.asked.Fields...)}
@@ -469,5 +470,19 @@ func TestAResponseThatBreaksOffIsNotStored(t *testing.T) {
 	}
 	if s.Store.size != 0 {
 		t.Errorf("%d bytes are still taken", s.Store.size)
+	}
+}
+
+// What another pool answers in the place of a server that fails, such as a page about the failure, must not outlive that.
+func TestAStandInForAFailedServerIsNotStored(t *testing.T) {
+	s := newStep()
+	r := s.Request(asks(t, "GET /"))
+	if c := r.Substitute.Instead(nil); c != nil {
+		t.Fatal("there is a response already")
+	}
+	r.Substitute = nil // it is asked once
+	respond(t, r, "200 OK", "Cache-Control: max-age=3600")
+	if got := ask(t, s, "GET /"); got != "" {
+		t.Errorf("the next client gets %q from the cache", got)
 	}
 }

@@ -27,6 +27,8 @@ type fetch struct {
 
 	entry *entry // what is being read; nil: nothing, or nothing yet
 	over  bool   // the store knows how it ended
+	// failed: the server has failed, so a response without an error is from another pool, which stands in for it.
+	failed bool
 
 	// The store has these, under its lock.
 	void     bool     // the resource has changed meanwhile, or was purged
@@ -66,6 +68,7 @@ func (f *fetch) Instead(head *http1.Response) *step.Content {
 			f.refuse(http.StatusBadGateway)
 			return spare.content(&f.query, now, "fwd=stale")
 		}
+		f.failed = true
 		return nil
 	}
 	if head.Status != http.StatusNotModified || f.old == nil {
@@ -97,6 +100,10 @@ func fails(status int) bool {
 func (f *fetch) Response(head *http1.Response) step.Response {
 	if f.over {
 		return step.Response{} // the response is the store's
+	}
+	if f.failed && !fails(head.Status) { // it must not stay longer than the failure
+		f.refuse(http.StatusBadGateway)
+		return step.Response{Edits: missed}
 	}
 	now := time.Now()
 	e := f.step.judge(head, f.query.personal, f.query.cookies, f.sent, now)

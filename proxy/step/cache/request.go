@@ -22,7 +22,7 @@ type query struct {
 }
 
 func read(r step.Request) query {
-	q := query{control: noControl(), head: string(r.Method()) == "HEAD"}
+	q := query{control: noControl(), head: string(r.Method()) == "HEAD", foreign: r.HasBody()}
 	pragma := false
 	fields := r.Fields()
 	for i := range fields {
@@ -31,10 +31,7 @@ func read(r step.Request) query {
 		case http1.Cookie:
 			q.cookies = true
 			continue
-		case http1.ContentLength:
-			q.foreign = q.foreign || string(value) != "0"
-			continue
-		case http1.TransferEncoding, http1.Upgrade, http1.Expect:
+		case http1.Upgrade, http1.Expect:
 			q.foreign = true
 			continue
 		}
@@ -119,7 +116,7 @@ func appendKey(dst []byte, shelf string, r step.Request, onward step.Onward) []b
 	for _, part := range [...][]byte{r.Host(), r.Port(), onward.Host, onward.Target} {
 		dst = append(append(dst, part...), 0)
 	}
-	for _, f := range r.Fields() {
+	for _, f := range onward.Fields { // others than trusted proxies are not believed
 		switch f.Kind {
 		case http1.ForwardedHost, http1.ForwardedProto, http1.ForwardedOther:
 			dst = append(append(append(append(dst, f.Name...), ':'), f.Value...), 0)

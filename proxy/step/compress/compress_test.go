@@ -59,6 +59,7 @@ func (r request) Header(lower string) ([]byte, bool) {
 	return []byte(v), ok
 }
 
+// The numbers are sections of RFC 9110.
 func TestWhatIsCompressed(t *testing.T) {
 	s := &Step{Codings: []Coding{Gzip}, Types: []string{"text/*", "application/*+json"}, MinSize: 10}
 	gzip := map[string]string{"accept-encoding": "gzip"}

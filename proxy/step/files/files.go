@@ -17,15 +17,21 @@ import (
 
 // Step answers GET and HEAD with files.
 type Step struct {
-	Prefix   string // the route's path, which the names of files do not have; empty: none
-	Index    string // the file for a directory; empty: none
-	Fallback string // the file for names that no file has; empty: they get 404
+	Prefix   string   // the route's path, which the names of files do not have; empty: none
+	Index    string   // the file for a directory; empty: none
+	Endings  []string // are added to names that no file has
+	Fallback string   // the file for names that no file has; empty: they get 404
+	NotFound string   // the file that is sent with this 404; empty: none
+	First    string   // the file that answers all requests as long as it is there; empty: none
+	List     bool     // a directory without an index file is answered with the names in it
 	// Precompressed are the codings of which files may lie beside those that they are made of,
 	// as page.html.gz beside page.html.
 	Precompressed []compress.Coding
 	// Hidden says that files and directories whose names begin with a dot are served.
 	Hidden  bool
 	Headers []http1.Field // added to responses with a file
+	// FallbackHeaders are added to those with Fallback in place of Headers; nil: there are no others.
+	FallbackHeaders []http1.Field
 	// Pass lets requests pass that no file is for, to a server.
 	Pass bool
 	From Store
@@ -54,7 +60,8 @@ var conditions = [...]string{"If-Match", "If-Unmodified-Since", "If-None-Match",
 
 // asked is a request, kept until its file has been opened.
 type asked struct {
-	name      string // of the file
+	name      string // of the file; empty: no file can have it
+	path      string // as the client sent it
 	directory bool   // the path ends in a slash
 	again     string // the target with a slash behind the path
 	head      bool
@@ -75,16 +82,17 @@ func (s *Step) Request(r step.Request) step.Result {
 	}
 	name, fine := s.nameOf(r.Path())
 	if !fine {
-		if s.Pass {
+		switch {
+		case s.Pass:
 			return step.Result{}
+		case s.NotFound == "":
+			return step.Result{Refusal: notFound}
 		}
-		return step.Result{Refusal: notFound}
 	}
 	accept, _ := r.Header("accept-encoding")
-	q := &asked{name: name, head: method == http.MethodHead, accept: append([]byte(nil), accept...), fields: http.Header{}}
-	p := string(r.Path())
-	q.directory = strings.HasSuffix(p, "/")
-	q.again = "/" + strings.TrimLeft(p, "/") + "/" + string(r.Target()[len(p):]) // two slashes would begin a host's name
+	q := &asked{name: name, path: string(r.Path()), head: method == http.MethodHead, accept: append([]byte(nil), accept...), fields: http.Header{}}
+	q.directory = strings.HasSuffix(q.path, "/")
+	q.again = "/" + strings.TrimLeft(q.path, "/") + "/" + string(r.Target()[len(q.path):]) // two slashes would begin a host's name
 	for _, field := range conditions {
 		if value, ok := r.Header(strings.ToLower(field)); ok {
 			q.fields.Set(field, string(value))

@@ -117,6 +117,13 @@ func TestFilesHaveTheirHeaders(t *testing.T) {
 	if got, want := ask(t, s, request{target: "/any"}), "200 Cache-Control: max-age=60, app"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
+	s.FallbackHeaders = []http1.Field{step.Field("Cache-Control", "no-cache")}
+	for target, want := range map[string]string{"/any": "200 Cache-Control: no-cache, app", "/app.html": "200 Cache-Control: no-cache, app", "/a.js": "200 Cache-Control: max-age=60, js"} {
+		s.From = Memory{"app.html": "app", "a.js": "js"}
+		if got := ask(t, s, request{target: target}); got != want {
+			t.Errorf("%s: %s, want %s", target, got, want)
+		}
+	}
 	s.Fallback = ""
 	if got, want := ask(t, s, request{target: "/any"}), "404 no-file"; got != want {
 		t.Errorf("%s, want %s", got, want)
@@ -145,6 +152,7 @@ func TestRequestsWithoutAFilePass(t *testing.T) {
 	}
 }
 
+// The numbers are sections of RFC 9110.
 func TestFiles(t *testing.T) {
 	const since, tag = "Tue, 14 Nov 2023 22:13:20 GMT", `"6553f100-6"`
 	outside := site(t, map[string]string{"secret": "secret"})
@@ -238,6 +246,57 @@ func TestWhereFilesAreLookedFor(t *testing.T) {
 				t.Errorf("got %s, want %s", got, tt.want)
 			}
 		})
+	}
+}
+
+func TestOtherNamesForAPath(t *testing.T) {
+	dir := site(t, map[string]string{"about.html": "about", "about/team.html": "team", "docs/index.html": "docs", "404.html": "lost", "down/a:b.txt": "1", "down/<i>/x": "", "down/.secret": ""})
+	if err := os.Symlink("/etc", filepath.Join(dir, "down/etc")); err != nil {
+		t.Fatal(err)
+	}
+	s := &Step{Index: "index.html", Endings: []string{".htm", ".html"}, NotFound: "404.html", First: "maintenance.html", List: true, From: Directory(dir)}
+	for _, tt := range []struct{ name, target, want string }{
+		{"an ending before a directory", "/about", "200 about"},
+		{"but not with a slash", "/about/index", "404 lost"},
+		{"in a directory", "/about/team?q", "200 team"},
+		{"a directory", "/docs", "301 Location: /docs/"},
+		{"with its index", "/docs/", "200 docs"},
+		{"no file", "/none", "404 lost"},
+		{"nor a hidden one", "/down/.secret", "404 lost"},
+		{"a list gets its slash", "/down", "301 Location: /down/"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			if got := ask(t, s, request{target: tt.target, fields: map[string]string{"range": "bytes=9-"}}); got != tt.want && !strings.HasPrefix(got, "416") {
+				t.Errorf("got %s, want %s", got, tt.want)
+			}
+		})
+	}
+	listed := s.Request(request{method: http.MethodGet, target: "/down/?x=<b>"})
+	if listed.Wait == nil {
+		t.Fatal("a directory is read on an event loop")
+	}
+	list := string(listed.Wait(t.Context())(request{}).Content.Body)
+	for _, want := range []string{"<title>Index of /down/</title>", `href="../"`, `<a href="%3Ci%3E/">&lt;i&gt;/</a>`, `<a href="./a:b.txt">a:b.txt</a></td><td>2023-11-14 22:13</td><td>1</td>`} {
+		if !strings.Contains(list, want) {
+			t.Errorf("the list has no %s:\n%s", want, list)
+		}
+	}
+	for _, hidden := range []string{"secret", "etc", "<b>"} {
+		if strings.Contains(list, hidden) {
+			t.Errorf("the list has %s:\n%s", hidden, list)
+		}
+	}
+	if strings.Contains(ask(t, s, request{target: "/"}), "../") {
+		t.Error("the list of the root leads out of it")
+	}
+	if err := os.WriteFile(filepath.Join(dir, "maintenance.html"), []byte("soon"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	s.First = "./maintenance.html" // the other name is remembered for a second
+	for _, target := range []string{"/", "/about", "/none"} {
+		if got := ask(t, s, request{target: target}); got != "200 soon" {
+			t.Errorf("%s gets %s in times of maintenance", target, got)
+		}
 	}
 }
 

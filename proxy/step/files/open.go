@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/step"
 	"github.com/pharos-lb/pharos/proxy/step/compress"
 )
@@ -45,8 +46,12 @@ func (s *Step) answer(q *asked) func(step.Request) step.Result {
 			a.Add("Location", q.again)
 			return step.Result{Answer: a}
 		}
+	case errors.Is(err, errList):
+		return always(s.listed(q))
 	case err != nil && s.Pass && refusal(err).Status == http.StatusNotFound:
 		return always(step.Result{})
+	case err != nil && s.NotFound != "" && refusal(err).Status == http.StatusNotFound:
+		return always(s.missing(q))
 	case err != nil:
 		return always(step.Result{Refusal: refusal(err)})
 	}
@@ -63,10 +68,51 @@ func always(r step.Result) func(step.Request) step.Result {
 
 var errSlash = errors.New("a directory's path ends in a slash")
 
+// errList says that the names in a directory are the answer.
+var errList = errors.New("the directory has no index file")
+
+// missing answers a request that no file is for with a page that says so.
+func (s *Step) missing(q *asked) step.Result {
+	f, err := s.openFile(s.NotFound)
+	if err != nil {
+		return step.Result{Refusal: notFound}
+	}
+	clear(q.fields) // they are of another file
+	result := s.respond(q, f, s.NotFound, 0)
+	if c := result.Content; c != nil {
+		c.Status = http.StatusNotFound
+		c.Fields = slices.DeleteFunc(c.Fields, func(f http1.Field) bool {
+			return slices.Contains([]string{"Last-Modified", "Accept-Ranges"}, string(f.Name))
+		})
+	}
+	return result
+}
+
 // look opens the file for a request, and returns its name.
 func (s *Step) look(q *asked) (f *File, name string, err error) {
+	if s.First != "" {
+		if f, err = s.openFile(s.First); err == nil {
+			return f, s.First, nil
+		}
+	}
 	name = q.name
+	if name == "" {
+		return nil, "", fs.ErrNotExist
+	}
 	f, err = s.open(name)
+	if err != nil && refusal(err).Status == http.StatusNotFound || err == nil && f.Directory {
+		for _, ending := range s.Endings {
+			if q.directory {
+				break
+			}
+			if other, missing := s.openFile(name + ending); missing == nil {
+				if err == nil {
+					f.close()
+				}
+				return other, name + ending, nil
+			}
+		}
+	}
 	switch {
 	case err != nil:
 	case f.Directory:
@@ -80,6 +126,12 @@ func (s *Step) look(q *asked) (f *File, name string, err error) {
 		}
 		if err == nil && !q.directory {
 			f.close()
+			return nil, "", errSlash
+		}
+		if err != nil && s.List && refusal(err).Status == http.StatusNotFound {
+			if q.directory {
+				return nil, "", errList
+			}
 			return nil, "", errSlash
 		}
 	case q.directory:
@@ -166,7 +218,11 @@ func (s *Step) respond(q *asked, f *File, name string, coding compress.Coding) s
 	}
 	// By HEAD it makes the head alone.
 	http.ServeContent(to, &http.Request{Method: http.MethodHead, Header: q.fields}, "", f.Modified, io.NewSectionReader(nil, 0, f.Size))
-	c := &step.Content{Status: to.status, Fields: append(fields(to.header), s.Headers...), Length: f.Size, Close: f.Close}
+	headers := s.Headers
+	if s.FallbackHeaders != nil && name == s.Fallback {
+		headers = s.FallbackHeaders
+	}
+	c := &step.Content{Status: to.status, Fields: append(fields(to.header), headers...), Length: f.Size, Close: f.Close}
 	var from, last int64
 	switch to.status {
 	case http.StatusOK:

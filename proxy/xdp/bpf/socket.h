@@ -24,3 +24,12 @@ static __always_inline struct bpf_sock *socket_of(struct __sk_buff *skb, struct 
 	t.ipv6.dport = to_port;
 	return bpf_skc_lookup_tcp(skb, &t, sizeof(t.ipv6), BPF_F_CURRENT_NETNS, 0);
 }
+
+/* listener_of gives the socket that listens at an address. It asks for no client in particular: else the
+ * kernel would look for the connection first, in a place of its table that is in no cache. */
+static __always_inline struct bpf_sock *listener_of(struct __sk_buff *skb, struct address *at, __be16 port)
+{
+	struct address any = {.family = at->family};
+
+	return socket_of(skb, &any, at, 0, port);
+}

@@ -7,9 +7,9 @@
 
 #include "answer.h"
 #include "packet.h"
-#include "socket.h"
 #include "steering.h"
 #include "strip.h"
+#include "timewait.h"
 
 char _license[] SEC("license") = "GPL";
 
@@ -322,13 +322,12 @@ static __always_inline int takes(struct bpf_sock *sk, __u8 flags)
  * stack are free again when that calls another function: there are 512 for all. */
 static __noinline int look(struct __sk_buff *skb, void *header, void *end, __be16 ethertype, int carried)
 {
-	struct address from = {}, to = {}, any = {};
+	struct address from = {}, to = {};
 	struct iphdr *ip = header;
 	struct ipv6hdr *ip6 = header;
 	struct tcphdr *tcp;
 	struct bpf_sock *sk;
 	struct ending *e;
-	__be16 source, dest;
 	__u8 flags;
 	int result;
 
@@ -351,19 +350,14 @@ static __noinline int look(struct __sk_buff *skb, void *header, void *end, __be1
 	if (!e || !e->any || (carried && !is_vip(&to, e)))
 		return NO_VIP;
 	flags = ((__u8 *)tcp)[13];
-	source = tcp->source;
-	dest = tcp->dest;
 	if ((flags & (TCP_SYN | TCP_ACK)) == TCP_SYN) {
-		/* Whether somebody listens is asked as if nobody in particular did: else the kernel would look for
-		 * the connection first, in a place of its table that is in no cache. */
-		any.family = from.family;
-		sk = socket_of(skb, &any, &to, 0, dest);
+		sk = listener_of(skb, &to, tcp->dest);
 		if (sk) {
 			bpf_sk_release(sk);
 			return KNOWN;
 		}
 	}
-	sk = socket_of(skb, &from, &to, source, dest);
+	sk = socket_for(skb, &from, &to, tcp);
 	if (!sk)
 		return carried || is_vip(&to, e) ? NO_SOCKET : NO_VIP;
 	result = takes(sk, flags) ? KNOWN : 0;
@@ -381,7 +375,7 @@ static __always_inline int knows_tcp(struct __sk_buff *skb, __u32 ip, struct pac
 	if (bpf_skb_load_bytes(skb, p->l4, &tcp, sizeof(tcp)))
 		return 1; /* cut off: the kernel drops it */
 	flags = ((__u8 *)&tcp)[13];
-	sk = socket_of(skb, &p->from, &p->to, tcp.source, tcp.dest);
+	sk = socket_for(skb, &p->from, &p->to, &tcp);
 	if (!sk)
 		return 0;
 	if (!takes(sk, flags))
@@ -502,7 +496,7 @@ static __always_inline int knows_error(struct __sk_buff *skb, struct table *t, s
 	sk = socket_of(skb, &quoted.to, &quoted.from, ports.to, ports.from);
 	if (!sk)
 		return 0;
-	known = sk->state != BPF_TCP_LISTEN;
+	known = sk->state != BPF_TCP_LISTEN && sk->state != BPF_TCP_TIME_WAIT; /* these have no use for it */
 	bpf_sk_release(sk);
 	return known;
 }

@@ -98,6 +98,9 @@ type Table struct {
 	// This applies to packets of known flows that leave on the interface on which they
 	// arrived.
 	Native bool
+	// AllUp has the drivers leave all packets to the ingress, since clients are denied: see package
+	// deny.
+	AllUp bool
 	// FlowIdle and Unrest are as in xdp.Table. With ModeNAT, datagrams of unknown flows are
 	// handed on to the other nodes for the time FlowIdle after each change of Unrest.
 	// FlowIdle is 0 if there are no other nodes or steering is off.

@@ -200,6 +200,7 @@ type forwardUsage struct {
 //
 // Used for safe lookups in a Collection or CollectionSpec.
 const (
+	forwardMapAllUp         = "all_up"
 	forwardMapAway          = "away"
 	forwardMapCells         = "cells"
 	forwardMapDoors         = "doors"
@@ -281,6 +282,7 @@ type forwardProgramSpecs struct {
 //
 // It can be passed ebpf.CollectionSpec.Assign.
 type forwardMapSpecs struct {
+	AllUp     *ebpf.MapSpec `ebpf:"all_up"`
 	Away      *ebpf.MapSpec `ebpf:"away"`
 	Cells     *ebpf.MapSpec `ebpf:"cells"`
 	Doors     *ebpf.MapSpec `ebpf:"doors"`
@@ -330,6 +332,7 @@ func (o *forwardObjects) Close() error {
 //
 // It can be passed to loadForwardObjects or ebpf.CollectionSpec.LoadAndAssign.
 type forwardMaps struct {
+	AllUp     *ebpf.Map `ebpf:"all_up"`
 	Away      *ebpf.Map `ebpf:"away"`
 	Cells     *ebpf.Map `ebpf:"cells"`
 	Doors     *ebpf.Map `ebpf:"doors"`
@@ -351,6 +354,7 @@ type forwardMaps struct {
 
 func (m *forwardMaps) Close() error {
 	return _ForwardClose(
+		m.AllUp,
 		m.Away,
 		m.Cells,
 		m.Doors,

@@ -23,6 +23,7 @@ type Forwarding struct {
 	want    *Table // nil: forwarding is off
 	pending bool   // want has not been applied yet
 	reclaim bool   // the process that took over has ended, see Reclaim
+	leave   bool   // see Leave
 	state   state
 	changed chan struct{} // closed at the next change of the state
 }
@@ -84,6 +85,15 @@ func (f *Forwarding) Reclaim() {
 	}
 }
 
+// Leave makes Run end as a killed process does: the program stays on the interfaces. A process that fails to take over
+// calls it. If it removed its program, the kernel would reset the clients' connections until the other process has
+// called Reclaim.
+func (f *Forwarding) Leave() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.leave = true
+}
+
 // reclaimed reports whether Reclaim was called since the last call of reclaimed.
 func (f *Forwarding) reclaimed() bool {
 	f.mu.Lock()
@@ -140,11 +150,18 @@ func (f *Forwarding) wanted() *Table {
 }
 
 // Run applies tables until ctx ends. Then it removes the program from the interfaces,
-// unless another process has replaced it there.
+// unless another process has replaced it there, or Leave was called.
 func (f *Forwarding) Run(ctx context.Context) error {
 	r := &runner{Forwarding: f, place: place.Held()}
 	defer r.place.Kernel.Close()
-	defer r.end()
+	defer func() {
+		f.mu.Lock()
+		if f.leave {
+			r.on, r.native.on = nil, nil
+		}
+		f.mu.Unlock()
+		r.end()
+	}()
 	ticker := time.NewTicker(tickInterval)
 	defer ticker.Stop()
 	for {

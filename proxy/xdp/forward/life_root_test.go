@@ -55,8 +55,8 @@ func TestChild(t *testing.T) {
 		t.Fatal(err)
 	}
 	go func() {
-		for !f.Ready() {
-			<-f.Changes()
+		for changes := f.Changes(); !f.Ready(); changes = f.Changes() {
+			<-changes
 		}
 		_, _ = os.Stdout.WriteString("ready\n")
 	}()
@@ -110,12 +110,18 @@ func outlivesItsProcess(t *testing.T, native bool) {
 	// goes on.
 	third, stopThird := s.forward("n1", table)
 	s.mustWork(append(held, s.held(1)...), "upgraded")
+	third.Leave()
 	stopThird()
+	s.mustWork(held, "the third process ended")
 	if third.Status().On {
 		t.Error("it says that it forwards after it has ended")
 	}
 	next.Reclaim()
-	s.await(next, "it forwards again", func() bool { return next.Probe(vip4, TCP) == nil && (len(next.Status().Native) > 0) == native })
+	s.await(next, "it forwards again", func() bool {
+		// A probe also succeeds while the third process's program is there, which stop would not remove.
+		id, err := place.Attached("eth0")
+		return err == nil && id == next.latest().program.id && next.Probe(vip4, TCP) == nil && (len(next.Status().Native) > 0) == native
+	})
 	s.mustWork(append(held, s.held(1)...), "the upgrade failed")
 	stop()
 	if _, err := s.Dial("c", vip4); !errors.Is(err, syscall.ECONNREFUSED) {
@@ -408,5 +414,19 @@ func TestServersThatLeave(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A new process may take the maps over in the middle of a tick of the old one, and must keep them.
+func TestATickDoesNotTakeTheMapsBack(t *testing.T) {
+	r := newRig(t, natTable(8))
+	next := *r.program
+	next.owner++
+	if err := next.setSettings(r.table); err != nil {
+		t.Fatal(err)
+	}
+	r.apply(r.table)
+	if r.isOurs() || !next.isOurs() {
+		t.Errorf("the maps belong to the old process: %v, and to the new one: %v", r.isOurs(), next.isOurs())
 	}
 }

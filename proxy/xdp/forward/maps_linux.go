@@ -180,8 +180,12 @@ func (p *program) setSettings(t Table) error {
 		}
 		entry.Word, entry.First, entry.Count = a.Word, uint32(source.FirstPort), uint32(source.LastPort-source.FirstPort)+1
 	}
-	if err := p.objects.Settings.Put(uint32(0), &s); err != nil {
-		return fmt.Errorf("write the settings: %w", err)
+	// The settings name the owner. If each tick wrote them, one could take the maps back from a new process.
+	if s != p.written {
+		if err := p.objects.Settings.Put(uint32(0), &s); err != nil {
+			return fmt.Errorf("write the settings: %w", err)
+		}
+		p.written = s
 	}
 	members := map[forwardAddress]uint32{}
 	for _, a := range t.Members {
@@ -195,6 +199,18 @@ func (p *program) setSettings(t Table) error {
 func (p *program) setMoves(until, idle time.Duration) error {
 	if err := p.objects.Moves.Put(uint32(0), &forwardMoves{Until: uint64(until), Idle: uint64(idle)}); err != nil {
 		return fmt.Errorf("write when flows were moved: %w", err)
+	}
+	return nil
+}
+
+// setAllUp says whether the drivers leave all packets to the ingress.
+func (p *program) setAllUp(on bool) error {
+	value := uint32(0)
+	if on {
+		value = 1
+	}
+	if err := p.objects.AllUp.Put(uint32(0), value); err != nil {
+		return fmt.Errorf("write what the drivers leave to the ingress: %w", err)
 	}
 	return nil
 }

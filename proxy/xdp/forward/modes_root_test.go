@@ -29,7 +29,8 @@ func TestClientsReachServers(t *testing.T) {
 					}
 				}
 				servers := map[string]int{}
-				for range 20 {
+				// A hash of a random port chooses the server, so 20 connections may all go to one.
+				for made := 0; made < 20 || len(servers) < 2 && made < 64; made++ {
 					c := s.MustDial("c", vip)
 					servers[c.Server]++
 					if !strings.HasPrefix(c.Seen, netip.AddrPortFrom(want, 0).String()[:len(netip.AddrPortFrom(want, 0).String())-1]) {
@@ -42,7 +43,7 @@ func TestClientsReachServers(t *testing.T) {
 					}
 				}
 				if len(servers) != 2 {
-					t.Errorf("20 connections went to %v", servers)
+					t.Errorf("the connections went to %v", servers)
 				}
 				for _, size := range []int{1, 1400, 4000} {
 					if server := s.Ask(s.Datagrams("c", vip), size); server != "s1" && server != "s2" {
@@ -71,8 +72,13 @@ func TestFragmentsFitIntoTheTunnel(t *testing.T) {
 	}
 	for _, vip := range []netip.AddrPort{vip4, vip6} {
 		s.MustDial("c", vip) // now the node knows the way to the servers, and the client knows nothing of their MTU
-		if server := s.Ask(s.Datagrams("c", vip), 4000); server != "s1" && server != "s2" {
-			t.Errorf("a datagram to %s is answered by %q", vip, server)
+		answered := map[string]bool{}
+		for flows := 0; len(answered) < 2 && flows < 64; flows++ { // each flow goes to either server, by chance
+			server := s.Ask(s.Datagrams("c", vip), 4000)
+			if server != "s1" && server != "s2" {
+				t.Fatalf("a datagram to %s is answered by %q", vip, server)
+			}
+			answered[server] = true
 		}
 	}
 }

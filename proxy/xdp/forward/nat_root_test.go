@@ -115,6 +115,18 @@ func (r *rig) connect(client netip.AddrPort, clientFirst bool) packet {
 	return at
 }
 
+// A client may use its port again at another node. When the router moves that connection here, the
+// flow that has ended must leave its packets to steering.
+func TestAnEndedFlowLeavesALaterConnectionAlone(t *testing.T) {
+	r := newRig(t, natTable(8))
+	r.connect(client4, false)
+	ack := packet{from: client4, to: vip4, flags: xdptest.ACK}
+	r.pass(3 * time.Second)
+	if action, _ := r.run(ack.bytes()); action != actionPass {
+		t.Errorf("three seconds after the end of a flow, a packet got the action %d, want %d", action, actionPass)
+	}
+}
+
 // Servers get new flows in turn, in proportion to their weights.
 func TestNATTakesServersInTurn(t *testing.T) {
 	table := natTable(1000)

@@ -117,6 +117,12 @@ func TestDriversLeaveTheRestToTheIngress(t *testing.T) {
 		make func(r *rig, answer packet) []byte
 	}{
 		{"a flow that is not known", frame(packet{from: netip.AddrPortFrom(client4.Addr(), 1), to: vip4, flags: xdptest.ACK}, nil)},
+		{"any while clients are denied", func(r *rig, _ packet) []byte {
+			if err := r.objects.AllUp.Put(uint32(0), uint32(1)); err != nil {
+				r.t.Fatal(err)
+			}
+			return xdptest.Ethernet(client.bytes())
+		}},
 		{"a fragment", frame(client, func(f []byte) { f[20] |= 0x20 })},
 		{"to all machines", frame(client, func(f []byte) { f[0] |= 1 })},
 		{"another protocol", frame(client, func(f []byte) { f[12] = 0x88 })},

@@ -39,6 +39,8 @@ type program struct {
 	native  int // the id of the program for native XDP
 	cells   uint32
 	owner   uint32 // identifies this process as the owner of the maps, which a later process may take over
+	// written has the settings that this process has written last.
+	written forwardSettings
 	// inherited is true if the maps have the flows of an earlier process.
 	inherited bool
 	hz        uint32 // ticks per second of the program's clock

@@ -90,7 +90,7 @@ func (r *runner) carryOut(t Table) (state, error) {
 		if err != nil {
 			return state{}, refusal{ReasonKernel, err}
 		}
-		r.writer, r.on, r.native.on = w, nil, nil
+		r.writer, r.on, r.native.on, r.program.written = w, nil, nil, forwardSettings{}
 	} else if !r.program.isOurs() {
 		return r.latest(), nil // the next process has taken over
 	}
@@ -108,7 +108,7 @@ func (r *runner) carryOut(t Table) (state, error) {
 	})
 	r.disturb(t)
 	// Write all maps before the program sees the first packet.
-	if err := errors.Join(r.program.setSettings(t), r.program.setMoves(r.unrest.until, r.unrest.idle), r.writer.write(plan)); err != nil {
+	if err := errors.Join(r.program.setSettings(t), r.program.setMoves(r.unrest.until, r.unrest.idle), r.program.setAllUp(t.AllUp), r.writer.write(plan)); err != nil {
 		return state{}, refusal{ReasonKernel, err}
 	}
 	on, err := r.place.Keep(r.on, t.Interfaces, r.program.fd(), r.program.id)

@@ -47,6 +47,7 @@ func newSegmentOf(t testing.TB, nodes ...string) *segment {
 		})
 	}
 	s.bring("n1")
+	s.AwaitLinks()
 	return s
 }
 
@@ -139,6 +140,15 @@ func (s *segment) decapsulate(server string) {
 		s.t.Fatal(err)
 	}
 	s.Start(server, d.Run)
+	// A datagram that arrives before the program is there is lost, and nobody sends it again.
+	s.In(server, func() {
+		s.Await(func() error {
+			if id, err := decapPlace.Attached("eth0"); err != nil || id != 0 {
+				return err
+			}
+			return fmt.Errorf("%s does not unpack the tunnel's packets", server)
+		})
+	})
 	s.t.Cleanup(func() {
 		counts, err := d.Counts()
 		if err != nil || counts.Taken == 0 || counts.Strangers != 0 || counts.Failed != 0 {

@@ -5,12 +5,15 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 	"unsafe"
 
 	"github.com/cilium/ebpf"
 	"github.com/cilium/ebpf/asm"
+	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 )
@@ -63,9 +66,73 @@ func NewNet(t testing.TB, names ...string) *Net {
 		}
 		t.Cleanup(func() { _ = h.Close() })
 		n.spaces[name] = h
-		n.In(name, func() { n.Command("ip", "link", "set", "lo", "up") })
+		n.In(name, func() {
+			n.Command("ip", "link", "set", "lo", "up")
+			n.withoutDAD()
+		})
 	}
 	return n
+}
+
+// withoutDAD turns duplicate address detection off in the thread's namespace. It takes up to
+// two seconds, in which a router cannot ask for its neighbors, since its link-local address is
+// tentative. After three seconds without an answer, the router refuses the waiting packets.
+func (n *Net) withoutDAD() {
+	n.T.Helper()
+	for _, devices := range []string{"all", "default"} {
+		if err := os.WriteFile("/proc/sys/net/ipv6/conf/"+devices+"/accept_dad", []byte("0"), 0); err != nil {
+			n.T.Fatal(err)
+		}
+	}
+}
+
+// Await waits until pending returns nil. It is for states of the kernel of which a test is not
+// notified. The error says what is still missing.
+func (n *Net) Await(pending func() error) {
+	n.T.Helper()
+	ticker := time.NewTicker(10 * time.Millisecond)
+	defer ticker.Stop()
+	for deadline := time.Now().Add(Patience); ; <-ticker.C {
+		err := pending()
+		if err == nil {
+			return
+		}
+		if time.Now().After(deadline) {
+			n.T.Fatalf("after %v: %v", Patience, err)
+		}
+	}
+}
+
+// AwaitLinks waits until all devices carry packets. The kernel may notice a carrier a second
+// late or more, and drops what is sent until then. It gives a device its link-local address
+// only after that.
+func (n *Net) AwaitLinks() {
+	n.T.Helper()
+	for name := range n.spaces {
+		n.In(name, func() { n.Await(linksPending) })
+	}
+}
+
+// linksPending returns an error if a device in the thread's namespace carries no packets yet.
+func linksPending() error {
+	links, err := netlink.LinkList()
+	if err != nil {
+		return err
+	}
+	for _, link := range links {
+		if link.Type() != "veth" && link.Type() != "bridge" {
+			continue
+		}
+		addresses, err := netlink.AddrList(link, netlink.FAMILY_V6)
+		if err != nil {
+			return err
+		}
+		usable := func(a netlink.Addr) bool { return a.IP.IsLinkLocalUnicast() && a.Flags&unix.IFA_F_TENTATIVE == 0 }
+		if about := link.Attrs(); about.OperState != netlink.OperUp || !slices.ContainsFunc(addresses, usable) {
+			return fmt.Errorf("%s is not ready: its state is %s, and it has the addresses %v", about.Name, about.OperState, addresses)
+		}
+	}
+	return nil
 }
 
 // Path returns the name of the namespace for ip netns.

@@ -62,7 +62,10 @@ func (n *Net) Accept(name, address string, answer func(net.Conn)) (stop func()) 
 	var l net.Listener
 	n.In(name, func() {
 		var err error
-		if l, err = net.Listen("tcp", address); err != nil {
+		// A node listens by plain TCP. Programs cannot read the sockets of Go's default, MPTCP.
+		var plain net.ListenConfig
+		plain.SetMultipathTCP(false)
+		if l, err = plain.Listen(n.T.Context(), "tcp", address); err != nil {
 			n.T.Fatal(err)
 		}
 	})

@@ -109,6 +109,9 @@ var pair = sync.OnceValue(func() pemPair {
 	}
 })
 
+// Certificate returns the certificate and its key, as PEM.
+func Certificate() (chain, key string) { return string(pair().chain), string(pair().key) }
+
 // Convert converts files of one format into a document. Listeners for all addresses get one that is for
 // documentation.
 func Convert(t testing.TB, format convert.Format, system convert.System, files ...string) (document []byte, report string) {

@@ -21,6 +21,7 @@ func (u unable) Error() string { return string(u) }
 // condition reads what follows if or unless in the words of a directive. Without either, it always
 // holds.
 func (c *converter) condition(s *section, words []string) (rest []string, when *formula, err error) {
+	c.partly = ""
 	i := slices.IndexFunc(words, func(w string) bool { return w == "if" || w == "unless" })
 	if i < 0 {
 		return words, &formula{op: always}, nil
@@ -77,7 +78,7 @@ func (c *converter) terms(s *section, words []string, depth int) (*formula, erro
 
 // predefined are the ACLs that HAProxy has by itself.
 var predefined = map[string][]string{
-	"TRUE": {"always_true"}, "FALSE": {"always_false"}, "HTTP": {"always_true"}, "HTTP_CONTENT": {"hdr(content-length)", "-m", "found"},
+	"TRUE": {"always_true"}, "FALSE": {"always_false"}, "HTTP": {"req.proto_http"}, "HTTP_CONTENT": {"hdr(content-length)", "-m", "found"},
 	"LOCALHOST": {"src", "127.0.0.0/8", "::1"}, "METH_CONNECT": {"method", "CONNECT"}, "METH_DELETE": {"method", "DELETE"},
 	"METH_GET": {"method", "GET", "HEAD"}, "METH_HEAD": {"method", "HEAD"}, "METH_OPTIONS": {"method", "OPTIONS"}, "METH_POST": {"method", "POST"},
 	"METH_PUT": {"method", "PUT"}, "METH_TRACE": {"method", "TRACE"}, "HTTP_1.1": {"always_true"}, "REQ_CONTENT": {"always_true"}, "WAIT_END": {"always_true"},
@@ -99,14 +100,17 @@ func (c *converter) named(s *section, name string, depth int) (*formula, error) 
 		}
 		return nil, unable(fmt.Sprintf("there is no ACL %s in this section", name))
 	}
+	defer func(partly string) { c.partly = partly }(c.partly) // of the directive that names the ACL
 	var any []*formula
 	for _, line := range lines {
+		c.partly = ""
 		one, err := c.test(s, line.Args()[1:])
 		if err != nil {
 			c.account.Say(line, convert.Lost, err.Error())
 			return nil, unable(fmt.Sprintf("it needs the ACL %s of line %d: %s", name, line.At.Line, err))
 		}
 		c.account.Say(line, convert.Converted, "")
+		c.whole(line)
 		any = append(any, one)
 	}
 	f := join(or, any...)
@@ -126,7 +130,10 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 	if err != nil {
 		return nil, err
 	}
-	fold, found := false, false
+	if len(e.others) > 0 {
+		return nil, unable(fmt.Sprintf("a route compares a part of the request, and not what %s makes of it", e.others[0].name))
+	}
+	fold, found, binary := false, false, false
 	values := words[1:]
 	for len(values) > 0 && strings.HasPrefix(values[0], "-") && len(values[0]) == 2 {
 		flag := values[0]
@@ -150,12 +157,18 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 				values = append(values[:len(values):len(values)], more...)
 			case flag == "-m" && word == "found":
 				found = true
+			case flag == "-m" && e.on == payload:
+				binary, e.behind = word == "bin", e.behind || word == "sub" || word == "end"
+			case flag == "-m" && word == "ip" && e.on != client:
+				return nil, unable("a route compares texts, and not networks: write trusted_sources, and sources of the route")
 			case flag == "-m" && word != "ip" && word != "int" && word != "bool":
 				how, known := suffixes[word]
 				if e.folder = word == "dir"; !known && !e.folder {
 					return nil, unable(fmt.Sprintf("Pharos does not compare by -m %s", word))
 				}
 				e.how = how
+			case flag == "-m" && word == "int" && slices.ContainsFunc(values, isRange) && (e.on == field || e.on == cookie || e.on == query):
+				e.number = true
 			case flag == "-M":
 				return nil, unable("maps have no counterpart: write a route for each line of the file")
 			}
@@ -164,7 +177,28 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 			break
 		}
 	}
-	return c.compare(s, e, values, fold, found)
+	if e.on == payload && found {
+		return &formula{op: always}, nil // it only waits until the client has sent something
+	}
+	switch {
+	case e.on == payload && e.behind:
+		return nil, noProtocol
+	case e.on == payload:
+		return spoken(values, binary)
+	case found || len(values) == 0:
+	case e.number:
+		return above(e, values)
+	case e.fold && !fold:
+		if values, err = inCase(e, values); err != nil || len(values) == 0 {
+			return &formula{op: never}, err
+		}
+	}
+	return c.compare(s, e, values, fold || e.fold, found)
+}
+
+// isRange reports whether a word makes a number stand for others, too: gt, or a range such as 1:5.
+func isRange(word string) bool {
+	return slices.Contains([]string{"eq", "ge", "gt", "le", "lt"}, word) || strings.Contains(word, ":")
 }
 
 // patterns reads a file with a pattern on each line.
@@ -187,13 +221,28 @@ func (c *converter) patterns(name string) ([]string, error) {
 
 // compare makes a condition of a sample and its values.
 func (c *converter) compare(s *section, e sample, values []string, fold, found bool) (*formula, error) {
+	if e.early {
+		e.early = false
+		f, err := c.compare(s, e, values, fold, found)
+		if err != nil {
+			return nil, err
+		}
+		return early(f), nil
+	}
 	switch e.on {
 	case "always_true":
 		return &formula{op: always}, nil
 	case "always_false":
 		return &formula{op: never}, nil
-	case secure, hello, user:
+	case secure, hello, asks:
 		return newAtom(atom{on: e.on, name: e.name}), nil
+	case user: // http_auth_group names the groups as well
+		return newAtom(atom{on: user, name: strings.Join(append([]string{e.name}, values...), " ")}), nil
+	case length:
+		if text := strings.Join(values, " "); text == "0" || text == "eq 0" || text == "lt 1" {
+			return newAtom(atom{on: others}), nil
+		}
+		return &formula{op: always}, nil
 	case over:
 		return c.exceeds(s, e, values)
 	case down:
@@ -245,6 +294,7 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 		if reason := notRegex(texts[i]); reason != "" {
 			return nil, unable(reason)
 		}
+		texts[i] = plainer(texts[i])
 	}
 	for i := range texts {
 		if e.folder && !strings.HasSuffix(texts[i].text, "/") {
@@ -253,12 +303,15 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 	}
 	switch e.on {
 	case base:
-		return splitBase(texts), nil
+		return splitBase(texts)
 	case host, sni:
 		return hosts(e.on, texts)
 	case path:
 		if slices.ContainsFunc(texts, func(t text) bool { return t.how != match && strings.Contains(t.text, "?") }) {
 			return nil, unable("a route has conditions on the path and on single parameters, and not on both as one text")
+		}
+		if e.query && slices.ContainsFunc(texts, anywhere) {
+			c.partly = "a route looks for it in the path, and not in the query: waf of the listener looks for attacks in both"
 		}
 	case method:
 		if slices.ContainsFunc(texts, func(t text) bool { return t.how != equal || strings.Trim(t.text, "ABCDEFGHIJKLMNOPQRSTUVWXYZ-") != "" }) {
@@ -273,6 +326,9 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 		if t.text == "" || len(t.text) > 400 || t.how == equal && registry.Unfit("header_value", t.text) != "" || len(e.name) > 256 {
 			return nil, unable("a route cannot ask for an empty or very long text, nor for one with control characters")
 		}
+		if e.list {
+			texts[i] = inList(t)
+		}
 		if e.on == path && t.how != match {
 			if decoded, err := url.PathUnescape(t.text); err == nil && !strings.Contains(strings.ToUpper(t.text), "%2F") && !strings.Contains(t.text, "%25") {
 				texts[i].text = decoded // as the paths that routes are compared with
@@ -282,16 +338,38 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 	return newAtom(atom{on: e.on, name: e.name, texts: texts}), nil
 }
 
+// anywhere reports whether a text can as well be in a query: it is no part of a path.
+func anywhere(t text) bool {
+	return (t.how == contain || t.how == match && !strings.HasPrefix(t.text, "^")) && !strings.Contains(t.text, "/")
+}
+
+// whole reports a directive as not possible if its condition left something out.
+func (c *converter) whole(line *directive.Directive) {
+	if c.partly != "" {
+		c.account.Say(line, convert.Lost, c.partly)
+	}
+	c.partly = ""
+}
+
 // splitBase makes conditions on host and path of one on both.
-func splitBase(texts []text) *formula {
+func splitBase(texts []text) (*formula, error) {
 	var any []*formula
 	for _, t := range texts {
-		name, rest, _ := strings.Cut(t.text, "/")
+		name, rest, found := strings.Cut(t.text, "/")
+		switch {
+		case t.how != equal && t.how != begin || name == "":
+			return nil, unable("a route has conditions on the host and on the path, and not on both as one text")
+		case !found && t.how == equal:
+			continue // Each path has a slash.
+		case !found:
+			any = append(any, newAtom(atom{on: host, texts: []text{{begin, strings.ToLower(withoutPort(name)), false}}}))
+			continue
+		}
 		any = append(any, join(and,
 			newAtom(atom{on: host, texts: []text{{equal, strings.ToLower(withoutPort(name)), false}}}),
 			newAtom(atom{on: path, texts: []text{{t.how, "/" + rest, t.fold}}})))
 	}
-	return join(or, any...)
+	return join(or, any...), nil
 }
 
 // hosts makes conditions on a host, which is compared in lower case and without its port.
@@ -401,9 +479,10 @@ func network(s string) (netip.Prefix, error) {
 
 // rule is a directive that does something with requests if a condition holds.
 type rule struct {
-	line *directive.Directive
-	when *formula
-	does action
+	line  *directive.Directive
+	when  *formula
+	does  action
+	stage stage
 }
 
 // hostCount is the condition on how many hosts a request names: always one, since Pharos refuses others.

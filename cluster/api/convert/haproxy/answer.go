@@ -62,11 +62,14 @@ func headerTexts(m map[string]string) []string {
 
 // refuse reads rules that answer by themselves, ask for a password, or limit clients.
 func (c *converter) refuse(s *section, l *convert.Listener, line *directive.Directive, name string, args []string, when *formula) ([]*rule, error) {
-	if rest, limits := when.with(over, yes); len(limits) > 0 && name != "auth" && name != "return" {
-		return c.limit(l, line, when, rest, limits)
+	if rest, limits := when.with(over, yes); len(limits) > 0 && name != "auth" && (name != "return" || places(args, "status")["status"] == "429") {
+		return c.limit(l, line, when, rest, limits, nil)
 	}
-	if rest, users := when.with(user, no); len(users) > 0 || name == "auth" {
+	if rest, users := when.with(user, no); len(users) > 0 {
 		return c.askUser(line, args, when, rest, users)
+	}
+	if name == "auth" {
+		return c.challenge(s, line, args, when), nil
 	}
 	response := registry.Respond{Status: map[string]int{"return": 200, "tarpit": 500}[name]}
 	if response.Status == 0 {
@@ -194,6 +197,25 @@ func (c *converter) redirect(s *section, line *directive.Directive, words []stri
 	if err != nil {
 		return nil, err
 	}
+	if prefix, rest := withoutHostPrefix(words); prefix != "" {
+		return c.redirectShorter(s, line, rest, when, prefix)
+	}
+	if !slices.Contains(words, "append-slash") {
+		return c.redirectTo(s, line, words, when, "")
+	}
+	// The slash is for paths that have none at their end.
+	ended := newAtom(atom{on: path, texts: []text{{how: end, text: "/"}}})
+	rules, err := c.redirectTo(s, line, words, join(and, when, ended), "")
+	if err != nil {
+		return nil, err
+	}
+	more, err := c.redirectTo(s, line, words, when, "/")
+	return append(rules, more...), err
+}
+
+// redirectTo is redirect for a condition that was read already. tail is what the path gets at its end.
+func (c *converter) redirectTo(s *section, line *directive.Directive, words []string, when *formula, tail string) ([]*rule, error) {
+	var err error
 	args := places(words, "location", "prefix", "scheme", "code", "set-cookie", "clear-cookie")
 	status := 302
 	if code := args["code"]; code != "" {
@@ -205,20 +227,28 @@ func (c *converter) redirect(s *section, line *directive.Directive, words []stri
 		return nil, unable("a redirect that sets a cookie has no counterpart: write respond with Location and Set-Cookie")
 	}
 	one := func(does action) []*rule { return []*rule{{line: line, when: when, does: does}} }
-	drop, slash := slices.Contains(words, "drop-query"), slices.Contains(words, "append-slash")
-	if slash && (!drop || args["prefix"] == "") {
-		return nil, unable("a redirect that adds a slash has no counterpart, unless it drops the query")
-	}
+	drop := slices.Contains(words, "drop-query")
 	if scheme := args["scheme"]; scheme != "" {
-		if scheme != "http" && scheme != "https" || drop {
-			return nil, unable("a redirect leads to http or https, and keeps the query")
+		if scheme != "http" && scheme != "https" {
+			return nil, unable("a redirect leads to http or https")
+		}
+		if drop {
+			return one(respond("redirect", registry.Respond{Status: status, Headers: map[string]string{"Location": scheme + "://${header.Host}${path}" + tail}})), nil
 		}
 		return one(action{answer: func(b *builder, r *registry.Route) string {
 			r.Redirect = &registry.Redirect{Scheme: scheme, Status: status}
+			if tail != "" {
+				r.Redirect.Path, r.Variables = "${path}"+tail, true
+			}
 			return "redirect"
 		}}), nil
 	}
 	location, rest := args["location"], ""
+	if i := strings.LastIndex(location, "%["); i >= 0 && strings.HasSuffix(location, "]") {
+		if expression := location[i+2 : len(location)-1]; c.substitution(line, expression) != nil {
+			return c.redirectMoved(s, line, when, location[:i], expression, status)
+		}
+	}
 	for _, whole := range []string{"%[capture.req.uri]", "%[url]", "%[pathq]", "%[path]%[query]", "%HU"} {
 		if before, found := strings.CutSuffix(location, whole); found {
 			args["prefix"], location = before, ""
@@ -226,12 +256,9 @@ func (c *converter) redirect(s *section, line *directive.Directive, words []stri
 	}
 	if args["prefix"] != "" {
 		location = args["prefix"]
-		rest = "${path}"
+		rest = "${path}" + tail
 		if location == "/" { // the same place
 			location = ""
-		}
-		if slash {
-			rest += "/"
 		}
 	}
 	if location+rest == "" {
@@ -242,8 +269,11 @@ func (c *converter) redirect(s *section, line *directive.Directive, words []stri
 		return nil, err
 	}
 	if rest != "" && !drop {
-		if d, ok := moved(to); ok {
+		if d, ok := moved(to); ok || tail != "" && location == "" {
 			d.Status = status
+			if tail != "" {
+				d.Path = strings.TrimSuffix(d.Path, "${path}") + rest
+			}
 			return one(action{answer: func(_ *builder, r *registry.Route) string {
 				copied := d
 				r.Redirect = &copied

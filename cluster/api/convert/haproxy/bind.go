@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"path/filepath"
@@ -21,6 +22,8 @@ type bind struct {
 	port    uint16
 	tls     bool
 	words   []string // behind the address
+	local   bool     // for programs of its own machine alone
+	handed  bool     // its clients come from another listener, and cannot be handed on once more
 }
 
 // maxPorts limits how many ports the ranges of a file have together.
@@ -32,7 +35,14 @@ func (c *converter) binds(s *section) []bind {
 	var all []bind
 	add := func(line *directive.Directive, addresses string, words []string) {
 		for address := range strings.SplitSeq(c.expand(addresses), ",") {
+			if c.links[socketOf(address)].line == line {
+				continue // see handing
+			}
 			some, reason := addressesOf(address)
+			local := len(some) > 0 && some[0].local
+			if local && slices.ContainsFunc(some, func(b bind) bool { return c.leadsTo(b.port) }) {
+				reason = inward
+			}
 			switch {
 			case reason != "":
 				c.account.Say(line, convert.Lost, reason)
@@ -41,7 +51,11 @@ func (c *converter) binds(s *section) []bind {
 				c.account.Say(line, convert.Lost, fmt.Sprintf("a frontend can become %d listeners at most", maxPorts))
 				continue
 			}
-			c.account.Say(line, convert.Converted, "")
+			note := ""
+			if local {
+				note = "programs on the nodes reach it at the VIP, and nobody else does"
+			}
+			c.account.Say(line, convert.Converted, note)
 			for _, b := range some {
 				b.line, b.words, b.tls = line, words, slices.Contains(words, "ssl")
 				at := fmt.Sprintf("%s %d", b.address, b.port)
@@ -69,6 +83,9 @@ func (c *converter) binds(s *section) []bind {
 // addressesOf reads an address such as *:80, 192.0.2.1:80, :::80 or :8000-8010.
 func addressesOf(s string) (all []bind, reason string) {
 	if kind, rest, found := strings.Cut(s, "@"); found {
+		if strings.HasPrefix(kind, "quic") {
+			return nil, "Pharos speaks HTTP/1.1 and HTTP/2, which clients of HTTP/3 speak as well"
+		}
 		if kind != "ipv4" && kind != "ipv6" {
 			return nil, "listeners are at VIPs, and not at " + kind + "@"
 		}
@@ -82,10 +99,12 @@ func addressesOf(s string) (all []bind, reason string) {
 	if address == "*" || address == "::" || address == "0.0.0.0" {
 		address = ""
 	}
-	if a, err := netip.ParseAddr(address); address != "" && err != nil {
+	a, err := netip.ParseAddr(address)
+	local := a.IsLoopback() || address == "localhost"
+	if local {
+		address = ""
+	} else if address != "" && err != nil {
 		return nil, fmt.Sprintf("%q is no address: add --vip and convert again with * in its place", address)
-	} else if a.IsLoopback() {
-		return nil, "only programs of its own machine connect to it, and listeners are at VIPs"
 	}
 	from, to, ranged := strings.Cut(s[i+1:], "-")
 	first, err := strconv.Atoi(from)
@@ -97,9 +116,25 @@ func addressesOf(s string) (all []bind, reason string) {
 		return nil, fmt.Sprintf("%q is no port", s[i+1:])
 	}
 	for n := first; n <= last; n++ {
-		all = append(all, bind{address: address, port: uint16(n)})
+		all = append(all, bind{address: address, port: uint16(n), local: local})
 	}
 	return all, ""
+}
+
+// leadsTo reports whether a server of the file is at a port of the load balancer's own machine.
+func (c *converter) leadsTo(port uint16) bool {
+	for _, s := range c.sections {
+		for _, line := range s.own {
+			if line.Words[0] != "server" {
+				continue
+			}
+			host, at, _ := strings.Cut(c.expand(line.Arg(2)), ":")
+			if a, err := netip.ParseAddr(host); at == strconv.Itoa(int(port)) && (host == "localhost" || err == nil && a.IsLoopback()) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // bindWords are the words of a bind line that have an argument.
@@ -127,7 +162,11 @@ func (c *converter) bindTerms(l *convert.Listener, b bind) {
 		}
 		return ""
 	}
-	if args["accept-proxy"] != nil {
+	switch {
+	case args["accept-proxy"] == nil || b.handed:
+	case b.local: // anybody could name the VIP in a header, and pass for a program on the nodes
+		c.account.Say(b.line, convert.Lost, "a listener cannot be for programs on the nodes alone and take the clients that they name: write accept_proxy with the VIP, and allow for these clients")
+	default:
 		l.AcceptProxy = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
 		c.account.Say(b.line, convert.Converted, "accept_proxy should have only the networks of the proxies in front")
 	}
@@ -140,7 +179,10 @@ func (c *converter) bindTerms(l *convert.Listener, b bind) {
 		t.Certificates = append(t.Certificates, c.certificatesOf(name)...)
 	}
 	for _, name := range args["crt-list"] {
-		names, err := c.listed(name)
+		names, asks, err := c.listed(name)
+		if asks {
+			c.account.Say(b.line, convert.Lost, "the list has clients of some names show a certificate: write tls.client_auth: optional, and auth.certificate for the routes of these names")
+		}
 		if err != nil {
 			c.account.Say(b.line, convert.Converted, fmt.Sprintf("add certificates to the document: %v", err))
 			names = []string{c.certificate(name)}
@@ -175,12 +217,13 @@ func (c *converter) bindTerms(l *convert.Listener, b bind) {
 	if strings.Contains(options, "ssl-min-ver TLSv1.3") || strings.Contains(options, "no-tlsv12") || strings.Contains(options, "force-tlsv13") {
 		t.MinVersion, t.Ciphers = registry.TLS13, nil
 	}
-	if verify := last("verify"); last("ca-file") != "" && verify != "none" {
+	authorities := cmp.Or(last("ca-file"), last("ca-verify-file"))
+	if verify := last("verify"); authorities != "" && verify != "none" {
 		t.ClientAuth = registry.ClientAuthRequire
 		if verify == "optional" {
 			t.ClientAuth = registry.ClientAuthOptional
 		}
-		t.ClientCA = c.authorities(last("ca-file"), &l.Comments, "tls")
+		t.ClientCA = c.authorities(authorities, &l.Comments, "tls")
 		if list := last("crl-file"); list != "" && !strings.ContainsFunc(list, unicode.IsControl) {
 			for _, base := range []string{c.authorityBase, "/etc/haproxy"} {
 				if !filepath.IsAbs(list) {

@@ -18,6 +18,9 @@ type action struct {
 	to       *section                               // the backend that gets them
 	answer   func(*builder, *registry.Route) string // fills in a redirect, a response or a pool, and returns a name for the route
 	replaces *rewriting                             // the path
+	moves    *rewriting                             // the path of a redirect; see redirectMoved
+	edits    *edited                                // It changes this header field of requests.
+	asks     *asking                                // It asks for a password.
 	pool     bool                                   // answer fills in a pool
 	allow    bool                                   // goes on with next
 	next     []*rule
@@ -66,13 +69,22 @@ func (b *builder) known(a *atom) truth {
 	switch a.on {
 	case secure:
 		holds = b.bind.tls
-	case hello:
+	case hello, asks:
 		holds = true
+	case others:
+	case user:
+		if b.isAdmitted(a) {
+			return yes
+		}
+		if _, denied := b.assumed[a.key]; !denied {
+			return open
+		}
 	case port:
-		var low, high int
-		fmt.Sscanf(a.name, "%d:%d", &low, &high)
-		holds = int(b.bind.port) >= low && int(b.bind.port) <= high
+		holds = a.hasPort(b.bind.port)
 	default:
+		if v, _ := b.afterEdits(a); v != open {
+			return v
+		}
 		if v, known := b.assumed[a.key]; known {
 			holds = v
 			break
@@ -102,6 +114,7 @@ func (b *builder) run(rules []*rule) {
 		}
 		r := rules[i]
 		b.checkPath(r)
+		b.checkFields(r)
 		v, _ := r.when.value(b.known)
 		switch {
 		case v == no:
@@ -121,12 +134,19 @@ func (b *builder) run(rules []*rule) {
 			}
 			for _, part := range r.when.alternatives() {
 				if needed := part.needed(b.known); len(needed) > 0 {
+					if r.does.to != nil && slices.ContainsFunc(needed, asksForTunnel) {
+						b.c.account.Say(r.line, convert.Lost, "Pharos refuses CONNECT, since it is no forward proxy: give those clients a listener of tcp")
+					}
 					b.apart(rules[i:], needed)
 				}
 			}
 			i++ // for requests that are left, the rule does not hold
 		}
 	}
+}
+
+func asksForTunnel(a *atom) bool {
+	return a.on == method && slices.ContainsFunc(a.texts, func(t text) bool { return t.text == "CONNECT" })
 }
 
 // checkPath reports a rule with a condition on the path behind one that has replaced it: HAProxy
@@ -149,14 +169,19 @@ func (b *builder) checkPath(r *rule) {
 
 // apart makes the routes for those requests that meet some more conditions.
 func (b *builder) apart(rules []*rule, conditions []*atom) {
-	have, known := b.have, []string{}
+	have, known, changes := b.have, []string{}, len(b.changes)
 	defer func() {
-		b.have = have
+		b.have, b.changes = have, b.changes[:changes]
 		for _, key := range known {
 			delete(b.assumed, key)
 		}
 	}()
+	var users []*atom
 	for _, a := range conditions {
+		if a.on == user {
+			users = append(users, a)
+			continue
+		}
 		next, never, err := b.have.and(a)
 		switch {
 		case err == nil && b.within >= b.deepest:
@@ -172,6 +197,12 @@ func (b *builder) apart(rules []*rule, conditions []*atom) {
 			b.assumed[a.key], known = true, append(known, a.key)
 		}
 		b.have = next
+	}
+	for _, a := range users { // These come last, since it may depend on the other conditions who is asked.
+		if err := b.askFirst(rules, a); err != nil {
+			b.c.account.Say(rules[0].line, convert.Lost, err.Error())
+			return
+		}
 	}
 	b.within++
 	b.run(rules)
@@ -189,10 +220,13 @@ func (b *builder) end(r *rule) {
 		return
 	}
 	changes := changes{c: b.c, builder: b}
-	for _, change := range b.changes {
+	for _, change := range inStages(b.changes, r.does.pool) {
 		if err := change.does.change(&changes); err != nil {
 			b.c.account.Say(change.line, convert.Lost, err.Error())
 		}
+	}
+	if r.does.moves != nil && b.rewritten(r, &changes, r.does.moves) {
+		return
 	}
 	if r.does.pool {
 		for _, w := range changes.rewrites {
@@ -212,6 +246,9 @@ func (b *builder) rewritten(r *rule, changes *changes, w *rewriting) bool {
 	if err != nil {
 		b.c.account.Say(w.line, convert.Lost, err.Error())
 		return false
+	}
+	if w.sure && !all {
+		b.c.account.Say(w.line, convert.Lost, "a route can replace a part of the path, and not of the query: begin the regex with ^")
 	}
 	have := b.have
 	have.paths = nil
@@ -238,6 +275,9 @@ func (b *builder) add(route registry.Route, r *rule, changes *changes, path stri
 		return
 	}
 	name := r.does.answer(b, &route)
+	if r.does.moves != nil {
+		moveTo(&route, path)
+	}
 	changes.apply(&route, path)
 	route.Name = b.name(name)
 	b.l.Routes = append(b.l.Routes, route)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
@@ -17,10 +18,11 @@ type changes struct {
 	request, response header
 	host              string
 	rewrites          []*rewriting
-	reverse           bool
+	reverse           *directive.Directive // that corrects Location; nil: none does
 	titleCase         bool
 	limits            []registry.RouteLimit
 	auth              *registry.Auth
+	users             string // Those of auth are named as by an atom of user.
 	compress          *registry.Compress
 	pages             []registry.ErrorPage
 	retryOn           []int
@@ -109,6 +111,7 @@ func (h *header) texts() []string {
 func (c *changes) apply(r *registry.Route, path string) {
 	r.Limits, r.Auth = c.limits, c.auth
 	if r.Pool == "" {
+		c.ownHeaders(r)
 		return
 	}
 	r.Compress, r.ErrorPages, r.RetryOn = c.compress, c.pages, c.retryOn
@@ -123,7 +126,7 @@ func (c *changes) apply(r *registry.Route, path string) {
 		return strings.ReplaceAll(s, "$$", "$")
 	}
 	w := registry.Rewrite{Path: path, TitleCase: c.titleCase, Host: text(c.host), RequestHeaders: c.request.made(text), ResponseHeaders: c.response.made(text)}
-	w.Reverse = c.reverse && path == "" && c.host != "" && !r.Variables
+	w.Reverse = c.reverses(r, path)
 	if len(texts) > 2 || c.titleCase || c.host != "" || path != "" || len(c.request.remove)+len(c.response.remove) > 0 {
 		r.Rewrite = &w
 	}
@@ -148,7 +151,11 @@ func (c *converter) edit(s *section, how string, words []string, response bool) 
 			return action{}, "", err
 		}
 	}
-	return c.editTo(how, name, value, response)
+	does, unneeded, err := c.editTo(how, name, value, response)
+	if !response {
+		does.edits = &edited{how, name, value}
+	}
+	return does, unneeded, err
 }
 
 // editTo is edit for a value that was read already. The text is why the change is not needed.
@@ -168,6 +175,10 @@ func (c *converter) editTo(how, name, value string, response bool) (action, stri
 			}}, "", nil
 		}
 		return action{}, "", unable("a route can set the host, and neither add nor remove it")
+	case "alt-svc":
+		if response && how != "del" && strings.Contains(value, "h3") {
+			return action{}, "there is no HTTP/3 here that clients could be told of", nil
+		}
 	case "content-type":
 		if response && how == "add" {
 			how = "set"
@@ -179,7 +190,14 @@ func (c *converter) editTo(how, name, value string, response bool) (action, stri
 	if err := fits("header_value", strings.ReplaceAll(value, portMark, "80")); how != "del" && err != nil {
 		return action{}, "", err
 	}
-	if !response && how != "del" && slices.Contains(sentAlways[key], value) {
+	if !response && key == "x-forwarded-for" && how == "del" {
+		how, value = "set", "${client.address}" // what the client has sent goes, and servers are still told who it is
+	}
+	if !response && how == "add" && sentAlways[key] != nil && key != "x-forwarded-for" {
+		how = "set" // otherwise a server would get it beside the value of Pharos
+	}
+	// Pharos continues the X-Forwarded-For that a client has sent, and set must replace that.
+	if !response && how != "del" && slices.Contains(sentAlways[key], value) && (key != "x-forwarded-for" || how == "add") {
 		return action{}, "Pharos always sends it", nil
 	}
 	if !response && how == "del" && sentAlways[key] != nil {

@@ -148,7 +148,7 @@ func checkHeader(h *registry.HealthCheck, name, value string) {
 
 // httpCheck reads the http-check directives of a section.
 func (c *converter) httpCheck(s *section, h *registry.HealthCheck) {
-	sends := 0
+	sends, expects := 0, 0
 	for status := 200; status < 400; status++ {
 		h.ExpectStatus = append(h.ExpectStatus, status)
 	}
@@ -159,9 +159,25 @@ func (c *converter) httpCheck(s *section, h *registry.HealthCheck) {
 		c.account.Say(line, convert.Converted, "")
 		switch line.Arg(1) {
 		case "expect":
+			statuses, body := h.ExpectStatus, h.Body
 			if err := expect(h, line.Words[2:]); err != nil {
 				c.account.Say(line, convert.Lost, err.Error())
+				continue
 			}
+			if !slices.Contains(s.own, line) && slices.ContainsFunc(s.own, func(d *directive.Directive) bool { return begins(d, "http-check", "expect") }) {
+				h.Body = body // The section has its own, which count in place of those of its defaults.
+				continue
+			}
+			if expects++; expects == 1 {
+				continue
+			}
+			// A response has to meet all of them.
+			both := slices.DeleteFunc(slices.Clone(statuses), func(status int) bool { return !slices.Contains(h.ExpectStatus, status) })
+			if len(both) == 0 || body != "" && body != h.Body {
+				c.account.Say(line, convert.Lost, "a check expects one list of statuses, and one regex in the body")
+				continue
+			}
+			h.ExpectStatus = both
 		case "disable-on-404":
 			h.DrainOn = []int{404}
 		case "send":
@@ -199,6 +215,10 @@ func (c *converter) httpCheck(s *section, h *registry.HealthCheck) {
 			c.account.Say(line, convert.Lost, "a check has a request and what it expects")
 		}
 	}
+	if h.HTTP != "" && h.HTTP[0] != '/' && registry.Unfit("path", "/"+h.HTTP) == "" && h.Body == "" && len(h.DrainOn) == 0 {
+		asProxy(h)
+		return
+	}
 	if reason := registry.Unfit("path", h.HTTP); reason != "" {
 		c.account.Say(s.head, convert.Lost, "the path of the check "+reason)
 		h.HTTP = "/"
@@ -216,6 +236,24 @@ func (c *converter) httpCheck(s *section, h *registry.HealthCheck) {
 	if len(h.DrainOn) > 0 {
 		h.ExpectStatus = slices.DeleteFunc(h.ExpectStatus, func(status int) bool { return status == 404 })
 	}
+}
+
+// asProxy makes a dialogue of a check that asks a forward proxy, for a host or a whole URL.
+func asProxy(h *registry.HealthCheck) {
+	var statuses []string
+	for _, status := range h.ExpectStatus {
+		statuses = append(statuses, strconv.Itoa(status))
+	}
+	host := h.Host
+	if host == "" {
+		host = strings.TrimPrefix(strings.TrimPrefix(h.HTTP, "http://"), "https://")
+		host, _, _ = strings.Cut(host, "/")
+	}
+	h.Dialogue = []registry.CheckLine{
+		{Send: h.Method + " " + h.HTTP + " HTTP/1.1\r\nHost: " + host + "\r\n\r\n"},
+		{Expect: `^HTTP/1\.[01] (` + strings.Join(statuses, "|") + ")"},
+	}
+	h.HTTP, h.Method, h.Host, h.Headers, h.ExpectStatus = "", "", "", nil, nil
 }
 
 // expect reads what a check expects of a response.
@@ -289,6 +327,7 @@ func inRanges(list string, status int) bool {
 
 // dialogue reads the tcp-check directives of a section.
 func (c *converter) dialogue(s *section, h *registry.HealthCheck) {
+	connected := false
 	for _, line := range s.lines() {
 		if line.Words[0] != "tcp-check" {
 			continue
@@ -299,6 +338,11 @@ func (c *converter) dialogue(s *section, h *registry.HealthCheck) {
 		var step registry.CheckLine
 		switch line.Arg(1) {
 		case "connect":
+			if connected {
+				c.account.Say(line, convert.Lost, "a check has one connection: write a program for command")
+				continue
+			}
+			connected = true
 			if n, err := strconv.ParseUint(places(args, "port")["port"], 10, 16); err == nil && n > 0 {
 				h.Port = uint16(n)
 			}

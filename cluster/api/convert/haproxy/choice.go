@@ -10,22 +10,25 @@ import (
 )
 
 // useBackend reads a use_backend. It makes several rules where the name of the backend depends on the
-// request.
-func (c *converter) useBackend(s *section, line *directive.Directive) []*rule {
+// request. otherwise are the rules for requests for which no use_backend holds.
+func (c *converter) useBackend(s *section, line *directive.Directive, otherwise []*rule) []*rule {
 	words, when, err := c.condition(s, line.Args())
+	c.whole(line)
 	if err != nil || len(words) == 0 {
 		c.account.Say(line, convert.Lost, fmt.Sprint(err))
 		return nil
 	}
 	name := words[0]
-	if rest, found := strings.CutPrefix(name, "%["); found {
-		rules, err := c.chosen(s, line, strings.TrimSuffix(rest, "]"), when)
+	if strings.Contains(name, "%[") {
+		// If there is no backend of that name, HAProxy takes default_backend, and tries no further rule.
+		unnamed := action{allow: true, next: otherwise}
+		rules, err := c.chosen(s, line, name, when, unnamed)
 		if err != nil {
 			c.account.Say(line, convert.Lost, err.Error())
 			return nil
 		}
 		c.account.Say(line, convert.Converted, "one route for each backend")
-		return rules
+		return append(rules, &rule{line: line, when: when, does: unnamed})
 	}
 	to := c.backend(name)
 	if to == nil {
@@ -58,32 +61,37 @@ func (c *converter) spare(line *directive.Directive, when *formula, dead []*atom
 }
 
 // chosen makes a rule for each backend that an expression can name: by the host, or by a map.
-func (c *converter) chosen(s *section, line *directive.Directive, expression string, when *formula) ([]*rule, error) {
-	e, err := c.sample(s, expression)
+// unnamed is for requests whose backend is not there.
+func (c *converter) chosen(s *section, line *directive.Directive, name string, when *formula, unnamed action) ([]*rule, error) {
+	before, rest, _ := strings.Cut(name, "%")
+	end := closing(rest)
+	if !strings.HasPrefix(rest, "[") || end < 0 || strings.Contains(rest[end:], "%") {
+		return nil, unable("a route has one pool: write a route for each value")
+	}
+	after := rest[end+1:]
+	e, err := c.sample(s, rest[1:end])
 	if err != nil {
 		return nil, err
 	}
-	one := func(how how, value string, to *section) (*rule, error) {
-		is, err := c.compare(s, sample{on: e.on, name: e.name, how: how}, []string{value}, e.fold, false)
-		if err != nil {
-			return nil, err
-		}
-		return &rule{line: line, when: join(and, when, is), does: action{to: to}}, nil
-	}
 	var rules []*rule
 	add := func(how how, value, name string) error {
-		to := c.backend(name)
-		if to == nil {
-			return nil // HAProxy goes on with its next rule
+		is, err := c.compare(s, sample{on: e.on, name: e.name, how: how, early: e.early}, []string{value}, e.fold, false)
+		if err != nil {
+			return err
 		}
-		r, err := one(how, value, to)
-		rules = append(rules, r)
-		return err
+		does := unnamed
+		if to := c.backend(before + name + after); to != nil {
+			does = action{to: to}
+		}
+		rules = append(rules, &rule{line: line, when: join(and, when, is), does: does})
+		return nil
 	}
 	if len(e.others) == 0 && e.on == host {
 		for _, to := range c.sections {
-			if to.kind == "backend" && strings.Contains(to.name, ".") {
-				if err := add(equal, to.name, to.name); err != nil {
+			name, begins := strings.CutPrefix(to.name, before)
+			name, ends := strings.CutSuffix(name, after)
+			if to.kind == "backend" && begins && ends && name != "" && (before+after != "" || strings.Contains(name, ".")) {
+				if err := add(equal, name, name); err != nil {
 					return nil, err
 				}
 			}
@@ -105,7 +113,7 @@ func (c *converter) chosen(s *section, line *directive.Directive, expression str
 	if err != nil {
 		return nil, unable(err.Error())
 	}
-	if how == begin || how == end || how == domain { // HAProxy takes the longest one
+	if how == begin { // HAProxy takes the longest beginning, and of other kinds the first line that matches.
 		slices.SortStableFunc(lines, func(a, b string) int { return len(strings.Fields(b)[0]) - len(strings.Fields(a)[0]) })
 	}
 	for _, entry := range lines {
@@ -116,7 +124,7 @@ func (c *converter) chosen(s *section, line *directive.Directive, expression str
 		}
 	}
 	if len(lookup.args) > 1 {
-		if to := c.backend(lookup.args[1]); to != nil {
+		if to := c.backend(before + lookup.args[1] + after); to != nil {
 			rules = append(rules, &rule{line: line, when: when, does: action{to: to}})
 		}
 	}

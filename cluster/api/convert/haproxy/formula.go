@@ -32,6 +32,7 @@ type atom struct {
 	texts []text         // one must hold; nil: the part has to be there
 	nets  []netip.Prefix // of client
 	limit *rate          // of over
+	early bool           // It is about the request as it came, whatever rules have changed since.
 	key   string         // equal for equal atoms
 }
 
@@ -55,12 +56,14 @@ const (
 	over   subject = "rate"      // the client exceeds a limit
 	down   subject = "nbsrv"     // no server of the backend name works
 	hello  subject = "ssl_hello" // the client begins with TLS
+	asks   subject = "http"      // the client begins with a request of HTTP
+	others subject = "other"     // the client begins with something else, or waits for the server
 )
 
 // newAtom makes a formula of an atom.
 func newAtom(a atom) *formula {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s %q", a.on, a.name)
+	fmt.Fprintf(&b, "%s %q %t", a.on, a.name, a.early)
 	for _, t := range a.texts {
 		fmt.Fprintf(&b, " %d%t%q", t.how, t.fold, t.text)
 	}
@@ -125,7 +128,7 @@ func merge(parts []*formula) []*formula {
 			out = append(out, p)
 			continue
 		}
-		key := string(p.atom.on) + " " + p.atom.name
+		key := fmt.Sprintf("%s %s %t", p.atom.on, p.atom.name, p.atom.early)
 		i, known := at[key]
 		if !known {
 			at[key] = len(out)
@@ -133,7 +136,7 @@ func merge(parts []*formula) []*formula {
 			continue
 		}
 		before := out[i].atom
-		out[i] = newAtom(atom{on: before.on, name: before.name, texts: slices.Concat(before.texts, p.atom.texts), nets: slices.Concat(before.nets, p.atom.nets)})
+		out[i] = newAtom(atom{on: before.on, name: before.name, early: before.early, texts: slices.Concat(before.texts, p.atom.texts), nets: slices.Concat(before.nets, p.atom.nets)})
 	}
 	return out
 }
@@ -205,6 +208,32 @@ func (f *formula) with(on subject, value truth) (out *formula, found []*atom) {
 		return join(f.op, parts...), found
 	}
 	return f, nil
+}
+
+// at returns the formula for a listener with a port.
+func (f *formula) at(number uint16) *formula {
+	switch {
+	case f.op == is && f.atom.on == port && f.atom.hasPort(number):
+		return &formula{op: always}
+	case f.op == is && f.atom.on == port:
+		return &formula{op: never}
+	case f.op == not:
+		return negate(f.parts[0].at(number))
+	case f.op == and || f.op == or:
+		parts := make([]*formula, len(f.parts))
+		for i, p := range f.parts {
+			parts[i] = p.at(number)
+		}
+		return join(f.op, parts...)
+	}
+	return f
+}
+
+// hasPort reports whether an atom of port holds for a listener.
+func (a *atom) hasPort(number uint16) bool {
+	var low, high int
+	fmt.Sscanf(a.name, "%d:%d", &low, &high)
+	return int(number) >= low && int(number) <= high
 }
 
 // alternatives returns the parts of which one must hold.

@@ -2,7 +2,9 @@ package haproxy
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -33,30 +35,41 @@ func (c *converter) frontend(s *section) {
 			name = fmt.Sprintf("%s-%d", s.name, b.port)
 		}
 		l := c.draft.AddListener(name)
-		l.At, l.Bind, l.Port = b.line.At, b.address, b.port
+		l.At, l.Bind, l.Port, l.Local = b.line.At, b.address, b.port, b.local
 		c.account.Keep(s.head, &l.Comments, "")
 		if b.line != s.head {
 			c.account.Keep(b.line, &l.Comments, "port")
 		}
-		if !s.http() && !c.upgrades(s) {
-			if c.stream(s, l, b); l.Pool == "" && len(l.ServerNames) == 0 {
-				c.account.Say(s.head, convert.Lost, "it leads to no backend with servers")
-				c.draft.Listeners = c.draft.Listeners[:len(c.draft.Listeners)-1]
-			}
-			continue
-		}
-		l.Protocol = registry.ProtocolHTTP
-		if b.tls {
-			l.Protocol = registry.ProtocolHTTPS
-		}
-		c.bindTerms(l, b)
-		c.httpTimeouts(s, l)
-		c.sources(s, l)
-		l.Compress = c.compress(s)
-		l.Forwarded = s.last("option", "forwarded") != nil
-		c.routes(s, l, b)
-		c.errorPages(s, l)
+		c.serve(s, l, b)
 	}
+}
+
+// serve sets what a listener does with the clients of a frontend. If it could serve none, serve takes it out of
+// the draft, and returns false.
+func (c *converter) serve(s *section, l *convert.Listener, b bind) bool {
+	if s.implied {
+		c.account.Say(s.head, convert.Converted, "no mode is named, and its rules ask for HTTP: this listener speaks it, where HAProxy finds what they ask for by chance alone")
+	}
+	if !s.http() && !c.upgrades(s) {
+		if c.stream(s, l, b); l.Pool == "" && len(l.ServerNames) == 0 && l.Others == nil {
+			c.account.Say(s.head, convert.Lost, "it leads to no backend with servers")
+			c.draft.Listeners = slices.DeleteFunc(c.draft.Listeners, func(o *convert.Listener) bool { return o == l })
+			return false
+		}
+		return true
+	}
+	l.Protocol = registry.ProtocolHTTP
+	if b.tls {
+		l.Protocol = registry.ProtocolHTTPS
+	}
+	c.bindTerms(l, b)
+	c.httpTimeouts(s, l)
+	c.sources(s, l)
+	l.Compress = c.compress(s)
+	l.Forwarded = s.last("option", "forwarded") != nil
+	c.routes(s, l, b)
+	c.errorPages(s, l)
+	return true
 }
 
 const statistics = "pharos status shows the state, and the nodes have metrics on port 9090"
@@ -72,7 +85,7 @@ func (c *converter) isStatistics(s *section) bool {
 			page = true
 		case "http-request":
 			page = page || slices.Contains(line.Words, "prometheus-exporter")
-			if line.Arg(1) == "return" || line.Arg(1) == "redirect" {
+			if uri := s.last("stats", "uri"); line.Arg(1) == "return" || line.Arg(1) == "redirect" && (uri == nil || !slices.Contains(line.Words, uri.Arg(2))) {
 				return false
 			}
 		}
@@ -80,17 +93,56 @@ func (c *converter) isStatistics(s *section) bool {
 	return page
 }
 
-// upgrades reports whether a frontend for bytes gives them to a backend that reads HTTP.
+// upgrades reports whether a frontend for bytes gives all of them to backends that read HTTP.
 func (c *converter) upgrades(s *section) bool {
-	if s.kind == "listen" || slices.ContainsFunc(s.own, func(d *directive.Directive) bool { return d.Words[0] == "use_backend" }) {
+	if s.kind == "listen" {
 		return false
 	}
-	line := s.last("default_backend")
-	if line == nil {
-		return false
+	any := false
+	for _, line := range s.lines() {
+		if line.Words[0] != "use_backend" && line.Words[0] != "default_backend" {
+			continue
+		}
+		to := c.backend(line.Arg(1))
+		if to == nil || !to.http() {
+			return false
+		}
+		any = true
 	}
-	to := c.backend(line.Arg(1))
-	return to != nil && to.http()
+	return any
+}
+
+// asksHTTP finds conditions on what only a request of HTTP has.
+var asksHTTP = regexp.MustCompile(`^(req\.|capture\.req\.)?(f?hdr|cook|path|pathq|url|urlp|url_param|uri|base|method)(_[a-z]+)?(\(|,|$)`)
+
+// implyHTTP finds frontends without a mode whose rules ask for HTTP. HAProxy reads bytes there, and holds
+// the rules against what a client happens to have sent by then.
+func (c *converter) implyHTTP() {
+	for _, s := range c.sections {
+		if s.kind != "frontend" || s.last("mode") != nil {
+			continue
+		}
+		var to []*section
+		for _, line := range s.own {
+			switch line.Words[0] {
+			case "acl":
+				s.implied = s.implied || asksHTTP.MatchString(line.Arg(2))
+			case "redirect":
+				s.implied = true
+			case "use_backend", "default_backend":
+				s.implied = s.implied || slices.ContainsFunc(line.Words[1:], func(word string) bool { return asksHTTP.MatchString(word) && strings.Contains(word, "_") })
+				if backend := c.backend(line.Arg(1)); backend != nil {
+					to = append(to, backend)
+				}
+			}
+		}
+		if slices.ContainsFunc(to, func(b *section) bool { return b.last("mode") != nil && !b.http() }) {
+			s.implied = false
+		}
+		for _, backend := range to {
+			backend.implied = backend.implied || s.implied
+		}
+	}
 }
 
 // httpTimeouts sets how long an HTTP listener waits for its clients.

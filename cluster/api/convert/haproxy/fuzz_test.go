@@ -40,7 +40,7 @@ func checkDocument(document []byte) error {
 		return err
 	}
 	for _, f := range faults {
-		if !strings.HasPrefix(f.Path, "certificates[") || !strings.Contains(f.Message, "required") {
+		if !strings.HasPrefix(f.Path, "certificates[") || !strings.Contains(f.Message, "required") && !strings.Contains(f.Message, "has no certificate") {
 			return fmt.Errorf("%s: %s\n%s", f.Path, f.Message, document)
 		}
 	}

@@ -3,6 +3,8 @@ package haproxy
 import (
 	"crypto/rand"
 	"fmt"
+	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/GehirnInc/crypt/sha512_crypt"
@@ -12,33 +14,23 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// limit makes a limit of a rule that refuses clients above one. rest is the condition without it.
-func (c *converter) limit(l *convert.Listener, line *directive.Directive, when, rest *formula, limits []*atom) ([]*rule, error) {
+// limit makes a limit of a rule that refuses clients above one. rest is the condition without it. exempt
+// are networks that earlier rules have accepted.
+func (c *converter) limit(l *convert.Listener, line *directive.Directive, when, rest *formula, limits []*atom, exempt []netip.Prefix) ([]*rule, error) {
 	if other, _ := when.with(over, no); other.op != never || len(limits) > 1 {
 		return nil, unable("a limit refuses all clients that exceed it: write each one as a rule of its own")
 	}
 	r := limits[0].limit
-	c.account.Say(line, convert.Converted, "clients that exceed it are answered by 429")
-	if rest.op == always && l != nil {
-		if l.ClientLimit == nil {
-			l.ClientLimit = &registry.ClientLimit{}
-		}
-		to := l.ClientLimit
-		switch {
-		case r.connections > 0 && to.Connections == 0 && r.key == registry.ClientKeyAddress:
-			to.Connections = r.connections
-			return nil, nil
-		case r.perSecond > 0 && to.Rate == 0:
-			to.Rate, to.Burst = r.perSecond, r.burst
-			if r.key != registry.ClientKeyAddress {
-				to.Key, to.Name = r.key, r.name
-			}
-			return nil, nil
-		case to.Rate == r.perSecond && to.Burst == r.burst && r.perSecond > 0:
-			return nil, nil // of another listener of this frontend
-		}
+	note := "clients that exceed it are answered by 429"
+	if l != nil && !l.Protocol.HTTP() {
+		note = "clients that exceed it are refused"
 	}
-	limit := registry.RouteLimit{Rate: r.perSecond, Burst: r.burst, Requests: r.connections}
+	if rest.op == always && l != nil && r.statuses == nil && limitListener(l, r, exempt) {
+		c.account.Say(line, convert.Converted, note)
+		return nil, nil
+	}
+	c.account.Say(line, convert.Converted, note+", and each route counts by itself")
+	limit := registry.RouteLimit{Rate: r.perSecond, Burst: r.burst, Status: r.statuses, Requests: r.connections}
 	if r.key != registry.ClientKeyAddress {
 		limit.Key, limit.Name = registry.RouteKey(r.key), r.name
 	}
@@ -51,6 +43,29 @@ func (c *converter) limit(l *convert.Listener, line *directive.Directive, when, 
 	}}}}, nil
 }
 
+// limitListener makes a limit the one of a whole listener. It returns false if the listener has another one.
+func limitListener(l *convert.Listener, r *rate, exempt []netip.Prefix) bool {
+	if l.ClientLimit == nil {
+		l.ClientLimit = &registry.ClientLimit{Exempt: exempt}
+	}
+	to := l.ClientLimit
+	switch {
+	case !slices.Equal(to.Exempt, exempt):
+	case r.connections > 0 && to.Connections == 0 && r.key == registry.ClientKeyAddress:
+		to.Connections = r.connections
+		return true
+	case r.perSecond > 0 && to.Rate == 0:
+		to.Rate, to.Burst = r.perSecond, r.burst
+		if r.key != registry.ClientKeyAddress {
+			to.Key, to.Name = r.key, r.name
+		}
+		return true
+	case to.Rate == r.perSecond && to.Burst == r.burst && r.perSecond > 0:
+		return true // of another listener of this frontend
+	}
+	return false
+}
+
 // askUser makes an auth of a rule that asks for a password. rest is the condition without the one on
 // users.
 func (c *converter) askUser(line *directive.Directive, args []string, when, rest *formula, users []*atom) ([]*rule, error) {
@@ -60,38 +75,81 @@ func (c *converter) askUser(line *directive.Directive, args []string, when, rest
 	if refused := places(args, "deny_status")["deny_status"]; refused != "" && refused != "401" {
 		c.account.Say(line, convert.Converted, "those without a password are answered by 401, so that browsers ask for one")
 	}
-	realm := places(args, "realm")["realm"]
-	if registry.Unfit("header_value", realm) != "" || len(realm) > 200 {
-		realm = ""
-	}
-	list, err := c.users(users[0].name)
+	does, err := c.admits(asking{users: users[0].name, realm: realmOf(args)})
 	if err != nil {
 		return nil, err
 	}
-	auth := &registry.Auth{Basic: &registry.BasicAuth{Realm: realm, Users: list}}
-	return []*rule{{line: line, when: rest, does: action{change: func(c *changes) error {
-		c.auth = auth
-		return nil
-	}}}}, nil
+	return []*rule{{line: line, when: rest, does: does}}, nil
+}
+
+// trust makes trusted_sources of a rule that takes the client's address from a header field.
+func (c *converter) trust(l *convert.Listener, line *directive.Directive, args []string, when *formula, err error) error {
+	if err != nil {
+		return err
+	}
+	name := ""
+	if len(args) == 1 {
+		_, name, _ = strings.Cut(strings.ToLower(args[0]), "hdr(")
+		name, _, _ = strings.Cut(strings.TrimSuffix(name, ")"), ",")
+	}
+	note := "trusted_sources should have only the networks of the proxies in front"
+	switch name {
+	case "x-forwarded-for", "x-real-ip":
+	case "cf-connecting-ip", "true-client-ip", "fastly-client-ip":
+		note = "the address comes from X-Forwarded-For, which such proxies send as well; " + note
+	default:
+		return unable("trusted_sources of a listener takes the client's address from X-Forwarded-For, Forwarded or X-Real-IP")
+	}
+	if l == nil {
+		return unable("write trusted_sources at the listener")
+	}
+	if there, asked := when.with(field, yes); !slices.ContainsFunc(asked, func(a *atom) bool { return a.texts != nil }) {
+		when = there // whether a proxy has sent the field
+	}
+	if when.op == is && when.atom.on == client {
+		l.TrustedSources = unique(append(l.TrustedSources, when.atom.nets...))
+		note = ""
+	} else if when.op == always {
+		l.TrustedSources = everyone
+	} else {
+		return unable("trusted_sources of a listener has networks, and no other conditions")
+	}
+	c.account.Say(line, convert.Converted, note)
+	c.account.Keep(line, &l.Comments, "trusted_sources")
+	return nil
 }
 
 // maxHashes limits how many passwords are hashed, since each takes some milliseconds.
 const maxHashes = 200
 
-// users returns the users of a userlist as auth has them.
-func (c *converter) users(name string) ([]string, error) {
-	if list, known := c.userlists[name]; known {
+// users returns the users of a userlist as auth has them. Behind the name of the list may be groups, of which a user
+// must be in one.
+func (c *converter) users(listAndGroups string) ([]string, error) {
+	if list, known := c.userlists[listAndGroups]; known {
 		return list, nil
 	}
+	name, rest, _ := strings.Cut(listAndGroups, " ")
+	groups := strings.Fields(rest)
 	s := c.find("userlist", name)
 	if s == nil {
 		return nil, unable(fmt.Sprintf("there is no userlist %s in the file", name))
 	}
-	var list []string
-	seen := map[string]bool{}
+	var list, members []string
 	for _, line := range s.own {
 		if line.Words[0] == "group" {
 			c.account.Say(line, convert.NotNeeded, "auth has lists of users, and no groups")
+			if slices.Contains(groups, line.Arg(1)) {
+				members = append(members, strings.Split(places(line.Words, "users")["users"], ",")...)
+			}
+		}
+	}
+	seen := map[string]bool{}
+	for _, line := range s.own {
+		if line.Words[0] == "group" {
+			continue
+		}
+		own := strings.Split(places(line.Words, "groups")["groups"], ",")
+		if len(groups) > 0 && !slices.Contains(members, line.Arg(1)) && !slices.ContainsFunc(own, func(g string) bool { return slices.Contains(groups, g) }) {
 			continue
 		}
 		args := places(line.Words, "password", "insecure-password")
@@ -111,6 +169,6 @@ func (c *converter) users(name string) ([]string, error) {
 	if len(list) == 0 {
 		return nil, unable(fmt.Sprintf("the userlist %s has no user with a usable hash", name))
 	}
-	c.userlists[name] = list
+	c.userlists[listAndGroups] = list
 	return list, nil
 }

@@ -31,12 +31,17 @@ type converter struct {
 
 	conditions map[*directive.Directive]map[string]*formula // ACLs, by the head of their section
 	variables  map[string]string                            // what var(NAME) stands for
+	partly     string                                       // what the last condition leaves out, or ""; see whole
+	tracking   bool                                         // the condition of a track-sc is being read
 	rules      map[*section][]*rule
 	pools      map[poolKey]*convert.Pool
 	taken      map[string]*section   // by address and port
 	used       map[*section]bool     // that have a pool
 	spares     map[*section]*section // whose servers are backups of a backend
+	links      map[string]link       // by socket
 	userlists  map[string][]string
+
+	resumptions []resumption
 
 	certificateBase, authorityBase string
 	certificates                   map[string]string // names in the document, by file
@@ -54,7 +59,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) error {
 	c := &converter{
 		draft: draft, byName: map[string]*section{}, conditions: map[*directive.Directive]map[string]*formula{}, variables: map[string]string{},
 		rules: map[*section][]*rule{}, pools: map[poolKey]*convert.Pool{}, spares: map[*section]*section{}, used: map[*section]bool{}, taken: map[string]*section{}, userlists: map[string][]string{},
-		certificates: map[string]string{}, incomplete: map[string]string{},
+		certificates: map[string]string{}, incomplete: map[string]string{}, links: map[string]link{},
 	}
 	for _, file := range files {
 		c.name = file.Name
@@ -76,6 +81,8 @@ func ReadAll(draft *convert.Draft, files []convert.Source) error {
 			}
 		}
 	}
+	c.implyHTTP()
+	c.findLinks()
 	for _, s := range c.sections {
 		c.setVariables(s)
 	}
@@ -89,6 +96,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) error {
 			c.pool(s, s.http(), 0)
 		}
 	}
+	c.keepSessions()
 	c.settle()
 	c.account.Report(draft, c.heads, c.unsaid)
 	return nil
@@ -96,6 +104,11 @@ func ReadAll(draft *convert.Draft, files []convert.Source) error {
 
 // settle says what became of sections as a whole, of which nothing else was said.
 func (c *converter) settle() {
+	for _, to := range c.links {
+		if !c.said(to.line) {
+			c.account.Say(to.line, convert.Lost, inward)
+		}
+	}
 	for _, s := range c.sections {
 		note, known := wholly[s.kind]
 		switch {

@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -9,10 +10,11 @@ import (
 
 // Reasons why Pharos has no use for a directive.
 const (
-	process  = "a setting of HAProxy's process"
-	logs     = "the access log is set in the node file and by access_log"
-	byItself = "Pharos does it by itself"
-	pooled   = "Pharos keeps connections open, and shares those to servers"
+	process   = "a setting of HAProxy's process"
+	logs      = "the access log is set in the node file and by access_log"
+	byItself  = "Pharos does it by itself"
+	untouched = "no HTTP client gets to it"
+	pooled    = "Pharos keeps connections open, and shares those to servers"
 )
 
 // unneeded has the directives that need no counterpart, by their first words. Longer ones count first.
@@ -20,7 +22,7 @@ var unneeded = map[string]string{
 	"log": logs, "no log": logs, "option httplog": logs, "option tcplog": logs, "option dontlognull": logs, "option dontlog-normal": logs,
 	"option log-separate-errors": logs, "option logasap": logs, "option log-health-checks": "changes of servers are in the node's log", "log-format": logs,
 	"log-format-sd": logs, "log-tag": logs, "log-send-hostname": logs, "error-log-format": logs, "capture": "log_fields of a route adds to the access log",
-	"unique-id-format": "${request.id} is a variable of routes", "unique-id-header": "X-Request-ID: ${request.id} is a header field that routes can set",
+	"unique-id-format": "${request.id} is a variable of routes", "unique-id-header": "it has no effect without unique-id-format, or without HTTP",
 	"option httpslog": logs, "option clf": logs, "log-steps": logs, "option socket-stats": statistics, "option contstats": statistics,
 
 	"maxconn": "the nodes limit connections by their memory", "fullconn": "it only scales minconn", "minconn": "it only scales maxconn", "nbproc": process, "nbthread": process, "cpu-map": process, "user": process, "group": process, "uid": process, "gid": process,
@@ -38,14 +40,14 @@ var unneeded = map[string]string{
 	"ssl-server-verify": "insecure_skip_verify of a pool's tls says it", "ssl-load-extra-files": "", "ssl-engine": process, "ssl-mode-async": process, "ssl-skip-self-issued-ca": process,
 	"ssl-default-bind-sigalgs": "Go's own choice is safe", "ssl-default-bind-client-sigalgs": "Go's own choice is safe", "ssl-security-level": "Go's own choice is safe",
 
-	"stats": statistics, "option forwardfor": "servers always get the client's address in X-Forwarded-For and X-Real-IP", "option originalto": "servers know the VIP from X-Forwarded-Host",
+	"stats": statistics, "option forwardfor": "servers always get the client's address in X-Forwarded-For and X-Real-IP",
 	"option http-server-close": pooled, "option http-keep-alive": pooled, "option httpclose": pooled, "option forceclose": pooled, "option http-tunnel": pooled,
 	"option http-pretend-keepalive": pooled, "option prefer-last-server": pooled, "http-reuse": pooled, "option http-no-delay": byItself, "option http-use-proxy-header": byItself,
 	"option redispatch": "a request goes to another server if one fails", "retries": "a request goes to another server if one fails; retry of a pool bounds that",
-	"option abortonclose": byItself, "option allbackups": "the first backup that works is used", "option persist": byItself, "option tcpka": byItself, "option clitcpka": byItself, "option srvtcpka": byItself,
+	"option abortonclose": byItself, "option allbackups": "no pool has several backups", "option persist": byItself, "option tcpka": byItself, "option clitcpka": byItself, "option srvtcpka": byItself,
 	"clitcpka-cnt": byItself, "clitcpka-idle": byItself, "clitcpka-intvl": byItself, "srvtcpka-cnt": byItself, "srvtcpka-idle": byItself, "srvtcpka-intvl": byItself,
 	"option tcp-smart-accept": byItself, "option tcp-smart-connect": byItself, "option splice-auto": byItself, "option splice-request": byItself, "option splice-response": byItself,
-	"option nolinger": byItself, "option http-buffer-request": "Pharos passes a body on as it comes", "option http-ignore-probes": byItself, "option checkcache": byItself,
+	"option nolinger": byItself, "option http-buffer-request": "a listener waits for bodies of a known length; wait_for_body says for which", "option http-ignore-probes": byItself, "option checkcache": byItself,
 	"option accept-invalid-http-request": "utf8_targets takes characters beyond ASCII", "option accept-invalid-http-response": byItself, "option independent-streams": byItself,
 	"option accept-unsafe-violations-in-http-request": "utf8_targets takes characters beyond ASCII", "option http-restrict-req-hdr-names": "underscores of a listener says it",
 	"option idle-close-on-response": byItself, "option disable-h2-upgrade": "http2 of a listener says it", "option http-proxy": byItself, "option transparent": "servers get the client's address by send_proxy",
@@ -54,7 +56,7 @@ var unneeded = map[string]string{
 	"option mysql-check": "no server has a check", "option pgsql-check": "no server has a check", "option redis-check": "no server has a check", "option smtpchk": "no server has a check",
 	"option ldap-check": "no server has a check", "option ssl-hello-chk": "no server has a check", "option tcp-check": "no server has a check", "option external-check": "no server has a check", "email-alert": "metrics tell of servers that fail",
 	"hash-type": "the hashes of Pharos are consistent", "hash-balance-factor": "hash.bound of a pool says it", "hash-preserve-affinity": byItself,
-	"stick-table": "only what counts clients or keeps them on a server is converted, and nodes need no common table", "ignore-persist": "persistence holds for all requests", "force-persist": "persistence holds for all requests",
+	"stick-table": "only what counts clients or keeps them on a server is converted, and nodes need no common table", "ignore-persist": "persistence holds for all requests",
 	"tcp-request inspect-delay": byItself, "tcp-request connection": "only clients that are refused or limited matter", "tcp-request content": "only clients that are refused or limited matter",
 	"tcp-request session": "only clients that are refused or limited matter", "tcp-response inspect-delay": byItself, "compression offload": "servers are asked by Pharos itself", "compression direction": "responses are compressed",
 	"compression algo": "compress of a listener or route has gzip", "compression type": "compress of a listener or route has types", "compression minsize-res": "compress has min_size", "balance": "the section has one server or none",
@@ -70,7 +72,12 @@ var unneeded = map[string]string{
 	"noevports": process, "nokqueue": process, "nopoll": process, "prealloc-fd": process, "setcap": process, "ssl-default-server-client-sigalgs": "Go's own choice is safe",
 	"ssl-default-server-curves": "Go's own choice is safe", "ssl-default-server-sigalgs": "Go's own choice is safe", "stress-level": process, "thread-hard-limit": process,
 	"warn-blocked-traffic-after": process, "quic-initial": "only clients that are refused or limited matter", "filter compression": "compress of a listener or route does it",
-	"filter trace": logs, "enabled": byItself, "rate-limit": "client_limit of a listener limits each client",
+	"tcp-response content accept": "Pharos passes on what servers send", "monitor-uri": "HAProxy has it for HTTP frontends alone", "dynamic-cookie-key": "Pharos makes the values of cookies itself",
+	"reqadd": untouched, "reqset": untouched, "reqdel": untouched, "reqidel": untouched, "reqrep": untouched, "reqirep": untouched, "reqdeny": untouched, "reqideny": untouched,
+	"rspadd": untouched, "rspdel": untouched, "rspidel": untouched, "rsprep": untouched, "rspirep": untouched,
+	"backlog": process, "fd-hard-limit": process, "strict-limits": process, "insecure-setuid-wanted": process, "maxzlibmem": process, "nogetaddrinfo": process,
+	"noreuseport": process, "server-state-file-name": process, "cluster-secret": process,
+	"filter trace": logs, "enabled": byItself,
 }
 
 // impossible has the nearest alternative of directives that have no counterpart.
@@ -78,10 +85,12 @@ var impossible = map[string]string{
 	"lua-load": "Lua has no counterpart: a server can do it, or the auth of a route can ask one", "lua-load-per-thread": "Lua has no counterpart: a server can do it, or the auth of a route can ask one",
 	"filter": "filters have no counterpart: cache and compress of a route are the nearest, or auth with forward", "use-server": "a route has a pool: write one with this server alone",
 	"dispatch": "write the address as a server", "errorloc": "error_pages has a page for each status", "errorloc302": "error_pages has a page for each status",
-	"errorloc303": "error_pages has a page for each status", "errorfiles": "error_pages has a page for each status", "monitor": "a route can respond, and the answer does not depend on servers",
+	"errorloc303": "error_pages has a page for each status", "errorfiles": "its section http-errors is not in the file, or it is for a backend: write error_pages at the listener", "monitor": "a route can respond, and the answer does not depend on servers",
 	"disabled": "take the listener or pool out of the document", "source": "nodes connect from their own addresses: send_proxy tells servers the client's", "tcp-response": "Pharos does not look into what servers send",
 	"stick": "write balance or persistence", "option http_proxy": "write a pool with the servers", "fcgi-app": "servers speak HTTP: put one before the application", "use-fcgi-app": "servers speak HTTP: put one before the application",
 	"ssl-f-use": "name the certificate in tls.certificates of the listener", "acme.scheduler": "certificates can come by ACME: write certificates.acme", "tcp-request content lua": "Lua has no counterpart",
+	"option originalto": "write the VIP as X-Original-To in request_headers of a route", "rate-limit": "client_limit of a listener limits each client, and max_requests of a pool all together",
+	"force-persist": "a server that is down gets no requests: write a route with a pool of that server, without a health check",
 }
 
 // unsaid says what became of a directive of which no part of the converter has said anything.
@@ -89,6 +98,9 @@ func (c *converter) unsaid(d *directive.Directive) (convert.Outcome, string) {
 	words := d.Words
 	if words[0] == "no" && len(words) > 1 {
 		return convert.NotNeeded, "it turns off what Pharos does not have"
+	}
+	if words[0] == "tcp-request" && (slices.Contains(words, "reject") || slices.Contains(words, "silent-drop")) {
+		return convert.Lost, "only listeners refuse clients by their networks: write deny there, or sources of a route"
 	}
 	for n := min(len(words), 3); n > 0; n-- {
 		key := strings.Join(words[:n], " ")
@@ -109,6 +121,6 @@ func (c *converter) unsaid(d *directive.Directive) (convert.Outcome, string) {
 
 // wholly has the reasons why sections need no counterpart as a whole.
 var wholly = map[string]string{
-	"peers": "nodes need no common table", "mailers": "metrics tell of servers that fail", "ring": logs, "log-forward": logs, "log-profile": logs, "traces": process,
+	"crt-store": "certificates are in the document", "peers": "nodes need no common table", "mailers": "metrics tell of servers that fail", "ring": logs, "log-forward": logs, "log-profile": logs, "traces": process,
 	"userlist": "no rule asks for its users", "resolvers": "no server uses it", "http-errors": "no section uses it",
 }

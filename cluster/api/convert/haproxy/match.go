@@ -48,14 +48,12 @@ func (c conditions) and(a *atom) (out conditions, never bool, err error) {
 	case method:
 		var both []string
 		for _, t := range a.texts {
-			if c.methods == nil || slices.Contains(c.methods, t.text) {
+			if (c.methods == nil || slices.Contains(c.methods, t.text)) && !slices.Contains(both, t.text) {
 				both = append(both, t.text)
 			}
 		}
+		both = slices.DeleteFunc(both, func(method string) bool { return method == "CONNECT" || method == "TRACE" }) // Pharos refuses these itself
 		c.methods, never = both, len(both) == 0
-		if slices.Contains(both, "CONNECT") || slices.Contains(both, "TRACE") {
-			return c, false, unable("Pharos refuses the methods CONNECT and TRACE")
-		}
 	case client:
 		both := a.nets
 		if c.nets != nil {

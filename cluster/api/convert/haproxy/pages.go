@@ -54,9 +54,32 @@ func (c *converter) page(name string) (*registry.ErrorPage, error) {
 	return page, nil
 }
 
+// withPages returns the lines of a section. In the place of each errorfiles are the lines that it takes from a section http-errors.
+func (c *converter) withPages(s *section) []*directive.Directive {
+	var all []*directive.Directive
+	for _, line := range s.lines() {
+		if line.Words[0] != "errorfiles" {
+			all = append(all, line)
+			continue
+		}
+		from := c.find("http-errors", line.Arg(1))
+		if from == nil {
+			continue
+		}
+		c.account.Say(line, convert.Converted, "")
+		c.account.Say(from.head, convert.Converted, "")
+		for _, page := range from.own {
+			if statuses := line.Words[2:]; len(statuses) == 0 || slices.Contains(statuses, page.Arg(1)) {
+				all = append(all, page)
+			}
+		}
+	}
+	return all
+}
+
 // errorPage returns the page that a section has for a status, or nil.
 func (c *converter) errorPage(s *section, status int) *registry.ErrorPage {
-	for _, line := range slices.Backward(s.lines()) {
+	for _, line := range slices.Backward(c.withPages(s)) {
 		if line.Words[0] == "errorfile" && line.Arg(1) == strconv.Itoa(status) {
 			if page, err := c.page(line.Arg(2)); err == nil {
 				c.account.Say(line, convert.Converted, "")
@@ -70,7 +93,7 @@ func (c *converter) errorPage(s *section, status int) *registry.ErrorPage {
 // errorPages puts the pages of a section into a listener. Those of a backend count for all pools, since
 // a listener has one page for a status.
 func (c *converter) errorPages(s *section, l *convert.Listener) {
-	for _, line := range slices.Backward(s.lines()) {
+	for _, line := range slices.Backward(c.withPages(s)) {
 		var page *registry.ErrorPage
 		var err error
 		status := line.Arg(1)

@@ -45,9 +45,12 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 	p.Balance = registry.BalanceRoundRobin
 	if http {
 		c.persistence(s, p)
+	} else if s.http() {
+		c.unread(s)
 	}
-	defaults, checked := settings{}, false
+	defaults, checked := settings{insecure: c.trustsServers()}, false
 	var common *settings
+	own := c.checksOwnPorts(s, port)
 	for _, line := range s.lines() {
 		switch line.Words[0] {
 		case "default-server":
@@ -58,6 +61,12 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 		case "server":
 			o := defaults
 			lost := o.read(line.Words[min(3, len(line.Words)):])
+			if lost == hostOfRequest && givenHost(s) != "" {
+				lost = ""
+			}
+			if own && !o.secure && o.proxy == "" { // with a port, HAProxy checks without TLS and PROXY header
+				o.port = 0
+			}
 			if s.alone {
 				o.weight, o.backup = nil, false
 			}
@@ -88,12 +97,21 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 		common = &defaults
 	}
 	if to := c.spares[s]; to != nil {
-		for _, spare := range c.pool(to, http, port).Servers {
-			spare.Backup = true
+		from := c.pool(to, http, port)
+		p.AllBackups = active(p.Servers) == len(p.Servers) && active(from.Servers) == len(from.Servers) && len(from.Servers) > 1
+		for _, spare := range from.Servers {
+			spare.Backup, spare.Unchecked = true, spare.Unchecked || from.HealthCheck == nil
 			if !slices.ContainsFunc(p.Servers, func(have registry.Server) bool { return have.Name == spare.Name || have.Address == spare.Address }) {
 				p.Servers = append(p.Servers, spare)
 			}
 		}
+	}
+	if line := s.last("option", "allbackups"); line != nil && len(p.Servers)-active(p.Servers) > 1 {
+		p.AllBackups = true
+		c.account.Say(line, convert.Converted, "")
+	}
+	for i := range p.Servers {
+		p.Servers[i].Unchecked = p.Servers[i].Unchecked && checked // a pool without a check needs no exceptions
 	}
 	c.common(s, p, *common, http)
 	c.balance(s, p, http)
@@ -105,10 +123,49 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 	return p
 }
 
+// unread reports the rules of a backend for HTTP that gets clients from a listener for bytes. HAProxy applies them there.
+func (c *converter) unread(s *section) {
+	for _, line := range s.lines() {
+		name := line.Words[0]
+		if slices.Contains([]string{"http-request", "http-response", "http-after-response", "redirect", "cookie", "use-server", "block"}, name) ||
+			unneeded[name] == untouched || begins(line, "option", "forwardfor") {
+			c.account.Say(line, convert.Lost, "the listener passes bytes on, and reads no HTTP: give this backend a listener of http or https")
+		}
+	}
+}
+
+// checksOwnPorts reports whether the servers of a section name different ports for their checks, but each one its own.
+func (c *converter) checksOwnPorts(s *section, port uint16) bool {
+	named := map[string]bool{}
+	for _, line := range s.own {
+		if line.Words[0] != "server" {
+			continue
+		}
+		address, _ := c.serverAddress(line.Arg(2), port)
+		checked := places(line.Words[min(3, len(line.Words)):], "port")["port"]
+		if !strings.HasSuffix(string(address), ":"+checked) {
+			return false
+		}
+		named[checked] = true
+	}
+	return len(named) > 1
+}
+
+// trustsServers reports whether the certificates of servers are verified only where their lines say so.
+func (c *converter) trustsServers() bool {
+	global := c.find("global", "")
+	if global == nil {
+		return false
+	}
+	line := global.last("ssl-server-verify")
+	return line != nil && line.Arg(1) == "none"
+}
+
 func hasPort(address string) bool {
 	if strings.HasPrefix(address, "/") || strings.HasPrefix(address, "unix@") {
 		return true
 	}
+	address = behindPort.ReplaceAllString(address, "$1")
 	i := strings.LastIndexByte(address, ':')
 	_, err := strconv.ParseUint(address[i+1:], 10, 16)
 	return i >= 0 && err == nil
@@ -170,6 +227,9 @@ func (c *converter) common(s *section, p *convert.Pool, o settings, http bool) {
 		p.SlowStart = &start
 	}
 	if o.secure {
+		if o.asked && o.name == "" {
+			o.name = givenHost(s)
+		}
 		p.TLS = &registry.PoolTLS{ServerName: o.name, InsecureSkipVerify: o.insecure}
 		if o.ca != "" && !o.insecure && o.ca != "@system-ca" {
 			p.TLS.CA = c.authorities(o.ca, &p.Comments, "tls")
@@ -211,6 +271,16 @@ func (c *converter) common(s *section, p *convert.Pool, o settings, http bool) {
 	}
 }
 
+// givenHost returns the host that a section gives all requests, or "".
+func givenHost(s *section) string {
+	for _, line := range s.lines() {
+		if name := strings.ToLower(line.Arg(3)); begins(line, "http-request", "set-header") && len(line.Words) == 4 && strings.EqualFold(line.Arg(2), "host") && simpleHost.MatchString(name) {
+			return name
+		}
+	}
+	return ""
+}
+
 // timeout returns a timeout of a section, and its line if there is one. old is its name in HAProxy 1.x.
 func (c *converter) timeout(s *section, name, old string) (time.Duration, *directive.Directive) {
 	line, value := s.last("timeout", name), 2
@@ -239,6 +309,7 @@ func (c *converter) balance(s *section, p *convert.Pool, http bool) {
 		outcome, note := convert.Converted, ""
 		switch {
 		case name == "roundrobin" || name == "static-rr":
+		case name == "first" && active(p.Servers) < 2:
 		case name == "leastconn":
 			p.Balance = registry.BalanceLeastConn
 		case name == "source":
@@ -249,8 +320,18 @@ func (c *converter) balance(s *section, p *convert.Pool, http bool) {
 			p.Balance = registry.BalanceURIHash
 		case name == "hdr" && http && isToken(argument):
 			p.Balance, p.Hash.Name = registry.BalanceHeaderHash, argument
-		case name == "hash" && argument == "src":
-			p.Balance = registry.BalanceSourceHash
+		case name == "hash":
+			e, err := c.sample(s, argument)
+			switch {
+			case err == nil && e.on == client && len(e.others) == 0:
+				p.Balance = registry.BalanceSourceHash
+			case err == nil && e.on == field && http && len(e.others) == 0:
+				p.Balance, p.Hash.Name = registry.BalanceHeaderHash, e.name
+			case err == nil && e.on == cookie && http && len(e.others) == 0:
+				p.Balance, p.Hash.Name = registry.BalanceCookieHash, e.name
+			default:
+				outcome, note = convert.Lost, "the nearest are round_robin, least_conn and the hashes of balance"
+			}
 		case name == "first" && !slices.ContainsFunc(p.Servers, func(s registry.Server) bool { return s.Backup || s.MaxRequests > 0 }):
 			note = "the first server has all the work until it fails, and the others are backups"
 			for i := range p.Servers {
@@ -267,9 +348,18 @@ func (c *converter) balance(s *section, p *convert.Pool, http bool) {
 			continue
 		}
 		words := places(line.Words, "on", "match")
-		if strings.HasPrefix(words["on"]+words["match"], "payload_lv(43,1)") {
-			p.Balance, p.Hash.Name = registry.BalanceSourceHash, ""
-			c.account.Say(line, convert.Converted, "by the client's address: with TLS 1.3, a client sends another session ID each time")
+		if strings.HasPrefix(line.Arg(1), "store-") {
+			if s.last("stick", "on") == nil && s.last("stick", "match") == nil {
+				c.account.Say(line, convert.NotNeeded, "no rule looks for what it stores")
+			} else if strings.HasPrefix(line.Arg(2), sessionID) {
+				c.account.Say(line, convert.Converted, "")
+			} else {
+				c.account.Say(line, convert.Converted, "by a hash, which needs no table")
+			}
+			continue
+		}
+		if strings.HasPrefix(words["on"]+words["match"], sessionID) {
+			c.resumptions = append(c.resumptions, resumption{line, s, p})
 			continue
 		}
 		e, err := c.sample(s, words["on"]+words["match"])
@@ -287,6 +377,17 @@ func (c *converter) balance(s *section, p *convert.Pool, http bool) {
 		c.account.Say(line, convert.Converted, "by a hash, which needs no table")
 		c.account.Keep(line, &p.Comments, "balance")
 	}
+}
+
+// active returns how many servers are no backups.
+func active(all []registry.Server) int {
+	n := 0
+	for _, s := range all {
+		if !s.Backup {
+			n++
+		}
+	}
+	return n
 }
 
 // persistence sets the cookie that keeps clients on their servers.

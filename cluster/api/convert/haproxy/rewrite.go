@@ -17,6 +17,8 @@ type rewriting struct {
 	regex string
 	with  string // the new path, in which \1 is a group; otherwise in the form that texts with variables have
 	part  bool   // replaces only what the regex matches, and not the whole path
+	fold  bool   // The regex matches in upper and in lower case.
+	sure  bool   // the regex must match the path of each request, since HAProxy would look in the query next
 }
 
 // apart reports whether no path is one of both.
@@ -45,7 +47,10 @@ func (v variant) set(r *registry.Route) {
 	r.Path, r.PathExact, r.PathRegex = "", v.exact, v.regex
 }
 
-var groupOf = regexp.MustCompile(`\\([0-9])`)
+var (
+	groupOf = regexp.MustCompile(`\\([0-9])`)
+	flagsOf = regexp.MustCompile(`^\(\?[is]+\)`)
+)
 
 // variants returns what routes need for the rewriting, given the conditions on the path that they
 // have already. all reports that these routes take each request that meets the conditions.
@@ -63,13 +68,25 @@ func (w *rewriting) variants(have [][]text) (out []variant, all bool, err error)
 		}
 		return s
 	})
+	if w.fold && (len(have) == 0 || slices.ContainsFunc(have[0], w.leavesCaseOpen)) {
+		return nil, false, unable("a route can replace a prefix in any case only if its condition names the same prefix in one case")
+	}
 	if len(have) == 0 {
 		v, all, err := w.variant(text{how: begin, text: "/"})
 		return []variant{v}, all, err
 	}
 	all = true
 	for _, t := range have[0] {
+		if some, covers, ok := w.anywhere(t); ok {
+			out, all = append(out, some...), all && covers
+			continue
+		}
+		folded := t.fold && t.how == begin && strings.HasPrefix(w.regex, "^")
+		if folded {
+			t.fold = false // the regex matches in its own case alone
+		}
 		v, covers, err := w.variant(t)
+		covers = covers && !folded
 		if err != nil {
 			return nil, false, err
 		}
@@ -81,8 +98,59 @@ func (w *rewriting) variants(have [][]text) (out []variant, all bool, err error)
 	return out, all, nil
 }
 
+// leavesCaseOpen reports whether the regex may find more in any case than in its own, in paths that meet a condition.
+func (w *rewriting) leavesCaseOpen(t text) bool {
+	literal, rest := literalOf(strings.TrimPrefix(w.regex, "^"))
+	return rest != "" || t.fold || t.how > begin || !strings.HasPrefix(t.text, literal)
+}
+
+// anywhere is variants for a regex such as /api/(.*), which may match at each slash of a path that begins
+// with a text. ok is false if it is no such case.
+func (w *rewriting) anywhere(t text) (out []variant, all, ok bool) {
+	literal, rest := literalOf(w.regex)
+	if t.how != begin || len(t.text) < 2 || w.part || len(literal) < 2 || literal[0] != '/' || convert.HasAlternatives(w.regex) {
+		return nil, false, false
+	}
+	ended := strings.HasSuffix(w.regex, "$") && !convert.Escapes(w.regex[:len(w.regex)-1])
+	regex := strings.TrimSuffix(w.regex, "$")
+	if !ended && !strings.HasSuffix(regex, ".*") && !strings.HasSuffix(regex, "(.*)") {
+		regex += ".*"
+	}
+	between := ".*?"
+	for i := range len(t.text) {
+		before, tail := regexp.QuoteMeta(t.text[:i]), t.text[i:]
+		switch {
+		case tail == "/" && len(literal) > 1:
+			between = "(?:/.*?)?" // its slash can be that of the regex
+			t.text = t.text[:i]
+		case strings.HasPrefix(literal, tail):
+			out = append(out, variant{regex: "(?s)" + before + regex, path: w.path(0, "")})
+			if !t.fold && literal == tail && slices.Contains([]string{"(.*)", "(.*)$", "", ".*", "/?(.*)", "/?(.*)$", "(/)?(.*)", "(/)?(.*)$"}, rest) {
+				return out, true, true
+			}
+		case strings.HasPrefix(tail, literal) && !t.fold && (rest == "(.*)" || rest == "(.*)$"):
+			more := regexp.QuoteMeta(tail[len(literal):])
+			return append(out, variant{regex: "(?s)" + before + regexp.QuoteMeta(literal) + "(" + more + ".*)", path: w.path(0, "")}), true, true
+		case strings.HasPrefix(tail, literal):
+			return nil, false, false
+		}
+	}
+	begins := regexp.QuoteMeta(t.text)
+	if t.fold {
+		begins = "(?i:" + begins + ")"
+	}
+	return append(out, variant{regex: "(?s)" + begins + between + regex, path: w.path(0, "")}), false, true
+}
+
 // variant is variants for one condition.
 func (w *rewriting) variant(t text) (v variant, all bool, err error) {
+	if before, ok := longer(t); ok && w.part && w.regex == "^"+before {
+		if v, all, err = w.variant(text{begin, before, false}); strings.HasSuffix(v.regex, "(.*)") {
+			v.regex = strings.TrimSuffix(v.regex, "(.*)") + "(.+)"
+			return v, all, err
+		}
+		return v, false, unable("a route cannot have this regex beside its other conditions on the path")
+	}
 	regex, anchored := strings.CutPrefix(w.regex, "^")
 	if convert.HasAlternatives(regex) {
 		return v, false, unable("a route can replace the path by a regex without alternatives")
@@ -96,10 +164,9 @@ func (w *rewriting) variant(t text) (v variant, all bool, err error) {
 	case t.how == equal && !t.fold:
 		return w.constant(t.text)
 	case whole && t != text{begin, "/", false}:
-		flags, inner := "", regexOf([]text{t}, anyByte)
-		if i := strings.IndexByte(inner, ')'); strings.HasPrefix(inner, "(?") && i > 0 {
-			flags, inner = inner[:i+1], inner[i+1:]
-		}
+		inner := regexOf([]text{t}, anyByte)
+		flags := flagsOf.FindString(inner)
+		inner = inner[len(flags):]
 		return variant{regex: flags + "(" + inner + ")", path: w.path(0, "")}, true, nil
 	case t.how == begin && anchored && isApart(begin, literal, begin, t.text) && !t.fold:
 		return v, false, nil

@@ -18,11 +18,6 @@ var alive = registry.Respond{
 // frontendRules returns what a frontend does with requests, in the order in which HAProxy does it.
 func (c *converter) frontendRules(s *section, l *convert.Listener) []*rule {
 	var choice []*rule
-	for _, line := range s.lines() {
-		if line.Words[0] == "use_backend" {
-			choice = append(choice, c.useBackend(s, line)...)
-		}
-	}
 	if line := s.last("default_backend"); line != nil {
 		if to := c.backend(line.Arg(1)); to != nil {
 			choice = append(choice, &rule{line: line, when: &formula{op: always}, does: action{to: to}})
@@ -39,7 +34,13 @@ func (c *converter) frontendRules(s *section, l *convert.Listener) []*rule {
 		r.Respond = &registry.Respond{Status: 503, ContentType: kind, Body: body}
 		return "no-backend"
 	}}})
-	return c.requestRules(s, l, choice)
+	var before []*rule
+	for _, line := range s.lines() {
+		if line.Words[0] == "use_backend" {
+			before = append(before, c.useBackend(s, line, choice)...)
+		}
+	}
+	return c.requestRules(s, l, append(before, choice...))
 }
 
 // backendRules returns what a backend does with requests.
@@ -97,7 +98,7 @@ func (c *converter) forward(s *section) *rule {
 // requestRules returns the rules of a frontend or backend, and then those that choose where requests
 // go. l is the listener of a frontend.
 func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule) []*rule {
-	var first, later, old, redirects []*rule
+	var first, later, old, redirects, last []*rule
 	for _, line := range s.lines() {
 		var rules []*rule
 		var err error
@@ -107,16 +108,26 @@ func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule
 			into = &later
 			rules, err = c.httpRequest(s, l, line, line.Args())
 		case "http-response", "http-after-response":
-			rules, err = c.httpResponse(s, line)
+			if rules, err = c.httpResponse(s, line); line.Arg(1) == "replace-header" {
+				into = &last // it depends on what the request has become
+			}
 		case "redirect":
 			into = &redirects
 			rules, err = c.redirect(s, line, line.Args())
 		case "monitor-uri":
 			rules = []*rule{{line: line, when: newAtom(atom{on: path, texts: []text{{how: equal, text: line.Arg(1)}}}), does: respond("monitor", alive)}}
 		case "option":
-			if rules = c.forwardFor(line); len(rules) == 0 || l == nil {
+			if line.Arg(1) == "forwarded" && line == s.last("option", "forwarded") {
+				rules = forwarded(line)
+			} else if rules = c.forwardFor(line); len(rules) == 0 || l == nil {
 				continue
 			}
+		case "unique-id-header":
+			if l == nil || line != s.last("unique-id-header") || s.last("unique-id-format") == nil {
+				continue
+			}
+			into = &old
+			rules, err = c.uniqueID(line)
 		case "compression":
 			rules = c.compression(s, line, l != nil)
 		case "retry-on":
@@ -135,9 +146,13 @@ func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule
 			continue
 		}
 		c.account.Say(line, convert.Converted, "")
+		c.whole(line)
+		for _, r := range rules {
+			r.stage = stageOf(line.Words[0], l != nil)
+		}
 		*into = append(*into, rules...)
 	}
-	after := slices.Concat(old, redirects, choice)
+	after := slices.Concat(last, old, redirects, choice)
 	for _, r := range later {
 		if r.does.allow {
 			r.does.next = after
@@ -159,6 +174,24 @@ func (c *converter) forwardFor(line *directive.Directive) []*rule {
 	return []*rule{{line: line, when: &formula{op: always}, does: does}}
 }
 
+// forwarded has the listener send Forwarded. HAProxy has that option in backends, and Pharos for whole listeners.
+func forwarded(line *directive.Directive) []*rule {
+	return []*rule{{line: line, when: &formula{op: always}, does: action{change: func(c *changes) error {
+		c.builder.l.Forwarded = true
+		return nil
+	}}}}
+}
+
+// uniqueID adds the header field by which servers know a request in their logs.
+func (c *converter) uniqueID(line *directive.Directive) ([]*rule, error) {
+	does, unneeded, err := c.editTo("add", line.Arg(1), "${request.id}", false)
+	if err != nil || unneeded != "" {
+		return nil, err
+	}
+	c.account.Say(line, convert.Converted, "its value is 32 hexadecimal digits, whatever unique-id-format says")
+	return []*rule{{line: line, when: &formula{op: always}, does: does}}, nil
+}
+
 // httpRequest reads a rule of http-request. It returns none if Pharos has no use for it.
 func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive.Directive, words []string) ([]*rule, error) {
 	words, when, err := c.condition(s, words)
@@ -169,15 +202,19 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 	name, _, _ = strings.Cut(name, "(")
 	switch {
 	case strings.HasPrefix(name, "track-sc"), name == "capture", strings.HasPrefix(name, "set-log"), name == "set-nice", name == "set-priority-class",
-		name == "set-priority-offset", name == "sc-inc-gpc0", name == "set-timeout", name == "wait-for-body", name == "wait-for-handshake", name == "use-service",
+		name == "set-priority-offset", name == "sc-inc-gpc0", name == "wait-for-body", name == "wait-for-handshake", name == "use-service",
 		name == "disable-l7-retry", name == "strict-mode", name == "set-mark", name == "set-tos", name == "normalize-uri", name == "set-bc-mark", name == "set-fc-mark":
 		if name == "use-service" && !slices.Contains(args, "prometheus-exporter") {
 			return nil, unable("services within HAProxy have no counterpart")
 		}
 		c.account.Say(line, convert.NotNeeded, unneededActions[name])
 		return nil, nil
+	case name == "set-timeout":
+		return nil, unable("timeouts belong to a pool or a listener: write a route with a pool of its own")
 	case name == "set-var":
 		return nil, nil // see setVariables
+	case name == "set-src":
+		return nil, c.trust(l, line, args, when, err)
 	case err != nil:
 		return nil, err
 	}
@@ -236,7 +273,7 @@ func matchesAll(regex string) bool {
 
 // unneededActions says why Pharos has no use for an action.
 var unneededActions = map[string]string{
-	"use-service": "the nodes have metrics on port 9090", "wait-for-body": "Pharos passes a body on as it comes", "normalize-uri": "Pharos compares normalised paths",
+	"use-service": "the nodes have metrics on port 9090", "wait-for-body": "a listener waits for bodies of a known length; wait_for_body says for which", "normalize-uri": "Pharos compares normalised paths",
 	"capture": "log_fields of a route adds to the access log", "disable-l7-retry": "Pharos repeats only what may be sent twice",
 }
 
@@ -287,9 +324,8 @@ func (c *converter) rewriting(s *section, line *directive.Directive, name string
 	}
 	text := strings.Join(args, " ")
 	if before, expression, found := strings.Cut(text, "%["); found && before == "" && strings.HasSuffix(expression, "]") {
-		all := calls(strings.TrimSuffix(expression, "]"))
-		if len(all) == 2 && all[1].name == "regsub" && len(all[1].args) == 2 && c.isPath(all[0].name) {
-			return &rewriting{line: line, regex: all[1].args[0], with: escape(all[1].args[1]), part: true}, nil
+		if w := c.substitution(line, strings.TrimSuffix(expression, "]")); w != nil {
+			return w, nil
 		}
 	}
 	for _, whole := range []string{"%[path]", "%[url]", "%[pathq]", "%[capture.req.uri]"} {
@@ -304,12 +340,35 @@ func (c *converter) rewriting(s *section, line *directive.Directive, name string
 	return &rewriting{line: line, regex: "^.*$", with: strings.ReplaceAll(with, `\`, "%5C")}, err
 }
 
+// substitution reads an expression such as path,regsub(^/old,/new). It returns nil for others.
+func (c *converter) substitution(line *directive.Directive, expression string) *rewriting {
+	all := calls(expression)
+	if len(all) != 2 || all[1].name != "regsub" || !c.isPath(all[0].name) {
+		return nil
+	}
+	args := all[1].args
+	fold := false
+	if len(args) == 3 && strings.Trim(args[2], "gi") == "" {
+		if once := strings.HasPrefix(args[0], "^") && !convert.HasAlternatives(args[0]); !once && args[2] != "" {
+			return nil // A route replaces one place, and g asks for all.
+		}
+		fold, args = strings.Contains(args[2], "i"), args[:2]
+	}
+	if len(args) != 2 {
+		return nil
+	}
+	return &rewriting{line: line, regex: args[0], with: escape(args[1]), part: true, fold: fold}
+}
+
 func (c *converter) isPath(name string) bool {
 	return name == "path" || name == "url" || name == "pathq" || name == "capture.req.uri"
 }
 
 // httpResponse reads a rule for responses.
 func (c *converter) httpResponse(s *section, line *directive.Directive) ([]*rule, error) {
+	if line.Arg(1) == "replace-header" && strings.EqualFold(line.Arg(2), "location") {
+		return c.relocate(s, line)
+	}
 	words, when, err := c.condition(s, line.Args())
 	if len(words) == 0 {
 		return nil, unable("the action is missing")
@@ -321,14 +380,6 @@ func (c *converter) httpResponse(s *section, line *directive.Directive) ([]*rule
 		return nil, nil
 	case words[0] == "return":
 		return c.serverPage(s, line, words)
-	case words[0] == "replace-header" && len(words) > 1 && strings.EqualFold(words[1], "location"):
-		return []*rule{{line: line, when: when, does: action{change: func(c *changes) error {
-			if c.host == "" {
-				return unable("rewrite.reverse corrects Location where the route replaces the host or a prefix of the path")
-			}
-			c.reverse = true
-			return nil
-		}}}}, err
 	case err != nil:
 		return nil, unable(err.Error() + "; error_pages and retry_on of a route depend on the status")
 	case edit == "":

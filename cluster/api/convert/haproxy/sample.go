@@ -14,6 +14,12 @@ type sample struct {
 	how    how
 	folder bool // values are whole segments of the path
 	fold   bool
+	upper  bool   // With fold, it says that the text is in upper case.
+	number bool   // The text is compared as a number.
+	list   bool   // Each of the values between commas is compared by itself.
+	early  bool   // No rule changes it, since it is a variable or the server name of TLS.
+	behind bool   // The bytes of a payload are not the first ones.
+	query  bool   // the query counts as well, of which a condition on the path knows nothing
 	others []call // converters that are left
 }
 
@@ -21,6 +27,9 @@ type sample struct {
 const (
 	base  subject = "base"    // host and path
 	count subject = "hdr_cnt" // how many header fields of a name there are
+
+	length  subject = "req.len" // of what the client has said at first
+	payload subject = "payload" // the first bytes of a client
 )
 
 // call is a word with arguments in parentheses: hdr(host) or field(1,:).
@@ -83,13 +92,13 @@ func arguments(s string) []string {
 var plain = map[string]subject{
 	"path": path, "url": path, "uri": path, "pathq": path, "capture.req.uri": path, "base": base, "method": method, "capture.req.method": method, "src": client,
 	"ssl_fc": secure, "dst_port": port, "ssl_fc_sni": host, "req.ssl_sni": sni, "req_ssl_sni": sni, "req.ssl_hello_type": hello, "req_ssl_hello_type": hello,
-	"always_true": "always_true", "always_false": "always_false", "req.proto_http": "always_true", "req_proto_http": "always_true", "wait_end": "always_true",
-	"req.len": "always_true", "req_len": "always_true", "fc_rcvd_proxy": "always_true",
+	"always_true": "always_true", "always_false": "always_false", "req.proto_http": asks, "req_proto_http": asks, "wait_end": "always_true",
+	"req.len": length, "req_len": length, "payload": payload, "req.payload": payload, "fc_rcvd_proxy": "always_true",
 }
 
 // named are the samples whose first argument names something.
 var named = map[string]subject{
-	"hdr": field, "fhdr": field, "req.hdr": field, "req.fhdr": field, "hdr_val": field, "cook": cookie, "req.cook": cookie, "url_param": query, "urlp": query,
+	"hdr": field, "fhdr": field, "req.hdr": field, "req.fhdr": field, "hdr_val": field, "req.hdr_val": field, "cook": cookie, "req.cook": cookie, "url_param": query, "urlp": query,
 	"http_auth": user, "http_auth_group": user, "nbsrv": down, "hdr_cnt": count, "req.hdr_cnt": count, "fhdr_cnt": count, "req.fhdr_cnt": count,
 }
 
@@ -104,6 +113,7 @@ func (c *converter) sample(s *section, expression string) (sample, error) {
 		}
 		e, err := c.sample(s, set)
 		if err == nil {
+			e.early = true
 			err = e.take(all[1:])
 		}
 		return e, err
@@ -123,6 +133,10 @@ func (c *converter) sample(s *section, expression string) (sample, error) {
 			name, e.folder = name[:i], true
 		}
 	}
+	e.query = name == "url" || name == "uri" || name == "pathq"
+	e.early = name == "ssl_fc_sni"
+	e.number = strings.HasSuffix(name, "_val")
+	e.behind = plain[name] == payload && len(first.args) > 0 && first.args[0] != "0"
 	if name == "url" || name == "uri" {
 		name = "path" // without a query in it, the two mean the same
 	}
@@ -139,6 +153,7 @@ func (c *converter) sample(s *section, expression string) (sample, error) {
 		} else {
 			e.name = s.name
 		}
+		e.list = e.on == field && !strings.HasSuffix(name, "fhdr") && slices.Contains(lists, strings.ToLower(e.name))
 		switch {
 		case e.on == field && strings.EqualFold(e.name, "host"):
 			e.on, e.name = host, ""
@@ -156,7 +171,7 @@ func (e *sample) take(converters []call) error {
 	for i, one := range converters {
 		switch {
 		case one.name == "lower" || one.name == "upper":
-			e.fold = e.on != host
+			e.fold, e.upper = e.on != host && e.on != sni && e.on != method, one.name == "upper"
 		case one.name == "url_dec" && (e.on == path || e.on == query):
 		case e.on == host && (one.name == "host_only" || (one.name == "field" || one.name == "word") && slices.Equal(one.args, []string{"1", ":"})):
 		default:

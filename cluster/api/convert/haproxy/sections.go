@@ -17,6 +17,7 @@ type section struct {
 	own        []*directive.Directive
 	defaults   *section // nil: there is none
 	alone      bool     // its pool has one server, which use-server chooses whatever its weight is
+	implied    bool     // no mode is named, and its rules ask for HTTP
 
 	acls map[string][]*directive.Directive
 	all  []*directive.Directive // see lines
@@ -77,7 +78,10 @@ func (c *converter) read(file convert.Source) error {
 			c.draft.Report(at, d.String(), convert.NotNeeded, "its condition does not hold here")
 			continue
 		}
-		if len(missing) > 0 {
+		if at, has := map[string]int{"bind": 1, "server": 2}[words[0]]; has {
+			missing = append(missing, c.unset(d.Arg(at))...)
+		}
+		if why := unneeded[words[0]]; len(missing) > 0 && why != process && why != logs && why != statistics {
 			c.account.Say(d, convert.Lost, fmt.Sprintf("the environment variable %s is not set here: set it, and convert again", strings.Join(missing, ", ")))
 		}
 		if slices.Contains(kinds, words[0]) {
@@ -162,5 +166,5 @@ func begins(d *directive.Directive, words ...string) bool {
 // http reports whether a section reads HTTP, and not only bytes.
 func (s *section) http() bool {
 	mode := s.last("mode")
-	return mode != nil && mode.Arg(1) == "http"
+	return mode == nil && s.implied || mode != nil && mode.Arg(1) == "http"
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,8 +24,10 @@ type settings struct {
 	weight                                                              *int
 	address, cookie, name, checkName, ca, certificate, proxy, resolvers string
 	family                                                              registry.Family
-	http2                                                               bool
+	http2, asked                                                        bool // asked: TLS names the host of the request
 }
+
+const hostOfRequest = "a pool has one server_name in TLS, and not that of the request"
 
 // without are the words of a server line that have no argument.
 var without = []string{
@@ -143,7 +146,8 @@ func (o *settings) read(words []string) (lost string) {
 					o.name = name
 				}
 			default:
-				note("a pool has one server_name in TLS, and not that of the request")
+				o.asked = true
+				note(hostOfRequest)
 			}
 		case "on-marked-down":
 			o.close = value == "shutdown-sessions"
@@ -160,6 +164,9 @@ func (o *settings) read(words []string) (lost string) {
 // addServer adds the server of a line to a pool. port is that of the listener, for servers that have none.
 func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o settings, port uint16) {
 	address, reason := c.serverAddress(line.Arg(2), port)
+	if _, linked := c.links[socketOf(c.expand(line.Arg(2)))]; linked {
+		c.account.Say(line, convert.Lost, inward)
+	}
 	if reason != "" {
 		c.account.Say(line, convert.Lost, reason)
 		return
@@ -168,7 +175,7 @@ func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o sett
 	if o.cookie != "" && p.Persistence != nil {
 		wished = o.cookie
 	}
-	s := registry.Server{Address: address, Backup: o.backup, MaxRequests: o.most, Weight: o.weight}
+	s := registry.Server{Address: address, Backup: o.backup, Unchecked: !o.check, MaxRequests: o.most, Weight: o.weight}
 	if s.Weight == nil {
 		s.Weight = new(int)
 		*s.Weight = 1
@@ -204,6 +211,9 @@ func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o sett
 	c.account.Keep(line, &p.Comments, fmt.Sprintf("servers[%d]", len(p.Servers)-1))
 }
 
+// behindPort finds a path behind a port, as in app:8080/orders. HAProxy 2 reads the digits, and ignores the rest.
+var behindPort = regexp.MustCompile(`(:[0-9]+)/[^:]*$`)
+
 // serverAddress reads an address such as 192.0.2.1:80, app:80, [2001:db8::1]:80 or ipv4@192.0.2.1.
 func (c *converter) serverAddress(s string, port uint16) (address registry.Endpoint, reason string) {
 	s = c.expand(s)
@@ -219,6 +229,7 @@ func (c *converter) serverAddress(s string, port uint16) (address registry.Endpo
 		}
 		return registry.Endpoint("unix:" + s), ""
 	}
+	s = behindPort.ReplaceAllString(s, "$1")
 	at := fmt.Sprint(port)
 	if a, err := netip.ParseAddr(s); err == nil && strings.Count(s, ":") < 7 && !strings.Contains(s, "]") && a.Is4() {
 		s += ":" + at

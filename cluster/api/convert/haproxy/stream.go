@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
@@ -18,8 +19,15 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 	c.bindTerms(l, b)
 	c.sources(s, l)
 	var rest *section
+	var rules []dividing
+	var served []registry.ServerName // by pools and by other listeners
+	h := &handing{converter: c, from: s, l: l, bind: b, made: map[*section]string{}}
+	isLinked := func(to *section) bool {
+		_, linked := c.linkOf(to, b)
+		return linked && !b.handed
+	}
 	for _, line := range s.lines() {
-		if line.Words[0] != "use_backend" || rest != nil {
+		if line.Words[0] != "use_backend" {
 			continue
 		}
 		words, when, err := c.condition(s, line.Args())
@@ -32,12 +40,17 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 			c.account.Say(line, convert.Lost, "there is no backend "+words[0]+" in the file")
 			continue
 		}
-		when, _ = when.with(hello, yes)
+		when, _ = when.with(secure, truthOf(b.tls))
+		when = when.at(b.port)
+		rules = append(rules, dividing{line, when, to})
+		if rest != nil {
+			continue
+		}
+		when = speaks(when, hello)
 		if _, dead := when.with(down, no); len(dead) > 0 {
 			c.spare(line, when, dead, to)
 			continue
 		}
-		when, _ = when.with(secure, truthOf(b.tls))
 		if when.op == always {
 			rest = to
 			c.account.Say(line, convert.Converted, "")
@@ -47,36 +60,59 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 			c.account.Say(line, convert.Converted, "")
 			continue
 		}
-		names, reason := serverNames(when)
-		if b.tls {
-			reason = "where Pharos ends TLS, the server name chooses the certificate, and not the pool: use https, or tls"
+		names, reason := serverNames(when, b.tls && !readsHTTP(s))
+		if reason == "" && b.tls && b.handed {
+			reason = "a listener hands clients on only once: let the first frontend choose by the server name"
 		}
 		if reason != "" {
 			c.account.Say(line, convert.Lost, reason)
 			continue
 		}
-		names = slices.DeleteFunc(names, func(name string) bool { return isServed(l.ServerNames, name) })
-		if c.account.Say(line, convert.Converted, ""); len(names) == 0 {
+		names = slices.DeleteFunc(names, func(name string) bool { return isServed(served, name) })
+		note := ""
+		if slices.ContainsFunc(when.atom.texts, func(t text) bool { return t.how == end && t.text[0] != '.' || t.how == contain }) {
+			note = "for the name and those below it: one such as my" + strings.TrimPrefix(names[0], "*.") + " does not match"
+		}
+		if c.account.Say(line, convert.Converted, note); len(names) == 0 {
+			continue
+		}
+		if served = append(served, registry.ServerName{Names: names}); b.tls || isLinked(to) {
+			if name := h.listener(to); name != "" {
+				h.others.ServerNames = append(h.others.ServerNames, registry.OtherName{Names: names, Listener: name})
+				c.account.Keep(line, &l.Comments, fmt.Sprintf("others.server_names[%d]", len(h.others.ServerNames)-1))
+			}
 			continue
 		}
 		l.Protocol = registry.ProtocolTLS
 		l.ServerNames = append(l.ServerNames, registry.ServerName{Names: names, Pool: c.pool(to, false, b.port).Name})
 		c.account.Keep(line, &l.Comments, fmt.Sprintf("server_names[%d]", len(l.ServerNames)-1))
 	}
-	if line := s.last("default_backend"); line != nil && rest == nil {
-		if rest = c.backend(line.Arg(1)); rest == nil {
+	var last *section
+	if line := s.last("default_backend"); line != nil {
+		switch last = c.backend(line.Arg(1)); {
+		case last == nil:
 			c.account.Say(line, convert.Lost, "there is no backend "+line.Arg(1)+" in the file")
-		} else {
+		case rest == nil || slices.ContainsFunc(rules, func(r dividing) bool { return divides(r.when) }):
 			c.account.Say(line, convert.Converted, "")
 		}
+	} else if s.kind == "listen" && c.hasServers(s) {
+		last = s
 	}
-	if rest == nil && s.kind == "listen" {
-		rest = s
+	if rest == nil {
+		rest = last
 	}
-	if rest != nil {
+	if isLinked(rest) {
+		h.others.TLS = h.listener(rest)
+	} else if rest != nil {
 		l.Pool = c.pool(rest, false, b.port).Name
 	}
+	if h.others.TLS != "" || len(h.others.ServerNames) > 0 {
+		if l.Others = &h.others; l.Pool == "" {
+			l.Protocol, l.TLS = registry.ProtocolTLS, nil // it only reads the name
+		}
+	}
 	c.streamTimeouts(s, rest, l)
+	c.divide(s, l, b, rules, last, rest)
 }
 
 func errorText(err error) string {
@@ -93,10 +129,22 @@ func truthOf(b bool) truth {
 	return no
 }
 
-// serverNames returns the names that a condition asks for, or why it has others.
-func serverNames(when *formula) (names []string, reason string) {
+// readsHTTP reports whether a section has a condition on a request. One on its host is none on the server name.
+func readsHTTP(s *section) bool {
+	return slices.ContainsFunc(s.lines(), func(d *directive.Directive) bool {
+		return slices.ContainsFunc(d.Words, func(word string) bool { return strings.Contains(word, "(") && asksHTTP.MatchString(word) })
+	})
+}
+
+// serverNames returns the names that a condition asks for, or why it has others. ended says that the
+// frontend ends TLS: then it knows the name as ssl_fc_sni, and req.ssl_sni is about what was decrypted.
+func serverNames(when *formula, ended bool) (names []string, reason string) {
+	on := sni
+	if ended {
+		on = host
+	}
 	const other = "a listener chooses the pool by whole server names, or by wildcards such as *.example.com"
-	if when.op != is || when.atom.on != sni || when.atom.texts == nil {
+	if when.op != is || when.atom.on != on || when.atom.texts == nil {
 		if when.op == is && when.atom.on == client {
 			return nil, "a tcp listener has one pool: allow and deny say whom it serves"
 		}
@@ -109,6 +157,8 @@ func serverNames(when *formula) (names []string, reason string) {
 			name = "*" + name
 		case t.how == contain && strings.Contains(strings.Trim(name, "."), "."):
 			name = strings.Trim(name, ".")
+			names = append(names, "*."+name)
+		case t.how == end && strings.Contains(strings.Trim(name, "."), "."):
 			names = append(names, "*."+name)
 		case t.how != equal:
 			return nil, other
@@ -152,6 +202,9 @@ func (c *converter) streamTimeouts(s, to *section, l *convert.Listener) {
 	}
 }
 
+// maxExempt is how many networks client_limit can exempt.
+const maxExempt = 1000
+
 // everyone is each address there is.
 var everyone = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
 
@@ -159,6 +212,7 @@ var everyone = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustPars
 // holds.
 func (c *converter) sources(s *section, l *convert.Listener) {
 	var left rest
+	accepted := map[string][]netip.Prefix{} // by the kind of rules, such as connection: accept ends those of its kind
 	for _, line := range s.lines() {
 		if line.Words[0] != "tcp-request" || line.Arg(1) == "inspect-delay" || line.Arg(1) == "session" && line.Arg(2) != "reject" {
 			continue
@@ -179,12 +233,33 @@ func (c *converter) sources(s *section, l *convert.Listener) {
 			c.account.Say(line, convert.Lost, err.Error())
 			continue
 		}
-		when, _ = when.with(hello, yes)
+		_, onHTTP := when.with(asks, yes)
+		switch {
+		case l.Protocol.HTTP() && len(onHTTP) > 0:
+			when = speaks(when, asks)
+		case len(onHTTP) > 0 && (!accepts || rejectsRest(s)):
+			c.account.Say(line, convert.Lost, "a listener refuses clients by their networks, and not by what they speak")
+			when = &formula{op: never}
+			if accepts {
+				when = &formula{op: always} // Otherwise a later rule would refuse everybody.
+			}
+		default:
+			when = speaks(when, hello)
+		}
 		if rest, limits := when.with(over, yes); len(limits) > 0 && !accepts {
-			if _, err := c.limit(l, line, when, rest, limits); err != nil || rest.op != always {
-				c.account.Say(line, convert.Lost, "a listener limits all its clients: write client_limit")
+			exempt := accepted[line.Arg(1)]
+			if rest.op == not && rest.parts[0].op == is && rest.parts[0].atom.on == client {
+				exempt, rest = slices.Concat(exempt, rest.parts[0].atom.nets), &formula{op: always}
+			}
+			if exempt = unique(exempt); len(exempt) > maxExempt {
+				c.account.Say(line, convert.Lost, fmt.Sprintf("client_limit can exempt %d networks", maxExempt))
+			} else if routes, err := c.limit(l, line, when, rest, limits, exempt); err != nil || len(routes) > 0 {
+				c.account.Say(line, convert.Lost, "a listener has one limit for all clients but those of some networks: write client_limit")
 			}
 			continue
+		}
+		if accepts && when.op == is && when.atom.on == client {
+			accepted[line.Arg(1)] = append(accepted[line.Arg(1)], when.atom.nets...)
 		}
 		if reason := admit(l, when, accepts, &left); reason != "" {
 			c.account.Say(line, convert.Lost, reason)
@@ -201,6 +276,12 @@ func (c *converter) sources(s *section, l *convert.Listener) {
 		l.Allow = append(l.Allow, everyone...) // the others are exceptions from deny
 	}
 	l.Allow, l.Deny = unique(l.Allow), apart(l.Deny)
+}
+
+// rejectsRest reports whether a section refuses all clients whose first bytes no rule has accepted.
+func rejectsRest(s *section) bool {
+	line := s.last("tcp-request", "content", "reject")
+	return line != nil && len(line.Words) == 3
 }
 
 // rest says what becomes of clients for whom no rule has held so far.

@@ -91,6 +91,33 @@ func wholeOf(r string) string {
 	return before + r + after
 }
 
+// plainer returns a condition without a regex, if a regex such as ^/api/.* needs none.
+func plainer(t text) text {
+	regex, anchored := strings.CutPrefix(t.text, "^")
+	if t.how != match || !anchored {
+		return t
+	}
+	switch literal, rest := literalOf(regex); {
+	case literal == "" || strings.Contains(literal, "?"): // no path has one
+	case rest == "$":
+		return text{equal, literal, t.fold}
+	case rest == "" || rest == ".*" || rest == "(.*)" || rest == ".*$" || rest == "(.*)$":
+		return text{begin, literal, t.fold}
+	}
+	return t
+}
+
+// longer returns the text with which all begin that match a regex such as ^/api/.+, and at least one
+// character follows.
+func longer(t text) (literal string, ok bool) {
+	regex, anchored := strings.CutPrefix(t.text, "^")
+	if t.how != match || !anchored || t.fold {
+		return "", false
+	}
+	literal, rest := literalOf(regex)
+	return literal, literal != "" && slices.Contains([]string{".+", "(.+)", ".+$", "(.+)$"}, rest)
+}
+
 // anyByte is the flag by which a dot matches each character. Without it, a line feed in a path would
 // get past a rule.
 const anyByte = "s"
@@ -208,6 +235,10 @@ func beginnings(k, a text) truth {
 		return no
 	case a.how == begin && (a.fold || !k.fold) && strings.HasPrefix(x, a.text):
 		return yes
+	default:
+		if literal, ok := longer(a); ok && !k.fold && len(x) > len(literal) && strings.HasPrefix(x, literal) {
+			return yes
+		}
 	}
 	return open
 }
@@ -270,6 +301,16 @@ func both(a, b []text) (out []text, ok bool) {
 				out = append(out, follow(y, x)...)
 			case x.how == contain && y.how == contain:
 				out = append(append(out, follow(x, y)...), follow(y, x)...)
+			case x.how <= end && y.how > contain, y.how <= end && x.how > contain:
+				plain, regex := x, y
+				if y.how <= end {
+					plain, regex = y, x
+				}
+				joined, ok := beside(plain, regex)
+				if !ok {
+					return nil, false
+				}
+				out = append(out, joined...)
 			default:
 				return nil, false
 			}

@@ -17,6 +17,10 @@ import (
 // document has a place for it.
 func (c *converter) certificate(name string) string {
 	name = c.expand(name)
+	key := ""
+	if strings.HasPrefix(name, "@") {
+		name, key = c.stored(name)
+	}
 	if c.certificateBase != "" && !filepath.IsAbs(name) {
 		name = filepath.Join(c.certificateBase, name)
 	}
@@ -27,7 +31,13 @@ func (c *converter) certificate(name string) string {
 	made := c.draft.AddCertificate(strings.TrimSuffix(base, filepath.Ext(base)))
 	c.certificates[name] = made.Name
 	data, found, err := c.file(name)
-	chain, key := blocks(data)
+	chain, own := blocks(data)
+	if beside := key; err == nil && beside != "" {
+		data, _, err = c.file(beside)
+		_, key = blocks(data)
+	} else {
+		key = own
+	}
 	if err == nil && key == "" {
 		for _, beside := range []string{found + ".key", strings.TrimSuffix(found, filepath.Ext(found)) + ".key"} {
 			if more, _, second := c.file(beside); second == nil && key == "" {
@@ -50,6 +60,27 @@ func (c *converter) certificate(name string) string {
 	}
 	made.Chain, made.Key = chain, registry.Secret(key)
 	return made.Name
+}
+
+// stored returns the files of a certificate in a crt-store: @site/web.pem or @site/ALIAS.
+func (c *converter) stored(name string) (chain, key string) {
+	store, wanted, _ := strings.Cut(strings.TrimPrefix(name, "@"), "/")
+	s := c.find("crt-store", store)
+	if s == nil {
+		return name, ""
+	}
+	base := func(directive, file string) string {
+		if line := s.last(directive); line != nil && file != "" && !filepath.IsAbs(file) {
+			return filepath.Join(line.Arg(1), file)
+		}
+		return file
+	}
+	for _, line := range s.own {
+		if args := places(line.Args(), "crt", "key", "alias", "ocsp", "issuer", "sctl", "ocsp-update"); args["crt"] == wanted || args["alias"] == wanted {
+			return base("crt-base", args["crt"]), base("key-base", args["key"])
+		}
+	}
+	return base("crt-base", wanted), ""
 }
 
 // blocks parts PEM into certificates and a key.
@@ -101,19 +132,20 @@ func (c *converter) certificatesOf(name string) []string {
 	return all
 }
 
-// listed reads a crt-list, which has a certificate on each line, with options in brackets and names.
-func (c *converter) listed(name string) ([]string, error) {
+// listed reads a crt-list, which has a certificate on each line, with options in brackets and names. asks says that
+// clients of some names must show a certificate.
+func (c *converter) listed(name string) (all []string, asks bool, err error) {
 	data, _, err := c.file(name)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	var all []string
 	for line := range strings.Lines(string(data)) {
 		if words := strings.Fields(line); len(words) > 0 && words[0][0] != '#' && len(all) < 1000 {
 			all = append(all, c.certificate(words[0]))
+			asks = asks || strings.Contains(strings.Join(words, " "), "verify required")
 		}
 	}
-	return all, nil
+	return all, asks, nil
 }
 
 // authorities reads a file with the certificates of authorities. If it is missing, a comment asks for it.

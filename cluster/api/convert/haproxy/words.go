@@ -187,3 +187,17 @@ func (c *converter) expand(s string) string {
 		s = s[length:]
 	}
 }
+
+// unset returns the variables in an address for which expand has no value.
+func (c *converter) unset(s string) (names []string) {
+	for i := range len(s) {
+		if s[i] != '$' {
+			continue
+		}
+		v, _, reason := variable(s[i:])
+		if _, known := c.draft.System.LookupEnv(v.name); reason == "" && !known && v.otherwise == "" {
+			names = append(names, v.name)
+		}
+	}
+	return names
+}

@@ -1,9 +1,11 @@
 package keepalived
 
 import (
+	"cmp"
 	"net/netip"
 	"path"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -16,50 +18,131 @@ import (
 // kinds are the checks of a real_server.
 var kinds = []string{"TCP_CHECK", "HTTP_GET", "SSL_GET", "SMTP_CHECK", "MISC_CHECK", "DNS_CHECK", "UDP_CHECK", "PING_CHECK", "FILE_CHECK", "BFD_CHECK"}
 
+// probe is one check of a real_server.
+type probe struct {
+	*directive.Directive
+	of     *directive.Directive // the real_server
+	server netip.AddrPort       // where the pool sends to
+	target netip.AddrPort       // where the check goes
+}
+
+// probes returns the checks of all servers.
+func (v *virtual) probes(d *directive.Directive) []probe {
+	var all []probe
+	for _, server := range d.All("real_server") {
+		named, ok := v.addressOf(server)
+		if !ok {
+			continue
+		}
+		for _, s := range server.All(kinds...) {
+			a, port := named.Addr(), named.Port()
+			for _, f := range s.All("connect_ip") {
+				if other, err := netip.ParseAddr(f.Arg(1)); err == nil && other.Zone() == "" && !other.IsUnspecified() && !other.IsMulticast() {
+					a = other.Unmap()
+				}
+			}
+			for _, f := range s.All("connect_port") {
+				if n, err := strconv.ParseUint(f.Arg(1), 10, 16); err == nil && n > 0 {
+					port = uint16(n)
+				}
+			}
+			all = append(all, probe{Directive: s, of: server, server: v.forwarded(named), target: netip.AddrPortFrom(a, port)})
+		}
+	}
+	return all
+}
+
 // check converts the checks of the servers. A pool has one check for all of them. Where they differ, that
 // by TCP is taken, which no server fails that works.
 func (v *virtual) check(d *directive.Directive) {
-	var all []*directive.Directive
-	ports := map[*directive.Directive]string{}
-	for _, server := range d.All("real_server") {
-		for _, s := range server.All(kinds...) {
-			all = append(all, s)
-			ports[s] = server.Arg(2)
-		}
-	}
+	all := v.probes(d)
 	if len(all) == 0 {
 		return
 	}
-	chosen := all[0]
-	for _, s := range all {
-		if s.Name() == "TCP_CHECK" && chosen.Name() != "TCP_CHECK" {
-			chosen = s
-		}
-	}
-	if v.pool.HealthCheck = v.healthCheck(d, chosen); v.pool.HealthCheck == nil {
+	chosen := all[max(0, slices.IndexFunc(all, func(p probe) bool { return p.Name() == "TCP_CHECK" }))]
+	h := v.healthCheck(d, chosen)
+	if h == nil {
 		return
 	}
-	v.Keep(chosen, &v.pool.Comments, "health_check")
-	for _, s := range all {
+	closed := false
+	v.pool.HealthCheck, v.pool.FailOpen = h, &closed // keepalived sends nothing to servers that fail, even if all do
+	aim(h, chosen, all)
+	v.Keep(chosen.Directive, &v.pool.Comments, "health_check")
+	for _, p := range all {
 		switch {
-		case s == chosen:
-		case shape(s, ports[s]) == shape(chosen, ports[chosen]), s.Name() == chosen.Name() && s.Name() == "MISC_CHECK":
-			v.all(s, convert.Converted, "the pool has one check for all its servers")
+		case p == chosen:
+		case p.shape() == chosen.shape() && p.isReachedBy(h):
+			v.all(p.Directive, convert.Converted, "the pool has one check for all its servers")
 		default:
-			v.all(s, convert.Lost, "a pool has one check for all its servers: give this server a pool of its own to check it otherwise")
+			v.all(p.Directive, convert.Lost, "a pool has one check for all its servers: give this server a pool of its own to check it otherwise")
 		}
+	}
+	if needsProgram(chosen.Directive) {
+		v.fetchPages(h, chosen)
 	}
 }
 
-// shape tells whether two checks ask for the same. port is the server's, where a check goes anyway.
-func shape(d *directive.Directive, port string) string {
+// aim sets the address and the port of a check, unless they are those of each server.
+func aim(h *registry.HealthCheck, chosen probe, all []probe) {
+	if h.Command != nil {
+		return
+	}
+	if chosen.target.Addr() != chosen.server.Addr() {
+		h.Address = chosen.target.Addr()
+	}
+	if slices.ContainsFunc(all, func(p probe) bool {
+		return p.target.Port() == chosen.target.Port() && p.server.Port() != p.target.Port()
+	}) {
+		h.Port = chosen.target.Port()
+	}
+}
+
+// isReachedBy reports whether the check of a pool goes where this one went.
+func (p probe) isReachedBy(h *registry.HealthCheck) bool {
+	return h.Command != nil || p.target == netip.AddrPortFrom(cmp.Or(h.Address, p.server.Addr()), cmp.Or(h.Port, p.server.Port()))
+}
+
+// timing are the settings of a check that do not say what it asks for.
+var timing = []string{"connect_timeout", "misc_timeout", "retry", "nb_get_retry", "delay_before_retry", "delay_loop", "warmup"}
+
+// shape tells whether two checks ask for the same, wherever they go.
+func (p probe) shape() string {
+	host := ""
+	for _, s := range p.of.All("virtualhost") {
+		host = s.Arg(1)
+	}
+	return host + " " + p.shapeOf(p.Directive)
+}
+
+func (p probe) shapeOf(d *directive.Directive) string {
 	var b strings.Builder
 	for _, inner := range d.Block {
-		if name := inner.Name(); name != "connect_ip" && name != "bindto" && (name != "connect_port" || inner.Arg(1) != port) {
-			b.WriteString(inner.String() + ";" + shape(inner, ""))
+		switch name := inner.Name(); {
+		case name == "misc_path":
+			b.WriteString(p.general(commandOf(inner)) + ";")
+		case !slices.Contains(timing, name) && name != "connect_ip" && name != "connect_port" && name != "bindto":
+			b.WriteString(inner.String() + ";" + p.shapeOf(inner))
 		}
 	}
 	return d.Name() + "{" + b.String() + "}"
+}
+
+// commandOf returns the words of a misc_path.
+func commandOf(f *directive.Directive) []string { return strings.Fields(strings.Join(f.Args(), " ")) }
+
+// general returns a command with variables where it names its server, so that it is the same for all servers.
+func (p probe) general(words []string) string {
+	line := strings.Join(words, " ")
+	with := replaceWhole(line, p.server.Addr().String(), "${PHAROS_SERVER_ADDRESS}")
+	if with == line {
+		return line
+	}
+	return replaceWhole(with, strconv.Itoa(int(p.server.Port())), "${PHAROS_SERVER_PORT}")
+}
+
+// replaceWhole replaces an address or a number in the arguments of a command, unless it is a part of a longer word.
+func replaceWhole(line, old, with string) string {
+	return regexp.MustCompile(`([ @=:/\[])`+regexp.QuoteMeta(old)+`($|[ :/\]])`).ReplaceAllString(line, "${1}$"+with+"${2}")
 }
 
 // all says of a directive, and of those in its braces, what became of it.
@@ -72,31 +155,33 @@ func (v *virtual) all(d *directive.Directive, outcome convert.Outcome, note stri
 	}
 }
 
-// healthCheck returns the check that does what that of a real_server does, or nil.
-func (v *virtual) healthCheck(d, s *directive.Directive) *registry.HealthCheck {
-	h := &registry.HealthCheck{Interval: time.Minute, Fall: 1, Rise: 1}
-	timeout := 5.0
+// healthCheck returns the check that does what that of a real_server does, or nil. The defaults are those of
+// keepalived.conf(5). A check has the settings of its virtual_server and its real_server, unless it has its own.
+func (v *virtual) healthCheck(d *directive.Directive, p probe) *registry.HealthCheck {
+	s := p.Directive
+	h := &registry.HealthCheck{Interval: time.Minute, Rise: 1}
+	timeout, tries, pause := 5.0, 2, 1.0
 	switch s.Name() {
 	case "TCP_CHECK":
 	case "HTTP_GET", "SSL_GET":
-		h.HTTP, h.ExpectStatus = "/", []int{200}
+		h.HTTP, h.ExpectStatus, pause = "/", statuses(200, 299), 3
 		if s.Name() == "SSL_GET" {
 			h.TLS = &registry.CheckTLS{InsecureSkipVerify: true}
 		}
-		v.urls(h, s)
 	case "SMTP_CHECK":
 		h.SMTP = &registry.SMTPCheck{}
 	case "DNS_CHECK":
-		h.DNS = &registry.DNSCheck{Type: "SOA"}
+		h.DNS, tries, pause = &registry.DNSCheck{Type: "SOA"}, 4, 0
 	case "MISC_CHECK":
-		h.Command = []string{"check"}
+		h.Command, tries = []string{"check"}, 1
+	case "PING_CHECK":
+		v.wrap(h, s, "ping -c 1 ${PHAROS_SERVER_ADDRESS}")
 	default:
 		v.all(s, convert.Lost, "the nearest is a check by TCP, or with a command")
 		return nil
 	}
 	v.Say(s, convert.Converted, "")
-	tries, pause := 1, 1.0
-	for _, f := range append(d.Block[:len(d.Block):len(d.Block)], s.Block...) {
+	for _, f := range slices.Concat(d.Block, p.of.Block, s.Block) {
 		n, err := strconv.ParseFloat(f.Arg(1), 64)
 		number := err == nil && n >= 0
 		used := true
@@ -105,24 +190,19 @@ func (v *virtual) healthCheck(d, s *directive.Directive) *registry.HealthCheck {
 			h.Interval = seconds(n, 50*time.Millisecond, time.Hour)
 		case (name == "connect_timeout" || name == "misc_timeout") && number:
 			timeout = n
+		case name == "nb_get_retry" && h.HTTP == "":
+			v.Say(f, convert.NotNeeded, "keepalived knows it in HTTP_GET and SSL_GET only, and ignores it here")
+			used = false
 		case (name == "retry" || name == "nb_get_retry") && number:
 			tries = int(min(n, 99)) + 1
 		case name == "delay_before_retry" && number:
 			pause = n
-		case name == "connect_port" && number && n >= 1 && n <= 65535:
-			if uint16(n) != v.port {
-				h.Port = uint16(n)
-			}
-		case name == "connect_ip":
-			a, err := netip.ParseAddr(f.Arg(1))
-			if server := addressRange(f.Arg(1), "1"); err != nil || len(server) == 0 || a.IsUnspecified() || a.IsMulticast() {
-				used = false
-			}
-			v.Say(f, convert.Converted, "the check goes to the server's own address")
+		case name == "connect_port", name == "connect_ip": // see aim
+			used = slices.Contains(s.Block, f)
 		case name == "helo_name" && h.SMTP != nil:
 			h.SMTP.Hello = strings.ToLower(f.Arg(1))
 		case name == "misc_path":
-			v.command(h, f)
+			v.command(h, f, p)
 		case name == "misc_dynamic":
 			v.Say(f, convert.Lost, "a program cannot set the weight of its server")
 		case name == "name" && h.DNS != nil:
@@ -141,68 +221,91 @@ func (v *virtual) healthCheck(d, s *directive.Directive) *registry.HealthCheck {
 			v.Say(f, convert.Converted, "")
 		}
 	}
+	if h.HTTP != "" {
+		v.urls(h, s)
+	}
 	h.Timeout = seconds(timeout, time.Millisecond, 10*time.Second)
 	h.Fall = tries
-	if tries > 1 {
+	if tries > 1 && pause > 0 {
 		h.FastInterval = seconds(pause, 50*time.Millisecond, time.Hour)
 	}
 	return h
 }
 
+// statuses returns a range of statuses, with both of its ends.
+func statuses(first, last int) []int {
+	var all []int
+	for status := first; status <= last; status++ {
+		all = append(all, status)
+	}
+	return all
+}
+
 // urls converts the url of an HTTP check. If there are several, the first one counts.
 func (v *virtual) urls(h *registry.HealthCheck, s *directive.Directive) {
+	if needsProgram(s) {
+		return // see fetchPages
+	}
 	for i, u := range s.All("url") {
 		if i > 0 {
 			v.all(u, convert.Lost, "a pool has one check: the first one is used")
 			continue
 		}
-		v.Say(u, convert.Converted, "")
-		for _, f := range u.Block {
-			outcome, note := convert.Converted, ""
-			switch f.Name() {
-			case "path":
-				h.HTTP = f.Arg(1)
-			case "status_code":
-				h.ExpectStatus = nil
-				for _, word := range f.Args() {
-					from, to, isRange := strings.Cut(word, "-")
-					first, _ := strconv.Atoi(from)
-					last := first
-					if isRange {
-						last, _ = strconv.Atoi(to)
-					}
-					for n := max(first, 200); n <= min(last, 599); n++ {
-						h.ExpectStatus = append(h.ExpectStatus, n)
-					}
+		v.url(h, u)
+	}
+}
+
+// url converts what one url asks for.
+func (v *virtual) url(h *registry.HealthCheck, u *directive.Directive) {
+	v.Say(u, convert.Converted, "")
+	for _, f := range u.Block {
+		outcome, note := convert.Converted, ""
+		switch f.Name() {
+		case "path":
+			h.HTTP = f.Arg(1)
+		case "status_code":
+			h.ExpectStatus = nil
+			for _, word := range f.Args() {
+				from, to, isRange := strings.Cut(word, "-")
+				first, _ := strconv.Atoi(from)
+				last := first
+				if isRange {
+					last, _ = strconv.Atoi(to)
 				}
-				if len(h.ExpectStatus) == 0 {
-					h.ExpectStatus = []int{200}
-					outcome, note = convert.Lost, "it must be a status from 200 to 599"
+				for n := max(first, 200); n <= min(last, 599); n++ {
+					h.ExpectStatus = append(h.ExpectStatus, n)
 				}
-			case "virtualhost":
-				h.Host = f.Arg(1)
-			case "regex":
-				if _, err := regexp.Compile(f.Arg(1)); err != nil {
-					outcome, note = convert.Lost, "health_check.body takes RE2, which has no such expression"
-				} else {
-					h.Body = f.Arg(1)
-				}
-			case "digest":
-				outcome, note = convert.Lost, "write a part of the body as health_check.body instead of the sum"
-			default:
-				outcome, note = convert.Lost, "a check asks for a path, a status and a text in the body"
 			}
-			v.Say(f, outcome, note)
+			if len(h.ExpectStatus) == 0 {
+				h.ExpectStatus = []int{200}
+				outcome, note = convert.Lost, "it must be a status from 200 to 599"
+			}
+		case "virtualhost":
+			h.Host = f.Arg(1)
+		case "regex":
+			if _, err := regexp.Compile(f.Arg(1)); err != nil {
+				outcome, note = convert.Lost, "health_check.body takes RE2, which has no such expression"
+			} else if len(u.All("regex_no_match")) == 0 { // or those servers would pass that fail
+				h.Body = f.Arg(1)
+			}
+		case "digest":
+			if h.Command == nil {
+				outcome, note = convert.Lost, "write a part of the body as health_check.body instead of the sum"
+			}
+		case "regex_no_match", "regex_options", "regex_min_offset", "regex_max_offset":
+			outcome, note = convert.Lost, "a check asks for a path, a status and a text in the body"
+		case "regex_stack":
+			outcome, note = convert.NotNeeded, "checks do without it"
+		default:
+			continue
 		}
+		v.Say(f, outcome, note)
 	}
 }
 
 // command converts the program of a MISC_CHECK.
-func (v *virtual) command(h *registry.HealthCheck, f *directive.Directive) {
-	words := f.Args()
-	if len(words) == 1 {
-		words = strings.Fields(words[0])
-	}
+func (v *virtual) command(h *registry.HealthCheck, f *directive.Directive, p probe) {
+	words := commandOf(f)
 	if len(words) == 0 || strings.Trim(path.Base(words[0]), "./") == "" {
 		v.Say(f, convert.Lost, "there is no program")
 		return
@@ -220,14 +323,21 @@ func (v *virtual) command(h *registry.HealthCheck, f *directive.Directive) {
 		v.Say(f, convert.Converted, "with a check of its own for DNS")
 		return
 	}
-	h.Command = append([]string{program}, words[1:min(len(words), 64)]...)
-	outcome, note := convert.Converted, "put "+words[0]+" into the folder that check_commands of the node file names"
-	for _, word := range words[1:] {
-		if a, err := netip.ParseAddr(strings.TrimPrefix(word, "@")); err == nil && !a.IsUnspecified() {
-			outcome = convert.Lost
-			note += ", and have it ask $PHAROS_SERVER_ADDRESS instead of " + a.String() + ", since all servers of a pool have one check"
-		}
+	if line := p.general(words); line != strings.Join(words, " ") {
+		v.wrap(h, f, line)
+		return
 	}
-	v.Say(f, outcome, note)
+	h.Command = append([]string{program}, words[1:min(len(words), 64)]...)
+	note := "put " + words[0] + " into the folder that check_commands of the node file names"
+	v.Say(f, convert.Converted, note)
+	v.pool.Comments.Add("health_check.command", sentence(note))
+}
+
+// wrap has a check run a line of a shell. Only a program's environment says which server is meant, so the line
+// needs a script.
+func (v *virtual) wrap(h *registry.HealthCheck, f *directive.Directive, line string) {
+	h.Command = []string{"check-" + v.pool.Name}
+	note := scriptNote(h.Command[0], line)
+	v.Say(f, convert.Converted, note)
 	v.pool.Comments.Add("health_check.command", sentence(note))
 }

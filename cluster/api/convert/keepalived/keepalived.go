@@ -4,7 +4,9 @@ package keepalived
 
 import (
 	"bytes"
+	"net/netip"
 	"regexp"
+	"slices"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
@@ -27,11 +29,17 @@ type converter struct {
 	draft *convert.Draft
 
 	node      string                               // the file's router_id
+	mail      []string                             // whom smtp_alert tells
+	nodes     []netip.Addr                         // the addresses that the file gives to its own machine and its peers
+	instances int                                  // how many vrrp_instance it has
+	alerts    *directive.Directive                 // smtp_alert_vrrp, or nil
 	scripts   map[string]*directive.Directive      // vrrp_script by name
 	processes map[string]*directive.Directive      // vrrp_track_process by name
 	groups    map[string]*directive.Directive      // virtual_server_group by name
 	together  map[string]*directive.Directive      // vrrp_sync_group by the name of an instance
 	vips      map[*directive.Directive][]*instance // by vrrp_sync_group
+	links     map[*directive.Directive][]string    // the interfaces of the addresses, by vrrp_sync_group
+	services  map[netip.Addr][]service             // the virtual servers at each address
 }
 
 // Read adds what a file describes to a draft.
@@ -46,6 +54,7 @@ func Read(draft *convert.Draft, file convert.Source) error {
 		Account: account, draft: draft,
 		scripts: map[string]*directive.Directive{}, processes: map[string]*directive.Directive{},
 		groups:   map[string]*directive.Directive{},
+		links:    map[*directive.Directive][]string{},
 		together: map[string]*directive.Directive{}, vips: map[*directive.Directive][]*instance{},
 	}
 	for _, d := range all {
@@ -53,6 +62,14 @@ func Read(draft *convert.Draft, file convert.Source) error {
 		case "global_defs":
 			for _, id := range d.All("router_id") {
 				c.node = id.Arg(1)
+			}
+			for _, s := range d.All("smtp_alert_vrrp") {
+				c.alerts = s
+			}
+			for _, list := range d.All("notification_email") {
+				for _, line := range list.Block {
+					c.mail = append(c.mail, line.Name())
+				}
 			}
 		case "vrrp_script", "vvrp_script": // keepalived warns of the second one, and goes on
 			c.scripts[d.Arg(1)] = d
@@ -62,8 +79,12 @@ func Read(draft *convert.Draft, file convert.Source) error {
 			c.groups[d.Arg(1)] = d
 		case "vrrp_sync_group":
 			c.syncGroup(d)
+		case "vrrp_instance":
+			c.nodes = append(c.nodes, nodesOf(d)...)
+			c.instances++
 		}
 	}
+	c.findServices(all)
 	for _, step := range []struct {
 		name    string
 		convert func(*directive.Directive)
@@ -74,8 +95,21 @@ func Read(draft *convert.Draft, file convert.Source) error {
 			}
 		}
 	}
+	c.misplaced(homes(), "", all)
 	c.Report(draft, all, c.unsaid)
 	return nil
+}
+
+// misplaced sets those settings aside that are in a block where keepalived does not know them.
+func (c *converter) misplaced(homes map[string][]string, within string, all []*directive.Directive) {
+	for _, d := range all {
+		if home := homes[d.Name()]; home != nil && !slices.Contains(home, within) && within != "vvrp_script" {
+			c.Say(d, convert.NotNeeded, "keepalived does not know it at this place, and ignores it")
+		}
+		if outcome, _ := c.Outcome(d); outcome == convert.Converted || d.Name() == "global_defs" {
+			c.misplaced(homes, d.Name(), d.Block)
+		}
+	}
 }
 
 // unsaid returns what becomes of a directive that no part of the converter uses.
@@ -86,5 +120,8 @@ func (c *converter) unsaid(d *directive.Directive) (convert.Outcome, string) {
 	if alternative, known := notPossible()[d.Name()]; known {
 		return convert.Lost, alternative
 	}
-	return convert.Lost, "the directive is not known here, or not at this place"
+	if slices.Contains(placed, d.Name()) {
+		return convert.Lost, "it is not known at this place"
+	}
+	return convert.NotNeeded, "keepalived knows no such word, and ignores it"
 }

@@ -2,6 +2,7 @@ package keepalived
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -14,6 +15,63 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/converttest"
 )
+
+// A check that is meant the other way round would take the VIP from the nodes that may have it.
+func TestAReversedCheckIsLeftOut(t *testing.T) {
+	const text = `vrrp_script busy {
+  script /usr/local/bin/busy
+}
+vrrp_instance a {
+  virtual_ipaddress {
+    192.0.2.1
+  }
+  track_script {
+    busy weight 10 reverse
+  }
+}
+`
+	draft := &convert.Draft{System: converttest.System{Folder: "testdata"}}
+	if err := Read(draft, convert.Source{Name: "f", Text: []byte(text)}); err != nil {
+		t.Fatal(err)
+	}
+	if draft.VIPs[0].Check != nil || !strings.Contains(fmt.Sprint(draft.Entries), "fails where this one succeeds") {
+		t.Errorf("%+v\n%v", draft.VIPs[0].Check, draft.Entries)
+	}
+}
+
+func TestAnotherProgramIsAnotherCheck(t *testing.T) {
+	const text = `virtual_server 192.0.2.1 80 {
+  real_server 192.0.2.9 80 {
+    MISC_CHECK {
+      misc_path "/bin/one 192.0.2.9"
+    }
+  }
+  real_server 192.0.2.10 80 {
+    MISC_CHECK {
+      misc_path "/bin/one 192.0.2.10"
+    }
+  }
+  real_server 192.0.2.11 80 {
+    MISC_CHECK {
+      misc_path "/bin/other"
+    }
+  }
+}
+`
+	draft := &convert.Draft{System: converttest.System{Folder: "testdata"}}
+	if err := Read(draft, convert.Source{Name: "f", Text: []byte(text)}); err != nil {
+		t.Fatal(err)
+	}
+	var lost []int
+	for _, e := range draft.Entries {
+		if e.Outcome == convert.Lost && strings.HasPrefix(e.Text, "MISC_CHECK") {
+			lost = append(lost, e.At.Line)
+		}
+	}
+	if diff := cmp.Diff([]int{13}, lost); diff != "" {
+		t.Errorf("lines with checks that are not possible: %s\n%v", diff, draft.Entries)
+	}
+}
 
 func TestDocuments(t *testing.T) { converttest.Golden(t, Format(), "testdata/*.conf") }
 
@@ -35,7 +93,6 @@ func TestBrokenFilesGetALineAndAReason(t *testing.T) {
 	for _, tt := range []struct{ name, text, want string }{
 		{"a quote without an end", "global_defs {\n  router_id \"lb1\n}\n", "f:2:13: the quote that begins here has no end in this line"},
 		{"a brace without an end", "# top\nvrrp_instance A {\n  state MASTER\n", "f:2:1: the { of vrrp_instance has no }"},
-		{"a brace too many", "global_defs {\n}\n}\n", "f:3:1: there is no { for this }"},
 		{"a block without a name", "  {\n}\n", "f:1:3: there is no name in front of this {"},
 		{"an endless include", "include f\n", "f:1:1: f includes itself"},
 	} {
@@ -89,4 +146,17 @@ func BenchmarkRead(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
+}
+
+func TestSlipsThatKeepalivedPutsUpWith(t *testing.T) {
+	run(t, []example{
+		{name: "a block without its first brace", text: "virtual_server 192.0.2.1 80; protocol TCP;" + realServer("1 80", "") + "}", has: []string{"198.51.100.1:80"}},
+		{name: "the brace in the next line", text: "virtual_server 192.0.2.1 80; {; protocol TCP;" + realServer("1 80", "") + "}", has: []string{"198.51.100.1:80"}},
+		{name: "a brace too many", text: vrrp("") + "}", has: []string{"192.0.2.1", "there is no { for it"}},
+		{name: "a server behind a brace too many", text: lvs(realServer("1 80", "") + "};" + realServer("2 80", "")), lost: []string{"real_server"}},
+		{name: "an apostrophe in a password", text: vrrp("authentication {; auth_pass o'clock;}"), lacks: []string{"clock"}},
+		{name: "a program outside its instance", text: vrrp("") + "notify_master /bin/up", lacks: []string{"vip_hooks"}},
+		{name: "a timeout within the url", text: lvs(realServer("1 80", "HTTP_GET { url { connect_timeout 1 } }")), has: []string{"timeout: 5s"}},
+		{name: "a port outside the check", text: lvs(realServer("1 80", "connect_port 81; TCP_CHECK { }")), has: []string{"not needed: connect_port 81"}},
+	})
 }

@@ -2,6 +2,7 @@ package keepalived
 
 import (
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -10,6 +11,9 @@ import (
 
 // maxIncludes limits how many files one configuration includes, and so how deep they are nested.
 const maxIncludes = 1000
+
+// blocks are the directives of a file that always have braces.
+var blocks = []string{"global_defs", "vrrp_script", "vrrp_instance", "vrrp_sync_group", "virtual_server"}
 
 // parser reads a file and those that it includes. A directive ends with its line, or with a brace.
 type parser struct {
@@ -71,7 +75,10 @@ func (p *parser) parse(file convert.Source) ([]*directive.Directive, error) {
 			switch {
 			case words[0].is("}"):
 				if top.of == nil {
-					return nil, &convert.SyntaxError{At: words[0].at, Reason: "there is no { for this }"}
+					d := &directive.Directive{At: words[0].at, Words: []string{"}"}}
+					p.account.Say(d, convert.NotNeeded, "there is no { for it, and keepalived ignores it: see whether a block above ends too early")
+					top.items, last, words = append(top.items, d), nil, words[1:]
+					continue
 				}
 				top.of.Block = top.items
 				// A comment in front of the brace belongs to what is before it.
@@ -92,6 +99,12 @@ func (p *parser) parse(file convert.Source) ([]*directive.Directive, error) {
 				stack = append(stack, frame{of: last})
 				last = nil
 				words = words[1:]
+				continue
+			}
+			if len(stack) == 1 && last != nil && !last.Opens && slices.Contains(blocks, last.Name()) {
+				// keepalived complains of the missing brace, and goes on as if it were there.
+				last.Opens = true
+				stack, last = append(stack, frame{of: last}), nil
 				continue
 			}
 			d := &directive.Directive{At: words[0].at, Comments: waiting}

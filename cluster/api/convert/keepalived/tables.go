@@ -1,5 +1,10 @@
 package keepalived
 
+import (
+	"slices"
+	"strings"
+)
+
 // notNeeded has the directives that Pharos has no use for, with the reason.
 func notNeeded() map[string]string {
 	const (
@@ -51,6 +56,9 @@ func notNeeded() map[string]string {
 		ipvs: {"lvs_flush_on_stop", "lvs_notify_fifo", "lvs_notify_fifo_script", "persistence_engine", "hashed", "flag-1", "flag-2", "flag-3", "sh-fallback", "sh-port", "mh-fallback", "mh-port", "nat_mask", "lvs_method"},
 		mail: {"no_checker_emails", "no_email_faults"},
 		process: {
+			"bfd_cpu_affinity", "bfd_no_swap", "bfd_priority", "bfd_process_name", "bfd_rlimit_rtime", "bfd_rlimit_rttime", "bfd_rt_priority", "checker_cpu_affinity",
+			"checker_no_swap", "checker_priority", "checker_process_name", "checker_rlimit_rtime", "checker_rlimit_rttime", "checker_rt_priority", "vrrp_cpu_affinity",
+			"vrrp_no_swap", "vrrp_priority", "vrrp_process_name", "vrrp_rlimit_rtime", "vrrp_rlimit_rttime", "vrrp_rt_priority",
 			"child_wait_time", "config_save_dir", "data_use_instance", "dbus_no_interface_name", "dbus_service_name", "enable_dbus", "default_interface", "enable_snmp_keepalived", "enable_snmp_rfc",
 			"enable_snmp_rfcv2", "enable_snmp_rfcv3", "fifo_write_vrrp_states_on_reload", "fork_delay", "full_command", "include_check", "iproute_etc_dir", "iproute_usr_dir", "json_dump_file",
 			"log_all_failures", "checker_log_all_failures", "namespace_with_ipsets", "net_namespace_ipvs", "notify_priority_changes", "vrrp_notify_priority_changes", "process_monitor_rcv_bufs",
@@ -78,13 +86,51 @@ func notNeeded() map[string]string {
 // notPossible has the directives without a counterpart, with the nearest alternative.
 func notPossible() map[string]string {
 	const routes = "Pharos changes no routes: give them to the nodes' network configuration, or set them in a program of vip_hooks"
+	const states = "vip_hooks of the node file are told of MASTER, BACKUP, FAULT and STOP only"
 	return map[string]string{
-		"smtp_alert":     "Pharos sends no mail: name a program or a webhook in vip_hooks of the node file",
-		"virtual_routes": routes, "virtual_rules": routes, "static_routes": routes, "static_rules": routes,
+		"smtp_alert":    "Pharos sends no mail: name a program or a webhook in vip_hooks of the node file",
+		"virtual_rules": routes, "static_routes": routes, "static_rules": routes,
 		"static_ipaddress": "it belongs to the nodes' network configuration", "static_track_group": routes,
 		"track_bfd": "write a check for the VIP", "bfd_instance": "BFD runs with the neighbors of VIPs in mode bgp", "track_file": "write a check with a command that reads the file",
 		"vrrp_track_file": "write a check with a command that reads the file",
 		"quorum_up":       "name a program in vip_hooks of the node file", "quorum_down": "name a program in vip_hooks of the node file",
-		"notify_up": "alerts can follow the metrics of Pharos", "notify_down": "alerts can follow the metrics of Pharos",
+		"notify_deleted": states, "notify_master_rx_lower_pri": states,
+		"notify_up":   "pharos watch -o json tells a program of each change of a server",
+		"notify_down": "pharos watch -o json tells a program of each change of a server; if this one only stops keepalived, import where it can be read, or write vips.check in place of the listener",
 	}
+}
+
+// placed has the other words of keepalived, which have a meaning only where the converter looks for them.
+var placed = []string{
+	"BFD_CHECK", "DNS_CHECK", "FILE_CHECK", "MISC_CHECK", "PING_CHECK", "SMTP_CHECK", "SSL", "TCP_CHECK", "UDP_CHECK", "advert_int", "bind_if", "bind_port", "bindto", "ca",
+	"certificate", "checker", "connect_ip", "connect_port", "connect_timeout", "delay", "delay_before_retry", "digest", "enable_sni", "fall", "fast_recovery", "file",
+	"fwmark", "helo_name", "hoplimit", "host", "http_protocol", "idle_tx", "interface", "interfaces", "interval", "lb_algo", "lb_kind", "lthreshold", "lvs_sched",
+	"max_hops", "max_reply_length", "min_reply_length", "min_rx", "min_tx", "misc_dynamic", "misc_path", "misc_timeout", "mode", "multihop", "multiplier", "name",
+	"nb_get_retry", "neighbor_ip", "neighbour_ip", "no_virtual_ipaddress", "nopreempt", "notify", "notify_backup", "notify_fault", "notify_master",
+	"notify_stop", "passive", "password", "path", "payload", "persistence_timeout", "preempt_delay", "protocol", "quorum", "quorum_max",
+	"real_server", "regex", "regex_max_offset", "regex_min_offset", "regex_no_match", "regex_options", "regex_stack", "require_reply", "retry", "rise", "sni_name",
+	"sorry_server", "sorry_server_inhibit", "source_ip", "status_code", "time_window", "timeout", "track_process", "track_script", "ttl", "type",
+	"url", "user", "uthreshold", "virtual_ipaddress", "virtual_ipaddress_excluded", "virtual_routes", "virtual_server", "virtualhost", "vrrp_instance", "vrrp_sync_group", "warmup",
+}
+
+// homes has the blocks in which keepalived knows a setting, for those that people put elsewhere. keepalived -t of
+// version 2.2.7 says "Unknown keyword" at all other places.
+func homes() map[string][]string {
+	server := slices.Concat(kinds, []string{"virtual_server", "real_server"})
+	all := map[string][]string{}
+	for names, blocks := range map[string][]string{
+		"interval fall rise timeout":                                  {"vrrp_script"},
+		"interface advert_int nopreempt preempt_delay":                {"vrrp_instance", "bfd_instance", "garp_group"},
+		"notify notify_master notify_backup notify_fault notify_stop": {"vrrp_instance", "vrrp_sync_group"},
+		"lb_algo lvs_sched protocol persistence_timeout sorry_server": {"virtual_server"},
+		"connect_timeout retry delay_before_retry warmup":             append(server, "host"),
+		"connect_ip connect_port bindto":                              slices.Concat(kinds, []string{"host"}),
+		"nb_get_retry":                                                {"HTTP_GET", "SSL_GET"},
+		"path status_code digest":                                     {"url"},
+	} {
+		for name := range strings.FieldsSeq(names) {
+			all[name] = blocks
+		}
+	}
+	return all
 }

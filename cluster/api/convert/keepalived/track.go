@@ -35,12 +35,27 @@ func (c *converter) tracked(i *instance, d *directive.Directive) {
 				c.Say(line, convert.NotNeeded, "there is no such check, and keepalived ignores it as well")
 				continue
 			}
+			if block.Name() == "track_script" && lowers(line, script) && c.hasFixedPriority(d) {
+				const why = "keepalived ignores a script with a weight in an instance of a vrrp_sync_group, and at priority 255"
+				c.Say(line, convert.NotNeeded, why)
+				c.setAside(script, why)
+				continue
+			}
 			c.track(i, line, script)
 		}
 		if !slices.ContainsFunc(block.Block, c.converts) {
 			c.Say(block, convert.NotNeeded, gate)
 		}
 	}
+}
+
+// hasFixedPriority reports whether no check can change the priority of a vrrp_instance.
+func (c *converter) hasFixedPriority(d *directive.Directive) bool {
+	if d.Name() != "vrrp_instance" {
+		return false
+	}
+	group := c.together[d.Arg(1)]
+	return says(d, "priority", "255") || group != nil && len(group.All("sync_group_tracking_weight", "global_tracking")) == 0
 }
 
 // track converts one check of a vrrp_instance.
@@ -64,29 +79,123 @@ func (c *converter) track(i *instance, line, script *directive.Directive) {
 		c.Keep(script, &i.vip.Comments, "")
 		return
 	}
-	check, note := checkOf(script.Name(), command)
-	c.timing(check, script)
-	if i.vip.Check != nil {
-		if !sameCheck(*i.vip.Check, *check) {
-			c.Say(line, convert.Lost, "a VIP has one check: write a program that makes them all")
-		}
+	if isReversed(line, script) {
+		c.Say(line, convert.Lost, "write a program that fails where this one succeeds")
 		return
 	}
-	i.vip.Check = check
-	i.vip.WithoutListener = false
+	if !lowers(line, script) {
+		closed := false
+		i.vip.FailOpen = &closed
+		c.Say(line, convert.Converted, "while it fails on all nodes, none has the VIP (fail_open)")
+	}
+	check, note := checkOf(script.Name(), command, i.script())
+	c.timing(check, script)
+	note = i.addCheck(check, strings.Join(command, " "), note)
 	c.Say(line, convert.Converted, "")
 	c.Say(script, convert.Converted, note)
 	c.Keep(script, &i.vip.Comments, "check")
-	if note != "" {
-		i.vip.Comments.Add("check", sentence(note))
-	}
 	for _, s := range script.Block {
 		switch s.Name() {
 		case "script", "process", "interval", "timeout", "fall", "rise", "delay":
 			c.Say(s, convert.Converted, "")
 			c.Keep(s, &i.vip.Comments, "check")
+		case "user":
+			c.Say(s, convert.Converted, "checks run as nobody: give that user what the program needs")
 		}
 	}
+}
+
+// addCheck gives the VIP a check, which stands for a command. If it has another one already, a program has to make
+// both. The note says what the user has to do, and is returned as it is after that.
+func (i *instance) addCheck(check *registry.HealthCheck, command, note string) string {
+	if !slices.Contains(i.commands, command) {
+		i.commands = append(i.commands, command)
+	}
+	h := i.vip.Check
+	switch {
+	case h == nil:
+		i.vip.Check, i.vip.WithoutListener = check, false
+	case sameCheck(*h, *check) && (len(i.commands) == 1 || check.Command == nil):
+		return note
+	default:
+		*h = registry.HealthCheck{Command: []string{i.script()}, Interval: h.Interval, Timeout: max(h.Timeout, check.Timeout), Fall: h.Fall, Rise: h.Rise}
+		note = "a VIP has one check: write a program " + i.script() + " that makes all of them, and put it into the folder that check_commands of the node file names"
+		lines := []string{sentence(note)}
+		for _, command := range i.commands {
+			lines = append(lines, "It has to run: "+command)
+		}
+		for _, line := range lines {
+			if !slices.Contains(i.vip.Comments["check"], line) {
+				i.vip.Comments.Add("check", line)
+			}
+		}
+		return note
+	}
+	if note != "" {
+		i.vip.Comments.Add("check", sentence(note))
+	}
+	return note
+}
+
+// trackLinks converts track_interface. A node looks by itself only after the links that have the addresses of the VIP
+// and of its group.
+func (c *converter) trackLinks(i *instance, d *directive.Directive, own []string) {
+	for _, block := range d.All("track_interface") {
+		for _, line := range block.Block {
+			if slices.Contains(own, line.Name()) {
+				c.Say(line, convert.NotNeeded, "a node whose link is down answers for nothing")
+				continue
+			}
+			c.Say(block, convert.Converted, "")
+			if slices.Contains(line.Words, "reverse") {
+				c.Say(line, convert.Lost, "write a check that fails while this link is up")
+				continue
+			}
+			if !lowers(line, block) {
+				i.vip.FailOpen = new(bool)
+			}
+			c.Say(line, convert.Converted, i.checkLink(line.Name()))
+		}
+	}
+}
+
+// checkLink has the check of the VIP fail while a link is down. It returns what the user has to do for that.
+func (i *instance) checkLink(name string) string {
+	command := "grep -qx 1 " + shellWord("/sys/class/net/"+name+"/carrier")
+	check := &registry.HealthCheck{Command: []string{i.script()}, Interval: time.Second, Timeout: time.Second, Fall: 1, Rise: 1}
+	return i.addCheck(check, command, scriptNote(i.script(), command))
+}
+
+// script returns the name of the program that the user writes for the check. Each VIP has its own.
+func (i *instance) script() string { return "check-" + i.vip.Name }
+
+// scriptNote asks for a program that runs a line of a shell.
+func scriptNote(name, line string) string {
+	return "write a program " + name + " that does: " + line + "; put it into the folder that check_commands of the node file names"
+}
+
+// isReversed reports whether a check counts as passed when it fails.
+func isReversed(line, script *directive.Directive) bool {
+	if slices.Contains(line.Words, "noreverse") || slices.Contains(line.Words, "no_reverse") {
+		return false
+	}
+	return slices.ContainsFunc(append(script.All("weight"), line), func(s *directive.Directive) bool { return slices.Contains(s.Args(), "reverse") })
+}
+
+// lowers reports whether a check that fails lowers the priority of its node. Without a weight, the node gives the VIP up
+// even if no other one can take it.
+func lowers(line, script *directive.Directive) bool {
+	weight := ""
+	for _, s := range script.All("weight") {
+		weight = s.Arg(1)
+	}
+	for k, word := range line.Words {
+		if word == "weight" {
+			weight = line.Arg(k + 1)
+		}
+	}
+	n, err := strconv.Atoi(weight)
+	return err == nil && n != 0
 }
 
 // converts reports whether a line became a part of the document.
@@ -151,8 +260,9 @@ var services = []struct {
 	{regexp.MustCompile(`^slapd$`), registry.HealthCheck{LDAP: &registry.LDAPCheck{}, Port: 389}},
 }
 
-// checkOf returns the check that does what a command does. The note is what the user has to do.
-func checkOf(kind string, command []string) (check *registry.HealthCheck, note string) {
+// checkOf returns the check that does what a command does. The note is what the user has to do. script
+// is the name for a program, if one has to be written.
+func checkOf(kind string, command []string, script string) (check *registry.HealthCheck, note string) {
 	check = &registry.HealthCheck{}
 	last := strings.TrimSuffix(command[len(command)-1], ".service")
 	program := path.Base(command[0])
@@ -170,20 +280,16 @@ func checkOf(kind string, command []string) (check *registry.HealthCheck, note s
 	}
 	switch program {
 	case "curl", "wget":
-		for _, word := range command[1:] {
-			u, err := url.Parse(word)
-			if err != nil || u.Scheme != "http" && u.Scheme != "https" || !isLocal(u.Hostname()) {
-				continue
+		if h := requestOf(program, command[1:]); h != nil {
+			return h, ""
+		}
+	case "killall", "pkill":
+		// Checks run as nobody, who may look for the processes of others but may not signal them.
+		if len(command) == 3 && command[1] == "-0" {
+			if command = []string{"pgrep", command[2]}; program == "killall" {
+				command = []string{"pidof", "-x", command[1]}
 			}
-			port, err := strconv.ParseUint(u.Port(), 10, 16)
-			if target := u.RequestURI(); err == nil && port > 0 && strings.Trim(target, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_./?=&") == "" {
-				check.HTTP, check.Port, check.ExpectStatus = target, uint16(port), []int{200}
-				check.Address = netip.AddrFrom4([4]byte{127, 0, 0, 1})
-				if u.Scheme == "https" {
-					check.TLS = &registry.CheckTLS{InsecureSkipVerify: true}
-				}
-				return check, ""
-			}
+			program = command[0]
 		}
 	case "nc", "ncat", "netcat":
 		port, err := strconv.ParseUint(last, 10, 16)
@@ -199,12 +305,12 @@ func checkOf(kind string, command []string) (check *registry.HealthCheck, note s
 		}
 	}
 	if strings.ContainsAny(strings.Join(command, " "), "|&;<>`$(") && program != "sh" && program != "bash" {
-		check.Command = []string{"check-vip"}
-		return check, "write a program check-vip that does: " + strings.Join(command, " ") + "; put it into the folder that check_commands of the node file names"
+		check.Command = []string{script}
+		return check, scriptNote(script, strings.Join(command, " "))
 	}
 	check.Command = append([]string{program}, command[1:]...)
 	if program == "" || strings.Trim(program, "./") == "" {
-		check.Command[0] = "check-vip"
+		check.Command[0] = script
 	}
 	for k, word := range check.Command {
 		check.Command[k] = strings.ReplaceAll(word[:min(len(word), 4096)], "\x00", "")

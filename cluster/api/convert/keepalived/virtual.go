@@ -3,9 +3,11 @@ package keepalived
 import (
 	"fmt"
 	"net/netip"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
@@ -15,10 +17,38 @@ import (
 // maxRange limits how many addresses a range of a virtual_server_group may have.
 const maxRange = 256
 
+// service is a port of a virtual_server.
+type service struct {
+	of   *directive.Directive
+	port uint16
+}
+
+// findServices notes which virtual servers each address has.
+func (c *converter) findServices(all []*directive.Directive) {
+	c.services = map[netip.Addr][]service{}
+	for _, d := range all {
+		if d.Name() != "virtual_server" {
+			continue
+		}
+		binds := addressRange(d.Arg(1), d.Arg(2))
+		if group := c.groups[d.Arg(2)]; d.Arg(1) == "group" && group != nil {
+			for _, line := range group.Block {
+				binds = append(binds, addressRange(line.Name(), line.Arg(1))...)
+			}
+		}
+		for _, b := range binds {
+			c.services[b.Addr()] = append(c.services[b.Addr()], service{d, b.Port()})
+		}
+	}
+}
+
 // virtualServer makes a listener and its pool of a virtual_server.
 func (c *converter) virtualServer(d *directive.Directive) {
+	if c.sample(d) {
+		return
+	}
 	binds := c.bindsOf(d)
-	if len(binds) == 0 {
+	if len(binds) == 0 || c.ownService(d, binds) {
 		return
 	}
 	c.Say(d, convert.Converted, "")
@@ -33,9 +63,17 @@ func (c *converter) virtualServer(d *directive.Directive) {
 	}
 	pool := c.draft.AddPool(name)
 	l := registry.Listener{Protocol: registry.ProtocolTCP, Dataplane: registry.DataplaneKernel, Pool: pool.Name}
-	v := &virtual{converter: c, vip: vip, listener: &l, pool: pool, port: binds[0].Port(), paths: map[string]string{}}
-	v.settings(d)
+	v := &virtual{converter: c, vip: vip, listener: &l, pool: pool, address: binds[0].Addr(), port: binds[0].Port(), shared: len(binds) > 1, paths: map[string]string{}}
+	v.forwarding(d)
 	v.servers(d)
+	v.quorum(d)
+	v.balance(d)
+	if l.Dataplane == registry.DataplaneUser {
+		pool.SlowStart = new(time.Duration) // IPVS gives a server that is back its whole share at once
+	}
+	if binds = v.free(d, binds); len(binds) == 0 {
+		c.draft.Pools = c.draft.Pools[:len(c.draft.Pools)-1]
+	}
 	for i, b := range binds {
 		into := c.draft.AddListener(name)
 		l.Name, l.Port = into.Name, b.Port()
@@ -52,6 +90,42 @@ func (c *converter) virtualServer(d *directive.Directive) {
 			}
 		}
 	}
+}
+
+// free returns those addresses and ports that have no listener yet. The files of a pair have the same
+// virtual servers.
+func (v *virtual) free(d *directive.Directive, binds []netip.AddrPort) []netip.AddrPort {
+	return slices.DeleteFunc(binds, func(b netip.AddrPort) bool {
+		address := b.Addr().String()
+		i := slices.IndexFunc(v.draft.Listeners, func(l *convert.Listener) bool {
+			return l.Port == b.Port() && l.Bind == address && l.Protocol == v.listener.Protocol
+		})
+		if i < 0 {
+			return false
+		}
+		other, same := v.draft.Listeners[i], v.pool.Pool
+		same.Name = other.Pool
+		if other.Forward == v.listener.Forward && slices.ContainsFunc(v.draft.Pools, func(p *convert.Pool) bool { return reflect.DeepEqual(p.Pool, same) }) {
+			v.Say(d, convert.Converted, "it is the listener "+other.Name+" once more")
+		} else {
+			v.Say(d, convert.Lost, "the listener "+other.Name+" has this address and port, with other servers or settings: all nodes have the same")
+		}
+		return true
+	})
+}
+
+// samples are the virtual servers in the text that comes with keepalived. Many files still have them below
+// their own.
+var samples = []string{"192.168.200.100 443", "10.10.10.2 1358", "10.10.10.3 1358"}
+
+// sample sets a virtual_server aside that was never meant to be used: no vrrp_instance has its address.
+func (c *converter) sample(d *directive.Directive) bool {
+	a, err := netip.ParseAddr(d.Arg(1))
+	if err != nil || !slices.Contains(samples, d.Arg(1)+" "+d.Arg(2)) || c.vipOf(a) != nil {
+		return false
+	}
+	c.setAside(d, "it is from the sample that comes with keepalived, and no vrrp_instance has its address")
+	return true
 }
 
 // bindsOf returns the addresses and ports of a virtual_server.
@@ -131,108 +205,116 @@ type virtual struct {
 	vip      *convert.VIP // nil: no vrrp_instance has the address
 	listener *registry.Listener
 	pool     *convert.Pool
+	address  netip.Addr
 	port     uint16
+	shared   bool              // several listeners have the pool
 	paths    map[string]string // the listener's field of a setting
 }
 
-// algorithms has the balance of each lb_algo. The kernel does not count connections.
-var algorithms = map[string]registry.Balance{
-	"rr": registry.BalanceRoundRobin, "wrr": registry.BalanceRoundRobin, "sh": registry.BalanceSourceHash, "mh": registry.BalanceSourceHash,
-	"lc": registry.BalanceLeastConn, "wlc": registry.BalanceLeastConn, "sed": registry.BalanceLeastConn, "nq": registry.BalanceLeastConn, "fo": registry.BalanceRoundRobin, "ovf": registry.BalanceRoundRobin,
-}
+// modes has the way of forwarding of each lb_kind. FNAT is that of some forks, and does what nat does.
+var modes = map[string]registry.ForwardMode{"NAT": "", "FNAT": "", "FULLNAT": "", "DR": registry.ForwardDSR, "TUN": registry.ForwardTunnel}
 
-func (v *virtual) settings(d *directive.Directive) {
-	l, p := v.listener, v.pool
-	for _, s := range d.All("lb_kind", "lvs_method") {
+// forwarding converts the protocol, and how packets get to the servers.
+func (v *virtual) forwarding(d *directive.Directive) {
+	const nat = "unlike with IPVS, servers see the address of the node and need no route through it"
+	l := v.listener
+	kinds := d.All("lb_kind", "lvs_method")
+	if len(kinds) == 0 {
+		v.Say(d, convert.Converted, nat)
+	}
+	for _, s := range kinds {
 		v.paths[s.Name()] = "forward.mode"
-		switch strings.ToUpper(s.Arg(1)) {
-		case "NAT":
-			v.Say(s, convert.Converted, "unlike with IPVS, servers see the address of the node and need no route through it")
-		case "DR":
-			l.Forward.Mode = registry.ForwardDSR
-			v.Say(s, convert.Converted, "")
-		case "TUN":
-			l.Forward.Mode = registry.ForwardTunnel
-			v.Say(s, convert.Converted, "servers run pharos decap to take packets out of the tunnel")
-		default:
-			v.Say(s, convert.Lost, "forward.mode has nat, dsr and tunnel")
-		}
-	}
-	direct := l.Forward.Mode != ""
-	for _, s := range d.Block {
-		switch s.Name() {
-		case "protocol":
-			v.paths[s.Name()] = "protocol"
-			switch strings.ToUpper(s.Arg(1)) {
-			case "TCP":
-				v.Say(s, convert.Converted, "")
-			case "UDP":
-				l.Protocol = registry.ProtocolUDP
-				v.Say(s, convert.Converted, "")
-			default:
-				v.Say(s, convert.Lost, "there are listeners for TCP and UDP")
-			}
-		case "lb_algo", "lvs_sched":
-			balance := algorithms[s.Arg(1)]
-			switch {
-			case balance == "":
-				v.Say(s, convert.Lost, "pools.balance has round_robin, least_conn, source_hash and others")
-			case balance != registry.BalanceLeastConn:
-				p.Balance = balance
-				v.Say(s, convert.Converted, "")
-			case direct:
-				v.Say(s, convert.Lost, "the kernel does not count connections: round_robin is used")
-			default:
-				p.Balance, l.Dataplane = balance, registry.DataplaneUser
-				v.Say(s, convert.Converted, "with dataplane user, which counts connections")
-			}
-		case "quorum":
-			v.quorum(s)
-		}
-	}
-	for _, s := range d.All("persistence_timeout") {
-		if s.Arg(1) == "0" {
-			v.Say(s, convert.NotNeeded, "it is off")
+		mode, known := modes[s.Arg(1)]
+		if !known {
+			v.Say(s, convert.Lost, "keepalived knows NAT, DR and TUN, in capitals, and takes NAT for another word: write the forward.mode that is meant")
 			continue
 		}
-		p.Balance, l.Dataplane = registry.BalanceSourceHash, registry.DataplaneKernel
-		v.Say(s, convert.Converted, "with source_hash, a client stays with its server as long as that is there")
+		l.Forward.Mode = mode
+		notes := map[registry.ForwardMode]string{
+			"": nat, registry.ForwardDSR: "the servers must be other machines than the nodes", registry.ForwardTunnel: "servers run pharos decap to take packets out of the tunnel",
+		}
+		v.Say(s, convert.Converted, notes[mode])
+	}
+	for _, s := range d.All("protocol") {
+		v.paths[s.Name()] = "protocol"
+		switch strings.ToUpper(s.Arg(1)) {
+		case "TCP":
+			v.Say(s, convert.Converted, "")
+		case "UDP":
+			l.Protocol = registry.ProtocolUDP
+			v.Say(s, convert.Converted, "")
+		default:
+			v.Say(s, convert.Lost, "there are listeners for TCP and UDP")
+		}
+	}
+	if len(d.All("protocol")) == 0 {
+		l.Protocol = registry.ProtocolUDP
+		v.pool.Comments.Add("", "The old file names no protocol, and keepalived takes UDP then.")
+	}
+	own := d.All("sorry_server_lvs_method")
+	for _, server := range d.All("real_server") {
+		own = append(own, server.All("lb_kind", "lvs_method")...)
+	}
+	for _, s := range own {
+		if mode, known := modes[s.Arg(1)]; known && mode == l.Forward.Mode {
+			v.Say(s, convert.Converted, "")
+		} else {
+			v.Say(s, convert.Lost, "a listener has one forward.mode for all its servers")
+		}
 	}
 }
 
-// quorum sets how many servers a node must see to announce the VIP.
-func (v *virtual) quorum(s *directive.Directive) {
-	n, err := strconv.Atoi(s.Arg(1))
-	if err != nil || n < 1 || n > 10000 {
-		v.Say(s, convert.Lost, "it is not a number of servers")
-		return
+// direct reports whether servers answer their clients themselves. Only the kernel can forward to them.
+func (v *virtual) direct() bool { return v.listener.Forward.Mode != "" }
+
+// addressOf returns the address that a real_server or a sorry_server names.
+func (v *virtual) addressOf(s *directive.Directive) (netip.AddrPort, bool) {
+	port := s.Arg(2)
+	if port == "" || port == "0" {
+		port = strconv.Itoa(int(v.port))
 	}
-	if v.vip != nil {
-		v.vip.MinHealthy = max(v.vip.MinHealthy, n)
-		v.Say(s, convert.Converted, "a node that sees fewer healthy servers gives the VIP to another one")
-		return
+	if all := addressRange(s.Arg(1), port); len(all) == 1 {
+		return all[0], true
 	}
-	v.Say(s, convert.Lost, "write it as min_healthy of the VIP")
+	return netip.AddrPort{}, false
+}
+
+// forwarded returns where the packets for a server arrive: only NAT changes their port.
+func (v *virtual) forwarded(named netip.AddrPort) netip.AddrPort {
+	if v.direct() {
+		return netip.AddrPortFrom(named.Addr(), v.port)
+	}
+	return named
 }
 
 func (v *virtual) servers(d *directive.Directive) {
 	v.check(d)
 	for _, s := range d.All("real_server", "sorry_server") {
-		address := addressRange(s.Arg(1), s.Arg(2))
-		if len(address) == 0 && s.Arg(2) == "" {
-			address = addressRange(s.Arg(1), strconv.Itoa(int(v.port)))
-		}
-		if len(address) != 1 {
+		named, ok := v.addressOf(s)
+		if !ok {
 			v.Say(s, convert.Lost, "it has no address with a port")
 			continue
 		}
+		at := v.forwarded(named)
+		if v.direct() && (at.Addr().IsLoopback() || at.Addr() == v.address || slices.Contains(v.nodes, at.Addr())) {
+			v.Say(s, convert.Lost, "the kernel forwards to other machines only: move this server, or write dataplane user in place of forward.mode")
+			if at.Addr().IsLoopback() || at.Addr() == v.address {
+				continue // the address of a node is of use once Pharos runs elsewhere, and these never are
+			}
+		}
 		v.Say(s, convert.Converted, "")
-		at := address[0]
-		if v.listener.Forward.Mode != "" && at.Port() != v.port {
+		if !v.direct() && (at.Addr().IsLoopback() || at.Addr() == v.address) {
+			v.listener.Dataplane = registry.DataplaneUser
+			v.Say(s, convert.Converted, "with dataplane user, which can reach a server on the node itself")
+		}
+		if at != named {
 			v.Say(s, convert.Converted, "this way of forwarding leaves the port as it is, as with keepalived")
-			at = netip.AddrPortFrom(at.Addr(), v.port)
+		}
+		for _, f := range s.All(append(timing[:len(timing):len(timing)], "virtualhost")...) {
+			v.Say(f, convert.NotNeeded, "the pool has one check for all its servers")
 		}
 		server := registry.Server{Name: convert.ValidName(at.Addr().String()), Address: registry.EndpointAt(at), Backup: s.Name() == "sorry_server"}
+		server.Unchecked = v.pool.HealthCheck != nil && len(s.All(kinds...)) == 0
 		if slices.ContainsFunc(v.pool.Servers, func(o registry.Server) bool { return o.Address == server.Address }) {
 			v.Say(s, convert.NotNeeded, "the pool has this server already")
 			continue
@@ -258,9 +340,27 @@ func (v *virtual) servers(d *directive.Directive) {
 				v.Say(f, convert.Converted, note)
 				v.Keep(f, &v.pool.Comments, fmt.Sprintf("servers[%d].weight", number))
 			case "uthreshold", "lthreshold":
-				v.Say(f, convert.Lost, "the kernel counts connections in mode nat only: see servers.max_requests")
+				v.threshold(&server, f)
 			}
 		}
 		v.pool.Servers = append(v.pool.Servers, server)
+	}
+}
+
+// threshold converts the limit of a server's connections.
+func (v *virtual) threshold(server *registry.Server, f *directive.Directive) {
+	n, err := strconv.Atoi(f.Arg(1))
+	switch {
+	case err != nil || n <= 0:
+		v.Say(f, convert.NotNeeded, "it is off")
+	case f.Name() == "lthreshold":
+		v.Say(f, convert.Lost, "a server gets work again as soon as it is below servers.max_requests")
+	case v.direct():
+		v.Say(f, convert.Lost, "the kernel counts connections in mode nat only: see servers.max_requests")
+	default:
+		if server.MaxRequests = min(n, 10_000_000); v.shared {
+			v.listener.Dataplane = registry.DataplaneUser // the kernel counts for one listener only
+		}
+		v.Say(f, convert.Converted, "")
 	}
 }

@@ -19,6 +19,8 @@ import (
 type instance struct {
 	vip        *convert.VIP
 	interfaces []string
+	of         *directive.Directive // the vrrp_instance, in its first VIP, if it is in a vrrp_sync_group
+	commands   []string             // what the VIP's check stands for
 }
 
 func (i *instance) arp() *registry.ARP {
@@ -28,59 +30,98 @@ func (i *instance) arp() *registry.ARP {
 	return i.vip.ARP
 }
 
+// held is an address of a vrrp_instance.
+type held struct {
+	address netip.Addr
+	dev     string
+	from    *directive.Directive
+}
+
 // instance makes a VIP of a vrrp_instance. If another file has the addresses already, it is that of the
 // other node of a pair.
 func (c *converter) instance(d *directive.Directive) {
 	c.Say(d, convert.Converted, "")
-	var addresses []netip.Addr
-	var from []*directive.Directive
-	var interfaces []string
+	var own string
+	for _, s := range d.All("interface") {
+		own = cmp.Or(own, s.Arg(1))
+	}
+	var all []held
 	for _, block := range d.All("virtual_ipaddress", "virtual_ipaddress_excluded") {
 		c.Say(block, convert.Converted, "")
 		for _, line := range block.Block {
 			a, dev, ok := c.address(line)
-			if !ok || slices.Contains(addresses, a) {
-				continue
+			if ok && !slices.ContainsFunc(all, func(h held) bool { return h.address == a }) {
+				all = append(all, held{a, cmp.Or(dev, own), line})
 			}
-			addresses, from = append(addresses, a), append(from, line)
-			for _, own := range d.All("interface") {
-				dev = cmp.Or(dev, own.Arg(1))
-			}
-			interfaces = append(interfaces, dev)
 		}
 	}
-	bare := len(addresses) == 0
+	bare := len(all) == 0
 	if bare {
 		a, fine := standIn(d)
 		if !fine {
 			c.Say(d, convert.Lost, "it has neither an address nor a program that is told of changes, so it does nothing")
 			return
 		}
-		addresses, from = []netip.Addr{a}, []*directive.Directive{d}
-		for _, own := range d.All("interface") {
-			interfaces = []string{own.Arg(1)}
-		}
+		all = []held{{a, own, d}}
 	}
-	i := c.place(d, addresses)
-	c.Keep(d, &i.vip.Comments, "")
+	parts := c.parts(all)
+	first := c.hold(d, parts[0])
 	if bare {
-		c.Say(d, convert.Converted, "a VIP needs an address: "+addresses[0].String()+" stands for it, to which nobody connects")
-		i.vip.Comments.Add("addresses", "The old file has no address, only programs. Nobody connects to this one.")
+		c.Say(d, convert.Converted, "a VIP needs an address: "+all[0].address.String()+" stands for it, to which nobody connects")
+		first.vip.Comments.Add("addresses", "The old file has no address, only programs. Nobody connects to this one.")
 	}
-	for k, a := range addresses {
-		at := slices.Index(i.vip.Addresses, a)
-		if at < 0 && c.vipOf(a) == nil {
+	var links []string
+	for _, h := range all {
+		links = append(links, h.dev)
+	}
+	c.routes(first, d, links) // before the programs, which may need them
+	c.hooks(first.vip, d)
+	if group := c.together[d.Arg(1)]; group != nil {
+		c.links[group] = append(c.links[group], links...)
+		first.of = d // the other links of the group are not known yet
+	} else {
+		c.trackLinks(first, d, links)
+	}
+	for _, part := range parts[1:] {
+		first.vip.Group = cmp.Or(first.vip.Group, first.vip.Name)
+		c.hold(d, part).vip.Group = first.vip.Group
+		c.Say(d, convert.Converted, "its addresses have different virtual servers, so they are several VIPs of one group")
+	}
+}
+
+// parts puts those addresses together that have the same virtual servers, since a listener is at all
+// addresses of its VIP.
+func (c *converter) parts(all []held) [][]held {
+	var parts [][]held
+	for _, h := range all {
+		k := slices.IndexFunc(parts, func(part []held) bool { return slices.Equal(c.services[part[0].address], c.services[h.address]) })
+		if k < 0 {
+			k, parts = len(parts), append(parts, nil)
+		}
+		parts[k] = append(parts[k], h)
+	}
+	return parts
+}
+
+// hold makes a VIP of addresses of a vrrp_instance.
+func (c *converter) hold(d *directive.Directive, part []held) *instance {
+	i := c.place(d, part)
+	c.Keep(d, &i.vip.Comments, "")
+	for _, h := range part {
+		at := slices.Index(i.vip.Addresses, h.address)
+		if at < 0 && c.vipOf(h.address) == nil {
 			at = len(i.vip.Addresses)
-			i.vip.Addresses = append(i.vip.Addresses, a)
+			i.vip.Addresses = append(i.vip.Addresses, h.address)
 		}
 		if at >= 0 {
-			c.Keep(from[k], &i.vip.Comments, fmt.Sprintf("addresses[%d]", at))
+			c.Keep(h.from, &i.vip.Comments, fmt.Sprintf("addresses[%d]", at))
 		}
+		i.interfaces = append(i.interfaces, h.dev)
 	}
-	i.interfaces = append(i.interfaces, interfaces...)
 	c.setInterface(i)
 	c.settings(i, d)
 	c.tracked(i, d)
+	return i
 }
 
 // standIn returns an address for a vrrp_instance that has only programs, which are told which node is the
@@ -96,10 +137,10 @@ func standIn(d *directive.Directive) (a netip.Addr, fine bool) {
 }
 
 // place returns the VIP for the addresses of a vrrp_instance.
-func (c *converter) place(d *directive.Directive, addresses []netip.Addr) *instance {
+func (c *converter) place(d *directive.Directive, part []held) *instance {
 	i := &instance{}
 	for _, v := range c.draft.VIPs {
-		if slices.ContainsFunc(addresses, func(a netip.Addr) bool { return slices.Contains(v.Addresses, a) }) {
+		if slices.ContainsFunc(part, func(h held) bool { return slices.Contains(v.Addresses, h.address) }) {
 			i.vip = v
 		}
 	}
@@ -141,7 +182,7 @@ func (c *converter) address(line *directive.Directive) (a netip.Addr, dev string
 	}
 	note := ""
 	if length != "" {
-		note = "the length of the prefix is not needed"
+		note = "the length of the prefix is not needed where the nodes have addresses of their own in that network"
 	}
 	for k, word := range line.Words {
 		if word == "dev" {
@@ -175,11 +216,22 @@ func (c *converter) settings(i *instance, d *directive.Directive) {
 			c.Say(s, convert.Converted, "")
 			c.Keep(s, &i.vip.Comments, "arp.interface")
 		case "nopreempt":
-			c.Say(s, convert.Converted, "")
 			c.Keep(s, &i.vip.Comments, "arp.preempt")
-			no := false
-			i.arp().Preempt = &no
+			// The master takes the VIP back whatever the file of the other node says, so its word counts.
+			preempts := startsAsMaster(d)
+			if preempts || i.arp().Preempt == nil {
+				i.arp().Preempt = &preempts
+			}
+			if preempts {
+				c.Say(s, convert.NotNeeded, ofMaster)
+			} else {
+				c.Say(s, convert.Converted, "")
+			}
 		case "preempt_delay":
+			if startsAsMaster(d) {
+				c.Say(s, convert.NotNeeded, ofMaster)
+				continue
+			}
 			seconds, err := strconv.ParseFloat(s.Arg(1), 64)
 			if err != nil || !(seconds >= 0) {
 				c.Say(s, convert.Lost, "it is not a number of seconds")
@@ -193,10 +245,21 @@ func (c *converter) settings(i *instance, d *directive.Directive) {
 			c.interval(i, s)
 		case "priority":
 			c.priority(i, s)
-		case "notify", "notify_master", "notify_backup", "notify_fault", "notify_stop", "notify_master_rx_lower_pri", "notify_deleted":
-			c.notify(i, s)
 		}
 	}
+}
+
+const ofMaster = "keepalived ignores it beside state MASTER or priority 255"
+
+// startsAsMaster reports whether a vrrp_instance takes its addresses as soon as it starts.
+func startsAsMaster(d *directive.Directive) bool {
+	return says(d, "state", "MASTER") || says(d, "priority", "255")
+}
+
+// says reports whether the last setting of a name has a value.
+func says(d *directive.Directive, name, value string) bool {
+	all := d.All(name)
+	return len(all) > 0 && all[len(all)-1].Arg(1) == value
 }
 
 // interval converts advert_int. Its default of 1s has a silent node replaced after 3s, and the default of
@@ -220,7 +283,7 @@ func (c *converter) interval(i *instance, s *directive.Directive) {
 func (c *converter) priority(i *instance, s *directive.Directive) {
 	n, err := strconv.Atoi(s.Arg(1))
 	if err != nil || n < 1 || n > 255 {
-		c.Say(s, convert.Lost, "it is not a number from 1 to 255")
+		c.Say(s, convert.NotNeeded, "it is not a number from 1 to 255, so keepalived ignores it as well")
 		return
 	}
 	node := c.node
@@ -239,17 +302,6 @@ func (c *converter) priority(i *instance, s *directive.Directive) {
 		c.Keep(s, &i.vip.Comments, fmt.Sprintf("arp.nodes[%d]", len(arp.Nodes)-1))
 	}
 	c.Say(s, convert.Converted, "for the node "+node+": if it has another name in Pharos, write that")
-}
-
-// notify names the programs that vip_hooks of the node file should run.
-func (c *converter) notify(i *instance, s *directive.Directive) {
-	command := strings.Join(s.Args(), " ")
-	program, _, _ := strings.Cut(command, " ")
-	c.Say(s, convert.Converted, "add to the node file of each node: vip_hooks: {command: "+program+"}; it gets the arguments INSTANCE, the VIP's name and the new state")
-	line := "The program " + program + " is told of changes if the node file says: vip_hooks: {command: " + program + "}"
-	if !slices.Contains(i.vip.Comments[""], line) {
-		i.vip.Comments.Add("", line)
-	}
 }
 
 // syncGroup notes which instances are in a group.
@@ -275,10 +327,17 @@ func (c *converter) syncGroup(d *directive.Directive) {
 // groupSettings puts the VIPs of a group together, and gives them the settings that they must have in
 // common.
 func (c *converter) groupSettings(d *directive.Directive) {
+	if len(c.vips[d]) > 0 {
+		c.hooks(c.vips[d][0].vip, d) // once, since all of them move together
+	}
 	var common registry.ARP
 	for _, i := range c.vips[d] {
 		c.settings(i, d)
 		c.tracked(i, d)
+		if i.of != nil {
+			c.trackLinks(i, i.of, c.links[d])
+			c.trackLinks(i, d, c.links[d])
+		}
 		a := i.arp()
 		common.Priority = cmp.Or(common.Priority, a.Priority)
 		common.Preempt = cmp.Or(common.Preempt, a.Preempt)

@@ -54,6 +54,9 @@ func (p *parser) split(at convert.Position, line string) (words []word, comment 
 			quoted = quoted || !inside
 			start(i)
 			text, length := unquote(line[i:])
+			if length == 0 && begin < i { // within a word, such as a password
+				text, length = string(c), 1
+			}
 			if length == 0 {
 				return nil, "", &convert.SyntaxError{At: column(i), Reason: "the quote that begins here has no end in this line"}
 			}

@@ -1,9 +1,11 @@
 package nginx
 
 import (
-	"net/netip"
+	"cmp"
+	"net/url"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -34,11 +36,14 @@ func (s *site) condition(p place, d *directive.Directive) (taken []place, negate
 	}
 	name, isVariable := strings.CutPrefix(words[0], "$")
 	name = strings.Trim(name, "{}")
+	_, set := p.vars.set[name]
 	switch {
 	case !isVariable:
 		return nil, false, uncertain, "it is not a condition on a variable"
-	case len(words) == 1 && s.maps["$"+name] != nil:
+	case len(words) == 1 && s.maps["$"+name] != nil && !set:
 		taken, negated, f, why = s.byDefault(p, s.maps["$"+name], func(text string) bool { return text != "" && text != "0" })
+	case len(words) == 1 && (p.isKnown(name) || isSent(cmp.Or(sameAs(p.vars.set[name]), name))):
+		taken, f, why = s.compare(p, name, "~", neitherEmptyNorZero)
 	case len(words) == 1: // neither empty nor 0
 		taken, f, why = s.compare(p, name, "=", "")
 		negated = true
@@ -47,7 +52,6 @@ func (s *site) condition(p place, d *directive.Directive) (taken []place, negate
 		if !slices.Contains([]string{"=", "~", "~*"}, operator) {
 			return nil, false, uncertain, "there is no such comparison"
 		}
-		_, set := p.vars.set[name]
 		if m := s.maps["$"+name]; m != nil && !set {
 			taken, negated, f, why = s.byDefault(p, m, func(text string) bool { return fixed(text, operator, words[2]) == every })
 			return taken, negated != not, f, why
@@ -60,17 +64,62 @@ func (s *site) condition(p place, d *directive.Directive) (taken []place, negate
 	return taken, negated, f, why
 }
 
+// neitherEmptyNorZero matches the values for which nginx takes a variable to be true.
+const neitherEmptyNorZero = `^(?:[^0]|0.)`
+
+// isKnown reports whether a variable has the same value for all requests of a place.
+func (p place) isKnown(name string) bool {
+	text, known := p.vars.variable(name)
+	return known && !hasVariables(text, true)
+}
+
+// isSent reports whether a variable is a header field, a cookie or a parameter, other than the host.
+func isSent(name string) bool {
+	return name != "http_host" && (strings.HasPrefix(name, "http_") || strings.HasPrefix(name, "cookie_") || strings.HasPrefix(name, "arg_"))
+}
+
 // literals finds the texts that an expression such as ^(GET|HEAD)$ matches.
 var literals = regexp.MustCompile(`^\^?\(?(?:\?:)?([A-Za-z0-9_.|-]+)\)?\$?$`)
 
 // compare returns the part of a place in which a variable has a value, or matches an expression.
 func (s *site) compare(p place, name, operator, value string) ([]place, fate, string) {
 	if text, known := p.vars.variable(name); known && !hasVariables(text, true) {
-		return []place{p}, fixed(plain(text), operator, value), ""
+		f := fixed(plain(text), operator, value)
+		if operator == "=" || f != every {
+			return []place{p}, f, ""
+		}
+		if e, err := newExpression(value, operator == "~*"); err == nil && e.re.NumSubexp() > 0 {
+			_, groups, _ := region{exact: plain(text)}.and(&s.overlaps, e)
+			p = p.with(e.groupsOf(text)).with(groups)
+		}
+		return []place{p}, f, ""
+	}
+	if same := sameAs(p.vars.set[name]); same != "" {
+		name = same
+	} else if _, set := p.vars.set[name]; set && (name == "uri" || name == "document_uri") {
+		return nil, uncertain, "routes have conditions on the path that the client asks for, and not on the rewritten one"
+	}
+	if operator == "=" && value == "" && (name == "ssl_protocol" || name == "ssl_cipher") {
+		return nil, never, "" // the listener speaks TLS
 	}
 	one := func(change func(*place)) ([]place, fate, string) {
 		change(&p)
 		return []place{p}, some, ""
+	}
+	partly := ""
+	if name == "request_uri" { // which has the query
+		path, query, ok := parameters(operator, value)
+		if !ok || len(p.query)+len(query) > maxConditions {
+			return nil, uncertain, "write the parameters as routes.query"
+		}
+		if operator != "=" && query == nil && !forPaths.MatchString(value) {
+			partly = "a route looks for it in the path, and not in the query: waf of the listener looks for attacks in both"
+		}
+		if query == nil && partly == "" && (operator == "=" || strings.HasSuffix(value, "$") && !openEnd.MatchString(value)) {
+			partly = "nginx takes this path only without a query, and a route with any"
+		}
+		value = path
+		p.query = append(p.query[:len(p.query):len(p.query)], query...)
 	}
 	var e *expression
 	if operator != "=" {
@@ -108,26 +157,40 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		return s.compareHost(p, e, value)
 	case "uri", "document_uri", "request_uri":
 		if e == nil {
-			value, _, _ = strings.Cut(value, "?")
 			var err error
 			if e, err = newExpression("^"+regexp.QuoteMeta(value)+"$", false); err != nil || !strings.HasPrefix(value, "/") {
 				return nil, never, ""
 			}
 			if p.region.all() || p.region.prefix != "" && strings.HasPrefix(value, p.region.prefix) {
-				return one(func(p *place) { p.region = region{exact: value} })
+				p.region = region{exact: value}
+				return []place{p}, some, partly
 			}
 		}
-		part, groups, f := p.region.and(e)
+		part, groups, f := p.region.and(&s.overlaps, e)
 		if f == uncertain {
 			return nil, f, "its paths and those of the location cannot be one regular expression: write a location for them"
 		}
-		return []place{p.narrow(part, e, groups)}, f, ""
+		if f == every && len(p.query) > 0 {
+			f = some
+		}
+		if f == never {
+			return nil, never, ""
+		}
+		p = p.narrow(part, e, groups)
+		if name == "request_uri" {
+			p = p.withQueryInGroup(e)
+		}
+		return []place{p}, f, partly
 	case "remote_addr", "binary_remote_addr", "realip_remote_addr":
-		a, err := netip.ParseAddr(value)
-		if e != nil || err != nil || len(p.sources) > 0 {
+		networks := networksOf(e, value)
+		if networks == nil {
 			return nil, uncertain, "write the networks as routes.sources"
 		}
-		return one(func(p *place) { p.sources = []netip.Prefix{netip.PrefixFrom(a, a.BitLen())} })
+		both, found := common(p.sources, networks)
+		if !found {
+			return nil, never, ""
+		}
+		return one(func(p *place) { p.sources = both })
 	case "args", "query_string":
 		key, rest, found := strings.Cut(value, "=")
 		if e == nil || !found || strings.Trim(strings.ToLower(key), "abcdefghijklmnopqrstuvwxyz0123456789_-") != "" {
@@ -153,15 +216,103 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 			rest = headerName(rest)
 		}
 		field.Name = rest
-		switch known := *list(&p); {
+		if e != nil {
+			whole, _ := (&values{}).variable(name)
+			p = p.with(e.groupsOf(whole))
+		}
+		known := *list(&p)
+		before := slices.IndexFunc(known, func(c registry.Condition) bool { return c.Name == field.Name })
+		switch {
 		case slices.Contains(known, field):
 			return []place{p}, every, ""
+		case before >= 0 && known[before].Regex == "": // its value is known
+			return []place{p}, fixed(known[before].Value, operator, value), ""
+		case before >= 0 && e == nil:
+			if fixed(value, "~", `\A(?:`+known[before].Regex+`)\z`) != every {
+				return nil, never, ""
+			}
+			return one(func(p *place) { at := list(p); *at = slices.Clone(*at); (*at)[before] = field })
 		case len(known) == maxConditions:
 			return nil, uncertain, "a route has 16 conditions of a kind at most"
 		}
-		return one(func(p *place) { at := list(p); *at = append(slices.Clone(*at), field) })
+		missing := p
+		taken, _, _ := one(func(p *place) { at := list(p); *at = append(slices.Clone(*at), field) })
+		if e != nil && before < 0 && e.re.MatchString("") { // For nginx, what is not sent is empty.
+			*list(&missing) = append(slices.Clone(known), registry.Condition{Name: rest, Absent: true})
+			taken = append(taken, missing)
+		}
+		return taken, some, ""
 	}
 	return nil, uncertain, "routes have no condition on $" + name
+}
+
+// forPaths finds the beginning of an expression that is about the path. Others, such as (\.\./|<script), are also
+// meant to be found in the query.
+var forPaths = regexp.MustCompile(`^(?:\(|\?:|\?i\))*(?:\^|\\?/)`)
+
+// openEnd finds the end of an expression that takes all that follows, and the bracket if that is a group.
+var openEnd = regexp.MustCompile(`(?:^|[^\\])\.[*+](\)?)\??\$?$`)
+
+// withQueryInGroup adds the query to the group at the end of an expression that was matched against $request_uri.
+func (p place) withQueryInGroup(e *expression) place {
+	n := e.lastGroup()
+	if m := openEnd.FindStringSubmatch(e.text); m == nil || m[1] == "" || n == 0 {
+		return p
+	}
+	text, known := p.vars.variable(strconv.Itoa(n))
+	if !known {
+		return p
+	}
+	text += "?${query}"
+	return p.with(map[string]string{strconv.Itoa(n): text, cmp.Or(e.re.SubexpNames()[n], strconv.Itoa(n)): text})
+}
+
+// sameAs returns the variable of nginx whose value a set or a map has given to another one, or "".
+func sameAs(text string) string {
+	for _, name := range []string{"uri", "request_uri", "args", "host", "request_method", "remote_addr"} {
+		if own, _ := (&values{}).variable(name); own == text {
+			return name
+		}
+	}
+	for family, prefix := range map[string]string{"${header.": "http_", "${cookie.": "cookie_", "${query.": "arg_"} {
+		if rest, found := strings.CutPrefix(text, family); found && strings.IndexByte(rest, '}') == len(rest)-1 {
+			return prefix + strings.ReplaceAll(strings.TrimSuffix(rest, "}"), "-", "_")
+		}
+	}
+	return ""
+}
+
+// literalQuery finds the parameters at the end of an expression for a path with its query, such as ^/a\.php\?id=5$.
+var literalQuery = regexp.MustCompile(`^([^?]*)\\\?((?:[A-Za-z0-9_=&%-]|\\[.-])+)\$?$`)
+
+// parameters takes apart what a path with its query is compared with: the path, and conditions on the parameters. ok is
+// false if an expression asks for others.
+func parameters(operator, value string) (path string, query []registry.Condition, ok bool) {
+	var text string
+	if operator == "=" {
+		path, text, _ = strings.Cut(value, "?")
+	} else {
+		if !strings.Contains(value, `\?`) && !strings.Contains(value, `[?`) {
+			return value, nil, true
+		}
+		m := literalQuery.FindStringSubmatch(value)
+		if m == nil {
+			return "", nil, false
+		}
+		path, text = m[1]+"$", strings.ReplaceAll(m[2], `\`, "")
+	}
+	for part := range strings.SplitSeq(text, "&") {
+		key, wanted, _ := strings.Cut(part, "=")
+		name, err := url.QueryUnescape(key)
+		plain, err2 := url.QueryUnescape(wanted)
+		if err != nil || err2 != nil || name == "" && part != "" {
+			return "", nil, false
+		}
+		if part != "" {
+			query = append(query, registry.Condition{Name: name, Value: plain})
+		}
+	}
+	return path, query, true
 }
 
 // maxConditions is how many header fields, cookies or parameters a route can ask for.
@@ -187,8 +338,6 @@ func fixed(text, operator, value string) fate {
 			return uncertain
 		}
 		holds = e.re.MatchString(text)
-	} else if value == "" && text == "0" {
-		holds = true // of if ($variable)
 	}
 	if holds {
 		return every
@@ -206,12 +355,16 @@ func (s *site) compareHost(p place, e *expression, value string) ([]place, fate,
 		switch {
 		case len(p.hosts) == 0:
 			p.hostRegex = e.whole
-			return []place{p}, some, ""
+			return []place{p.with(e.hostGroups())}, some, ""
 		case wild:
 			return nil, uncertain, "write a server for these names"
 		case len(in) == 0:
 			return nil, never, ""
-		case len(in) == len(p.hosts):
+		}
+		if e.re.NumSubexp() > 0 {
+			p.hostRegex, p = e.whole, p.with(e.hostGroups()) // beside the names, for its groups
+		}
+		if len(in) == len(p.hosts) {
 			return []place{p}, every, ""
 		}
 		p.hosts = in
@@ -239,6 +392,9 @@ func (s *site) compareHost(p place, e *expression, value string) ([]place, fate,
 // byDefault compares a variable that a map sets. If the map's default matches, the places are those in
 // which the condition does not hold.
 func (s *site) byDefault(p place, m *directive.Directive, matches func(value string) bool) (taken []place, negated bool, f fate, why string) {
+	if m.Name() == "map" && slices.ContainsFunc(m.Block, func(entry *directive.Directive) bool { return strings.Contains(entry.Arg(1), "$") }) {
+		return nil, false, uncertain, noSuchMap // Its values are not known before a request comes.
+	}
 	otherwise := ""
 	for _, entry := range m.All("default") {
 		otherwise = entry.Arg(1)
@@ -271,18 +427,14 @@ func comparison(m, entry *directive.Directive) (operator, text string) {
 // compareMap returns the places in which a map gives its variable a value that matches. There is one for
 // each entry.
 func (s *site) compareMap(p place, m *directive.Directive, matches func(value string) bool) ([]place, fate, string) {
-	const why = "routes have no condition on this map: write its entries as conditions of routes"
 	if m.Name() == "geo" {
 		return s.compareNetworks(p, m, matches)
 	}
-	source, isVariable := strings.CutPrefix(m.Arg(1), "$")
-	if !isVariable {
-		return nil, uncertain, why
-	}
 	s.Say(m, convert.Converted, "its entries are conditions of routes")
 	var all []place
+	var exempt []string            // whole texts without a match
 	otherwise, passed := "", false // passed: an expression without a match takes requests from those after it
-	for _, entry := range m.Block {
+	for _, entry := range inOrderOfEntries(m) {
 		s.Say(entry, convert.Converted, "")
 		operator, text := comparison(m, entry)
 		switch {
@@ -293,11 +445,15 @@ func (s *site) compareMap(p place, m *directive.Directive, matches func(value st
 			continue
 		case !matches(entry.Arg(1)):
 			passed = passed || operator != "="
+			exempt = append(exempt, text)
 			continue
-		case passed && operator != "=":
-			return nil, uncertain, why
+		case operator != "=" && (passed || slices.ContainsFunc(exempt, func(t string) bool { return fixed(t, operator, text) == every })):
+			return nil, uncertain, noSuchMap
 		}
-		taken, f, reason := s.compare(p, source, operator, text)
+		taken, f, reason := s.compareEntry(p, m, entry)
+		if reason != "" && f != uncertain {
+			s.Say(entry, convert.Lost, reason)
+		}
 		switch f {
 		case uncertain:
 			return nil, f, reason
@@ -309,47 +465,9 @@ func (s *site) compareMap(p place, m *directive.Directive, matches func(value st
 	}
 	switch {
 	case matches(otherwise):
-		return nil, uncertain, why
+		return nil, uncertain, noSuchMap
 	case len(all) == 0:
 		return nil, never, ""
 	}
 	return all, some, ""
-}
-
-// compareNetworks does the same for geo, whose entries are networks. The smallest network that has a client
-// counts there, so none that matches may have another within it that does not.
-func (s *site) compareNetworks(p place, m *directive.Directive, matches func(value string) bool) ([]place, fate, string) {
-	if len(m.Words) != 2 && m.Arg(1) != "$remote_addr" || len(p.sources) > 0 {
-		return nil, uncertain, "write the networks as routes.sources"
-	}
-	var in, out []netip.Prefix
-	for _, entry := range m.Block {
-		network, err := netip.ParsePrefix(entry.Name())
-		if a, notNetwork := netip.ParseAddr(entry.Name()); notNetwork == nil {
-			network, err = netip.PrefixFrom(a, a.BitLen()), nil
-		}
-		switch {
-		case entry.Name() == "default":
-		case err != nil:
-			return nil, uncertain, "write the networks as routes.sources"
-		case matches(entry.Arg(1)):
-			in = append(in, network.Masked())
-		default:
-			out = append(out, network.Masked())
-		}
-	}
-	for _, o := range out {
-		if slices.ContainsFunc(in, func(i netip.Prefix) bool { return i.Bits() <= o.Bits() && i.Contains(o.Addr()) }) {
-			return nil, uncertain, "write the networks as routes.sources"
-		}
-	}
-	s.Say(m, convert.Converted, "its networks are conditions of routes")
-	for _, entry := range m.Block {
-		s.Say(entry, convert.Converted, "")
-	}
-	if len(in) == 0 {
-		return nil, never, ""
-	}
-	p.sources = in
-	return []place{p}, some, ""
 }

@@ -1,7 +1,7 @@
 package nginx
 
 import (
-	"maps"
+	"cmp"
 	"net/netip"
 	"slices"
 	"strings"
@@ -14,23 +14,36 @@ import (
 // content makes the routes for requests that reach what a location has for them: servers or files. Networks
 // that may not ask for it get routes of their own.
 func (s *site) content(at *scope, p place) {
-	if at.own("internal") != nil {
-		s.Say(at.own("internal"), convert.Converted, "clients get 404")
-		s.answer(at, p, 404)
-		return
+	var keys []string
+	for _, d := range slices.Concat(at.list("limit_req"), at.list("limit_conn")) {
+		for _, word := range d.Args() {
+			if zone := s.zones[strings.TrimPrefix(word, "zone=")]; zone != nil {
+				keys = append(keys, zone.Arg(1))
+			}
+		}
 	}
+	s.withValues(at, p, keys, func(p place) { s.admit(at, p) })
+}
+
+// admit does that for a place in which the fields of responses and the keys of limits have their values.
+func (s *site) admit(at *scope, p place) {
 	rules := at.list("allow", "deny")
 	either := at.value("satisfy") == "any" && at.value("auth_basic") != "" && at.value("auth_basic") != "off"
-	if len(rules) == 0 || len(p.sources) > 0 {
+	if len(rules) == 0 {
 		s.serve(at, p, true)
 		return
 	}
 	if d := at.get("satisfy"); d != nil {
 		s.Say(d, convert.Converted, "")
+		if ask := at.value("auth_request"); d.Arg(1) == "any" && !either && ask != "" && ask != "off" {
+			s.Say(d, convert.Lost, "clients must be allowed by their address, and pass auth_request as well")
+		}
 	}
 	for _, run := range s.access(rules) {
-		part := p
-		part.sources = run.networks
+		part, found := p, false
+		if part.sources, found = common(p.sources, run.networks); !found {
+			continue
+		}
 		switch {
 		case run.allow:
 			s.serve(at, part, !either)
@@ -46,6 +59,27 @@ func (s *site) content(at *scope, p place) {
 		}
 	}
 	s.serve(at, p, true)
+}
+
+// common returns the networks that two lists have in common, of which nil stands for all, and whether there are any.
+func common(a, b []netip.Prefix) (both []netip.Prefix, found bool) {
+	if a == nil || b == nil {
+		return append(a[:len(a):len(a)], b...), true
+	}
+	for _, x := range a {
+		for _, y := range b {
+			if !x.Overlaps(y) {
+				continue
+			}
+			if y.Bits() > x.Bits() {
+				x, y = y, x
+			}
+			if !slices.Contains(both, x) {
+				both = append(both, x)
+			}
+		}
+	}
+	return both, len(both) > 0
 }
 
 // run are rules in a row that say the same.
@@ -86,9 +120,23 @@ func (c *converter) access(rules []*directive.Directive) []run {
 	return all
 }
 
+// admitted returns a place whose requests have passed the auth and the limits of a location; see place.before.
+func (s *site) admitted(at *scope, p place, asks bool) place {
+	var own registry.Route
+	s.limits(at, p, &own)
+	if asks {
+		s.auth(at, &own)
+	}
+	p.before.Auth = cmp.Or(p.before.Auth, own.Auth)
+	if p.before.Limits == nil {
+		p.before.Limits = own.Limits
+	}
+	return p
+}
+
 // serve makes the route of a location's content.
 func (s *site) serve(at *scope, p place, asks bool) {
-	if files := at.own("try_files"); files != nil && s.tryFiles(at, p, files, asks) {
+	if files := at.own("try_files"); files != nil && s.tryFiles(at, s.admitted(at, p, asks), files, asks) {
 		return
 	}
 	for block := at; block != nil && block.up != nil; block = block.up {
@@ -115,14 +163,14 @@ func (s *site) serve(at *scope, p place, asks bool) {
 			break
 		}
 	}
-	if !s.orElse(at, p, asks) {
+	if !s.orElse(at, s.admitted(at, p, asks), asks) {
 		s.files(at, p, "", asks)
 	}
 }
 
 // common converts what applies to servers and files: who may ask, and how often.
-func (s *site) common(at *scope, r *registry.Route, asks bool) {
-	s.limits(at, r)
+func (s *site) common(at *scope, p place, r *registry.Route, asks bool) {
+	s.limits(at, p, r)
 	if asks {
 		s.auth(at, r)
 	}
@@ -130,7 +178,7 @@ func (s *site) common(at *scope, r *registry.Route, asks bool) {
 }
 
 // limits converts limit_req and limit_conn.
-func (s *site) limits(at *scope, r *registry.Route) {
+func (s *site) limits(at *scope, p place, r *registry.Route) {
 	for _, d := range at.list("limit_req") {
 		if s.dry(at, d) {
 			continue
@@ -160,7 +208,7 @@ func (s *site) limits(at *scope, r *registry.Route) {
 		if delay && burst > 0 {
 			note += ", and nothing is delayed"
 		}
-		s.limit(d, zone, r, l, note)
+		s.limit(p, d, zone, r, l, note)
 	}
 	for _, d := range at.list("limit_conn") {
 		if s.dry(at, d) {
@@ -172,7 +220,7 @@ func (s *site) limits(at *scope, r *registry.Route) {
 			s.Say(d, convert.Lost, "there is no limit_conn_zone of this name")
 			continue
 		}
-		s.limit(d, zone, r, registry.RouteLimit{Requests: n}, "what is beyond it is answered by 429")
+		s.limit(p, d, zone, r, registry.RouteLimit{Requests: n}, "what is beyond it is answered by 429")
 	}
 }
 
@@ -187,9 +235,20 @@ func (s *site) dry(at *scope, d *directive.Directive) bool {
 }
 
 // limit adds a limit with the key of its zone.
-func (s *site) limit(d, zone *directive.Directive, r *registry.Route, l registry.RouteLimit, note string) {
+func (s *site) limit(p place, d, zone *directive.Directive, r *registry.Route, l registry.RouteLimit, note string) {
 	key := strings.Trim(strings.TrimPrefix(zone.Arg(1), "$"), "{}")
+	value, mapped := p.vars.set[key]
+	if mapped {
+		key = sameAs(value)
+	}
 	switch {
+	case mapped && value == "": // nginx does not count requests whose key is empty.
+		s.Say(zone, convert.Converted, "")
+		s.Say(d, convert.Converted, "")
+		return
+	case len(pieces(zone.Arg(1))) > 1:
+		s.Say(d, convert.Lost, "clients are counted by one thing, and not by "+zone.Arg(1))
+		return
 	case key == "binary_remote_addr" || key == "remote_addr":
 	case strings.HasPrefix(key, "http_") && key != "http_x_forwarded_for":
 		l.Key, l.Name = registry.RouteKeyHeader, headerName(strings.TrimPrefix(key, "http_"))
@@ -221,7 +280,8 @@ func rate(s string) float64 {
 	return float64(n)
 }
 
-// auth converts auth_basic and auth_request.
+// auth converts auth_basic, auth_request and auth_jwt. Where something is missing, the document cannot be applied before
+// it is there: otherwise, the route would be open to all.
 func (s *site) auth(at *scope, r *registry.Route) {
 	realm := at.get("auth_basic")
 	if realm != nil && realm.Arg(1) != "off" {
@@ -232,9 +292,18 @@ func (s *site) auth(at *scope, r *registry.Route) {
 			// Nobody may pass without a password, so nobody passes.
 			users = []string{}
 		}
-		r.Auth = &registry.Auth{Basic: &registry.BasicAuth{Realm: realm.Arg(1), Users: users}}
+		name := realm.Arg(1)
+		if strings.Contains(name, "$") {
+			name = ""
+			s.Say(realm, convert.Lost, "all clients are asked for a password, also those for whom the variable says off: write a route for them")
+		}
+		r.Auth = &registry.Auth{Basic: &registry.BasicAuth{Realm: name, Users: users}}
 	} else if realm != nil {
 		s.Say(realm, convert.Converted, "")
+	}
+	if d := at.get("auth_jwt"); d != nil && d.Arg(1) != "off" && r.Auth == nil {
+		s.Say(d, convert.Lost, "write the address of the keys as auth.jwt.keys")
+		r.Auth = &registry.Auth{JWT: &registry.JWTAuth{}}
 	}
 	ask := at.get("auth_request")
 	if ask == nil {
@@ -251,6 +320,9 @@ func (s *site) auth(at *scope, r *registry.Route) {
 	}
 	if pass == nil {
 		s.Say(ask, convert.Lost, "its location sends to no server: write the address as auth.forward.url")
+		if r.Auth == nil {
+			r.Auth = &registry.Auth{Forward: &registry.ForwardAuth{}}
+		}
 		return
 	}
 	t, why := parseTarget(pass.Arg(1))
@@ -263,6 +335,9 @@ func (s *site) auth(at *scope, r *registry.Route) {
 	}
 	if why != "" || strings.Contains(t.host+t.uri, "$") || r.Auth != nil {
 		s.Say(ask, convert.Lost, "write the address as auth.forward.url; a route has one way to ask")
+		if r.Auth == nil {
+			r.Auth = &registry.Auth{Forward: &registry.ForwardAuth{}}
+		}
 		return
 	}
 	uri := t.uri
@@ -271,6 +346,7 @@ func (s *site) auth(at *scope, r *registry.Route) {
 	}
 	s.Say(ask, convert.Converted, "")
 	s.Say(pass, convert.Converted, "")
+	s.authHeaders(l.scope)
 	forward := &registry.ForwardAuth{URL: t.scheme + "://" + t.host + uri}
 	for _, d := range at.list("auth_request_set") {
 		name, fromAnswer := strings.CutPrefix(d.Arg(2), "$upstream_http_")
@@ -297,6 +373,25 @@ func (s *site) auth(at *scope, r *registry.Route) {
 		}
 	}
 	r.Auth = &registry.Auth{Forward: forward}
+}
+
+// told has what the server of auth.forward learns beside what all servers do, by header field and value.
+var told = map[string][]string{"x-forwarded-uri": {"$request_uri"}, "x-forwarded-method": {"$request_method"}, "x-forwarded-for": {"$remote_addr"}}
+
+// authHeaders reports the fields that nginx adds for the server of auth_request, which may decide by them.
+func (s *site) authHeaders(at *scope) {
+	for _, d := range at.All("proxy_set_header") {
+		name, value := strings.ToLower(d.Arg(1)), d.Arg(2)
+		switch {
+		case slices.Contains(connection, name), slices.Contains(always[name], value), slices.Contains(told[name], value),
+			value == "$http_"+strings.ReplaceAll(name, "-", "_"):
+			s.Say(d, convert.NotNeeded, "the server of auth.forward gets it anyway")
+		case name == "host":
+			s.Say(d, convert.Converted, "the server of auth.forward has the client's host in X-Forwarded-Host")
+		default:
+			s.Say(d, convert.Lost, "the server of auth.forward gets X-Forwarded-Method, -Proto, -Host and -Uri: have it read these")
+		}
+	}
 }
 
 // users returns the users of a password file that Pharos can check.
@@ -333,6 +428,9 @@ func (s *site) users(file *directive.Directive) []string {
 // compress converts gzip.
 func (s *site) compress(at *scope, r *registry.Route) {
 	on := at.get("gzip")
+	if on == nil || on.Arg(1) != "on" && at.value("brotli") == "on" {
+		on = cmp.Or(at.get("brotli"), on)
+	}
 	if on == nil {
 		return
 	}
@@ -341,7 +439,11 @@ func (s *site) compress(at *scope, r *registry.Route) {
 		return
 	}
 	c := &registry.Compress{Encodings: []string{"gzip"}, Types: []string{"text/html"}, MinSize: 20}
-	if d := at.get("gzip_types"); d != nil {
+	if d := at.get("brotli"); d != nil && d.Arg(1) == "on" {
+		s.Say(d, convert.Converted, "")
+		c.Encodings = []string{"br", "gzip"}
+	}
+	if d := cmp.Or(at.get("gzip_types"), at.get("brotli_types")); d != nil {
 		s.Say(d, convert.Converted, "")
 		c.Types = mediaTypes(d)
 	}
@@ -366,93 +468,4 @@ func mediaTypes(d *directive.Directive) []string {
 		}
 	}
 	return all
-}
-
-// responseHeaders gives the fields that add_header and expires add to responses with a status.
-func (s *site) responseHeaders(at *scope, p place, status int, add func(name, value string)) {
-	seen := map[string]bool{}
-	for _, d := range at.list("add_header") {
-		if status >= 400 && d.Arg(3) != "always" {
-			s.Say(d, convert.Converted, "")
-			continue
-		}
-		value, ok := p.vars.text(d.Arg(2))
-		name := d.Arg(1)
-		switch lower := strings.ToLower(name); {
-		case !ok:
-			s.Say(d, convert.Lost, value+" has no counterpart in header fields")
-			continue
-		case seen[lower]:
-			s.Say(d, convert.Lost, "a route adds a field once: join the values by a comma, or have the server add it")
-			continue
-		case slices.Contains(ownFields, lower):
-			s.Say(d, convert.NotNeeded, "Pharos sets this field itself")
-			continue
-		case !isField(name, value):
-			s.Say(d, convert.Lost, "no response can have this field")
-			continue
-		case value == "":
-			s.Say(d, convert.NotNeeded, "a field without a value is not sent")
-			continue
-		default:
-			seen[lower] = true
-		}
-		s.Say(d, convert.Converted, "")
-		add(name, value)
-	}
-	expires := at.get("expires")
-	if expires == nil || status >= 400 {
-		return
-	}
-	value := ""
-	switch word := expires.Arg(1); word {
-	case "off":
-		s.Say(expires, convert.Converted, "")
-		return
-	case "epoch", "-1":
-		value = "no-cache"
-	case "max":
-		value = "max-age=315360000"
-	default:
-		t, ok := duration(strings.TrimPrefix(word, "+"))
-		if !ok {
-			s.Say(expires, convert.Lost, "write Cache-Control with a number of seconds")
-			return
-		}
-		value = "max-age=" + seconds(t)
-	}
-	s.Say(expires, convert.Converted, "as Cache-Control, which counts before Expires")
-	if !seen["cache-control"] {
-		add("Cache-Control", value)
-	}
-}
-
-// ownFields are those that Pharos writes itself, since they describe the connection or the body.
-var ownFields = []string{"connection", "content-length", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade", "http2-settings", "host"}
-
-// isField reports whether a route may set a header field to a value.
-func isField(name, value string) bool {
-	if name == "" || len(name) > 256 || len(value) > 4096 || strings.Trim(value, " \t") != value {
-		return false
-	}
-	for _, r := range name {
-		if !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("!#$%&'*+-.^_`|~", r)) {
-			return false
-		}
-	}
-	return !strings.ContainsFunc(value, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }) &&
-		!slices.Contains(ownFields, strings.ToLower(name))
-}
-
-// set adds an entry to a mapping that may be nil.
-func set(m *map[string]string, name, value string) {
-	if *m == nil {
-		*m = map[string]string{}
-	}
-	for known := range maps.Keys(*m) {
-		if strings.EqualFold(known, name) {
-			return
-		}
-	}
-	(*m)[name] = value
 }

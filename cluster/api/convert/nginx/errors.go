@@ -1,7 +1,9 @@
 package nginx
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"slices"
 	"strings"
@@ -60,6 +62,9 @@ func (s *site) orElse(at *scope, p place, asks bool) bool {
 
 // spares makes backups of the servers that an error_page asks when no server of a location works.
 func (s *site) spares(at *scope, p *pool) {
+	if at.value("proxy_intercept_errors") == "on" {
+		return // see errorPools
+	}
 	for _, d := range at.list("error_page") {
 		server := s.elsewhere(d)
 		if server == nil || !slices.Contains(d.Words, "502") && !slices.Contains(d.Words, "504") {
@@ -80,7 +85,7 @@ func (s *site) spares(at *scope, p *pool) {
 		for _, spare := range other.Servers {
 			if !slices.ContainsFunc(p.Servers, func(have registry.Server) bool { return have.Address == spare.Address }) {
 				spare.Backup, spare.Name = true, serverName(spare.Address, p.Servers)
-				p.Servers = append(p.Servers, spare)
+				addServer(p.Pool, spare)
 			}
 		}
 		s.Say(d, convert.Converted, "its servers are backups, which get requests while no other server works")
@@ -107,6 +112,8 @@ func (s *site) listenerPages(at *scope) {
 	}
 }
 
+const noRedirect = "an error has a page, and no redirect: write error_pages with a page that leads there"
+
 // errorPages returns the pages that error_page names, one for each file.
 func (s *site) errorPages(at *scope) []registry.ErrorPage {
 	var all []registry.ErrorPage
@@ -114,6 +121,9 @@ func (s *site) errorPages(at *scope) []registry.ErrorPage {
 	for _, d := range at.list("error_page") {
 		if outcome, said := s.Outcome(d); said && outcome == convert.Converted && s.elsewhere(d) != nil {
 			continue // see orElse and spares
+		}
+		if !s.needsPage(at, d) {
+			continue
 		}
 		to := d.Arg(len(d.Words) - 1)
 		var statuses []int
@@ -131,26 +141,33 @@ func (s *site) errorPages(at *scope) []registry.ErrorPage {
 		if outcome, _ := s.Outcome(d); outcome == convert.Lost || len(statuses) == 0 {
 			continue
 		}
+		if other := s.elsewhere(d); other != nil && s.pointless(at, d, other, statuses) {
+			continue
+		}
 		if strings.Contains(to, "://") {
-			s.Say(d, convert.Lost, "an error has a page, and no redirect: write error_pages with a page that leads there")
+			s.Say(d, convert.Lost, noRedirect)
 			continue
 		}
 		body, why := s.page(to)
-		if why != "" {
-			s.Say(d, convert.Lost, why)
+		switch {
+		case errors.Is(why, fs.ErrNotExist):
+			s.Say(d, convert.NotNeeded, "there is no such page here: if nginx has it, write its text as error_pages.body")
+			continue
+		case why != nil:
+			s.Say(d, convert.Lost, why.Error())
 			continue
 		}
 		s.Say(d, convert.Converted, "")
 		if body != "" {
-			all = append(all, registry.ErrorPage{Status: statuses, Body: body})
+			all = append(all, registry.ErrorPage{Status: statuses, Body: body, ContentType: s.pageType(d, statuses)})
 		}
 	}
 	return all
 }
 
 // page returns the text of an error page.
-func (s *site) page(to string) (body, why string) {
-	const elsewhere = "an error of a server has a page, and no other server: write its text as error_pages.body"
+func (s *site) page(to string) (body string, why error) {
+	elsewhere := errors.New("the page comes from a server: write its text as error_pages.body, or that server as error_pools")
 	var l *location
 	if named := s.server.namedLocation(to); named != nil {
 		s.Say(named, convert.Converted, "")
@@ -171,23 +188,32 @@ func (s *site) page(to string) (body, why string) {
 	} else {
 		l = s.server.find(to)
 	}
+	if redirects(l.scope) {
+		return "", errors.New(noRedirect) // its text is an address, and no page
+	}
 	if d := l.own("return"); d != nil && len(d.Words) == 3 && !strings.Contains(d.Arg(2), "$") {
 		s.Say(d, convert.Converted, "")
-		return d.Arg(2), ""
+		return d.Arg(2), nil
 	}
 	d := l.get("root")
 	if a := l.own("alias"); a != nil {
 		d = a
 	}
-	if d == nil || to == "" || strings.Contains(d.Arg(1), "$") || l.own("proxy_pass") != nil {
+	if to == "" || l.own("proxy_pass") != nil || l.own("return") != nil {
 		return "", elsewhere
 	}
-	root := d.Arg(1)
+	root := "html" // nginx's default
+	if d != nil {
+		root = d.Arg(1)
+	}
+	if strings.Contains(root, "$") {
+		return "", elsewhere
+	}
 	if !path.IsAbs(root) {
 		root = path.Join(packaged, root)
 	}
 	name := root + to
-	if d.Name() == "alias" {
+	if d != nil && d.Name() == "alias" {
 		if name = root; strings.HasSuffix(root, "/") {
 			name = root + strings.TrimPrefix(to, l.prefix)
 		}
@@ -195,23 +221,97 @@ func (s *site) page(to string) (body, why string) {
 	text, err := s.draft.ReadFile(name)
 	switch {
 	case err != nil && name == packaged+"/html/50x.html":
-		return "", "" // the package's own page says no more than Pharos does
+		return "", nil // the package's own page says no more than Pharos does
 	case err != nil:
-		return "", name + " cannot be read: " + reason(err) + ": write its text as error_pages.body"
+		return "", fmt.Errorf("%s cannot be read: %w: write its text as error_pages.body", name, err)
 	case len(text) > 65536 || !utf8.Valid(text):
-		return "", name + " is no text of up to 64 KiB"
+		return "", fmt.Errorf("%s is no text of up to 64 KiB", name)
 	}
-	return string(text), ""
+	return string(text), nil
+}
+
+// proxied are the errors that nginx itself answers with where it has a server for a request.
+var proxied = []int{400, 401, 403, 408, 413, 414, 429, 494, 495, 496, 497, 500, 502, 503, 504}
+
+// pointless reports whether an error_page with a page of a server is of no use: no error of nginx itself
+// leads there, or the page is at the server that fails.
+func (s *site) pointless(at *scope, d *directive.Directive, other *scope, statuses []int) bool {
+	if at.value("proxy_intercept_errors") == "on" {
+		return false
+	}
+	if !slices.ContainsFunc(statuses, func(n int) bool { return slices.Contains(proxied, n) }) {
+		s.Say(d, convert.NotNeeded, "only servers answer so, and what they say is passed on")
+		return true
+	}
+	servers := map[string]bool{}
+	for _, l := range s.server.All("location") {
+		for _, pass := range l.All("proxy_pass") {
+			t, _ := parseTarget(pass.Arg(1))
+			servers[t.host] = true
+		}
+	}
+	if pass := other.own("proxy_pass"); pass != nil && len(servers) == 1 {
+		s.Say(d, convert.NotNeeded, "the page is at the server that fails")
+		return true
+	}
+	return false
 }
 
 // serverPages has pages stand in for what servers answer, where proxy_intercept_errors says so.
-func (s *site) serverPages(at *scope, r *registry.Route) {
+func (s *site) serverPages(at *scope, p place, r *registry.Route) {
 	d := at.get("proxy_intercept_errors")
 	if d == nil {
 		return
 	}
 	s.Say(d, convert.Converted, "")
 	if d.Arg(1) == "on" {
+		s.errorPools(at, p, r)
 		r.ErrorPages = s.errorPages(at)
+	}
+}
+
+// errorPools has other servers asked for what a server answers with an error.
+func (s *site) errorPools(at *scope, p place, r *registry.Route) {
+	taken := map[int]bool{}
+	for _, d := range at.list("error_page") {
+		to := d.Arg(len(d.Words) - 1)
+		other := s.elsewhere(d)
+		if other == nil || other.own("proxy_pass") == nil {
+			continue
+		}
+		pass := other.own("proxy_pass")
+		text, ok := p.vars.text(pass.Arg(1))
+		t, why := parseTarget(plain(text))
+		if !ok || why != "" || hasVariables(text, true) || strings.HasPrefix(to, "@") && t.uri != "" {
+			continue
+		}
+		e := registry.ErrorPool{}
+		if isPath(to) {
+			e.Path = to
+			if prefix := newLocationName(other.Directive).prefix; t.uri != "" {
+				e.Path = t.uri + strings.TrimPrefix(to, prefix)
+			}
+			if !isPath(e.Path) {
+				continue
+			}
+		}
+		e.Pool = s.httpPool(other, t, pass).Name
+		for _, word := range d.Words[1:] {
+			if n, err := number(word, 400, 599); err == nil && !taken[n] {
+				e.Status = append(e.Status, n)
+				taken[n] = true
+			}
+		}
+		if len(e.Status) == 0 || len(r.ErrorPools) == 8 {
+			continue
+		}
+		r.ErrorPools = append(r.ErrorPools, e)
+		note := "the server gets the request as the first one did; what has a body is not sent again"
+		if !slices.Contains(d.Words, "=") && !slices.Contains(d.Words, "=200") {
+			note += "; its own status counts"
+		}
+		s.Say(d, convert.Converted, note)
+		s.Say(other.Directive, convert.Converted, "")
+		s.Say(pass, convert.Converted, "")
 	}
 }

@@ -2,6 +2,7 @@ package nginx
 
 import (
 	"cmp"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -15,28 +16,57 @@ import (
 // packaged is where Debian's package has its files, to which a relative root belongs.
 const packaged = "/usr/share/nginx"
 
+// samePath writes the other variables for a request's path as $uri.
+var samePath = strings.NewReplacer("${uri}", "$uri", "$document_uri", "$uri", "$request_uri", "$uri")
+
 // tryFiles converts try_files. It reports whether that made the route.
 func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) bool {
 	last := d.Arg(len(d.Words) - 1)
 	files, index := false, "none" // whether files are looked for, and which one for a directory
+	fallback := ""                // a file that comes behind those of the path
 	s.Say(d, convert.Converted, "")
 	for _, word := range d.Words[1:max(1, len(d.Words)-1)] {
-		switch rest, found := strings.CutPrefix(strings.ReplaceAll(word, "${uri}", "$uri"), "$uri"); {
+		word = samePath.Replace(word)
+		switch rest, found := strings.CutPrefix(word, "$uri"); {
 		case found && rest == "":
 			files = true
 		case found && rest == "/":
 			files, index = true, ""
 		case found && strings.HasPrefix(rest, "/") && isField(rest[1:], ""):
 			files, index = true, rest[1:]
+		case found && strings.HasPrefix(rest, ".") && isField(rest, "") && len(p.endings) < 8:
+			files = true
+			p.endings = append(p.endings[:len(p.endings):len(p.endings)], rest)
+		case files && p.first == "" && isPath(word) && !strings.HasSuffix(word, "/") && word != "/dev/null":
+			fallback = cmp.Or(fallback, word)
+		case isPath(word) && !strings.HasSuffix(word, "/") && word != "/dev/null" && at.get("root") != nil && p.first == "":
+			files, p.first = true, word
+			s.Say(d, convert.Converted, word+" answers all requests as long as it is there")
 		case strings.Contains(word, "$"):
 			files = true
-			s.Say(d, convert.Lost, "a file is looked for by the path alone, and not as "+word)
+			s.Say(d, convert.Lost, "files are looked for by the path, with endings or without, and not as "+word)
 		}
 	}
 	if index == "index.html" {
 		index = ""
 	}
 	p = p.comesFrom(d)
+	p.index = index
+	if pass := at.own("proxy_pass"); pass != nil && files && (at.get("root") != nil || !strings.HasPrefix(last, "@")) {
+		s.Say(d, convert.Lost, "nginx passes on just those requests for which it has a file itself: the server gets all of them")
+		return false
+	}
+	if files && p.files != nil && p.atOneFile() {
+		s.files(at, p, "", asks)
+		return true
+	}
+	if fallback != "" {
+		if !strings.HasPrefix(last, "=") {
+			s.Say(d, convert.Converted, fallback+" has to be there: no request gets to "+last)
+		}
+		s.files(at, p, fallback, asks)
+		return true
+	}
 	// What is looked for last has servers, or is a file or a status.
 	var then func(p place)
 	to, _, _ := strings.Cut(last, "?")
@@ -50,7 +80,8 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 		}
 		s.Say(named, convert.Converted, "")
 		then = func(p place) {
-			s.flow(newScope(named, s.server.scope), p.comesFrom(named), inOrder(named), func(at *scope, p place) { s.content(at, p) })
+			p.inside, p.broken, p.index = true, false, ""
+			s.follow(newScope(named, s.server.scope), p.comesFrom(named))
 		}
 	case strings.HasPrefix(last, "="):
 		status, err := number(last[1:], 200, 599)
@@ -61,11 +92,26 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 		if status != 404 {
 			s.Say(d, convert.Lost, "paths without a file get 404")
 		}
+	case strings.Contains(to, "$") && !strings.HasPrefix(to, "$uri"):
+		s.Say(d, convert.Lost, "write a route for each value of "+to+"; until then, these requests get 404")
 	case !isPath(to):
 	case l.Directive != at.Directive && len(l.All("proxy_pass", "fastcgi_pass", "uwsgi_pass", "scgi_pass")) > 0:
-		p.target = strings.ReplaceAll(to, "$", "$$")
-		then = func(p place) { s.serve(l.scope, p, asks) }
+		target, ok := p.vars.text(last)
+		if !ok {
+			s.Say(d, convert.Lost, target+" has no counterpart in a path")
+			target = to
+		}
+		then = func(p place) {
+			p.broken = false
+			s.serve(l.scope, p.at(withQuery(target, false)), asks)
+		}
 	default:
+		if l.Directive != at.Directive && directoryOf(l.scope) != directoryOf(at) && (at.own("alias") == nil || !strings.HasPrefix(to, newLocationName(at.Directive).prefix)) {
+			s.Say(d, convert.Lost, to+" is in another directory: copy it into this one")
+		}
+		if strings.HasSuffix(to, "/") {
+			p.index = ""
+		}
 		s.files(at, p, to, asks)
 		return true
 	}
@@ -75,7 +121,10 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 	}
 	if root := at.get("root"); files && root != nil && at.get("alias") == nil && !strings.Contains(root.Arg(1), "$") {
 		s.Say(root, convert.Converted, "the directory has to be on all nodes")
-		p.files = &registry.Files{Root: rootOf(root), Index: index}
+		if p.target != "" {
+			s.Say(d, convert.Lost, "files are looked for by the path that the client asks for, and not by the rewritten one")
+		}
+		p.files = &registry.Files{Root: rootOf(root), Index: index, Endings: p.endings, First: p.first}
 		s.fileHeaders(at, p, p.files)
 	}
 	then(p)
@@ -94,7 +143,14 @@ func (s *site) fileTest(at *scope, p *place, d *directive.Directive, rest []*dir
 	f := &registry.Files{Root: rootOf(root), Index: "none"}
 	inner := inOrder(d)
 	servers := len(at.All("proxy_pass", "grpc_pass")) > 0
+	if test == "-e" { // which a directory passes too
+		f.Index = ""
+	}
+	if p.target != "" && !p.atOneFile() {
+		s.Say(d, convert.Lost, "files are looked for by the path that the client asks for, and not by the rewritten one")
+	}
 	switch {
+	case missing && p.target != "" && p.files != nil: // the request has been here before
 	case missing && !servers && (len(inner) > 0 || len(d.All("proxy_pass", "grpc_pass")) > 0):
 		// The rest of the location has the files.
 		taken := p.comesFrom(d)
@@ -116,6 +172,14 @@ func (s *site) fileTest(at *scope, p *place, d *directive.Directive, rest []*dir
 	return true, done
 }
 
+// directoryOf returns what says where the files of a block are.
+func directoryOf(at *scope) string {
+	if d := at.get("alias"); d != nil {
+		return d.String()
+	}
+	return strings.TrimRight(at.value("root"), "/")
+}
+
 // rootOf returns the directory that a root names.
 func rootOf(d *directive.Directive) string {
 	root := d.Arg(1)
@@ -128,6 +192,9 @@ func rootOf(d *directive.Directive) string {
 // fileHeaders adds the fields of add_header and expires to files.
 func (s *site) fileHeaders(at *scope, p place, f *registry.Files) {
 	s.responseHeaders(at, p, 200, func(name, value string) {
+		if strings.EqualFold(name, "Content-Type") {
+			return // that of a file follows from its name
+		}
 		if hasVariables(value, true) {
 			for _, d := range at.list("add_header") {
 				if d.Arg(1) == name {
@@ -147,14 +214,16 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 		alias = nil
 	}
 	r := p.route()
-	f := &registry.Files{Fallback: fallback}
+	f := &registry.Files{Fallback: fallback, Endings: p.endings, First: p.first}
 	d := cmp.Or(alias, root)
+	from, to, replaces := registry.ReplacedPrefix(strings.Replace(p.region.whole, "(.*).*", "(.*)", 1), at.value("alias"))
+	replaces = replaces && d == alias && strings.HasSuffix(from, "/") && strings.HasSuffix(to, "/") && isPath(from)
 	switch {
 	case d == nil:
 		// What the package has there is a page that says that nginx works.
 		s.answer(at, p, 404)
 		return
-	case strings.Contains(d.Arg(1), "$"):
+	case strings.Contains(d.Arg(1), "$") && !replaces:
 		s.Say(d, convert.Lost, "a directory has no variables: write a route for each; until then, these requests get 404")
 		s.answer(at, p, 404)
 		return
@@ -162,6 +231,9 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	s.Say(d, convert.Converted, "the directory has to be on all nodes")
 	p = p.comesFrom(d)
 	f.Root = d.Arg(1)
+	if replaces { // as ^/img/(.*)$ with /srv/images/$1, which is the same as a prefix
+		f.Root, p.region = to, region{prefix: from}
+	}
 	if !path.IsAbs(f.Root) {
 		f.Root = path.Join(packaged, f.Root)
 	}
@@ -172,29 +244,69 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	if index := at.get("index"); index != nil {
 		s.index(f, index)
 	}
+	f.Index = cmp.Or(p.index, f.Index)
+	if p.files != nil && p.target == "" && p.files.Root != f.Root {
+		s.Say(d, convert.Lost, "a route looks for files in one directory: copy those of "+p.files.Root+" into this one")
+	}
+	if p.target != "" && (d == alias || !rewrittenFiles(p, &r, f)) {
+		s.Say(d, convert.Lost, "a rewrite for files can name one file, or replace one directory by another")
+	} else if p.target != "" {
+		s.withoutSlash(p, r.Path)
+	}
 	for _, page := range at.list("error_page") {
 		to := page.Arg(len(page.Words) - 1)
 		if slices.Contains(page.Words, "404") && slices.Contains(page.Words, "=") || slices.Contains(page.Words, "404") && slices.Contains(page.Words, "=200") {
 			if f.Fallback == "" && isPath(to) && !strings.HasSuffix(to, ".php") {
-				f.Fallback = to
+				f.Fallback, s.followed[page] = to, true
 				s.Say(page, convert.Converted, "")
 			}
 		}
 	}
 	if a := at.get("autoindex"); a != nil && a.Arg(1) == "on" {
-		s.Say(a, convert.Lost, "directories are not listed: have a server do it")
+		s.Say(a, convert.Converted, "the list looks otherwise")
+		f.List = true
+	}
+	if d == root {
+		s.notFound(at, f, d)
 	}
 	if len(f.Content) > 0 {
-		f.Root, f.Index, f.Fallback = "", "", ""
+		*f = registry.Files{Content: f.Content}
+	}
+	if d := at.get("brotli_static"); d != nil && d.Arg(1) != "off" {
+		f.Precompressed = []string{"br"}
+		s.Say(d, convert.Converted, "")
 	}
 	if d := at.get("gzip_static"); d != nil && d.Arg(1) != "off" {
-		f.Precompressed = []string{"gzip"}
+		f.Precompressed = append(f.Precompressed, "gzip")
 		s.Say(d, convert.Converted, "")
 	}
 	r.Files = f
 	s.fileHeaders(at, p, f)
-	s.common(at, &r, asks)
+	if f.Fallback != "" && d == root {
+		// nginx looks for the location of the fallback, whose fields count.
+		if l := s.server.find(f.Fallback); l.Directive != at.Directive && (l.own("add_header") != nil || l.own("expires") != nil) {
+			var other registry.Files
+			s.fileHeaders(l.scope, p, &other)
+			f.FallbackHeaders = other.Headers
+		}
+	}
+	s.common(at, p, &r, asks)
 	s.add(p, r)
+}
+
+// notFound has a page of the directory sent for paths that have no file, if error_page names one.
+func (s *site) notFound(at *scope, f *registry.Files, root *directive.Directive) {
+	for _, d := range at.list("error_page") {
+		to := d.Arg(len(d.Words) - 1)
+		if f.Fallback != "" || f.NotFound != "" || !slices.Contains(d.Words, "404") || !isPath(to) || strings.HasSuffix(to, "/") {
+			continue
+		}
+		l := s.server.find(to)
+		if l.own("alias") == nil && l.own("return") == nil && l.get("root") != nil && l.get("root").Arg(1) == root.Arg(1) && s.elsewhere(d) == nil {
+			s.Say(d, convert.Converted, "")
+			f.NotFound = to
+		}
+	}
 }
 
 // index names the file for a directory: the first one that needs no program.
@@ -224,13 +336,21 @@ func (s *site) alias(at *scope, p place, r *registry.Route, f *registry.Files, d
 		of = of.up
 	}
 	prefix := newLocationName(of.Directive).prefix
+	if strings.Contains(d.Arg(1), "$") {
+		prefix = p.region.prefix // that of the expression
+	}
 	if p.region.exact != "" {
+		f.Root += strings.TrimPrefix(p.region.exact, cmp.Or(prefix, p.region.exact)) // the location may have more paths
 		if root, ends := strings.CutSuffix(f.Root, p.region.exact); ends {
 			f.Root = cmp.Or(root, "/")
 			return true
 		}
 		text, err := s.draft.ReadFile(f.Root)
 		if err != nil || len(text) > 65536 || !utf8.Valid(text) {
+			if directory, name := path.Split(f.Root); isPath("/"+name) && name != "" {
+				f.Root, f.First = directory, "/"+name
+				return true
+			}
 			s.Say(d, convert.Lost, "the file must have the name that clients ask for")
 			s.answer(at, p, 404)
 			return false
@@ -265,9 +385,12 @@ func (s *site) withoutSlash(p place, prefix string) {
 	if path == prefix || path == "" {
 		return
 	}
-	if l := s.server.find(path); l.prefix != prefix {
-		p.region, p.target = region{exact: path}, ""
-		s.enter(p, l)
+	if l := s.server.find(path); l.prefix != prefix && p.region.exact != path {
+		p.region, p.target, p.broken, p.inside = region{exact: path}, "", false, false
+		p.index, p.first, p.endings = "", "", nil
+		p.vars.set = maps.Clone(p.vars.set)
+		maps.DeleteFunc(p.vars.set, func(name, _ string) bool { return name == "uri" || name == "document_uri" })
+		s.arrive(p, l)
 	}
 }
 

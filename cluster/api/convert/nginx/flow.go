@@ -1,6 +1,7 @@
 package nginx
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -38,6 +39,10 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 		}
 		switch d.Name() {
 		case "set":
+			if name := s.mapVariable(p, d.Arg(2)); name != "" && leadsToServers(at, d.Arg(1)) {
+				s.byMap(p, s.maps["$"+name], name, func(p place) { s.flow(at, p, steps[i:], then) })
+				return
+			}
 			value, ok := p.vars.text(d.Arg(2))
 			if !ok {
 				// It is of no consequence unless somebody asks for it.
@@ -56,6 +61,10 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 				return
 			}
 		case "if":
+			if s.refusesWithoutCertificate(d) {
+				p.certificate = true
+				continue
+			}
 			if found, done := s.fileTest(at, &p, d, rest, then); found {
 				if done {
 					return
@@ -63,13 +72,27 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 				continue
 			}
 			taken, negated, f, why := s.condition(p, d)
+			if name := s.mapVariable(p, d.Arg(1), d.Arg(2)); f == uncertain && name != "" {
+				// The condition is tried again for each value of the map, which takes more routes.
+				s.byMap(p, s.maps["$"+name], name, func(p place) { s.flow(at, p, steps[i:], then) })
+				return
+			}
+			if why != "" && f != uncertain {
+				s.Say(d, convert.Lost, why)
+			}
 			inner := newScope(d, at)
+			if at.Name() == "if" { // Of several that hold, only the last one has its settings apply.
+				inner = newScope(d, at.up)
+			}
 			all := append(inOrder(d), rest...)
 			switch {
 			case f == uncertain:
 				s.Say(d, convert.Lost, why)
 			case f == every && !negated, f == never && negated:
 				s.Say(d, convert.Converted, "the condition always holds here")
+				if !negated && len(taken) == 1 && (taken[0].region == p.region || !p.usesGroups()) {
+					p = taken[0] // It has the groups of the condition.
+				}
 				s.flow(inner, p.comesFrom(d), all, then)
 				return
 			case f == never && !negated, f == every && negated:
@@ -92,66 +115,42 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 	then(at, p)
 }
 
-// rewrite carries out a rewrite. It reports whether no request of the place is left.
-func (s *site) rewrite(at *scope, p *place, d *directive.Directive, rest []*directive.Directive, then next) (done bool) {
-	e, err := newExpression(d.Arg(1), false)
-	if err != nil {
-		s.Say(d, convert.Lost, "RE2 has no such expression: "+shortError(err))
+// usesGroups reports whether the path or a variable of a place has a group of the present expression for its paths.
+func (p place) usesGroups() bool {
+	return groupText.MatchString(p.target) || slices.ContainsFunc(slices.Collect(maps.Values(p.vars.set)), groupText.MatchString)
+}
+
+// leadsToServers reports whether the proxy_pass of a location has a variable.
+func leadsToServers(at *scope, variable string) bool {
+	pass := at.own("proxy_pass")
+	return pass != nil && slices.Contains(pieces(pass.Arg(1)), piece{variable: strings.TrimPrefix(variable, "$")})
+}
+
+// refusesWithoutCertificate reports whether an if refuses clients that have not shown a certificate, as people write it
+// where ssl_verify_client is optional.
+func (s *site) refusesWithoutCertificate(d *directive.Directive) bool {
+	t := s.listener.TLS
+	if t == nil || t.ClientAuth == "" || len(d.Block) != 1 || d.Block[0].Name() != "return" || !strings.HasPrefix(d.Block[0].Arg(1), "4") ||
+		strings.Trim(strings.Join(d.Args(), " "), "() ") != "$ssl_client_verify != SUCCESS" {
 		return false
 	}
-	part, groups, f := p.region.and(e)
-	switch f {
-	case uncertain:
-		s.Say(d, convert.Lost, "its paths and those of the location cannot be one regular expression: write a location for them")
-		return false
-	case never:
-		s.Say(d, convert.NotNeeded, "no path of this location matches")
-		return false
-	}
-	s.Say(d, convert.Converted, "")
-	if f == every && groups == nil && strings.Contains(d.Arg(2), "$1") && part == p.region {
-		part = region{whole: "(" + withoutGroups(p.region.pattern()) + ")"}
-	}
-	taken := p.narrow(part, e, groups).comesFrom(d)
-	taken.label = e.label()
-	flag, target := d.Arg(3), d.Arg(2)
-	switch {
-	case flag == "permanent" || flag == "redirect" || strings.HasPrefix(target, "http://") || strings.HasPrefix(target, "https://") || strings.HasPrefix(target, "$scheme"):
-		status := 302
-		if flag == "permanent" {
-			status = 301
-		}
-		s.redirect(at, taken, d, status, target, true)
-	default:
-		path, ok := taken.vars.text(target)
-		if !ok {
-			s.Say(d, convert.Lost, path+" has no counterpart in a path")
-			return false
-		}
-		if !strings.HasPrefix(path, "/") && !strings.HasPrefix(path, "$") {
-			path = "/" + path
-		}
-		path = withQuery(path, true)
-		taken.target = path
-		switch {
-		case flag == "break":
-			taken.broken = true
-			s.flow(at, taken, rest, then)
-		case s.depth >= 10:
-			s.Say(d, convert.Lost, "it goes round in circles")
-		default:
-			s.depth++
-			s.relocate(taken, path)
-			s.depth--
-		}
-	}
-	return f == every
+	s.Say(d, convert.Converted, "by auth.certificate of the route, which answers 403")
+	s.Say(d.Block[0], convert.Converted, "")
+	return true
 }
 
 // returns converts a return: a redirect, or a fixed response.
 func (s *site) returns(at *scope, p place, d *directive.Directive) {
 	s.Say(d, convert.Converted, "")
+	s.withValues(at, p, d.Args(), func(p place) { s.respond(at, p, d) })
+}
+
+// respond makes the route of a return whose variables have their values.
+func (s *site) respond(at *scope, p place, d *directive.Directive) {
 	first := d.Arg(1)
+	if p.files != nil && first != "404" {
+		s.Say(d, convert.Lost, "paths without a file get 404, a file or a server; until then, all get this answer")
+	}
 	status, err := number(first, 0, 999)
 	if err != nil {
 		s.redirect(at, p, d, 302, first, false)
@@ -161,7 +160,6 @@ func (s *site) returns(at *scope, p place, d *directive.Directive) {
 	case status == 444:
 		r := p.route()
 		r.Respond = &registry.Respond{Status: status, Close: true}
-		s.limits(at, &r)
 		s.add(p, r)
 		return
 	case slices.Contains([]int{301, 302, 303, 307, 308}, status) && len(d.Words) > 2:
@@ -170,6 +168,10 @@ func (s *site) returns(at *scope, p place, d *directive.Directive) {
 	case status < 200 || status > 599:
 		s.Say(d, convert.Lost, "it must be a status from 200 to 599")
 		s.answer(at, p, 403)
+		return
+	}
+	if len(d.Words) == 2 && status >= 400 {
+		s.answer(at, p, status)
 		return
 	}
 	body := d.Arg(2)
@@ -205,7 +207,6 @@ func (s *site) returns(at *scope, p place, d *directive.Directive) {
 		}
 		r.Respond.Headers[name] = value
 	})
-	s.limits(at, &r)
 	s.add(p, r)
 }
 

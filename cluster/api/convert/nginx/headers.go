@@ -69,7 +69,8 @@ func (s *site) setHeader(p place, r *registry.Route, d *directive.Directive, low
 	if s.answered[value] {
 		return // see auth
 	}
-	text, ok := p.vars.text(value)
+	value, note := clientAddress(value)
+	text, ok := p.vars.text(inOneLine(value))
 	switch {
 	case !ok:
 		s.Say(d, convert.Lost, text+" has no counterpart in header fields")
@@ -78,7 +79,10 @@ func (s *site) setHeader(p place, r *registry.Route, d *directive.Directive, low
 		s.Say(d, convert.Lost, "the proxy sets this field itself, or the value is none")
 		return
 	}
-	s.Say(d, convert.Converted, "")
+	if strings.Contains(text, "?${query}") {
+		note = "the question mark is there also if the request has no query"
+	}
+	s.Say(d, convert.Converted, note)
 	if text == "" {
 		if !slices.ContainsFunc(e.Remove, func(n string) bool { return strings.EqualFold(n, d.Arg(1)) }) {
 			e.Remove = append(e.Remove, d.Arg(1))
@@ -86,6 +90,15 @@ func (s *site) setHeader(p place, r *registry.Route, d *directive.Directive, low
 		return
 	}
 	set(&e.Set, d.Arg(1), text)
+}
+
+// clientAddress puts the client's address in the place of a list of proxies, which only X-Forwarded-For has.
+func clientAddress(value string) (changed, note string) {
+	changed = strings.ReplaceAll(value, "$proxy_add_x_forwarded_for", "$remote_addr")
+	if changed != value {
+		note = "the client's address alone; X-Forwarded-For has the proxies too"
+	}
+	return changed, note
 }
 
 // private returns the networks in which a proxy in front of Pharos usually is (RFC 1918 and RFC 4193).
@@ -107,13 +120,13 @@ func (s *site) host(p place, r *registry.Route, value string, from, pass *direct
 	}
 	usual := p.vars.port == 80 || p.vars.port == 443
 	switch value {
-	case "$host", "$http_host", "$host:$server_port", "$http_host:$server_port", "$host:$proxy_port", "$host:$port":
-		if usual || value != "$host" { // which has no port
+	case "$host", "$http_host", "$host:$server_port":
+		if value == "$http_host" || usual == (value == "$host") { // clients name the port unless it is the usual one
 			said(convert.NotNeeded, "servers get the client's Host")
 			return
 		}
 	}
-	text, ok := p.vars.text(value)
+	text, ok := p.vars.text(strings.Replace(value, "$http_host:", "$host:", 1)) // a host has one port
 	if !ok {
 		said(convert.Lost, text+" has no counterpart in a host")
 		return

@@ -82,7 +82,7 @@ func (s *site) locate(p place, of *location, outer []*location) {
 		return
 	}
 	for _, l := range of.inner {
-		if l.exact {
+		if l.exact && p.region.has(l.prefix) {
 			at := p
 			at.region = region{exact: l.prefix}
 			s.enter(at, l)
@@ -96,6 +96,13 @@ func (s *site) locate(p place, of *location, outer []*location) {
 	}
 	slices.SortStableFunc(prefixes, func(a, b *location) int { return cmp.Compare(len(b.prefix), len(a.prefix)) })
 	own := append(of.regexes[:len(of.regexes):len(of.regexes)], outer...)
+	for _, l := range prefixes {
+		// nginx adds a missing slash before it looks at any expression.
+		path := strings.TrimSuffix(l.prefix, "/")
+		if slices.ContainsFunc(own, func(o *location) bool { return o.regex.re.MatchString(path) }) {
+			s.slash(p, of, l)
+		}
+	}
 	// A prefix whose requests see other expressions than the rest, or that is within one, has to repeat
 	// them.
 	special := func(l *location) bool { return l.first || l.deep }
@@ -109,21 +116,28 @@ func (s *site) locate(p place, of *location, outer []*location) {
 			continue
 		}
 		if l.first { // ^~
-			s.prefix(p, l, outer)
+			s.prefix(p, of, l, outer)
 		} else {
-			s.prefix(p, l, own)
+			s.prefix(p, of, l, own)
 		}
 	}
 	s.expressions(p, own)
 	for _, l := range rest {
-		s.prefix(p, l, nil)
+		s.prefix(p, of, l, nil)
 	}
 }
 
 // prefix makes the routes for the paths of a prefix.
-func (s *site) prefix(p place, l *location, outer []*location) {
-	p.region = region{prefix: l.prefix}
-	s.slash(p, l)
+func (s *site) prefix(p place, of, l *location, outer []*location) {
+	s.slash(p, of, l)
+	part, f := p.region.under(&s.overlaps, l.prefix) // an if of the server may have narrowed it
+	if f == uncertain {
+		s.Say(l.Directive, convert.Lost, "its paths and those of an if of the server cannot be one regular expression: write the if into the locations")
+	}
+	if f == never || f == uncertain {
+		return
+	}
+	p.region = part
 	s.locate(p, l, outer)
 	s.enter(p, l)
 }
@@ -132,12 +146,12 @@ func (s *site) prefix(p place, l *location, outer []*location) {
 func (s *site) expressions(p place, all []*location) {
 	for _, l := range all {
 		at := p
-		part, groups, f := p.region.and(l.regex)
+		part, groups, f := p.region.and(&s.overlaps, l.regex)
 		switch f {
 		case never:
 			continue
 		case uncertain:
-			s.Say(l.Directive, convert.Lost, "its paths and those of location "+p.region.prefix+" cannot be one regular expression")
+			s.Say(l.Directive, convert.Lost, "its paths and "+p.region.pattern()+" cannot be one regular expression")
 			continue
 		}
 		at = at.narrow(part, l.regex, groups)
@@ -150,7 +164,49 @@ func (s *site) expressions(p place, all []*location) {
 func (s *site) enter(p place, l *location) {
 	p.label = label(l)
 	p.from = append(p.from[:len(p.from):len(p.from)], l.Directive)
-	s.flow(l.scope, p, inOrder(l.Directive), func(at *scope, p place) { s.content(at, p) })
+	if d := l.get("internal"); d != nil && !p.inside { // nginx refuses these before any step of the location.
+		s.Say(d, convert.Converted, "clients get 404")
+		s.withValues(l.scope, p, nil, func(p place) { s.answer(l.scope, p, 404) })
+		return
+	}
+	if d := l.own("limit_except"); d != nil {
+		s.limitExcept(l.scope, p, d)
+		return
+	}
+	s.follow(l.scope, p)
+}
+
+// limitExcept parts the requests of a location by their methods. Those that the block does not name get its
+// settings, and no step of the location is carried out for them.
+func (s *site) limitExcept(of *scope, p place, d *directive.Directive) {
+	s.Say(d, convert.Converted, "")
+	named := strings.Fields(strings.ToUpper(strings.Join(d.Args(), " ")))
+	if slices.Contains(named, "GET") {
+		named = append(named, "HEAD")
+	}
+	free := p
+	free.methods = nil
+	for _, method := range named {
+		if !slices.Contains(free.methods, method) && (len(p.methods) == 0 || slices.Contains(p.methods, method)) {
+			free.methods = append(free.methods, method)
+		}
+	}
+	if len(free.methods) > 0 {
+		s.follow(of, free)
+	}
+	s.content(newScope(d, of), p.comesFrom(d))
+}
+
+// follow carries out the steps of a location. Requests whose path these have changed go on to another one.
+func (s *site) follow(of *scope, p place) {
+	s.flow(of, p, inOrder(of.Directive), func(at *scope, p place) {
+		if p.movedBy != nil && !p.broken {
+			s.relocate(p)
+			return
+		}
+		p.movedBy = nil
+		s.content(at, p)
+	})
 }
 
 // label names the routes of a location after its path.
@@ -176,35 +232,27 @@ func (e *expression) label() string {
 }
 
 // slash redirects from /api to /api/ if a location of that name passes requests on, as nginx does.
-func (s *site) slash(p place, l *location) {
+func (s *site) slash(p place, of, l *location) {
 	path := strings.TrimSuffix(l.prefix, "/")
 	passes := len(l.All("proxy_pass", "grpc_pass", "fastcgi_pass", "uwsgi_pass", "scgi_pass", "memcached_pass")) > 0
-	if path == l.prefix || path == "" || !passes {
+	if path == l.prefix || path == "" || !passes || !p.region.has(path) {
+		return
+	}
+	if slices.ContainsFunc(of.inner, func(o *location) bool { return o.prefix == path }) {
+		s.withoutSlash(p, l.prefix) // The path has a location of its own.
 		return
 	}
 	p.region, p.label, p.from = region{exact: path}, label(l)+"-slash", nil
-	r := p.route()
-	r.Redirect = &registry.Redirect{Path: l.prefix, Status: 301}
-	s.responseHeaders(l.scope, p, 301, func(name, value string) { set(&r.Redirect.Headers, name, value) })
-	s.add(p, r)
-}
-
-// relocate follows a request whose path a rewrite has changed to the location of its new path.
-func (s *site) relocate(p place, path string) {
-	sample, _, _ := strings.Cut(path, "?")
-	sample, rest, variable := strings.Cut(sample, "$")
-	if variable {
-		sample += "x"
-		if i := strings.LastIndexAny(rest, "./"); i >= 0 && !strings.Contains(rest[i:], "$") {
-			sample += rest[i:]
+	s.withValues(l.scope, p, nil, func(p place) {
+		if l.own("internal") != nil {
+			s.answer(l.scope, p, 404)
+			return
 		}
-	}
-	l := s.server.find(sample)
-	if l == nil {
-		s.answer(s.server.scope, p, 404)
-		return
-	}
-	s.enter(p, l)
+		r := p.route()
+		r.Redirect = &registry.Redirect{Path: l.prefix, Status: 301}
+		s.responseHeaders(l.scope, p, 301, func(name, value string) { set(&r.Redirect.Headers, name, value) })
+		s.add(p, r)
+	})
 }
 
 // find returns the location of a path.

@@ -39,6 +39,8 @@ type converter struct {
 	zones              map[string]*directive.Directive // limit_req_zone, limit_conn_zone and proxy_cache_path
 	answered, settable map[string]bool                 // the variables of auth_request_set and, without the $, of set
 	certificates       map[string]string               // names, by the files
+	followed           map[*directive.Directive]bool   // each error_page that routes carry out
+	overlaps           overlaps                        // of the expressions for paths
 	budget             int                             // how many routes may still be made
 }
 
@@ -56,7 +58,7 @@ func Read(draft *convert.Draft, file convert.Source) error {
 	if err != nil {
 		return err
 	}
-	c := &converter{Account: account, draft: draft, pathOf: p.path, certificates: map[string]string{}, budget: maxRoutes}
+	c := &converter{Account: account, draft: draft, pathOf: p.path, certificates: map[string]string{}, followed: map[*directive.Directive]bool{}, budget: maxRoutes}
 	main := &directive.Directive{Block: all}
 	// A file of conf.d has no http block around it.
 	if len(main.All("http", "stream")) == 0 {

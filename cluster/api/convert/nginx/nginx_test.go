@@ -27,6 +27,7 @@ func TestBrokenFilesGetALineAndAReason(t *testing.T) {
 		{"a brace too many", "events {\n}\n}\n", "f:3:1: there is no { for this }"},
 		{"no semicolon before a brace", "http {\n  gzip on\n}\n", "f:3:1: the directive gzip has no ; in front of this }"},
 		{"no semicolon at the end", "http { }\nuser www", "f:2:1: the directive user has no ; at its end"},
+		{"no semicolon before a block", "server {\n  listen 80\n  location / {\n  }\n}\n", "f:2:3: the directive listen has no ; at its end"},
 		{"a block without a name", "{ }", "f:1:1: there is no directive in front of this {"},
 		{"an endless include", "include f;", "f:1:1: f includes itself"},
 		{"too many blocks", strings.Repeat("a {", 60), "f:1:153: there are too many blocks within each other"},
@@ -172,8 +173,47 @@ func large() []byte {
 	return []byte(b.String())
 }
 
+// expressive returns a file of 10,000 lines: 400 servers, each with regular expressions that no other one has.
+func expressive() []byte {
+	const server = `server {
+ listen 80;
+ server_name sN.example;
+ rewrite ^/oldN/(.*)$ /newN/$1 permanent;
+ location / {
+  proxy_pass http://10.0.0.1:80;
+ }
+ location /apiN/ {
+  location ~ \.(json|xmlN)$ {
+   proxy_pass http://10.0.0.2:80;
+  }
+  proxy_pass http://10.0.0.3:80;
+ }
+ location ~* \.(jpe?g|png|gif|ico|css|js|xN)$ {
+  expires 30d;
+  proxy_pass http://10.0.0.4:80;
+ }
+ location ~ ^/usersN/([0-9]+)/(edit|view)$ {
+  rewrite ^/usersN/([0-9]+)/edit$ /edit/$1 break;
+  proxy_pass http://10.0.0.5:80;
+ }
+ location ~ /\.(git|svn|htN) {
+  deny all;
+ }
+}
+`
+	var b strings.Builder
+	for i := range 400 {
+		b.WriteString(strings.ReplaceAll(server, "N", fmt.Sprint(i)))
+	}
+	return []byte(b.String())
+}
+
 func BenchmarkRead(b *testing.B) {
-	text := large()
+	b.Run("upstreams", func(b *testing.B) { benchmarkRead(b, large()) })
+	b.Run("expressions", func(b *testing.B) { benchmarkRead(b, expressive()) })
+}
+
+func benchmarkRead(b *testing.B, text []byte) {
 	b.ReportAllocs()
 	for b.Loop() {
 		draft := &convert.Draft{System: converttest.Itself("")}

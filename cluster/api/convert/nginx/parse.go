@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -81,6 +82,8 @@ func (p *parser) block(l *lexer, of *directive.Directive, depth int) ([]*directi
 			return all, nil
 		case d == nil:
 			return nil, &convert.SyntaxError{At: t.at, Reason: "there is no directive in front of this " + t.text}
+		case t.kind == openBrace && slices.Contains(converted, d.Name()) && !slices.Contains(blocks, d.Name()):
+			return nil, &convert.SyntaxError{At: d.At, Reason: "the directive " + d.Name() + " has no ; at its end"}
 		case t.kind == openBrace:
 			d.Opens = true
 			if strings.HasSuffix(d.Name(), "_by_lua_block") {

@@ -85,7 +85,7 @@ func (c *converter) pool(t target, kind string, d *directive.Directive, settings
 	c.pools[key] = p
 	settings(&p.Pool.Pool)
 	if u != nil {
-		c.upstream(p.Pool, u, kind)
+		c.upstream(p.Pool, u)
 		return p
 	}
 	port := 80
@@ -111,7 +111,7 @@ func (c *converter) unused(u *directive.Directive) {
 	for _, p := range c.draft.Pools {
 		if p.Name == name && len(p.Servers) == 1 && string(p.Servers[0].Address) == strings.ToLower(u.Arg(1))+":80" {
 			p.Servers = nil
-			c.upstream(p, u, "http")
+			c.upstream(p, u)
 			return
 		}
 	}
@@ -186,13 +186,13 @@ var algorithms = map[string]registry.Balance{
 }
 
 // upstream fills a pool with what an upstream block says.
-func (c *converter) upstream(p *convert.Pool, u *directive.Directive, kind string) {
+func (c *converter) upstream(p *convert.Pool, u *directive.Directive) {
 	c.Say(u, convert.Converted, "")
 	c.Keep(u, &p.Comments, "")
 	for _, d := range u.Block {
 		switch name := d.Name(); name {
 		case "server":
-			c.upstreamServer(p, d, kind)
+			c.upstreamServer(p, d)
 		case "least_conn", "ip_hash", "random", "least_time", "fair":
 			p.Balance = algorithms[name]
 			c.Say(d, convert.Converted, "")
@@ -224,6 +224,9 @@ func (c *converter) upstream(p *convert.Pool, u *directive.Directive, kind strin
 			c.Say(d, convert.Converted, "")
 		}
 	}
+	if !fitWeights(p.Servers) {
+		c.Say(u, convert.Converted, "weights go up to 256, so all are made smaller in proportion")
+	}
 	// nginx takes a server that fails once out for 10s, unless it is the only one.
 	if len(p.Servers) > 1 && p.MaxFails == 0 && !slices.ContainsFunc(u.All("server"), func(d *directive.Directive) bool { return slices.Contains(d.Words, "max_fails=0") }) {
 		p.MaxFails = 1
@@ -233,27 +236,18 @@ func (c *converter) upstream(p *convert.Pool, u *directive.Directive, kind strin
 	}
 }
 
+// addServer puts a server into a pool. nginx spreads requests over all backups, where Pharos would use the first one.
+func addServer(p *convert.Pool, s registry.Server) {
+	p.AllBackups = p.AllBackups || s.Backup && slices.ContainsFunc(p.Servers, func(have registry.Server) bool { return have.Backup })
+	p.Servers = append(p.Servers, s)
+}
+
 // upstreamServer adds a server to a pool.
-func (c *converter) upstreamServer(p *convert.Pool, d *directive.Directive, kind string) {
-	port := 80
-	if strings.HasPrefix(kind, "https") {
-		port = 443
-	}
-	s := registry.Server{Address: endpoint(d.Arg(1), port)}
+func (c *converter) upstreamServer(p *convert.Pool, d *directive.Directive) {
+	s := registry.Server{Address: endpoint(d.Arg(1), 80)} // In an upstream, that is the port for https too.
 	if s.Address == "" {
 		c.Say(d, convert.Lost, "it is not an address or a host name")
 		return
-	}
-	for i := range p.Servers {
-		if p.Servers[i].Address == s.Address {
-			c.Say(d, convert.Converted, "the pool has the server once, with the weight of both")
-			weight := 2
-			if w := p.Servers[i].Weight; w != nil {
-				weight = min(*w+1, 256)
-			}
-			p.Servers[i].Weight = &weight
-			return
-		}
 	}
 	s.Name = serverName(s.Address, p.Servers)
 	c.Say(d, convert.Converted, "")
@@ -263,7 +257,6 @@ func (c *converter) upstreamServer(p *convert.Pool, d *directive.Directive, kind
 		case "weight":
 			n, err := number(value, 1, 1e9)
 			if err == nil {
-				n = min(n, 256)
 				s.Weight = &n
 			}
 		case "backup":
@@ -299,8 +292,13 @@ func (c *converter) upstreamServer(p *convert.Pool, d *directive.Directive, kind
 			c.Say(d, convert.Lost, "a session's cookie has the name of its server")
 		}
 	}
+	if i := slices.IndexFunc(p.Servers, func(have registry.Server) bool { return have.Address == s.Address }); i >= 0 {
+		c.Say(d, convert.Converted, "the pool has the server once, with the weight of both")
+		mergeServer(&p.Servers[i], s)
+		return
+	}
 	number := len(p.Servers)
-	p.Servers = append(p.Servers, s)
+	addServer(p, s)
 	c.Keep(d, &p.Comments, fmt.Sprintf("servers[%d]", number))
 	c.local(p, s.Address, d, number)
 }
@@ -310,12 +308,15 @@ func (c *converter) hash(p *convert.Pool, d *directive.Directive) {
 	c.Say(d, convert.Converted, "")
 	c.Keep(d, &p.Comments, "balance")
 	name := strings.Trim(strings.TrimPrefix(d.Arg(1), "$"), "{}")
+	hasPath := func(one piece) bool {
+		return slices.Contains([]string{"uri", "request_uri", "document_uri"}, one.variable)
+	}
 	switch {
 	case slices.Contains([]string{"remote_addr", "binary_remote_addr", "realip_remote_addr"}, name):
 		p.Balance = registry.BalanceSourceHash
-	case strings.Contains(name, "uri"):
+	case slices.ContainsFunc(pieces(d.Arg(1)), hasPath):
 		p.Balance = registry.BalanceURIHash
-	case strings.HasPrefix(name, "cookie_"):
+	case strings.HasPrefix(name, "cookie_") && len(pieces(d.Arg(1))) == 1:
 		p.Balance, p.Hash.Name = registry.BalanceCookieHash, strings.TrimPrefix(name, "cookie_")
 	case strings.HasPrefix(name, "http_") && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789_") == "":
 		p.Balance, p.Hash.Name = registry.BalanceHeaderHash, headerName(strings.TrimPrefix(name, "http_"))
@@ -376,6 +377,10 @@ func (c *converter) certificate(chain, key *directive.Directive) string {
 		to = c.pathOf(key.Arg(1))
 	}
 	if name, known := c.certificates[from+"\n"+to]; known {
+		if name != "" {
+			c.Say(chain, convert.Converted, "")
+			c.Say(key, convert.Converted, "")
+		}
 		return name
 	}
 	c.certificates[from+"\n"+to] = ""

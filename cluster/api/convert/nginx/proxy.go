@@ -1,6 +1,7 @@
 package nginx
 
 import (
+	"net"
 	"regexp"
 	"slices"
 	"strconv"
@@ -14,43 +15,41 @@ import (
 
 func seconds(t time.Duration) string { return strconv.FormatInt(int64(t/time.Second), 10) }
 
-// proxy makes the routes of a proxy_pass. A variable in its host is filled in, if its value is known, or
-// depends on a map.
+// proxy makes the routes of a proxy_pass.
 func (s *site) proxy(at *scope, p place, d *directive.Directive, asks bool) {
+	s.byExceptions(p, s.exceptions(at), func(p place, cached bool) {
+		p.uncached = !cached
+		s.pass(at, p, d, asks)
+	})
+}
+
+// pass makes the routes to the servers of a proxy_pass. A variable in its host is filled in, if its value is
+// known, or depends on a map.
+func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 	url := d.Arg(1)
 	p = p.comesFrom(d)
 	s.Say(d, convert.Converted, "")
 	if name := s.mapped(at, p, url); name != "" {
-		s.byMap(p, s.maps["$"+name], name, func(p place) { s.proxy(at, p, d, asks) })
+		s.byMap(p, s.maps["$"+name], name, func(p place) { s.pass(at, p, d, asks) })
 		return
 	}
-	begin := strings.Index(url, "://")
-	head, uri := url, ""
-	if _, socket, found := strings.Cut(url, "://unix:"); found {
-		var path string
-		path, uri, _ = strings.Cut(socket, ":")
-		head = url[:begin] + "://unix:" + path
-	} else if begin >= 0 {
-		if end := strings.IndexAny(url[begin+3:], "/?"); end >= 0 {
-			head, uri = url[:begin+3+end], url[begin+3+end:]
-		}
-	}
-	text, ok := p.vars.text(head)
+	text, ok := p.vars.text(url)
 	if name := inEnvironment.FindStringSubmatch(url); !ok && name != nil {
 		s.Say(d, convert.Lost, "set the environment variable "+name[1]+", as for nginx; until then, these requests get 502")
 		s.answer(at, p, 502)
 		return
 	}
-	if !ok || hasVariables(text, true) {
+	if !strings.Contains(text, "://") {
+		text = "http://" + text // grpc_pass can do without
+	}
+	head, uri := splitURL(text)
+	if !ok || hasVariables(head, true) {
 		s.Say(d, convert.Lost, "a pool has servers that are known, so write a route and a pool for each; until then, these requests get 502")
 		s.answer(at, p, 502)
 		return
 	}
-	if begin < 0 && !strings.Contains(text, "://") {
-		text = "http://" + text // grpc_pass can do without
-	}
-	t, why := parseTarget(plain(text))
-	if text != head && (t.host == "" || strings.HasPrefix(t.host, ":")) {
+	t, why := parseTarget(plain(head))
+	if strings.Contains(url, "$") && (t.host == "" || strings.HasPrefix(t.host, ":")) {
 		s.Say(d, convert.Converted, "its variable is empty here, so nginx answers 500, and so does the route")
 		s.answer(at, p, 500)
 		return
@@ -60,54 +59,76 @@ func (s *site) proxy(at *scope, p place, d *directive.Directive, asks bool) {
 		s.answer(at, p, 502)
 		return
 	}
-	t.uri += uri
+	if t.uri = plain(uri); strings.Contains(url, "$") {
+		// With a variable anywhere, nginx takes what is behind the host for the whole path and query.
+		t.uri = ""
+		if uri != "" {
+			p.target = withQuery(uri, false)
+		}
+		if p.target == same {
+			p.target = ""
+		}
+	}
 	pool := s.httpPool(at, t, d)
 	r := p.route()
 	r.Pool = pool.Name
 	r.Rewrite = &registry.Rewrite{}
-	p.vars.upstream = t.host
+	p.vars.upstream, p.vars.upstreamPort = t.host, "80"
+	if _, port, err := net.SplitHostPort(t.host); err == nil {
+		p.vars.upstreamPort = port
+	} else if t.scheme == "https" {
+		p.vars.upstreamPort = "443"
+	}
 	if strings.HasPrefix(t.host, "unix:") {
 		p.vars.upstream = "localhost"
 	}
 	s.requestHeaders(at, p, &r, d)
-	s.responseHeaders(at, p, 200, func(name, value string) { set(&r.Rewrite.ResponseHeaders.Add, name, value) })
+	s.serversHeaders(at, p, r.Rewrite)
 	for _, h := range at.list("proxy_hide_header") {
 		s.Say(h, convert.Converted, "")
 		if name := h.Arg(1); isField(name, "") && !slices.Contains(r.Rewrite.ResponseHeaders.Remove, name) {
 			r.Rewrite.ResponseHeaders.Remove = append(r.Rewrite.ResponseHeaders.Remove, name)
 		}
 	}
+	for _, h := range at.list("more_clear_headers") {
+		for _, name := range h.Args() {
+			if name = strings.TrimSuffix(name, ":"); isField(name, "") && !slices.Contains(r.Rewrite.ResponseHeaders.Remove, name) {
+				r.Rewrite.ResponseHeaders.Remove = append(r.Rewrite.ResponseHeaders.Remove, name)
+			}
+		}
+		s.Say(h, convert.Converted, "")
+	}
+	if d := at.get("proxy_pass_request_body"); d != nil && d.Arg(1) == "off" {
+		s.Say(d, convert.Lost, "servers get the body of the client")
+	}
 	s.substitute(at, p, &r)
 	s.mirror(at, &r)
-	s.common(at, &r, asks)
+	s.common(at, p, &r, asks)
 	s.retries(at, &r)
-	s.cache(at, &r)
-	s.serverPages(at, &r)
+	if !p.uncached {
+		s.cache(at, &r)
+	}
+	s.serverPages(at, p, &r)
 	s.times(at, pool)
 	s.spares(at, pool)
 	s.paths(at, p, r, t.uri, d)
 }
 
-// mapped returns a variable that a map sets, and that the address or a header field of a location has.
-func (s *site) mapped(at *scope, p place, url string) string {
-	texts := []string{url}
-	for _, d := range at.list("proxy_set_header", "grpc_set_header") {
-		if !slices.Contains(connection, strings.ToLower(d.Arg(1))) {
-			texts = append(texts, d.Arg(2))
+// splitURL takes a URL apart behind its host, or behind its unix socket. The rest may begin with a variable.
+func splitURL(url string) (head, uri string) {
+	begin := strings.Index(url, "://") + len("://")
+	rest := url[begin:]
+	if strings.HasPrefix(rest, "unix:") {
+		if end := strings.IndexByte(rest[len("unix:"):], ':'); end >= 0 {
+			end += len("unix:")
+			return url[:begin+end], rest[end+1:]
 		}
+		return url, ""
 	}
-	for _, d := range at.list("add_header") {
-		texts = append(texts, d.Arg(2))
+	if end := strings.IndexAny(rest, "/?$"); end > 0 {
+		return url[:begin+end], rest[end:]
 	}
-	for _, text := range texts {
-		for _, one := range pieces(text) {
-			_, set := p.vars.set[one.variable]
-			if m := s.maps["$"+one.variable]; m != nil && m.Name() == "map" && !set {
-				return one.variable
-			}
-		}
-	}
-	return ""
+	return url, ""
 }
 
 // paths adds a route for a server, which gets the path that proxy_pass asks for.
@@ -117,24 +138,27 @@ func (s *site) paths(at *scope, p place, r registry.Route, uri string, d *direct
 		of = of.up
 	}
 	l := newLocationName(of.Directive)
-	ends := strings.HasSuffix(l.prefix, "/") && p.region == region{prefix: l.prefix} && !p.region.all()
+	ends := strings.HasSuffix(l.prefix, "/") && p.region == region{prefix: l.prefix} && !p.region.all() &&
+		len(of.All("proxy_pass", "grpc_pass")) > 0 // That of an if redirects no path without the slash.
 	switch {
-	case p.target != "": // by a rewrite; then the path of proxy_pass does not count
+	case p.target != "" && (uri == "" || p.broken || p.entire): // after a rewrite with break, the path of proxy_pass does not count
 		r.Rewrite.Path = p.target
-	case strings.Contains(uri, "$"):
-		path, ok := p.vars.text(uri)
-		if !ok {
-			s.Say(d, convert.Lost, path+" has no counterpart in a path")
-		} else if path != "${path}?${query}" {
-			r.Rewrite.Path = path
+	case p.target != "":
+		rest, inside := strings.CutPrefix(p.target, l.prefix)
+		if !inside && l.prefix == "/" && strings.HasSuffix(uri, "/") { // a group has the slash
+			uri, inside = strings.TrimSuffix(uri, "/"), true
 		}
-	case uri == "" || uri == "/" && p.region.all():
+		if !inside {
+			s.Say(d, convert.Lost, "the rest of the rewritten path cannot be found: write it as a group of path_regex")
+		}
+		r.Rewrite.Path = uri + rest
+	case uri == "" || uri == "/" && l.prefix == "/":
 		if ends { // the path without the slash has been redirected
 			r.Path, r.PathRegex = l.prefix, ""
 		}
 	case p.region.exact != "":
-		r.Rewrite.Path = strings.ReplaceAll(uri, "$", "$$")
-	case p.region.all() || ends && strings.HasSuffix(uri, "/"):
+		r.Rewrite.Path = strings.ReplaceAll(uri+strings.TrimPrefix(p.region.exact, l.prefix), "$", "$$")
+	case (p.region.all() || ends) && strings.HasSuffix(uri, "/"):
 		r.Rewrite.Path = uri
 		if r.PathRegex != "" {
 			r.Path, r.PathRegex = l.prefix, ""
@@ -149,33 +173,10 @@ func (s *site) paths(at *scope, p place, r registry.Route, uri string, d *direct
 		r.PathRegex = quoted + "(" + withoutGroups(rest) + ")"
 		r.Rewrite.Path = uri + "$1"
 	}
-	s.reverse(at, &r)
+	s.reverse(at, p, &r)
 	r.Files = p.files
 	tidy(&r)
 	s.add(p, r)
-}
-
-// reverse converts proxy_redirect. By default, nginx undoes the host and the path in Location where a
-// server names itself.
-func (s *site) reverse(at *scope, r *registry.Route) {
-	w := r.Rewrite
-	possible := w.Host != "" && !strings.Contains(w.Host+w.Path, "$") && (w.Path == "" || r.PathExact == "" && r.PathRegex == "")
-	d := at.get("proxy_redirect")
-	switch {
-	case d == nil || d.Arg(1) == "default":
-		w.Reverse = possible
-	case d.Arg(1) == "off":
-		s.Say(d, convert.NotNeeded, "Location stays as servers send it")
-		return
-	case possible && !strings.HasSuffix(d.Arg(1), "://"):
-		w.Reverse = true
-	default:
-		s.Say(d, convert.Lost, "servers learn from X-Forwarded-Proto and X-Forwarded-Host what clients ask for; rewrite.reverse undoes a changed path or host")
-		return
-	}
-	if d != nil {
-		s.Say(d, convert.Converted, "")
-	}
 }
 
 // newLocationName returns the prefix of a location, without what is in it.
@@ -190,48 +191,6 @@ func newLocationName(d *directive.Directive) location {
 	return l
 }
 
-// byMap makes routes for each value that a map gives a variable.
-func (s *site) byMap(p place, m *directive.Directive, name string, each func(place)) {
-	otherwise := ""
-	s.Say(m, convert.Converted, "each value has a route")
-	for _, entry := range m.Block {
-		switch entry.Name() {
-		case "default":
-			otherwise = entry.Arg(1)
-			s.Say(entry, convert.Converted, "")
-			continue
-		case "hostnames", "volatile", "include":
-			s.Say(entry, convert.Converted, "")
-			continue
-		}
-		operator, text := comparison(m, entry)
-		taken, f, why := s.compare(p, strings.TrimPrefix(m.Arg(1), "$"), operator, text)
-		if f == uncertain {
-			s.Say(entry, convert.Lost, why)
-			continue
-		}
-		s.Say(entry, convert.Converted, "")
-		if f == never {
-			continue
-		}
-		value, ok := p.vars.text(entry.Arg(1))
-		if !ok {
-			value = unknown
-		}
-		for _, t := range taken {
-			each(t.with(map[string]string{name: value}).comesFrom(entry))
-		}
-		if f == every {
-			return
-		}
-	}
-	value, ok := p.vars.text(otherwise)
-	if !ok {
-		value = unknown
-	}
-	each(p.with(map[string]string{name: value}))
-}
-
 // httpPool returns the pool for a target, with the settings for TLS.
 func (s *site) httpPool(at *scope, t target, d *directive.Directive) *pool {
 	kind := t.scheme
@@ -241,7 +200,14 @@ func (s *site) httpPool(at *scope, t target, d *directive.Directive) *pool {
 			kind += " " + at.value(name)
 		}
 	}
+	once := at.value("proxy_next_upstream") == "off"
+	if once {
+		kind += " once"
+	}
 	return s.pool(t, kind, d, func(p *registry.Pool) {
+		if once {
+			p.Retry.Budget = -1
+		}
 		p.HTTP2 = d.Name() == "grpc_pass"
 		if secure {
 			p.TLS = s.upstreamTLS(at, t.host)
@@ -263,6 +229,10 @@ func (c *converter) upstreamTLS(at *scope, host string) *registry.PoolTLS {
 			t.InsecureSkipVerify = d.Arg(1) != "on"
 		case "proxy_ssl_name":
 			t.ServerName = registryHost(strings.ToLower(d.Arg(1)))
+			used := at.value("proxy_ssl_server_name") == "on" || at.value("proxy_ssl_verify") == "on"
+			if used && t.ServerName == "" && d.Arg(1) != "$proxy_host" {
+				c.Say(d, convert.Lost, "a pool asks its servers for one name: write it as tls.server_name")
+			}
 		case "proxy_ssl_server_name":
 			if d.Arg(1) == "on" && t.ServerName == "" {
 				name, _, _ := strings.Cut(host, ":")
@@ -300,19 +270,13 @@ func (s *site) times(at *scope, p *pool) {
 		p.patient = true
 	} else if t, ok := duration(read.Arg(1)); ok && t > 0 {
 		t = within(t, 10*time.Millisecond, 168*time.Hour)
-		switch {
-		case upgrades:
-			s.Say(read, convert.Converted, "for WebSockets, as timeouts.tunnel of the listener")
-			if t > time.Hour {
-				timeouts.Tunnel = max(timeouts.Tunnel, t)
-			}
-			p.patient = true
-		default:
-			s.Say(read, convert.Converted, "the longest time of those who use the pool")
-			p.response = max(p.response, t)
-			if t > time.Minute {
-				timeouts.Exchange = max(timeouts.Exchange, t)
-			}
+		s.Say(read, convert.Converted, "the longest time of those who use the pool")
+		p.response = max(p.response, t)
+		if t > time.Minute {
+			timeouts.Exchange = max(timeouts.Exchange, t)
+		}
+		if upgrades && t > time.Hour {
+			timeouts.Tunnel = max(timeouts.Tunnel, t)
 		}
 	}
 	for _, name := range []string{"proxy_send_timeout", "client_body_timeout", "send_timeout"} {
@@ -395,41 +359,6 @@ func (s *site) retries(at *scope, r *registry.Route) {
 			r.RetryOn = append(r.RetryOn, n)
 		case word == "non_idempotent":
 			s.Say(d, convert.Lost, "requests that may do something twice are not sent again")
-		case word == "off":
-			s.Say(d, convert.Lost, "write retry: {budget: -1} for the pool, if no request may be sent again")
 		}
-	}
-}
-
-// cache converts proxy_cache.
-func (s *site) cache(at *scope, r *registry.Route) {
-	d := at.get("proxy_cache")
-	if d == nil || d.Arg(1) == "off" {
-		return
-	}
-	zone := s.zones[d.Arg(1)]
-	if zone == nil || zone.Name() != "proxy_cache_path" {
-		s.Say(d, convert.Lost, "there is no proxy_cache_path with this zone")
-		return
-	}
-	s.Say(d, convert.Converted, "in memory instead of on disk")
-	s.Say(zone, convert.Converted, "in memory instead of on disk")
-	r.Cache = &registry.Cache{}
-	for _, word := range zone.Args() {
-		if v, found := option(word, "max_size"); found {
-			if n, ok := size(v); ok && n > 0 {
-				r.Cache.MaxSize = max(65536, min(n, 1<<30))
-			}
-		}
-	}
-	for _, valid := range at.list("proxy_cache_valid") {
-		last := valid.Arg(len(valid.Words) - 1)
-		t, ok := duration(last)
-		if ok && t >= time.Second && (len(valid.Words) == 2 || slices.Contains(valid.Words, "200") || slices.Contains(valid.Words, "any")) {
-			r.Cache.DefaultTTL = within(t, time.Second, 8760*time.Hour)
-			s.Say(valid, convert.Converted, "")
-			continue
-		}
-		s.Say(valid, convert.NotNeeded, "the servers say how long each answer holds")
 	}
 }

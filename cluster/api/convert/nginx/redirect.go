@@ -29,10 +29,15 @@ func (s *site) redirect(at *scope, p place, d *directive.Directive, status int, 
 			continue
 		}
 		end := len(after)
-		for _, mark := range []string{"/", "?", "${path}"} {
+		for _, mark := range append([]string{"/", "?", "${path}"}, p.region.pathGroups()...) {
 			if i := strings.Index(after, mark); i >= 0 {
 				end = min(end, i)
 			}
+		}
+		if end == 0 {
+			s.Say(d, convert.Converted, "for other hosts, it leads nowhere: they get 404")
+			s.answer(at, p, 404)
+			return
 		}
 		to.Scheme, rest = scheme, after[end:]
 		s.redirectHost(to, after[:end], d)
@@ -180,7 +185,7 @@ func parseHSTS(value string) *registry.HSTS {
 // tidy takes out of a route what says nothing.
 func tidy(r *registry.Route) {
 	if w := r.Rewrite; w != nil {
-		for _, fields := range []*map[string]string{&w.RequestHeaders.Set, &w.RequestHeaders.Add, &w.ResponseHeaders.Set, &w.ResponseHeaders.Add} {
+		for _, fields := range []*map[string]string{&w.RequestHeaders.Set, &w.RequestHeaders.Add, &w.ResponseHeaders.Set, &w.ResponseHeaders.Add, &w.SuccessHeaders.Set, &w.SuccessHeaders.Add} {
 			if len(*fields) == 0 {
 				*fields = nil
 			}

@@ -1,7 +1,12 @@
 package nginx
 
 import (
+	"cmp"
+	"fmt"
+	"maps"
 	"regexp"
+	"regexp/syntax"
+	"strconv"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -23,51 +28,29 @@ func newExpression(text string, fold bool) (*expression, error) {
 		flags = "(?i)"
 	}
 	written := text
-	text = withoutLookahead(text)
+	text = withoutLookahead(text, fold || strings.Contains(text, "(?i"))
 	re, err := regexp.Compile(flags + text)
 	if err != nil {
 		return nil, err
 	}
 	e := &expression{written: written, text: text, fold: fold, re: re, whole: flags + wholly(text)}
-	_, err = regexp.Compile(e.whole)
+	_, err = syntax.Parse(e.whole, syntax.Perl)
 	return e, err
-}
-
-// lookahead finds what RE2 does not have, in the one form in which people use it: a text must not follow, and
-// anything else may, as in /\.(?!well-known).* for hidden files.
-var lookahead = regexp.MustCompile(`^(.*)\(\?!((?:[A-Za-z0-9_/-]|\\[/.-])+)\)(?:\.\*)?\$?$`)
-
-// withoutLookahead writes such an expression without a look ahead: a character differs from the text, or the
-// path ends before.
-func withoutLookahead(text string) string {
-	m := lookahead.FindStringSubmatch(text)
-	if m == nil || convert.HasAlternatives(text) {
-		return text
-	}
-	unless := strings.ReplaceAll(m[2], `\`, "")
-	rest := ""
-	for i := len(unless) - 1; i >= 0; i-- {
-		c := regexp.QuoteMeta(unless[i : i+1])
-		if c == "-" {
-			c = `\-`
-		}
-		if rest != "" {
-			rest = "|" + c + rest
-		}
-		rest = "(?:$|[^" + c + "]" + rest + ")"
-	}
-	return m[1] + rest
 }
 
 // wholly returns an expression that matches whole texts in which another one is found.
 func wholly(text string) string {
+	before := ".*"
+	if re, err := syntax.Parse(text, syntax.Perl); err == nil && re.MaxCap() > 0 {
+		before = ".*?" // the groups are those of the first place where it is found
+	}
 	if convert.HasAlternatives(text) {
-		return ".*(?:" + text + ").*"
+		return before + "(?:" + text + ").*"
 	}
 	if rest, anchored := strings.CutPrefix(text, "^"); anchored {
 		text = rest
 	} else if !strings.HasPrefix(text, ".*") {
-		text = ".*" + text
+		text = before + text
 	}
 	if rest, anchored := strings.CutSuffix(text, "$"); anchored && !convert.Escapes(rest) {
 		return rest
@@ -89,29 +72,76 @@ func (e *expression) names() map[string]string {
 	return all
 }
 
+// hostGroups returns the groups of an expression for the host, by number and by name, as texts of Pharos.
+func (e *expression) hostGroups() map[string]string {
+	all := map[string]string{}
+	for i, name := range e.re.SubexpNames() {
+		if i == 0 || i > 9 {
+			continue
+		}
+		number := string(rune('0' + i))
+		all[number] = "${host." + number + "}"
+		if name != "" {
+			all[name] = all[number]
+		}
+	}
+	return all
+}
+
+// groupsOf returns the groups of an expression for a value that routes cannot take apart. Only a group that has the
+// whole value is known.
+func (e *expression) groupsOf(value string) map[string]string {
+	all := map[string]string{}
+	for name := range e.hostGroups() {
+		all[name] = unknown
+	}
+	tree, err := syntax.Parse(e.whole, syntax.Perl)
+	if err == nil && tree.Op == syntax.OpCapture {
+		all["1"] = value
+		all[cmp.Or(tree.Name, "1")] = value
+	}
+	return all
+}
+
+// lastGroup returns the number of the group with which an expression ends, or 0.
+func (e *expression) lastGroup() int {
+	tree, err := syntax.Parse(e.whole, syntax.Perl)
+	if err != nil {
+		return 0
+	}
+	for tree.Op == syntax.OpConcat || tree.Op == syntax.OpQuest {
+		tree = tree.Sub[len(tree.Sub)-1]
+	}
+	return tree.Cap
+}
+
 // remainder returns the text in front of the only group, if this group takes all that follows: /api for
 // ^/api(/.*)$.
 func (e *expression) remainder() (before string, ok bool) {
-	rest, anchored := strings.CutPrefix(e.text, "^")
-	rest = strings.TrimSuffix(rest, "$")
-	if !anchored || e.fold {
-		return "", false
-	}
+	rest := strings.TrimSuffix(strings.TrimPrefix(e.text, "^"), "$")
 	for _, group := range []string{"(/.*)", "(/.+)", "(.*)", "(.+)"} {
 		if before, ok = strings.CutSuffix(rest, group); ok {
 			break
 		}
 	}
-	if !ok {
-		return "", false
-	}
-	before = strings.TrimSuffix(before, "/?") // ^/?(.*)
 	literal, err := regexp.Compile(before)
-	if err != nil {
+	if !ok || e.fold || err != nil || literal.NumSubexp() > 0 {
 		return "", false
 	}
 	text, complete := literal.LiteralPrefix()
 	return text, complete || before == ""
+}
+
+// anchored returns an expression for the whole paths at whose beginning this one is found.
+func (e *expression) anchored() string {
+	text := strings.TrimPrefix(e.text, "^")
+	if convert.HasAlternatives(e.text) {
+		text = "(?:" + e.text + ")"
+	}
+	if e.fold {
+		return "(?i)" + wholly("^"+text)
+	}
+	return wholly("^" + text)
 }
 
 // region is a set of paths. At most one of its fields is set; without any, it has all paths.
@@ -139,6 +169,32 @@ func (g region) pattern() string {
 	return regexp.QuoteMeta(g.prefix) + ".*"
 }
 
+// pathGroups returns the groups, such as $1, that begin with a slash.
+func (g region) pathGroups() (all []string) {
+	tree, err := syntax.Parse(g.whole, syntax.Perl)
+	if g.whole == "" || err != nil {
+		return nil
+	}
+	var look func(*syntax.Regexp)
+	look = func(re *syntax.Regexp) {
+		if re.Op == syntax.OpCapture && re.Cap < 10 && beginsWithSlash(re.Sub[0]) {
+			all = append(all, fmt.Sprintf("$%d", re.Cap))
+		}
+		for _, sub := range re.Sub {
+			look(sub)
+		}
+	}
+	look(tree)
+	return all
+}
+
+func beginsWithSlash(re *syntax.Regexp) bool {
+	for re.Op == syntax.OpConcat || re.Op == syntax.OpCapture {
+		re = re.Sub[0]
+	}
+	return re.Op == syntax.OpLiteral && re.Rune[0] == '/'
+}
+
 // fate says what becomes of a region by a further condition.
 type fate uint8
 
@@ -151,7 +207,7 @@ const (
 
 // and returns the part of a region in which an expression is found. The groups of the expression are those
 // of the part, unless groups says which texts they are.
-func (g region) and(e *expression) (part region, groups map[string]string, f fate) {
+func (g region) and(known *overlaps, e *expression) (part region, groups map[string]string, f fate) {
 	if g.exact != "" {
 		match := e.re.FindStringSubmatch(g.exact)
 		if match == nil {
@@ -160,6 +216,9 @@ func (g region) and(e *expression) (part region, groups map[string]string, f fat
 		groups = map[string]string{}
 		for i, text := range match {
 			groups[string(rune('0'+min(i, 9)))] = strings.ReplaceAll(text, "$", "$$")
+			if name := e.re.SubexpNames()[i]; name != "" {
+				groups[name] = strings.ReplaceAll(text, "$", "$$")
+			}
 		}
 		return g, groups, every
 	}
@@ -169,41 +228,159 @@ func (g region) and(e *expression) (part region, groups map[string]string, f fat
 	if g.whole == e.whole {
 		return g, nil, every
 	}
-	pattern := g.pattern()
-	if before, ok := e.remainder(); ok {
-		if rest, inside := strings.CutPrefix(pattern, regexp.QuoteMeta(before)); inside {
-			// The region is within that of the expression.
-			return region{whole: regexp.QuoteMeta(before) + "(" + withoutGroups(rest) + ")"}, nil, every
-		}
-	}
-	if g.all() {
+	if g.all() && (e.re.NumSubexp() == 0 || !e.re.MatchString("/")) {
 		return region{whole: e.whole}, nil, some
 	}
-	if g.whole != "" || convert.HasAlternatives(e.text) && strings.Contains(e.text, "^") {
-		return g, nil, uncertain
+	anywhere := known.of(g.pattern(), e.whole)
+	switch {
+	case !anywhere.both:
+		return g, nil, never
+	case !anywhere.first && e.re.NumSubexp() == 0:
+		return g, nil, every
+	case !anywhere.first:
+		if part, groups, ok := g.grouped(known, e); ok {
+			return part, groups, every
+		}
 	}
-	rest, anchored := strings.CutPrefix(e.text, "^")
-	if !anchored {
-		flags, text := "", e.text
+	switch {
+	case !anywhere.second && !anywhere.first:
+		return region{whole: e.whole}, nil, every
+	case !anywhere.second || g.all():
+		return region{whole: e.whole}, nil, some
+	case g.prefix != "":
+		if part, groups, f = g.behindPrefix(known, e); f != uncertain {
+			return part, groups, f
+		}
+		if rest, ok := behind(e.whole, g.prefix); ok {
+			return region{whole: regexp.QuoteMeta(g.prefix) + rest}, e.groupsOf(unknown), some
+		}
+	}
+	return g, nil, uncertain
+}
+
+// has reports whether a path is in the region.
+func (g region) has(path string) bool {
+	if g.whole == "" {
+		return path == g.exact || g.exact == "" && strings.HasPrefix(path, g.prefix)
+	}
+	found, _ := regexp.MatchString(`\A(?:`+g.whole+`)\z`, path)
+	return found
+}
+
+// under returns the part of a region whose paths begin with a prefix.
+func (g region) under(known *overlaps, prefix string) (region, fate) {
+	all := region{prefix: prefix}
+	switch {
+	case g.exact != "" && all.has(g.exact):
+		return g, every
+	case g.exact != "":
+		return g, never
+	case g.whole == "":
+		return all, some // locations lie within each other
+	}
+	switch o := known.of(g.whole, all.pattern()); {
+	case !o.both:
+		return g, never
+	case !o.second:
+		return all, some
+	case !o.first:
+		return g, every
+	}
+	text, fold := strings.CutPrefix(g.whole, "(?i)")
+	rest, anywhere := strings.CutPrefix(text, ".*")
+	e, err := newExpression(strings.TrimPrefix(rest, "?")+"$", fold)
+	if !anywhere || err != nil {
+		return g, uncertain
+	}
+	part, _, f := all.behindPrefix(known, e)
+	return part, f
+}
+
+// grouped returns a region with the groups of an expression that is found at the beginning of all its paths.
+func (g region) grouped(known *overlaps, e *expression) (part region, groups map[string]string, ok bool) {
+	o := known.of(g.pattern(), e.anchored())
+	if o.first {
+		return g, nil, false
+	}
+	if before, ok := e.remainder(); ok {
+		if rest, inside := strings.CutPrefix(g.pattern(), regexp.QuoteMeta(before)); inside && !convert.HasAlternatives(rest) {
+			return region{whole: regexp.QuoteMeta(before) + "(" + withoutGroups(rest) + ")"}, nil, true
+		}
+	}
+	if !o.second {
+		return region{whole: e.anchored()}, nil, true
+	}
+	if g.prefix == "" {
+		return g, nil, false
+	}
+	// The expression has more paths than the prefix. It will do if each group is a fixed text, or one with all
+	// that follows the prefix, as in ^/api(/|$)(.*) for /api/. Paths of different shapes show that.
+	for _, rest := range []string{"a", "/", "Zz/09-_.b/", "7", ".x", g.prefix, g.prefix[1:]} {
+		match := e.re.FindStringSubmatch(g.prefix + rest)
+		bare := e.re.FindStringSubmatch(g.prefix)
+		if match == nil || bare == nil || len(match) > 10 {
+			return g, nil, false
+		}
+		found := map[string]string{}
+		for i := 1; i < len(match); i++ {
+			text := strings.ReplaceAll(bare[i], "$", "$$")
+			if match[i] == bare[i]+rest {
+				text += "$1"
+			} else if match[i] != bare[i] {
+				return g, nil, false
+			}
+			found[strconv.Itoa(i)] = text
+			if name := e.re.SubexpNames()[i]; name != "" {
+				found[name] = text
+			}
+		}
+		if groups != nil && !maps.Equal(groups, found) {
+			return g, nil, false
+		}
+		groups = found
+	}
+	return region{whole: regexp.QuoteMeta(g.prefix) + "(.*)"}, groups, true
+}
+
+// ending finds expressions for the endings of files that begin with any text, such as ^(.+)\.js$.
+var ending = regexp.MustCompile(`^\^?(\(?)\.[*+](\)?)(\\\..*)$`)
+
+// behindPrefix returns the paths of a prefix in which an expression is found. It may begin within the prefix,
+// as /api/(.*) does in /api, or behind it.
+func (g region) behindPrefix(known *overlaps, e *expression) (part region, groups map[string]string, f fate) {
+	if m := ending.FindStringSubmatch(e.text); m != nil && !convert.HasAlternatives(e.text) && !strings.Contains(g.prefix, ".") {
+		flags := ""
 		if e.fold {
 			flags = "(?i)"
 		}
-		if convert.HasAlternatives(text) {
-			text = "(?:" + text + ")"
-		}
-		return region{whole: regexp.QuoteMeta(g.prefix) + flags + wholly(text)}, nil, some
+		return region{whole: m[1] + regexp.QuoteMeta(g.prefix) + ".*" + m[2] + flags + wholly("^"+m[3])}, nil, some
 	}
-	begin, err := regexp.Compile(rest)
-	if err != nil {
+	if strings.Contains(strings.ReplaceAll(e.text, "[^", ""), "^") || len(g.prefix) > 200 {
 		return g, nil, uncertain
 	}
-	switch literal, _ := begin.LiteralPrefix(); {
-	case strings.HasPrefix(literal, g.prefix):
-		return region{whole: e.whole}, nil, some
-	case !strings.HasPrefix(g.prefix, literal):
-		return g, nil, never
+	var begins []string
+	literal, _ := e.re.LiteralPrefix()
+	for i := range len(g.prefix) {
+		if !strings.HasPrefix(g.prefix[i:], literal) && !strings.HasPrefix(literal, g.prefix[i:]) {
+			continue
+		}
+		before := regexp.QuoteMeta(g.prefix[:i])
+		switch o := known.of(g.pattern(), before+e.anchored()); {
+		case !o.both:
+		case !o.second:
+			begins = append(begins, before)
+		default:
+			return g, nil, uncertain
+		}
 	}
-	return g, nil, uncertain
+	lead := regexp.QuoteMeta(g.prefix) + ".*"
+	if e.re.NumSubexp() > 0 {
+		lead += "?" // the groups are those of the first place where it is found
+	}
+	if len(begins) > 0 {
+		lead = "(?:" + strings.Join(append(begins, lead), "|") + ")"
+	}
+	return region{whole: lead + e.anchored()}, nil, some
 }
 
 // withoutGroups makes the groups of an expression such that they have no numbers.

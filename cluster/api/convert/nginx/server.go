@@ -21,6 +21,8 @@ type server struct {
 	tails   []*expression // of names such as www.example.*
 	regexes []*expression
 	root    *location // of its locations
+	// certificate says that its routes ask for a client's certificate, since not all servers of the port do.
+	certificate bool
 }
 
 // listen is what one listen directive says.
@@ -170,6 +172,10 @@ func (c *converter) serverName(v *server, d *directive.Directive, name, asWritte
 		c.Say(d, convert.Lost, "write the name of the machine")
 		return
 	}
+	if variable := inEnvironment.FindStringSubmatch(asWritten); variable != nil {
+		c.Say(d, convert.Lost, "set the environment variable "+variable[1]+", as for nginx")
+		return
+	}
 	if host := registryHost(name); host != "" {
 		v.names = append(v.names, host)
 		return
@@ -180,11 +186,11 @@ func (c *converter) serverName(v *server, d *directive.Directive, name, asWritte
 			return
 		}
 	}
-	c.Say(d, convert.Lost, "no client can ask for "+name)
+	c.Say(d, convert.Converted, "no client can ask for "+name+", so it is left out")
 }
 
 // wildcards finds expressions that mean the same as a name with a wildcard.
-var wildcards = regexp.MustCompile(`^\^?(?:\(\?:)?(?:\.\+|\.\*|\[\^\.\]\+|\(\.\+\)|\(\.\*\))\\\.((?:[a-z0-9-]+\\\.)*[a-z0-9-]+)\$$`)
+var wildcards = regexp.MustCompile(`^\^?(?:\(\?:)?(?:\.\+|\.\*|\(\.\+\)|\(\.\*\))\\\.((?:[a-z0-9-]+\\\.)*[a-z0-9-]+)\$$`)
 
 func wildcardOf(expression string) string {
 	m := wildcards.FindStringSubmatch(expression)
@@ -272,7 +278,8 @@ func inOrderOfNames(servers []*server, first *server) []named {
 	// server would take them first.
 	for i := len(all) - 1; i >= 0; i-- {
 		others := slices.ContainsFunc(all[i+1:], func(o named) bool { return o.server != first && o.overlaps(all[i]) })
-		if all[i].server == first && !others {
+		grouped := all[i].regex != nil && all[i].regex.re.NumSubexp() > 0 // its groups are empty for other names
+		if all[i].server == first && !others && !grouped {
 			all = slices.Delete(all, i, i+1)
 		}
 	}

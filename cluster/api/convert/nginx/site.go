@@ -1,6 +1,7 @@
 package nginx
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/http"
@@ -50,9 +51,22 @@ type place struct {
 	label     string // of the location, for the names of routes
 	from      []*directive.Directive
 	vars      values
-	target    string          // the path that servers get, if a rewrite changed it
-	broken    bool            // by break: no more rewrites apply
-	files     *registry.Files // that are looked for before a server is asked
+	target    string               // the path that servers get, if a rewrite changed it
+	movedBy   *directive.Directive // the rewrite for whose path no location has been looked for yet
+	uncached  bool                 // by proxy_cache_bypass or proxy_no_cache
+	entire    bool                 // a break of the server has servers get all of the rewritten path
+	failed    bool                 // an error_page has led the request here, which happens once
+	inside    bool                 // nginx itself has led the request here, so internal does not refuse it
+	broken    bool                 // by break: no more rewrites apply
+	files     *registry.Files      // that are looked for before a server is asked
+	first     string               // the file that answers all requests as long as it is there
+	index     string               // the file for a directory, if try_files says it
+	endings   []string             // that names of files may have beyond the path
+	// certificate says that clients without a certificate are refused.
+	certificate bool
+	// before has the auth and the limits of the location in which nginx has looked for a file. They hold as well where
+	// try_files or error_page lead from there.
+	before registry.Route
 }
 
 // with returns a copy whose variables can be set.
@@ -70,6 +84,8 @@ func (p place) with(set map[string]string) place {
 // narrow returns the part of a place that an expression has left; see region.and.
 func (p place) narrow(part region, e *expression, groups map[string]string) place {
 	p.region = part
+	p.vars.set = maps.Clone(p.vars.set)
+	maps.DeleteFunc(p.vars.set, func(name, _ string) bool { return len(name) == 1 && name >= "1" && name <= "9" }) // those of this expression count
 	p = p.with(e.names()).with(groups)
 	if re, err := regexp.Compile(part.whole); groups == nil && err == nil {
 		p.vars.groups = re.NumSubexp()
@@ -120,6 +136,17 @@ func (s *site) add(p place, r registry.Route) {
 	}
 	s.taken[key] = true
 	finish(&r)
+	r.Auth = cmp.Or(r.Auth, p.before.Auth)
+	if r.Limits == nil {
+		r.Limits = p.before.Limits
+	}
+	if s.secure && (s.server.certificate || p.certificate) {
+		if r.Auth == nil {
+			r.Auth = &registry.Auth{Certificate: &registry.CertificateAuth{}}
+		} else {
+			s.Say(s.server.get("ssl_verify_client"), convert.Lost, "a route asks for a certificate or a password, and not for both: give this server a port or an address of its own")
+		}
+	}
 	label := p.label
 	if s.several {
 		label = strings.Trim(s.server.label()+"-"+label, "-")
@@ -145,6 +172,9 @@ func (s *site) answer(at *scope, p place, status int) {
 	if status == http.StatusNotFound && p.files != nil {
 		r.Files = p.files // which are answered by 404 where there are none
 		s.add(p, r)
+		return
+	}
+	if s.leadsOn(at, p, status) {
 		return
 	}
 	r.Respond = &registry.Respond{Status: status, Body: pageOf(status)}

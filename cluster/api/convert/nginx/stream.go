@@ -66,6 +66,17 @@ func (c *converter) streamListener(socket *socket) {
 		}
 	}
 	c.networks(l, v.list("allow", "deny"))
+	for _, d := range v.list("limit_conn") {
+		zone := c.zones[d.Arg(1)]
+		n, err := number(d.Arg(2), 1, 1e6)
+		if zone == nil || err != nil || zone.Arg(1) != "$binary_remote_addr" && zone.Arg(1) != "$remote_addr" {
+			c.Say(d, convert.Lost, "client_limit of the listener counts the connections of each address")
+			continue
+		}
+		l.ClientLimit = &registry.ClientLimit{Connections: n}
+		c.Say(zone, convert.Converted, "")
+		c.Say(d, convert.Converted, "")
+	}
 	if d := v.get("ssl_preread"); d != nil {
 		c.Say(d, convert.Converted, "")
 	}

@@ -2,7 +2,9 @@ package nginx
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -51,19 +53,21 @@ func pieces(s string) []piece {
 
 // values are what variables stand for at one place of the configuration.
 type values struct {
-	port       uint16 // of the listener
-	secure     bool
-	serverName string
-	upstream   string            // $proxy_host
-	groups     int               // of the expression for the path: $1 and on
-	settable   map[string]bool   // all variables that a set sets somewhere
-	set        map[string]string // by set and the groups of regular expressions, as texts of Pharos
+	port         uint16 // of the listener
+	secure       bool
+	serverName   string
+	upstream     string            // $proxy_host
+	upstreamPort string            // $proxy_port
+	groups       int               // of the expression for the path: $1 and on
+	settable     map[string]bool   // all variables that a set sets somewhere
+	set          map[string]string // by set and the groups of regular expressions, as texts of Pharos
 }
 
 // direct has the variables of Pharos that mean the same.
 var direct = map[string]registry.Variable{
 	"remote_addr": registry.VariableClientAddress, "realip_remote_addr": registry.VariableClientAddress, "remote_port": registry.VariableClientPort,
-	"request_method": registry.VariableMethod, "host": registry.VariableHost, "ssl_server_name": registry.VariableHost,
+	"proxy_protocol_addr": registry.VariableClientAddress,
+	"request_method":      registry.VariableMethod, "host": registry.VariableHost, "ssl_server_name": registry.VariableHost,
 	"uri": registry.VariablePath, "document_uri": registry.VariablePath, "args": registry.VariableQuery, "query_string": registry.VariableQuery,
 	"request_id": registry.VariableRequestID, "ssl_protocol": registry.VariableTLSVersion, "ssl_cipher": registry.VariableTLSCipher,
 	"ssl_client_s_dn": registry.VariableSubject, "ssl_client_escaped_cert": registry.VariablePEM, "hostname": registry.VariableNode,
@@ -105,6 +109,9 @@ func (v *values) variable(name string) (text string, known bool) {
 	if v.settable[name] {
 		return "", true // no set has been carried out
 	}
+	if !v.secure && strings.HasPrefix(name, "ssl_") {
+		return "", true
+	}
 	if same, found := direct[name]; found {
 		return "${" + string(same) + "}", true
 	}
@@ -133,6 +140,10 @@ func (v *values) variable(name string) (text string, known bool) {
 		return "${host}:${port}", true
 	case "proxy_host":
 		return v.upstream, v.upstream != ""
+	case "proxy_port":
+		return v.upstreamPort, v.upstreamPort != ""
+	case "content_type", "content_length":
+		return v.variable("http_" + name)
 	case "request_uri":
 		return "${path}?${query}", true
 	}
@@ -167,6 +178,13 @@ func hasVariables(text string, groupsToo bool) bool {
 // plain returns a text without variables as it is written where the route does not say variables: true.
 func plain(text string) string { return strings.ReplaceAll(text, "$$", "$") }
 
+// usesHostGroups reports whether one of these texts has a group of host_regex.
+func usesHostGroups(texts []*string, fields []map[string]string) bool {
+	has := func(s string) bool { return strings.Contains(s, "${host.") }
+	return slices.ContainsFunc(texts, func(s *string) bool { return has(*s) }) ||
+		slices.ContainsFunc(fields, func(f map[string]string) bool { return slices.ContainsFunc(slices.Collect(maps.Values(f)), has) })
+}
+
 // finish says variables: true if a text of the route needs it, and else writes the texts without it.
 func finish(r *registry.Route) {
 	var texts, paths []*string // those in paths can have groups anyway
@@ -182,7 +200,10 @@ func finish(r *registry.Route) {
 	}
 	if w := r.Rewrite; w != nil {
 		texts, paths = append(texts, &w.Host), append(paths, &w.Path)
-		fields = append(fields, w.RequestHeaders.Set, w.RequestHeaders.Add, w.ResponseHeaders.Set, w.ResponseHeaders.Add)
+		fields = append(fields, w.RequestHeaders.Set, w.RequestHeaders.Add, w.ResponseHeaders.Set, w.ResponseHeaders.Add, w.SuccessHeaders.Set, w.SuccessHeaders.Add)
+	}
+	if len(r.Hosts) > 0 && !usesHostGroups(slices.Concat(texts, paths), fields) {
+		r.HostRegex = "" // it was there for its groups: see compareHost
 	}
 	for _, t := range texts {
 		r.Variables = r.Variables || hasVariables(*t, true)

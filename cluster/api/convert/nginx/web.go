@@ -90,6 +90,10 @@ func (c *converter) httpListener(socket *socket) {
 	}
 	for _, v := range socket.servers {
 		s.server = v
+		if v.root == nil {
+			c.Say(v.Directive, convert.Converted, "no request gets here, since another server of the port has its names")
+			continue
+		}
 		c.Keep(v.Directive, &l.Comments, "")
 		s.listenerSettings(v)
 	}
@@ -121,16 +125,25 @@ func (s *site) serverRoutes(n named) {
 	}
 	if n.regex != nil {
 		p.hostRegex = n.regex.whole
-		if len(n.regex.names()) > 0 {
-			s.Say(v.Directive, convert.Converted, "the groups of its name cannot be used")
+		p = p.with(n.regex.hostGroups())
+	} else {
+		for _, e := range v.regexes { // which have not matched
+			for name := range e.hostGroups() {
+				p = p.with(map[string]string{name: ""})
+			}
 		}
 	}
 	s.flow(v.scope, p, inOrder(v.Directive), func(at *scope, p place) {
+		p.entire, p.broken = p.broken && p.movedBy != nil, false // a break of the server ends only its own steps
+		if p.movedBy != nil {
+			s.relocate(p)
+			return
+		}
 		s.locate(p, v.root, nil)
 		if !slices.ContainsFunc(v.root.inner, func(l *location) bool { return l.prefix == "/" && !l.exact }) {
 			// What no location takes is a file of the server, if it has a root.
 			p.label = "rest"
-			s.content(at, p)
+			s.content(v.scope, p)
 		}
 	})
 }
@@ -145,7 +158,11 @@ func (s *site) simplify() {
 			bare := registry.Route{Name: last.Name, Redirect: d}
 			if reflect.DeepEqual(last, bare) {
 				l.RedirectHTTPS = &registry.RedirectHTTPS{Status: d.Status}
-				l.Routes = l.Routes[:n-1]
+				// Routes before it that do the same are not needed either.
+				for n > 0 && l.Routes[n-1].Redirect != nil && reflect.DeepEqual(*l.Routes[n-1].Redirect, *d) && l.Routes[n-1].Limits == nil {
+					n--
+				}
+				l.Routes = l.Routes[:n]
 			}
 		}
 	}
@@ -200,6 +217,9 @@ func (s *site) listenerSettings(v *server) {
 		}
 		s.Say(d, convert.Converted, "")
 	}
+	if d := v.get("real_ip_header"); d != nil && len(v.list("set_real_ip_from")) > 0 && !slices.Contains(addressFields, strings.ToLower(d.Arg(1))) {
+		s.Say(d, convert.Lost, "trusted_sources takes the client's address from X-Forwarded-For, Forwarded or X-Real-IP: have the proxy in front send one of them")
+	}
 	if d := v.get("keepalive_timeout"); d != nil {
 		if t, ok := duration(d.Arg(1)); ok && t > 0 {
 			l.Timeouts.Idle = max(l.Timeouts.Idle, within(t, 10*time.Millisecond, 168*time.Hour))
@@ -212,11 +232,23 @@ func (s *site) listenerSettings(v *server) {
 			s.Say(d, convert.Converted, "")
 		}
 	}
+	if d := v.get("large_client_header_buffers"); d != nil {
+		count, err := number(d.Arg(1), 1, 1000)
+		if n, ok := size(d.Arg(2)); err == nil && ok && n > 8192 {
+			l.Limits.HeaderLine = max(l.Limits.HeaderLine, int(min(n, 65536)))
+			l.Limits.HeaderSize = max(l.Limits.HeaderSize, int(min(n*int64(count), 131072)))
+			s.Say(d, convert.Converted, "")
+		}
+	}
 	if d := v.get("underscores_in_headers"); d != nil && d.Arg(1) == "on" {
 		l.Underscores = registry.UnderscoresKeep
 		s.Say(d, convert.Converted, "")
 	}
 }
+
+// addressFields are those values of real_ip_header that need nothing: fields that Pharos reads, those of networks that send
+// X-Forwarded-For as well, and the PROXY protocol.
+var addressFields = []string{"x-forwarded-for", "x-real-ip", "forwarded", "cf-connecting-ip", "true-client-ip", "fastly-client-ip", "proxy_protocol"}
 
 // bodies sets how long a body may be: as long as the most generous location allows.
 func (s *site) bodies(v *server) {
@@ -277,11 +309,46 @@ func (c *converter) listenerTLS(socket *socket) *registry.ListenerTLS {
 			c.Say(d, convert.Converted, "1.2 is the oldest version")
 		}
 	}
-	c.clientCertificates(first, t)
+	c.allClientCertificates(socket, t)
 	return t
 }
 
-// clientCertificates converts ssl_verify_client.
+// allClientCertificates converts ssl_verify_client of the servers of a port. Where they differ, all clients may show a
+// certificate, and the routes of those servers that insist on one ask for it.
+func (c *converter) allClientCertificates(socket *socket, t *registry.ListenerTLS) {
+	c.clientCertificates(socket.first.scope, t)
+	if len(socket.servers) == 1 {
+		socket.first.certificate = false
+		return
+	}
+	differ := false
+	wants := map[*server]registry.ClientAuth{}
+	for _, v := range socket.servers {
+		var own registry.ListenerTLS
+		c.clientCertificates(v.scope, &own)
+		wants[v] = own.ClientAuth
+		differ = differ || own.ClientAuth != t.ClientAuth
+		switch {
+		case t.ClientCA == "":
+			t.ClientCA = own.ClientCA
+		case own.ClientCA != "" && own.ClientCA != t.ClientCA:
+			c.Say(v.get("ssl_verify_client"), convert.Lost, "a port has the same authorities for all its servers: add this one to tls.client_ca, and tell their certificates apart by auth.certificate of the routes")
+		}
+		for _, file := range own.ClientCRLFiles {
+			if !slices.Contains(t.ClientCRLFiles, file) {
+				t.ClientCRLFiles = append(t.ClientCRLFiles, file)
+			}
+		}
+	}
+	if differ {
+		t.ClientAuth = registry.ClientAuthOptional
+	}
+	for v, auth := range wants {
+		v.certificate = differ && auth == registry.ClientAuthRequire
+	}
+}
+
+// clientCertificates converts ssl_verify_client of one server.
 func (c *converter) clientCertificates(at *scope, t *registry.ListenerTLS) {
 	d := at.get("ssl_verify_client")
 	if d == nil {

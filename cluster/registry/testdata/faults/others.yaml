@@ -9,6 +9,18 @@ listeners:
   - {name: datagrams, vip: web, port: 7, protocol: udp, pool: u, others: {tcp: itself}}
   - {name: fine, vip: web, port: 8, protocol: http, pool: p, others: {tcp: itself}}
   - {name: sorted_by_the_kernel, vip: web, port: 9, protocol: tcp, pool: p, dataplane: kernel, others: {http: fine}}
+  - name: by_name
+    vip: web
+    port: 10
+    protocol: tls
+    server_names: [{names: [a.example.com], pool: p}]
+    others:
+      server_names:
+        - {names: [a.example.com], listener: only_others}
+        - {names: [b.example.com], listener: fine}
+        - {names: [c.example.com], listener: by_name}
+        - {names: [d.example.com]}
+  - {name: only_others, vip: web, port: 11, protocol: tls, others: {tls: by_name}}
 pools:
   - {name: p, servers: [{name: a, address: "10.0.0.1:80"}]}
   - {name: u, servers: [{name: a, address: "10.0.0.1:80"}]}

@@ -17,6 +17,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/listener"
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/site/sitetest"
 )
 
 // proxy is a server of sessions on one engine.
@@ -33,9 +34,9 @@ func startProxy(b *testing.B, kind choice.Kind, loops int, origin netip.AddrPort
 		b.Skip(err)
 	}
 	quiet := slog.New(slog.DiscardHandler)
-	servers := pool.New("web", quiet, func() {})
+	servers := sitetest.Pool("web", quiet)
 	servers.Update(pool.Spec{FailOpen: true, Servers: []pool.ServerSpec{{Name: "a", Address: origin, Weight: 1}}})
-	terms := pool.DefaultTerms()
+	terms := sitetest.Terms()
 	terms.Idle = time.Minute // keeps connections open while the other engine has its turn
 	servers.SetTerms(&terms)
 	s, err := l7.New(quiet, l7.DefaultTimeouts(), loops, l7.WithEngine(kind))
@@ -50,7 +51,7 @@ func startProxy(b *testing.B, kind choice.Kind, loops int, origin netip.AddrPort
 	if err != nil {
 		b.Fatal(err)
 	}
-	front := listener.New("front", &site.Site{Pool: servers, HTTP: site.DefaultHTTP()})
+	front := listener.New("front", &site.Site{Pool: servers, HTTP: sitetest.HTTP()})
 	a := s.Acceptor(fd, front.Name, s.Sessions(front))
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)

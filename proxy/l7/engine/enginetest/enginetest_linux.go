@@ -323,6 +323,10 @@ func descriptor(t *testing.T, c interface{ File() (*os.File, error) }) int {
 // pattern fills b with the bytes from offset off of an endless stream. The
 // length after which the stream repeats differs from all sizes of buffers and
 // messages.
+//
+// The race detector would look at each byte, which would take most of the tests' time.
+//
+//go:norace
 func pattern(b []byte, off int) {
 	for i := range b {
 		n := off + i
@@ -333,6 +337,7 @@ func pattern(b []byte, off int) {
 // stream checks that received bytes are in the order of pattern.
 type stream struct{ off int }
 
+//go:norace
 func (s *stream) check(b []byte) error {
 	for i, got := range b {
 		n := s.off + i

@@ -25,6 +25,10 @@ const (
 	// the peer sends, the kernel would reset it, and the alert would be lost.
 	lingerWithin = time.Second
 	maxLinger    = 256 << 10
+	// authorityProtocol is spoken by certificate authorities that check a domain. The handshake is
+	// all that they need, and it asks for no certificate of the client. So the connection must not
+	// carry anything else (RFC 8737 section 3).
+	authorityProtocol = "acme-tls/1"
 )
 
 // handshake is the TLS handshake of one connection.
@@ -218,6 +222,12 @@ func (c *Conn) settle(h *handshake) {
 		return
 	}
 	state := c.tls.ConnectionState()
+	if h.accept != nil && state.NegotiatedProtocol == authorityProtocol {
+		c.shake = h
+		c.refuse(Cancelled, nil)
+		c.shake = nil
+		return
+	}
 	h.count(func(n *Counts) {
 		if state.DidResume {
 			n.resumed.Add(1)

@@ -126,6 +126,7 @@ var (
 	keyUpdateRequested = []byte{24, 0, 0, 1, 1}
 )
 
+// RFC 8446 section 4.6.3: each side changes its keys, and answers a request for that before it sends more data.
 func TestKeyUpdate(t *testing.T) {
 	inBubble(t, Limits{}, func(r *rig) {
 		b, s := r.bareClient(echo)
@@ -179,6 +180,7 @@ func TestKeyUpdatesOfAPeerThatDoesNotRead(t *testing.T) {
 	})
 }
 
+// The numbers are sections of RFC 8446.
 func TestControlMessagesThatEndTheConnection(t *testing.T) {
 	tests := []struct {
 		name string
@@ -195,17 +197,17 @@ func TestControlMessagesThatEndTheConnection(t *testing.T) {
 				b.toUs.update()
 			}
 		}},
-		{"another ClientHello", func(b *bare) { b.send(b.toUs.seal(handshakeRecord, []byte{1, 0, 0, 0})) }},
-		{"a ticket from a client", func(b *bare) {
+		{"4.1.2: another ClientHello", func(b *bare) { b.send(b.toUs.seal(handshakeRecord, []byte{1, 0, 0, 0})) }},
+		{"4.6.1: a ticket from a client", func(b *bare) {
 			b.send(b.toUs.seal(handshakeRecord, []byte{4, 0, 0, 14, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 1, 9, 0, 0}))
 		}},
-		{"half a message, and data", func(b *bare) {
+		{"5.1: half a message, and data", func(b *bare) {
 			b.send(b.toUs.seal(handshakeRecord, keyUpdate[:3]), b.toUs.seal(applicationData, []byte("x")))
 		}},
-		{"a record of an unknown type", func(b *bare) { b.send(b.toUs.seal(99, []byte("x"))) }},
-		{"an oversize record", func(b *bare) { b.send(b.toUs.seal(applicationData, make([]byte, maxRecord+1))) }},
-		{"an alert", func(b *bare) { b.send(b.toUs.seal(21, []byte{2, 10})) }},
-		{"nothing but padding", func(b *bare) { b.send(b.toUs.seal(0, make([]byte, 10))) }},
+		{"5: a record of an unknown type", func(b *bare) { b.send(b.toUs.seal(99, []byte("x"))) }},
+		{"5.2: an oversize record", func(b *bare) { b.send(b.toUs.seal(applicationData, make([]byte, maxRecord+1))) }},
+		{"6.2: an alert", func(b *bare) { b.send(b.toUs.seal(21, []byte{2, 10})) }},
+		{"5.4: nothing but padding", func(b *bare) { b.send(b.toUs.seal(0, make([]byte, 10))) }},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -225,7 +227,7 @@ func TestControlMessagesThatEndTheConnection(t *testing.T) {
 }
 
 // Messages of the handshake protocol may come in several records, and records
-// in several pieces.
+// in several pieces (RFC 8446 section 5.1).
 func TestControlMessagesInPieces(t *testing.T) {
 	inBubble(t, Limits{}, func(r *rig) {
 		b, s := r.bareClient(nil)

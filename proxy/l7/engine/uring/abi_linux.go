@@ -35,6 +35,7 @@ const (
 	featFastPoll   = 1 << 5
 	featExtArg     = 1 << 8  // 5.11
 	featMinTimeout = 1 << 15 // 6.12
+	featNoIOWait   = 1 << 17 // 6.15
 )
 
 // io_uring_enter flags.
@@ -42,6 +43,7 @@ const (
 	enterGetEvents      = 1 << 0
 	enterExtArg         = 1 << 3
 	enterRegisteredRing = 1 << 4 // 5.18
+	enterNoIOWait       = 1 << 7 // 6.15
 )
 
 // io_uring_register operations.

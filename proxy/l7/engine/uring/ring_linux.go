@@ -174,6 +174,9 @@ func (r *ring) enter(w await) unix.Errno {
 	if r.index >= 0 {
 		fd, flags = r.index, flags|enterRegisteredRing
 	}
+	if r.features&featNoIOWait != 0 {
+		flags |= enterNoIOWait // otherwise an idle node looks as if it waited for a disk all the time
+	}
 	var arg, size uintptr
 	if w.events > 0 && w.timeout >= 0 {
 		r.ts = timespec{sec: int64(w.timeout / time.Second), nsec: int64(w.timeout % time.Second)}

@@ -2,7 +2,11 @@ package uring
 
 import (
 	"errors"
+	"fmt"
+	"os"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -38,4 +42,34 @@ func TestSplice(t *testing.T) {
 		l.pipes.Call = call
 		return l, &l.pipes
 	})
+}
+
+// The kernel does not tell which thread it counts as waiting for I/O, so the test looks at the flags of the wait.
+func TestAnIdleLoopDoesNotCountAsIOWait(t *testing.T) {
+	allowed(t)
+	l, err := New()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var done atomic.Bool
+	ended, thread := make(chan error, 1), make(chan int, 1)
+	go func() { ended <- l.Run(done.Load) }()
+	defer func() { done.Store(true); l.Post(func() {}); <-ended }()
+	l.Post(func() { thread <- unix.Gettid() })
+	file := fmt.Sprintf("/proc/self/task/%d/syscall", <-thread)
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var call, fd, submit, events, flags uint64
+		if _, err := fmt.Sscan(string(text), &call, &fd, &submit, &events, &flags); err != nil || call != unix.SYS_IO_URING_ENTER {
+			continue // it does not wait yet
+		}
+		if can := l.ring.features&featNoIOWait != 0; can != (flags&enterNoIOWait != 0) {
+			t.Errorf("the loop waits with the flags %#x; the kernel can leave that out of iowait: %t", flags, can)
+		}
+		return
+	}
+	t.Error("the loop never waits")
 }

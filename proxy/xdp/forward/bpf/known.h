@@ -75,12 +75,22 @@ static __always_inline void note(__u32 ifindex, struct cell *c, struct arrival *
 }
 
 /* stale says whether a flow is over for this packet: its server is gone, or its client
- * uses the port for a new connection. */
+ * uses the port for a new connection. That one may have begun at another node: then it shows by a
+ * packet that comes long after the flow's end. */
 static __always_inline int stale(struct arrival *a, struct cell *c, struct server *s)
 {
+	struct settings *set;
+
 	if (a->at.cell & ANSWERS)
 		return 0;
-	return s->fate || (a->begins && a->key.protocol == IPPROTO_TCP && has_ended(c->state));
+	if (s->fate)
+		return 1;
+	if (a->key.protocol != IPPROTO_TCP || !has_ended(c->state))
+		return 0;
+	if (a->begins)
+		return 1;
+	set = setting();
+	return set && (__s32)(clock() - c->seen) > (__s32)(LINGER_TIME * set->hz);
 }
 
 #define OTHERWISE 1000 /* forward_known leaves it to forward_any */

@@ -108,10 +108,23 @@ static __always_inline int native_known(struct xdp_md *frame, int v4)
 	return XDP_TX;
 }
 
+/* all_up is not 0 while clients are denied: the program that drops their packets is at the ingress
+ * (../../deny), so all packets have to go there. */
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY);
+	__uint(max_entries, 1);
+	__type(key, __u32);
+	__type(value, __u32);
+} all_up SEC(".maps");
+
 SEC("xdp.frags")
 int pharos_native(struct xdp_md *frame)
 {
 	struct ethhdr *eth = (void *)(long)frame->data;
+	__u32 zero = 0, *up = bpf_map_lookup_elem(&all_up, &zero);
+
+	if (!up || *up)
+		return XDP_PASS;
 
 	if ((void *)(eth + 1) > (void *)(long)frame->data_end || (eth->h_dest[0] & 1)) /* for many */
 		return XDP_PASS;

@@ -14,6 +14,7 @@ pools:
   - name: http_back
     balance: round_robin
     health_check: {http: /healthz, expect_status: [200], interval: 2s, timeout: 2s, fall: 3, rise: 2}
+    slow_start: 0s
     fail_open: false
     timeouts: {connect: 5s, response: 50s}
     servers:

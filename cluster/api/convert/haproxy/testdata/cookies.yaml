@@ -13,6 +13,7 @@ pools:
   - name: shop
     balance: round_robin
     health_check: {http: /ping, method: HEAD, expect_status: ["200-399"], interval: 2s, timeout: 2s, fall: 3, rise: 2}
+    slow_start: 0s
     fail_open: false
     persistence: {cookie: SERVERID, format: plain, http_only: false}
     timeouts: {connect: 5s, response: 30s}

@@ -41,6 +41,7 @@ pools:
       fall: 3
       rise: 2
       on_down: close
+    slow_start: 0s
     fail_open: false
     queue: 10000
     queue_timeout: 4s
@@ -51,6 +52,7 @@ pools:
   - name: mariadb
     balance: source_hash
     health_check: {mysql: {user: haproxy_check}, interval: 2s, timeout: 5s, fall: 3, rise: 2}
+    slow_start: 0s
     fail_open: false
     timeouts: {connect: 4s}
     servers:
@@ -68,6 +70,7 @@ pools:
       timeout: 5s
       fall: 3
       rise: 2
+    slow_start: 0s
     fail_open: false
     timeouts: {connect: 4s}
     servers:

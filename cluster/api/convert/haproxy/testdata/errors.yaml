@@ -31,11 +31,12 @@ pools:
   - name: app
     balance: round_robin
     health_check: {interval: 2s, timeout: 2s, fall: 3, rise: 2}
+    slow_start: 0s
     fail_open: false
     timeouts: {connect: 1s, response: 5s}
     servers:
       - {name: a, address: "192.0.2.91:80", weight: 1}
-      - {name: page, address: "192.0.2.92:80", weight: 1, backup: true}
+      - {name: page, address: "192.0.2.92:80", weight: 1, backup: true, unchecked: true}
   - name: sorry
     balance: round_robin
     timeouts: {connect: 1s, response: 5s}

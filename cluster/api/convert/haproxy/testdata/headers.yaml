@@ -34,7 +34,11 @@ listeners:
         rewrite:
           host: intern.example
           request_headers:
-            set: {X-Forwarded-Port: "80", X-Price: "5 $$ or $${more}", X-Request-Start: "t=now"}
+            set:
+              X-Forwarded-Host: shop.example
+              X-Forwarded-Port: "80"
+              X-Price: "5 $$ or $${more}"
+              X-Request-Start: "t=now"
             add: {X-Client-IP: "${client.address}"}
             remove: [X-Secret]
           response_headers:

@@ -46,6 +46,7 @@ pools:
   - name: web
     balance: round_robin
     health_check: {interval: 2s, timeout: 2s, fall: 3, rise: 2}
+    slow_start: 0s
     fail_open: false
     timeouts: {connect: 5s, response: 30s}
     servers:

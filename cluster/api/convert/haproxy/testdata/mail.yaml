@@ -34,6 +34,7 @@ pools:
   - name: smtp
     balance: round_robin
     health_check: {smtp: {hello: mail.example.com}, interval: 2s, timeout: 2s, fall: 3, rise: 2}
+    slow_start: 0s
     fail_open: false
     send_proxy: v1
     timeouts: {connect: 5s}
@@ -43,6 +44,7 @@ pools:
   - name: imap
     balance: source_hash
     health_check: {interval: 2s, timeout: 2s, fall: 3, rise: 2}
+    slow_start: 0s
     fail_open: false
     timeouts: {connect: 5s}
     servers:

@@ -13,13 +13,17 @@ listeners:
       - name: web
         path_regex: "(?s)/app/(.*)"
         pool: web
+        variables: true
         rewrite:
           path: "/$1"
-          request_headers: {add: {X-Site: old}}
+          request_headers: {set: {X-Forwarded-For: "${client.address}"}, add: {X-Site: old}}
           response_headers: {add: {X-Served: "yes"}, remove: [Server]}
       - name: web-2
         pool: web
-        rewrite: {request_headers: {add: {X-Site: old}}, response_headers: {add: {X-Served: "yes"}, remove: [Server]}}
+        variables: true
+        rewrite:
+          request_headers: {set: {X-Forwarded-For: "${client.address}"}, add: {X-Site: old}}
+          response_headers: {add: {X-Served: "yes"}, remove: [Server]}
 pools:
   - name: web
     balance: round_robin
@@ -31,6 +35,7 @@ pools:
       timeout: 2s
       fall: 5
       rise: 2
+    slow_start: 0s
     fail_open: false
     persistence: {cookie: SRV, format: plain, http_only: false}
     timeouts: {connect: 5s, response: 50s}

@@ -27,6 +27,7 @@ pools:
   - name: app
     balance: round_robin
     health_check: {interval: 2s, timeout: 10s, fall: 3, rise: 2}
+    slow_start: 0s
     fail_open: false
     timeouts: {connect: 10s, response: 1m}
     servers:

@@ -46,6 +46,7 @@ pools:
   - name: rabbitmq
     balance: least_conn
     health_check: {interval: 5s, timeout: 5s, fall: 3, rise: 2}
+    slow_start: 0s
     fail_open: false
     timeouts: {connect: 4s}
     servers:
@@ -62,6 +63,7 @@ pools:
   - name: mongo
     balance: round_robin
     health_check: {interval: 2s, timeout: 2s, fall: 3, rise: 2}
+    slow_start: 0s
     fail_open: false
     timeouts: {connect: 4s}
     servers:

@@ -59,6 +59,7 @@ pools:
   - name: site
     balance: round_robin
     health_check: {interval: 2s, timeout: 2s, fall: 3, rise: 2}
+    slow_start: 0s
     fail_open: false
     persistence: {cookie: SRV, format: plain, http_only: false}
     timeouts: {connect: 5s, response: 30s}

@@ -41,6 +41,7 @@ pools:
       timeout: 2s
       fall: 3
       rise: 2
+    slow_start: 0s
     fail_open: false
     tls:
       server_name: api.internal

@@ -35,6 +35,7 @@ pools:
   - name: web
     balance: round_robin
     health_check: {tls: {insecure_skip_verify: true}, interval: 2s, timeout: 2s, fall: 3, rise: 2}
+    slow_start: 0s
     fail_open: false
     timeouts: {connect: 5s}
     servers:

@@ -1,6 +1,7 @@
 # The provider moves the address: a script calls its API.
 vips:
-  # The program /etc/keepalived/assign-ip.sh is told of changes if the node file says: vip_hooks: {command: /etc/keepalived/assign-ip.sh}
+  # The node file needs vip_hooks: {command: /etc/pharos/vip-hook}. That script begins with #!/bin/sh, and has these lines:
+  #   [ "$2 $3" != "floating MASTER" ] || /etc/keepalived/assign-ip.sh
   - name: floating
     # The old file has no address, only programs. Nobody connects to this one.
     addresses: [198.18.0.23]

@@ -1,5 +1,6 @@
 vips:
-  # The program /etc/keepalived/notify.sh is told of changes if the node file says: vip_hooks: {command: /etc/keepalived/notify.sh}
+  # The node file needs vip_hooks: {command: /etc/pharos/vip-hook}. That script begins with #!/bin/sh, and has these lines:
+  #   [ "$2" != pg_write ] || /etc/keepalived/notify.sh INSTANCE PG_WRITE "$3" "$4"
   - name: pg_write
     addresses: [192.0.2.20]
     mode: arp
@@ -12,3 +13,4 @@ vips:
     mode: arp
     arp: {interface: ens192, nodes: [{name: db1, priority: 100}]}
     check: {mysql: {}, port: 3306, interval: 1s, timeout: 1s, fall: 1, rise: 1}
+    fail_open: false

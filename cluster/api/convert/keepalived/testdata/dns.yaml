@@ -5,8 +5,18 @@ vips:
     arp: {interface: eth0}
     # Two Pi-holes share one address for DNS and DHCP.
     check: {dns: {}, port: 53, interval: 5s, timeout: 3s, fall: 2, rise: 1}
+    fail_open: false
   - name: registry
     addresses: [10.0.10.50]
     mode: arp
     arp: {interface: eth0}
-    check: {http: /v2/, expect_status: [200], port: 5000, address: 127.0.0.1, interval: 5s, timeout: 5s, fall: 1, rise: 1}
+    check:
+      http: /v2/
+      expect_status: ["200-399"]
+      port: 5000
+      address: 127.0.0.1
+      interval: 5s
+      timeout: 5s
+      fall: 1
+      rise: 1
+    fail_open: false

@@ -51,18 +51,24 @@ pools:
   - name: "192.0.2.25-25"
     balance: least_conn
     health_check: {smtp: {hello: lb.orchard.example}, interval: 15s, timeout: 5s, fall: 3, rise: 1, fast_interval: 5s}
+    slow_start: 0s
+    fail_open: false
     servers:
       - {name: 10.0.0.25, address: "10.0.0.25:25", weight: 10}
       - {name: 10.0.0.26, address: "10.0.0.26:25", weight: 10}
   - name: "192.0.2.25-53"
     balance: round_robin
     health_check: {dns: {name: orchard.example}, interval: 2s, timeout: 2s, fall: 1, rise: 1}
+    slow_start: 0s
+    fail_open: false
     servers:
       - {name: 10.0.0.53, address: "10.0.0.53:53"}
       - {name: 10.0.0.54, address: "10.0.0.54:53", weight: 0}
   - name: portal
     balance: source_hash
-    health_check: {interval: 10s, timeout: 4s, fall: 1, rise: 1}
+    health_check: {interval: 10s, timeout: 4s, fall: 2, rise: 1, fast_interval: 1s}
+    slow_start: 0s
+    fail_open: false
     servers:
       # Not possible: SSL_GET {...}: a pool has one check for all its servers: give this server a pool of its own to check it otherwise
       - {name: 10.0.0.61, address: "10.0.0.61:8443"}

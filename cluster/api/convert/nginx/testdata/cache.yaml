@@ -3,7 +3,6 @@ vips:
     addresses: [203.0.113.1]
     mode: arp
 listeners:
-  # Not possible: error_page 404 /missing.html: /srv/errors/missing.html cannot be read: there is no such file here: write its text as error_pages.body
   - name: http-8082
     vip: vip-1
     port: 8082
@@ -13,7 +12,7 @@ listeners:
     routes:
       - name: missing.html
         path_exact: /missing.html
-        files: {root: /srv/errors}
+        files: {root: /srv/errors, not_found: /missing.html}
         limits:
           - {requests: 100}
         compress: {encodings: [gzip], types: ["*/*"], min_size: 1000}
@@ -39,13 +38,14 @@ listeners:
         variables: true
         limits:
           - {requests: 100}
-        rewrite: {host: "${host}", response_headers: {add: {X-Cache: news}, remove: [X-Powered-By]}}
+        rewrite: {host: "${host}", response_headers: {remove: [X-Powered-By]}, success_headers: {add: {X-Cache: news}}}
         compress: {encodings: [gzip], types: ["*/*"], min_size: 1000}
         cache: {max_size: 1073741824, default_ttl: 10m}
 pools:
   - name: news
     balance: random
     max_fails: 1
+    slow_start: 0s
     servers:
       - {name: 192.0.2.61, address: "192.0.2.61:8000", max_requests: 200}
       - {name: 192.0.2.62, address: "192.0.2.62:8000", max_requests: 200}

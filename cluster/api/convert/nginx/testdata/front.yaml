@@ -27,11 +27,10 @@ listeners:
       - {name: old, path_regex: "(?s)/old.*", pool: app, rewrite: {host: localhost, reverse: true}}
       - name: root
         pool: origin.example
-        variables: true
         rewrite:
           host: origin.example
           reverse: true
-          request_headers: {set: {X-Client-Cert: "${certificate.subject}", X-Forwarded-Port: "80"}}
+          request_headers: {set: {X-Forwarded-Port: "80"}, remove: [X-Client-Cert]}
   - name: http-2
     vip: vip-2
     port: 80
@@ -49,11 +48,10 @@ listeners:
       - {name: old, path_regex: "(?s)/old.*", pool: app, rewrite: {host: localhost, reverse: true}}
       - name: root
         pool: origin.example
-        variables: true
         rewrite:
           host: origin.example
           reverse: true
-          request_headers: {set: {X-Client-Cert: "${certificate.subject}", X-Forwarded-Port: "80"}}
+          request_headers: {set: {X-Forwarded-Port: "80"}, remove: [X-Client-Cert]}
 pools:
   - name: "192.0.2.81-50051"
     http2: true

@@ -21,7 +21,7 @@ listeners:
       - {name: accounts, path_regex: "(?s)/accounts.*", pool: accounts}
       - {name: billing-slash, path_exact: /billing, redirect: {path: /billing/, status: 301}}
       - {name: billing, path: /billing/, pool: billing, rewrite: {path: /, host: billing.internal}}
-      - {name: mistake, path_regex: "/mistake(.*)", pool: billing, rewrite: {path: "/$1", host: billing}}
+      - {name: mistake, path_regex: "/mistake(.*)", pool: billing, rewrite: {path: "/$1", host: billing, reverse: true}}
       - name: graphql
         path_regex: "(?s)/graphql.*"
         methods: [OPTIONS]
@@ -48,7 +48,10 @@ listeners:
         rewrite: {host: "accounts:8081", reverse: true}
       - {name: metrics-denied, path_regex: "(?s)/metrics.*", respond: {status: 403, body: "403 Forbidden\n"}}
       # another path there
-      - {name: docs, path_regex: "/docs(.*)", pool: billing, rewrite: {path: "/api/v1/docs$1", host: billing}}
+      - name: docs
+        path_regex: "/docs(.*)"
+        pool: billing
+        rewrite: {path: "/api/v1/docs$1", host: billing, reverse: true}
 pools:
   - name: search
     servers:

@@ -82,12 +82,14 @@ pools:
   - name: files
     balance: uri_hash
     max_fails: 1
+    slow_start: 0s
     servers:
       - {name: 192.0.2.33, address: "192.0.2.33:9000"}
       - {name: 192.0.2.34, address: "192.0.2.34:9000"}
   - name: blog
     balance: source_hash
     max_fails: 1
+    slow_start: 0s
     servers:
       - {name: 192.0.2.31, address: "192.0.2.31:80"}
       - {name: 192.0.2.32, address: "192.0.2.32:80"}

@@ -14,12 +14,12 @@ listeners:
       - name: root
         methods: [GET, HEAD, POST]
         headers:
-          - {name: User-Agent, regex: "(?i).*(masscan|zgrab).*"}
+          - {name: User-Agent, regex: "(?i).*?(masscan|zgrab).*"}
         respond: {status: 403, body: "403 Forbidden\n"}
       - name: root-2
         methods: [GET, HEAD, POST]
         headers:
-          - {name: User-Agent, regex: "(?i).*(googlebot|bingbot).*"}
+          - {name: User-Agent, regex: "(?i).*?(googlebot|bingbot).*"}
         respond: {status: 429, body: "429 Too Many Requests\n"}
       - name: root-3
         methods: [GET, HEAD, POST]
@@ -87,6 +87,7 @@ listeners:
 pools:
   - name: old
     max_fails: 1
+    slow_start: 0s
     servers:
       - {name: 192.0.2.41, address: "192.0.2.41:8080", weight: 2}
       - {name: 192.0.2.42, address: "192.0.2.42:8080", weight: 0}

@@ -23,6 +23,7 @@ pools:
     balance: least_conn
     max_fails: 3
     fail_timeout: 30s
+    slow_start: 0s
     servers:
       # the new machine
       - {name: 192.0.2.11, address: "192.0.2.11:8080", weight: 3}

@@ -3,7 +3,6 @@ vips:
     addresses: [203.0.113.1]
     mode: arp
 listeners:
-  # Not possible: error_page 500 502 503 504 /500.html: /srv/rails/public/500.html cannot be read: there is no such file here: write its text as error_pages.body
   - name: http-8083
     vip: vip-1
     port: 8083
@@ -14,13 +13,12 @@ listeners:
     routes:
       - name: assets
         path_regex: "(?s)/assets/.*"
-        files: {root: /srv/rails/public, precompressed: [gzip], headers: {Cache-Control: public}}
+        files: {root: /srv/rails/public, precompressed: [gzip], headers: {Cache-Control: "max-age=315360000, public"}}
       - name: packs
         path_regex: "(?s)/packs/.*"
         files: {root: /srv/rails/public, headers: {Cache-Control: "max-age=31536000"}}
       - {name: cable, path_regex: "(?s)/cable.*", pool: puma}
-      # Not possible: try_files $uri/index.html $uri.html $uri @puma: a file is looked for by the path alone, and not as $uri.html
-      - {name: rest, pool: puma, files: {root: /srv/rails/public}}
+      - {name: rest, pool: puma, files: {root: /srv/rails/public, endings: [".html"]}}
 pools:
   - name: puma
     servers:

@@ -30,7 +30,7 @@ listeners:
     protocol: https
     tls: {certificates: [orchard.example]}
     limits: {body: 20971520}
-    timeouts: {idle: 1m5s, exchange: 2m, tunnel: 24h}
+    timeouts: {idle: 1m5s, exchange: 24h, tunnel: 24h}
     compress:
       encodings: [gzip]
       types: [text/html, text/plain, text/css, application/json, application/javascript, "image/svg+xml"]
@@ -76,7 +76,7 @@ listeners:
           response_headers:
             add: {Strict-Transport-Security: "max-age=31536000; includeSubDomains", X-Frame-Options: SAMEORIGIN}
       - name: js-css-png-jpe-g-svg-woff2
-        path_regex: "(?i).*\\.(js|css|png|jpe?g|svg|woff2?)"
+        path_regex: "(?i).*?\\.(js|css|png|jpe?g|svg|woff2?)"
         files: {root: /srv/shop, headers: {Cache-Control: "max-age=2592000", X-Kind: asset}}
       - name: root
         files:
@@ -86,7 +86,8 @@ listeners:
 pools:
   - name: app
     max_fails: 1
-    timeouts: {connect: 5s, response: 2m}
+    slow_start: 0s
+    timeouts: {connect: 5s, response: 24h}
     servers:
       - {name: 192.0.2.21, address: "192.0.2.21:3000"}
       - {name: 192.0.2.22, address: "192.0.2.22:3000"}

@@ -24,7 +24,7 @@ listeners:
     protocol: http
     limits: {body: 1048576}
     error_pages:
-      - {status: [500, 502, 503, 504], body: "closed for repairs\n"}
+      - {status: [500, 502, 503, 504], content_type: text/plain, body: "closed for repairs\n"}
     routes:
       - {name: root, pool: "192.0.2.74-8080", rewrite: {host: "192.0.2.74:8080", reverse: true}}
   - name: http-50051
@@ -43,6 +43,7 @@ listeners:
 pools:
   - name: web
     max_fails: 1
+    slow_start: 0s
     servers:
       - {name: 192.0.2.71, address: "192.0.2.71:8080"}
       - {name: 192.0.2.72, address: "192.0.2.72:8080"}

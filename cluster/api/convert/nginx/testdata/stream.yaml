@@ -57,6 +57,7 @@ pools:
   - name: web
     balance: source_hash
     max_fails: 1
+    slow_start: 0s
     servers:
       - {name: 192.0.2.142, address: "192.0.2.142:443"}
       - {name: 192.0.2.143, address: "192.0.2.143:443"}
@@ -64,17 +65,22 @@ pools:
     balance: least_conn
     max_fails: 3
     fail_timeout: 30s
+    slow_start: 0s
     timeouts: {connect: 1s}
     servers:
       - {name: 192.0.2.110, address: "192.0.2.110:6443", weight: 5}
       - {name: 192.0.2.111, address: "192.0.2.111:6443", weight: 5}
   - name: ldap
     max_fails: 1
+    slow_start: 0s
+    all_backups: true
     servers:
       - {name: 192.0.2.150, address: "192.0.2.150:389"}
       - {name: 192.0.2.151, address: "192.0.2.151:389", backup: true}
+      - {name: 192.0.2.152, address: "192.0.2.152:389", backup: true}
   - name: dns
     max_fails: 1
+    slow_start: 0s
     servers:
       - {name: 192.0.2.53, address: "192.0.2.53:53"}
       - {name: 192.0.2.54, address: "192.0.2.54:53"}

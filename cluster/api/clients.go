@@ -1,0 +1,56 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+)
+
+// usualClients is how many clients are listed if the request does not say.
+const usualClients = 20
+
+// loads has the ways to sort clients.
+var loads = map[string]func(*pharosv1.ClientLoad) float64{
+	"requests": (*pharosv1.ClientLoad).GetRequests, "connections": (*pharosv1.ClientLoad).GetConnections,
+	"bytes": (*pharosv1.ClientLoad).GetBytes, "refusals": (*pharosv1.ClientLoad).GetRefusals,
+}
+
+// TopClients implements pharosv1.ControlServer.
+func (s *Server) TopClients(ctx context.Context, request *pharosv1.TopClientsRequest) (*pharosv1.TopClientsResponse, error) {
+	by := loads[cmp.Or(request.GetBy(), "requests")]
+	if by == nil {
+		return nil, status.Errorf(codes.InvalidArgument, "clients cannot be sorted by %q: it must be requests, connections, bytes or refusals", request.GetBy())
+	}
+	response, sums := &pharosv1.TopClientsResponse{}, map[string]*pharosv1.ClientLoad{}
+	var err error
+	response.Unasked, err = askNodes(ctx, s, request, s.NodeClients, pharosv1.PeerClient.NodeClients, "which does not know its clients: upgrade it", func(node string, answer *pharosv1.NodeClientsResponse) {
+		for _, c := range answer.GetClients() {
+			sum := sums[c.GetClient()]
+			if sum == nil {
+				sum = &pharosv1.ClientLoad{Client: c.GetClient()}
+				sums[c.GetClient()] = sum
+				response.Clients = append(response.Clients, sum)
+			}
+			sum.Requests, sum.Connections = sum.Requests+c.GetRequests(), sum.Connections+c.GetConnections()
+			sum.Bytes, sum.Refusals = sum.Bytes+c.GetBytes(), sum.Refusals+c.GetRefusals()
+			sum.Nodes = append(sum.Nodes, node)
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	slices.SortStableFunc(response.Clients, func(a, b *pharosv1.ClientLoad) int { return cmp.Compare(by(b), by(a)) })
+	limit := int(cmp.Or(request.GetLimit(), usualClients))
+	response.Clients = response.Clients[:min(limit, len(response.Clients))]
+	return response, nil
+}
+
+// NodeClients implements pharosv1.PeerServer.
+func (s *Server) NodeClients(context.Context, *pharosv1.TopClientsRequest) (*pharosv1.NodeClientsResponse, error) {
+	return &pharosv1.NodeClientsResponse{Clients: s.node.Clients()}, nil
+}

@@ -1,0 +1,144 @@
+package haproxy
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// This file is about frontends that get their clients from another frontend, through a socket of the same
+// machine. HAProxy needs that to pass some server names on unread, and to decrypt others. In Pharos, one listener
+// hands such clients to the other.
+
+// inward is why a socket between two frontends has no counterpart, if it has none.
+const inward = "a listener hands clients to another one only if it reads no HTTP, and one of the two ends TLS: have the first frontend lead to the backend itself"
+
+// socketOf returns a text that is equal for a bind and a server at the same socket of the machine. It is empty for
+// addresses that other machines can reach.
+func socketOf(address string) string {
+	address = strings.TrimPrefix(strings.TrimPrefix(address, "unix@"), "ipv4@")
+	if strings.HasPrefix(address, "/") || strings.HasPrefix(address, "abns") && strings.Contains(address, "@") {
+		return address
+	}
+	host, port, found := strings.Cut(address, ":")
+	if a, err := netip.ParseAddr(host); found && (host == "localhost" || err == nil && a.IsLoopback()) {
+		return "localhost:" + port
+	}
+	return ""
+}
+
+// link is a bind at a socket that a server of the same file has.
+type link struct {
+	frontend *section
+	line     *directive.Directive
+}
+
+// findLinks finds the links of all frontends.
+func (c *converter) findLinks() {
+	servers := map[string]bool{}
+	for _, s := range c.sections {
+		for _, line := range s.own {
+			if line.Words[0] == "server" {
+				servers[socketOf(c.expand(line.Arg(2)))] = true
+			}
+		}
+	}
+	for _, s := range c.sections {
+		for _, line := range s.own {
+			if at := socketOf(c.expand(line.Arg(1))); line.Words[0] == "bind" && at != "" && servers[at] && !c.isStatistics(s) {
+				c.links[at] = link{s, line}
+			}
+		}
+	}
+}
+
+// linkOf returns the link that a backend leads to, if a listener with that bind can hand its clients over there.
+func (c *converter) linkOf(backend *section, b bind) (link, bool) {
+	if backend == nil {
+		return link{}, false
+	}
+	servers := slices.DeleteFunc(slices.Clone(backend.own), func(d *directive.Directive) bool { return !strings.HasPrefix(d.Words[0], "server") })
+	if len(servers) != 1 || backend.http() || slices.Contains(servers[0].Words, "ssl") {
+		return link{}, false
+	}
+	to, found := c.links[socketOf(c.expand(servers[0].Arg(2)))]
+	return to, found && slices.Contains(to.line.Words, "ssl") != b.tls
+}
+
+// handing makes the listeners that get clients of TLS from one listener.
+type handing struct {
+	*converter
+	from   *section
+	l      *convert.Listener
+	bind   bind
+	made   map[*section]string // the names of the listeners, by backend
+	others registry.Others
+}
+
+// listener returns the name of the listener that serves the clients of a backend. It is empty if there can be none.
+func (h *handing) listener(backend *section) string {
+	if name, made := h.made[backend]; made {
+		return name
+	}
+	if to, linked := h.linkOf(backend, h.bind); linked {
+		h.made[backend] = h.behind(backend, to)
+		return h.made[backend]
+	}
+	other := h.twin(h.from, h.l, h.bind, backend.name)
+	other.TLS, other.Pool = h.l.TLS, h.pool(backend, false, h.bind.port).Name
+	h.streamTimeouts(h.from, backend, other)
+	h.made[backend] = other.Name
+	return other.Name
+}
+
+// behind makes the listener of a frontend that a backend leads to.
+func (h *handing) behind(backend *section, to link) string {
+	at := h.bind
+	if at.tls = true; !h.bind.tls {
+		at.line, at.words = to.line, to.line.Words[2:]
+	}
+	other := h.twin(h.from, h.l, h.bind, to.frontend.name)
+	other.Allow, other.Deny, other.ClientLimit = nil, nil, nil
+	at.handed = true
+	if !h.serve(to.frontend, other, at) {
+		return ""
+	}
+	other.AcceptProxy = h.l.AcceptProxy
+	h.used[backend] = true
+	h.account.Say(to.frontend.head, convert.Converted, "")
+	h.account.Keep(to.frontend.head, &other.Comments, "")
+	h.account.Say(to.line, convert.Converted, fmt.Sprintf("the listener %s hands its clients over without a socket", h.l.Name))
+	for _, line := range backend.own {
+		if line.Words[0] == "server" {
+			h.account.Say(line, convert.Converted, fmt.Sprintf("the listener %s gets these clients", other.Name))
+		}
+	}
+	if !guardAlso(other, h.l) {
+		h.account.Say(to.line, convert.Lost, fmt.Sprintf("both frontends refuse or limit clients: join the rules of %s with allow, deny and client_limit of %s", h.from.name, other.Name))
+	}
+	return other.Name
+}
+
+// guardAlso gives a listener the lists and the limit of the one that hands it clients, since only its own count
+// for them. It reports whether they could be joined with its own.
+func guardAlso(l, first *convert.Listener) bool {
+	joined := l.ClientLimit == nil || first.ClientLimit == nil
+	if l.ClientLimit == nil {
+		l.ClientLimit = first.ClientLimit
+	}
+	switch {
+	case len(first.Allow)+len(first.Deny) == 0:
+	case len(l.Allow)+len(l.Deny) == 0:
+		l.Allow, l.Deny = first.Allow, first.Deny
+	case len(l.Allow)+len(first.Allow) == 0:
+		l.Deny = apart(slices.Concat(l.Deny, first.Deny))
+	default:
+		return false
+	}
+	return joined
+}

@@ -1,0 +1,47 @@
+package haproxy
+
+import (
+	"strings"
+	"testing"
+)
+
+// What one listener cannot hand to another is in the report, and no guard gets lost on the way.
+func TestFrontendsBehindOthers(t *testing.T) {
+	const (
+		door  = "backend on\n server s 127.0.0.1:8443 send-proxy\nfrontend door\n bind :443\n default_backend on\n"
+		inner = "listen web\n mode http\n bind 127.0.0.1:8443 accept-proxy ssl crt a.pem\n server w 192.0.2.1:80\n"
+	)
+	reject := func(network string) string { return " tcp-request connection reject if " + network + "\n" }
+	for _, tt := range []struct {
+		name, text string
+		has, lost  string // in the document, and in the notes of what is not possible
+	}{
+		{"by the loopback interface", door + inner, "others: {tls: web}", ""},
+		{"the inner one comes first", inner + door, "others: {tls: web}", ""},
+		{"both deny", door + reject("{ src 10.1.0.0/16 }") + inner + reject("{ src 10.2.0.0/16 }"), `deny: ["10.1.0.0/16", "10.2.0.0/16"]`, ""},
+		{"both allow", door + reject("!{ src 10.1.0.0/16 }") + inner + reject("!{ src 10.2.0.0/16 }"), "", "both frontends refuse or limit clients"},
+		{
+			"the outer one ends TLS", strings.Replace(door, ":443", ":443 ssl crt a.pem", 1) + strings.Replace(inner, " ssl crt a.pem", "", 1),
+			"protocol: https", "",
+		},
+		{
+			"beside SSH", door + " use_backend ssh if { payload(0,3) -m str SSH }\n" + inner + "backend ssh\n server s 192.0.2.2:22\n",
+			"others: {tls: web, tcp: ssh}", "",
+		},
+		{
+			"protocols inside TLS", "frontend f\n bind :443 ssl crt a.pem\n use_backend web if HTTP\n default_backend other\n" +
+				"backend web\n server w 192.0.2.1:80\nbackend other\n server o 192.0.2.2:1194\n",
+			"pool: other", "tells protocols apart only before it ends TLS",
+		},
+		{"a wait for the first bytes", door + " tcp-request content accept if { req.payload(0,3) -m found }\n" + inner, "others: {tls: web}", ""},
+		{"none ends TLS", door + strings.Replace(inner, " ssl crt a.pem", "", 1), "", inward},
+		{"the outer one reads HTTP", "defaults\n mode http\n" + door + inner, "", inward},
+		{"a program of the machine names clients", inner, `allow: ["203.0.113.1/32"]`, "a listener cannot be for programs on the nodes alone"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			if document, _ := checkConversion(t, tt.text, tt.has, tt.lost); strings.Contains(document, "accept_proxy: [") {
+				t.Errorf("want no accept_proxy in\n%s", document)
+			}
+		})
+	}
+}

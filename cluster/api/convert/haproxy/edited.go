@@ -1,0 +1,140 @@
+package haproxy
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// This file is about the order in which HAProxy changes header fields. A rule sees what earlier ones have made of a
+// request, while a route sees what the client has sent.
+
+// edited is what a rule does with a header field of requests.
+type edited struct{ how, name, value string }
+
+// concerns reports whether an atom is about the field.
+func (e *edited) concerns(a *atom) bool {
+	return e != nil && !a.early && (a.on == field && strings.EqualFold(a.name, e.name) || a.on == host && strings.EqualFold(e.name, "host"))
+}
+
+// afterEdits returns what the rules so far make of an atom. If they leave it to the request, it is open. sure is false
+// if it depends on a value that differs from request to request.
+func (b *builder) afterEdits(a *atom) (v truth, sure bool) {
+	for _, r := range slices.Backward(b.changes) {
+		e := r.does.edits
+		if !e.concerns(a) {
+			continue
+		}
+		value := strings.ReplaceAll(e.value, "$$", "$")
+		if a.on == host {
+			value = withoutPort(strings.ToLower(value))
+		}
+		switch {
+		case e.how == "del":
+			return no, true
+		case a.texts == nil:
+			return yes, true
+		case strings.Contains(e.value, "${") || strings.Contains(e.value, portMark):
+			return open, false
+		case slices.ContainsFunc(a.texts, func(t text) bool { return t.holds(value) }):
+			return yes, true
+		case e.how == "set":
+			return no, true
+		}
+	}
+	return open, true
+}
+
+// checkFields reports a rule with a condition on a field to which an earlier one has given a part of the request.
+func (b *builder) checkFields(r *rule) {
+	if !slices.ContainsFunc(b.changes, func(before *rule) bool { return before.does.edits != nil }) {
+		return
+	}
+	_, fields := r.when.with(field, yes)
+	_, hosts := r.when.with(host, yes)
+	for _, a := range append(fields, hosts...) {
+		if _, sure := b.afterEdits(a); !sure {
+			b.c.account.Say(r.line, convert.Lost, "an earlier rule sets the header field, and routes compare the one that the client has sent")
+		}
+	}
+}
+
+// early returns a formula whose atoms are about the request as it came, as those of a variable are.
+func early(f *formula) *formula {
+	if f.op == is {
+		a := *f.atom
+		a.early = a.on == host || a.on == field
+		return newAtom(a)
+	}
+	out := &formula{op: f.op}
+	for _, p := range f.parts {
+		out.parts = append(out.parts, early(p))
+	}
+	return out
+}
+
+// stage says when HAProxy applies a rule. A response passes the backend first, and then the frontend.
+type stage uint8
+
+const (
+	onRequest stage = iota
+	backendResponse
+	frontendResponse
+	backendLast // These two are of http-after-response, which also applies to what HAProxy answers itself.
+	frontendLast
+)
+
+// stageOf returns the stage of a directive in a frontend or in a backend.
+func stageOf(name string, frontend bool) stage {
+	switch {
+	case name == "http-after-response" && frontend:
+		return frontendLast
+	case name == "http-after-response":
+		return backendLast
+	case name != "http-response" && !strings.HasPrefix(name, "rsp"):
+		return onRequest
+	case frontend:
+		return frontendResponse
+	}
+	return backendResponse
+}
+
+// inStages returns the rules that apply to a route in the order in which they do. pool says whether a server answers.
+func inStages(rules []*rule, pool bool) []*rule {
+	out := slices.DeleteFunc(slices.Clone(rules), func(r *rule) bool {
+		return !pool && (r.stage == backendResponse || r.stage == frontendResponse)
+	})
+	slices.SortStableFunc(out, func(a, b *rule) int { return cmp.Compare(a.stage, b.stage) })
+	return out
+}
+
+// ownHeaders gives a route that answers by itself the header fields of http-after-response.
+func (c *changes) ownHeaders(r *registry.Route) {
+	var to *map[string]string
+	switch {
+	case r.Redirect != nil:
+		to = &r.Redirect.Headers
+	case r.Respond != nil && !r.Respond.Close:
+		to = &r.Respond.Headers
+	default:
+		return
+	}
+	for _, edits := range []map[string][2]string{c.response.set, c.response.add} {
+		for _, one := range edits {
+			name, value := one[0], one[1]
+			taken := len(*to) == 64
+			all := map[string]string{name: value}
+			for have, text := range *to {
+				all[have], taken = text, taken || strings.EqualFold(have, name)
+			}
+			if taken || strings.Contains(value, "$") || registry.Unfit("response_header", name) != "" {
+				c.c.account.Say(c.builder.frontend.head, convert.Lost, "routes that answer by themselves lack "+name+" of http-after-response: write it in their headers")
+				continue
+			}
+			*to = all
+		}
+	}
+}

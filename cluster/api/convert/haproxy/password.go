@@ -1,0 +1,117 @@
+package haproxy
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// This file is about rules that depend on whether a client has named a user. No route has such a condition, but none
+// is needed where all other clients are asked for a password: the route then asks them itself.
+
+// asking is what a rule does that asks for a password.
+type asking struct {
+	users string // It has a userlist and groups, as an atom of user does. If it is empty, no password helps.
+	realm string
+}
+
+// realmOf returns the realm in the words of a rule, or "" if a route cannot have it.
+func realmOf(args []string) string {
+	realm := places(args, "realm")["realm"]
+	if registry.Unfit("header_value", realm) != "" || len(realm) > 200 {
+		return ""
+	}
+	return realm
+}
+
+// challenge reads an http-request auth whose condition names no users.
+func (c *converter) challenge(s *section, line *directive.Directive, args []string, when *formula) []*rule {
+	realm := realmOf(args)
+	kind, body := c.standard(s, 401)
+	field := `Basic realm="` + strings.NewReplacer(`"`, `\"`, `\`, `\\`).Replace(cmp.Or(realm, realmOf([]string{"realm", s.name}))) + `"`
+	does := respond("password", registry.Respond{Status: 401, ContentType: kind, Body: escape(body), Headers: map[string]string{"WWW-Authenticate": escape(field)}})
+	does.asks = &asking{realm: realm}
+	return []*rule{{line: line, when: when, does: does}}
+}
+
+// admits returns the action that lets only some users pass.
+func (c *converter) admits(a asking) (action, error) {
+	list, err := c.users(a.users)
+	if err != nil {
+		return action{}, err
+	}
+	auth := &registry.Auth{Basic: &registry.BasicAuth{Realm: a.realm, Users: list}}
+	return action{asks: &a, change: func(c *changes) error {
+		switch {
+		case c.auth == nil || isAmong(a.users, c.users):
+			c.auth, c.users = auth, a.users
+		case !isAmong(c.users, a.users):
+			return unable("a route has one list of users, and an earlier rule asks for another: write one with those who are in both")
+		}
+		return nil
+	}}, nil
+}
+
+// isAmong reports whether each of some users is surely one of all. Both are a userlist with or without groups.
+func isAmong(some, all string) bool {
+	list, _, _ := strings.Cut(some, " ")
+	return some == all || list == all
+}
+
+// isAdmitted reports whether an earlier rule lets only users pass that an atom names.
+func (b *builder) isAdmitted(a *atom) bool {
+	return slices.ContainsFunc(b.changes, func(r *rule) bool { return r.does.asks != nil && isAmong(r.does.asks.users, a.name) })
+}
+
+// askFirst has the routes from here on ask for the users of an atom. That is possible if the rules would ask all others.
+func (b *builder) askFirst(rules []*rule, a *atom) error {
+	asks := b.asksOthers(rules, a)
+	if asks == nil {
+		return unable("a route cannot choose by the password, unless all who lack it are asked for one: write auth for the route")
+	}
+	does, err := b.c.admits(asking{users: a.name, realm: asks.realm})
+	if err == nil {
+		b.changes = append(b.changes, &rule{line: rules[0].line, does: does})
+	}
+	return err
+}
+
+// asksOthers returns how the rules ask those for a password whom an atom does not name. It is nil if they may get further.
+func (b *builder) asksOthers(rules []*rule, a *atom) *asking {
+	known := func(other *atom) truth {
+		if other.key == a.key {
+			return no
+		}
+		return b.known(other)
+	}
+	for _, r := range rules {
+		switch v, _ := r.when.value(known); {
+		case v == no:
+		case v == yes && r.does.asks != nil && (r.does.asks.users == "" || r.does.asks.users == a.name):
+			return r.does.asks
+		case r.does.edits != nil || r.does.replaces != nil:
+			if slices.ContainsFunc(rules, func(later *rule) bool { return dependsOn(later, r) }) {
+				return nil
+			}
+		case r.does.change != nil:
+		case v == yes && r.does.to != nil:
+			return b.asksOthers(b.c.backendRules(r.does.to), a)
+		case v == yes && r.does.allow:
+			return b.asksOthers(r.does.next, a)
+		default:
+			return nil
+		}
+	}
+	return nil
+}
+
+// dependsOn reports whether the condition of a rule is about what another one changes.
+func dependsOn(later, change *rule) bool {
+	_, paths := later.when.with(path, yes)
+	_, fields := later.when.with(field, yes)
+	_, hosts := later.when.with(host, yes)
+	return change.does.replaces != nil && len(paths) > 0 || slices.ContainsFunc(append(fields, hosts...), change.does.edits.concerns)
+}

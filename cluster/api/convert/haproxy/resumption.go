@@ -1,0 +1,69 @@
+package haproxy
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// sessionID is how HAProxy's manual fetches the session ID from a ClientHello or a ServerHello.
+const sessionID = "payload_lv(43,1)"
+
+// resumption is a rule that keeps TLS sessions on their servers.
+type resumption struct {
+	line    *directive.Directive
+	section *section
+	pool    *convert.Pool
+}
+
+// keepSessions converts the rules that keep TLS sessions. It needs all listeners, since only a listener
+// that forwards TLS can see the sessions.
+func (c *converter) keepSessions() {
+	for _, r := range c.resumptions {
+		users := slices.DeleteFunc(slices.Clone(c.draft.Listeners), func(l *convert.Listener) bool { return !slices.Contains(l.Pools(), r.pool.Name) })
+		if r.pool.TLS != nil || slices.ContainsFunc(users, func(l *convert.Listener) bool { return !c.canForwardTLS(l) }) {
+			r.pool.Balance, r.pool.Hash.Name = registry.BalanceSourceHash, ""
+			c.account.Say(r.line, convert.Converted, "by the client's address, since not all listeners of this backend forward TLS")
+			continue
+		}
+		for _, l := range users {
+			l.Protocol = registry.ProtocolTLS
+		}
+		r.pool.TLSSessions = tableSize(r.section)
+		c.account.Say(r.line, convert.Converted, "the listener gets the protocol tls, and takes no other clients")
+		c.account.Keep(r.line, &r.pool.Comments, "tls_sessions")
+	}
+}
+
+// canForwardTLS reports whether a listener has the protocol tls, or could have it.
+func (c *converter) canForwardTLS(l *convert.Listener) bool {
+	if l.Protocol == registry.ProtocolTLS {
+		return true
+	}
+	return l.Protocol == registry.ProtocolTCP && l.TLS == nil && l.Others == nil &&
+		!slices.ContainsFunc(c.draft.Listeners, func(from *convert.Listener) bool {
+			o := from.Others
+			return o != nil && (o.TCP == l.Name || o.TLS == l.Name || slices.ContainsFunc(o.ServerNames, func(n registry.OtherName) bool { return n.Listener == l.Name }))
+		})
+}
+
+// tableSize returns how many entries the stick table of a section has.
+func tableSize(s *section) int {
+	if line := s.last("stick-table"); line != nil {
+		size, unit := strings.ToLower(places(line.Words, "size")["size"]), 1.0
+		for suffix, factor := range map[string]float64{"k": 1 << 10, "m": 1 << 20, "g": 1 << 30} {
+			if digits, ok := strings.CutSuffix(size, suffix); ok {
+				size, unit = digits, factor
+				break
+			}
+		}
+		if n, err := strconv.Atoi(size); err == nil && n > 0 {
+			return int(min(float64(n)*unit, 10_000_000))
+		}
+	}
+	return 100_000 // the table is in another section
+}

@@ -1,0 +1,28 @@
+package haproxy
+
+import "testing"
+
+func TestLessUsualSpellings(t *testing.T) {
+	checkWays(t, []way{
+		{
+			name: "a prefix is taken away in any case", rules: "http-request set-path %[path,regsub(^/old/,/new/,gi)] if { path_beg /old/ }",
+			goes: map[string]string{"h/old/old/x": "rest /new/old/x", "h/OLD/x": "rest"},
+		},
+		{name: "the condition leaves the case open", rules: "http-request set-path %[path,regsub(^/old/,/new/,i)]", lost: "in any case"},
+		{name: "each of several places is replaced", rules: "http-request set-path %[path,regsub(old,new,g)]", lost: "cannot be changed"},
+		{name: "settings of sockets and of the process", rules: "backlog 4096\nglobal\nstrict-limits\nfd-hard-limit 5000"},
+		{
+			name: "a limit that answers by return", has: "burst: 30",
+			rules: "stick-table type ip size 1k store http_req_rate(10s)\nhttp-request track-sc0 src\nhttp-request return status 429 if { sc_http_req_rate(0) gt 30 }",
+		},
+		{
+			name:  "ports of a frontend for bytes",
+			rules: "frontend raw\nmode tcp\nbind :5001-5002\nuse_backend one if { dst_port 5001 }\nuse_backend two if { dst_port 5002 }\nbackend one\nmode tcp\nserver s 192.0.2.8:1\nbackend two\nmode tcp\nserver s 192.0.2.9:1",
+			has:   "port: 5002\n    protocol: tcp\n    pool: two",
+		},
+		{name: "a timeout for some requests", rules: "http-request set-timeout server 10m if { path_beg /export }", lost: "a pool of its own"},
+		{name: "a limit for all clients together", rules: "rate-limit sessions 100", lost: "max_requests"},
+		{name: "a client that may reach a server that is down", rules: "force-persist if { src 192.0.2.7 }", lost: "without a health check"},
+		{name: "a variable without quotes", rules: "bind :$OTHER_PORT", lost: "the environment variable OTHER_PORT is not set"},
+	})
+}

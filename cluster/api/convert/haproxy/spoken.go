@@ -1,0 +1,167 @@
+package haproxy
+
+import (
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// This file is about ports on which several protocols are spoken, such as TLS and SSH.
+
+// noProtocol is why other conditions on the bytes of a client have no counterpart.
+const noProtocol = unable("a listener tells clients of TLS, HTTP and SSH apart by their first bytes, and reads no more: give these clients a port of their own")
+
+// spoken makes a condition on the first bytes of a client one on its protocol.
+func spoken(values []string, binary bool) (*formula, error) {
+	var any []*formula
+	for _, v := range values {
+		if binary {
+			bytes, err := hex.DecodeString(v)
+			if err != nil {
+				return nil, unable(fmt.Sprintf("%q are no bytes", v))
+			}
+			v = string(bytes)
+		}
+		v = strings.TrimPrefix(v, "^")
+		on := others
+		switch {
+		case v == "":
+			return nil, unable("the bytes are missing")
+		case v[0] == 0x16:
+			on = hello
+		case slices.ContainsFunc([]string{"GET", "POST", "HEAD", "PUT", "OPTIONS", "DELETE"}, func(method string) bool { return strings.HasPrefix(v, method) }):
+			on = asks
+		case !strings.HasPrefix(v, "SSH"):
+			return nil, noProtocol
+		}
+		any = append(any, newAtom(atom{on: on}))
+	}
+	if len(any) == 0 {
+		return nil, unable("the bytes are missing")
+	}
+	return join(or, any...), nil
+}
+
+// speaks returns a condition for clients that begin with one protocol: hello, asks or others.
+func speaks(when *formula, protocol subject) *formula {
+	for _, on := range []subject{hello, asks, others} {
+		when, _ = when.with(on, truthOf(on == protocol))
+	}
+	return when
+}
+
+// dividing are the conditions by which a frontend tells protocols apart.
+type dividing struct {
+	line *directive.Directive
+	when *formula
+	to   *section
+}
+
+// divides reports whether a condition depends on what a client speaks.
+func divides(when *formula) bool {
+	return slices.ContainsFunc([]subject{hello, asks, others}, func(on subject) bool {
+		_, found := when.with(on, yes)
+		return len(found) > 0
+	})
+}
+
+// divide adds listeners for clients of one port who speak different protocols, where rules send them to
+// different servers. rest is the backend for which no rule holds, and main that of clients of TLS.
+func (c *converter) divide(s *section, l *convert.Listener, b bind, rules []dividing, rest, main *section) {
+	if !slices.ContainsFunc(rules, func(r dividing) bool { return divides(r.when) }) {
+		return
+	}
+	if b.tls {
+		for _, r := range rules {
+			if divides(r.when) {
+				c.account.Say(r.line, convert.Lost, "a listener tells protocols apart only before it ends TLS: give each one a server name or a port of its own")
+			}
+		}
+		return
+	}
+	find := func(protocol subject) (*section, *directive.Directive) {
+		for _, r := range rules {
+			if when, _ := speaks(r.when, protocol).with(sni, no); when.op == always {
+				return r.to, r.line
+			}
+		}
+		return rest, nil
+	}
+	elsewhere, at := find(others)
+	web, from := find(asks)
+	stays := func(to *section) bool {
+		_, secure := c.linkOf(to, b) // it leads to a frontend that refuses all but TLS
+		return to == nil || secure || to == main && l.Protocol == registry.ProtocolTCP
+	}
+	if stays(elsewhere) && stays(web) {
+		return
+	}
+	o := registry.Others{}
+	if l.Others != nil {
+		o = *l.Others
+	} else if web == elsewhere { // only TLS is different
+		secure := c.twin(s, l, b, "tls")
+		secure.Protocol, secure.Pool, secure.ServerNames = registry.ProtocolTLS, l.Pool, l.ServerNames
+		l.Protocol, l.ServerNames, l.Pool = registry.ProtocolTCP, nil, c.pool(elsewhere, false, b.port).Name
+		secure.Timeouts = l.Timeouts
+		c.streamTimeouts(s, elsewhere, l)
+		l.Others = &registry.Others{TLS: secure.Name}
+		c.keepBeside(at, l, "pool")
+		return
+	}
+	if !stays(elsewhere) {
+		o.TCP = c.beside(s, l, b, elsewhere, false)
+		c.keepBeside(at, l, "others.tcp")
+	}
+	if !stays(web) {
+		o.HTTP = c.beside(s, l, b, web, true)
+		c.keepBeside(from, l, "others.http")
+	}
+	if o.TCP+o.HTTP != "" {
+		l.Others = &o
+	}
+}
+
+func (c *converter) keepBeside(line *directive.Directive, l *convert.Listener, at string) {
+	if line != nil {
+		c.account.Say(line, convert.Converted, "")
+		c.account.Keep(line, &l.Comments, at)
+	}
+}
+
+// twin adds a listener for some clients of another one's port. It needs a port of its own, which is the
+// first free one from 10000 above.
+func (c *converter) twin(s *section, l *convert.Listener, b bind, name string) *convert.Listener {
+	number := 10000 + int(b.port)%50000
+	for c.taken[fmt.Sprintf("%s %d", b.address, number)] != nil {
+		number++
+	}
+	c.taken[fmt.Sprintf("%s %d", b.address, number)] = s
+	other := c.draft.AddListener(name)
+	other.At, other.Bind, other.Port, other.Protocol = b.line.At, b.address, uint16(number), registry.ProtocolTCP
+	other.Local = l.Local
+	other.AcceptProxy, other.Allow, other.Deny, other.ClientLimit = l.AcceptProxy, l.Allow, l.Deny, l.ClientLimit
+	other.Comments.Add("port", fmt.Sprintf("Clients get here by port %d, from the listener %s. A listener needs a port of its own as well.", b.port, l.Name))
+	return other
+}
+
+// beside adds a listener that leads some clients of another one to a backend, and returns its name.
+func (c *converter) beside(s *section, l *convert.Listener, b bind, to *section, http bool) string {
+	other := c.twin(s, l, b, to.name)
+	if http {
+		other.Protocol = registry.ProtocolHTTP
+		whole := *to
+		whole.kind = "listen"
+		c.httpTimeouts(s, other)
+		c.routes(&whole, other, bind{line: b.line, address: b.address, port: b.port, words: b.words})
+		return other.Name
+	}
+	other.Pool = c.pool(to, false, b.port).Name
+	c.streamTimeouts(s, to, other)
+	return other.Name
+}

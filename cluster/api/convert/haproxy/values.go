@@ -1,0 +1,84 @@
+package haproxy
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// This file is about values that HAProxy does not compare as the text that the client has sent.
+
+// lists are the header fields in which clients send several values with commas between them.
+var lists = []string{
+	"accept", "accept-charset", "accept-encoding", "accept-language", "access-control-request-headers", "cache-control", "connection", "forwarded",
+	"pragma", "sec-websocket-extensions", "sec-websocket-protocol", "via", "x-forwarded-for",
+}
+
+// inList makes a condition on one value of a list a condition on the whole field. HAProxy tries each value by
+// itself, so that it finds upgrade in "keep-alive, Upgrade".
+func inList(t text) text {
+	const before, after = `(.*,\s*)?`, `(\s*,.*)?`
+	switch quoted := regexp.QuoteMeta(t.text); t.how {
+	case equal:
+		return text{whole, before + quoted + after, t.fold}
+	case begin:
+		return text{whole, before + quoted + ".*", t.fold}
+	case end:
+		return text{whole, ".*" + quoted + after, t.fold}
+	}
+	return t
+}
+
+// above makes a condition such as gt 1000 on a header field a regex for the numbers that meet it.
+func above(e sample, values []string) (*formula, error) {
+	const other = unable("a route compares texts, and not numbers")
+	if len(values) == 1 {
+		values = []string{"eq", values[0]}
+	}
+	if len(values) != 2 {
+		return nil, other
+	}
+	n, err := strconv.ParseUint(values[1], 10, 40)
+	if values[0] == "gt" {
+		n++
+	}
+	digits := strconv.FormatUint(n, 10)
+	switch {
+	case err != nil:
+		return nil, other
+	case values[0] == "eq":
+		return newAtom(atom{on: e.on, name: e.name, texts: []text{{how: equal, text: digits}}}), nil
+	case e.on != field || n == 0 || values[0] != "gt" && values[0] != "ge":
+		return nil, other
+	}
+	any := []string{digits, fmt.Sprintf(`[1-9]\d{%d,}`, len(digits))}
+	for i := range len(digits) {
+		if digits[i] != '9' {
+			any = append(any, fmt.Sprintf(`%s[%c-9]\d{%d}`, digits[:i], digits[i]+1, len(digits)-i-1))
+		}
+	}
+	return newAtom(atom{on: field, name: e.name, texts: []text{{how: whole, text: "0*(" + strings.Join(any, "|") + ")"}}}), nil
+}
+
+// backslashed finds what has a meaning of its own in a regex, whatever the case of its letter is.
+var backslashed = regexp.MustCompile(`\\.`)
+
+// inCase returns the values that a sample can have after the converter lower or upper, since the others never match.
+func inCase(e sample, values []string) ([]string, error) {
+	change := strings.ToLower
+	if e.upper {
+		change = strings.ToUpper
+	}
+	left := slices.DeleteFunc(slices.Clone(values), func(v string) bool {
+		if e.how == match {
+			v = backslashed.ReplaceAllString(v, "")
+		}
+		return change(v) != v
+	})
+	if e.how == match && len(left) < len(values) {
+		return nil, unable("the regex has letters of the other case than its text: write it with -i")
+	}
+	return left, nil
+}

@@ -1,0 +1,118 @@
+package keepalived
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+)
+
+// keepalived has a program for each instance and state, and a node has one for all. So the document has the lines
+// of a script that calls the old programs. Its arguments are INSTANCE, the VIP's name, the state and the priority.
+const (
+	hookNote    = "add to the node file of each node: vip_hooks: {command: /etc/pharos/vip-hook}; the document has the lines of that script"
+	hookHeading = "The node file needs vip_hooks: {command: /etc/pharos/vip-hook}. That script begins with #!/bin/sh, and has these lines:"
+)
+
+// states has the state at which each kind of program is run.
+var states = map[string]string{"notify_master": "MASTER", "notify_backup": "BACKUP", "notify_fault": "FAULT", "notify_stop": "STOP"}
+
+// hooks converts the programs and the mail of a vrrp_instance or a group.
+func (c *converter) hooks(vip *convert.VIP, d *directive.Directive) {
+	for _, s := range d.Block {
+		switch name := s.Name(); {
+		case (name == "notify" || states[name] != "") && d.All(name)[0] != s:
+			c.Say(s, convert.NotNeeded, "keepalived runs only the first of these")
+		case name == "notify" || states[name] != "":
+			c.notify(vip, d, s)
+		case name == "smtp_alert":
+			c.alert(vip, s)
+		}
+	}
+	if c.alerts != nil && d.Name() == "vrrp_instance" && len(d.All("smtp_alert")) == 0 {
+		c.alert(vip, c.alerts)
+	}
+}
+
+// notify converts one program. Only that of notify itself gets arguments from keepalived, with the old name.
+func (c *converter) notify(vip *convert.VIP, of, s *directive.Directive) {
+	command := strings.TrimSpace(s.Arg(1))
+	if command == "" {
+		c.Say(s, convert.NotNeeded, "it names no program")
+		return
+	}
+	if strings.ContainsAny(command, "|&;<>#") {
+		command = "sh -c " + shellWord(command) + " sh"
+	}
+	if s.Name() == "notify" {
+		kind := "INSTANCE"
+		if of.Name() == "vrrp_sync_group" {
+			kind = "GROUP"
+		}
+		command += " " + kind + " " + shellWord(of.Arg(1)) + ` "$3" "$4"`
+	}
+	note := hookNote
+	if user := s.Arg(2); user != "" {
+		note += "; keepalived takes " + user + " for the name of a user, as which vip_hooks.user can run the script"
+	}
+	c.Say(s, convert.Converted, note)
+	addHook(vip, states[s.Name()], command)
+}
+
+// alert has mail sent when the VIP comes or goes.
+func (c *converter) alert(vip *convert.VIP, s *directive.Directive) {
+	if len(c.mail) == 0 || isOff(s) {
+		c.Say(s, convert.NotNeeded, "nobody is told by mail")
+		return
+	}
+	command := `echo | mail -s "$2 is $3"`
+	for _, address := range c.mail {
+		command += " " + shellWord(address)
+	}
+	c.Say(s, convert.Converted, hookNote)
+	addHook(vip, "", command)
+}
+
+// isOff reports whether a switch is turned off. Without a word, it is on.
+func isOff(s *directive.Directive) bool {
+	return slices.Contains([]string{"off", "no", "false"}, s.Arg(1))
+}
+
+// hookLine returns the line of the script that runs a command when the VIP gets a state. An empty state means each.
+func hookLine(vip *convert.VIP, state, command string) string {
+	if state == "" {
+		return `  [ "$2" != ` + vip.Name + ` ] || ` + command
+	}
+	return `  [ "$2 $3" != "` + vip.Name + " " + state + `" ] || ` + command
+}
+
+// addHook adds such a line to the script, unless it is there.
+func addHook(vip *convert.VIP, state, command string) {
+	line, lines := hookLine(vip, state, command), vip.Comments[""]
+	if !slices.Contains(lines, hookHeading) {
+		vip.Comments.Add("", hookHeading, line)
+	} else if !slices.Contains(lines, line) {
+		vip.Comments[""] = slices.Insert(lines, endOfHook(lines), line)
+	}
+}
+
+// endOfHook returns where the script ends among comments. Those of another file may follow it already.
+func endOfHook(lines []string) int {
+	end := slices.Index(lines, hookHeading) + 1
+	for end < len(lines) && strings.HasPrefix(lines[end], "  [ ") {
+		end++
+	}
+	return end
+}
+
+var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+
+// shellWord returns a text as one word of a shell.
+func shellWord(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}

@@ -1,0 +1,102 @@
+package keepalived
+
+import (
+	"net/netip"
+	"regexp"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// nodesOf returns the addresses from and to which a vrrp_instance speaks VRRP.
+func nodesOf(d *directive.Directive) []netip.Addr {
+	var words []string
+	for _, s := range d.All("unicast_src_ip", "mcast_src_ip") {
+		words = append(words, s.Arg(1))
+	}
+	for _, peers := range d.All("unicast_peer") {
+		for _, line := range peers.Block {
+			words = append(words, line.Name())
+		}
+	}
+	var all []netip.Addr
+	for _, word := range words {
+		if a, err := netip.ParseAddr(word); err == nil {
+			all = append(all, a)
+		}
+	}
+	return all
+}
+
+// ownService converts a virtual_server that balances nothing, and reports whether it is one. Pairs of databases
+// have such a one only for its check: the single real_server is the machine itself, and its notify_down stops
+// keepalived, so that the other machine gets the VIP. That is what vips.check does.
+func (c *converter) ownService(d *directive.Directive, binds []netip.AddrPort) bool {
+	servers, vip := d.All("real_server", "sorry_server"), c.vipOf(binds[0].Addr())
+	if len(binds) != 1 || len(servers) != 1 || vip == nil || c.instances != 1 || len(c.services) != 1 || len(c.services[binds[0].Addr()]) != 1 {
+		return false // stopping keepalived ends the other instances and virtual servers as well
+	}
+	server, down := servers[0], servers[0].All("notify_down")
+	if !says(d, "lb_kind", "DR") && !says(d, "lvs_method", "DR") || len(down) != 1 || !c.stopsKeepalived(down[0].Arg(1)) {
+		return false
+	}
+	v := &virtual{converter: c, listener: &registry.Listener{}, pool: &convert.Pool{}, port: binds[0].Port()}
+	probes := v.probes(d)
+	if len(probes) != 1 || probes[0].Name() != "TCP_CHECK" || probes[0].target.Addr() != probes[0].server.Addr() {
+		return false
+	}
+	all := []*convert.VIP{vip}
+	for _, other := range c.draft.VIPs {
+		if other != vip && vip.Group != "" && other.Group == vip.Group {
+			all = append(all, other)
+		}
+	}
+	port := probes[0].target.Port()
+	if vip.Check != nil && !sameCheck(*vip.Check, registry.HealthCheck{Port: port}) {
+		return false
+	}
+	vip.Check, vip.WithoutListener, vip.FailOpen = v.healthCheck(d, probes[0]), false, new(bool)
+	vip.Check.Port = port
+	for _, each := range all { // a keepalived that is stopped does not take the VIP back
+		(&instance{vip: each}).arp().Preempt = new(bool)
+	}
+	note := server.Arg(1) + " is taken for this machine itself, so there is no listener: the VIP is at a node whose own service passes vips.check"
+	vip.Comments.Add("check", note+".")
+	c.Say(d, convert.Converted, note)
+	c.Say(server, convert.Converted, "")
+	c.Say(down[0], convert.Converted, "a node whose check fails gives the VIP up; unlike a stopped keepalived, it can have it again when the other one fails")
+	c.Keep(d, &vip.Comments, "check")
+	for _, s := range append(d.All("lb_algo", "lvs_sched", "lb_kind", "lvs_method", "protocol", "persistence_timeout"), server.All("weight")...) {
+		c.Say(s, convert.NotNeeded, "clients reach the service of the node directly")
+	}
+	return true
+}
+
+var (
+	stops = regexp.MustCompile(`^(\S*/)?(systemctl stop keepalived(\.service)?|service keepalived stop|init\.d/keepalived stop|(pkill|killall)( -(9|15|TERM|KILL))? keepalived)$`)
+	idles = regexp.MustCompile(`^(#.*|sleep [0-9]+|exit 0)?$`)
+)
+
+// stopsKeepalived reports whether a command does nothing but that. A script that cannot be read may do anything.
+func (c *converter) stopsKeepalived(command string) bool {
+	text := command
+	if strings.HasPrefix(command, "/") && !strings.Contains(command, " ") {
+		script, err := c.draft.ReadFile(command)
+		if err != nil {
+			return false
+		}
+		text = string(script)
+	}
+	found := false
+	for line := range strings.Lines(text) {
+		line = strings.Join(strings.Fields(line), " ")
+		if stops.MatchString(line) {
+			found = true
+		} else if !idles.MatchString(line) {
+			return false
+		}
+	}
+	return found
+}

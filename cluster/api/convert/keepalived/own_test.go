@@ -1,0 +1,27 @@
+package keepalived
+
+import "testing"
+
+func TestAServerThatStopsKeepalivedIsTheCheckOfTheVIP(t *testing.T) {
+	server := func(n, down string) string { return realServer(n+" 80", "notify_down "+down+"; TCP_CHECK { retry 2 }") }
+	file := func(servers string) string { return vrrp("") + lvs("lb_kind DR; delay_loop 4;"+servers) }
+	const stop = `"service keepalived stop"`
+	own := []string{"check: {port: 80, interval: 4s", "fall: 3", "fail_open: false", "preempt: false"}
+	none, down := []string{"listeners:", "pools:", "without_listener"}, []string{"notify_down"}
+	run(t, []example{
+		{name: "a command", text: file(server("1", stop)), has: own, lacks: none},
+		{name: "a script", text: file(server("1", "/etc/scripts/resign.sh")), has: own, lacks: none},
+		{name: "a script that does more", text: file(server("1", "/etc/scripts/promote.sh")), lost: down},
+		{name: "a script that is not here", text: file(server("1", "/etc/scripts/missing.sh")), lost: down},
+		{name: "one of two servers", text: file(server("1", stop) + realServer("2 80", "")), lost: down},
+		{name: "another instance would end too", text: file(server("1", stop)) + "vrrp_instance B { virtual_ipaddress { 192.0.2.2 } }", lost: down},
+	})
+	document, report := read(t, file(server("1", stop)), file(server("2", stop)))
+	example{has: own, lacks: none}.check(t, document, report)
+}
+
+// The kernel's dataplane refuses a server that has an address of the node.
+func TestDirectRoutingDoesNotReachTheNodes(t *testing.T) {
+	pair, servers := vrrp("unicast_src_ip 198.51.100.1; unicast_peer { 198.51.100.2 }"), realServer("1 80", "")+realServer("2 80", "")+realServer("3 80", "")
+	run(t, []example{{name: "two of three servers", text: pair + lvs("lb_kind DR;"+servers), lost: []string{"real_server", "real_server"}}})
+}

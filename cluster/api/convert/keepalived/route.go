@@ -1,0 +1,140 @@
+package keepalived
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+)
+
+// routeProtocol marks the routes of the hook. Each node removes them when it starts without the VIP, and must not
+// hit those of the machine itself, or of a keepalived that still runs there. No routing daemon has this number.
+const routeProtocol = "80"
+
+// route is a line of virtual_routes.
+type route struct {
+	to       netip.Prefix
+	via, src netip.Addr
+	dev      string
+	kind     string   // such as blackhole, or empty
+	verb     string   // of ip route
+	options  []string // as ip route takes them
+	tracked  bool     // keepalived gives the VIP up while dev is down
+}
+
+// parseRoute reads a route. It refuses the words that it does not know, since ip may read them otherwise.
+func parseRoute(words []string) (r route, ok bool) {
+	r = route{verb: "prepend", tracked: true} // keepalived puts its route before an equal one of the machine
+	to := ""
+	for len(words) > 0 {
+		word := words[0]
+		words = words[1:]
+		switch word {
+		case "to":
+		case "add", "append", "prepend":
+			r.verb = word
+		case "blackhole", "unreachable", "prohibit":
+			r.kind = word
+		case "no_track":
+			r.tracked = false
+		case "onlink":
+			r.options = append(r.options, word)
+		case "via", "gw", "src", "dev", "metric", "table", "scope", "mtu":
+			if len(words) == 0 || !r.set(word, words[0]) {
+				return r, false
+			}
+			words = words[1:]
+		default:
+			if to != "" {
+				return r, false
+			}
+			to = word
+		}
+	}
+	switch {
+	case to == "default6", to == "default" && (r.via.Is6() || r.src.Is6()):
+		to = "::/0"
+	case to == "default":
+		to = "0.0.0.0/0"
+	}
+	if a, err := netip.ParseAddr(to); err == nil {
+		to = netip.PrefixFrom(a, a.BitLen()).String()
+	}
+	var err error
+	r.to, err = netip.ParsePrefix(to)
+	return r, err == nil && r.to == r.to.Masked()
+}
+
+// set takes an option that has a value, and reports whether that is valid.
+func (r *route) set(name, value string) bool {
+	var err error
+	switch name {
+	case "via", "gw":
+		name = "via"
+		r.via, err = netip.ParseAddr(value)
+	case "src":
+		r.src, err = netip.ParseAddr(value)
+	case "dev":
+		r.dev = value
+	}
+	r.options = append(r.options, name, shellWord(value))
+	return err == nil
+}
+
+// command returns the line of a shell that does something with the route.
+func (r route) command(verb string) string {
+	words := slices.Concat([]string{"ip route", verb, r.kind, r.to.String()}, r.options, []string{"proto", routeProtocol})
+	return strings.Join(slices.DeleteFunc(words, func(word string) bool { return word == "" }), " ")
+}
+
+// routes converts virtual_routes into lines of the hook, which runs as root and may change routes. links are the
+// interfaces that the node looks after by itself.
+func (c *converter) routes(i *instance, d *directive.Directive, links []string) {
+	before := slices.Clone(i.vip.Comments[""])
+	paired := slices.ContainsFunc(before, func(line string) bool { return strings.Contains(line, "|| ip route del ") })
+	for _, block := range d.All("virtual_routes") {
+		c.Say(block, convert.Converted, hookNote)
+		for _, line := range block.Block {
+			r, ok := parseRoute(line.Words)
+			if !ok {
+				c.Say(line, convert.Lost, "the import does not know this form of a route: set it with ip route in a program of vip_hooks")
+				continue
+			}
+			forOne := slices.ContainsFunc(line.Comments, func(text string) bool { return strings.HasPrefix(text, onlyOn) })
+			if forOne || paired && !slices.Contains(before, hookLine(i.vip, "MASTER", r.command(r.verb))) {
+				c.Say(line, convert.Lost, "the nodes have different routes: put this one into the script of vip_hooks on its own node")
+				continue
+			}
+			addHook(i.vip, "MASTER", r.command(r.verb))
+			addHook(i.vip, "", `[ "$3" = MASTER ] || `+r.command("del")+" 2>/dev/null || true")
+			outcome, note := c.reach(r, d)
+			c.Say(line, outcome, note)
+			if r.tracked && r.dev != "" && r.dev != "lo" && !slices.Contains(links, r.dev) {
+				i.vip.FailOpen = new(bool)
+				i.checkLink(r.dev)
+			}
+		}
+	}
+}
+
+// reach says whether a node can reach the gateway of a route. keepalived puts a VIP on its link, with a route to
+// its network, and Pharos has it on lo. So a machine that had no other address in that network needs one now. That is
+// the usual reason for a route without src, unless the file shows such an address.
+func (c *converter) reach(r route, d *directive.Directive) (convert.Outcome, string) {
+	for _, block := range d.All("virtual_ipaddress", "virtual_ipaddress_excluded") {
+		for _, line := range block.Block {
+			network, err := netip.ParsePrefix(line.Name())
+			if err != nil || !network.Contains(r.via) || r.via.IsLinkLocalUnicast() || slices.ContainsFunc(c.nodes, network.Contains) {
+				continue
+			}
+			note := "the script of vip_hooks sets it, but only on a node that has an address of its own in " + network.Masked().String()
+			if r.src.IsValid() {
+				return convert.Converted, note
+			}
+			return convert.Lost, note + ", and packets come from that address"
+		}
+	}
+	return convert.Converted, "it is set just after the node has got the VIP, and not again if something removes it"
+}

@@ -1,0 +1,3 @@
+#!/bin/sh
+/opt/orchard/promote-the-other
+pkill keepalived

@@ -1,0 +1,4 @@
+#!/bin/sh
+# The other machine takes over.
+sleep 1
+/usr/bin/pkill keepalived

@@ -1,0 +1,43 @@
+package keepalived
+
+import "testing"
+
+func TestTracking(t *testing.T) {
+	script := func(name, lines string) string { return "vrrp_script " + name + " {;" + lines + ";};" }
+	const inside = "vrrp_instance IN {; interface eth1; virtual_ipaddress { 192.0.2.2 };};"
+	run(t, []example{
+		{name: "the user of a program", text: script("a", "script /bin/a; user ops") + vrrp("track_script { a }"), has: []string{"checks run as nobody"}},
+		{name: "reversed where it is defined", text: script("a", "script /bin/a; weight 5 reverse") + vrrp("track_script { a }"), lost: []string{"a"}},
+		{
+			name: "two checks are both named",
+			text: script("a", `script "pidof mysqld"`) + script("b", "script /bin/b") + vrrp("track_script { a; b }"),
+			has:  []string{"It has to run: pidof mysqld", "It has to run: /bin/b"},
+		},
+		{
+			name: "each VIP has a program of its own",
+			text: script("a", `script "ps ax | grep one"`) + vrrp("track_script { a }") + "vrrp_instance IN {; virtual_ipaddress { 192.0.2.2 }; track_interface { eth5 };}",
+			has:  []string{"command: [check-vi_1]", "command: [check-in]"},
+		},
+		{name: "the link of the VIP", text: vrrp("track_interface { eth0 }"), lacks: []string{"check:"}},
+		{name: "another link", text: vrrp("track_interface { eth0; eth1 }"), has: []string{"/sys/class/net/eth1/carrier", "fail_open: false"}, lacks: []string{"eth0/carrier", "no such word"}},
+		{name: "two other links", text: vrrp("track_interface { eth1; eth2 }"), has: []string{"to run: grep -qx 1 /sys/class/net/eth1/", "to run: grep -qx 1 /sys/class/net/eth2/"}},
+		{name: "a link of the group", text: vrrp("track_interface { eth1 }") + inside + "vrrp_sync_group G { group { VI_1 IN } }", lacks: []string{"check:"}},
+	})
+}
+
+// tracking returns an instance that tracks a command.
+func tracking(command string) string {
+	return `vrrp_script a {; script "` + command + `";};` + vrrp("track_script { a }")
+}
+
+func TestTrackedCommandsPassWhereTheyPassed(t *testing.T) {
+	run(t, []example{
+		{name: "curl takes any status", text: tracking("curl -sk -m 2 https://localhost:9443/up -o /dev/null"), has: []string{"http: /up", `"200-599"`}},
+		{name: "curl that fails on errors", text: tracking("curl -sf http://127.0.0.2:9000/ >/dev/null"), has: []string{`"200-399"`, "address: 127.0.0.2"}},
+		{name: "wget fails on errors", text: tracking("wget -q -O - http://localhost:9000/"), has: []string{`"200-399"`}},
+		{name: "a text in the answer", text: tracking("curl -s http://localhost:9000/role | grep leader"), has: []string{"command: [check-vi_1]"}, lacks: []string{"http: /role"}},
+		{name: "a request with a password", text: tracking("curl -f -u a:b http://localhost:9000/role"), has: []string{"command: [curl,"}},
+		{name: "nobody may not signal with killall", text: tracking("/usr/bin/killall -0 smbd"), has: []string{`command: [pidof, "-x", smbd]`}},
+		{name: "nobody may not signal with pkill", text: tracking("pkill -0 smbd"), has: []string{"command: [pgrep, smbd]"}},
+	})
+}

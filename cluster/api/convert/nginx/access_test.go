@@ -1,0 +1,120 @@
+package nginx
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/converttest"
+)
+
+// Whoever nginx refuses must not get in by the converted document, unless the report says so.
+func TestNobodyGetsInWhomNginxRefuses(t *testing.T) {
+	const secure = "listen 443 ssl; ssl_certificate a.crt; ssl_certificate_key a.key; "
+	for _, tt := range []struct {
+		name, text string
+		want       []string // in the document
+		never      string   // in the document
+		report     string
+	}{
+		{
+			name: "one server of a port asks for a certificate",
+			text: "server { " + secure + "server_name www.example.com; location / { proxy_pass http://192.0.2.9; } }\n" +
+				"server { " + secure + "server_name admin.example.com; ssl_verify_client on; ssl_client_certificate ca.crt; location / { proxy_pass http://192.0.2.8; } }",
+			want: []string{"client_auth: optional", "hosts: [admin.example.com]\n        pool: 192.0.2.8\n        rewrite: {host: 192.0.2.8, reverse: true}\n        auth: {certificate: {}}"},
+		},
+		{
+			name: "one location asks for a certificate",
+			text: "server { " + secure + "ssl_verify_client optional; ssl_client_certificate ca.crt; location / { proxy_pass http://192.0.2.9; }\n" +
+				"location /admin { if ($ssl_client_verify != SUCCESS) { return 403; } proxy_pass http://192.0.2.8; } }",
+			want: []string{"pool: 192.0.2.8\n        rewrite: {host: 192.0.2.8, reverse: true}\n        auth: {certificate: {}}", "pool: 192.0.2.9, rewrite: {host: 192.0.2.9, reverse: true}}"},
+		},
+		{
+			name: "a password for files, and for the server that has what no file is for",
+			text: "limit_req_zone $binary_remote_addr zone=a:1m rate=5r/s; server { location / { return 404; }\n" +
+				"location /staff { auth_basic x; auth_basic_user_file a.htpasswd; limit_req zone=a; root /srv; try_files $uri @app; }\nlocation @app { proxy_pass http://192.0.2.8; } }",
+			want: []string{"files: {root: /srv, index: none}\n        limits:\n          - {rate: 5, burst: 1}", "auth: {basic: {realm: x"},
+		},
+		{
+			name: "a login that is missing has to be written before the document can be applied",
+			text: "server { location /a { auth_request /missing; proxy_pass http://192.0.2.9; } location /b { auth_jwt x; proxy_pass http://192.0.2.9; } }",
+			want: []string{"auth: {forward: {", "auth: {jwt: {"},
+		},
+		{
+			name: "all servers of a port ask for a certificate",
+			text: "ssl_verify_client on; ssl_client_certificate ca.crt; server { " + secure + "server_name www.example.com; location / { proxy_pass http://192.0.2.9; } }\n" +
+				"server { " + secure + "server_name admin.example.com; location / { proxy_pass http://192.0.2.8; } }",
+			want:  []string{"client_auth: require"},
+			never: "auth: {certificate",
+		},
+		{
+			name: "an address that an if is about has no way around deny",
+			text: "server { if ($remote_addr = 203.0.113.9) { set $a 0; } location / { allow 10.0.0.0/8; deny all; proxy_pass http://192.0.2.9; } }",
+			want: []string{`sources: ["203.0.113.9/32"], respond: {status: 403`, `sources: ["10.0.0.0/8"]`},
+		},
+		{
+			name:   "the address of a client in a field that Pharos does not read",
+			text:   "set_real_ip_from 10.0.0.1; real_ip_header X-Client; server { location / { allow 192.0.2.0/24; deny all; proxy_pass http://192.0.2.9; } }",
+			report: "trusted_sources takes the client's address from",
+		},
+		{
+			name:   "a variable says who needs no password",
+			text:   "server { location / { auth_basic $realm; auth_basic_user_file a.htpasswd; proxy_pass http://192.0.2.9; } }",
+			want:   []string{"basic: {users:"},
+			report: "all clients are asked for a password",
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			document, report := documentOf(t, tt.text)
+			for _, want := range tt.want {
+				if !strings.Contains(document, want) {
+					t.Errorf("there is no %q in\n%s", want, document)
+				}
+			}
+			if tt.never != "" && strings.Contains(document, tt.never) || !strings.Contains(report, tt.report) {
+				t.Errorf("the document has %q, or the report lacks %q:\n%s\n%s", tt.never, tt.report, document, report)
+			}
+		})
+	}
+}
+
+// Old sites tell their pages apart by parameters, and $request_uri has them.
+func TestConditionsOnThePathWithItsQuery(t *testing.T) {
+	for text, want := range map[string]string{
+		`if ($request_uri ~ "^/old\\.php\\?id=5$") { return 301 /five; }`:  "{name: id, value: \"5\"}",
+		`if ($request_uri = "/old.php?id=6&lang=de") { return 301 /six; }`: "{name: lang, value: de}",
+		`if ($request_uri ~ "\\?(a|b)=") { return 301 /x; }`:               "write the parameters as routes.query",
+		`if ($request_uri ~* "(union|select)") { return 403; }`:            "in the path, and not in the query",
+		`set $to ""; if ($request_uri ~ "^/plain") { return 301 /y; }`:     "/plain",
+	} {
+		document, report := documentOf(t, "server { "+text+" location / { proxy_pass http://192.0.2.9; } }")
+		if !strings.Contains(document+report, want) {
+			t.Errorf("%s: there is no %s in\n%s\n%s", text, want, document, report)
+		}
+	}
+}
+
+func TestLimitsOfClientsStay(t *testing.T) {
+	document, _ := documentOf(t, "stream { limit_conn_zone $binary_remote_addr zone=a:1m; server { listen 25; limit_conn a 5; proxy_pass 192.0.2.9:25; } }\n"+
+		"http { large_client_header_buffers 4 32k; server { location / { proxy_pass http://192.0.2.9; } } }")
+	for _, want := range []string{"client_limit: {connections: 5}", "header_line: 32768, header_size: 131072"} {
+		if !strings.Contains(document, want) {
+			t.Errorf("there is no %q in\n%s", want, document)
+		}
+	}
+}
+
+func documentOf(t *testing.T, text string) (document, report string) {
+	t.Helper()
+	draft := &convert.Draft{System: converttest.System{Folder: "testdata"}}
+	if err := Read(draft, convert.Source{Name: "testdata/f", Text: []byte(text)}); err != nil {
+		t.Fatal(err)
+	}
+	b, err := draft.Document([]netip.Addr{netip.MustParseAddr("192.0.2.1")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(b), fmt.Sprint(draft.Entries)
+}

@@ -1,0 +1,123 @@
+package nginx
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// cache converts proxy_cache.
+func (s *site) cache(at *scope, r *registry.Route) {
+	d := at.get("proxy_cache")
+	if d == nil || d.Arg(1) == "off" {
+		return
+	}
+	zone := s.zones[d.Arg(1)]
+	if zone == nil || zone.Name() != "proxy_cache_path" {
+		s.Say(d, convert.Lost, "there is no proxy_cache_path with this zone")
+		return
+	}
+	s.Say(d, convert.Converted, "in memory instead of on disk")
+	s.Say(zone, convert.Converted, "in memory instead of on disk")
+	s.cacheRules(at)
+	r.Cache = &registry.Cache{}
+	for _, word := range zone.Args() {
+		if v, found := option(word, "max_size"); found {
+			if n, ok := size(v); ok && n > 0 {
+				r.Cache.MaxSize = max(65536, min(n, 1<<30))
+			}
+		}
+	}
+	for _, valid := range at.list("proxy_cache_valid") {
+		last := valid.Arg(len(valid.Words) - 1)
+		t, ok := duration(last)
+		if ok && t >= time.Second && (len(valid.Words) == 2 || slices.Contains(valid.Words, "200") || slices.Contains(valid.Words, "any")) {
+			r.Cache.DefaultTTL = within(t, time.Second, 8760*time.Hour)
+			s.Say(valid, convert.Converted, "")
+			continue
+		}
+		s.Say(valid, convert.NotNeeded, "the servers say how long each answer holds")
+	}
+}
+
+// inEachKey are the variables that Pharos tells stored responses apart by, or that are the same for a route.
+var inEachKey = []string{"", "scheme", "host", "http_host", "proxy_host", "server_name", "server_port", "request_method", "request_uri", "uri", "is_args", "args", "query_string"}
+
+// cacheRules reports what nginx stores otherwise than servers say.
+func (s *site) cacheRules(at *scope) {
+	for _, d := range at.list("proxy_ignore_headers") {
+		if slices.ContainsFunc(d.Args(), func(name string) bool { return !strings.HasPrefix(strings.ToLower(name), "x-accel-") }) {
+			s.Say(d, convert.Lost, "the cache keeps to what servers say (RFC 9111): have them allow it")
+		}
+	}
+	d := at.get("proxy_cache_key")
+	if d == nil {
+		return
+	}
+	for _, one := range pieces(d.Arg(1)) {
+		if !slices.Contains(inEachKey, one.variable) && !strings.HasPrefix(one.variable, "arg_") {
+			s.Say(d, convert.Lost, "responses are told apart by their address and by Vary: have servers name there what $"+one.variable+" stands for")
+		}
+	}
+}
+
+// exception is one argument of proxy_cache_bypass or proxy_no_cache.
+type exception struct {
+	from *directive.Directive
+	text string
+}
+
+// exceptions returns what keeps requests of a location from its cache.
+func (s *site) exceptions(at *scope) []exception {
+	if name := at.value("proxy_cache"); name == "" || name == "off" {
+		return nil
+	}
+	var all []exception
+	for _, d := range slices.Concat(at.list("proxy_cache_bypass"), at.list("proxy_no_cache")) {
+		s.Say(d, convert.Converted, "such requests have a route without a cache")
+		for _, text := range d.Args() {
+			// No tunnel is stored anyway.
+			if text != "$http_upgrade" && !slices.ContainsFunc(all, func(e exception) bool { return e.text == text }) {
+				all = append(all, exception{d, text})
+			}
+		}
+	}
+	return all
+}
+
+// byExceptions calls each for parts of a place, and says whether their requests may use the cache.
+func (s *site) byExceptions(p place, all []exception, each func(p place, cached bool)) {
+	if len(all) == 0 {
+		each(p, true)
+		return
+	}
+	if s.budget < 0 {
+		return
+	}
+	taken, negated, f, why := s.condition(p, &directive.Directive{Words: []string{"if", all[0].text}})
+	switch {
+	case f == uncertain:
+		if strings.Contains(all[0].text, "$") {
+			s.Say(all[0].from, convert.Lost, why+"; until then, nothing is stored")
+		}
+		each(p, false)
+	case f == every && !negated, f == never && negated:
+		each(p, false)
+	case f != some:
+		s.byExceptions(p, all[1:], each)
+	case negated:
+		for _, t := range taken {
+			s.byExceptions(t, all[1:], each)
+		}
+		each(p, false)
+	default:
+		for _, t := range taken {
+			each(t, false)
+		}
+		s.byExceptions(p, all[1:], each)
+	}
+}

@@ -1,0 +1,94 @@
+package nginx
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+)
+
+const noSuchMap = "routes have no condition on this map: write its entries as conditions of routes"
+
+// compareEntry returns the places in which the source of a map is what an entry asks for.
+func (s *site) compareEntry(p place, m, entry *directive.Directive) ([]place, fate, string) {
+	operator, text := comparison(m, entry)
+	if value, ok := p.vars.text(m.Arg(1)); ok && !hasVariables(value, true) {
+		if operator == "=" {
+			value, text = strings.ToLower(value), strings.ToLower(text)
+		}
+		return []place{p}, fixed(plain(value), operator, text), ""
+	}
+	source := pieces(m.Arg(1))
+	if len(source) > 1 && operator != "=" && groupText.MatchString(entry.Arg(1)) {
+		return nil, uncertain, noSuchMap // The parts of the expression would number their groups anew.
+	}
+	if operator == "=" && strings.HasSuffix(m.Arg(1), "uri") {
+		s.Say(m, convert.Converted, "its paths are conditions of routes, and count only in the case in which they are written")
+	}
+	return s.comparePieces(p, source, operator, text)
+}
+
+// comparePieces compares a source such as $request_method:$uri. It takes the entry apart at the character between
+// the variables, which is possible if the first of them cannot have that character.
+func (s *site) comparePieces(p place, source []piece, operator, text string) ([]place, fate, string) {
+	if len(source) == 0 || source[0].variable == "" {
+		return nil, uncertain, noSuchMap
+	}
+	name := source[0].variable
+	if len(source) == 1 {
+		return s.compareInAnyCase(p, name, operator, text)
+	}
+	between := source[1].text
+	value, _ := p.vars.variable(name)
+	apart := p.isKnown(name) && !strings.Contains(value, between) || name == "request_method" && between != "-" || name == "host" && between == " "
+	if len(between) != 1 || !strings.Contains(":,-@ ", between) || !apart {
+		return nil, uncertain, noSuchMap
+	}
+	first, rest, found := strings.Cut(text, between)
+	if operator != "=" {
+		texts := textsOf(first)
+		if !found || texts == nil || !strings.HasPrefix(first, "^") || convert.HasAlternatives(text) || strings.IndexAny(rest, "?*+{") == 0 {
+			return nil, uncertain, noSuchMap
+		}
+		first, rest = first+"$", "^"+rest
+	} else if !found {
+		return nil, never, ""
+	}
+	taken, f, why := s.compareInAnyCase(p, name, operator, first)
+	if f == never || f == uncertain {
+		return nil, f, why
+	}
+	var all []place
+	for _, t := range taken {
+		parts, g, reason := s.comparePieces(t, source[2:], operator, rest)
+		if reason != "" {
+			why = reason
+		}
+		switch g {
+		case uncertain:
+			return nil, g, why
+		case never:
+			continue
+		case some:
+			f = some
+		}
+		all = append(all, parts...)
+	}
+	if len(all) == 0 {
+		return nil, never, ""
+	}
+	return all, f, why
+}
+
+// compareInAnyCase is like compare, for a map: "Strings are matched ignoring the case" (ngx_http_map_module).
+func (s *site) compareInAnyCase(p place, name, operator, text string) ([]place, fate, string) {
+	switch {
+	case operator != "=" || strings.ToLower(text) == strings.ToUpper(text):
+	case name == "request_method":
+		text = strings.ToUpper(text)
+	case isSent(name) || p.isKnown(name):
+		operator, text = "~*", "^"+regexp.QuoteMeta(text)+"$"
+	}
+	return s.compare(p, name, operator, text)
+}

@@ -1,0 +1,123 @@
+package nginx
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+)
+
+// mapped returns a variable that a map sets, and that the address or a header field of a location has.
+func (s *site) mapped(at *scope, p place, url string) string {
+	texts := []string{url}
+	for _, d := range at.list("proxy_set_header", "grpc_set_header") {
+		if !slices.Contains(connection, strings.ToLower(d.Arg(1))) {
+			texts = append(texts, d.Arg(2))
+		}
+	}
+	return s.mapVariable(p, append(texts, responseTexts(at)...)...)
+}
+
+// responseTexts returns the values of the fields that are added to responses.
+func responseTexts(at *scope) []string {
+	texts := []string{at.value("expires")}
+	for _, d := range at.list("add_header") {
+		texts = append(texts, d.Arg(2))
+	}
+	return texts
+}
+
+// mapVariable returns a variable in texts that a map sets, or "".
+func (s *site) mapVariable(p place, texts ...string) string {
+	for _, text := range texts {
+		for _, one := range pieces(text) {
+			_, set := p.vars.set[one.variable]
+			if m := s.maps["$"+one.variable]; m != nil && !set && (m.Name() == "map" || s.isForNetworks(m)) {
+				return one.variable
+			}
+		}
+	}
+	return ""
+}
+
+// byMap makes routes for each value that a map gives a variable.
+func (s *site) byMap(p place, m *directive.Directive, name string, each func(place)) {
+	if s.budget--; s.budget < 0 {
+		return
+	}
+	p = p.with(map[string]string{name: unknown}) // so a map that needs its own value comes to an end
+	if m.Name() == "geo" {
+		s.byNetworks(p, m, name, each)
+		return
+	}
+	if source := s.mapVariable(p, m.Arg(1)); source != "" {
+		s.byMap(p, s.maps["$"+source], source, func(p place) { s.byMap(p, m, name, each) })
+		return
+	}
+	otherwise := ""
+	s.Say(m, convert.Converted, "each value has a route")
+	for _, entry := range inOrderOfEntries(m) {
+		switch entry.Name() {
+		case "default":
+			otherwise = entry.Arg(1)
+			s.Say(entry, convert.Converted, "")
+			continue
+		case "hostnames", "volatile", "include":
+			s.Say(entry, convert.Converted, "")
+			continue
+		}
+		taken, f, why := s.compareEntry(p, m, entry)
+		if f == uncertain || why != "" {
+			s.Say(entry, convert.Lost, why)
+		}
+		s.Say(entry, convert.Converted, "")
+		if f == never || f == uncertain {
+			continue
+		}
+		for _, t := range taken {
+			s.resolved(t, entry.Arg(1), func(t place, value string) { each(t.with(map[string]string{name: value}).comesFrom(entry)) })
+		}
+		if f == every {
+			return
+		}
+	}
+	s.resolved(p, otherwise, func(p place, value string) { each(p.with(map[string]string{name: value})) })
+}
+
+// inOrderOfEntries returns the entries of a map as nginx tries them: whole texts come before expressions.
+func inOrderOfEntries(m *directive.Directive) []*directive.Directive {
+	var texts, expressions []*directive.Directive
+	for _, entry := range m.Block {
+		if operator, _ := comparison(m, entry); operator == "=" {
+			texts = append(texts, entry)
+		} else {
+			expressions = append(expressions, entry)
+		}
+	}
+	return append(texts, expressions...)
+}
+
+// withValues calls each for parts of a place in which all variables that maps set have their values, as far
+// as texts or the fields of responses have them.
+func (s *site) withValues(at *scope, p place, texts []string, each func(place)) {
+	name := s.mapVariable(p, slices.Concat(texts, responseTexts(at))...)
+	if name == "" {
+		each(p)
+		return
+	}
+	s.byMap(p, s.maps["$"+name], name, func(p place) { s.withValues(at, p, texts, each) })
+}
+
+// resolved calls each with the value of a text of a map, which may have the variables of other maps.
+func (s *site) resolved(p place, text string, each func(p place, value string)) {
+	if name := s.mapVariable(p, text); name != "" {
+		s.byMap(p, s.maps["$"+name], name, func(p place) { s.resolved(p, text, each) })
+		return
+	}
+	value, ok := p.vars.text(strings.ReplaceAll(text, "$binary_remote_addr", "$remote_addr")) // Both tell the same clients apart.
+	if !ok {
+		value = unknown
+	}
+	each(p, value)
+}

@@ -1,0 +1,118 @@
+package nginx
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+)
+
+// newStatus returns what stands behind the = of an error_page, and whether there is one.
+func newStatus(d *directive.Directive) (status string, changes bool) {
+	return strings.CutPrefix(d.Arg(max(0, len(d.Words)-2)), "=")
+}
+
+// pageLocation returns the location to which an error_page leads, or nil.
+func (s *site) pageLocation(d *directive.Directive) *scope {
+	to := d.Arg(len(d.Words) - 1)
+	if named := s.server.namedLocation(to); named != nil {
+		return newScope(named, s.server.scope)
+	}
+	if !isPath(to) {
+		return nil
+	}
+	return s.server.find(to).scope
+}
+
+// leadsOn follows the error_page for a status that the configuration itself answers with, if that is a
+// redirect, or lets another location answer. It reports whether it is so.
+func (s *site) leadsOn(at *scope, p place, status int) bool {
+	pages := at.list("error_page")
+	i := slices.IndexFunc(pages, func(d *directive.Directive) bool { return slices.Contains(d.Words, strconv.Itoa(status)) })
+	if i < 0 || p.failed {
+		return false
+	}
+	d := pages[i]
+	to := d.Arg(len(d.Words) - 1)
+	other, changes := newStatus(d)
+	p = p.comesFrom(d)
+	p.failed, p.inside, p.broken = true, true, false
+	switch l := s.pageLocation(d); {
+	case strings.Contains(to, "://"):
+		n, err := number(other, 301, 308)
+		if err != nil || n > 303 && n < 307 {
+			n = 302
+		}
+		s.redirect(at, p, d, n, to, false)
+	case l != nil && strings.HasPrefix(to, "@") && (changes && other == "" || redirects(l)):
+		s.Say(l.Directive, convert.Converted, "")
+		s.follow(l, p.comesFrom(l.Directive))
+	default:
+		return false
+	}
+	s.Say(d, convert.Converted, "")
+	s.followed[d] = true
+	return true
+}
+
+// redirects reports whether a location answers with a redirect.
+func redirects(l *scope) bool {
+	d := l.own("return")
+	return d != nil && slices.Contains([]string{"301", "302", "303", "307", "308"}, d.Arg(1))
+}
+
+// needsPage reports whether an error_page may be for errors that no route stands for.
+func (s *site) needsPage(at *scope, d *directive.Directive) bool {
+	if at.value("proxy_intercept_errors") == "on" {
+		return true
+	}
+	other, _ := newStatus(d)
+	fallback := s.followed[d] && (other == "" || other == "200") && isPath(d.Arg(len(d.Words)-1))
+	files := at.get("root") != nil || uses(at.Directive, "root", "alias")
+	for _, word := range d.Args() {
+		n, err := number(word, 400, 599)
+		switch {
+		case err != nil:
+		case n == 401 && at.get("auth_basic") == nil && at.get("auth_request") == nil && !uses(at.Directive, "auth_basic", "auth_request"):
+		case n == 403 && !files && at.get("auth_request") == nil && !uses(at.Directive, "auth_request") && s.followed[d]:
+		case slices.Contains(proxied, n), files && (n == 404 && !fallback || n == 405):
+			return true
+		}
+	}
+	if !s.followed[d] && uses(at.Directive, "return", "deny", "internal", "try_files") {
+		return true // for the answers of these
+	}
+	s.Say(d, convert.NotNeeded, "only servers answer so, and what they say is passed on")
+	return false
+}
+
+// uses reports whether a block, or one within it, has one of these directives.
+func uses(block *directive.Directive, names ...string) bool {
+	return slices.ContainsFunc(block.Block, func(d *directive.Directive) bool { return slices.Contains(names, d.Name()) || uses(d, names...) })
+}
+
+// pageType returns the media type of an error page that a return has, or "" for HTML.
+func (s *site) pageType(d *directive.Directive, statuses []int) string {
+	l := s.pageLocation(d)
+	if l == nil || l.own("return") == nil {
+		return ""
+	}
+	if status := l.own("return").Arg(1); slices.ContainsFunc(statuses, func(n int) bool { return strconv.Itoa(n) != status }) {
+		if other, changes := newStatus(d); changes && other == "" {
+			s.Say(d, convert.Lost, "an error keeps its status, and gets the text alone")
+		}
+	}
+	kind := s.contentType(l, place{region: region{exact: d.Arg(len(d.Words) - 1)}})
+	for _, h := range l.list("add_header") {
+		if strings.EqualFold(h.Arg(1), "Content-Type") && strings.Count(h.Arg(2), "/") == 1 && isField("x", h.Arg(2)) {
+			s.Say(h, convert.Converted, "")
+			kind = h.Arg(2)
+		}
+	}
+	if kind == "text/html" {
+		return ""
+	}
+	return kind
+}

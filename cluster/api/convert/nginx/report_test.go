@@ -1,0 +1,82 @@
+package nginx
+
+import (
+	"strings"
+	"testing"
+)
+
+// A document that does something else than nginx is worse than a loss, unless the report says so.
+func TestWhatDiffersIsReported(t *testing.T) {
+	const pass = " proxy_pass http://192.0.2.9; "
+	for _, tt := range []struct{ name, text, want string }{
+		{"a rewrite whose paths lead to several locations", "rewrite ^/(.*)/$ /$1; location /a {" + pass + "} location / { return 404; }", "belong to several locations"},
+		{"a rewrite of a rewritten path", "location / { rewrite ^/a/(.*)/(.*) /b/$2/$1; rewrite ^/b/x(.*) /c/$1 break;" + pass + "}", "has been rewritten before"},
+		{"a path without a query", "if ($request_uri = /) { return 302 /shop; }", "only without a query"},
+		{"a map of paths without a query", "listen 81; } map $request_uri $to { /a /b; } server { if ($to) { return 302 $to; }", "only without a query"},
+		{"a name for TLS from the request", "location / { proxy_ssl_server_name on; proxy_ssl_name $host; proxy_pass https://app; }", "asks its servers for one name"},
+		{"a hash of two cookies", "location / { proxy_pass http://a; } } upstream a { hash $cookie_a$cookie_b; server b; } server { listen 81;", "can be hashed"},
+		{"a limit by two things", "location / { limit_req zone=a;" + pass + "} } limit_req_zone $http_a$uri zone=a:1m rate=1r/s; server { listen 81;", "counted by one thing"},
+		{"redirects to another site", "location / { proxy_redirect http://192.0.2.9/ https://other.example/;" + pass + "}", "undoes a changed path or host"},
+		{"a part of a field", `location ~ ^/(a) { if ($http_x ~ ^b(.*)) { return 302 /$1; } }`, "$1 has no counterpart"},
+		{"addresses that are no network", `if ($remote_addr ~ ^10\.1) { return 403; }`, "write the networks"},
+		{"a filter for the path and the query", `if ($request_uri ~ "(<script|\.\./)") { return 403; }`, "and not in the query"},
+		{"two cookies", "location / { add_header Set-Cookie a=1; add_header Set-Cookie b=2;" + pass + "}", "a route adds one cookie"},
+		{"a redirect for files that are not there", "root /srv; error_page 404 https://www.example.com/;", "an error has a page, and no redirect"},
+		{"a redirect for a server that is down", "error_page 502 https://www.example.com/; location / {" + pass + "}", "an error has a page, and no redirect"},
+		{"a page with another status", "error_page 502 = @down; location @down { return 503 later; } location / {" + pass + "}", "an error keeps its status"},
+		{"a cache for each user", "location / { proxy_cache a; proxy_cache_key $uri$http_x_user;" + pass + "} } proxy_cache_path /c keys_zone=a:1m; server { listen 81;", "what $http_x_user stands for"},
+		{"a cache against the will of servers", "location / { proxy_cache a; proxy_ignore_headers Set-Cookie;" + pass + "} } proxy_cache_path /c keys_zone=a:1m; server { listen 81;", "have them allow it"},
+		{"try_files beside proxy_pass", "location / { try_files $uri /index.html;" + pass + "}", "the server gets all of them"},
+		{"a fallback in another directory", "root /srv/a; location /b/ { root /srv/b; try_files $uri /index.html; }", "is in another directory"},
+		{"a field for the server of a login", "location / { auth_request /a;" + pass + "} location = /a { internal; proxy_set_header X-Original-URI $request_uri;" + pass + "}", "have it read these"},
+		{"no body for the server", "location / { proxy_pass_request_body off;" + pass + "}", "servers get the body"},
+		{"flags in the path of cookies", `location / { proxy_cookie_path / "/; secure";` + pass + "}", "changes the path of cookies"},
+		{"a redirect for what no file is for", "root /srv; location / { try_files $uri @away; } location @away { return 302 /login; }", "all get this answer"},
+		{"files in two directories", "root /srv/a; location / { try_files $uri @b; } location @b { root /srv/b; }", "in one directory"},
+		{"a fallback below an alias", "root /srv/a; location /b/ { alias /srv/c/; } location / { try_files $uri /b/index.html; }", "is in another directory"},
+		{"files by a path that is put together", `root /srv; location / { rewrite ^/(\d+)/(.*) /$2/$1 break; }`, "a rewrite for files can name one file"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			document, report := documentOf(t, "server { "+tt.text+" }")
+			if !strings.Contains(document, "Not possible") || !strings.Contains(report, tt.want) {
+				t.Errorf("there is no loss with %q:\n%s\n%s", tt.want, document, report)
+			}
+		})
+	}
+}
+
+func TestWhatTheComparisonWithNginxCannotShow(t *testing.T) {
+	const pass = " proxy_pass http://192.0.2.9; "
+	for _, tt := range []struct{ name, text, want string }{
+		{"a page for an error that nginx never has", "error_page 404 https://www.example.com/; location / {" + pass + "}", "only servers answer so"},
+		{"a file with another name", "location = /favicon.ico { alias /srv/images/logo.ico; }", "files: {root: /srv/images, first: /logo.ico}"},
+		{"the path with its query in a field", "location / { proxy_set_header X-Original-URI $request_uri;" + pass + "}", "the question mark is there also"},
+		{"a field that nginx leaves out of errors", "location / { expires 1y;" + pass + "}", `success_headers: {set: {Cache-Control: "max-age=31536000"}}`},
+		{"a field that errors get a part of", "location / { expires 1h; add_header Cache-Control public always;" + pass + "}", "public}}\n          success_headers: {add: {Cache-Control: \"max-age=3600\"}}"},
+		{"a group in the name of the default server", `server_name ~^(?<a>.+)\.example$; return 200 $a;`, "${host.1}"},
+		{"the scheme of redirects below a prefix", "location /a { proxy_set_header Host $host; proxy_redirect http:// https://;" + pass + "}", `path: "/a$1", reverse: true`},
+		{"two rules for redirects", "location / { proxy_redirect default; proxy_redirect http://192.0.2.9:80/ /;" + pass + "}", "reverse: true"},
+		{"the path of cookies", "location /a/ { proxy_set_header Host $host; proxy_cookie_path / /a/; proxy_pass http://192.0.2.9/; }", "path: /, reverse: true"},
+		{"the domain of cookies", "location / { proxy_cookie_domain app.example $host; proxy_pass http://app.example; }", "such cookies have no domain"},
+		{"a server for https without a port", "location / { proxy_pass https://a; } } upstream a { server b; } server { listen 81;", `"b:80"`},
+		{"high weights", "listen 81; } upstream a { server b weight=900; server c weight=100; } server {", "weight: 28"},
+		{"a server that stands twice", "listen 81; } upstream a { server b weight=2; server b weight=3; server b down; } server {", "weight: 5"},
+		{"a hash of a field with uri in its name", "listen 81; } upstream a { hash $http_security; server b; } server {", "header_hash"},
+		{"the query in a group", "location /a/ { if ($request_uri ~ ^/a/(.*)$) { return 302 /b/$1; } }", `path: "/b/$1?${query}"`},
+		{"a group with a whole field", "location / { if ($http_origin ~ ^(https://.+)$) { add_header Friend $1; }" + pass + "}", `Friend: "${header.origin}"`},
+		{"a group of a known text", "set $a one-two; if ($a ~ -(.+)) { return 302 /$1; }", `path: "/two?"`},
+		{"a field of several lines", "location / { add_header Policy \" a;\n\t b; \";" + pass + "}", `Policy: "a; b;"`},
+		{"a time in the past", "location / { expires -1h;" + pass + "}", "Cache-Control: no-cache"},
+		{"an expression for the scheme of redirects", "location / { proxy_set_header Host $host; proxy_redirect ~^http://(.*)$ https://$1;" + pass + "}", "reverse: true"},
+		{"settings without an effect", "limit_rate 0; brotli_static on; location / {" + pass + "}", "0 is no limit"},
+		{"no second try", "location / { proxy_next_upstream off;" + pass + "}", "retry: {budget: -1}"},
+		{"a page in JSON", "error_page 502 @down; location @down { default_type application/json; return 502 '{}'; } location / {" + pass + "}", "content_type: application/json"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			document, report := documentOf(t, "server { "+tt.text+" }")
+			if strings.Contains(document, "Not possible") || !strings.Contains(document+report, tt.want) {
+				t.Errorf("there is a loss, or no %q:\n%s\n%s", tt.want, document, report)
+			}
+		})
+	}
+}

@@ -1,0 +1,191 @@
+package nginx
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// responseHeaders gives the fields that add_header and expires add to responses with a status.
+func (s *site) responseHeaders(at *scope, p place, status int, add func(name, value string)) {
+	seen := map[string]bool{}
+	var names []string
+	values := map[string]string{} // by the names in lower case
+	for _, d := range at.list("add_header") {
+		if status >= 400 && d.Arg(3) != "always" {
+			s.Say(d, convert.Converted, "")
+			continue
+		}
+		if strings.Contains(d.Arg(2), "$upstream_cache_status") {
+			s.Say(d, convert.NotNeeded, "the field Cache-Status says it (RFC 9211)")
+			continue
+		}
+		value, note := clientAddress(d.Arg(2))
+		value, ok := p.vars.text(inOneLine(value))
+		name := d.Arg(1)
+		switch lower := strings.ToLower(name); {
+		case !ok:
+			s.Say(d, convert.Lost, value+" has no counterpart in header fields")
+			continue
+		case seen[lower] && lower == "content-type":
+			s.Say(d, convert.Lost, "a response has one type")
+			continue
+		case seen[lower] && lower == "set-cookie":
+			s.Say(d, convert.Lost, "a route adds one cookie: have the server add the others")
+			continue
+		case slices.Contains(ownFields, lower):
+			s.Say(d, convert.NotNeeded, "Pharos sets this field itself")
+			continue
+		case !isField(name, value):
+			s.Say(d, convert.Lost, "no response can have this field")
+			continue
+		case value == "":
+			s.Say(d, convert.NotNeeded, "a field without a value is not sent")
+			continue
+		case seen[lower]: // RFC 9110 section 5.3
+			values[lower] += ", " + value
+			note = "in one field with the value before it"
+		default:
+			seen[lower], values[lower], names = true, value, append(names, name)
+		}
+		s.Say(d, convert.Converted, note)
+	}
+	cacheControl := values["cache-control"] // which stands beside that of expires
+	for _, name := range names {
+		if lower := strings.ToLower(name); lower != "cache-control" {
+			add(name, values[lower])
+		}
+	}
+	for _, d := range at.list("more_set_headers") {
+		s.moreHeaders(p, d, seen, add)
+	}
+	lifetime := s.expires(at, p, status)
+	if parts := slices.DeleteFunc([]string{lifetime, cacheControl}, func(p string) bool { return p == "" }); len(parts) > 0 && !slices.Contains(strings.Split(cacheControl, ", "), lifetime) {
+		add("Cache-Control", strings.Join(parts, ", "))
+	} else if cacheControl != "" {
+		add("Cache-Control", cacheControl)
+	}
+}
+
+// serversHeaders adds the fields of add_header and expires to the responses of servers. Errors get only those with the
+// word always.
+func (s *site) serversHeaders(at *scope, p place, w *registry.Rewrite) {
+	always := map[string]string{} // by the names in lower case
+	s.responseHeaders(at, p, 500, func(name, value string) {
+		set(&w.ResponseHeaders.Add, name, value)
+		always[strings.ToLower(name)] = value
+	})
+	s.responseHeaders(at, p, 200, func(name, value string) {
+		had, both := always[strings.ToLower(name)]
+		if !both && strings.EqualFold(name, hstsField) { // see sharedHSTS; it does no harm in an error
+			set(&w.ResponseHeaders.Add, name, value)
+			return
+		}
+		fields, parts := &w.SuccessHeaders.Add, strings.Split(value, ", ")
+		if both {
+			parts = slices.DeleteFunc(parts, func(part string) bool { return slices.Contains(strings.Split(had, ", "), part) })
+		} else if name == "Cache-Control" && s.expires(at, p, 200) != "" {
+			fields = &w.SuccessHeaders.Set // expires replaces the server's field
+		}
+		if len(parts) > 0 {
+			set(fields, name, strings.Join(parts, ", "))
+		}
+	})
+}
+
+// expires returns the value of Cache-Control that expires adds to responses with a status, if it does.
+func (s *site) expires(at *scope, p place, status int) (value string) {
+	expires := at.get("expires")
+	if expires == nil || status >= 400 {
+		return ""
+	}
+	word, _ := p.vars.text(expires.Arg(1))
+	switch word {
+	case "off", "":
+		s.Say(expires, convert.Converted, "")
+		return ""
+	case "epoch":
+		value = "no-cache"
+	case "max":
+		value = "max-age=315360000"
+	default:
+		t, ok := duration(strings.TrimLeft(word, "+-"))
+		if !ok {
+			s.Say(expires, convert.Lost, "write Cache-Control with a number of seconds")
+			return ""
+		}
+		value = "max-age=" + seconds(t)
+		if word[0] == '-' && t > 0 {
+			value = "no-cache"
+		}
+	}
+	s.Say(expires, convert.Converted, "as Cache-Control, which counts before Expires")
+	return value
+}
+
+// moreHeaders converts more_set_headers, of a module that many packages have.
+func (s *site) moreHeaders(p place, d *directive.Directive, seen map[string]bool, add func(name, value string)) {
+	for _, word := range d.Args() {
+		name, value, found := strings.Cut(word, ":")
+		text, ok := p.vars.text(strings.TrimSpace(value))
+		lower := strings.ToLower(name)
+		switch {
+		case strings.HasPrefix(word, "-") || !ok:
+			s.Say(d, convert.Lost, "write response_headers of the route")
+			return
+		case !found || text == "" || seen[lower] || lower == "server" || !isField(name, text):
+			s.Say(d, convert.Converted, "")
+			continue
+		}
+		seen[lower] = true
+		s.Say(d, convert.Converted, "")
+		add(name, text)
+	}
+}
+
+// folds finds where a value goes on in the next line.
+var folds = regexp.MustCompile(`[ \t]*\r?\n[ \t]+`)
+
+// inOneLine returns the value of a field as its recipient reads it: folded lines are one, and blanks around it do
+// not count (RFC 9112 sections 5.1 and 5.2).
+func inOneLine(value string) string {
+	if strings.Contains(value, "\n") {
+		value = folds.ReplaceAllString(value, " ")
+	}
+	return strings.Trim(value, " \t")
+}
+
+// ownFields are those that Pharos writes itself, since they describe the connection or the body.
+var ownFields = []string{"connection", "content-length", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade", "http2-settings", "host"}
+
+// isField reports whether a route may set a header field to a value.
+func isField(name, value string) bool {
+	if name == "" || len(name) > 256 || len(value) > 4096 || strings.Trim(value, " \t") != value {
+		return false
+	}
+	for _, r := range name {
+		if !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("!#$%&'*+-.^_`|~", r)) {
+			return false
+		}
+	}
+	return !strings.ContainsFunc(value, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }) &&
+		!slices.Contains(ownFields, strings.ToLower(name))
+}
+
+// set adds an entry to a mapping that may be nil.
+func set(m *map[string]string, name, value string) {
+	if *m == nil {
+		*m = map[string]string{}
+	}
+	for known := range maps.Keys(*m) {
+		if strings.EqualFold(known, name) {
+			return
+		}
+	}
+	(*m)[name] = value
+}

@@ -1,0 +1,259 @@
+package nginx
+
+import (
+	"cmp"
+	"regexp"
+	"regexp/syntax"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// maxRelocations is how often nginx looks for another location for one request.
+const maxRelocations = 10
+
+// rewrite carries out a rewrite. It reports whether no request of the place is left.
+func (s *site) rewrite(at *scope, p *place, d *directive.Directive, rest []*directive.Directive, then next) (done bool) {
+	e, err := newExpression(d.Arg(1), false)
+	if err != nil {
+		s.Say(d, convert.Lost, "RE2 has no such expression: "+shortError(err))
+		return false
+	}
+	taken, f := p.matching(&s.overlaps, e)
+	if f == uncertain && p.target != "" {
+		taken, f = p.matchingBefore(&s.overlaps, e)
+	}
+	switch {
+	case f == uncertain && p.target != "":
+		s.Say(d, convert.Lost, "it changes a path that has been rewritten before: write one rewrite that does both")
+		return false
+	case f == uncertain:
+		s.Say(d, convert.Lost, "its paths and those of the location cannot be one regular expression: write a location for them")
+		return false
+	case f == never:
+		s.Say(d, convert.NotNeeded, "no path of this location matches")
+		return false
+	}
+	s.Say(d, convert.Converted, "")
+	s.budget--
+	taken = taken.comesFrom(d)
+	taken.label = e.label()
+	flag, target := d.Arg(3), d.Arg(2)
+	if flag == "permanent" || flag == "redirect" || strings.HasPrefix(target, "http://") || strings.HasPrefix(target, "https://") || strings.HasPrefix(target, "$scheme") {
+		status := 302
+		if flag == "permanent" {
+			status = 301
+		}
+		s.withValues(at, taken, []string{target}, func(p place) { s.redirect(at, p, d, status, target, true) })
+		return f == every
+	}
+	path, ok := taken.vars.text(target)
+	if !ok {
+		s.Say(d, convert.Lost, path+" has no counterpart in a path")
+		return false
+	}
+	if !strings.HasPrefix(path, "/") && !strings.HasPrefix(path, "$") {
+		path = "/" + path
+	}
+	path = withQuery(path, true)
+	if _, query, changed := strings.Cut(p.target, "?"); changed && !strings.Contains(path, "?") {
+		path += "?" + query
+	}
+	taken = taken.at(path)
+	taken.movedBy, taken.broken = d, flag == "break"
+	if flag == "last" {
+		rest = nil
+	}
+	s.flow(at, taken, rest, then)
+	return f == every
+}
+
+// at returns a copy whose requests have another path, and with a question mark another query.
+func (p place) at(target string) place {
+	p.target = target
+	path, query, changed := strings.Cut(target, "?")
+	p = p.with(map[string]string{"uri": path, "document_uri": path})
+	if changed {
+		p = p.with(map[string]string{"args": query, "query_string": query})
+	}
+	return p
+}
+
+// matching returns the part of a place in whose present paths an expression is found, with its groups.
+func (p place) matching(known *overlaps, e *expression) (place, fate) {
+	if p.target == "" {
+		part, groups, f := p.region.and(known, e)
+		return p.narrow(part, e, groups), f
+	}
+	now := p.rewritten()
+	_, groups, f := now.and(known, e)
+	if f == never || f == every && (now.exact != "" || e.re.NumSubexp() == 0) {
+		return p.with(groups), f
+	}
+	return p, uncertain
+}
+
+// matchingBefore does the same where a prefix has been replaced: the expression gets the old one in its place.
+func (p place) matchingBefore(known *overlaps, e *expression) (place, fate) {
+	from, to, ok := p.replacedPrefix()
+	if !ok {
+		return p, uncertain
+	}
+	part, groups, f := region{prefix: to}.and(known, e)
+	rest, begins := strings.CutPrefix(part.whole, regexp.QuoteMeta(to))
+	if !begins || convert.HasAlternatives(rest) || strings.IndexAny(rest, "?*+{") == 0 {
+		return p, uncertain
+	}
+	p = p.narrow(region{whole: regexp.QuoteMeta(from) + rest}, e, groups)
+	return p.with(map[string]string{"uri": unknown, "document_uri": unknown}), f // their group is gone
+}
+
+// rewritten returns the paths that the requests of a place have after their rewrite, or more than these.
+func (p place) rewritten() region {
+	path, _, _ := strings.Cut(p.target, "?")
+	if !hasVariables(path, true) {
+		return region{exact: plain(path)}
+	}
+	groups := map[string]string{"${path}": "(?:" + withoutGroups(p.region.pattern()) + ")", "$$": `\$`}
+	var look func(*syntax.Regexp)
+	look = func(re *syntax.Regexp) {
+		if re.Op == syntax.OpCapture {
+			groups["$"+strconv.Itoa(re.Cap)] = "(?:" + withoutGroups(re.Sub[0].String()) + ")"
+		}
+		for _, sub := range re.Sub {
+			look(sub)
+		}
+	}
+	if tree, err := syntax.Parse(p.region.whole, syntax.Perl); err == nil {
+		look(tree)
+	}
+	whole, end := "", 0
+	for _, m := range variableText.FindAllStringIndex(path, -1) {
+		whole += regexp.QuoteMeta(path[end:m[0]]) + cmp.Or(groups[path[m[0]:m[1]]], ".*")
+		end = m[1]
+	}
+	return region{whole: whole + regexp.QuoteMeta(path[end:])}
+}
+
+// atOneFile reports whether a rewrite has led all requests of a place to the same path. Whoever writes that
+// has such a file.
+func (p place) atOneFile() bool { return p.target != "" && p.rewritten().exact != "" }
+
+// replacedPrefix reports whether the rewrite of a place does nothing but replace one prefix by another.
+func (p place) replacedPrefix() (from, to string, ok bool) {
+	whole, target := p.region.whole, p.target
+	if before, found := strings.CutSuffix(whole, "(/.*)"); found && strings.HasSuffix(target, "$1") {
+		whole, target = before+"/(.*)", strings.TrimSuffix(target, "$1")+"/$1"
+	}
+	return registry.ReplacedPrefix(whole, target)
+}
+
+// relocate follows the requests whose path a rewrite has changed to the locations of their new paths.
+func (s *site) relocate(p place) {
+	d := p.movedBy
+	if s.depth >= maxRelocations {
+		s.Say(d, convert.Lost, "it goes round in circles")
+		return
+	}
+	s.depth++
+	defer func() { s.depth-- }()
+	p.movedBy, p.inside = nil, true
+	now := p.rewritten()
+	if now.exact != "" {
+		s.arrive(p, s.server.find(now.exact))
+		return
+	}
+	l := s.server.find(sampleOf(p.target))
+	others := slices.Clone(s.server.root.inner)
+	slices.SortStableFunc(others, func(a, b *location) int { return cmp.Compare(len(b.prefix), len(a.prefix)) })
+	from, to, replaces := p.replacedPrefix()
+	for _, other := range others {
+		rest, below := strings.CutPrefix(other.prefix, to)
+		switch {
+		case s.budget < 0:
+			return
+		case other == l && l.regex == nil && (!replaces || !below || rest == ""):
+		case replaces && other != l && below && slices.Contains(other.Block, d):
+			s.Say(d, convert.Converted, "a path that repeats the prefix loses it once")
+		case replaces && other.regex == nil && below && other.exact:
+			part := p.at(other.prefix)
+			part.region = region{exact: from + rest}
+			s.arrive(part, other)
+		case replaces && other.regex == nil && below && rest != "":
+			part := p.at(other.prefix + "$1")
+			part.region = region{whole: regexp.QuoteMeta(from+rest) + "(.*)"}
+			s.arrive(part, other)
+		case other != l && s.takesFrom(other, l, now, p.target):
+			s.Say(d, convert.Lost, "its new paths belong to several locations, and all go to one of them: write a rewrite for each")
+		}
+	}
+	s.arrive(p, l)
+}
+
+// takesFrom reports whether a location gets some of the rewritten paths, for which another one has been found.
+func (s *site) takesFrom(other, found *location, now region, target string) bool {
+	s.budget--
+	switch {
+	case other.exact:
+		return now.has(other.prefix)
+	case other.regex == nil:
+		begin, _, _ := strings.Cut(target, "$")
+		begin, _, _ = strings.Cut(begin, "?")
+		apart := !strings.HasPrefix(other.prefix, begin) && !strings.HasPrefix(begin, other.prefix)
+		return found.regex == nil && len(other.prefix) > len(found.prefix) && !apart && s.overlaps.of(now.whole, region{prefix: other.prefix}.pattern()).both
+	case found.first || !strings.HasPrefix(other.regex.text, "^") && s.server.own("rewrite") == nil:
+		return false // an expression for the endings of files has had the old paths already
+	}
+	return s.overlaps.of(now.whole, other.regex.whole).both
+}
+
+// sampleOf returns one of the paths that a text with variables stands for.
+func sampleOf(target string) string {
+	path, _, _ := strings.Cut(target, "?")
+	return "/" + strings.TrimLeft(variableText.ReplaceAllString(path, "x"), "/")
+}
+
+// arrive has rewritten requests enter a location.
+func (s *site) arrive(p place, l *location) {
+	if l == s.server.root { // whose steps have been carried out
+		s.content(l.scope, p)
+		return
+	}
+	if l.regex != nil && l.regex.re.NumSubexp() > 0 {
+		if taken, f := p.matching(&s.overlaps, l.regex); f == every {
+			p = taken
+		} else {
+			for name := range l.regex.hostGroups() {
+				p = p.with(map[string]string{name: unknown})
+			}
+		}
+	}
+	s.enter(p, l)
+}
+
+// rewrittenFiles has a route answer with the files of rewritten paths. It reports whether that is possible.
+func rewrittenFiles(p place, r *registry.Route, f *registry.Files) bool {
+	if file := p.rewritten().exact; isPath(file) {
+		if strings.HasSuffix(file, "/") {
+			file += cmp.Or(f.Index, "index.html")
+		}
+		if p.files == nil {
+			f.First = cmp.Or(f.First, file)
+			return true
+		}
+		// The rewrite is for what no file has been found for.
+		f.Fallback, f.Index, f.Endings = file, p.files.Index, p.files.Endings
+		return p.files.Root == f.Root
+	}
+	from, to, ok := p.replacedPrefix()
+	if !ok || p.files != nil || !strings.HasSuffix(from, "/") || !strings.HasSuffix(to, "/") || !isPath(from) || !isPath(to) || to != "/" && f.Fallback != "" {
+		return false
+	}
+	r.Path, r.PathRegex = from, ""
+	f.Root = cmp.Or(strings.TrimRight(f.Root+to, "/"), "/")
+	return true
+}

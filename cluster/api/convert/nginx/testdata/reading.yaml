@@ -1,0 +1,45 @@
+vips:
+  - name: vip-1
+    addresses: [203.0.113.1]
+    mode: arp
+listeners:
+  # Everybody may read, and few may write.
+  - name: http-8221
+    vip: vip-1
+    port: 8221
+    protocol: http
+    limits: {body: 1048576}
+    route_order: listed
+    routes:
+      - {name: wiki-slash, path_exact: /wiki, redirect: {path: /wiki/, status: 301}}
+      # Ask 8221: /wiki/a /shop/a HEAD /wiki/a POST /wiki/a /shop/a /blog/a DELETE /shop/a /blog/a
+      - name: wiki
+        path: /wiki/
+        methods: [GET, HEAD]
+        pool: wiki
+        rewrite: {path: /, host: "wiki:8080", reverse: true}
+      - {name: wiki-denied, path_regex: "(?s)/wiki/.*", respond: {status: 403, body: "403 Forbidden\n"}}
+      - {name: shop-slash, path_exact: /shop, redirect: {path: /shop/, status: 301}}
+      - {name: shop, path: /shop/, methods: [GET, POST, HEAD], pool: shop, rewrite: {host: "shop:8080", reverse: true}}
+      - name: shop-2
+        path: /shop/
+        sources: ["198.51.100.0/24"]
+        pool: shop
+        rewrite: {host: "shop:8080", reverse: true}
+      - {name: shop-denied, path_regex: "(?s)/shop/.*", respond: {status: 403, body: "403 Forbidden\n"}}
+      - {name: blog-slash, path_exact: /blog, redirect: {path: /blog/, status: 301}}
+      - {name: blog, path: /blog/, methods: [GET, HEAD], pool: blog, rewrite: {host: "blog:8080", reverse: true}}
+      - {name: blog-2, path: /blog/, pool: editor, rewrite: {host: "editor:8080", reverse: true}}
+pools:
+  - name: wiki
+    servers:
+      - {name: wiki, address: "wiki:8080"}
+  - name: shop
+    servers:
+      - {name: shop, address: "shop:8080"}
+  - name: blog
+    servers:
+      - {name: blog, address: "blog:8080"}
+  - name: editor
+    servers:
+      - {name: editor, address: "editor:8080"}

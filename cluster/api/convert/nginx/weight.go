@@ -1,0 +1,44 @@
+package nginx
+
+import "github.com/pharos-lb/pharos/cluster/registry"
+
+// maxWeight is the highest weight that a server of a pool can have.
+const maxWeight = 256
+
+func weightOf(s registry.Server) int {
+	if s.Weight == nil {
+		return 1
+	}
+	return *s.Weight
+}
+
+// mergeServer adds to a server what a second line with its address says. A line for a backup adds nothing to one
+// for a primary, since both fail together.
+func mergeServer(have *registry.Server, again registry.Server) {
+	switch {
+	case weightOf(again) == 0:
+	case weightOf(*have) == 0, have.Backup && !again.Backup:
+		have.Backup, have.Weight = again.Backup, again.Weight
+	case have.Backup == again.Backup:
+		sum := min(weightOf(*have)+weightOf(again), 1e9)
+		have.Weight = &sum
+	}
+}
+
+// fitWeights keeps the shares of servers where a weight is too high. It reports whether all were left as they are.
+func fitWeights(servers []registry.Server) (unchanged bool) {
+	highest := 0
+	for _, s := range servers {
+		highest = max(highest, weightOf(s))
+	}
+	if highest <= maxWeight {
+		return true
+	}
+	for i, s := range servers {
+		if weightOf(s) > 0 {
+			weight := max(1, int(float64(weightOf(s))*maxWeight/float64(highest)+0.5))
+			servers[i].Weight = &weight
+		}
+	}
+	return false
+}

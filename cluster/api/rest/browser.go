@@ -1,0 +1,176 @@
+package rest
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/pharos-lb/pharos/cluster/api/dashboard"
+	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/security"
+)
+
+const (
+	// sessionPath tells who the browser's user is (GET), logs in (POST) and out (DELETE).
+	sessionPath = dashboard.Path + "session"
+	// cookieName has a prefix by which browsers take the cookie only from this host, and only over TLS.
+	cookieName = "__Host-pharos"
+	// pageHeader must be in each change that a session makes. Pages of other sites cannot send it,
+	// since a browser would ask this node for permission first, which never gives it.
+	pageHeader = "Pharos-Dashboard"
+	maxLogin   = 4 << 10 // bytes
+)
+
+// user says who uses the dashboard.
+type user struct {
+	Name string     `json:"name"`
+	Role string     `json:"role"`           // view, operate or admin
+	By   string     `json:"by"`             // token or certificate
+	Ends *time.Time `json:"ends,omitempty"` // when the token or certificate expires
+	Node string     `json:"node"`           // that the browser speaks with
+}
+
+// browse answers requests that only browsers send, and says whether this was one.
+func (h *Handler) browse(w http.ResponseWriter, r *http.Request) bool {
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	switch {
+	case r.URL.Path == sessionPath:
+		h.session(w, r)
+	case reads && (r.URL.Path+"/" == dashboard.Path || r.URL.Path == "/" && strings.Contains(r.Header.Get("Accept"), "text/html")):
+		http.Redirect(w, r, dashboard.Path, http.StatusFound)
+	default:
+		return reads && dashboard.Serve(w, r)
+	}
+	return true
+}
+
+func (h *Handler) session(w http.ResponseWriter, r *http.Request) {
+	c := &call{Handler: h, route: &route{call: "Login"}, w: w, r: r}
+	switch r.Method {
+	case http.MethodGet:
+		c.ctx = c.context()
+		if err := h.Identify(c.ctx); err != nil {
+			c.fail(err) // the page then asks for a token: that is nothing for the audit log
+			return
+		}
+		c.answerUser()
+	case http.MethodPost:
+		c.login()
+	case http.MethodDelete:
+		if cookie, err := r.Cookie(cookieName); err == nil {
+			h.sessions.end(cookie.Value)
+		}
+		setCookie(w, "", -1)
+		w.WriteHeader(http.StatusNoContent)
+	default:
+		w.Header()["Allow"] = []string{http.MethodGet, http.MethodPost, http.MethodDelete}
+		writeProblem(w, http.StatusMethodNotAllowed, status.Newf(codes.Unimplemented, "%s has no method %s", r.URL.Path, r.Method))
+	}
+}
+
+// login exchanges a token for a session.
+func (c *call) login() {
+	from, _ := netip.ParseAddrPort(c.r.RemoteAddr)
+	if !c.failures.allow(from.Addr(), time.Now()) {
+		c.fail(status.Errorf(codes.ResourceExhausted, "too many logins from %s have failed: wait a minute", from.Addr()))
+		return
+	}
+	var request struct {
+		Token string `json:"token"`
+	}
+	_ = http.NewResponseController(c.w).SetReadDeadline(time.Now().Add(headTime))
+	body, err := io.ReadAll(http.MaxBytesReader(c.w, c.r.Body, maxLogin))
+	if err == nil {
+		err = json.Unmarshal(body, &request)
+	}
+	if err != nil {
+		c.fail(invalid(`the body must be {"token": "TOKEN"}`))
+		return
+	}
+	token := strings.TrimSpace(request.Token)
+	c.ctx = c.contextWith([]string{"Bearer " + token})
+	if err := c.Identify(c.ctx); err != nil {
+		c.failures.add(from.Addr())
+		c.refuse(err)
+		return
+	}
+	setCookie(c.w, c.sessions.begin(token, time.Now()), int(sessionLife.Seconds()))
+	c.answerUser()
+}
+
+func setCookie(w http.ResponseWriter, secret string, seconds int) {
+	http.SetCookie(w, &http.Cookie{Name: cookieName, Value: secret, Path: "/", MaxAge: seconds, Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode})
+}
+
+// answerUser tells the browser who its user is. It takes the same way as a call for the status, so that a
+// revoked certificate is refused, and the audit log notes the login.
+func (c *call) answerUser() {
+	info := &grpc.UnaryServerInfo{Server: c.Control, FullMethod: pharosv1.Control_Status_FullMethodName}
+	found, err := c.Intercept(c.ctx, &pharosv1.StatusRequest{}, info, func(ctx context.Context, _ any) (any, error) {
+		from, err := security.CallerOf(ctx)
+		return from, err
+	})
+	if err != nil {
+		c.fail(err)
+		return
+	}
+	from := found.(security.Caller)
+	u := user{Name: from.Name, Role: cmp.Or(from.Role.String(), security.Admin.String()), By: "certificate", Node: c.Node}
+	if from.Token {
+		u.By = "token"
+	}
+	if !from.Until.IsZero() {
+		u.Ends = &from.Until
+	}
+	body, _ := json.Marshal(u) // texts and a time
+	c.reply(jsonType, append(body, '\n'))
+}
+
+// foreign is for a request that a page of another site has caused.
+var foreign = kind{http.StatusForbidden, "foreign_site", "open the dashboard of this node itself, at " + dashboard.Path}
+
+// checkOrigin refuses a change that a page of another site has caused. Browsers add the user's
+// certificate to such requests, too.
+func (h *Handler) checkOrigin(w http.ResponseWriter, r *http.Request) bool {
+	err := h.origins.Check(r)
+	if err == nil && r.Method != http.MethodGet && r.Method != http.MethodHead && h.sessionToken(r) != "" && r.Header.Get(pageHeader) == "" {
+		err = status.Errorf(codes.PermissionDenied, "the header %s is missing", pageHeader)
+	}
+	if err != nil {
+		foreign.write(w, status.Newf(codes.PermissionDenied, "the request does not come from the dashboard of this node: %s", status.Convert(err).Message()))
+	}
+	return err == nil
+}
+
+// atPublicName says whether a browser has opened this node by a host name that others may own. Its owner can have
+// the name lead to this node after the browser has loaded a page of theirs, which may then send requests as if it
+// were the dashboard (DNS rebinding). The user's certificate does not count there. A cookie is not sent there, since it
+// belongs to the name by which the user has logged in.
+func atPublicName(r *http.Request) bool {
+	if r.Header.Get("Sec-Fetch-Site") == "" && r.Header.Get("Origin") == "" {
+		return false // it is no browser
+	}
+	name := (&url.URL{Host: r.Host}).Hostname()
+	_, err := netip.ParseAddr(name)
+	return err != nil && strings.Contains(name, ".")
+}
+
+// sessionToken returns the token that a browser's cookie stands for. It is empty if there is none, or if the
+// request has credentials of its own.
+func (h *Handler) sessionToken(r *http.Request) string {
+	cookie, err := r.Cookie(cookieName)
+	if err != nil || len(r.Header.Values("Authorization")) > 0 {
+		return ""
+	}
+	return h.sessions.token(cookie.Value, time.Now())
+}

@@ -1,0 +1,109 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/fsm"
+)
+
+// Standing implements pharosv1.PeerServer. Also a node that is no member may call it.
+//
+// A node that has missed much, as the one that asks, must not tell others that they were removed. So this
+// node answers with yes only if its log is newer than the caller's, and if it has either heard all from a
+// leader, or is of a cluster that has begun anew since.
+func (s *Server) Standing(ctx context.Context, request *pharosv1.StandingRequest) (*pharosv1.StandingResponse, error) {
+	removed := func(state fsm.State) bool {
+		member, listed := state.Members[caller(ctx)]
+		// A node that joined later under the same name is another one.
+		return len(state.Members) > 0 && (!listed || request.GetJoined() != nil && member.Joined.After(request.GetJoined().AsTime()))
+	}
+	if !removed(s.cluster.State()) {
+		return &pharosv1.StandingResponse{}, nil
+	}
+	ahead, certain := s.cluster.Ahead(request.GetTerm())
+	if !ahead || !certain && s.behind(ctx, 0) != "" {
+		return &pharosv1.StandingResponse{}, nil
+	}
+	state := s.cluster.State()
+	if !removed(state) {
+		return &pharosv1.StandingResponse{}, nil
+	}
+	answer := &pharosv1.StandingResponse{LeftBehind: true}
+	for _, r := range state.History {
+		answer.Changes = append(answer.Changes, timestamppb.New(r.At))
+	}
+	return answer, nil
+}
+
+// Parting is what a node and the cluster that has gone on without it have in common, and what not.
+type Parting struct {
+	Shared uint64 // the last version of the configuration that both have; 0: unknown
+	Only   string // the later changes that only the node has, in words; empty: none that is known
+	// Strange says that the members no longer trust the node, nor it them, so that it cannot ask what they have
+	// in common.
+	Strange bool
+}
+
+// Parted is an error of Cluster.Fault, if the cluster has gone on without this node.
+type Parted interface {
+	error
+	SharedVersion() uint64 // see Parting
+}
+
+// LeftBehind asks another member whether the cluster has gone on without this node, and returns nil if not. An
+// error means that the member cannot say: it may be down, or of an earlier release.
+func (s *Server) LeftBehind(ctx context.Context, name, address string) (*Parting, error) {
+	state := s.cluster.State()
+	request := &pharosv1.StandingRequest{Term: s.cluster.LastTerm()}
+	if request.GetTerm() == 0 {
+		return nil, nil // it has just joined
+	}
+	if own, listed := state.Members[s.identity.Name()]; listed {
+		request.Joined = timestamppb.New(own.Joined)
+	}
+	conn, err := s.peers.ready(ctx, name, address)
+	if err != nil {
+		if s.ended(ctx, address, request.GetTerm()) {
+			return &Parting{Strange: true}, nil
+		}
+		return nil, err
+	}
+	answer, err := pharosv1.NewPeerClient(conn).Standing(ctx, request)
+	if err != nil || !answer.GetLeftBehind() {
+		return nil, err
+	}
+	return part(state, answer.GetChanges()), nil
+}
+
+// ended says whether the cluster has replaced its authority without this node, and so has gone on without it.
+// term is that of the node's newest entry.
+func (s *Server) ended(ctx context.Context, address string, term uint64) bool {
+	at, err := s.identity.Ended(ctx, address)
+	// A cluster that has begun anew takes the time as its first term. If that was later, an old backup has
+	// brought the authority back, and the node at the address is the one that was left behind.
+	return err == nil && !at.IsZero() && term < uint64(at.Unix())
+}
+
+// part finds the last change in a state's history that another cluster has, too.
+func part(state fsm.State, theirs []*timestamppb.Timestamp) *Parting {
+	shared := map[int64]bool{}
+	for _, at := range theirs {
+		shared[at.AsTime().UnixNano()] = true
+	}
+	for i := len(state.History) - 1; i >= 0; i-- {
+		if !shared[state.History[i].At.UnixNano()] {
+			continue
+		}
+		var only []string
+		for _, r := range state.History[i+1:] {
+			only = append(only, fmt.Sprintf("version %d by %s at %s%s", r.Version, r.By, r.At.Format(time.DateTime), commented(r.Comment)))
+		}
+		return &Parting{Shared: state.History[i].Version, Only: some(only)}
+	}
+	return &Parting{}
+}

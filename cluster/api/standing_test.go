@@ -1,0 +1,62 @@
+package api
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/pharos-lb/pharos/cluster/fsm"
+)
+
+// A node must leave its cluster only on the word of a member that knows better.
+func TestWhoCanSayThatTheClusterHasGoneOn(t *testing.T) {
+	h := newHouse(t, "n2")
+	asked, first := h.members["n2"].server, h.members["n1"]
+	mustApply(t, h.client(t, "n1", "n1"), apply(document))
+	for _, step := range []struct {
+		name        string
+		removed     bool
+		leader      string
+		theirs, own uint64 // the terms of their newest entries
+		left        bool
+	}{
+		{name: "a member, by one that has more of the log", leader: "n1", theirs: 3, own: 2},
+		{name: "a removed node, by one that has heard all", removed: true, leader: "n1", theirs: 3, own: 2, left: true},
+		{name: "a removed node, by one that knows no leader", removed: true, theirs: 3, own: 2},
+		{name: "a removed node, by one that has less of the log", removed: true, leader: "n1", theirs: 2, own: 3},
+		{name: "a lost node, by the last one of a cluster that has begun anew", removed: true, theirs: 5000, own: 3, left: true},
+		{name: "a node that has just joined", removed: true, leader: "n1", theirs: 3},
+	} {
+		if state, _ := h.watch(); len(state.Members) == 2 && step.removed {
+			if _, err := (seat{h.quorum, "n1"}).Submit(t.Context(), fsm.Command{RemoveMember: &fsm.RemoveMember{Name: "n2"}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		h.lead(step.leader)
+		h.reach("n1", step.theirs)
+		h.reach("n2", step.own)
+		parting, err := asked.LeftBehind(t.Context(), "n1", first.address)
+		if err != nil || (parting != nil) != step.left {
+			t.Errorf("%s: %+v, %v", step.name, parting, err)
+		}
+		if parting != nil && (parting.Shared != 1 || parting.Only != "") {
+			t.Errorf("%s: both have version 1, and it says %+v", step.name, parting)
+		}
+	}
+}
+
+type parted struct{ error }
+
+func (parted) SharedVersion() uint64 { return 5 }
+
+// A document of a node that was left behind must not claim to be newer than it is: when it is applied, the cluster
+// tells by its first line what others have changed since.
+func TestADocumentOfANodeThatWasLeftBehind(t *testing.T) {
+	h := newHouse(t)
+	h.fault = parted{errors.New("the cluster has gone on")}
+	for version, want := range map[uint64]string{3: "# version 3 of", 5: "# version 5 of", 7: "# version 5 of"} {
+		if line := h.members["n1"].server.firstLine(version); !strings.HasPrefix(line, want) {
+			t.Errorf("the document of version %d begins with %q, not with %q", version, line, want)
+		}
+	}
+}

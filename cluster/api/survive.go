@@ -1,0 +1,48 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+	"runtime/debug"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// survive turns a panic in a call into the error of the call. It must be deferred. Otherwise, gRPC would let the panic
+// end the process, and traffic must not depend on the control API.
+func (s *Server) survive(method string, request any, err *error) {
+	cause := recover()
+	if cause == nil {
+		return
+	}
+	s.logger.Error("a call of the control API has failed by a fault in pharos; the node goes on", "call", method, "cause", cause, "stack", string(debug.Stack()))
+	reason := fmt.Sprintf("a fault in pharos has ended the call, and the log of %s describes it: please report it", s.identity.Name())
+	if _, changing := changeOf(method, request); changing {
+		*err = uncertain(errors.New(reason))
+		return
+	}
+	*err = status.Error(codes.Unknown, reason)
+}
+
+// panics passes a panic in one of several goroutines on to the one that waits for them, where survive finds it.
+type panics chan string
+
+// catch must be deferred in each of the goroutines.
+func (p panics) catch() {
+	if cause := recover(); cause != nil {
+		select {
+		case p <- fmt.Sprintf("%v\n%s", cause, debug.Stack()):
+		default: // one is enough
+		}
+	}
+}
+
+// pass must be called when all of them have ended.
+func (p panics) pass() {
+	select {
+	case cause := <-p:
+		panic(cause)
+	default:
+	}
+}

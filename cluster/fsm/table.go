@@ -1,0 +1,178 @@
+package fsm
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// Row is what a database says of a server.
+type Row struct {
+	Weight int      `json:"weight,omitempty"` // 1 to 256; 0 means 1, which most have
+	Backup bool     `json:"backup,omitempty"`
+	State  RowState `json:"state,omitempty"`
+}
+
+// RowState is the health_status of a row.
+type RowState string
+
+// The states.
+const (
+	RowHealthy   RowState = ""
+	RowDraining  RowState = "draining"
+	RowUnhealthy RowState = "unhealthy"
+)
+
+// Rows are the rows of one registry.Pool.Source, which all nodes use.
+type Rows struct {
+	Servers map[string]Row `json:"servers"` // by address with port
+	Changed time.Time      `json:"changed"`
+	Version uint64         `json:"version"` // counts the changes of this source
+}
+
+// RowChange is a change of Rows.
+type RowChange struct {
+	Set  map[string]Row `json:"set,omitempty"`
+	Gone []string       `json:"gone,omitempty"`
+}
+
+// Follow says whether the leader can read the registry's database, and what is wrong there.
+type Follow struct {
+	Read    time.Time `json:"read,omitzero"`     // when the database was last read, to a minute
+	Failure string    `json:"failure,omitempty"` // why it could not be read since; "": it could
+	// Skipped names rows that cannot be used, each with the reason: the first ones of the number
+	// in Bad.
+	Skipped []string `json:"skipped,omitempty"`
+	Bad     int      `json:"bad,omitempty"`
+	// Waiting has the changes that an operator has to accept, by source.
+	Waiting map[string]Waiting `json:"waiting,omitempty"`
+	// Tried has the nodes that have led and could not reach the database since it was last read.
+	Tried []string `json:"tried,omitempty"`
+}
+
+// Waiting is a change of Rows that removes too many servers to be carried out unasked.
+type Waiting struct {
+	ID     string    `json:"id"` // names the change, so that nobody accepts another one
+	Since  time.Time `json:"since"`
+	Change RowChange `json:"change"`
+}
+
+// FollowRows has the changes that the leader has found in the registry's database.
+type FollowRows struct {
+	Sources map[string]RowsFound `json:"sources,omitempty"`
+	Follow  *Follow              `json:"follow,omitempty"` // replaces State.Follow; nil: it stays
+}
+
+// RowsFound is what was found of one source.
+type RowsFound struct {
+	Of     uint64    `json:"of,omitempty"` // the version that the change was made for; 0: there was none
+	Change RowChange `json:"change,omitzero"`
+	Forget bool      `json:"forget,omitempty"` // no pool has this source any more
+}
+
+// AcceptRows carries out a change that waits.
+type AcceptRows struct {
+	Source string `json:"source"`
+	ID     string `json:"id"`
+}
+
+// ErrRowsChanged is the refusal of an AcceptRows for a change that does not wait (any more).
+var ErrRowsChanged = fmt.Errorf("no such change of servers waits")
+
+// Apply returns the rows after a change. It does not change m.
+func (c RowChange) Apply(m map[string]Row) map[string]Row {
+	next := make(map[string]Row, len(m)+len(c.Set))
+	maps.Copy(next, m)
+	for _, a := range c.Gone {
+		delete(next, a)
+	}
+	maps.Copy(next, c.Set)
+	return next
+}
+
+func (s State) followRows(c FollowRows, at time.Time) (State, error) {
+	rows := maps.Clone(s.Rows)
+	for source, found := range c.Sources {
+		was := rows[source]
+		if was.Version != found.Of {
+			return s, fmt.Errorf("%w: the rows of %s have version %d, and the change is of %d", ErrConflict, source, was.Version, found.Of)
+		}
+		if found.Forget {
+			delete(rows, source)
+			continue
+		}
+		if rows == nil {
+			rows = map[string]Rows{}
+		}
+		rows[source] = was.after(found.Change, at)
+	}
+	if len(c.Sources) > 0 {
+		s.Revision++
+		if s.Rows = rows; len(rows) == 0 {
+			s.Rows = nil
+		}
+	}
+	if c.Follow != nil {
+		s.Follow = c.Follow.own()
+	}
+	return s, nil
+}
+
+// own returns a copy that shares no memory with f; nil: it says nothing.
+func (f Follow) own() *Follow {
+	if f.Read.IsZero() && f.Failure == "" && f.Bad == 0 && len(f.Waiting) == 0 && len(f.Tried) == 0 {
+		return nil
+	}
+	f.Read, f.Skipped, f.Tried = normal(f.Read), slices.Clone(f.Skipped), slices.Clone(f.Tried)
+	waiting := maps.Clone(f.Waiting)
+	for source, w := range waiting {
+		w.Since, w.Change = normal(w.Since), RowChange{Set: maps.Clone(w.Change.Set), Gone: slices.Clone(w.Change.Gone)}
+		waiting[source] = w
+	}
+	f.Waiting = waiting
+	return &f
+}
+
+func (r Rows) after(c RowChange, at time.Time) Rows {
+	return Rows{Servers: c.Apply(r.Servers), Changed: at, Version: r.Version + 1}
+}
+
+func (s State) acceptRows(c AcceptRows, at time.Time) (State, error) {
+	if s.Follow == nil {
+		return s, ErrRowsChanged
+	}
+	waiting, ok := s.Follow.Waiting[c.Source]
+	if !ok || waiting.ID != c.ID {
+		return s, fmt.Errorf("%w for %s with the id %s", ErrRowsChanged, c.Source, c.ID)
+	}
+	s.Rows = with(s.Rows, c.Source, s.Rows[c.Source].after(waiting.Change, at))
+	follow := *s.Follow
+	follow.Waiting = maps.Clone(follow.Waiting)
+	delete(follow.Waiting, c.Source)
+	s.Follow = &follow
+	s.Revision++
+	return s, nil
+}
+
+// Sources returns the sources of all pools that nodes run: those of the configuration, and of one on
+// trial.
+func (s State) Sources() map[string]bool {
+	all := map[string]bool{}
+	configs := []registry.Config{s.Snapshot.Config}
+	if s.Trial != nil {
+		if c, err := s.Snapshot.Config.Patched(s.Trial.Patch); err == nil {
+			configs = append(configs, c)
+		}
+	}
+	for _, c := range configs {
+		for _, p := range c.Pools {
+			if source := p.Source(); source != "" {
+				all[source] = true
+			}
+		}
+	}
+	return all
+}

@@ -1,0 +1,119 @@
+package registry
+
+import (
+	"regexp"
+	"strings"
+)
+
+// RegistryMode is which side of a database with servers says what is true.
+type RegistryMode string
+
+// The modes.
+const (
+	RegistrySource RegistryMode = "source" // the rows of a table are the servers of the pools that name it in servers_from
+	RegistryMirror RegistryMode = "mirror" // the nodes write the health of all servers into a table
+)
+
+// Registry is a PostgreSQL database with a table of servers, such as the one that "pharos export
+// sql" writes. One node at a time speaks with it, and traffic never depends on it.
+type Registry struct {
+	Mode RegistryMode `json:"mode" required:"true" words:"source mirror"`
+	// Postgres is where the database is, as psql takes it:
+	// postgres://pharos:PASSWORD@db.internal/inventory?sslmode=verify-full, or
+	// "host=db.internal dbname=inventory". It is kept encrypted. What it leaves out, each node takes
+	// from its environment, ~/.pgpass and ~/.pg_service.conf, as psql does. Or it names a file on
+	// each node that has such a text: file:/etc/pharos/database.
+	Postgres Secret `json:"postgres" max:"4096"`
+	// Table has the servers, or takes them. A schema can stand before it:
+	// inventory.upstream_servers.
+	Table string `json:"table" default:"upstream_servers" format:"table" max:"200"`
+	// MaxRemoval is the share of a pool's servers that may go at one time, with mode source. A
+	// change that takes more waits until an operator accepts it ("pharos registry accept").
+	// Default: 0.5.
+	MaxRemoval *float64 `json:"max_removal" range:"0..1"`
+}
+
+// RegistryName is the name of the registry's settings in a Change.
+const RegistryName = "cluster"
+
+func (r *Registry) resolve() {
+	if r.Mode == RegistrySource && r.MaxRemoval == nil {
+		share := 0.5
+		r.MaxRemoval = &share
+	}
+}
+
+// EffectiveRegistry returns the configuration's Registry with all defaults. It is nil if there is none.
+func (c Config) EffectiveRegistry() *Registry {
+	if c.Registry == nil {
+		return nil
+	}
+	return Config{Registry: c.Registry}.Effective().Registry
+}
+
+// registry checks the database, and whether there is one for the pools that need it.
+func (c *checker) registry(cfg Config) {
+	const at = "registry"
+	if r := cfg.Registry; r != nil {
+		if r.Mode == RegistryMirror {
+			c.useless(at, *r, "mode source only", "max_removal")
+		}
+		c.database(at+".postgres", r.Postgres)
+	}
+	for i, p := range cfg.Pools {
+		path := element("pools", i) + ".servers_from.rows"
+		switch f := p.ServersFrom; {
+		case f == nil || f.Rows == "" || !c.sure(at) || !c.sure(at+".mode"):
+		case cfg.Registry == nil:
+			c.add(path, "needs the database that has the rows: write registry: {mode: source, postgres: ...}")
+		case cfg.Registry.Mode == RegistryMirror:
+			c.add(path, "needs registry.mode to be source, and it is mirror: a table cannot both say what the servers are and follow them")
+		}
+	}
+}
+
+// database checks the form of a sealed text. What it says is for the part that connects.
+func (c *checker) database(path string, s Secret) {
+	is, well := sealed(s)
+	switch {
+	case is && !well:
+		c.add(path, "begins as a sealed text does, but no base64 follows")
+	case is && c.open != nil:
+		if _, err := c.open(RegistryPurpose, string(s)); err != nil {
+			c.add(path, "%v", err)
+		}
+	}
+}
+
+// tableName matches the name of a table as SQL has it, with its schema or without.
+var tableName = regexp.MustCompile(`^(?:(?:[\pL_][\pL\pN_$]*|"[\pL\pN_$ -]+")\.)?(?:[\pL_][\pL\pN_$]*|"[\pL\pN_$ -]+")$`)
+
+// notTable says why a text is not the name of a table, or returns "".
+func notTable(s string) string {
+	if tableName.MatchString(s) {
+		return ""
+	}
+	reason := "is " + quote(s) + ", must be a table as in SQL, such as upstream_servers or inventory.upstream_servers"
+	if strings.Trim(s, `"`) == s && strings.ContainsAny(s, " -") {
+		reason += `, with quotes around a name with blanks or hyphens: '"my-table"'`
+	}
+	return reason
+}
+
+// rowsPrefix begins what stands in place of an address for the rows of a table.
+const rowsPrefix = "rows of "
+
+// Source returns the name by which the cluster knows the rows that are the pool's servers: TABLE/ROWS.
+// The table is "" if it is that of the registry. Source is "" if the servers are not from a table.
+func (p Pool) Source() string {
+	if p.ServersFrom == nil || p.ServersFrom.Rows == "" {
+		return ""
+	}
+	return p.ServersFrom.Table + "/" + p.ServersFrom.Rows
+}
+
+// SplitSource returns the two parts of a result of Source.
+func SplitSource(source string) (table, rows string) {
+	table, rows, _ = strings.Cut(source, "/") // no name of a table has one
+	return table, rows
+}

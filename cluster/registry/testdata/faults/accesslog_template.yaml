@@ -1,0 +1,1 @@
+access_log: {format: combinde, fields: [none], add: {x: "1"}}

@@ -1,0 +1,1 @@
+pools: [{name: a, servers_from: {rows: a}}]

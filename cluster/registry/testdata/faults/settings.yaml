@@ -1,0 +1,3 @@
+steering: {port: 0}
+history: {versions: -1, age: 1s}
+registry: {}

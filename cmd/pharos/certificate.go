@@ -1,0 +1,120 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pharos-lb/pharos/cluster/api"
+	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+)
+
+func newCertificateCommand(o *options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "certificate",
+		Short: "Show when the certificates of listeners end, and order new ones",
+		Long: `Show when the certificates that listeners show to clients end, and order new ones
+from their authority.`,
+	}
+	group(cmd)
+	cmd.AddCommand(newCertificateListCommand(o), newCertificateRenewCommand(o))
+	return cmd
+}
+
+func newCertificateListCommand(o *options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "Show when each certificate ends, and when the cluster renews it",
+		Long: `Show for each certificate of the configuration when it ends. For those that the
+cluster orders from an authority (acme), show when the next one is ordered, and
+what was wrong with the last order.`,
+		Example: "  pharos certificate list\n  pharos certificate list -o json",
+		Args:    arguments(0, 0, ""),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return o.ask(cmd, 0, func(ctx context.Context, client *api.Client) error {
+				answer, err := client.ListCertificates(ctx, &pharosv1.ListCertificatesRequest{})
+				if err != nil {
+					return err
+				}
+				view := certificateListView{certificatesOf(answer.GetCertificates())}
+				return o.show(cmd, view, func(w io.Writer) { servedCertificateTable(w, view.Certificates) })
+			})
+		},
+	}
+}
+
+func newCertificateRenewCommand(o *options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "renew NAME",
+		Short: "Order a new certificate from its authority now",
+		Long: `Order a new certificate from its authority now, also if an order has just failed.
+The command does not wait for it: "pharos certificate list" shows what becomes of
+it. Authorities limit how many certificates they issue for a domain, so there is
+no need to renew what the cluster renews in time.`,
+		Example: "  pharos certificate renew api",
+		Args:    arguments(1, 1, "the NAME of a certificate"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return o.ask(cmd, 0, func(ctx context.Context, client *api.Client) error {
+				if _, err := client.RenewCertificate(ctx, &pharosv1.RenewCertificateRequest{Name: args[0]}); err != nil {
+					return err
+				}
+				view := struct {
+					Name    string `json:"name"`
+					Ordered bool   `json:"ordered"`
+				}{args[0], true}
+				return o.show(cmd, view, func(w io.Writer) {
+					_, _ = fmt.Fprintf(w, "certificate %s is being ordered: \"pharos certificate list\" shows when it is there\n", args[0])
+				})
+			})
+		},
+	}
+}
+
+type certificateListView struct {
+	Certificates []servedCertificateView `json:"certificates"`
+}
+
+// servedCertificateView is a certificate that listeners show to clients.
+type servedCertificateView struct {
+	Name    string     `json:"name"`
+	Source  string     `json:"source"`
+	Names   []string   `json:"names"`
+	Ends    *time.Time `json:"ends,omitempty"`
+	Renews  *time.Time `json:"renews,omitempty"`
+	Trouble string     `json:"trouble,omitempty"`
+}
+
+func certificatesOf(list []*pharosv1.CertificateStatus) []servedCertificateView {
+	views := make([]servedCertificateView, 0, len(list))
+	for _, c := range list {
+		names := c.GetNames()
+		if names == nil {
+			names = []string{}
+		}
+		views = append(views, servedCertificateView{
+			Name: c.GetName(), Source: c.GetSource(), Names: names, Ends: stamp(c.GetEnds()), Renews: stamp(c.GetRenews()), Trouble: c.GetTrouble(),
+		})
+	}
+	return views
+}
+
+func servedCertificateTable(w io.Writer, all []servedCertificateView) {
+	row(w, "CERTIFICATE", "NAMES", "ENDS", "RENEWED", "TROUBLE")
+	for _, c := range all {
+		row(w, c.Name, list(c.Names), clock(c.Ends), clock(c.Renews), c.Trouble)
+	}
+}
+
+// orderedOf returns the certificates that the cluster orders.
+func orderedOf(ctx context.Context, client *api.Client) (all []string, err error) {
+	answer, err := client.ListCertificates(ctx, &pharosv1.ListCertificatesRequest{})
+	for _, c := range answer.GetCertificates() {
+		if c.GetSource() == "acme" {
+			all = append(all, c.GetName())
+		}
+	}
+	return all, err
+}

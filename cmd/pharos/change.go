@@ -1,0 +1,90 @@
+package main
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/pharos-lb/pharos/cluster/api"
+	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+)
+
+// changing holds the flags of the commands that change the configuration, and makes the change.
+type changing struct {
+	trial        trialFlags
+	wait, dryRun bool
+	waitTimeout  time.Duration // 0: what --timeout leaves
+	comment      string
+	tries        bool // the change is tried first; set by check
+}
+
+func (f *changing) add(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.wait, "wait", false, "return when every live node runs the new version, or after --timeout")
+	f.addCommon(cmd)
+}
+
+// addLong adds the flags of commands whose change may take long on the nodes.
+func (f *changing) addLong(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.wait, "wait", false, "return when every live node runs the new version")
+	cmd.Flags().DurationVar(&f.waitTimeout, "wait-timeout", 10*time.Second, "how long --wait waits, at most 10m")
+	f.addCommon(cmd)
+}
+
+func (f *changing) addCommon(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "validate and show the changes only")
+	f.addTrial(cmd)
+}
+
+// addTrial adds the flags that also make sense for a change that somebody makes by hand in an editor.
+func (f *changing) addTrial(cmd *cobra.Command) {
+	f.trial.add(cmd)
+	addComment(cmd, &f.comment)
+}
+
+// check reports flags that cannot be used as they are. It has to be called first.
+func (f *changing) check(cmd *cobra.Command) (err error) {
+	if cmd.Flags().Changed("wait-timeout") && f.waitTimeout <= 0 {
+		return usage(cmd, "--wait-timeout %v: must be more than 0", f.waitTimeout)
+	}
+	f.tries, err = f.trial.asked(cmd)
+	return err
+}
+
+// allowance returns how much longer than other commands this one may take.
+func (f *changing) allowance() time.Duration {
+	if !f.tries {
+		return f.waitTimeout
+	}
+	return f.waitTimeout + f.trial.canary + trialLate
+}
+
+// make makes the change that a request describes, or tries it, and shows the result.
+func (f *changing) make(ctx context.Context, o *options, cmd *cobra.Command, client *api.Client, request *pharosv1.ApplyRequest) error {
+	limit := f.waitTimeout
+	if limit == 0 {
+		limit = waitWithin(o.timeout)
+	}
+	request.DryRun, request.Wait, request.WaitTimeout, request.Comment = f.dryRun, f.wait, durationpb.New(limit), f.comment
+	if f.tries {
+		return f.trial.try(ctx, o, cmd, client, request, f.wait || !cmd.Flags().Changed("wait"))
+	}
+	answer, err := client.Apply(ctx, request)
+	if err != nil {
+		return err
+	}
+	view := applyViewOf(answer)
+	view.DryRun = f.dryRun
+	warnAbout(cmd, request, view)
+	if err := o.show(cmd, view, func(w io.Writer) { applyTable(w, view) }); err != nil {
+		return err
+	}
+	return view.unapplied()
+}
+
+// waitWithin returns how long the nodes may take, so that the answer comes before a timeout.
+func waitWithin(timeout time.Duration) time.Duration {
+	return min(max(timeout-answerMargin, timeout/2), 10*time.Minute)
+}

@@ -1,0 +1,51 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pharos-lb/pharos/lab/drill"
+)
+
+// drillCare holds the flags that protect clients and cluster while nobody watches a drill.
+type drillCare struct{ lost, healthy int }
+
+func (c *drillCare) register(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.IntVar(&c.lost, "max-lost", -1, "end the fault at once when clients have lost more requests (negative: no limit)")
+	flags.IntVar(&c.healthy, "min-healthy", 0, "with --cluster: begin only with so many healthy nodes and without a rollout, and end the fault when others fall ill")
+}
+
+func (c *drillCare) options() (drill.Care, error) {
+	if c.healthy < 0 {
+		return drill.Care{}, fmt.Errorf("--min-healthy %d: must be 0 or more", c.healthy)
+	}
+	return drill.Care{MaxLost: drillLimit(c.lost), MinHealthy: c.healthy}, nil
+}
+
+// anyNode is what --node says to break another node each time.
+const anyNode = "any"
+
+// chooseAny returns a node at random. It is empty if the drill itself has to choose, since it is about a certain node,
+// or only one node has the VIP.
+func chooseAny(ctx context.Context, site drill.Site, scenario drill.Scenario) (string, error) {
+	if holder, ok := site.(drill.OneHolder); ok {
+		if one, err := holder.Holder(ctx); err != nil || one != "" {
+			return "", err
+		}
+	}
+	turns := scenario.Turns(site)
+	if len(turns) == 0 {
+		return "", nil
+	}
+	return turns[rand.IntN(len(turns))], nil
+}
+
+// mustChoose says whether --node asks for any node.
+func mustChoose(site drill.Site, node string) bool {
+	return node == anyNode && !slices.Contains(site.Nodes(), anyNode)
+}

@@ -1,0 +1,185 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pharos-lb/pharos/lab/drill/schedule"
+)
+
+func newDrillScheduleCommand(o *options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "schedule",
+		Short: "Run drills each week, and tell a webhook what became of them",
+		Long: `Run chosen drills each week from this machine, which is one where clients are, and
+not a node. "pharos drill schedule serve" carries the schedule out.
+
+A drill begins only if enough nodes are healthy, none is drained, nothing is being
+rolled out and no other drill runs. It ends at once if clients lose too much.`,
+		Args: drillArgs(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(newDrillScheduleAddCommand(o), newDrillScheduleListCommand(o), newDrillScheduleRemoveCommand(o), newDrillScheduleRunCommand(o), newDrillScheduleServeCommand(o))
+	return cmd
+}
+
+// book returns the schedule of this machine.
+func (o *options) book() *schedule.Book { return schedule.Open(filepath.Join(o.dir, "drills")) }
+
+func drillUsageError(format string, args ...any) error {
+	return &drillError{code: drillUsage, err: fmt.Errorf(format, args...)}
+}
+
+// findScheduled returns the place of a drill in the schedule.
+func findScheduled(drills []schedule.Drill, name string) (int, error) {
+	i := slices.IndexFunc(drills, func(d schedule.Drill) bool { return d.Name == name })
+	if i >= 0 {
+		return i, nil
+	}
+	var names []string
+	for _, d := range drills {
+		names = append(names, d.Name)
+	}
+	return i, drillUsageError("the schedule has no %q: it has %s", name, cmp.Or(strings.Join(names, ", "), "no drill"))
+}
+
+// scheduledView is a drill of the schedule. It shows only the host of a webhook, whose URL may have a secret.
+type scheduledView struct {
+	Name      string           `json:"name"`
+	Drill     string           `json:"drill"`
+	Weekly    string           `json:"weekly"`
+	Zone      string           `json:"zone"`
+	Window    string           `json:"window"`
+	Next      *time.Time       `json:"next,omitempty"`
+	Arguments []string         `json:"arguments"`
+	Webhook   string           `json:"webhook_host,omitempty"`
+	Untold    string           `json:"webhook_error,omitempty"` // why the webhook did not get the last report
+	Last      *schedule.Report `json:"last,omitempty"`
+}
+
+func viewScheduled(d schedule.Drill) scheduledView {
+	v := scheduledView{Name: d.Name, Drill: d.Drill, Weekly: d.Weekly, Zone: d.Zone, Window: brief(d.Window()), Arguments: d.Arguments, Last: d.Last, Untold: d.Failure()}
+	if next, err := d.Next(); err == nil {
+		v.Next = &next
+	}
+	if hook, err := url.Parse(d.Webhook); err == nil {
+		v.Webhook = hook.Host
+	}
+	return v
+}
+
+// brief writes a duration without units that are zero: 1h in place of 1h0m0s.
+func brief(d time.Duration) string {
+	return regexp.MustCompile(`(\D)0[ms]`).ReplaceAllString(strings.TrimSuffix(d.String(), "0s"), "$1")
+}
+
+func (v scheduledView) last() (when, outcome string) {
+	if v.Last == nil {
+		return "", "not run yet"
+	}
+	outcome = string(v.Last.Outcome)
+	if v.Last.Trend != nil && v.Last.Trend.Slower {
+		outcome += ", slower than before"
+	}
+	if v.Untold != "" {
+		outcome += ", webhook not told"
+	}
+	return v.Last.Ended.Format("2006-01-02 15:04 MST"), outcome
+}
+
+func newDrillScheduleListCommand(o *options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "List the drills of the schedule, and what became of them",
+		Args:  drillArgs(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			drills, err := o.book().Drills()
+			if err != nil {
+				return err
+			}
+			view := struct {
+				Served bool            `json:"served"` // a process carries the schedule out
+				Drills []scheduledView `json:"drills"`
+			}{o.book().Served(), []scheduledView{}}
+			for _, d := range drills {
+				view.Drills = append(view.Drills, viewScheduled(d))
+			}
+			return o.show(cmd, view, func(w io.Writer) {
+				if len(drills) == 0 {
+					fmt.Fprintln(w, "The schedule has no drills.")
+					return
+				}
+				row(w, "NAME", "DRILL", "WEEKLY", "NEXT", "LAST", "OUTCOME")
+				for _, v := range view.Drills {
+					next := "never: see pharos drill schedule serve"
+					if v.Next != nil {
+						next = v.Next.Format("2006-01-02 15:04 MST")
+					}
+					when, outcome := v.last()
+					row(w, v.Name, v.Drill, v.Weekly+" "+v.Zone, next, when, outcome)
+				}
+				for _, v := range view.Drills {
+					if v.Last != nil && v.Last.Outcome != schedule.Passed {
+						fmt.Fprintf(w, "\n%s: %s\n", v.Name, v.Last.Reason)
+					}
+					if v.Last != nil && v.Last.Warning != "" {
+						fmt.Fprintf(w, "\n%s: %s\n", v.Name, v.Last.Warning)
+					}
+				}
+				if !view.Served {
+					fmt.Fprint(w, "\n"+nobodyServes+"\n")
+				}
+			})
+		},
+	}
+}
+
+const nobodyServes = `Nobody carries the schedule out: run "pharos drill schedule serve" on this machine, as a service ("pharos docs drills" has one for systemd).`
+
+func newDrillScheduleRemoveCommand(o *options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "remove NAME",
+		Short: "Take a drill out of the schedule",
+		Args:  drillArgs(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			err := o.book().Change(func(drills []schedule.Drill) ([]schedule.Drill, error) {
+				i, err := findScheduled(drills, args[0])
+				if err != nil {
+					return nil, err
+				}
+				return slices.Delete(drills, i, i+1), nil
+			})
+			if err != nil {
+				return err
+			}
+			return o.show(cmd, map[string]string{"removed": args[0]}, func(w io.Writer) {
+				fmt.Fprintf(w, "%s is no longer in the schedule. The reports of its runs stay in \"pharos drill history\".\n", args[0])
+			})
+		},
+	}
+}
+
+// scheduledError returns the error that has the exit code for the outcome of a drill. It has no text, since the
+// report says everything.
+func scheduledError(r schedule.Report) error {
+	code := drillInvalid
+	switch r.Outcome {
+	case schedule.Passed:
+		return nil
+	case schedule.Failed:
+		code = drillLimitBroken
+	case schedule.Skipped:
+		code = drillUsage
+	}
+	return &drillError{code: code, err: errors.New("")}
+}

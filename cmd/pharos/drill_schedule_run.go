@@ -1,0 +1,186 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pharos-lb/pharos/lab/drill/schedule"
+	"github.com/pharos-lb/pharos/lab/report"
+	"github.com/pharos-lb/pharos/lab/report/history"
+)
+
+func newDrillScheduleRunCommand(o *options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "run NAME",
+		Short: "Run a drill of the schedule now, with its guards and its webhook",
+		Args:  drillArgs(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			drills, err := o.book().Drills()
+			if err != nil {
+				return err
+			}
+			i, err := findScheduled(drills, args[0])
+			if err != nil {
+				return err
+			}
+			ctx, cancel := drillContext(cmd)
+			defer cancel()
+			logger := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelError}))
+			keeper := o.keeper(cmd.ErrOrStderr(), logger)
+			r := keeper.Run(ctx, drills[i])
+			keeper.Done(ctx, drills[i], r)
+			err = o.show(cmd, r, func(w io.Writer) {
+				fmt.Fprintf(w, "%s  %s\n", strings.ToUpper(string(r.Outcome)), r.Reason)
+				if r.Trend != nil {
+					fmt.Fprintln(w, r.Trend)
+				}
+			})
+			keeper.Wait()
+			return errors.Join(err, scheduledError(r))
+		},
+	}
+}
+
+func newDrillScheduleServeCommand(o *options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "serve",
+		Short: "Carry the schedule out, until the process is ended",
+		Long: `Run each drill of the schedule at its time. Changes of the schedule are noticed
+within a minute. If this process is ended while a drill runs, it reverts what is
+broken first. Times at which it did not run are reported as missed.`,
+		Args: drillArgs(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			ctx, cancel := drillContext(cmd)
+			defer cancel()
+			logger := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
+			drills, err := o.book().Drills()
+			if err != nil {
+				return err
+			}
+			logger.Info("the schedule of drills is carried out", "drills", len(drills), "folder", o.dir)
+			return o.keeper(io.Discard, logger).Serve(ctx)
+		},
+	}
+}
+
+// keeper carries out the schedule. The steps of drills go to progress.
+func (o *options) keeper(progress io.Writer, logger *slog.Logger) *schedule.Keeper {
+	run := func(ctx context.Context, d schedule.Drill) schedule.Report { return o.runScheduled(ctx, d, progress) }
+	return &schedule.Keeper{Book: o.book(), Run: run, Tell: tellWebhook, Logger: logger}
+}
+
+// revertLimit is how long a drill may take to revert what is broken, when it is ended.
+const revertLimit = 3 * time.Minute
+
+// runScheduled runs a drill in a process of its own, as an operator would. So a drill cannot harm the process that
+// carries the schedule out, and after an upgrade the next drill uses the new program.
+func (o *options) runScheduled(ctx context.Context, d schedule.Drill, progress io.Writer) schedule.Report {
+	r := schedule.Report{Schema: 1, Schedule: d.Name, Drill: d.Drill, Outcome: schedule.Skipped}
+	binary, err := os.Executable()
+	if err != nil {
+		r.Reason, r.Ended = fmt.Sprintf("The program pharos cannot be found: %v.", err), time.Now()
+		return r
+	}
+	kept := d.History
+	if kept == "" {
+		kept = historyOff
+	}
+	run := exec.CommandContext(ctx, binary, append([]string{"drill", "run", d.Drill, "--output=json", "--dir=" + o.dir, "--history=" + kept}, d.Arguments...)...)
+	run.Cancel = func() error { return run.Process.Signal(syscall.SIGTERM) }
+	run.WaitDelay = revertLimit
+	var out, said bytes.Buffer
+	run.Stdout, run.Stderr = &out, io.MultiWriter(&said, &untilError{w: progress})
+	err = run.Run()
+	r.Ended = time.Now()
+	if document, e := report.Parse(out.Bytes()); e == nil && len(document.Runs) > 0 {
+		describeScheduled(&r, d, document)
+		return r
+	}
+	var ended *exec.ExitError
+	if errors.As(err, &ended) && ended.ExitCode() != drillUsage {
+		r.Outcome = schedule.Unfinished
+	}
+	_, reason, _ := strings.Cut("\n"+said.String(), errorLine)
+	if r.Reason = strings.Join(strings.Fields(reason), " "); r.Reason == "" {
+		r.Reason = fmt.Sprintf("The drill ended without a report: %v.", err)
+	}
+	return r
+}
+
+// errorLine is how the error of a command begins: see tell.
+const errorLine = "\npharos: "
+
+// untilError passes on what a drill prints, up to its error, which the report has.
+type untilError struct {
+	w     io.Writer
+	ended bool
+}
+
+func (u *untilError) Write(p []byte) (int, error) {
+	if u.ended {
+		return len(p), nil
+	}
+	steps, _, found := bytes.Cut(append([]byte("\n"), p...), []byte(errorLine))
+	if u.ended = found; found {
+		steps = append(steps, '\n')
+	}
+	if len(steps) > 1 {
+		if _, err := u.w.Write(steps[1:]); err != nil {
+			return 0, err
+		}
+	}
+	return len(p), nil
+}
+
+// describeScheduled adds what the report of a drill says.
+func describeScheduled(r *schedule.Report, d schedule.Drill, document report.Document) {
+	entry := document.Entry()
+	r.Site, r.Node, r.History, r.Reason = entry.Site, entry.Node, document.ID, document.Verdict
+	var reasons []string
+	lost, sent := 0, 0
+	for _, run := range document.Runs {
+		lost, sent = lost+run.Failed+run.Cut, sent+run.Sent
+		for _, reason := range append(run.Invalid, run.Broken...) {
+			reasons = append(reasons, reason.Message)
+		}
+	}
+	if len(reasons) > 1 { // the verdict has only the first one
+		r.Reason += " All reasons: " + strings.Join(reasons, "; ") + "."
+	}
+	switch {
+	case !document.Valid:
+		r.Outcome = schedule.Invalid
+		return
+	case document.Passed:
+		r.Outcome = schedule.Passed
+	default:
+		r.Outcome = schedule.Failed
+	}
+	r.FailoverMS, r.Lost, r.Sent = &entry.LongestGapMS, &lost, &sent
+	if d.History == "" || document.ID == "" {
+		return
+	}
+	kept, err := history.Open(d.History).List()
+	if err != nil {
+		return // the drill itself has shown that the folder works
+	}
+	for i, e := range kept.Drills {
+		if e.ID == document.ID {
+			r.Trend = report.TrendOf(kept.Drills[i:])
+		}
+	}
+	if r.Trend != nil && r.Trend.Slower {
+		r.Warning = r.Trend.String()
+	}
+}

@@ -1,0 +1,86 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pharos-lb/pharos/cluster/api"
+	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+)
+
+func newTopCommand(o *options) *cobra.Command {
+	cmd := &cobra.Command{Use: "top"}
+	group(cmd)
+	o.showTop(cmd)
+	cmd.AddCommand(newTopClientsCommand(o))
+	return cmd
+}
+
+func newTopClientsCommand(o *options) *cobra.Command {
+	var request pharosv1.TopClientsRequest
+	cmd := &cobra.Command{
+		Use:   "clients",
+		Short: "Show the clients with the most requests, connections, bytes or refusals",
+		Long: `Show the clients that have caused the most load in the last 10 to 20 seconds, on
+all nodes together, in figures per second. A client is an IPv4 address, or a /64
+of IPv6. Requests and bytes count when a request or connection has ended. Refused
+are those that the nodes have answered with a status of 4xx themselves, for
+example because of a limit, and connections that were not let in.
+
+Each node keeps the thousand clients that do the most.`,
+		Example: "  pharos top clients\n  pharos top clients --by bytes --limit 5\n  pharos top clients --node n2 -o json",
+		Args:    arguments(0, 0, ""),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return o.ask(cmd, 0, func(ctx context.Context, client *api.Client) error {
+				answer, err := client.TopClients(ctx, &request)
+				if err != nil {
+					return err
+				}
+				view := topClientsOf(answer)
+				return o.show(cmd, view, view.table)
+			})
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&request.Node, "node", "", "show the clients of this node alone")
+	flags.StringVar(&request.By, "by", "requests", "sort by requests, connections, bytes or refusals")
+	flags.Uint32Var(&request.Limit, "limit", 20, "how many clients to show")
+	return cmd
+}
+
+// topClientView is one client. The figures are per second.
+type topClientView struct {
+	Client      string   `json:"client"`
+	Requests    float64  `json:"requests"`
+	Connections float64  `json:"connections"`
+	Bytes       float64  `json:"bytes"`
+	Refusals    float64  `json:"refusals"`
+	Nodes       []string `json:"nodes"`
+}
+
+type topClientsView struct {
+	Clients []topClientView `json:"clients"`
+	Unasked []unaskedView   `json:"unasked,omitempty"`
+}
+
+func topClientsOf(answer *pharosv1.TopClientsResponse) topClientsView {
+	view := topClientsView{Clients: []topClientView{}, Unasked: unaskedOf(answer.GetUnasked())}
+	for _, c := range answer.GetClients() {
+		view.Clients = append(view.Clients, topClientView{c.GetClient(), c.GetRequests(), c.GetConnections(), c.GetBytes(), c.GetRefusals(), c.GetNodes()})
+	}
+	return view
+}
+
+func (v topClientsView) table(w io.Writer) {
+	row(w, "CLIENT", "REQUESTS/S", "CONNECTIONS/S", "DATA/S", "REFUSED/S", "NODES")
+	figure := func(n float64) string { return fmt.Sprintf("%.1f", n) }
+	for _, c := range v.Clients {
+		row(w, c.Client, figure(c.Requests), figure(c.Connections), size(int64(c.Bytes)), figure(c.Refusals), strings.Join(c.Nodes, " "))
+	}
+	uncounted(w, v.Unasked)
+	suggestDeny(w, v.Clients)
+}

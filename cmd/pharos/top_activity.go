@@ -1,0 +1,178 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pharos-lb/pharos/cluster/api"
+	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cmd/pharos/top"
+)
+
+// topChoice is what the user wants to see.
+type topChoice struct {
+	view, by, filter, node string
+	limit                  uint32
+}
+
+// showTop makes "top" itself show something. It keeps its subcommands.
+func (o *options) showTop(cmd *cobra.Command) {
+	var choice topChoice
+	subcommand := cmd.RunE
+	cmd.Short = "Show what the nodes, pools, servers, routes and clients do now"
+	cmd.Long = `Show what the nodes, listeners, pools, servers, routes and clients do now: requests,
+errors, bytes and latencies, on all nodes together. On a terminal, this is a live
+view, and ? lists its keys. Otherwise, or with -o, it is one table, or JSON.
+
+Figures are per second, and those of the last 10 to 20 seconds. An error is a
+response with a status of 5xx, or a connection that failed by a fault of a node or a
+server. NO_COLOR in the environment switches colors off.`
+	cmd.Example = "  pharos top\n  pharos top --view routes\n  pharos top --view servers --by errors --filter shop/ -o json"
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			return subcommand(cmd, args)
+		}
+		view, known := top.ViewNamed(choice.view)
+		if !known {
+			return usage(cmd, "--view %q: must be %s", choice.view, orList(top.ViewNames()))
+		}
+		if orders := view.Orders(); choice.by != "" && !slices.Contains(orders, choice.by) {
+			return usage(cmd, "--by %q: %s can be sorted by %s", choice.by, view.Name, orList(orders))
+		}
+		if out := terminal(cmd); out != nil && !cmd.Flags().Changed("output") {
+			return o.liveTop(cmd, out, view, choice)
+		}
+		return o.ask(cmd, 0, func(ctx context.Context, client *api.Client) error { return o.printTop(ctx, cmd, client, view, choice) })
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&choice.view, "view", top.Nodes, "what to show: "+strings.Join(top.ViewNames(), ", "))
+	flags.StringVar(&choice.by, "by", "", "sort by name, requests, errors, refusals, connections, bytes or latency (default: latency for routes, name for nodes, else requests)")
+	flags.StringVar(&choice.filter, "filter", "", "show only things with this text in their names")
+	flags.StringVar(&choice.node, "node", "", "show what this node does alone")
+	flags.Uint32Var(&choice.limit, "limit", 20, "how many things a table has")
+	_ = cmd.RegisterFlagCompletionFunc("view", cobra.FixedCompletions(top.ViewNames(), cobra.ShellCompDirectiveNoFileComp)) // the flag exists
+}
+
+// orList writes words as "a, b or c".
+func orList(words []string) string {
+	last := len(words) - 1
+	return strings.Join(words[:last], ", ") + " or " + words[last]
+}
+
+// listed is how many things the live view can show; a filter finds the others.
+const listed = 200
+
+func (o *options) liveTop(cmd *cobra.Command, out *os.File, view top.View, choice topChoice) error {
+	address, err := o.controlAddress()
+	if err != nil {
+		return advise(err)
+	}
+	client, err := o.dial(address)
+	if err != nil {
+		return advise(err)
+	}
+	defer func() { _ = client.Close() }()
+	model := top.New(view, choice.by, choice.filter, os.Getenv("NO_COLOR") == "")
+	return topSource{client: client, node: choice.node, limit: listed}.live(cmd, out, model)
+}
+
+func (o *options) printTop(ctx context.Context, cmd *cobra.Command, client *api.Client, view top.View, choice topChoice) error {
+	source := topSource{client: client, node: choice.node, limit: choice.limit}
+	question := top.Question{View: view.Name, By: cmp.Or(choice.by, view.By), Contains: choice.filter}
+	if view.Name == top.Clients {
+		answer, err := source.topClients(ctx, question.By, choice.filter)
+		if err != nil {
+			return err
+		}
+		list := topClientsOf(answer)
+		return o.show(cmd, list, list.table)
+	}
+	answer, err := source.things(ctx, question)
+	if err != nil {
+		return err
+	}
+	list := activitiesOf(view.Kind, answer)
+	return o.show(cmd, list, list.table)
+}
+
+// activityView is what one thing does, as "top" shows it. The figures are per second, but for open and latencies.
+type activityView struct {
+	Name string `json:"name"`
+	activityFiguresView
+	Nodes []nodeActivityView `json:"nodes"`
+}
+
+type nodeActivityView struct {
+	Node string `json:"node"`
+	activityFiguresView
+	State   string  `json:"state,omitempty"`           // of a server
+	Servers *uint32 `json:"servers,omitempty"`         // of a pool
+	Healthy *uint32 `json:"healthy_servers,omitempty"` // of a pool
+}
+
+type activityFiguresView struct {
+	Requests    float64 `json:"requests"`
+	Errors      float64 `json:"errors"`
+	Refusals    float64 `json:"refusals"`
+	Connections float64 `json:"connections"`
+	BytesIn     float64 `json:"bytes_in"`
+	BytesOut    float64 `json:"bytes_out"`
+	MedianMS    float64 `json:"median_ms"`
+	P95MS       float64 `json:"p95_ms"`
+	P99MS       float64 `json:"p99_ms"`
+	Open        int64   `json:"open"`
+}
+
+type activitiesView struct {
+	Kind       string         `json:"kind"`
+	Activities []activityView `json:"activities"`
+	All        uint32         `json:"all"` // how many things there are, with those beyond --limit
+	Unasked    []unaskedView  `json:"unasked,omitempty"`
+}
+
+func figuresOf(f *pharosv1.ActivityFigures) activityFiguresView {
+	return activityFiguresView{
+		f.GetRequests(), f.GetErrors(), f.GetRefusals(), f.GetConnections(), f.GetBytesIn(), f.GetBytesOut(), f.GetMedianMs(), f.GetP95Ms(), f.GetP99Ms(), f.GetOpen(),
+	}
+}
+
+func activitiesOf(kind string, answer *pharosv1.ActivityResponse) activitiesView {
+	view := activitiesView{Kind: kind, Activities: []activityView{}, All: answer.GetAll(), Unasked: unaskedOf(answer.GetUnasked())}
+	for _, a := range answer.GetActivities() {
+		one := activityView{Name: a.GetName(), activityFiguresView: figuresOf(a.GetFigures()), Nodes: []nodeActivityView{}}
+		for _, n := range a.GetNodes() {
+			here := nodeActivityView{Node: n.GetNode(), activityFiguresView: figuresOf(n.GetFigures()), State: n.GetState()}
+			if kind == "pool" {
+				here.Servers, here.Healthy = &n.Servers, &n.Healthy
+			}
+			one.Nodes = append(one.Nodes, here)
+		}
+		view.Activities = append(view.Activities, one)
+	}
+	return view
+}
+
+func (v activitiesView) table(w io.Writer) {
+	row(w, strings.ToUpper(v.Kind), "REQUESTS/S", "ERRORS/S", "REFUSED/S", wide("CONNECTIONS/S"), "OPEN", wide("RECEIVED/S"), "SENT/S", wide("MEDIAN"), "95 %", wide("99 %"))
+	figure := func(n float64) string { return fmt.Sprintf("%.1f", n) }
+	took := func(ms float64) string {
+		if ms == 0 {
+			return ""
+		}
+		return fmt.Sprintf("%.1f ms", ms)
+	}
+	for _, a := range v.Activities {
+		row(w, a.Name, figure(a.Requests), figure(a.Errors), figure(a.Refusals), figure(a.Connections), a.Open, size(int64(a.BytesIn)), size(int64(a.BytesOut)), took(a.MedianMS), took(a.P95MS), took(a.P99MS))
+	}
+	if shown := len(v.Activities); int(v.All) > shown {
+		fmt.Fprintf(w, "these are %d of %d: --limit shows more\n", shown, v.All)
+	}
+	uncounted(w, v.Unasked)
+}

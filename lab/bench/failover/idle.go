@@ -1,0 +1,154 @@
+package failover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"time"
+
+	"github.com/pharos-lb/pharos/lab/bench"
+	"github.com/pharos-lb/pharos/lab/deploy"
+	"github.com/pharos-lb/pharos/lab/netns"
+	"github.com/pharos-lb/pharos/lab/topo"
+)
+
+// IdleOptions are the settings of RunIdle.
+type IdleOptions struct {
+	Rounds   int          // turns of a second each
+	Binary   string       // absolute path of pharos
+	Lab      string       // the names of the two labs begin with it
+	Progress func(string) // called with each step
+}
+
+// Validate returns an error if the options cannot be used.
+func (o IdleOptions) Validate() error {
+	if o.Rounds < 1 || o.Rounds > 100 {
+		return fmt.Errorf("rounds: %d is not within 1 to 100", o.Rounds)
+	}
+	return nil
+}
+
+// idleCases are the sizes that are measured, with the share of a core that Pharos may take, in percent.
+var idleCases = []IdleRow{{VIPs: 1, Goal: 2}, {VIPs: 200, Goal: 3}}
+
+const (
+	idleTurn   = time.Second
+	idleSettle = 3 * time.Second // programs finish the work of their start in this time
+)
+
+// RunIdle measures what a node costs that has no traffic, and only stays ready for a failover. Pharos runs in one lab,
+// and HAProxy, keepalived and BIRD in another one, at the same time.
+func RunIdle(ctx context.Context, o IdleOptions) (*IdleReport, error) {
+	if err := errors.Join(o.Validate(), missing(map[string]string{"haproxy": "haproxy", "keepalived": "keepalived", birdDaemon: "bird2"})); err != nil {
+		return nil, err
+	}
+	r := &IdleReport{Schema: schema, Rounds: o.Rounds, Load: loadAverage()}
+	for _, row := range idleCases {
+		if err := o.measure(ctx, &row); err != nil {
+			return nil, fmt.Errorf("measure %s: %w", row.name(), err)
+		}
+		r.add(row)
+	}
+	return r, nil
+}
+
+func (o IdleOptions) measure(ctx context.Context, row *IdleRow) error {
+	return inLab(ctx, o.Lab+"-pharos", "anycast", o.Binary, func(ours *netns.Lab) error {
+		return inLab(ctx, o.Lab+"-peers", "anycast", o.Binary, func(theirs *netns.Lab) error {
+			o.Progress("starting both labs with " + row.name())
+			vips := following(ours.VIPs()[0], row.VIPs)
+			if err := idlePharos(ctx, ours, vips); err != nil {
+				return fmt.Errorf("bring Pharos up: %w", err)
+			}
+			if err := idlePeers(ctx, theirs, vips); err != nil {
+				return fmt.Errorf("bring HAProxy, keepalived and BIRD up: %w", err)
+			}
+			// Whoever has not announced the last VIP does not do the job, before the turns or after them.
+			last := vips[len(vips)-1]
+			announced := func() error { return errors.Join(awaitAllNodes(ctx, ours, last), awaitAllNodes(ctx, theirs, last)) }
+			if err := announced(); err != nil {
+				return err
+			}
+			if _, err := shares(ctx, idleSettle, ours, theirs); err != nil {
+				return err
+			}
+			for range o.Rounds {
+				both, err := shares(ctx, idleTurn, ours, theirs)
+				if err != nil {
+					return err
+				}
+				row.Pharos.Turns, row.Peers.Turns = append(row.Pharos.Turns, both[0]), append(row.Peers.Turns, both[1])
+			}
+			return announced()
+		})
+	})
+}
+
+// following returns n addresses in a row.
+func following(first netip.Addr, n int) []netip.Addr {
+	all := []netip.Addr{first}
+	for len(all) < n {
+		all = append(all, all[len(all)-1].Next())
+	}
+	return all
+}
+
+// idlePharos deploys the lab's cluster, and adds each further VIP with a listener.
+func idlePharos(ctx context.Context, lab *netns.Lab, vips []netip.Addr) error {
+	if err := deploy.Cluster(ctx, lab, nil); err != nil || len(vips) == 1 {
+		return err
+	}
+	document, err := os.ReadFile(lab.ClusterFile())
+	if err != nil {
+		return err
+	}
+	first := lab.NodesOf(topo.RoleNode)[0].Name
+	file, err := write(lab.NodeDir(first), "idle.yaml", withVIPs(string(document), vips[1:]))
+	if err != nil {
+		return err
+	}
+	if out, err := lab.Command(ctx, first, "pharos", "apply", "--wait", "-f", file).CombinedOutput(); err != nil {
+		return fmt.Errorf("apply the VIPs: %w: %s", err, out)
+	}
+	return nil
+}
+
+// shares returns how much of a core the processes of a node take in each lab during a time, in percent. It is the mean
+// of the lab's nodes.
+func shares(ctx context.Context, during time.Duration, labs ...*netns.Lab) ([]float64, error) {
+	type reading struct {
+		lab, pid int
+		at       time.Time
+		cpu      time.Duration
+	}
+	var before []reading
+	for i, lab := range labs {
+		for _, n := range lab.NodesOf(topo.RoleNode) {
+			pids, err := lab.Pids(n.Name)
+			if err != nil {
+				return nil, err
+			}
+			for _, pid := range pids {
+				if cpu, err := bench.CPUOf(pid); err == nil { // otherwise it was a command, which has ended
+					before = append(before, reading{i, pid, time.Now(), cpu})
+				}
+			}
+		}
+	}
+	select {
+	case <-time.After(during):
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	all := make([]float64, len(labs))
+	for _, r := range before {
+		cpu, err := bench.CPUOf(r.pid)
+		if err != nil {
+			return nil, fmt.Errorf("process %d of lab %s ended during a turn", r.pid, labs[r.lab].Name())
+		}
+		all[r.lab] += 100 * (cpu - r.cpu).Seconds() / time.Since(r.at).Seconds() / float64(len(labs[r.lab].NodesOf(topo.RoleNode)))
+	}
+	return all, nil
+}

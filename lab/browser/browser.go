@@ -1,0 +1,59 @@
+// Package browser starts a real browser for tests in all folders.
+package browser
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"os"
+	"os/exec"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+)
+
+const program = "chromium-headless-shell" // also the name of its Debian package
+
+// Start starts a browser that can reach nothing but addresses on loopback, some of them by the names that hosts has for
+// them. It takes certificates with this public key (SubjectPublicKeyInfo, RFC 5280 section 4.1), whoever has signed them.
+// Unlike a browser that ignores all errors of certificates, it keeps its cache. It ends with the test, or after the limit.
+//
+// Without the program, the test is skipped, but in CI it fails.
+func Start(t testing.TB, publicKey []byte, hosts map[string]string, limit time.Duration) context.Context {
+	t.Helper()
+	path, err := exec.LookPath(program)
+	switch {
+	case err != nil && os.Getenv("PHAROS_REQUIRE_ROOT") == "1":
+		t.Fatalf("there is no %s: install Debian's package of that name", program)
+	case err != nil:
+		t.Skipf("there is no %s: install Debian's package of that name", program)
+	}
+	rules := "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
+	for name, address := range hosts {
+		rules = "MAP " + name + " " + address + ", " + rules
+	}
+	key := sha256.Sum256(publicKey)
+	options := append(slices.Clone(chromedp.DefaultExecAllocatorOptions[:]),
+		chromedp.ExecPath(path),
+		chromedp.Flag("host-resolver-rules", rules),
+		chromedp.Flag("ignore-certificate-errors-spki-list", base64.StdEncoding.EncodeToString(key[:])),
+		chromedp.Flag("disable-component-update", true),
+		chromedp.Flag("no-proxy-server", true),
+		chromedp.WSURLReadTimeout(limit),
+	)
+	if os.Getuid() == 0 {
+		options = append(options, chromedp.NoSandbox) // it does not work for root, and only our own pages are loaded
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	t.Cleanup(cancel)
+	ctx, cancelBrowser := chromedp.NewExecAllocator(ctx, options...)
+	t.Cleanup(cancelBrowser)
+	ctx, cancelTab := chromedp.NewContext(ctx, chromedp.WithErrorf(t.Logf))
+	t.Cleanup(cancelTab)
+	if err := chromedp.Do(ctx); err != nil {
+		t.Fatal(err)
+	}
+	return ctx
+}

@@ -1,0 +1,12 @@
+#!/bin/sh
+# Runs before the files go. The node withdraws its VIPs, and lets what is in flight end.
+set -e
+case "$1" in
+remove | 0)
+	# Without its file, a service that does not run is unknown, and could not be stopped.
+	if [ -d /run/systemd/system ] && [ "$(systemctl show --value --property=ActiveState pharos.service)" != inactive ]; then
+		systemctl stop pharos.service
+	fi
+	;;
+esac
+if [ "$1" = 0 ] && command -v systemctl >/dev/null; then systemctl --quiet --no-reload disable pharos.service; fi

@@ -1,0 +1,50 @@
+package endtoend
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+)
+
+// loadsReleasedImage has the engine run the container image of a release by the commands of the manual. The
+// host's network is that of the engine, which has no way out.
+func (d *containers) loadsReleasedImage(dir string) {
+	d.t.Helper()
+	const image, name = "pharos:1.2.3-local", "pharos"
+	file := filepath.Join(dir, "pharos_1.0.0_amd64.image.tar")
+	m := openManual(d.t)
+	m.values["pharos:1.0.0"] = image
+	enter := func(words string) string {
+		d.t.Helper()
+		return d.run("env", "--chdir", dir, "sh", "-c", m.command(d.t, "install", words))
+	}
+	d.env = append(d.env, "SOURCE_DATE_EPOCH=1700000000")
+	d.run("go", "run", "../deploy/packaging/image", d.binary, runtime.GOARCH, "v1.2.3+local", file)
+	if said := enter("docker load"); !strings.Contains(said, image) {
+		d.t.Errorf("docker load said %q", said)
+	}
+	enter("docker run")
+	// The engine leaves this mount of the host's network behind.
+	host := filepath.Join(dir, "exec/netns/default")
+	defer d.run("umount", host)
+	d.run("nsenter", "--net="+host, "sh", "-ec", "ip link add eth0 up type veth peer name cable; ip link set cable up; ip address add 10.0.1.2/24 dev eth0")
+	defer d.run("nsenter", "--net="+host, "ip", "link", "delete", "eth0")
+	(&site{t: d.t}).await("the container to wait for a node", func() error {
+		// What it logs goes to standard error.
+		if said, err := d.command("docker", "logs", name).CombinedOutput(); err != nil || !strings.Contains(string(said), "waiting for pharos init") {
+			return errors.Join(errors.New(string(said)), err)
+		}
+		return nil
+	})
+	if said := enter("docker exec"); !strings.Contains(said, "The service has started the node.") {
+		d.t.Errorf("pharos init in a container: %q", said)
+	}
+	d.run("docker", "rm", "--force", name)
+	d.run("docker", "volume", "rm", name)
+	d.run("docker", "image", "rm", image)
+	if err := os.Remove(file); err != nil {
+		d.t.Error(err)
+	}
+}

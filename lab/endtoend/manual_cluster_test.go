@@ -1,0 +1,168 @@
+package endtoend
+
+import (
+	"crypto/rand"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// TestTheManualsCluster makes a cluster as the manual says, and does with it all that the pages show: it runs their
+// commands, and applies their documents.
+func TestTheManualsCluster(t *testing.T) {
+	sandboxed(t, func() {
+		m := openManual(t)
+		r := newReader(bringUpManual(t, "manual", "frr", filesIn(section(t, page, "## The router's kernel", "## BIRD"))), m)
+		r.makeCertificate()
+		r.serveNames()
+		r.chapter("install", "the cluster", func() { r.installs(); r.seesThatItWorks() })
+		r.chapter("operations", "every day", r.worksEveryDay)
+		r.chapter("observing", "the last hour and single requests", r.observes)
+		r.chapter("configuration", "changes", r.changesSafely)
+		r.chapter("dashboard", "logging in", r.logsIn)
+		r.chapter("security", "roles, clients and secrets", r.secures)
+		r.chapter("drills", "on a real cluster", r.drillsTheCluster)
+		r.chapter("node-file", "all examples", r.writesTheNodeFile)
+		r.chapter("postgresql", "servers in a table", r.keepsServersInATable)
+		r.chapter("configuration", "documents", r.appliesConfigurations)
+		r.chapter("certificates", "documents", r.appliesCertificates)
+		r.chapter("waf", "documents", r.appliesTheFirewall)
+		r.chapter("forwarding", "documents", r.forwardsInTheKernel)
+		r.chapter("operations", "lost nodes", r.losesNodes)
+	})
+}
+
+// installs makes the cluster of three nodes, and applies the first document.
+func (r *reader) installs() {
+	r.t.Helper()
+	r.page = "install"
+	r.enter("n1", "pharos init --name n1", "pharos join 10.0.1.2:7443 --token ")
+	r.starts("n1")
+	for _, n := range []string{"2", "3"} {
+		r.takesToken(r.look("n1", "pharos token create"))
+		// The page shows the command of the second node.
+		r.does("n"+n, strings.NewReplacer("--name n2", "--name n"+n, "10.0.2.2", "10.0."+n+".2").Replace(r.command("pharos join ")))
+		r.starts("n" + n)
+		r.look("n"+n, "pharos member list", "n1", "n"+n)
+	}
+	r.put("cluster.yaml", r.document("neighbors:"))
+	r.enter("client", "pharos check -f")
+	r.enter("n1", "pharos diff -f", "web", "canary")
+	r.enter("n1", "pharos apply -f")
+}
+
+// starts starts a node, as the package's service does: the lab has none.
+func (r *reader) starts(node string) {
+	r.t.Helper()
+	r.start(node)
+	r.sees(node, "pharos status")
+}
+
+// stops ends a node. After an upgrade or a drill, its process is another one than the lab has started.
+func (r *reader) stops(node string, signal syscall.Signal) {
+	r.t.Helper()
+	pids, err := r.lab.Pids(node)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	for _, pid := range pids {
+		_ = syscall.Kill(pid, signal) // an error: it has ended
+	}
+	r.await(node+"'s end", func() error {
+		pids, err := r.lab.Pids(node)
+		if err == nil && len(pids) > 0 {
+			err = fmt.Errorf("it has the processes %v", pids)
+		}
+		return err
+	})
+}
+
+// takesToken gives TOKEN the value that "pharos token create" has printed.
+func (r *reader) takesToken(said string) {
+	r.t.Helper()
+	found := tokenPattern.FindStringSubmatch(said)
+	if found == nil {
+		r.t.Fatalf("there is no token in\n%s", said)
+	}
+	r.manual.values["TOKEN"] = found[1]
+}
+
+func (r *reader) seesThatItWorks() {
+	r.awaitNextHops(hop1, hop2, hop3)
+	r.look("n1", "pharos status", "n2", "n3", "canary")
+	r.look("n1", "pharos explain vip web", "n1", "n2", "n3")
+	r.look("n1", "pharos get neighbors", "tor-n3")
+	r.page = "routers"
+	r.look("tor1", "ip route show 198", hop1, hop2, hop3)
+	r.look("tor1", "ip -6 route show", "2001:db8:1::2", "2001:db8:2::2", "2001:db8:3::2")
+	r.page = "README"
+	r.enter("client", "pharos docs", "operations")
+}
+
+// losesNodes has the cluster lose a log, a node, its majority, and at last all nodes.
+func (r *reader) losesNodes() {
+	r.applies(r.read(filepath.Join(r.home, "cluster.yaml")))
+	r.awaitNextHops(hop1, hop2, hop3)
+	passphrase := rand.Text()
+	r.answer("n1", "pharos backup cluster.age", passphrase, passphrase)
+	r.answer("n1", "pharos backup cluster.age --verify", passphrase)
+
+	r.stops("n2", syscall.SIGTERM)
+	r.does("n2", `truncate --size 10000 "$PHAROS_DIR/raft/log.db"`)
+	r.starts("n2")
+	r.look("n2", "pharos status", "pharos recover")
+	r.leader("n1")
+	r.enter("n2", "pharos recover")
+	r.awaitVoters(3)
+
+	r.enter("n1", "pharos drain n3")
+	r.stops("n3", syscall.SIGTERM)
+	r.leader("n1")
+	r.enter("n1", "pharos member remove n3")
+	r.awaitVoters(2)
+	r.takesToken(r.enter("n1", "pharos token create"))
+	r.manual.values["ADDRESS"] = hop1
+	r.enter("n3", "pharos recover ADDRESS")
+	r.starts("n3")
+	r.awaitVoters(3)
+
+	r.stops("n3", syscall.SIGKILL)
+	r.manual.values["NAME"] = "n3"
+	r.leader("n1")
+	r.does("n1", r.manual.command(r.t, "install", "pharos member remove NAME"))
+	r.awaitVoters(2)
+	r.stops("n2", syscall.SIGKILL)
+	r.look("n1", "pharos status", "no leader")
+	r.answer("n1", "pharos recover --alone", "y")
+	r.awaitVoters(1)
+	r.leader("n1")
+	r.does("n1", "pharos set pools.app.queue 7")
+
+	r.stops("n1", syscall.SIGKILL)
+	r.does("client", "ip address add 10.0.9.2/32 dev lo")
+	r.t.Setenv("PHAROS_DIR", filepath.Join(r.home, "restored"))
+	r.answer("client", "pharos restore", passphrase)
+	r.servesByHand("client", "queue: 500")
+
+	// The machine of a server has one address, so that a cluster needs no flags there.
+	r.t.Setenv("PHAROS_DIR", filepath.Join(r.home, "by-hand"))
+	r.page = "install"
+	r.enter("b2", "pharos init", "10.0.22.2")
+	r.servesByHand("b2")
+}
+
+// servesByHand runs a node without a service, until its configuration has these texts.
+func (r *reader) servesByHand(machine string, has ...string) {
+	r.t.Helper()
+	node := r.leave(machine, r.manual.command(r.t, "install", "pharos serve"))
+	r.sees(machine, "pharos get -o yaml", has...)
+	node.interrupt("")
+}
+
+// remembersVersion gives a placeholder the version of the configuration that runs now.
+func (r *reader) remembersVersion(placeholder string) {
+	r.t.Helper()
+	r.manual.values[placeholder] = fmt.Sprint(r.version("n1"))
+}

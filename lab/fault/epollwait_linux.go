@@ -1,0 +1,8 @@
+//go:build !amd64
+
+package fault
+
+import "golang.org/x/sys/unix"
+
+// epollWait is what stands for epoll_wait(2) on processors whose kernel has only epoll_pwait(2), such as arm64.
+const epollWait = unix.SYS_EPOLL_PWAIT

@@ -1,0 +1,65 @@
+package acme
+
+import (
+	"context"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/miekg/dns"
+)
+
+// Many sites have _acme-challenge.example.com as an alias (CNAME) of a name in another zone, which programs may
+// change. The authority follows the alias, so the record must stand there.
+const (
+	mostAliases  = 8 // in a row
+	aliasTimeout = 3 * time.Second
+)
+
+// resolvers returns the addresses of the resolvers that say where records must stand.
+func (i *Issuer) resolvers() []string {
+	if len(i.Resolvers) > 0 {
+		return i.Resolvers
+	}
+	config, err := dns.ClientConfigFromFile("/etc/resolv.conf")
+	if err != nil {
+		return nil
+	}
+	var all []string
+	for _, s := range config.Servers {
+		all = append(all, net.JoinHostPort(s, config.Port))
+	}
+	return all
+}
+
+// placeOf returns the name at the end of the aliases of a name. If no resolver answers, that is the name itself: most
+// sites have no alias.
+func placeOf(ctx context.Context, resolvers []string, name string) string {
+	at := dns.Fqdn(name)
+	for range mostAliases {
+		next := aliasOf(ctx, resolvers, at)
+		if next == "" {
+			break
+		}
+		at = next
+	}
+	return strings.TrimSuffix(at, ".")
+}
+
+// aliasOf returns what a name is an alias of, or "".
+func aliasOf(ctx context.Context, resolvers []string, name string) string {
+	client := &dns.Client{Timeout: aliasTimeout}
+	for _, resolver := range resolvers {
+		answer, _, err := client.ExchangeContext(ctx, new(dns.Msg).SetQuestion(name, dns.TypeCNAME), resolver)
+		if err != nil || answer.Rcode != dns.RcodeSuccess && answer.Rcode != dns.RcodeNameError {
+			continue
+		}
+		for _, record := range answer.Answer {
+			if alias, ok := record.(*dns.CNAME); ok && strings.EqualFold(alias.Hdr.Name, name) {
+				return strings.ToLower(alias.Target)
+			}
+		}
+		return ""
+	}
+	return ""
+}

@@ -1,0 +1,161 @@
+package acme
+
+import (
+	"context"
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	rfc8555 "github.com/mholt/acmez/v3/acme"
+
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// The protocol is that of acmez, on which certmagic is built. certmagic itself keeps certificates and locks
+// in a store of its own; here, the cluster's log has both, and any node can go on with an order.
+
+type problem = rfc8555.Problem
+
+// requestTimeout is for one request to an authority.
+const requestTimeout = 30 * time.Second
+
+// authority is an account with an authority.
+type authority struct {
+	*rfc8555.Client
+	account rfc8555.Account
+	// busy is when the authority takes orders again, in seconds since 1970; 0: it has not said.
+	busy atomic.Int64
+}
+
+// newAuthority finds the cluster's account, or opens one.
+func newAuthority(ctx context.Context, a registry.ACME, key crypto.Signer, agent string) (*authority, error) {
+	out := newClient(a, agent)
+	account := rfc8555.Account{TermsOfServiceAgreed: true, PrivateKey: key}
+	if a.Email != "" {
+		account.Contact = []string{"mailto:" + a.Email}
+	}
+	if b := a.Account; b != nil {
+		if err := account.SetExternalAccountBinding(ctx, out.Client, rfc8555.EAB{KeyID: b.ID, MACKey: string(b.HMAC)}); err != nil {
+			return out, fmt.Errorf("bind the account: %w", err)
+		}
+	}
+	var err error
+	if out.account, err = out.NewAccount(ctx, account); err != nil {
+		return out, fmt.Errorf("open an account with %s: %w", a.Directory, err)
+	}
+	return out, nil
+}
+
+// newClient returns an authority without an account.
+func newClient(a registry.ACME, agent string) *authority {
+	out := &authority{}
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.IdleConnTimeout = requestTimeout // each order has a transport of its own
+	if a.CA != "" {
+		pool := x509.NewCertPool()
+		pool.AppendCertsFromPEM([]byte(a.CA))
+		transport.TLSClientConfig = &tls.Config{RootCAs: pool}
+	}
+	out.Client = &rfc8555.Client{
+		Directory: a.Directory, UserAgent: agent, PollTimeout: 5 * time.Minute,
+		HTTPClient: &http.Client{Transport: listener{transport, out}, Timeout: requestTimeout},
+	}
+	return out
+}
+
+// until returns the time before which the authority wants no further order.
+func (a *authority) until() time.Time {
+	if at := a.busy.Load(); at > 0 {
+		return time.Unix(at, 0)
+	}
+	return time.Time{}
+}
+
+// listener is an http.RoundTripper that hears when an authority asks for patience.
+type listener struct {
+	http.RoundTripper
+	of *authority
+}
+
+// RoundTrip implements http.RoundTripper.
+func (l listener) RoundTrip(r *http.Request) (*http.Response, error) {
+	answer, err := l.RoundTripper.RoundTrip(r)
+	if err != nil || answer.StatusCode != http.StatusTooManyRequests && answer.StatusCode != http.StatusServiceUnavailable {
+		return answer, err
+	}
+	after := answer.Header.Get("Retry-After")
+	if seconds, err := strconv.Atoi(after); err == nil && seconds > 0 {
+		l.of.busy.Store(time.Now().Unix() + int64(seconds))
+	} else if at, err := http.ParseTime(after); err == nil {
+		l.of.busy.Store(at.Unix())
+	}
+	return answer, nil
+}
+
+// newKey makes a private key for a certificate, and returns it in PEM as well.
+func newKey(t registry.ACMEKeyType) (crypto.Signer, string, error) {
+	var key crypto.Signer
+	var err error
+	switch t {
+	case "rsa2048":
+		key, err = rsa.GenerateKey(rand.Reader, 2048)
+	case "rsa4096":
+		key, err = rsa.GenerateKey(rand.Reader, 4096)
+	case "p384":
+		key, err = ecdsa.GenerateKey(elliptic.P384(), rand.Reader)
+	default:
+		key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	}
+	if err != nil {
+		return nil, "", fmt.Errorf("make a private key: %w", err)
+	}
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return nil, "", fmt.Errorf("encode the private key: %w", err)
+	}
+	return key, string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})), nil
+}
+
+// keyType returns the type of a public key; empty: one that is never ordered.
+func keyType(public any) registry.ACMEKeyType {
+	switch k := public.(type) {
+	case *rsa.PublicKey:
+		return registry.ACMEKeyType("rsa" + strconv.Itoa(k.N.BitLen()))
+	case *ecdsa.PublicKey:
+		return registry.ACMEKeyType("p" + strconv.Itoa(k.Params().BitSize))
+	}
+	return ""
+}
+
+func parseKey(text string) (crypto.Signer, error) {
+	block, _ := pem.Decode([]byte(text))
+	if block == nil {
+		return nil, errors.New("the order's key is not PEM")
+	}
+	key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
+	if err != nil {
+		return nil, fmt.Errorf("read the order's key: %w", err)
+	}
+	return key.(crypto.Signer), nil
+}
+
+// request returns a certificate signing request (RFC 2986).
+func request(key crypto.Signer, domains []string) ([]byte, error) {
+	der, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{Subject: pkix.Name{}, DNSNames: domains}, key)
+	if err != nil {
+		return nil, fmt.Errorf("make the signing request: %w", err)
+	}
+	return der, nil
+}

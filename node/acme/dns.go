@@ -1,0 +1,142 @@
+package acme
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	rfc8555 "github.com/mholt/acmez/v3/acme"
+	"github.com/miekg/dns"
+
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// record is a TXT record for an authority.
+type record struct{ name, value string }
+
+func recordsOf(challenges []rfc8555.Challenge) []record {
+	all := make([]record, 0, len(challenges))
+	for _, c := range challenges {
+		all = append(all, record{c.DNS01TXTRecordName(), c.DNS01KeyAuthorization()})
+	}
+	return all
+}
+
+const (
+	recordTTL     = 10 // seconds; resolvers of authorities do not keep records for long
+	dnsTimeout    = 10 * time.Second
+	cleanupLimit  = time.Minute
+	cleanupHurry  = 2 * time.Second // what is left of it when the node stops or hands over, which must not wait for long
+	actionPresent = "present"
+	actionCleanup = "cleanup"
+)
+
+// publish adds records to the DNS, and waits until the authority can see them.
+func (j *job) publish(ctx context.Context, all []record) error {
+	for _, r := range all {
+		if err := j.change(ctx, actionPresent, r); err != nil {
+			return err
+		}
+	}
+	if j.acme.DNS == nil {
+		return nil // the program has waited
+	}
+	select {
+	case <-time.After(j.acme.DNS.Wait):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// withdraw removes the records again, also after an error. If ctx has ended, it tries for a moment: whoever goes on with
+// the order needs the same records, and removes them.
+func (j *job) withdraw(ctx context.Context, all []record) {
+	within, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupLimit)
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(cleanupHurry, cancel) })()
+	for _, r := range all {
+		if err := j.change(within, actionCleanup, r); err != nil {
+			j.Logger.Warn("a record for the authority is left in the DNS", "record", r.name, "error", err)
+		}
+	}
+}
+
+func (j *job) change(ctx context.Context, action string, r record) error {
+	var err error
+	if j.acme.DNS == nil {
+		err = j.Program(ctx, action, r.name, r.value)
+	} else {
+		err = update(ctx, *j.acme.DNS, action, r)
+	}
+	if err != nil {
+		return fmt.Errorf("%s of the TXT record %s: %w", action, r.name, err)
+	}
+	return nil
+}
+
+// update changes a zone on its primary name server (RFC 2136).
+func update(ctx context.Context, at registry.ACMEDNS, action string, r record) error {
+	server := string(at.Server)
+	if _, _, err := net.SplitHostPort(server); err != nil {
+		server = net.JoinHostPort(server, "53")
+	}
+	zone := dns.Fqdn(at.Zone)
+	if at.Zone == "" {
+		var err error
+		if zone, err = zoneOf(ctx, server, r.name); err != nil {
+			return err
+		}
+	}
+	m := new(dns.Msg).SetUpdate(zone)
+	txt := &dns.TXT{Hdr: dns.RR_Header{Name: dns.Fqdn(r.name), Rrtype: dns.TypeTXT, Class: dns.ClassINET, Ttl: recordTTL}, Txt: []string{r.value}}
+	if action == actionPresent {
+		m.Insert([]dns.RR{txt})
+	} else {
+		m.Remove([]dns.RR{txt})
+	}
+	client := &dns.Client{Net: "tcp", Timeout: dnsTimeout}
+	if at.Key != "" {
+		name := strings.ToLower(dns.Fqdn(at.Key))
+		m.SetTsig(name, dns.Fqdn(string(at.Algorithm)), 300, time.Now().Unix())
+		client.TsigSecret = map[string]string{name: string(at.Secret)}
+	}
+	answer, _, err := client.ExchangeContext(ctx, m, server)
+	switch {
+	case err == nil && at.Key == "" && (answer.Rcode == dns.RcodeNotAuth || answer.Rcode == dns.RcodeRefused):
+		return fmt.Errorf("name server %s takes no unsigned changes of zone %s, or is not its primary one: write key and secret", server, zone)
+	case errors.Is(err, dns.ErrAuth), err == nil && answer.Rcode == dns.RcodeNotAuth:
+		return fmt.Errorf("name server %s does not accept the key %s, or is not the primary one of zone %s: compare its name, algorithm and secret, and the clocks", server, at.Key, zone)
+	case err != nil:
+		return fmt.Errorf("ask name server %s: %w", server, err)
+	case answer.Rcode == dns.RcodeRefused:
+		return fmt.Errorf("name server %s refuses changes of zone %s: allow them for this key", server, zone)
+	case answer.Rcode != dns.RcodeSuccess:
+		return fmt.Errorf("name server %s answers %s for zone %s", server, dns.RcodeToString[answer.Rcode], zone)
+	}
+	return nil
+}
+
+// zoneOf asks a name server which of its zones has a name.
+func zoneOf(ctx context.Context, server, name string) (string, error) {
+	client := &dns.Client{Net: "tcp", Timeout: dnsTimeout}
+	for rest := dns.Fqdn(name); rest != "."; {
+		answer, _, err := client.ExchangeContext(ctx, new(dns.Msg).SetQuestion(rest, dns.TypeSOA), server)
+		if err != nil {
+			return "", fmt.Errorf("ask name server %s for the zone of %s: %w", server, name, err)
+		}
+		for _, rr := range append(answer.Answer, answer.Ns...) {
+			if soa, ok := rr.(*dns.SOA); ok && answer.Authoritative && dns.IsSubDomain(soa.Hdr.Name, dns.Fqdn(name)) {
+				return soa.Hdr.Name, nil
+			}
+		}
+		_, rest, _ = strings.Cut(rest, ".")
+		if rest == "" {
+			break
+		}
+	}
+	return "", fmt.Errorf("name server %s has no zone with %s: check its address, or write the zone", server, name)
+}

@@ -1,0 +1,324 @@
+package acme
+
+import (
+	"context"
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	rfc8555 "github.com/mholt/acmez/v3/acme"
+
+	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// errOrderOver means that the authority has given an order up, so the next try begins with another one.
+var errOrderOver = errors.New("the authority has given the order up")
+
+// ended reports whether an order is of no use any more. If the authority could just not be reached, the
+// next try goes on with it.
+func ended(err error) bool {
+	var said problem
+	return errors.Is(err, errOrderOver) || errors.As(err, &said)
+}
+
+// order gets a certificate, and stores it. If an order is under way, it goes on with that.
+func (j *job) order(ctx context.Context, state fsm.State) error {
+	if err := j.open(ctx, state); err != nil {
+		return err
+	}
+	order, key, err := j.resume(ctx)
+	if err != nil {
+		return err
+	}
+	if order.Location == "" {
+		if order, key, err = j.begin(ctx); err != nil {
+			return err
+		}
+	}
+	if order.Status == rfc8555.StatusPending {
+		if err := j.authorize(ctx, order); err != nil {
+			return err
+		}
+		order.Status = rfc8555.StatusReady
+	}
+	if order.Status == rfc8555.StatusReady {
+		csr, err := request(key, j.acme.Domains)
+		if err != nil {
+			return err
+		}
+		if order, err = j.auth.FinalizeOrder(ctx, j.auth.account, order, csr); err != nil {
+			return fmt.Errorf("finish the order: %w", err)
+		}
+	}
+	for order.Status == rfc8555.StatusProcessing { // another node has finished it
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		if order, err = j.auth.GetOrder(ctx, j.auth.account, order); err != nil {
+			return fmt.Errorf("look after the order: %w", err)
+		}
+	}
+	if order.Status != rfc8555.StatusValid {
+		return fmt.Errorf("%w: its status is %s", errOrderOver, order.Status)
+	}
+	return j.take(ctx, order)
+}
+
+// open finds the cluster's account with the authority.
+func (j *job) open(ctx context.Context, state fsm.State) error {
+	key, err := j.accountKey(ctx, state)
+	if err != nil {
+		return err
+	}
+	j.auth, err = newAuthority(ctx, j.acme, key, j.Agent)
+	return err
+}
+
+// accountKey returns the private key of the cluster's accounts. It makes one if there is none.
+func (j *job) accountKey(ctx context.Context, state fsm.State) (crypto.Signer, error) {
+	for {
+		set := state.Keys[fsm.ACMEKeys]
+		if len(set.Keys) > 0 {
+			last := set.Keys[len(set.Keys)-1]
+			text, err := j.Secrets.OpenSecret(fsm.KeyPurpose(fsm.ACMEKeys, last.ID), last.Sealed)
+			if err != nil {
+				return nil, &stateError{fmt.Errorf("open the key of the accounts: %w", err)}
+			}
+			key, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), []byte(text))
+			if err != nil {
+				return nil, fmt.Errorf("read the key of the accounts: %w", err)
+			}
+			return key, nil
+		}
+		made, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+		if err != nil {
+			return nil, fmt.Errorf("make a key for the accounts: %w", err)
+		}
+		raw, err := made.Bytes()
+		if err != nil {
+			return nil, fmt.Errorf("encode the key of the accounts: %w", err)
+		}
+		var id [8]byte
+		_, _ = rand.Read(id[:]) // never fails
+		name := hex.EncodeToString(id[:])
+		result, err := j.Cluster.Submit(ctx, fsm.Command{By: j.Self, PutKeys: &fsm.PutKeys{Kind: fsm.ACMEKeys, Base: set.Version, Keys: []fsm.Key{{
+			ID: name, Sealed: j.Secrets.SealSecret(fsm.KeyPurpose(fsm.ACMEKeys, name), string(raw)), Makes: true, Created: time.Now(),
+		}}}})
+		if err == nil {
+			err = result.Err()
+		}
+		if err != nil && !errors.Is(err, fsm.ErrConflict) { // after a conflict, another order has made one
+			return nil, &stateError{fmt.Errorf("store the key of the accounts: %w", err)}
+		}
+		state, _ = j.Cluster.Watch()
+	}
+}
+
+// resume returns the order that is under way, with the private key for its certificate. The order is empty
+// if there is none that fits the settings.
+func (j *job) resume(ctx context.Context) (rfc8555.Order, crypto.Signer, error) {
+	o := j.have.Order
+	if o == nil || o.Directory != j.acme.Directory || !slices.Equal(o.Domains, j.acme.Domains) {
+		return rfc8555.Order{}, nil, nil
+	}
+	text, err := j.Secrets.OpenSecret(registry.KeyPurpose(j.name), o.Key)
+	if err != nil {
+		return rfc8555.Order{}, nil, &stateError{err}
+	}
+	key, err := parseKey(text)
+	if err != nil {
+		return rfc8555.Order{}, nil, err
+	}
+	order, err := j.auth.GetOrder(ctx, j.auth.account, rfc8555.Order{Location: o.URL})
+	var said problem
+	switch {
+	case errors.As(err, &said): // the authority has forgotten it
+		return rfc8555.Order{}, nil, nil
+	case err != nil:
+		return rfc8555.Order{}, nil, fmt.Errorf("go on with the order: %w", err)
+	case order.Status == rfc8555.StatusInvalid:
+		return rfc8555.Order{}, nil, nil
+	}
+	j.Logger.Info("going on with an order", "certificate", j.name, "begun", o.Begun)
+	order.Location = o.URL
+	return order, key, nil
+}
+
+// begin sends a new order. It is stored before anything else is done with it.
+func (j *job) begin(ctx context.Context) (rfc8555.Order, crypto.Signer, error) {
+	key, text, err := newKey(j.acme.KeyType)
+	if err != nil {
+		return rfc8555.Order{}, nil, err
+	}
+	ask := rfc8555.Order{}
+	for _, domain := range j.acme.Domains {
+		ask.Identifiers = append(ask.Identifiers, rfc8555.Identifier{Type: "dns", Value: domain})
+	}
+	if dir, err := j.auth.GetDirectory(ctx); err == nil && dir.RenewalInfo != "" && j.have.Directory == j.acme.Directory {
+		if leaf := Leaf(j.have.Chain); leaf != nil {
+			ask.Replaces, _ = rfc8555.ARIUniqueIdentifier(leaf) // RFC 9773 5
+		}
+	}
+	order, err := j.auth.NewOrder(ctx, j.auth.account, ask)
+	var said problem
+	if ask.Replaces != "" && errors.As(err, &said) && said.Status != http.StatusTooManyRequests {
+		ask.Replaces = "" // another order has replaced it already, or the authority does not know it any more
+		order, err = j.auth.NewOrder(ctx, j.auth.account, ask)
+	}
+	if err != nil {
+		return order, nil, fmt.Errorf("order: %w", err)
+	}
+	next := j.have
+	next.Order = &fsm.ACMEOrder{
+		URL: order.Location, Directory: j.acme.Directory, Domains: j.acme.Domains, Begun: time.Now(),
+		Key: j.Secrets.SealSecret(registry.KeyPurpose(j.name), text),
+	}
+	return order, key, j.put(ctx, &next)
+}
+
+// authorize shows the authority that the domains are ours.
+func (j *job) authorize(ctx context.Context, order rfc8555.Order) error {
+	kind := ChallengeFor(j.config, j.name, j.sealed)
+	var open []rfc8555.Authorization
+	var chosen []rfc8555.Challenge
+	var answers []fsm.ACMEChallenge
+	for _, url := range order.Authorizations {
+		one, err := j.auth.GetAuthorization(ctx, j.auth.account, url)
+		if err != nil {
+			return fmt.Errorf("see how the authority checks the domains: %w", err)
+		}
+		if one.Status == rfc8555.StatusValid {
+			continue // from an earlier order
+		}
+		at := slices.IndexFunc(one.Challenges, func(c rfc8555.Challenge) bool { return c.Type == string(kind) })
+		if at < 0 {
+			return fmt.Errorf("%w: it does not check %s by %s", errOrderOver, one.IdentifierValue(), kind)
+		}
+		c := one.Challenges[at]
+		open, chosen = append(open, one), append(chosen, c)
+		if kind != registry.ChallengeDNS {
+			answers = append(answers, fsm.ACMEChallenge{Type: string(kind), Domain: one.Identifier.Value, Token: c.Token, Answer: c.KeyAuthorization})
+		}
+	}
+	if len(answers) > 0 {
+		next, order := j.have, *j.have.Order
+		order.Challenges, next.Order = answers, &order
+		revision, err := j.putAt(ctx, &next)
+		if err != nil {
+			return err
+		}
+		limited, cancel := context.WithTimeout(ctx, spreadLimit)
+		late := j.Spread(limited, revision)
+		cancel()
+		if len(late) > 0 {
+			j.Logger.Warn("some nodes cannot answer the authority", "certificate", j.name, "nodes", late)
+		}
+	} else if len(chosen) > 0 {
+		records := recordsOf(chosen)
+		for i := range records {
+			records[i].name = placeOf(ctx, j.resolvers(), records[i].name)
+		}
+		defer j.withdraw(ctx, records)
+		if err := j.publish(ctx, records); err != nil {
+			return err
+		}
+	}
+	for i, c := range chosen {
+		if c.Status != rfc8555.StatusPending {
+			continue // it was begun before
+		}
+		if _, err := j.auth.InitiateChallenge(ctx, j.auth.account, c); err != nil {
+			return fmt.Errorf("have %s checked: %w", open[i].IdentifierValue(), err)
+		}
+	}
+	for _, one := range open {
+		if _, err := j.auth.PollAuthorization(ctx, j.auth.account, one); err != nil {
+			return fmt.Errorf("%s: %w", one.IdentifierValue(), err)
+		}
+	}
+	return nil
+}
+
+// take fetches the certificate of an order, and gives it to all nodes.
+func (j *job) take(ctx context.Context, order rfc8555.Order) error {
+	chains, err := j.auth.GetCertificateChain(ctx, j.auth.account, order.Certificate)
+	if err != nil {
+		return fmt.Errorf("fetch the certificate: %w", err)
+	}
+	chain := string(chains[0].ChainPEM)
+	leaf := Leaf(chain)
+	if leaf == nil {
+		return fmt.Errorf("%w: it has sent no certificate", errOrderOver)
+	}
+	next := fsm.ACMECertificate{Chain: chain, Key: j.have.Order.Key, Directory: j.acme.Directory}
+	info := chains[0].RenewalInfo
+	if info != nil && info.HasWindow() {
+		next.Renewal = renewalOf(*info)
+	}
+	if err := j.put(ctx, &next); err != nil {
+		return err
+	}
+	if next.Renewal != nil {
+		j.askAt(chain, askNext(*info))
+	}
+	j.Logger.Info("a certificate was issued", "certificate", j.name, "domains", j.acme.Domains, "until", leaf.NotAfter)
+	return nil
+}
+
+// askWhen asks the authority when to renew the certificate (RFC 9773).
+func (j *job) askWhen(ctx context.Context) {
+	leaf := Leaf(j.have.Chain)
+	if leaf == nil || j.have.Directory != j.acme.Directory {
+		j.askAt(j.have.Chain, time.Now().Add(longest))
+		return
+	}
+	client := newClient(j.acme, j.Agent)
+	info, err := client.GetRenewalInfo(ctx, leaf)
+	if ctx.Err() != nil {
+		return
+	}
+	if err != nil {
+		after := askFailed
+		if errors.Is(err, rfc8555.ErrUnsupported) {
+			after = longest
+		} else {
+			j.Logger.Warn("the authority does not say when to renew a certificate", "certificate", j.name, "error", plain(err))
+		}
+		j.askAt(j.have.Chain, time.Now().Add(after))
+		return
+	}
+	j.askAt(j.have.Chain, askNext(info))
+	if r := j.have.Renewal; r != nil && r.Start.Equal(info.SuggestedWindow.Start) && r.End.Equal(info.SuggestedWindow.End) {
+		return // the time that was chosen stays
+	}
+	next := j.have
+	next.Renewal = renewalOf(info)
+	if info.ExplanationURL != "" {
+		j.Logger.Info("the authority explains when to renew a certificate", "certificate", j.name, "at", info.SelectedTime, "explanation", info.ExplanationURL)
+	}
+	j.report(ctx, "could not store when a certificate is renewed", j.put(ctx, &next))
+}
+
+func renewalOf(info rfc8555.RenewalInfo) *fsm.Renewal {
+	return &fsm.Renewal{Start: info.SuggestedWindow.Start.UTC(), End: info.SuggestedWindow.End.UTC(), At: info.SelectedTime.UTC(), Explanation: info.ExplanationURL}
+}
+
+// askNext returns when the authority is to be asked again: when it says, within reasonable limits (RFC 9773
+// 4.3.2).
+func askNext(info rfc8555.RenewalInfo) time.Time {
+	now := time.Now()
+	if info.RetryAfter == nil {
+		return now.Add(askAgain)
+	}
+	return now.Add(min(max(info.RetryAfter.Sub(now), time.Minute), longest))
+}

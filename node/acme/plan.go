@@ -1,0 +1,160 @@
+package acme
+
+import (
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/hex"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// Why a certificate is ordered.
+const (
+	whyFirst   = "there is none yet"
+	whyDomains = "its domains have changed"
+	whyKey     = "its key type has changed"
+	whyMoved   = "the authority has changed"
+	whyAsked   = "an operator has asked for it"
+	whyAdvice  = "the authority has said when to renew it"
+	whyAge     = "it ends soon"
+)
+
+// Due returns when a certificate has to be ordered, and why.
+func Due(a registry.ACME, have fsm.ACMECertificate) (at time.Time, why string) {
+	return due(a, have, Leaf(have.Chain))
+}
+
+// due does the same as Due for a certificate that was parsed; nil: there is none.
+func due(a registry.ACME, have fsm.ACMECertificate, leaf *x509.Certificate) (at time.Time, why string) {
+	at, why = wanted(a.Effective(), have, leaf)
+	// A failure counts until the settings that may have caused it change.
+	if f := have.Failure; f != nil && Counts(f, a) && f.Next.After(at) {
+		at = f.Next
+	}
+	return at, why
+}
+
+// Counts reports whether an order has failed with the present settings.
+func Counts(f *fsm.Failure, a registry.ACME) bool { return f.Settings == settings(a) }
+
+func wanted(a registry.ACME, have fsm.ACMECertificate, leaf *x509.Certificate) (time.Time, string) {
+	if leaf == nil {
+		return time.Time{}, whyFirst
+	}
+	names, domains := slices.Clone(leaf.DNSNames), slices.Clone(a.Domains)
+	slices.Sort(names)
+	slices.Sort(domains)
+	switch {
+	case !have.Asked.IsZero():
+		return time.Time{}, whyAsked
+	case have.Directory != a.Directory:
+		return time.Time{}, whyMoved
+	case !slices.Equal(names, domains):
+		return time.Time{}, whyDomains
+	case keyType(leaf.PublicKey) != a.KeyType:
+		return time.Time{}, whyKey
+	}
+	if r := have.Renewal; r != nil { // RFC 9773 4.2
+		return earlier(r.At, leaf.NotAfter), whyAdvice
+	}
+	before := a.RenewBefore
+	if life := leaf.NotAfter.Sub(leaf.NotBefore); before == 0 || before >= life {
+		before = life / 3
+	}
+	return leaf.NotAfter.Add(-before), whyAge
+}
+
+func earlier(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
+	}
+	return a
+}
+
+// Leaf parses the first certificate of a chain in PEM. It returns nil if there is none.
+func Leaf(chain string) *x509.Certificate {
+	block, _ := pem.Decode([]byte(chain))
+	if block == nil {
+		return nil
+	}
+	leaf, err := x509.ParseCertificate(block.Bytes)
+	if err != nil {
+		return nil
+	}
+	return leaf
+}
+
+// settings returns a text that is the same for the same settings.
+func settings(a registry.ACME) string {
+	text, _ := json.Marshal(a) // never fails
+	sum := sha256.Sum256(text)
+	return hex.EncodeToString(sum[:8])
+}
+
+// After each order that fails, the next one waits longer. Let's Encrypt allows five failed checks of a name
+// in an hour: with these waits, there are four.
+var pauses = []time.Duration{time.Minute, 5 * time.Minute, 15 * time.Minute, time.Hour, 3 * time.Hour, 6 * time.Hour, 12 * time.Hour}
+
+// longestPause is the longest that an authority can ask for: the limits of Let's Encrypt are for a week at most. A
+// wrong answer of something in between must not stop renewals for months.
+const longestPause = 7 * 24 * time.Hour
+
+// failed returns what is stored of an order that has failed. until is the time before which the authority
+// wants no other one; zero: it has not said so.
+func failed(a registry.ACME, last *fsm.Failure, err error, now, until time.Time) *fsm.Failure {
+	f := &fsm.Failure{At: now, Error: err.Error(), Count: 1, Settings: settings(a)}
+	if last != nil && last.Settings == f.Settings {
+		f.Count = last.Count + 1
+	}
+	f.Next = now.Add(pauses[min(f.Count, len(pauses))-1])
+	if until.After(f.Next) {
+		f.Next = earlier(until, now.Add(longestPause))
+	}
+	return f
+}
+
+// ChallengeFor returns the challenge for a certificate. Without one in the settings, it is tls-alpn-01
+// if a listener with port 443 has the certificate, since that needs no other port.
+func ChallengeFor(c registry.Config, name string, a registry.ACME) registry.Challenge {
+	if a.Challenge != "" {
+		return a.Challenge
+	}
+	for _, l := range c.Listeners {
+		if l.Port == 443 && l.TLS != nil && slices.Contains(l.TLS.Certificates, name) {
+			return registry.ChallengeTLS
+		}
+	}
+	return registry.ChallengeHTTP
+}
+
+// Users returns the VIPs whose listeners have a certificate.
+func Users(c registry.Config, name string) (vips []string) {
+	for _, l := range c.Listeners {
+		if l.TLS != nil && slices.Contains(l.TLS.Certificates, name) && !slices.Contains(vips, l.VIP) {
+			vips = append(vips, l.VIP)
+		}
+	}
+	return vips
+}
+
+// plain returns an error as a sentence that begins with what the authority has said, if it has said
+// something.
+func plain(err error) string {
+	var said problem
+	if errors.As(err, &said) {
+		kind := strings.TrimPrefix(said.Type, "urn:ietf:params:acme:error:")
+		text := said.Detail
+		for _, sub := range said.Subproblems {
+			text += "; " + sub.Identifier.Value + ": " + sub.Detail
+		}
+		return "the authority says: " + text + " (" + kind + ")"
+	}
+	return err.Error()
+}

@@ -1,0 +1,198 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/cluster/registry"
+	"github.com/pharos-lb/pharos/node/acme"
+	"github.com/pharos-lb/pharos/node/hook"
+	"github.com/pharos-lb/pharos/proxy"
+)
+
+// ACMEDNS is the program that changes the DNS when an authority checks a domain by dns-01.
+type ACMEDNS struct {
+	// Command is the absolute path of the program, which only root may be able to change. Its arguments are
+	// present or cleanup, the name of a TXT record such as _acme-challenge.example.com, and its text. After
+	// present, it returns when the authority can see the record. Several records may have the same name.
+	Command string `json:"command" required:"true"`
+	// User is the one that the program runs as.
+	User string `json:"user" default:"root" filled:"true"`
+	// Timeout is how long the program may take. When the node stops or is upgraded, a cleanup gets 2s, and the
+	// next leader repeats it if the order is still open.
+	Timeout time.Duration `json:"timeout" default:"5m" filled:"true" range:"1s..1h"`
+}
+
+func (d ACMEDNS) check() (faults registry.Faults) {
+	if d.Command != "" && !filepath.IsAbs(d.Command) {
+		faults = append(faults, registry.Fault{Path: ".command", Message: "must be an absolute path, such as /etc/pharos/acme-dns"})
+	}
+	return faults
+}
+
+// changeDNS runs the program that the node file has for that.
+func (n *Node) changeDNS(ctx context.Context, action, name, value string) error {
+	d := n.config.ACMEDNS
+	if d == nil {
+		return fmt.Errorf("node %s has no program that changes the DNS: add acme_dns to its node file, as on each node that may lead the cluster, or dns to the certificate", n.config.Name)
+	}
+	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
+	defer cancel()
+	return hook.Config{Command: d.Command, User: d.User}.Call(ctx, nil, action, name, value)
+}
+
+// newIssuer returns the part that orders certificates.
+func (n *Node) newIssuer() *acme.Issuer {
+	return acme.New(acme.Config{
+		Self: n.config.Name, Agent: "pharos/" + strings.ReplaceAll(n.opts.Version, " ", "-"), Cluster: n.store, Secrets: n.identity,
+		Spread: n.api.Spread, Unserved: n.unserved, Program: n.changeDNS, Logger: n.logger,
+	})
+}
+
+// unserved says why clients cannot reach any of these VIPs, or returns "".
+func (n *Node) unserved(vips []string) string {
+	if len(vips) == 0 {
+		return "no listener has the certificate"
+	}
+	view := n.reconciler.View()
+	others := livingOthers(n.members, n.config.Name)()
+	for _, vip := range vips {
+		if view.Gates[vip].Open {
+			return ""
+		}
+		for _, m := range others {
+			if m.Well(vip) {
+				return ""
+			}
+		}
+	}
+	return fmt.Sprintf("no node announces VIP %s: \"pharos explain vip %s\" says why", vips[0], vips[0])
+}
+
+// The words for where a certificate comes from.
+const (
+	sourceDocument = "document"
+	sourceACME     = "acme"
+	sourceFiles    = "files"
+)
+
+// describeCertificates returns the state of each certificate of a configuration.
+func describeCertificates(c registry.Config, have map[string]fsm.ACMECertificate, known []proxy.CertificateStatus, unserved func([]string) string) (all []*pharosv1.CertificateStatus) {
+	places := make(map[string]int, len(known))
+	for i := range known {
+		places[known[i].Name] = i
+	}
+	for _, cert := range c.Certificates {
+		one := &pharosv1.CertificateStatus{Name: cert.Name, Source: sourceDocument}
+		if at, is := places[cert.Name]; is {
+			one.Ends, one.Names = timestamppb.New(known[at].NotAfter), known[at].Names
+		}
+		if cert.Files != nil {
+			one.Source = sourceFiles
+			if cert.Files.Directory != "" {
+				all = append(all, fromDirectory(cert.Name, known)...)
+				continue
+			}
+		}
+		if cert.ACME != nil {
+			describeOrder(one, c, *cert.ACME, have[cert.Name], unserved)
+		}
+		all = append(all, one)
+	}
+	return all
+}
+
+// fromDirectory returns the state of all certificates of a directory. The first has the name that the directory has
+// in the configuration, and the others that of their file, too.
+func fromDirectory(name string, known []proxy.CertificateStatus) (all []*pharosv1.CertificateStatus) {
+	for _, k := range known {
+		if k.Name == name || strings.HasPrefix(k.Name, name+"/") {
+			text := strings.ToValidUTF8(k.Name, "\uFFFD") // files may have any name, and no message can
+			all = append(all, &pharosv1.CertificateStatus{Name: text, Source: sourceFiles, Names: k.Names, Ends: timestamppb.New(k.NotAfter)})
+		}
+	}
+	return all
+}
+
+func describeOrder(one *pharosv1.CertificateStatus, c registry.Config, a registry.ACME, have fsm.ACMECertificate, unserved func([]string) string) {
+	one.Source, one.Names = sourceACME, a.Domains
+	next, _ := acme.Due(a, have)
+	if !next.IsZero() {
+		one.Renews = timestamppb.New(next)
+	}
+	waits := ""
+	if acme.ChallengeFor(c, one.Name, a) != registry.ChallengeDNS && !next.After(time.Now()) {
+		waits = unserved(acme.Users(c, one.Name))
+	}
+	switch f := have.Failure; {
+	case f != nil && acme.Counts(f, a):
+		one.Trouble = fmt.Sprintf("%s; the next order is at %s, or with \"pharos certificate renew %s\"", f.Error, f.Next.UTC().Format(time.RFC3339), one.Name)
+	case waits != "":
+		one.Trouble = "it is ordered once clients can reach it: " + waits
+	case have.Chain == "":
+		one.Trouble = "the first one is being ordered, and clients get one until then that they do not trust"
+	}
+}
+
+// certificates returns the state of each certificate here.
+func (n *Node) certificates(v *View, known []proxy.CertificateStatus) []*pharosv1.CertificateStatus {
+	return describeCertificates(v.Config, v.Desired.ACME, known, n.unserved)
+}
+
+// Notices about certificates that end.
+const (
+	endNotice = 14 * 24 * time.Hour
+	endLook   = time.Hour
+	endRepeat = 24 * time.Hour
+)
+
+// watchEnds writes into the log, once a day, which certificates end soon.
+func (n *Node) watchEnds(ctx context.Context) error {
+	told := map[string]time.Time{}
+	tick := time.NewTicker(endLook)
+	defer tick.Stop()
+	var looked uint64 // the revision at the last look; a View is replaced each second, mostly without a change
+	for due := true; ; {
+		view := n.reconciler.View()
+		if due || view.Revision != looked {
+			noticeEnds(n.logger, told, n.proxy.Summary().Certificates, time.Now())
+			due, looked = false, view.Revision
+		}
+		select {
+		case <-view.replaced:
+		case <-tick.C:
+			due = true
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// noticeEnds writes into the log which certificates end soon. told has when it last did so for each.
+func noticeEnds(logger *slog.Logger, told map[string]time.Time, all []proxy.CertificateStatus, now time.Time) {
+	for _, one := range ending(all, now) {
+		if now.Sub(told[one.Name]) >= endRepeat {
+			told[one.Name] = now
+			logger.Warn("a certificate ends soon", "certificate", one.Name, "names", one.Names, "ends", one.NotAfter)
+		}
+	}
+}
+
+// ending returns the certificates that end within endNotice. Those that are renewed by themselves count only
+// when they should have been long ago.
+func ending(all []proxy.CertificateStatus, now time.Time) (soon []proxy.CertificateStatus) {
+	for _, one := range all {
+		if one.NotAfter.Sub(now) <= min(endNotice, one.Notice) {
+			soon = append(soon, one)
+		}
+	}
+	return soon
+}

@@ -1,0 +1,215 @@
+package database
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// Channel is the one on which triggers tell of changes.
+const Channel = "pharos"
+
+// Trigger is the name of the trigger that tells of changes, as "pharos export sql" writes it.
+const Trigger = "pharos_notify"
+
+const (
+	// rest is the shortest time between two readings, and restShare limits the share of the time that
+	// they take.
+	rest      = 100 * time.Millisecond
+	restShare = 10
+)
+
+// pace is how often the tables are looked at, and for how long.
+type pace struct {
+	// poll is the time between two looks, beside rest, if no trigger tells of a change. It holds for a table with the
+	// trigger, too: somebody may drop or disable that, a pooler keeps its messages, and logical replication skips it.
+	poll  time.Duration
+	whole time.Duration // the longest time between two digests, whatever the mark says
+	limit time.Duration // for one look
+}
+
+var usualPace = pace{poll: 300 * time.Millisecond, whole: 10 * time.Second, limit: queryLimit}
+
+// Reading is all that the tables say.
+type Reading struct {
+	// Sources has the rows by registry.Pool.Source. It has each source that is followed.
+	Sources map[string]Source
+	Skipped []Skipped
+	At      time.Time
+}
+
+// Wanted is a source that is followed.
+type Wanted struct{ Source, Table, Rows string }
+
+// Follower follows the rows of pools.
+type Follower struct {
+	Database string // as in registry.Registry.Postgres, in clear
+	Wanted   []Wanted
+	// Take gets each Reading that may differ from the last. After an error, it gets another one.
+	Take func(context.Context, Reading) error
+	// Same is told that nothing has changed until now. Both must not be nil.
+	Same func(context.Context, time.Time)
+	// Failed is told why the database cannot be read, each time.
+	Failed func(context.Context, error)
+
+	pace pace // zero: usualPace
+}
+
+// Run follows the rows until ctx ends.
+func (f *Follower) Run(ctx context.Context) {
+	f.pace = cmp.Or(f.pace, usualPace)
+	for retry := firstRetry; ; retry = min(2*retry, lastRetry) {
+		began := time.Now()
+		err := f.session(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		f.Failed(ctx, err)
+		if time.Since(began) > lastRetry {
+			retry = firstRetry
+		}
+		if !pause(ctx, retry) {
+			return
+		}
+	}
+}
+
+// session follows the rows over one connection.
+func (f *Follower) session(ctx context.Context) error {
+	conn, err := connect(ctx, f.Database)
+	if err != nil {
+		return err
+	}
+	defer closeConn(conn)
+	s := &session{Follower: f, conn: conn}
+	if err := s.prepare(ctx); err != nil {
+		return fmt.Errorf("read the registry's database: %w", plain(err))
+	}
+	for {
+		if err := s.look(ctx); err != nil {
+			return fmt.Errorf("read the registry's database: %w", plain(err))
+		}
+		if err := s.wait(ctx); err != nil {
+			return fmt.Errorf("the registry's database has closed the connection: %w", plain(err))
+		}
+	}
+}
+
+// session is a connection, and what was last read over it.
+type session struct {
+	*Follower
+	conn    *pgx.Conn
+	tables  []selection
+	digests []string // of what Take has; nil: it has to get a reading
+	// mark is that of the database before the digests, and whole is when they were made. marked says that
+	// the rows cannot change without the mark.
+	mark   string
+	whole  time.Time
+	marked bool
+	took   time.Duration // by the last look
+}
+
+// prepare finds out what the tables have, and listens.
+func (s *session) prepare(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, s.pace.limit)
+	defer cancel()
+	for _, w := range s.Wanted {
+		i := slices.IndexFunc(s.tables, func(t selection) bool { return t.table == w.Table })
+		if i < 0 {
+			exprs, err := expressions(ctx, s.conn, w.Table)
+			if err != nil {
+				return err
+			}
+			i, s.tables = len(s.tables), append(s.tables, selection{table: w.Table, exprs: exprs})
+		}
+		s.tables[i].pools = append(s.tables[i].pools, w.Rows)
+	}
+	s.marked = true
+	for _, t := range s.tables {
+		plain, err := isTable(ctx, s.conn, t.table)
+		if err != nil {
+			return err
+		}
+		s.marked = s.marked && plain
+	}
+	_, err := s.conn.Exec(ctx, "LISTEN "+Channel)
+	if refused := (*pgconn.PgError)(nil); errors.As(err, &refused) {
+		return nil // a standby cannot tell of changes: they are found by polling
+	}
+	return err
+}
+
+// look reads the tables if they may have changed.
+func (s *session) look(ctx context.Context) error {
+	began := time.Now()
+	defer func() { s.took = time.Since(began) }()
+	limited, cancel := context.WithTimeout(ctx, s.pace.limit)
+	defer cancel()
+	// What changes between the mark, the digests and the rows is read twice, not missed.
+	mark := ""
+	if s.marked {
+		var err error
+		if mark, err = markOf(limited, s.conn); err != nil {
+			return err
+		}
+		if s.digests != nil && mark == s.mark && began.Sub(s.whole) < s.pace.whole {
+			s.Same(ctx, began)
+			return nil
+		}
+	}
+	digests := make([]string, len(s.tables))
+	for i, t := range s.tables {
+		var err error
+		if digests[i], err = t.digest(limited, s.conn); err != nil {
+			return err
+		}
+	}
+	s.mark, s.whole = mark, began
+	if slices.Equal(digests, s.digests) {
+		s.Same(ctx, began)
+		return nil
+	}
+	s.digests = nil
+	reading := Reading{Sources: map[string]Source{}, At: began}
+	for _, t := range s.tables {
+		records, err := t.read(limited, s.conn)
+		if err != nil {
+			return err
+		}
+		found, bad := sorted(t.table, records, t.pools)
+		reading.Skipped = append(reading.Skipped, bad...)
+		for _, w := range s.Wanted {
+			if w.Table == t.table {
+				reading.Sources[w.Source] = found[w.Rows]
+			}
+		}
+	}
+	if s.Take(ctx, reading) == nil {
+		s.digests = digests
+	}
+	return nil
+}
+
+// wait returns when the tables should be looked at again.
+func (s *session) wait(ctx context.Context) error {
+	// Other programs may write without end.
+	if !pause(ctx, min(max(rest, restShare*s.took), s.pace.whole)) {
+		return ctx.Err()
+	}
+	limited, cancel := context.WithTimeout(ctx, s.pace.poll)
+	defer cancel()
+	_, err := s.conn.WaitForNotification(limited)
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case err != nil && limited.Err() == nil:
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,249 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/proxy/xdp/deny"
+	"github.com/pharos-lb/pharos/vip/link"
+)
+
+// These constants set how often the node looks whether all interfaces still drop the packets of denied
+// clients, and how long it waits after the kernel has refused the program.
+const (
+	denyInterval = time.Second
+	denyRetry    = 30 * time.Second
+)
+
+// denier keeps denied clients away from the VIPs. The kernel drops their packets. The proxy ends the
+// connections that they have, and refuses new ones where the kernel cannot do its part. All but
+// trouble, dropped, reclaims and progress belong to the goroutine of run.
+type denier struct {
+	proxy  interface{ Deny([]netip.Prefix) }
+	load   func() (dropper, error)
+	clean  func() error // removes what an earlier process has left in the kernel
+	logger *slog.Logger
+
+	kernel   dropper       // nil: it drops nothing
+	denials  []deny.Denial // in force until next, by revision
+	networks []netip.Prefix
+	revision uint64    // that was carried out; 0: none
+	failed   uint64    // the revision that could not be applied when it was last looked at; 0: none
+	next     time.Time // when the next denial ends
+	looked   time.Time
+	tried    time.Time // when the kernel was last given the program
+	cleaned  bool
+	before   uint64 // packets that earlier programs of this process have dropped
+
+	reclaims atomic.Bool // reclaim was called
+
+	trouble atomic.Pointer[string] // why the kernel does not drop all of the packets; nil: it does
+	dropped atomic.Uint64          // packets
+
+	progress atomic.Pointer[denierProgress] // nil: run is not running
+}
+
+// denierProgress says up to which revision the denials are in force.
+type denierProgress struct {
+	revision uint64
+	replaced chan struct{} // closed when there is a newer one
+}
+
+// dropper lists the methods of deny.Dropper that the node uses.
+type dropper interface {
+	Set(vips []netip.Addr, denials []deny.Denial) error
+	Attach(interfaces []string) error
+	Dropped() uint64
+	Close() error
+}
+
+func newDenier(proxy interface{ Deny([]netip.Prefix) }, logger *slog.Logger) *denier {
+	return &denier{proxy: proxy, logger: logger, clean: deny.CleanUp, load: func() (dropper, error) {
+		d, err := deny.New()
+		if err != nil {
+			return nil, err
+		}
+		return d, nil
+	}}
+}
+
+// run follows what the cluster denies until ctx ends.
+func (d *denier) run(ctx context.Context, view func() *View) error {
+	defer d.end()
+	d.publish(&denierProgress{replaced: make(chan struct{})})
+	defer d.publish(nil)
+	for {
+		v := view()
+		d.look(v, time.Now())
+		if v.Revision != d.progress.Load().revision {
+			d.publish(&denierProgress{revision: v.Revision, replaced: make(chan struct{})})
+		}
+		var look <-chan time.Time
+		if len(d.networks) > 0 {
+			look = time.After(min(denyInterval, max(time.Until(d.next), time.Millisecond)))
+		}
+		select {
+		case <-v.replaced:
+		case <-look:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (d *denier) publish(p *denierProgress) {
+	if before := d.progress.Swap(p); before != nil {
+		close(before.replaced)
+	}
+}
+
+// wait returns when the denials of a revision that the node runs are in force. The kernel may take some tenths of a
+// second to load the program.
+func (d *denier) wait(ctx context.Context, revision uint64) error {
+	for p := d.progress.Load(); p != nil && p.revision < revision; p = d.progress.Load() {
+		select {
+		case <-p.replaced:
+		case <-ctx.Done():
+			return fmt.Errorf("wait for the denials of revision %d: %w", revision, ctx.Err())
+		}
+	}
+	return nil
+}
+
+// reclaim puts the program back on the interfaces, after another process that had replaced it was
+// killed in an upgrade. What that one has left there would drop packets of clients that are allowed again.
+func (d *denier) reclaim() { d.reclaims.Store(true) }
+
+// look carries out what the node's state says of denied clients.
+func (d *denier) look(v *View, now time.Time) {
+	if d.reclaims.Swap(false) {
+		d.end()
+		d.cleaned, d.revision = false, 0
+	}
+	if v.FailedRevision != d.failed {
+		// If a configuration cannot be applied, the node denies by its state all the same, but the
+		// revision stays that of the configuration that runs.
+		d.failed, d.revision = v.FailedRevision, 0
+	}
+	if v.Applied {
+		d.follow(v.Desired, now)
+	}
+}
+
+// follow carries out what is denied at a time. It does nothing if it has done so already, and looked
+// at the interfaces a moment ago.
+func (d *denier) follow(desired fsm.Desired, now time.Time) {
+	if d.cleaned && desired.Revision == d.revision && (len(d.networks) == 0 || now.Before(d.next) && now.Sub(d.looked) < denyInterval) {
+		return
+	}
+	if desired.Revision != d.revision || !now.Before(d.next) {
+		d.denials, d.next = inForce(desired.Denied, now)
+	}
+	d.revision, d.looked = desired.Revision, now
+	var networks []netip.Prefix
+	for _, one := range d.denials {
+		networks = append(networks, one.Network)
+	}
+	// The kernel is first, so that those whose connections end cannot make new ones.
+	err := d.drop(vipAddresses(desired.Snapshot.Config), d.denials, now)
+	if !slices.Equal(networks, d.networks) {
+		d.networks = networks
+		d.proxy.Deny(networks)
+	}
+	before := d.trouble.Load()
+	if err == nil {
+		d.trouble.Store(nil)
+		return
+	}
+	text := strings.ReplaceAll(err.Error(), "\n", "; ")
+	if before == nil || *before != text {
+		d.logger.Warn("the kernel does not drop all packets of denied clients, the proxy refuses them", "reason", text)
+	}
+	d.trouble.Store(&text)
+}
+
+// drop has the kernel drop packets of these clients.
+func (d *denier) drop(vips []netip.Addr, denials []deny.Denial, now time.Time) error {
+	if len(denials) == 0 {
+		d.end()
+		if !d.cleaned {
+			if err := d.clean(); err != nil {
+				d.logger.Warn("could not remove the program of an earlier run from an interface", "program", "deny", "error", err)
+			}
+		}
+		d.cleaned = true
+		return nil
+	}
+	d.cleaned = true // the new program replaces the old one
+	if d.kernel == nil {
+		if last := d.trouble.Load(); last != nil && now.Sub(d.tried) < denyRetry {
+			return errors.New(*last)
+		}
+		d.tried = now
+		kernel, err := d.load()
+		if err != nil {
+			return err
+		}
+		d.kernel = kernel
+	}
+	if err := d.kernel.Set(vips, denials); err != nil {
+		return err
+	}
+	d.dropped.Store(d.before + d.kernel.Dropped())
+	interfaces, err := link.List()
+	if err != nil {
+		return err
+	}
+	var outer []string
+	for _, i := range interfaces {
+		if i.Name != "lo" && len(i.Addresses) > 0 {
+			outer = append(outer, i.Name)
+		}
+	}
+	return d.kernel.Attach(outer)
+}
+
+// end removes the program from the kernel.
+func (d *denier) end() {
+	if d.kernel == nil {
+		return
+	}
+	d.before += d.kernel.Dropped()
+	d.dropped.Store(d.before)
+	if err := d.kernel.Close(); err != nil {
+		d.logger.Warn("could not remove the program that drops packets of denied clients", "error", err)
+	}
+	d.kernel = nil
+}
+
+// warning returns what status says if the kernel does not drop packets.
+func (d *denier) warning() []string {
+	if why := d.trouble.Load(); why != nil {
+		return []string{"denied clients are refused by the proxy, since the kernel does not drop all of their packets: " + *why}
+	}
+	return nil
+}
+
+// inForce returns what is denied at a time, in a fixed order, and when the first of these ends.
+func inForce(all map[string]fsm.Denial, now time.Time) (denials []deny.Denial, next time.Time) {
+	for network, one := range all {
+		p, err := netip.ParsePrefix(network)
+		if err != nil || !now.Before(one.Until) {
+			continue
+		}
+		denials = append(denials, deny.Denial{Network: p, Until: one.Until})
+		if next.IsZero() || one.Until.Before(next) {
+			next = one.Until
+		}
+	}
+	slices.SortFunc(denials, func(a, b deny.Denial) int { return a.Network.Compare(b.Network) })
+	return denials, next
+}

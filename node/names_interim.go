@@ -1,0 +1,106 @@
+package node
+
+import (
+	"encoding/json"
+	"log/slog"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/proxy"
+	"github.com/pharos-lb/pharos/proxy/policy/health"
+)
+
+// interim has the servers of pools whose rows have never been read, by pool. They are the servers that each pool had
+// before. So a pool whose servers move from the configuration into a database goes on meanwhile.
+type interim map[string][]interimServer
+
+// interimServer is a proxy.Server as a node stores it.
+type interimServer struct {
+	ID          string         `json:"id,omitempty"`
+	Name        string         `json:"name"`
+	Address     netip.AddrPort `json:"address"`
+	Host        string         `json:"host,omitempty"`
+	Weight      int            `json:"weight"`
+	Backup      bool           `json:"backup,omitempty"`
+	Unchecked   bool           `json:"unchecked,omitempty"`
+	State       health.Admin   `json:"state,omitempty"`
+	Created     time.Time      `json:"created,omitzero"`
+	MaxInFlight int            `json:"max_in_flight,omitempty"`
+}
+
+// unread returns the names of the pools whose rows have never been read.
+func unread(d fsm.Desired) (pools []string) {
+	for _, p := range d.Snapshot.Config.Pools {
+		if _, known := d.Rows[p.Source()]; !known && p.Source() != "" {
+			pools = append(pools, p.Name)
+		}
+	}
+	return pools
+}
+
+// bridge brings the interim servers up to date before d is applied. running is nil at the start. Its pools keep
+// their servers, since it goes on if d is refused.
+func (n *names) bridge(d fsm.Desired, running *fsm.Desired) {
+	next, waiting := interim{}, unread(d)
+	if running != nil {
+		waiting = unread(*running)
+	}
+	for _, pool := range waiting {
+		if servers, ok := n.interim[pool]; ok {
+			next[pool] = servers
+		}
+	}
+	for _, pool := range unread(d) {
+		if i := slices.IndexFunc(n.served, func(p proxy.Pool) bool { return p.Name == pool }); i >= 0 && !slices.Contains(waiting, pool) {
+			for _, s := range n.served[i].Servers {
+				next[pool] = append(next[pool], interimServer(s))
+			}
+		}
+	}
+	if len(next)+len(n.interim) > 0 && !reflect.DeepEqual(next, n.interim) && n.save != nil {
+		n.save(next)
+	}
+	n.interim = next
+}
+
+// fill gives the pools whose rows have never been read their interim servers. pc is what located has made of d.
+func (i interim) fill(pc proxy.Config, d fsm.Desired) proxy.Config {
+	for _, pool := range unread(d) {
+		at := slices.IndexFunc(pc.Pools, func(p proxy.Pool) bool { return p.Name == pool })
+		pc.Pools[at].Servers = nil
+		for _, s := range i[pool] {
+			pc.Pools[at].Servers = append(pc.Pools[at].Servers, proxy.Server(s))
+		}
+	}
+	return pc
+}
+
+// interimFile has the interim servers for the next start. The configuration on disk does not have them any more.
+const interimFile = "interim.json"
+
+func loadInterim(dir string, logger *slog.Logger) (i interim) {
+	b, err := os.ReadFile(filepath.Join(dir, interimFile))
+	if os.IsNotExist(err) {
+		return nil
+	}
+	if err == nil {
+		err = json.Unmarshal(b, &i)
+	}
+	if err != nil {
+		logger.Warn("the former servers of pools cannot be read, so these pools must wait for their database", "file", filepath.Join(dir, interimFile), "error", err)
+		return nil
+	}
+	return i
+}
+
+// saveInterim replaces the file as a whole. Without interim servers there is none.
+func saveInterim(dir string, i interim, logger *slog.Logger) {
+	if err := replaceJSON(filepath.Join(dir, interimFile), i, len(i) == 0); err != nil {
+		logger.Warn("the former servers of pools could not be saved, so a restart without their database would not know them", "error", err)
+	}
+}

@@ -1,0 +1,77 @@
+package otlp
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/url"
+	"time"
+
+	collectorpb "go.opentelemetry.io/proto/slim/otlp/collector/trace/v1"
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+)
+
+// export is the method that takes spans. The messages of go.opentelemetry.io/proto/slim are those of
+// go.opentelemetry.io/proto/otlp, without a gateway for gRPC that the binary would have to carry.
+const export = "/opentelemetry.proto.collector.trace.v1.TraceService/Export"
+
+// overGRPC sends messages by gRPC (OTLP specification, "OTLP/gRPC").
+type overGRPC struct {
+	conn    *grpc.ClientConn
+	headers metadata.MD
+}
+
+func newGRPC(u *url.URL, headers map[string]string, terms *tls.Config) (*overGRPC, error) {
+	host := u.Host
+	if u.Port() == "" {
+		port := "4317"
+		if u.Scheme == "grpcs" {
+			port = "443"
+		}
+		host = net.JoinHostPort(u.Hostname(), port)
+	}
+	how := insecure.NewCredentials()
+	if u.Scheme == "grpcs" {
+		how = credentials.NewTLS(terms)
+	}
+	conn, err := grpc.NewClient("dns:///"+host, grpc.WithTransportCredentials(how), grpc.WithDisableServiceConfig())
+	if err != nil {
+		return nil, fmt.Errorf("prepare the connection: %w", err)
+	}
+	return &overGRPC{conn: conn, headers: metadata.New(headers)}, nil
+}
+
+func (g *overGRPC) send(ctx context.Context, m *collectorpb.ExportTraceServiceRequest) (*collectorpb.ExportTraceServiceResponse, error) {
+	answer := &collectorpb.ExportTraceServiceResponse{}
+	err := g.conn.Invoke(metadata.NewOutgoingContext(ctx, g.headers), export, m, answer)
+	if err == nil {
+		return answer, nil
+	}
+	s := status.Convert(err)
+	after := time.Duration(0)
+	for _, detail := range s.Details() {
+		if info, is := detail.(*errdetails.RetryInfo); is {
+			after = info.GetRetryDelay().AsDuration()
+		}
+	}
+	switch s.Code() {
+	case codes.Canceled, codes.DeadlineExceeded, codes.Aborted, codes.OutOfRange, codes.Unavailable, codes.DataLoss:
+		return nil, busy{error: err, after: after}
+	case codes.ResourceExhausted:
+		if after > 0 {
+			return nil, busy{error: err, after: after}
+		}
+	case codes.Unauthenticated, codes.PermissionDenied:
+		return nil, fmt.Errorf("%w: check tracing.headers", err)
+	}
+	return nil, err
+}
+
+func (g *overGRPC) close() { _ = g.conn.Close() }

@@ -1,0 +1,287 @@
+// Package recent remembers what a node has done in the last hour: how many requests there were, how many
+// failed, and how long they took, for each listener, route, pool and server. It reads no clock and no counters
+// itself. The caller brings both: see [Recorder.Note].
+package recent
+
+import (
+	"iter"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pharos-lb/pharos/proxy/meter"
+)
+
+// What is remembered, and how finely.
+const (
+	// Step is how often the caller has to bring the counters.
+	Step = 10 * time.Second
+	// Fine is how far back each step is known. Before that, there is one frame for each Coarse.
+	Fine   = 5 * time.Minute
+	Coarse = time.Minute
+	// Most is how far back anything is known.
+	Most = time.Hour
+	// budget is the most memory that the frames take, in bytes. Where it is used up, the history is shorter.
+	// A node with 10,000 servers and 10,000 routes, all with traffic, needs less: see BenchmarkLargest.
+	budget = 32 << 20
+)
+
+// Kind says what a thing is.
+type Kind uint8
+
+// The kinds.
+const (
+	Node Kind = iota
+	Listener
+	Route
+	Pool
+	Server
+)
+
+// Key names a thing.
+type Key struct {
+	Kind Kind
+	Of   string // the listener of a route, or the pool of a server
+	Name string
+}
+
+// The fields of Counts.
+const (
+	Requests    = iota // HTTP requests, connections and flows that have ended
+	Out                // bytes to clients
+	In                 // bytes from clients
+	Connections        // connections of clients that have begun
+	Errors             // of Requests: those that failed by a fault of the node or a server
+	Refusals           // requests and connections that the node has refused
+	latency            // from here on, as meter.Durations has them: times until a response began
+	fields      = latency + len(meter.Bounds) + 1
+)
+
+// Counts is what was counted of one thing. It has an element for each of the fields.
+type Counts [fields]uint64
+
+// Latency returns the part that counts responses by the time until they began. The bounds are meter.Bounds.
+func (c *Counts) Latency() []uint64 { return c[latency:] }
+
+func (c *Counts) add(d *Counts) {
+	for i := range c {
+		c[i] += d[i]
+	}
+}
+
+// since returns what was counted after an earlier look. Counters that begin anew lose what they had counted
+// in that step.
+func (c *Counts) since(before *Counts) (d Counts) {
+	for i := range c {
+		if c[i] > before[i] {
+			d[i] = c[i] - before[i]
+		}
+	}
+	return d
+}
+
+// Reading is what the counters of one thing say now, since the node's process started.
+type Reading struct {
+	Key
+	Counts
+	Now
+}
+
+// Now is what is so at present, and not remembered.
+type Now struct {
+	Open             int    // connections of clients, or requests and connections at pools and servers
+	State            string // of a server
+	Healthy, Servers int    // of a pool: how many servers take new work, and how many it has
+}
+
+// Readings has those of all things that exist. The Reading may change after each call of yield.
+type Readings = iter.Seq[*Reading]
+
+// Recorder remembers. All methods are safe for concurrent use.
+type Recorder struct {
+	mu      sync.Mutex
+	from    time.Time // when the present step has begun
+	series  map[Key]*series
+	byID    map[uint32]*series
+	last    uint32  // the newest id
+	steps   []frame // the last ones, the oldest first
+	minutes []frame // all but the minute that has not ended yet
+	pending int     // how many of steps are of that minute
+}
+
+// series is a thing that has had traffic.
+type series struct {
+	Key
+	id   uint32
+	last Counts    // at the end of the last step
+	seen time.Time // when it last existed
+}
+
+// New returns a Recorder for a process whose counters begin at 0 now.
+func New(now time.Time) *Recorder {
+	return &Recorder{from: now, series: map[Key]*series{}, byID: map[uint32]*series{}}
+}
+
+// Note ends a step. Steps should end when the clock shows a multiple of Step, so that those of all nodes can be
+// compared.
+func (r *Recorder) Note(now time.Time, all Readings) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	f := frame{from: r.from, to: now}
+	f.data = encode(func(yield func(uint32, *Counts)) {
+		for one := range all {
+			s := r.series[one.Key]
+			if s == nil {
+				if one.Counts == (Counts{}) {
+					continue
+				}
+				r.last++
+				s = &series{Key: one.Key, id: r.last}
+				r.series[one.Key], r.byID[s.id] = s, s
+			}
+			s.seen = now
+			if one.Counts != s.last {
+				done := one.since(&s.last)
+				s.last = one.Counts
+				yield(s.id, &done)
+			}
+		}
+	})
+	r.steps = append(r.steps, f)
+	r.pending++
+	r.from = now
+	if minuteOf(now) != minuteOf(f.from) {
+		r.minutes = append(r.minutes, join(r.steps[len(r.steps)-r.pending:]))
+		r.pending = 0
+		r.forget(now)
+	}
+	r.steps = trim(r.steps, now.Add(-Fine))
+	r.pending = min(r.pending, len(r.steps))
+}
+
+// minuteOf returns the minute in which a step ends that should have ended at a multiple of Step.
+func minuteOf(t time.Time) int64 { return t.Round(Step).Unix() / int64(Coarse/time.Second) }
+
+// forget removes what is too old, or too much.
+func (r *Recorder) forget(now time.Time) {
+	r.minutes = trim(r.minutes, now.Add(-Most))
+	for size(r.steps)+size(r.minutes) > budget && len(r.minutes) > 0 {
+		r.minutes = slices.Delete(r.minutes, 0, 1)
+	}
+	for key, s := range r.series {
+		if now.Sub(s.seen) > Most {
+			delete(r.series, key)
+			delete(r.byID, s.id)
+		}
+	}
+}
+
+// trim removes the frames that have ended by a time.
+func trim(all []frame, by time.Time) []frame {
+	n := 0
+	for n < len(all) && !all[n].to.After(by) {
+		n++
+	}
+	return slices.Delete(all, 0, n)
+}
+
+// Query says what is wanted.
+type Query struct {
+	// Wants selects things.
+	Wants func(Key) bool
+	// Last is how far back the counts go, at least. They go up to a frame further.
+	Last time.Duration
+	// History asks for the counts of each frame, too.
+	History bool
+}
+
+// Answer is what the things have done that were asked for.
+type Answer struct {
+	Lasted     time.Duration // the time that Total is for
+	Spans      []Span        // with History: those that have ended, the oldest first
+	Activities []Activity
+}
+
+// Span is a time for which something was counted.
+type Span struct {
+	From   time.Time
+	Lasted time.Duration
+}
+
+// Activity is what one thing has done.
+type Activity struct {
+	Key
+	Now
+	Total   Counts   // until now
+	History []Counts // for each of the Spans
+}
+
+// Ask answers a query. The readings are those of now, so that the answer is up to date. Things that are gone come last.
+func (r *Recorder) Ask(now time.Time, all Readings, q Query) Answer {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	frames := r.frames(now.Add(-q.Last))
+	a := Answer{Lasted: now.Sub(r.from)}
+	at := map[Key]int{}
+	of := func(k Key) *Activity {
+		i, known := at[k]
+		if !known {
+			i = len(a.Activities)
+			at[k] = i
+			a.Activities = append(a.Activities, Activity{Key: k})
+			if q.History {
+				a.Activities[i].History = make([]Counts, len(frames))
+			}
+		}
+		return &a.Activities[i]
+	}
+	for one := range all {
+		if !q.Wants(one.Key) {
+			continue
+		}
+		to := of(one.Key)
+		to.Now = one.Now
+		if s := r.series[one.Key]; s != nil {
+			to.Total = one.since(&s.last)
+		} else {
+			to.Total = one.Counts
+		}
+	}
+	for i, f := range frames {
+		lasted := f.to.Sub(f.from)
+		a.Lasted += lasted
+		if q.History {
+			// The clock may have been set since: what counts is how long ago it was.
+			a.Spans = append(a.Spans, Span{now.Add(f.from.Sub(now)), lasted})
+		}
+		for id, counts := range f.all() {
+			s := r.byID[id]
+			if s == nil || !q.Wants(s.Key) {
+				continue
+			}
+			to := of(s.Key)
+			to.Total.add(counts)
+			if q.History {
+				to.History[i] = *counts
+			}
+		}
+	}
+	return a
+}
+
+// frames returns those that have ended after a time: the steps if they reach back so far, or else the minutes,
+// with what there is of the last one.
+func (r *Recorder) frames(after time.Time) []frame {
+	all := r.steps
+	if r.from.Sub(after) > Fine {
+		all = slices.Clone(r.minutes)
+		if r.pending > 0 {
+			all = append(all, join(r.steps[len(r.steps)-r.pending:]))
+		}
+	}
+	i := 0
+	for i < len(all) && !all[i].to.After(after) {
+		i++
+	}
+	return all[i:]
+}

@@ -1,0 +1,83 @@
+package node
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/pharos-lb/pharos/cluster/registry"
+	"github.com/pharos-lb/pharos/proxy/accesslog"
+	"github.com/pharos-lb/pharos/proxy/step"
+)
+
+// logLine is how the access log is written. It needs noted, which are parts of each request that are
+// not known any more at its end. The zero value is for JSON with the usual fields.
+type logLine struct {
+	format *accesslog.Format
+	noted  step.Text
+}
+
+// lineOf translates the settings of the access log.
+func lineOf(a *registry.AccessLog) (line logLine) {
+	if a == nil {
+		return line
+	}
+	if text := a.Line(); text != "" {
+		line.format = accesslog.Template(line.pieces(text))
+		return line
+	}
+	if len(a.Fields) == 0 && len(a.Add) == 0 {
+		return line
+	}
+	var fields []accesslog.Field
+	for _, name := range a.Chosen(accesslog.Usual()) {
+		fields = append(fields, accesslog.Field{Name: name, Text: []accesslog.Piece{{Value: logValue(name)}}})
+	}
+	for _, name := range slices.Sorted(maps.Keys(a.Add)) {
+		fields = append(fields, accesslog.Field{Name: name, Text: line.pieces(a.Add[name])})
+	}
+	line.format = accesslog.Object(fields)
+	return line
+}
+
+// logValue returns what the log calls a field. The configuration was validated with its name.
+func logValue(name string) accesslog.Value {
+	v, known := accesslog.Named(name)
+	if !known {
+		panic("the access log does not know the field " + name)
+	}
+	return v
+}
+
+// atTheEnd has the variables of routes that the access log knows of each request, connection and flow, by another
+// name than its own or in another form.
+var atTheEnd = map[registry.Variable]accesslog.Value{
+	registry.VariableClientAddress: accesslog.ClientAddress,
+	registry.VariableClientPort:    accesslog.ClientPort,
+	registry.VariableNode:          accesslog.Node,
+}
+
+// pieces takes a text of the access log apart.
+func (l *logLine) pieces(text string) (out []accesslog.Piece) {
+	pieces, err := registry.ParseLogText(text)
+	if err != nil {
+		panic(err) // the configuration was validated with it
+	}
+	for _, p := range pieces {
+		own, isOwn := accesslog.Named(string(p.Variable))
+		end, isKnown := atTheEnd[p.Variable]
+		switch {
+		case p.Variable == "":
+			out = append(out, accesslog.Piece{Text: p.Text})
+		case p.Variable == registry.VariableRouteField:
+			out = append(out, accesslog.Piece{Value: accesslog.RouteField, Text: p.Name})
+		case isKnown:
+			out = append(out, accesslog.Piece{Value: end})
+		case isOwn && p.Variable != registry.VariableHost:
+			out = append(out, accesslog.Piece{Value: own})
+		default: // if isOwn, connections have it in the same form
+			out = append(out, accesslog.Piece{Value: accesslog.Noted, Note: len(l.noted), Else: own})
+			l.noted = append(l.noted, pieceOf(p))
+		}
+	}
+	return out
+}

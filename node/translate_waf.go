@@ -1,0 +1,45 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/pharos-lb/pharos/cluster/registry"
+	"github.com/pharos-lb/pharos/proxy"
+	"github.com/pharos-lb/pharos/proxy/step"
+	"github.com/pharos-lb/pharos/proxy/step/waf"
+)
+
+// addFirewalls gives out, which was made of l, the steps that look for attacks. What a route says of that replaces what
+// its listener says. They come behind what costs less: authentication and limits.
+func addFirewalls(out *proxy.Listener, l registry.Listener) {
+	general := firewall(l.WAF, "waf")
+	if l.Pool != "" {
+		out.Unrouted = slices.Concat(general, out.Unrouted)
+	}
+	for i, r := range l.Routes {
+		own := general
+		if r.WAF != nil {
+			own = firewall(r.WAF, fmt.Sprintf("rules[%d].waf", i))
+		}
+		if to := &out.Routes[i]; len(to.Targets) > 0 || r.Files != nil {
+			at := 1 + slices.IndexFunc(to.Steps, func(s step.Step) bool { _, logs := s.(*step.LogFields); return logs })
+			to.Steps = slices.Insert(slices.Clone(to.Steps), at, own...)
+		}
+	}
+}
+
+// firewall returns the step that looks for attacks, if there is one. field is where the configuration of the proxy has it.
+func firewall(w *registry.WAF, field string) []step.Step {
+	if w == nil || !*w.Enabled {
+		return nil
+	}
+	s := &waf.Step{Field: field, Config: waf.Config{
+		Terms: waf.Terms{Paranoia: w.Paranoia, Applications: w.Applications, Own: w.Rules, Files: w.RulesFiles, Responses: w.Responses, MaxBody: w.MaxBody},
+		Block: w.Mode == registry.WAFBlock, MaxTime: w.MaxTime, BlockBeyond: w.BeyondLimits == registry.WAFBeyondBlock,
+	}}
+	for _, e := range w.Exclude {
+		s.Exclusions = append(s.Exclusions, waf.Exclusion(e))
+	}
+	return []step.Step{s}
+}

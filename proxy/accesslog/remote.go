@@ -1,0 +1,177 @@
+package accesslog
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"strconv"
+	"sync"
+	"syscall"
+	"time"
+)
+
+const (
+	// The pause before the next attempt to reach a server doubles with each failure.
+	shortestPause, longestPause = 250 * time.Millisecond, 5 * time.Second
+	// standstill is how long a server may take no byte until the connection counts as broken.
+	standstill = 30 * time.Second
+)
+
+// remote is a sink that sends each line as a message to a socket. While that cannot be reached, it tries
+// again, and further lines wait in the queue.
+type remote struct {
+	dial   func(ctx context.Context) (net.Conn, error)
+	encode func(dst []byte, at time.Time, line []byte) []byte
+	stream bool        // the socket takes a stream: each message has its length before it (RFC 6587 section 3.4.1)
+	ill    func(error) // is told why the socket does not take messages
+
+	conn     net.Conn // nil: there is none
+	forget   func() bool
+	watching sync.WaitGroup // of the connection's other direction
+	pause    time.Duration
+	over     error // why the socket takes no messages at the end of the log; nil: it does, or it is not the end
+
+	message []byte
+	batch   []byte // messages for a stream
+	ends    []int  // of each message in batch
+}
+
+func (r *remote) look(context.Context, *slog.Logger) error { return nil }
+
+func (r *remote) close() {
+	r.hangUp()
+	r.watching.Wait()
+}
+
+// rest is what has not been sent of a block.
+type rest struct {
+	text  []byte
+	times []time.Time
+}
+
+// first returns the first line, without its end.
+func (s *rest) first() []byte {
+	line, _, _ := bytes.Cut(s.text, []byte("\n"))
+	return line
+}
+
+// skip takes the first line away.
+func (s *rest) skip() { s.text, s.times = s.text[len(s.first())+1:], s.times[1:] }
+
+// write sends all lines of a block.
+func (r *remote) write(ctx context.Context, b *block) (dropped uint64, err error) {
+	left := rest{b.text, b.times}
+	for len(left.text) > 0 {
+		if r.over != nil {
+			return dropped + uint64(len(left.times)), r.over
+		}
+		lost := uint64(0)
+		if err = r.connect(ctx); err == nil {
+			lost, err = r.send(ctx, &left)
+		}
+		dropped += lost
+		if err == nil {
+			r.pause = 0
+			continue
+		}
+		r.hangUp()
+		r.ill(err)
+		if ctx.Err() != nil {
+			r.over = err
+		}
+		r.wait(ctx)
+	}
+	return dropped, nil
+}
+
+// wait waits before the next attempt, for a little more or less than the others who wait for the same server.
+func (r *remote) wait(ctx context.Context) {
+	r.pause = min(max(2*r.pause, shortestPause), longestPause)
+	timer := time.NewTimer(r.pause*3/4 + rand.N(r.pause/2))
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+}
+
+// connect makes a connection if there is none.
+func (r *remote) connect(ctx context.Context) error {
+	if r.conn != nil {
+		return nil
+	}
+	// At the end of the log, there is a last attempt for the lines that wait.
+	limit, cancel := context.WithTimeout(context.WithoutCancel(ctx), standstill/3)
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(patience, cancel) })()
+	conn, err := r.dial(limit)
+	if err != nil {
+		return err
+	}
+	r.conn = conn
+	r.forget = context.AfterFunc(ctx, func() { _ = conn.SetWriteDeadline(time.Now().Add(patience)) })
+	if r.stream {
+		// Servers say nothing. This notices that they close the connection: otherwise, the next lines
+		// would be lost.
+		r.watching.Go(func() {
+			_, _ = io.Copy(io.Discard, conn)
+			_ = conn.Close()
+		})
+	}
+	return nil
+}
+
+func (r *remote) hangUp() {
+	if r.conn != nil {
+		r.forget()
+		_ = r.conn.Close()
+		r.conn = nil
+	}
+}
+
+// send sends lines, and takes those away that were sent or dropped.
+func (r *remote) send(ctx context.Context, left *rest) (dropped uint64, err error) {
+	within := standstill
+	if ctx.Err() != nil {
+		within = patience
+	}
+	_ = r.conn.SetWriteDeadline(time.Now().Add(within))
+	if ctx.Err() != nil { // it may have ended since
+		_ = r.conn.SetWriteDeadline(time.Now().Add(patience))
+	}
+	if r.stream {
+		return 0, r.sendStream(left)
+	}
+	for len(left.text) > 0 {
+		r.message = r.encode(r.message[:0], left.times[0], left.first())
+		_, err := r.conn.Write(r.message)
+		if errors.Is(err, syscall.EMSGSIZE) { // no datagram has room for it
+			dropped++
+		} else if err != nil {
+			return dropped, err
+		}
+		left.skip()
+	}
+	return dropped, nil
+}
+
+func (r *remote) sendStream(left *rest) error {
+	r.batch, r.ends = r.batch[:0], r.ends[:0]
+	for all := *left; len(all.text) > 0; all.skip() {
+		r.message = r.encode(r.message[:0], all.times[0], all.first())
+		r.batch = append(strconv.AppendInt(r.batch, int64(len(r.message)), 10), ' ')
+		r.batch = append(r.batch, r.message...)
+		r.ends = append(r.ends, len(r.batch))
+	}
+	n, err := r.conn.Write(r.batch)
+	for _, end := range r.ends {
+		if end <= n {
+			left.skip()
+		}
+	}
+	return err
+}

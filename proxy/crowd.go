@@ -1,0 +1,61 @@
+package proxy
+
+import (
+	"strconv"
+
+	"github.com/pharos-lb/pharos/proxy/crowd"
+	"github.com/pharos-lb/pharos/proxy/listener"
+	"github.com/pharos-lb/pharos/proxy/policy/shed"
+)
+
+// Crowd says with which nodes the limits of clients and servers are shared.
+type Crowd struct {
+	shed.Crowd
+	// Seed is a secret that all nodes have. From it and its address, they compute the same key of a client.
+	Seed [16]byte
+}
+
+// Share makes the limits hold for several nodes together. Before the first call, they are those
+// of this node alone.
+func (p *Proxy) Share(c Crowd) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.seed.Set(c.Seed)
+	p.crowd = c.Crowd
+	p.converse()
+}
+
+// Talk passes messages about limits between this proxy and those of the other nodes.
+func (p *Proxy) Talk() *crowd.Talk { return p.talk }
+
+// converse has all limits of the served configuration take part. The caller holds p.mu.
+func (p *Proxy) converse() {
+	parties := make(map[uint32]crowd.Party)
+	for name, l := range p.state.listeners {
+		eachLimiter(l, func(l *shed.ClientLimiter, route string, i int) {
+			l.Join(p.crowd, p.talk.Bell())
+			parties[crowd.ID("clients", name, route, strconv.Itoa(i))] = l
+		})
+	}
+	for name, s := range p.state.pools {
+		s.pool.Join(p.crowd)
+		parties[crowd.ID("pool", name)] = s.pool
+		if kept := s.pool.TLSSessions(); kept != nil {
+			parties[crowd.ID("tls sessions", name)] = kept
+		}
+	}
+	p.talk.Use(parties)
+}
+
+// eachLimiter passes the limiters of a listener and its routes to f.
+func eachLimiter(l *listener.Listener, f func(l *shed.ClientLimiter, route string, i int)) {
+	s := l.Site()
+	if s.Clients != nil {
+		f(s.Clients, "", 0)
+	}
+	for _, r := range s.Rules {
+		for i, limiter := range r.Limits {
+			f(limiter, r.Name, i+1)
+		}
+	}
+}

@@ -1,0 +1,20 @@
+package proxy
+
+import "net/netip"
+
+// Deny has no listener serve clients of these networks from now on, and ends their connections. It
+// replaces the networks of the last call.
+func (p *Proxy) Deny(networks []netip.Prefix) {
+	p.denied.Set(networks)
+	if len(networks) == 0 {
+		return
+	}
+	select {
+	case <-p.started:
+	default:
+		return // there are no connections yet
+	}
+	p.http.Dismiss(p.denied.Has)
+	p.forward.Dismiss(p.denied.Has)
+	p.datagrams.Dismiss(p.denied.Has)
+}

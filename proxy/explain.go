@@ -1,0 +1,303 @@
+package proxy
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/proxy/clock"
+	"github.com/pharos-lb/pharos/proxy/l7"
+	"github.com/pharos-lb/pharos/proxy/listener"
+	"github.com/pharos-lb/pharos/proxy/policy/balance"
+	"github.com/pharos-lb/pharos/proxy/policy/route"
+	"github.com/pharos-lb/pharos/proxy/pool"
+	"github.com/pharos-lb/pharos/proxy/site"
+)
+
+// Inquiry is a request of which somebody asks what would become of it.
+type Inquiry struct {
+	Scheme string         // http or https; empty: whatever the listener speaks
+	To     netip.AddrPort // that the client connects to; the zero address stands for any of the port
+	From   netip.Addr     // the client
+	Name   string         // the host, as the client names it in its TLS handshake
+	Head   []byte         // by HTTP/1.1
+}
+
+// Explanation is what would become of a request at this node.
+type Explanation struct {
+	Listener string
+	Protocol Protocol
+	Address  netip.AddrPort
+	Beside   []string // other listeners that have the port, with their addresses
+	// Refusal says why the client gets no answer at all; empty: it gets one.
+	Refusal string
+	Notes   []string // what else matters
+
+	Request l7.Rehearsal
+	Routes  []RouteLook
+	Other   int // routes that are left out, since they are for other hosts, or too many
+	Route   string
+	Steps   []StepLook
+	Targets []Share // the pools of the route; none: the proxy answers itself
+	Servers []pool.Prospect
+}
+
+// Share is the part of the requests that go to a pool, from 0 to 1.
+type Share struct {
+	Pool string
+	Part float64
+}
+
+// RouteLook says whether a route takes a request.
+type RouteLook struct {
+	Name  string
+	Taken bool
+	Why   string // it is not taken
+}
+
+// port is a listener with one of its addresses.
+type port struct {
+	*Listener
+	at   netip.AddrPort
+	open bool
+}
+
+// Explain says what would become of a request now. It sends nothing, and leaves no trace in limits, counters and logs.
+func (p *Proxy) Explain(q Inquiry) (Explanation, error) {
+	p.mu.RLock() // for a moment only: steps may take a second, and the node's own probes need the lock
+	at := explainer{p.opts.Node, p.state.config, p.state.listeners, p.state.bindings, p.state.pools}
+	p.mu.RUnlock()
+	return at.explain(q)
+}
+
+// explainer has what is served at one moment. Its maps are replaced by a change of the configuration, and not changed.
+type explainer struct {
+	node      string
+	config    Config
+	listeners map[string]*listener.Listener
+	bindings  map[bindKey]*binding
+	pools     map[string]*servedPool
+}
+
+func (s *explainer) explain(q Inquiry) (Explanation, error) {
+	all := s.portsFor(q)
+	if len(all) == 0 {
+		return Explanation{}, s.nobodyAt(q.To)
+	}
+	var chosen Explanation
+	for i, one := range all {
+		e := s.explainAt(one, q)
+		// Of several listeners, the client probably means the one that has a route for the request.
+		if i == 0 || chosen.Route == "" && e.Route != "" {
+			chosen = e
+		}
+	}
+	for _, one := range all {
+		if one.Name != chosen.Listener {
+			chosen.Beside = append(chosen.Beside, fmt.Sprintf("%s (%s)", one.Name, one.at))
+		}
+	}
+	return chosen, nil
+}
+
+// portsFor returns the listeners that the request may be for, each with one address. Those that speak the client's
+// protocol come first, and the others are left out if there are any.
+func (s *explainer) portsFor(q Inquiry) []port {
+	var fit, rest []port
+	for i := range s.config.Listeners {
+		l := &s.config.Listeners[i]
+		for k, a := range l.Addresses {
+			b := s.bindings[keyOf(*l, k)]
+			if b != nil {
+				a = netip.AddrPortFrom(a.Addr(), b.socket.Address().Port())
+			}
+			to := q.To.Addr().Unmap()
+			if l.Protocol == UDP || a.Port() != q.To.Port() || to.IsValid() && a.Addr().Unmap() != to && !a.Addr().IsUnspecified() {
+				continue
+			}
+			if speaks(l, q.Scheme) {
+				fit = append(fit, port{l, a, b != nil})
+			} else {
+				rest = append(rest, port{l, a, b != nil})
+			}
+			break
+		}
+	}
+	if len(fit) > 0 {
+		return fit
+	}
+	return rest
+}
+
+func speaks(l *Listener, scheme string) bool {
+	return scheme == "" && l.Protocol.web() || string(l.Protocol) == scheme || l.Others.any()
+}
+
+// nobodyAt says that no listener has an address, and which ones there are.
+func (s *explainer) nobodyAt(to netip.AddrPort) error {
+	var have []string
+	for _, l := range s.config.Listeners {
+		have = append(have, fmt.Sprintf("%s (%s)", l.Name, l.Addresses[0]))
+	}
+	if len(have) == 0 {
+		return errors.New("this node has no listeners now")
+	}
+	const most = 10
+	if n := len(have); n > most {
+		have = append(have[:most], fmt.Sprintf("and %d more", n-most))
+	}
+	where := fmt.Sprintf("port %d", to.Port())
+	if to.Addr().IsValid() {
+		where = to.String()
+	}
+	return fmt.Errorf("no listener has %s: there are %s", where, strings.Join(have, ", "))
+}
+
+// explainAt explains a request that comes to a listener.
+func (s *explainer) explainAt(at port, q Inquiry) Explanation {
+	e := Explanation{Listener: at.Name, Protocol: at.Protocol, Address: at.at}
+	if !at.open {
+		e.Refusal = "the listener accepts no connections: the node drains, or has drained"
+		return e
+	}
+	l := at.Listener
+	if name := l.Others.names()[speaksHTTP]; name != "" && q.Scheme != "https" {
+		l = s.follow(&e, l, name, "HTTP")
+	} else if name := takersOfTLS(l, func(name string) string { return name }).Find(strings.ToLower(q.Name)); name != l.Name && q.Scheme != "http" {
+		l = s.follow(&e, l, name, "TLS")
+	}
+	served := s.listeners[l.Name].Site()
+	peer := netip.AddrPortFrom(q.From, 40000) // of the ports that clients choose
+	if served.Introduces(q.From) {
+		e.Notes = append(e.Notes, fmt.Sprintf("connections from %s must begin with a PROXY header, which names the client: say that one with --from", q.From))
+	}
+	if c := served.Clients; c != nil {
+		if u := c.Use(c.AddressKey(q.From), clock.Now()); u.Most > 0 {
+			e.Notes = append(e.Notes, fmt.Sprintf("the client has %d of %d connections", u.Open, u.Most))
+			if u.Open >= u.Most {
+				e.Refusal = "the client has as many connections as it may have: the next one is closed"
+			}
+		}
+	}
+	if s.listeners[l.Name].Denied.Has(q.From) {
+		e.Refusal = fmt.Sprintf("%s is denied at all listeners for now: \"pharos deny\" shows why, and until when", q.From)
+		return e
+	}
+	rehearser := l7.NewRehearser(s.node, l.Name, served)
+	if !rehearser.Admits(peer) {
+		e.Refusal = fmt.Sprintf("the lists of networks (allow and deny) refuse %s: its connection is reset", q.From)
+		return e
+	}
+	switch {
+	case !l.Protocol.web():
+		s.explainStream(&e, l, served, q)
+		return e
+	case q.Scheme == "http" && l.Protocol == HTTPS:
+		e.Refusal = fmt.Sprintf("listener %s expects TLS, and this client sends plain HTTP: ask for https://", l.Name)
+		return e
+	case q.Scheme == "https" && l.Protocol == HTTP:
+		e.Refusal = fmt.Sprintf("listener %s speaks HTTP without TLS, so the client's handshake fails: ask for http://", l.Name)
+		return e
+	}
+	e.Request = *rehearser.Play(q.Head, peer)
+	if !rehearser.Read() {
+		return e
+	}
+	e.Steps = lookAtSteps(e.Request.Passed)
+	s.explainRoute(&e, served, rehearser)
+	if to := s.pools[e.Request.Pool]; to != nil { // the configuration may just have changed, and the pool be a new one
+		e.Servers = to.pool.Outlook(e.Request.Key, e.Request.Bound, clock.Now())
+		e.Notes = append(e.Notes, crowdedness(to.pool)...)
+	}
+	return e
+}
+
+// follow notes that a listener hands a client to another one, which it returns.
+func (s *explainer) follow(e *Explanation, l *Listener, name, what string) *Listener {
+	i := slices.IndexFunc(s.config.Listeners, func(o Listener) bool { return o.Name == name })
+	if i < 0 {
+		return l
+	}
+	e.Notes = append(e.Notes, fmt.Sprintf("listener %s hands clients that speak %s to listener %s", l.Name, what, name))
+	l = &s.config.Listeners[i]
+	e.Listener, e.Protocol = l.Name, l.Protocol
+	return l
+}
+
+// explainStream explains a connection whose requests are not read.
+func (s *explainer) explainStream(e *Explanation, l *Listener, at *site.Site, q Inquiry) {
+	e.Notes = append(e.Notes, fmt.Sprintf("listener %s speaks %s: requests are not read", l.Name, l.Protocol))
+	to := at.Pool
+	if at.Stream.Names != nil {
+		to = at.Stream.Names.Find(strings.ToLower(q.Name))
+	}
+	if to == nil {
+		e.Refusal = fmt.Sprintf("no pool is for the server name %s", cmp.Or(q.Name, "that the client does not send"))
+		return
+	}
+	e.Targets = []Share{{to.Name(), 1}}
+	e.Request.Pool = to.Name()
+	e.Servers = to.Outlook(balance.AddrKey(q.From), nil, clock.Now())
+	e.Notes = append(e.Notes, crowdedness(to)...)
+}
+
+// crowdedness says how near a pool is to its limit, if it has one.
+func crowdedness(p *pool.Pool) []string {
+	gate := p.Gate()
+	limit := gate.Limit()
+	switch {
+	case gate.InFlight() < limit*3/4 || limit == 0:
+		return nil
+	case gate.InFlight() < limit:
+		return []string{fmt.Sprintf("pool %s has %d of %d requests in flight", p.Name(), gate.InFlight(), limit)}
+	}
+	return []string{fmt.Sprintf("pool %s has all of its %d requests in flight, and %d wait: this one waits as well, or is refused", p.Name(), limit, gate.Waiting())}
+}
+
+// mostRoutes is how many routes are looked at for their conditions. A listener may have thousands.
+const mostRoutes = 200
+
+// explainRoute adds the routes, and where the chosen one sends the request.
+func (s *explainer) explainRoute(e *Explanation, at *site.Site, r *l7.Rehearser) {
+	chosen := e.Request.Route
+	for i := range at.Rules {
+		rule := &at.Rules[i]
+		if i == chosen {
+			e.Route = rule.Name
+			e.Routes = append(e.Routes, RouteLook{Name: rule.Name, Taken: true})
+			for k, t := range rule.Targets {
+				share := 1.0
+				if rule.Split != nil {
+					share = rule.Split.Shares()[k]
+				}
+				e.Targets = append(e.Targets, Share{t.Name(), share})
+			}
+			continue
+		}
+		if !r.Routed() {
+			continue // a step has answered before
+		}
+		if len(e.Routes) >= mostRoutes || len(at.Rules) > 10 && route.OtherHost(rule.Match, r.View()) {
+			e.Other++
+			continue
+		}
+		why := route.Why(rule.Match, r.View())
+		if why == "" {
+			why = "both match, and " + e.chosenName(at) + " comes first"
+		}
+		e.Routes = append(e.Routes, RouteLook{Name: rule.Name, Why: why})
+	}
+	if e.Route == "" && e.Request.Pool != "" {
+		e.Targets = []Share{{e.Request.Pool, 1}}
+	}
+}
+
+func (e *Explanation) chosenName(at *site.Site) string {
+	if e.Request.Route < 0 {
+		return "none" // the readings of an ambiguous path match different routes
+	}
+	return at.Rules[e.Request.Route].Name
+}

@@ -1,0 +1,108 @@
+package proxy
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/pharos-lb/pharos/proxy/l7"
+	"github.com/pharos-lb/pharos/proxy/sources"
+	"github.com/pharos-lb/pharos/proxy/step"
+	"github.com/pharos-lb/pharos/proxy/step/auth"
+	"github.com/pharos-lb/pharos/proxy/step/cache"
+	"github.com/pharos-lb/pharos/proxy/step/files"
+	"github.com/pharos-lb/pharos/proxy/step/waf"
+	"github.com/pharos-lb/pharos/proxy/tls/revoked"
+)
+
+// StepLook says what a step does with a request.
+type StepLook struct {
+	Step   string
+	Routed bool   // it belongs to the route, and not to the listener
+	Does   string // such as "passes" or "refuses with 429 (route-rate)"
+	Note   string
+}
+
+// stepName returns what a step is called in an explanation. It returns "" for steps that have a part only in the
+// response, or in the log.
+func stepName(s step.Step) string {
+	switch s.(type) {
+	case *step.Challenges:
+		return "certificate authority"
+	case *sources.Filter:
+		return "allow and deny"
+	case *revoked.Lists:
+		return "revoked certificates"
+	case *step.ClientRate:
+		return "client limit"
+	case *step.RouteLimit:
+		return "limit"
+	case *step.Redirect:
+		return "redirect"
+	case *step.Respond:
+		return "respond"
+	case *step.Rewrite:
+		return "rewrite"
+	case *files.Step:
+		return "files"
+	case *cache.Step:
+		return "cache"
+	case *waf.Step:
+		return "waf"
+	case *auth.Basic, *auth.JWT, *auth.Forward, *auth.Certificates, *auth.Anonymous:
+		return "auth"
+	}
+	return ""
+}
+
+func lookAtSteps(passed []l7.Passed) (all []StepLook) {
+	for i := range passed {
+		one := &passed[i]
+		look := StepLook{Step: stepName(one.Step), Routed: one.Routed, Note: one.Note, Does: "passes"}
+		r := &one.Result
+		switch {
+		case r.Answer != nil && r.Answer.Close:
+			look.Does = "closes the connection without an answer"
+		case r.Answer != nil:
+			look.Does = fmt.Sprintf("answers with %d", r.Answer.Status)
+		case r.Refusal.Status != 0:
+			look.Does = fmt.Sprintf("refuses with %d (%s)", r.Refusal.Status, r.Refusal.Reason)
+		case look.Step == "":
+			continue
+		default:
+			if changed := changesOf(r); changed != "" {
+				look.Does = changed
+			}
+		}
+		if look.Step == "" {
+			look.Step = strings.ToLower(strings.TrimPrefix(fmt.Sprintf("%T", one.Step), "*"))
+		}
+		all = append(all, look)
+	}
+	return all
+}
+
+// changesOf says what the server gets in another way. It names header fields without their values, which may be secrets.
+func changesOf(r *step.Result) string {
+	var all []string
+	if len(r.Target) > 0 {
+		all = append(all, "path "+string(r.Target))
+	}
+	if r.Host != "" {
+		all = append(all, "host "+r.Host)
+	}
+	if e := r.RequestEdits; e != nil {
+		for _, f := range e.Set {
+			all = append(all, "sets "+string(f.Name))
+		}
+		for _, f := range e.Add {
+			all = append(all, "adds "+string(f.Name))
+		}
+		for _, name := range e.Remove {
+			all = append(all, "removes "+name)
+		}
+	}
+	if r.User != "" {
+		all = append(all, "user "+r.User)
+	}
+	return strings.Join(all, ", ")
+}

@@ -1,0 +1,37 @@
+package proxy
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/pharos-lb/pharos/proxy/policy/policytest"
+	"github.com/pharos-lb/pharos/proxy/policy/shed"
+	"github.com/pharos-lb/pharos/proxy/site/sitetest"
+)
+
+// filled returns c with values for what a test leaves out. In a node, the cluster's configuration has them.
+func filled(c Config) Config {
+	c.Listeners, c.Pools = slices.Clone(c.Listeners), slices.Clone(c.Pools)
+	for i := range c.Listeners {
+		l := &c.Listeners[i]
+		l.HTTP = sitetest.Filled(l.HTTP)
+		if l.Clients != nil {
+			clients := *l.Clients
+			l.Clients = &clients
+			fillClients(l.Clients)
+		}
+	}
+	for i := range c.Pools {
+		t, usual := &c.Pools[i].Timeouts, sitetest.Terms()
+		*t = PoolTimeouts{Connect: cmp.Or(t.Connect, usual.Connect), Response: cmp.Or(t.Response, usual.Response), Idle: cmp.Or(t.Idle, usual.Idle)}
+		c.Pools[i].Health = policytest.Health(c.Pools[i].Health)
+		c.Pools[i].Limits = policytest.Limits(c.Pools[i].Limits)
+	}
+	return c
+}
+
+func fillClients(c *shed.ClientConfig) {
+	c.Burst = cmp.Or(c.Burst, int(math.Ceil(c.Rate)))
+	c.PrefixV6 = cmp.Or(c.PrefixV6, 64)
+}

@@ -1,0 +1,45 @@
+package l4
+
+import (
+	"bytes"
+
+	"github.com/pharos-lb/pharos/proxy/pool"
+	"github.com/pharos-lb/pharos/proxy/sni"
+)
+
+// handshake is what a relay knows of a forwarded TLS handshake, until the server has named the session. Only
+// relays to pools that keep TLS sessions have one.
+type handshake struct {
+	offered []byte       // the session ID that the client wants to resume
+	answer  []byte       // the first bytes of the server
+	known   bool         // a server of the pool has given out offered
+	home    *pool.Server // that server; nil: it takes no work
+}
+
+// sessionServer returns the server that has the client's TLS session, or nil. It has the relay look at the
+// server's answer, if the pool keeps sessions.
+func (r *relay) sessionServer() *pool.Server {
+	if r.pool.TLSSessions() == nil {
+		return nil
+	}
+	h := &handshake{offered: bytes.Clone(sni.OfferedSession(r.said))}
+	r.handshake = h
+	h.home, h.known = r.pool.Resuming(h.offered)
+	return h.home
+}
+
+// overhear looks at the first bytes of the server for a new session.
+func (r *relay) overhear(b []byte) {
+	h := r.handshake
+	h.answer = append(h.answer, b[:min(len(b), sni.ServerHelloPrefix-len(h.answer))]...)
+	id, more := sni.GivenSession(h.answer)
+	if more {
+		return
+	}
+	r.handshake = nil
+	// A server repeats the client's ID if it resumes the session, and always with TLS 1.3 (RFC 8446 section
+	// 4.1.3). If such IDs were stored, clients could fill the table with values of their own choice.
+	if len(id) > 0 && !bytes.Equal(id, h.offered) {
+		r.pool.BeginSession(id, r.pick.server, h.known && r.pick.server != h.home)
+	}
+}

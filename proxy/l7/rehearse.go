@@ -1,0 +1,230 @@
+package l7
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/pharos-lb/pharos/proxy/clock"
+	"github.com/pharos-lb/pharos/proxy/l7/engine"
+	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/listener"
+	"github.com/pharos-lb/pharos/proxy/policy"
+	"github.com/pharos-lb/pharos/proxy/pool"
+	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/step"
+)
+
+// Rehearsal is what would become of a request now.
+type Rehearsal struct {
+	Client netip.Addr // who has sent it, as the trusted sources say
+	Passed []Passed   // the steps that would see it, in their order
+	// Route is the index of its route among those of the site; -1: none takes it.
+	Route int
+	// Pool is the name of the pool that it goes to; empty: the proxy answers itself. With several targets, it is one
+	// of them, unless Bound is set.
+	Pool string
+	// Bound is the server that has the client's session; nil: there is none. Unusable says that the client's cookie is
+	// of no use.
+	Bound    *pool.Server
+	Unusable bool
+	Key      uint64 // by which the pool's algorithm may choose
+	// Method, Target and Host are what the server gets.
+	Method, Target, Host string
+
+	// Status is what the client gets of the proxy itself, Location where it is sent, and Reason the word that the
+	// access log would have. Closed says that the client gets nothing.
+	Status           int
+	Location, Reason string
+	Closed           bool
+}
+
+// Passed is a step that a request has come to.
+type Passed struct {
+	step.Step
+	Result step.Result
+	Note   string
+	Routed bool // it belongs to the route, and not to the listener
+}
+
+// Rehearser plays requests to a site without sending anything, and without a trace in limits, counters and logs. The
+// requests go through the same code as those of clients, on a loop that has no connections. The steps are asked by
+// [step.Rehearse], and the pools are closed ones. It is for one goroutine.
+type Rehearser struct {
+	w    *worker
+	l    *listener.Listener
+	at   *site.Site // a copy
+	x    exchange
+	loop *stillLoop
+	out  *Rehearsal
+}
+
+// NewRehearser returns a rehearser for the site of a listener.
+func NewRehearser(node, name string, of *site.Site) *Rehearser {
+	r := &Rehearser{loop: &stillLoop{}, at: new(site.Site)}
+	*r.at = *of
+	r.at.Steps, r.at.Unrouted = r.watched(of.Steps, false), r.watched(of.Unrouted, true)
+	closed := map[*pool.Pool]*pool.Pool{}
+	twin := func(p *pool.Pool) *pool.Pool {
+		if p != nil && closed[p] == nil {
+			closed[p] = p.Closed()
+		}
+		return closed[p]
+	}
+	r.at.Pool = twin(of.Pool)
+	r.at.Rules = make([]site.Rule, len(of.Rules))
+	for i, rule := range of.Rules {
+		own := site.Rule{Name: rule.Name, Match: rule.Match, Steps: r.watched(rule.Steps, true), Split: rule.Split}
+		for _, p := range rule.Targets {
+			own.Targets = append(own.Targets, twin(p))
+		}
+		r.at.Rules[i] = own
+	}
+	r.l = listener.New(name, r.at)
+	r.w = newWorker(&shared{log: slog.New(slog.DiscardHandler), node: node}, r.loop)
+	return r
+}
+
+// Admits reports whether the listener accepts connections from an address at all.
+func (r *Rehearser) Admits(peer netip.AddrPort) bool {
+	r.loop.now = clock.Now()
+	return r.at.Sources == nil || r.w.serves(r.l, r.at, visitor{peer: peer})
+}
+
+// Play returns what would become of a request, given as the head that a client sends by HTTP/1.1.
+func (r *Rehearser) Play(head []byte, peer netip.AddrPort) *Rehearsal {
+	r.out = &Rehearsal{Route: -1, Client: peer.Addr()}
+	r.loop.now = clock.Now()
+	var req http1.Request
+	r.w.view.x, r.x.progress = nil, progress{}
+	if _, err := req.Parse(head, &r.at.HTTP.Limits); err != nil {
+		r.out.Status, r.out.Reason = err.Status, refusal(err.Status).Word+": "+err.Reason
+		return r.out
+	}
+	x := &r.x
+	*x = exchange{w: r.w, l: r.l, down: r, peer: peer, request: request{head: x.request.head[:0]}}
+	x.begin(&req)
+	r.out.Client = x.request.client
+	for i := range r.at.Rules {
+		if x.rule == &r.at.Rules[i] {
+			r.out.Route = i
+			break
+		}
+	}
+	if p := x.admission.pool; p != nil {
+		*r.out = Rehearsal{
+			Client: r.out.Client, Passed: r.out.Passed, Route: r.out.Route,
+			Pool: p.Name(), Bound: x.bond.server, Unusable: x.bond.unusable, Key: x.request.key,
+		}
+		line, rest, _ := bytes.Cut(x.request.head, []byte("\r\n"))
+		method, line, _ := bytes.Cut(line, []byte(" "))
+		host, _, _ := bytes.Cut(bytes.TrimPrefix(rest, []byte("Host: ")), []byte("\r\n"))
+		r.out.Method, r.out.Target, r.out.Host = string(method), strings.TrimSuffix(string(line), " HTTP/1.1"), string(host)
+	}
+	return r.out
+}
+
+// Read reports whether the last request could be read at all, and Routed whether a route was looked for. View is the
+// request, valid until the next one.
+func (r *Rehearser) Read() bool           { return r.w.view.x != nil }
+func (r *Rehearser) Routed() bool         { return r.x.routed }
+func (r *Rehearser) View() policy.Request { return &r.w.view }
+
+// watched returns steps that note what the given ones want.
+func (r *Rehearser) watched(steps []step.Step, routed bool) []step.Step {
+	out := make([]step.Step, len(steps))
+	for i, s := range steps {
+		out[i] = watchedStep{s, r, routed}
+	}
+	return out
+}
+
+type watchedStep struct {
+	step.Step
+	r      *Rehearser
+	routed bool
+}
+
+// stepPatience bounds what a step may take for a password, or for a file.
+const stepPatience = time.Second
+
+// Request implements [step.Step]. What other steps do beside the loop happens here at once.
+func (s watchedStep) Request(q step.Request) step.Result {
+	result, note := step.Rehearse(s.Step, q)
+	ctx, cancel := context.WithTimeout(context.Background(), stepPatience)
+	defer cancel()
+	for result.Wait != nil || result.Gather != nil {
+		var then func(step.Request) step.Result
+		if result.Wait != nil {
+			then = result.Wait(ctx)
+		} else {
+			then = result.Gather.Wait(ctx, nil, true)
+		}
+		if result = (step.Result{}); then != nil {
+			result = then(q)
+		}
+	}
+	if c := result.Content; c != nil { // nobody gets the body
+		if c.Close != nil {
+			c.Close()
+		}
+		result.Content, result.Answer = nil, q.Answer(c.Status)
+		result.Answer.Fields = append(result.Answer.Fields, c.Fields...)
+	}
+	result.Encode, result.Substitute = nil, nil
+	s.r.out.Passed = append(s.r.out.Passed, Passed{s.Step, result, note, s.routed})
+	return result
+}
+
+// stillLoop is a loop on which nothing happens.
+type stillLoop struct {
+	engine.Loop // nil: a rehearsal has no connections
+	now         time.Duration
+}
+
+func (l *stillLoop) Now() time.Duration             { return l.now }
+func (*stillLoop) Arm(*engine.Timer, time.Duration) {}
+func (*stillLoop) Disarm(*engine.Timer)             {}
+func (*stillLoop) Post(func()) bool                 { return true }
+
+// visitor is a connection of which only the other end matters.
+type visitor struct {
+	engine.Conn
+	peer netip.AddrPort
+}
+
+func (v visitor) Peer() netip.AddrPort { return v.peer }
+func (visitor) Close()                 {}
+func (visitor) Abort()                 {}
+
+// The rest implements downstream: the client's side of the exchange.
+
+func (r *Rehearser) reply(a *step.Answer) {
+	r.out.Status = a.Status
+	for _, f := range a.Fields {
+		switch string(f.Name) {
+		case "Location":
+			r.out.Location = string(f.Value)
+		case "Proxy-Status":
+			_, details, _ := strings.Cut(string(f.Value), `details="`)
+			r.out.Reason = strings.TrimSuffix(details, `"`)
+		}
+	}
+}
+
+func (r *Rehearser) cut(why reason)           { r.out.Closed, r.out.Reason = true, why.String() }
+func (r *Rehearser) interim(*http1.Response)  {}
+func (r *Rehearser) head(*http1.Response)     {}
+func (r *Rehearser) data([]byte)              {}
+func (r *Rehearser) end([]http1.Field)        {}
+func (r *Rehearser) flush()                   {}
+func (r *Rehearser) switched(*http1.Response) {}
+func (r *Rehearser) endTunnel()               {}
+func (r *Rehearser) protocol() string         { return "HTTP/1.1" }
+func (r *Rehearser) pending() int             { return 0 }
+func (r *Rehearser) direct() engine.Conn      { return nil }
+func (r *Rehearser) more()                    {}
+func (r *Rehearser) done()                    {}

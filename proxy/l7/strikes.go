@@ -1,0 +1,49 @@
+package l7
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/pharos-lb/pharos/proxy/policy/shed"
+)
+
+const (
+	strikeTime  = 30 * time.Second // how long a flood is held against its client, since the last one
+	mostStrikes = 16               // more make no difference
+	mostStruck  = 4096             // clients that are remembered
+)
+
+// strikes remembers which clients have flooded an event loop with useless work by HTTP/2, so that they do not
+// have a whole new budget for it on each connection. It belongs to one event loop.
+type strikes map[netip.Addr]struck
+
+type struck struct {
+	times int
+	until time.Duration
+}
+
+// of returns how often a client has flooded of late.
+func (s strikes) of(client netip.Addr, now time.Duration) int {
+	if len(s) == 0 {
+		return 0
+	}
+	found, known := s[shed.Client(client)]
+	if !known || now >= found.until {
+		return 0
+	}
+	return found.times
+}
+
+func (s strikes) add(client netip.Addr, now time.Duration) {
+	if len(s) >= mostStruck {
+		for key, other := range s {
+			if now >= other.until {
+				delete(s, key)
+			}
+		}
+	}
+	key := shed.Client(client)
+	if _, known := s[key]; known || len(s) < mostStruck {
+		s[key] = struck{min(s.of(client, now)+1, mostStrikes), now + strikeTime}
+	}
+}

@@ -1,0 +1,58 @@
+package l7
+
+import (
+	"cmp"
+
+	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/pool"
+	"github.com/pharos-lb/pharos/proxy/step"
+)
+
+// This file tells steps what goes beside the request and the response themselves.
+
+// witnessed tells the witness what became of the request at the present server, once. why is the reason if it
+// failed there.
+func (a *attempt) witnessed(why reason) {
+	x := a.x
+	if x.passing == nil || x.passing.witness == nil || a.server == nil || a.began < 0 {
+		return
+	}
+	t := step.Try{
+		Pool: x.admission.pool.Name(), Server: a.server.Name, Address: a.server.Address,
+		Secure: a.terms.TLS != nil, HTTP2: a.streamed, Began: a.began, Ended: x.w.loop.Now(),
+		Again: max(a.sends-1, 0),
+	}
+	if a.sent >= a.began { // and not to an earlier server
+		t.Sent = a.sent
+	}
+	if a.outcome == pool.OK {
+		t.Status, t.First = cmp.Or(a.said, x.answer.status), cmp.Or(a.saidAt, x.answer.first)
+	}
+	if why != clientGone && (a.outcome != pool.OK || x.headSent()) {
+		t.Reason = why
+	}
+	a.began, a.streamed, a.sends = -1, false, 0
+	x.passing.witness.Tried(&t, x.request.head)
+}
+
+// witnessed tells the witness the rest before the exchange ends for a reason.
+func (x *exchange) witnessed(why reason) {
+	w := x.passing.witness
+	if w == nil {
+		return
+	}
+	if a := &x.admission; a.inQueue {
+		w.Queued(a.pool.Name(), a.queuedAt, x.w.loop.Now())
+	}
+	x.attempt.witnessed(why)
+	x.passing.witness = nil
+}
+
+// marks returns the fields that steps want in each response. They are valid until the worker's next request.
+func (x *exchange) marks() []http1.Field {
+	if x.passing == nil || x.passing.mark == nil {
+		return nil
+	}
+	x.w.marked = append(x.w.marked[:0], x.passing.mark.Set...)
+	return x.w.marked
+}

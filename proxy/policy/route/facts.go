@@ -1,0 +1,113 @@
+package route
+
+import (
+	"fmt"
+	"hash/fnv"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/proxy/policy"
+)
+
+// Facts are the conditions on header fields and cookies that the rules of a listener have. Of a request, it can be kept
+// which of them it meets, and not what the client has sent: that may be a secret.
+type Facts struct {
+	names  []string // see FactName
+	fields []factField
+}
+
+type factField struct {
+	field
+	cookie bool
+}
+
+// maxFacts is how many conditions fit into the result of Met. Further ones count as unknown.
+const maxFacts = 64
+
+// FactsOf returns the conditions of valid rules, each once; nil: there are none.
+func FactsOf(rules []Rule) *Facts {
+	f := &Facts{}
+	for _, r := range rules {
+		f.add(r.Headers, false, strings.ToLower)
+		f.add(r.Cookies, true, asIs)
+	}
+	if len(f.names) == 0 {
+		return nil
+	}
+	return f
+}
+
+func (f *Facts) add(conditions []Field, cookie bool, canonical func(string) string) {
+	for _, c := range conditions {
+		if len(f.names) == maxFacts {
+			return
+		}
+		name := factName(c, cookie)
+		if slices.Contains(f.names, name) {
+			continue
+		}
+		own := field{name: canonical(c.Name), value: c.Value, absent: c.Absent}
+		if c.Regex != "" {
+			own.regex = regexp.MustCompile(Whole(c.Regex))
+		}
+		f.names, f.fields = append(f.names, name), append(f.fields, factField{own, cookie})
+	}
+}
+
+// Met returns a bit for each condition that a request meets. It does not allocate.
+func (f *Facts) Met(r policy.Request) (met uint64) {
+	if f == nil {
+		return 0
+	}
+	for i := range f.fields {
+		one := &f.fields[i]
+		value, ok := []byte(nil), false
+		if one.cookie {
+			value, ok = r.Cookie(one.name)
+		} else {
+			value, ok = r.Header(one.name)
+		}
+		if one.holds(value, ok) {
+			met |= 1 << i
+		}
+	}
+	return met
+}
+
+// Names returns the names of the conditions that a result of Met has, and of those that were looked at.
+func (f *Facts) Names(met uint64) (held, known []string) {
+	if f == nil {
+		return nil, nil
+	}
+	for i, name := range f.names {
+		if met>>i&1 != 0 {
+			held = append(held, name)
+		}
+	}
+	return held, f.names
+}
+
+// ByFacts returns a rule for requests of which only facts are known. Each condition on a header field or a cookie is
+// replaced by one on a field with the name of the fact, whose value is 1. The rule is as specific as before.
+func ByFacts(r Rule) Rule {
+	var fields []Field
+	for _, c := range r.Headers {
+		fields = append(fields, Field{Name: factName(c, false), Value: "1"})
+	}
+	for _, c := range r.Cookies {
+		fields = append(fields, Field{Name: factName(c, true), Value: "1"})
+	}
+	r.Headers, r.Cookies = fields, nil
+	return r
+}
+
+// factName returns the name that a condition has in every configuration and on every node.
+func factName(c Field, cookie bool) string {
+	if !cookie {
+		c.Name = strings.ToLower(c.Name)
+	}
+	h := fnv.New64a()
+	_, _ = fmt.Fprintf(h, "%t %q=%q~%q%t", cookie, c.Name, c.Value, c.Regex, c.Absent)
+	return fmt.Sprintf("fact-%016x", h.Sum64())
+}

@@ -1,0 +1,41 @@
+package shed
+
+import "sync/atomic"
+
+// Bell wakes the goroutine that tells the other nodes what clients do here. While it is rung
+// and not yet heard, ringing it again costs one atomic load.
+type Bell struct {
+	rung atomic.Bool
+	c    chan struct{}
+	of   *Bell // which is rung as well; nil: this is not a part
+}
+
+// NewBell returns a Bell that has not been rung.
+func NewBell() *Bell { return &Bell{c: make(chan struct{}, 1)} }
+
+// Part returns a bell that wakes the listener of b, and remembers by itself that it was rung.
+func (b *Bell) Part() *Bell { return &Bell{of: b} }
+
+// Rung says whether the bell was rung since the last Hush.
+func (b *Bell) Rung() bool { return b.rung.Load() }
+
+// Ring wakes the listener. It never blocks.
+func (b *Bell) Ring() {
+	if b.rung.Load() || b.rung.Swap(true) {
+		return
+	}
+	if b.of != nil {
+		b.of.Ring()
+		return
+	}
+	select {
+	case b.c <- struct{}{}:
+	default:
+	}
+}
+
+// C receives a value after Ring, also after that of a part. It is nil for a part. Its reader calls Hush before it looks for news.
+func (b *Bell) C() <-chan struct{} { return b.c }
+
+// Hush makes the next Ring wake the listener again.
+func (b *Bell) Hush() { b.rung.Store(false) }

@@ -1,0 +1,283 @@
+package shed
+
+import (
+	"maps"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// The limits of clients hold for all nodes together. No request waits for that. Each node
+// decides by what it knows, and tells the others afterwards, within milliseconds, of the
+// clients that are near a limit:
+//
+//   - Of a rate, it tells the tokens that a client has spent here. The others take them from
+//     their own buckets, if necessary before they are there. What a client gets too much
+//     through several nodes at one moment, it thus lacks later, and on average the rate is exact.
+//   - Of connections, it tells how many are open here.
+//
+// A client that has used little is not talked about. If it has used less than a quarter of its
+// limit in all, spread evenly, no node says a word. As soon as one node does, the others add what they
+// have kept for themselves.
+//
+// Messages may get lost. Each has the level of the bucket as well, and numbers of connections
+// are repeated.
+
+// Crowd says which nodes share the limits.
+type Crowd struct {
+	// Nodes is the number of nodes that tell each other what clients do, this one included.
+	// Below 2, this node is alone.
+	Nodes int
+	// Share is the part of each limit that these nodes may use, above 0. It is below 1 while
+	// other nodes cannot be reached that may use the rest. 0 means 1.
+	Share float64
+}
+
+func (c Crowd) share(n float64) float64 {
+	if c.Share <= 0 || c.Share >= 1 {
+		return n
+	}
+	return n * c.Share
+}
+
+// part returns the present part of a limit, and at least 1. 0 means no limit.
+func (c Crowd) part(limit int) int {
+	if limit <= 0 {
+		return 0
+	}
+	return max(int(math.Round(c.share(float64(limit)))), 1)
+}
+
+// News is what a node tells the others of one client or server.
+type News struct {
+	Key uint64
+
+	Spent float64 // tokens that the client has spent here since the last news; 0: it is about connections
+	Level float64 // tokens that it has used in all, as far as known here
+
+	Open  int  // requests or connections in flight here, if Spent is 0
+	Wants bool // of a server: this node could use more
+}
+
+const (
+	pollOpen   = 50 * time.Millisecond // how often the numbers of connections are compared with those that were told
+	repeatOpen = time.Second
+	forgetOpen = 3 * time.Second // for this long a number counts that is not repeated
+
+	// mostNews is how many news of clients' tokens a node tells in a second. If there are more, it
+	// tells only of those that are nearer to the limit.
+	mostNews = 4000
+
+	quiet = 4 // the first part of a limit, divided by this and the number of nodes, is not told
+)
+
+// crowded is what a ClientLimiter needs beside other nodes.
+type crowded struct {
+	bell *Bell
+
+	spent     ledger // tokens that were not told yet
+	opened    ledger // keys whose number of connections may have changed
+	elsewhere ledger // connections at other nodes
+	notable   atomic.Int64
+
+	told  map[uint64]toldOpen
+	heard map[heardKey]toldOpen
+}
+
+type toldOpen struct {
+	n  int
+	at time.Duration
+}
+
+type heardKey struct {
+	key  uint64
+	node string
+}
+
+// Join makes the limits count for several nodes. bell is rung when there is something to tell.
+func (l *ClientLimiter) Join(c Crowd, bell *Bell) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.crowd == c {
+		return
+	}
+	l.crowd = c
+	if c.Nodes < 2 {
+		l.shared.Store(nil)
+	} else if l.shared.Load() == nil {
+		l.shared.Store(&crowded{bell: bell.Part(), told: make(map[uint64]toldOpen), heard: make(map[heardKey]toldOpen)})
+	}
+	l.coarse = 1
+	l.tune()
+}
+
+// tune sets the limits of the tables. The caller holds l.mu.
+func (l *ClientLimiter) tune() {
+	notable := 0.0
+	if l.crowd.Nodes > 1 {
+		notable = min(l.coarse/float64(quiet*l.crowd.Nodes), 0.5)
+	}
+	if r := l.rates.Load(); r != nil {
+		r.tune(l.crowd.share(l.config.Rate), l.crowd.part(l.config.Burst), notable, len(l.config.Statuses) > 0)
+	}
+	if t := l.connections.Load(); t != nil {
+		t.limit.Store(int64(l.crowd.part(l.config.Connections)))
+		if s := l.shared.Load(); s != nil {
+			s.notable.Store(int64(notable * float64(t.limit.Load())))
+		}
+	}
+}
+
+// note records that a client has spent tokens that the others have to be told of.
+func (l *ClientLimiter) note(key uint64, tokens int64) {
+	if s := l.shared.Load(); s != nil && tokens > 0 {
+		s.spent.add(key, tokens)
+		s.bell.Ring()
+	}
+}
+
+// Rung says whether there may be news since the last Tell.
+func (l *ClientLimiter) Rung() bool {
+	s := l.shared.Load()
+	return s != nil && s.bell.Rung()
+}
+
+// Tell passes all news to say. It returns after which time to call it again, if the bell is not
+// rung before; 0 means that nothing is left to do.
+func (l *ClientLimiter) Tell(now time.Duration, say func(News)) (again time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.shared.Load()
+	if s == nil {
+		return 0
+	}
+	s.bell.Hush()
+	if r := l.rates.Load(); r != nil {
+		n := 0
+		s.spent.empty(func(key uint64, tokens int64) {
+			n++
+			say(News{Key: key, Spent: float64(tokens), Level: r.level(key, now)})
+		})
+		l.choose(n, s.spent.lost.Swap(false), now)
+	}
+	return l.tellOpen(s, now, say)
+}
+
+// choose has the node talk about fewer clients if there are too many, and about more if there
+// are few. The caller holds l.mu.
+func (l *ClientLimiter) choose(n int, lost bool, now time.Duration) {
+	l.said += n
+	length := now - l.since
+	if length < time.Second && !lost && l.said < mostNews {
+		return
+	}
+	before := l.coarse
+	switch {
+	case lost || l.said >= mostNews:
+		l.coarse = min(2*l.coarse, float64(quiet*l.crowd.Nodes))
+	case l.said < mostNews/8:
+		l.coarse = max(l.coarse/2, 1)
+	}
+	l.said, l.since = 0, now
+	if l.coarse != before {
+		l.tune()
+	}
+}
+
+func (l *ClientLimiter) tellOpen(s *crowded, now time.Duration, say func(News)) (again time.Duration) {
+	t := l.connections.Load()
+	if t == nil {
+		return 0
+	}
+	s.opened.empty(func(key uint64, _ int64) {
+		if _, known := s.told[key]; !known && len(s.told) < ledgerSize {
+			s.told[key] = toldOpen{}
+		}
+	})
+	for key, told := range s.told {
+		n := t.count(key)
+		switch {
+		case n != told.n || n > 0 && now-told.at >= repeatOpen:
+			say(News{Key: key, Open: n})
+			s.told[key] = toldOpen{n, now}
+		case n == 0:
+			delete(s.told, key)
+		}
+	}
+	for k, h := range s.heard {
+		if now-h.at > forgetOpen {
+			s.hear(k, toldOpen{at: now})
+		}
+	}
+	if len(s.told)+len(s.heard) > 0 {
+		return pollOpen
+	}
+	return 0
+}
+
+// hear records how many connections of a client another node has.
+func (s *crowded) hear(k heardKey, now toldOpen) {
+	before, known := s.heard[k]
+	switch {
+	case now.n == 0:
+		delete(s.heard, k)
+	case !known && len(s.heard) >= mostDebt*ledgerSize:
+		return
+	default:
+		s.heard[k] = now
+	}
+	if now.n != before.n {
+		// The number before may have found no place in the ledger, so the sum must not fall below 0.
+		s.elsewhere.set(k.key, max(s.elsewhere.get(k.key)+int64(now.n-before.n), 0))
+	}
+}
+
+// Hear takes over news from another node.
+func (l *ClientLimiter) Hear(node string, news News, now time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.shared.Load()
+	if s == nil {
+		return
+	}
+	if news.Spent > 0 {
+		if r := l.rates.Load(); r != nil {
+			l.note(news.Key, r.charge(news.Key, news.Spent, news.Level, now))
+		}
+		return
+	}
+	t := l.connections.Load()
+	if t == nil {
+		return
+	}
+	s.hear(heardKey{news.Key, node}, toldOpen{news.Open, now})
+	if _, known := s.told[news.Key]; !known && t.count(news.Key) > 0 {
+		s.opened.add(news.Key, 1)
+	}
+	s.bell.Ring() // what was heard has to be forgotten some time
+}
+
+// Forget drops what a node has told that is gone.
+func (l *ClientLimiter) Forget(node string, now time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s := l.shared.Load(); s != nil {
+		for k := range maps.Clone(s.heard) {
+			if k.node == node {
+				s.hear(k, toldOpen{at: now})
+			}
+		}
+	}
+}
+
+// sharedState is the part of a ClientLimiter that belongs to this file.
+type sharedState struct {
+	mu     sync.Mutex
+	crowd  Crowd
+	coarse float64 // at least 1; above, fewer clients are told of
+
+	said   int // news of tokens since then
+	since  time.Duration
+	shared atomic.Pointer[crowded]
+}

@@ -1,0 +1,76 @@
+package shed
+
+import (
+	"math"
+	"time"
+)
+
+// Use is how much of its limits one client has used.
+type Use struct {
+	Left, Burst int     // requests that it may send at once now, and at most; Burst is 0 without a limit
+	Rate        float64 // how many more it may send in each second
+	Open, Most  int     // its connections, or requests in flight, and how many it may have; Most is 0 without a limit
+}
+
+// Use returns what the client with a key has used of its limits. It changes nothing.
+func (l *ClientLimiter) Use(key uint64, now time.Duration) (u Use) {
+	if key == exemptKey {
+		return u
+	}
+	if r := l.rates.Load(); r != nil {
+		if p := r.pace.Load(); p != nil {
+			u.Burst = int(p.depth / p.interval)
+			u.Left = max(int(math.Floor(float64(u.Burst)-r.level(key, now))), 0)
+			u.Rate = math.Round(1000*float64(time.Second)/float64(p.interval)) / 1000
+		}
+	}
+	if t := l.connections.Load(); t != nil && t.limit.Load() > 0 {
+		u.Open, u.Most = l.open(t, key), int(t.limit.Load())
+	}
+	return u
+}
+
+// open returns the number of a client's connections at all nodes.
+func (l *ClientLimiter) open(t *connections, key uint64) int {
+	n := t.count(key)
+	if s := l.shared.Load(); s != nil {
+		n += int(max(s.elsewhere.get(key), 0))
+	}
+	return n
+}
+
+// Twin returns a limiter that treats the client with a key as l would now. What is asked of it does not change l, and
+// no other node hears of it.
+func (l *ClientLimiter) Twin(key uint64, now time.Duration) *ClientLimiter {
+	l.mu.Lock()
+	twin := &ClientLimiter{config: l.config, name: l.name, seed: l.seed}
+	l.mu.Unlock()
+	if r := l.rates.Load(); r != nil {
+		if p := r.pace.Load(); p != nil {
+			twin.rates.Store(r.twin(key, now, *p))
+		}
+	}
+	if t := l.connections.Load(); t != nil {
+		own := newConnections(1)
+		own.limit.Store(t.limit.Load())
+		if n := l.open(t, key); n > 0 {
+			own.words[0].Store(key<<keyShift | uint64(n)&countMask)
+		}
+		twin.connections.Store(own)
+	}
+	return twin
+}
+
+// twin returns a table with a copy of the set that has, or could have, the bucket of key.
+func (r *rates) twin(key uint64, now time.Duration, p pace) *rates {
+	own := &rates{sets: make([]rateSet, 1)}
+	if e := r.find(key, now, &p); e.set != nil {
+		for i := range setSize {
+			own.sets[0].tats[i].Store(e.set.tats[i].Load() &^ told)
+			own.sets[0].keys[i].Store(e.set.keys[i].Load())
+		}
+	}
+	p.notable, p.often = 0, 0
+	own.pace.Store(&p)
+	return own
+}

@@ -1,0 +1,89 @@
+package pool
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/pharos-lb/pharos/proxy/policy/balance"
+	"github.com/pharos-lb/pharos/proxy/policy/health"
+	"github.com/pharos-lb/pharos/proxy/policy/shed"
+)
+
+// Prospect is what one server can expect of a request.
+type Prospect struct {
+	*Server
+	// Share is how likely the request goes there first, from 0 to 1.
+	Share float64
+	// Why says why the server gets no new requests, or is tried after others; empty: neither is so.
+	Why string
+}
+
+// Outlook returns where a request with a key would go now, for each server in the order of configuration. bound is the
+// server that has the client's session; nil: there is none. Nothing changes by it.
+func (p *Pool) Outlook(key uint64, bound *Server, now time.Duration) []Prospect {
+	v := p.view.Load()
+	out := make([]Prospect, len(v.members))
+	for i := range v.members {
+		out[i] = Prospect{Server: v.members[i].Server, Why: v.idle(i)}
+	}
+	if v.picker != nil && len(v.choice.Active) > 0 {
+		for i, share := range balance.Chances(v.picker, key, now, len(v.choice.Active)) {
+			out[v.choice.Active[i]].Share = share
+		}
+	}
+	for i := range out {
+		s := &out[i]
+		switch {
+		case bound != nil && s.Server == bound:
+			s.Share, s.Why = 1, ""
+		case bound != nil:
+			s.Share = 0
+		}
+		switch {
+		case s.Why != "":
+		case s.Full():
+			s.Why = fmt.Sprintf("is at its limit of %d requests: others are tried", s.limit.Load())
+		case s.gate.Load() != open:
+			s.Why = "was taken out after failures: one request at a time tests it"
+		case now < time.Duration(s.refused.Load()>>1):
+			s.Why = "has just refused a connection: others are tried first"
+		}
+	}
+	return out
+}
+
+// idle says why a member gets no new requests, and returns "" if it gets some.
+func (v *view) idle(i int) string {
+	m := &v.members[i]
+	if slices.Contains(v.choice.Active, i) {
+		return ""
+	}
+	switch {
+	case m.State == health.Draining:
+		return "is draining"
+	case m.State == health.Maintenance:
+		return "is under maintenance"
+	case m.Weight <= 0:
+		return "has the weight 0"
+	case slices.Contains(v.choice.Spare, i):
+		return "is a backup: it is tried if the others refuse"
+	}
+	h := m.Health()
+	if h.Reason == "" {
+		return "is not healthy"
+	}
+	return "is not healthy: " + h.Reason
+}
+
+// Closed returns a pool with the servers and sessions that p has now, which takes no request. A rehearsal ends at it.
+func (p *Pool) Closed() *Pool {
+	twin := New(p.name, slog.New(slog.DiscardHandler), func() {})
+	twin.view.Store(p.view.Load())
+	twin.terms.Store(p.terms.Load())
+	twin.jar.Store(p.jar.Load())
+	twin.limits.gate = shed.NewGate(1, 0, 0)
+	twin.limits.gate.Admit(nil, 0) // takes the only slot for ever
+	return twin
+}

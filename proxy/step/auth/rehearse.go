@@ -1,0 +1,47 @@
+package auth
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+
+	"github.com/pharos-lb/pharos/proxy/step"
+)
+
+// Rehearse implements [step.Rehearser]. It does not check the password: rehearsals are in no log and under no limit, so
+// whoever may ask for them could guess without being noticed.
+func (b *Basic) Rehearse(r step.Request) (step.Result, string) {
+	value, _ := r.Header("authorization")
+	name, _, ok := read(value)
+	if !ok {
+		return step.Result{Refusal: b.refused}, ""
+	}
+	return identified(name, b.header), "the name and the password were not checked: taken as right"
+}
+
+// Rehearse implements [step.Rehearser]. It does not ask the other server, and lets the request pass.
+func (f *Forward) Rehearse(step.Request) (step.Result, string) {
+	return step.Result{}, f.URL + " decides, and was not asked: taken as a yes"
+}
+
+// Rehearse implements [step.Rehearser]. It uses the keys that are here, and fetches none.
+func (j *JWT) Rehearse(r step.Request) (step.Result, string) {
+	j.keys.mu.Lock()
+	keys := &keySet{url: j.keys.url, transport: offline, keys: j.keys.keys, fetched: j.keys.fetched}
+	j.keys.mu.Unlock()
+	own := &JWT{Tokens: j.Tokens, keys: keys, proven: map[credentials]identity{}}
+	result := own.Request(r)
+	if result.Wait != nil {
+		result = result.Wait(context.Background())(r)
+	}
+	if result.Refusal.Reason == unanswered {
+		return step.Result{}, "the issuer's keys are not here yet, and were not fetched: the token is taken as good"
+	}
+	return result, ""
+}
+
+// offline is for those who must not ask anybody.
+var offline = &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
+	return nil, errors.New("a rehearsal asks no other server")
+}}

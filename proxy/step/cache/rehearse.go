@@ -1,0 +1,44 @@
+package cache
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pharos-lb/pharos/proxy/step"
+)
+
+// Rehearse implements [step.Rehearser]. It asks a copy of the part of the store that matters.
+func (s *Step) Rehearse(r step.Request) (step.Result, string) {
+	store := s.Store
+	if store == nil {
+		store = Shared()
+	}
+	twin := store.twin(string(appendKey(nil, s.Shelf, r, r.Onward())))
+	own := &Step{Shelf: s.Shelf, MaxSize: s.MaxSize, MaxObject: s.MaxObject, DefaultTTL: s.DefaultTTL, Known: s.Known, Store: twin}
+	result := own.request(r, time.Now()) // which waits for no other request
+	switch {
+	case result.Content != nil:
+		return result, "it has the response"
+	case result.Refusal.Status != 0:
+		return result, ""
+	case string(r.Method()) != "GET" && string(r.Method()) != "HEAD":
+		return step.Result{}, "it has no part in this method"
+	}
+	return step.Result{RequestEdits: result.RequestEdits}, "it does not have the response"
+}
+
+// twin returns a store with what is known of one resource.
+func (st *Store) twin(key string) *Store {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	own := NewStore(st.most)
+	if p := st.pages[key]; p != nil {
+		copied := *p
+		copied.entries, copied.fetches = slices.Clone(p.entries), slices.Clone(p.fetches)
+		own.pages[key] = &copied
+		for _, e := range p.entries {
+			own.shelves[e.shelf] = &shelf{of: p.of}
+		}
+	}
+	return own
+}

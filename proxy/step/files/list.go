@@ -1,0 +1,119 @@
+package files
+
+import (
+	"errors"
+	"fmt"
+	"html"
+	"io"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/step"
+)
+
+// mostListed bounds how many names of a directory are read for one request.
+const mostListed = 10_000
+
+// lister is a Store that knows what is in a directory.
+type lister interface {
+	// List returns the files and directories in a directory, in no order.
+	List(name string) ([]fs.FileInfo, error)
+}
+
+// List implements lister. What a symbolic link leads to counts, and a link that leads out of the root is
+// left out.
+func (d Directory) List(name string) ([]fs.FileInfo, error) {
+	root, err := os.OpenRoot(string(d))
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errRoot, err)
+	}
+	defer func() { _ = root.Close() }()
+	f, err := root.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	entries, err := f.ReadDir(mostListed)
+	if len(entries) == 0 && err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	var all []fs.FileInfo
+	for _, entry := range entries {
+		info, err := root.Stat(path.Join(name, entry.Name()))
+		if err == nil && (info.IsDir() || info.Mode().IsRegular()) {
+			all = append(all, info)
+		}
+	}
+	return all, nil
+}
+
+// List implements lister: names are never remembered.
+func (r *remembered) List(string) ([]fs.FileInfo, error) {
+	r.missed = true
+	return nil, fs.ErrNotExist
+}
+
+// listed answers a request with what is in a directory.
+func (s *Step) listed(q *asked) step.Result {
+	from, ok := s.From.(lister)
+	if !ok {
+		return step.Result{Refusal: notFound}
+	}
+	all, err := from.List(q.name)
+	if err != nil {
+		return step.Result{Refusal: refusal(err)}
+	}
+	all = slices.DeleteFunc(all, func(i fs.FileInfo) bool { return !s.Hidden && strings.HasPrefix(i.Name(), ".") })
+	slices.SortFunc(all, func(a, b fs.FileInfo) int {
+		if a.IsDir() != b.IsDir() {
+			if a.IsDir() {
+				return -1
+			}
+			return 1
+		}
+		return strings.Compare(a.Name(), b.Name())
+	})
+	body := page(q, all)
+	c := &step.Content{
+		Status: http.StatusOK, Length: int64(len(body)),
+		Fields: append([]http1.Field{step.Field("Content-Type", "text/html; charset=utf-8")}, s.Headers...),
+	}
+	if !q.head {
+		c.Body = body
+	}
+	return step.Result{Content: c}
+}
+
+// page writes a directory in HTML: each name is a link, with its time in UTC and its size in bytes.
+func page(q *asked, all []fs.FileInfo) []byte {
+	var b strings.Builder
+	title, err := url.PathUnescape(q.path)
+	if err != nil {
+		title = q.path
+	}
+	title = html.EscapeString(strings.ToValidUTF8(title, "\ufffd"))
+	fmt.Fprintf(&b, "<!DOCTYPE html>\n<html>\n<head><title>Index of %s</title></head>\n<body>\n<h1>Index of %s</h1>\n<table>\n", title, title)
+	if q.name != "." {
+		b.WriteString("<tr><td><a href=\"../\">../</a></td></tr>\n")
+	}
+	for _, info := range all {
+		name, size := info.Name(), fmt.Sprint(info.Size())
+		if info.IsDir() {
+			name, size = name+"/", "-"
+		}
+		link := (&url.URL{Path: name}).String() // ./ stands in front of a name with a colon
+		fmt.Fprintf(&b, "<tr><td><a href=\"%s\">%s</a></td><td>%s</td><td>%s</td></tr>\n",
+			html.EscapeString(link), html.EscapeString(strings.ToValidUTF8(name, "\ufffd")), info.ModTime().UTC().Format("2006-01-02 15:04"), size)
+	}
+	if len(all) == mostListed {
+		fmt.Fprintf(&b, "<tr><td>The first %d names</td></tr>\n", mostListed)
+	}
+	b.WriteString("</table>\n</body>\n</html>\n")
+	return []byte(b.String())
+}

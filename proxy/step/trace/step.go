@@ -1,0 +1,132 @@
+// Package trace is the step that traces requests. For each request that is sampled it makes a [Request], which
+// has all that the spans of the request need, and puts it into a [Queue]. Who sends them from there is not its
+// business.
+package trace
+
+import (
+	"bytes"
+
+	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/policy/tracecontext"
+	"github.com/pharos-lb/pharos/proxy/step"
+)
+
+// Callers are those whose decision counts whether a request is sampled.
+type Callers uint8
+
+// The values of Callers.
+const (
+	Trusted Callers = iota // the listener's trusted sources
+	All
+	None
+)
+
+// Step traces the requests of one route.
+//
+// The trace that a request belongs to goes on, whoever began it. The decision of a caller counts if Callers says
+// so, and else the route's own share. What is not sampled then goes on as it came, so that the spans of the caller
+// and of the server stay connected.
+type Step struct {
+	Sample  tracecontext.Share
+	Callers Callers
+	Route   string // the path that the route is for, for http.route; empty: it has none
+	Named   bool   // others are told the id of the request
+	Into    *Queue
+}
+
+var (
+	nameParent = []byte("traceparent")
+	nameState  = []byte("tracestate")
+	loggedID   = []byte("trace_id")
+)
+
+// Request implements [step.Step].
+func (s *Step) Request(r step.Request) step.Result {
+	fields := r.Fields()
+	parent, found, stated, continues := received(fields)
+	if !continues {
+		parent = tracecontext.Begin()
+	}
+	sampled := s.Sample.Has(parent.Trace)
+	if continues && (s.Callers == All || s.Callers == Trusted && r.Trusted()) {
+		sampled = parent.Flags&tracecontext.Sampled != 0
+	}
+	if sampled {
+		return s.record(r, parent, continues, stated)
+	}
+	if continues {
+		return step.Result{}
+	}
+	if !found && !stated { // as most requests come
+		return step.Result{Add: http1.Field{Name: nameParent, Value: parent.Append(r.Scratch())}}
+	}
+	edits := r.Edits()
+	put(edits, parent)
+	edits.Remove = append(edits.Remove, string(nameState)) // it belongs to what cannot be read
+	return step.Result{RequestEdits: &edits.Edits}
+}
+
+func put(edits *step.Made, parent tracecontext.Parent) {
+	var text [tracecontext.Length]byte
+	edits.Put(nameParent, parent.Append(text[:0]))
+}
+
+// received returns the context that a request came with. continues is false if there is none that can be used.
+// found and stated report whether there is a traceparent and a tracestate.
+func received(fields []http1.Field) (parent tracecontext.Parent, found, stated, continues bool) {
+	parents := 0
+	for i := range fields {
+		switch name := fields[i].Name; {
+		case len(name) == len(nameParent) && http1.EqualNames(name, nameParent):
+			parents++
+			parent, continues = tracecontext.Parse(fields[i].Value)
+		case len(name) == len(nameState) && http1.EqualNames(name, nameState):
+			stated = true
+		}
+	}
+	return parent, parents > 0, stated, continues && parents == 1
+}
+
+// state returns the tracestate that a request came with.
+func state(fields []http1.Field) []byte {
+	var values [][]byte
+	for i := range fields {
+		if http1.EqualNames(fields[i].Name, nameState) {
+			values = append(values, fields[i].Value)
+		}
+	}
+	return tracecontext.State(values...)
+}
+
+// record begins to record a request. continues says that parent came with it, and else it is new.
+func (s *Step) record(r step.Request, parent tracecontext.Parent, continues, stated bool) step.Result {
+	q := &recording{into: s.Into, Request: s.describe(r)}
+	q.Trace, q.ID, q.next = parent.Trace, parent.Span, tracecontext.NewSpan()
+	if continues {
+		q.ID, q.Parent = tracecontext.NewSpan(), parent.Span
+	}
+	edits, log := r.Edits(), r.Edits()
+	parent.Span, parent.Flags = q.next, parent.Flags|tracecontext.Sampled
+	put(edits, parent)
+	switch {
+	case stated && continues:
+		if passed := state(r.Fields()); len(passed) > 0 {
+			edits.Put(nameState, passed)
+			q.State = string(passed)
+			break
+		}
+		fallthrough
+	case stated:
+		edits.Remove = append(edits.Remove, string(nameState))
+	}
+	log.Put(loggedID, parent.Append(nil)[3:35])
+	out := step.Result{RequestEdits: &edits.Edits, Log: log, Ender: q, Witness: q}
+	if kind, _ := r.Header("content-type"); bytes.HasPrefix(kind, []byte("application/grpc")) {
+		q.Calls = true
+		out.Responder = q
+	}
+	return out
+}
+
+// Rehearse implements [step.Rehearser]. Nobody has sent the request, so there is nothing to trace.
+func (s *Step) Rehearse(step.Request) (step.Result, string) { return step.Result{}, "" }

@@ -1,0 +1,48 @@
+package waf
+
+// applications has exclusions for what some applications are meant to get, and what the rules take for attacks:
+// texts with markup, and passwords. Their names are the values of applications in the configuration.
+var applications = map[string][]Exclusion{
+	"wordpress": {
+		// The editor sends posts as HTML, and changes them by PUT in a POST.
+		{Tags: markup, Parameter: "json.content"},
+		{Tags: markup, Parameter: "json.title"},
+		{Tags: markup, Parameter: "json.excerpt"},
+		{Rules: []string{"920450"}, Path: "*/index.php"},
+		{Rules: []string{"920450"}, Path: "*/wp-json/*"},
+		// The classic editor and the customizer send forms.
+		{Tags: markup, Parameter: "content", Path: "*/wp-admin/post.php"},
+		{Tags: markup, Parameter: "post_title", Path: "*/wp-admin/post.php"},
+		{Tags: markup, Parameter: "excerpt", Path: "*/wp-admin/post.php"},
+		{Tags: markup, Parameter: "customized", Path: "*/wp-admin/*"},
+		{Tags: markup, Parameter: "widget-*", Path: "*/wp-admin/*"},
+		{Tags: anything, Parameter: "pwd"},
+		{Tags: anything, Parameter: "pass1"},
+		{Tags: anything, Parameter: "pass2"},
+	},
+	"mediawiki": {
+		{Tags: markup, Parameter: "wpTextbox1"},
+		{Tags: markup, Parameter: "wpUploadDescription"},
+		{Tags: markup, Parameter: "wpSummary"},
+		{Tags: markup, Parameter: "text", Path: "*/api.php"},
+		{Tags: markup, Parameter: "wikitext", Path: "*/api.php"},
+		{Tags: markup, Parameter: "html", Path: "*/api.php"},
+		{Tags: anything, Parameter: "wpPassword"},
+		{Tags: anything, Parameter: "wpRetype"},
+	},
+}
+
+// markup are the tags of rules that HTML, wiki text and samples of code meet.
+var markup = []string{"attack-xss", "attack-sqli", "attack-rce", "attack-lfi", "attack-rfi", "attack-injection-php", "attack-injection-generic"}
+
+// anything are the tags of all rules that look for attacks in a value.
+var anything = append([]string{"attack-injection-java", "attack-protocol"}, markup...)
+
+// exclusions returns those of the operator, and those for applications.
+func (t *Terms) exclusions() []Exclusion {
+	all := t.Exclusions[:len(t.Exclusions):len(t.Exclusions)]
+	for _, name := range t.Applications {
+		all = append(all, applications[name]...)
+	}
+	return all
+}

@@ -1,0 +1,177 @@
+package dfa
+
+import (
+	"encoding/binary"
+	"regexp/syntax"
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+// states are those that were made so far. When they take too much memory, all are forgotten.
+type states struct {
+	first *state // before the first character
+
+	mu   sync.Mutex
+	all  map[string]*state
+	size int // about how many bytes they take
+}
+
+// maxSize limits the states of one expression, in bytes. Ordinary texts need a few kilobytes.
+const maxSize = 1 << 20
+
+// state is a set of instructions that see the next character.
+type state struct {
+	next    []atomic.Pointer[state] // by class; nil: it was not needed yet
+	pcs     []uint32
+	before  rune // the last character, as far as \b, ^ and $ need it
+	verdict verdict
+}
+
+// The values of state.before that stand for no character.
+const (
+	nothing   = -1 // the text begins here
+	unneeded  = -2
+	someWord  = 'a'
+	someOther = ' '
+)
+
+// verdict is what is known about the text in a state.
+type verdict uint8
+
+const (
+	undecided verdict = iota
+	matched
+	hopeless // nothing that follows can match
+)
+
+func (m *Matcher) newStates() *states {
+	s := &states{all: make(map[string]*state)}
+	s.first = m.state(s, slices.Clone(m.start), nothing)
+	return s
+}
+
+// follow adds to set the instructions that can be reached from pc, and that need to know a character or what
+// is around them.
+func (m *Matcher) follow(set []uint32, pc uint32) []uint32 {
+	seen := map[uint32]bool{}
+	var walk func(uint32)
+	walk = func(pc uint32) {
+		if seen[pc] {
+			return
+		}
+		seen[pc] = true
+		switch in := &m.prog.Inst[pc]; in.Op {
+		case syntax.InstFail:
+		case syntax.InstNop, syntax.InstCapture:
+			walk(in.Out)
+		case syntax.InstAlt, syntax.InstAltMatch:
+			walk(in.Out)
+			walk(in.Arg)
+		default:
+			set = append(set, pc)
+		}
+	}
+	walk(pc)
+	return set
+}
+
+// state returns the state for a set of instructions. The caller holds s.mu, or nobody else knows s.
+func (m *Matcher) state(s *states, pcs []uint32, before rune) *state {
+	slices.Sort(pcs)
+	pcs = slices.Compact(pcs)
+	made := &state{before: unneeded}
+	for _, pc := range pcs {
+		switch m.prog.Inst[pc].Op {
+		case syntax.InstMatch:
+			made.verdict = matched
+		case syntax.InstEmptyWidth:
+			made.before = kindOf(before)
+		}
+	}
+	switch {
+	case made.verdict == matched:
+		pcs, made.before = nil, unneeded
+	case len(pcs) == 0:
+		made.verdict = hopeless
+	}
+	key := append(binary.AppendVarint(nil, int64(made.before)), byte(made.verdict))
+	for _, pc := range pcs {
+		key = binary.AppendUvarint(key, uint64(pc))
+	}
+	if old := s.all[string(key)]; old != nil {
+		return old
+	}
+	made.pcs = pcs
+	if made.verdict == undecided {
+		made.next = make([]atomic.Pointer[state], m.end()+1)
+	}
+	s.all[string(key)] = made
+	s.size += 160 + 8*len(made.next) + 4*len(pcs) + len(key)
+	return made
+}
+
+// kindOf returns a character that is to \b, ^ and $ what r is.
+func kindOf(r rune) rune {
+	switch {
+	case r == nothing || r == '\n':
+		return r
+	case syntax.IsWordChar(r):
+		return someWord
+	}
+	return someOther
+}
+
+// step makes the state that follows a state after a character of a class.
+func (m *Matcher) step(s *states, from *state, class int) *state {
+	r := rune(nothing)
+	if class < m.end() {
+		r = m.bounds[class]
+	}
+	pcs := from.pcs
+	if from.before != unneeded {
+		pcs = m.satisfied(pcs, syntax.EmptyOpContext(from.before, r))
+	}
+	var then []uint32
+	for _, pc := range pcs {
+		in := &m.prog.Inst[pc]
+		if in.Op == syntax.InstMatch {
+			then = append(then[:0], pc)
+			break
+		}
+		if r != nothing && in.MatchRune(r) {
+			then = m.follow(then, in.Out)
+		}
+	}
+	if r != nothing {
+		then = append(then, m.again...)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	to := m.state(s, then, r)
+	from.next[class].Store(to)
+	if s.size > maxSize {
+		s.size = 0 // once is enough
+		m.states.Store(m.newStates())
+	}
+	return to
+}
+
+// satisfied returns the instructions that see the next character, where what is around them is known.
+func (m *Matcher) satisfied(pcs []uint32, around syntax.EmptyOp) (out []uint32) {
+	seen := map[uint32]bool{}
+	for todo := slices.Clone(pcs); len(todo) > 0; {
+		pc := todo[len(todo)-1]
+		todo = todo[:len(todo)-1]
+		if seen[pc] {
+			continue
+		}
+		seen[pc] = true
+		if in := &m.prog.Inst[pc]; in.Op != syntax.InstEmptyWidth {
+			out = append(out, pc)
+		} else if syntax.EmptyOp(in.Arg)&^around == 0 {
+			todo = m.follow(todo, in.Out)
+		}
+	}
+	return out
+}

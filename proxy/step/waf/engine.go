@@ -1,0 +1,218 @@
+package waf
+
+import (
+	"context"
+	"io"
+	"regexp"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	coreruleset "github.com/corazawaf/coraza-coreruleset/v4"
+	"github.com/corazawaf/coraza/v3"
+	"github.com/corazawaf/coraza/v3/experimental/plugins"
+	"github.com/corazawaf/coraza/v3/experimental/plugins/plugintypes"
+	"github.com/corazawaf/coraza/v3/types"
+)
+
+// engine is a rule set that was compiled. It takes 2 MB of memory, and the expressions that all engines have
+// in common another 25 MB.
+type engine struct {
+	text string
+	waf  coraza.WAF
+	// alone matches the paths of requests that must not be looked at by the same coraza.WAF at the same time:
+	// coraza keeps the exceptions of a request for single parameters where another request finds them. nil:
+	// there are no such requests.
+	alone *regexp.Regexp
+
+	spares chan coraza.WAF // for requests that must be alone, one for each processor at most
+	made   atomic.Int32    // number of them, including those in use
+	making atomic.Bool     // another one is being compiled
+}
+
+// extend registers what coraza is to do in another way.
+var extend = sync.OnceFunc(func() {
+	plugins.RegisterOperator("rx", newExpression)
+	plugins.RegisterBodyProcessor("multipart", func() plugintypes.BodyProcessor { return form{} })
+})
+
+func compile(text string) (coraza.WAF, error) {
+	extend()
+	return coraza.NewWAF(coraza.NewWAFConfig().WithRootFS(coreruleset.FS).WithDirectives(text))
+}
+
+func newEngine(text string, alone *regexp.Regexp) (*engine, error) {
+	w, err := compile(text)
+	if err != nil {
+		return nil, err
+	}
+	e := &engine{text: text, waf: w, alone: alone}
+	runtime.AddCleanup(e, release, w)
+	if alone != nil {
+		e.spares = make(chan coraza.WAF, runtime.GOMAXPROCS(0))
+		err = e.prepare()
+	}
+	return e, err
+}
+
+// prepare compiles another coraza.WAF for requests that must be alone, which takes some 100 ms.
+func (e *engine) prepare() error {
+	w, err := compile(e.text)
+	if err != nil {
+		return err
+	}
+	runtime.AddCleanup(e, release, w)
+	e.made.Add(1)
+	e.spares <- w
+	return nil
+}
+
+// prepareMore has another one compiled beside the requests, whose time is short, unless there are enough.
+func (e *engine) prepareMore() {
+	if int(e.made.Load()) == cap(e.spares) || !e.making.CompareAndSwap(false, true) {
+		return
+	}
+	go func() {
+		defer e.making.Store(false)
+		if int(e.made.Load()) < cap(e.spares) {
+			_ = e.prepare() // the same text was compiled before
+		}
+	}()
+}
+
+// release gives back the expressions that no other engine needs.
+func release(w coraza.WAF) {
+	if c, ok := w.(io.Closer); ok {
+		_ = c.Close()
+	}
+}
+
+// take returns a WAF for a request, and what gives it back. It may wait for other requests, at most until ctx ends.
+func (e *engine) take(ctx context.Context, path string) (coraza.WAF, func(), error) {
+	if e.alone == nil || !e.alone.MatchString(path) {
+		return e.waf, func() {}, nil
+	}
+	var w coraza.WAF
+	select {
+	case w = <-e.spares:
+	default:
+		e.prepareMore()
+		select {
+		case w = <-e.spares:
+		case <-ctx.Done():
+			return nil, nil, ctx.Err()
+		}
+	}
+	return w, func() { e.spares <- w }, nil
+}
+
+// running has the inspections under way, by their transactions, which is all that an operator knows.
+var running sync.Map // plugintypes.TransactionState -> *inspection
+
+// inspection is the time of one transaction.
+type inspection struct {
+	over    atomic.Bool
+	skipped bool // a rule was not asked, since the time was over
+	worked  int  // bytes that were looked at since others had their turn
+}
+
+// turn is how many bytes are looked at before others have their turn: event loops, and all else that a
+// node does. It takes some 0.1 ms, and Go's scheduler would let them wait for 10.
+const turn = 16 << 10
+
+// tooLate reports whether the time for a transaction is over, before a rule looks at a text of n bytes. Then the
+// rest of the rules need not be asked.
+func tooLate(tx plugintypes.TransactionState, n int) bool {
+	one, known := running.Load(tx)
+	if !known {
+		return false
+	}
+	i := one.(*inspection)
+	if i.worked += n + 64; i.worked > turn {
+		i.worked = 0
+		runtime.Gosched()
+	}
+	i.skipped = i.skipped || i.over.Load()
+	return i.skipped
+}
+
+// findings are what the rules say of a request.
+type findings struct {
+	stop  *types.Interruption // nil: they let it pass
+	rules []types.MatchedRule
+	late  bool // the time was over before all rules were asked
+}
+
+// inspect asks the rules about a request, or about the response to it if there is one.
+func (e *engine) inspect(ctx context.Context, q *request) (found findings, err error) {
+	w, done, err := e.take(ctx, q.path())
+	if err != nil {
+		return found, err
+	}
+	tx := w.NewTransaction()
+	i := &inspection{}
+	i.over.Store(ctx.Err() != nil)
+	stop := context.AfterFunc(ctx, func() { i.over.Store(true) })
+	running.Store(tx, i)
+	defer func() {
+		stop()
+		running.Delete(tx)
+		_ = tx.Close() // it fails if it cannot remove files, and has none
+		done()
+	}()
+	if q.response == nil {
+		found.stop, err = examine(tx, q)
+	} else {
+		found.stop, err = examineResponse(tx, q)
+	}
+	if i.skipped {
+		return findings{late: true}, err // what was found since may be wrong
+	}
+	found.rules = slices.Clone(tx.MatchedRules())
+	return found, err
+}
+
+// examine takes a request through the phases of the rules, until one of them refuses it.
+func examine(tx types.Transaction, q *request) (*types.Interruption, error) {
+	tx.ProcessConnection(q.client, q.port, "", 0)
+	tx.ProcessURI(q.target, q.method, q.protocol)
+	for _, f := range q.fields {
+		tx.AddRequestHeader(f.name, f.value)
+	}
+	tx.SetServerName(q.host)
+	if stop := tx.ProcessRequestHeaders(); stop != nil {
+		return stop, nil
+	}
+	if len(q.body) > 0 {
+		if stop, _, err := tx.WriteRequestBody(q.body); stop != nil || err != nil {
+			return stop, err
+		}
+	}
+	return tx.ProcessRequestBody()
+}
+
+// examineResponse is examine for the response to a request, of which the rules have seen the rest.
+func examineResponse(tx types.Transaction, q *request) (*types.Interruption, error) {
+	tx.ProcessConnection(q.client, q.port, "", 0)
+	tx.ProcessURI(q.path(), q.method, q.protocol)
+	tx.SetServerName(q.host)
+	if stop := tx.ProcessRequestHeaders(); stop != nil {
+		return nil, nil // it is the request that an own rule stops
+	}
+	if stop, err := tx.ProcessRequestBody(); stop != nil || err != nil {
+		return nil, err
+	}
+	for _, f := range q.response.fields {
+		tx.AddResponseHeader(f.name, f.value)
+	}
+	if stop := tx.ProcessResponseHeaders(q.response.status, q.protocol); stop != nil {
+		return stop, nil
+	}
+	if tx.IsResponseBodyProcessable() && len(q.response.body) > 0 {
+		if stop, _, err := tx.WriteResponseBody(q.response.body); stop != nil || err != nil {
+			return stop, err
+		}
+	}
+	return tx.ProcessResponseBody()
+}

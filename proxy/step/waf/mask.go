@@ -1,0 +1,33 @@
+package waf
+
+import (
+	"regexp"
+	"strings"
+)
+
+// secretName finds the names of parameters, header fields and cookies whose values nobody may read.
+var secretName = regexp.MustCompile(`(?i)pass|pwd|secret|token|auth|credential|session|sess_|sid$|csrf|xsrf|nonce|api.?key|private|signature|otp|^pin$|cvv|cvc|card|iban|jwt|bearer|code$`)
+
+// secretPair finds such names in a text, with their values: in forms, JSON and XML.
+var secretPair = regexp.MustCompile(`(?i)([a-z0-9_.\-\[\]%]*(?:pass|pwd|secret|token|auth|credential|session|sid|csrf|xsrf|nonce|api.?key|signature|otp|card|jwt)[a-z0-9_.\-\[\]%]*["']?\s*(?:[=:]|%3[ad]|>)\s*["']?)([^&;,"'<\s]+)`)
+
+// longSecret finds what looks like a key or a token wherever it is.
+var longSecret = regexp.MustCompile(`(?i)\b(?:bearer|basic)\s+[a-z0-9+/=._~-]+|\beyJ[A-Za-z0-9_-]+\.[A-Za-z0-9_.-]+|\b[0-9a-f]{32,}\b|\b(?:\d[ -]?){13,19}\b`)
+
+const mask = "***"
+
+// masked returns the value of a variable without what may be a secret.
+func masked(variable, key, value string) string {
+	switch {
+	case variable == "REQUEST_COOKIES", secretName.MatchString(key):
+		return mask
+	case strings.HasPrefix(variable, "REQUEST_HEADERS") && (strings.EqualFold(key, "cookie") || strings.EqualFold(key, "authorization")):
+		return mask
+	}
+	const most = 4 * maxText // a report shows no more
+	if len(value) > most {
+		value = value[:most]
+	}
+	value = secretPair.ReplaceAllString(value, "${1}"+mask)
+	return longSecret.ReplaceAllString(value, mask)
+}

@@ -1,0 +1,119 @@
+package waf
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"sort"
+	"strings"
+)
+
+// statement is one directive of SecLang, the language of ModSecurity's rules.
+type statement struct {
+	text string
+	line int    // where it begins, from 1
+	file string // empty: in the configuration
+}
+
+// statements splits a text. A line that ends with a backslash goes on in the next one.
+func statements(text string) (all []statement) {
+	text = strings.TrimPrefix(text, "\uFEFF")
+	open := false
+	for i, line := range strings.Split(text, "\n") {
+		line = strings.TrimSpace(line)
+		if !open && (line == "" || line[0] == '#') {
+			continue
+		}
+		part, more := strings.CutSuffix(line, `\`)
+		if open {
+			all[len(all)-1].text += part
+		} else {
+			all = append(all, statement{text: part, line: i + 1})
+		}
+		open = more
+	}
+	return all
+}
+
+// word returns the name of the directive, in lower case.
+func (s *statement) word() string {
+	word, _, _ := strings.Cut(strings.ReplaceAll(s.text, "\t", " "), " ")
+	return strings.ToLower(word)
+}
+
+// late reports whether the statement changes rules that come before it. It belongs behind the rule set.
+func (s *statement) late() bool {
+	return strings.HasPrefix(s.word(), "secruleremove") || strings.HasPrefix(s.word(), "secruleupdate")
+}
+
+// settings says what stands in the place of directives that are about more than rules.
+var settings = map[string]string{
+	"secruleengine":              "write mode",
+	"secrequestbodyaccess":       "bodies are always looked at",
+	"secrequestbodylimit":        "write max_body",
+	"secresponsebodyaccess":      "write responses: true",
+	"secresponsebodylimit":       "write max_body",
+	"secrequestbodynofileslimit": "write max_body",
+	"include":                    "write rules_files; the core rule set is always there",
+	"includeoptional":            "write rules_files; the core rule set is always there",
+	"secauditengine":             "the report and the access log say what was blocked",
+	"secauditlog":                "the report and the access log say what was blocked",
+	"secdebuglog":                "the report says which rules matched",
+}
+
+// allowed are the directives that operators can use.
+var allowed = map[string]bool{
+	"secrule": true, "secaction": true, "secmarker": true, "secdataset": true, "secdefaultaction": true, "seccomponentsignature": true,
+	"secruleremovebyid": true, "secruleremovebytag": true, "secruleremovebymsg": true,
+	"secruleupdatetargetbyid": true, "secruleupdatetargetbytag": true, "secruleupdatetargetbymsg": true, "secruleupdateactionbyid": true,
+}
+
+var (
+	chained = regexp.MustCompile(`(?i)["',\s]chain\s*(?:[,"']|$)`)
+	outside = regexp.MustCompile(`(?i)@(rbl|inspectfile|geolookup|pmfromfile|pmf|ipmatchfromfile|ipmatchf)\b`)
+)
+
+// check returns what is wrong with a statement, or nil. next is the one behind it; nil: it is the last.
+func (s *statement) check(next *statement) error {
+	word := s.word()
+	if instead, is := settings[word]; is {
+		return fmt.Errorf("%s cannot stand here: %s", strings.Fields(s.text)[0], instead)
+	}
+	if !allowed[word] {
+		return fmt.Errorf("%s is no directive that rules can use, such as SecRule and SecAction", strings.Fields(s.text)[0])
+	}
+	if m := outside.FindStringSubmatch(s.text); m != nil {
+		return fmt.Errorf("the operator @%s needs files or other servers, which rules cannot use: put the values into the rule, or into a SecDataset", m[1])
+	}
+	if word == "secrule" && chained.MatchString(s.text) && (next == nil || next.word() != "secrule") {
+		return errors.New("the action chain needs a SecRule behind it")
+	}
+	return nil
+}
+
+// wrapping is what coraza puts before the reason of an error.
+var wrapping = regexp.MustCompile(`^(?:invalid WAF config from string: )?(?:failed to compile the directive "[^"]*": )?`)
+
+// blame finds the statement with which a rule set cannot be compiled, whose error is err, and returns why.
+func (t *Terms) blame(own []statement, err error) error {
+	reason := func(err error) string { return wrapping.ReplaceAllString(err.Error(), "") }
+	n := sort.Search(len(own), func(i int) bool {
+		_, err := compile(t.text(own[:i+1], false))
+		return err != nil
+	})
+	if n == len(own) {
+		return errors.New(reason(err))
+	}
+	if _, first := compile(t.text(own[:n+1], false)); first != nil {
+		err = first
+	}
+	return own[n].fault(errors.New(reason(err)))
+}
+
+// fault adds to an error where the statement is.
+func (s *statement) fault(err error) error {
+	if s.file != "" {
+		return fmt.Errorf("line %d of %s: %w", s.line, s.file, err)
+	}
+	return fmt.Errorf("line %d: %w", s.line, err)
+}

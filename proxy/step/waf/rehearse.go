@@ -1,0 +1,34 @@
+package waf
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/pharos-lb/pharos/proxy/step"
+)
+
+// Rehearse implements [step.Rehearser]. The rules see the request without its body, and a firewall that nobody asks
+// gets the report.
+func (s *Step) Rehearse(r step.Request) (step.Result, string) {
+	apart := &Firewall{slots: make(chan struct{}, 1), tallies: map[Route]*tally{}, report: newReport()}
+	q := ask(r)
+	ctx, cancel := context.WithTimeout(context.Background(), s.MaxTime)
+	defer cancel()
+	v := apart.judge(ctx, s, q)
+	note := "the rules find nothing in its head"
+	if found := apart.Findings(); len(found) > 0 {
+		note = found[0].Message
+		if found[0].Rule > 0 {
+			note = fmt.Sprintf("rule %d: %s", found[0].Rule, found[0].Message)
+		}
+	}
+	if !s.Block {
+		if v.refuses() {
+			note += "; this is only reported, since the mode is detect"
+		}
+		return step.Result{}, note
+	}
+	result := s.act(r, q, v)
+	result.Judge = nil
+	return result, note
+}

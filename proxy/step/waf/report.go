@@ -1,0 +1,236 @@
+package waf
+
+import (
+	"container/list"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/corazawaf/coraza/v3/types"
+)
+
+// Hit is one rule that a request has met.
+type Hit struct {
+	Rule    int    // 0: it was a limit
+	Message string // what the rule says of such requests
+	// Where is the part of the request, such as "parameter q", and Value the beginning of what it had. Secrets
+	// are masked.
+	Where, Value string
+	// Exclusion is what the configuration needs to let such requests pass; empty: a limit decides.
+	Exclusion string
+}
+
+// Event is one request that was blocked, or would have been.
+type Event struct {
+	ID              string
+	At              time.Time
+	Client          string
+	Method, Path    string
+	Listener, Route string
+	Blocked         bool
+	Hits            []Hit
+}
+
+// Finding is one rule that requests for a path have met.
+type Finding struct {
+	Listener, Route, Path string
+	Hit                   // of the last request
+	ID                    string
+	At                    time.Time
+	Count, Blocked        uint64
+}
+
+// The limits of a report. Texts are shortened, so it takes some megabytes at most.
+const (
+	maxFindings = 2000
+	maxEvents   = 1000
+	maxHits     = 20
+	maxText     = 160 // bytes
+)
+
+// The limits that can refuse a request, as they are reported.
+const (
+	bodyLimit = "The body is longer than max_body"
+	timeLimit = "The rules took longer than max_time"
+)
+
+// report is what was found of late. What was found longest ago makes room.
+type report struct {
+	findings map[findingKey]*list.Element
+	recency  list.List // of *Finding; the latest first
+	events   []Event   // a ring
+	next     int       // the oldest event, once there are maxEvents
+}
+
+type findingKey struct {
+	listener, route, path, where string
+	rule                         int
+}
+
+func newReport() report { return report{findings: map[findingKey]*list.Element{}} }
+
+// note reports a request.
+func (f *Firewall) note(q *request, found findings, limit string, blocked bool) {
+	e := Event{
+		ID: q.id, At: q.at, Client: q.client, Method: short(q.method), Path: short(q.path()), Listener: q.listener, Route: q.route, Blocked: blocked,
+	}
+	if limit != "" {
+		e.Hits = []Hit{{Message: limit}}
+	} else {
+		e.Hits = hits(found, e.Path)
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.report.add(e)
+}
+
+func (r *report) add(e Event) {
+	if len(r.events) < maxEvents {
+		r.events = append(r.events, e)
+	} else {
+		r.events[r.next] = e
+		r.next = (r.next + 1) % maxEvents
+	}
+	for _, h := range e.Hits {
+		key := findingKey{e.Listener, e.Route, e.Path, h.Where, h.Rule}
+		at := r.findings[key]
+		if at == nil {
+			at = r.recency.PushFront(&Finding{Listener: e.Listener, Route: e.Route, Path: e.Path})
+			r.findings[key] = at
+			if r.recency.Len() > maxFindings {
+				last := r.recency.Remove(r.recency.Back()).(*Finding)
+				delete(r.findings, findingKey{last.Listener, last.Route, last.Path, last.Where, last.Rule})
+			}
+		}
+		r.recency.MoveToFront(at)
+		one := at.Value.(*Finding)
+		one.Hit, one.ID, one.At = h, e.ID, e.At
+		one.Count++
+		if e.Blocked {
+			one.Blocked++
+		}
+	}
+}
+
+// Findings returns what was found, the latest first.
+func (f *Firewall) Findings() []Finding {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	out := make([]Finding, 0, f.report.recency.Len())
+	for at := f.report.recency.Front(); at != nil; at = at.Next() {
+		out = append(out, *at.Value.(*Finding))
+	}
+	return out
+}
+
+// Event returns the request that was given an id, if it is one of the last.
+func (f *Firewall) Event(id string) (Event, bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if i := slices.IndexFunc(f.report.events, func(e Event) bool { return e.ID == id }); i >= 0 {
+		return f.report.events[i], true
+	}
+	return Event{}, false
+}
+
+// hits lists the rules for which a request was refused. Those that only count what others have found are left
+// out.
+func hits(found findings, path string) (all []Hit) {
+	for _, m := range found.rules {
+		switch id := m.Rule().ID(); {
+		case id/1000 == 901, id/1000 == 949, id/1000 == 959, id/1000 == 980, id >= firstMade:
+		case m.Message() != "" || id == found.stop.RuleID:
+			all = append(all, hitsOf(m, path)...)
+		}
+	}
+	return all[:min(len(all), maxHits)]
+}
+
+// hitsOf describes what a rule has met: each part of the request that an exclusion can name, or the first one.
+func hitsOf(m types.MatchedRule, path string) (all []Hit) {
+	begin := Hit{Rule: m.Rule().ID(), Message: visible(m.Message())}
+	data, chained, seen := m.MatchedDatas(), false, map[string]bool{}
+	for _, d := range data {
+		chained = chained || d.ChainLevel() > 0
+		kind, name := part(d.Variable().Name(), d.Key())
+		if kind == "" || seen[kind+name] {
+			continue
+		}
+		seen[kind+name] = true
+		h := begin
+		h.Where, h.Value = visible(kind+" "+name), short(masked(d.Variable().Name(), d.Key(), d.Value()))
+		h.Exclusion = fmt.Sprintf("{rule: %d, %s: %s, path: %s}", h.Rule, kind, scalar(name), scalar(path))
+		all = append(all, h)
+	}
+	if len(all) == 1 || len(all) > 1 && !chained {
+		return all
+	}
+	// Which of several parts makes a chain of rules match is not known.
+	begin.Exclusion = fmt.Sprintf("{rule: %d, path: %s}", begin.Rule, scalar(path))
+	if len(data) > 0 {
+		d := data[len(data)-1]
+		begin.Where = visible(strings.TrimSpace(strings.ToLower(strings.ReplaceAll(d.Variable().Name(), "_", " ")) + " " + d.Key()))
+		begin.Value = short(masked(d.Variable().Name(), d.Key(), d.Value()))
+	}
+	return []Hit{begin}
+}
+
+// part returns the key of an exclusion for a variable of the rules, or "" if it has none.
+func part(variable, name string) (kind, key string) {
+	if name == "" {
+		return "", ""
+	}
+	switch strings.TrimSuffix(variable, "_NAMES") {
+	case "ARGS", "ARGS_GET", "ARGS_POST":
+		return "parameter", name
+	case "REQUEST_HEADERS":
+		return "header", name
+	case "REQUEST_COOKIES":
+		return "cookie", name
+	}
+	return "", ""
+}
+
+// scalar writes a text as a value in a document.
+func scalar(s string) string {
+	for _, c := range []byte(s) {
+		if (c < '0' || c > '9') && (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && !strings.ContainsRune("/_.-", rune(c)) {
+			return strconv.QuoteToASCII(s)
+		}
+	}
+	if s == "" || s[0] == '-' || s[0] == '.' || s[0] >= '0' && s[0] <= '9' {
+		return strconv.QuoteToASCII(s)
+	}
+	switch strings.ToLower(s) {
+	case "true", "false", "null", "yes", "no", "on", "off", "y", "n":
+		return strconv.QuoteToASCII(s)
+	}
+	return s
+}
+
+// visible returns the beginning of a text without what a terminal would carry out. Clients choose the names of parameters.
+func visible(s string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return unicode.ReplacementChar
+	}, short(s))
+}
+
+// short returns the beginning of a text.
+func short(s string) string {
+	s = strings.ToValidUTF8(s, "\uFFFD")
+	if len(s) <= maxText {
+		return strings.Clone(s) // the text may be a part of a long body
+	}
+	cut := maxText
+	for !utf8.RuneStart(s[cut]) {
+		cut--
+	}
+	return s[:cut] + "…"
+}

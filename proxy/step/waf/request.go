@@ -1,0 +1,118 @@
+package waf
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/step"
+)
+
+// request is what the rules see of a request. It is a copy, since the client's bytes are gone by then.
+type request struct {
+	at                       time.Time
+	id, listener, route      string
+	client                   string
+	port                     int
+	method, target, protocol string
+	host                     string
+	fields                   []field
+
+	body  []byte
+	whole bool // nothing is missing of the body
+
+	response *response // nil: the rules are asked about the request
+}
+
+type field struct{ name, value string }
+
+// response is what the rules see of a response.
+type response struct {
+	status int
+	fields []field
+	body   []byte
+}
+
+// responseOf copies the head of a response.
+func responseOf(head *http1.Response) *response {
+	r := &response{status: head.Status, fields: make([]field, 0, len(head.Fields))}
+	for i := range head.Fields {
+		f := &head.Fields[i]
+		r.fields = append(r.fields, field{string(f.Name), string(f.Value)})
+	}
+	return r
+}
+
+// readableTypes are the types of responses whose bodies the rules look at. Others, such as a stream of events, must not
+// wait for them.
+var readableTypes = []string{"text/plain", "text/html", "text/xml", "application/json"}
+
+// readable reports whether the rules look at the body: it has one of their types, and is not compressed.
+func (r *response) readable() bool {
+	text := false
+	for _, f := range r.fields {
+		switch {
+		case strings.EqualFold(f.name, "Content-Encoding"):
+			return false
+		case strings.EqualFold(f.name, "Content-Type"):
+			kind, _, _ := strings.Cut(strings.ToLower(f.value), ";")
+			text = slices.Contains(readableTypes, strings.TrimSpace(kind))
+		}
+	}
+	return text
+}
+
+// ask copies a request.
+func ask(r step.Request) *request {
+	names := r.Names()
+	q := &request{
+		at: time.Now(), id: string(r.ID()), listener: names.Listener, route: names.Route,
+		client: r.Client().String(), port: int(r.ClientPort()),
+		method: string(r.Method()), target: string(r.Target()), protocol: r.Protocol(), host: string(r.Host()),
+		whole: true,
+	}
+	fields := r.Fields()
+	q.fields = make([]field, 0, len(fields)+1)
+	named := false
+	for i := range fields {
+		f := &fields[i]
+		name := string(f.Name)
+		named = named || strings.EqualFold(name, "Host")
+		q.fields = append(q.fields, field{name, string(f.Value)})
+	}
+	if host, ok := r.Header("host"); ok && !named {
+		q.fields = append(q.fields, field{"Host", string(host)}) // HTTP/2 names it in another way
+	}
+	return q
+}
+
+// header returns the first field of a name.
+func (q *request) header(name string) string {
+	for _, f := range q.fields {
+		if strings.EqualFold(f.name, name) {
+			return f.value
+		}
+	}
+	return ""
+}
+
+// path is the target without its query.
+func (q *request) path() string {
+	path, _, _ := strings.Cut(q.target, "?")
+	return path
+}
+
+// inspectable reports whether the rules can read the body, if there is one. Others, such as the calls of
+// gRPC and uploads of a single file, need not wait until their body has come.
+func (q *request) inspectable() bool {
+	kind, _, _ := strings.Cut(strings.ToLower(strings.TrimSpace(q.header("Content-Type"))), ";")
+	switch kind = strings.TrimSpace(kind); kind {
+	case "application/x-www-form-urlencoded", "multipart/form-data", "multipart/related", "application/json", "application/xml":
+		return true
+	}
+	if kind == "" || strings.HasPrefix(kind, "text/") {
+		return true
+	}
+	return strings.HasPrefix(kind, "application/") && (strings.HasSuffix(kind, "+json") || strings.HasSuffix(kind, "+xml"))
+}

@@ -1,0 +1,39 @@
+package waf
+
+import (
+	"context"
+
+	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/step"
+)
+
+// responseJudge has the response to one request looked at before the client gets it.
+type responseJudge struct {
+	step *Step
+	q    *request
+}
+
+// Head implements [step.Judge].
+func (j *responseJudge) Head(head *http1.Response) (look step.Look, most int) {
+	q := *j.q
+	q.response, q.whole = responseOf(head), true
+	most = j.step.MaxBody
+	if !q.response.readable() {
+		if q.response.status < 500 { // some rules are about the status alone
+			return nil, 0
+		}
+		most = 0
+	}
+	return func(ctx context.Context, body []byte) step.Result { return j.look(ctx, &q, body) }, most
+}
+
+func (j *responseJudge) look(ctx context.Context, q *request, body []byte) step.Result {
+	q.response.body = body
+	ctx, cancel := context.WithTimeout(ctx, j.step.MaxTime)
+	defer cancel()
+	v := j.step.firewall.judge(ctx, j.step, q)
+	if !v.refuses() {
+		return step.Result{}
+	}
+	return step.Result{Log: named(q), Refusal: step.Refusal{Status: v.status, Reason: v.reason, ID: q.id}}
+}

@@ -1,0 +1,23 @@
+package waf
+
+import (
+	"testing"
+
+	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/step"
+)
+
+// A response that the rules cannot read must not wait until its beginning is complete: a stream of events would stand still.
+func TestWhichResponsesWaitForTheRules(t *testing.T) {
+	for kind, want := range map[string]bool{
+		"text/html; charset=utf-8": true, "Application/JSON": true, "text/plain ;charset=utf-8": true,
+		"text/event-stream": false, "text/css": false, "application/json-seq": false, "image/png": false,
+	} {
+		j := &responseJudge{&Step{Config: Config{Terms: Terms{MaxBody: 1000}}}, &request{}}
+		var head http1.Response
+		head.Make(200, nil, []http1.Field{step.Field("Content-Type", kind)}, 1, false)
+		if look, _ := j.Head(&head); (look != nil) != want {
+			t.Errorf("%s: the client waits: %v", kind, look != nil)
+		}
+	}
+}

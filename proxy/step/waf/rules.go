@@ -1,0 +1,114 @@
+package waf
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"reflect"
+	"sync/atomic"
+
+	"github.com/pharos-lb/pharos/proxy/policy"
+	"github.com/pharos-lb/pharos/proxy/reload"
+)
+
+// Rules are the rule set of some [Terms]. They follow the files of the operator.
+type Rules struct {
+	terms  Terms
+	log    *slog.Logger
+	engine atomic.Pointer[engine] // for requests
+	// responses is the engine for responses. It has no rules for requests, so that these are asked once.
+	responses atomic.Pointer[engine]
+	reload.State
+}
+
+// Load returns the rules for terms: those that are in use, or new ones. It fails if a file cannot be read,
+// and never could before.
+func Load(k *reload.Keeper, log *slog.Logger, t Terms) (*Rules, error) {
+	for _, one := range k.Used() {
+		if r, ok := one.(*Rules); ok && reflect.DeepEqual(r.terms, t) {
+			return r, nil
+		}
+	}
+	r := &Rules{terms: t, log: log}
+	return r, k.Load(r)
+}
+
+// Validate checks terms. It does not read files, which each node has of its own. The error has a
+// [*policy.Fault] for each fault.
+func (t Terms) Validate() error {
+	t.Files = nil
+	_, err := (&Rules{terms: t}).Make(nil)
+	return err
+}
+
+// Files implements [reload.Part].
+func (r *Rules) Files() []string { return r.terms.Files }
+
+// Warnings implements [reload.Part].
+func (r *Rules) Warnings() []string { return nil }
+
+// maxFile limits a file of rules.
+const maxFile = 4 << 20
+
+// Make implements [reload.Part]. It returns the number of the operator's own directives.
+func (r *Rules) Make(read reload.Read) (int, error) {
+	own := statements(r.terms.Own)
+	for _, path := range r.terms.Files {
+		err := read(path, func(from io.Reader) error {
+			text, err := io.ReadAll(io.LimitReader(from, maxFile+1))
+			if err != nil {
+				return err
+			}
+			if len(text) > maxFile {
+				return fmt.Errorf("has more than %d MiB", maxFile>>20)
+			}
+			more := statements(string(text))
+			for i := range more {
+				more[i].file = path
+			}
+			if err := check(more); err != nil {
+				return err
+			}
+			own = append(own, more...)
+			return nil
+		})
+		if err != nil {
+			return 0, &policy.Fault{Field: "rules_files", Reason: err.Error()}
+		}
+	}
+	if err := check(own); err != nil {
+		return 0, &policy.Fault{Field: "rules", Reason: err.Error()}
+	}
+	if faults := r.terms.faults(own); len(faults) > 0 {
+		return 0, faults.Err()
+	}
+	e, err := Shared().engine(r.terms.text(own, false), r.terms.alone(own))
+	if err != nil {
+		return 0, &policy.Fault{Field: "rules", Reason: r.terms.blame(own, err).Error()}
+	}
+	if r.terms.Responses {
+		responses, err := Shared().engine(r.terms.text(own, true), nil)
+		if err != nil {
+			return 0, &policy.Fault{Field: "rules", Reason: err.Error()}
+		}
+		r.responses.Store(responses)
+	}
+	r.engine.Store(e)
+	return len(own), nil
+}
+
+// check returns what is wrong with statements by themselves.
+func check(own []statement) error {
+	var all []error
+	for i := range own {
+		var next *statement
+		if i+1 < len(own) {
+			next = &own[i+1]
+		}
+		if err := own[i].check(next); err != nil {
+			all = append(all, own[i].fault(err))
+		}
+	}
+	return errors.Join(all...)
+}

@@ -1,0 +1,262 @@
+package waf
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/pharos-lb/pharos/proxy/policy"
+	"github.com/pharos-lb/pharos/proxy/reload"
+)
+
+func ordinary() Config {
+	return Config{Terms: Terms{Paranoia: 1, MaxBody: 128 << 10}, Block: true, MaxTime: time.Minute}
+}
+
+func stepOf(t testing.TB, c Config) *Step {
+	t.Helper()
+	quiet := slog.New(slog.DiscardHandler)
+	rules, err := Load(reload.NewKeeper(quiet, ""), quiet, c.Terms)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &Step{Config: c}
+	s.Use(rules)
+	return s
+}
+
+// requests numbers the requests of all tests. They share one report, in which a request is found by its id.
+var requests atomic.Uint64
+
+// sent is a request as a browser sends it. A body makes it a POST of a form.
+func sent(target, body string, more ...field) *request {
+	q := &request{
+		at: time.Now(), id: fmt.Sprint("id", requests.Add(1)), listener: "web", route: "app", client: "192.0.2.1", port: 4000,
+		method: "GET", target: target, protocol: "HTTP/1.1", host: "www.example.com", whole: true,
+		fields: []field{
+			{"Host", "www.example.com"},
+			{"Accept", "text/html,*/*;q=0.8"},
+			{"Accept-Language", "en-US,en;q=0.9"},
+			{"User-Agent", "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/139.0.0.0 Safari/537.36"},
+		},
+	}
+	q.fields = append(q.fields, more...)
+	if body != "" {
+		q.method, q.body = "POST", []byte(body)
+		q.fields = append(q.fields, field{"Content-Length", fmt.Sprint(len(body))})
+		if q.header("Content-Type") == "" {
+			q.fields = append(q.fields, field{"Content-Type", "application/x-www-form-urlencoded"})
+		}
+	}
+	return q
+}
+
+const (
+	injection = "1'+or+'1'%3D'1'+union+select+password+from+users--"
+	upload    = "--xx\r\nContent-Disposition: form-data; name=\"title\"\r\n\r\nhello\r\n" +
+		"--xx\r\nContent-Disposition: form-data; name=\"photo\"; filename=\"%s\"\r\nContent-Type: image/png\r\n\r\n\x89PNG<script>\r\n--xx--\r\n"
+)
+
+func TestVerdicts(t *testing.T) {
+	own := func(text string) Config {
+		c := ordinary()
+		c.Own = text
+		return c
+	}
+	without := func(e ...Exclusion) Config {
+		c := ordinary()
+		c.Exclusions = e
+		return c
+	}
+	multipart, json := field{"Content-Type", "multipart/form-data; boundary=xx"}, field{"Content-Type", "application/json"}
+	for _, tt := range []struct {
+		name   string
+		config Config
+		q      *request
+		status int // 0: it passes
+	}{
+		{"an ordinary request", ordinary(), sent("/shop?q=red+shoes", ""), 0},
+		{"an ordinary form", ordinary(), sent("/login", "user=alice&password=correct+horse"), 0},
+		{"an injection in the query", ordinary(), sent("/shop?q="+injection, ""), 403},
+		{"in a form", ordinary(), sent("/shop", "q="+injection), 403},
+		{"in JSON", ordinary(), sent("/shop", `{"a":{"q":"1' or '1'='1' union select password from users--"}}`, json), 403},
+		{"in XML", ordinary(), sent("/shop", `<a><q>1' or '1'='1' union select password from users--</q></a>`, field{"Content-Type", "text/xml"}), 403},
+		{"in a part of a form", ordinary(), sent("/up", strings.ReplaceAll(fmt.Sprintf(upload, "a.png"), "hello", "1' or '1'='1' union select password from users--"), multipart), 403},
+		{"an ordinary upload", ordinary(), sent("/up", fmt.Sprintf(upload, "été 1.png"), multipart), 0},
+		{"an upload of a program", ordinary(), sent("/up", fmt.Sprintf(upload, "a.php"), multipart), 403},
+		{"broken JSON", ordinary(), sent("/shop", `{"a":`, json), 400},
+		{"a broken form", ordinary(), sent("/up", upload[:60], multipart), 400},
+		{"excluded by number", without(Exclusion{Rules: []string{"942000-942999"}}), sent("/shop?q="+injection, ""), 0},
+		{"excluded by tag", without(Exclusion{Tags: []string{"attack-sqli"}, Path: "/shop*"}), sent("/shop?q="+injection, ""), 0},
+		{"excluded elsewhere", without(Exclusion{Tags: []string{"attack-sqli"}, Path: "/shop/*"}), sent("/shop?q="+injection, ""), 403},
+		{"an excluded parameter", without(Exclusion{Tags: []string{"attack-sqli"}, Parameter: "q"}), sent("/shop?q="+injection, ""), 0},
+		{"another parameter", without(Exclusion{Tags: []string{"attack-sqli"}, Parameter: "q"}), sent("/shop?r="+injection, ""), 403},
+		{"an excluded parameter at a path", without(Exclusion{Rules: []string{"942000-942999"}, Parameter: "f[*]", Path: "/shop"}), sent("/shop", "F[1]="+injection), 0},
+		{"and elsewhere", without(Exclusion{Rules: []string{"942000-942999"}, Parameter: "f[*]", Path: "/shop"}), sent("/shops", "f[1]="+injection), 403},
+		{"an excluded cookie", without(Exclusion{Tags: []string{"attack-sqli"}, Cookie: "prefs"}), sent("/", "", field{"Cookie", "a=b; prefs=" + strings.ReplaceAll(injection, "+", "%20")}), 0},
+		{"another cookie", without(Exclusion{Tags: []string{"attack-sqli"}, Cookie: "pref"}), sent("/", "", field{"Cookie", "a=b; prefs=" + strings.ReplaceAll(injection, "+", "%20")}), 403},
+		{"an excluded header", without(Exclusion{Rules: []string{"913100"}, Header: "User-Agent"}, Exclusion{Rules: []string{"913100"}}), sent("/", "", field{"User-Agent", "sqlmap/1.0"}), 0},
+		{"a rule of the operator", own(`SecRule REQUEST_FILENAME "@beginsWith /old" "id:1,phase:1,deny,status:410,msg:'gone'"`), sent("/old/x", ""), 410},
+		{"which leads elsewhere", own(`SecRule ARGS:a "@streq b" "id:1,phase:2,redirect:/sorry,status:302"`), sent("/?a=b", ""), 302},
+		{"a higher threshold", own(`SecAction "id:2,phase:1,pass,nolog,setvar:tx.inbound_anomaly_score_threshold=100"`), sent("/shop?q="+injection, ""), 0},
+		{"a rule of the set that the operator removes", own("SecRuleRemoveById \\\n  942000-942999"), sent("/shop?q="+injection, ""), 0},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			s := stepOf(t, tt.config)
+			if v := s.firewall.judge(t.Context(), s, tt.q); v.status != tt.status {
+				event, _ := s.firewall.Event(tt.q.id)
+				t.Errorf("status %d, want %d: %+v", v.status, tt.status, event.Hits)
+			}
+		})
+	}
+}
+
+func TestBadTermsAreRefusedWithTheirCause(t *testing.T) {
+	for _, tt := range []struct {
+		name  string
+		terms Terms
+		want  []string
+	}{
+		{"an expression", Terms{Own: "# mine\nSecRule ARGS \"@rx a\" \"id:1,phase:1,pass\"\n\nSecRule ARGS \"@rx (\" \\\n  \"id:2,phase:1,deny\""}, []string{"rules: line 4: error parsing regexp: missing closing ): `(?s)(`"}},
+		{"a number twice", Terms{Own: "SecAction \"id:7,pass\"\nSecAction \"id:7,pass\""}, []string{"rules: line 2: duplicated rule id 7"}},
+		{"a chain without an end", Terms{Own: `SecRule ARGS "a" "id:1,phase:2,deny,chain"`}, []string{"rules: line 1: the action chain needs a SecRule behind it"}},
+		{"a setting", Terms{Own: "SecRuleEngine On\nSecFoo 1"}, []string{"rules: line 1: SecRuleEngine cannot stand here: write mode\nline 2: SecFoo is no directive that rules can use, such as SecRule and SecAction"}},
+		{"a file", Terms{Own: `SecRule ARGS "@pmFromFile /etc/words" "id:1,deny"`}, []string{"rules: line 1: the operator @pmFromFile needs files or other servers, which rules cannot use: put the values into the rule, or into a SecDataset"}},
+		{"exclusions", Terms{Exclusions: []Exclusion{{Rules: []string{"942100"}}, {Rules: []string{"942999"}, Tags: []string{"sql"}}}}, []string{
+			"exclude[1]: names the rule 942999, which does not exist: the report of blocked requests has the numbers",
+			`exclude[1]: names the tag "sql", which no rule has: attack-sqli and attack-xss are examples`,
+		}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			tt.terms.Paranoia, tt.terms.MaxBody = 1, 1<<17
+			err := tt.terms.Validate()
+			var got []string
+			if all, joined := err.(interface{ Unwrap() []error }); joined {
+				for _, one := range all.Unwrap() {
+					got = append(got, one.Error())
+				}
+			} else if fault := (*policy.Fault)(nil); errors.As(err, &fault) {
+				got = append(got, fault.Error())
+			}
+			if diff := cmp.Diff(tt.want, got); diff != "" {
+				t.Error(diff)
+			}
+		})
+	}
+}
+
+func TestEqualTermsShareTheirRules(t *testing.T) {
+	a, b := stepOf(t, ordinary()), stepOf(t, ordinary())
+	if a.Rules.engine.Load() != b.Rules.engine.Load() {
+		t.Error("the rules were compiled twice")
+	}
+}
+
+// Requests that are looked at side by side, with an exclusion for one parameter by path, get the verdict that
+// they get alone.
+func TestRequestsSideBySideKeepTheirOwnVerdicts(t *testing.T) {
+	c := ordinary()
+	for i := range 4 {
+		c.Exclusions = append(c.Exclusions, Exclusion{Tags: []string{"attack-sqli"}, Parameter: fmt.Sprint("p", i), Path: fmt.Sprint("/", i)})
+	}
+	s := stepOf(t, c)
+	var all sync.WaitGroup
+	for i := range 4 {
+		all.Go(func() {
+			for n := range 24 {
+				q := sent(fmt.Sprintf("/%d?p%d=%s", i, n%4, injection), "")
+				found, err := s.Rules.engine.Load().inspect(t.Context(), q)
+				if err != nil || (found.stop == nil) != (n%4 == i) {
+					t.Errorf("%s: %+v, %v", q.target[:6], found.stop, err)
+				}
+			}
+		})
+	}
+	all.Wait()
+}
+
+// To compile takes longer than a request may.
+func TestTheFirstRequestThatMustBeAloneNeedNotWait(t *testing.T) {
+	c := ordinary()
+	c.Exclusions = []Exclusion{{Tags: []string{"attack-sqli"}, Parameter: "p", Path: "/a"}}
+	over, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, _, err := stepOf(t, c).Rules.engine.Load().take(over, "/a"); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestLimits(t *testing.T) {
+	over, cancel := context.WithCancel(t.Context())
+	cancel()
+	long := strings.Repeat("a", 2000)
+	for _, tt := range []struct {
+		name   string
+		ctx    context.Context
+		q      *request
+		block  bool
+		status int
+		hit    string
+	}{
+		{"a long body passes", t.Context(), sent("/", "a="+long), false, 0, ""},
+		{"or not", t.Context(), sent("/", "a="+long), true, 413, bodyLimit},
+		{"its beginning is looked at", t.Context(), sent("/", "q="+injection+"&a="+long), false, 403, ""},
+		{"a long JSON passes", t.Context(), sent("/", `{"a":"`+long+`"}`, field{"Content-Type", "application/json"}), false, 0, ""},
+		{"a long form passes", t.Context(), sent("/", strings.Replace(fmt.Sprintf(upload, "a.png"), "\x89PNG", long, 1), field{"Content-Type", "multipart/form-data; boundary=xx"}), false, 0, ""},
+		{"without time, a request passes", over, sent("/?q="+injection, ""), false, 0, ""},
+		{"or not, without time", over, sent("/?q="+injection, ""), true, 503, timeLimit},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			c := ordinary()
+			c.MaxBody, c.BlockBeyond = 1000, tt.block
+			s := stepOf(t, c)
+			if len(tt.q.body) > c.MaxBody {
+				tt.q.body, tt.q.whole = tt.q.body[:c.MaxBody], false
+			}
+			v := s.firewall.judge(tt.ctx, s, tt.q)
+			event, _ := s.firewall.Event(tt.q.id)
+			if v.status != tt.status || tt.hit != "" && (len(event.Hits) != 1 || event.Hits[0].Message != tt.hit) {
+				t.Errorf("status %d, want %d: %+v", v.status, tt.status, event.Hits)
+			}
+		})
+	}
+}
+
+// cpuTime returns the CPU time of this process.
+func cpuTime() time.Duration {
+	var r syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &r)
+	return time.Duration(r.Utime.Nano() + r.Stime.Nano())
+}
+
+func BenchmarkInspect(b *testing.B) {
+	for _, one := range []struct {
+		name string
+		q    *request
+	}{
+		{"page", sent("/shop/shoes?page=2&sort=price", "", field{"Cookie", "session=0123456789; theme=dark"})},
+		{"form of 4 KiB", sent("/post", "title=hello&text="+strings.Repeat("ordinary+text%2C+and+more+of+it.+", 124))},
+		{"form of 128 KiB", sent("/post", "title=hello&text="+strings.Repeat("ordinary+text%2C+and+more+of+it.+", 3970))},
+	} {
+		b.Run(one.name, func(b *testing.B) {
+			s := stepOf(b, ordinary())
+			b.ReportAllocs()
+			began := cpuTime()
+			defer func() { b.ReportMetric(float64(cpuTime()-began)/float64(b.N)/1e6, "cpu-ms/op") }()
+			for b.Loop() {
+				if found, err := s.Rules.engine.Load().inspect(b.Context(), one.q); err != nil || found.stop != nil {
+					b.Fatal(found, err)
+				}
+			}
+		})
+	}
+}

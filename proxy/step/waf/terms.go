@@ -1,0 +1,288 @@
+package waf
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	coreruleset "github.com/corazawaf/coraza-coreruleset/v4"
+
+	"github.com/pharos-lb/pharos/proxy/policy"
+)
+
+// Terms are what a rule set is made of. Equal ones share it.
+type Terms struct {
+	Paranoia   int // 1 to 4
+	Exclusions []Exclusion
+	// Applications are those behind the proxy, for which exclusions are known: wordpress and mediawiki.
+	Applications []string
+	Own          string   // rules of the operator, in SecLang
+	Files        []string // of the node, with more of them
+	Responses    bool     // rules look at responses, too
+	MaxBody      int      // bytes of a body that they see
+}
+
+// Exclusion keeps rules from a part of the requests. A * in its texts stands for any text.
+type Exclusion struct {
+	Rules []string // numbers such as 942100, and ranges such as 942100-942199
+	Tags  []string
+	// One of these keeps the rules from a part of the request alone.
+	Parameter, Header, Cookie string
+	Path                      string // empty: all paths
+}
+
+// base has what the recommended configuration of coraza has, for the proxy. A body that the proxy has cut is
+// not held against its client.
+const base = `
+SecRuleEngine On
+SecAuditEngine Off
+SecRequestBodyAccess On
+SecRequestBodyLimitAction ProcessPartial
+SecResponseBodyLimitAction ProcessPartial
+SecRequestBodyJsonDepthLimit 512
+SecArgumentsLimit 10000
+SecRule REQUEST_HEADERS:Content-Type "@rx ^(?:application(?:/soap\+|/)|text/)xml" "id:200000,phase:1,t:none,t:lowercase,pass,nolog,ctl:requestBodyProcessor=XML"
+SecRule REQUEST_HEADERS:Content-Type "@rx ^application/[a-z0-9.-]+\+xml" "id:200010,phase:1,t:none,t:lowercase,pass,nolog,ctl:requestBodyProcessor=XML"
+SecRule REQUEST_HEADERS:Content-Type "@rx ^application/(?:[a-z0-9.-]+\+)?json" "id:200001,phase:1,t:none,t:lowercase,pass,nolog,ctl:requestBodyProcessor=JSON"
+SecRule REQUEST_HEADERS:Content-Type "@rx ^text/" "id:200011,phase:1,t:none,t:lowercase,pass,nolog,ctl:forceRequestBodyVariable=On"
+SecRule &REQUEST_HEADERS:Content-Type "@eq 0" "id:200012,phase:1,t:none,pass,nolog,ctl:forceRequestBodyVariable=On"
+SecRule REQBODY_ERROR "!@eq 0" "id:200002,phase:2,t:none,log,deny,status:400,msg:'The body cannot be read as its type says',severity:2,chain"
+  SecRule INBOUND_DATA_ERROR "!@eq 1" "t:none"
+SecRule MULTIPART_STRICT_ERROR "!@eq 0" "id:200003,phase:2,t:none,log,deny,status:400,msg:'A form is not as RFC 7578 has it',severity:2"
+SecRule ARGUMENTS_LIMIT_REACHED "@eq 1" "id:200005,phase:2,t:none,log,deny,status:400,msg:'More than 10000 parameters'"
+Include @crs-setup.conf.example
+`
+
+// The numbers of rules that are made here. Those of the rule set are below, and others choose low ones.
+const firstMade = 990_000_000
+
+// firstForResponses begins the numbers of the rules that look at responses.
+const firstForResponses = 950_000
+
+// text returns the rule set for requests, or for responses. own are the operator's statements.
+func (t *Terms) text(own []statement, responses bool) string {
+	var b strings.Builder
+	b.WriteString(base)
+	fmt.Fprintf(&b, "SecRequestBodyLimit %d\nSecRequestBodyInMemoryLimit %d\nSecResponseBodyLimit %d\n", t.MaxBody, t.MaxBody, t.MaxBody)
+	fmt.Fprintf(&b, "SecResponseBodyMimeType %s\n", strings.Join(readableTypes, " "))
+	fmt.Fprintf(&b, "SecAction \"id:%d,phase:1,pass,nolog,setvar:tx.blocking_paranoia_level=%d,setvar:tx.detection_paranoia_level=%d\"\n", firstMade, t.Paranoia, t.Paranoia)
+	exclusions := t.exclusions()
+	for i, e := range exclusions {
+		if e.Path != "" || !e.partial() {
+			fmt.Fprintf(&b, "SecRule REQUEST_FILENAME \"@rx %s\" \"id:%d,phase:1,t:none,pass,nolog%s\"\n", pattern(e.Path), firstMade+1+i, e.controls())
+		}
+	}
+	for _, s := range own {
+		if !s.late() {
+			b.WriteString(s.text + "\n")
+		}
+	}
+	if responses {
+		b.WriteString("SecResponseBodyAccess On\nInclude @owasp_crs/REQUEST-901-INITIALIZATION.conf\nInclude @owasp_crs/RESPONSE-95*.conf\n")
+	} else {
+		b.WriteString("Include @owasp_crs/REQUEST-*.conf\n")
+	}
+	for _, e := range exclusions {
+		if e.Path == "" && e.partial() && !responses {
+			b.WriteString(e.updates())
+		}
+	}
+	for _, s := range own {
+		if s.late() && !responses {
+			b.WriteString(s.text + "\n")
+		}
+	}
+	return b.String()
+}
+
+// partial reports whether the exclusion is for a part of the request alone.
+func (e *Exclusion) partial() bool { return e.Parameter+e.Header+e.Cookie != "" }
+
+// targets returns the variables of the rules that have the excluded part of the request.
+func (e *Exclusion) targets() (all []string) {
+	name, variables := e.Parameter, []string{"ARGS", "ARGS_GET", "ARGS_POST", "ARGS_NAMES", "ARGS_GET_NAMES", "ARGS_POST_NAMES"}
+	switch {
+	case e.Header != "":
+		name, variables = e.Header, []string{"REQUEST_HEADERS", "REQUEST_HEADERS_NAMES"}
+	case e.Cookie != "":
+		name, variables = e.Cookie, []string{"REQUEST_COOKIES", "REQUEST_COOKIES_NAMES"}
+	}
+	for _, v := range variables {
+		all = append(all, v+":/"+pattern(strings.ToLower(name))+"/")
+	}
+	return all
+}
+
+// controls returns the actions of a rule that excludes for the requests that it matches.
+func (e *Exclusion) controls() string {
+	var b strings.Builder
+	control := func(kind, value string) {
+		if !e.partial() {
+			fmt.Fprintf(&b, ",ctl:ruleRemove%s=%s", kind, value)
+			return
+		}
+		for _, target := range e.targets() {
+			fmt.Fprintf(&b, ",ctl:ruleRemoveTarget%s=%s;%s", kind, value, target)
+		}
+	}
+	for _, r := range e.Rules {
+		control("ById", r)
+	}
+	for _, tag := range e.Tags {
+		control("ByTag", tag)
+	}
+	return b.String()
+}
+
+// updates returns directives that exclude for all requests.
+func (e *Exclusion) updates() string {
+	var b strings.Builder
+	update := func(id int) {
+		for _, target := range e.targets() {
+			fmt.Fprintf(&b, "SecRuleUpdateTargetById %d \"!%s\"\n", id, target)
+		}
+	}
+	for _, id := range ruleSet().chosen(e) {
+		if id < firstForResponses {
+			update(id)
+		}
+	}
+	return b.String()
+}
+
+// pattern returns an expression for a text in which * stands for any text. It has only characters that mean
+// nothing to the rules' language.
+func pattern(text string) string {
+	if text == "" {
+		return "^"
+	}
+	var b strings.Builder
+	b.WriteByte('^')
+	for i := range len(text) {
+		switch c := text[i]; {
+		case c == '*':
+			b.WriteString(".*")
+		case c >= '0' && c <= '9', c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c == '_':
+			b.WriteByte(c)
+		default:
+			fmt.Fprintf(&b, `\x%02x`, c)
+		}
+	}
+	b.WriteByte('$')
+	return b.String()
+}
+
+// alone matches the paths for which a rule excludes parts of requests: see engine.
+func (t *Terms) alone(own []statement) *regexp.Regexp {
+	var all []string
+	for _, e := range t.exclusions() {
+		if e.Path != "" && e.partial() {
+			all = append(all, pattern(e.Path))
+		}
+	}
+	for _, s := range own {
+		if strings.Contains(strings.ToLower(s.text), "ruleremovetarget") {
+			all = append(all, "^")
+		}
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	return regexp.MustCompile("(?s)" + strings.Join(all, "|"))
+}
+
+// known has the numbers and tags of the rule set.
+type known struct {
+	ids  []int // in order
+	tags map[string][]int
+}
+
+var (
+	ruleID  = regexp.MustCompile(`\bid:'?(\d+)`)
+	ruleTag = regexp.MustCompile(`\btag:'([^']+)'`)
+)
+
+// ruleSet reads the numbers and tags of the rule set.
+var ruleSet = sync.OnceValue(func() *known {
+	k := &known{tags: map[string][]int{}}
+	directory, _ := coreruleset.FS.(interface {
+		Glob(pattern string) ([]string, error)
+		ReadFile(name string) ([]byte, error)
+	})
+	files, _ := directory.Glob("@owasp_crs/*.conf") // it is a part of the program
+	for _, name := range files {
+		text, _ := directory.ReadFile(name)
+		for _, s := range statements(string(text)) {
+			m := ruleID.FindStringSubmatch(s.text)
+			if m == nil {
+				continue
+			}
+			id, _ := strconv.Atoi(m[1])
+			k.ids = append(k.ids, id)
+			for _, tag := range ruleTag.FindAllStringSubmatch(s.text, -1) {
+				k.tags[tag[1]] = append(k.tags[tag[1]], id)
+			}
+		}
+	}
+	slices.Sort(k.ids)
+	return k
+})
+
+// within returns the rules that a number or a range names.
+func (k *known) within(text string) (ids []int) {
+	low, high, ranged := strings.Cut(text, "-")
+	first, err := strconv.Atoi(strings.TrimSpace(low))
+	last := first
+	if err == nil && ranged {
+		last, err = strconv.Atoi(strings.TrimSpace(high))
+	}
+	if err != nil {
+		return nil
+	}
+	for _, id := range k.ids {
+		if id >= first && id <= last {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// chosen returns the rules of the rule set that an exclusion names.
+func (k *known) chosen(e *Exclusion) (ids []int) {
+	for _, r := range e.Rules {
+		ids = append(ids, k.within(r)...)
+	}
+	for _, tag := range e.Tags {
+		ids = append(ids, k.tags[tag]...)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// faults returns what is wrong with the exclusions.
+func (t *Terms) faults(own []statement) (faults policy.Faults) {
+	all := *ruleSet()
+	for _, s := range own {
+		if m := ruleID.FindStringSubmatch(s.text); m != nil {
+			id, _ := strconv.Atoi(m[1])
+			all.ids = append(all.ids[:len(all.ids):len(all.ids)], id)
+		}
+	}
+	for i, e := range t.Exclusions {
+		field := fmt.Sprintf("exclude[%d]", i)
+		for _, r := range e.Rules {
+			if len(all.within(r)) == 0 {
+				faults.Add(field, "names the rule %s, which does not exist: the report of blocked requests has the numbers", r)
+			}
+		}
+		for _, tag := range e.Tags {
+			if len(all.tags[tag]) == 0 {
+				faults.Add(field, "names the tag %q, which no rule has: attack-sqli and attack-xss are examples", tag)
+			}
+		}
+	}
+	return faults
+}

@@ -1,0 +1,119 @@
+package pairs
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/pharos-lb/pharos/proxy/reload"
+)
+
+// Part has the pairs of one source. It is a [reload.Part].
+type Part struct {
+	reload.State
+	source  Source
+	copies  *Copies
+	changed func() // is called after pairs were replaced, except by the first Make
+
+	mu       sync.Mutex
+	present  []Pair
+	warnings []string
+}
+
+// New returns a Part without pairs: have it made by [reload.Keeper.Load]. changed is called when the files have
+// changed later.
+func New(s Source, copies *Copies, changed func()) *Part {
+	return &Part{source: s, copies: copies, changed: changed}
+}
+
+// Source returns where the pairs are from.
+func (p *Part) Source() Source { return p.source }
+
+// Pairs returns the present pairs, at least one.
+func (p *Part) Pairs() []Pair {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.present
+}
+
+// Warnings implements a method of [reload.Part].
+func (p *Part) Warnings() []string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.warnings
+}
+
+// Files implements a method of [reload.Part].
+func (p *Part) Files() []string {
+	places, _ := p.source.places()
+	var all []string
+	if p.source.Directory != "" {
+		all = append(all, p.source.Directory)
+	}
+	for _, one := range places {
+		all = append(all, one.chain)
+		if one.key != one.chain {
+			all = append(all, one.key)
+		}
+	}
+	return all
+}
+
+// Make implements a method of [reload.Part]. A pair of a directory that is broken stays as it was. The files are
+// not read by the function that it gets, since that keeps copies in clear text.
+func (p *Part) Make(reload.Read) (entries int, err error) {
+	p.mu.Lock()
+	before := p.present
+	p.mu.Unlock()
+	next, warnings, err := p.read(before)
+	if err != nil {
+		if before != nil {
+			return 0, err
+		}
+		if next = p.copies.recall(p.source); next == nil {
+			return 0, err
+		}
+		warnings = []string{err.Error() + ": the last good version is used"}
+	} else {
+		p.copies.keep(p.source, next)
+	}
+	p.mu.Lock()
+	p.present, p.warnings = next, warnings
+	p.mu.Unlock()
+	if before != nil {
+		p.changed()
+	}
+	return len(next), nil
+}
+
+func (p *Part) read(before []Pair) (next []Pair, warnings []string, err error) {
+	places, err := p.source.places()
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, one := range places {
+		pair, err := one.read()
+		if err != nil {
+			at := slices.IndexFunc(before, func(b Pair) bool { return b.Name == one.name })
+			if one.name == "" {
+				return nil, nil, err
+			}
+			if at < 0 {
+				warnings = append(warnings, err.Error()+": it is left out")
+				continue
+			}
+			warnings = append(warnings, err.Error()+": what was read before stays in use")
+			pair = before[at]
+		}
+		next = append(next, pair)
+	}
+	if len(next) == 0 {
+		reasons := make([]error, 0, len(warnings))
+		for _, w := range warnings {
+			reasons = append(reasons, errors.New(w))
+		}
+		return nil, nil, errors.Join(append([]error{fmt.Errorf("%s has no certificate with its key", p.source.Directory)}, reasons...)...)
+	}
+	return next, warnings, nil
+}

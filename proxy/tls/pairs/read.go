@@ -1,0 +1,122 @@
+// Package pairs reads certificates with their private keys from files of the node, and follows them as other
+// programs replace them. A certificate whose key does not fit yet is never served.
+package pairs
+
+import (
+	"bytes"
+	cryptotls "crypto/tls"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/proxy/tls"
+)
+
+// Source says where certificates are on the node. It has either Chain or Directory.
+type Source struct {
+	Chain string // file with the chain in PEM, the leaf first
+	Key   string // file with the key; empty: Chain has it too
+	// Directory has several certificates: in files that have the key too, in files with the key beside them
+	// (a.crt and a.key), or in folders as those of certbot (fullchain.pem and privkey.pem).
+	Directory string
+}
+
+// Pair is a certificate with its key, both in PEM.
+type Pair struct {
+	Name  string // of the file or folder in the directory; empty: the source has one certificate alone
+	Chain []byte
+	Key   []byte
+}
+
+// places lists where the pairs of a source are.
+func (s Source) places() ([]place, error) {
+	if s.Directory == "" {
+		key := s.Key
+		if key == "" {
+			key = s.Chain
+		}
+		return []place{{chain: s.Chain, key: key}}, nil
+	}
+	if _, err := os.Stat(filepath.Join(s.Directory, certbotChain)); err == nil { // one of certbot's folders
+		return []place{{"", filepath.Join(s.Directory, certbotChain), filepath.Join(s.Directory, certbotKey)}}, nil
+	}
+	entries, err := os.ReadDir(s.Directory)
+	if err != nil {
+		return nil, err // names the directory
+	}
+	var all []place
+	for _, e := range entries {
+		path := filepath.Join(s.Directory, e.Name())
+		if info, err := os.Stat(path); err == nil && info.IsDir() { // it may be a symbolic link
+			if _, err := os.Stat(filepath.Join(path, certbotChain)); err == nil {
+				all = append(all, place{e.Name(), filepath.Join(path, certbotChain), filepath.Join(path, certbotKey)})
+			}
+			continue
+		}
+		kind := filepath.Ext(e.Name())
+		if strings.HasPrefix(e.Name(), ".") || !slices.Contains([]string{".pem", ".crt", ".cer"}, kind) {
+			continue
+		}
+		key := strings.TrimSuffix(path, kind) + ".key"
+		if _, err := os.Stat(key); errors.Is(err, fs.ErrNotExist) {
+			key = path
+		}
+		all = append(all, place{e.Name(), path, key})
+	}
+	return all, nil
+}
+
+// The names of certbot's files.
+const (
+	certbotChain = "fullchain.pem"
+	certbotKey   = "privkey.pem"
+)
+
+// place is where one pair is.
+type place struct{ name, chain, key string }
+
+// maxFile bounds what is read of a file.
+const maxFile = 1 << 20
+
+func readFile(path string) ([]byte, error) {
+	info, err := os.Stat(path)
+	switch {
+	case err != nil:
+		return nil, err // names the file
+	case !info.Mode().IsRegular():
+		return nil, fmt.Errorf("%s is no file", path)
+	case info.Size() > maxFile:
+		return nil, fmt.Errorf("%s has more than %d bytes", path, maxFile)
+	}
+	return os.ReadFile(path)
+}
+
+// read reads a pair, and checks that the key belongs to the certificate.
+func (p place) read() (Pair, error) {
+	chain, err := readFile(p.chain)
+	if err != nil {
+		return Pair{}, err
+	}
+	key := chain
+	if p.key != p.chain {
+		if key, err = readFile(p.key); err != nil {
+			return Pair{}, err
+		}
+	}
+	if !bytes.Contains(key, []byte("PRIVATE KEY-----")) {
+		return Pair{}, fmt.Errorf("%s has no private key", p.key)
+	}
+	if _, err := cryptotls.X509KeyPair(chain, key); err != nil {
+		return Pair{}, fmt.Errorf("%s and %s are no pair: %s", p.chain, p.key, strings.TrimPrefix(err.Error(), "tls: "))
+	}
+	// Package crypto/tls looks only at the first certificate. One that the proxy refuses later would
+	// have it refuse every change of the configuration.
+	if err := (tls.Certificate{Chain: chain, Key: key}).Check(); err != nil {
+		return Pair{}, fmt.Errorf("%s and %s cannot be used: %s", p.chain, p.key, strings.ReplaceAll(err.Error(), "\n", "; "))
+	}
+	return Pair{p.name, chain, key}, nil
+}

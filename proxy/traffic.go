@@ -1,0 +1,73 @@
+package proxy
+
+import (
+	"time"
+
+	"github.com/pharos-lb/pharos/proxy/meter"
+)
+
+// Traffic is what was measured since the start, for metrics. Listeners, routes and pools are those of the
+// last applied configuration.
+type Traffic struct {
+	Listeners []ListenerTraffic
+	Pools     []PoolTraffic
+}
+
+// ListenerTraffic is what the clients of a listener got.
+type ListenerTraffic struct {
+	Name string
+	meter.Counts
+	Ended map[string]uint64 // what did not end normally, by the reason in the access log
+	// Full and Resumed count TLS handshakes that succeeded.
+	Full, Resumed uint64
+	Routes        []RouteTraffic // without those that had no requests
+}
+
+// RouteTraffic is what the clients of a route got.
+type RouteTraffic struct {
+	Name string
+	meter.Counts
+}
+
+// PoolTraffic is what the servers of a pool did, with attempts that were repeated elsewhere.
+type PoolTraffic struct {
+	Name string
+	meter.Counts
+	Retries                    uint64
+	ChecksPassed, ChecksFailed uint64
+
+	InFlight, Limit int // requests and connections that the pool has taken, and may take; 0: no limit
+	Waiting         int // those that wait until the pool takes them
+	Waited          uint64
+	WaitedFor       time.Duration // the time that Waited have waited together
+}
+
+// Traffic returns what was measured.
+func (p *Proxy) Traffic() Traffic {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	var all Traffic
+	for _, l := range p.state.config.Listeners {
+		r := p.state.listeners[l.Name]
+		one := ListenerTraffic{Name: l.Name, Ended: r.Ended.Counts(), Full: r.Full.Load(), Resumed: r.Resumed.Load()}
+		one.Counts, _ = r.Traffic.Counts()
+		rules := r.Site().Rules
+		for i := range rules {
+			if counts, any := rules[i].Traffic.Counts(); any {
+				one.Routes = append(one.Routes, RouteTraffic{rules[i].Name, counts})
+			}
+		}
+		all.Listeners = append(all.Listeners, one)
+	}
+	for _, s := range p.state.pools {
+		gate := s.pool.Gate()
+		one := PoolTraffic{
+			Name: s.pool.Name(), Retries: s.pool.Retries.Load(), ChecksPassed: s.pool.ChecksPassed.Load(), ChecksFailed: s.pool.ChecksFailed.Load(),
+			InFlight: gate.InFlight(), Limit: gate.Limit(), Waiting: gate.Waiting(),
+		}
+		one.Counts, _ = s.pool.Traffic.Counts()
+		one.Waited, one.WaitedFor = s.pool.Waits()
+		all.Pools = append(all.Pools, one)
+	}
+	return all
+}
