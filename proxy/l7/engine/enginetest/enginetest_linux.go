@@ -35,6 +35,7 @@ func Run(t *testing.T, e Engine) {
 		{"stream", streamTests},
 		{"pause", pauseTests},
 		{"close", closeTests},
+		{"end", endTests},
 		{"accept", acceptTests},
 		{"churn", churnTests},
 	} {
@@ -140,18 +141,19 @@ type check struct {
 	ended  bool // EOF was called
 	paused bool
 
-	data    func(b []byte)
-	onEOF   func()
-	drain   func()
-	opened  chan struct{}
-	eof     chan struct{}
-	drained chan struct{} // has room for one value, since only the last call matters
-	closed  chan error
+	data     func(b []byte)
+	onOpened func()
+	onEOF    func()
+	drain    func()
+	opened   chan struct{}
+	eof      chan struct{}
+	drained  chan struct{} // has room for one value, since only the last call matters
+	closed   chan error
 }
 
 func newCheck(t *testing.T) *check {
 	return &check{
-		t: t, data: func([]byte) {}, onEOF: func() {}, drain: func() {},
+		t: t, data: func([]byte) {}, onOpened: func() {}, onEOF: func() {}, drain: func() {},
 		opened: make(chan struct{}, 1), eof: make(chan struct{}, 1), drained: make(chan struct{}, 1), closed: make(chan error, 1),
 	}
 }
@@ -170,6 +172,7 @@ func (c *check) enter(what string) func() {
 // Opened implements [engine.Handler].
 func (c *check) Opened() {
 	defer c.enter("Opened")()
+	c.onOpened()
 	c.opened <- struct{}{}
 }
 

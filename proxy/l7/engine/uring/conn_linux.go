@@ -32,10 +32,11 @@ type conn struct {
 	to, from *conn         // received data is spliced to "to"; data from "from" is spliced to this connection
 	stream   splice.Stream // spliced data for "to"
 
-	broken  error // error of a failed send; c is read to its end and then fails with this error
-	ending  error // how receiving has ended (errEOF: by a FIN); the handler was not notified yet
-	mark    uint32
-	sending sendState
+	broken   error // error of a failed send; c is read to its end and then fails with this error
+	ending   error // how receiving has ended (errEOF: by a FIN); the handler was not notified yet
+	mark     uint32
+	sending  sendState
+	messages uint8 // how often the present receive has delivered data, up to 2
 
 	// Operations that are active in the kernel.
 	connecting bool
@@ -235,7 +236,11 @@ func (c *conn) expired() {
 		c.Abort()
 	case c.connecting:
 		c.dialSocket()
-	case (c.paused || c.eof || c.stream.Holds()) && !c.receiving && !c.watching:
+	case c.paused && c.receiving:
+		c.watch() // the receive has not been cancelled yet
+	case c.receiving:
+		c.lookForReset()
+	case (c.paused || c.eof || c.stream.Holds()) && !c.watching:
 		// Without event flags, the poll reports only errors, not received data.
 		// It is a multishot poll, since a peer's FIN would complete a single
 		// one again and again.
@@ -244,8 +249,8 @@ func (c *conn) expired() {
 	}
 }
 
-// watch starts the timer after which c checks for a reset, if it still does not
-// receive then.
+// watch starts the timer after which c checks for a reset, if no receive would
+// report it then.
 func (c *conn) watch() {
 	if c.watching || c.closing || c.timer.Armed() {
 		return

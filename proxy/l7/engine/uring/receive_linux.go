@@ -3,20 +3,29 @@ package uring
 import (
 	"golang.org/x/sys/unix"
 
+	"github.com/pharos-lb/pharos/proxy/endpoint"
 	"github.com/pharos-lb/pharos/proxy/l7/engine/socket"
 )
 
 // receive begins a multishot receive. From now on, the kernel delivers data
 // without further operations.
+//
+// A multishot receive reads again only after a new event, or if the socket says
+// that it has more. TCP says so for a FIN behind the data, but a unix socket
+// does not, and its end would get lost (liburing issue 1549). So each receive
+// from a unix socket completes only once. For TCP's reset, see lookForReset.
 func (c *conn) receive(flags uint16) {
 	if c.dead || c.receiving || c.paused || c.handler == nil {
 		return
 	}
-	c.receiving = true
+	c.receiving, c.messages = true, 0
+	if endpoint.Socket(c.peer) == "" {
+		flags |= recvMultishot
+	}
 	c.loop.push(sqe{
 		opcode:   opRecv,
 		flags:    sqeBufferSelect,
-		ioprio:   recvMultishot | flags,
+		ioprio:   flags,
 		fd:       int32(c.fd),
 		bufGroup: bufferGroup,
 		userData: c.loop.data(kindReceive, c.slot),
@@ -86,6 +95,9 @@ func (c *conn) received(res int32, data []byte, more bool) {
 		return
 	case res > 0:
 		c.loop.pace.Seen(&c.mark)
+		if c.messages = min(c.messages+1, 2); c.messages == 1 && more {
+			c.watch()
+		}
 		if len(data) == bufferSize {
 			c.stopReceiving() // there is probably much more
 		}
@@ -114,6 +126,19 @@ func (c *conn) received(res int32, data []byte, more bool) {
 		return // read is called later
 	}
 	c.read()
+}
+
+// lookForReset finds a reset that had arrived behind data before the receive
+// began. The receive delivers that data as its only message, and then waits for
+// an event that never comes.
+func (c *conn) lookForReset() {
+	if c.messages != 1 {
+		return
+	}
+	c.messages++ // a later reset is an event
+	if err := socket.Error(c.fd); err != nil {
+		c.sendFailed(err)
+	}
 }
 
 // maxReads limits how many times one busy connection is read before the others
