@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/pharos-lb/pharos/proxy/check"
 	"github.com/pharos-lb/pharos/proxy/policy/policytest"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/site/sitetest"
@@ -25,10 +26,21 @@ func filled(c Config) Config {
 	for i := range c.Pools {
 		t, usual := &c.Pools[i].Timeouts, sitetest.Terms()
 		*t = PoolTimeouts{Connect: cmp.Or(t.Connect, usual.Connect), Response: cmp.Or(t.Response, usual.Response), Idle: cmp.Or(t.Idle, usual.Idle)}
+		if s := c.Pools[i].Check; s != nil && s.Kind == check.KindHTTP {
+			c.Pools[i].Check = filledCheck(*s)
+		}
 		c.Pools[i].Health = policytest.Health(c.Pools[i].Health)
 		c.Pools[i].Limits = policytest.Limits(c.Pools[i].Limits)
 	}
 	return c
+}
+
+func filledCheck(s check.Spec) *check.Spec {
+	s.Method, s.Path = cmp.Or(s.Method, "GET"), cmp.Or(s.Path, "/")
+	if s.Expect == nil {
+		s.Expect = []check.StatusRange{{From: 200, To: 399}}
+	}
+	return &s
 }
 
 func fillClients(c *shed.ClientConfig) {

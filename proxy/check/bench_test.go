@@ -38,7 +38,7 @@ func webServer(b *testing.B) netip.AddrPort {
 }
 
 func run(b *testing.B, s Spec, server netip.AddrPort) {
-	p, err := Compile(s)
+	p, err := Compile(filled(s))
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -57,7 +57,7 @@ func run(b *testing.B, s Spec, server netip.AddrPort) {
 // BenchmarkLoop makes the checks of BenchmarkHTTP on the event loop, for many servers at the same
 // time.
 func BenchmarkLoop(b *testing.B) {
-	task, err := TaskOf(Spec{Kind: KindHTTP})
+	task, err := TaskOf(filled(Spec{Kind: KindHTTP}))
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -132,7 +132,7 @@ func BenchmarkGRPCClient(b *testing.B) {
 // BenchmarkWaitingTasks measures the memory of a server that waits for its next
 // check.
 func BenchmarkWaitingTasks(b *testing.B) {
-	task, err := TaskOf(Spec{Kind: KindHTTP})
+	task, err := TaskOf(filled(Spec{Kind: KindHTTP}))
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -34,7 +34,7 @@ func addrOf(t testing.TB, s string) netip.AddrPort {
 // reports an error if they do not agree.
 func compile(t testing.TB, s Spec) Probe {
 	t.Helper()
-	task, err := TaskOf(s)
+	task, err := TaskOf(filled(s))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -43,15 +43,6 @@ func httpProbe(s Spec) (Probe, error) {
 
 func compileHTTP(s Spec) (*httpCheck, error) {
 	h := &httpCheck{Spec: s, host: s.Host}
-	if h.Method == "" {
-		h.Method = http.MethodGet
-	}
-	if h.Path == "" {
-		h.Path = "/"
-	}
-	if len(h.Expect) == 0 {
-		h.Expect = []StatusRange{{200, 399}}
-	}
 	if s.Body != "" {
 		var err error
 		if h.body, err = regexp.Compile(s.Body); err != nil {

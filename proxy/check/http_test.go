@@ -59,7 +59,7 @@ func TestHTTP(t *testing.T) {
 		spec Spec
 		want string // "" passes
 	}{
-		{"all defaults", Spec{}, ""},
+		{"a plain check", Spec{}, ""},
 		{"redirect counts, and is not followed", Spec{Path: "/moved", Expect: []StatusRange{{302, 302}}}, ""},
 		{"unexpected status", Spec{Path: "/ok", Expect: []StatusRange{{204, 204}}}, "status 200"},
 		{"server error", Spec{Path: "/sick"}, "status 503"},
@@ -195,7 +195,7 @@ func TestSpecsMakeOneRequest(t *testing.T) {
 		if _, err := httpProbe(s); err != nil {
 			t.Fatal(err)
 		}
-		raw := orGet(s.Method) + " " + s.Path + " HTTP/1.1\r\nHost: " + s.Host + "\r\n" + h.fields() + "\r\n"
+		raw := s.Method + " " + s.Path + " HTTP/1.1\r\nHost: " + s.Host + "\r\n" + h.fields() + "\r\n"
 		r := bufio.NewReader(strings.NewReader(raw))
 		req, err := http.ReadRequest(r)
 		if err != nil {
@@ -210,11 +210,18 @@ func TestSpecsMakeOneRequest(t *testing.T) {
 	})
 }
 
-func orGet(method string) string {
-	if method == "" {
-		return "GET"
+// filled returns s with the values that the cluster's configuration always gives to an HTTP check.
+func filled(s Spec) Spec {
+	if s.Method == "" {
+		s.Method = http.MethodGet
 	}
-	return method
+	if s.Path == "" {
+		s.Path = "/"
+	}
+	if s.Expect == nil {
+		s.Expect = []StatusRange{{200, 399}}
+	}
+	return s
 }
 
 func FuzzHTTPAnswer(f *testing.F) {

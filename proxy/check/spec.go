@@ -27,11 +27,11 @@ type Spec struct {
 	Greeting string
 
 	// HTTP only.
-	Method  string        // default GET
-	Path    string        // default /
+	Method  string
+	Path    string
 	Host    string        // default: the server's address
 	Headers [][2]string   // name and value
-	Expect  []StatusRange // default 200 to 399
+	Expect  []StatusRange // statuses that pass
 	Drain   []StatusRange // statuses by which a server asks for no new work; see DrainError
 	Body    string        // regular expression (RE2) that must match in the first 64 KiB; empty: any body
 
