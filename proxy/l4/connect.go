@@ -70,7 +70,7 @@ func (r *relay) header(version int) []byte {
 // refused records why the connection to a server failed, and tries the next
 // one.
 func (r *relay) refused(err error) {
-	s, kind := r.pick.server, pool.ConnectFailed
+	s, kind := r.pick.server, pool.Unconnected(err)
 	if err == errTimeout {
 		kind = pool.TimedOut
 	}

@@ -5,6 +5,9 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"net/netip"
+	"os"
+	"syscall"
 	"testing"
 	"time"
 
@@ -188,6 +191,23 @@ func TestRefusedConnectsTakeAServerOut(t *testing.T) {
 	if n := b.pool.Members()[1].InFlight.Load(); n != 2 {
 		t.Errorf("%d connections at the living one, want 2", n)
 	}
+}
+
+func TestALackOfDescriptorsTakesNoServerOut(t *testing.T) {
+	b := newBench(t)
+	b.update(func(s *pool.Spec) { s.Health = health.Config{MaxFails: 1, FailTimeout: time.Hour} })
+	b.loop.Accept = func(netip.AddrPort, *inmem.Peer) error { return os.NewSyscallError("socket", syscall.EMFILE) }
+	client := b.connect()
+	b.loop.Run()
+	if !client.Reset {
+		t.Error("the client's connection was not reset")
+	}
+	for _, m := range b.pool.Members() {
+		if !m.Health().Healthy {
+			t.Errorf("server %s is out", m.Name)
+		}
+	}
+	b.ended(1)
 }
 
 func TestLogLineOfAConnection(t *testing.T) {

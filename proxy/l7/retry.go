@@ -73,7 +73,7 @@ func (a *attempt) failed(u upstream, err error) {
 	case why == connectTimeout, why == serverTimeout:
 		a.outcome = pool.TimedOut
 	case !u.open(), why == tlsAlert:
-		a.outcome = pool.ConnectFailed
+		a.outcome = pool.Unconnected(err)
 	}
 	if !x.active() {
 		return

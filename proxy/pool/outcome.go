@@ -1,7 +1,9 @@
 package pool
 
 import (
+	"errors"
 	"fmt"
+	"syscall"
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/endpoint"
@@ -20,6 +22,19 @@ const (
 	TimedOut                         // connecting or answering took too long
 	Cancelled                        // ended by the client or the proxy, which says nothing about the server
 )
+
+// Unconnected returns the kind of outcome of a connection that could not be made because of
+// err. If the node itself lacks descriptors or memory, the server is not to blame: it must
+// be able to get requests as soon as the node has recovered.
+func Unconnected(err error) OutcomeKind {
+	var errno syscall.Errno
+	errors.As(err, &errno)
+	switch errno {
+	case syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM:
+		return Cancelled
+	}
+	return ConnectFailed
+}
 
 // Outcome is the result of a request or connection.
 type Outcome struct {
