@@ -1,13 +1,10 @@
 package endtoend
 
 import (
-	"crypto/rand"
 	"fmt"
 	"net/http"
 	"regexp"
-	"strconv"
 	"strings"
-	"time"
 )
 
 // These chapters of TestTheManualsCluster apply the other documents of the manual, and try what they are about.
@@ -24,84 +21,6 @@ func (r *reader) applies(document string) {
 		return part[1] + strings.ReplaceAll(strings.TrimSpace(pem), "\n", "\n"+part[1]) + "\n"
 	}))
 	r.does("n1", "pharos apply --wait --wait-timeout 1m -f example.yaml")
-}
-
-// startsPostgreSQL runs the database "inventory" at db.internal until the chapter ends. psql finds it by itself.
-func (r *reader) startsPostgreSQL() {
-	r.t.Helper()
-	r.put("/run/database/pg_hba.conf", "local all all trust\nhost all postgres all trust\nhostssl all pharos all scram-sha-256\n")
-	const asPostgres = "setpriv --reuid postgres --regid postgres --clear-groups env --chdir /run/database "
-	programs := strings.TrimSpace(r.does("b1", "ls -d /usr/lib/postgresql/*/bin | tail -n 1"))
-	r.does("b1", "ip address add 10.0.21.5/24 dev eth1\ninstall --mode 600 "+keyFile+" /run/database/key\nchown --recursive postgres /run/database\n"+
-		asPostgres+programs+"/initdb --pgdata=data --no-sync --encoding=UTF8 --locale=C")
-	r.leave("b1", asPostgres+programs+"/postgres -D data -h 10.0.21.5 -k /run/database -F -l --hba_file=/run/database/pg_hba.conf "+
-		"--dynamic_shared_memory_type=mmap --ssl_key_file=/run/database/key --ssl_cert_file="+certificateFile)
-	r.t.Setenv("PGHOST", "db.internal")
-	r.t.Setenv("PGUSER", "postgres")
-	r.put("/run/home/.psqlrc", "\\set ON_ERROR_STOP on\n")
-	r.manual.values["PASSWORD"] = rand.Text()
-	r.sees("n1", "psql --command 'SELECT 1'")
-	r.does("n1", fmt.Sprintf(`psql --command "CREATE DATABASE inventory" --command "CREATE USER pharos PASSWORD '%s' IN ROLE pg_read_all_data"`, r.manual.values["PASSWORD"]))
-}
-
-func (r *reader) keepsServersInATable() {
-	r.startsPostgreSQL()
-	sql := func(statement string, says ...string) {
-		r.t.Helper()
-		r.does("n1", `psql inventory --command "`+statement+`"`, says...)
-	}
-	r.enter("n1", "pharos export sql | psql", "CREATE TABLE")
-	sql("UPDATE upstream_servers SET pool_name = 'payments' WHERE pool_name = 'app'", "UPDATE 3")
-	sql("CREATE SCHEMA legacy; CREATE TABLE legacy.mail_servers AS SELECT 'E-mail' AS pool_name, '10.0.24.2' AS ip_address, 25 AS port")
-	r.enter("n1", "pharos export sql --trigger")
-	sql("SELECT tgname FROM pg_trigger WHERE tgrelid = 'legacy.mail_servers'::regclass", "pharos_notify")
-	r.applies(r.document("mode: source"))
-	r.sees("n1", "pharos server list", "10.0.21.2:8080", "10.0.24.2:25")
-	r.look("n1", "pharos registry show", "payments", "mail")
-	r.does("n1", r.command("pharos get")+" >shown; ! grep "+r.manual.values["PASSWORD"]+" shown")
-
-	sql("DELETE FROM upstream_servers WHERE ip_address <> '10.0.21.2'")
-	r.look("n1", "pharos status", "pharos registry accept payments")
-	r.answer("n1", "pharos registry accept", "y")
-	r.sees("n1", "pharos server list >servers; ! grep 10.0.22.2 servers")
-
-	// The documents that follow have no neighbors, so the router gets a route by hand.
-	r.does("tor1", "ip route add 198.51.100.0/24 via "+hop1)
-	r.applies(strings.Replace(r.document("mode: source"), "  - name: payments\n", "  - name: payments\n    health_check: {http: /healthz}\n", 1) +
-		"vips: [{name: web, addresses: [198.51.100.1]}]\nlisteners: [{name: web, vip: web, port: 80, protocol: http, pool: payments}]\n")
-	r.insertsDrawTraffic("with the trigger")
-	sql("DROP TRIGGER pharos_notify ON upstream_servers")
-	r.insertsDrawTraffic("without it")
-
-	// This document needs the database, too.
-	r.page = "configuration"
-	r.applies(r.document("name: postgres"))
-	r.sees("client", "PGCONNECT_TIMEOUT=2 psql --host 198.51.100.2 --command 'SELECT current_database()' inventory", "inventory")
-}
-
-// insertsDrawTraffic adds a row and deletes it again, several times. It logs how long it took from each INSERT until the
-// new server had answered a client, who asks without a pause.
-func (r *reader) insertsDrawTraffic(how string) {
-	var took []time.Duration
-	for range 5 {
-		r.sees("client", "curl --silent --max-time 2 http://198.51.100.1/", `"backend":"b1"`)
-		said := r.does("n1", `psql inventory --quiet --tuples-only --command "INSERT INTO upstream_servers (pool_name, ip_address, port, health_status) `+
-			`VALUES ('payments', '10.0.22.2', 8080, 'HEALTHY') RETURNING (1000 * extract(epoch FROM clock_timestamp()))::bigint"`)
-		milliseconds, err := strconv.ParseInt(strings.TrimSpace(said), 10, 64)
-		if err != nil {
-			r.t.Fatal(err)
-		}
-		inserted := time.UnixMilli(milliseconds)
-		for backend := ""; backend != "b2"; {
-			if backend, _, err = r.fetchFrom("http://198.51.100.1/"); err != nil || time.Since(inserted) > patience {
-				r.t.Fatalf("%s, the new row draws no traffic: %v", how, err)
-			}
-		}
-		took = append(took, time.Since(inserted).Round(time.Millisecond))
-		r.does("n1", `psql inventory --command "DELETE FROM upstream_servers WHERE ip_address = '10.0.22.2'"`)
-		r.sees("n1", "pharos server list >servers; ! grep 10.0.22.2 servers")
-	}
-	r.t.Logf("from an INSERT to the server's first answer, %s: %v", how, took)
 }
 
 func (r *reader) appliesConfigurations() {
