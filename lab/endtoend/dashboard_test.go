@@ -39,6 +39,9 @@ func (v visitor) do(what string, steps ...chromedp.Action[chromedp.Void]) {
 // click waits for a link or button with a text in some part of the page, and clicks on it.
 func (v visitor) click(part, text string) {
 	v.t.Helper()
+	if part != question { // A question closes a moment after the page shows its result, and takes all clicks until then.
+		v.do("wait until no question is open", chromedp.WaitNotPresent(`//dialog[@open]`))
+	}
 	v.do("click on "+text, chromedp.Click(fmt.Sprintf(`//*[%s]//*[(self::a or self::button) and contains(normalize-space(.), "%s")]`, part, text)))
 }
 
@@ -197,6 +200,16 @@ func (a ann) usesDashboard(t *testing.T) {
 	v.click(question, "Put back")
 	v.sees(server, "healthy")
 	a.changesMore(v)
+	v.click(navigation, "Servers")
+	v.weighs(server, "7")
+	v.sees(server, "configured 1")
+	v.weighs(server, "1")
+	a.await("the configured weight", func() error {
+		if out := a.must("n1", "pharos", "server", "list", "-o", "json"); strings.Contains(out, `"weight": 7`) {
+			return errors.New(out)
+		}
+		return nil
+	})
 	v.click(navigation, "Log out")
 	v.do("log out", chromedp.WaitVisible(`.login`))
 
@@ -211,6 +224,15 @@ func (a ann) usesDashboard(t *testing.T) {
 			t.Errorf("the browser complains: %s", m.Text)
 		}
 	}
+}
+
+// weighs sets the weight of the server in a part of the page.
+func (v visitor) weighs(server, weight string) {
+	v.t.Helper()
+	v.click(server, "Weight")
+	v.sees(question, "in proportion to its weight")
+	v.do("type the weight", chromedp.SetValue(`#question input[name="weight"]`, weight))
+	v.click(question, "Set")
 }
 
 // changesMore brings an earlier configuration back, and drains the asked node for a moment.
