@@ -42,7 +42,7 @@ func TestDocker(t *testing.T) {
 	})
 	e, err := engine.Start(t.Context(), dir)
 	var unavailable *engine.UnavailableError
-	if errors.As(err, &unavailable) {
+	if errors.As(err, &unavailable) && os.Getenv("PHAROS_REQUIRE_ROOT") != "1" {
 		t.Skip(unavailable)
 	}
 	if err != nil {
