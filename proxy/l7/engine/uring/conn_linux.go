@@ -32,11 +32,10 @@ type conn struct {
 	to, from *conn         // received data is spliced to "to"; data from "from" is spliced to this connection
 	stream   splice.Stream // spliced data for "to"
 
-	broken   error // error of a failed send; c is read to its end and then fails with this error
-	ending   error // how receiving has ended (errEOF: by a FIN); the handler was not notified yet
-	mark     uint32
-	sending  sendState
-	messages uint8 // how often the present receive has delivered data, up to 2
+	broken  error // error of a failed send; c is read to its end and then fails with this error
+	ending  error // how receiving has ended (errEOF: by a FIN); the handler was not notified yet
+	mark    uint32
+	sending sendState
 
 	// Operations that are active in the kernel.
 	connecting bool
@@ -47,6 +46,7 @@ type conn struct {
 	awaiting   bool // a poll that waits for data to splice
 
 	readable bool // there may be more data to read
+	erred    bool // the poll has seen an error, which the receive should report
 	paused   bool
 	eof      bool // the handler's EOF was called
 	finish   bool // shut down writing after all data was sent
@@ -60,10 +60,10 @@ const (
 	// closeWithin limits how long Close waits for a peer that does not receive
 	// data.
 	closeWithin = 10 * time.Second
-	// watchAfter is the delay after which a connection that does not receive,
-	// because it is paused or at its end, starts a poll to detect a reset. A
-	// receive would report a reset by itself. Most pauses are shorter and need
-	// no poll.
+	// watchAfter is the delay after which a connection starts a poll to detect
+	// a reset: if it does not receive, because it is paused or at its end, or if
+	// its receive may have missed one. The poll then stays. Short connections
+	// need none.
 	watchAfter = 50 * time.Millisecond
 )
 
@@ -236,11 +236,12 @@ func (c *conn) expired() {
 		c.Abort()
 	case c.connecting:
 		c.dialSocket()
-	case c.paused && c.receiving:
-		c.watch() // the receive has not been cancelled yet
-	case c.receiving:
-		c.lookForReset()
-	case (c.paused || c.eof || c.stream.Holds()) && !c.watching:
+	case c.erred:
+		c.erred = false
+		if err := socket.Error(c.fd); err != nil {
+			c.sendFailed(err)
+		}
+	case (c.receiving || c.paused || c.eof || c.stream.Holds()) && !c.watching:
 		// Without event flags, the poll reports only errors, not received data.
 		// It is a multishot poll, since a peer's FIN would complete a single
 		// one again and again.
@@ -249,8 +250,7 @@ func (c *conn) expired() {
 	}
 }
 
-// watch starts the timer after which c checks for a reset, if no receive would
-// report it then.
+// watch starts the timer after which c polls for a reset.
 func (c *conn) watch() {
 	if c.watching || c.closing || c.timer.Armed() {
 		return
@@ -265,6 +265,13 @@ func (c *conn) watch() {
 func (c *conn) hungUp(res int32, more bool) {
 	c.watching = more
 	if res < 0 || res&unix.POLLERR == 0 {
+		return
+	}
+	if c.receiving && !c.paused && !c.closing {
+		// Give the receive time to report it, since that also tells whether a
+		// FIN came first. Taking the error now would hide it from the receive.
+		c.erred = true
+		c.loop.Arm(&c.timer, watchAfter)
 		return
 	}
 	err := socket.Error(c.fd)

@@ -13,12 +13,14 @@ import (
 // A multishot receive reads again only after a new event, or if the socket says
 // that it has more. TCP says so for a FIN behind the data, but a unix socket
 // does not, and its end would get lost (liburing issue 1549). So each receive
-// from a unix socket completes only once. For TCP's reset, see lookForReset.
+// from a unix socket completes only once. TCP does not say so for a reset,
+// which is missed if it arrives together with any message. A poll finds it: see
+// watch.
 func (c *conn) receive(flags uint16) {
 	if c.dead || c.receiving || c.paused || c.handler == nil {
 		return
 	}
-	c.receiving, c.messages = true, 0
+	c.receiving = true
 	if endpoint.Socket(c.peer) == "" {
 		flags |= recvMultishot
 	}
@@ -95,8 +97,8 @@ func (c *conn) received(res int32, data []byte, more bool) {
 		return
 	case res > 0:
 		c.loop.pace.Seen(&c.mark)
-		if c.messages = min(c.messages+1, 2); c.messages == 1 && more {
-			c.watch()
+		if more {
+			c.watch() // a reset may be behind this data
 		}
 		if len(data) == bufferSize {
 			c.stopReceiving() // there is probably much more
@@ -126,19 +128,6 @@ func (c *conn) received(res int32, data []byte, more bool) {
 		return // read is called later
 	}
 	c.read()
-}
-
-// lookForReset finds a reset that had arrived behind data before the receive
-// began. The receive delivers that data as its only message, and then waits for
-// an event that never comes.
-func (c *conn) lookForReset() {
-	if c.messages != 1 {
-		return
-	}
-	c.messages++ // a later reset is an event
-	if err := socket.Error(c.fd); err != nil {
-		c.sendFailed(err)
-	}
 }
 
 // maxReads limits how many times one busy connection is read before the others
