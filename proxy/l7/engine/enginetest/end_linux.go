@@ -9,14 +9,15 @@ import (
 	"github.com/pharos-lb/pharos/proxy/endpoint"
 )
 
-// These tests let the peer's last bytes and its end arrive together, so that the kernel has no event
-// of its own for the end.
+// In these tests, the end of a stream comes so close to another event that it is easily lost.
 var endTests = map[string]func(*testing.T, Engine){
 	"TCP, closed":              together("tcp", closeAll, false),
 	"TCP, half-closed":         together("tcp", closeHalf, false),
 	"TCP, reset":               together("tcp", func(c net.Conn) { reset(c.(*net.TCPConn)) }, true),
 	"unix socket, closed":      together("unix", closeAll, false),
 	"unix socket, half-closed": together("unix", closeHalf, false),
+
+	"ours, before the connection is open": testCloseWriteWhileDialling,
 }
 
 func closeAll(c net.Conn)  { _ = c.Close() }
@@ -67,6 +68,15 @@ func together(network string, end func(net.Conn), resets bool) func(*testing.T, 
 				}
 			})
 		}
+	}
+}
+
+func testCloseWriteWhileDialling(t *testing.T, e Engine) {
+	l, c := e.start(t), newCheck(t)
+	ln, addr := listen(t)
+	l.do(func() { c.Conn = l.Dial(addr, c); c.CloseWrite() })
+	if b, err := io.ReadAll(accept(t, ln)); err != nil || len(b) > 0 {
+		t.Errorf("read %q, %v; want only the end", b, err)
 	}
 }
 

@@ -269,6 +269,9 @@ func (c *conn) connected(events uint32) {
 		}
 	}
 	c.connecting = false
+	if c.finish && c.Pending() == 0 {
+		_ = unix.Shutdown(c.fd, unix.SHUT_WR) // CloseWrite came while connecting
+	}
 	c.handler.Opened()
 	if !c.dead && c.Pending() > 0 {
 		c.flush()

@@ -109,6 +109,9 @@ func (c *conn) connected(res int32) {
 		c.fail(os.NewSyscallError("connect", unix.Errno(-res)))
 		return
 	}
+	if c.finish && !c.unsent() {
+		_ = unix.Shutdown(c.fd, unix.SHUT_WR) // CloseWrite came while connecting
+	}
 	c.receive(recvPollFirst)
 	c.handler.Opened()
 	if !c.dead {
