@@ -18,6 +18,7 @@ var endTests = map[string]func(*testing.T, Engine){
 	"unix socket, half-closed": together("unix", closeHalf, false),
 
 	"ours, before the connection is open": testCloseWriteWhileDialling,
+	"what was sent before an abort":       testSendBeforeAbort,
 }
 
 func closeAll(c net.Conn)  { _ = c.Close() }
@@ -78,6 +79,18 @@ func testCloseWriteWhileDialling(t *testing.T, e Engine) {
 	if b, err := io.ReadAll(accept(t, ln)); err != nil || len(b) > 0 {
 		t.Errorf("read %q, %v; want only the end", b, err)
 	}
+}
+
+// testSendBeforeAbort does what a relay does when a server says why it refuses a client, and resets
+// the connection. Abort may drop only what Pending counts.
+func testSendBeforeAbort(t *testing.T, e Engine) {
+	both(t, e, func(t *testing.T, l *loop, c *check, peer *net.TCPConn) {
+		const why = "too many connections"
+		l.do(func() { c.Send([]byte(why)); c.Abort() })
+		if b, err := io.ReadAll(peer); string(b) != why || !isReset(err) {
+			t.Errorf("read %q, %v; want %q and a reset", b, err, why)
+		}
+	}, nil)
 }
 
 // dialOn makes the loop dial a server on the network "tcp" or "unix", and returns the server's end.

@@ -195,6 +195,9 @@ func (c *conn) Abort() {
 		return
 	}
 	c.handler = nil
+	if b := c.revoke(); len(b) > 0 {
+		_, _ = socket.Send(c.fd, b) // Pending did not count it, so the caller takes it for sent
+	}
 	if c.fd >= 0 {
 		socket.ResetOnClose(c.fd)
 	}
