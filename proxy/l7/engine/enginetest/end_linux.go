@@ -5,8 +5,10 @@ import (
 	"net"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/pharos-lb/pharos/proxy/endpoint"
+	"github.com/pharos-lb/pharos/proxy/l7/engine"
 )
 
 // In these tests, the end of a stream comes so close to another event that it is easily lost.
@@ -19,6 +21,7 @@ var endTests = map[string]func(*testing.T, Engine){
 
 	"ours, before the connection is open": testCloseWriteWhileDialling,
 	"what was sent before an abort":       testSendBeforeAbort,
+	"closed while it is adopted":          testCloseInAdopt,
 }
 
 func closeAll(c net.Conn)  { _ = c.Close() }
@@ -91,6 +94,34 @@ func testSendBeforeAbort(t *testing.T, e Engine) {
 			t.Errorf("read %q, %v; want %q and a reset", b, err, why)
 		}
 	}, nil)
+}
+
+// testCloseInAdopt relies on check: nothing may be called while the pending data is sent.
+func testCloseInAdopt(t *testing.T, e Engine) {
+	const n = 10 << 20
+	l, c := e.start(t), newCheck(t)
+	ln, addr := listen(t)
+	peer, err := net.DialTCP("tcp", nil, net.TCPAddrFromAddrPort(addr))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = peer.Close() }()
+	_ = peer.SetDeadline(time.Now().Add(patience))
+	_ = peer.CloseWrite()
+	fd, b := descriptor(t, accept(t, ln)), make([]byte, n)
+	pattern(b, 0)
+	l.do(func() {
+		l.Adopt(fd, addr, func(conn engine.Conn) engine.Handler {
+			c.Conn = conn
+			c.Send(b)
+			c.Close()
+			return c
+		})
+	})
+	if err := readStream(peer, n); err != nil {
+		t.Error(err)
+	}
+	l.empty()
 }
 
 // dialOn makes the loop dial a server on the network "tcp" or "unix", and returns the server's end.

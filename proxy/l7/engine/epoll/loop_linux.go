@@ -312,6 +312,9 @@ func (l *Loop) Adopt(fd int, peer netip.AddrPort, handler func(engine.Conn) engi
 		c.handler = nil // the handler refused the connection; its descriptor may already be reused
 		return
 	}
+	if c.closing {
+		c.handler = nil // it refused the connection with an answer, which is still pending
+	}
 	slot, err := l.add(fd, connEvents, c, nil)
 	if err != nil {
 		c.fail(err)

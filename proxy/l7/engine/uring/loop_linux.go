@@ -484,7 +484,7 @@ func (l *Loop) Adopt(fd int, peer netip.AddrPort, handler func(engine.Conn) engi
 	c := l.newConn(fd, peer)
 	socket.NoDelay(fd)
 	c.handler = handler(c)
-	if c.dead {
+	if c.dead || c.closing {
 		c.handler = nil // the handler refused the connection
 		return
 	}
