@@ -36,6 +36,7 @@ func Run(t *testing.T, e Engine) {
 		{"pause", pauseTests},
 		{"close", closeTests},
 		{"end", endTests},
+		{"stall", stallTests},
 		{"accept", acceptTests},
 		{"churn", churnTests},
 	} {

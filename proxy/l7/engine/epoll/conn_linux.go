@@ -35,6 +35,7 @@ type conn struct {
 	connecting bool
 	readable   bool // an edge reported data, and no read since then has found the socket empty
 	hangup     bool // an edge reported the peer's FIN, so a short read does not mean that the socket is empty
+	urgent     bool // an edge reported TCP's urgent mark, at which a read or a splice stops although more follows
 	paused     bool
 	eof        bool
 	finish     bool // shut down writing after out was sent
@@ -185,7 +186,7 @@ func (c *conn) read() {
 		n, errno := socket.Recv(c.fd, c.loop.in)
 		switch {
 		case errno == unix.EAGAIN && c.broken == nil:
-			c.readable = false
+			c.readable, c.urgent = false, false
 		case errno == unix.EINTR:
 		case (errno != 0 || n == 0) && c.broken != nil:
 			c.fail(c.broken)
@@ -197,7 +198,7 @@ func (c *conn) read() {
 		default:
 			// A short read means that the socket is empty. Later data causes a
 			// new edge.
-			if n < len(c.loop.in) && !c.hangup && c.broken == nil {
+			if n < len(c.loop.in) && !c.hangup && !c.urgent && c.broken == nil {
 				c.readable = false
 			}
 			c.loop.pace.Seen(&c.mark)
@@ -309,6 +310,9 @@ func (c *conn) event(events uint32) {
 	}
 	if events&(unix.EPOLLRDHUP|unix.EPOLLHUP) != 0 {
 		c.hangup, c.readable = true, true
+	}
+	if events&unix.EPOLLPRI != 0 {
+		c.urgent = true
 	}
 	if events&unix.EPOLLIN != 0 {
 		c.readable = true

@@ -259,7 +259,7 @@ func (l *Loop) Disarm(t *engine.Timer) { l.wheel.Disarm(t) }
 // Load implements [engine.Driver].
 func (l *Loop) Load() int { return int(l.load.Load()) }
 
-const connEvents = unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLET
+const connEvents = unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLPRI | unix.EPOLLET
 
 // Dial implements [engine.Loop].
 func (l *Loop) Dial(address netip.AddrPort, h engine.Handler) engine.Conn {

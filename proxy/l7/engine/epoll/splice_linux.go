@@ -49,6 +49,9 @@ func (c *conn) pump() {
 	case splice.Empty:
 		if read && c.broken != nil {
 			c.fail(c.broken)
+		} else if read && c.urgent {
+			c.unsplice() // only a normal read gets past the mark
+			c.loop.later(c)
 		} else if read {
 			c.readable = false
 		}

@@ -176,8 +176,8 @@ func (s *Stream) Move(p *Pipes, from, to int, read bool) (moved int, why Outcome
 }
 
 // fill moves received data into an empty pipe. Since the pipe is empty, EAGAIN can
-// only mean that the socket is empty. (A short count does not mean this, since the
-// pipe may have no slot for another fragment.)
+// only mean that the socket is empty, or at TCP's urgent mark. (A short count does not
+// mean this, since the pipe may have no slot for another fragment.)
 func (s *Stream) fill(p *Pipes, from int) (Outcome, unix.Errno) {
 	one, most := p.take(), pipeSize
 	if one == nil {

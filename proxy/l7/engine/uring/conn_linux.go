@@ -46,6 +46,7 @@ type conn struct {
 	awaiting   bool // a poll that waits for data to splice
 
 	readable bool // there may be more data to read
+	woken    bool // the poll has reported data to splice, and pump has not run since
 	erred    bool // the poll has seen an error, which the receive should report
 	paused   bool
 	eof      bool // the handler's EOF was called

@@ -44,6 +44,12 @@ func (c *conn) orphan() {
 func (c *conn) pump() {
 	d, read := c.to, c.readable && !c.paused
 	moved, why, errno := c.stream.Move(&c.loop.pipes, c.fd, d.fd, read)
+	if c.woken && read && moved == 0 && why == splice.Empty {
+		// There is data, but it is behind TCP's urgent mark. Only a normal read
+		// gets past that.
+		why = splice.Copy
+	}
+	c.woken = false
 	switch why {
 	case splice.Unsent:
 		c.unsplice()
@@ -96,7 +102,7 @@ func (c *conn) arrived() {
 	if c.receiving {
 		return
 	}
-	c.readable = true
+	c.readable, c.woken = true, c.to != nil
 	if !c.queued && !c.paused {
 		c.read()
 	}
