@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -13,8 +14,9 @@ import (
 
 // In these tests, reading stops although the socket has more, and no further event comes.
 var stallTests = map[string]func(*testing.T, Engine){
-	"urgent data, copied":  testUrgentCopied,
-	"urgent data, spliced": testUrgentSpliced,
+	"urgent data, copied":           testUrgentCopied,
+	"urgent data, spliced":          testUrgentSpliced,
+	"the receiver of a splice ends": testSpliceOrphaned,
 }
 
 // sendUrgent sends "before" and "after" with an urgent byte between them, as Telnet and FTP do to
@@ -83,4 +85,16 @@ func testUrgentSpliced(t *testing.T, e Engine) {
 	if n, err := io.ReadFull(receiver, got); string(got) != "beforeafter" {
 		t.Errorf("read %q, %v; want the bytes before and behind the urgent one", got[:n], err)
 	}
+}
+
+// testSpliceOrphaned lets the receiver fail when the source's last event has already come.
+func testSpliceOrphaned(t *testing.T, e Engine) {
+	l := e.start(t)
+	from, _, sender, receiver := l.spliced()
+	l.do(func() {
+		_, _ = io.WriteString(sender, strings.Repeat("x", 1000))
+		_ = sender.CloseWrite()
+		reset(receiver)
+	})
+	wait(t, "the end of the source", from.eof)
 }

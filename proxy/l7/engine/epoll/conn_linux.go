@@ -249,7 +249,7 @@ func (c *conn) shut() {
 	c.dead = true
 	c.unsplice()
 	if c.from != nil {
-		c.from.unsplice()
+		c.from.orphan()
 	}
 	c.loop.Disarm(&c.goodbye)
 	if c.out != nil {

@@ -30,13 +30,20 @@ func (c *conn) unsplice() {
 	c.stream.Drop(&c.loop.pipes)
 }
 
+// orphan continues without the receiver, which has ended. No new edge comes for
+// what the socket has already.
+func (c *conn) orphan() {
+	c.unsplice()
+	c.loop.later(c)
+}
+
 // pump moves received data to the other connection, as far as it accepts data.
 func (c *conn) pump() {
 	d, read := c.to, c.readable && !c.paused
 	moved, why, errno := c.stream.Move(&c.loop.pipes, c.fd, d.fd, read)
 	switch why {
 	case splice.Unsent:
-		c.unsplice()
+		c.orphan()
 		d.sendFailed(errno)
 		return
 	case splice.Broken:
