@@ -42,8 +42,11 @@ type Listener struct {
 	// closed. On tls, it may also be absent where Others take encrypted connections.
 	Pool        string       `json:"pool" ref:"pools"`
 	ServerNames []ServerName `json:"server_names" for:"tls" max:"1000"`
-	// TLS is required on https. On tcp, the nodes decrypt what clients send, whatever its
-	// protocol is, and encrypt it anew for servers whose pool has tls.
+	// TLS is required on https. On tcp, the nodes decrypt what clients send, and encrypt it anew for
+	// servers whose pool has tls. Clients must encrypt from their first byte, as those of Redis, MQTT
+	// and SMTP on port 465 do, and those of PostgreSQL 17 with sslnegotiation=direct (set alpn to
+	// postgresql). There is no STARTTLS, no SSLRequest of PostgreSQL and no upgrade of MySQL. For such
+	// clients, leave tls out here and in the pool: their encryption then passes through to the servers.
 	TLS  *ListenerTLS `json:"tls" for:"tcp https"`
 	HSTS *HSTS        `json:"hsts" for:"https"`
 	// RedirectHTTPS redirects what no route takes; it stands in for Pool.

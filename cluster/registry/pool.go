@@ -132,7 +132,7 @@ const (
 	SameSiteNone   SameSite = "none" // needs secure
 )
 
-// PoolTLS is how TLS is spoken with the servers.
+// PoolTLS is how TLS is spoken with the servers. It begins with the first byte: there is no STARTTLS.
 type PoolTLS struct {
 	ServerName         string `json:"server_name" format:"host"`              // sent and verified; absent: none is sent, the address is verified, or localhost for a unix socket
 	CA                 string `json:"ca" format:"certificates" max:"1048576"` // PEM; absent: the system's
