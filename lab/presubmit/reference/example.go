@@ -2,8 +2,13 @@ package main
 
 import (
 	"fmt"
+	"go/ast"
+	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/goccy/go-yaml"
@@ -37,28 +42,150 @@ func readExamples(document []byte) (all yaml.MapSlice, err error) {
 	return all, nil
 }
 
-// example shows the keys at a path, in their place in the document, without those that have a
-// section of their own.
-func example(document yaml.MapSlice, path []string) string {
-	found := find(document, path)
-	if found == nil {
-		return ""
+// place is where a record stands in the document with the examples.
+type place struct {
+	path []string
+	// mappings has the one mapping that stands there, or the whole list if the record has no others in it. Such lists
+	// are short, and their elements belong together, as the steps of a dialogue do.
+	mappings []yaml.MapSlice
+	// wrap puts mappings where these stand, in a document that has nothing else.
+	wrap func([]yaml.MapSlice) any
+}
+
+// places lists where the record wanted stands in a place of another record, in the order of the document.
+func (m model) places(wanted, record string, at place) []place {
+	if record == wanted {
+		return []place{at}
 	}
-	var own any = plain(found)
-	if len(own.(yaml.MapSlice)) == 0 {
-		return ""
-	}
-	for i := len(path) - 1; i >= 0; i-- {
-		if _, list := within(document, path[:i+1]).([]any); list {
-			own = []any{own}
+	var all []place
+	for _, item := range at.mappings[0] {
+		inner := m.recordAt(record, item.Key)
+		if inner == "" {
+			continue
 		}
-		own = yaml.MapSlice{{Key: path[i], Value: own}}
+		_, list := item.Value.([]any)
+		wrap := func(some []yaml.MapSlice) any {
+			var value any = some
+			if !list {
+				value = some[0]
+			}
+			return at.wrap([]yaml.MapSlice{{{Key: item.Key, Value: value}}})
+		}
+		size, found := 1, mappingsIn(item.Value)
+		if !m.hasRecords(inner) {
+			size = max(len(found), 1)
+		}
+		for some := range slices.Chunk(found, size) {
+			all = append(all, m.places(wanted, inner, place{append(slices.Clone(at.path), fmt.Sprint(item.Key)), some, wrap})...)
+		}
 	}
-	text, err := yaml.MarshalWithOptions(own, yaml.IndentSequence(true))
-	if err != nil {
-		return ""
+	return all
+}
+
+// mappingsIn returns a value that is a mapping, or the mappings in a list.
+func mappingsIn(v any) (all []yaml.MapSlice) {
+	switch v := v.(type) {
+	case yaml.MapSlice:
+		return []yaml.MapSlice{v}
+	case []any:
+		for _, element := range v {
+			all = append(all, mappingsIn(element)...)
+		}
 	}
-	return string(text)
+	return all
+}
+
+// examples shows each key of a record, in its place in the document. The first example is the first place that the
+// section is named after. Each further one is the place with the most keys that have not been shown.
+func (m model) examples(document yaml.MapSlice, record string) (texts []string, err error) {
+	all := m.places(record, "Config", place{mappings: []yaml.MapSlice{document}, wrap: func(top []yaml.MapSlice) any { return top[0] }})
+	shown := map[any]bool{}
+	next := max(slices.IndexFunc(all, func(p place) bool { return slices.Equal(p.path, m.paths[record]) }), 0)
+	for len(all) > 0 {
+		some, fresh := m.excerpt(record, all[next], shown)
+		if len(fresh) > 0 || len(m.fields(record)) == 0 {
+			text, err := yaml.MarshalWithOptions(all[next].wrap(some), yaml.IndentSequence(true))
+			if err != nil {
+				return nil, fmt.Errorf("write an example of %s: %w", m.heading(record), err)
+			}
+			texts = append(texts, string(text))
+		}
+		maps.Copy(shown, fresh)
+		most := 0
+		for i, p := range all {
+			if _, fresh := m.excerpt(record, p, shown); len(fresh) > most {
+				next, most = i, len(fresh)
+			}
+		}
+		if most == 0 {
+			break
+		}
+	}
+	return texts, nil
+}
+
+// excerpt returns what an example shows of a place, and which of these keys have not been shown. A key that leads to a
+// record is left to the section that is named after it. If there is none, as for vips.check, it is shown once, in full.
+func (m model) excerpt(record string, at place, shown map[any]bool) (some []yaml.MapSlice, fresh map[any]bool) {
+	fresh = map[any]bool{}
+	for _, mapping := range at.mappings {
+		kept := yaml.MapSlice{}
+		for _, item := range mapping {
+			if inner := m.recordAt(record, item.Key); inner != "" {
+				if shown[item.Key] || slices.Equal(m.paths[inner], append(slices.Clone(m.paths[record]), fmt.Sprint(item.Key))) {
+					continue
+				}
+			}
+			if text, ok := item.Value.(string); ok {
+				item.Value = forReaders(text)
+			}
+			if !shown[item.Key] && m.field(record, item.Key) != nil { // not another spelling, as host is of hosts
+				fresh[item.Key] = true
+			}
+			kept = append(kept, item)
+		}
+		some = append(some, kept)
+	}
+	return some, fresh
+}
+
+// forReaders returns a text as an example shows it.
+func forReaders(text string) any {
+	if strings.Contains(text, "\r") {
+		return quoted(text)
+	}
+	return pemBody.ReplaceAllString(text, "$1...\n")
+}
+
+// quoted is a text that is written with escapes. In a block of lines, its carriage returns would be lost.
+type quoted string
+
+// MarshalYAML implements [yaml.BytesMarshaler].
+func (q quoted) MarshalYAML() ([]byte, error) { return []byte(strconv.Quote(string(q))), nil }
+
+// pemBody finds the first line of a certificate or key, and the base64 after it, which tells a reader nothing.
+var pemBody = regexp.MustCompile(`(-----BEGIN .*-----\n)[^-]+`)
+
+// recordAt names the record that a key of another one leads to; "": none.
+func (m model) recordAt(record string, key any) string {
+	if f := m.field(record, key); f != nil {
+		return m.recordIn(f.Type)
+	}
+	return ""
+}
+
+// field returns the field of a key; nil: the record has none.
+func (m model) field(record string, key any) *ast.Field {
+	for _, f := range m.fields(record) {
+		if tagOf(f).Get("json") == key {
+			return f
+		}
+	}
+	return nil
+}
+
+func (m model) hasRecords(record string) bool {
+	return slices.ContainsFunc(m.fields(record), func(f *ast.Field) bool { return m.recordIn(f.Type) != "" })
 }
 
 // exampleOf shows the first mapping at a path that has a key, in its place in the document.
@@ -92,64 +219,4 @@ func exampleOf(document yaml.MapSlice, path []string, key string) string {
 		return ""
 	}
 	return string(text)
-}
-
-// within is the first value at a path, through the elements of lists.
-func within(v any, path []string) any {
-	if len(path) == 0 {
-		return v
-	}
-	switch v := v.(type) {
-	case yaml.MapSlice:
-		for _, item := range v {
-			if item.Key == path[0] {
-				return within(item.Value, path[1:])
-			}
-		}
-	case []any:
-		for _, element := range v {
-			if found := within(element, path); found != nil {
-				return found
-			}
-		}
-	}
-	return nil
-}
-
-// find is the first mapping at a path.
-func find(v any, path []string) yaml.MapSlice {
-	switch found := within(v, path).(type) {
-	case yaml.MapSlice:
-		return found
-	case []any:
-		for _, element := range found {
-			if m, ok := element.(yaml.MapSlice); ok {
-				return m
-			}
-		}
-	}
-	return nil
-}
-
-// plain leaves out what has keys of its own, and texts of several lines, such as certificates.
-func plain(all yaml.MapSlice) yaml.MapSlice {
-	var some yaml.MapSlice
-	for _, item := range all {
-		switch v := item.Value.(type) {
-		case yaml.MapSlice:
-			continue
-		case []any:
-			if len(v) > 0 {
-				if _, record := v[0].(yaml.MapSlice); record {
-					continue
-				}
-			}
-		case string:
-			if strings.Contains(v, "\n") {
-				continue
-			}
-		}
-		some = append(some, item)
-	}
-	return some
 }

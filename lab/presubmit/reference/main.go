@@ -93,7 +93,9 @@ Unknown keys, and keys that are of no use where they stand, are refused. Duratio
 default means that nothing is done, or asked for. Made from the source by ` + "`make generate`" + `.
 `)
 	for _, name := range all {
-		m.table(&out, name, examples)
+		if err := m.table(&out, name, examples); err != nil {
+			return nil, err
+		}
 	}
 	return out.Bytes(), nil
 }
@@ -172,12 +174,16 @@ func (m model) reachable(name string, path, seen []string) []string {
 	}
 	m.paths[name] = path
 	seen = append(seen, name)
-	for _, f := range m.records[name].Type.(*ast.StructType).Fields.List {
+	for _, f := range m.fields(name) {
 		if inner := m.recordIn(f.Type); inner != "" && tagOf(f).Get("described") != "later" {
 			seen = m.reachable(inner, append(slices.Clone(path), tagOf(f).Get("json")), seen)
 		}
 	}
 	return seen
+}
+
+func (m model) fields(record string) []*ast.Field {
+	return m.records[record].Type.(*ast.StructType).Fields.List
 }
 
 // heading is what a record's section is called: where in the document it stands.
@@ -206,9 +212,9 @@ func (m model) recordIn(e ast.Expr) string {
 	return ""
 }
 
-func (m model) table(out *bytes.Buffer, name string, examples yaml.MapSlice) {
+func (m model) table(out *bytes.Buffer, name string, examples yaml.MapSlice) error {
 	record := m.records[name]
-	fields := record.Type.(*ast.StructType).Fields.List
+	fields := m.fields(name)
 	doc := sentence(record.Doc.Text())
 	inWords := renamer(fields)
 	words := func(s string) string { return m.inWords(inWords, s) }
@@ -217,7 +223,11 @@ func (m model) table(out *bytes.Buffer, name string, examples yaml.MapSlice) {
 	if len(m.paths[name]) > 0 { // else the introduction says it
 		fmt.Fprintf(out, "%s\n\n", words(doc))
 	}
-	if text := example(examples, m.paths[name]); text != "" {
+	texts, err := m.examples(examples, name)
+	if err != nil {
+		return err
+	}
+	for _, text := range texts {
 		fmt.Fprintf(out, "```yaml\n%s```\n\n", text)
 	}
 	out.WriteString("| key | meaning | value | default |\n|---|---|---|---|\n")
@@ -245,6 +255,7 @@ func (m model) table(out *bytes.Buffer, name string, examples yaml.MapSlice) {
 		}
 	}
 	out.Write(explained.Bytes())
+	return nil
 }
 
 // explain lists the words of a field, or of the type that its tag names, if their comments say
@@ -283,7 +294,7 @@ func (m model) renamer(records []string) *strings.Replacer {
 		if len(m.paths[record]) > 0 {
 			add(record, m.heading(record))
 		}
-		for _, f := range m.records[record].Type.(*ast.StructType).Fields.List {
+		for _, f := range m.fields(record) {
 			add(f.Names[0].Name, tagOf(f).Get("json"))
 		}
 	}
