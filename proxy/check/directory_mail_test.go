@@ -24,19 +24,19 @@ func TestARealDirectory(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newService(t)
-			text := "pidfile " + s.dir + "/pid\nloglevel stats\n" + config
-			if err := os.WriteFile(filepath.Join(s.dir, "slapd.conf"), []byte(text), 0o644); err != nil {
+			text := "pidfile " + s.Dir + "/pid\nloglevel stats\n" + config
+			if err := os.WriteFile(filepath.Join(s.Dir, "slapd.conf"), []byte(text), 0o644); err != nil {
 				t.Fatal(err)
 			}
-			s.start(slapd, "-d", "256", "-h", "ldap://"+s.address.String(), "-f", "slapd.conf")
+			s.Start(slapd, "-d", "256", "-h", "ldap://"+s.Address.String(), "-f", "slapd.conf")
 			check := compile(t, Spec{Kind: KindLDAP})
-			s.becomes(check, "", refused)
-			s.end(syscall.SIGTERM)
-			if got := ask(t, check, s.address); got != refused {
+			becomes(t, s, check, "", refused)
+			s.End(syscall.SIGTERM)
+			if got := ask(t, check, s.Address); got != refused {
 				t.Errorf("a server that has ended: %q", got)
 			}
 			// Each check says that it goes, so none looks like a broken connection.
-			if log := s.log.String(); !strings.Contains(log, " UNBIND") || strings.Contains(log, "connection lost") {
+			if log := s.Log(); !strings.Contains(log, " UNBIND") || strings.Contains(log, "connection lost") {
 				t.Errorf("the server says\n%s", log)
 			}
 		})
@@ -74,15 +74,15 @@ func TestARealMailServer(t *testing.T) {
 	}
 	s := newService(t)
 	for name, text := range map[string]string{"main.cf": postfixMain, "master.cf": postfixMaster} {
-		text = strings.NewReplacer("DIR", s.dir, "PORT", s.port()).Replace(text)
-		if err := os.WriteFile(filepath.Join(s.dir, name), []byte(text), 0o644); err != nil {
+		text = strings.NewReplacer("DIR", s.Dir, "PORT", s.Port()).Replace(text)
+		if err := os.WriteFile(filepath.Join(s.Dir, name), []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := os.Chmod(s.dir, 0o755); err != nil {
+	if err := os.Chmod(s.Dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Chown(s.dir, 0, 0); err != nil {
+	if err := os.Chown(s.Dir, 0, 0); err != nil {
 		t.Fatal(err)
 	}
 	mail, err := user.Lookup("postfix")
@@ -91,24 +91,24 @@ func TestARealMailServer(t *testing.T) {
 	}
 	uid, _ := strconv.Atoi(mail.Uid)
 	for _, folder := range []string{"data", "queue", "queue/pid", "queue/private", "queue/public"} {
-		if err := os.Mkdir(filepath.Join(s.dir, folder), 0o755); err != nil {
+		if err := os.Mkdir(filepath.Join(s.Dir, folder), 0o755); err != nil {
 			t.Fatal(err)
 		}
 		if folder != "queue" && folder != "queue/pid" {
-			if err := os.Chown(filepath.Join(s.dir, folder), uid, -1); err != nil {
+			if err := os.Chown(filepath.Join(s.Dir, folder), uid, -1); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	s.root = true
-	s.start("/usr/lib/postfix/sbin/master", "-c", s.dir, "-s")
+	s.Root = true
+	s.Start("/usr/lib/postfix/sbin/master", "-c", s.Dir, "-s")
 	check := compile(t, Spec{Kind: KindSMTP, Hello: "pharos.example"})
-	s.becomes(check, "", refused, "smtp: connection reset by peer") // its parts start one after the other
-	s.end(syscall.SIGTERM)
-	if got := ask(t, check, s.address); got != refused {
+	becomes(t, s, check, "", refused, "smtp: connection reset by peer") // its parts start one after the other
+	s.End(syscall.SIGTERM)
+	if got := ask(t, check, s.Address); got != refused {
 		t.Errorf("a server that has ended: %q", got)
 	}
-	if log := s.log.String(); strings.Contains(log, "lost connection") {
+	if log := s.Log(); strings.Contains(log, "lost connection") {
 		t.Errorf("the server says\n%s", log)
 	}
 }
