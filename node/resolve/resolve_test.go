@@ -44,8 +44,8 @@ func (a *answers) say(name string, answer Answer) {
 }
 
 // follow runs a Resolver until the test ends. saved gets what it saves.
-func follow(t *testing.T, a *answers, known []Known, saved func([]Known)) *Resolver {
-	r := New(Config{Lookup: a.look, Known: known, Save: saved, Logger: slog.New(slog.DiscardHandler)})
+func follow(t *testing.T, look Lookup, known []Known, saved func([]Known)) *Resolver {
+	r := New(Config{Lookup: look, Known: known, Save: saved, Logger: slog.New(slog.DiscardHandler)})
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { _ = r.Run(ctx) })
@@ -58,7 +58,7 @@ func TestAddressesAreFollowedAndKept(t *testing.T) {
 		one, two := records("10.0.0.1"), records("10.0.0.2")
 		a := &answers{by: map[string]Answer{app.Name: {Records: one, TTL: 30 * time.Second}}, asked: map[string]int{}, takes: time.Millisecond}
 		var saved [][]Known
-		r := follow(t, a, nil, func(k []Known) { saved = append(saved, k) })
+		r := follow(t, a.look, nil, func(k []Known) { saved = append(saved, k) })
 		r.Follow([]Question{app, app})
 		r.Await(t.Context())
 		if got := r.Result(app); !slices.Equal(got.Records, one) || !got.Asked {
@@ -89,7 +89,7 @@ func TestANodeWithoutAResolverUsesWhatItKnew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := &answers{by: map[string]Answer{app.Name: silent}, asked: map[string]int{}, takes: 10 * time.Second}
 		known := []Known{{Name: app.Name, Type: app.Type, Records: records("10.0.0.1"), Confirmed: time.Now().Add(-time.Hour)}}
-		r := follow(t, a, known, func([]Known) {})
+		r := follow(t, a.look, known, func([]Known) {})
 		time.Sleep(time.Minute) // until there is a configuration
 		r.Follow([]Question{app})
 		began := time.Now()
@@ -107,7 +107,7 @@ func TestANodeWithoutAResolverUsesWhatItKnew(t *testing.T) {
 func TestThousandsOfNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := &answers{by: map[string]Answer{}, asked: map[string]int{}, takes: time.Millisecond}
-		r := follow(t, a, nil, func([]Known) {})
+		r := follow(t, a.look, nil, func([]Known) {})
 		var all []Question
 		for i := range 5000 {
 			name := fmt.Sprintf("s%d", i)
