@@ -26,7 +26,7 @@ COMPUTES := $(shell grep ^Test lab/presubmit/norace.txt | paste -s -d '|')
 RACE := GORACE='atexit_sleep_ms=0 suppressions=$(CURDIR)/lab/presubmit/races.txt'
 # Where `make package` writes, and what must pass before `make release`.
 PACKAGE_DIR ?= $(CURDIR)/bin/packages
-CHECKS ?= check test
+CHECKS ?= check test test-package-systems
 # How often `make test-drills` runs the drills that matter most.
 REPEAT ?= 5
 

@@ -29,11 +29,12 @@ func TestTheServiceIsHardened(t *testing.T) {
 	}
 }
 
-// clone makes a clone of the last commit, with a changelog that has an entry.
+// clone makes a clone of the last commit, with a changelog that has an entry. It has no tags, since the versions of
+// these tests do not follow the real releases.
 func clone(t *testing.T) (dir string) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "pharos")
-	output(t, ".", nil, "git", "clone", "--quiet", "../../..", dir)
+	output(t, ".", nil, "git", "clone", "--quiet", "--no-tags", "../../..", dir)
 	for key, value := range map[string]string{
 		"user.name": "Ann", "user.email": "ann@example.com", "commit.gpgsign": "false", "tag.gpgsign": "false",
 		// After a commit, git may tidy up in the background, and would still write while the folder is removed.
@@ -121,6 +122,8 @@ func TestRelease(t *testing.T) {
 		t.Skip("long: it builds the program for all platforms, several times. `make test-package-systems` runs it")
 	}
 	dir, packages := clone(t), t.TempDir()
+	// The checks of a release run this test, so this release must have none. An argument of make overrides the
+	// CHECKS that the outer release has left in the environment.
 	said := output(t, dir, nil, "make", "release", "VERSION=v0.9.0", "CHECKS=", "PACKAGE_DIR="+packages)
 	if !strings.Contains(said, "git push origin") {
 		t.Errorf("it does not say how to publish:\n%s", said)

@@ -5,7 +5,7 @@
 #
 #   release.sh VERSION DIR    DIR gets the packages and the notes
 #
-# CHECKS are the make targets that must pass first: "check test" by default.
+# CHECKS are the make targets that must pass first: "check test test-package-systems" by default.
 set -euo pipefail
 version=${1:-} dir=${2:?usage: release.sh VERSION DIR}
 cd "$(dirname "$0")/../../.."
@@ -26,7 +26,7 @@ fi
 entries() { awk -v heading="$1" '/^## /{inside = index($0, heading) == 1; next} inside' CHANGELOG.md; }
 entries '## Unreleased' | grep -q '^- ' || refuse "CHANGELOG.md has no entry under Unreleased"
 
-for target in ${CHECKS-check test}; do make "$target"; done
+for target in ${CHECKS-check test test-package-systems}; do make "$target"; done
 [ -z "$(git status --porcelain)" ] || refuse "the checks have changed files: git status shows them"
 
 before=$(git rev-parse HEAD)
