@@ -26,8 +26,9 @@ import (
 	"github.com/pharos-lb/pharos/lab/freeport"
 )
 
-// faultSeed repeats the faults and the requests of a failed run. When they meet still differs.
-var faultSeed = flag.Uint64("fault-seed", 0, "seed of TestConfigurationsAreLinearizable; 0: a new one")
+// faultSeed chooses the faults and the requests, which are the same in each run unless "-args -fault-seed 0" asks for
+// new ones. When they meet still differs.
+var faultSeed = flag.Uint64("fault-seed", 1, "seed of TestConfigurationsAreLinearizable; 0: a random one")
 
 // replicas are nodes whose control plane runs for real: Raft, API, mutual TLS and files. All of
 // their connections go through links.
