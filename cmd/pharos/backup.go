@@ -119,7 +119,11 @@ func (l *lock) open(cmd *cobra.Command, name string) (*api.Backup, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w: check the passphrase or the key, and that the file is a backup", name, err)
 	}
-	return api.ReadBackup(plain)
+	backup, err := api.ReadBackup(plain)
+	if err != nil {
+		return nil, fmt.Errorf("%s cannot be restored: %w", name, err)
+	}
+	return backup, nil
 }
 
 type backupView struct {
