@@ -19,6 +19,9 @@ const (
 )
 
 // Record is one event. Its JSON form is one line of a journal.
+//
+// A line that has no number of a format is of format 1, the only one so far. Journals outlast upgrades and are copied
+// between versions, so a later format must name itself in the line, and format 1 must stay readable.
 type Record struct {
 	// ID is the time of the event in microseconds since 1970, or more if the node's record before
 	// has that number already. So the numbers of a node always rise, also if its clock is set
