@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -80,6 +81,32 @@ func (m *machine) enter(page, words string) string {
 		m.t.Fatalf("%s: exit code %d\n%s%s", line, r.code, r.stdout, r.stderr)
 	}
 	return r.stdout
+}
+
+// hasItsFiles wants the installed package to have what comes with the program.
+func (m *machine) hasItsFiles() {
+	m.t.Helper()
+	m.listsItsFiles("/usr/share/zsh/vendor-completions/_pharos", "dpkg-query", "--listfiles", "pharos")
+}
+
+// listsItsFiles looks for the man pages, completions, dashboard and alert rules in what a command lists. It does not
+// look on the disk, since a small system may leave man pages out. The formats differ in the path for zsh.
+func (m *machine) listsItsFiles(zsh string, command ...string) {
+	m.t.Helper()
+	r := m.run(m.inside(command...)...)
+	if r.code != 0 {
+		m.t.Fatalf("%v: exit code %d\n%s%s", command, r.code, r.stdout, r.stderr)
+	}
+	listed := strings.Fields(r.stdout)
+	for _, file := range []string{
+		"/usr/share/man/man1/pharos.1.gz", "/usr/share/man/man1/pharos-apply.1.gz", "/usr/share/man/man1/pharos-member-remove.1.gz",
+		"/usr/share/bash-completion/completions/pharos", "/usr/share/fish/vendor_completions.d/pharos.fish", zsh,
+		"/usr/share/pharos/grafana.json", "/usr/share/pharos/alerts.yml",
+	} {
+		if !slices.Contains(listed, file) {
+			m.t.Errorf("%v does not list %s", command, file)
+		}
+	}
 }
 
 // givesUpItsOwnService removes the files of an installation by hand, after which systemd uses those of the package.
@@ -296,6 +323,7 @@ func (m *machine) worksWithRPM() {
 	if said := run("--install", rpm(firstVersion)); !strings.Contains(said, "pharos init") {
 		m.t.Errorf("rpm does not say how to go on:\n%s", said)
 	}
+	m.listsItsFiles("/usr/share/zsh/site-functions/_pharos", "rpm", "--query", "--list", "pharos")
 	if r := m.run(m.inside("pharos", "init", "--name", "lb8")...); !strings.Contains(r.stdout, "The service has started the node.") {
 		m.t.Fatalf("pharos init: %s%s", r.stdout, r.stderr)
 	}

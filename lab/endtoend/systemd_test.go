@@ -33,6 +33,7 @@ func TestSystemd(t *testing.T) {
 		t.Run(name, func(t *testing.T) { s.t = t; do() })
 		s.t = t
 	}
+	subtest("the files of the package", n2.hasItsFiles)
 	for _, drill := range []string{"node-kill", "node-restart", "silent-loss", "node-freeze"} {
 		subtest(drill, func() { n2.breaks(a, drill, "--node", "n2") })
 	}
