@@ -16,7 +16,7 @@ import (
 
 	agefile "filippo.io/age"
 
-	"github.com/pharos-lb/pharos/cluster/security"
+	"github.com/pharos-lb/pharos/cluster/api"
 )
 
 // formatOne returns the files in a backup of format 1, and the cluster that they are of. Users keep such backups for
@@ -24,7 +24,7 @@ import (
 func formatOne(t *testing.T) (files map[string][]byte, cluster string) {
 	t.Helper()
 	dir := t.TempDir()
-	identity, err := security.Create(dir, "n1")
+	made, err := api.Found(dir, "n1", time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func formatOne(t *testing.T) (files map[string][]byte, cluster string) {
 		t.Fatal(err)
 	}
 	files = map[string][]byte{
-		"backup.json": []byte(`{"format": 1, "cluster": "` + identity.ClusterID() + `", "version": 2, "made": "2026-12-01T12:00:00Z"}`),
+		"backup.json": []byte(`{"format": 1, "cluster": "` + made.ClusterID + `", "version": 2, "made": "2026-12-01T12:00:00Z"}`),
 		"state.gz":    state.Bytes(),
 	}
 	for _, name := range []string{"security/ca.crt", "security/ca.key", "security/cluster.key", "security/gossip.key"} {
@@ -47,7 +47,7 @@ func formatOne(t *testing.T) (files map[string][]byte, cluster string) {
 			t.Fatal(err)
 		}
 	}
-	return files, identity.ClusterID()
+	return files, made.ClusterID
 }
 
 // encryptedArchive returns files as a backup has them: in a tar archive, encrypted by age.
