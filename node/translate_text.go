@@ -16,6 +16,7 @@ var variables = map[registry.Variable]step.Variable{
 	"":                             step.Literal,
 	registry.VariableClientAddress: step.ClientAddress,
 	registry.VariableClientPort:    step.ClientPort,
+	registry.VariableVIPAddress:    step.VIPAddress,
 	registry.VariableMethod:        step.Method,
 	registry.VariableScheme:        step.Scheme,
 	registry.VariableHost:          step.Host,

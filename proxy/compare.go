@@ -61,12 +61,13 @@ func (p *Proxy) Compare(next Config) (moves []Move, looked uint64, err error) {
 			continue // the listener is gone already
 		}
 		looked += r.Count
-		was, _, err := before.play(i, r, false)
+		vip := present.Listeners[i].Addresses[0].Addr() // it is not kept which one the client has asked
+		was, _, err := before.play(i, r, vip, false)
 		if err != nil {
 			return nil, 0, err
 		}
 		k := heir(present.Listeners[i], next.Listeners)
-		is, open, err := after.play(k, r, false)
+		is, open, err := after.play(k, r, vip, false)
 		if err != nil {
 			return nil, 0, err
 		}
@@ -74,7 +75,7 @@ func (p *Proxy) Compare(next Config) (moves []Move, looked uint64, err error) {
 			moves = append(moves, Move{r, was, is, false})
 		}
 		if open {
-			perhaps, _, err := after.play(k, r, true)
+			perhaps, _, err := after.play(k, r, vip, true)
 			if err != nil {
 				return nil, 0, err
 			}
@@ -112,7 +113,7 @@ type scene struct {
 
 // play returns where a request goes that comes to a listener. open says that a condition of its routes is unknown: then
 // it counts as met if met is true.
-func (s *stage) play(i int, r recent.Request, met bool) (to Destination, open bool, err error) {
+func (s *stage) play(i int, r recent.Request, vip netip.Addr, met bool) (to Destination, open bool, err error) {
 	if i < 0 {
 		return Destination{Answer: "no listener has the address"}, false, nil
 	}
@@ -141,7 +142,7 @@ func (s *stage) play(i int, r recent.Request, met bool) (to Destination, open bo
 		}
 	}
 	head.WriteString("\r\n")
-	out := on.Play([]byte(head.String()), netip.AddrPortFrom(r.Client, 40000))
+	out := on.Play([]byte(head.String()), netip.AddrPortFrom(r.Client, 40000), vip)
 	to = Destination{Listener: l.Name, Host: out.Host, Target: out.Target}
 	if out.Route >= 0 {
 		to.Route = on.site.Rules[out.Route].Name

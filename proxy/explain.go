@@ -202,7 +202,7 @@ func (s *explainer) explainAt(at port, q Inquiry) Explanation {
 		e.Refusal = fmt.Sprintf("listener %s speaks HTTP without TLS, so the client's handshake fails: ask for http://", l.Name)
 		return e
 	}
-	e.Request = *rehearser.Play(q.Head, peer)
+	e.Request = *rehearser.Play(q.Head, peer, cmp.Or(q.To.Addr(), at.at.Addr()))
 	if !rehearser.Read() {
 		return e
 	}

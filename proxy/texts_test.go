@@ -17,7 +17,7 @@ import (
 func TestVariablesInHeaderFields(t *testing.T) {
 	of := func(v step.Variable) step.Text { return step.Text{{Variable: v}} }
 	config := oneHTTPS(t, func(w http.ResponseWriter, r *http.Request) {
-		for _, name := range []string{"Client", "TLS", "Subject", "PEM", "ID", "Pool", "Host"} {
+		for _, name := range []string{"Client", "TLS", "Subject", "PEM", "ID", "Pool", "Host", "VIP"} {
 			w.Header().Set("Got-"+name, r.Header.Get("X-"+name))
 		}
 	})
@@ -26,6 +26,7 @@ func TestVariablesInHeaderFields(t *testing.T) {
 	config.Listeners[0].Steps = []step.Step{&step.Rewrite{Texts: &step.Texts{
 		RequestHeaders: []step.FieldText{
 			{Name: "X-Client", Value: step.Text{{Variable: step.ClientAddress}, {Text: " "}, {Variable: step.ClientPort}}},
+			{Name: "X-VIP", Value: of(step.VIPAddress)},
 			{Name: "X-TLS", Value: of(step.TLSVersion)},
 			{Name: "X-Subject", Value: of(step.Subject)},
 			{Name: "X-PEM", Value: of(step.PEM)},
@@ -67,6 +68,9 @@ func TestVariablesInHeaderFields(t *testing.T) {
 				}
 				if h.Get("Got-Host") != listening(p) {
 					t.Errorf("the host is %q, want %s", h.Get("Got-Host"), listening(p))
+				}
+				if vip, _, _ := strings.Cut(listening(p), ":"); h.Get("Got-VIP") != vip {
+					t.Errorf("the VIP is %q, want %s", h.Get("Got-VIP"), vip)
 				}
 				if h.Get("Got-Subject") != "" {
 					t.Errorf("the subject is %q, want that of the certificate, which has none", h.Get("Got-Subject"))

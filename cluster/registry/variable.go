@@ -15,6 +15,7 @@ type Variable string
 const (
 	VariableClientAddress Variable = "client.address" // 192.0.2.7; behind trusted_sources, the address that they name
 	VariableClientPort    Variable = "client.port"    // 50312; empty behind trusted_sources
+	VariableVIPAddress    Variable = "vip.address"    // 198.51.100.1: the address that the client has connected to; behind accept_proxy, the destination in the PROXY header; in a host, one of IPv6 has brackets; empty in the log of tcp, tls and udp
 	VariableMethod        Variable = "method"         // GET
 	VariableScheme        Variable = "scheme"         // http or https, as the client speaks with this node
 	VariableHost          Variable = "host"           // www.example.com, in lower case, without the port
@@ -45,7 +46,7 @@ const (
 // variables lists all of them, in the order above.
 func variables() []Variable {
 	return []Variable{
-		VariableClientAddress, VariableClientPort, VariableMethod, VariableScheme, VariableHost, VariablePort, VariablePath, VariableQuery,
+		VariableClientAddress, VariableClientPort, VariableVIPAddress, VariableMethod, VariableScheme, VariableHost, VariablePort, VariablePath, VariableQuery,
 		VariableParameter, VariableHeader, VariableCookie, VariableRequestID, VariableTraceID, VariableListener, VariableRoute, VariablePool, VariableServer,
 		VariableNode, VariableTLSVersion, VariableTLSCipher, VariableSubject, VariableFingerprint, VariablePEM,
 		VariableHostGroup, VariableGroup,

@@ -19,6 +19,7 @@ func TestParseText(t *testing.T) {
 		{"plain {text} %20", []Piece{{Text: "plain {text} %20"}}},
 		{"5 $$, $${host}", []Piece{{Text: "5 $, ${host}"}}},
 		{"${client.address}", []Piece{{Variable: VariableClientAddress}}},
+		{"${vip.address}", []Piece{{Variable: VariableVIPAddress}}},
 		{"<${Client.Address}>", []Piece{{Text: "<"}, {Variable: VariableClientAddress}, {Text: ">"}}},
 		{"/$2/${1}0", []Piece{{Text: "/"}, {Variable: VariableGroup, Name: "2"}, {Text: "/"}, {Variable: VariableGroup, Name: "1"}, {Text: "0"}}},
 		{"${host.2}${Host.1}", []Piece{{Variable: VariableHostGroup, Name: "2"}, {Variable: VariableHostGroup, Name: "1"}}},
@@ -72,7 +73,7 @@ func TestTextsAreWhatTheyWere(t *testing.T) {
 
 // What is wrong with a text is said with its place in the document.
 func TestTextsThatAreRefused(t *testing.T) {
-	const known = "client.address, client.port, method"
+	const known = "client.address, client.port, vip.address, method"
 	for _, tt := range []struct{ route, want string }{
 		{`path: /a, pool: app, variables: true, rewrite: {host: "${hots}"}`, "4:124: listeners[0].routes[0].rewrite.host: has ${hots}, which is no variable; did you mean ${host}? known are " + known},
 		{`path: /a, pool: app, variables: true, rewrite: {host: "${nothing.such}"}`, "4:124: listeners[0].routes[0].rewrite.host: has ${nothing.such}, which is no variable; known are " + known},

@@ -76,7 +76,7 @@ func ConfigTerm() Term { return configType }
 
 // Understood returns the Vocabulary of this build's Config.
 func Understood() Vocabulary {
-	v := Vocabulary{configRoot: recordType}
+	v := Vocabulary{configRoot: recordType, variablesRoot: variablesTerm()}
 	v.learn(configRoot, reflect.TypeFor[Config]())
 	return v
 }
@@ -183,6 +183,7 @@ type comparison struct {
 	needs       map[string][]string // keys that only the other build must have, by the path of what holds them
 	protocol    string              // of the listener that is looked at
 	told        map[string]bool     // the paths of terms: a thousand routes may use the same new key
+	unknown     []Variable          // that only this build has
 	lacks       []string
 }
 
@@ -197,7 +198,7 @@ func (v Vocabulary) Lacks(own Vocabulary, root string, written []byte) ([]string
 	if err != nil {
 		return nil, fmt.Errorf("compare with what another build understands: %w", err)
 	}
-	c := &comparison{own: own, theirs: v, needs: map[string][]string{}, told: map[string]bool{}}
+	c := &comparison{own: own, theirs: v, needs: map[string][]string{}, told: map[string]bool{}, unknown: v.unknownVariables()}
 	for path, term := range v {
 		if term.Tag("required") == "true" && own[path].Tag("required") != "true" {
 			c.needs[parent(path)] = append(c.needs[parent(path)], path)
@@ -220,6 +221,7 @@ func (c *comparison) record(path, at string, n node) {
 	for _, p := range n.pairs {
 		c.value(join(path, p.key), join(at, p.key), p.value)
 	}
+	c.variables(path, at, n)
 	for _, needed := range c.needs[path] {
 		if !present[needed] {
 			c.tell(needed, at+" without "+strings.TrimPrefix(needed, path+"."))

@@ -94,8 +94,8 @@ func (r *Rehearser) Admits(peer netip.AddrPort) bool {
 	return r.at.Sources == nil || r.w.serves(r.l, r.at, visitor{peer: peer})
 }
 
-// Play returns what would become of a request, given as the head that a client sends by HTTP/1.1.
-func (r *Rehearser) Play(head []byte, peer netip.AddrPort) *Rehearsal {
+// Play returns what would become of a request, given as the head that a client sends by HTTP/1.1 to a VIP.
+func (r *Rehearser) Play(head []byte, peer netip.AddrPort, vip netip.Addr) *Rehearsal {
 	r.out = &Rehearsal{Route: -1, Client: peer.Addr()}
 	r.loop.now = clock.Now()
 	var req http1.Request
@@ -105,7 +105,7 @@ func (r *Rehearser) Play(head []byte, peer netip.AddrPort) *Rehearsal {
 		return r.out
 	}
 	x := &r.x
-	*x = exchange{w: r.w, l: r.l, down: r, peer: peer, request: request{head: x.request.head[:0]}}
+	*x = exchange{w: r.w, l: r.l, down: r, peer: peer, local: netip.AddrPortFrom(vip.Unmap(), 0), request: request{head: x.request.head[:0]}}
 	x.begin(&req)
 	r.out.Client = x.request.client
 	for i := range r.at.Rules {

@@ -105,6 +105,9 @@ func (v *view) ClientPort() uint16 {
 	return v.x.peer.Port()
 }
 
+// VIP implements [step.Request].
+func (v *view) VIP() netip.Addr { return v.x.localAddress().Addr().WithZone("") }
+
 // Names implements [step.Request].
 func (v *view) Names() step.Names {
 	n := step.Names{Node: v.x.w.node, Listener: v.x.l.Name}

@@ -72,7 +72,7 @@ func TestEachServerHasItsOwnParent(t *testing.T) {
 func TestARehearsalIsNotTraced(t *testing.T) {
 	r, q := traced(1, trace.Step{Sample: tracecontext.ShareOf(1)})
 	r.serve(func(s *site.Site) { s.Steps = append(s.Steps, &step.Respond{Status: 204}) })
-	if got := NewRehearser("n1", "front", r.l.Site()).Play([]byte(get), netip.MustParseAddrPort("192.0.2.1:4000")); len(got.Passed) != 2 {
+	if got := NewRehearser("n1", "front", r.l.Site()).Play([]byte(get), netip.MustParseAddrPort("192.0.2.1:4000"), toldTo.Addr()); len(got.Passed) != 2 {
 		t.Fatalf("the rehearsal is %+v", got)
 	}
 	if n := len(q.Take()); n != 0 {

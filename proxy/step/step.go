@@ -15,6 +15,7 @@ package step
 import (
 	"context"
 	"crypto/tls"
+	"net/netip"
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
@@ -60,6 +61,9 @@ type Request interface {
 
 	// ClientPort is the client's port; 0: a proxy in front of this one did not say it.
 	ClientPort() uint16
+	// VIP is the address that the client has connected to, or the destination in its PROXY header. The
+	// first call may ask the kernel. It is the zero address if the connection is gone.
+	VIP() netip.Addr
 	// ID names this request, and stays the same until it ends.
 	ID() []byte
 	// Trusted reports whether the request came from one of the listener's trusted sources.

@@ -54,6 +54,10 @@ func (f *filling) appendHost(dst []byte, t Text) []byte {
 			continue
 		}
 		f.value = f.appendValue(f.value[:0], p)
+		if p.Variable == VIPAddress && f.r.VIP().Is6() { // RFC 3986 section 3.2.2
+			dst = append(append(append(dst, '['), f.value...), ']')
+			continue
+		}
 		dst = appendEscaped(dst, f.value, "")
 	}
 	return dst

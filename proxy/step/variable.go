@@ -21,6 +21,7 @@ const (
 	Literal Variable = iota // no variable: the piece is its text
 	ClientAddress
 	ClientPort
+	VIPAddress
 	Method
 	Scheme
 	Host
@@ -65,6 +66,8 @@ func (f *filling) appendValue(dst []byte, p *Piece) []byte {
 		if port := r.ClientPort(); port != 0 {
 			return strconv.AppendUint(dst, uint64(port), 10)
 		}
+	case VIPAddress:
+		return r.VIP().AppendTo(dst)
 	case Method:
 		return append(dst, r.Method()...)
 	case Scheme:

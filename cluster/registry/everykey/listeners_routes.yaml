@@ -14,6 +14,7 @@
           request_headers:
             set:
               X-Client: ${client.address}:${client.port}
+              X-Original-To: ${vip.address}
               X-Request: ${request.id} ${method} ${scheme} ${path}
               X-Tenant: ${query.tenant}
               X-Session: ${cookie.session}

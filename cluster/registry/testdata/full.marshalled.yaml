@@ -384,6 +384,7 @@ listeners:
             set:
               X-Browser: "${header.User-Agent}"
               X-Client: "${client.address}:${client.port}"
+              X-Original-To: "${vip.address}"
               X-Price: "5 $$"
               X-Request: "${request.id} ${method} ${scheme} ${path}"
               X-Session: "${cookie.session}"

@@ -1,0 +1,69 @@
+package registry
+
+import (
+	"slices"
+	"strings"
+)
+
+// This file compares the variables of two builds. They stand inside texts, so the terms of keys say nothing of them.
+
+// variablesRoot is the path of the term whose words are the variables that a build knows.
+const variablesRoot = "variables"
+
+func variablesTerm() Term {
+	var names []string
+	for _, v := range variables() {
+		names = append(names, string(v))
+	}
+	return Term(`text words:"` + strings.Join(names, " ") + `"`)
+}
+
+// unknownVariables lists the variables of this build that one with the vocabulary v does not know.
+func (v Vocabulary) unknownVariables() []Variable {
+	term, listed := v[variablesRoot]
+	if !listed {
+		return []Variable{VariableVIPAddress} // it came together with the term
+	}
+	known := strings.Fields(term.Tag("words"))
+	return slices.DeleteFunc(variables(), func(one Variable) bool { return slices.Contains(known, string(one)) })
+}
+
+// variables looks for unknown variables in those keys of a mapping whose texts can have any.
+func (c *comparison) variables(path, at string, n node) {
+	if len(c.unknown) == 0 {
+		return
+	}
+	var keys []string
+	switch path {
+	case configRoot + ".access_log":
+		keys = []string{"format", "add"}
+	case configRoot + ".listeners.routes":
+		keys = []string{"log_fields"}
+		on := slices.ContainsFunc(n.pairs, func(p pair) bool { return p.key == "variables" && p.value.text == "true" })
+		if on && c.theirs[join(path, "variables")] != "" {
+			keys = append(keys, "redirect", "respond", "rewrite")
+		}
+	}
+	for _, p := range n.pairs {
+		// A key that the other build lacks as a whole has been told already.
+		if slices.Contains(keys, p.key) && c.theirs[join(path, p.key)] != "" {
+			c.texts(join(at, p.key), p.value)
+		}
+	}
+}
+
+// texts tells the unknown variables in a text, or in all texts below a mapping.
+func (c *comparison) texts(at string, n node) {
+	for _, p := range n.pairs {
+		c.texts(join(at, p.key), p.value)
+	}
+	if !strings.Contains(n.text, "${") {
+		return
+	}
+	pieces, _ := ParseLogText(n.text) // which knows all variables; a text that it refuses is one without any
+	for _, piece := range pieces {
+		if slices.Contains(c.unknown, piece.Variable) {
+			c.tell(join(variablesRoot, string(piece.Variable)), at+" with ${"+string(piece.Variable)+"}")
+		}
+	}
+}

@@ -1,0 +1,53 @@
+package registry
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+)
+
+// A node that got a variable which it does not know could not serve the configuration.
+func TestVariablesThatAnOlderBuildLacks(t *testing.T) {
+	const header = `rewrite: {request_headers: {set: {X-To: "${VIP.address}"}}}`
+	for _, tt := range []struct {
+		name, route, log string
+		theirs           Term // empty: the build does not list its variables
+		want             string
+	}{
+		{name: "a header field", route: "pool: app, variables: true, " + header, want: "listeners[0].routes[0].rewrite.request_headers.set.X-To with ${vip.address}"},
+		{name: "a redirect", route: `variables: true, redirect: {host: "${vip.address}"}`, want: "listeners[0].routes[0].redirect.host with ${vip.address}"},
+		{name: "an answer", route: `variables: true, respond: {status: 200, body: "${vip.address}"}`, want: "listeners[0].routes[0].respond.body with ${vip.address}"},
+		{name: "a field of the log", route: `pool: app, log_fields: {to: "${vip.address}"}`, want: "listeners[0].routes[0].log_fields.to with ${vip.address}"},
+		{name: "a template of the log", route: "pool: app", log: `format: "${status} ${vip.address}"`, want: "access_log.format with ${vip.address}"},
+		{name: "a field of each line", route: "pool: app", log: `add: {to: "${vip.address}"}`, want: "access_log.add.to with ${vip.address}"},
+		{name: "a text without variables", route: "pool: app, " + header},
+		{name: "the character $", route: `variables: true, respond: {status: 200, body: "$${vip.address}"}`},
+		{name: "an older variable", route: `pool: app, log_fields: {from: "${client.address}"}`},
+		{name: "a build that knows it", route: "pool: app, variables: true, " + header, theirs: variablesTerm()},
+		{name: "a build that lists others", route: `pool: app, log_fields: {a: "${cookie.a}"}`, theirs: `text words:"host"`, want: "listeners[0].routes[0].log_fields.a with ${cookie.NAME}"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			document := "vips: [{name: web, addresses: [198.51.100.1]}]\npools: [{name: app, servers: [{name: a, address: 10.0.0.1:80}]}]\nlisteners:\n" +
+				"  - {name: a, vip: web, port: 80, protocol: http, routes: [{name: r, path: /a, " + tt.route + "}]}\n"
+			if tt.log != "" {
+				document += "access_log: {" + tt.log + "}\n"
+			}
+			c, err := Parse("f", []byte(document))
+			if err != nil {
+				t.Fatal(err)
+			}
+			written, err := json.Marshal(c)
+			if err != nil {
+				t.Fatal(err)
+			}
+			theirs := Understood()
+			if theirs[variablesRoot] = tt.theirs; tt.theirs == "" {
+				delete(theirs, variablesRoot)
+			}
+			lacks, err := theirs.Lacks(Understood(), configRoot, written)
+			if got := strings.TrimPrefix(strings.Join(lacks, "; "), configRoot+"."); err != nil || got != tt.want {
+				t.Errorf("got %q, %v, want %q", got, err, tt.want)
+			}
+		})
+	}
+}
