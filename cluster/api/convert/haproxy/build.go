@@ -22,6 +22,7 @@ type action struct {
 	edits    *edited                                // It changes this header field of requests.
 	asks     *asking                                // It asks for a password.
 	pool     bool                                   // answer fills in a pool
+	servers  *section                               // whose pool that is
 	allow    bool                                   // goes on with next
 	next     []*rule
 }
@@ -229,6 +230,7 @@ func (b *builder) end(r *rule) {
 		return
 	}
 	if r.does.pool {
+		b.originalTo(r.does.servers, &changes)
 		for _, w := range changes.rewrites {
 			if b.rewritten(r, &changes, w) {
 				return

@@ -77,7 +77,7 @@ var unneeded = map[string]string{
 	"rspadd": untouched, "rspdel": untouched, "rspidel": untouched, "rsprep": untouched, "rspirep": untouched,
 	"backlog": process, "fd-hard-limit": process, "strict-limits": process, "insecure-setuid-wanted": process, "maxzlibmem": process, "nogetaddrinfo": process,
 	"noreuseport": process, "server-state-file-name": process, "cluster-secret": process,
-	"filter trace": logs, "enabled": byItself,
+	"option originalto": "it applies to no request of HTTP that goes to a server", "filter trace": logs, "enabled": byItself,
 }
 
 // impossible has the nearest alternative of directives that have no counterpart.
@@ -89,7 +89,7 @@ var impossible = map[string]string{
 	"disabled": "take the listener or pool out of the document", "source": "nodes connect from their own addresses: send_proxy tells servers the client's", "tcp-response": "Pharos does not look into what servers send",
 	"stick": "write balance or persistence", "option http_proxy": "write a pool with the servers", "fcgi-app": "servers speak HTTP: put one before the application", "use-fcgi-app": "servers speak HTTP: put one before the application",
 	"ssl-f-use": "name the certificate in tls.certificates of the listener", "acme.scheduler": "certificates can come by ACME: write certificates.acme", "tcp-request content lua": "Lua has no counterpart",
-	"option originalto": "write the VIP as X-Original-To in request_headers of a route", "rate-limit": "client_limit of a listener limits each client, and max_requests of a pool all together",
+	"rate-limit":    "client_limit of a listener limits each client, and max_requests of a pool all together",
 	"force-persist": "a server that is down gets no requests: write a route with a pool of that server, without a health check",
 }
 

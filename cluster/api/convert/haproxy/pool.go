@@ -128,7 +128,7 @@ func (c *converter) unread(s *section) {
 	for _, line := range s.lines() {
 		name := line.Words[0]
 		if slices.Contains([]string{"http-request", "http-response", "http-after-response", "redirect", "cookie", "use-server", "block"}, name) ||
-			unneeded[name] == untouched || begins(line, "option", "forwardfor") {
+			unneeded[name] == untouched || begins(line, "option", "forwardfor") || begins(line, "option", "originalto") {
 			c.account.Say(line, convert.Lost, "the listener passes bytes on, and reads no HTTP: give this backend a listener of http or https")
 		}
 	}

@@ -81,7 +81,7 @@ func (c *converter) useServer(s *section) []*rule {
 func (c *converter) forward(s *section) *rule {
 	r := &rule{line: s.head, when: &formula{op: always}}
 	if c.hasServers(s) {
-		r.does = action{pool: true, answer: func(b *builder, r *registry.Route) string {
+		r.does = action{pool: true, servers: s, answer: func(b *builder, r *registry.Route) string {
 			r.Pool = c.pool(s, true, b.bind.port).Name
 			return s.name
 		}}

@@ -55,6 +55,7 @@ func pieces(s string) []piece {
 type values struct {
 	port         uint16 // of the listener
 	secure       bool
+	proxied      bool // clients begin with a PROXY header
 	serverName   string
 	upstream     string            // $proxy_host
 	upstreamPort string            // $proxy_port
@@ -127,6 +128,13 @@ func (v *values) variable(name string) (text string, known bool) {
 	case "https":
 		if v.secure {
 			return "on", true
+		}
+		return "", true
+	case "server_addr": // that of the socket, whatever a PROXY header says
+		return "${" + string(registry.VariableVIPAddress) + "}", !v.proxied
+	case "proxy_protocol_server_addr":
+		if v.proxied {
+			return "${" + string(registry.VariableVIPAddress) + "}", true
 		}
 		return "", true
 	case "server_port":

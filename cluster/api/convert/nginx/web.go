@@ -119,7 +119,7 @@ func (s *site) serverRoutes(n named) {
 		v.root = &location{scope: v.scope}
 		s.locations(v.root)
 	}
-	p := place{hosts: n.hosts, vars: values{port: s.port, secure: s.secure, settable: s.settable}, label: "root"}
+	p := place{hosts: n.hosts, vars: values{port: s.port, secure: s.secure, proxied: len(s.listener.AcceptProxy) > 0, settable: s.settable}, label: "root"}
 	if len(v.names) > 0 {
 		p.vars.serverName = v.names[0]
 	}
