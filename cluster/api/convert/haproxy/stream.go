@@ -151,6 +151,13 @@ func serverNames(when *formula, ended bool) (names []string, reason string) {
 		return nil, other
 	}
 	for _, t := range when.atom.texts {
+		if t.how == match {
+			some, exact := namesOf(t)
+			if names = append(names, some...); !exact || len(names) > maxNames {
+				return nil, other + `: a regex can be like ^(.+\.)?example\.com$, with \ before each dot`
+			}
+			continue
+		}
 		name := t.text
 		switch {
 		case t.how == end && strings.HasPrefix(name, "."):
