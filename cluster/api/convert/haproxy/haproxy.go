@@ -38,6 +38,7 @@ type converter struct {
 	taken      map[string]*section   // by address and port
 	used       map[*section]bool     // that have a pool
 	spares     map[*section]*section // whose servers are backups of a backend
+	unbound    map[*section]*section // copies without persistence
 	links      map[string]link       // by socket
 	userlists  map[string][]string
 
@@ -59,7 +60,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) error {
 	c := &converter{
 		draft: draft, byName: map[string]*section{}, conditions: map[*directive.Directive]map[string]*formula{}, variables: map[string]string{},
 		rules: map[*section][]*rule{}, pools: map[poolKey]*convert.Pool{}, spares: map[*section]*section{}, used: map[*section]bool{}, taken: map[string]*section{}, userlists: map[string][]string{},
-		certificates: map[string]string{}, incomplete: map[string]string{}, links: map[string]link{},
+		certificates: map[string]string{}, incomplete: map[string]string{}, links: map[string]link{}, unbound: map[*section]*section{},
 	}
 	for _, file := range files {
 		c.name = file.Name

@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -43,10 +44,13 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 		c.account.Keep(s.head, &p.Comments, "")
 	}
 	p.Balance = registry.BalanceRoundRobin
-	if http {
+	if http && s.origin == nil {
 		c.persistence(s, p)
-	} else if s.http() {
+	} else if !http && s.http() {
 		c.unread(s)
+	}
+	if !http {
+		c.alwaysPersists(s)
 	}
 	defaults, checked := settings{insecure: c.trustsServers()}, false
 	var common *settings
@@ -96,7 +100,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 	if common == nil {
 		common = &defaults
 	}
-	if to := c.spares[s]; to != nil {
+	if to := c.spares[cmp.Or(s.origin, s)]; to != nil {
 		from := c.pool(to, http, port)
 		p.AllBackups = active(p.Servers) == len(p.Servers) && active(from.Servers) == len(from.Servers) && len(from.Servers) > 1
 		for _, spare := range from.Servers {
@@ -396,9 +400,7 @@ func (c *converter) persistence(s *section, p *convert.Pool) {
 	if line == nil {
 		return
 	}
-	if !slices.ContainsFunc(s.lines(), func(d *directive.Directive) bool {
-		return (d.Words[0] == "server" || d.Words[0] == "default-server" || d.Words[0] == "server-template") && slices.Contains(d.Words, "cookie")
-	}) && !slices.Contains(line.Words, "dynamic") {
+	if !serversHaveCookies(s) {
 		c.account.Say(line, convert.NotNeeded, "it has no effect without a cookie at the servers")
 		return
 	}

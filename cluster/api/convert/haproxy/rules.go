@@ -27,7 +27,7 @@ func (c *converter) frontendRules(s *section, l *convert.Listener) []*rule {
 		}
 	}
 	if s.kind == "listen" {
-		choice = append(append(choice, c.useServer(s)...), c.forward(s))
+		choice = append(choice, c.serverRules(s)...)
 	}
 	choice = append(choice, &rule{line: s.head, when: &formula{op: always}, does: action{answer: func(_ *builder, r *registry.Route) string {
 		kind, body := c.standard(s, 503)
@@ -48,9 +48,14 @@ func (c *converter) backendRules(s *section) []*rule {
 	if rules, known := c.rules[s]; known {
 		return rules
 	}
-	rules := c.requestRules(s, nil, append(c.useServer(s), c.forward(s)))
+	rules := c.requestRules(s, nil, c.serverRules(s))
 	c.rules[s] = rules
 	return rules
+}
+
+// serverRules returns the rules that choose among the servers of a backend.
+func (c *converter) serverRules(s *section) []*rule {
+	return slices.Concat(c.useServer(s), c.ignorePersist(s), []*rule{c.forward(s)})
 }
 
 // useServer makes a pool of a server that a use-server chooses.

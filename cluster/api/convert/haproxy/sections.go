@@ -17,6 +17,7 @@ type section struct {
 	own        []*directive.Directive
 	defaults   *section // nil: there is none
 	alone      bool     // its pool has one server, which use-server chooses whatever its weight is
+	origin     *section // of which this is a copy without persistence; nil: it is none
 	implied    bool     // no mode is named, and its rules ask for HTTP
 
 	acls map[string][]*directive.Directive
