@@ -87,7 +87,11 @@ var predefined = map[string][]string{
 
 // named returns the condition of a name: one of the ACLs with that name must hold.
 func (c *converter) named(s *section, name string, depth int) (*formula, error) {
-	if f, known := c.conditions[s.head][name]; known {
+	key := name
+	if c.responding {
+		key += " for responses"
+	}
+	if f, known := c.conditions[s.head][key]; known {
 		return f, nil
 	}
 	lines := s.acls[name]
@@ -95,6 +99,9 @@ func (c *converter) named(s *section, name string, depth int) (*formula, error) 
 		lines = append(lines[:len(lines):len(lines)], s.defaults.acls[name]...)
 	}
 	if len(lines) == 0 {
+		if c.responding && name == "HTTP_1.1" {
+			return newAtom(atom{on: gone}), nil
+		}
 		if words := predefined[name]; words != nil {
 			return c.test(s, words)
 		}
@@ -117,7 +124,7 @@ func (c *converter) named(s *section, name string, depth int) (*formula, error) 
 	if c.conditions[s.head] == nil {
 		c.conditions[s.head] = map[string]*formula{}
 	}
-	c.conditions[s.head][name] = f
+	c.conditions[s.head][key] = f
 	return f, nil
 }
 
@@ -125,6 +132,9 @@ func (c *converter) named(s *section, name string, depth int) (*formula, error) 
 func (c *converter) test(s *section, words []string) (*formula, error) {
 	if len(words) == 0 {
 		return nil, unable("the condition is empty")
+	}
+	if c.responding && ofRequest.MatchString(words[0]) {
+		return newAtom(atom{on: gone}), nil
 	}
 	e, err := c.sample(s, words[0])
 	if err != nil {

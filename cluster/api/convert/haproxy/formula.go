@@ -57,6 +57,7 @@ const (
 	down   subject = "nbsrv"     // no server of the backend name works
 	hello  subject = "ssl_hello" // the client begins with TLS
 	asks   subject = "http"      // the client begins with a request of HTTP
+	gone   subject = "gone"      // a part of the request that HAProxy has no more when the response comes
 	others subject = "other"     // the client begins with something else, or waits for the server
 )
 

@@ -32,6 +32,7 @@ type converter struct {
 	conditions map[*directive.Directive]map[string]*formula // ACLs, by the head of their section
 	variables  map[string]string                            // what var(NAME) stands for
 	partly     string                                       // what the last condition leaves out, or ""; see whole
+	responding bool                                         // the condition of a rule for responses is being read
 	tracking   bool                                         // the condition of a track-sc is being read
 	rules      map[*section][]*rule
 	pools      map[poolKey]*convert.Pool

@@ -20,7 +20,7 @@ func (c *converter) relocate(s *section, line *directive.Directive) ([]*rule, er
 	if i := slices.Index(words, "if"); i >= 0 && c.hasLocation(s, words[i+1:]) {
 		words = words[:i] // without a Location, there is nothing to correct
 	}
-	_, when, err := c.condition(s, words)
+	_, when, err := c.responseCondition(s, line, words)
 	return []*rule{{line: line, when: when, does: action{change: func(c *changes) error {
 		if c.host == "" && len(c.rewrites) == 0 {
 			return unable(unreversed)

@@ -374,12 +374,14 @@ func (c *converter) httpResponse(s *section, line *directive.Directive) ([]*rule
 	if line.Arg(1) == "replace-header" && strings.EqualFold(line.Arg(2), "location") {
 		return c.relocate(s, line)
 	}
-	words, when, err := c.condition(s, line.Args())
+	words, when, err := c.responseCondition(s, line, line.Args())
 	if len(words) == 0 {
 		return nil, unable("the action is missing")
 	}
 	edit := map[string]string{"set-header": "set", "add-header": "add", "del-header": "del"}[words[0]]
 	switch {
+	case err == nil && when.op == never:
+		return nil, nil
 	case strings.HasPrefix(words[0], "set-log"), words[0] == "capture", strings.HasPrefix(words[0], "track-sc"), words[0] == "set-mark", words[0] == "set-tos":
 		c.account.Say(line, convert.NotNeeded, unneededActions[words[0]])
 		return nil, nil
