@@ -76,6 +76,9 @@ const statistics = "pharos status shows the state, and the nodes have metrics on
 
 // isStatistics reports whether a section has nothing but the statistics page of HAProxy.
 func (c *converter) isStatistics(s *section) bool {
+	if s.http() && s.last("monitor-uri") != nil {
+		return false // others ask there whether the load balancer is alive
+	}
 	page := false
 	for _, line := range s.own {
 		switch line.Words[0] {

@@ -120,6 +120,13 @@ func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule
 			into = &redirects
 			rules, err = c.redirect(s, line, line.Args())
 		case "monitor-uri":
+			if l == nil {
+				continue
+			}
+			if line != s.last("monitor-uri") {
+				c.account.Say(line, convert.NotNeeded, "a later one replaces it")
+				continue
+			}
 			rules = []*rule{{line: line, when: newAtom(atom{on: path, texts: []text{{how: equal, text: line.Arg(1)}}}), does: respond("monitor", alive)}}
 		case "option":
 			if line.Arg(1) == "forwarded" && line == s.last("option", "forwarded") {

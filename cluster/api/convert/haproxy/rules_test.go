@@ -26,3 +26,21 @@ func TestLessUsualSpellings(t *testing.T) {
 		{name: "a variable without quotes", rules: "bind :$OTHER_PORT", lost: "the environment variable OTHER_PORT is not set"},
 	})
 }
+
+func TestMonitorURI(t *testing.T) {
+	const stats = "listen stats\nbind :8404\nstats enable\nstats uri /\n"
+	for _, tt := range []struct{ name, text, up, old, lost string }{
+		{name: "beside the statistics", text: stats + "monitor-uri /up", up: "200", old: "503"},
+		{name: "from the defaults", text: "monitor-uri /up\n" + stats, up: "200", old: "503"},
+		{name: "before a password", text: stats + "stats auth a:b\nmonitor-uri /up", up: "200", old: "503"},
+		{name: "it depends on servers", text: stats + "monitor-uri /up\nmonitor fail if { nbsrv(a) lt 1 }", up: "200", old: "503", lost: "does not depend on servers"},
+		{name: "the last one counts", text: "monitor-uri /old\nfrontend web\nbind :80\nmonitor-uri /up\ndefault_backend a", up: "200", old: "a"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			document, draft := checkConversion(t, "defaults\nmode http\n"+tt.text+"\nbackend a\nserver s 192.0.2.1:80\n", "", tt.lost)
+			if len(draft.Listeners) != 1 || fate(draft.Listeners[0], "h/up") != tt.up || fate(draft.Listeners[0], "h/old") != tt.old {
+				t.Errorf("want one listener with %s for /up and %s for /old:\n%s", tt.up, tt.old, document)
+			}
+		})
+	}
+}
