@@ -113,12 +113,16 @@ func (c *converter) settle() {
 	}
 	for _, s := range c.sections {
 		note, known := wholly[s.kind]
+		lost := "sections of this kind have no counterpart"
+		if s.kind == "cache" {
+			lost = noCache
+		}
 		switch {
 		case c.said(s.head):
 		case s.kind == "global" || s.kind == "defaults" || s.kind == "frontend" || s.kind == "listen" || s.kind == "backend":
 			c.account.Say(s.head, convert.Converted, "")
 		case !known:
-			c.account.Say(s.head, convert.Lost, "sections of this kind have no counterpart")
+			c.account.Say(s.head, convert.Lost, lost)
 		default:
 			c.account.Say(s.head, convert.NotNeeded, note)
 		}
@@ -136,7 +140,7 @@ func (c *converter) settle() {
 			if !c.said(line) {
 				outcome := convert.NotNeeded
 				if !known {
-					outcome, note = convert.Lost, "sections of this kind have no counterpart"
+					outcome, note = convert.Lost, lost
 				}
 				c.account.Say(line, outcome, note)
 			}

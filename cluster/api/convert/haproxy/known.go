@@ -80,6 +80,9 @@ var unneeded = map[string]string{
 	"option originalto": "it applies to no request of HTTP that goes to a server", "filter trace": logs, "enabled": byItself,
 }
 
+// noCache is why the cache of HAProxy is not converted: clients could get older responses than they did.
+const noCache = "cache of a route is the nearest, but it keeps a response for as long as the server allows, and has no max-age that shortens this"
+
 // impossible has the nearest alternative of directives that have no counterpart.
 var impossible = map[string]string{
 	"lua-load": "Lua has no counterpart: a server can do it, or the auth of a route can ask one", "lua-load-per-thread": "Lua has no counterpart: a server can do it, or the auth of a route can ask one",
@@ -89,7 +92,8 @@ var impossible = map[string]string{
 	"disabled": "take the listener or pool out of the document", "source": "nodes connect from their own addresses: send_proxy tells servers the client's", "tcp-response": "Pharos does not look into what servers send",
 	"stick": "write balance or persistence", "option http_proxy": "write a pool with the servers", "fcgi-app": "servers speak HTTP: put one before the application", "use-fcgi-app": "servers speak HTTP: put one before the application",
 	"ssl-f-use": "name the certificate in tls.certificates of the listener", "acme.scheduler": "certificates can come by ACME: write certificates.acme", "tcp-request content lua": "Lua has no counterpart",
-	"rate-limit":    "client_limit of a listener limits each client, and max_requests of a pool all together",
+	"rate-limit":    "no listener lets connections wait for a rate: client_limit of a listener limits each client, and max_requests of a pool all together",
+	"filter cache":  noCache,
 	"force-persist": "a server that is down gets no requests: write a route with a pool of that server, without a health check",
 }
 

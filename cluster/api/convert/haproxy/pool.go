@@ -258,6 +258,9 @@ func (c *converter) common(s *section, p *convert.Pool, o settings, http bool) {
 	if d, line := c.timeout(s, "server", "srvtimeout"); line != nil && http {
 		p.Timeouts.Response = within(d, time.Millisecond, 24*time.Hour)
 	}
+	if d, line := serverTimeout(s); line != nil && http {
+		p.Timeouts.Response = within(d, time.Millisecond, 24*time.Hour)
+	}
 	if slices.ContainsFunc(p.Servers, func(s registry.Server) bool { return s.MaxRequests > 0 }) {
 		if p.Queue = o.queue; p.Queue == 0 {
 			p.Queue = 10000 // HAProxy has no limit by default
@@ -273,6 +276,25 @@ func (c *converter) common(s *section, p *convert.Pool, o settings, http bool) {
 	if retries := s.last("retries"); retries != nil && retries.Arg(1) == "0" {
 		p.Retry.Budget = -1
 	}
+}
+
+// serverTimeout returns the time that http-request set-timeout server gives all requests of a backend, and its line. That
+// is nil if there is none, or if some requests may go past it.
+func serverTimeout(s *section) (timeout time.Duration, from *directive.Directive) {
+	if s.kind != "backend" && (s.kind != "listen" || s.last("use_backend") != nil || s.last("default_backend") != nil) {
+		return 0, nil
+	}
+	for _, line := range s.lines() {
+		if begins(line, "http-request", "allow") {
+			break
+		}
+		if begins(line, "http-request", "set-timeout", "server") && len(line.Words) == 4 {
+			if d, err := duration(line.Arg(3)); err == nil && d > 0 {
+				timeout, from = d, line
+			}
+		}
+	}
+	return timeout, from
 }
 
 // givenHost returns the host that a section gives all requests, or "".

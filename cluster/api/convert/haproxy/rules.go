@@ -221,7 +221,12 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 		}
 		c.account.Say(line, convert.NotNeeded, unneededActions[name])
 		return nil, nil
+	case name == "cache-use":
+		return nil, unable(noCache)
 	case name == "set-timeout":
+		if _, from := serverTimeout(s); from == line {
+			return nil, nil // see common
+		}
 		return nil, unable("timeouts belong to a pool or a listener: write a route with a pool of its own")
 	case name == "set-var":
 		return nil, nil // see setVariables
@@ -392,6 +397,8 @@ func (c *converter) httpResponse(s *section, line *directive.Directive) ([]*rule
 	case strings.HasPrefix(words[0], "set-log"), words[0] == "capture", strings.HasPrefix(words[0], "track-sc"), words[0] == "set-mark", words[0] == "set-tos":
 		c.account.Say(line, convert.NotNeeded, unneededActions[words[0]])
 		return nil, nil
+	case words[0] == "cache-store":
+		return nil, unable(noCache)
 	case words[0] == "return":
 		return c.serverPage(s, line, words)
 	case err != nil:
