@@ -26,11 +26,12 @@ type progress struct {
 	began time.Time
 	units []string // what there is to run
 
-	done   int
-	counts map[string]int // tests by how they went
-	wrote  map[string]*strings.Builder
-	said   reasons
-	failed []event
+	done    int
+	counts  map[string]int // tests by how they went
+	wrote   map[string]*strings.Builder
+	said    reasons
+	failed  []event
+	skipped []event
 }
 
 func newProgress(w io.Writer, now func() time.Time, units []string) *progress {
@@ -82,6 +83,9 @@ func (p *progress) ended(e event) {
 	if e.Test != "" {
 		p.counts[e.Action]++
 	}
+	if e.Action == "skip" && e.Test != "" {
+		p.skipped = append(p.skipped, e)
+	}
 	if e.Action == "fail" && e.Test == "" {
 		p.unfinished(e.Package)
 	}
@@ -112,8 +116,11 @@ func (p *progress) verdict(e event) string {
 	return ": " + strings.TrimSpace(message.ReplaceAllString(said[0], ""))
 }
 
-// end repeats why tests failed, and gives the totals.
+// end names the skipped tests, repeats why tests failed, and gives the totals.
 func (p *progress) end() {
+	for _, e := range p.skipped {
+		fmt.Fprintf(p.w, "skipped: %s\n", strings.TrimPrefix(e.name(), module))
+	}
 	for _, e := range p.failed {
 		p.said.print(p.w, e.Package, e.Test)
 	}

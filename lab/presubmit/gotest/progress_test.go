@@ -30,6 +30,7 @@ func TestPackagesAreCounted(t *testing.T) {
 	got := told(t, []string{module + "vip", module + "bgp"},
 		[4]string{"output", module + "vip", "TestA", "--- PASS: TestA (1.50s)\n"},
 		[4]string{"pass", module + "vip", "TestA", ""},
+		[4]string{"skip", module + "vip", "TestB", ""},
 		[4]string{"pass", module + "vip", "", ""},
 		[4]string{"skip", module + "cmd", "", ""}, // it has no tests
 		[4]string{"build-output", "", "", "bgp/a.go:1: syntax error\n"},
@@ -38,7 +39,8 @@ func TestPackagesAreCounted(t *testing.T) {
 	if want := `  1m0s       1 of 2  pass vip (1.5s)
 bgp/a.go:1: syntax error
   2m0s       2 of 2  fail bgp (1.5s)
-2 of 2 in 3m0s: 1 tests passed, 0 failed, 0 skipped
+skipped: vip TestB
+2 of 2 in 3m0s: 1 tests passed, 0 failed, 1 skipped
 `; got != want {
 		t.Errorf("%s\nwant\n%s", got, want)
 	}
