@@ -56,7 +56,9 @@ func (s *Server) Apply(ctx context.Context, request *pharosv1.ApplyRequest) (res
 	if err != nil {
 		return nil, err
 	}
-	present := s.cluster.State().Snapshot
+	state := s.cluster.State()
+	present := state.Snapshot
+	config = state.Renewed(config)
 	if request.GetDryRun() {
 		config = withoutGuesses(ctx, config, present.Config)
 	}

@@ -58,7 +58,7 @@ func undoes(state fsm.State, from uint64, command fsm.Command) error {
 			"get the present version, %d, and make your change there; or add --force to replace it", from, state.Snapshot.Version)
 	}
 	touched := map[string]bool{}
-	for _, c := range registry.Diff(state.Snapshot.Config, command.ApplyConfig.Config) {
+	for _, c := range registry.Diff(state.Snapshot.Config, state.Renewed(command.ApplyConfig.Config)) {
 		touched[c.Kind+" "+c.Name] = true
 	}
 	var lost []string

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 // propose checks a command on the leader and passes it to Cluster.Submit. It checks that a
@@ -24,7 +25,7 @@ func (s *Server) propose(ctx context.Context, command fsm.Command) (fsm.Result, 
 		}
 		// If this node has just read the document itself, the same check has passed already.
 		if checked := s.checked.Load(); checked == nil || !checked.Is(c.Config) {
-			if faults := c.Config.ValidateWith(s.identity.OpenSecret, s.refusals...); len(faults) > 0 {
+			if faults := s.faultsOf(c.Config); len(faults) > 0 {
 				return fsm.Result{}, invalid(faults)
 			}
 		}
@@ -46,6 +47,17 @@ func (s *Server) propose(ctx context.Context, command fsm.Command) (fsm.Result, 
 		return result, unencoded(err)
 	}
 	return result, err
+}
+
+// faultsOf checks a configuration that a member has prepared. During a rotation, this node may have deleted the
+// key of its secrets since, even in the middle of the check. The state has their new form by then, which the
+// state machine will put in their place.
+func (s *Server) faultsOf(c registry.Config) registry.Faults {
+	faults := c.ValidateWith(s.identity.OpenSecret, s.refusals...)
+	if state := s.cluster.State(); len(faults) > 0 && state.Rotation != nil {
+		return state.Renewed(c).ValidateWith(s.identity.OpenSecret, s.refusals...)
+	}
+	return faults
 }
 
 // proposeChange submits a command with only those parts of a large configuration that change. It

@@ -63,7 +63,7 @@ func (s *Server) BeginTrial(ctx context.Context, request *pharosv1.BeginTrialReq
 	if err != nil {
 		return nil, err
 	}
-	response = &pharosv1.BeginTrialResponse{Changes: changes(state.Snapshot.Config, config)}
+	response = &pharosv1.BeginTrialResponse{Changes: changes(state.Snapshot.Config, state.Renewed(config))}
 	if request.GetDryRun() {
 		response.Trial = &pharosv1.Trial{Version: state.Snapshot.Version + 1, Canary: on}
 		return response, nil
@@ -83,6 +83,7 @@ func (s *Server) BeginTrial(ctx context.Context, request *pharosv1.BeginTrialReq
 func (s *Server) beginTrial(ctx context.Context, command fsm.Command, config registry.Config, request *pharosv1.BeginTrialRequest) (fsm.Result, fsm.State, error) {
 	for {
 		state := s.cluster.State()
+		config = state.Renewed(config)
 		if t := state.TrialAt(time.Now()); t != nil {
 			return fsm.Result{}, state, status.Errorf(codes.FailedPrecondition, "%v: %s", fsm.ErrTrialRuns, t.Waits())
 		}
@@ -128,7 +129,7 @@ func (s *Server) checkTrial(state fsm.State, c fsm.BeginTrial) error {
 	if secret := config.Unsealed(); secret != "" {
 		return status.Errorf(codes.InvalidArgument, "the key of %s is not encrypted, so it must not be written to the log", secret)
 	}
-	if faults := config.ValidateWith(s.identity.OpenSecret, s.refusals...); len(faults) > 0 {
+	if faults := s.faultsOf(config); len(faults) > 0 {
 		return invalid(faults)
 	}
 	return nil

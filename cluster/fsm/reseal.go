@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -54,22 +55,28 @@ func (s State) reseal(c Reseal) (State, error) {
 	return next, nil
 }
 
+// Renewed returns a configuration in which no secret has a form that Reseal has replaced. Whoever compares a
+// configuration with this state needs that, since the secrets may have been sealed before the state was read.
+func (s State) Renewed(c registry.Config) registry.Config {
+	if s.Rotation != nil && len(s.Rotation.Resealed) > 0 {
+		c, _ = c.MapKeys(s.Rotation.newForm) // never fails
+	}
+	return c
+}
+
+func (r Rotation) newForm(_, sealed string) (string, error) { return cmp.Or(r.Resealed[sealed], sealed), nil }
+
 // renewed returns a command in which no secret has a form that Reseal has replaced.
 func (s State) renewed(c Command) (Command, error) {
 	if s.Rotation == nil || len(s.Rotation.Resealed) == 0 {
 		return c, nil
 	}
-	change := func(_, sealed string) (string, error) {
-		if again, ok := s.Rotation.Resealed[sealed]; ok {
-			return again, nil
-		}
-		return sealed, nil
-	}
+	change := s.Rotation.newForm
 	var err error
 	switch {
 	case c.ApplyConfig != nil:
 		own := *c.ApplyConfig
-		own.Config, err = own.Config.MapKeys(change)
+		own.Config = s.Renewed(own.Config)
 		c.ApplyConfig = &own
 	case c.ChangeConfig != nil:
 		own := *c.ChangeConfig
