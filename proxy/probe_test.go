@@ -65,9 +65,9 @@ func TestAProbeIsNotAnsweredByTheKernel(t *testing.T) {
 	hangs, goOn := make(chan struct{}), make(chan struct{})
 	p.http.Loops()[0].Post(func() { close(hangs); <-goOn })
 	<-hangs
-	local := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: int(freeport.Local(t).Port())}
-	p.ExpectProbe(TransportTCP, uint16(local.Port))
-	c, err := (&net.Dialer{LocalAddr: local}).Dial("tcp", listening(p))
+	dialer, port := freeport.Dialer(t)
+	p.ExpectProbe(TransportTCP, port)
+	c, err := dialer.Dial("tcp", listening(p))
 	if err != nil {
 		t.Fatal(err) // the kernel has accepted the connection nevertheless
 	}
@@ -90,7 +90,7 @@ func TestAProbeIsNotAnsweredByTheKernel(t *testing.T) {
 	if got := <-answered; got != ProbeWord {
 		t.Errorf("got %q", got)
 	}
-	p.ForgetProbe(TransportTCP, uint16(local.Port))
+	p.ForgetProbe(TransportTCP, port)
 	if n := p.Status().Listeners[0].Accepted; n != 0 {
 		t.Errorf("%d accepted", n)
 	}
@@ -111,14 +111,14 @@ func TestAProbeThatIsAcceptedTooLateIsNoClient(t *testing.T) {
 		p.http.Loops()[0].Post(func() { close(hangs); <-goOn })
 		<-hangs
 		for range 3 {
-			local := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: int(freeport.Local(t).Port())}
-			p.ExpectProbe(TransportTCP, uint16(local.Port))
-			c, err := (&net.Dialer{LocalAddr: local}).Dial("tcp", listening(p))
+			dialer, port := freeport.Dialer(t)
+			p.ExpectProbe(TransportTCP, port)
+			c, err := dialer.Dial("tcp", listening(p))
 			if err != nil {
 				t.Fatal(err)
 			}
 			_ = c.(*net.TCPConn).SetLinger(0)
-			p.ForgetProbe(TransportTCP, uint16(local.Port))
+			p.ForgetProbe(TransportTCP, port)
 			_ = c.Close()
 		}
 		close(goOn)

@@ -3,10 +3,12 @@
 package freeport
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"sync"
+	"syscall"
 	"testing"
 )
 
@@ -62,7 +64,23 @@ func On(tb testing.TB, host netip.Addr) netip.AddrPort {
 	return netip.AddrPort{}
 }
 
+// Dialer returns a dialer for one TCP connection from a free port of 127.0.0.1, and that port.
+func Dialer(tb testing.TB) (*net.Dialer, uint16) {
+	tb.Helper()
+	at := Local(tb)
+	// A free port may have connections in TIME-WAIT. Listeners ignore these by default, but dialers do not.
+	reuse := func(_, _ string, c syscall.RawConn) error {
+		var set error
+		err := c.Control(func(fd uintptr) { set = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1) })
+		return errors.Join(err, set)
+	}
+	return &net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(at), Control: reuse}, at.Port()
+}
+
 func bindable(at netip.AddrPort) error {
+	// A process that another test starts now would have these sockets until its exec, and so keep the port.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	l, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(at))
 	if err != nil {
 		return err

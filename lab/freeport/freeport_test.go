@@ -39,3 +39,32 @@ func TestATakenPortIsPassedOver(t *testing.T) {
 		last = int(next.Port()) - block - 1
 	}
 }
+
+func TestADialerGetsAPortThatAServerHasJustLeft(t *testing.T) {
+	serve := func(at netip.AddrPort) net.Listener {
+		l, err := net.Listen("tcp", at.String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = l.Close() })
+		return l
+	}
+	target, left := serve(Local(t)), Local(t)
+	server := serve(left)
+	client, err := net.Dial("tcp", left.String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	accepted, err := server.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, _, _ = accepted.Close(), client.Close(), server.Close() // the side that closes first goes into TIME-WAIT
+	last = int(left.Port()) - block - 1
+	dialer, port := Dialer(t)
+	c, err := dialer.Dial("tcp", target.Addr().String())
+	if err != nil || port != left.Port() {
+		t.Fatalf("a connection from port %d, want %d: %v", port, left.Port(), err)
+	}
+	_ = c.Close()
+}
