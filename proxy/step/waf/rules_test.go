@@ -190,9 +190,11 @@ func TestTheFirstRequestThatMustBeAloneNeedNotWait(t *testing.T) {
 	c.Exclusions = []Exclusion{{Tags: []string{"attack-sqli"}, Parameter: "p", Path: "/a"}}
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, _, err := stepOf(t, c).Rules.engine.Load().take(over, "/a"); err != nil {
-		t.Error(err)
+	_, giveBack, err := stepOf(t, c).Rules.engine.Load().take(over, "/a")
+	if err != nil {
+		t.Fatal(err)
 	}
+	giveBack() // the engine is shared with the next run of this test
 }
 
 func TestLimits(t *testing.T) {
