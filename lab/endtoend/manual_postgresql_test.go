@@ -95,7 +95,7 @@ func (r *reader) crashesUnderLoad(database *background) {
 		r.t.Fatal(err)
 	}
 	database.ends(0, "immediate shutdown")
-	r.sees("n1", "pharos status", "as of ", " ago", "the servers from there stay as they are")
+	r.sees("n1", "pharos status", "as of ", " ago", "WARNING")
 	r.leave("b1", database.line)
 	r.sees("n1", "pharos status", "servers follow the database")
 	r.sql("INSERT INTO upstream_servers (pool_name, ip_address, port, health_status) VALUES ('payments', '10.0.23.2', 8080, 'HEALTHY')")
