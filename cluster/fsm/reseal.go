@@ -64,7 +64,9 @@ func (s State) Renewed(c registry.Config) registry.Config {
 	return c
 }
 
-func (r Rotation) newForm(_, sealed string) (string, error) { return cmp.Or(r.Resealed[sealed], sealed), nil }
+func (r Rotation) newForm(_, sealed string) (string, error) {
+	return cmp.Or(r.Resealed[sealed], sealed), nil
+}
 
 // renewed returns a command in which no secret has a form that Reseal has replaced.
 func (s State) renewed(c Command) (Command, error) {
