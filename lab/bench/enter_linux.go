@@ -50,6 +50,11 @@ func Settle() error {
 	if out, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
 		return fmt.Errorf("set lo up: %w: %s", err, out)
 	}
+	// Ports in TIME-WAIT outlast a turn. With some 14,000 of them, the search for a free one slows the client down to
+	// a twentieth, and later turns measure only that.
+	if err := os.WriteFile("/proc/sys/net/ipv4/tcp_max_tw_buckets", []byte("4096"), 0); err != nil {
+		return fmt.Errorf("limit the ports in TIME-WAIT: %w", err)
+	}
 	// Use package syscall here, not unix. Go resets the limit of its child processes to the
 	// original one, unless it was changed by syscall.Setrlimit.
 	var limit syscall.Rlimit
