@@ -73,6 +73,7 @@ func proxyListener(l registry.Listener, addresses []netip.Addr, line logLine) pr
 	if l.Protocol.HTTP() {
 		out.HTTP, out.Unrouted = httpTerms(l), unroutedSteps(l)
 		out.HTTP.LogFormat, out.HTTP.Noted = line.format, line.noted
+		out.Pace = l.GreedyClients == registry.GreedyClientsPace
 		out.RoutesListed = l.RouteOrder == registry.RouteOrderListed
 		for _, r := range l.Routes {
 			out.Routes = append(out.Routes, proxyRoute(r))

@@ -38,7 +38,7 @@ import (
 func TestProxyConfig(t *testing.T) {
 	want := proxy.Config{
 		Listeners: []proxy.Listener{{
-			Name: "http", Protocol: proxy.HTTP, Pool: "app",
+			Name: "http", Protocol: proxy.HTTP, Pool: "app", Pace: true,
 			Addresses: []netip.AddrPort{netip.MustParseAddrPort("198.51.100.1:80"), netip.MustParseAddrPort("[2001:db8:100::1]:80")},
 			HTTP: site.HTTP{
 				Underscores: site.DropUnderscores, WaitForBody: site.KnownLength, Limits: http1.RequestLimits(), Log: true,

@@ -1,9 +1,31 @@
 package proxy
 
 import (
+	"slices"
+
 	"github.com/pharos-lb/pharos/proxy/clock"
+	"github.com/pharos-lb/pharos/proxy/pace"
+	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/tally"
 )
 
 // TopClients returns who causes the most load now, at most n clients.
 func (p *Proxy) TopClients(n int) []tally.ClientRate { return p.clients.Top(clock.Now(), n) }
+
+// pacer returns the pacer for a listener, or nil if it has none. It keeps that of the previous
+// site, which knows what is usual.
+func (p *Proxy) pacer(l *Listener, before *site.Site) *pace.Pacer {
+	if !l.Pace {
+		return nil
+	}
+	pacer := before.Pacer
+	if pacer == nil {
+		pacer = pace.New(p.log.With("listener", l.Name))
+	}
+	exempt := slices.Concat(l.AcceptProxy, l.HTTP.Trusted)
+	if l.Clients != nil {
+		exempt = append(exempt, l.Clients.Exempt...)
+	}
+	pacer.Exempt(exempt)
+	return pacer
+}

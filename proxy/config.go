@@ -103,6 +103,9 @@ type Listener struct {
 	// UDP, a connection or flow counts as a request, and clients are distinguished
 	// only by address.
 	Clients *shed.ClientConfig
+	// Pace slows down a client that makes the others wait. Proxies in AcceptProxy or HTTP.Trusted,
+	// and clients that Clients exempts, are not slowed down. HTTP and HTTPS only.
+	Pace bool
 	// AcceptProxy lists the sources whose connections must begin with a PROXY
 	// protocol header, version 1 or 2, within the time HTTP.Header. Connections from
 	// these sources without the header are closed and counted as Unintroduced. The
@@ -281,6 +284,7 @@ type ListenerStatus struct {
 	Requests    uint64 // HTTP requests answered, or TCP connections and UDP flows ended, since start
 	Failed      uint64 // the part of Requests that the proxy itself refused or aborted
 	Cached      uint64 // the part of Requests that a cache answered
+	Paced       uint64 // HTTP requests that had to wait for their turn, since start
 	Handshakes  uint64 // TLS handshakes that did not succeed, since start
 	Refused     uint64 // connections and flows of clients that Listener.Sources refuses, since start
 	// Unintroduced is the number, since start, of connections from sources in

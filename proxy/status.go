@@ -37,6 +37,7 @@ func (p *Proxy) status(servers bool) Status {
 			Requests:    r.Requests.Load(),
 			Failed:      r.Failed.Load(),
 			Cached:      r.Cached.Load(),
+			Paced:       r.Paced.Load(),
 			Handshakes:  r.Handshakes.Load(),
 
 			Refused:      r.Refused.Load(),

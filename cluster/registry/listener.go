@@ -74,6 +74,10 @@ type Listener struct {
 	// "Expect: 100-continue" go on at once. With always, these wait too, which stops streams whose client waits for the server
 	// in between. Tunnels that send a false length, such as RPC over HTTP, need never.
 	WaitForBody WaitForBody `json:"wait_for_body" default:"known_length" for:"http https" words:"known_length always never"`
+	// GreedyClients says what happens to a client that suddenly sends most of the requests, and makes the other clients wait twice
+	// as long as usual. With pace, its requests wait for their turn, and none is refused. With serve, it is served as fast as
+	// possible. Proxies in accept_proxy or trusted_sources, and clients in client_limit.exempt, are never paced.
+	GreedyClients GreedyClients `json:"greedy_clients" default:"pace" for:"http https" words:"pace serve"`
 	// UTF8Targets takes requests whose path or query has characters beyond ASCII in clear.
 	// Servers get them percent-encoded, as the standard has it.
 	UTF8Targets bool `json:"utf8_targets" for:"http https"`
@@ -136,6 +140,12 @@ const (
 
 // WaitForBody says which requests get a server only when their body has come.
 type WaitForBody string
+
+// GreedyClients says what happens to a client that makes the others wait.
+type GreedyClients string
+
+// GreedyClientsPace has the requests of such a client wait for their turn.
+const GreedyClientsPace GreedyClients = "pace"
 
 // RequestID says who names requests.
 type RequestID string

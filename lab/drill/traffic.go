@@ -34,11 +34,11 @@ func burst() Scenario {
 func flood(name, summary, story string, kind Kind) Scenario {
 	s := crowd(name, summary, story, kind)
 	s.Story += ` Of the others, 95 % are answered within twice the usual time; less than
-100 ms is never too late, since the machine of a lab has to be client and server at once.`
+10 ms is never too late, since the machine of a lab has to be client and server at once.`
 	s.Demands = func(Plan) []oracle.Demand {
 		return []oracle.Demand{oracle.AsUsual{Percent: 95, Times: 2}}
 	}
-	s.Limits.MaxSlow = limit(100 * time.Millisecond)
+	s.Limits.MaxSlow = limit(10 * time.Millisecond)
 	return s
 }
 
@@ -79,7 +79,9 @@ It takes place in a lab only.`, Resets)
 
 func greedyClient() Scenario {
 	return flood("greedy-client", "one client that asks without a pause, by 100 connections",
-		`Has one client send a request as soon as it has the answer to the one before, by 100 connections at once.`, Greedy)
+		`Has one client send a request as soon as it has the answer to the one before, by 100 connections at once.
+The client uses a second address of the machine, in the same network as the first. Without one, the nodes take it and
+the probes for one client.`, Greedy)
 }
 
 func largeBodies() Scenario {

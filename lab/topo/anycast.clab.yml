@@ -143,6 +143,7 @@ topology:
         net.ipv4.ip_local_port_range: 1024 65535
       exec:
         - ip addr add 10.0.31.2/24 dev eth1
+        - ip addr add 10.0.31.3/24 dev eth1 # the drill greedy-client needs a second client
         - ip addr add 2001:db8:31::2/64 dev eth1 nodad
         - ip route add default via 10.0.31.1
         - ip route add default via 2001:db8:31::1

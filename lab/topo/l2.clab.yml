@@ -103,6 +103,7 @@ topology:
         net.ipv4.ip_local_port_range: 1024 65535
       exec:
         - ip addr add 10.0.50.31/24 dev eth1
+        - ip addr add 10.0.50.32/24 dev eth1 # the drill greedy-client needs a second client
         - ip addr add 2001:db8:50::31/64 dev eth1 nodad
 
   links:

@@ -38,7 +38,7 @@ func TestDefaultTopologyIsTheDocumentedOne(t *testing.T) {
 		}
 	}
 	for name, want := range map[string][]string{
-		"n2": {"10.0.2.2", "2001:db8:2::2"}, "b3": {"10.0.23.2", "2001:db8:23::2"}, "client": {"10.0.31.2", "2001:db8:31::2"},
+		"n2": {"10.0.2.2", "2001:db8:2::2"}, "b3": {"10.0.23.2", "2001:db8:23::2"}, "client": {"10.0.31.2", "10.0.31.3", "2001:db8:31::2"},
 	} {
 		node, _ := top.Node(name)
 		var got []string

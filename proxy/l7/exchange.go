@@ -124,7 +124,7 @@ func (x *exchange) begin(req *http1.Request) {
 		x.reply(w.newAnswer(204, h))
 		return
 	}
-	if x.pass(at.Steps) {
+	if !x.paced() && x.pass(at.Steps) {
 		x.route()
 	}
 }
@@ -416,6 +416,7 @@ func (x *exchange) conclude(why reason) {
 	if !x.isCopy {
 		x.measure(why)
 		x.blame(why)
+		x.notePace()
 	}
 	if x.l.Tally.On() && !x.isCopy {
 		x.tally(why)

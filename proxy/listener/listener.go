@@ -40,6 +40,8 @@ type Listener struct {
 	Failed atomic.Uint64
 	// Cached counts those of Requests that a cache answered.
 	Cached atomic.Uint64
+	// Paced counts HTTP requests that had to wait for their turn, since their client made the others wait.
+	Paced atomic.Uint64
 	// Resumed counts TLS handshakes that resumed an earlier session, and Full the others
 	// that succeeded.
 	Resumed, Full atomic.Uint64

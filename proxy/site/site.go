@@ -12,6 +12,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/l7/engine"
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/meter"
+	"github.com/pharos-lb/pharos/proxy/pace"
 	"github.com/pharos-lb/pharos/proxy/policy"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
@@ -45,6 +46,8 @@ type Site struct {
 	// Clients limits the connections of one client; nil means no limit. The limit on
 	// the rate of requests is checked by a step.
 	Clients *shed.ClientLimiter
+	// Pacer slows down a client that makes the others wait; nil: no client is slowed down.
+	Pacer *pace.Pacer
 
 	// AcceptProxy lists the sources whose connections must begin with a PROXY protocol
 	// header.

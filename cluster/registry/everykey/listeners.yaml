@@ -30,6 +30,7 @@ listeners:
     underscores: refuse
     half_close: true
     wait_for_body: always
+    greedy_clients: serve
     utf8_targets: true
     route_order: listed
     limits: {header_fields: 50, header_line: 4096, header_size: 8192, body: 1048576}

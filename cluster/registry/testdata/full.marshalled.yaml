@@ -202,6 +202,7 @@ listeners:
     limits: {header_fields: 50, header_line: 4096, header_size: 8192, body: 1048576}
     half_close: true
     wait_for_body: always
+    greedy_clients: serve
     utf8_targets: true
     accept_proxy: ["10.0.0.0/8"]
     allow: ["192.0.2.0/24", "2001:db8::/32"]

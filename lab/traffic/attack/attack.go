@@ -80,6 +80,7 @@ func (c Config) Validate() error {
 type Attack struct {
 	config Config
 	tick   time.Duration // time between two actions of a client
+	from   net.Addr      // of the clients; nil: the kernel chooses
 	met    atomic.Uint64
 }
 
@@ -88,7 +89,11 @@ func New(c Config) (*Attack, error) {
 	if err := c.Validate(); err != nil {
 		return nil, fmt.Errorf("attack: %w", err)
 	}
-	return &Attack{config: c, tick: 500 * time.Millisecond}, nil
+	a := &Attack{config: c, tick: 500 * time.Millisecond}
+	if c.Kind == Greedy {
+		a.from = secondAddress(c.Target)
+	}
+	return a, nil
 }
 
 // Met returns the number of connections that the target has accepted so far or, for Bodies,
@@ -126,7 +131,7 @@ func (a *Attack) wait(ctx context.Context) {
 
 // connected opens a connection and calls do with it. The connection is closed when ctx ends.
 func (a *Attack) connected(ctx context.Context, do func(net.Conn) error) error {
-	conn, err := (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, "tcp", a.config.Target.String())
+	conn, err := (&net.Dialer{Timeout: 5 * time.Second, LocalAddr: a.from}).DialContext(ctx, "tcp", a.config.Target.String())
 	if err != nil {
 		return err
 	}

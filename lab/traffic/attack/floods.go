@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
@@ -65,6 +66,24 @@ func (a *Attack) greedy(ctx context.Context) error {
 			a.met.Add(1)
 		}
 	})
+}
+
+// secondAddress returns another address of this machine in the network from which it reaches
+// target, or nil if it has none. From there, the greedy client is not taken for the same client as the probes.
+func secondAddress(target netip.AddrPort) net.Addr {
+	route, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(target)) // sends nothing
+	if err != nil {
+		return nil
+	}
+	defer route.Close()
+	usual := route.LocalAddr().(*net.UDPAddr).IP
+	all, _ := net.InterfaceAddrs()
+	for _, a := range all {
+		if network, ok := a.(*net.IPNet); ok && network.Contains(usual) && !network.IP.Equal(usual) {
+			return &net.TCPAddr{IP: network.IP}
+		}
+	}
+	return nil
 }
 
 // resets asks by HTTP/2, and takes each request back at once.

@@ -1,0 +1,35 @@
+package pace
+
+const (
+	// lateShare is the share of late answers at which the rate stays as it is. It is below 5 %, since
+	// a flood also makes answers late before it is noticed.
+	lateShare = 0.02
+	// mostCut bounds the harm of a wrong decision: a client keeps at least one in so many of its requests.
+	mostCut = 16
+)
+
+// rate is how many requests a second a paced client may send. It falls quickly, so that the queues
+// at the servers empty. Then it rises quickly to a ceiling, and only slowly from there, since a rate
+// a little above what the servers can do fills the queues again.
+type rate struct {
+	now, ceiling, least float64
+	draining            bool // most answers of the last period were late
+}
+
+// newRate returns the first rate for a client that has had all that the servers can do. The
+// client always gets as much as all clients together usually do.
+func newRate(had, usual float64) rate {
+	least := max(had/mostCut, usual)
+	return rate{now: max(had/4, least), ceiling: max(had*0.6, least), least: least, draining: true}
+}
+
+// adjust changes the rate after a period in which a share of the other clients' answers was late.
+func (r *rate) adjust(late float64) {
+	room := lateShare - late
+	// While a queue empties, late answers are the result of an earlier rate.
+	if !r.draining && (room < 0 || r.now == r.ceiling) {
+		r.ceiling = max(r.ceiling*(1+room/4), r.least)
+	}
+	r.draining = late >= 0.5
+	r.now = min(max(r.now*max(1+2.5*room, 0.5), r.least), r.ceiling)
+}
