@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"runtime"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 
@@ -90,7 +91,7 @@ func release(w coraza.WAF) {
 
 // take returns a WAF for a request, and what gives it back. It may wait for other requests, at most until ctx ends.
 func (e *engine) take(ctx context.Context, path string) (coraza.WAF, func(), error) {
-	if e.alone == nil || !e.alone.MatchString(path) {
+	if e.alone == nil || !e.alone.MatchString(widen(path)) { // patterns name bytes
 		return e.waf, func() {}, nil
 	}
 	var w coraza.WAF
@@ -115,6 +116,8 @@ type inspection struct {
 	over    atomic.Bool
 	skipped bool // a rule was not asked, since the time was over
 	worked  int  // bytes that were looked at since others had their turn
+	// sure is what the rules had found when the time was over, if that was enough to refuse the request.
+	sure []types.MatchedRule
 }
 
 // turn is how many bytes are looked at before others have their turn: event loops, and all else that a
@@ -133,8 +136,34 @@ func tooLate(tx plugintypes.TransactionState, n int) bool {
 		i.worked = 0
 		runtime.Gosched()
 	}
-	i.skipped = i.skipped || i.over.Load()
+	if !i.skipped && i.over.Load() {
+		i.skipped = true
+		if whole, ok := tx.(types.Transaction); ok && enough(tx) {
+			i.sure = slices.Clone(whole.MatchedRules())
+		}
+	}
 	return i.skipped
+}
+
+// enough reports whether the scores so far reach a threshold of the rule set, which adds them up only in its last
+// rules.
+func enough(tx plugintypes.TransactionState) bool {
+	number := func(name string) (n int) {
+		if values := tx.Variables().TX().Get(name); len(values) > 0 {
+			n, _ = strconv.Atoi(values[0])
+		}
+		return n
+	}
+	for _, way := range []string{"inbound", "outbound"} {
+		score := 0
+		for level := range min(number("blocking_paranoia_level"), 4) {
+			score += number(way + "_anomaly_score_pl" + strconv.Itoa(level+1))
+		}
+		if score > 0 && score >= number(way+"_anomaly_score_threshold") {
+			return true
+		}
+	}
+	return false
 }
 
 // findings are what the rules say of a request.
@@ -146,7 +175,7 @@ type findings struct {
 
 // inspect asks the rules about a request, or about the response to it if there is one.
 func (e *engine) inspect(ctx context.Context, q *request) (found findings, err error) {
-	w, done, err := e.take(ctx, q.path())
+	w, done, err := e.take(ctx, q.decodedPath())
 	if err != nil {
 		return found, err
 	}
@@ -166,8 +195,11 @@ func (e *engine) inspect(ctx context.Context, q *request) (found findings, err e
 	} else {
 		found.stop, err = examineResponse(tx, q)
 	}
-	if i.skipped {
-		return findings{late: true}, err // what was found since may be wrong
+	if i.skipped { // what was found since may be wrong
+		if found.stop == nil || i.sure == nil {
+			return findings{late: true}, err
+		}
+		return findings{stop: &types.Interruption{Action: "deny"}, rules: i.sure, late: true}, err
 	}
 	found.rules = slices.Clone(tx.MatchedRules())
 	return found, err

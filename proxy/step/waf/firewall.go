@@ -16,9 +16,12 @@ import (
 
 // Firewall is what all steps of a process share: the rule sets, the processors, and what was found.
 type Firewall struct {
-	slots   chan struct{} // one for each request that is looked at
-	waiting atomic.Int64  // requests that have ended, and are still to be looked at
-	bytes   atomic.Int64  // of bodies that are kept for requests that do not wait
+	slots chan struct{} // one for each request that is looked at
+	// turns has one for each request that has ended, and has a slot or is next to get one. The others wait here, so
+	// that a request whose client waits is not behind all of them until its time is over.
+	turns   chan struct{}
+	waiting atomic.Int64 // requests that have ended, and are still to be looked at
+	bytes   atomic.Int64 // of bodies that are kept for requests that do not wait
 
 	making  sync.Mutex                      // held for as long as a rule set takes to compile, so no request needs it
 	engines map[string]weak.Pointer[engine] // by their texts; guarded by making
@@ -37,11 +40,15 @@ const (
 
 // Shared returns the firewall of this process.
 var Shared = sync.OnceValue(func() *Firewall {
+	return newFirewall(max(1, runtime.GOMAXPROCS(0)-1)) // the loops keep a processor
+})
+
+func newFirewall(processors int) *Firewall {
 	return &Firewall{
-		slots:   make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1)), // the loops keep a processor
+		slots: make(chan struct{}, processors), turns: make(chan struct{}, processors),
 		engines: map[string]weak.Pointer[engine]{}, tallies: map[Route]*tally{}, report: newReport(),
 	}
-})
+}
 
 // engine returns the engine for a text: one that is in use, or a new one.
 func (f *Firewall) engine(text string, alone *regexp.Regexp) (*engine, error) {
@@ -189,8 +196,8 @@ func inspect(ctx context.Context, s *Step, q *request) (found findings) {
 }
 
 // later has work for a request done beside the loops, when there is a processor. It reports false if too much
-// waits already.
-func (f *Firewall) later(q *request, work func()) bool {
+// waits already. The context of the work ends after queueTime.
+func (f *Firewall) later(q *request, work func(context.Context)) bool {
 	if f.waiting.Add(1) > maxWaiting {
 		f.waiting.Add(-1)
 		f.tally(Route{q.listener, q.route}).late.Add(1)
@@ -198,7 +205,14 @@ func (f *Firewall) later(q *request, work func()) bool {
 	}
 	go func() {
 		defer f.waiting.Add(-1)
-		work()
+		ctx, cancel := context.WithTimeout(context.Background(), queueTime)
+		defer cancel()
+		select {
+		case f.turns <- struct{}{}:
+			defer func() { <-f.turns }()
+		case <-ctx.Done(): // the work counts the request as late
+		}
+		work(ctx)
 	}()
 	return true
 }

@@ -81,7 +81,7 @@ func (f *Firewall) note(q *request, found findings, limit string, blocked bool) 
 	if limit != "" {
 		e.Hits = []Hit{{Message: limit}}
 	} else {
-		e.Hits = hits(found, e.Path)
+		e.Hits = hits(found, q.decodedPath())
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -163,20 +163,34 @@ func hitsOf(m types.MatchedRule, path string) (all []Hit) {
 		seen[kind+name] = true
 		h := begin
 		h.Where, h.Value = visible(kind+" "+name), short(masked(d.Variable().Name(), d.Key(), d.Value()))
-		h.Exclusion = fmt.Sprintf("{rule: %d, %s: %s, path: %s}", h.Rule, kind, scalar(name), scalar(path))
+		h.Exclusion = fmt.Sprintf("{rule: %d, %s: %s, path: %s}", h.Rule, kind, scalar(name), scalar(pathPattern(path)))
 		all = append(all, h)
 	}
 	if len(all) == 1 || len(all) > 1 && !chained {
 		return all
 	}
 	// Which of several parts makes a chain of rules match is not known.
-	begin.Exclusion = fmt.Sprintf("{rule: %d, path: %s}", begin.Rule, scalar(path))
+	begin.Exclusion = fmt.Sprintf("{rule: %d, path: %s}", begin.Rule, scalar(pathPattern(path)))
 	if len(data) > 0 {
 		d := data[len(data)-1]
 		begin.Where = visible(strings.TrimSpace(strings.ToLower(strings.ReplaceAll(d.Variable().Name(), "_", " ")) + " " + d.Key()))
 		begin.Value = short(masked(d.Variable().Name(), d.Key(), d.Value()))
 	}
 	return []Hit{begin}
+}
+
+// pathPattern returns what an exclusion must have to match a path. A * stands for the end of a long one, and for
+// what a document cannot have.
+func pathPattern(path string) string {
+	if len(path) > maxText {
+		path = path[:maxText] + "*"
+	}
+	return strings.Map(func(r rune) rune {
+		if r == utf8.RuneError || unicode.IsControl(r) {
+			return '*'
+		}
+		return r
+	}, path)
 }
 
 // part returns the key of an exclusion for a variable of the rules, or "" if it has none.

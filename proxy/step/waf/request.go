@@ -1,6 +1,7 @@
 package waf
 
 import (
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -100,6 +101,18 @@ func (q *request) header(name string) string {
 // path is the target without its query.
 func (q *request) path() string {
 	path, _, _ := strings.Cut(q.target, "?")
+	return path
+}
+
+// decodedPath is the path as the rules have it in REQUEST_FILENAME, with which exclusions are compared.
+func (q *request) decodedPath() string {
+	path, _, _ := strings.Cut(q.path(), "#")
+	if !strings.Contains(path, "%") {
+		return path
+	}
+	if u, err := url.ParseRequestURI(path); err == nil {
+		return u.Path
+	}
 	return path
 }
 

@@ -65,10 +65,8 @@ func (w *watch) End(step.Outcome) {
 		w.q.whole = false // the client or the server has gone
 	}
 	f := w.step.firewall
-	if !f.later(w.q, func() {
+	if !f.later(w.q, func(ctx context.Context) {
 		defer f.bytes.Add(-w.kept)
-		ctx, cancel := context.WithTimeout(context.Background(), queueTime)
-		defer cancel()
 		f.judge(ctx, w.step, w.q)
 		if w.response != nil {
 			answered := *w.q
