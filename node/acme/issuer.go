@@ -52,11 +52,13 @@ type Config struct {
 // Issuer orders certificates while this node leads the cluster.
 type Issuer struct {
 	Config
-	ended chan string // names of certificates that were seen to
+	ended chan outcome
 
 	// Only Run's goroutine uses these.
 	busy  map[string]bool
 	rests map[string]time.Time // when to look at a certificate again, though it is due
+	// stumbles has the last rest of each certificate for which the cluster does not take changes.
+	stumbles map[string]time.Duration
 	// leaves has the certificates of the last state by their chains, since parsing all of them at each change
 	// of the cluster's state takes long.
 	leaves map[string]*x509.Certificate
@@ -65,12 +67,22 @@ type Issuer struct {
 	asked map[string]time.Time // when to ask again when to renew a certificate, by its chain
 }
 
+// outcome is what became of a certificate that was seen to.
+type outcome struct {
+	name string
+	// unrecorded says that something has failed of which the cluster's state has no trace, so that nothing there
+	// holds the next order back.
+	unrecorded bool
+}
+
 const (
 	atOnce = 4 // orders at a time
 	// unservedRest is the time until an order is tried again that waits for its listener.
 	unservedRest = 2 * time.Second
-	// stumbled is the same if the cluster did not take a change, for example since it has no leader.
-	stumbled = 5 * time.Second
+	// stumbled is the same if the cluster did not take a change, for example since it has no leader. It
+	// doubles up to longestStumble, because each try may send the authority an order.
+	stumbled       = 5 * time.Second
+	longestStumble = 15 * time.Minute
 	// spreadLimit is how long the nodes may take to learn the answers to challenges.
 	spreadLimit = 20 * time.Second
 	// askAgain is when an authority is asked again when to renew, unless it says so itself, and askFailed
@@ -82,7 +94,10 @@ const (
 
 // New returns an Issuer that has done nothing yet.
 func New(c Config) *Issuer {
-	return &Issuer{Config: c, ended: make(chan string), busy: map[string]bool{}, rests: map[string]time.Time{}, asked: map[string]time.Time{}}
+	return &Issuer{
+		Config: c, ended: make(chan outcome), busy: map[string]bool{}, rests: map[string]time.Time{}, stumbles: map[string]time.Duration{},
+		asked: map[string]time.Time{},
+	}
 }
 
 // Run orders and renews certificates until ctx ends.
@@ -114,9 +129,9 @@ func (i *Issuer) Run(ctx context.Context) error {
 			if term := lead; term != nil { // it may be another one when an order begins
 				wait = i.begin(state, func(name string) {
 					group.Go(func() {
-						i.attend(term.ctx, name)
+						unrecorded := !i.attend(term.ctx, name) && term.ctx.Err() == nil
 						select {
-						case i.ended <- name:
+						case i.ended <- outcome{name, unrecorded}:
 						case <-ctx.Done():
 						}
 					})
@@ -128,12 +143,23 @@ func (i *Issuer) Run(ctx context.Context) error {
 		case <-elected:
 		case <-changed:
 		case <-timer.C:
-		case name := <-i.ended:
-			delete(i.busy, name)
+		case o := <-i.ended:
+			i.end(o)
 		case <-ctx.Done():
 			return nil
 		}
 	}
+}
+
+// end notes that a certificate was seen to.
+func (i *Issuer) end(o outcome) {
+	delete(i.busy, o.name)
+	if !o.unrecorded {
+		delete(i.stumbles, o.name)
+		return
+	}
+	i.stumbles[o.name] = min(max(2*i.stumbles[o.name], stumbled), longestStumble)
+	i.rests[o.name] = time.Now().Add(i.stumbles[o.name])
 }
 
 // term is the time for which this node leads.
@@ -252,41 +278,41 @@ type job struct {
 	auth   *authority
 }
 
-// attend does what is due for a certificate.
-func (i *Issuer) attend(ctx context.Context, name string) {
+// attend does what is due for a certificate. It reports whether the cluster's state has what came of it.
+func (i *Issuer) attend(ctx context.Context, name string) (recorded bool) {
 	state, _ := i.Cluster.Watch()
 	j := &job{Issuer: i, name: name, config: state.Snapshot.Config, have: state.ACME[name]}
 	cert := find(state.Snapshot.Config, name)
 	if cert == nil {
 		j.report(ctx, "could not remove what is left of a certificate", j.put(ctx, nil))
-		return
+		return true // no authority is asked for that
 	}
 	j.sealed = *cert.ACME
 	opened, err := registry.Config{Certificates: []registry.Certificate{*cert}}.MapKeys(i.Secrets.OpenSecret)
 	if err != nil {
 		j.report(ctx, "could not open the secrets for an authority", err)
-		return
+		return false
 	}
 	j.acme = opened.Certificates[0].ACME.Effective()
 	if j.have.Chain != "" && !time.Now().Before(i.asks(j.have.Chain)) {
-		j.askWhen(ctx)
+		j.askWhen(ctx, newClient(j.acme, j.Agent))
 	}
 	at, why := Due(j.sealed, j.have)
 	if time.Now().Before(at) || ctx.Err() != nil {
-		return
+		return true
 	}
 	if ChallengeFor(j.config, name, j.sealed) != registry.ChallengeDNS && i.Unserved(Users(j.config, name)) != "" {
-		return // Status tells why
+		return true // Status tells why
 	}
 	i.Logger.Info("ordering a certificate", "certificate", name, "domains", j.acme.Domains, "why", why)
 	err = j.order(ctx, state)
 	if err == nil || ctx.Err() != nil {
-		return
+		return true
 	}
 	var lost *stateError
 	if errors.As(err, &lost) {
 		j.report(ctx, "the cluster did not take a change of an order", err)
-		return
+		return false
 	}
 	next := j.have
 	var until time.Time
@@ -298,7 +324,9 @@ func (i *Issuer) attend(ctx context.Context, name string) {
 		next.Order = nil
 	}
 	i.Logger.Error("a certificate could not be ordered", "certificate", name, "domains", j.acme.Domains, "error", next.Failure.Error, "next", next.Failure.Next)
-	j.report(ctx, "could not store why an order has failed", j.put(ctx, &next))
+	err = j.put(ctx, &next)
+	j.report(ctx, "could not store why an order has failed", err)
+	return err == nil
 }
 
 func (j *job) report(ctx context.Context, what string, err error) {

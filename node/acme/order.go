@@ -22,11 +22,18 @@ import (
 // errOrderOver means that the authority has given an order up, so the next try begins with another one.
 var errOrderOver = errors.New("the authority has given the order up")
 
-// ended reports whether an order is of no use any more. If the authority could just not be reached, the
-// next try goes on with it.
+// oldestOrder is how long an order is kept about which the authority is too busy or too broken to say anything.
+const oldestOrder = 24 * time.Hour
+
+// ended reports whether an order is of no use any more. If the authority could not be reached or is busy, the
+// next try goes on with it: the certificate may be there already, and another one counts against the limits.
 func ended(err error) bool {
 	var said problem
-	return errors.Is(err, errOrderOver) || errors.As(err, &said)
+	if errors.As(err, &said) {
+		busy := said.Status == http.StatusTooManyRequests || said.Status >= http.StatusInternalServerError
+		return !busy && said.Type != rfc8555.ProblemTypeBadNonce
+	}
+	return errors.Is(err, errOrderOver)
 }
 
 // order gets a certificate, and stores it. If an order is under way, it goes on with that.
@@ -58,20 +65,32 @@ func (j *job) order(ctx context.Context, state fsm.State) error {
 			return fmt.Errorf("finish the order: %w", err)
 		}
 	}
-	for order.Status == rfc8555.StatusProcessing { // another node has finished it
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-		if order, err = j.auth.GetOrder(ctx, j.auth.account, order); err != nil {
-			return fmt.Errorf("look after the order: %w", err)
-		}
+	if order, err = j.auth.processed(ctx, order); err != nil { // another node may have finished it
+		return err
 	}
 	if order.Status != rfc8555.StatusValid {
 		return fmt.Errorf("%w: its status is %s", errOrderOver, order.Status)
 	}
 	return j.take(ctx, order)
+}
+
+// processed waits while the authority makes the certificate of an order. It gives up in time, since only a few
+// orders run at once.
+func (a *authority) processed(ctx context.Context, order rfc8555.Order) (_ rfc8555.Order, err error) {
+	for began := time.Now(); order.Status == rfc8555.StatusProcessing; {
+		if time.Since(began) >= a.PollTimeout {
+			return order, fmt.Errorf("the authority has not made the certificate within %s", a.PollTimeout)
+		}
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			return order, ctx.Err()
+		}
+		if order, err = a.GetOrder(ctx, a.account, order); err != nil {
+			return order, fmt.Errorf("look after the order: %w", err)
+		}
+	}
+	return order, nil
 }
 
 // open finds the cluster's account with the authority.
@@ -140,9 +159,8 @@ func (j *job) resume(ctx context.Context) (rfc8555.Order, crypto.Signer, error) 
 		return rfc8555.Order{}, nil, err
 	}
 	order, err := j.auth.GetOrder(ctx, j.auth.account, rfc8555.Order{Location: o.URL})
-	var said problem
 	switch {
-	case errors.As(err, &said): // the authority has forgotten it
+	case ended(err), err != nil && time.Since(o.Begun) > oldestOrder: // the authority has forgotten it
 		return rfc8555.Order{}, nil, nil
 	case err != nil:
 		return rfc8555.Order{}, nil, fmt.Errorf("go on with the order: %w", err)
@@ -262,9 +280,10 @@ func (j *job) take(ctx context.Context, order rfc8555.Order) error {
 	}
 	next := fsm.ACMECertificate{Chain: chain, Key: j.have.Order.Key, Directory: j.acme.Directory}
 	info := chains[0].RenewalInfo
-	if info != nil && info.HasWindow() {
+	if info != nil && hasWindow(*info) {
 		next.Renewal = renewalOf(*info)
 	}
+	next.Failure = dueAtOnce(j.sealed, next, j.have.Failure, time.Now())
 	if err := j.put(ctx, &next); err != nil {
 		return err
 	}
@@ -276,16 +295,18 @@ func (j *job) take(ctx context.Context, order rfc8555.Order) error {
 }
 
 // askWhen asks the authority when to renew the certificate (RFC 9773).
-func (j *job) askWhen(ctx context.Context) {
+func (j *job) askWhen(ctx context.Context, client *authority) {
 	leaf := Leaf(j.have.Chain)
 	if leaf == nil || j.have.Directory != j.acme.Directory {
 		j.askAt(j.have.Chain, time.Now().Add(longest))
 		return
 	}
-	client := newClient(j.acme, j.Agent)
 	info, err := client.GetRenewalInfo(ctx, leaf)
 	if ctx.Err() != nil {
 		return
+	}
+	if err == nil && !hasWindow(info) {
+		err = errors.New("its answer has no window that ends after it begins")
 	}
 	if err != nil {
 		after := askFailed
@@ -307,6 +328,11 @@ func (j *job) askWhen(ctx context.Context) {
 		j.Logger.Info("the authority explains when to renew a certificate", "certificate", j.name, "at", info.SelectedTime, "explanation", info.ExplanationURL)
 	}
 	j.report(ctx, "could not store when a certificate is renewed", j.put(ctx, &next))
+}
+
+// hasWindow reports whether an answer can be used. One that cannot counts as none (RFC 9773 4.2).
+func hasWindow(info rfc8555.RenewalInfo) bool {
+	return info.HasWindow() && info.SuggestedWindow.End.After(info.SuggestedWindow.Start)
 }
 
 func renewalOf(info rfc8555.RenewalInfo) *fsm.Renewal {

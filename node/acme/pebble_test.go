@@ -13,6 +13,7 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
+	"os/user"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -20,10 +21,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/miekg/dns"
+
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/registry"
 	"github.com/pharos-lb/pharos/lab/freeport"
 	"github.com/pharos-lb/pharos/lab/pebble"
+	"github.com/pharos-lb/pharos/node/hook"
 	"github.com/pharos-lb/pharos/proxy/proxytest"
 	"github.com/pharos-lb/pharos/proxy/tls"
 )
@@ -36,7 +40,8 @@ type site struct {
 	*memory
 	authority *pebble.Authority
 	dns       string
-	secret    string // of the key that may change the zone
+	secret    string      // of the key that may change the zone
+	program   hook.Config // changes the zone, as that of acme_dns does
 	// onRequest is called when the authority checks a domain by HTTP.
 	onRequest func()
 	mu        sync.Mutex
@@ -45,7 +50,9 @@ type site struct {
 func newSite(t *testing.T) *site {
 	t.Helper()
 	s := &site{memory: newMemory(), secret: base64.StdEncoding.EncodeToString([]byte("thirty-two bytes for an HMAC key"))}
-	s.dns = knot(t, s.secret)
+	var control string
+	s.dns, control = knot(t, s.secret)
+	s.program = dnsProgram(t, control)
 	web, secure := listen(t), listen(t)
 	group := &sync.WaitGroup{}
 	server := &http.Server{Handler: http.HandlerFunc(s.answer), ReadHeaderTimeout: patience}
@@ -124,8 +131,8 @@ func (s *site) shake(l net.Listener) {
 	}
 }
 
-// knot runs a real name server, whose zone can be changed with a key.
-func knot(t *testing.T, secret string) string {
+// knot runs a real name server, whose zone can be changed with a key, or by knotc at the socket control.
+func knot(t *testing.T, secret string) (address, control string) {
 	t.Helper()
 	path := proxytest.Program(t, "knotd", "knot")
 	dir, at := t.TempDir(), freeport.Local(t)
@@ -172,7 +179,7 @@ zone:
 	late := time.After(patience)
 	for { // it refuses questions until it has read the zone
 		if zone, err := zoneOf(t.Context(), at.String(), "a.shop.test"); err == nil && zone == "shop.test." {
-			return at.String()
+			return at.String(), filepath.Join(dir, "knot.sock")
 		}
 		select {
 		case <-ended:
@@ -182,6 +189,29 @@ zone:
 		case <-time.After(5 * time.Millisecond):
 		}
 	}
+}
+
+// dnsProgram writes what an operator would: a script around the client of the name server.
+func dnsProgram(t *testing.T, control string) hook.Config {
+	t.Helper()
+	self, err := user.Current()
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(t.TempDir(), "acme-dns")
+	script := fmt.Sprintf(`#!/bin/sh -e
+zone() { %s --socket %s -- "$@"; }
+zone zone-begin shop.test
+case $1 in
+present) zone zone-set shop.test "$2." 10 TXT "\"$3\"" ;;
+cleanup) zone zone-unset shop.test "$2." TXT "\"$3\"" ;;
+esac
+zone zone-commit shop.test
+`, proxytest.Program(t, "knotc", "knot"), control)
+	if err := os.WriteFile(path, []byte(script), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	return hook.Config{Command: path, User: self.Username}
 }
 
 // certificate returns settings for the site's authority.
@@ -196,14 +226,22 @@ func (s *site) certificate(name string, challenge registry.Challenge, domains ..
 	return registry.Certificate{Name: name, ACME: a}
 }
 
+// issuer returns that of a node.
+func (s *site) issuer(t *testing.T, name string) *Issuer {
+	return New(Config{
+		Self: name, Agent: "pharos/test", Cluster: s, Secrets: clear{}, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)).With("node", name),
+		Spread: func(context.Context, uint64) []string { return nil }, Unserved: func([]string) string { return "" },
+		Program: func(ctx context.Context, action, name, value string) error {
+			return s.program.Call(ctx, nil, action, name, value)
+		},
+		Resolvers: []string{s.dns},
+	})
+}
+
 // node runs the issuer of a node until the test ends.
 func (s *site) node(t *testing.T, name string) {
 	t.Helper()
-	i := New(Config{
-		Self: name, Agent: "pharos/test", Cluster: s, Secrets: clear{}, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)).With("node", name),
-		Spread: func(context.Context, uint64) []string { return nil }, Unserved: func([]string) string { return "" },
-		Program: func(context.Context, string, string, string) error { return nil }, Resolvers: []string{s.dns},
-	})
+	i := s.issuer(t, name)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() { ended <- i.Run(ctx) }()
@@ -275,6 +313,21 @@ func TestARealAuthority(t *testing.T) {
 		t.Error("the cluster has opened more than one account")
 	}
 
+	t.Run("records that a program writes", func(t *testing.T) {
+		cert := s.certificate("program", registry.ChallengeDNS, "mail.shop.test", "*.mail.shop.test") // two records with one name
+		cert.ACME.DNS = nil
+		s.configure(t, all["http"], all["tls"], all["dns"], cert)
+		have := s.await(t, "program", "a certificate", func(have fsm.ACMECertificate) bool { return issued(have) || have.Failure != nil })
+		if have.Failure != nil {
+			t.Fatal(have.Failure.Error)
+		}
+		s.verify(t, "program", have, cert.ACME.Domains...)
+		client := &dns.Client{Net: "tcp", Timeout: patience}
+		left, _, err := client.ExchangeContext(t.Context(), new(dns.Msg).SetQuestion("_acme-challenge.mail.shop.test.", dns.TypeTXT), s.dns)
+		if err != nil || len(left.Answer) > 0 {
+			t.Errorf("the records are not removed: %v, %v", left, err)
+		}
+	})
 	t.Run("renewal when the authority says", func(t *testing.T) {
 		s.authority.SuggestRenewal(t, first.Chain, time.Now().Add(-2*time.Hour), time.Now().Add(-time.Hour))
 		s.elect("n1") // a new leader asks at once
@@ -301,11 +354,12 @@ func TestARealAuthority(t *testing.T) {
 			t.Errorf("it is due at %s", at)
 		}
 	})
+	t.Run("an authority in trouble gets one order", s.inTrouble)
 }
 
 // An alias is followed to where the record must stand.
 func TestWhereARecordMustStand(t *testing.T) {
-	server := knot(t, base64.StdEncoding.EncodeToString([]byte("thirty-two bytes for an HMAC key")))
+	server, _ := knot(t, base64.StdEncoding.EncodeToString([]byte("thirty-two bytes for an HMAC key")))
 	silent, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -328,7 +382,8 @@ func TestWhereARecordMustStand(t *testing.T) {
 // A key that the name server does not take gets an error with the remedy.
 func TestAKeyThatTheNameServerRefuses(t *testing.T) {
 	secret := base64.StdEncoding.EncodeToString([]byte("thirty-two bytes for an HMAC key"))
-	at := registry.ACMEDNS{Server: registry.Endpoint(knot(t, secret)), Key: "pharos-key", Algorithm: "hmac-sha256", Secret: "c2VjcmV0"}
+	server, _ := knot(t, secret)
+	at := registry.ACMEDNS{Server: registry.Endpoint(server), Key: "pharos-key", Algorithm: "hmac-sha256", Secret: "c2VjcmV0"}
 	err := update(t.Context(), at, actionPresent, record{"_acme-challenge.shop.test", "x"})
 	if err == nil || !strings.Contains(err.Error(), "does not accept the key pharos-key") {
 		t.Errorf("a wrong secret: %v", err)

@@ -120,6 +120,17 @@ func failed(a registry.ACME, last *fsm.Failure, err error, now, until time.Time)
 	return f
 }
 
+// dueAtOnce returns a failure if a certificate that was just issued would be ordered again, and else nil. The next
+// one is likely to be no better, as when the authority adds a name or this node's clock is wrong, so orders
+// back off as if they had failed.
+func dueAtOnce(a registry.ACME, issued fsm.ACMECertificate, last *fsm.Failure, now time.Time) *fsm.Failure {
+	at, why := wanted(a.Effective(), issued, Leaf(issued.Chain))
+	if at.After(now.Add(pauses[0])) {
+		return nil
+	}
+	return failed(a, last, errors.New("the new certificate is in use, but is due again at once: "+why), now, time.Time{})
+}
+
 // ChallengeFor returns the challenge for a certificate. Without one in the settings, it is tls-alpn-01
 // if a listener with port 443 has the certificate, since that needs no other port.
 func ChallengeFor(c registry.Config, name string, a registry.ACME) registry.Challenge {
