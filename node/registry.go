@@ -140,13 +140,27 @@ func (k *registryKeeper) forget(ctx context.Context, state fsm.State) bool {
 
 // follow takes the rows of the sources into the cluster's state until ctx ends.
 func (k *registryKeeper) follow(ctx context.Context, r registry.Registry, sources []string) {
-	f := database.Follower{
-		Take: func(ctx context.Context, reading database.Reading) error {
-			k.failing = time.Time{}
-			return k.tell(ctx, rowsFound(k.cluster.State(), reading, *r.MaxRemoval))
-		},
-		Same: k.reached, Failed: k.failed,
+	var last database.Reading
+	var compared uint64 // the revision of the cluster that last was compared with
+	take := func(ctx context.Context, reading database.Reading) error {
+		state := k.cluster.State()
+		last, k.failing = reading, time.Time{}
+		err := k.tell(ctx, rowsFound(state, reading, *r.MaxRemoval))
+		if err == nil {
+			compared = state.Revision
+		}
+		return err
 	}
+	f := database.Follower{Take: take, Failed: k.failed, Same: func(ctx context.Context, at time.Time) {
+		if k.cluster.State().Revision == compared {
+			k.reached(ctx, at)
+			return
+		}
+		// The cluster's rows can change while the table does not: a new leader may not have applied the last
+		// entries of the old one, and an operator may accept a change that the table has just taken back.
+		last.At = at
+		_ = take(ctx, last) // after an error, the next look does it again
+	}}
 	var err error
 	if f.Database, err = k.open(r); err != nil {
 		f.Failed(ctx, err)

@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"maps"
 	"reflect"
 	"slices"
 	"time"
@@ -21,27 +20,35 @@ const (
 )
 
 // rowsFound returns what changes in the cluster by a reading of the registry's database, or nil if
-// nothing does. share is the part of a pool's servers that may go unasked. It is a pure function.
+// nothing does. share is the part of a pool's servers that may go unasked; with 1, nothing waits. It is a pure
+// function.
 func rowsFound(s fsm.State, r database.Reading, share float64) *fsm.FollowRows {
 	was := fsm.Follow{}
 	if s.Follow != nil {
 		was = *s.Follow
 	}
-	follow := fsm.Follow{Read: was.Read, Bad: len(r.Skipped)}
+	follow := fsm.Follow{Read: was.Read, Bad: len(r.Skipped), Origins: was.Origins}
 	for _, bad := range r.Skipped[:min(len(r.Skipped), mostSkipped)] {
 		follow.Skipped = append(follow.Skipped, bad.String())
 	}
 	sources := map[string]fsm.RowsFound{}
+	origins, moved := map[string]fsm.Origin{}, false
 	for source, found := range r.Sources {
 		now, known := s.Rows[source]
 		change := rowChange(now.Servers, found)
+		earlier, seen := was.Origins[source]
+		replaced := seen && !found.Origin.Continues(earlier)
+		origins[source], moved = found.Origin, moved || replaced || !seen
+		// A restored table stays in doubt until it is accepted, or has what the cluster has.
+		restored := share < 1 && (replaced || was.Waiting[source].Restored)
 		switch {
 		case known && len(change.Set)+len(change.Gone) == 0:
-		case known && float64(len(change.Gone)) > share*float64(len(now.Servers)):
+		case known && (restored || float64(len(change.Gone)) > share*float64(len(now.Servers))):
 			waiting := fsm.Waiting{ID: changeID(change), Since: r.At, Change: change}
 			if old := was.Waiting[source]; old.ID == waiting.ID {
 				waiting = old
 			}
+			waiting.Restored = restored
 			if follow.Waiting == nil {
 				follow.Waiting = map[string]fsm.Waiting{}
 			}
@@ -55,10 +62,10 @@ func rowsFound(s fsm.State, r database.Reading, share float64) *fsm.FollowRows {
 			sources[source] = fsm.RowsFound{Of: s.Rows[source].Version, Forget: true}
 		}
 	}
-	if len(sources) == 0 && reflect.DeepEqual(follow, was) && r.At.Sub(was.Read) < readGrain {
+	if len(sources) == 0 && !moved && reflect.DeepEqual(follow, was) && r.At.Sub(was.Read) < readGrain {
 		return nil
 	}
-	follow.Read = r.At
+	follow.Read, follow.Origins = r.At, origins
 	return &fsm.FollowRows{Sources: sources, Follow: &follow}
 }
 
@@ -73,11 +80,16 @@ func rowChange(now map[string]fsm.Row, found database.Source) fsm.RowChange {
 			c.Set[address] = row
 		}
 	}
-	for _, address := range slices.Sorted(maps.Keys(now)) {
-		if _, there := found.Servers[address]; !there && !slices.Contains(found.Doubtful, address) {
+	doubtful := make(map[string]bool, len(found.Doubtful)) // one UPDATE can spoil all rows
+	for _, address := range found.Doubtful {
+		doubtful[address] = true
+	}
+	for address := range now {
+		if _, there := found.Servers[address]; !there && !doubtful[address] {
 			c.Gone = append(c.Gone, address)
 		}
 	}
+	slices.Sort(c.Gone)
 	return c
 }
 

@@ -51,13 +51,30 @@ type Follow struct {
 	Waiting map[string]Waiting `json:"waiting,omitempty"`
 	// Tried has the nodes that have led and could not reach the database since it was last read.
 	Tried []string `json:"tried,omitempty"`
+	// Origins says where the rows were last found, by source.
+	Origins map[string]Origin `json:"origins,omitempty"`
 }
 
-// Waiting is a change of Rows that removes too many servers to be carried out unasked.
+// Origin is what shows that a database was restored: a dump makes the table anew, and a copy of the
+// server's files takes its transactions back.
+type Origin struct {
+	Table       uint32 `json:"table"`       // its OID
+	Transaction uint64 `json:"transaction"` // all that have written the rows have lower numbers
+}
+
+// Continues reports whether o is the same table as an earlier one, at the same time or later.
+func (o Origin) Continues(earlier Origin) bool {
+	return o.Table == earlier.Table && o.Transaction >= earlier.Transaction
+}
+
+// Waiting is a change of Rows that is not carried out unasked: it removes too many servers, or comes
+// from a backup.
 type Waiting struct {
 	ID     string    `json:"id"` // names the change, so that nobody accepts another one
 	Since  time.Time `json:"since"`
 	Change RowChange `json:"change"`
+	// Restored says that the table does not continue the one that the servers are from.
+	Restored bool `json:"restored,omitempty"`
 }
 
 // FollowRows has the changes that the leader has found in the registry's database.
@@ -132,7 +149,7 @@ func (f Follow) own() *Follow {
 		w.Since, w.Change = normal(w.Since), RowChange{Set: maps.Clone(w.Change.Set), Gone: slices.Clone(w.Change.Gone)}
 		waiting[source] = w
 	}
-	f.Waiting = waiting
+	f.Waiting, f.Origins = waiting, maps.Clone(f.Origins)
 	return &f
 }
 

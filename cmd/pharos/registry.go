@@ -49,7 +49,8 @@ func newRegistryAcceptCommand(o *options) *cobra.Command {
 		Use:   "accept POOL",
 		Short: "Accept that many servers of a pool go, since their rows are gone",
 		Long: `Accept a change of the table that removes more of a pool's servers than
-registry.max_removal. It waits until then, and the servers stay as they were.
+registry.max_removal, or that comes from a restored backup. It waits until then,
+and the servers stay as they were.
 
 The command shows what goes and what comes, and asks first, unless --yes is given.`,
 		Example: "  pharos registry accept payments",
@@ -179,7 +180,9 @@ func (v *registryView) warnings() (all []string) {
 		all = append(all, fmt.Sprintf("%s; %s", v.Failure, then))
 	}
 	for _, p := range v.Pools {
-		if w := p.Waiting; w != nil {
+		if w := p.Waiting; w != nil && len(w.Removed) == 0 { // nothing else makes such a change wait
+			all = append(all, fmt.Sprintf("pool %s stays as it was at %s: its table in the registry's database was restored or made anew, and has other rows; \"pharos registry accept %s\" shows and takes them", p.Name, clock(w.Since), p.Name))
+		} else if w != nil {
 			all = append(all, fmt.Sprintf("pool %s stays as it was at %s: %d of its %d servers are gone from the registry's database; \"pharos registry accept %s\" shows and removes them", p.Name, clock(w.Since), len(w.Removed), p.Servers, p.Name))
 		}
 	}

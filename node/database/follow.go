@@ -20,21 +20,21 @@ const Trigger = "pharos_notify"
 
 const (
 	// rest is the shortest time between two readings, and restShare limits the share of the time that
-	// they take.
+	// they take, as far as pace.poll allows.
 	rest      = 100 * time.Millisecond
 	restShare = 10
 )
 
 // pace is how often the tables are looked at, and for how long.
 type pace struct {
-	// poll is the time between two looks, beside rest, if no trigger tells of a change. It holds for a table with the
+	// poll is the time between two looks if no trigger tells of a change. It holds for a table with the
 	// trigger, too: somebody may drop or disable that, a pooler keeps its messages, and logical replication skips it.
 	poll  time.Duration
 	whole time.Duration // the longest time between two digests, whatever the mark says
 	limit time.Duration // for one look
 }
 
-var usualPace = pace{poll: 300 * time.Millisecond, whole: 10 * time.Second, limit: queryLimit}
+var usualPace = pace{poll: 400 * time.Millisecond, whole: 10 * time.Second, limit: queryLimit}
 
 // Reading is all that the tables say.
 type Reading struct {
@@ -92,10 +92,11 @@ func (f *Follower) session(ctx context.Context) error {
 		return fmt.Errorf("read the registry's database: %w", plain(err))
 	}
 	for {
+		began := time.Now()
 		if err := s.look(ctx); err != nil {
 			return fmt.Errorf("read the registry's database: %w", plain(err))
 		}
-		if err := s.wait(ctx); err != nil {
+		if err := s.wait(ctx, conn, time.Since(began)); err != nil {
 			return fmt.Errorf("the registry's database has closed the connection: %w", plain(err))
 		}
 	}
@@ -112,7 +113,7 @@ type session struct {
 	mark   string
 	whole  time.Time
 	marked bool
-	took   time.Duration // by the last look
+	took   time.Duration // by the look before the last wait
 }
 
 // prepare finds out what the tables have, and listens.
@@ -148,7 +149,6 @@ func (s *session) prepare(ctx context.Context) error {
 // look reads the tables if they may have changed.
 func (s *session) look(ctx context.Context) error {
 	began := time.Now()
-	defer func() { s.took = time.Since(began) }()
 	limited, cancel := context.WithTimeout(ctx, s.pace.limit)
 	defer cancel()
 	// What changes between the mark, the digests and the rows is read twice, not missed.
@@ -178,7 +178,7 @@ func (s *session) look(ctx context.Context) error {
 	s.digests = nil
 	reading := Reading{Sources: map[string]Source{}, At: began}
 	for _, t := range s.tables {
-		records, err := t.read(limited, s.conn)
+		records, origin, err := t.read(limited, s.conn)
 		if err != nil {
 			return err
 		}
@@ -186,7 +186,9 @@ func (s *session) look(ctx context.Context) error {
 		reading.Skipped = append(reading.Skipped, bad...)
 		for _, w := range s.Wanted {
 			if w.Table == t.table {
-				reading.Sources[w.Source] = found[w.Rows]
+				source := found[w.Rows]
+				source.Origin = origin
+				reading.Sources[w.Source] = source
 			}
 		}
 	}
@@ -196,20 +198,34 @@ func (s *session) look(ctx context.Context) error {
 	return nil
 }
 
-// wait returns when the tables should be looked at again.
-func (s *session) wait(ctx context.Context) error {
-	// Other programs may write without end.
-	if !pause(ctx, min(max(rest, restShare*s.took), s.pace.whole)) {
+// notices is the part of a connection that hears of changes.
+type notices interface {
+	WaitForNotification(context.Context) (*pgconn.Notification, error)
+}
+
+// wait returns when the tables should be looked at again. took is how long the last look has taken.
+func (s *session) wait(ctx context.Context, from notices, took time.Duration) error {
+	// Other programs may write without end, so the database gets a rest. Only one that is slow twice in a row gets
+	// more than poll, and then half of the time: a single look may have waited for a lock.
+	usual := min(took, s.took)
+	s.took = took
+	resting := max(rest, min(restShare*usual, s.pace.poll, s.pace.whole), min(usual, s.pace.whole))
+	if !pause(ctx, resting) {
 		return ctx.Err()
 	}
-	limited, cancel := context.WithTimeout(ctx, s.pace.poll)
+	limited, cancel := context.WithTimeout(ctx, s.pace.poll-resting)
 	defer cancel()
-	_, err := s.conn.WaitForNotification(limited)
+	_, err := from.WaitForNotification(limited)
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil && limited.Err() == nil:
 		return err
+	}
+	// The next look answers all notifications that have come. The connection keeps them until they are taken, and
+	// they may come faster than looks do.
+	for cancel(); err == nil; {
+		_, err = from.WaitForNotification(limited)
 	}
 	return nil
 }

@@ -169,3 +169,40 @@ func TestAFullDatabase(t *testing.T) {
 		}
 	})
 }
+
+func TestOfTenThousandServersOnlyThoseThatChangeAreWritten(t *testing.T) {
+	db := dbtest.New(t, freeport.Local(t))
+	db.Do(export(t, "upstream_servers"))
+	many := make([]Server, 10_000)
+	for i := range many {
+		many[i] = serverAt(fmt.Sprintf("10.1.%d.%d:80", i/100, i%100), Healthy, 0, 100)
+	}
+	m := mirror(t, db, many...)
+	m.written()
+	if got := db.Ask("SELECT count(*) || ' in ' || count(DISTINCT xmin::text) FROM upstream_servers"); got[0] != "10000 in 1" {
+		t.Fatalf("the rows and their transactions are %s, want 10000 in 1", got)
+	}
+	db.Do(`CREATE TABLE writes (what text, transaction bigint DEFAULT txid_current(), at timestamptz DEFAULT clock_timestamp());
+		CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+			INSERT INTO writes VALUES (concat_ws(' ', TG_OP, coalesce(NEW.ip_address, OLD.ip_address), NEW.health_status, NEW.consecutive_failures)); RETURN NULL; END $$;
+		CREATE TRIGGER note AFTER INSERT OR UPDATE OR DELETE ON upstream_servers FOR EACH ROW EXECUTE FUNCTION note()`)
+	next := slices.Clone(many)
+	for i := range next {
+		next[i].Checked = next[i].Checked.Add(2 * time.Second) // all were checked again
+	}
+	next[1].Status, next[1].Failures = Unhealthy, 3
+	next[2].Failures = 1
+	next[3] = serverAt("10.2.0.1:80", Healthy, 0, 102)
+	m.are(next...)
+	next = slices.Clone(next)
+	next[2].Failures = 2
+	m.are(next...)
+	want := []string{"DELETE 10.1.0.3, INSERT 10.2.0.1 HEALTHY 0, UPDATE 10.1.0.1 UNHEALTHY 3, UPDATE 10.1.0.2 HEALTHY 1", "UPDATE 10.1.0.2 HEALTHY 2"}
+	if d := cmp.Diff(want, db.Ask("SELECT string_agg(what, ', ' ORDER BY what) FROM writes GROUP BY transaction ORDER BY transaction")); d != "" {
+		t.Errorf("what each transaction has written (-want +got):\n%s", d)
+	}
+	// A slow machine only makes the time longer.
+	if got := db.Ask("SELECT max(at) - min(at) >= '1 second' FROM writes WHERE what LIKE 'UPDATE 10.1.0.2 %'"); got[0] != "t" {
+		t.Error("a server was written twice within a second")
+	}
+}

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/pharos-lb/pharos/cluster/fsm"
 )
 
 // maxRows is the largest number of rows that are taken from one table. The whole of it is sent to
@@ -64,16 +66,28 @@ func markOf(ctx context.Context, conn *pgx.Conn) (mark string, err error) {
 	return mark, err
 }
 
-// digest returns a number that changes with the rows, so that polling does not send them each time.
+// digest returns a text that changes with the rows and when the table is made anew, so that polling does not send
+// them each time.
 func (s selection) digest(ctx context.Context, conn *pgx.Conn) (string, error) {
 	var sum string
-	err := conn.QueryRow(ctx, fmt.Sprintf(`SELECT count(*)::text || ' ' || coalesce(sum(hashtextextended(concat_ws(E'\x1f', %s), 0)), 0)::text FROM %s WHERE pool_name::text = ANY($1::text[])`,
-		"coalesce("+strings.Join(s.exprs, ", ''), coalesce(")+", '')", s.table), s.pools).Scan(&sum)
+	err := conn.QueryRow(ctx, fmt.Sprintf(`SELECT to_regclass($2)::oid::text || ' ' || count(*)::text || ' ' || coalesce(sum(hashtextextended(concat_ws(E'\x1f', %s), 0)), 0)::text FROM %s WHERE pool_name::text = ANY($1::text[])`,
+		"coalesce("+strings.Join(s.exprs, ", ''), coalesce(")+", '')", s.table), s.pools, s.table).Scan(&sum)
 	return sum, err
 }
 
-func (s selection) read(ctx context.Context, conn *pgx.Conn) ([]record, error) {
-	rows, err := conn.Query(ctx, fmt.Sprintf(`SELECT %s FROM %s WHERE pool_name::text = ANY($1::text[]) LIMIT %d`, strings.Join(s.exprs, ", "), s.table, maxRows+1), s.pools)
+// read returns the rows, and where they are from. Its transaction keeps others from replacing the table in between.
+func (s selection) read(ctx context.Context, conn *pgx.Conn) (all []record, from fsm.Origin, err error) {
+	err = pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) (err error) {
+		if all, err = s.records(ctx, tx); err != nil {
+			return err
+		}
+		return tx.QueryRow(ctx, `SELECT to_regclass($1)::oid, txid_snapshot_xmax(txid_current_snapshot())`, s.table).Scan(&from.Table, &from.Transaction)
+	})
+	return all, from, err
+}
+
+func (s selection) records(ctx context.Context, tx pgx.Tx) ([]record, error) {
+	rows, err := tx.Query(ctx, fmt.Sprintf(`SELECT %s FROM %s WHERE pool_name::text = ANY($1::text[]) LIMIT %d`, strings.Join(s.exprs, ", "), s.table, maxRows+1), s.pools)
 	if err != nil {
 		return nil, err
 	}

@@ -97,6 +97,7 @@ type Source struct {
 	// Doubtful are the addresses of rows that have an address, but cannot be used otherwise. What was
 	// known of these servers before holds.
 	Doubtful []string
+	Origin   fsm.Origin
 }
 
 // Skipped is a row that cannot be used.

@@ -119,6 +119,34 @@ func (s *Server) Stop(how syscall.Signal) {
 	s.process = nil
 }
 
+// Backup copies the files of the server, and returns a function that takes it back to them. Both restart it.
+func (s *Server) Backup() (restore func()) {
+	s.t.Helper()
+	stopped := func(script string) {
+		s.t.Helper()
+		s.Stop(syscall.SIGINT)
+		if out, err := s.command("sh", "-c", script).CombinedOutput(); err != nil {
+			s.t.Fatalf("%s: %v\n%s", script, err, out)
+		}
+		s.Start()
+	}
+	stopped("cp -a data backup")
+	return func() { s.t.Helper(); stopped("mv data lost && mv backup data") }
+}
+
+// Dump returns a function that takes a table back to what it has now, by pg_dump and pg_restore.
+func (s *Server) Dump(table string) (restore func()) {
+	s.t.Helper()
+	run := func(program string, arguments ...string) {
+		s.t.Helper()
+		if out, err := s.command(filepath.Join(filepath.Dir(s.program), program), append(arguments, "--dbname="+s.DSN)...).CombinedOutput(); err != nil {
+			s.t.Fatalf("%s: %v\n%s", program, err, out)
+		}
+	}
+	run("pg_dump", "--format=custom", "--file=dump", "--table="+table)
+	return func() { s.t.Helper(); run("pg_restore", "--clean", "--single-transaction", "dump") }
+}
+
 // Signal sends a signal to the server and to those of its processes that serve connections.
 func (s *Server) Signal(signal syscall.Signal) {
 	s.t.Helper()
