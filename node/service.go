@@ -41,6 +41,7 @@ type service struct {
 	task    *check.Running
 	machine health.Machine
 	reason  string // of the last failure
+	unmade  bool   // the last check could not be made
 }
 
 func newServices(programs string, logger *slog.Logger) *services {
@@ -101,6 +102,12 @@ func (s *services) start(key serviceKey, h registry.HealthCheck) *service {
 
 // note records a result. The caller holds mu.
 func (s *services) note(key serviceKey, is *service, r check.Result) {
+	if r.Unmade && !is.unmade {
+		s.logger.Warn("this node cannot make the check of a VIP, and the last result stays", "vip", key.vip, "address", key.address, "reason", r.Reason)
+	}
+	if is.unmade = r.Unmade; r.Unmade {
+		return
+	}
 	if !r.OK {
 		is.reason = r.Reason
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/registry"
 	"github.com/pharos-lb/pharos/proxy/check"
+	"github.com/pharos-lb/pharos/proxy/policy/health"
 )
 
 // forDatabase is a configuration with a VIP that has a check and no listener.
@@ -64,6 +65,19 @@ func TestAVIPOfAnotherServiceFollowsItsCheck(t *testing.T) {
 				t.Errorf("fail_open %v: still %+v", failOpen, g)
 			}
 		})
+	}
+}
+
+func TestACheckOfAVIPThatCannotBeMadeDoesNotCount(t *testing.T) {
+	var log strings.Builder
+	s := newServices("", slog.New(slog.NewTextHandler(&log, nil)))
+	key, is := serviceKey{vip: "db"}, &service{machine: health.New(1, 1)}
+	s.note(key, is, check.Result{OK: true})
+	for range 3 {
+		s.note(key, is, check.Result{Unmade: true, Reason: "connect: too many open files"})
+	}
+	if state := is.machine.State(); state != health.Healthy || strings.Count(log.String(), "too many open files") != 1 {
+		t.Errorf("the service is %v, and the log has:\n%s", state, &log)
 	}
 }
 

@@ -55,6 +55,10 @@ func (p *Proxy) checkNewcomers(ctx context.Context, config []Pool, probers map[s
 			awaited++
 			task.Timeout = c.Health.Timeout
 			task.Report = func(r check.Result) check.Next {
+				if r.Unmade {
+					p.unmade(at.address, r)
+					return check.Next{Wait: newcomersWait / 10}
+				}
 				select {
 				case results <- result{c.Name, s.Name, r}:
 				case <-ctx.Done():

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/pharos-lb/pharos/proxy/accesslog"
 	"github.com/pharos-lb/pharos/proxy/check"
@@ -104,6 +105,8 @@ type Proxy struct {
 	group  sync.WaitGroup
 	checks *check.Runner
 	shared map[checkKey]*sharedCheck // the running checks; guarded by mu and turn
+
+	unmadeAt atomic.Pointer[time.Time] // when a check that could not be made was logged last
 
 	programs programs
 

@@ -71,11 +71,12 @@ type sharedCheck struct {
 	members map[*pool.Server]*servedPool
 	last    *check.Result // nil: there is no result yet
 
-	cut func(*pool.Server) // ends the connections to a server; nil: they stay when it is down
+	unmade func(netip.AddrPort, check.Result) // logs a check that could not be made
+	cut    func(*pool.Server)                 // ends the connections to a server; nil: they stay when it is down
 }
 
 func (p *Proxy) newSharedCheck(key checkKey, asks check.Task, of Pool) *sharedCheck {
-	c := &sharedCheck{key: key, asks: asks, kind: of.Check.Kind, terms: of.Health, members: make(map[*pool.Server]*servedPool)}
+	c := &sharedCheck{key: key, asks: asks, kind: of.Check.Kind, terms: of.Health, unmade: p.unmade, members: make(map[*pool.Server]*servedPool)}
 	if of.Check.CutOnDown {
 		c.cut = p.cut
 	}
@@ -94,6 +95,17 @@ func (p *Proxy) cut(server *pool.Server) {
 	p.log.Info("ending the connections to a server that is down", "server", server.Name, "address", endpoint.String(server.Address), "in_flight", server.InFlight.Load())
 	p.forward.Cut(server)
 	p.http.Cut(server)
+}
+
+// unmadeEvery is the least time between two log lines about checks that could not be made. They
+// fail for all servers at once.
+const unmadeEvery = 10 * time.Second
+
+// unmade logs that the node could not make a check.
+func (p *Proxy) unmade(server netip.AddrPort, r check.Result) {
+	if last := p.unmadeAt.Load(); (last == nil || r.At.Sub(*last) >= unmadeEvery) && p.unmadeAt.CompareAndSwap(last, &r.At) {
+		p.log.Warn("this node cannot make health checks, and servers keep their state", "address", endpoint.String(server), "reason", r.Reason)
+	}
 }
 
 // join adds a pool's server to the receivers of the results. The server gets the last
@@ -128,6 +140,10 @@ func (c *sharedCheck) result() (r check.Result, ok bool) {
 // report passes a result to all receivers, and schedules the next check at the earliest
 // time that any of them wants.
 func (c *sharedCheck) report(r check.Result) check.Next {
+	if r.Unmade {
+		c.unmade(c.key.server.address, r)
+		return check.Next{Wait: c.terms.Interval}
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r.OK = r.OK || r.Drains // the server is up

@@ -50,7 +50,7 @@ func commandProbe(s Spec) (Probe, error) {
 			cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
 		}
 		if err := programs.Run(ctx, cmd, programs.EndAll); err != nil {
-			return &failure{"command", err.Error()}
+			return failed("command", err.Error(), err)
 		}
 		return nil
 	}, nil

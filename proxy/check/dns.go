@@ -74,7 +74,7 @@ func dnsProbe(q Query) (Probe, error) {
 		if err == nil || errors.As(err, &known) {
 			return err
 		}
-		return &failure{"dns", reason(err)}
+		return failed("dns", reason(err), err)
 	}, nil
 }
 

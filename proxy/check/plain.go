@@ -75,7 +75,7 @@ func (a *attempt) broken(err error) error {
 		err = syscall.ECONNRESET // the engine knows no cause
 	}
 	if a.step == "connect" {
-		return &failure{a.step, reason(err)}
+		return failed(a.step, reason(err), err)
 	}
 	return a.http.cutShort(a.answer, err)
 }

@@ -115,7 +115,7 @@ func open(ctx context.Context, server netip.AddrPort, config *tls.Config, greeti
 		raw, err = dialer.DialContext(ctx, "tcp", server.String())
 	}
 	if err != nil {
-		return nil, &failure{"connect", reason(err)}
+		return nil, failed("connect", reason(err), err)
 	}
 	if tcp, ok := raw.(*net.TCPConn); ok {
 		// Close the connection by a reset instead of FIN, so that no socket remains

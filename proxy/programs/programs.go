@@ -5,6 +5,7 @@ package programs
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -43,7 +44,7 @@ func Run(ctx context.Context, cmd *exec.Cmd, rest Rest) error {
 	}
 	cmd.SysProcAttr.Setpgid = true
 	if err := cmd.Start(); err != nil {
-		return errors.New(startFailure(err))
+		return startFailure(err)
 	}
 	err := await(ctx, cmd, rest)
 	switch {
@@ -76,12 +77,12 @@ func await(ctx context.Context, cmd *exec.Cmd, rest Rest) error {
 	return cmd.Wait()
 }
 
-func startFailure(err error) string {
+func startFailure(err error) error {
 	var errno syscall.Errno
 	if errors.As(err, &errno) {
-		return "the program cannot be run: " + errno.Error()
+		return fmt.Errorf("the program cannot be run: %w", errno)
 	}
-	return "the program cannot be run"
+	return errors.New("the program cannot be run")
 }
 
 // OpenTo returns the part of a path that a user other than root and the node's own can change, or
