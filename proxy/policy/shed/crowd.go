@@ -62,6 +62,8 @@ type News struct {
 
 const (
 	pollOpen   = 50 * time.Millisecond // how often the numbers of connections are compared with those that were told
+	pollBrisk  = 5 * time.Millisecond  // the same for the time of brisk after a change: a connection that ends rings no bell
+	brisk      = 200 * time.Millisecond
 	repeatOpen = time.Second
 	forgetOpen = 3 * time.Second // for this long a number counts that is not repeated
 
@@ -81,8 +83,9 @@ type crowded struct {
 	elsewhere ledger // connections at other nodes
 	notable   atomic.Int64
 
-	told  map[uint64]toldOpen
-	heard map[heardKey]toldOpen
+	told    map[uint64]toldOpen
+	heard   map[heardKey]toldOpen
+	changed time.Duration // when a number in told has changed last
 }
 
 type toldOpen struct {
@@ -197,6 +200,9 @@ func (l *ClientLimiter) tellOpen(s *crowded, now time.Duration, say func(News)) 
 	})
 	for key, told := range s.told {
 		n := t.count(key)
+		if n != told.n {
+			s.changed = now
+		}
 		switch {
 		case n != told.n || n > 0 && now-told.at >= repeatOpen:
 			say(News{Key: key, Open: n})
@@ -209,6 +215,9 @@ func (l *ClientLimiter) tellOpen(s *crowded, now time.Duration, say func(News)) 
 		if now-h.at > forgetOpen {
 			s.hear(k, toldOpen{at: now})
 		}
+	}
+	if len(s.told) > 0 && now-s.changed < brisk {
+		return pollBrisk
 	}
 	if len(s.told)+len(s.heard) > 0 {
 		return pollOpen

@@ -22,7 +22,7 @@ type simNode struct {
 	name  string
 	bell  *Bell
 	quiet time.Duration // nothing is sent before
-	due   bool          // a message is planned
+	due   time.Duration // when a message is planned; 0: none is
 	apart bool          // no message comes or goes
 	mute  bool          // of an older release, which tells and hears nothing
 }
@@ -58,12 +58,16 @@ func (s *crowdSim) look(n *simNode) {
 }
 
 func (s *crowdSim) plan(n *simNode, after time.Duration) {
-	if n.due {
+	due := max(s.now+after, n.quiet)
+	if n.due != 0 && n.due <= due {
 		return
 	}
-	n.due = true
-	s.after(max(after, n.quiet-s.now, 0), func() {
-		n.due, n.quiet = false, s.now+simPause
+	n.due = due
+	s.after(due-s.now, func() {
+		if n.due != due {
+			return // the bell has rung meanwhile
+		}
+		n.due, n.quiet = 0, s.now+simPause
 		n.bell.Hush()
 		var all []News
 		again := n.Tell(s.now, func(news News) { all = append(all, news) })
@@ -234,6 +238,54 @@ func TestConnectionsOfAClientAreCountedEverywhere(t *testing.T) {
 			t.Errorf("%s has not forgotten the client", n.name)
 		}
 	}
+}
+
+// A client opens and closes connections all the time. The measure is one node that gets them all.
+func TestConnectionsOfAClientAtSteadyLoad(t *testing.T) {
+	client := netip.MustParseAddr("192.0.2.1")
+	for _, limit := range []int{5, 50} {
+		for _, lasts := range []time.Duration{20 * time.Millisecond, time.Second} {
+			for _, times := range []float64{0.8, 1.5, 3} {
+				for _, spread := range spreads {
+					t.Run(fmt.Sprintf("limit %d, for %v, load %g, %s", limit, lasts, times, spread.name), func(t *testing.T) {
+						s := newCrowdSim(5, ClientConfig{Connections: limit}, 3)
+						next := spread.next(s)
+						ideal, served, ideals := 0, time.Duration(0), time.Duration(0)
+						s.arrivals(func() float64 { return times * float64(limit) / lasts.Seconds() }, func() {
+							n, length := s.nodes[next()], s.exponential(lasts)
+							if ideal < limit {
+								ideal, ideals = ideal+1, ideals+length
+								s.after(length, func() { ideal-- })
+							}
+							if slot, ok := n.Acquire(client); ok {
+								served += length
+								s.after(length, func() { n.Release(slot); s.look(n) })
+							}
+							s.look(n)
+						})
+						s.run(s.now + max(time.Second, 2000*lasts/time.Duration(limit)))
+						holds(t, "milliseconds of connections", int(served.Milliseconds()), float64(ideals.Milliseconds()), 0.1)
+					})
+				}
+			}
+		}
+	}
+}
+
+func TestANodeThatIsCutOffUsesItsShareOfBurstAndConnections(t *testing.T) {
+	c := ClientConfig{Rate: 3, Burst: 30, Connections: 12}
+	s := newCrowdSim(6, c, 3)
+	n := s.nodes[0]
+	n.apart = true
+	n.Join(Crowd{Nodes: 1, Share: 1. / 3}, n.bell)
+	holds(t, "five times the burst in a second", s.offer(1, 5*float64(c.Burst), time.Second, func() int { return 0 }), (float64(c.Burst)+c.Rate)/3, 0.1)
+	open := 0
+	for range c.Connections {
+		if _, ok := n.Acquire(netip.MustParseAddr("192.0.2.1")); ok {
+			open++
+		}
+	}
+	holds(t, "connections", open, float64(c.Connections)/3, 0)
 }
 
 // A hundred thousand clients, of which each stays below its limit, and a hundred that do not.
