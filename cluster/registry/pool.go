@@ -37,8 +37,10 @@ type Pool struct {
 	AllBackups  bool           `json:"all_backups"`                                      // while no primary is usable, all backups share the work; false: the first usable one has it all
 
 	// MaxRequests bounds the requests (on tcp, tls and udp: connections) in flight
-	// from all nodes together. They divide it by what each needs, and each may always have
-	// one. With dataplane kernel, it is for each node. 0: no limit.
+	// from all nodes together. They divide it by what each needs. It holds on average, and for
+	// connections that stay open; short requests can exceed it for a moment, a limit of 5 by 2 or 3.
+	// With a limit below the number of nodes, each may have one.
+	// With dataplane kernel, it is for each node. 0: no limit.
 	MaxRequests          int           `json:"max_requests" range:"0..10000000"`
 	MaxRequestsPerServer int           `json:"max_requests_per_server" range:"0..10000000"` // the same of each server
 	Queue                int           `json:"queue" range:"0..1000000"`                    // how many may wait at a limit; clients take turns, and one cannot fill it against the others

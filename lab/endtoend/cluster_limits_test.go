@@ -1,6 +1,8 @@
 package endtoend
 
 import (
+	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -43,23 +45,63 @@ func clusterLimits(t *testing.T, s *site) {
 	}
 	t.Logf("of 100 requests within %v, %d were served, of %.0f that are allowed", time.Since(began).Round(time.Millisecond), answers[200], want)
 
-	open := 0
-	for range 40 {
-		conn, err := s.dialFromClient(t.Context(), "tcp", "198.51.100.1:8096")
-		if err != nil {
-			continue
-		}
-		defer conn.Close()
-		if echoes(conn) {
-			open++
-			time.Sleep(200 * time.Millisecond) // the pace of the client: what comes to several nodes at once is served by each
-		}
-	}
-	if open < 6 || open > 8 { // each of the other two nodes may always have one
-		t.Errorf("a server with a limit of 6 has %d connections", open)
-	}
-	t.Logf("of 40 connections to a server that may have 6, %d were served", open)
+	serverLimit(t, s)
 	s.must("n1", "pharos", "apply", "--wait", "-f", s.lab.ClusterFile())
+}
+
+// serverLimit has one node use all 6 connections of a server. The others must then refuse theirs. How soon they
+// hear of it depends on the machine's load, so the simulation in package shed tests that, and this waits for it.
+func serverLimit(t *testing.T, s *site) {
+	const address = "198.51.100.1:8096"
+	var open []net.Conn
+	closeAll := func() {
+		for _, conn := range open {
+			_ = conn.Close()
+		}
+		open = nil
+	}
+	defer closeAll()
+	// fill makes connections from a machine until so many are open, or until one is refused.
+	fill := func(machine string, most int) {
+		for len(open) < most {
+			var conn net.Conn
+			var err error
+			if lost := s.inNetworkOf(machine, func() { conn, err = net.DialTimeout("tcp", address, 10*time.Second) }); lost != nil {
+				t.Fatal(lost)
+			}
+			if err != nil {
+				return
+			}
+			if !echoes(conn) {
+				_ = conn.Close()
+				return
+			}
+			open = append(open, conn)
+		}
+	}
+	s.await("n1 to use the whole limit", func() error {
+		if fill("n1", 6); len(open) < 6 {
+			return fmt.Errorf("it has %d connections of 6", len(open))
+		}
+		return nil
+	})
+	s.await("all nodes to refuse a seventh connection", func() error {
+		for range 40 { // the router chooses a node for each
+			if fill("client", 7); len(open) > 6 {
+				_ = open[6].Close()
+				open = open[:6]
+				return errors.New("it is served")
+			}
+		}
+		return nil
+	})
+	closeAll()
+	s.await("the limit to be free for the other nodes", func() error {
+		if fill("n2", 6); len(open) < 6 {
+			return fmt.Errorf("n2 has %d connections of 6", len(open))
+		}
+		return nil
+	})
 }
 
 func echoes(conn net.Conn) bool {

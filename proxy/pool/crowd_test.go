@@ -63,3 +63,37 @@ func TestTheOthersHearOfAFullPool(t *testing.T) {
 		}
 	})
 }
+
+// While another node has all connections of a server, a request waits here, and goes to another server if one is free.
+func TestAServerThatAnotherNodeFillsGetsNoRequest(t *testing.T) {
+	s := Spec{Limits: shed.Config{Queue: 1, QueueTimeout: time.Minute}, Servers: []ServerSpec{
+		{Name: "a", Address: addr("10.0.0.1:80"), Weight: 1, MaxInFlight: 5},
+		{Name: "b", Address: addr("10.0.0.2:80"), Weight: 1, MaxInFlight: 5},
+	}}
+	live(t, s, func(r *rig) {
+		r.Introduce("n1", shed.NewBell())
+		r.Join(shed.Crowd{Nodes: 3, Share: 1})
+		a, b := r.server("a"), r.server("b")
+		hear := func(s *Server, open int) {
+			r.Hear("n2", shed.News{Key: serverKey(s), Open: open}, Now())
+			r.after(tellEvery)
+			r.Tell(Now(), func(shed.News) {})
+		}
+		hear(a, 5)
+		hear(b, 5)
+		woken := false
+		if v := r.Gate().Admit(&shed.Waiter{Wake: func() { woken = true }}, Now()); v != shed.Queued {
+			t.Fatalf("with both servers full, a request is %v", v)
+		}
+		hear(b, 4)
+		if !woken || r.Gate().Limit() != 1 {
+			t.Errorf("with one free slot, the gate has %d, and the request is woken: %t", r.Gate().Limit(), woken)
+		}
+		if !a.Full() || r.Begin(a) {
+			t.Error("the full server takes a request")
+		}
+		if !r.Begin(b) {
+			t.Error("the server with a free slot takes no request")
+		}
+	})
+}

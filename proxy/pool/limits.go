@@ -150,12 +150,15 @@ func (v *view) capacity() int {
 		if limit == 0 {
 			return 0
 		}
-		sum += limit
+		sum += max(limit, 0)
 	}
 	for i := range v.members {
 		if m := &v.members[i]; m.aside.Load() {
 			sum += m.InFlight.Load()
 		}
+	}
+	if sum == 0 && len(v.choice.Active) > 0 {
+		return shed.NoRoom // other nodes use all of each server
 	}
 	return int(sum)
 }

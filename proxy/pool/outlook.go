@@ -44,7 +44,7 @@ func (p *Pool) Outlook(key uint64, bound *Server, now time.Duration) []Prospect 
 		switch {
 		case s.Why != "":
 		case s.Full():
-			s.Why = fmt.Sprintf("is at its limit of %d requests: others are tried", s.limit.Load())
+			s.Why = fmt.Sprintf("is at its limit of %d requests: others are tried", max(s.limit.Load(), 0))
 		case s.gate.Load() != open:
 			s.Why = "was taken out after failures: one request at a time tests it"
 		case now < time.Duration(s.refused.Load()>>1):

@@ -53,7 +53,7 @@ func (p *Pool) SelectFrom(first *Server, key uint64, now time.Duration) Selectio
 // one.
 func (s *Server) Full() bool {
 	limit := s.limit.Load()
-	return limit > 0 && s.InFlight.Load() >= limit
+	return limit != 0 && s.InFlight.Load() >= limit
 }
 
 // KeepTLSSessions sets the number of TLS sessions whose server the pool remembers. 0 turns that off. The table

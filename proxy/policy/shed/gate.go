@@ -111,6 +111,9 @@ func NewGate(limit, queue int, timeout time.Duration) *Gate {
 }
 
 func orUnlimited(n int) int {
+	if n == NoRoom {
+		return 0
+	}
 	if n <= 0 || n > unlimited {
 		return unlimited
 	}
@@ -241,8 +244,8 @@ func (g *Gate) Cancel(w *Waiter, now time.Duration) Verdict {
 	return QueueTimeout
 }
 
-// SetLimit changes the limit; 0 means no limit. If more slots are taken than
-// the new limit allows, they are not revoked. If the new limit admits waiters,
+// SetLimit changes the limit; 0 means no limit, and [NoRoom] no slot. If more slots are
+// taken than the new limit allows, they are not revoked. If the new limit admits waiters,
 // they are appended to woken, and the caller must call their Wake.
 func (g *Gate) SetLimit(n int, now time.Duration, woken []*Waiter) []*Waiter {
 	n = orUnlimited(n)
@@ -284,10 +287,11 @@ func (g *Gate) RetryAfter(now time.Duration) int {
 // InFlight is the number of slots taken.
 func (g *Gate) InFlight() int { return taken(g.state.Load()) }
 
-// Limit is the present limit; 0 means no limit.
+// Limit is the present limit; 0 means no limit. [NoRoom] is given as 1, so that metrics do not
+// take it for none.
 func (g *Gate) Limit() int {
 	if n := limit(g.state.Load()); n != unlimited {
-		return n
+		return max(n, 1)
 	}
 	return 0
 }

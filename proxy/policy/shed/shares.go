@@ -1,15 +1,16 @@
 package shed
 
 import (
+	"cmp"
 	"math"
+	"slices"
 	"sync"
 	"time"
 )
 
 // Shares divides the limits of servers between the nodes of a cluster. Each node tells how much it
 // has in flight on a server, and whether it could use more, and each computes its own part of the
-// limit from that, by [Fair]. A limit that is not reached anywhere is there for every node as a
-// whole, less what the others use.
+// limit from that, by [partOf].
 //
 // All methods are safe for concurrent use.
 type Shares struct {
@@ -19,20 +20,50 @@ type Shares struct {
 }
 
 type shared struct {
-	peak, wanted toldOpen // the most in flight, and the last time when this node could use more: see calm
-	told         News
-	at           time.Duration // of told
-	others       map[string]demanded
-	fair         int // this node's part, once the others have no more than theirs; 0: not known yet
+	own      demanded      // as it was told, so that this node computes with the same numbers as the others
+	fresh    bool          // own was told only once
+	others   []demanded    // sorted by name
+	averaged time.Duration // when the means were brought up to date
 }
 
-// calm is how long a node keeps the part that it has used. What is in flight goes up and down all
-// the time; if each low was offered to the others at once, all would use it together.
-const calm = 300 * time.Millisecond
-
 type demanded struct {
-	Demand
-	at time.Duration
+	demand
+	at   time.Duration // when it was told
+	fell time.Duration // when open has fallen last
+}
+
+const (
+	// settle and habit are the time constants of the means. With longer ones, the parts follow a load
+	// that moves to another node too slowly. With shorter ones, they swing.
+	settle = 200 * time.Millisecond
+	habit  = 500 * time.Millisecond
+	// confirm is after which time a change is told once more. If the message got lost, slots would
+	// otherwise be unused or given twice for seconds.
+	confirm = 50 * time.Millisecond
+)
+
+// find returns the place of a node in others, or where it belongs.
+func (k *shared) find(node string) (at int, found bool) {
+	return slices.BinarySearchFunc(k.others, node, func(d demanded, node string) int { return cmp.Compare(d.node, node) })
+}
+
+// average brings the means up to date. It is called before a number changes.
+func (k *shared) average(now time.Duration) {
+	if now <= k.averaged {
+		return
+	}
+	passed := float64(now - k.averaged)
+	k.averaged = now
+	quick, slow := -math.Expm1(-passed/float64(settle)), -math.Expm1(-passed/float64(habit))
+	follow := func(d *demanded) {
+		d.mean += quick * (float64(d.open) - d.mean)
+		d.usual += slow * (float64(d.open) - d.usual)
+		d.falls = d.falls && now-d.fell < settle
+	}
+	follow(&k.own)
+	for i := range k.others {
+		follow(&k.others[i])
+	}
 }
 
 // Join sets with which nodes the limits are shared, and reports whether that is a change.
@@ -50,7 +81,7 @@ func (s *Shares) Join(c Crowd) bool {
 }
 
 // Part returns how many requests this node may have in flight on a server, of a limit for the
-// cluster. 0 means no limit. self is this node's name.
+// cluster. 0 means no limit, and [NoRoom] that the other nodes use all of it. self is this node's name.
 func (s *Shares) Part(key uint64, limit int, self string) int {
 	if limit <= 0 {
 		return 0
@@ -62,15 +93,12 @@ func (s *Shares) Part(key uint64, limit int, self string) int {
 	if k == nil {
 		return limit
 	}
-	left := limit
-	others := make([]Demand, 0, len(k.others))
+	all := make([]demand, 0, 8) // on the stack
 	for _, d := range k.others {
-		others = append(others, d.Demand)
-		left -= d.InFlight
+		all = append(all, d.demand)
 	}
-	k.fair = Fair(limit, self, others)
-	// A node that came first may have more than its part, and cannot give back connections that stay open.
-	return max(min(k.fair, left), 1)
+	at, _ := k.find(self)
+	return partOf(limit, slices.Insert(all, at, k.own.demand), at)
 }
 
 // Notable returns from how many requests in flight on the other nodes have to be told.
@@ -93,29 +121,23 @@ func (s *Shares) Tell(use News, limit int, now time.Duration, say func(News)) (a
 		return false
 	}
 	if k == nil {
-		k = &shared{others: make(map[string]demanded)}
+		k = &shared{}
 		s.keys[use.Key] = k
 	}
-	if k.fair > 0 {
-		k.peak.n = min(k.peak.n, k.fair) // the others wait for the rest
+	k.average(now)
+	free := s.crowd.part(limit) - max(use.Open, k.own.open)
+	for _, d := range k.others {
+		free -= d.open
 	}
-	if use.Open >= k.peak.n || now-k.peak.at > calm {
-		k.peak = toldOpen{use.Open, now}
-	}
-	if use.Wants {
-		k.wanted = toldOpen{1, now}
-	} else if now-k.wanted.at > calm {
-		k.wanted.n = 0
-	}
-	use.Open, use.Wants = k.peak.n, k.wanted.n > 0
+	// The nearer the limit is, the smaller the changes that matter.
+	change := max(use.Open-k.own.open, k.own.open-use.Open)
 	idle := use.Open == 0 && !use.Wants
-	change := use.Open - k.told.Open
-	if use.Wants != k.told.Wants || max(change, -change) > limit/(2*quiet*s.crowd.Nodes) ||
-		idle && change != 0 || !idle && now-k.at >= repeatOpen {
-		k.told, k.at = use, now
+	changed := use.Wants != k.own.wants || change > max(free, limit/16)/(2*s.crowd.Nodes) || idle && change != 0
+	if age := now - k.own.at; changed || k.fresh && age >= confirm || !idle && age >= repeatOpen {
+		k.own.open, k.own.wants, k.own.at, k.fresh = use.Open, use.Wants, now, changed
 		say(use)
 	}
-	if idle && len(k.others) == 0 {
+	if k.own.rests() && !k.fresh && len(k.others) == 0 {
 		delete(s.keys, use.Key)
 		return false
 	}
@@ -126,20 +148,24 @@ func (s *Shares) Tell(use News, limit int, now time.Duration, say func(News)) (a
 func (s *Shares) Hear(node string, news News, now time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	k := s.keys[news.Key]
-	switch {
-	case s.crowd.Nodes < 2:
-	case news.Open == 0 && !news.Wants:
-		if k != nil {
-			delete(k.others, node)
-		}
-	default:
-		if k == nil {
-			k = &shared{others: make(map[string]demanded)}
-			s.keys[news.Key] = k
-		}
-		k.others[node] = demanded{Demand{Node: node, InFlight: news.Open, Wants: news.Wants}, now}
+	if s.crowd.Nodes < 2 {
+		return
 	}
+	k := s.keys[news.Key]
+	if k == nil {
+		k = &shared{}
+		s.keys[news.Key] = k
+	}
+	k.average(now)
+	at, found := k.find(node)
+	if !found {
+		k.others = slices.Insert(k.others, at, demanded{demand: demand{node: node}})
+	}
+	d := &k.others[at]
+	if news.Open < d.open {
+		d.falls, d.fell = true, now
+	}
+	d.open, d.wants, d.at = news.Open, news.Wants, now
 }
 
 // Forget drops what other nodes have not repeated, and all that node has told. It also drops servers that nobody has
@@ -148,12 +174,10 @@ func (s *Shares) Forget(node string, now time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for key, k := range s.keys {
-		for name, d := range k.others {
-			if name == node || now-d.at > forgetOpen {
-				delete(k.others, name)
-			}
-		}
-		if len(k.others) == 0 && now-k.at > forgetOpen {
+		k.others = slices.DeleteFunc(k.others, func(d demanded) bool {
+			return d.node == node || now-d.at > forgetOpen || d.rests()
+		})
+		if len(k.others) == 0 && now-k.own.at > forgetOpen {
 			delete(s.keys, key)
 		}
 	}
