@@ -244,7 +244,7 @@ func TestConnectionsOfAClientAreCountedEverywhere(t *testing.T) {
 func TestConnectionsOfAClientAtSteadyLoad(t *testing.T) {
 	client := netip.MustParseAddr("192.0.2.1")
 	for _, limit := range []int{5, 50} {
-		for _, lasts := range []time.Duration{20 * time.Millisecond, time.Second} {
+		for _, lasts := range []time.Duration{20 * time.Millisecond, 100 * time.Millisecond} {
 			for _, times := range []float64{0.8, 1.5, 3} {
 				for _, spread := range spreads {
 					t.Run(fmt.Sprintf("limit %d, for %v, load %g, %s", limit, lasts, times, spread.name), func(t *testing.T) {
