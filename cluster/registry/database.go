@@ -28,8 +28,8 @@ type Registry struct {
 	// inventory.upstream_servers.
 	Table string `json:"table" default:"upstream_servers" format:"table" max:"200"`
 	// MaxRemoval is the share of a pool's servers that may go at one time, with mode source. A
-	// change that takes more waits until an operator accepts it ("pharos registry accept").
-	// Default: 0.5.
+	// change that takes more waits until an operator accepts it ("pharos registry accept"), and so does
+	// a restored backup. With 1, nothing waits. Default: 0.5.
 	MaxRemoval *float64 `json:"max_removal" range:"0..1"`
 }
 

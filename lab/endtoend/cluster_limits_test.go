@@ -40,7 +40,8 @@ func clusterLimits(t *testing.T, s *site) {
 		time.Sleep(10 * time.Millisecond) // the pace of the client, not a wait
 	}
 	want := 20 + time.Since(began).Seconds()
-	if got := float64(answers[200]); got < 0.9*want-1 || got > 1.3*want {
+	// If the machine pauses before the first request or after the last, the client has no use of that time.
+	if got := float64(answers[200]); got < 0.9*20 || got > 1.3*want {
 		t.Errorf("of a burst of 100 requests, %v were served, want %.0f: %v", got, want, answers)
 	}
 	t.Logf("of 100 requests within %v, %d were served, of %.0f that are allowed", time.Since(began).Round(time.Millisecond), answers[200], want)
