@@ -15,7 +15,6 @@ import (
 	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/xdp"
 	"github.com/pharos-lb/pharos/proxy/xdp/forward"
-	"github.com/pharos-lb/pharos/vip/link"
 )
 
 // forwarding lists the methods of forward.Forwarding that the reconciler uses.
@@ -208,13 +207,12 @@ func (r *run) takeKernel(ctx context.Context) {
 }
 
 // surround gives the reconciler the data on which forwarding depends beside the
-// configuration. t is the steering table. known says whether the members are known. If they
+// configuration: it completes next. t is the steering table. known says whether the members are known. If they
 // stay unknown, because the control plane does not run, forwarding starts without them.
-func (n *Node) surround(ctx context.Context, t *xdp.Table, known bool, interfaces []link.Interface) {
+func (n *Node) surround(ctx context.Context, t *xdp.Table, known bool, next surroundings) {
 	if !known && time.Since(n.started) < forwardPatience {
 		return
 	}
-	next := surroundings{interfaces: interfaces}
 	if t != nil {
 		next.steeringPort = t.Port
 		// Forwarding leaves flows that it does not know to steering. Without steering, nobody

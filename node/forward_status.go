@@ -76,14 +76,14 @@ func (r *reconciler) traffic() proxy.Status {
 }
 
 // ownFlows returns the number of flows in the kernel that no other node could continue, since
-// they use this node's addresses.
+// they use this node's addresses, or only this node knows their servers.
 func (r *reconciler) ownFlows() int {
 	if r.kernel.forwarding == nil {
 		return 0
 	}
 	n := 0
 	for _, s := range r.kernel.forwarding.Status().Services {
-		if s.Mode == forward.ModeNAT {
+		if s.Mode == forward.ModeNAT || s.LeastFlows {
 			n += int(s.Counts.Active)
 		}
 	}

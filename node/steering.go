@@ -92,7 +92,7 @@ func (n *Node) steer(ctx context.Context, view *View, live []member.Member) {
 	if t != nil {
 		t.Unrest = unrest(live, n.speaker.Status())
 	}
-	n.surround(ctx, t, known, interfaces)
+	n.surround(ctx, t, known, surroundings{interfaces: interfaces, absent: absentNodes(n.config.Name, voters, live)})
 	if !view.Applied || !known {
 		return
 	}

@@ -7,7 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pharos-lb/pharos/cluster/member"
 	"github.com/pharos-lb/pharos/cluster/registry"
+	"github.com/pharos-lb/pharos/cluster/store"
 	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/xdp/forward"
 	"github.com/pharos-lb/pharos/vip/link"
@@ -72,6 +74,24 @@ type surroundings struct {
 	steeringPort uint16
 	flowIdle     time.Duration // as in xdp.Table, while steering is on
 	unrest       uint64
+	// absent are the addresses of the nodes that drain or do not run. They have no VIPs, so a
+	// server there can pass its checks and still takes nothing by DSR.
+	absent []netip.Addr
+}
+
+// absentNodes returns surroundings.absent.
+func absentNodes(self string, voters []store.Voter, live []member.Member) []netip.Addr {
+	var out []netip.Addr
+	for _, v := range voters {
+		present := v.Name == self
+		if i := slices.IndexFunc(live, func(m member.Member) bool { return m.Name == v.Name }); i >= 0 {
+			present = (present || live[i].Alive) && !live[i].Draining
+		}
+		if control, err := parseHostPort(v.Address); err == nil && !present {
+			out = append(out, control.Addr().Unmap())
+		}
+	}
+	return out
 }
 
 // forwardTable returns the table by which the kernel of this node forwards. ending means that
@@ -96,9 +116,12 @@ func forwardTable(listeners []forwarded, pools []proxy.PoolStatus, self Config, 
 			service := forward.Service{
 				Name: l.Name, Address: netip.AddrPortFrom(a, l.Port), Protocol: forwardProtocol(l.Protocol), Mode: forwardMode(l.Forward.Mode),
 				Idle: l.Timeouts.Idle, OnDown: onDown(l.Forward.ServerDown), BySource: l.pool.Balance == registry.BalanceSourceHash,
-				MaxOpening: l.Forward.MaxOpening,
+				MaxOpening: l.Forward.MaxOpening, LeastFlows: l.pool.Balance == registry.BalanceLeastConn, AllPorts: l.Forward.AllPorts,
 			}
 			for _, server := range servers {
+				if service.Mode == forward.ModeDSR && server.State == forward.Serving && slices.Contains(s.absent, server.Address.Addr()) {
+					server.State = forward.Draining
+				}
 				if service.Mode == forward.ModeTunnel || server.Address.Addr().Is4() == a.Is4() {
 					service.Servers = append(service.Servers, server)
 				}

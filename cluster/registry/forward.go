@@ -22,6 +22,13 @@ type Forward struct {
 	// fills these, and takes nothing from other listeners. Default: an eighth of the
 	// kernel's flow table.
 	MaxOpening int `json:"max_opening" range:"1..10000000"`
+	// CountFlows lets the kernel forward to a pool with balance least_conn. Each node
+	// counts the flows that it forwards for each address of the listener. No other node
+	// knows their servers, so a node that dies takes them with it in every mode.
+	CountFlows bool `json:"count_flows"`
+	// AllPorts has the listener take all ports of its VIP that no other listener has,
+	// beside its own. It needs dataplane kernel, and mode dsr or tunnel.
+	AllPorts bool `json:"all_ports"`
 }
 
 // ForwardMode says how the kernel changes a packet on its way to a server.
@@ -34,6 +41,7 @@ const (
 	ForwardNAT ForwardMode = "nat"
 	// As it is, to the server's link address: servers are on a network of the nodes,
 	// have the VIP on lo without answering ARP for it, and answer clients themselves.
+	// The nodes may be among them.
 	// No connection is a node's own.
 	ForwardDSR ForwardMode = "dsr"
 	// As it is, within a packet to the server, which takes it out with `pharos decap`,

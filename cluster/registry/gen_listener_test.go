@@ -2,6 +2,7 @@ package registry
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"pgregory.net/rapid"
@@ -69,6 +70,8 @@ func mendForwarding(c *Config) {
 		if !l.InKernel() {
 			l.Forward = Forward{}
 		}
+		counts, wide := l.Forward.CountFlows, l.Forward.AllPorts
+		l.Forward.CountFlows, l.Forward.AllPorts = false, false
 		if l.Dataplane != DataplaneKernel {
 			continue
 		}
@@ -81,6 +84,12 @@ func mendForwarding(c *Config) {
 		}
 		if len(c.Unforwardable(l.Name)) > 0 { // the servers are of the other family
 			l.Dataplane = DataplaneAuto
+		} else if counts || wide { // they need a certain pool, and a VIP of their own
+			own := fmt.Sprintf("forwarded-%d", i)
+			address := netip.AddrFrom4([4]byte{198, 18, 7, byte(i + 1)})
+			c.VIPs = append(c.VIPs, VIP{Name: own, Mode: ModeARP, Addresses: []netip.Addr{address}})
+			c.Pools = append(c.Pools, Pool{Name: own, Balance: BalanceLeastConn, Servers: []Server{{Name: "a", Weight: new(1), Address: EndpointAt(netip.AddrPortFrom(netip.MustParseAddr("198.18.8.1"), l.Port))}}})
+			l.VIP, l.Pool, l.Forward.Mode, l.Forward.CountFlows, l.Forward.AllPorts = own, own, ForwardDSR, true, wide
 		}
 	}
 }

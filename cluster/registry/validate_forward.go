@@ -17,10 +17,37 @@ func (c *checker) forwarding(cfg Config) {
 		switch l.Dataplane {
 		case "", DataplaneUser:
 			c.useless(path, l, "dataplane kernel or auto only", "forward")
+			continue
 		case DataplaneKernel:
 			for _, o := range cfg.obstacles(i) {
 				c.add(o.Path, "%s: listener %s has dataplane kernel", o.Message, quote(l.Name))
 			}
+		}
+		if l.Forward.AllPorts {
+			c.allPorts(cfg, i)
+		}
+		if j, known := c.known["pools"][l.Pool]; known && l.Forward.CountFlows && cfg.Pools[j].Balance != BalanceLeastConn && c.sure(element("pools", j)+".balance") {
+			c.add(path+".forward.count_flows", "is of use with balance least_conn only, which pool %s does not have", quote(l.Pool))
+		}
+	}
+}
+
+// allPorts checks a listener that takes all ports of its VIP.
+func (c *checker) allPorts(cfg Config, i int) {
+	l, path := cfg.Listeners[i], element("listeners", i)+".forward.all_ports"
+	if l.Dataplane != DataplaneKernel || l.Forward.Mode != ForwardDSR && l.Forward.Mode != ForwardTunnel {
+		c.add(path, "needs dataplane kernel, and mode dsr or tunnel")
+		return
+	}
+	for j, other := range cfg.Listeners {
+		switch {
+		case other.VIP != l.VIP || (other.Protocol == ProtocolUDP) != (l.Protocol == ProtocolUDP):
+		case other.Dataplane != DataplaneKernel:
+			c.add(path, "would take the packets of listener %s: give that one dataplane kernel, or another VIP", quote(other.Name))
+			return
+		case other.Forward.AllPorts && j < i:
+			c.add(path, "is set for listener %s of this VIP already", quote(other.Name))
+			return
 		}
 	}
 }
@@ -67,6 +94,8 @@ func (c Config) obstacles(i int) Faults {
 		}
 	}
 	direct := l.Forward.Mode == ForwardDSR || l.Forward.Mode == ForwardTunnel
+	all.add(p.Balance == BalanceLeastConn && !l.Forward.CountFlows, element("pools", j)+".balance",
+		"is least_conn, which takes a process that sees the connections, or forward.count_flows")
 	all.pool(element("pools", j), p, shared == 1 && !direct)
 	if direct {
 		for k, s := range p.Servers {
@@ -117,7 +146,7 @@ func (o *obstacles) pool(at string, p Pool, counted bool) {
 	o.add(p.TLS != nil, at+".tls", "takes a process that encrypts")
 	o.add(p.SendProxy != "", at+".send_proxy", "takes a process that sends the header")
 	switch p.Balance {
-	case BalanceLeastConn, BalanceRandom, BalanceLatency:
+	case BalanceRandom, BalanceLatency:
 		o.add(true, at+".balance", "is %s, which takes a process that sees the connections", p.Balance)
 	}
 	o.add(p.MaxRequests > 0, at+".max_requests", "takes a process that counts the connections to all servers")

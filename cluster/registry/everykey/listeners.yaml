@@ -85,3 +85,4 @@ listeners:
   - {name: mqtt, vip: web, port: 8883, protocol: tcp, pool: plain, tls: {certificates: [www], alpn: [mqtt]}}
   - {name: dns-udp, vip: web, port: 53, protocol: udp, pool: plain, timeouts: {idle: 10s}, access_log: true}
   - {name: syslog, vip: web, port: 514, protocol: tcp, pool: syslog, dataplane: kernel, forward: {mode: tunnel, server_down: reset, max_opening: 5000}}
+  - {name: media, vip: media, port: 5060, protocol: udp, pool: media, dataplane: kernel, forward: {mode: dsr, count_flows: true, all_ports: true}}

@@ -30,6 +30,7 @@ vips:
   - {name: outside, addresses: [198.51.100.10], mode: arp, group: site, without_listener: true}
   - {name: inside, addresses: [10.0.60.102], mode: arp, group: site, without_listener: true}
   - {name: database, addresses: [10.0.60.101], mode: arp, fail_open: false, check: {postgres: {user: monitor}, port: 5432, interval: 1s}}
+  - {name: media, addresses: [198.51.100.77]}
 neighbors:
   - name: tor1
     address: 10.0.0.1

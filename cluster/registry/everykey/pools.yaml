@@ -65,5 +65,8 @@ pools:
     tls_sessions: 30000
     all_backups: true
     servers: [{name: a, address: 10.0.1.60:443}]
+  - name: media
+    balance: least_conn
+    servers: [{name: a, address: 10.0.1.41:5060}]
   - name: syslog
     servers: [{name: a, address: 10.0.1.40:514}]

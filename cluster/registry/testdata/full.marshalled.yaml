@@ -52,6 +52,9 @@ vips:
     mode: arp
     check: {postgres: {user: monitor}, port: 5432, interval: 1s, timeout: 1s, fall: 3, rise: 5}
     fail_open: false
+  - name: media
+    addresses: [198.51.100.77]
+    mode: bgp
 neighbors:
   - name: tor1
     address: 10.0.0.1
@@ -305,6 +308,13 @@ listeners:
     pool: syslog
     dataplane: kernel
     forward: {mode: tunnel, server_down: reset, max_opening: 5000}
+  - name: media
+    vip: media
+    port: 5060
+    protocol: udp
+    pool: media
+    dataplane: kernel
+    forward: {mode: dsr, count_flows: true, all_ports: true}
   - name: content
     vip: web
     port: 8080
@@ -557,6 +567,10 @@ pools:
     tls_sessions: 30000
     servers:
       - {name: a, address: "10.0.1.60:443", weight: 1}
+  - name: media
+    balance: least_conn
+    servers:
+      - {name: a, address: "10.0.1.41:5060", weight: 1}
   - name: syslog
     balance: round_robin
     servers:

@@ -49,7 +49,8 @@ const (
 	ModeNAT Mode = iota + 1
 	// ModeDSR only changes the hardware address of the frame to that of the server. Servers
 	// must be on the same network as the node, and must have the VIP on an interface that
-	// does not answer ARP for it. They send answers directly to the client.
+	// does not answer ARP for it. They send answers directly to the client. A server may
+	// be a node, also this one.
 	ModeDSR
 	// ModeTunnel sends the packet to the server inside of a UDP datagram. The server takes
 	// it out of the tunnel (see Decapsulation). It must have the VIP, and sends answers
@@ -140,6 +141,12 @@ type Service struct {
 	// BySource sends all flows of a client to the same server. Otherwise, the server is
 	// chosen for each flow.
 	BySource bool
+	// LeastFlows sends a new flow to the server that has the fewest of this node's for its
+	// weight. No other node can then tell a flow's server, as with ModeNAT.
+	LeastFlows bool
+	// AllPorts has the service take all ports of its address that no other service has. It
+	// must not be set with ModeNAT, nor for two services of one address and protocol.
+	AllPorts bool
 	// MaxOpening limits the number of flows that no server has answered yet or, with TCP,
 	// whose client has not completed the handshake. A flood of SYNs can thus not affect
 	// other services. 0 means an eighth of Table.MaxFlows.
@@ -219,6 +226,8 @@ type ServiceStatus struct {
 	Address  netip.AddrPort
 	Protocol Protocol
 	Mode     Mode
+	// LeastFlows is as in Service.
+	LeastFlows bool
 	// On is true if the program forwards the service's packets. Otherwise, they go to the
 	// node's own sockets.
 	On      bool

@@ -75,6 +75,8 @@ const (
 	forwardModeMODE_NAT    forwardMode = 1
 	forwardModeMODE_DSR    forwardMode = 2
 	forwardModeMODE_TUNNEL forwardMode = 3
+	forwardModeMODE_SHARED forwardMode = 4
+	forwardModeMODE_LOCAL  forwardMode = 5
 )
 
 type forwardMoves struct {
@@ -89,6 +91,7 @@ const (
 	forwardOrderORDER_FLOW   forwardOrder = 0
 	forwardOrderORDER_SOURCE forwardOrder = 1
 	forwardOrderORDER_TURN   forwardOrder = 2
+	forwardOrderORDER_LEAST  forwardOrder = 3
 )
 
 type forwardPiece struct {
@@ -134,7 +137,7 @@ type forwardServer struct {
 	Source   forwardAddress
 	Limit    uint32
 	HopHigh  uint16
-	Pad      uint16
+	Weight   uint16
 	HopLow   uint32
 	More     [8]uint32
 }
@@ -213,11 +216,13 @@ const (
 	forwardMapPieces        = "pieces"
 	forwardMapRefusals      = "refusals"
 	forwardMapRings         = "rings"
+	forwardMapSenders       = "senders"
 	forwardMapServers       = "servers"
 	forwardMapServices      = "services"
 	forwardMapSettings      = "settings"
 	forwardMapSlots         = "slots"
 	forwardMapUsages        = "usages"
+	forwardMapWide          = "wide"
 	forwardProgBare         = "bare"
 	forwardProgForward      = "forward"
 	forwardProgPharosNative = "pharos_native"
@@ -295,11 +300,13 @@ type forwardMapSpecs struct {
 	Pieces    *ebpf.MapSpec `ebpf:"pieces"`
 	Refusals  *ebpf.MapSpec `ebpf:"refusals"`
 	Rings     *ebpf.MapSpec `ebpf:"rings"`
+	Senders   *ebpf.MapSpec `ebpf:"senders"`
 	Servers   *ebpf.MapSpec `ebpf:"servers"`
 	Services  *ebpf.MapSpec `ebpf:"services"`
 	Settings  *ebpf.MapSpec `ebpf:"settings"`
 	Slots     *ebpf.MapSpec `ebpf:"slots"`
 	Usages    *ebpf.MapSpec `ebpf:"usages"`
+	Wide      *ebpf.MapSpec `ebpf:"wide"`
 }
 
 // forwardVariableSpecs contains global variables before they are loaded into the kernel.
@@ -345,11 +352,13 @@ type forwardMaps struct {
 	Pieces    *ebpf.Map `ebpf:"pieces"`
 	Refusals  *ebpf.Map `ebpf:"refusals"`
 	Rings     *ebpf.Map `ebpf:"rings"`
+	Senders   *ebpf.Map `ebpf:"senders"`
 	Servers   *ebpf.Map `ebpf:"servers"`
 	Services  *ebpf.Map `ebpf:"services"`
 	Settings  *ebpf.Map `ebpf:"settings"`
 	Slots     *ebpf.Map `ebpf:"slots"`
 	Usages    *ebpf.Map `ebpf:"usages"`
+	Wide      *ebpf.Map `ebpf:"wide"`
 }
 
 func (m *forwardMaps) Close() error {
@@ -367,11 +376,13 @@ func (m *forwardMaps) Close() error {
 		m.Pieces,
 		m.Refusals,
 		m.Rings,
+		m.Senders,
 		m.Servers,
 		m.Services,
 		m.Settings,
 		m.Slots,
 		m.Usages,
+		m.Wide,
 	)
 }
 

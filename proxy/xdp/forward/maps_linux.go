@@ -124,9 +124,13 @@ func (k serviceKey) endpoint() forwardEndpoint {
 
 // key returns the key of the server to which the entry belongs.
 func (s forwardServer) key() serverKey {
+	mode := Mode(s.Mode)
+	if forwardMode(s.Mode) >= forwardModeMODE_SHARED {
+		mode = ModeDSR
+	}
 	return serverKey{
 		service: serviceKey{netip.AddrPortFrom(s.Vip.addr(), network(s.VipPort)), protocolOf(s.Protocol)},
-		mode:    Mode(s.Mode), address: netip.AddrPortFrom(s.Address.addr(), network(s.Port)),
+		mode:    mode, address: netip.AddrPortFrom(s.Address.addr(), network(s.Port)),
 	}
 }
 

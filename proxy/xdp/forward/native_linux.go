@@ -77,6 +77,11 @@ func (r *runner) hops(t Table) map[neighbor]hop {
 	if !t.Native {
 		return nil
 	}
+	return r.neighbors()
+}
+
+// neighbors returns the hardware addresses that the kernel knows.
+func (r *runner) neighbors() map[neighbor]hop {
 	all, _ := r.place.Kernel.NeighList(0, netlink.FAMILY_ALL)
 	out := map[neighbor]hop{}
 	for _, n := range all {

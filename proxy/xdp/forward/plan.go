@@ -3,6 +3,7 @@ package forward
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 )
 
 // serviceKey identifies a service, and serverKey a server. Existing flows belong to
@@ -18,7 +19,12 @@ type serverKey struct {
 	address netip.AddrPort
 }
 
-func (s Service) key() serviceKey { return serviceKey{s.Address, s.Protocol} }
+func (s Service) key() serviceKey {
+	if s.AllPorts {
+		return serviceKey{netip.AddrPortFrom(s.Address.Addr(), 0), s.Protocol}
+	}
+	return serviceKey{s.Address, s.Protocol}
+}
 
 // way is the route to a server.
 type way struct {
@@ -27,6 +33,7 @@ type way struct {
 	source  netip.Addr
 	next    netip.Addr // the next router, or the server itself
 	routed  bool       // the server is behind a router
+	local   bool       // the server is this node
 	hop     hop
 }
 
@@ -52,6 +59,11 @@ type plannedServer struct {
 
 // on reports whether the program handles the service's packets.
 func (s plannedService) on() bool { return s.reason == ReasonNone || s.reason == ReasonNoServer }
+
+// shared reports whether this node is one of the service's servers.
+func (s plannedService) shared() bool {
+	return slices.ContainsFunc(s.servers, func(server plannedServer) bool { return server.way.local })
+}
 
 // fresh returns the server's weight for new flows.
 func (s plannedServer) fresh() int {
@@ -118,6 +130,9 @@ func planServer(s Service, server Server, wayTo func(netip.Addr) (way, error)) p
 	w, err := wayTo(server.Address.Addr())
 	if err != nil {
 		return refuse(ReasonUnreachable, "%v", err)
+	}
+	if s.Mode != ModeDSR && w.local {
+		return refuse(ReasonUnreachable, "%s is an address of this node", server.Address.Addr())
 	}
 	if s.Mode == ModeDSR && w.routed {
 		return refuse(ReasonUnreachable, "%s is behind a router: the mode needs it on a network of this node", server.Address.Addr())

@@ -16,14 +16,11 @@ func wayTo(kernel *netlink.Handle, to netip.Addr) (way, error) {
 		return way{}, fmt.Errorf("no route to %s: %w", to, err)
 	}
 	r := routes[0]
-	if r.Type == unix.RTN_LOCAL {
-		return way{}, fmt.Errorf("%s is an address of this node", to)
-	}
 	link, err := kernel.LinkByIndex(r.LinkIndex)
 	if err != nil {
 		return way{}, fmt.Errorf("interface of the route to %s: %w", to, err)
 	}
-	w := way{ifindex: r.LinkIndex, mtu: link.Attrs().MTU, next: to, routed: r.Gw != nil || r.Via != nil}
+	w := way{ifindex: r.LinkIndex, mtu: link.Attrs().MTU, next: to, routed: r.Gw != nil || r.Via != nil, local: r.Type == unix.RTN_LOCAL}
 	if r.Gw != nil {
 		w.next, _ = netip.AddrFromSlice(r.Gw)
 		w.next = w.next.Unmap()

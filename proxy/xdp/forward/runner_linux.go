@@ -108,7 +108,8 @@ func (r *runner) carryOut(t Table) (state, error) {
 	})
 	r.disturb(t)
 	// Write all maps before the program sees the first packet.
-	if err := errors.Join(r.program.setSettings(t), r.program.setMoves(r.unrest.until, r.unrest.idle), r.program.setAllUp(t.AllUp), r.writer.write(plan)); err != nil {
+	if err := errors.Join(r.program.setSettings(t), r.program.setMoves(r.unrest.until, r.unrest.idle), r.program.setAllUp(t.AllUp),
+		follow(r.program.objects.Senders, r.senders(t, plan)), r.writer.write(plan)); err != nil {
 		return state{}, refusal{ReasonKernel, err}
 	}
 	on, err := r.place.Keep(r.on, t.Interfaces, r.program.fd(), r.program.id)

@@ -74,7 +74,7 @@ func (f *Forwarding) Status() Status {
 }
 
 func (s state) service(p plannedService) (ServiceStatus, error) {
-	out := ServiceStatus{Name: p.Name, Address: p.Address, Protocol: p.Protocol, Mode: p.Mode, On: p.on(), Reason: p.reason, Why: p.why}
+	out := ServiceStatus{Name: p.Name, Address: p.Address, Protocol: p.Protocol, Mode: p.Mode, LeastFlows: p.LeastFlows, On: p.on(), Reason: p.reason, Why: p.why}
 	for _, server := range p.servers {
 		status := ServerStatus{Name: server.Name, Address: server.Address, State: server.State, Reason: server.reason, Why: server.why}
 		if at, ok := s.places[serverKey{p.key(), p.Mode, server.Address}]; ok {

@@ -2,6 +2,7 @@ package forward
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -37,6 +38,7 @@ func newWriter(p *program) (*writer, error) {
 func (w *writer) write(p plan) error {
 	endpoints := map[forwardEndpoint]uint32{}
 	wanted := map[serverKey]bool{}
+	wide := uint32(0)
 	for _, s := range p.services {
 		if !s.on() {
 			continue
@@ -58,6 +60,12 @@ func (w *writer) write(p plan) error {
 			return err
 		}
 		endpoints[s.key().endpoint()] = at
+		if s.AllPorts {
+			wide = 1
+		}
+	}
+	if err := w.program.objects.Wide.Put(uint32(0), wide); err != nil {
+		return fmt.Errorf("write whether a service has all ports: %w", err)
 	}
 	if err := follow(w.program.objects.Endpoints, endpoints); err != nil {
 		return err
@@ -69,6 +77,7 @@ func (w *writer) write(p plan) error {
 }
 
 func (w *writer) writeServers(s plannedService, service uint32, wanted map[serverKey]bool) error {
+	mode := modeOf(s)
 	for _, server := range s.servers {
 		if server.reason == ReasonFamily {
 			continue
@@ -87,10 +96,13 @@ func (w *writer) writeServers(s plannedService, service uint32, wanted map[serve
 		}
 		entry := forwardServer{
 			Vip: addressOf(s.Address.Addr()), Address: addressOf(server.Address.Addr()), Source: addressOf(server.way.source),
-			VipPort: network(s.Address.Port()), Port: network(server.Address.Port()),
-			Protocol: numberOf(s.Protocol), Mode: uint8(s.Mode), Used: 1, Service: service, Idle: max(w.program.ticks(s.Idle), 1),
+			VipPort: network(s.key().address.Port()), Port: network(server.Address.Port()),
+			Protocol: numberOf(s.Protocol), Mode: mode, Used: 1, Service: service, Idle: max(w.program.ticks(s.Idle), 1),
 			Ifindex: uint32(server.way.ifindex), Mtu: uint32(server.way.mtu), Limit: uint32(server.MaxFlows),
-			HopHigh: server.way.hop.high, HopLow: server.way.hop.low,
+			HopHigh: server.way.hop.high, HopLow: server.way.hop.low, Weight: uint16(min(server.Weight, math.MaxUint16)),
+		}
+		if server.way.local {
+			entry.Mode = uint8(forwardModeMODE_LOCAL)
 		}
 		if server.State == Down {
 			entry.Fate = uint8(fateOf(s.OnDown))
@@ -113,6 +125,14 @@ func (w *writer) put(key serverKey, at uint32, entry forwardServer) error {
 	return nil
 }
 
+// modeOf returns the program's number for the mode of a service.
+func modeOf(s plannedService) uint8 {
+	if s.shared() {
+		return uint8(forwardModeMODE_SHARED)
+	}
+	return uint8(s.Mode)
+}
+
 func fateOf(o OnDown) forwardFate {
 	switch o {
 	case ResetFlows:
@@ -132,12 +152,14 @@ func (w *writer) writeService(s plannedService, at uint32) error {
 		fresh = append(fresh, share{server.Name, server.fresh(), id})
 		established = append(established, share{server.Name, server.established(s.OnDown), id})
 	}
-	entry := forwardService{Endpoint: s.key().endpoint(), Fresh: 2 * at, Established: 2 * at, Opening: uint32(s.MaxOpening), Mode: uint8(s.Mode)}
+	entry := forwardService{Endpoint: s.key().endpoint(), Fresh: 2 * at, Established: 2 * at, Opening: uint32(s.MaxOpening), Mode: modeOf(s)}
 	if s.MaxOpening == 0 {
 		entry.Opening = max(w.program.cells/8, 1)
 	}
-	inTurn := s.Mode == ModeNAT && !s.BySource // other nodes need not choose the same server for a flow
+	inTurn := s.LeastFlows || s.Mode == ModeNAT && !s.BySource // other nodes need not choose the same server for a flow
 	switch {
+	case s.LeastFlows:
+		entry.Order, entry.Turn = uint8(forwardOrderORDER_LEAST), uint16(rand.N(ringSize))
 	case s.BySource:
 		entry.Order = uint8(forwardOrderORDER_SOURCE)
 	case inTurn:
@@ -147,7 +169,12 @@ func (w *writer) writeService(s plannedService, at uint32) error {
 	if err := w.writeRing(entry.Fresh, fresh, inTurn); err != nil {
 		return err
 	}
-	if !slices.Equal(fresh, established) {
+	if s.LeastFlows {
+		entry.Established++
+		if err := w.writeList(entry.Established, fresh); err != nil {
+			return err
+		}
+	} else if !slices.Equal(fresh, established) {
 		entry.Established++
 		if err := w.writeRing(entry.Established, established, inTurn); err != nil {
 			return err
@@ -191,6 +218,27 @@ func (w *writer) writeRing(at uint32, shares []share, inTurn bool) error {
 		return fmt.Errorf("write a ring: %w", err)
 	}
 	w.rings[at] = from.String()
+	return nil
+}
+
+// writeList has a ring begin with the servers that take new flows, each of them once.
+func (w *writer) writeList(at uint32, shares []share) error {
+	var ids []uint16
+	for _, s := range shares {
+		if s.weight > 0 {
+			ids = append(ids, s.id)
+		}
+	}
+	from := fmt.Sprint(ids)
+	if w.rings[at] == from {
+		return nil
+	}
+	ring := forwardRing{Server: fillRing(nil, false)}
+	copy(ring.Server[:], ids)
+	if err := w.program.objects.Rings.Put(at, &ring); err != nil {
+		return fmt.Errorf("write a list of servers: %w", err)
+	}
+	w.rings[at] = from
 	return nil
 }
 

@@ -152,9 +152,11 @@ static __always_inline int carry(struct __sk_buff *skb, struct arrival *a, struc
 {
 	struct way w;
 
+	if (s->mode == MODE_LOCAL && !a->probe) /* who probes expects that the packet is sent on */
+		return TC_ACT_OK;
 	if (!answer && too_long(skb, a->l4, s))
 		return answer_too_long(skb, a, room(s));
-	if (s->mode == MODE_DSR)
+	if (s->mode == MODE_DSR || s->mode >= MODE_SHARED)
 		return to_neighbor(s);
 	if (s->mode == MODE_TUNNEL)
 		return encapsulate(skb, a->server) ? TC_ACT_SHOT : bpf_redirect_neigh(s->ifindex, 0, 0, 0);

@@ -24,7 +24,7 @@ struct cell {
 	__u32 seen;  /* when the last packet was, in ticks */
 	__be32 client[4];
 	__be32 source[4]; /* MODE_NAT: what the server sees the client as */
-	__be16 client_port, source_port;
+	__be16 client_port, source_port; /* where a service has all ports, source_port is that of the VIP */
 	__u16 server; /* or NO_SERVER */
 	__u16 hop_high; /* with hop_low, the hardware address that they come from; 0: not known */
 	__u32 state;
@@ -49,6 +49,9 @@ struct place {
 #define ANSWERS (1u << 31)
 #define HELD (1u << 30) /* by a slot: so that it is not 0 */
 #define CELL_INDEX (HELD - 1)
+
+/* vip_port_of gives the port that a flow's client sends to. */
+static __always_inline __be16 vip_port_of(struct cell *c, struct server *s) { return s->vip_port ?: c->source_port; }
 
 static __always_inline int has_ended(__u32 state)
 {

@@ -31,12 +31,63 @@ static __always_inline __u32 next_turn(struct service *s)
 	return turn;
 }
 
+struct contest {
+	__u32 list;
+	__u32 best, active, weight; /* weight 0: there is none yet */
+};
+
+static __always_inline void compete(struct contest *c, __u32 id)
+{
+	struct usage *u = bpf_map_lookup_elem(&usages, &id);
+	struct server *s = server_at(id);
+	__u32 active;
+
+	if (!s || !u)
+		return;
+	active = u->active;
+	if ((s->limit && active >= s->limit) || (c->weight && (__u64)active * c->weight >= (__u64)c->active * s->weight))
+		return;
+	c->best = id;
+	c->active = active;
+	c->weight = s->weight;
+}
+
+static long try_server(__u32 i, struct contest *c)
+{
+	__u32 which = c->list;
+	struct ring *list = bpf_map_lookup_elem(&rings, &which);
+	__u32 id;
+
+	if (!list)
+		return 1;
+	id = list->server[i & (MAX_SERVERS - 1)];
+	if (id == NO_SERVER)
+		return 1;
+	compete(c, id);
+	return 0;
+}
+
+/* least gives the server of a list that has the fewest flows for its weight. Among equals it is the one whose
+ * turn it is, so that weights count with short connections as well. NO_SERVER: none has room. */
+__noinline int least(__u32 list, __u32 turn)
+{
+	struct contest c = {.list = list, .best = NO_SERVER};
+
+	compete(&c, turn);
+	if (!c.weight || c.active)
+		bpf_loop(MAX_SERVERS, try_server, &c, 0);
+	return c.best;
+}
+
+/* is_own says whether only the node at which a flow has begun knows its server. */
+static __always_inline int is_own(struct service *s) { return s->mode == MODE_NAT || s->order == ORDER_LEAST; }
+
 /* pick gives the server that a ring has for the flow, or the next one that has room.
  * NO_SERVER: there is none. */
 static __always_inline __u32 pick(struct service *s, struct key *k, __u32 which)
 {
 	struct ring *ring = bpf_map_lookup_elem(&rings, &which);
-	int in_turn = s->order == ORDER_TURN;
+	int in_turn = s->order >= ORDER_TURN;
 	__u64 h = in_turn ? 0 : hash_of(k, s->order == ORDER_SOURCE);
 
 	if (!ring)
@@ -48,6 +99,8 @@ static __always_inline __u32 pick(struct service *s, struct key *k, __u32 which)
 		struct usage *u;
 
 		id = ring->server[slot];
+		if (s->order == ORDER_LEAST)
+			return least(s->established, id);
 		to = server_at(id);
 		u = bpf_map_lookup_elem(&usages, &id);
 		if (!to || !u)
@@ -86,6 +139,8 @@ __noinline int begin(struct key *k, struct place *at, __u32 id, __u32 ifindex)
 	at->stamp = search.stamp;
 	__builtin_memcpy(c->client, k->from, 16);
 	c->client_port = k->from_port;
+	if (!s->vip_port)
+		c->source_port = k->to_port;
 	c->ifindex = ifindex;
 	c->server = id;
 	if (s->mode == MODE_NAT && !claim_port(s, u, at, now)) {

@@ -41,7 +41,7 @@ static __always_inline void key_of_client(struct key *k, struct cell *c, struct 
 	__builtin_memcpy(k->from, c->client, 16);
 	__builtin_memcpy(k->to, s->vip.word, 16);
 	k->from_port = c->client_port;
-	k->to_port = s->vip_port;
+	k->to_port = vip_port_of(c, s);
 	k->protocol = s->protocol;
 	k->family = s->vip.family;
 }

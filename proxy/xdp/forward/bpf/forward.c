@@ -10,6 +10,7 @@
 #include "arrival.h"
 #include "carry.h"
 #include "choose.h"
+#include "local.h"
 #include "native.h"
 
 char _license[] SEC("license") = "GPL";
@@ -24,6 +25,7 @@ char _license[] SEC("license") = "GPL";
 /* What assign says beside these. */
 #define NOBODY 100 /* takes it: refuse it */
 #define TRACKED 101
+#define CHOSEN 102 /* another node has chosen this one as the server */
 
 #define PROBER4 bpf_htonl(0xc0000008) /* 192.0.0.8, which no packet comes from: RFC 7600 */
 #define PROBER6 bpf_htonl(0x01000000) /* 100::/64, the same: RFC 6666 */
@@ -102,6 +104,7 @@ static __always_inline struct service *service_at(struct key *k, __u32 *id)
 	__u32 at = mix(0, (__u64)(k->to[0] ^ k->to[3]) << 32 | (__u32)k->to_port << 8 | k->protocol) >> (64 - DOOR_BITS);
 	__u32 *door = bpf_map_lookup_elem(&doors, &at), *found;
 	struct endpoint to = {};
+	__u32 zero = 0, *any;
 	struct service *s;
 
 	if (!door)
@@ -115,9 +118,16 @@ static __always_inline struct service *service_at(struct key *k, __u32 *id)
 	to.port = k->to_port;
 	to.protocol = k->protocol;
 	found = bpf_map_lookup_elem(&endpoints, &to);
+	if (found) {
+		*id = *door = *found;
+		return bpf_map_lookup_elem(&services, id);
+	}
+	any = bpf_map_lookup_elem(&wide, &zero);
+	to.port = 0;
+	found = any && *any ? bpf_map_lookup_elem(&endpoints, &to) : 0;
 	if (!found)
 		return 0;
-	*id = *door = *found;
+	*id = *found;
 	return bpf_map_lookup_elem(&services, id);
 }
 
@@ -136,10 +146,12 @@ __noinline int assign(struct __sk_buff *skb, struct arrival *a, int moved)
 	opening = bpf_map_lookup_elem(&openings, &id);
 	if (!opening)
 		return NOT_OURS;
-	if (!a->begins && !moved && (service->mode == MODE_NAT || open_here(skb, a)))
+	if (service->mode == MODE_SHARED && was_chosen(skb, a))
+		return CHOSEN;
+	if (!a->begins && !moved && (is_own(service) || open_here(skb, a)))
 		return NOT_OURS; /* another node's, or a socket's */
 	a->probe = a->key.family == AF_INET ? a->key.from[0] == PROBER4 : a->key.from[0] == PROBER6 && !a->key.from[1];
-	if (service->mode == MODE_NAT && a->key.protocol == IPPROTO_UDP && !moved && !a->probe && !a->quote && elsewhere(a)) {
+	if (is_own(service) && a->key.protocol == IPPROTO_UDP && !moved && !a->probe && !a->quote && elsewhere(a)) {
 		ask(skb);
 		return NOT_OURS;
 	}
@@ -147,13 +159,14 @@ __noinline int assign(struct __sk_buff *skb, struct arrival *a, int moved)
 	if (a->server == NO_SERVER) {
 		if (!a->probe)
 			REFUSE(id, server);
-		return NOBODY;
+		/* Else the server on this node would take what its checks say that it must not. */
+		return service->mode == MODE_SHARED && a->begins ? TC_ACT_SHOT : NOBODY;
 	}
 	if (*opening >= service->opening)
 		REFUSE(id, opening);
 	else if (!(a->flags & TCP_RST))
 		return TRACKED;
-	return service->mode == MODE_NAT ? TC_ACT_SHOT : 0;
+	return is_own(service) ? TC_ACT_SHOT : 0;
 }
 
 /* refuse leaves the packet to the kernel. */
@@ -193,6 +206,8 @@ __noinline int forward_any(struct __sk_buff *skb)
 		c = cell_at(&a.at);
 	} else {
 		c = find(&a.key, &a.at, &s);
+		if (c && s->mode >= MODE_SHARED && was_chosen(skb, &a))
+			return TC_ACT_OK;
 		if (c && !a.quote && stale(&a, c, s)) {
 			moved = s->fate;
 			end_flow(a.at.cell & CELL_INDEX);
@@ -209,6 +224,8 @@ __noinline int forward_any(struct __sk_buff *skb)
 				action = 0;
 			else if (action == TRACKED)
 				action = begin(&a.key, &a.at, a.server, skb->ifindex);
+			if (action == CHOSEN)
+				return TC_ACT_OK;
 			if (action == NOBODY)
 				return refuse(skb, &a);
 			if (action)

@@ -79,7 +79,7 @@ static __always_inline int has(struct cell *c, struct server *s, __u32 held, str
 		return 0;
 	if (held & ANSWERS)
 		return c->source_port == k->to_port && s->port == k->from_port && same(c->source, k->to, v4) && same(s->address.word, k->from, v4);
-	return c->client_port == k->from_port && s->vip_port == k->to_port && same(c->client, k->from, v4) && same(s->vip.word, k->to, v4);
+	return c->client_port == k->from_port && vip_port_of(c, s) == k->to_port && same(c->client, k->from, v4) && same(s->vip.word, k->to, v4);
 }
 
 /* holder gives the flow that a slot holds if its key is this one. */

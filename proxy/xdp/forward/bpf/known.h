@@ -115,7 +115,7 @@ static __noinline int forward_known(struct __sk_buff *skb)
 	if (!slot)
 		return OTHERWISE;
 	c = holder(slot, &a.key, &a.at, &s);
-	if (!c || !s || s->mode == MODE_TUNNEL || stale(&a, c, s))
+	if (!c || !s || s->mode >= MODE_TUNNEL || stale(&a, c, s))
 		return OTHERWISE;
 	answer = a.at.cell >> 31;
 	if (!answer && too_long(skb, a.l4, s))

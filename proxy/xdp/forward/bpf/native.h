@@ -75,7 +75,7 @@ static __always_inline int native_known(struct xdp_md *frame, int v4)
 		a.at = at;
 	}
 	/* Of a VLAN whose tag the card takes off, the interface is another one. */
-	if (!c || !s || c->ifindex != ifindex || s->mode == MODE_TUNNEL || stale(&a, c, s))
+	if (!c || !s || c->ifindex != ifindex || s->mode >= MODE_TUNNEL || stale(&a, c, s))
 		return XDP_PASS;
 	answer = a.at.cell >> 31;
 	if (answer) {

@@ -18,6 +18,8 @@ enum mode {
 	MODE_NAT = 1,
 	MODE_DSR,
 	MODE_TUNNEL,
+	MODE_SHARED, /* DSR, of a service that has this node itself among its servers: see local.h */
+	MODE_LOCAL,  /* that server */
 };
 
 /* fate is what becomes of the flows of a server. */
@@ -32,6 +34,7 @@ enum order {
 	ORDER_FLOW,   /* by a hash of the flow */
 	ORDER_SOURCE, /* by one of the client's address */
 	ORDER_TURN,   /* one after the other */
+	ORDER_LEAST,  /* the same, unless another server has fewer flows for its weight */
 };
 
 const enum order *order_for_go __attribute__((unused));
@@ -43,7 +46,7 @@ const enum fate *fate_for_go __attribute__((unused));
 struct server {
 	struct address vip;
 	struct address address;
-	__be16 vip_port, port;
+	__be16 vip_port, port; /* vip_port 0: all ports */
 	__u8 protocol, mode, fate, used;
 	__u32 service;
 	__u32 ifindex; /* the way to it; 0: there is none */
@@ -52,7 +55,7 @@ struct server {
 	struct address source; /* ours towards it, with MODE_TUNNEL */
 	__u32 limit;           /* of flows; 0: none */
 	__u16 hop_high;        /* with hop_low, the hardware address of the next hop; 0: not known */
-	__u16 pad;
+	__u16 weight;
 	__u32 hop_low;
 	__u32 more[8];
 };
@@ -110,7 +113,7 @@ struct {
 /* endpoint is a VIP's address and port. */
 struct endpoint {
 	struct address address;
-	__be16 port;
+	__be16 port; /* 0: all that no other service has */
 	__u8 protocol, pad;
 };
 
@@ -121,13 +124,22 @@ struct {
 	__type(value, __u32); /* the service that takes new flows */
 } endpoints SEC(".maps");
 
+/* wide is not 0 while a service has all ports. Without one, a packet for no service costs one search of
+ * `endpoints`, and not two. */
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY);
+	__uint(max_entries, 1);
+	__type(key, __u32);
+	__type(value, __u32);
+} wide SEC(".maps");
+
 struct service {
 	struct endpoint endpoint; /* 0: it takes no new flows */
 	__u32 fresh;       /* the ring for new flows */
-	__u32 established; /* the ring for those that another node may have begun */
+	__u32 established; /* the ring for those that another node may have begun; with ORDER_LEAST, a list of the servers */
 	__u32 opening;     /* how many flows may be */
 	__u8 mode, order;
-	__u16 turn; /* whose it is, with ORDER_TURN: a place in the ring */
+	__u16 turn; /* whose it is, with ORDER_TURN and ORDER_LEAST: a place in the ring */
 };
 
 struct {

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: GPL-2.0
+ *
+ * With DSR, nodes may be servers as well. A node then gets two kinds of packets that look the same: those of
+ * clients, for which it chooses a server, and those for which another node has chosen it. If it chose again, two
+ * nodes of different minds would send a packet to and fro for ever. Only the frame's sender tells them apart.
+ */
+#pragma once
+
+#include "arrival.h"
+
+struct {
+	__uint(type, BPF_MAP_TYPE_HASH);
+	__uint(max_entries, 2 * MAX_NODES + MAX_SERVERS);
+	__type(key, __u64); /* a hardware address: its first two bytes above its last four */
+	__type(value, __u32);
+} senders SEC(".maps"); /* the other nodes, and the servers, which may be nodes by another address */
+
+/* was_chosen says whether another node has sent the packet to this one as its server. */
+static __always_inline int was_chosen(struct __sk_buff *skb, struct arrival *a)
+{
+	struct ethhdr *eth = (void *)(long)skb->data;
+	__u64 sender;
+
+	if (a->outer || (void *)(eth + 1) > (void *)(long)skb->data_end)
+		return 0;
+	sender = (__u64)*(__u16 *)eth->h_source << 32 | *(__u32 *)(eth->h_source + 2);
+	return bpf_map_lookup_elem(&senders, &sender) != 0;
+}

@@ -1,0 +1,89 @@
+package forward
+
+import (
+	"net/netip"
+	"testing"
+
+	"github.com/pharos-lb/pharos/proxy/xdp/xdptest"
+)
+
+func TestNewFlowsGoToTheServerWithTheFewest(t *testing.T) {
+	for name, mode := range map[string]Mode{"nat": ModeNAT, "dsr": ModeDSR} {
+		t.Run(name, func(t *testing.T) {
+			s := newSegmentOf(t, "n1")
+			table := func(weights ...int) *Table {
+				table := s.table("n1", mode)
+				table.Services = table.Services[:1]
+				table.Services[0].LeastFlows = true
+				for i, weight := range weights {
+					table.Services[0].Servers[i].Weight = weight
+				}
+				return table
+			}
+			s.serve("s1")
+			s.serve("s2")
+			f, _ := s.forward("n1", table(1, 0))
+			has := map[string]int{}
+			connect := func(n, s1, s2 int) {
+				t.Helper()
+				for range n {
+					has[s.MustDial("c", vip4).Server]++
+				}
+				if has["s1"] != s1 || has["s2"] != s2 {
+					t.Fatalf("the servers have %v, want %d and %d", has, s1, s2)
+				}
+			}
+			connect(4, 4, 0)
+			s.apply(f, table(1, 3))
+			connect(12, 4, 12)
+			connect(4, 5, 15)
+		})
+	}
+}
+
+// No hash tells the server of a counted flow, so a node that does not know it leaves it to steering.
+func TestCountedFlowsAreTheirNodesOwn(t *testing.T) {
+	table := natTable(1)
+	table.Services[0].Mode, table.Services[0].LeastFlows = ModeDSR, true
+	r := newRig(t, table)
+	p := packet{from: client4, to: vip4, flags: xdptest.ACK}
+	if action, _ := r.run(p.bytes()); action != actionPass {
+		t.Errorf("action %d, want that it goes on to steering", action)
+	}
+	r.forwarded(p.with(xdptest.SYN))
+	r.forwarded(p)
+}
+
+func TestAServiceHasAllPorts(t *testing.T) {
+	s := newSegmentOf(t, "n1")
+	table := s.table("n1", ModeDSR)
+	for _, service := range table.Services { // the range is over those that are there now
+		wide := service
+		wide.AllPorts, wide.Address, wide.Servers = true, netip.AddrPortFrom(service.Address.Addr(), 21), service.Servers[1:]
+		table.Services = append(table.Services, wide)
+	}
+	for i := range len(table.Services) / 2 {
+		table.Services[i].Servers = table.Services[i].Servers[:1]
+	}
+	s.serve("s1")
+	s.Echo("s2", ":21")
+	s.Echo("s2", ":50000")
+	f, _ := s.forward("n1", table)
+	for _, vip := range []netip.Addr{vip4.Addr(), vip6.Addr()} {
+		s.EchoDatagrams("s2", netip.AddrPortFrom(vip, 50000))
+		for port, want := range map[uint16]string{80: "s1", 21: "s2", 50000: "s2"} {
+			c := s.MustDial("c", netip.AddrPortFrom(vip, port))
+			if err := c.Exchange(1 << 16); err != nil || c.Server != want {
+				t.Errorf("port %d of %s is answered by %s (%v), want %s", port, vip, c.Server, err, want)
+			}
+		}
+		if server := s.Ask(s.Datagrams("c", netip.AddrPortFrom(vip, 50000)), 1); server != "s2" {
+			t.Errorf("a datagram to %s is answered by %q", vip, server)
+		}
+	}
+	for _, service := range f.Status().Services {
+		if service.Protocol == TCP && service.Address.Port() == 21 && service.Counts.Flows != 2 {
+			t.Errorf("%s has counted %d flows, want 2: their packets have to find them", service.Address, service.Counts.Flows)
+		}
+	}
+}
