@@ -88,6 +88,8 @@ type Config struct {
 	CheckCommands string `json:"check_commands"`
 	// VIPHooks are told when a VIP comes to this node or goes. Default: none.
 	VIPHooks *VIPHooks `json:"vip_hooks"`
+	// ServerHooks are told when a server goes up or down. Default: none.
+	ServerHooks *ServerHooks `json:"server_hooks"`
 	// ACMEDNS changes the DNS for certificates whose acme has challenge dns-01 and no dns. The leader of the
 	// cluster runs it, so each node needs it. Default: none.
 	ACMEDNS *ACMEDNS `json:"acme_dns"`
@@ -203,6 +205,11 @@ func (c Config) check() registry.Faults {
 	if c.VIPHooks != nil {
 		for _, f := range c.VIPHooks.check() {
 			add("vip_hooks"+f.Path, "%s", f.Message)
+		}
+	}
+	if c.ServerHooks != nil {
+		for _, f := range VIPHooks(*c.ServerHooks).check() {
+			add("server_hooks"+f.Path, "%s", f.Message)
 		}
 	}
 	if c.AccessLogSyslog != nil {

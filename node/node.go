@@ -78,10 +78,13 @@ type Node struct {
 	names      *resolve.Resolver
 	denier     *denier
 	traces     *otlp.Exporter
-	hooks      *hook.Hooks             // nil: the node file has none
-	counting   counting                // what the proxy counts for a trial
-	recent     func() *recent.Recorder // the first call reads what the last process has left, up to 40 MB
-	around     *surroundings           // the surroundings that the reconciler was last given; nil: none yet
+	hooks      *hook.Hooks // nil: the node file has none
+
+	serverHooks *hook.Hooks // nil: the node file has none
+
+	counting counting                // what the proxy counts for a trial
+	recent   func() *recent.Recorder // the first call reads what the last process has left, up to 40 MB
+	around   *surroundings           // the surroundings that the reconciler was last given; nil: none yet
 
 	port    *net.TCPListener // the control port; each control plane uses a duplicate of this listener
 	mux     *security.Mux
@@ -286,7 +289,8 @@ func (n *Node) newDataPlane() (err error) {
 	}
 	n.recent = sync.OnceValue(func() *recent.Recorder { return loadRecent(n.opts.Dir, n.started) })
 	n.proxy.AllowPrograms(n.config.CheckCommands)
-	n.hooks = n.newHooks()
+	n.hooks = n.newHooks("vip_hooks", n.config.VIPHooks)
+	n.serverHooks = n.newHooks("server_hooks", (*VIPHooks)(n.config.ServerHooks))
 	draining, err := loadDraining(n.opts.Dir)
 	if err != nil {
 		return err

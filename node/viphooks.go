@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/pharos-lb/pharos/bgp"
@@ -48,15 +49,14 @@ func (h VIPHooks) check() (faults registry.Faults) {
 	return faults
 }
 
-// newHooks returns nil if the node file has no hooks.
-func (n *Node) newHooks() *hook.Hooks {
-	h := n.config.VIPHooks
+// newHooks returns nil if the node file has no hooks at this key.
+func (n *Node) newHooks(key string, h *VIPHooks) *hook.Hooks {
 	if h == nil {
 		return nil
 	}
 	c := hook.Config{Node: n.config.Name, Command: h.Command, User: h.User, Webhook: h.Webhook, Timeout: h.Timeout, Logger: n.logger}
 	if err := c.Trouble(); err != nil {
-		n.logger.Error("the command of vip_hooks cannot be run", "error", err)
+		n.logger.Error("the command of "+key+" cannot be run", "error", err)
 	}
 	return hook.New(c)
 }
@@ -72,11 +72,21 @@ const (
 
 // startHooks begins to tell the hooks, if there are any.
 func (r *run) startHooks() {
-	if r.hooks == nil {
+	if len(r.allHooks()) == 0 {
 		return
 	}
 	r.watchPart = newPart(r.base)
-	r.watchPart.start("VIP hooks", func() { r.watchVIPs(r.watchPart.ctx) })
+	if r.hooks != nil {
+		r.watchPart.start("VIP hooks", func() { r.watchVIPs(r.watchPart.ctx) })
+	}
+	if r.serverHooks != nil {
+		r.watchPart.start("server hooks", func() { r.watchServers(r.watchPart.ctx) })
+	}
+}
+
+// allHooks returns those that the node file has.
+func (n *Node) allHooks() []*hook.Hooks {
+	return slices.DeleteFunc([]*hook.Hooks{n.hooks, n.serverHooks}, func(h *hook.Hooks) bool { return h == nil })
 }
 
 // pauseHooks ends what startHooks has begun. Hooks that run go on.
@@ -84,12 +94,12 @@ func (r *run) pauseHooks() { r.end(r.watchPart) }
 
 // endHooks tells that the node has stopped, and waits for the hooks.
 func (r *run) endHooks() {
-	if r.hooks == nil {
+	if len(r.allHooks()) == 0 {
 		return
 	}
 	r.pauseHooks()
 	for _, v := range r.reconciler.View().Config.VIPs {
-		if v.SelectsNode(r.config.Name) {
+		if r.hooks != nil && v.SelectsNode(r.config.Name) {
 			r.hooks.Tell(stoppedVIP(eventOf(v, r.config.Name), "pharos has stopped on this node"))
 		}
 	}
@@ -98,37 +108,40 @@ func (r *run) endHooks() {
 
 // closeHooks waits for the hooks that run, and ends them if they take too long.
 func (r *run) closeHooks() {
-	if r.hooks == nil {
-		return
+	var all sync.WaitGroup
+	for _, h := range r.allHooks() {
+		limit := r.within(hooksLast)
+		all.Go(func() {
+			if err := h.Close(limit); err != nil {
+				r.logger.Error(err.Error(), "waited", limit)
+			}
+		})
 	}
-	limit := r.within(hooksLast)
-	if err := r.hooks.Close(limit); err != nil {
-		r.logger.Error(err.Error(), "waited", limit)
-	}
+	all.Wait()
 }
 
-// toldStates returns for the next process what the hooks were told last, by VIP.
+// toldStates returns for the next process what the hooks were told last, by VIP and by pool/server.
 func (r *run) toldStates() map[string]string {
-	if r.hooks == nil {
-		return nil
-	}
 	told := make(map[string]string)
-	for vip, state := range r.hooks.States() {
-		told[vip] = string(state)
+	for _, h := range r.allHooks() {
+		for subject, state := range h.States() {
+			told[subject] = string(state)
+		}
 	}
 	return told
 }
 
 // adoptStates takes over the result of toldStates from the previous process.
 func (r *run) adoptStates(told map[string]string) {
-	if r.hooks == nil {
-		return
+	for subject, state := range told {
+		h := r.hooks
+		if strings.Contains(subject, "/") {
+			h = r.serverHooks
+		}
+		if h != nil {
+			h.Adopt(map[string]hook.State{subject: hook.State(state)})
+		}
 	}
-	states := make(map[string]hook.State)
-	for vip, state := range told {
-		states[vip] = hook.State(state)
-	}
-	r.hooks.Adopt(states)
 }
 
 // watchVIPs tells the hooks each change until ctx ends. The reconciler has a new View after each

@@ -197,6 +197,7 @@ func (r *reader) writesTheNodeFile() {
 	for _, program := range []string{"/etc/pharos/checks/well", "/etc/pharos/acme-dns"} {
 		r.put(program, "#!/bin/sh\n")
 	}
+	r.put("/etc/pharos/server-hook", "#!/bin/sh\necho \"$4 by $(id -un)\" >>/var/log/hooked\n")
 	r.put("/etc/pharos/vip-hook", "#!/bin/sh\necho \"$2 $3 by $(id -un)\" >>/var/log/hooked\n")
 	r.does("n1", `for user in keepalived_script pharos-dns; do id $user || useradd --system --no-log-init $user; done
 mkdir /var/log/pharos
@@ -204,7 +205,7 @@ install --mode 666 /dev/null /var/log/hooked
 cp `+certificateFile+` /etc/pharos/logs-ca.pem; cp `+certificateFile+` /etc/pharos/logs.pem; cp `+keyFile+` /etc/pharos/logs.key
 cp "$PHAROS_DIR/pharos.yaml" before.yaml`)
 	webhook := r.receive("tor1", "10.0.31.1:443")
-	r.put("pharos.yaml", r.document("name: n1")+r.document("access_log_syslog:")+r.document("vip_hooks:")+r.document("acme_dns:"))
+	r.put("pharos.yaml", r.document("name: n1")+r.document("access_log_syslog:")+r.document("vip_hooks:")+r.document("server_hooks:")+r.document("acme_dns:"))
 	r.does("n1", `cp pharos.yaml "$PHAROS_DIR"`)
 	r.enter("n1", "pharos upgrade")
 	r.leader("n1")
@@ -212,6 +213,8 @@ cp "$PHAROS_DIR/pharos.yaml" before.yaml`)
 	r.sees("client", "curl --silent --include http://10.0.1.2:9090/metrics", " 403") // by metrics_from
 	r.does("n1", "pharos drain n1; pharos undrain n1")
 	r.sees("n1", "cat /var/log/hooked", "web MASTER by keepalived_script")
+	r.sees("n1", "cat /var/log/hooked", "UP by keepalived_script")
+	r.await("the webhook of the servers", func() error { return webhook.has("POST /servers") })
 	r.await("the webhook of the VIP", func() error { return webhook.has("POST /vips") })
 	r.does("n1", `cp before.yaml "$PHAROS_DIR/pharos.yaml"; pharos upgrade`)
 	r.leader("n1")

@@ -18,7 +18,7 @@ import (
 
 // Whoever may change the cluster's configuration must not be able to run anything as root. So the
 // program stands in the node file, which only the node's own administrator writes, and gets nothing
-// from the cluster's configuration but the name and the addresses of the VIP.
+// from the cluster's configuration but the names and the addresses of VIPs and servers.
 
 // keepalived's words for the states, which its notify scripts know.
 var keepalived = map[State]string{Active: "MASTER", Standby: "BACKUP", Fault: "FAULT", Stopped: "STOP"}
@@ -26,6 +26,9 @@ var keepalived = map[State]string{Active: "MASTER", Standby: "BACKUP", Fault: "F
 // run runs the program for an event. Its arguments are those of keepalived's notify scripts, so that
 // these can be used as they are.
 func (c Config) run(ctx context.Context, e Event) error {
+	if e.isOfServer() {
+		return c.runForServer(ctx, e)
+	}
 	addresses := make([]string, 0, len(e.Addresses))
 	for _, a := range e.Addresses {
 		addresses = append(addresses, a.String())

@@ -1,17 +1,18 @@
-// Package hook tells the world outside of Pharos when a VIP comes to this node or goes: by a
-// program of the node's administrator, and by a webhook.
+// Package hook tells the world outside of Pharos when a VIP comes to this node or goes, and when a
+// server goes up or down: by a program of the node's administrator, and by a webhook.
 package hook
 
 import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"sync"
 	"time"
 )
 
-// State is what a node is for a VIP.
+// State is what a node is for a VIP, or what its checks say of a server.
 type State string
 
 // The states.
@@ -22,8 +23,9 @@ const (
 	Stopped State = "stopped" // Pharos has stopped on the node
 )
 
-// Event is a new state of a VIP on this node.
+// Event is a new state of a VIP on this node, or of a server.
 type Event struct {
+	Server    Server // zero: the event is of a VIP
 	VIP       string
 	Addresses []netip.Addr
 	Mode      string // arp or bgp
@@ -69,7 +71,7 @@ type way struct {
 	slots chan struct{} // limits how many events are told at a time
 }
 
-type lineKey struct{ way, vip string }
+type lineKey struct{ way, subject string }
 
 // line is the order of one VIP's events on one way. Only the latest event waits.
 type line struct {
@@ -112,7 +114,7 @@ func (h *Hooks) Tell(e Event) {
 		return
 	}
 	for _, w := range h.ways {
-		key := lineKey{w.name, e.VIP}
+		key := lineKey{w.name, e.Subject()}
 		l := h.lines[key]
 		if l == nil {
 			l = &line{news: make(chan struct{}, 1)}
@@ -167,15 +169,15 @@ func (h *Hooks) next(l *line) (Event, bool) {
 	return e, true
 }
 
-// States returns the states that were told last, by VIP. It leaves out VIPs of which something was
+// States returns the states that were told last, by Subject. It leaves out those of which something was
 // not told yet, or in vain.
 func (h *Hooks) States() map[string]State {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	states, open := make(map[string]State), make(map[string]bool)
 	for key, l := range h.lines {
-		states[key.vip] = l.told
-		open[key.vip] = open[key.vip] || l.busy || l.failed
+		states[key.subject] = l.told
+		open[key.subject] = open[key.subject] || l.busy || l.failed
 	}
 	for vip := range open {
 		if open[vip] {
@@ -196,6 +198,13 @@ func (h *Hooks) Adopt(states map[string]State) {
 	}
 }
 
+// Retain forgets what was told of the subjects for which keep is false, unless their hooks still run.
+func (h *Hooks) Retain(keep func(subject string) bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	maps.DeleteFunc(h.lines, func(key lineKey, l *line) bool { return !l.busy && !keep(key.subject) })
+}
+
 // tell tells an event, and reports whether that succeeded. It tries again after a failure, unless
 // another event of the VIP waits.
 func (h *Hooks) tell(w way, l *line, e Event) bool {
@@ -208,7 +217,11 @@ func (h *Hooks) tell(w way, l *line, e Event) bool {
 			return true
 		}
 		again := try < w.tries
-		h.config.Logger.Error("a VIP hook failed", "hook", w.name, "vip", e.VIP, "state", string(e.State), "error", err, "tried_again", again)
+		message, kind := "a VIP hook failed", "vip"
+		if e.isOfServer() {
+			message, kind = "a server hook failed", "server"
+		}
+		h.config.Logger.Error(message, "hook", w.name, kind, e.Subject(), "state", string(e.State), "error", err, "tried_again", again)
 		if !again {
 			return false
 		}
@@ -227,7 +240,7 @@ func (h *Hooks) tell(w way, l *line, e Event) bool {
 }
 
 // errUnfinished means that hooks still ran at the end.
-var errUnfinished = errors.New("the VIP hooks did not end in time, and were ended")
+var errUnfinished = errors.New("the hooks did not end in time, and were ended")
 
 // Close waits until all events are told, or ends the hooks that run when the time is over. Events
 // that come later are not told.

@@ -34,7 +34,11 @@ var client = &http.Client{
 
 // post sends an event to the webhook.
 func (c Config) post(ctx context.Context, e Event) error {
-	body, err := json.Marshal(message{c.Node, e.VIP, e.Addresses, e.Mode, e.State, e.Before, e.Reason, e.At})
+	var m any = message{c.Node, e.VIP, e.Addresses, e.Mode, e.State, e.Before, e.Reason, e.At}
+	if e.isOfServer() {
+		m = serverMessage{c.Node, e.Server.Pool, e.Server.Name, e.Server.Address, e.State, e.Before, e.Reason, e.At}
+	}
+	body, err := json.Marshal(m)
 	if err != nil {
 		return err
 	}

@@ -20,5 +20,6 @@ forward_ports: 10000-29999
 forward_native: true
 check_commands: /etc/pharos/checks
 vip_hooks: {command: /etc/pharos/vip-hook, user: keepalived_script, webhook: "https://alerts.example.com/vips", timeout: 30s}
+server_hooks: {command: /etc/pharos/server-hook, user: keepalived_script, webhook: "https://alerts.example.com/servers", timeout: 30s}
 acme_dns: {command: /etc/pharos/acme-dns, user: pharos-dns, timeout: 2m}
 drills: true

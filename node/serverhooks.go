@@ -1,0 +1,80 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/pharos-lb/pharos/node/hook"
+	"github.com/pharos-lb/pharos/proxy"
+)
+
+// ServerHooks is whom the node tells what its health checks say of each server: up or down. They
+// hear the first result after a start, and then each change. Each node tells of its own checks. If a
+// hook is slow, it gets only the latest state of a server next.
+type ServerHooks struct {
+	// Command is the absolute path of a program that only root may be able to change. Its arguments
+	// are SERVER, the names of the pool and of the server, and UP or DOWN. Its environment has
+	// PHAROS_POOL, PHAROS_SERVER, PHAROS_SERVER_ADDRESS, PHAROS_SERVER_PORT, PHAROS_SERVER_STATE,
+	// PHAROS_SERVER_BEFORE (empty at first), PHAROS_SERVER_REASON and PHAROS_NODE.
+	Command string `json:"command"`
+	// User is the one that the program runs as.
+	User string `json:"user" default:"root" filled:"true"`
+	// Webhook is a URL that gets the same as JSON, by POST. If that fails, it is tried up to three
+	// times again.
+	Webhook string `json:"webhook"`
+	// Timeout is how long the program or an answer of the webhook may take.
+	Timeout time.Duration `json:"timeout" default:"10s" filled:"true" range:"100ms..10m"`
+}
+
+// watchServers tells the hooks each change until ctx ends.
+func (n *Node) watchServers(ctx context.Context) {
+	var w serverWatch
+	for {
+		v := n.reconciler.View()
+		if v.Applied { // before that there are no pools, and what the previous process has told would be forgotten
+			for _, e := range w.step(n.proxy.Status().Pools, time.Now()) {
+				n.serverHooks.Tell(e)
+			}
+			n.serverHooks.Retain(w.has)
+		}
+		select {
+		case <-v.replaced:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// serverWatch finds out which states of servers are new.
+type serverWatch struct {
+	told map[string]hook.State // of all servers, by the subject of their events; empty: nothing yet
+}
+
+// step returns the events to tell, of all servers that there are now.
+func (w *serverWatch) step(pools []proxy.PoolStatus, at time.Time) (news []hook.Event) {
+	next := make(map[string]hook.State, len(w.told))
+	for _, p := range pools {
+		for _, s := range p.Servers {
+			e := hook.Event{Server: hook.Server{Pool: p.Name, Name: s.Name, Address: s.Address}, Reason: s.LastReason, At: at}
+			subject := e.Subject()
+			switch {
+			case s.LastCheck.IsZero(), s.Healthy && s.Failures > 0: // the checks have not decided
+				e.State = w.told[subject]
+			case s.Healthy:
+				e.State = hook.Up
+			default:
+				e.State = hook.Down
+			}
+			if next[subject] = e.State; e.State != w.told[subject] {
+				news = append(news, e)
+			}
+		}
+	}
+	w.told = next
+	return news
+}
+
+func (w *serverWatch) has(subject string) bool {
+	_, there := w.told[subject]
+	return there
+}
