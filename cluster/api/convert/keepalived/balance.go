@@ -18,9 +18,10 @@ var algorithms = map[string]registry.Balance{
 
 // balance converts how a server is chosen. The pool has its servers already.
 func (v *virtual) balance(d *directive.Directive) {
-	persistent := false
+	always := v.listener.Forward.AllPorts && v.markedAs == "" // keepalived turns it on for port 0
+	persistent := always
 	for _, s := range d.All("persistence_timeout") {
-		if persistent = s.Arg(1) != "0"; persistent {
+		if persistent = always || s.Arg(1) != "0"; persistent {
 			v.Say(s, convert.Converted, "with source_hash, a client stays with its server as long as that is there")
 		} else {
 			v.Say(s, convert.NotNeeded, "it is off")
@@ -40,8 +41,10 @@ func (v *virtual) balance(d *directive.Directive) {
 		v.Say(s, convert.Lost, "pools.balance has round_robin, least_conn, source_hash and others")
 	case persistent:
 		v.Say(s, convert.Converted, "it chose only the first server of a client, which the hash does now")
+	case balance == registry.BalanceLeastConn && v.listener.Dataplane == registry.DataplaneKernel:
+		v.pool.Balance, v.listener.Forward.CountFlows = balance, true
 	case counts && v.direct():
-		v.Say(s, convert.Lost, "the kernel does not count connections, as "+name+" does: round_robin is used")
+		v.Say(s, convert.Lost, "the kernel does not choose by chance, as "+name+" does: round_robin is used, and least_conn is the nearest")
 	case counts:
 		v.pool.Balance, v.listener.Dataplane = balance, registry.DataplaneUser
 		v.Say(s, convert.Converted, "with dataplane user, which counts connections")

@@ -46,6 +46,10 @@ func (v *virtual) probes(d *directive.Directive) []probe {
 					port = uint16(n)
 				}
 			}
+			if v.listener.Forward.AllPorts && hasNoPort(server) && len(s.All("connect_port")) == 0 && s.Name() != "MISC_CHECK" && s.Name() != "PING_CHECK" {
+				v.Say(s, convert.Lost, "it names no port: write health_check.port")
+				continue
+			}
 			all = append(all, probe{Directive: s, of: server, server: v.forwarded(named), target: netip.AddrPortFrom(a, port)})
 		}
 	}

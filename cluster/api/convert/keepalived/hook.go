@@ -43,9 +43,7 @@ func (c *converter) notify(vip *convert.VIP, of, s *directive.Directive) {
 		c.Say(s, convert.NotNeeded, "it names no program")
 		return
 	}
-	if strings.ContainsAny(command, "|&;<>#") {
-		command = "sh -c " + shellWord(command) + " sh"
-	}
+	command = oneCommand(command)
 	if s.Name() == "notify" {
 		kind := "INSTANCE"
 		if of.Name() == "vrrp_sync_group" {
@@ -59,6 +57,14 @@ func (c *converter) notify(vip *convert.VIP, of, s *directive.Directive) {
 	}
 	c.Say(s, convert.Converted, note)
 	addHook(vip, states[s.Name()], command)
+}
+
+// oneCommand returns a line of a shell as a single command, to which arguments can be added.
+func oneCommand(line string) string {
+	if strings.ContainsAny(line, "|&;<>#") {
+		return "sh -c " + shellWord(line) + " sh"
+	}
+	return line
 }
 
 // alert has mail sent when the VIP comes or goes.

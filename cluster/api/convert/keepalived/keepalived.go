@@ -40,6 +40,8 @@ type converter struct {
 	vips      map[*directive.Directive][]*instance // by vrrp_sync_group
 	links     map[*directive.Directive][]string    // the interfaces of the addresses, by vrrp_sync_group
 	services  map[netip.Addr][]service             // the virtual servers at each address
+	rules     []markRule                           // those of the firewall, once a virtual_server has asked for them
+	ownFlows  bool                                 // a listener has connections that end with their node
 }
 
 // Read adds what a file describes to a draft.
@@ -77,6 +79,8 @@ func Read(draft *convert.Draft, file convert.Source) error {
 			c.processes[d.Arg(1)] = d
 		case "virtual_server_group":
 			c.groups[d.Arg(1)] = d
+		case "real_server":
+			c.Say(d, convert.NotNeeded, "it is outside of a virtual_server, so keepalived sends nothing to it: see whether a block above ends too early")
 		case "vrrp_sync_group":
 			c.syncGroup(d)
 		case "vrrp_instance":
@@ -95,6 +99,7 @@ func Read(draft *convert.Draft, file convert.Source) error {
 			}
 		}
 	}
+	c.syncDaemon(all)
 	c.misplaced(homes(), "", all)
 	c.Report(draft, all, c.unsaid)
 	return nil

@@ -92,7 +92,8 @@ func TestFilesOfAPairAreOneVIP(t *testing.T) {
 func TestBrokenFilesGetALineAndAReason(t *testing.T) {
 	for _, tt := range []struct{ name, text, want string }{
 		{"a quote without an end", "global_defs {\n  router_id \"lb1\n}\n", "f:2:13: the quote that begins here has no end in this line"},
-		{"a brace without an end", "# top\nvrrp_instance A {\n  state MASTER\n", "f:2:1: the { of vrrp_instance has no }"},
+		{"a brace without an end", "# top\nvrrp_instance A {\n  state MASTER\nvrrp_instance B {\n}\n", "f:2:1: the { of vrrp_instance has no }"},
+		{"an inner brace without an end", "vrrp_instance A {\nauthentication {\nvirtual_ipaddress {\n}\n}\n", "f:1:1: the { of vrrp_instance has no }"},
 		{"a block without a name", "  {\n}\n", "f:1:3: there is no name in front of this {"},
 		{"an endless include", "include f\n", "f:1:1: f includes itself"},
 	} {
@@ -153,7 +154,8 @@ func TestSlipsThatKeepalivedPutsUpWith(t *testing.T) {
 		{name: "a block without its first brace", text: "virtual_server 192.0.2.1 80; protocol TCP;" + realServer("1 80", "") + "}", has: []string{"198.51.100.1:80"}},
 		{name: "the brace in the next line", text: "virtual_server 192.0.2.1 80; {; protocol TCP;" + realServer("1 80", "") + "}", has: []string{"198.51.100.1:80"}},
 		{name: "a brace too many", text: vrrp("") + "}", has: []string{"192.0.2.1", "there is no { for it"}},
-		{name: "a server behind a brace too many", text: lvs(realServer("1 80", "") + "};" + realServer("2 80", "")), lost: []string{"real_server"}},
+		{name: "a server behind a brace too many", text: lvs(realServer("1 80", "") + "};" + realServer("2 80", "")), has: []string{"ends too early"}, lacks: []string{"198.51.100.2:80"}},
+		{name: "no braces at the end", text: "vrrp_instance A {; authentication {; auth_type PASS;}; virtual_ipaddress {; 192.0.2.7", has: []string{"addresses: [192.0.2.7]"}},
 		{name: "an apostrophe in a password", text: vrrp("authentication {; auth_pass o'clock;}"), lacks: []string{"clock"}},
 		{name: "a program outside its instance", text: vrrp("") + "notify_master /bin/up", lacks: []string{"vip_hooks"}},
 		{name: "a timeout within the url", text: lvs(realServer("1 80", "HTTP_GET { url { connect_timeout 1 } }")), has: []string{"timeout: 5s"}},

@@ -20,8 +20,11 @@ func TestAServerThatStopsKeepalivedIsTheCheckOfTheVIP(t *testing.T) {
 	example{has: own, lacks: none}.check(t, document, report)
 }
 
-// The kernel's dataplane refuses a server that has an address of the node.
-func TestDirectRoutingDoesNotReachTheNodes(t *testing.T) {
+func TestTheNodesAsServers(t *testing.T) {
 	pair, servers := vrrp("unicast_src_ip 198.51.100.1; unicast_peer { 198.51.100.2 }"), realServer("1 80", "")+realServer("2 80", "")+realServer("3 80", "")
-	run(t, []example{{name: "two of three servers", text: pair + lvs("lb_kind DR;"+servers), lost: []string{"real_server", "real_server"}}})
+	run(t, []example{
+		{name: "direct routing reaches them", text: pair + lvs("lb_kind DR;"+servers), has: []string{"mode: dsr", "198.51.100.1:80", "take away the script"}},
+		{name: "the tunnel does not", text: pair + lvs("lb_kind TUN;"+servers), lost: []string{"real_server", "real_server"}},
+		{name: "NAT takes the process", text: pair + lvs(servers), has: []string{"dataplane: user"}},
+	})
 }

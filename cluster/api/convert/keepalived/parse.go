@@ -139,13 +139,36 @@ func (p *parser) parse(file convert.Source) ([]*directive.Directive, error) {
 			waiting = append(waiting, comment)
 		}
 	}
-	if top := stack[len(stack)-1]; top.of != nil {
-		return nil, &convert.SyntaxError{At: top.of.At, Reason: "the { of " + top.of.Name() + " has no }"}
+	// keepalived complains of the braces that are missing at the end, and goes on. But it reads on in the
+	// including file, and where a brace is missing further up, it takes later ones otherwise than they are meant.
+	for ; len(stack) > 1; stack = stack[:len(stack)-1] {
+		top := stack[len(stack)-1]
+		if top.of.Block = top.items; len(p.open) > 1 || !isInOrder(top.of) {
+			return nil, &convert.SyntaxError{At: top.of.At, Reason: "the { of " + top.of.Name() + " has no }"}
+		}
 	}
 	if last != nil {
 		last.Comments = append(last.Comments, waiting...)
 	}
 	return stack[0].items, nil
+}
+
+// inner has the blocks that keepalived knows within each block.
+var inner = map[string][]string{
+	"global_defs": {"notification_email"},
+	"vrrp_instance": {
+		"authentication", "unicast_peer", "virtual_ipaddress", "virtual_ipaddress_excluded", "virtual_routes", "virtual_rules",
+		"track_script", "track_interface", "track_process", "track_file", "track_bfd",
+	},
+	"vrrp_sync_group": {"group", "track_script", "track_interface", "track_process", "track_file", "track_bfd"},
+	"virtual_server":  {"real_server"}, "real_server": kinds, "HTTP_GET": {"url"}, "SSL_GET": {"url"}, "SMTP_CHECK": {"host"},
+}
+
+// isInOrder reports whether all blocks within one are where keepalived knows them.
+func isInOrder(d *directive.Directive) bool {
+	return !slices.ContainsFunc(d.Block, func(s *directive.Directive) bool {
+		return s.Opens && (!slices.Contains(inner[d.Name()], s.Name()) || !isInOrder(s))
+	})
 }
 
 // include reads the files that a directive names. A name without a folder is beside the file that has

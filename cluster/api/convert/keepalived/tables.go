@@ -87,6 +87,7 @@ func notNeeded() map[string]string {
 func notPossible() map[string]string {
 	const routes = "Pharos changes no routes: give them to the nodes' network configuration, or set them in a program of vip_hooks"
 	const states = "vip_hooks of the node file are told of MASTER, BACKUP, FAULT and STOP only"
+	const servers = "name a program in server_hooks of the node file"
 	return map[string]string{
 		"smtp_alert":    "Pharos sends no mail: name a program or a webhook in vip_hooks of the node file",
 		"virtual_rules": routes, "static_routes": routes, "static_rules": routes,
@@ -95,8 +96,7 @@ func notPossible() map[string]string {
 		"vrrp_track_file": "write a check with a command that reads the file",
 		"quorum_up":       "name a program in vip_hooks of the node file", "quorum_down": "name a program in vip_hooks of the node file",
 		"notify_deleted": states, "notify_master_rx_lower_pri": states,
-		"notify_up":   "pharos watch -o json tells a program of each change of a server",
-		"notify_down": "pharos watch -o json tells a program of each change of a server; if this one only stops keepalived, import where it can be read, or write vips.check in place of the listener",
+		"notify_up": servers, "notify_down": servers,
 	}
 }
 

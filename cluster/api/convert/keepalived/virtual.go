@@ -14,9 +14,6 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// maxRange limits how many addresses a range of a virtual_server_group may have.
-const maxRange = 256
-
 // service is a port of a virtual_server.
 type service struct {
 	of   *directive.Directive
@@ -30,13 +27,7 @@ func (c *converter) findServices(all []*directive.Directive) {
 		if d.Name() != "virtual_server" {
 			continue
 		}
-		binds := addressRange(d.Arg(1), d.Arg(2))
-		if group := c.groups[d.Arg(2)]; d.Arg(1) == "group" && group != nil {
-			for _, line := range group.Block {
-				binds = append(binds, addressRange(line.Name(), line.Arg(1))...)
-			}
-		}
-		for _, b := range binds {
+		for _, b := range c.bindsOf(d) {
 			c.services[b.Addr()] = append(c.services[b.Addr()], service{d, b.Port()})
 		}
 	}
@@ -47,32 +38,65 @@ func (c *converter) virtualServer(d *directive.Directive) {
 	if c.sample(d) {
 		return
 	}
-	binds := c.bindsOf(d)
-	if len(binds) == 0 || c.ownService(d, binds) {
+	all := c.bindsOf(d)
+	if len(all) == 0 || len(all) == 1 && all[0].Port() != 0 && c.ownService(d, all[0].AddrPort) {
 		return
 	}
-	c.Say(d, convert.Converted, "")
+	if slices.ContainsFunc(all, func(b bind) bool { return b.Port() == 0 && !c.canHaveAllPorts(d, b.Addr()) }) {
+		c.Say(d, convert.Lost, "a listener has all ports only if all virtual servers of its address have DR or TUN: write one for each port")
+		return
+	}
+	for _, s := range d.All("persistence_timeout") {
+		if s.Arg(1) != "0" && slices.ContainsFunc(all, func(b bind) bool { return b.protocol != all[0].protocol }) {
+			c.Say(s, convert.Lost, "source_hash may choose one server for a client's TCP, and another one for its UDP")
+		}
+	}
+	for i, f := range frontsOf(d, all) {
+		c.serve(d, f, i == 0)
+	}
+}
+
+// serve makes a pool and the listeners that use it. first says that it is the first pool of its virtual_server.
+func (c *converter) serve(d *directive.Directive, f front, first bool) {
+	binds := f.binds
+	if f.allPorts {
+		port := c.portFor(d, binds)
+		for i, b := range binds {
+			binds[i] = netip.AddrPortFrom(b.Addr(), port)
+		}
+	}
 	name := binds[0].Addr().String()
 	vip := c.vipOf(binds[0].Addr())
 	if vip != nil {
 		name = vip.Name
 	}
-	name += "-" + strconv.Itoa(int(binds[0].Port()))
+	if f.allPorts {
+		name += "-all"
+	} else {
+		name += "-" + strconv.Itoa(int(binds[0].Port()))
+	}
 	if d.Arg(1) == "group" {
 		name = d.Arg(2)
 	}
 	pool := c.draft.AddPool(name)
 	l := registry.Listener{Protocol: registry.ProtocolTCP, Dataplane: registry.DataplaneKernel, Pool: pool.Name}
-	v := &virtual{converter: c, vip: vip, listener: &l, pool: pool, address: binds[0].Addr(), port: binds[0].Port(), shared: len(binds) > 1, paths: map[string]string{}}
+	v := &virtual{converter: c, vip: vip, listener: &l, pool: pool, address: binds[0].Addr(), port: binds[0].Port(), shared: len(binds) > 1, paths: map[string]string{}, names: map[*directive.Directive]string{}}
+	l.Forward.AllPorts = f.allPorts
+	v.markedAs = f.protocol
 	v.forwarding(d)
+	c.Say(d, convert.Converted, "")
 	v.servers(d)
 	v.quorum(d)
 	v.balance(d)
 	if l.Dataplane == registry.DataplaneUser {
 		pool.SlowStart = new(time.Duration) // IPVS gives a server that is back its whole share at once
 	}
+	c.ownFlows = c.ownFlows || !v.direct() || l.Forward.CountFlows
 	if binds = v.free(d, binds); len(binds) == 0 {
 		c.draft.Pools = c.draft.Pools[:len(c.draft.Pools)-1]
+	}
+	if first {
+		v.serverHooks(d)
 	}
 	for i, b := range binds {
 		into := c.draft.AddListener(name)
@@ -98,13 +122,14 @@ func (v *virtual) free(d *directive.Directive, binds []netip.AddrPort) []netip.A
 	return slices.DeleteFunc(binds, func(b netip.AddrPort) bool {
 		address := b.Addr().String()
 		i := slices.IndexFunc(v.draft.Listeners, func(l *convert.Listener) bool {
-			return l.Port == b.Port() && l.Bind == address && l.Protocol == v.listener.Protocol
+			return (l.Port == b.Port() || l.Forward.AllPorts && v.listener.Forward.AllPorts) && l.Bind == address && l.Protocol == v.listener.Protocol
 		})
 		if i < 0 {
 			return false
 		}
 		other, same := v.draft.Listeners[i], v.pool.Pool
 		same.Name = other.Pool
+		v.twin = other.Pool
 		if other.Forward == v.listener.Forward && slices.ContainsFunc(v.draft.Pools, func(p *convert.Pool) bool { return reflect.DeepEqual(p.Pool, same) }) {
 			v.Say(d, convert.Converted, "it is the listener "+other.Name+" once more")
 		} else {
@@ -128,77 +153,6 @@ func (c *converter) sample(d *directive.Directive) bool {
 	return true
 }
 
-// bindsOf returns the addresses and ports of a virtual_server.
-func (c *converter) bindsOf(d *directive.Directive) []netip.AddrPort {
-	switch d.Arg(1) {
-	case "fwmark":
-		c.Say(d, convert.Lost, "a firewall's marks do not choose a listener: write a virtual_server for each address and port")
-		return nil
-	case "group":
-		group := c.groups[d.Arg(2)]
-		if group == nil {
-			c.Say(d, convert.Lost, "there is no virtual_server_group of this name")
-			return nil
-		}
-		c.Say(group, convert.Converted, "")
-		var all []netip.AddrPort
-		for _, line := range group.Block {
-			found := addressRange(line.Name(), line.Arg(1))
-			if len(found) == 0 {
-				c.Say(line, convert.Lost, "it is not an address or a range of up to 256, with a port")
-				continue
-			}
-			c.Say(line, convert.Converted, "")
-			all = append(all, found...)
-		}
-		if len(all) == 0 {
-			c.Say(d, convert.Lost, "its virtual_server_group has no address")
-		}
-		return all
-	}
-	all := addressRange(d.Arg(1), d.Arg(2))
-	if len(all) != 1 {
-		c.Say(d, convert.Lost, "it has no address with a port")
-		return nil
-	}
-	return all
-}
-
-// addressRange reads an address or a range such as 192.0.2.1-9, with its port.
-func addressRange(text, port string) []netip.AddrPort {
-	n, err := strconv.ParseUint(port, 10, 16)
-	if err != nil || n == 0 {
-		return nil
-	}
-	text, _, _ = strings.Cut(text, "/")
-	from, to, isRange := strings.Cut(text, "-")
-	first, err := netip.ParseAddr(from)
-	if err != nil || first.Zone() != "" {
-		return nil
-	}
-	all := []netip.AddrPort{netip.AddrPortFrom(first.Unmap(), uint16(n))}
-	if !isRange {
-		return all
-	}
-	base := 10
-	if first.Is6() {
-		base = 16
-	}
-	last, err := strconv.ParseUint(to, base, 16)
-	bytes := first.AsSlice()
-	begin := uint64(bytes[len(bytes)-1])
-	if first.Is6() {
-		begin |= uint64(bytes[len(bytes)-2]) << 8
-	}
-	if err != nil || last < begin || last-begin >= maxRange || first.Is4() && last > 255 {
-		return nil
-	}
-	for a := first.Next(); begin < last; a, begin = a.Next(), begin+1 {
-		all = append(all, netip.AddrPortFrom(a, uint16(n)))
-	}
-	return all
-}
-
 // virtual converts what is in the braces of a virtual_server.
 type virtual struct {
 	*converter
@@ -207,8 +161,11 @@ type virtual struct {
 	pool     *convert.Pool
 	address  netip.Addr
 	port     uint16
-	shared   bool              // several listeners have the pool
-	paths    map[string]string // the listener's field of a setting
+	markedAs registry.Protocol               // that of the packets which the firewall marks; empty: the virtual_server has no mark
+	twin     string                          // the pool that another file has made for the same listener; empty: none
+	names    map[*directive.Directive]string // of the servers in the pool
+	shared   bool                            // several listeners have the pool
+	paths    map[string]string               // the listener's field of a setting
 }
 
 // modes has the way of forwarding of each lb_kind. FNAT is that of some forks, and does what nat does.
@@ -226,28 +183,33 @@ func (v *virtual) forwarding(d *directive.Directive) {
 		v.paths[s.Name()] = "forward.mode"
 		mode, known := modes[s.Arg(1)]
 		if !known {
-			v.Say(s, convert.Lost, "keepalived knows NAT, DR and TUN, in capitals, and takes NAT for another word: write the forward.mode that is meant")
+			v.Say(s, convert.NotNeeded, "keepalived knows NAT, DR and TUN only in capitals, and ignores this: write forward.mode if you meant another one than it has used")
+			v.Say(d, convert.Converted, nat)
 			continue
 		}
 		l.Forward.Mode = mode
 		notes := map[registry.ForwardMode]string{
-			"": nat, registry.ForwardDSR: "the servers must be other machines than the nodes", registry.ForwardTunnel: "servers run pharos decap to take packets out of the tunnel",
+			"": nat, registry.ForwardDSR: "a server that is a node as well gets the VIP on lo from Pharos, and must not have it before", registry.ForwardTunnel: "servers run pharos decap to take packets out of the tunnel",
 		}
 		v.Say(s, convert.Converted, notes[mode])
 	}
 	for _, s := range d.All("protocol") {
 		v.paths[s.Name()] = "protocol"
-		switch strings.ToUpper(s.Arg(1)) {
-		case "TCP":
+		switch name := strings.ToUpper(s.Arg(1)); {
+		case v.markedAs != "":
+			v.Say(s, convert.NotNeeded, "keepalived ignores it beside a mark")
+		case name == "TCP":
 			v.Say(s, convert.Converted, "")
-		case "UDP":
+		case name == "UDP":
 			l.Protocol = registry.ProtocolUDP
 			v.Say(s, convert.Converted, "")
 		default:
 			v.Say(s, convert.Lost, "there are listeners for TCP and UDP")
 		}
 	}
-	if len(d.All("protocol")) == 0 {
+	if v.markedAs != "" {
+		l.Protocol = v.markedAs
+	} else if len(d.All("protocol")) == 0 {
 		l.Protocol = registry.ProtocolUDP
 		v.pool.Comments.Add("", "The old file names no protocol, and keepalived takes UDP then.")
 	}
@@ -273,7 +235,7 @@ func (v *virtual) addressOf(s *directive.Directive) (netip.AddrPort, bool) {
 	if port == "" || port == "0" {
 		port = strconv.Itoa(int(v.port))
 	}
-	if all := addressRange(s.Arg(1), port); len(all) == 1 {
+	if all := addressRange(s.Arg(1), port); len(all) == 1 && all[0].Port() != 0 {
 		return all[0], true
 	}
 	return netip.AddrPort{}, false
@@ -296,16 +258,24 @@ func (v *virtual) servers(d *directive.Directive) {
 			continue
 		}
 		at := v.forwarded(named)
-		if v.direct() && (at.Addr().IsLoopback() || at.Addr() == v.address || slices.Contains(v.nodes, at.Addr())) {
-			v.Say(s, convert.Lost, "the kernel forwards to other machines only: move this server, or write dataplane user in place of forward.mode")
+		local := at.Addr().IsLoopback() || at.Addr() == v.address || slices.Contains(v.nodes, at.Addr())
+		if local && v.listener.Forward.Mode == registry.ForwardTunnel {
+			v.Say(s, convert.Lost, "the tunnel leads to other machines only: move this server, or write mode dsr")
 			if at.Addr().IsLoopback() || at.Addr() == v.address {
 				continue // the address of a node is of use once Pharos runs elsewhere, and these never are
 			}
 		}
 		v.Say(s, convert.Converted, "")
-		if !v.direct() && (at.Addr().IsLoopback() || at.Addr() == v.address) {
+		switch {
+		case local && v.direct():
+			v.Say(s, convert.Converted, "a node is a server while Pharos runs there and has the VIP on lo: take away the script that put it there")
+		case local:
 			v.listener.Dataplane = registry.DataplaneUser
-			v.Say(s, convert.Converted, "with dataplane user, which can reach a server on the node itself")
+			note := "with dataplane user, which can reach a server on the node itself"
+			if at.Port() == v.port {
+				note += "; it must leave the VIP's port to Pharos, and listen on its own address only"
+			}
+			v.Say(s, convert.Converted, note)
 		}
 		if at != named {
 			v.Say(s, convert.Converted, "this way of forwarding leaves the port as it is, as with keepalived")
@@ -323,6 +293,7 @@ func (v *virtual) servers(d *directive.Directive) {
 			server.Name = convert.ValidName(at.String())
 		}
 		number := len(v.pool.Servers)
+		v.names[s] = server.Name
 		v.Keep(s, &v.pool.Comments, fmt.Sprintf("servers[%d]", number))
 		for _, f := range s.Block {
 			switch f.Name() {

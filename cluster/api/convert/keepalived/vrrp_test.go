@@ -39,7 +39,7 @@ func TestWhatKeepalivedIgnoresHasNoEffect(t *testing.T) {
 		{name: "a weight in a group", text: tracked + "vrrp_sync_group G { group { VI_1 } }", lacks: []string{"check:"}},
 		{name: "a group that allows weights", text: tracked + "vrrp_sync_group G {; group { VI_1 }; sync_group_tracking_weight;}", has: []string{"check:"}},
 		{name: "a weight at the highest priority", text: script + vrrp("priority 255; track_script { a }"), lacks: []string{"check:"}},
-		{name: "direct routing in small letters", text: lvs("lb_kind dr;" + realServer("1 80", "")), lacks: []string{"mode: dsr"}, lost: []string{"lb_kind"}},
+		{name: "direct routing in small letters", text: lvs("lb_kind dr;" + realServer("1 80", "")), lacks: []string{"mode: dsr"}, has: []string{"not needed: lb_kind dr"}},
 	})
 	master, backup := vrrp("state MASTER; nopreempt"), vrrp("state BACKUP; nopreempt")
 	for _, pair := range [][]string{{master, backup}, {backup, master}} {

@@ -22,7 +22,8 @@ listeners:
     port: 25
     protocol: tcp
     pool: "192.0.2.25-25"
-    dataplane: user
+    dataplane: kernel
+    forward: {count_flows: true}
   - name: "192.0.2.25-53"
     vip: vip-1
     port: 53
