@@ -138,11 +138,12 @@ func questionsFor(p registry.Pool, s registry.Server) []resolve.Question {
 		q.Name, q.Type = f.File, resolve.File
 		return []resolve.Question{q}
 	}
-	if len(r.Addresses) > 0 {
-		q.Servers, q.Timeout = nameServers(r.Addresses), r.Timeout
+	if len(r.Addresses)+len(r.Names) > 0 {
+		q.Servers, q.Timeout = nameServers(r.Addresses, r.Names), r.Timeout
 	}
-	q.Name, _ = s.Address.Split()
-	if strings.HasPrefix(q.Name, "_") && s.Name == registry.Discovered {
+	var port uint16
+	q.Name, port = s.Address.Split()
+	if port == 0 { // only the name of SRV records has none
 		q.Type, q.Family = resolve.SRV, resolve.Family(r.Family)
 		return []resolve.Question{q}
 	}
@@ -157,9 +158,8 @@ func questionsFor(p registry.Pool, s registry.Server) []resolve.Question {
 	return []resolve.Question{q4, q6}
 }
 
-// nameServers returns the addresses of name servers with their ports, as package resolve takes
-// them.
-func nameServers(addresses []registry.Endpoint) string {
+// nameServers returns name servers with their ports, as package resolve takes them.
+func nameServers(addresses, names []registry.Endpoint) string {
 	const port = 53
 	var all []string
 	for _, e := range addresses {
@@ -169,6 +169,9 @@ func nameServers(addresses []registry.Endpoint) string {
 			a = netip.AddrPortFrom(alone, port)
 		}
 		all = append(all, a.String())
+	}
+	for _, name := range names {
+		all = append(all, string(name))
 	}
 	return strings.Join(all, " ")
 }
@@ -201,8 +204,8 @@ func recordsFor(p registry.Pool, s registry.Server, find func(resolve.Question) 
 	for _, q := range questionsFor(p, s) {
 		all = append(all, find(q).Records...)
 	}
-	if p.ServersFrom != nil && s.Name == registry.Discovered && p.Source() == "" {
-		all = all[:min(len(all), p.ServersFrom.EffectiveMax())]
+	if most := p.MostFound(s.Name); most > 0 {
+		all = all[:min(len(all), most)]
 	}
 	return all
 }

@@ -25,6 +25,7 @@ func addCaches(out *proxy.Listener, l registry.Listener) {
 		known := asks != nil && *asks.Enabled || l.TLS != nil && l.TLS.ClientAuth != registry.ClientAuthNone
 		out.Routes[i].Steps = append(out.Routes[i].Steps, &cache.Step{
 			Shelf: shelf(l.Name, r), MaxSize: r.Cache.MaxSize, MaxObject: r.Cache.MaxObject, DefaultTTL: r.Cache.DefaultTTL, Known: known,
+			NeedsValidator: r.Cache.NeedsValidator, MaxTTL: r.Cache.MaxTTL,
 		})
 	}
 }

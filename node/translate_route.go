@@ -10,7 +10,7 @@ import (
 func proxyRoute(r registry.Route) proxy.Route {
 	out := proxy.Route{Name: r.Name, Steps: routeSteps(r), RetryOn: r.RetryOn, Match: route.Rule{
 		Hosts: r.Hosts, HostRegex: r.HostRegex, Methods: r.Methods, Sources: r.Sources,
-		Headers: conditions(r.Headers), Cookies: conditions(r.Cookies), Query: conditions(r.Query),
+		Headers: conditions(r.Headers), Cookies: conditions(r.Cookies), Query: conditions(r.Query), QueryRegex: r.QueryRegex,
 	}}
 	switch m := &out.Match; {
 	case r.PathExact != "":
@@ -31,6 +31,9 @@ func proxyRoute(r registry.Route) proxy.Route {
 	}
 	for _, e := range r.ErrorPools {
 		out.ErrorPools = append(out.ErrorPools, proxy.ErrorPool(e))
+	}
+	for _, n := range r.Needs {
+		out.Needs = append(out.Needs, proxy.Need{Pool: n.Pool, Servers: max(n.Servers, 1)})
 	}
 	if m := r.Mirror; m != nil {
 		out.Mirror = &proxy.Mirror{Pool: m.Pool, Percent: m.Percent}

@@ -41,6 +41,9 @@ func routeSteps(r registry.Route) []step.Step {
 	}
 	if w := r.Rewrite; w != nil {
 		steps = append(steps, rewrite(r, *w))
+		if len(w.ResponseRules) > 0 {
+			steps = append(steps, responseRules(w.ResponseRules))
+		}
 		if w.Reverse {
 			out := &step.Reverse{Prefix: prefix(r), Path: w.Path, Host: w.Host}
 			if w.Path == "" {

@@ -168,6 +168,13 @@ type Route struct {
 	RetryOn []int
 	// ErrorPools are asked in place of the targets, by the status that a client would get.
 	ErrorPools []ErrorPool
+	Needs      []Need // Requests are refused while one of them is not met.
+}
+
+// Need is how many servers of a pool must work.
+type Need struct {
+	Pool    string
+	Servers int
 }
 
 // ErrorPool is a pool that is asked for some statuses.

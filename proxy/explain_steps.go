@@ -36,6 +36,8 @@ func stepName(s step.Step) string {
 		return "client limit"
 	case *step.RouteLimit:
 		return "limit"
+	case *step.Needs:
+		return "needs"
 	case *step.Redirect:
 		return "redirect"
 	case *step.Respond:

@@ -127,6 +127,9 @@ func (d *draft) site(pools map[string]*servedPool, before *site.Site, seed *shed
 		if rule.Traffic == nil {
 			rule.Traffic = new(meter.Meter)
 		}
+		for _, n := range r.Needs {
+			rule.Steps = slices.Insert(slices.Clone(rule.Steps), behindTellers(rule.Steps), step.Step(&step.Needs{Pool: pools[n.Pool].pool, Least: n.Servers}))
+		}
 		if len(r.Limits) > 0 {
 			limit(&rule, r.Limits, before, seed)
 		}
@@ -176,14 +179,19 @@ func limit(rule *site.Rule, limits []shed.ClientConfig, before *site.Site, seed 
 		rule.Limits = append(rule.Limits, l)
 		steps = append(steps, &step.RouteLimit{Clients: l, Rate: c.Rate > 0, InFlight: c.Connections > 0, Statuses: c.Statuses})
 	}
-	at := 0 // behind the steps that tell of requests: they tell of refused ones, too
-	for i, s := range rule.Steps {
+	rule.Steps = slices.Insert(slices.Clone(rule.Steps), behindTellers(rule.Steps), steps...)
+}
+
+// behindTellers returns the place behind the steps that tell of requests. Steps that refuse some belong there, so that these
+// are told of, too.
+func behindTellers(steps []step.Step) (at int) {
+	for i, s := range steps {
 		switch s.(type) {
 		case *step.LogFields, *trace.Step:
 			at = i + 1
 		}
 	}
-	rule.Steps = slices.Insert(slices.Clone(rule.Steps), at, steps...)
+	return at
 }
 
 // loadCertificates loads the certificates and ticket keys of config into

@@ -50,6 +50,9 @@ func (c Config) Validate() error {
 			for k, e := range r.ErrorPools {
 				sendsTo(e.Pool, "routes[%d].error_pools[%d].pool", j, k)
 			}
+			for k, n := range r.Needs {
+				sendsTo(n.Pool, "routes[%d].needs[%d].pool", j, k)
+			}
 			if r.Mirror != nil {
 				sendsTo(r.Mirror.Pool, "routes[%d].mirror.pool", j)
 			}

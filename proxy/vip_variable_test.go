@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"bufio"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -26,15 +27,15 @@ func TestTheAddressThatTheClientConnectedTo(t *testing.T) {
 				w.Header().Set("Got", r.Header.Get("X-To")+" "+r.Host)
 			})
 			config := oneListener(HTTP, Server{Name: "a", Address: server, Weight: 1})
-			config.Listeners[0].Steps = []step.Step{&step.Rewrite{Texts: &step.Texts{Host: vip, RequestHeaders: []step.FieldText{{Name: "X-To", Value: vip}}}}}
+			config.Listeners[0].Steps = []step.Step{&step.Rewrite{Texts: &step.Texts{Host: vip, RequestHeaders: []step.FieldText{{Name: "X-To", Value: append(step.Text{{Variable: step.VIPPort}, {Text: " "}}, vip...)}}}}}
 			if tt.header != "" {
 				config.Listeners[0].AcceptProxy = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 			}
 			p := start(t, config)
 			at := netip.MustParseAddrPort(listening(p))
-			own, want := at.Addr().String(), tt.field+" "+tt.host
+			own, want := at.Addr().String(), "80 "+tt.field+" "+tt.host
 			if tt.field == "" {
-				want = own + " " + own
+				want = fmt.Sprint(at.Port(), " ", own, " ", own)
 			}
 			conn, err := net.Dial("tcp", at.String())
 			if err != nil {

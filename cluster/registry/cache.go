@@ -25,13 +25,25 @@ type Cache struct {
 	// DefaultTTL is for responses that do not say how long they may be used, to requests without
 	// cookies. Without it, they are not stored.
 	DefaultTTL time.Duration `json:"default_ttl" range:"1s..8760h"`
+	// NeedsValidator gives DefaultTTL only to responses with ETag or Last-Modified. Files have these, and most
+	// pages that an application makes for each request do not.
+	NeedsValidator bool `json:"needs_validator"`
+	// MaxTTL is for how long a response is used at most after the server has sent or confirmed it, whatever the
+	// server allows. Clients get Cache-Control as it is. Absent: no limit.
+	MaxTTL time.Duration `json:"max_ttl" range:"1s..8760h"`
 }
 
 func (k *Cache) resolve() { orDefault(&k.MaxObject, min(4<<20, k.MaxSize)) }
 
 // cache checks the rules for several fields of a cache together.
 func (c *checker) cache(p string, k *Cache) {
-	if k == nil || !c.sure(p+".max_size") {
+	if k == nil {
+		return
+	}
+	if k.DefaultTTL == 0 && c.sure(p+".default_ttl") {
+		c.useless(p, *k, "default_ttl only", "needs_validator")
+	}
+	if !c.sure(p + ".max_size") {
 		return
 	}
 	if size := cmp.Or(k.MaxSize, 64<<20); k.MaxObject > size {

@@ -32,11 +32,14 @@ func (f *ServersFrom) resolve() {
 type Resolvers struct {
 	// Addresses of name servers, with the port unless that is 53. Absent: each node asks as its
 	// other programs do, by its /etc/hosts and /etc/resolv.conf.
-	Addresses []Endpoint    `json:"addresses" format:"name_server" max:"8"`
-	Family    Family        `json:"family" default:"both" words:"ipv4 ipv6 both"` // of the addresses that are used
-	Timeout   time.Duration `json:"timeout" range:"10ms..1m"`                     // for an answer of one of addresses; default 2s
-	MinTTL    time.Duration `json:"min_ttl" default:"5s" range:"1s..24h"`         // an answer holds at least so long
-	MaxTTL    time.Duration `json:"max_ttl" default:"1m" range:"1s..24h"`         // an answer holds at most so long
+	Addresses []Endpoint `json:"addresses" format:"name_server" max:"8"`
+	// Names are name servers with a host name and a port, such as consul.internal:8600. Each node looks these up as
+	// its other programs do, and asks them after Addresses.
+	Names   []Endpoint    `json:"names" format:"name_server_host" max:"8"`
+	Family  Family        `json:"family" default:"both" words:"ipv4 ipv6 both"` // of the addresses that are used
+	Timeout time.Duration `json:"timeout" range:"10ms..1m"`                     // for an answer of one of addresses or names; default 2s
+	MinTTL  time.Duration `json:"min_ttl" default:"5s" range:"1s..24h"`         // an answer holds at least so long
+	MaxTTL  time.Duration `json:"max_ttl" default:"1m" range:"1s..24h"`         // an answer holds at most so long
 	// HoldMissing is how long the last known addresses stay in use when resolvers say that
 	// there are none.
 	HoldMissing time.Duration `json:"hold_missing" default:"5m" range:"1s..8760h"`
@@ -45,7 +48,7 @@ type Resolvers struct {
 }
 
 func (r *Resolvers) resolve() {
-	if len(r.Addresses) > 0 {
+	if len(r.Addresses)+len(r.Names) > 0 {
 		orDefault(&r.Timeout, 2*time.Second)
 	}
 }
@@ -79,13 +82,17 @@ const (
 // Discovered is the name of the server that stands for all that ServersFrom finds.
 const Discovered = "discovered"
 
-// AllServers returns the servers of a pool, and the one that stands for those of ServersFrom.
+// AllServers returns the servers of a pool, and those that stand for what ServersByDNS and ServersFrom find.
 func (p Pool) AllServers() []Server {
+	all := slices.Clip(p.Servers)
+	for _, d := range p.ServersByDNS {
+		all = append(all, d.server())
+	}
 	if p.ServersFrom == nil {
-		return p.Servers
+		return all
 	}
 	one := 1
-	return append(slices.Clip(p.Servers), Server{Name: Discovered, Address: p.ServersFrom.where(), Weight: &one})
+	return append(all, Server{Name: Discovered, Address: p.ServersFrom.where(), Weight: &one})
 }
 
 // where returns what stands in place of an address for servers that are not known yet.
@@ -101,7 +108,7 @@ func (f ServersFrom) where() Endpoint {
 
 // resolved reports whether the number of the pool's servers is known to nodes only.
 func (p Pool) resolved() bool {
-	return p.ServersFrom != nil || slices.ContainsFunc(p.Servers, func(s Server) bool { return s.Address.Host() != "" })
+	return p.ServersFrom != nil || len(p.ServersByDNS) > 0 || slices.ContainsFunc(p.Servers, func(s Server) bool { return s.Address.Host() != "" })
 }
 
 // discovery checks where a pool's servers are from.
@@ -122,11 +129,12 @@ func (c *checker) discovery(p string, o Pool) {
 			}
 		}
 	}
+	c.serversByDNS(p, o)
 	r := o.Resolvers
 	if r == nil {
 		return
 	}
-	if !o.resolved() && c.sure(p+".servers") && c.sure(p+".servers_from") {
+	if !o.resolved() && c.sure(p+".servers") && c.sure(p+".servers_from") && c.sure(p+".servers_by_dns") {
 		c.useless(p, o, "a server with a host name, or with servers_from, only", "resolvers")
 		return
 	}
@@ -135,7 +143,7 @@ func (c *checker) discovery(p string, o Pool) {
 	if full.MinTTL > full.MaxTTL {
 		c.add(p+".resolvers.min_ttl", "is %s, above max_ttl, which is %s", formatDuration(full.MinTTL), formatDuration(full.MaxTTL))
 	}
-	if len(r.Addresses) == 0 && c.sure(p+".resolvers.addresses") {
+	if len(r.Addresses)+len(r.Names) == 0 && c.sure(p+".resolvers.addresses") && c.sure(p+".resolvers.names") {
 		c.useless(p+".resolvers", *r, "addresses only", "timeout")
 	}
 }
@@ -153,6 +161,14 @@ func notNameServer(s string) string {
 		return "is " + quote(s) + ", " + reason
 	}
 	return ""
+}
+
+// notNameServerHost says why a text is not a host name with a port, or returns "".
+func notNameServerHost(s string) string {
+	if Endpoint(s).AddrPort().IsValid() {
+		return "is " + quote(s) + ", an address: list it in addresses"
+	}
+	return notEndpoint(s)
 }
 
 // notDNSSource says why a text names neither SRV records nor a host with a port, or returns "".

@@ -51,6 +51,8 @@ func checkFormat(format, s string) string {
 		return notEndpoint(s)
 	case "name_server":
 		return notNameServer(s)
+	case "name_server_host":
+		return notNameServerHost(s)
 	case "dns_source":
 		return notDNSSource(s)
 	case "certificates":

@@ -122,11 +122,16 @@ func (g *generator) mendDiscovery(p *Pool) {
 		}
 		p.Servers = slices.DeleteFunc(p.Servers, func(s Server) bool { return s.Name == Discovered })
 	}
+	for i := range p.ServersByDNS {
+		d := &p.ServersByDNS[i]
+		d.Name, d.Unchecked = fmt.Sprintf("found-by-dns-%d", i), d.Unchecked && p.HealthCheck != nil
+		d.DNS = Endpoint(rapid.SampledFrom([]string{"_http._tcp.app.internal", "app.internal:80"}).Draw(g.T, "dns"))
+	}
 	if !p.resolved() {
 		p.Resolvers = nil
 	}
 	if r := p.Resolvers; r != nil {
-		if len(r.Addresses) == 0 {
+		if len(r.Addresses)+len(r.Names) == 0 {
 			r.Timeout = 0
 		}
 		if r.MinTTL > 0 {

@@ -21,7 +21,25 @@ func (g *generator) mendRoute(r *Route, i int) {
 	default:
 		r.Path, r.PathExact, r.PathRegex = "", "", ""
 	}
-	for _, conditions := range [][]Condition{r.Headers, r.Cookies, r.Query} {
+	lists := [][]Condition{r.Headers, r.Cookies, r.Query}
+	if r.Rewrite != nil {
+		for i := range r.Rewrite.ResponseRules {
+			rule := &r.Rewrite.ResponseRules[i]
+			lists = append(lists, rule.Headers, rule.Unless)
+			for _, conditions := range [][]Condition{rule.Headers, rule.Unless} {
+				for j := range conditions {
+					conditions[j].Name = g.text("token")
+				}
+			}
+			if len(rule.Set)+len(rule.Add)+len(rule.Replace) == 0 {
+				rule.Remove = []string{"Server"}
+			}
+			for j := range rule.Replace {
+				rule.Replace[j].With = "$$1"
+			}
+		}
+	}
+	for _, conditions := range lists {
 		for j := range conditions {
 			k := &conditions[j]
 			k.Absent = k.Absent && k.Value == "" && k.Regex == ""
@@ -66,6 +84,7 @@ func (g *generator) mendRoute(r *Route, i int) {
 	mendWAF(r.WAF)
 	if r.Cache != nil {
 		r.Cache.MaxObject = min(r.Cache.MaxObject, cmpOr(r.Cache.MaxSize, 64<<20))
+		r.Cache.NeedsValidator = r.Cache.NeedsValidator && r.Cache.DefaultTTL > 0
 	}
 	action := rapid.IntRange(0, 4).Draw(g.T, "action")
 	if action != 0 {

@@ -175,6 +175,8 @@ func (g *generator) value(v reflect.Value, f *field) {
 		v.Set(reflect.ValueOf(netip.PrefixFrom(a, rapid.IntRange(1, a.BitLen()).Draw(g.T, "bits")).Masked()))
 	case t == reflect.TypeFor[Endpoint]() && f.format == "name_server":
 		v.SetString(genAddress().Draw(g.T, f.key).String())
+	case t == reflect.TypeFor[Endpoint]() && f.format == "name_server_host":
+		v.SetString(g.text("host") + ".example:53")
 	case t == reflect.TypeFor[Endpoint](): // drawn with the pool
 	case t.Kind() == reflect.Pointer:
 		v.Set(reflect.New(t.Elem()))

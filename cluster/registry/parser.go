@@ -187,6 +187,9 @@ func (c changes) part(all Config) Config {
 			for _, name := range r.sidePools() {
 				pools[name] = true
 			}
+			for _, n := range r.Needs {
+				pools[n.Pool] = true
+			}
 		}
 		if l.TLS != nil {
 			for _, name := range l.TLS.Certificates {

@@ -59,6 +59,8 @@ type Pool struct {
 	// ServersFrom adds servers that each node finds by itself. For commands, all of them
 	// are one server with the name discovered: an operator drains them together.
 	ServersFrom *ServersFrom `json:"servers_from" null:"say where the servers are from: {dns: _http._tcp.app.internal}"`
+	// ServersByDNS adds the servers of several names, or servers that need a weight or a limit, or are backups.
+	ServersByDNS []DNSServers `json:"servers_by_dns" max:"100"`
 	// Resolvers look up the host names of servers. Absent: with the defaults.
 	Resolvers *Resolvers `json:"resolvers" null:"write {} for the defaults, or take it out, which means the same"`
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"regexp/syntax"
+	"strings"
 )
 
 // The limits for regular expressions. RE2 takes linear time, but the seven characters of
@@ -19,6 +20,18 @@ const (
 func (c *checker) pattern(path, s string) {
 	if _, err := c.groups(s); err != nil {
 		c.add(path, "is %s, %v", quote(s), err)
+	}
+}
+
+// anchored checks that a regular expression can be matched against a whole text. It is put in parentheses for that,
+// which a \Q without its \E would take for text.
+func (c *checker) anchored(path, s string) {
+	if !strings.Contains(s, `\Q`) {
+		return
+	}
+	_, alone := syntax.Parse(s, syntax.Perl)
+	if _, err := syntax.Parse("(?:"+s+")", syntax.Perl); err != nil && alone == nil {
+		c.add(path, `is %s, whose \Q needs an \E`, quote(s))
 	}
 }
 

@@ -19,15 +19,17 @@ type Route struct {
 	Hosts []string `json:"hosts" alias:"host" format:"route_host" max:"100"`
 	// HostRegex is matched against the whole host, in lower case and without its port: www\..*
 	// for a prefix. It is RE2. Routes with Hosts come first; then it counts as one condition.
-	HostRegex string         `json:"host_regex" format:"regexp"`
-	Path      string         `json:"path" format:"route_path"`       // a prefix, by segment; at most one of the three
-	PathExact string         `json:"path_exact" format:"route_path"` // the whole path
-	PathRegex string         `json:"path_regex" format:"regexp"`     // RE2, matched against the whole path
-	Methods   []string       `json:"methods" format:"method" max:"16"`
-	Headers   []Condition    `json:"headers" max:"16"`
-	Cookies   []Condition    `json:"cookies" max:"16"`
-	Query     []Condition    `json:"query" max:"16"` // parameters, percent-decoded
-	Sources   []netip.Prefix `json:"sources" max:"1000"`
+	HostRegex string      `json:"host_regex" format:"regexp"`
+	Path      string      `json:"path" format:"route_path"`       // a prefix, by segment; at most one of the three
+	PathExact string      `json:"path_exact" format:"route_path"` // the whole path
+	PathRegex string      `json:"path_regex" format:"regexp"`     // RE2, matched against the whole path
+	Methods   []string    `json:"methods" format:"method" max:"16"`
+	Headers   []Condition `json:"headers" max:"16"`
+	Cookies   []Condition `json:"cookies" max:"16"`
+	Query     []Condition `json:"query" max:"16"` // parameters, percent-decoded
+	// QueryRegex is RE2, matched against the whole query as the client has sent it, without the question mark.
+	QueryRegex string         `json:"query_regex" format:"regexp"`
+	Sources    []netip.Prefix `json:"sources" max:"1000"`
 
 	Pool     string    `json:"pool" ref:"pools"`
 	Split    []Share   `json:"split" max:"64"`
@@ -46,6 +48,10 @@ type Route struct {
 	LogFields map[string]string `json:"log_fields" keys:"name" max:"32"`
 
 	Limits []RouteLimit `json:"limits" max:"8"` // what each client of the route may do at most
+
+	// Needs has the route answer 503 while one of these pools has too few servers that work. With Respond, it makes a
+	// path at which others can ask whether the site should get clients.
+	Needs []Need `json:"needs" max:"32"`
 
 	// ErrorPages replace the bodies of what servers answer with these statuses.
 	ErrorPages []ErrorPage `json:"error_pages" max:"100"`
@@ -72,6 +78,13 @@ type Condition struct {
 	Value  string `json:"value" max:"1024"`      // equal to it
 	Regex  string `json:"regex" format:"regexp"` // RE2, matched against the whole value
 	Absent bool   `json:"absent"`                // must not be there
+}
+
+// Need is how many servers of a pool must work, as the node sees it that has the request. Those count that get new
+// requests: backups only while no primary does, and none while the pool fails open.
+type Need struct {
+	Pool    string `json:"pool" required:"true" ref:"pools"`
+	Servers int    `json:"servers" default:"1" range:"1..1000"`
 }
 
 // Share is a pool's part of a split, by weight.
@@ -154,7 +167,10 @@ type Rewrite struct {
 	// SuccessHeaders is like ResponseHeaders, for responses with a status from 200 to 399 only. Write Cache-Control
 	// here, so that browsers do not keep an error for as long.
 	SuccessHeaders HeaderEdit `json:"success_headers"`
-	ResponseBody   *BodyEdit  `json:"response_body"`
+	// ResponseRules change fields depending on the response, one rule after the other. What they set or remove
+	// counts before ResponseHeaders and SuccessHeaders.
+	ResponseRules []ResponseRule `json:"response_rules" max:"64"`
+	ResponseBody  *BodyEdit      `json:"response_body"`
 }
 
 // ReplacedPrefix reports whether a route's path_regex and its new path do nothing but replace one prefix by

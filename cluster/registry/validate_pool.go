@@ -92,6 +92,9 @@ func (c *checker) limits(p string, o Pool) {
 	for _, s := range o.Servers {
 		limited = limited || s.MaxRequests > 0
 	}
+	for _, d := range o.ServersByDNS {
+		limited = limited || d.MaxRequests > 0
+	}
 	if !limited && c.sure(p+".max_requests") && c.sure(p+".max_requests_per_server") && c.sure(p+".adaptive") && c.sure(p+".servers") {
 		c.add(p+".queue", "is of use with a limit only: max_requests, max_requests_per_server, adaptive or a server's max_requests")
 	}

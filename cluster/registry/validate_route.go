@@ -9,6 +9,8 @@ import (
 // route checks the rules for several fields of a route together.
 func (c *checker) route(p string, r Route) {
 	c.alone(p, r, "path", "path_exact", "path_regex")
+	c.anchored(p+".host_regex", r.HostRegex)
+	c.anchored(p+".path_regex", r.PathRegex)
 	for i, h := range r.Headers {
 		at := element(p+".headers", i)
 		c.condition(at, h)
@@ -146,7 +148,7 @@ func (c *checker) redirect(p string, r Route, d Redirect) {
 }
 
 func (c *checker) rewrite(p string, r Route, w Rewrite) {
-	if w.Path == "" && w.Host == "" && !w.TitleCase && w.RequestHeaders.isZero() && w.ResponseHeaders.isZero() && w.SuccessHeaders.isZero() && w.ResponseBody == nil && c.sure(p) {
+	if w.Path == "" && w.Host == "" && !w.TitleCase && w.RequestHeaders.isZero() && w.ResponseHeaders.isZero() && w.SuccessHeaders.isZero() && len(w.ResponseRules) == 0 && w.ResponseBody == nil && c.sure(p) {
 		c.add(p, "rewrites nothing: give it a path, host, headers or response_body, or take it out")
 	}
 	switch _, _, replaces := ReplacedPrefix(r.PathRegex, w.Path); {
@@ -161,6 +163,9 @@ func (c *checker) rewrite(p string, r Route, w Rewrite) {
 	c.headerEdit(p+".request_headers", w.RequestHeaders)
 	c.headerEdit(p+".response_headers", w.ResponseHeaders)
 	c.headerEdit(p+".success_headers", w.SuccessHeaders)
+	for i, rule := range w.ResponseRules {
+		c.responseRule(element(p+".response_rules", i), rule)
+	}
 	if r.Variables || r.PathRegex == "" || !strings.Contains(w.Path, "$") {
 		return
 	}

@@ -16,6 +16,7 @@ const (
 	VariableClientAddress Variable = "client.address" // 192.0.2.7; behind trusted_sources, the address that they name
 	VariableClientPort    Variable = "client.port"    // 50312; empty behind trusted_sources
 	VariableVIPAddress    Variable = "vip.address"    // 198.51.100.1: the address that the client has connected to; behind accept_proxy, the destination in the PROXY header; in a host, one of IPv6 has brackets; empty in the log of tcp, tls and udp
+	VariableVIPPort       Variable = "vip.port"       // 443: the port that the client has connected to; behind accept_proxy, that of the destination in the PROXY header; empty in the log of tcp, tls and udp
 	VariableMethod        Variable = "method"         // GET
 	VariableScheme        Variable = "scheme"         // http or https, as the client speaks with this node
 	VariableHost          Variable = "host"           // www.example.com, in lower case, without the port
@@ -36,6 +37,7 @@ const (
 	VariableTLSCipher     Variable = "tls.cipher"     // TLS_AES_128_GCM_SHA256; empty on http
 
 	VariableSubject     Variable = "certificate.subject"     // of the certificate that the client has shown (client_auth): CN=alice,O=Example; empty without one
+	VariableCommonName  Variable = "certificate.common_name" // the CN of its subject: alice
 	VariableFingerprint Variable = "certificate.fingerprint" // its SHA-256, in 64 hexadecimal digits
 	VariablePEM         Variable = "certificate.pem"         // the certificate in PEM, percent-encoded
 
@@ -46,9 +48,9 @@ const (
 // variables lists all of them, in the order above.
 func variables() []Variable {
 	return []Variable{
-		VariableClientAddress, VariableClientPort, VariableVIPAddress, VariableMethod, VariableScheme, VariableHost, VariablePort, VariablePath, VariableQuery,
+		VariableClientAddress, VariableClientPort, VariableVIPAddress, VariableVIPPort, VariableMethod, VariableScheme, VariableHost, VariablePort, VariablePath, VariableQuery,
 		VariableParameter, VariableHeader, VariableCookie, VariableRequestID, VariableTraceID, VariableListener, VariableRoute, VariablePool, VariableServer,
-		VariableNode, VariableTLSVersion, VariableTLSCipher, VariableSubject, VariableFingerprint, VariablePEM,
+		VariableNode, VariableTLSVersion, VariableTLSCipher, VariableSubject, VariableCommonName, VariableFingerprint, VariablePEM,
 		VariableHostGroup, VariableGroup,
 	}
 }

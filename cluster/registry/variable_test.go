@@ -73,7 +73,7 @@ func TestTextsAreWhatTheyWere(t *testing.T) {
 
 // What is wrong with a text is said with its place in the document.
 func TestTextsThatAreRefused(t *testing.T) {
-	const known = "client.address, client.port, vip.address, method"
+	const known = "client.address, client.port, vip.address, vip.port, method"
 	for _, tt := range []struct{ route, want string }{
 		{`path: /a, pool: app, variables: true, rewrite: {host: "${hots}"}`, "4:124: listeners[0].routes[0].rewrite.host: has ${hots}, which is no variable; did you mean ${host}? known are " + known},
 		{`path: /a, pool: app, variables: true, rewrite: {host: "${nothing.such}"}`, "4:124: listeners[0].routes[0].rewrite.host: has ${nothing.such}, which is no variable; known are " + known},

@@ -131,7 +131,7 @@ func otherConditions(r api.Route) []string {
 		{"methods", len(r.Methods)},
 		{"headers", len(r.Headers)},
 		{"cookies", len(r.Cookies)},
-		{"query", len(r.Query)},
+		{"query", len(r.Query) + min(len(r.QueryRegex), 1)},
 		{"sources", len(r.Sources)},
 	} {
 		if c.n > 0 {

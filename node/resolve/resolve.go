@@ -30,7 +30,7 @@ const (
 type Question struct {
 	Name string // a host name in lower case; a dot at the end means that no search domain is tried. With File: its path
 	Type Type
-	// Servers are the addresses of name servers with their ports, separated by spaces. If it is
+	// Servers are the addresses or host names of name servers with their ports, separated by spaces. If it is
 	// empty, the question is answered as other programs of the machine would.
 	Servers string
 	Timeout time.Duration // for an answer of one of Servers

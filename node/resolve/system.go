@@ -49,7 +49,11 @@ func (s *System) Look(ctx context.Context, q Question) Answer {
 // records returns the records of a name, as they are.
 func (s *System) records(ctx context.Context, q Question) Answer {
 	if q.Servers != "" {
-		return search(ctx, chosen(q), q)
+		config, err := s.chosen(ctx, q)
+		if err != nil {
+			return Answer{Err: err}
+		}
+		return search(ctx, config, q)
 	}
 	// Without the file, or if it cannot be read, name servers may know the name.
 	names, _ := s.hosts.get()
@@ -64,12 +68,6 @@ func (s *System) records(ctx context.Context, q Question) Answer {
 		return Answer{Err: fmt.Errorf("read the name servers: %w", err)}
 	}
 	return search(ctx, config, q)
-}
-
-// chosen returns the name servers of a question in the form that resolv.conf is read into. There
-// are no search domains.
-func chosen(q Question) *dns.ClientConfig {
-	return &dns.ClientConfig{Servers: strings.Fields(q.Servers), Attempts: 2, Ndots: 0}
 }
 
 // search asks for a name, and for those below the search domains, in the order of resolv.conf.

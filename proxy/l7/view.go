@@ -108,6 +108,9 @@ func (v *view) ClientPort() uint16 {
 // VIP implements [step.Request].
 func (v *view) VIP() netip.Addr { return v.x.localAddress().Addr().WithZone("") }
 
+// VIPPort implements [step.Request].
+func (v *view) VIPPort() uint16 { return v.x.localAddress().Port() }
+
 // Names implements [step.Request].
 func (v *view) Names() step.Names {
 	n := step.Names{Node: v.x.w.node, Listener: v.x.l.Name}

@@ -41,6 +41,7 @@ func (a *asked) Secure() bool              { return a.secure }
 func (a *asked) Now() time.Duration        { return a.now }
 func (a *asked) Scratch() []byte           { return nil }
 func (a *asked) VIP() netip.Addr           { return netip.MustParseAddr("198.51.100.1") }
+func (a *asked) VIPPort() uint16           { return 8443 }
 func (a *asked) ClientPort() uint16        { return 50312 }
 func (a *asked) ID() []byte                { return []byte("5f1d") }
 func (a *asked) Trusted() bool             { return false }

@@ -64,6 +64,8 @@ type Request interface {
 	// VIP is the address that the client has connected to, or the destination in its PROXY header. The
 	// first call may ask the kernel. It is the zero address if the connection is gone.
 	VIP() netip.Addr
+	// VIPPort is the port at that address.
+	VIPPort() uint16
 	// ID names this request, and stays the same until it ends.
 	ID() []byte
 	// Trusted reports whether the request came from one of the listener's trusted sources.

@@ -35,9 +35,9 @@ func TestVariables(t *testing.T) {
 		state: &tls.ConnectionState{Version: tls.VersionTLS13, CipherSuite: tls.TLS_AES_128_GCM_SHA256, PeerCertificates: []*x509.Certificate{shown}},
 	}
 	for v, want := range map[Variable]string{
-		ClientAddress: "192.0.2.1", ClientPort: "50312", VIPAddress: "198.51.100.1", Method: "GET", Scheme: "https", Host: "www.example", Port: "443",
+		ClientAddress: "192.0.2.1", ClientPort: "50312", VIPAddress: "198.51.100.1", VIPPort: "8443", Method: "GET", Scheme: "https", Host: "www.example", Port: "443",
 		Path: "/u/a%20b", Query: "id=4%2B2&q", RequestID: "5f1d", ListenerName: "https", RouteName: "shop", NodeName: "n1",
-		TLSVersion: "TLSv1.3", TLSCipher: "TLS_AES_128_GCM_SHA256", Subject: "CN=al  ice,O=Example", Group: "a%20b", HostGroup: "example",
+		TLSVersion: "TLSv1.3", TLSCipher: "TLS_AES_128_GCM_SHA256", Subject: "CN=al  ice,O=Example", CommonName: "al  ice", Group: "a%20b", HostGroup: "example",
 		Fingerprint: "", PEM: "", // below
 	} {
 		edits := setting(of(v)).Request(r).RequestEdits

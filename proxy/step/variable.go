@@ -22,6 +22,7 @@ const (
 	ClientAddress
 	ClientPort
 	VIPAddress
+	VIPPort
 	Method
 	Scheme
 	Host
@@ -41,6 +42,7 @@ const (
 	TLSVersion
 	TLSCipher
 	Subject
+	CommonName
 	Fingerprint
 	PEM
 	HostGroup
@@ -68,6 +70,8 @@ func (f *filling) appendValue(dst []byte, p *Piece) []byte {
 		}
 	case VIPAddress:
 		return r.VIP().AppendTo(dst)
+	case VIPPort:
+		return strconv.AppendUint(dst, uint64(r.VIPPort()), 10)
 	case Method:
 		return append(dst, r.Method()...)
 	case Scheme:
@@ -145,6 +149,8 @@ func appendTLS(dst []byte, v Variable, state *tls.ConnectionState) []byte {
 	switch v {
 	case Subject:
 		return append(dst, shown.Subject.String()...)
+	case CommonName:
+		return append(dst, shown.Subject.CommonName...)
 	case Fingerprint:
 		sum := sha256.Sum256(shown.Raw)
 		return hex.AppendEncode(dst, sum[:])

@@ -95,6 +95,11 @@ func with(r registry.Route, host, path string) Request {
 			query = append(query, url.QueryEscape(c.Name)+"="+url.QueryEscape(valueFor(c)))
 		}
 	}
+	if r.QueryRegex != "" {
+		for _, text := range Examples(r.QueryRegex, 1) {
+			query = append(query, strings.ReplaceAll(text, " ", "%20"))
+		}
+	}
 	if len(cookies) > 0 {
 		request.Header.Set("Cookie", strings.Join(cookies, "; "))
 	}
@@ -133,7 +138,7 @@ func near(r registry.Route) []Request {
 		}
 		all = append(all, with(r, h, path))
 	}
-	if len(r.Headers)+len(r.Cookies)+len(r.Query) > 0 {
+	if len(r.Headers)+len(r.Cookies)+len(r.Query)+len(r.QueryRegex) > 0 {
 		plain := with(registry.Route{Methods: r.Methods}, host, path)
 		other := with(r, host, path)
 		for name := range other.Header {

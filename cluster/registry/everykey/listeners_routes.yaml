@@ -15,12 +15,14 @@
             set:
               X-Client: ${client.address}:${client.port}
               X-Original-To: ${vip.address}
+              X-Original-Port: ${vip.port}
               X-Request: ${request.id} ${method} ${scheme} ${path}
               X-Tenant: ${query.tenant}
               X-Session: ${cookie.session}
               X-Browser: ${header.User-Agent}
               X-TLS: ${tls.version} ${tls.cipher}
               X-User: ${certificate.subject}
+              X-User-Name: ${certificate.common_name}
               X-User-Fingerprint: ${certificate.fingerprint}
               X-User-Certificate: ${certificate.pem}
               X-Price: 5 $$

@@ -4,11 +4,18 @@
     protocol: http
     pool: app
     routes:
-      - {name: shop, path: /shop, pool: app, cache: {max_size: 268435456, max_object: 1048576, default_ttl: 10s}}
+      - {name: shop, path: /shop, pool: app, cache: {max_size: 268435456, max_object: 1048576, default_ttl: 10s, needs_validator: true, max_ttl: 5m}}
+      - {name: ready, path: /ready, query_regex: "deep(&.*)?", respond: {status: 200}, needs: [{pool: app, servers: 2}]}
       - name: moved
         path: /blog
         pool: app
         rewrite:
+          response_rules:
+            - {status: [500-599], set: {Cache-Control: no-store}, remove: [ETag]}
+            - headers: [{name: Content-Type, regex: "text/html.*"}, {name: X-Frame-Options, absent: true}, {name: X-Area, value: shop}]
+              add: {X-Frame-Options: DENY}
+            - unless: [{name: Set-Cookie, regex: "(?i).*; *secure.*"}, {name: X-Area, value: test}, {name: Content-Type, absent: true}]
+              replace: [{field: Set-Cookie, regex: "(.*)", with: "$1; Secure"}]
           response_body:
             replace:
               - {from: "http://old.example.com/", to: "https://www.example.com/"}

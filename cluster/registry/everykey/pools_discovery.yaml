@@ -1,7 +1,12 @@
   - name: found
     servers_from: {dns: _http._tcp.app.internal, max: 20}
+    servers_by_dns:
+      - {name: east, dns: _http._tcp.east.internal, max: 10, weight: 2, max_requests: 50}
+      - {name: sorry, dns: "sorry.internal:8080", backup: true, unchecked: true}
+    health_check: {}
     resolvers:
       addresses: [10.0.0.53, "[2001:db8::53]:5353"]
+      names: ["consul.internal:8600"]
       family: ipv4
       timeout: 1s
       min_ttl: 10s

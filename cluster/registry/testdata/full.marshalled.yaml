@@ -384,6 +384,7 @@ listeners:
             set:
               X-Browser: "${header.User-Agent}"
               X-Client: "${client.address}:${client.port}"
+              X-Original-Port: "${vip.port}"
               X-Original-To: "${vip.address}"
               X-Price: "5 $$"
               X-Request: "${request.id} ${method} ${scheme} ${path}"
@@ -393,6 +394,7 @@ listeners:
               X-User: "${certificate.subject}"
               X-User-Certificate: "${certificate.pem}"
               X-User-Fingerprint: "${certificate.fingerprint}"
+              X-User-Name: "${certificate.common_name}"
           response_headers: {set: {X-Served-By: "${node} ${listener} ${route} ${pool} ${server}"}}
       - {name: without-www, host_regex: "www[.](.+)", redirect: {host: "${host.1}"}, variables: true}
       - {name: hung-up, path: /wp-login.php, respond: {status: 444, close: true}}
@@ -416,11 +418,28 @@ listeners:
     protocol: http
     pool: app
     routes:
-      - {name: shop, path: /shop, pool: app, cache: {max_size: 268435456, max_object: 1048576, default_ttl: 10s}}
+      - name: shop
+        path: /shop
+        pool: app
+        cache: {max_size: 268435456, max_object: 1048576, default_ttl: 10s, needs_validator: true, max_ttl: 5m}
+      - {name: ready, path: /ready, query_regex: "deep(&.*)?", respond: {status: 200}, needs: [{pool: app, servers: 2}]}
       - name: moved
         path: /blog
         pool: app
         rewrite:
+          response_rules:
+            - {status: ["500-599"], set: {Cache-Control: no-store}, remove: [ETag]}
+            - headers:
+                - {name: Content-Type, regex: "text/html.*"}
+                - {name: X-Frame-Options, absent: true}
+                - {name: X-Area, value: shop}
+              add: {X-Frame-Options: DENY}
+            - unless:
+                - {name: Set-Cookie, regex: "(?i).*; *secure.*"}
+                - {name: X-Area, value: test}
+                - {name: Content-Type, absent: true}
+              replace:
+                - {field: Set-Cookie, regex: "(.*)", with: "$1; Secure"}
           response_body:
             replace:
               - {from: "http://old.example.com/", to: "https://www.example.com/"}
@@ -643,10 +662,15 @@ pools:
       - {name: a, address: "10.0.2.38:5432", weight: 1}
   - name: found
     balance: round_robin
+    health_check: {interval: 2s, timeout: 2s, fall: 3, rise: 5}
     servers: []
     servers_from: {dns: "_http._tcp.app.internal", max: 20}
+    servers_by_dns:
+      - {name: east, dns: "_http._tcp.east.internal", max: 10, weight: 2, max_requests: 50}
+      - {name: sorry, dns: "sorry.internal:8080", backup: true, unchecked: true}
     resolvers:
       addresses: [10.0.0.53, "[2001:db8::53]:5353"]
+      names: ["consul.internal:8600"]
       family: ipv4
       timeout: 1s
       min_ttl: 10s

@@ -18,6 +18,7 @@ type condition struct {
 	headers, cookies, query []field
 	sources                 *sources       // nil: any client
 	host                    *regexp.Regexp // nil: any that the host of the rule matches
+	wholeQuery              *regexp.Regexp // nil: any
 	count                   int            // number of conditions; see the package's comment, "Order"
 }
 
@@ -58,7 +59,7 @@ func (c *condition) holds(r policy.Request) bool {
 			return false
 		}
 	}
-	return true
+	return c.wholeQuery == nil || c.wholeQuery.Match(r.Query())
 }
 
 func oneOf(list []string, b []byte) bool {
@@ -168,6 +169,10 @@ func (d *draft) compileConditions(r Rule) []*condition {
 		c.host = regexp.MustCompile(Whole(r.HostRegex))
 		c.count++
 	}
+	if r.QueryRegex != "" {
+		c.wholeQuery = regexp.MustCompile(Whole(r.QueryRegex))
+		c.count++
+	}
 	var all []*condition
 	switch {
 	case len(r.Sources) > 0:
@@ -218,6 +223,6 @@ func (r Rule) conditionKey() string {
 	slices.Sort(methods)
 	prefixes := slices.Clone(r.Sources)
 	slices.SortFunc(prefixes, netip.Prefix.Compare)
-	return fmt.Sprintf("%q %q %q %q %q %v", r.HostRegex, methods, fields(r.Headers, strings.ToLower),
+	return fmt.Sprintf("%q %q %q %q %q %q %v", r.HostRegex, r.QueryRegex, methods, fields(r.Headers, strings.ToLower),
 		fields(r.Cookies, asIs), fields(r.Query, asIs), prefixes)
 }

@@ -26,6 +26,8 @@ type Rule struct {
 	// a valid encoding is taken literally. Only the first parameter of a name
 	// counts.
 	Query []Field
+	// QueryRegex is RE2 that must match the whole query, as it was sent. It counts as one further condition.
+	QueryRegex string
 	// Sources are the clients' networks. IPv4 networks must not be written as
 	// IPv4-mapped IPv6.
 	Sources []netip.Prefix

@@ -16,6 +16,7 @@ func (r Rule) validate(at string, f *policy.Faults) {
 		validateRegex(at+"path", r.Path, f)
 	}
 	validateRegex(at+"host_regex", r.HostRegex, f)
+	validateRegex(at+"query_regex", r.QueryRegex, f)
 	validateFields(at+"headers", r.Headers, f, isToken, strings.ToLower)
 	validateFields(at+"cookies", r.Cookies, f, isToken, asIs)
 	validateFields(at+"query", r.Query, f, nil, asIs)

@@ -72,6 +72,9 @@ func parts(r Rule) (all []part) {
 	for _, f := range r.Query {
 		add(Rule{Query: []Field{f}}, "%s", f.failure("parameter"))
 	}
+	if r.QueryRegex != "" {
+		add(Rule{QueryRegex: r.QueryRegex}, "the query does not match %s", r.QueryRegex)
+	}
 	return all
 }
 

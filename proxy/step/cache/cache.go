@@ -18,6 +18,9 @@ type Step struct {
 	MaxSize    int64         // bytes, of all responses of the route
 	MaxObject  int64         // bytes, of one body
 	DefaultTTL time.Duration // for responses that do not say how long they may be used; 0: not at all
+	// NeedsValidator gives DefaultTTL only to responses with ETag or Last-Modified.
+	NeedsValidator bool
+	MaxTTL         time.Duration // for how long a response is used at most after it has come, stale or not; 0: no limit
 	// Known says that the proxy knows who the users of the route are. Its responses are then treated as those
 	// to requests with Authorization.
 	Known bool

@@ -47,7 +47,7 @@ func (s *Step) judge(head *http1.Response, personal, cookies bool, sent, now tim
 	var age int64
 	var expires []byte
 	var dated time.Time
-	expiring := false
+	expiring, validator := false, false
 	for i := range head.Fields {
 		f := &head.Fields[i]
 		switch f.Kind {
@@ -63,6 +63,8 @@ func (s *Step) judge(head *http1.Response, personal, cookies bool, sent, now tim
 			age = seconds(f.Value)
 		case http1.EqualFold(name, "expires"):
 			expiring, expires = true, f.Value
+		case http1.EqualFold(name, "etag"), http1.EqualFold(name, "last-modified"):
+			validator = true
 		case http1.EqualFold(name, "vary"):
 			if !e.vary(f.Value) {
 				return nil
@@ -88,7 +90,7 @@ func (s *Step) judge(head *http1.Response, personal, cookies bool, sent, now tim
 		if at, fine := date(expires); fine {
 			e.lifetime = at.Sub(dated)
 		}
-	case heuristic(head.Status) && !cookies && !personal:
+	case heuristic(head.Status) && !cookies && !personal && (validator || !s.NeedsValidator):
 		e.lifetime, e.guessed = s.DefaultTTL, true
 	}
 	if !c.mustRevalidate && !c.proxyRevalidate {
@@ -100,6 +102,11 @@ func (s *Step) judge(head *http1.Response, personal, cookies bool, sent, now tim
 	e.born = now.Add(-max(now.Sub(dated), time.Duration(age)*time.Second+now.Sub(sent), 0))
 	if now.Sub(e.born) >= e.lifetime {
 		return nil
+	}
+	if s.MaxTTL > 0 {
+		oldest := now.Sub(e.born) + s.MaxTTL
+		e.lifetime = min(e.lifetime, oldest)
+		e.late, e.onError = min(e.late, oldest-e.lifetime), min(e.onError, oldest-e.lifetime)
 	}
 	e.keep(head.Fields, now)
 	return e

@@ -1,0 +1,43 @@
+package resolve
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"strings"
+
+	"github.com/miekg/dns"
+)
+
+// chosen returns the name servers of a question in the form that resolv.conf is read into. There are no search
+// domains. A name server that has a host name is looked up as other programs of the machine would, and is left out if
+// that fails. The error says why none is left.
+func (s *System) chosen(ctx context.Context, q Question) (*dns.ClientConfig, error) {
+	config := &dns.ClientConfig{Attempts: 2, Ndots: 0}
+	var failed error
+	for server := range strings.FieldsSeq(q.Servers) {
+		if _, err := netip.ParseAddrPort(server); err == nil {
+			config.Servers = append(config.Servers, server)
+			continue
+		}
+		host, port, _ := strings.Cut(server, ":")
+		for _, kind := range []Type{IPv4, IPv6} {
+			found := s.records(ctx, Question{Name: host, Type: kind})
+			for _, r := range found.Records {
+				config.Servers = append(config.Servers, net.JoinHostPort(r.Address.String(), port))
+			}
+			if len(found.Records) == 0 && failed == nil {
+				failed = fmt.Errorf("find the name server %s: %w", host, cmp.Or(found.Err, errNoAddress))
+			}
+		}
+	}
+	if len(config.Servers) == 0 {
+		return nil, failed
+	}
+	return config, nil
+}
+
+var errNoAddress = errors.New("it has no address")

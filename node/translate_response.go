@@ -1,0 +1,42 @@
+package node
+
+import (
+	"regexp"
+	"slices"
+
+	"github.com/pharos-lb/pharos/cluster/registry"
+	"github.com/pharos-lb/pharos/proxy/policy/route"
+	"github.com/pharos-lb/pharos/proxy/step"
+)
+
+// responseRules returns the step for the response_rules of a route. The configuration was validated with their regexes.
+func responseRules(all []registry.ResponseRule) *step.ResponseRules {
+	out := &step.ResponseRules{}
+	for _, r := range all {
+		rule := step.ResponseRule{
+			Statuses: slices.Sorted(slices.Values(r.Status)), If: fieldTests(r.Headers), Unless: fieldTests(r.Unless),
+			Edits: edits(registry.HeaderEdit{Set: r.Set, Add: r.Add, Remove: r.Remove}),
+		}
+		for _, one := range r.Replace {
+			with := groupOrDollar.ReplaceAllStringFunc(one.With, func(s string) string { return groupName.ReplaceAllString(s, "$${$1}") })
+			rule.Replace = append(rule.Replace, step.FieldReplacement{Name: one.Field, Regex: regexp.MustCompile(route.Whole(one.Regex)), With: []byte(with)})
+		}
+		out.Rules = append(out.Rules, rule)
+	}
+	return out
+}
+
+// groupOrDollar also matches $$, so that a digit behind it is not taken for a group.
+var groupOrDollar = regexp.MustCompile(`\$[$1-9]`)
+
+func fieldTests(all []registry.Condition) []step.FieldTest {
+	var out []step.FieldTest
+	for _, c := range all {
+		t := step.FieldTest{Name: c.Name, Value: c.Value, Absent: c.Absent}
+		if c.Regex != "" {
+			t.Regex = regexp.MustCompile(route.Whole(c.Regex))
+		}
+		out = append(out, t)
+	}
+	return out
+}

@@ -1,0 +1,87 @@
+package node
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/pharos-lb/pharos/proxy"
+)
+
+const responsesDocument = `
+vips: [{name: web, addresses: [198.51.100.1]}]
+pools:
+  - {name: app, servers: [{name: a, address: "192.0.2.1:80"}]}
+  - name: other
+    servers: [{name: a, address: "192.0.2.1:80"}, {name: b, address: "192.0.2.2:80", weight: 0}, {name: c, address: "192.0.2.3:80", backup: true}]
+listeners:
+  - name: web
+    vip: web
+    port: 80
+    protocol: http
+    routes:
+      - {name: one, path: /one, respond: {status: 200}, needs: [{pool: other}]}
+      - {name: two, path: /two, respond: {status: 200}, needs: [{pool: app}, {pool: other, servers: 2}]}
+      - {name: raw, query_regex: "a=%41&.*", respond: {status: 410}}
+      - name: files
+        path: /files
+        pool: app
+        cache: {default_ttl: 1h, needs_validator: true, max_ttl: 1h}
+        rewrite: {response_rules: [{headers: [{name: cache-status, regex: "pharos; hit.*"}], set: {X-Kept: hit}}]}
+      - name: rest
+        pool: app
+        rewrite:
+          response_headers: {set: {X-Kept: fixed}}
+          response_rules:
+            - {status: [503, 500], set: {X-Kept: error}}
+            - {headers: [{name: x-a, value: two}], add: {X-A: three}}
+            - {headers: [{name: X-A, regex: "th.*"}], replace: [{field: x-a, regex: "t(.*)", with: "$1st $$1"}]}
+            - {unless: [{name: X-A}], headers: [{name: X-B, absent: true}], remove: [X-Server]}
+`
+
+func TestRoutesThatDependOnResponsesPoolsAndQueries(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		q := r.URL.Query()
+		w.Header()["X-A"], w.Header()["X-B"], w.Header()["X-Server"] = q["a"], q["b"], []string{"s"}
+		w.Header()["Etag"] = q["tag"]
+		if status, err := strconv.Atoi(q.Get("status")); err == nil {
+			w.WriteHeader(status)
+		}
+	}))
+	defer server.Close()
+	pc := proxyConfig(parsed(t, responsesDocument))
+	pc.Listeners[0].Addresses = []netip.AddrPort{netip.MustParseAddrPort("127.0.0.1:0")}
+	pc.Pools[0].Servers[0].Address = netip.MustParseAddrPort(server.Listener.Addr().String())
+	p := serve(t, proxy.Options{Node: "n1"}, pc)
+	for _, tt := range []struct{ target, want string }{ // want has the status, X-Kept, X-A and X-Server
+		{"/one", "200|||"},
+		{"/two", "503|||"},
+		{"/?a=%41&b", "410|||"},
+		{"/?a=A&b", "200|fixed|A|s"},
+		{"/", "200|fixed||"},
+		{"/?b=1&status=500", "500|error||s"},
+		{"/?b=1&status=502", "502|fixed||s"},
+		{"/?a=ten", "200|fixed|ten|s"},
+		{"/?a=one&a=two", "200|fixed|one,wost $1,hreest $1|s"},
+		{"/files?tag=1", "200|||s"},
+		{"/files?tag=1", "200|hit||s"},
+		{"/files", "200|||s"},
+		{"/files", "200|||s"},
+	} {
+		res, err := http.Get("http://" + p.Status().Listeners[0].Addresses[0].String() + tt.target)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = res.Body.Close()
+		got := strconv.Itoa(res.StatusCode)
+		for _, name := range []string{"X-Kept", "X-A", "X-Server"} {
+			got += "|" + strings.Join(res.Header.Values(name), ",")
+		}
+		if got != tt.want {
+			t.Errorf("%s: got %q, want %q", tt.target, got, tt.want)
+		}
+	}
+}
