@@ -28,7 +28,7 @@ func (r *Reach) Add(route *registry.Route) bool {
 		path = ""
 	}
 	rest, err := json.Marshal(registry.Route{
-		HostRegex: route.HostRegex, Methods: route.Methods, Headers: route.Headers, Cookies: route.Cookies, Query: route.Query, Sources: route.Sources,
+		HostRegex: route.HostRegex, Methods: route.Methods, Headers: route.Headers, Cookies: route.Cookies, Query: route.Query, QueryRegex: route.QueryRegex, Sources: route.Sources,
 	})
 	if err != nil {
 		return true // the document's check will say what is wrong

@@ -153,11 +153,19 @@ const Header = "X-Server"
 // unsaid are fields of requests that each load balancer adds in its own way.
 var unsaid = regexp.MustCompile(`^(?:X-Forwarded-.*|Forwarded|X-Real-Ip|Via|Connection|Accept-Encoding|X-Request-Id|Content-Length|Te)$`)
 
-// introduce answers with the server's address, and with the request as it has arrived.
+// introduce answers with the server's address, and with the request as it has arrived. The parameters answer-status
+// and answer-field, such as answer-field=Location:/a, give the response a status and header fields.
 func introduce(w http.ResponseWriter, r *http.Request) {
 	at, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
 	w.Header().Set(Header, at.String())
 	w.Header().Set("Content-Type", "text/plain")
+	for _, field := range r.URL.Query()["answer-field"] {
+		name, value, _ := strings.Cut(field, ":")
+		w.Header().Add(name, value)
+	}
+	if status, err := strconv.Atoi(r.URL.Query().Get("answer-status")); err == nil && status >= 200 && status <= 599 {
+		w.WriteHeader(status)
+	}
 	host, _, _ := strings.Cut(strings.ToLower(r.Host), ":") // load balancers write it as they like
 	fmt.Fprintf(w, "server %v\n%s %s\nHost: %s\n", at, r.Method, r.RequestURI, strings.TrimSuffix(host, "."))
 	for _, name := range slices.Sorted(maps.Keys(r.Header)) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
+	"regexp/syntax"
 	"slices"
 	"strconv"
 	"strings"
@@ -90,6 +91,8 @@ func (c *converter) named(s *section, name string, depth int) (*formula, error) 
 	key := name
 	if c.responding {
 		key += " for responses"
+	} else if c.monitoring {
+		key += " for the monitor"
 	}
 	if f, known := c.conditions[s.head][key]; known {
 		return f, nil
@@ -136,6 +139,11 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 	if c.responding && ofRequest.MatchString(words[0]) {
 		return newAtom(atom{on: gone}), nil
 	}
+	if c.responding {
+		if f, err := c.responded(words); f != nil || err != nil {
+			return f, err
+		}
+	}
 	e, err := c.sample(s, words[0])
 	if err != nil {
 		return nil, err
@@ -169,7 +177,7 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 				found = true
 			case flag == "-m" && e.on == payload:
 				binary, e.behind = word == "bin", e.behind || word == "sub" || word == "end"
-			case flag == "-m" && word == "ip" && e.on != client:
+			case flag == "-m" && word == "ip" && e.on != client && e.on != destination:
 				return nil, unable("a route compares texts, and not networks: write trusted_sources, and sources of the route")
 			case flag == "-m" && word != "ip" && word != "int" && word != "bool":
 				how, known := suffixes[word]
@@ -256,15 +264,18 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 	case over:
 		return c.exceeds(s, e, values)
 	case down:
+		if c.monitoring {
+			return fewerThan(e.name, values)
+		}
 		if number := strings.Join(values, " "); number == "lt 1" || number == "eq 0" || number == "0" || number == "le 0" {
 			return newAtom(atom{on: down, name: e.name}), nil
 		} else if number == "gt 0" || number == "ge 1" {
 			return negate(newAtom(atom{on: down, name: e.name})), nil
 		}
 		return nil, unable("Pharos sends requests to backups if no other server works, and not below a certain number")
-	case port:
-		return ports(values)
-	case client:
+	case port, ownPort:
+		return numbers(e.on, values)
+	case client, destination:
 		var nets []netip.Prefix
 		for _, v := range values {
 			n, err := network(v)
@@ -276,10 +287,13 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 		if len(nets) == 0 {
 			return nil, unable("the networks are missing")
 		}
-		return newAtom(atom{on: client, nets: nets}), nil
+		return newAtom(atom{on: e.on, nets: nets}), nil
 	case count:
 		if strings.EqualFold(e.name, "host") {
 			return hostCount(values), nil
+		}
+		if number := strings.Join(values, " "); strings.EqualFold(e.name, "content-length") && (number == "gt 1" || number == "ge 2") {
+			return &formula{op: never}, nil // before any rule, HAProxy has refused the request or made one field of them
 		}
 		switch strings.Join(values, " ") {
 		case "eq 0", "0", "lt 1":
@@ -292,6 +306,9 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 	if len(values) == 0 || found {
 		if e.on == host || e.on == path || e.on == method {
 			return &formula{op: always}, nil // each request has them
+		}
+		if e.on == wholeQuery {
+			return newAtom(atom{on: wholeQuery, texts: []text{{how: whole, text: ".+"}}}), nil
 		}
 		return newAtom(atom{on: e.on, name: e.name}), nil
 	}
@@ -320,8 +337,19 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 		if slices.ContainsFunc(texts, func(t text) bool { return t.how != match && strings.Contains(t.text, "?") }) {
 			return nil, unable("a route has conditions on the path and on single parameters, and not on both as one text")
 		}
+		if e.query && !e.decoded && !e.folder && (e.how == contain || !slices.ContainsFunc(texts, func(t text) bool { return !onlyWords(t) })) {
+			inPath, err := c.compare(s, sample{on: path, how: e.how}, values, fold, false)
+			if err != nil {
+				return nil, err
+			}
+			return join(or, inPath, newAtom(atom{on: wholeQuery, texts: texts})), nil
+		}
 		if e.query && slices.ContainsFunc(texts, anywhere) {
 			c.partly = "a route looks for it in the path, and not in the query: waf of the listener looks for attacks in both"
+		}
+	case wholeQuery:
+		if e.folder || slices.ContainsFunc(texts, func(t text) bool { return t.holds("") }) {
+			return nil, unable("a route cannot tell an empty query from none, nor compare one by segments")
 		}
 	case method:
 		if slices.ContainsFunc(texts, func(t text) bool { return t.how != equal || strings.Trim(t.text, "ABCDEFGHIJKLMNOPQRSTUVWXYZ-") != "" }) {
@@ -351,6 +379,17 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 // anywhere reports whether a text can as well be in a query: it is no part of a path.
 func anywhere(t text) bool {
 	return (t.how == contain || t.how == match && !strings.HasPrefix(t.text, "^")) && !strings.Contains(t.text, "/")
+}
+
+// onlyWords reports whether a regex is a choice of texts, such as (union|select). So what it finds in a URL is either
+// in the path or in the query.
+func onlyWords(t text) bool {
+	parsed, err := syntax.Parse(t.text, syntax.Perl)
+	if err != nil || t.how != match {
+		return false
+	}
+	all := spellings(parsed)
+	return len(all) > 0 && !slices.ContainsFunc(all, func(s string) bool { return s == "" || strings.ContainsAny(s, "^$*?") })
 }
 
 // whole reports a directive as not possible if its condition left something out.
@@ -423,39 +462,6 @@ func cookieIn(texts []text) (*formula, error) {
 			a.texts = []text{{begin, value, t.fold}}
 		}
 		any = append(any, newAtom(a))
-	}
-	return join(or, any...), nil
-}
-
-// ports makes a condition on the listener's port, which is known later.
-func ports(values []string) (*formula, error) {
-	how := "eq"
-	var any []*formula
-	for _, v := range values {
-		if slices.Contains([]string{"eq", "ge", "gt", "le", "lt"}, v) {
-			how = v
-			continue
-		}
-		from, to, ranged := strings.Cut(v, ":")
-		if !ranged {
-			to = from
-		}
-		low, err1 := strconv.Atoi(from)
-		high, err2 := strconv.Atoi(to)
-		if err1 != nil || err2 != nil {
-			return nil, unable(fmt.Sprintf("%q is no port", v))
-		}
-		switch how {
-		case "ge":
-			high = 65535
-		case "gt":
-			low, high = low+1, 65535
-		case "le":
-			low = 0
-		case "lt":
-			low, high = 0, high-1
-		}
-		any = append(any, newAtom(atom{on: port, name: fmt.Sprintf("%d:%d", low, high)}))
 	}
 	return join(or, any...), nil
 }

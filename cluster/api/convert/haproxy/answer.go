@@ -40,7 +40,7 @@ func (c *converter) formatBody(s *section, text string, r *registry.Respond, for
 	switch {
 	case err != nil:
 		return err
-	case strings.Contains(body, portMark):
+	case hasPortMark(body):
 		return unable("the body has no counterpart")
 	case !strings.Contains(strings.ReplaceAll(body, "$$", ""), "${"):
 		r.Body = strings.ReplaceAll(body, "$$", "$")
@@ -165,7 +165,7 @@ func (c *converter) content(s *section, args []string, r *registry.Respond, form
 			if reason := registry.Unfit("response_header", value); reason != "" {
 				return unable(value + " " + reason)
 			}
-			if err := fits("header_value", strings.ReplaceAll(text, portMark, "80")); err != nil || strings.Contains(text, portMark) || len(r.Headers) == 64 {
+			if err := fits("header_value", text); err != nil || hasPortMark(text) || len(r.Headers) == 64 {
 				return unable("the header field has no counterpart")
 			}
 			if r.Headers == nil {

@@ -21,9 +21,10 @@ type bind struct {
 	address string // empty: all of the machine
 	port    uint16
 	tls     bool
-	words   []string // behind the address
-	local   bool     // for programs of its own machine alone
-	handed  bool     // its clients come from another listener, and cannot be handed on once more
+	words   []string     // behind the address
+	except  []netip.Addr // addresses that have binds of their own; see byDestination
+	local   bool         // for programs of its own machine alone
+	handed  bool         // its clients come from another listener, and cannot be handed on once more
 }
 
 // maxPorts limits how many ports the ranges of a file have together.

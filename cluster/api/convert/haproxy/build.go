@@ -80,8 +80,13 @@ func (b *builder) known(a *atom) truth {
 		if _, denied := b.assumed[a.key]; !denied {
 			return open
 		}
-	case port:
-		holds = a.hasPort(b.bind.port)
+	case port, ownPort, destination:
+		if v := b.bind.known(a); v != open {
+			return v
+		}
+		if _, denied := b.assumed[a.key]; !denied {
+			return open
+		}
 	default:
 		if v, _ := b.afterEdits(a); v != open {
 			return v
@@ -116,6 +121,7 @@ func (b *builder) run(rules []*rule) {
 		r := rules[i]
 		b.checkPath(r)
 		b.checkFields(r)
+		b.c.checkPort(b.l, r.line, r.when)
 		v, _ := r.when.value(b.known)
 		switch {
 		case v == no:
@@ -316,6 +322,7 @@ func (c *converter) routes(s *section, l *convert.Listener, at bind) {
 	if b.full != nil {
 		c.account.Say(b.full, convert.Lost, fmt.Sprintf("a listener has at most %d routes, and those from here on are missing", maxRoutes))
 	}
+	b.checkPeer()
 	if len(l.Routes) == 0 {
 		return
 	}

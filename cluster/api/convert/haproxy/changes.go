@@ -15,17 +15,19 @@ type changes struct {
 	c       *converter
 	builder *builder
 
-	request, response header
-	host              string
-	rewrites          []*rewriting
-	reverse           *directive.Directive // that corrects Location; nil: none does
-	titleCase         bool
-	limits            []registry.RouteLimit
-	auth              *registry.Auth
-	users             string // Those of auth are named as by an atom of user.
-	compress          *registry.Compress
-	pages             []registry.ErrorPage
-	retryOn           []int
+	request   header
+	responses []responseEdit // in their order
+	caching   caching
+	host      string
+	rewrites  []*rewriting
+	reverse   *directive.Directive // that corrects Location; nil: none does
+	titleCase bool
+	limits    []registry.RouteLimit
+	auth      *registry.Auth
+	users     string // Those of auth are named as by an atom of user.
+	compress  *registry.Compress
+	pages     []registry.ErrorPage
+	retryOn   []int
 }
 
 // replace adds a rewriting. There can be several for different paths.
@@ -115,8 +117,10 @@ func (c *changes) apply(r *registry.Route, path string) {
 		return
 	}
 	r.Compress, r.ErrorPages, r.RetryOn = c.compress, c.pages, c.retryOn
+	r.Cache = c.cache()
+	response, rules := c.responseRules(c.responses)
 	path = strings.ReplaceAll(path, "$$", "%24")
-	texts := append(append(c.request.texts(), c.response.texts()...), c.host, path)
+	texts := append(append(c.request.texts(), response.texts()...), c.host, path)
 	r.Variables = strings.HasPrefix(path, "$") ||
 		slices.ContainsFunc(texts, func(s string) bool { return strings.Contains(strings.ReplaceAll(s, "$$", ""), "${") })
 	text := func(s string) string {
@@ -125,9 +129,9 @@ func (c *changes) apply(r *registry.Route, path string) {
 		}
 		return strings.ReplaceAll(s, "$$", "$")
 	}
-	w := registry.Rewrite{Path: path, TitleCase: c.titleCase, Host: text(c.host), RequestHeaders: c.request.made(text), ResponseHeaders: c.response.made(text)}
-	w.Reverse = c.reverses(r, path)
-	if len(texts) > 2 || c.titleCase || c.host != "" || path != "" || len(c.request.remove)+len(c.response.remove) > 0 {
+	w := registry.Rewrite{Path: path, TitleCase: c.titleCase, Host: text(c.host), RequestHeaders: c.request.made(text), ResponseHeaders: response.made(text)}
+	w.Reverse, w.ResponseRules = c.reverses(r, path), rules
+	if len(texts) > 2 || c.titleCase || c.host != "" || path != "" || len(c.request.remove)+len(response.remove)+len(rules) > 0 {
 		r.Rewrite = &w
 	}
 }
@@ -143,6 +147,9 @@ func (c *converter) edit(s *section, how string, words []string, response bool) 
 	name := strings.TrimSuffix(words[0], ":")
 	if !isToken(name) {
 		return action{}, "", unable(fmt.Sprintf("%q is no name of a header field", name))
+	}
+	if how == "del" && len(words) > 2 && words[1] == "-m" && words[2] != "str" {
+		return action{}, "", unable("a route takes out header fields by their whole names")
 	}
 	value := ""
 	if how != "del" {
@@ -187,7 +194,7 @@ func (c *converter) editTo(how, name, value string, response bool) (action, stri
 	if reason := registry.Unfit("header", name); reason != "" {
 		return action{}, "", unable(name + " " + reason)
 	}
-	if err := fits("header_value", strings.ReplaceAll(value, portMark, "80")); how != "del" && err != nil {
+	if err := fits("header_value", withPorts(value, "80", "80")); how != "del" && err != nil {
 		return action{}, "", err
 	}
 	if !response && key == "x-forwarded-for" && how == "del" {
@@ -207,11 +214,11 @@ func (c *converter) editTo(how, name, value string, response bool) (action, stri
 		if key == "x-forwarded-proto" && value == map[bool]string{true: "https", false: "http"}[c.builder.bind.tls] && !response {
 			return nil // as Pharos sends it
 		}
-		value := strings.ReplaceAll(value, portMark, fmt.Sprint(c.builder.bind.port))
-		edits := &c.request
+		value := c.builder.withPorts(value)
 		if response {
-			edits = &c.response
+			c.responses = append(c.responses, responseEdit{how: how, name: name, value: value})
+			return nil
 		}
-		return edits.edit(how, name, value)
+		return c.request.edit(how, name, value)
 	}}, "", nil
 }

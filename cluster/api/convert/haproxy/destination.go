@@ -2,7 +2,10 @@ package haproxy
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
+	"slices"
+	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
@@ -58,4 +61,86 @@ func (b *builder) connectsTo(text string) (bool, error) {
 		}
 	}
 	return false, unable("a route has no condition on the address that the client has connected to, so servers always get the field: take it out at the listeners in " + text)
+}
+
+// destined returns what is known of a condition on dst for the clients of a bind.
+func (b bind) destined(a *atom) truth {
+	if slices.Contains(b.words, "accept-proxy") || slices.Contains(b.words, "transparent") || b.handed {
+		return open // clients may have connected to any address
+	}
+	if own, err := netip.ParseAddr(b.address); err == nil {
+		return truthOf(slices.ContainsFunc(a.nets, func(n netip.Prefix) bool { return n.Contains(own) }))
+	}
+	if b.local {
+		return open
+	}
+	for _, n := range a.nets {
+		loopback := n.Addr().IsLoopback() && (n.Bits() >= 8 && n.Addr().Is4() || n.IsSingleIP()) // no VIP is such an address
+		if !loopback && (!n.IsSingleIP() || !slices.Contains(b.except, n.Addr())) {
+			return open
+		}
+	}
+	return no
+}
+
+const noDestination = "dst can be compared where bind has one address, or where it names single addresses, and in both cases without accept-proxy or transparent"
+
+// byDestination adds a bind for each address that a frontend for all addresses asks for by dst. So each of its
+// listeners knows what its clients have connected to.
+func (c *converter) byDestination(s *section, binds []bind) []bind {
+	addresses := destinations(s)
+	if len(addresses) == 0 || len(addresses)*len(binds) > maxPorts {
+		return binds
+	}
+	bound := c.bound()
+	all := slices.Clone(binds)
+	for i, b := range binds {
+		if b.address != "" || b.local || slices.Contains(b.words, "accept-proxy") || slices.Contains(b.words, "transparent") {
+			continue
+		}
+		all[i].except = addresses
+		for _, a := range addresses {
+			if at := fmt.Sprintf("%s %d", a, b.port); !bound[at] && c.taken[at] == nil {
+				c.taken[at], b.address = s, a.String()
+				all = append(all, b)
+				c.account.Say(b.line, convert.Converted, "each address that dst names becomes a VIP with a listener of its own: take out those that this machine does not have")
+			}
+		}
+	}
+	return all
+}
+
+// destinations returns the single addresses that the conditions of a section name for dst.
+func destinations(s *section) (all []netip.Addr) {
+	for _, line := range s.lines() {
+		named := false
+		for i, word := range line.Words {
+			if word == "dst" && i > 0 && (line.Words[i-1] == "{" || line.Words[i-1] == "!{" || line.Words[0] == "acl" && i == 2) || word == "}" {
+				named = word == "dst"
+			}
+			if n, err := network(word); named && err == nil && n.IsSingleIP() && n.Addr().IsGlobalUnicast() && !slices.Contains(all, n.Addr()) {
+				all = append(all, n.Addr())
+			}
+		}
+	}
+	return all
+}
+
+// bound returns the addresses and ports of all bind lines, as the keys of converter.taken.
+func (c *converter) bound() map[string]bool {
+	all := map[string]bool{}
+	for _, s := range c.sections {
+		for _, line := range s.own {
+			if line.Words[0] != "bind" {
+				continue
+			}
+			for address := range strings.SplitSeq(c.expand(line.Arg(1)), ",") {
+				some, _ := addressesOf(address)
+				for _, b := range some {
+					all[fmt.Sprintf("%s %d", b.address, b.port)] = true
+				}
+			}
+		}
+	}
+	return all
 }

@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -32,4 +33,19 @@ func TestTheAddressThatTheClientConnectedTo(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestConditionsOnTheDestination(t *testing.T) {
+	const unknown, raw = "dst can be compared", "frontend raw\nmode tcp\nbind :82\ndefault_backend d\nuse_backend c if { dst %s }\nbackend c\nmode tcp\nserver s 192.0.2.8:1\nbackend d\nmode tcp\nserver s 192.0.2.9:1"
+	checkWays(t, []way{
+		{name: "other addresses", rules: "use_backend a if { dst 198.51.100.7 }", goes: map[string]string{"h/": "rest"}, has: "198.51.100.7"},
+		{name: "a negation", rules: "acl old dst 198.51.100.7\nuse_backend a if !old", goes: map[string]string{"h/": "a"}},
+		{name: "a network, at one address", rules: "frontend one\nbind 198.51.100.7:81\ndefault_backend b\nuse_backend a if { dst 198.51.100.0/24 }", has: "port: 81\n    protocol: http\n    pool: a"},
+		{name: "a network, at all addresses", rules: "use_backend a if { dst 198.51.100.0/24 }", lost: unknown},
+		{name: "a PROXY header", rules: "bind 198.51.100.7:81 accept-proxy\nuse_backend a if { dst 198.51.100.7 }", lost: unknown},
+		{name: "addresses of other machines", rules: "bind :81 transparent\nuse_backend a if { dst 198.51.100.7 }", lost: unknown},
+		{name: "another frontend has the address", rules: "use_backend a if { dst 198.51.100.7 }\nfrontend one\nbind 198.51.100.7:80\ndefault_backend b", has: "pool: b"},
+		{name: "bytes", rules: fmt.Sprintf(raw, "198.51.100.7"), has: "protocol: tcp\n    pool: c"},
+		{name: "bytes for a network", rules: fmt.Sprintf(raw, "198.51.100.0/24"), lost: unknown},
+	})
 }

@@ -37,7 +37,7 @@ func (b *builder) afterEdits(a *atom) (v truth, sure bool) {
 			return no, true
 		case a.texts == nil:
 			return yes, true
-		case strings.Contains(e.value, "${") || strings.Contains(e.value, portMark):
+		case strings.Contains(e.value, "${") || hasPortMark(e.value):
 			return open, false
 		case slices.ContainsFunc(a.texts, func(t text) bool { return t.holds(value) }):
 			return yes, true
@@ -114,15 +114,16 @@ func inStages(rules []*rule, pool bool) []*rule {
 // ownHeaders gives a route that answers by itself the header fields of http-after-response.
 func (c *changes) ownHeaders(r *registry.Route) {
 	var to *map[string]string
+	var response header
 	switch {
 	case r.Redirect != nil:
-		to = &r.Redirect.Headers
+		to, response = &r.Redirect.Headers, c.ownResponse(r.Redirect.Status)
 	case r.Respond != nil && !r.Respond.Close:
-		to = &r.Respond.Headers
+		to, response = &r.Respond.Headers, c.ownResponse(r.Respond.Status)
 	default:
 		return
 	}
-	for _, edits := range []map[string][2]string{c.response.set, c.response.add} {
+	for _, edits := range []map[string][2]string{response.set, response.add} {
 		for _, one := range edits {
 			name, value := one[0], one[1]
 			taken := len(*to) == 64

@@ -7,17 +7,18 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// portMark and schemeMark stand in texts for what is known of each listener only.
+// These marks stand in texts for what is known of each listener only.
 const (
-	portMark   = "\x00port\x00"
-	schemeMark = "${scheme}"
+	portMark    = "\x00port\x00"
+	ownPortMark = "\x00own port\x00"
+	schemeMark  = "${scheme}"
 )
 
 // variables are the samples that stand for a variable of Pharos.
 var variables = map[string]string{
 	"src": "${client.address}", "src_port": "${client.port}", "path": "${path}", "query": "${query}", "method": "${method}", "host": "${host}",
 	"unique-id": "${request.id}", "uuid": "${request.id}", "hostname": "${node}", "ssl_fc_protocol": "${tls.version}", "ssl_fc_cipher": "${tls.cipher}",
-	"ssl_c_s_dn": "${certificate.subject}", "srv_name": "${server}", "be_name": "${pool}", "fe_name": "${listener}", "dst_port": portMark, "fc_dst_port": portMark,
+	"ssl_c_s_dn": "${certificate.subject}", "srv_name": "${server}", "be_name": "${pool}", "fe_name": "${listener}", "dst_port": portMark, "fc_dst_port": ownPortMark,
 	"dst": "${vip.address}", "fc_src": "${client.address}", "fc_src_port": "${client.port}",
 }
 
@@ -110,9 +111,12 @@ func (c *converter) value(s *section, expression string) (string, error) {
 	if first.name == "str" && len(first.args) == 1 && len(all) == 1 {
 		return escape(first.args[0]), nil
 	}
+	if first.name == "ssl_c_s_dn" && len(all) == 1 && len(first.args) == 1 && strings.EqualFold(first.args[0], "cn") {
+		return "${certificate.common_name}", nil
+	}
 	e, err := c.sample(s, expression)
 	switch {
-	case variables[first.name] != "" && len(all) == 1:
+	case variables[first.name] != "" && len(all) == 1 && (len(first.args) == 0 || first.name == "uuid"):
 		return variables[first.name], nil
 	case err != nil:
 		return "", unable(fmt.Sprintf("%s has no counterpart among the variables of a route", expression))

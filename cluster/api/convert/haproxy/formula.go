@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -30,7 +31,7 @@ type atom struct {
 	on    subject
 	name  string         // of the header field, cookie or parameter; of other subjects what their comment says
 	texts []text         // one must hold; nil: the part has to be there
-	nets  []netip.Prefix // of client
+	nets  []netip.Prefix // of client and destination
 	limit *rate          // of over
 	early bool           // It is about the request as it came, whatever rules have changed since.
 	key   string         // equal for equal atoms
@@ -41,24 +42,30 @@ type subject string
 
 // The subjects. The last ones are not conditions of a route.
 const (
-	host   subject = "host"
-	path   subject = "path"
-	method subject = "method"
-	client subject = "client" // its address
-	field  subject = "header"
-	cookie subject = "cookie"
-	query  subject = "query"
+	host       subject = "host"
+	path       subject = "path"
+	method     subject = "method"
+	client     subject = "client" // its address
+	field      subject = "header"
+	cookie     subject = "cookie"
+	query      subject = "query"
+	wholeQuery subject = "whole query" // as the client has sent it
 
-	secure subject = "ssl_fc"    // the client speaks TLS: known of each listener
-	port   subject = "dst_port"  // known of each listener
-	sni    subject = "sni"       // the server name that the client asks for, where TLS is passed through
-	user   subject = "http_auth" // the client has named a user of the list name
-	over   subject = "rate"      // the client exceeds a limit
-	down   subject = "nbsrv"     // no server of the backend name works
-	hello  subject = "ssl_hello" // the client begins with TLS
-	asks   subject = "http"      // the client begins with a request of HTTP
-	gone   subject = "gone"      // a part of the request that HAProxy has no more when the response comes
-	others subject = "other"     // the client begins with something else, or waits for the server
+	secure        subject = "ssl_fc"      // the client speaks TLS: known of each listener
+	port          subject = "dst_port"    // known of each listener
+	ownPort       subject = "fc_dst_port" // the same, whatever a PROXY header says
+	destination   subject = "dst"         // the address that the client has connected to: known of most listeners
+	status        subject = "status"      // of the response
+	responseField subject = "res.hdr"     // a header field of the response
+	sni           subject = "sni"         // the server name that the client asks for, where TLS is passed through
+	user          subject = "http_auth"   // the client has named a user of the list name
+	over          subject = "rate"        // the client exceeds a limit
+	down          subject = "nbsrv"       // no server of the backend name works
+	fewer         subject = "fewer"       // fewer servers of a backend work than a number; name has both
+	hello         subject = "ssl_hello"   // the client begins with TLS
+	asks          subject = "http"        // the client begins with a request of HTTP
+	gone          subject = "gone"        // a part of the request that HAProxy has no more when the response comes
+	others        subject = "other"       // the client begins with something else, or waits for the server
 )
 
 // newAtom makes a formula of an atom.
@@ -211,30 +218,42 @@ func (f *formula) with(on subject, value truth) (out *formula, found []*atom) {
 	return f, nil
 }
 
-// at returns the formula for a listener with a port.
-func (f *formula) at(number uint16) *formula {
+// at returns the formula for the clients of a bind.
+func (f *formula) at(b bind) *formula {
 	switch {
-	case f.op == is && f.atom.on == port && f.atom.hasPort(number):
+	case f.op == is && b.known(f.atom) == yes:
 		return &formula{op: always}
-	case f.op == is && f.atom.on == port:
+	case f.op == is && b.known(f.atom) == no:
 		return &formula{op: never}
 	case f.op == not:
-		return negate(f.parts[0].at(number))
+		return negate(f.parts[0].at(b))
 	case f.op == and || f.op == or:
 		parts := make([]*formula, len(f.parts))
 		for i, p := range f.parts {
-			parts[i] = p.at(number)
+			parts[i] = p.at(b)
 		}
 		return join(f.op, parts...)
 	}
 	return f
 }
 
-// hasPort reports whether an atom of port holds for a listener.
-func (a *atom) hasPort(number uint16) bool {
-	var low, high int
-	fmt.Sscanf(a.name, "%d:%d", &low, &high)
-	return int(number) >= low && int(number) <= high
+// known returns what is known of an atom for all clients of a bind.
+func (b bind) known(a *atom) truth {
+	switch a.on {
+	case port, ownPort:
+		return truthOf(a.hasNumber(int(b.port)))
+	case destination:
+		return b.destined(a)
+	}
+	return open
+}
+
+// hasNumber reports whether an atom of a port or of the status holds for a number.
+func (a *atom) hasNumber(number int) bool {
+	from, to, _ := strings.Cut(a.name, ":")
+	low, _ := strconv.Atoi(from) // numbers has written both
+	high, _ := strconv.Atoi(to)
+	return number >= low && number <= high
 }
 
 // alternatives returns the parts of which one must hold.

@@ -20,7 +20,7 @@ func (c *converter) frontend(s *section) {
 		}
 		return
 	}
-	binds := c.binds(s)
+	binds := c.byDestination(s, c.binds(s))
 	if len(binds) == 0 {
 		c.account.Say(s.head, convert.NotNeeded, "it listens to no port that clients could reach")
 		if s.kind == "listen" && c.hasServers(s) {
@@ -51,7 +51,12 @@ func (c *converter) serve(s *section, l *convert.Listener, b bind) bool {
 		c.account.Say(s.head, convert.Converted, "no mode is named, and its rules ask for HTTP: this listener speaks it, where HAProxy finds what they ask for by chance alone")
 	}
 	if !s.http() && !c.upgrades(s) {
-		if c.stream(s, l, b); l.Pool == "" && len(l.ServerNames) == 0 && l.Others == nil {
+		c.stream(s, l, b)
+		nowhere := l.Pool == "" && len(l.ServerNames) == 0 && l.Others == nil
+		if nowhere && s.last("use_backend") == nil && s.last("default_backend") == nil && s.last("dispatch") == nil && (s.last("mode") == nil || s.last("mode").Arg(1) == "tcp") {
+			l.Pool = c.pool(s, false, b.port).Name
+			c.account.Say(s.head, convert.Converted, "it has no servers: as in HAProxy, connections are accepted and closed")
+		} else if nowhere {
 			c.account.Say(s.head, convert.Lost, "it leads to no backend with servers")
 			c.draft.Listeners = slices.DeleteFunc(c.draft.Listeners, func(o *convert.Listener) bool { return o == l })
 			return false

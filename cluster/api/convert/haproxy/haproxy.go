@@ -33,14 +33,16 @@ type converter struct {
 	variables  map[string]string                            // what var(NAME) stands for
 	partly     string                                       // what the last condition leaves out, or ""; see whole
 	responding bool                                         // the condition of a rule for responses is being read
+	monitoring bool                                         // the condition of a monitor fail is being read
 	tracking   bool                                         // the condition of a track-sc is being read
 	rules      map[*section][]*rule
 	pools      map[poolKey]*convert.Pool
-	taken      map[string]*section   // by address and port
-	used       map[*section]bool     // that have a pool
-	spares     map[*section]*section // whose servers are backups of a backend
-	unbound    map[*section]*section // copies without persistence
-	links      map[string]link       // by socket
+	taken      map[string]*section               // by address and port
+	used       map[*section]bool                 // that have a pool
+	spares     map[*section]*section             // whose servers are backups of a backend
+	unbound    map[*section]*section             // copies without persistence
+	forced     map[*directive.Directive]*section // copies with one server, by its line
+	links      map[string]link                   // by socket
 	userlists  map[string][]string
 
 	resumptions []resumption
@@ -62,6 +64,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) error {
 		draft: draft, byName: map[string]*section{}, conditions: map[*directive.Directive]map[string]*formula{}, variables: map[string]string{},
 		rules: map[*section][]*rule{}, pools: map[poolKey]*convert.Pool{}, spares: map[*section]*section{}, used: map[*section]bool{}, taken: map[string]*section{}, userlists: map[string][]string{},
 		certificates: map[string]string{}, incomplete: map[string]string{}, links: map[string]link{}, unbound: map[*section]*section{},
+		forced: map[*directive.Directive]*section{},
 	}
 	for _, file := range files {
 		c.name = file.Name
@@ -114,9 +117,6 @@ func (c *converter) settle() {
 	for _, s := range c.sections {
 		note, known := wholly[s.kind]
 		lost := "sections of this kind have no counterpart"
-		if s.kind == "cache" {
-			lost = noCache
-		}
 		switch {
 		case c.said(s.head):
 		case s.kind == "global" || s.kind == "defaults" || s.kind == "frontend" || s.kind == "listen" || s.kind == "backend":

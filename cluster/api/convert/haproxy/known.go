@@ -78,23 +78,20 @@ var unneeded = map[string]string{
 	"backlog": process, "fd-hard-limit": process, "strict-limits": process, "insecure-setuid-wanted": process, "maxzlibmem": process, "nogetaddrinfo": process,
 	"noreuseport": process, "server-state-file-name": process, "cluster-secret": process,
 	"option originalto": "it applies to no request of HTTP that goes to a server", "filter trace": logs, "enabled": byItself,
+	"server": "no request gets to it", "server-template": "no request gets to it", "appsession": untouched,
+	"monitor fail": "the section has no monitor-uri", "filter cache": "cache of a route does it", "force-persist": "no client stays with a server of this section",
 }
-
-// noCache is why the cache of HAProxy is not converted: clients could get older responses than they did.
-const noCache = "cache of a route is the nearest, but it keeps a response for as long as the server allows, and has no max-age that shortens this"
 
 // impossible has the nearest alternative of directives that have no counterpart.
 var impossible = map[string]string{
 	"lua-load": "Lua has no counterpart: a server can do it, or the auth of a route can ask one", "lua-load-per-thread": "Lua has no counterpart: a server can do it, or the auth of a route can ask one",
 	"filter": "filters have no counterpart: cache and compress of a route are the nearest, or auth with forward", "use-server": "a route has a pool: write one with this server alone",
 	"dispatch": "write the address as a server", "errorloc": "error_pages has a page for each status", "errorloc302": "error_pages has a page for each status",
-	"errorloc303": "error_pages has a page for each status", "errorfiles": "its section http-errors is not in the file, or it is for a backend: write error_pages at the listener", "monitor": "a route can respond, and the answer does not depend on servers",
+	"errorloc303": "error_pages has a page for each status", "errorfiles": "its section http-errors is not in the file, or it is for a backend: write error_pages at the listener", "monitor-net": "write a route with sources and respond",
 	"disabled": "take the listener or pool out of the document", "source": "nodes connect from their own addresses: send_proxy tells servers the client's", "tcp-response": "Pharos does not look into what servers send",
 	"stick": "write balance or persistence", "option http_proxy": "write a pool with the servers", "fcgi-app": "servers speak HTTP: put one before the application", "use-fcgi-app": "servers speak HTTP: put one before the application",
 	"ssl-f-use": "name the certificate in tls.certificates of the listener", "acme.scheduler": "certificates can come by ACME: write certificates.acme", "tcp-request content lua": "Lua has no counterpart",
-	"rate-limit":    "no listener lets connections wait for a rate: client_limit of a listener limits each client, and max_requests of a pool all together",
-	"filter cache":  noCache,
-	"force-persist": "a server that is down gets no requests: write a route with a pool of that server, without a health check",
+	"rate-limit": "no listener lets connections wait for a rate: client_limit of a listener limits each client, and max_requests of a pool all together",
 }
 
 // unsaid says what became of a directive of which no part of the converter has said anything.
@@ -126,5 +123,5 @@ func (c *converter) unsaid(d *directive.Directive) (convert.Outcome, string) {
 // wholly has the reasons why sections need no counterpart as a whole.
 var wholly = map[string]string{
 	"crt-store": "certificates are in the document", "peers": "nodes need no common table", "mailers": "metrics tell of servers that fail", "ring": logs, "log-forward": logs, "log-profile": logs, "traces": process,
-	"userlist": "no rule asks for its users", "resolvers": "no server uses it", "http-errors": "no section uses it",
+	"userlist": "no rule asks for its users", "resolvers": "no server uses it", "http-errors": "no section uses it", "cache": "no route stores responses in it",
 }

@@ -12,6 +12,7 @@ import (
 // conditions are those of a route in the making: all must hold.
 type conditions struct {
 	hosts, paths [][]text // one of each list must hold
+	queries      [][]text // the same
 	methods      []string // nil: any
 	nets         []netip.Prefix
 	atoms        []*atom // on header fields, cookies and parameters
@@ -45,6 +46,11 @@ func (c conditions) and(a *atom) (out conditions, never bool, err error) {
 		if !never && len(c.paths) > 1 {
 			return c, false, unable("a route cannot have these conditions on the path together")
 		}
+	case wholeQuery:
+		c.queries, never, err = narrow(c.queries, a.texts)
+		if !never && len(c.queries) > 1 {
+			return c, false, unable("a route cannot have these conditions on the query together")
+		}
 	case method:
 		var both []string
 		for _, t := range a.texts {
@@ -72,6 +78,8 @@ func (c conditions) and(a *atom) (out conditions, never bool, err error) {
 		c.nets, never = apart(both), len(both) == 0
 	case field, cookie, query:
 		c.atoms = append(c.atoms[:len(c.atoms):len(c.atoms)], a)
+	case destination:
+		return c, false, unable(noDestination)
 	default:
 		return c, false, unable("a route has no condition on " + string(a.on))
 	}
@@ -111,6 +119,8 @@ func (c conditions) known(a *atom) truth {
 		lists = c.hosts
 	case path:
 		lists = c.paths
+	case wholeQuery:
+		lists = c.queries
 	case method:
 		if c.methods != nil {
 			var list []text
@@ -178,6 +188,9 @@ func (c conditions) routes() []registry.Route {
 	}
 	for _, list := range c.paths {
 		all = each(all, parts(list), setPath)
+	}
+	for _, list := range c.queries {
+		all = each(all, parts(list), func(r *registry.Route, part []text) { r.QueryRegex = regexOf(part, "") })
 	}
 	if c.nets != nil {
 		all = each(all, slices.Collect(slices.Chunk(c.nets, 1000)), func(r *registry.Route, part []netip.Prefix) { r.Sources = part })

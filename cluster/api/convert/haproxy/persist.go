@@ -8,7 +8,8 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// This file is about ignore-persist: HAProxy balances some requests as if the backend had neither cookie nor stick.
+// This file is about ignore-persist, by which HAProxy balances some requests as if the backend had neither cookie nor
+// stick, and about force-persist, by which it sends some to the server of their cookie even if that is down.
 
 // persists reports whether a backend keeps clients on their servers.
 func (c *converter) persists(s *section) bool {
@@ -22,10 +23,17 @@ func serversHaveCookies(s *section) bool {
 	})
 }
 
-// ignorePersist returns the rules that send such requests to a second pool of the same servers.
-func (c *converter) ignorePersist(s *section) []*rule {
+// persistRules returns the rules for both. Those of ignore-persist lead to a second pool of the same servers.
+func (c *converter) persistRules(s *section) []*rule {
 	var rules []*rule
 	for _, line := range s.own {
+		if line.Words[0] == "force-persist" && c.persists(s) {
+			forced, err := c.forcePersist(s, line)
+			if err != nil {
+				c.account.Say(line, convert.Lost, err.Error())
+			}
+			rules = append(rules, forced...)
+		}
 		if line.Words[0] != "ignore-persist" || !c.persists(s) {
 			continue
 		}
@@ -40,14 +48,75 @@ func (c *converter) ignorePersist(s *section) []*rule {
 		does := c.forward(to).does
 		forward := does.answer
 		does.answer = func(b *builder, r *registry.Route) string {
-			if slices.ContainsFunc(c.pool(to, true, b.bind.port).Servers, func(s registry.Server) bool { return s.MaxRequests > 0 }) {
-				c.account.Say(line, convert.Lost, "these requests go to a second pool, and each pool counts max_requests by itself: divide the servers' maxconn between the two")
+			if limitsServers(c.pool(to, true, b.bind.port)) {
+				c.account.Say(line, convert.Lost, dividedLimit)
 			}
 			return forward(b, r)
 		}
 		rules = append(rules, &rule{line: line, when: when, does: does})
 	}
 	return rules
+}
+
+const notForced = "a server that is down gets no requests: write a route with a pool of that server, without a health check"
+
+// forcePersist returns a rule for each server: requests with its cookie go to a pool of that server alone, which has no
+// health check. That needs a cookie whose value is the server's name and nothing else.
+func (c *converter) forcePersist(s *section, line *directive.Directive) ([]*rule, error) {
+	given := s.last("cookie")
+	has := func(word string) bool { return slices.Contains(given.Words[min(2, len(given.Words)):], word) }
+	if given == nil || !isToken(given.Arg(1)) || !has("insert") || has("dynamic") || has("maxidle") || has("maxlife") || s.last("stick") != nil || s.last("server-template") != nil {
+		return nil, unable(notForced)
+	}
+	_, when, err := c.condition(s, line.Args())
+	if err != nil {
+		return nil, err
+	}
+	c.whole(line)
+	var rules []*rule
+	for _, server := range s.own {
+		if server.Words[0] != "server" {
+			continue
+		}
+		var o settings
+		o.read(server.Words[min(3, len(server.Words)):])
+		if o.cookie == "" {
+			continue
+		}
+		// Clients have the value that HAProxy has given them, or the server's name in the document.
+		named, err := c.compare(s, sample{on: cookie, name: given.Arg(1)}, distinct([]string{o.cookie, convert.ValidName(o.cookie)}), false, false)
+		if err != nil {
+			return nil, err
+		}
+		to := c.forcedTo(s, server)
+		does := c.forward(to).does
+		forward := does.answer
+		does.answer = func(b *builder, r *registry.Route) string {
+			if limitsServers(c.pool(to, true, b.bind.port)) {
+				c.account.Say(line, convert.Lost, dividedLimit)
+			}
+			return forward(b, r)
+		}
+		rules = append(rules, &rule{line: line, when: join(and, when, named), does: does})
+	}
+	c.account.Say(line, convert.Converted, "these requests go to a pool of their server alone, which has no health check")
+	if s.last("ignore-persist") != nil { // of the two kinds, the first rule that holds counts
+		rules = append(rules, &rule{line: line, when: when, does: c.forward(s).does})
+	}
+	return rules, nil
+}
+
+const dividedLimit = "these requests go to a second pool, and each pool counts max_requests by itself: divide the servers' maxconn between the two"
+
+// forcedTo returns the copy of a backend that has one server, and does not check it.
+func (c *converter) forcedTo(s *section, server *directive.Directive) *section {
+	if c.forced[server] == nil {
+		only := *s
+		only.name, only.all, only.alone, only.forced = s.name+"-"+server.Arg(1), nil, true, true
+		only.own = slices.DeleteFunc(slices.Clone(s.own), func(d *directive.Directive) bool { return d.Words[0] == "server" && d != server })
+		c.forced[server] = &only
+	}
+	return c.forced[server]
 }
 
 // withoutPersistence returns the copy of a backend that keeps no client on a server.
@@ -61,11 +130,29 @@ func (c *converter) withoutPersistence(s *section) *section {
 	return c.unbound[s]
 }
 
-// alwaysPersists reports ignore-persist in a backend that gets clients from a listener for bytes.
+// alwaysPersists reports ignore-persist and force-persist in a backend that gets clients from a listener for bytes.
 func (c *converter) alwaysPersists(s *section) {
 	for _, line := range s.own {
 		if line.Words[0] == "ignore-persist" && c.persists(s) {
 			c.account.Say(line, convert.Lost, "all clients stay with their servers: give the others a listener whose pool has another balance")
 		}
+		if line.Words[0] == "force-persist" && c.persists(s) {
+			c.account.Say(line, convert.Lost, notForced)
+		}
 	}
+}
+
+// appSession converts appsession, by which HAProxy 1.5 learnt which server had set an application's cookie.
+func (c *converter) appSession(s *section, p *convert.Pool) {
+	line := s.last("appsession")
+	if line == nil {
+		return
+	}
+	if !isToken(line.Arg(1)) {
+		c.account.Say(line, convert.Lost, "it needs the name of a cookie")
+		return
+	}
+	p.Persistence = &registry.Persistence{Cookie: shorten(line.Arg(1), 56) + "-server"}
+	c.account.Say(line, convert.Converted, "Pharos sets a cookie of its own, "+p.Persistence.Cookie+": clients that have their session in the URL alone do not stay")
+	c.account.Keep(line, &p.Comments, "persistence")
 }

@@ -33,3 +33,15 @@ func TestIgnorePersist(t *testing.T) {
 		})
 	}
 }
+
+// Where such requests go is compared with HAProxy, by testdata/testers.cfg.
+func TestForcePersist(t *testing.T) {
+	const own, force = "default_backend own\nbackend own\n", "force-persist if { src 192.0.2.7 }\n"
+	checkWays(t, []way{
+		{name: "nobody stays", rules: own + force + "server s 192.0.2.9:80 check"},
+		{name: "by a cookie", rules: own + force + "cookie S insert\nserver s 192.0.2.9:80 check cookie s", has: "pool: own-s"},
+		{name: "by a cookie with dates", rules: own + force + "cookie S insert maxidle 1h\nserver s 192.0.2.9:80 check cookie s", lost: "without a health check"},
+		{name: "by a table", rules: own + force + "stick on src\nserver s 192.0.2.9:80 check", lost: "without a health check"},
+		{name: "a limit", rules: own + force + "cookie S insert\nserver s 192.0.2.9:80 cookie s maxconn 5", lost: "counts max_requests by itself"},
+	})
+}

@@ -74,6 +74,9 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 			if s.alone {
 				o.weight, o.backup = nil, false
 			}
+			if s.forced {
+				o.check, o.disabled, o.observe = false, false, false
+			}
 			c.addServer(p, line, o, port)
 			if lost == "" && common != nil {
 				lost = differs(*common, o)
@@ -87,10 +90,14 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 			checked = checked || o.check
 		case "server-template":
 			o := defaults
-			if lost := o.read(line.Words[min(4, len(line.Words)):]); lost != "" {
+			lost := o.read(line.Words[min(4, len(line.Words)):])
+			if lost == "" && common != nil {
+				lost = differs(*common, o)
+			}
+			if lost != "" {
 				c.account.Say(line, convert.Lost, lost)
 			}
-			c.template(p, line)
+			c.template(s, p, line, o)
 			if common == nil || o.check && !checked {
 				common = &o
 			}
@@ -102,7 +109,9 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 	}
 	if to := c.spares[cmp.Or(s.origin, s)]; to != nil {
 		from := c.pool(to, http, port)
-		p.AllBackups = active(p.Servers) == len(p.Servers) && active(from.Servers) == len(from.Servers) && len(from.Servers) > 1
+		own, spares := p.AllServers(), from.AllServers()
+		p.AllBackups = active(own) == len(own) && active(spares) == len(spares) && (len(spares) > 1 || findsServers(from))
+		spareTemplates(p, from)
 		for _, spare := range from.Servers {
 			spare.Backup, spare.Unchecked = true, spare.Unchecked || from.HealthCheck == nil
 			if !slices.ContainsFunc(p.Servers, func(have registry.Server) bool { return have.Name == spare.Name || have.Address == spare.Address }) {
@@ -110,13 +119,15 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 			}
 		}
 	}
-	if line := s.last("option", "allbackups"); line != nil && len(p.Servers)-active(p.Servers) > 1 {
+	if line := s.last("option", "allbackups"); line != nil &&
+		(len(p.Servers)-active(p.Servers) > 1 || slices.ContainsFunc(p.ServersByDNS, func(d registry.DNSServers) bool { return d.Backup })) {
 		p.AllBackups = true
 		c.account.Say(line, convert.Converted, "")
 	}
 	for i := range p.Servers {
 		p.Servers[i].Unchecked = p.Servers[i].Unchecked && checked // a pool without a check needs no exceptions
 	}
+	settleTemplates(p, checked)
 	c.common(s, p, *common, http)
 	c.balance(s, p, http)
 	if checked {
@@ -186,44 +197,6 @@ func differs(a, b settings) string {
 	return ""
 }
 
-// template makes servers_from of a server-template, whose servers are all at one name.
-func (c *converter) template(p *convert.Pool, line *directive.Directive) {
-	first, last, ranged := strings.Cut(line.Arg(2), "-")
-	most, err := strconv.Atoi(first)
-	if ranged {
-		end, _ := strconv.Atoi(last)
-		most = end - most + 1
-	}
-	name := strings.ToLower(c.expand(line.Arg(3)))
-	var reason string
-	if !strings.HasPrefix(name, "_") {
-		var address registry.Endpoint
-		address, reason = c.serverAddress(name, 0)
-		name = string(address)
-		if address.AddrPort().IsValid() {
-			reason = "it needs a name: write the address as a server"
-		}
-	} else if strings.Count(name, ".") < 2 || !simpleHost.MatchString(strings.ReplaceAll(name, "_", "a")) {
-		reason = "it needs the name of SRV records, such as _http._tcp.example.com"
-	}
-	if unfit := registry.Unfit("dns_source", name); reason == "" && unfit != "" {
-		reason = "the name " + unfit
-	}
-	switch {
-	case reason != "":
-		c.account.Say(line, convert.Lost, reason)
-	case p.ServersFrom != nil:
-		c.account.Say(line, convert.Lost, "a pool finds servers by one name: write the other one as a server")
-	default:
-		if err != nil {
-			most = 100
-		}
-		p.ServersFrom = &registry.ServersFrom{DNS: registry.Endpoint(name), Max: min(max(most, 1), 1000)}
-		c.account.Say(line, convert.Converted, "")
-		c.account.Keep(line, &p.Comments, "servers_from")
-	}
-}
-
 // common sets what all servers of a pool have in common.
 func (c *converter) common(s *section, p *convert.Pool, o settings, http bool) {
 	if o.start > 0 {
@@ -247,7 +220,7 @@ func (c *converter) common(s *section, p *convert.Pool, o settings, http bool) {
 	if o.observe {
 		p.Outlier = &registry.Outlier{}
 	}
-	named := p.ServersFrom != nil || slices.ContainsFunc(p.Servers, func(s registry.Server) bool { return s.Address.Host() != "" })
+	named := findsServers(p) || slices.ContainsFunc(p.Servers, func(s registry.Server) bool { return s.Address.Host() != "" })
 	if named && (o.resolvers != "" || o.family != "") {
 		p.Resolvers = c.resolvers(o.resolvers)
 		p.Resolvers.Family = o.family
@@ -261,7 +234,7 @@ func (c *converter) common(s *section, p *convert.Pool, o settings, http bool) {
 	if d, line := serverTimeout(s); line != nil && http {
 		p.Timeouts.Response = within(d, time.Millisecond, 24*time.Hour)
 	}
-	if slices.ContainsFunc(p.Servers, func(s registry.Server) bool { return s.MaxRequests > 0 }) {
+	if limitsServers(p) {
 		if p.Queue = o.queue; p.Queue == 0 {
 			p.Queue = 10000 // HAProxy has no limit by default
 		}
@@ -335,7 +308,7 @@ func (c *converter) balance(s *section, p *convert.Pool, http bool) {
 		outcome, note := convert.Converted, ""
 		switch {
 		case name == "roundrobin" || name == "static-rr":
-		case name == "first" && active(p.Servers) < 2:
+		case name == "first" && !findsServers(p) && active(p.Servers) < 2:
 		case name == "leastconn":
 			p.Balance = registry.BalanceLeastConn
 		case name == "source":
@@ -358,7 +331,7 @@ func (c *converter) balance(s *section, p *convert.Pool, http bool) {
 			default:
 				outcome, note = convert.Lost, "the nearest are round_robin, least_conn and the hashes of balance"
 			}
-		case name == "first" && !slices.ContainsFunc(p.Servers, func(s registry.Server) bool { return s.Backup || s.MaxRequests > 0 }):
+		case name == "first" && !findsServers(p) && !slices.ContainsFunc(p.Servers, func(s registry.Server) bool { return s.Backup || s.MaxRequests > 0 }):
 			note = "the first server has all the work until it fails, and the others are backups"
 			for i := range p.Servers {
 				p.Servers[i].Backup = i > 0
@@ -420,10 +393,12 @@ func active(all []registry.Server) int {
 func (c *converter) persistence(s *section, p *convert.Pool) {
 	line := s.last("cookie")
 	if line == nil {
+		c.appSession(s, p)
 		return
 	}
 	if !serversHaveCookies(s) {
 		c.account.Say(line, convert.NotNeeded, "it has no effect without a cookie at the servers")
+		c.appSession(s, p)
 		return
 	}
 	if !isToken(line.Arg(1)) || len(line.Arg(1)) > 64 {
@@ -456,6 +431,9 @@ func (c *converter) persistence(s *section, p *convert.Pool) {
 	}
 	c.account.Say(line, convert.Converted, note)
 	c.account.Keep(line, &p.Comments, "persistence")
+	if learnt := s.last("appsession"); learnt != nil {
+		c.account.Say(learnt, convert.NotNeeded, "the cookie keeps clients on their servers")
+	}
 	p.Persistence = k
 }
 
@@ -474,8 +452,15 @@ func (c *converter) resolvers(name string) *registry.Resolvers {
 		switch {
 		case line.Words[0] == "nameserver":
 			address := strings.TrimPrefix(c.expand(line.Arg(2)), "udp@")
+			if !strings.Contains(address, ":") {
+				address += ":53"
+			}
 			a, err := netip.ParseAddrPort(address)
-			if err != nil || a.Addr().IsUnspecified() {
+			if name := registry.Endpoint(strings.ToLower(address)); err != nil && registry.Unfit("name_server_host", string(name)) == "" {
+				if len(r.Names) < 8 && !slices.Contains(r.Names, name) {
+					r.Names = append(r.Names, name)
+				}
+			} else if err != nil || a.Addr().IsUnspecified() {
 				c.account.Say(line, convert.Lost, fmt.Sprintf("%q is no address of a name server", address))
 			} else if len(r.Addresses) < 8 {
 				r.Addresses = append(r.Addresses, registry.EndpointAt(a))
@@ -493,7 +478,7 @@ func (c *converter) resolvers(name string) *registry.Resolvers {
 			c.account.Say(line, convert.NotNeeded, "")
 		}
 	}
-	if len(r.Addresses) == 0 {
+	if len(r.Addresses)+len(r.Names) == 0 {
 		r.Timeout = 0
 	}
 	return r

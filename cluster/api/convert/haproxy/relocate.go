@@ -14,31 +14,20 @@ import (
 
 const unreversed = "rewrite.reverse corrects Location where the route replaces the host or a prefix of the path"
 
-// relocate reads an http-response replace-header Location.
-func (c *converter) relocate(s *section, line *directive.Directive) ([]*rule, error) {
-	words := line.Args()
-	if i := slices.Index(words, "if"); i >= 0 && c.hasLocation(s, words[i+1:]) {
-		words = words[:i] // without a Location, there is nothing to correct
+// relocate reads a replace-header Location that response_rules cannot do, as one with the client's host in its text.
+func relocate(line *directive.Directive, when *formula) ([]*rule, error) {
+	_, statuses := when.with(status, yes)
+	when, asked := when.with(responseField, yes)
+	if len(statuses) > 0 || slices.ContainsFunc(asked, func(a *atom) bool { return a.name != "location" || a.texts != nil }) {
+		return nil, unable(unreversed + ", whatever the response is")
 	}
-	_, when, err := c.responseCondition(s, line, words)
 	return []*rule{{line: line, when: when, does: action{change: func(c *changes) error {
 		if c.host == "" && len(c.rewrites) == 0 {
 			return unable(unreversed)
 		}
 		c.reverse = line
 		return nil
-	}}}}, err
-}
-
-// hasLocation reports whether a condition only asks whether the response has a Location.
-func (c *converter) hasLocation(s *section, condition []string) bool {
-	const found = "res.hdr(location) -m found"
-	text := strings.Join(condition, " ")
-	if acls := s.acls[text]; len(acls) == 1 && strings.EqualFold(strings.Join(acls[0].Words[2:], " "), found) {
-		c.account.Say(acls[0], convert.Converted, "")
-		return true
-	}
-	return strings.EqualFold(text, "{ "+found+" }")
+	}}}}, nil
 }
 
 // reverses reports whether a route undoes its changes in responses. path is its new path, if it gets one.

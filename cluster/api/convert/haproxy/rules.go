@@ -55,7 +55,7 @@ func (c *converter) backendRules(s *section) []*rule {
 
 // serverRules returns the rules that choose among the servers of a backend.
 func (c *converter) serverRules(s *section) []*rule {
-	return slices.Concat(c.useServer(s), c.ignorePersist(s), []*rule{c.forward(s)})
+	return slices.Concat(c.useServer(s), c.persistRules(s), []*rule{c.forward(s)})
 }
 
 // useServer makes a pool of a server that a use-server chooses.
@@ -103,7 +103,7 @@ func (c *converter) forward(s *section) *rule {
 // requestRules returns the rules of a frontend or backend, and then those that choose where requests
 // go. l is the listener of a frontend.
 func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule) []*rule {
-	var first, later, old, redirects, last []*rule
+	var first, later, old, redirects []*rule
 	for _, line := range s.lines() {
 		var rules []*rule
 		var err error
@@ -113,9 +113,7 @@ func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule
 			into = &later
 			rules, err = c.httpRequest(s, l, line, line.Args())
 		case "http-response", "http-after-response":
-			if rules, err = c.httpResponse(s, line); line.Arg(1) == "replace-header" {
-				into = &last // it depends on what the request has become
-			}
+			rules, err = c.httpResponse(s, line)
 		case "redirect":
 			into = &redirects
 			rules, err = c.redirect(s, line, line.Args())
@@ -127,7 +125,7 @@ func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule
 				c.account.Say(line, convert.NotNeeded, "a later one replaces it")
 				continue
 			}
-			rules = []*rule{{line: line, when: newAtom(atom{on: path, texts: []text{{how: equal, text: line.Arg(1)}}}), does: respond("monitor", alive)}}
+			rules = []*rule{{line: line, when: newAtom(atom{on: path, texts: []text{{how: equal, text: line.Arg(1)}}}), does: c.monitor(s)}}
 		case "option":
 			if line.Arg(1) == "forwarded" && line == s.last("option", "forwarded") {
 				rules = forwarded(line)
@@ -147,7 +145,7 @@ func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule
 		case "block":
 			into = &later
 			rules, err = c.httpRequest(s, l, line, append([]string{"deny"}, line.Args()...))
-		case "reqadd", "reqset", "reqdel", "reqidel", "reqrep", "reqirep", "reqdeny", "reqideny", "rspadd", "rspdel", "rspidel":
+		case "reqadd", "reqset", "reqdel", "reqidel", "reqrep", "reqirep", "reqdeny", "reqideny", "rspadd", "rspdel", "rspidel", "rsprep", "rspirep":
 			into = &old
 			rules, err = c.oldRule(s, line)
 		default:
@@ -164,7 +162,7 @@ func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule
 		}
 		*into = append(*into, rules...)
 	}
-	after := slices.Concat(last, old, redirects, choice)
+	after := slices.Concat(old, redirects, choice)
 	for _, r := range later {
 		if r.does.allow {
 			r.does.next = after
@@ -221,8 +219,8 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 		}
 		c.account.Say(line, convert.NotNeeded, unneededActions[name])
 		return nil, nil
-	case name == "cache-use":
-		return nil, unable(noCache)
+	case name == "cache-use" && err == nil:
+		return c.cacheRule(line, words, when)
 	case name == "set-timeout":
 		if _, from := serverTimeout(s); from == line {
 			return nil, nil // see common
@@ -383,9 +381,6 @@ func (c *converter) isPath(name string) bool {
 
 // httpResponse reads a rule for responses.
 func (c *converter) httpResponse(s *section, line *directive.Directive) ([]*rule, error) {
-	if line.Arg(1) == "replace-header" && strings.EqualFold(line.Arg(2), "location") {
-		return c.relocate(s, line)
-	}
 	words, when, err := c.responseCondition(s, line, line.Args())
 	if len(words) == 0 {
 		return nil, unable("the action is missing")
@@ -397,21 +392,39 @@ func (c *converter) httpResponse(s *section, line *directive.Directive) ([]*rule
 	case strings.HasPrefix(words[0], "set-log"), words[0] == "capture", strings.HasPrefix(words[0], "track-sc"), words[0] == "set-mark", words[0] == "set-tos":
 		c.account.Say(line, convert.NotNeeded, unneededActions[words[0]])
 		return nil, nil
-	case words[0] == "cache-store":
-		return nil, unable(noCache)
 	case words[0] == "return":
 		return c.serverPage(s, line, words)
 	case err != nil:
-		return nil, unable(err.Error() + "; error_pages and retry_on of a route depend on the status")
+		return nil, err
+	case words[0] == "cache-store":
+		return c.cacheRule(line, words, when)
+	case words[0] == "replace-header":
+		e, err := c.replacement(s, words[1:])
+		if err == nil {
+			return forResponses(line, when, replacing(e))
+		}
+		if strings.EqualFold(line.Arg(2), "location") {
+			return relocate(line, when)
+		}
+		return nil, err
 	case edit == "":
 		return nil, unable(words[0] + " has no counterpart for responses")
+	}
+	if m := byCacheHit.FindStringSubmatch(words[len(words)-1]); m != nil && len(words) == 3 && edit != "del" {
+		return c.hitOrMiss(line, when, edit, words[1], m[1:])
+	}
+	if e, ok := substituted(words[1:], when); ok && edit == "set" {
+		return forResponses(line, when, replacing(e))
+	}
+	if slices.ContainsFunc(words, func(word string) bool { return strings.Contains(word, "%[hdr(") }) {
+		return nil, unable("in a rule for responses, hdr is a field of the response, and the variables of a route have those of the request")
 	}
 	does, unneeded, err := c.edit(s, edit, words[1:], true)
 	if err != nil || unneeded != "" {
 		c.account.Say(line, convert.NotNeeded, unneeded)
 		return nil, err
 	}
-	return []*rule{{line: line, when: when, does: does}}, nil
+	return forResponses(line, when, does)
 }
 
 // oldRule reads a rule of HAProxy 1.x, which current versions refuse.
@@ -437,6 +450,10 @@ func (c *converter) oldRule(s *section, line *directive.Directive) ([]*rule, err
 			return nil, unable("a route takes out header fields by their whole names")
 		}
 		does, unneeded, err = c.editTo("del", field, "", response)
+	case "rsprep", "rspirep":
+		var e responseEdit
+		e, err = oldReplacement(words, name == "rspirep")
+		does = replacing(e)
 	case "reqrep", "reqirep":
 		if len(words) != 2 {
 			return nil, unable("it needs a regex and a text")
@@ -469,6 +486,9 @@ func (c *converter) oldRule(s *section, line *directive.Directive) ([]*rule, err
 	if err != nil || unneeded != "" {
 		c.account.Say(line, convert.NotNeeded, unneeded)
 		return nil, err
+	}
+	if response {
+		return forResponses(line, when, does)
 	}
 	return []*rule{{line: line, when: when, does: does}}, nil
 }

@@ -26,11 +26,18 @@ func TestLessUsualSpellings(t *testing.T) {
 			name: "a timeout that some requests go past", has: "response: 5s", lost: "a pool of its own",
 			rules: "default_backend own\nbackend own\ntimeout server 5s\nhttp-request allow if { path /a }\nhttp-request set-timeout server 10m\nserver s 192.0.2.9:80",
 		},
-		{name: "answers from a cache", rules: "http-request cache-use small", lost: "has no max-age"},
-		{name: "responses for a cache", rules: "http-response cache-store small", lost: "has no max-age"},
-		{name: "the section of a cache", rules: "cache small\ntotal-max-size 4", lost: "has no max-age"},
 		{name: "a limit for all clients together", rules: "rate-limit sessions 100", lost: "max_requests"},
-		{name: "a client that may reach a server that is down", rules: "force-persist if { src 192.0.2.7 }", lost: "without a health check"},
+		{name: "an apostrophe of HAProxy 1.5", rules: "stats realm Bob's"},
+		{name: "a session that HAProxy 1.5 learnt", rules: "default_backend own\nbackend own\nappsession SID len 32 timeout 1h\nserver s 192.0.2.9:80", has: "cookie: SID-server"},
+		{name: "servers behind a redirect", rules: "listen old\nbind :81\nredirect scheme https\nserver s 192.0.2.9:80", has: "redirect_https"},
+		{name: "a variable that no rule uses", rules: "tcp-request content set-var(sess.a) src"},
+		{name: "two lengths", rules: "http-request deny if { req.hdr_cnt(content-length) gt 1 }", goes: map[string]string{"h/ Content-Length: 0": "rest"}},
+		{name: "fields by a part of their names", rules: "http-request del-header X-Inner- -m beg", lost: "whole names"},
+		{name: "the name in a certificate", rules: "http-request set-header X-A %{+Q}[ssl_c_s_dn(cn)]", has: `X-A: "${certificate.common_name}"`},
+		{name: "another part of its subject", rules: "http-request set-header X-A %[ssl_c_s_dn(ou)]", lost: "no counterpart"},
+		{name: "a capture that cuts values", rules: "capture request header Origin len 8\nhttp-response set-header X-A %[capture.req.hdr(0)]", lost: "no counterpart"},
+		{name: "a capture of some requests", rules: "http-request capture req.hdr(Origin) len 64 if METH_GET\nhttp-response set-header X-A 1 if { capture.req.hdr(0) -m found }", lost: "all requests"},
+		{name: "a port that only accepts", rules: "listen alive\nmode tcp\nbind :60001", has: "protocol: tcp\n    pool: alive"},
 		{name: "a variable without quotes", rules: "bind :$OTHER_PORT", lost: "the environment variable OTHER_PORT is not set"},
 	})
 }
@@ -41,7 +48,8 @@ func TestMonitorURI(t *testing.T) {
 		{name: "beside the statistics", text: stats + "monitor-uri /up", up: "200", old: "503"},
 		{name: "from the defaults", text: "monitor-uri /up\n" + stats, up: "200", old: "503"},
 		{name: "before a password", text: stats + "stats auth a:b\nmonitor-uri /up", up: "200", old: "503"},
-		{name: "it depends on servers", text: stats + "monitor-uri /up\nmonitor fail if { nbsrv(a) lt 1 }", up: "200", old: "503", lost: "does not depend on servers"},
+		{name: "it depends on servers", text: stats + "monitor-uri /up\nmonitor fail if { nbsrv(a) lt 1 }", up: "200", old: "503"},
+		{name: "it depends on the client", text: stats + "monitor-uri /up\nmonitor fail if { src 192.0.2.7 }", up: "200", old: "503", lost: "no other such condition"},
 		{name: "the last one counts", text: "monitor-uri /old\nfrontend web\nbind :80\nmonitor-uri /up\ndefault_backend a", up: "200", old: "a"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -9,18 +9,19 @@ import (
 
 // sample is what HAProxy takes of a request to compare it, such as path_beg or req.hdr(host),lower.
 type sample struct {
-	on     subject
-	name   string
-	how    how
-	folder bool // values are whole segments of the path
-	fold   bool
-	upper  bool   // With fold, it says that the text is in upper case.
-	number bool   // The text is compared as a number.
-	list   bool   // Each of the values between commas is compared by itself.
-	early  bool   // No rule changes it, since it is a variable or the server name of TLS.
-	behind bool   // The bytes of a payload are not the first ones.
-	query  bool   // the query counts as well, of which a condition on the path knows nothing
-	others []call // converters that are left
+	on      subject
+	name    string
+	how     how
+	folder  bool // values are whole segments of the path
+	fold    bool
+	upper   bool   // With fold, it says that the text is in upper case.
+	number  bool   // The text is compared as a number.
+	list    bool   // Each of the values between commas is compared by itself.
+	early   bool   // No rule changes it, since it is a variable or the server name of TLS.
+	behind  bool   // The bytes of a payload are not the first ones.
+	query   bool   // the query counts as well, of which a condition on the path knows nothing
+	decoded bool   // by url_dec
+	others  []call // converters that are left
 }
 
 // Subjects that a sample can have beside those of atoms.
@@ -91,7 +92,7 @@ func arguments(s string) []string {
 // plain are the samples without arguments, and what they are about.
 var plain = map[string]subject{
 	"path": path, "url": path, "uri": path, "pathq": path, "capture.req.uri": path, "base": base, "method": method, "capture.req.method": method, "src": client,
-	"ssl_fc": secure, "dst_port": port, "ssl_fc_sni": host, "req.ssl_sni": sni, "req_ssl_sni": sni, "req.ssl_hello_type": hello, "req_ssl_hello_type": hello,
+	"ssl_fc": secure, "dst_port": port, "query": wholeQuery, "fc_dst_port": ownPort, "dst": destination, "ssl_fc_sni": host, "req.ssl_sni": sni, "req_ssl_sni": sni, "req.ssl_hello_type": hello, "req_ssl_hello_type": hello,
 	"always_true": "always_true", "always_false": "always_false", "req.proto_http": asks, "req_proto_http": asks, "wait_end": "always_true",
 	"req.len": length, "req_len": length, "payload": payload, "req.payload": payload, "fc_rcvd_proxy": "always_true",
 }
@@ -110,6 +111,18 @@ func (c *converter) sample(s *section, expression string) (sample, error) {
 		set := c.variables[first.args[0]]
 		if set == "" {
 			return sample{}, unable(fmt.Sprintf("the variable %s has no counterpart", first.args[0]))
+		}
+		e, err := c.sample(s, set)
+		if err == nil {
+			e.early = true
+			err = e.take(all[1:])
+		}
+		return e, err
+	}
+	if first.name == "capture.req.hdr" {
+		set, err := c.captured(s, first.args)
+		if err != nil {
+			return sample{}, err
 		}
 		e, err := c.sample(s, set)
 		if err == nil {
@@ -137,6 +150,9 @@ func (c *converter) sample(s *section, expression string) (sample, error) {
 	e.early = name == "ssl_fc_sni"
 	e.number = strings.HasSuffix(name, "_val")
 	e.behind = plain[name] == payload && len(first.args) > 0 && first.args[0] != "0"
+	if name == "query" && len(first.args) > 0 {
+		return e, unable("query has no counterpart with an argument")
+	}
 	if name == "url" || name == "uri" {
 		name = "path" // without a query in it, the two mean the same
 	}
@@ -173,6 +189,7 @@ func (e *sample) take(converters []call) error {
 		case one.name == "lower" || one.name == "upper":
 			e.fold, e.upper = e.on != host && e.on != sni && e.on != method, one.name == "upper"
 		case one.name == "url_dec" && (e.on == path || e.on == query):
+			e.decoded = true
 		case e.on == host && (one.name == "host_only" || (one.name == "field" || one.name == "word") && slices.Equal(one.args, []string{"1", ":"})):
 		default:
 			e.others = converters[i:]

@@ -17,6 +17,7 @@ type section struct {
 	own        []*directive.Directive
 	defaults   *section // nil: there is none
 	alone      bool     // its pool has one server, which use-server chooses whatever its weight is
+	forced     bool     // that server gets requests also while it is down
 	origin     *section // of which this is a copy without persistence; nil: it is none
 	implied    bool     // no mode is named, and its rules ask for HTTP
 
@@ -44,6 +45,9 @@ func (c *converter) read(file convert.Source) error {
 		number++
 		line := strings.TrimSuffix(string(raw), "\r")
 		words, length, missing, bad := split(line, c.draft.System)
+		if fields := strings.Fields(line); bad != nil && len(fields) > 1 && (fields[0] == "description" || fields[0] == "stats" && fields[1] != "auth") {
+			words, length, bad = fields, len(line), nil // Before HAProxy 1.6, quotes had no meaning, and these texts are only shown.
+		}
 		at := convert.Position{File: file.Name, Line: number, Column: 1 + len(line) - len(strings.TrimLeft(line, " \t"))}
 		if bad != nil {
 			at.Column = bad.at + 1

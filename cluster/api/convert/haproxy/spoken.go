@@ -158,7 +158,7 @@ func (c *converter) beside(s *section, l *convert.Listener, b bind, to *section,
 		whole := *to
 		whole.kind = "listen"
 		c.httpTimeouts(s, other)
-		c.routes(&whole, other, bind{line: b.line, address: b.address, port: b.port, words: b.words})
+		c.routes(&whole, other, bind{line: b.line, address: b.address, port: b.port, except: b.except, words: b.words})
 		return other.Name
 	}
 	other.Pool = c.pool(to, false, b.port).Name

@@ -41,7 +41,12 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 			continue
 		}
 		when, _ = when.with(secure, truthOf(b.tls))
-		when = when.at(b.port)
+		c.checkPort(l, line, when)
+		when = when.at(b)
+		if _, asked := when.with(destination, no); len(asked) > 0 {
+			c.account.Say(line, convert.Lost, noDestination)
+			continue
+		}
 		rules = append(rules, dividing{line, when, to})
 		if rest != nil {
 			continue
@@ -231,7 +236,7 @@ func (c *converter) sources(s *section, l *convert.Listener) {
 		}
 		accepts := action == "accept"
 		switch {
-		case strings.HasPrefix(action, "track-sc"), action == "set-var", action == "capture":
+		case strings.HasPrefix(action, "track-sc"), strings.HasPrefix(action, "set-var("), action == "capture":
 			continue
 		case !accepts && action != "reject" && action != "silent-drop":
 			c.account.Say(line, convert.Lost, action+" has no counterpart: allow and deny say whom a listener serves")

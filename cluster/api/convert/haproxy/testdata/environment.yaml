@@ -11,5 +11,6 @@ pools:
     timeouts: {connect: 5s}
     servers:
       - {name: spare, address: "spare.internal:8000", weight: 1, backup: true, unchecked: true}
-    servers_from: {dns: "workers.internal:8000", max: 5}
+    servers_by_dns:
+      - {name: worker, dns: "workers.internal:8000", max: 5}
     resolvers: {addresses: ["127.0.0.11:53"], timeout: 1s, min_ttl: 5s, max_ttl: 10s}

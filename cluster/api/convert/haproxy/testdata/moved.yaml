@@ -30,7 +30,13 @@ listeners:
         hosts: [old.example.com]
         redirect: {scheme: http, path: "${path}?", status: 302}
         variables: true
-      - {name: wiki, path_regex: "(?s)/wiki/(.*)", pool: wiki, rewrite: {path: "/$1", reverse: true}}
+      - name: wiki
+        path_regex: "(?s)/wiki/(.*)"
+        pool: wiki
+        rewrite:
+          path: "/$1"
+          response_rules:
+            - {headers: [{name: location}], replace: [{field: Location, regex: "/(.*)", with: "/wiki/$1"}]}
 pools:
   - name: wiki
     balance: round_robin

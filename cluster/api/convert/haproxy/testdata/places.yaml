@@ -27,7 +27,13 @@ listeners:
       - {name: video-4, path_regex: "(?s)/streaming/(.*)", pool: video, rewrite: {path: "/$1"}}
       - {name: video-5, path_regex: "(?s)/live.*?/streaming/(.*)", pool: video, rewrite: {path: "/$1"}}
       - {name: video-6, path_regex: "(?s)(/api/streaming/|/streaming/|/live).*", pool: video}
-      - {name: stable, path_regex: "(?s)/v1/.*", pool: stable, rewrite: {host: stable.internal, reverse: true}}
+      - name: stable
+        path_regex: "(?s)/v1/.*"
+        pool: stable
+        rewrite:
+          host: stable.internal
+          response_rules:
+            - {replace: [{field: Location, regex: ".*?(?:http://stable.internal/(.*)).*", with: "/$1"}]}
 pools:
   - name: video
     balance: round_robin

@@ -1,0 +1,75 @@
+package haproxy
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+)
+
+// This file is about capture.req.hdr, by which rules for responses get at a header field of the request.
+
+// leastCaptured is how many bytes of a field a capture must keep. Pharos has the whole field, which is the same only if
+// HAProxy does not cut the usual values.
+const leastCaptured = 32
+
+// captured returns the sample that capture.req.hdr stands for. A backend has the captures of the frontend that a request
+// comes by, so all frontends with captures must agree.
+func (c *converter) captured(s *section, args []string) (string, error) {
+	slot, err := strconv.Atoi(strings.Join(args, ","))
+	other := unable(fmt.Sprintf("capture.req.hdr(%s) must be one header field, of which all requests have %d bytes or more captured", strings.Join(args, ","), leastCaptured))
+	if err != nil || slot < 0 {
+		return "", other
+	}
+	frontends := []*section{s}
+	if s.kind == "backend" {
+		frontends = slices.DeleteFunc(slices.Clone(c.sections), func(f *section) bool { return !leadsTo(f, s) })
+	}
+	sample := ""
+	for _, f := range frontends {
+		lines := slices.DeleteFunc(slices.Clone(f.own), func(d *directive.Directive) bool { return !takesSlot(d) })
+		if slot >= len(lines) {
+			return "", other
+		}
+		one := capturedBy(lines[slot])
+		if one == "" || sample != "" && !strings.EqualFold(one, sample) {
+			return "", other
+		}
+		sample = one
+		c.account.Say(lines[slot], convert.Converted, "rules get the whole field, however long it is")
+	}
+	if sample == "" {
+		return "", other
+	}
+	return sample, nil
+}
+
+// leadsTo reports whether a frontend may give requests to a backend.
+func leadsTo(frontend, backend *section) bool {
+	return (frontend.kind == "frontend" || frontend.kind == "listen") && slices.ContainsFunc(frontend.lines(), func(d *directive.Directive) bool {
+		return (d.Words[0] == "use_backend" || d.Words[0] == "default_backend") && (d.Arg(1) == backend.name || strings.Contains(d.Arg(1), "%"))
+	})
+}
+
+// takesSlot reports whether a directive gets the next number among the captures of requests.
+func takesSlot(d *directive.Directive) bool {
+	return begins(d, "capture", "request", "header") || begins(d, "declare", "capture", "request") ||
+		(begins(d, "http-request", "capture") || begins(d, "tcp-request", "content", "capture")) && slices.Contains(d.Words, "len")
+}
+
+// capturedBy returns the sample of the header field that a directive captures of all requests, or "".
+func capturedBy(d *directive.Directive) string {
+	if n, err := strconv.Atoi(d.Words[len(d.Words)-1]); err != nil || n < leastCaptured {
+		return ""
+	}
+	if begins(d, "capture", "request", "header") && len(d.Words) == 6 && isToken(d.Arg(3)) {
+		return "req.fhdr(" + d.Arg(3) + ")"
+	}
+	if all := calls(d.Arg(2)); d.Words[0] == "http-request" && len(d.Words) == 5 && len(all) == 1 && named[all[0].name] == field {
+		return d.Arg(2)
+	}
+	return ""
+}

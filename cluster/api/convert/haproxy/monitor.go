@@ -1,0 +1,100 @@
+package haproxy
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// maxNeeds is how many pools a route can need.
+const maxNeeds = 32
+
+// monitor returns the answer at the monitor-uri of a frontend. It is 503 while a condition of monitor fail holds.
+func (c *converter) monitor(s *section) action {
+	does := respond("monitor", alive)
+	answer := does.answer
+	does.answer = func(b *builder, r *registry.Route) string {
+		for _, line := range s.own {
+			if !begins(line, "monitor", "fail") {
+				continue
+			}
+			if err := b.needs(s, line, r); err != nil {
+				c.account.Say(line, convert.Lost, err.Error())
+			}
+			c.account.Say(line, convert.Converted, "")
+		}
+		return answer(b, r)
+	}
+	return does
+}
+
+// needs adds what a monitor fail asks for to a route.
+func (b *builder) needs(s *section, line *directive.Directive, r *registry.Route) error {
+	c := b.c
+	c.monitoring = true
+	_, when, err := c.condition(s, line.Args())
+	c.monitoring = false
+	if err != nil || when.op == never {
+		return err
+	}
+	for _, one := range failures(when) {
+		if one.op != is || one.atom.on != fewer || len(r.Needs) == maxNeeds {
+			return unable("a route can fail while one of some pools has too few servers, and has no other such condition: write needs")
+		}
+		name, number, _ := strings.Cut(one.atom.name, " ")
+		to := c.backend(name)
+		if to == nil || !c.hasServers(to) {
+			return unable("there is no backend " + name + " with servers in the file")
+		}
+		least, _ := strconv.Atoi(number) // fewerThan has written it
+		pool := c.pool(to, to.http(), b.bind.port).Name
+		if i := slices.IndexFunc(r.Needs, func(n registry.Need) bool { return n.Pool == pool }); i >= 0 {
+			r.Needs[i].Servers = max(r.Needs[i].Servers, least)
+		} else {
+			r.Needs = append(r.Needs, registry.Need{Pool: pool, Servers: least})
+		}
+	}
+	return nil
+}
+
+// failures returns the parts of a condition of which one must hold. That of unless is a negation of several.
+func failures(when *formula) (all []*formula) {
+	if when.op != not || when.parts[0].op != and {
+		return when.alternatives()
+	}
+	for _, p := range when.parts[0].parts {
+		all = append(all, negate(p))
+	}
+	return all
+}
+
+// fewerThan makes a condition on nbsrv for monitor fail.
+func fewerThan(backend string, values []string) (*formula, error) {
+	if len(values) == 1 {
+		values = []string{"eq", values[0]}
+	}
+	const other = unable("needs of a route has the least number of servers that must work, from 1 to 1000")
+	if len(values) != 2 {
+		return nil, other
+	}
+	n, err := strconv.Atoi(values[1])
+	how := values[0]
+	if how == "eq" && n == 0 {
+		how = "le"
+	}
+	if how == "le" || how == "gt" {
+		n++
+	}
+	if err != nil || n < 1 || n > 1000 || !slices.Contains([]string{"lt", "le", "gt", "ge"}, how) {
+		return nil, other
+	}
+	f := newAtom(atom{on: fewer, name: backend + " " + strconv.Itoa(n)})
+	if how[0] == 'g' {
+		return negate(f), nil
+	}
+	return f, nil
+}

@@ -1,0 +1,63 @@
+package haproxy
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+)
+
+// This file is about listeners behind another proxy. There, src and dst_port are what that proxy names, while fc_src and
+// fc_dst_port are those of the connection from it.
+
+// hasPortMark reports whether a text has a port, which is known of each listener only.
+func hasPortMark(s string) bool {
+	return strings.Contains(s, portMark) || strings.Contains(s, ownPortMark)
+}
+
+// withPorts puts texts in the places of dst_port and fc_dst_port.
+func withPorts(s, named, own string) string {
+	return strings.NewReplacer(portMark, named, ownPortMark, own).Replace(s)
+}
+
+// withPorts puts the listener's ports into a text.
+func (b *builder) withPorts(s string) string {
+	own := fmt.Sprint(b.bind.port)
+	if len(b.l.AcceptProxy) > 0 {
+		return withPorts(s, "${vip.port}", own)
+	}
+	return withPorts(s, own, own)
+}
+
+const namedPort = "behind accept-proxy, dst_port is the port in the PROXY header, and the listener's own one is compared in its place"
+
+// checkPort reports a condition on the port that a PROXY header names.
+func (c *converter) checkPort(l *convert.Listener, line *directive.Directive, when *formula) {
+	if len(l.AcceptProxy) == 0 {
+		return
+	}
+	if _, asked := when.with(port, yes); len(asked) > 0 {
+		c.account.Say(line, convert.Lost, namedPort)
+	}
+}
+
+var ofPeer = regexp.MustCompile(`\bfc_src(_port)?\b`)
+
+// checkPeer reports the rules of a listener's routes that ask for the address of the proxy in front.
+func (b *builder) checkPeer() {
+	if len(b.l.AcceptProxy)+len(b.l.TrustedSources) == 0 {
+		return
+	}
+	for _, k := range b.kept {
+		asks := slices.ContainsFunc(k.line.Words, ofPeer.MatchString)
+		for name, value := range b.c.variables {
+			asks = asks || ofPeer.MatchString(value) && strings.Contains(textOf(k.line), "var("+name+")")
+		}
+		if asks {
+			b.c.account.Say(k.line, convert.Lost, "fc_src is the proxy in front, and the variables of a route have the client that this proxy names")
+		}
+	}
+}

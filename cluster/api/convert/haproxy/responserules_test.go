@@ -1,0 +1,48 @@
+package haproxy
+
+import "testing"
+
+// What the rules then do is compared with HAProxy, by testdata/responses.cfg.
+func TestConditionsOnResponses(t *testing.T) {
+	const set = "http-response set-header X-A 1 "
+	checkWays(t, []way{
+		{name: "a status", rules: set + "if { status ge 500 }", has: `status: ["500-599"]`},
+		{name: "all but one status", rules: set + "unless { status 404 }", has: `status: ["200-403", "405-599"]`},
+		{name: "a field is missing", rules: set + "if !{ res.hdr(X-A) -m found }", has: "unless:"},
+		{name: "request and response", rules: set + "if METH_POST { status 201 }", has: "methods: [POST]"},
+		{name: "request or response", rules: set + "if METH_POST || { status 201 }", lost: "write two rules"},
+		{name: "a switch of protocols", rules: set + "unless { status 101 }", lost: "200 to 599"},
+		{name: "a variable", rules: "http-response set-header X-A %[src] if { status 200 }", lost: "no variables"},
+		{name: "a variable that a rule asks for", rules: "http-response set-header X-B %[src]\n" + set + "if { res.hdr(X-B) -m found }", lost: "no variables"},
+		{name: "a variable beside the rules", rules: "http-response set-header X-B %[src]\n" + set + "if { status 200 }", has: `X-B: "${client.address}"`},
+		{name: "a field of the response as a value", rules: "http-response set-header X-A %[hdr(Origin)]", lost: "a field of the response"},
+		{name: "a change that meets the next case", rules: "http-response add-header X-A 1 if { res.hdr(X-A) 1 } || { res.hdr(X-B) 1 }", lost: "write a rule for each"},
+		{name: "a group that is not there", rules: `http-response replace-header X-A (.*) \2`, lost: "no group"},
+		{name: "a value for responses without the field", rules: "http-response set-header Location %[res.hdr(Location),regsub(a,b)]", lost: "no counterpart"},
+		{name: "a value by HAProxy 1.x", rules: `rspirep ^Location:\ http://(.*) Location:\ https://\1`, has: `{field: Location, regex: "(?i)http://(.*)", with: "https://$1"}`},
+		{name: "a whole line", rules: `rsprep ^(Set-Cookie:.*) \1;\ Secure`, has: `{field: Set-Cookie, regex: "(.*)", with: "$1; Secure"}`},
+		{name: "the status line", rules: `rsprep ^HTTP/1.1\ 404.* HTTP/1.1\ 200\ OK`, lost: "one header field"},
+		{name: "a rule for requests", rules: "http-request deny if { status 200 }", lost: "no condition on status"},
+		{name: "the fields of an own answer", rules: "http-request deny if { path /a }\nhttp-after-response set-header X-A 1 if { res.hdr(X-B) -m found }", lost: "fixed header fields"},
+	})
+}
+
+func TestCaches(t *testing.T) {
+	const use, store, small = "http-request cache-use small\n", "http-response cache-store small\n", "cache small\ntotal-max-size 4\n"
+	checkWays(t, []way{
+		{name: "the defaults", rules: use + store + small, has: "cache: {max_size: 4194304, max_object: 16384, default_ttl: 1m, needs_validator: true, max_ttl: 1m}"},
+		{name: "its limits", rules: use + store + small + "max-age 5\nmax-object-size 70000", has: "max_object: 70000, default_ttl: 5s, needs_validator: true, max_ttl: 5s}"},
+		{name: "no such section", rules: use + store, lost: "there is no cache small"},
+		{name: "a condition on the response", rules: use + "http-response cache-store small if { res.hdr(X-Keep) -m found }\n" + small, lost: "no conditions on the response"},
+		{name: "a rule makes responses fit", rules: use + "http-response del-header Set-Cookie\n" + store + small, lost: "changes Set-Cookie"},
+		{name: "a rule for what clients get", rules: use + store + "http-response set-header Cache-Control no-cache\n" + small, has: "max_ttl: 1m"},
+	})
+	for name, rules := range map[string]string{"nothing is stored": use + small, "nothing is looked for": store + small, "entries end at once": use + store + small + "max-age 0"} {
+		_, draft := checkConversion(t, "listen web\nmode http\nbind :80\nserver s 192.0.2.1:80\n"+rules, "", "")
+		for _, r := range draft.Listeners[0].Routes {
+			if r.Cache != nil {
+				t.Errorf("%s, but the route %s has a cache", name, r.Name)
+			}
+		}
+	}
+}

@@ -1,0 +1,111 @@
+package haproxy
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// maxTemplates is how many names servers_by_dns can have.
+const maxTemplates = 100
+
+// template adds the servers of a server-template, which are all at one name.
+func (c *converter) template(s *section, p *convert.Pool, line *directive.Directive, o settings) {
+	name, reason := c.templateName(line)
+	if reason == "" && len(p.ServersByDNS) == maxTemplates {
+		reason = fmt.Sprintf("a pool finds servers by %d names", maxTemplates)
+	}
+	if reason != "" {
+		c.account.Say(line, convert.Lost, reason)
+		return
+	}
+	first, last, ranged := strings.Cut(line.Arg(2), "-")
+	most, err := strconv.Atoi(first)
+	if ranged {
+		end, _ := strconv.Atoi(last)
+		most = end - most + 1
+	}
+	if err != nil {
+		most = 100
+	}
+	found := registry.DNSServers{
+		Name: convert.ValidName(line.Arg(1)), DNS: name, Max: min(max(most, 1), 1000), Weight: o.weight, Backup: o.backup, Unchecked: !o.check, MaxRequests: o.most,
+	}
+	if _, port := name.Split(); port == 0 || o.weight != nil && *o.weight == 1 {
+		found.Weight = nil // HAProxy, too, takes the weights of SRV records
+	}
+	if o.disabled {
+		found.Weight = new(int)
+	}
+	c.account.Say(line, convert.Converted, "")
+	lines := slices.DeleteFunc(slices.Clone(s.own), func(d *directive.Directive) bool { return d.Words[0] != "server" && d.Words[0] != "server-template" })
+	if len(lines) == 1 && found.Weight == nil && !found.Backup && found.MaxRequests == 0 {
+		p.ServersFrom = &registry.ServersFrom{DNS: name, Max: found.Max}
+		c.account.Keep(line, &p.Comments, "servers_from")
+		return
+	}
+	if slices.ContainsFunc(p.ServersByDNS, func(have registry.DNSServers) bool { return have.DNS == name }) {
+		c.account.Say(line, convert.Lost, "HAProxy divides the addresses of a name among its templates, and each of servers_by_dns has the first ones: write one")
+		return
+	}
+	p.ServersByDNS = append(p.ServersByDNS, found)
+	c.account.Keep(line, &p.Comments, fmt.Sprintf("servers_by_dns[%d]", len(p.ServersByDNS)-1))
+}
+
+// templateName returns the name that a server-template asks for, or why it has none.
+func (c *converter) templateName(line *directive.Directive) (name registry.Endpoint, reason string) {
+	text := strings.ToLower(c.expand(line.Arg(3)))
+	if name = registry.Endpoint(text); !strings.HasPrefix(text, "_") {
+		if name, reason = c.serverAddress(text, 0); name.AddrPort().IsValid() {
+			reason = "it needs a name: write the address as a server"
+		}
+	} else if strings.Count(text, ".") < 2 || !simpleHost.MatchString(strings.TrimSuffix(strings.ReplaceAll(text, "_", "a"), ".")) {
+		reason = "it needs the name of SRV records, such as _http._tcp.example.com"
+	}
+	if unfit := registry.Unfit("dns_source", string(name)); reason == "" && unfit != "" {
+		reason = "the name " + unfit
+	}
+	return name, reason
+}
+
+// spareTemplates makes the servers that one pool finds backups of another one.
+func spareTemplates(p, from *convert.Pool) {
+	all := slices.Clone(from.ServersByDNS)
+	if f := from.ServersFrom; f != nil {
+		all = append(all, registry.DNSServers{Name: from.Name, DNS: f.DNS, Max: f.Max})
+	}
+	for _, spare := range all[:min(len(all), maxTemplates-len(p.ServersByDNS))] {
+		spare.Backup, spare.Unchecked = true, spare.Unchecked || from.HealthCheck == nil
+		p.ServersByDNS = append(p.ServersByDNS, spare)
+	}
+}
+
+// settleTemplates gives what a pool finds by DNS names that its other servers do not have. checked says whether the
+// pool has a health check.
+func settleTemplates(p *convert.Pool, checked bool) {
+	taken := map[string]bool{registry.Discovered: true}
+	for _, s := range p.Servers {
+		taken[s.Name] = true
+	}
+	for i := range p.ServersByDNS {
+		d := &p.ServersByDNS[i]
+		base := shorten(d.Name, 56)
+		for n := 2; taken[d.Name]; n++ {
+			d.Name = fmt.Sprintf("%s-%d", base, n)
+		}
+		taken[d.Name], d.Unchecked = true, d.Unchecked && checked
+	}
+}
+
+// findsServers reports whether a pool has servers whose number only DNS knows.
+func findsServers(p *convert.Pool) bool { return p.ServersFrom != nil || len(p.ServersByDNS) > 0 }
+
+// limitsServers reports whether one of a pool's servers has a limit.
+func limitsServers(p *convert.Pool) bool {
+	return slices.ContainsFunc(p.AllServers(), func(s registry.Server) bool { return s.MaxRequests > 0 })
+}
