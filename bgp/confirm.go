@@ -16,49 +16,20 @@ type receipt struct {
 	after  uint64 // number of such UPDATEs before the step
 }
 
-// apply executes steps on the engine. It returns receipts for the steps that an
-// established session will send at once. On an error, the earlier steps stay in
-// effect and are recorded in s.routes.
-func (s *session) apply(steps []step) ([]receipt, error) {
-	var receipts []receipt
-	for _, st := range steps {
-		prefix := st.route.Prefix
-		s.mu.Lock()
-		old := s.routes[prefix]
-		if l := s.link; l != nil && s.state == stateEstablished && l.observer.negotiated(prefix) {
-			count := l.observer.announced
-			if st.action == withdraw {
-				count = l.observer.withdrawn
-			}
-			receipts = append(receipts, receipt{l, st.action, prefix, count[prefix]})
-		}
-		s.mu.Unlock()
-
-		var err error
-		if st.action == withdraw {
-			err = s.engine.withdraw(old)
-		} else {
-			err = s.engine.announce(st.route)
-		}
-		if err != nil {
-			return receipts, err
-		}
-		s.mu.Lock()
-		if st.action == withdraw {
-			delete(s.routes, prefix)
-		} else {
-			s.routes[prefix] = st.route
-		}
-		s.mu.Unlock()
-	}
-	return receipts, nil
-}
-
-// planTo returns the steps from the presently announced routes to desired.
-func (s *session) planTo(desired []Route) []step {
+// receiptFor returns the receipt for a step that is about to be executed. It
+// returns false if no UPDATE will be sent for it at once.
+func (s *session) receiptFor(st step) (r receipt, due bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return plan(s.routes, desired)
+	l, prefix := s.link, st.route.Prefix
+	if l == nil || s.state != stateEstablished || !l.observer.negotiated(prefix) {
+		return r, false
+	}
+	count := l.observer.announced
+	if st.action == withdraw {
+		count = l.observer.withdrawn
+	}
+	return receipt{l, st.action, prefix, count[prefix]}, true
 }
 
 // confirm waits until the router's TCP has acknowledged the UPDATEs of all

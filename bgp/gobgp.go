@@ -89,7 +89,7 @@ func (h *hook) Observe(op server.FSMOperation, _, _ time.Duration) {
 }
 
 // newEngine starts a GoBGP server for one neighbor, without a session. others are
-// all running engines. They are paused meanwhile, since StartBgp writes to
+// all engines that may have a session. They are paused meanwhile, since StartBgp writes to
 // variables that all GoBGP servers share.
 func newEngine(p params, others []*engine, log *slog.Logger) (*engine, error) {
 	e := &engine{
@@ -137,6 +137,9 @@ func (e *engine) start() error {
 			RouterId:        e.params.routerID.String(),
 			ListenPort:      int32(e.port),
 			ListenAddresses: []string{"127.0.0.1"},
+			// These are IPv4 and IPv6 unicast (oc.IntToAfiSafiTypeMap). With all
+			// families that GoBGP knows, an engine takes five times the memory.
+			Families: []uint32{0, 1},
 		}})
 		if err == nil {
 			return nil

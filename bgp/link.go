@@ -45,6 +45,9 @@ type link struct {
 }
 
 func newLink(ctx context.Context, s *session, router *net.TCPConn) (*link, error) {
+	if err := s.load(); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	conn, peer, err := s.engine.attach(ctx)

@@ -48,7 +48,7 @@ func plan(announced map[netip.Prefix]Route, desired []Route) []step {
 	var before, after []step
 	for _, r := range desired {
 		r = r.canonical()
-		if old, ok := announced[r.Prefix]; ok && old.equal(r) {
+		if old, ok := announced[r.Prefix]; ok && old.Equal(r) {
 			continue
 		}
 		overlaps := slices.ContainsFunc(withdrawals, func(w step) bool { return w.route.Prefix.Overlaps(r.Prefix) })
@@ -87,8 +87,9 @@ func clone(n *uint32) *uint32 {
 	return &own
 }
 
-// equal reports whether two canonical routes are equal.
-func (r Route) equal(o Route) bool {
+// Equal reports whether two routes are equal, with their communities in the
+// same order.
+func (r Route) Equal(o Route) bool {
 	return r.Prefix == o.Prefix && r.NextHop == o.NextHop && r.Prepend == o.Prepend &&
 		same(r.MED, o.MED) && same(r.LocalPref, o.LocalPref) &&
 		slices.Equal(r.Communities, o.Communities) && slices.Equal(r.LargeCommunities, o.LargeCommunities)

@@ -56,11 +56,14 @@ type session struct {
 
 	entry entry
 
+	giving sync.Mutex // held while the engine gets routes; taken before mu
+	loaded bool       // the engine has the routes; guarded by giving
+
 	mu        sync.Mutex
 	transport transport
-	interrupt context.CancelFunc     // ends an attempt to connect; nil if there is none
-	origin    origin                 // chooses the local address for dialling
-	routes    map[netip.Prefix]Route // announced routes in canonical form
+	interrupt context.CancelFunc // ends an attempt to connect; nil if there is none
+	origin    origin             // chooses the local address for dialling
+	routes    routeSet           // announced routes; replaced only while giving is held, too
 	state     string
 	since     time.Time
 	lastError string
@@ -78,7 +81,7 @@ type session struct {
 func newSession(p params, t transport, e *engine, ports *guard.Ports, log *slog.Logger, changed func()) *session {
 	return &session{
 		params: p, transport: t, engine: e, ports: ports, log: log, changed: changed, done: make(chan struct{}),
-		routes: map[netip.Prefix]Route{}, state: stateIdle, news: make(chan struct{}), hurry: make(chan struct{}, 1),
+		state: stateIdle, news: make(chan struct{}), hurry: make(chan struct{}, 1),
 	}
 }
 

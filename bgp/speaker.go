@@ -225,7 +225,7 @@ func (s *Speaker) reconcile(ctx context.Context, state State) error {
 
 	// First do everything that can fail, before anything is changed.
 	var next, created []*session
-	kept := map[*session]Neighbor{}
+	kept, sets := map[*session]Neighbor{}, routeSets{}
 	for _, n := range state.Neighbors {
 		p := paramsOf(state, n)
 		if old := current[n.Name]; old != nil && old.params == p {
@@ -233,12 +233,13 @@ func (s *Speaker) reconcile(ctx context.Context, state State) error {
 			kept[old] = n
 			continue
 		}
-		session, err := s.create(p, n, state.Addresses, engines)
+		// The engines that were just made need no pause: without a session and
+		// without routes, they do nothing.
+		session, err := s.create(p, n, state.Addresses, engines, sets)
 		if err != nil {
 			stopAll(created)
 			return err
 		}
-		engines = append(engines, session.engine)
 		created = append(created, session)
 		next = append(next, session)
 	}
@@ -251,7 +252,7 @@ func (s *Speaker) reconcile(ctx context.Context, state State) error {
 			continue
 		}
 		session.tune(transportOf(n), state.Addresses)
-		receipts, err := session.apply(session.planTo(n.Routes))
+		receipts, err := session.follow(n.Routes, sets)
 		if err != nil {
 			errs = append(errs, err)
 		}
@@ -285,7 +286,7 @@ func (s *Speaker) reconcile(ctx context.Context, state State) error {
 }
 
 // create makes a session that announces routes once it is started.
-func (s *Speaker) create(p params, n Neighbor, own []netip.Addr, engines []*engine) (*session, error) {
+func (s *Speaker) create(p params, n Neighbor, own []netip.Addr, engines []*engine, sets routeSets) (*session, error) {
 	log := s.log.With("neighbor", p.name, "router", p.router.String())
 	e, err := newEngine(p, engines, log)
 	if err != nil {
@@ -293,7 +294,7 @@ func (s *Speaker) create(p params, n Neighbor, own []netip.Addr, engines []*engi
 	}
 	session := newSession(p, transportOf(n), e, &s.ports, log, s.changed)
 	session.origin.own = own
-	if _, err := session.apply(session.planTo(n.Routes)); err != nil {
+	if _, err := session.follow(n.Routes, sets); err != nil {
 		session.stop()
 		return nil, err
 	}
@@ -309,7 +310,7 @@ func (s *Speaker) withdrawAll(ctx context.Context, sessions []*session) error {
 	var errs []error
 	tickets := map[*session][]receipt{}
 	for _, session := range sessions {
-		receipts, err := session.apply(session.planTo(nil))
+		receipts, err := session.follow(nil, nil)
 		if err != nil {
 			errs = append(errs, err)
 		}

@@ -100,7 +100,10 @@ func (s *Speaker) watchChanged() {
 func (s *Speaker) rewatch() error {
 	s.watchMu.Lock()
 	defer s.watchMu.Unlock()
-	sessions := map[string]*session{}
+	if len(s.wanted)+len(s.parting)+len(s.watched) == 0 {
+		return nil // each attempt of each session comes here
+	}
+	sessions := make(map[string]*session, len(s.list()))
 	for _, session := range s.list() {
 		sessions[session.params.name] = session
 	}
