@@ -63,6 +63,7 @@ type Vigil struct {
 	config  Config
 	ask     func(context.Context, *asker) error
 	changes chan struct{}
+	turns   chan struct{} // has a value for each probe that has its turn: see turn.go
 
 	waits waits
 
@@ -81,7 +82,7 @@ func New(c Config) *Vigil {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Vigil{config: c, waits: waits{read: readWaits}, ask: func(ctx context.Context, a *asker) error { return a.ask(ctx) }, changes: make(chan struct{}, 1), wake: make(chan struct{}, 1), targets: map[Key]Target{}}
+	return &Vigil{config: c, waits: waits{read: readWaits}, ask: func(ctx context.Context, a *asker) error { return a.ask(ctx) }, changes: make(chan struct{}, 1), turns: make(chan struct{}, turns), wake: make(chan struct{}, 1), targets: map[Key]Target{}}
 }
 
 // Follow makes these targets the only ones that are probed. Targets that do not change keep
@@ -244,6 +245,7 @@ func (v *Vigil) run(ctx context.Context, r *round) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	var ended time.Time // end of the last probe
+	slow := false       // it had the right answer, but late
 	for {
 		var why alarm
 		select {
@@ -255,8 +257,17 @@ func (v *Vigil) run(ctx context.Context, r *round) {
 		case <-ctx.Done():
 			return
 		}
+		done := func() {}
+		if slow {
+			if done = v.takeTurn(ctx, r.target, ended); ctx.Err() != nil {
+				done()
+				return
+			}
+		}
 		began := time.Now()
-		pace := v.one(ctx, a, why)
+		var pace time.Duration
+		pace, slow = v.one(ctx, a, why)
+		done()
 		ended = time.Now()
 		if v.rests(r.target) {
 			timer.Stop()
@@ -268,8 +279,8 @@ func (v *Vigil) run(ctx context.Context, r *round) {
 
 // one probes a target once. It returns the time from the start of this probe to the start of
 // the next one. If the answer does not come in time, each further interval without one counts
-// as another failure.
-func (v *Vigil) one(ctx context.Context, a *asker, why alarm) (pace time.Duration) {
+// as another failure. slow says that the right answer came, but too late.
+func (v *Vigil) one(ctx context.Context, a *asker, why alarm) (pace time.Duration, slow bool) {
 	t := a.target
 	askCtx, cancel := context.WithTimeout(ctx, max(patience, t.Timeout))
 	defer cancel()
@@ -290,7 +301,7 @@ func (v *Vigil) one(ctx context.Context, a *asker, why alarm) (pace time.Duratio
 				// Without a free file descriptor, the result says nothing about the listener.
 				pace = v.note(t, Outcome{Err: err, Late: errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, ErrPending)})
 			}
-			return pace
+			return pace, err == nil && !inTime
 		case <-timer.C:
 			now := time.Now()
 			late = late || now.Sub(due) > overslept
