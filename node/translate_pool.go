@@ -2,6 +2,7 @@ package node
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/registry"
@@ -41,7 +42,9 @@ func proxyPool(p registry.Pool) proxy.Pool {
 			Secure: s.Secure, HTTPOnly: *s.HTTPOnly, SameSite: sticky.SameSite(s.SameSite), Domain: s.Domain, Path: s.Path,
 		}
 	}
-	for _, s := range p.AllServers() {
+	servers := p.AllServers()
+	out.Servers = slices.Grow(out.Servers, len(servers))
+	for _, s := range servers {
 		server := proxy.Server{Name: s.Name, Address: s.Address.AddrPort(), Weight: *s.Weight, Backup: s.Backup, Unchecked: s.Unchecked, MaxInFlight: s.MaxRequests}
 		if path := s.Address.Socket(); path != "" {
 			server.Address = endpoint.OfSocket(path)

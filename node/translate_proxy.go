@@ -2,6 +2,7 @@ package node
 
 import (
 	"net/netip"
+	"slices"
 	"strconv"
 	"time"
 
@@ -74,6 +75,7 @@ func proxyListener(l registry.Listener, addresses []netip.Addr, line logLine) pr
 		out.HTTP, out.Unrouted = httpTerms(l), unroutedSteps(l)
 		out.HTTP.LogFormat, out.HTTP.Noted = line.format, line.noted
 		out.RoutesListed = l.RouteOrder == registry.RouteOrderListed
+		out.Routes = slices.Grow(out.Routes, len(l.Routes))
 		for _, r := range l.Routes {
 			out.Routes = append(out.Routes, proxyRoute(r))
 		}

@@ -369,6 +369,7 @@ func (p *Proxy) applyPools(config []Pool, made parts) map[string]*servedPool {
 			delete(p.opts.Learned, c.Name) // a later pool with this name must not use these values
 		}
 		spec := pool.Spec{Checked: c.Check != nil, Health: c.Health, FailOpen: !c.FailClosed, AllBackups: c.AllBackups, Balance: c.Balance, Limits: c.Limits, First: made.first[c.Name]}
+		spec.Servers = make([]pool.ServerSpec, 0, len(c.Servers))
 		for _, server := range c.Servers {
 			spec.Servers = append(spec.Servers, pool.ServerSpec(server))
 		}

@@ -115,7 +115,7 @@ func (p *Proxy) probers(config Config, terms map[string]*pool.Terms) (map[string
 // did not change continues. The first runs of new checks are spread over time, across all
 // pools.
 func (p *Proxy) applyChecks(config []Pool, served map[string]*servedPool, made map[string]*prober) {
-	var starts []*sharedCheck
+	var starts []newCheck
 	for _, c := range config {
 		s := served[c.Name]
 		question := questionOf(c)
@@ -142,8 +142,8 @@ func (p *Proxy) applyChecks(config []Pool, served map[string]*servedPool, made m
 					p.log.Error("check cannot be made", "pool", c.Name, "server", server.Name, "error", err)
 					continue
 				}
-				p.shared[key] = p.newSharedCheck(key, task, c)
-				starts = append(starts, p.shared[key])
+				fresh := p.newSharedCheck(key, task, c)
+				p.shared[key], starts = fresh.sharedCheck, append(starts, fresh)
 			}
 			p.shared[key].join(s, server)
 			s.checks[server] = p.shared[key]

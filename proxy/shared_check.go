@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -61,32 +62,44 @@ func questionOf(c Pool) question {
 // sharedCheck is the check of one server for all pools with the same check settings and
 // intervals. Each pool evaluates the results by itself.
 type sharedCheck struct {
-	key   checkKey
-	kind  check.Kind
-	asks  check.Task // without its times
-	terms health.Config
-	task  *check.Running
+	key      checkKey
+	interval time.Duration
+	task     *check.Running
 
 	mu      sync.Mutex
-	members map[*pool.Server]*servedPool
-	last    *check.Result // nil: there is no result yet
+	members []checkMember // usually one, for which a map would take ten times the memory
+	last    check.Result
+	known   bool // last is a result
 
 	cut func(*pool.Server) // ends the connections to a server; nil: they stay when it is down
 }
 
-func (p *Proxy) newSharedCheck(key checkKey, asks check.Task, of Pool) *sharedCheck {
-	c := &sharedCheck{key: key, asks: asks, kind: of.Check.Kind, terms: of.Health, members: make(map[*pool.Server]*servedPool)}
+// checkMember is a server that gets the results of a check, with its pool.
+type checkMember struct {
+	server *pool.Server
+	pool   *servedPool
+}
+
+// newCheck is a check that has not started yet.
+type newCheck struct {
+	*sharedCheck
+	kind check.Kind
+	asks check.Task
+}
+
+func (p *Proxy) newSharedCheck(key checkKey, asks check.Task, of Pool) newCheck {
+	c := &sharedCheck{key: key, interval: of.Health.Interval}
 	if of.Check.CutOnDown {
 		c.cut = p.cut
 	}
-	return c
+	asks.Timeout, asks.Report = of.Health.Timeout, c.report
+	return newCheck{c, of.Check.Kind, asks}
 }
 
 // start begins the i-th of n checks that start together.
-func (c *sharedCheck) start(r *check.Runner, i, n int) {
-	task := c.asks
-	task.Timeout, task.Report, task.First = c.terms.Timeout, c.report, health.First(i, n, c.terms.Interval, rand.Float64())
-	c.task = r.Start(task)
+func (c newCheck) start(r *check.Runner, i, n int) {
+	c.asks.First = health.First(i, n, c.interval, rand.Float64())
+	c.task = r.Start(c.asks)
 }
 
 // cut ends the connections to a server that is down. Flows of UDP go to another server anyway.
@@ -101,9 +114,9 @@ func (p *Proxy) cut(server *pool.Server) {
 func (c *sharedCheck) join(p *servedPool, server *pool.Server) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.members[server] = p
-	if c.last != nil && !server.Health().Checked {
-		p.observe(server, *c.last)
+	c.members = append(c.members, checkMember{server, p})
+	if c.known && !server.Health().Checked {
+		p.observe(server, c.last)
 	}
 }
 
@@ -111,7 +124,7 @@ func (c *sharedCheck) join(p *servedPool, server *pool.Server) {
 func (c *sharedCheck) leave(server *pool.Server) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.members, server)
+	c.members = slices.DeleteFunc(c.members, func(m checkMember) bool { return m.server == server })
 	return len(c.members)
 }
 
@@ -119,10 +132,7 @@ func (c *sharedCheck) leave(server *pool.Server) int {
 func (c *sharedCheck) result() (r check.Result, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.last == nil {
-		return r, false
-	}
-	return *c.last, true
+	return c.last, c.known
 }
 
 // report passes a result to all receivers, and schedules the next check at the earliest
@@ -131,10 +141,11 @@ func (c *sharedCheck) report(r check.Result) check.Next {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r.OK = r.OK || r.Drains // the server is up
-	c.last = &r
-	next := check.Next{Wait: c.terms.Interval, Down: true}
+	c.last, c.known = r, true
+	next := check.Next{Wait: c.interval, Down: true}
 	first := true
-	for server, p := range c.members {
+	for _, m := range c.members {
+		server, p := m.server, m.pool
 		wasDown := c.cut != nil && server.Health().State == health.Unhealthy
 		wait, down := p.observe(server, r)
 		if c.cut != nil && down && server.InFlight.Load() > 0 && !(wasDown && p.pool.Tier() == balance.FailOpen) {

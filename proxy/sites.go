@@ -122,6 +122,7 @@ func (d *draft) site(pools map[string]*servedPool, before *site.Site, seed *shed
 		s.Pool = pools[d.listener.Pool].pool
 	}
 	traffic := meters(before)
+	s.Rules = slices.Grow(s.Rules, len(d.listener.Routes))
 	for i, r := range d.listener.Routes {
 		rule := site.Rule{Name: r.Name, Match: r.Match, Traffic: traffic[r.Name], Steps: r.Steps, Split: d.splits[i], RetryOn: r.RetryOn}
 		if rule.Traffic == nil {

@@ -26,6 +26,7 @@ func (p *Proxy) status(servers bool) Status {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	st := Status{Engine: p.engine()}
+	st.Listeners, st.Pools = slices.Grow(st.Listeners, len(p.state.config.Listeners)), slices.Grow(st.Pools, len(p.state.pools))
 	for _, l := range p.state.config.Listeners {
 		r := p.state.listeners[l.Name]
 		ls := ListenerStatus{

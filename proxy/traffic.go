@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"slices"
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/meter"
@@ -47,6 +48,7 @@ func (p *Proxy) Traffic() Traffic {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	var all Traffic
+	all.Listeners, all.Pools = slices.Grow(all.Listeners, len(p.state.config.Listeners)), slices.Grow(all.Pools, len(p.state.pools))
 	for _, l := range p.state.config.Listeners {
 		r := p.state.listeners[l.Name]
 		one := ListenerTraffic{Name: l.Name, Ended: r.Ended.Counts(), Full: r.Full.Load(), Resumed: r.Resumed.Load()}

@@ -99,8 +99,15 @@ const MaxLoops = 64
 // Meter counts requests and connections. The zero value is ready, and all methods are safe for
 // concurrent use.
 type Meter struct {
-	loops [MaxLoops]atomic.Pointer[part]
+	// Each route has a meter, and there may be 10,000. So it takes one cache line until a later loop
+	// counts.
+	early [earlyLoops]atomic.Pointer[part]
+	later atomic.Pointer[laterParts] // nil: none of them has counted
 }
+
+const earlyLoops = 7
+
+type laterParts [MaxLoops - earlyLoops]atomic.Pointer[part]
 
 // part is what one loop has counted. It is made by the first request, so that meters without traffic take
 // no memory. It has no pointers and takes whole cache lines, so it shares none with other memory.
@@ -111,11 +118,19 @@ type part struct {
 }
 
 func (m *Meter) part(loop int) *part {
-	at := &m.loops[loop%MaxLoops]
+	i := uint(loop) % MaxLoops
+	if i < earlyLoops {
+		return made(&m.early[i])
+	}
+	return made(&made(&m.later)[i-earlyLoops])
+}
+
+// made returns what a pointer refers to, and makes it if there is nothing yet.
+func made[T any](at *atomic.Pointer[T]) *T {
 	if p := at.Load(); p != nil {
 		return p
 	}
-	at.CompareAndSwap(nil, new(part))
+	at.CompareAndSwap(nil, new(T))
 	return at.Load()
 }
 
@@ -173,8 +188,17 @@ type Durations struct {
 
 // Counts returns what was counted since the start. It reports false if that is nothing.
 func (m *Meter) Counts() (c Counts, any bool) {
-	for i := range m.loops {
-		p := m.loops[i].Load()
+	any = c.add(m.early[:])
+	if later := m.later.Load(); later != nil {
+		any = c.add(later[:]) || any
+	}
+	return c, any
+}
+
+// add adds what some loops have counted. It reports false if that is nothing.
+func (c *Counts) add(loops []atomic.Pointer[part]) (any bool) {
+	for i := range loops {
+		p := loops[i].Load()
 		if p == nil {
 			continue
 		}
@@ -194,5 +218,5 @@ func (m *Meter) Counts() (c Counts, any bool) {
 		c.Out += p.sums.out.Load()
 		c.Refused += p.sums.refused.Load()
 	}
-	return c, any
+	return any
 }

@@ -1,6 +1,7 @@
 package meter
 
 import (
+	"reflect"
 	"sync"
 	"testing"
 	"time"
@@ -96,5 +97,20 @@ func BenchmarkRequest(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		m.Request(1, &r)
+	}
+}
+
+// Each route has a meter, and there may be 10,000.
+func TestAMeterWithoutTrafficTakesOneCacheLine(t *testing.T) {
+	if size := reflect.TypeFor[Meter]().Size(); size > 64 {
+		t.Errorf("it takes %d bytes", size)
+	}
+}
+
+func TestAMeterThatOnlyALaterLoopHasUsedHasCounts(t *testing.T) {
+	var m Meter
+	m.Stream(MaxLoops-1, time.Second, 3, 4)
+	if c, any := m.Counts(); !any || c.In != 3 || c.Out != 4 {
+		t.Errorf("got %+v, %v", c, any)
 	}
 }

@@ -23,6 +23,9 @@ func (r Rule) validate(at string, f *policy.Faults) {
 
 // validateRegex reports a regex that cannot be compiled in the form in which it is used.
 func validateRegex(at, regex string, f *policy.Faults) {
+	if regex == "" {
+		return // most routes have none, and to compile it would take most of their time
+	}
 	if _, err := regexp.Compile(Whole(regex)); err != nil {
 		f.Add(at, "%v", err)
 	}
