@@ -80,15 +80,6 @@ func DecodeResult(data []byte) (Result, error) {
 	return r, nil
 }
 
-// EncodeDesired returns the JSON of a Desired. It is the same as that of json.Marshal, which
-// takes several times as long.
-func EncodeDesired(d Desired) ([]byte, error) {
-	return marshalAround(d.Snapshot.Config, func(c registry.Config) any {
-		d.Snapshot.Config = c
-		return d
-	})
-}
-
 // marshalAround does the same as json.Marshal of around(config). But json.Marshal checks and
 // copies the JSON of the configuration again, which may have several MB. around must return a
 // value that has the configuration in a field "config", and no other one.
@@ -97,20 +88,22 @@ func marshalAround(config registry.Config, around func(registry.Config) any) ([]
 	if err != nil {
 		return nil, err
 	}
+	return withConfig(data, config)
+}
+
+// withConfig returns JSON with a configuration in place of the first empty one.
+func withConfig(data []byte, config registry.Config) ([]byte, error) {
 	none, err := registry.Config{}.MarshalJSON()
 	if err != nil {
 		return nil, err
 	}
-	text, err := config.MarshalJSON()
-	if err != nil {
-		return nil, err
-	}
 	key := []byte(`"config":`)
-	before, after, found := bytes.Cut(data, slices.Concat(key, none))
-	if !found {
-		return json.Marshal(around(config))
+	at := bytes.Index(data, slices.Concat(key, none))
+	if at < 0 {
+		return nil, errors.New("the value has no configuration")
 	}
-	return slices.Concat(before, key, text, after), nil
+	at += len(key)
+	return config.JSONBetween(data[:at], data[at+len(none):])
 }
 
 func encode(what string, v any) ([]byte, error) {

@@ -66,7 +66,7 @@ func TestJSONAroundAConfiguration(t *testing.T) {
 	if got, err := EncodeCommand(command); err != nil || string(got[1:]) != want(command) {
 		t.Errorf("command: got %s, %v, want %s", got, err, want(command))
 	}
-	if got, err := EncodeDesired(state.Desired); err != nil || string(got) != want(state.Desired) {
+	if got, err := new(DesiredEncoder).Encode(nil, state.Desired, nil); err != nil || string(got) != want(state.Desired) {
 		t.Errorf("desired: got %s, %v, want %s", got, err, want(state.Desired))
 	}
 	var snapshot bytes.Buffer

@@ -1,7 +1,9 @@
 package registry
 
 import (
+	"bytes"
 	"fmt"
+	"unicode/utf8"
 
 	"github.com/goccy/go-yaml/token"
 )
@@ -15,24 +17,29 @@ const maxMarks = 2 << 20
 // tooManyMarks reports whether a document has more than maxMarks marks, and where the first one
 // too many is.
 func tooManyMarks(doc []byte) (position, bool) {
-	at, marks := position{1, 1}, 0
-	for _, b := range doc {
-		switch {
-		case b >= 'a' && b <= 'z', b >= 'A' && b <= 'Z', b >= '0' && b <= '9', b == ' ', b == '+', b == '/', b == '=':
-		case b&0xc0 == 0x80: // continues a character
-			continue
-		default:
-			if marks++; marks > maxMarks {
-				return at, true
-			}
-		}
-		at.column++
-		if b == '\n' {
-			at = position{at.line + 1, 1}
+	marks := 0
+	for i, b := range doc {
+		if marks += int(isMark[b]); marks > maxMarks {
+			begin := bytes.LastIndexByte(doc[:i], '\n') + 1
+			return position{1 + bytes.Count(doc[:begin], []byte("\n")), 1 + utf8.RuneCount(doc[begin:i])}, true
 		}
 	}
 	return position{}, false
 }
+
+// isMark is 1 for the bytes with which a mark begins. A table needs no branches, which the processor
+// could not predict in the text of certificates.
+var isMark = func() (is [256]uint8) {
+	for b := range is {
+		switch {
+		case b >= 'a' && b <= 'z', b >= 'A' && b <= 'Z', b >= '0' && b <= '9', b == ' ', b == '+', b == '/', b == '=':
+		case b&0xc0 == 0x80: // continues a character
+		default:
+			is[b] = 1
+		}
+	}
+	return is
+}()
 
 // The limits for the structure of a document. The YAML parser is recursive, both for nested
 // values and from each key of a block mapping to the next, and it moves all tokens for each

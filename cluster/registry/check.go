@@ -45,20 +45,25 @@ func (c *checker) sure(path string) bool { return c.doc == nil || !c.doc.unreada
 
 // record checks the fields of a struct of the model, one by one.
 func (c *checker) record(path string, v reflect.Value) {
-	if l, ok := v.Interface().(Listener); ok {
-		if l.Protocol.known() {
+	switch v.Type() {
+	case reflect.TypeFor[Listener]():
+		if l := v.Interface().(Listener); l.Protocol.known() {
 			c.protocol = l.Protocol
 		}
 		defer func() { c.protocol = "" }()
-	}
-	if r, ok := v.Interface().(Route); ok {
-		c.expands = r.Variables
+	case reflect.TypeFor[Route]():
+		c.expands = v.Interface().(Route).Variables
 		defer func() { c.expands = false }()
+	}
+	var leftOut uint64
+	if c.doc != nil {
+		leftOut = c.doc.leftOut(path)
 	}
 	schema := recordOf(v.Type())
 	for i := range schema.fields {
-		f := &schema.fields[i]
-		c.field(join(path, f.key), v.Field(f.index), f)
+		if f := &schema.fields[i]; f.required || leftOut&(1<<f.index) == 0 {
+			c.field(join(path, f.key), v.Field(f.index), f)
+		}
 	}
 }
 

@@ -22,8 +22,8 @@ func separate(v reflect.Value) {
 			v.Set(p)
 		}
 	case reflect.Slice:
-		if b, ok := v.Interface().([]byte); ok {
-			v.SetBytes(slices.Clone(b))
+		if v.Type() == reflect.TypeFor[[]byte]() {
+			v.SetBytes(slices.Clone(v.Bytes()))
 		} else if !v.IsNil() {
 			s := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
 			reflect.Copy(s, v)

@@ -156,7 +156,7 @@ type thing struct {
 	value any
 }
 
-func (t thing) fields() node { return describe(reflect.ValueOf(t.value)) }
+func (t thing) fields() node { return describe(reflect.Indirect(reflect.ValueOf(t.value))) }
 
 // things returns the objects of a configuration, by kind.
 func (c Config) things() map[string][]thing {
@@ -174,15 +174,15 @@ func (c Config) things() map[string][]thing {
 		add(KindCertificate, cert.Name, cert)
 	}
 	for _, l := range c.Listeners {
-		for _, r := range l.Routes {
-			add(KindRoute, l.Name+"/"+r.Name, r)
+		for i := range l.Routes {
+			add(KindRoute, l.Name+"/"+l.Routes[i].Name, &l.Routes[i])
 		}
 		l.Routes = nil // l is a copy
 		add(KindListener, l.Name, l)
 	}
 	for _, p := range c.Pools {
-		for _, s := range p.Servers {
-			add(KindServer, p.Name+"/"+s.Name, s)
+		for i := range p.Servers {
+			add(KindServer, p.Name+"/"+p.Servers[i].Name, &p.Servers[i])
 		}
 		p.Servers = nil // p is a copy
 		add(KindPool, p.Name, p)

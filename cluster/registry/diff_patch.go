@@ -3,6 +3,7 @@ package registry
 import (
 	"errors"
 	"reflect"
+	"strings"
 )
 
 // Patch changes one configuration into another. It has only the objects that are new or have
@@ -137,8 +138,8 @@ type Part Config
 
 // MarshalJSON writes the objects.
 func (p Part) MarshalJSON() ([]byte, error) {
-	b, _, _, err := Config(p).marshal(generations{})
-	return b, err
+	parts, _, _, err := Config(p).marshal(generations{})
+	return []byte(strings.Join(parts, "")), err
 }
 
 // UnmarshalJSON reads objects as strictly as that of Config.

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -96,18 +97,21 @@ func onlyDocument(tokens token.Tokens) (only token.Tokens, second *token.Token) 
 // badText finds the first byte that YAML allows in no document (YAML 1.2.2
 // 5.1): broken UTF-8 or a control character.
 func badText(doc []byte) (Fault, bool) {
-	line, column := 1, 1
+	fault := func(at int, message string) (Fault, bool) {
+		begin := bytes.LastIndexByte(doc[:at], '\n') + 1
+		return Fault{Line: 1 + bytes.Count(doc[:begin], []byte("\n")), Column: 1 + utf8.RuneCount(doc[begin:at]), Message: message}, true
+	}
 	for i := 0; i < len(doc); {
+		if c := doc[i]; c >= ' ' && c <= '~' {
+			i++
+			continue
+		}
 		r, n := utf8.DecodeRune(doc[i:])
 		switch {
 		case r == utf8.RuneError && n == 1:
-			return Fault{Line: line, Column: column, Message: "is not UTF-8 text: save the file as UTF-8"}, true
+			return fault(i, "is not UTF-8 text: save the file as UTF-8")
 		case r < ' ' && r != '\n' && r != '\r' && r != '\t', r == 0x7f:
-			return Fault{Line: line, Column: column, Message: fmt.Sprintf("control character U+%04X is not allowed", r)}, true
-		}
-		column++
-		if r == '\n' {
-			line, column = line+1, 1
+			return fault(i, fmt.Sprintf("control character U+%04X is not allowed", r))
 		}
 		i += n
 	}

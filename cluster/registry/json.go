@@ -15,24 +15,40 @@ import (
 // it were ignored, the replicas would differ.
 
 // MarshalJSON writes a configuration.
-func (c Config) MarshalJSON() ([]byte, error) {
+func (c Config) MarshalJSON() ([]byte, error) { return c.JSONBetween(nil, nil) }
+
+// JSONBetween returns the JSON of a configuration between two other texts. It may have several MB,
+// which are copied only once.
+func (c Config) JSONBetween(before, after []byte) ([]byte, error) {
 	known := remembered.load()
-	b, next, fresh, err := c.marshal(known)
-	if fresh && err == nil {
+	parts, next, fresh, err := c.marshal(known)
+	if err != nil {
+		return nil, err
+	}
+	if fresh {
 		remembered.latest.Store(&generations{now: next, before: known.now})
 	}
-	return b, err
+	size := len(before) + len(after)
+	for _, part := range parts {
+		size += len(part)
+	}
+	b := append(make([]byte, 0, size), before...)
+	for _, part := range parts {
+		b = append(b, part...)
+	}
+	return append(b, after...), nil
 }
 
-// marshal writes a configuration with what is known of its objects. It returns them as a table,
-// and whether some of them are new.
-func (c Config) marshal(known generations) (b []byte, next table, fresh bool, err error) {
-	b, next = []byte{'{'}, newTable()
-	list := func(key string, write func() ([]byte, bool, error)) error {
+// marshal writes a configuration in parts, with what is known of its objects. It returns them as a
+// table, and whether some of them are new.
+func (c Config) marshal(known generations) (b []string, next table, fresh bool, err error) {
+	objects := len(c.VIPs) + len(c.Neighbors) + len(c.Certificates) + len(c.Listeners) + len(c.Pools)
+	b, next = append(make([]string, 0, 2*objects+64), "{"), newTable(objects)
+	list := func(key string, write func() ([]string, bool, error)) error {
 		if len(b) > 1 {
-			b = append(b, ',')
+			b = append(b, ",")
 		}
-		b = append(append(append(b, '"'), key...), '"', ':')
+		b = append(b, `"`, key, `":`)
 		written, is, err := write()
 		b, fresh = written, fresh || is
 		return err
@@ -44,7 +60,7 @@ func (c Config) marshal(known generations) (b []byte, next table, fresh bool, er
 		if value.IsZero() && !f.always {
 			continue
 		}
-		if err := list(f.key, func() ([]byte, bool, error) {
+		if err := list(f.key, func() ([]string, bool, error) {
 			switch f.key {
 			case "vips":
 				return appendList(b, f.key, c.VIPs, known, next)
@@ -57,13 +73,13 @@ func (c Config) marshal(known generations) (b []byte, next table, fresh bool, er
 			case "pools":
 				return appendList(b, f.key, c.Pools, known, next)
 			}
-			b, err := appendJSON(b, describeValue(value, f))
-			return b, false, err
+			text, err := appendJSON(nil, describeValue(value, f))
+			return append(b, string(text)), false, err
 		}); err != nil {
 			return nil, next, false, err
 		}
 	}
-	return append(b, '}'), next, fresh, nil
+	return append(b, "}"), next, fresh, nil
 }
 
 // UnmarshalJSON reads what MarshalJSON of this or an older version wrote. It fills in no
@@ -148,8 +164,7 @@ func readJSON(d *json.Decoder) (node, error) {
 func appendJSON(b []byte, n node) ([]byte, error) {
 	switch n.kind {
 	case textKind:
-		text, err := json.Marshal(n.text)
-		return append(b, text...), err
+		return appendText(b, n.text)
 	case listKind:
 		if n.items == nil {
 			return append(b, "null"...), nil
@@ -168,31 +183,39 @@ func appendJSON(b []byte, n node) ([]byte, error) {
 	case mappingKind:
 		// Durations come last, as in the first version. Another order would change the text
 		// without a reason.
-		var pairs, spans []pair
-		for _, p := range n.pairs {
-			if p.value.span {
-				spans = append(spans, p)
-			} else {
-				pairs = append(pairs, p)
-			}
-		}
-		pairs = append(pairs, spans...)
 		b = append(b, '{')
-		for i, p := range pairs {
-			if i > 0 {
-				b = append(b, ',')
-			}
-			key, err := json.Marshal(p.key)
-			if err != nil {
-				return nil, err
-			}
-			b = append(append(b, key...), ':')
-			if b, err = appendJSON(b, p.value); err != nil {
-				return nil, err
+		empty := len(b)
+		for _, spans := range []bool{false, true} {
+			for i := range n.pairs {
+				p := &n.pairs[i]
+				if p.value.span != spans {
+					continue
+				}
+				if len(b) > empty {
+					b = append(b, ',')
+				}
+				var err error
+				if b, err = appendText(b, p.key); err != nil {
+					return nil, err
+				}
+				if b, err = appendJSON(append(b, ':'), p.value); err != nil {
+					return nil, err
+				}
 			}
 		}
 		return append(b, '}'), nil
 	default:
 		return append(b, n.text...), nil
 	}
+}
+
+// appendText writes a text as json.Marshal does.
+func appendText(b []byte, text string) ([]byte, error) {
+	for i := range len(text) {
+		if c := text[i]; c < ' ' || c > '~' || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {
+			escaped, err := json.Marshal(text)
+			return append(b, escaped...), err
+		}
+	}
+	return append(append(append(b, '"'), text...), '"'), nil
 }

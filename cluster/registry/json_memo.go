@@ -33,7 +33,9 @@ type written struct {
 	text   string // after the key of its list
 }
 
-func newTable() table { return table{byText: map[string]any{}, byName: map[string]written{}} }
+func newTable(objects int) table {
+	return table{byText: make(map[string]any, objects), byName: make(map[string]written, objects)}
+}
 
 // add remembers an object. text begins with the key of its list, so that objects of different
 // kinds differ.
@@ -70,34 +72,33 @@ func find[T any](g generations, name string, v *T) (w written, object *T) {
 	return written{}, nil
 }
 
-// appendList writes a list of objects. It adds them to a table, and reports whether some of them
-// are new.
-func appendList[T any](b []byte, key string, list []T, known generations, next table) (out []byte, fresh bool, err error) {
+// appendList adds the JSON of a list of objects to the parts of a text. It adds the objects to a
+// table, and reports whether some of them are new.
+func appendList[T any](parts []string, key string, list []T, known generations, next table) (out []string, fresh bool, err error) {
 	if list == nil {
-		return append(b, "null"...), false, nil
+		return append(parts, "null"), false, nil
 	}
-	b = append(b, '[')
+	parts = append(parts, "[")
 	name := nameOf(reflect.TypeFor[T]())
+	b := []byte(key)
 	for i := range list {
 		if i > 0 {
-			b = append(b, ',')
+			parts = append(parts, ",")
 		}
 		v := &list[i]
 		is := reflect.ValueOf(v).Elem().Field(name.index).String()
-		if w, old := find(known, key+is, v); old != nil {
-			next.add(key, is, old, w.text)
-			b = append(b, w.text[len(key):]...)
-			continue
+		w, object := find(known, key+is, v)
+		if object == nil {
+			if b, err = appendJSON(b[:len(key)], describe(reflect.ValueOf(v).Elem())); err != nil {
+				return nil, false, err
+			}
+			own := *v // the caller may put another object into its list
+			w.text, object, fresh = string(b), &own, true
 		}
-		from := len(b)
-		if b, err = appendJSON(b, describe(reflect.ValueOf(v).Elem())); err != nil {
-			return nil, false, err
-		}
-		own := *v // the caller may put another object into its list
-		next.add(key, is, &own, key+string(b[from:]))
-		fresh = true
+		next.add(key, is, object, w.text)
+		parts = append(parts, w.text[len(key):])
 	}
-	return append(b, ']'), fresh, nil
+	return append(parts, "]"), fresh, nil
 }
 
 // identical reports whether two values have the same bytes. Then they share everything that
@@ -111,7 +112,7 @@ func identical[T any](a, b *T) bool {
 // has another form than MarshalJSON writes, or if an object cannot be read.
 func readKnown(data []byte) (Config, bool) {
 	var c Config
-	known, next, fresh := remembered.load(), newTable(), false
+	known, next, fresh := remembered.load(), newTable(0), false
 	s := jsonScanner{data: data}
 	if !s.take('{') {
 		return c, false

@@ -35,8 +35,13 @@ func BenchmarkLarge(b *testing.B) {
 		b.Fatal(err)
 	}
 	for name, f := range map[string]func(){
-		"read":  func() { readDocument(document) },
-		"parse": func() { _, _ = Parse("large.yaml", document) },
+		"read": func() { readDocument(document) },
+		"read in pieces": func() {
+			o, _ := outlineOf(document)
+			readInPieces(document, o)
+		},
+		"diff from nothing": func() { Diff(Config{}, to) },
+		"parse":             func() { _, _ = Parse("large.yaml", document) },
 		"parse one change": func() {
 			_, _ = p.Parse(nil, "large.yaml", document)
 			document, changed = changed, document

@@ -307,7 +307,8 @@ func (l Listener) Pools() []string {
 	for _, s := range l.ServerNames {
 		add(s.Pool)
 	}
-	for _, r := range l.Routes {
+	for i := range l.Routes {
+		r := &l.Routes[i]
 		add(r.Pool)
 		for _, s := range r.Split {
 			if s.Weight > 0 {

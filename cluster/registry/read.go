@@ -19,10 +19,13 @@ type reader struct {
 	positions map[string]position
 	null      map[string]bool // there, but without a value
 	broken    map[string]bool // could not be read: the model's value means nothing
+	// written has a bit for each field that a record has in the document, by its index. Most fields are
+	// left out, and to look each of them up by its path would take half the time of all checks.
+	written map[string]uint64
 }
 
 func newReader(root node) *reader {
-	return &reader{positions: map[string]position{"": root.at}, null: map[string]bool{}, broken: map[string]bool{}}
+	return &reader{positions: map[string]position{"": root.at}, null: map[string]bool{}, broken: map[string]bool{}, written: map[string]uint64{}}
 }
 
 // fault adds a fault about the field at path.
@@ -46,13 +49,14 @@ func (r *reader) record(path string, n node, to reflect.Value) {
 			f.set(to.Field(f.index))
 		}
 	}
-	aliased := map[string]position{}
+	aliased, written := map[string]position{}, uint64(0)
 	r.pairs(path, n, func(key string, at position, path string, value node) {
 		f := schema.byKey[key]
 		if f == nil {
 			r.unknown(path, at, key, schema)
 			return
 		}
+		written |= 1 << f.index
 		if f.alias != "" {
 			if _, twice := aliased[f.key]; twice {
 				r.fault(path, at, "%s and %s mean the same: write one of them", f.key, f.alias)
@@ -70,6 +74,7 @@ func (r *reader) record(path string, n node, to reflect.Value) {
 		}
 		r.value(path, value, to.Field(f.index), f)
 	})
+	r.written[path] = written
 	if v, ok := to.Addr().Interface().(dependent); ok && r.fillIn {
 		v.fillIn(func(key string) bool { return r.missing(join(path, key)) })
 	}
@@ -263,6 +268,15 @@ func (r *reader) scalar(path string, n node, to reflect.Value, f *field) {
 func (r *reader) missing(path string) bool {
 	_, there := r.positions[path]
 	return !there || r.null[path]
+}
+
+// leftOut returns a bit for each field that the record at path certainly does not have, by its index.
+func (r *reader) leftOut(path string) uint64 {
+	written, read := r.written[path]
+	if !read || len(r.faults) > 0 { // an unknown key with a dot may look like a field of another record
+		return 0
+	}
+	return ^written
 }
 
 // unreadable reports whether the field at path, or a part that contains it, could not be read.

@@ -16,17 +16,26 @@ import (
 func describe(v reflect.Value) node {
 	n := node{kind: mappingKind}
 	schema := recordOf(v.Type())
+	var few [32]*field
+	set := few[:0]
 	for i := range schema.fields {
-		f := &schema.fields[i]
-		if value := v.Field(f.index); !value.IsZero() || f.always {
-			n.pairs = append(n.pairs, pair{key: f.key, value: describeValue(value, f)})
+		if f := &schema.fields[i]; f.always || !v.Field(f.index).IsZero() {
+			set = append(set, f)
 		}
+	}
+	n.pairs = slices.Grow(n.pairs, len(set))
+	for _, f := range set {
+		n.pairs = append(n.pairs, pair{key: f.key, value: describeValue(v.Field(f.index), f)})
 	}
 	return n
 }
 
 func describeValue(v reflect.Value, f *field) node {
-	switch s := v.Interface().(type) {
+	var known any // Interface copies the value, so it is asked only where the type may be one of these
+	if k := v.Kind(); k == reflect.Int64 || k == reflect.Slice || k == reflect.Struct && isScalar(v.Type()) {
+		known = v.Interface()
+	}
+	switch s := known.(type) {
 	case time.Duration:
 		return node{kind: textKind, text: formatDuration(s), span: true}
 	case netip.Addr:

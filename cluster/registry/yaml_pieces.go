@@ -29,17 +29,10 @@ func readInPieces(doc []byte, o outline) (root node, ok bool) {
 		rest, line = append(rest, between...), line+bytes.Count(between, []byte("\n"))
 
 		last.from = first.from
-		alone, keys := last.alone(doc), 1
-		if len(bytes.TrimSpace(doc[last.to:])) > 0 {
-			// The library (goccy/go-yaml v1.19.2) gives another position to a text of several lines if
-			// nothing follows it.
-			alone, keys = append(alone, "next:\n"...), 2
-		}
-		chunk, faults := readDocument(alone)
-		if len(faults) > 0 || len(chunk.pairs) != keys || chunk.pairs[0].value.kind != listKind {
+		read, ok := readChunk(last.alone(doc), len(bytes.TrimSpace(doc[last.to:])) > 0)
+		if !ok {
 			return node{}, false
 		}
-		read := chunk.pairs[0].value
 		read.moveDown(line - 2) // alone puts the key before the piece
 		switch list := lists[first.key]; {
 		case list == nil:
@@ -69,6 +62,28 @@ func readInPieces(doc []byte, o outline) (root node, ok bool) {
 		placed++
 	}
 	return root, placed == len(lists)
+}
+
+// readChunk reads a document that has one key with a list, and returns the list. followed says whether
+// something came after the list in the whole document.
+func readChunk(alone []byte, followed bool) (list node, ok bool) {
+	keys := 1
+	chunk, ok := readSimple(alone)
+	if !ok {
+		if followed {
+			// The library (goccy/go-yaml v1.19.2) gives another position to a text of several lines if
+			// nothing follows it.
+			alone, keys = append(alone, "next:\n"...), 2
+		}
+		var faults Faults
+		if chunk, faults = readDocument(alone); len(faults) > 0 {
+			return node{}, false
+		}
+	}
+	if len(chunk.pairs) != keys || chunk.pairs[0].value.kind != listKind {
+		return node{}, false
+	}
+	return chunk.pairs[0].value, true
 }
 
 // hasMarker reports whether a document may have a marker of its beginning or end (--- and ...). The

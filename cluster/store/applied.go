@@ -35,6 +35,8 @@ type Applied struct {
 	// sound describes the file as this process wrote it. As long as the file stays so, it needs
 	// no check. nil: this process has not written it.
 	sound fs.FileInfo
+
+	encoder fsm.DesiredEncoder
 }
 
 // NewApplied returns an Applied that saves in the state directory of a node.
@@ -43,7 +45,7 @@ func NewApplied(dir string) *Applied { return &Applied{dir: dir} }
 // Save saves the configuration that this node now runs, for its next start. After a crash at any
 // moment, LoadApplied returns either this configuration or the previous one.
 func (a *Applied) Save(desired fsm.Desired) error {
-	data, err := encodeApplied(desired)
+	data, err := a.encode(desired)
 	if err != nil {
 		return fmt.Errorf("save the applied configuration: %w", err)
 	}
@@ -90,16 +92,19 @@ func (a *Applied) isSound() bool {
 	return err == nil && os.SameFile(now, a.sound) && now.Size() == a.sound.Size() && now.ModTime().Equal(a.sound.ModTime())
 }
 
-// encodeApplied returns the contents of applied.json. It puts the parts together itself, since
+// encode returns the contents of applied.json. It puts the parts together itself, since
 // encoding/json would copy and check several MB once more.
-func encodeApplied(desired fsm.Desired) ([]byte, error) {
-	body, err := fsm.EncodeDesired(desired)
+func (a *Applied) encode(desired fsm.Desired) ([]byte, error) {
+	head := func(sum [sha256.Size]byte) []byte {
+		return fmt.Appendf(nil, `{"format":%d,"sha256":"%x","desired":`, appliedFormat, sum)
+	}
+	blank := head([sha256.Size]byte{})
+	data, err := a.encoder.Encode(blank, desired, []byte("}"))
 	if err != nil {
 		return nil, err
 	}
-	data := make([]byte, 0, len(body)+128)
-	data = fmt.Appendf(data, `{"format":%d,"sha256":"%x","desired":`, appliedFormat, sha256.Sum256(body))
-	return append(append(data, body...), '}'), nil
+	copy(data, head(sha256.Sum256(data[len(blank):len(data)-1])))
+	return data, nil
 }
 
 // LoadApplied returns the configuration that Applied saved last. The bool says whether

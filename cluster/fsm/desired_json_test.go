@@ -1,0 +1,31 @@
+package fsm
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"testing"
+)
+
+func TestAnEncoderFollowsTheServers(t *testing.T) {
+	servers := map[string]Server{}
+	for i := range 1000 {
+		servers[fmt.Sprint("pool/s", i)] = Server{ID: fmt.Sprint(i)}
+	}
+	drained := maps.Clone(servers)
+	drained["pool/s1"] = Server{ID: "1", State: ServerDraining}
+	var e DesiredEncoder
+	for i, all := range []map[string]Server{nil, servers, servers, drained, {}, servers} {
+		d := Desired{Revision: uint64(i), Servers: all, Denied: map[string]Denial{"192.0.2.0/24": {}}}
+		want, err := json.Marshal(d)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := e.Encode([]byte("<"), d, []byte(">")); err != nil || string(got) != "<"+string(want)+">" {
+			t.Errorf("state %d: got %.300s, %v, want %.300s", i, got, err, want)
+		}
+	}
+	if n := testing.AllocsPerRun(3, func() { _, _ = e.Encode(nil, Desired{Servers: servers}, nil) }); n > 200 {
+		t.Errorf("%v allocations: the same servers are written again", n)
+	}
+}

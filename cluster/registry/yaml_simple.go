@@ -1,0 +1,274 @@
+package registry
+
+import (
+	"bytes"
+	"strings"
+
+	"github.com/goccy/go-yaml/token"
+)
+
+// Large documents are written by programs, which use little of YAML. The library allocates eighty
+// times the size of such a document, and takes half the time of a first apply. So the simplest forms
+// are read here: block mappings and lists with words as keys, flow style on one line, scalars without
+// escapes, and literal blocks with even indentation. Everything else, and every fault, is left to the
+// library. Tests compare the two, with the positions.
+
+// The limits are far below those of refuseTokens, which are thus never reached.
+const (
+	simpleDepth = 12
+	simpleKeys  = 100
+)
+
+// simple reads the simplest forms of YAML.
+type simple struct {
+	rest   []byte // the lines after the present one
+	text   []byte // the present line without its end; nil: the document has ended
+	line   int
+	column int // the index in text of what comes next
+	depth  int
+}
+
+// readSimple returns the same as readDocument for a mapping of known keys, or false. The document must
+// have an outline and no tabs.
+func readSimple(doc []byte) (node, bool) {
+	s := &simple{rest: doc}
+	if !bytes.HasSuffix(doc, []byte("\n")) || !s.nextLine() || s.column > 0 {
+		return node{}, false
+	}
+	root, ok := s.mapping()
+	return root, ok && s.text == nil
+}
+
+// nextLine goes to the first character of the next line that has more than a comment, if there is one.
+func (s *simple) nextLine() bool {
+	for len(s.rest) > 0 {
+		s.text, s.rest, _ = bytes.Cut(s.rest, []byte("\n"))
+		s.line++
+		if s.column = indentOf(s.text); s.column < len(s.text) && s.text[s.column] != '#' {
+			return true
+		}
+	}
+	s.text, s.column = nil, -1 // less than any indentation
+	return false
+}
+
+func indentOf(line []byte) int { return len(line) - len(bytes.TrimLeft(line, " ")) }
+
+func (s *simple) at() position { return position{s.line, s.column + 1} }
+
+func (s *simple) sees(text string) bool {
+	return s.text != nil && len(s.text)-s.column >= len(text) && string(s.text[s.column:s.column+len(text)]) == text
+}
+
+func (s *simple) take(text string) bool {
+	if !s.sees(text) {
+		return false
+	}
+	s.column += len(text)
+	return true
+}
+
+// block reads a mapping or a list in block style. Afterwards, the present line is the first one that
+// does not belong to it.
+func (s *simple) block() (n node, ok bool) {
+	if s.depth++; s.depth > simpleDepth {
+		return n, false
+	}
+	defer func() { s.depth-- }()
+	if s.sees("- ") {
+		return s.list()
+	}
+	return s.mapping()
+}
+
+func (s *simple) mapping() (node, bool) {
+	n, indent := node{kind: mappingKind, at: s.at()}, s.column
+	for s.column == indent && len(n.pairs) < simpleKeys {
+		p, ok := s.key()
+		switch {
+		case !ok:
+		case s.column == len(s.text):
+			if ok = s.nextLine() && (s.column > indent || s.column == indent && s.sees("- ")); ok {
+				p.value, ok = s.block()
+			}
+		case s.sees(" |"):
+			p.value, ok = s.literal(indent)
+		default:
+			if ok = s.take(" "); ok {
+				p.value, ok = s.restOfLine()
+			}
+		}
+		if !ok {
+			return n, false
+		}
+		n.pairs = append(n.pairs, p)
+	}
+	return n, s.column < indent
+}
+
+func (s *simple) list() (node, bool) {
+	n, indent := node{kind: listKind, at: s.at()}, s.column
+	for s.column == indent && s.take("- ") {
+		read := s.restOfLine
+		if end := s.wordEnd(); end < len(s.text) && s.text[end] == ':' && (end+1 == len(s.text) || s.text[end+1] == ' ') {
+			read = s.block
+		}
+		item, ok := read()
+		if !ok {
+			return n, false
+		}
+		n.items = append(n.items, item)
+	}
+	return n, s.column <= indent
+}
+
+// restOfLine reads a value with which its line ends. The caller refuses a next line that would continue it.
+func (s *simple) restOfLine() (node, bool) {
+	n, ok := s.value(false)
+	if !ok || s.column < len(s.text) {
+		return n, false
+	}
+	s.nextLine()
+	return n, true
+}
+
+// literal reads a literal block (YAML 1.2.2 8.1.2) that is the value of a key at an indentation.
+func (s *simple) literal(outer int) (node, bool) {
+	s.take(" ")
+	n := node{kind: textKind, quoted: true, at: s.at()}
+	s.take("|")
+	strip := s.take("-")
+	indent := indentOf(s.rest)
+	if s.column < len(s.text) || indent <= outer {
+		return n, false
+	}
+	var text []byte
+	for len(s.rest) > 0 {
+		line, rest, _ := bytes.Cut(s.rest, []byte("\n"))
+		own := indentOf(line)
+		if own < len(line) && own <= outer && line[own] != '#' {
+			break
+		}
+		if own != indent || own == len(line) || line[len(line)-1] == ' ' || !printable(line) {
+			return n, false
+		}
+		text = append(append(text, line[own:]...), '\n')
+		s.rest = rest
+		s.line++
+	}
+	if strip {
+		text = text[:len(text)-1]
+	}
+	n.text = string(text)
+	s.nextLine()
+	return n, true
+}
+
+func printable(text []byte) bool {
+	for _, c := range text {
+		if c < ' ' || c > '~' {
+			return false
+		}
+	}
+	return true
+}
+
+// value reads a scalar, or a mapping or a list in flow style.
+func (s *simple) value(inFlow bool) (n node, ok bool) {
+	n.at = s.at()
+	switch {
+	case s.take("{"):
+		n.kind, n.pairs = mappingKind, make([]pair, 0, 4)
+		ok = s.flow("}", func() bool {
+			p, ok := s.key()
+			if ok = ok && s.take(" ") && len(n.pairs) < simpleKeys; ok {
+				p.value, ok = s.value(true)
+			}
+			n.pairs = append(n.pairs, p)
+			return ok
+		})
+		return n, ok
+	case s.take("["):
+		n.kind, n.items = listKind, []node{}
+		ok = s.flow("]", func() bool {
+			item, ok := s.value(true)
+			n.items = append(n.items, item)
+			return ok
+		})
+		return n, ok
+	case s.sees(`"`), s.sees("'"):
+		text, _, closed := bytes.Cut(s.text[s.column+1:], s.text[s.column:s.column+1])
+		s.column += len(text) + 2
+		n.kind, n.text, n.quoted = textKind, string(text), true
+		return n, closed && printable(text) && bytes.IndexByte(text, '\\') < 0
+	}
+	from := s.column
+	s.column = s.wordEnd()
+	for !inFlow && s.column > from && s.sees(":") { // as in an address with a port
+		s.column++
+		part := s.column
+		if s.column = s.wordEnd(); s.column == part {
+			return n, false
+		}
+	}
+	n.text = string(s.text[from:s.column])
+	n.kind, ok = kindOfWord(n.text)
+	return n, ok
+}
+
+// flow reads the elements of a mapping or a list in flow style, and its end.
+func (s *simple) flow(end string, element func() bool) bool {
+	if s.depth++; s.depth > simpleDepth {
+		return false
+	}
+	defer func() { s.depth-- }()
+	for first := true; !s.take(end); first = false {
+		if !first && !s.take(", ") || !element() {
+			return false
+		}
+	}
+	return true
+}
+
+// key reads a key and its colon.
+func (s *simple) key() (pair, bool) {
+	p, from := pair{at: s.at()}, s.column
+	s.column = s.wordEnd()
+	p.key = string(s.text[from:s.column])
+	is, ok := kindOfWord(p.key)
+	return p, ok && is == textKind && !strings.HasPrefix(p.key, "x-") && s.take(":")
+}
+
+// wordEnd returns the end of the characters from here on that have no meaning in YAML.
+func (s *simple) wordEnd() int {
+	for i := s.column; i < len(s.text); i++ {
+		switch c := s.text[i]; {
+		case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9', c == '/':
+		case i > s.column && (c == '_' || c == '.' || c == '-'):
+		default:
+			return i
+		}
+	}
+	return len(s.text)
+}
+
+// kindOfWord returns what the library takes a plain scalar for. It returns false for rare kinds.
+func kindOfWord(word string) (kind, bool) {
+	switch {
+	case word == "" || strings.Contains(word, "--") || strings.Contains(word, ".."): // see hasMarker
+		return nullKind, false
+	case word == "true" || word == "false":
+		return truthKind, true
+	case word[0] > '9' && word[0] != 'n' && word[0] != 'N' && word[0] != 'T' && word[0] != 'F', word[0] == '/':
+		return textKind, true // no number, and not null, True or False
+	}
+	switch token.New(word, word, nil).Type {
+	case token.StringType:
+		return textKind, true
+	case token.IntegerType:
+		return wholeKind, true
+	case token.FloatType:
+		return fractionKind, true
+	}
+	return nullKind, false
+}
