@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"net/netip"
 	"slices"
 
@@ -63,15 +64,21 @@ func peerings(c registry.Config, self Config, handed *bgp.State, sessions []bgp.
 	if handed == nil {
 		return all
 	}
+	indexes := perList[bgp.Route, map[netip.Prefix]*bgp.Route]{}
 	for _, n := range handed.Neighbors {
 		if p := named[n.Name]; p != nil {
-			p.routes = make(map[netip.Prefix]*bgp.Route, len(n.Routes))
-			for i := range n.Routes {
-				p.routes[n.Routes[i].Prefix] = &n.Routes[i]
-			}
+			p.routes = indexes.of(n.Routes, byPrefix)
 		}
 	}
 	return all
+}
+
+func byPrefix(routes []bgp.Route) map[netip.Prefix]*bgp.Route {
+	index := make(map[netip.Prefix]*bgp.Route, len(routes))
+	for i := range routes {
+		index[routes[i].Prefix] = &routes[i]
+	}
+	return index
 }
 
 // see takes up the state of the BGP session.
@@ -93,28 +100,31 @@ func (p *peering) see(s bgp.SessionStatus) {
 
 // announcements returns the state of each address of each VIP towards each neighbor that
 // lists this node: whether it is announced, and if not, why. handed is the state that the
-// speaker was last given. It is nil if the speaker has none, or refused it.
-func announcements(c registry.Config, self Config, gate func(vip string, a netip.Addr) Gate, handed *bgp.State, sessions []bgp.SessionStatus) []announcement {
-	to := peerings(c, self, handed, sessions)
-	all := make([]announcement, 0, len(vipAddresses(c))*len(to)) // there may be 40,000
-	for _, v := range c.VIPs {
-		if v.Mode != registry.ModeBGP {
-			continue
-		}
-		for _, p := range to {
-			for _, a := range v.Addresses {
-				one := announcement{vip: v.Name, neighbor: p.Name}
-				if r := p.routes[prefixOf(a)]; r != nil {
-					one.route = *r
-				} else {
-					one.route, one.reasons = withheld(p.Neighbor, v, self, a, gate)
+// speaker was last given. It is nil if the speaker has none, or refused it. There may be 40,000,
+// so they are made one at a time.
+func announcements(c registry.Config, self Config, gate func(vip string, a netip.Addr) Gate, handed *bgp.State, sessions []bgp.SessionStatus) iter.Seq[announcement] {
+	return func(yield func(announcement) bool) {
+		to := peerings(c, self, handed, sessions)
+		for _, v := range c.VIPs {
+			if v.Mode != registry.ModeBGP {
+				continue
+			}
+			for _, p := range to {
+				for _, a := range v.Addresses {
+					one := announcement{vip: v.Name, neighbor: p.Name}
+					if r := p.routes[prefixOf(a)]; r != nil {
+						one.route = *r
+					} else {
+						one.route, one.reasons = withheld(p.Neighbor, v, self, a, gate)
+					}
+					one.see(p)
+					if !yield(one) {
+						return
+					}
 				}
-				one.see(p)
-				all = append(all, one)
 			}
 		}
 	}
-	return all
 }
 
 // withheld returns a route that the speaker was not handed, and the reasons for that.
@@ -155,19 +165,46 @@ func (a *announcement) see(p *peering) {
 }
 
 // describeRouting converts a node's BGP sessions and announcements for the API.
-func describeRouting(v *View, self Config, sessions []bgp.SessionStatus) *pharosv1.NodeRoutingResponse {
-	out := &pharosv1.NodeRoutingResponse{Node: self.Name}
+func describeRouting(v *View, self Config, sessions []bgp.SessionStatus) ([]*pharosv1.SessionStatus, iter.Seq[*pharosv1.Announcement]) {
+	var described []*pharosv1.SessionStatus
 	for _, s := range sessions {
-		out.Sessions = append(out.Sessions, describeSession(s, v.Config.Neighbors))
+		described = append(described, describeSession(s, v.Config.Neighbors))
 	}
-	neighbors := make(map[string]registry.Neighbor, len(v.Config.Neighbors))
-	for _, n := range v.Config.Neighbors {
-		neighbors[n.Name] = n
+	return described, func(yield func(*pharosv1.Announcement) bool) {
+		neighbors := make(map[string]*registry.Neighbor, len(v.Config.Neighbors))
+		for i := range v.Config.Neighbors {
+			neighbors[v.Config.Neighbors[i].Name] = &v.Config.Neighbors[i]
+		}
+		words := wording{reasons: perList[Reason, []*pharosv1.Reason]{}}
+		for a := range announcements(v.Config, self, v.gate, v.Handed, sessions) {
+			if !yield(a.describe(neighbors[a.neighbor], &words)) {
+				return
+			}
+		}
 	}
-	for _, a := range announcements(v.Config, self, v.gate, v.Handed, sessions) {
-		out.Announcements = append(out.Announcements, a.describe(neighbors[a.neighbor]))
+}
+
+// wording has what announcements that follow each other usually have in common, as the API says it.
+type wording struct {
+	reasons perList[Reason, []*pharosv1.Reason]
+	prefix  lastText[netip.Prefix]
+	nextHop lastText[netip.Addr]
+}
+
+// lastText remembers the text of the last value.
+type lastText[T interface {
+	comparable
+	String() string
+}] struct {
+	value T
+	text  string
+}
+
+func (l *lastText[T]) of(value T) string {
+	if l.text == "" || l.value != value {
+		l.value, l.text = value, value.String()
 	}
-	return out
+	return l.text
 }
 
 // answered converts for the API the addresses of VIPs in mode arp that this node answers for,
@@ -193,15 +230,15 @@ func answered(gate func(vip string, a netip.Addr) Gate, statuses []holder.Status
 }
 
 // describe converts an announcement for the API. to is its neighbor.
-func (a announcement) describe(to registry.Neighbor) *pharosv1.Announcement {
+func (a announcement) describe(to *registry.Neighbor, words *wording) *pharosv1.Announcement {
 	r := a.route
 	out := &pharosv1.Announcement{
-		Vip: a.vip, Neighbor: a.neighbor, Prefix: r.Prefix.String(), Announced: a.announced, Reasons: describeReasons(a.reasons),
+		Vip: a.vip, Neighbor: a.neighbor, Prefix: words.prefix.of(r.Prefix), Announced: a.announced, Reasons: words.reasons.of(a.reasons, describeReasons),
 	}
 	if !r.NextHop.IsValid() {
 		return out
 	}
-	out.NextHop, out.Med, out.LocalPreference = r.NextHop.String(), r.MED, r.LocalPref
+	out.NextHop, out.Med, out.LocalPreference = words.nextHop.of(r.NextHop), r.MED, r.LocalPref
 	for _, c := range r.Communities {
 		out.Communities = append(out.Communities, registry.FormatCommunity(c))
 	}

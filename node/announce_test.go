@@ -101,7 +101,7 @@ func TestEveryAnnouncementThatIsNotMadeHasAReason(t *testing.T) {
 				want[key] = value
 			}
 			got := map[string]string{}
-			for _, a := range announcements(c, self, (&View{Gates: test.gates}).gate, &state, test.sessions) {
+			for a := range announcements(c, self, (&View{Gates: test.gates}).gate, &state, test.sessions) {
 				text := ""
 				if a.announced {
 					text = "announced"
@@ -137,13 +137,13 @@ func TestAnnouncementsShowWhatTheSpeakerWasGiven(t *testing.T) {
 	state.Neighbors[0].Routes[0].Communities = []uint32{gracefulShutdown}
 	draining := map[string]Gate{"web": {Reasons: []Reason{{Code: ReasonDraining}}}, "dns": {Open: true}}
 	sessions := []bgp.SessionStatus{{Neighbor: "tor1", Established: true, Announced: []netip.Prefix{state.Neighbors[0].Routes[0].Prefix}}}
-	all := announcements(c, self, (&View{Gates: draining}).gate, &state, sessions)
+	all := slices.Collect(announcements(c, self, (&View{Gates: draining}).gate, &state, sessions))
 	i := slices.IndexFunc(all, func(a announcement) bool { return a.vip == "web" && a.neighbor == "tor1" })
 	if got := all[i]; !got.announced || len(got.reasons) > 0 || !slices.Equal(got.route.Communities, []uint32{gracefulShutdown}) {
 		t.Errorf("%+v", got)
 	}
 	// Without it, the gate speaks.
-	if got := announcements(c, self, (&View{Gates: draining}).gate, nil, sessions)[i]; len(got.reasons) != 2 || got.reasons[1].Code != ReasonWithdrawing {
+	if got := slices.Collect(announcements(c, self, (&View{Gates: draining}).gate, nil, sessions))[i]; len(got.reasons) != 2 || got.reasons[1].Code != ReasonWithdrawing {
 		t.Errorf("%+v", got)
 	}
 }
@@ -155,9 +155,9 @@ func TestAnnouncementsInTheAPIsWords(t *testing.T) {
 	c.VIPs[0].LargeCommunities = []string{"4200000001:1:2"}
 	v := &View{Config: c, Gates: map[string]Gate{"web": {Open: true}, "dns": {Reasons: []Reason{{Code: ReasonDraining, Message: "m"}}}}}
 	sessions := []bgp.SessionStatus{{Neighbor: "tor1", Established: true, State: "established", Announced: []netip.Prefix{netip.MustParsePrefix("198.51.100.1/32")}}}
-	got := describeRouting(v, Config{Name: "n1", Addresses: addrs("10.0.1.2")}, sessions)
+	described, all := describeRouting(v, Config{Name: "n1", Addresses: addrs("10.0.1.2")}, sessions)
+	got := &pharosv1.NodeRoutingResponse{Sessions: described, Announcements: slices.Collect(all)}
 	want := &pharosv1.NodeRoutingResponse{
-		Node:     "n1",
 		Sessions: []*pharosv1.SessionStatus{{Neighbor: "tor1", Address: "10.0.1.1", Asn: 65000, State: "established", Announced: []string{"198.51.100.1/32"}}},
 		Announcements: []*pharosv1.Announcement{
 			{

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -130,11 +132,17 @@ func (a nodeAPI) Status(context.Context) *pharosv1.NodeStatusResponse { return a
 
 func (a nodeAPI) Changes() <-chan struct{} { return a.n.reconciler.View().replaced }
 
-func (a nodeAPI) Routing(context.Context) *pharosv1.NodeRoutingResponse {
+func (a nodeAPI) Routing(context.Context) ([]*pharosv1.SessionStatus, iter.Seq[*pharosv1.Announcement]) {
 	view := a.n.reconciler.View()
-	out := describeRouting(view, a.n.config, a.n.speaker.Status())
-	out.Announcements = append(out.Announcements, answered(view.gate, a.n.holder.Status())...)
-	return out
+	sessions, routed := describeRouting(view, a.n.config, a.n.speaker.Status())
+	return sessions, func(yield func(*pharosv1.Announcement) bool) {
+		for one := range routed {
+			if !yield(one) {
+				return
+			}
+		}
+		slices.Values(answered(view.gate, a.n.holder.Status()))(yield)
+	}
 }
 
 func (a nodeAPI) WaitApplied(ctx context.Context, revision uint64) (applied uint64, applyError string, err error) {

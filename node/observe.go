@@ -18,19 +18,20 @@ type sight struct {
 	found     probe.State
 	others    []member.Meta // heartbeat data of the other members that are alive
 	links     []holder.Status
-	listeners map[string][]registry.Listener // by VIP
-	accepting map[string]bool                // by listener; only listeners that the proxy serves
-	pools     map[string]proxy.PoolStatus    // by name
+	listeners map[string][]*registry.Listener // by VIP
+	accepting map[string]bool                 // by listener; only listeners that the proxy serves
+	pools     map[string]*proxy.PoolStatus    // by name
 	services  map[serviceKey]verdict
 }
 
 func (r *reconciler) look(status proxy.Status) sight {
-	s := sight{listeners: make(map[string][]registry.Listener), accepting: make(map[string]bool), pools: make(map[string]proxy.PoolStatus, len(status.Pools))}
+	listeners := r.running.Snapshot.Config.Listeners
+	s := sight{listeners: make(map[string][]*registry.Listener, len(listeners)), accepting: make(map[string]bool, len(listeners)), pools: make(map[string]*proxy.PoolStatus, len(status.Pools))}
 	for _, l := range status.Listeners {
 		s.accepting[l.Name] = l.Accepting
 	}
-	for _, p := range status.Pools {
-		s.pools[p.Name] = p
+	for i := range status.Pools {
+		s.pools[status.Pools[i].Name] = &status.Pools[i]
 	}
 	s.services = r.services.verdicts()
 	if r.vitals != nil {
@@ -42,7 +43,8 @@ func (r *reconciler) look(status proxy.Status) sight {
 	if r.answers != nil {
 		s.links = r.answers.Status()
 	}
-	for _, l := range r.running.Snapshot.Config.Listeners {
+	for i := range listeners {
+		l := &listeners[i]
 		s.listeners[l.VIP] = append(s.listeners[l.VIP], l)
 	}
 	return s
@@ -249,7 +251,7 @@ func (r *reconciler) observeVIP(v registry.VIP, s sight) Observation {
 }
 
 // see adds the state of a pool to the observation, unless it is already there.
-func (o *Observation) see(name string, pools map[string]proxy.PoolStatus) {
+func (o *Observation) see(name string, pools map[string]*proxy.PoolStatus) {
 	p, ok := pools[name]
 	if !ok || slices.Contains(o.Unchecked, name) || slices.Contains(o.Short, name) {
 		return
@@ -293,7 +295,7 @@ func (r *reconciler) observeAddress(o Observation, v registry.VIP, a netip.Addr,
 
 // accepts reports whether the proxy or the kernel handles the traffic to a listener at an
 // address, and adds to the observation if neither does.
-func (r *reconciler) accepts(o *Observation, l registry.Listener, a netip.Addr, accepting map[string]bool) bool {
+func (r *reconciler) accepts(o *Observation, l *registry.Listener, a netip.Addr, accepting map[string]bool) bool {
 	accepts, served := accepting[l.Name]
 	if l.Dataplane == registry.DataplaneKernel && !served {
 		why, pending := r.kernel.wanting(l.Name, a)

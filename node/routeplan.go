@@ -61,14 +61,18 @@ func (p *routePlan) announced(open func(netip.Addr) bool) bgp.State {
 	closed := func(r bgp.Route) bool { return !selected[r.Prefix.Addr()] }
 	state := p.all
 	state.Neighbors = slices.Clone(p.all.Neighbors)
+	chosen := perList[bgp.Route, []bgp.Route]{}
 	for i := range state.Neighbors {
 		n := &state.Neighbors[i]
-		if slices.ContainsFunc(n.Routes, closed) {
-			n.Routes = slices.DeleteFunc(slices.Clone(n.Routes), closed)
-		}
-		if len(n.Routes) == 0 {
-			n.Routes = nil
-		}
+		n.Routes = chosen.of(n.Routes, func(routes []bgp.Route) []bgp.Route {
+			if slices.ContainsFunc(routes, closed) {
+				routes = slices.DeleteFunc(slices.Clone(routes), closed)
+			}
+			if len(routes) == 0 {
+				return nil
+			}
+			return routes
+		})
 	}
 	p.open, p.last = selected, state
 	return state

@@ -28,9 +28,12 @@ func vipAddresses(c registry.Config) []netip.Addr {
 }
 
 // bgpState returns the state for the BGP speaker of the node self. It announces the VIPs for
-// which open returns true. The passwords in c must be in clear text.
+// which open returns true. The passwords in c must be in clear text. Neighbors that get equal
+// routes share their list.
 func bgpState(c registry.Config, self Config, open func(vip string) bool) (bgp.State, error) {
 	state := bgp.State{RouterID: routerID(self), Addresses: self.Addresses}
+	var routes []bgp.Route     // of one neighbor
+	var distinct [][]bgp.Route // of those before it
 	for _, n := range c.Neighbors {
 		if !slices.Contains(n.Nodes, self.Name) {
 			continue
@@ -45,6 +48,7 @@ func bgpState(c registry.Config, self Config, open func(vip string) bool) (bgp.S
 			Password: guard.Password(n.Password), TTLSecurity: n.TTLSecurity, Multihop: n.Multihop,
 			Passive: n.Passive, Source: n.SourceOf(self.Name), LocalRole: role, BFD: bfdConfig(n),
 		}
+		routes = routes[:0]
 		for _, v := range c.VIPs {
 			if v.Mode != registry.ModeBGP || !open(v.Name) {
 				continue
@@ -55,9 +59,16 @@ func bgpState(c registry.Config, self Config, open func(vip string) bool) (bgp.S
 					return bgp.State{}, fmt.Errorf("neighbor %s, vip %s: %w", n.Name, v.Name, err)
 				}
 				if refused == nil {
-					bn.Routes = append(bn.Routes, route)
+					routes = append(routes, route)
 				}
 			}
+		}
+		if len(routes) > 0 {
+			at := slices.IndexFunc(distinct, func(l []bgp.Route) bool { return slices.EqualFunc(l, routes, bgp.Route.Equal) })
+			if at < 0 {
+				at, distinct = len(distinct), append(distinct, slices.Clone(routes))
+			}
+			bn.Routes = distinct[at]
 		}
 		state.Neighbors = append(state.Neighbors, bn)
 	}

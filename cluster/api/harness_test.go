@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -274,10 +276,10 @@ func (n *fakeNode) report(status *pharosv1.NodeStatusResponse) {
 	n.changed = make(chan struct{})
 }
 
-func (n *fakeNode) Routing(context.Context) *pharosv1.NodeRoutingResponse {
+func (n *fakeNode) Routing(context.Context) ([]*pharosv1.SessionStatus, iter.Seq[*pharosv1.Announcement]) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.routing
+	return n.routing.GetSessions(), slices.Values(n.routing.GetAnnouncements())
 }
 
 func (n *fakeNode) WaitApplied(ctx context.Context, revision uint64) (uint64, string, error) {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"google.golang.org/grpc"
@@ -71,21 +72,25 @@ func (s *Server) nodeRouting(ctx context.Context, member LiveMember, request *ph
 
 // NodeRouting implements pharosv1.PeerServer.
 func (s *Server) NodeRouting(ctx context.Context, request *pharosv1.RoutingRequest) (*pharosv1.NodeRoutingResponse, error) {
-	whole := s.node.Routing(ctx)
+	sessions, all := s.node.Routing(ctx)
 	answer := &pharosv1.NodeRoutingResponse{Node: s.identity.Name()}
 	asked := func(want, name string) bool { return want == "" || want == name }
-	for _, session := range whole.GetSessions() {
+	announcements := func(yield func(*pharosv1.Announcement) bool) {
+		for a := range all {
+			if asked(request.GetNeighbor(), a.GetNeighbor()) && asked(request.GetVip(), a.GetVip()) && !yield(a) {
+				return
+			}
+		}
+	}
+	if request.GetBrief() {
+		answer.Brief = brief(announcements)
+		return answer, nil
+	}
+	for _, session := range sessions {
 		if asked(request.GetNeighbor(), session.GetNeighbor()) {
 			answer.Sessions = append(answer.Sessions, session)
 		}
 	}
-	for _, a := range whole.GetAnnouncements() {
-		if asked(request.GetNeighbor(), a.GetNeighbor()) && asked(request.GetVip(), a.GetVip()) {
-			answer.Announcements = append(answer.Announcements, a)
-		}
-	}
-	if request.GetBrief() {
-		answer.Brief, answer.Announcements, answer.Sessions = brief(answer.GetAnnouncements()), nil, nil
-	}
+	answer.Announcements = slices.Collect(announcements)
 	return answer, nil
 }

@@ -2,18 +2,19 @@ package api
 
 import (
 	"encoding/binary"
+	"iter"
 
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 )
 
 // brief returns announcements in the form in which there may be many of them.
-func brief(all []*pharosv1.Announcement) *pharosv1.BriefRouting {
+func brief(all iter.Seq[*pharosv1.Announcement]) *pharosv1.BriefRouting {
 	out := &pharosv1.BriefRouting{}
 	neighbors, reasons := map[string]uint32{}, map[string]uint32{}
 	type address struct{ vip, prefix string }
 	addresses := map[address]*pharosv1.AddressRoutes{}
 	var key []byte
-	for _, a := range all {
+	for a := range all {
 		neighbor, known := neighbors[a.GetNeighbor()]
 		if !known {
 			neighbor = uint32(len(out.Neighbors))

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -21,7 +22,7 @@ func TestABriefAnswerHasTheSameAnnouncements(t *testing.T) {
 		{Vip: "web", Prefix: "2001:db8::1/128", Neighbor: "tor1", Reasons: down("silent")},
 		{Vip: "dns", Prefix: "198.51.100.2/32", Neighbor: "tor2", Reasons: down("refused")},
 	}
-	short := brief(all)
+	short := brief(slices.Values(all))
 	if len(short.GetReasons()) != 3 || len(short.GetNeighbors()) != 2 || len(short.GetAddresses()) != 3 {
 		t.Errorf("something is there twice: %v", short)
 	}

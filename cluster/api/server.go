@@ -11,6 +11,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"iter"
 	"log/slog"
 	"net"
 	"slices"
@@ -76,8 +77,9 @@ type Node interface {
 	Status(ctx context.Context) *pharosv1.NodeStatusResponse
 	// Trial returns what the node says of itself in the trial with this id.
 	Trial(id string) *pharosv1.NodeTrialResponse
-	// Routing returns the node's BGP sessions, and what the node announces on them.
-	Routing(ctx context.Context) *pharosv1.NodeRoutingResponse
+	// Routing returns the node's BGP sessions, and what the node announces on them. There may be
+	// 40,000 announcements, of which most callers keep little.
+	Routing(ctx context.Context) ([]*pharosv1.SessionStatus, iter.Seq[*pharosv1.Announcement])
 	// WaitApplied waits until the node runs the revision or a later one. If the node finds that
 	// it cannot run it, WaitApplied returns as well, and applyError gives the reason. err is
 	// the error of ctx.
