@@ -200,7 +200,7 @@ func (p *Pool) Update(spec Spec) {
 	for _, gone := range known {
 		gone.retire()
 	}
-	p.spec, p.spec.First, p.spec.Servers = spec, nil, nil // the members have them
+	p.spec, p.spec.First = spec, nil
 	now := Now()
 	standings, _ := p.assess(members, now)
 	p.build(members, standings, now)
