@@ -113,12 +113,13 @@ type reconciler struct {
 	routes    *routePlan   // of the running configuration; nil: not made yet
 	hops      hopCount     // of the running configuration
 
-	translated translation // of the configuration that the proxy got last
-	lastBGP    *bgp.State  // the state that the speaker was last given; nil: it must be given again
-	bgpError   error       // why the speaker did not take the last state
-	timer      *time.Timer // starts the next step if no event comes before
-	restUntil  time.Time   // until then, events do not cause a step: see stepShare
-	began      time.Time   // when Run started
+	translated translation   // of the configuration that the proxy got last
+	lastBGP    *bgp.State    // the state that the speaker was last given; nil: it must be given again
+	bgpError   error         // why the speaker did not take the last state
+	timer      *time.Timer   // starts the next step if no event comes before
+	restUntil  time.Time     // until then, events do not cause a step: see stepShare
+	rest       time.Duration // from the end of the last step until then
+	began      time.Time     // when Run started
 }
 
 // retryInterval is the time between two attempts to apply a configuration that failed. The
@@ -127,7 +128,7 @@ const retryInterval = 2 * time.Second
 
 // stepShare limits the time that steps take: after a step, events wait for this many times the
 // duration of the step. A step looks at all VIPs and pools. With 200 VIPs and 1,000 pools it
-// takes milliseconds, and 200 routers that cannot be reached cause hundreds of events a second.
+// takes milliseconds, and many servers or routers can cause hundreds of events a second.
 // With a small configuration, nobody notices the wait.
 const (
 	stepShare = 10
@@ -166,7 +167,12 @@ func (r *reconciler) Run(ctx context.Context) error {
 	if r.answers != nil {
 		linked = r.answers.Changes()
 	}
+	var told <-chan time.Time // not nil: news of BGP sessions wait for it
 	for {
+		sessions := r.speaker.Events()
+		if told != nil {
+			sessions = nil
+		}
 		var steered <-chan struct{}
 		if r.steering != nil {
 			steered = r.steering.Changes()
@@ -191,8 +197,15 @@ func (r *reconciler) Run(ctx context.Context) error {
 			request(ctx)
 		case <-r.proxy.Changes():
 			event = true
-		case <-r.speaker.Events():
-			event = true
+		case <-sessions:
+			// No gate depends on a session, so there is no step. But those who wait for the next
+			// View also look at the sessions.
+			r.publish()
+			told = time.After(r.rest)
+			continue
+		case <-told:
+			told = nil
+			continue
 		case <-found:
 			event = true
 		case <-r.services.changed:
@@ -449,7 +462,8 @@ func (r *reconciler) step(ctx context.Context) {
 	}
 	r.publish()
 	ended := time.Now()
-	r.restUntil = ended.Add(min(stepShare*ended.Sub(now), stepRest))
+	r.rest = min(stepShare*ended.Sub(now), stepRest)
+	r.restUntil = ended.Add(r.rest)
 	r.timer.Reset(max(next.Sub(ended), time.Millisecond))
 }
 

@@ -67,8 +67,8 @@ func describeSession(s bgp.SessionStatus, neighbors []registry.Neighbor) *pharos
 			Discriminator: b.Discriminator, RemoteDiscriminator: b.RemoteDiscriminator,
 		}
 	}
-	for _, n := range neighbors {
-		if n.Name == s.Neighbor {
+	for i := range neighbors {
+		if n := &neighbors[i]; n.Name == s.Neighbor {
 			out.Address, out.Asn = n.Address.String(), n.ASN
 		}
 	}
