@@ -6,7 +6,6 @@ import (
 	"os/exec"
 	"runtime/debug"
 	"strings"
-	"syscall"
 	"testing"
 
 	"google.golang.org/grpc/codes"
@@ -108,6 +107,13 @@ func TestAProcessReadsWhatItHasMemoryFor(t *testing.T) {
 		if state.Snapshot.Version != 2 {
 			t.Fatalf("version %d", state.Snapshot.Version)
 		}
+		// The peak that getrusage tells would include that of the parent, whose memory a child has until its exec.
+		status, err := os.ReadFile("/proc/self/status")
+		_, peak, _ := strings.Cut(string(status), "VmHWM:")
+		var most int
+		if _, unread := fmt.Sscan(peak, &most); err != nil || unread != nil || most<<10 > memory-room {
+			t.Fatalf("it took %d MiB: %v, %v", most>>10, err, unread)
+		}
 		return
 	}
 	if raceDetector {
@@ -117,10 +123,5 @@ func TestAProcessReadsWhatItHasMemoryFor(t *testing.T) {
 	child.Env = append(os.Environ(), "PHAROS_TEST_MEMORY=yes")
 	if out, err := child.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
-	}
-	if most := child.ProcessState.SysUsage().(*syscall.Rusage).Maxrss << 10; most > memory-room {
-		t.Errorf("it took %d MiB", most>>20)
-	} else {
-		t.Logf("it took %d MiB", most>>20)
 	}
 }
