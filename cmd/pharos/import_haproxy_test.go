@@ -102,6 +102,8 @@ func isMeant(r compare.Request, d compare.Difference) bool {
 		return true
 	case d.Fact == "Www-Authenticate" && strings.HasPrefix(d.New, d.Old): // with the character set
 		return true
+	case r.Target == "/logo?" || r.Target == "/img?": // a route takes an empty query for none, and url does not
+		return true
 	case r.Header.Get("Upgrade") != "" && r.Header.Get("Connection") == "": // HAProxy refuses such a request
 		return true
 	}

@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"net/url"
@@ -42,7 +43,7 @@ func (c *converter) terms(s *section, words []string, depth int) (*formula, erro
 	var any, all []*formula
 	for i := 0; i < len(words); i++ {
 		word := words[i]
-		if word == "||" || word == "or" {
+		if word == "||" || strings.EqualFold(word, "or") {
 			any, all = append(any, join(and, all...)), nil
 			continue
 		}
@@ -116,6 +117,7 @@ func (c *converter) named(s *section, name string, depth int) (*formula, error) 
 		c.partly = ""
 		one, err := c.test(s, line.Args()[1:])
 		if err != nil {
+			err = cmp.Or(c.unknowns[line], err) // What the empty value leads to is not the cause.
 			c.account.Say(line, convert.Lost, err.Error())
 			return nil, unable(fmt.Sprintf("it needs the ACL %s of line %d: %s", name, line.At.Line, err))
 		}
@@ -143,6 +145,12 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 		if f, err := c.responded(words); f != nil || err != nil {
 			return f, err
 		}
+	}
+	if all := calls(words[0]); all[0].name == "env" {
+		return c.testEnvironment(all, words[1:])
+	}
+	if f, err := c.testCertificate(words); f != nil || err != nil {
+		return f, err
 	}
 	e, err := c.sample(s, words[0])
 	if err != nil {
@@ -308,7 +316,7 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 			return &formula{op: always}, nil // each request has them
 		}
 		if e.on == wholeQuery {
-			return newAtom(atom{on: wholeQuery, texts: []text{{how: whole, text: ".+"}}}), nil
+			return newAtom(atom{on: wholeQuery, texts: []text{anyQuery}}), nil
 		}
 		return newAtom(atom{on: e.on, name: e.name}), nil
 	}
@@ -344,8 +352,11 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 			}
 			return join(or, inPath, newAtom(atom{on: wholeQuery, texts: texts})), nil
 		}
-		if e.query && slices.ContainsFunc(texts, anywhere) {
-			c.partly = "a route looks for it in the path, and not in the query: waf of the listener looks for attacks in both"
+		if e.query && !e.folder && e.how != domain && slices.ContainsFunc(texts, func(t text) bool { return t.how != begin }) {
+			if !e.decoded {
+				return c.target(s, texts)
+			}
+			c.partly = pathAlone
 		}
 	case wholeQuery:
 		if e.folder || slices.ContainsFunc(texts, func(t text) bool { return t.holds("") }) {
@@ -374,11 +385,6 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 		}
 	}
 	return newAtom(atom{on: e.on, name: e.name, texts: texts}), nil
-}
-
-// anywhere reports whether a text can as well be in a query: it is no part of a path.
-func anywhere(t text) bool {
-	return (t.how == contain || t.how == match && !strings.HasPrefix(t.text, "^")) && !strings.Contains(t.text, "/")
 }
 
 // onlyWords reports whether a regex is a choice of texts, such as (union|select). So what it finds in a URL is either

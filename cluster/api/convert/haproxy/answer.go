@@ -96,6 +96,11 @@ func (c *converter) refuse(s *section, l *convert.Listener, line *directive.Dire
 	if !formatted {
 		response.Body = escape(response.Body)
 	}
+	if name == "deny" && len(args) == 0 {
+		if rules := c.askCertificate(line, when, respond(label, response)); rules != nil {
+			return rules, nil
+		}
+	}
 	return []*rule{{line: line, when: when, does: respond(label, response)}}, nil
 }
 

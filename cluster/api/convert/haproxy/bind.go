@@ -24,6 +24,7 @@ type bind struct {
 	words   []string     // behind the address
 	except  []netip.Addr // addresses that have binds of their own; see byDestination
 	local   bool         // for programs of its own machine alone
+	named   bool         // by a host name, which the VIPs stand in for
 	handed  bool         // its clients come from another listener, and cannot be handed on once more
 }
 
@@ -55,6 +56,8 @@ func (c *converter) binds(s *section) []bind {
 			note := ""
 			if local {
 				note = "programs on the nodes reach it at the VIP, and nobody else does"
+			} else if some[0].named {
+				note = "it listens at the VIPs: see that the name stands for them, and that all who reach them may be its clients"
 			}
 			c.account.Say(line, convert.Converted, note)
 			for _, b := range some {
@@ -101,8 +104,10 @@ func addressesOf(s string) (all []bind, reason string) {
 		address = ""
 	}
 	a, err := netip.ParseAddr(address)
-	local := a.IsLoopback() || address == "localhost"
+	local, named := a.IsLoopback() || strings.Contains(address, "localhost") || address == "ip6-loopback", false
 	if local {
+		address = ""
+	} else if named = err != nil && isHostName(address); named {
 		address = ""
 	} else if address != "" && err != nil {
 		return nil, fmt.Sprintf("%q is no address: add --vip and convert again with * in its place", address)
@@ -117,9 +122,14 @@ func addressesOf(s string) (all []bind, reason string) {
 		return nil, fmt.Sprintf("%q is no port", s[i+1:])
 	}
 	for n := first; n <= last; n++ {
-		all = append(all, bind{address: address, port: uint16(n), local: local})
+		all = append(all, bind{address: address, port: uint16(n), local: local, named: named})
 	}
 	return all, ""
+}
+
+// isHostName reports whether a text is the name of a host, and no address with a mistake.
+func isHostName(s string) bool {
+	return simpleHost.MatchString(strings.ToLower(s)) && s[0] != '*' && unicode.IsLetter(rune(s[strings.LastIndexByte(s, '.')+1]))
 }
 
 // leadsTo reports whether a server of the file is at a port of the load balancer's own machine.
@@ -219,7 +229,7 @@ func (c *converter) bindTerms(l *convert.Listener, b bind) {
 		t.MinVersion, t.Ciphers = registry.TLS13, nil
 	}
 	authorities := cmp.Or(last("ca-file"), last("ca-verify-file"))
-	if verify := last("verify"); authorities != "" && verify != "none" {
+	if verify := last("verify"); authorities != "" && verify != "none" && verify != "" {
 		t.ClientAuth = registry.ClientAuthRequire
 		if verify == "optional" {
 			t.ClientAuth = registry.ClientAuthOptional

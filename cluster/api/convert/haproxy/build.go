@@ -72,6 +72,8 @@ func (b *builder) known(a *atom) truth {
 		holds = b.bind.tls
 	case hello, asks:
 		holds = true
+	case certified, mayCertify:
+		return b.knownOfCertificates(a)
 	case others:
 	case user:
 		if b.isAdmitted(a) {

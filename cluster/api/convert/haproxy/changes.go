@@ -21,6 +21,7 @@ type changes struct {
 	host      string
 	rewrites  []*rewriting
 	reverse   *directive.Directive // that corrects Location; nil: none does
+	certified *directive.Directive // that refuses clients without a certificate; nil: none does
 	titleCase bool
 	limits    []registry.RouteLimit
 	auth      *registry.Auth
@@ -112,6 +113,7 @@ func (h *header) texts() []string {
 // apply puts the changes into a route. path is its new path, if it gets one.
 func (c *changes) apply(r *registry.Route, path string) {
 	r.Limits, r.Auth = c.limits, c.auth
+	c.askForCertificate(r)
 	if r.Pool == "" {
 		c.ownHeaders(r)
 		return

@@ -223,6 +223,10 @@ func (c *converter) httpCheck(s *section, h *registry.HealthCheck) {
 		c.account.Say(s.head, convert.Lost, "the path of the check "+reason)
 		h.HTTP = "/"
 	}
+	if registry.Unfit("method", h.Method) != "" && isToken(h.Method) && h.Body == "" && len(h.DrainOn)+len(h.Headers) == 0 {
+		asDialogue(h, h.Host) // It sends the method as it is written, such as get.
+		return
+	}
 	if reason := registry.Unfit("method", h.Method); reason != "" {
 		c.account.Say(s.head, convert.Lost, "the method of the check "+reason)
 		h.Method = ""
@@ -240,17 +244,26 @@ func (c *converter) httpCheck(s *section, h *registry.HealthCheck) {
 
 // asProxy makes a dialogue of a check that asks a forward proxy, for a host or a whole URL.
 func asProxy(h *registry.HealthCheck) {
-	var statuses []string
-	for _, status := range h.ExpectStatus {
-		statuses = append(statuses, strconv.Itoa(status))
-	}
 	host := h.Host
 	if host == "" {
 		host = strings.TrimPrefix(strings.TrimPrefix(h.HTTP, "http://"), "https://")
 		host, _, _ = strings.Cut(host, "/")
 	}
+	asDialogue(h, host)
+}
+
+// asDialogue makes a dialogue of a check of HTTP. Without a host, it speaks HTTP/1.0, as HAProxy does.
+func asDialogue(h *registry.HealthCheck, host string) {
+	var statuses []string
+	for _, status := range h.ExpectStatus {
+		statuses = append(statuses, strconv.Itoa(status))
+	}
+	version := " HTTP/1.0"
+	if host != "" {
+		version = " HTTP/1.1\r\nHost: " + host
+	}
 	h.Dialogue = []registry.CheckLine{
-		{Send: h.Method + " " + h.HTTP + " HTTP/1.1\r\nHost: " + host + "\r\n\r\n"},
+		{Send: h.Method + " " + h.HTTP + version + "\r\n\r\n"},
 		{Expect: `^HTTP/1\.[01] (` + strings.Join(statuses, "|") + ")"},
 	}
 	h.HTTP, h.Method, h.Host, h.Headers, h.ExpectStatus = "", "", "", nil, nil

@@ -52,7 +52,13 @@ func (c *converter) useBackend(s *section, line *directive.Directive, otherwise 
 func (c *converter) spare(line *directive.Directive, when *formula, dead []*atom, to *section) {
 	rest, _ := when.with(down, yes)
 	from := c.backend(dead[0].name)
-	if rest.op != always || len(dead) > 1 || from == nil || !c.hasServers(to) {
+	if from == nil {
+		c.account.Say(line, convert.Lost, fmt.Sprintf("there is no backend %s in the file", dead[0].name))
+		return
+	}
+	own, _ := redirs(from)
+	spare, _ := redirs(to)
+	if rest.op != always || len(own)+len(spare) > 0 || len(dead) > 1 || !c.hasServers(to) {
 		c.account.Say(line, convert.Lost, "while no server of a pool works, its backups get the requests: write backup for them, or error_pages")
 		return
 	}

@@ -18,7 +18,7 @@ const (
 var variables = map[string]string{
 	"src": "${client.address}", "src_port": "${client.port}", "path": "${path}", "query": "${query}", "method": "${method}", "host": "${host}",
 	"unique-id": "${request.id}", "uuid": "${request.id}", "hostname": "${node}", "ssl_fc_protocol": "${tls.version}", "ssl_fc_cipher": "${tls.cipher}",
-	"ssl_c_s_dn": "${certificate.subject}", "srv_name": "${server}", "be_name": "${pool}", "fe_name": "${listener}", "dst_port": portMark, "fc_dst_port": ownPortMark,
+	"srv_name": "${server}", "be_name": "${pool}", "fe_name": "${listener}", "dst_port": portMark, "fc_dst_port": ownPortMark,
 	"dst": "${vip.address}", "fc_src": "${client.address}", "fc_src_port": "${client.port}",
 }
 
@@ -113,6 +113,16 @@ func (c *converter) value(s *section, expression string) (string, error) {
 	}
 	if first.name == "ssl_c_s_dn" && len(all) == 1 && len(first.args) == 1 && strings.EqualFold(first.args[0], "cn") {
 		return "${certificate.common_name}", nil
+	}
+	if variable := c.certificateValue(expression); variable != "" {
+		return variable, nil
+	}
+	if first.name == "env" {
+		value, ofNode, err := c.ofEnvironment(all)
+		if ofNode {
+			return "${node}", nil
+		}
+		return escape(value), err
 	}
 	e, err := c.sample(s, expression)
 	switch {

@@ -47,6 +47,10 @@ type converter struct {
 
 	resumptions []resumption
 
+	env      environment
+	unknowns map[*directive.Directive]error // why lines lack the value of a variable
+	webroots map[string]webroot             // by the name of the service
+
 	certificateBase, authorityBase string
 	certificates                   map[string]string // names in the document, by file
 	incomplete                     map[string]string // why certificates are, by name
@@ -66,6 +70,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) error {
 		certificates: map[string]string{}, incomplete: map[string]string{}, links: map[string]link{}, unbound: map[*section]*section{},
 		forced: map[*directive.Directive]*section{},
 	}
+	c.env, c.unknowns = environment{draft.System, map[string]string{}}, map[*directive.Directive]error{}
 	for _, file := range files {
 		c.name = file.Name
 		if err := c.read(file); err != nil {
@@ -86,6 +91,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) error {
 			}
 		}
 	}
+	c.findWebroots()
 	c.implyHTTP()
 	c.findLinks()
 	for _, s := range c.sections {

@@ -44,7 +44,7 @@ var unneeded = map[string]string{
 	"option http-server-close": pooled, "option http-keep-alive": pooled, "option httpclose": pooled, "option forceclose": pooled, "option http-tunnel": pooled,
 	"option http-pretend-keepalive": pooled, "option prefer-last-server": pooled, "http-reuse": pooled, "option http-no-delay": byItself, "option http-use-proxy-header": byItself,
 	"option redispatch": "a request goes to another server if one fails", "retries": "a request goes to another server if one fails; retry of a pool bounds that",
-	"option abortonclose": byItself, "option allbackups": "no pool has several backups", "option persist": byItself, "option tcpka": byItself, "option clitcpka": byItself, "option srvtcpka": byItself,
+	"option abortonclose": byItself, "option allbackups": "no pool has several backups", "option persist": "no client stays with a server that can be down", "option tcpka": byItself, "option clitcpka": byItself, "option srvtcpka": byItself,
 	"clitcpka-cnt": byItself, "clitcpka-idle": byItself, "clitcpka-intvl": byItself, "srvtcpka-cnt": byItself, "srvtcpka-idle": byItself, "srvtcpka-intvl": byItself,
 	"option tcp-smart-accept": byItself, "option tcp-smart-connect": byItself, "option splice-auto": byItself, "option splice-request": byItself, "option splice-response": byItself,
 	"option nolinger": byItself, "option http-buffer-request": "a listener waits for bodies of a known length; wait_for_body says for which", "option http-ignore-probes": byItself, "option checkcache": byItself,

@@ -142,6 +142,14 @@ func (c *converter) alwaysPersists(s *section) {
 	}
 }
 
+// checkPersist reports option persist where it has an effect: clients stay with servers that can be down.
+func (c *converter) checkPersist(s *section, checked bool) {
+	disabled := slices.ContainsFunc(s.lines(), func(d *directive.Directive) bool { return slices.Contains(d.Args(), "disabled") })
+	if line := s.last("option", "persist"); line != nil && c.persists(s) && (checked || disabled) {
+		c.account.Say(line, convert.Lost, "clients of a server that is down get another one: a higher fall of the health check keeps them longer")
+	}
+}
+
 // appSession converts appsession, by which HAProxy 1.5 learnt which server had set an application's cookie.
 func (c *converter) appSession(s *section, p *convert.Pool) {
 	line := s.last("appsession")

@@ -128,6 +128,8 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 		p.Servers[i].Unchecked = p.Servers[i].Unchecked && checked // a pool without a check needs no exceptions
 	}
 	settleTemplates(p, checked)
+	c.checkRedirs(s, http)
+	c.checkPersist(s, checked)
 	c.common(s, p, *common, http)
 	c.balance(s, p, http)
 	if checked {

@@ -81,6 +81,10 @@ func (w *rewriting) variants(have [][]text) (out []variant, all bool, err error)
 			out, all = append(out, some...), all && covers
 			continue
 		}
+		if some, covers, ok := w.ending(t); ok {
+			out, all = append(out, some...), all && covers
+			continue
+		}
 		folded := t.fold && t.how == begin && strings.HasPrefix(w.regex, "^")
 		if folded {
 			t.fold = false // the regex matches in its own case alone

@@ -55,7 +55,7 @@ func (c *converter) backendRules(s *section) []*rule {
 
 // serverRules returns the rules that choose among the servers of a backend.
 func (c *converter) serverRules(s *section) []*rule {
-	return slices.Concat(c.useServer(s), c.persistRules(s), []*rule{c.forward(s)})
+	return slices.Concat(c.redirRules(s), c.useServer(s), c.persistRules(s), []*rule{c.forward(s)})
 }
 
 // useServer makes a pool of a server that a use-server chooses.
@@ -210,7 +210,12 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 	}
 	name, args := words[0], words[1:]
 	name, _, _ = strings.Cut(name, "(")
+	plugin, serves := c.webroots[strings.Join(args, " ")]
 	switch {
+	case name == "use-service" && serves && err != nil:
+		return nil, err
+	case name == "use-service" && serves:
+		return c.serveChallenges(line, when, plugin)
 	case strings.HasPrefix(name, "track-sc"), name == "capture", strings.HasPrefix(name, "set-log"), name == "set-nice", name == "set-priority-class",
 		name == "set-priority-offset", name == "sc-inc-gpc0", name == "wait-for-body", name == "wait-for-handshake", name == "use-service",
 		name == "disable-l7-retry", name == "strict-mode", name == "set-mark", name == "set-tos", name == "normalize-uri", name == "set-bc-mark", name == "set-fc-mark":
@@ -254,6 +259,8 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 			return nil, err
 		}
 		return one(does), nil
+	case name == "replace-header" || name == "replace-value":
+		return c.replaceField(s, line, args, when)
 	case name == "redirect":
 		return c.redirect(s, line, line.Args()[1:])
 	case name == "deny" || name == "tarpit" || name == "reject" || name == "silent-drop" || name == "return" || name == "auth":
@@ -321,7 +328,7 @@ func (c *converter) setVariable(s *section, words []string, when *formula) error
 			return err
 		}
 	}
-	c.variables[name] = expression
+	c.variables[name], c.partly = expression, "" // The rules that use it say what it leaves out.
 	return nil
 }
 

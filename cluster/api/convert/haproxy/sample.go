@@ -146,7 +146,7 @@ func (c *converter) sample(s *section, expression string) (sample, error) {
 			name, e.folder = name[:i], true
 		}
 	}
-	e.query = name == "url" || name == "uri" || name == "pathq"
+	e.query = name == "url" || name == "uri" || name == "pathq" || name == "capture.req.uri"
 	e.early = name == "ssl_fc_sni"
 	e.number = strings.HasSuffix(name, "_val")
 	e.behind = plain[name] == payload && len(first.args) > 0 && first.args[0] != "0"

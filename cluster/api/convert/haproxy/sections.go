@@ -44,7 +44,7 @@ func (c *converter) read(file convert.Source) error {
 	for raw := range bytes.SplitSeq(text, []byte("\n")) {
 		number++
 		line := strings.TrimSuffix(string(raw), "\r")
-		words, length, missing, bad := split(line, c.draft.System)
+		words, length, missing, bad := split(line, c.env)
 		if fields := strings.Fields(line); bad != nil && len(fields) > 1 && (fields[0] == "description" || fields[0] == "stats" && fields[1] != "auth") {
 			words, length, bad = fields, len(line), nil // Before HAProxy 1.6, quotes had no meaning, and these texts are only shown.
 		}
@@ -64,7 +64,7 @@ func (c *converter) read(file convert.Source) error {
 			continue
 		}
 		if strings.HasPrefix(words[0], ".") {
-			if reason := branches.take(words, c.draft.System); reason != "" {
+			if reason := branches.take(words, c.env); reason != "" {
 				return &convert.SyntaxError{At: at, Reason: reason}
 			}
 			c.draft.Report(at, strings.Join(words, " "), convert.Converted, "")
@@ -87,7 +87,8 @@ func (c *converter) read(file convert.Source) error {
 			missing = append(missing, c.unset(d.Arg(at))...)
 		}
 		if why := unneeded[words[0]]; len(missing) > 0 && why != process && why != logs && why != statistics {
-			c.account.Say(d, convert.Lost, fmt.Sprintf("the environment variable %s is not set here: set it, and convert again", strings.Join(missing, ", ")))
+			c.unknowns[d] = notSet(missing...)
+			c.account.Say(d, convert.Lost, c.unknowns[d].Error())
 		}
 		if slices.Contains(kinds, words[0]) {
 			s := &section{kind: words[0], name: d.Arg(1), head: d, acls: map[string][]*directive.Directive{}}
@@ -114,6 +115,9 @@ func (c *converter) read(file convert.Source) error {
 		s := c.sections[len(c.sections)-1]
 		s.own = append(s.own, d)
 		s.head.Block = append(s.head.Block, d)
+		if s.kind == "global" && len(missing) == 0 {
+			c.env.take(d)
+		}
 		if words[0] == "acl" {
 			s.acls[d.Arg(1)] = append(s.acls[d.Arg(1)], d)
 		}

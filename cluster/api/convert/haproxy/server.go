@@ -23,6 +23,7 @@ type settings struct {
 	fall, rise, port, most, queue                                       int
 	weight                                                              *int
 	address, cookie, name, checkName, ca, certificate, proxy, resolvers string
+	redir                                                               string
 	family                                                              registry.Family
 	http2, asked                                                        bool // asked: TLS names the host of the request
 }
@@ -113,6 +114,8 @@ func (o *settings) read(words []string) (lost string) {
 			o.weight = &n
 		case "cookie":
 			o.cookie = value
+		case "redir":
+			o.redir = value
 		case "addr":
 			o.address = value
 		case "resolvers":
@@ -153,7 +156,7 @@ func (o *settings) read(words []string) (lost string) {
 			o.close = value == "shutdown-sessions"
 		case "observe":
 			o.observe = value == "layer4" || value == "layer7"
-		case "track", "redir", "socks4", "agent-check", "agent-port", "agent-addr", "agent-inter", "agent-send", "ws", "on-marked-up", "source", "usesrc",
+		case "track", "socks4", "agent-check", "agent-port", "agent-addr", "agent-inter", "agent-send", "ws", "on-marked-up", "source", "usesrc",
 			"namespace", "check-proto", "check-alpn", "crl-file":
 			note("%s has no counterpart", word)
 		}
@@ -174,6 +177,9 @@ func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o sett
 	wished := line.Arg(1)
 	if o.cookie != "" && p.Persistence != nil {
 		wished = o.cookie
+		if o.disabled { // With weight 0 alone, it would keep the clients whose cookie names it.
+			wished = shorten(wished, 54) + "-disabled"
+		}
 	}
 	s := registry.Server{Address: address, Backup: o.backup, Unchecked: !o.check, MaxRequests: o.most, Weight: o.weight}
 	if s.Weight == nil {
@@ -201,6 +207,8 @@ func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o sett
 	switch host, _, _ := strings.Cut(string(address), ":"); {
 	case address.AddrPort().Addr().IsLoopback() || host == "localhost" || host == "unix":
 		note = "this address is that of each node by itself: the servers must be there, or have another one"
+	case o.disabled && o.cookie != "" && p.Persistence != nil:
+		note = "weight 0 gives it no new work, and under this name no cookie leads to it"
 	case o.disabled:
 		note = "weight 0 gives it no new work"
 	case o.cookie != "" && s.Name != o.cookie && p.Persistence != nil:

@@ -203,8 +203,11 @@ func follows(known, asked []text) truth {
 
 // relation says whether a text that meets k also meets a.
 func relation(k, a text) truth {
-	if k == a {
+	if k == a || a == anyQuery && !k.holds("") {
 		return yes
+	}
+	if a == noQuery && !k.holds("") || k == noQuery && !a.holds("") {
+		return no
 	}
 	if k.how == equal && !k.fold {
 		if a.holds(k.text) {

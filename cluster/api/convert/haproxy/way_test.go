@@ -70,6 +70,7 @@ func checkConversion(t *testing.T, text, has, lost string) (string, *convert.Dra
 func fate(l *convert.Listener, request string) string {
 	address, line, _ := strings.Cut(request, " ")
 	name, value, _ := strings.Cut(line, ": ")
+	address, query, _ := strings.Cut(address, "?")
 	i := strings.IndexByte(address, '/')
 	host, path := address[:i], address[i:]
 	whole := func(regex string) *regexp.Regexp { return regexp.MustCompile(`\A(?:` + regex + `)\z`) }
@@ -79,7 +80,7 @@ func fate(l *convert.Listener, request string) string {
 		return !strings.EqualFold(c.Name, name) || cmp.Or(c.Value, value) != value || !meets(c.Regex, value)
 	}
 	for _, r := range l.Routes {
-		if len(r.Hosts) > 0 && !slices.ContainsFunc(r.Hosts, isHost) || !meets(r.HostRegex, host) || slices.ContainsFunc(r.Headers, misses) ||
+		if len(r.Hosts) > 0 && !slices.ContainsFunc(r.Hosts, isHost) || !meets(r.HostRegex, host) || !meets(r.QueryRegex, query) || slices.ContainsFunc(r.Headers, misses) ||
 			cmp.Or(r.PathExact, path) != path || !meets(r.PathRegex, path) || !strings.HasPrefix(path+"/", strings.TrimSuffix(r.Path, "/")+"/") {
 			continue
 		}
@@ -87,7 +88,9 @@ func fate(l *convert.Listener, request string) string {
 		if r.Respond != nil {
 			out = fmt.Sprint(r.Respond.Status)
 		}
-		if r.Rewrite != nil && r.Rewrite.Path != "" {
+		if r.Rewrite != nil && r.Rewrite.Path != "" && r.PathExact != "" {
+			out += " " + r.Rewrite.Path
+		} else if r.Rewrite != nil && r.Rewrite.Path != "" {
 			out += " " + whole(r.PathRegex).ReplaceAllString(path, r.Rewrite.Path)
 		}
 		if r.Auth != nil {

@@ -179,7 +179,7 @@ func (c *converter) expand(s string) string {
 			s = s[1:]
 			continue
 		}
-		if value, known := c.draft.System.LookupEnv(v.name); known {
+		if value, known := c.env.LookupEnv(v.name); known {
 			b.WriteString(value)
 		} else {
 			b.WriteString(v.otherwise)
@@ -195,7 +195,7 @@ func (c *converter) unset(s string) (names []string) {
 			continue
 		}
 		v, _, reason := variable(s[i:])
-		if _, known := c.draft.System.LookupEnv(v.name); reason == "" && !known && v.otherwise == "" {
+		if _, known := c.env.LookupEnv(v.name); reason == "" && !known && v.otherwise == "" {
 			names = append(names, v.name)
 		}
 	}

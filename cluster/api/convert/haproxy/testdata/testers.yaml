@@ -121,4 +121,4 @@ pools:
     timeouts: {connect: 5s, response: 30s}
     servers:
       - {name: blue, address: "192.0.2.41:8080", weight: 1}
-      - {name: green, address: "192.0.2.42:8080", weight: 0}
+      - {name: green-disabled, address: "192.0.2.42:8080", weight: 0}

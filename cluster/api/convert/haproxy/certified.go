@@ -1,0 +1,97 @@
+package haproxy
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// This file is about rules on the certificates that clients show.
+
+const (
+	certified  subject = "ssl_c_used"      // The client has shown a certificate.
+	mayCertify subject = "verify optional" // The listener leaves that to the client.
+)
+
+// testCertificate reads a condition on the client's certificate. It returns nil for others.
+func (c *converter) testCertificate(words []string) (*formula, error) {
+	var holds *formula
+	switch strings.Join(words, " ") {
+	case "ssl_c_used", "ssl_c_used -m bool", "ssl_fc_has_crt", "ssl_fc_has_crt -m bool":
+		holds = newAtom(atom{on: certified})
+	case "ssl_c_verify 0", "ssl_c_verify eq 0", "ssl_c_verify -m int 0":
+		holds = newAtom(atom{on: secure}) // A certificate with a fault ends the handshake.
+	default:
+		return nil, nil
+	}
+	for _, s := range c.sections {
+		if slices.ContainsFunc(s.own, func(d *directive.Directive) bool {
+			return slices.Contains(d.Words, "ca-ignore-err") || slices.Contains(d.Words, "crt-ignore-err")
+		}) {
+			return nil, unable("Pharos ends the handshake if a certificate has a fault, so no rule sees such a client")
+		}
+	}
+	return holds, nil
+}
+
+// knownOfCertificates returns what the listener says of both subjects.
+func (b *builder) knownOfCertificates(a *atom) truth {
+	optional := b.l.TLS != nil && b.l.TLS.ClientAuth == registry.ClientAuthOptional
+	required := b.l.TLS != nil && b.l.TLS.ClientAuth == registry.ClientAuthRequire
+	if _, denied := b.assumed[a.key]; a.on == certified && optional && !denied {
+		return open
+	}
+	if a.on == certified && required || a.on == mayCertify && optional {
+		return yes
+	}
+	return no
+}
+
+// askCertificate returns the rules for a deny whose condition holds only for clients without a certificate, or nil.
+// Where clients have the choice, the routes ask for one. Other listeners know the answer.
+func (c *converter) askCertificate(line *directive.Directive, when *formula, deny action) []*rule {
+	if with, found := when.with(certified, yes); len(found) == 0 || with.op != never {
+		return nil
+	}
+	without, _ := when.with(certified, no)
+	optional := newAtom(atom{on: mayCertify})
+	return []*rule{
+		{line: line, when: join(and, negate(optional), when), does: deny},
+		{line: line, when: join(and, optional, without), does: action{change: func(changes *changes) error {
+			changes.certified = line
+			return nil
+		}}},
+	}
+}
+
+// askForCertificate has a route refuse clients without a certificate, if a rule does.
+func (c *changes) askForCertificate(r *registry.Route) {
+	switch {
+	case c.certified == nil:
+	case r.Auth != nil:
+		c.c.account.Say(c.certified, convert.Lost, "these routes ask for a password, and not for a certificate as well")
+	default:
+		r.Auth = &registry.Auth{Certificate: &registry.CertificateAuth{}}
+	}
+}
+
+// certificateValue returns the variable for an expression about the client's certificate, or "". One in another format
+// is better than none, since the server would otherwise believe a field that the client has sent.
+func (c *converter) certificateValue(expression string) string {
+	switch strings.ReplaceAll(expression, " ", "") {
+	case "ssl_c_s_dn(,0,rfc2253)":
+		return "${certificate.subject}"
+	case "ssl_c_der,sha2,hex,lower", "ssl_c_der,sha2(256),hex,lower":
+		return "${certificate.fingerprint}"
+	case "ssl_c_s_dn", "ssl_c_s_dn()":
+		c.partly = "servers get the subject as CN=alice,O=Example, and no longer as /O=Example/CN=alice: see that they can read it"
+		return "${certificate.subject}"
+	case "ssl_c_der,base64":
+		c.partly = "servers get the certificate in PEM, percent-encoded, and no longer in plain base64: see that they can read it"
+		return "${certificate.pem}"
+	}
+	return ""
+}

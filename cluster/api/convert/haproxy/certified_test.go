@@ -1,0 +1,18 @@
+package haproxy
+
+import "testing"
+
+func TestRulesOnTheCertificatesOfClients(t *testing.T) {
+	const bind = "bind :443 ssl crt a.pem ca-file ca.pem verify "
+	checkWays(t, []way{
+		{name: "without TLS", rules: "http-request deny unless { ssl_c_used }", goes: map[string]string{"h/": "403"}},
+		{name: "optional", rules: bind + "optional\nhttp-request deny if { path /a } !{ ssl_c_used }", has: "certificate: {}"},
+		{name: "required", rules: bind + "required\nhttp-request set-header X-A shown if { ssl_c_used }", has: "X-A: shown"},
+		{name: "a choice by it", rules: bind + "optional\nuse_backend a if { ssl_c_used }", lost: "no condition on ssl_c_used"},
+		{name: "faults that pass", rules: bind + "optional crt-ignore-err all\nuse_backend a if { ssl_c_verify 0 }", lost: "ends the handshake"},
+		{name: "the subject", rules: "http-request set-header X-A %[ssl_c_s_dn(,0,rfc2253)]", has: "${certificate.subject}"},
+		{name: "the subject with slashes", rules: "http-request set-header X-A %[ssl_c_s_dn]", has: "${certificate.subject}", lost: "no longer as /O="},
+		{name: "the fingerprint", rules: "http-request set-header X-A %[ssl_c_der,sha2(256),hex,lower]", has: "${certificate.fingerprint}"},
+		{name: "the whole certificate", rules: "http-request set-header X-A %[ssl_c_der,base64]", has: "${certificate.pem}", lost: "plain base64"},
+	})
+}

@@ -1,0 +1,131 @@
+package haproxy
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+)
+
+// This file is about http-request replace-header, which gives a field a new value if a regex is found in the old one.
+
+// beforePort finds the regexes whose first group is a host without its port.
+var beforePort = regexp.MustCompile(`^\^?(\(\[\^:\][+*]\)|\((\[\^:\]|\.)[+*]\):(\.[+*]|(\\d|\[0-9\])[+*])\$?|\(\[\^:\][+*]\)(:|\.\*\$?|\(:(\.\*|(\\d|\[0-9\])\+)\)\?\$?))$`)
+
+// replaceField reads the name, the regex and the text of such a rule.
+func (c *converter) replaceField(s *section, line *directive.Directive, args []string, when *formula) ([]*rule, error) {
+	if len(args) != 3 || !isToken(args[0]) {
+		return nil, unable("it needs a name, a regex and a text")
+	}
+	name, regex, key := args[0], args[1], strings.ToLower(args[0])
+	if reason := notRegex(text{how: match, text: regex}); reason != "" {
+		return nil, unable(reason)
+	}
+	if key == "cookie" || slices.Contains(lists, key) || key != "host" && line.Arg(1) == "replace-value" {
+		return nil, unable("a route sets a header field as a whole, and this one can have several values")
+	}
+	if c.readsLater(line, key) {
+		return nil, unable("a later rule takes the new value, and the variables of a route have the one that the client has sent")
+	}
+	value, err := c.format(s, args[2])
+	if err != nil {
+		return nil, err
+	}
+	found := atom{on: field, name: name, texts: []text{{how: match, text: regex}}}
+	if key == "host" {
+		found.on, found.name, found.texts[0] = host, "", plainer(found.texts[0])
+	}
+	holds, derived, same := newAtom(found), groupOf.MatchString(value), false
+	var groups *text
+	switch {
+	case key == "host" && value == `\1` && beforePort.MatchString(regex):
+		holds, value, same = &formula{op: always}, "${host}", true // Routes compare hosts without their ports anyway.
+	case matchesAll(regex) && (!derived || strings.Count(regex, "(") == 1 && !strings.Contains(regex, "()")):
+		if holds = newAtom(atom{on: field, name: name}); key == "host" {
+			holds = &formula{op: always}
+		}
+		value = groupOf.ReplaceAllStringFunc(value, func(group string) string {
+			if group[1] > '1' {
+				return ""
+			}
+			return "${header." + name + "}"
+		})
+	case key == "host" && strings.Contains(strings.ReplaceAll(regex, "(?:", ""), ":"):
+		return nil, unable("a route compares a host without its port")
+	case !derived:
+	case key != "host" || strings.Contains(value, `\0`):
+		return nil, unable("a route can set a header field to a text with its whole value, and not with a part of it")
+	default:
+		groups = &text{how: whole, text: ".*?(?:" + regex + ").*"}
+		if strings.HasPrefix(regex, "^") && !convert.HasAlternatives(regex) {
+			groups.text = wholeOf(regex)
+		}
+		holds = newAtom(atom{on: host, texts: []text{*groups}})
+		most := regexp.MustCompile(regex).NumSubexp() // notRegex has tried it
+		value = groupOf.ReplaceAllStringFunc(value, func(group string) string {
+			if int(group[1]-'0') > most {
+				return ""
+			}
+			return "${host." + group[1:] + "}"
+		})
+	}
+	does, unneeded, err := c.editTo("set", name, value, false)
+	if err != nil || unneeded != "" {
+		c.account.Say(line, convert.NotNeeded, unneeded)
+		return nil, err
+	}
+	if key != "host" {
+		c.account.Say(line, convert.Converted, "if a client sends the field twice, the server gets it once")
+	}
+	if !same {
+		does.edits = &edited{"set", name, value}
+	}
+	if set := does.change; derived {
+		does.change = func(c *changes) error {
+			if err := c.derives(key, groups); err != nil {
+				return err
+			}
+			return set(c)
+		}
+	}
+	return []*rule{{line: line, when: join(and, when, holds), does: does}}, nil
+}
+
+// derives says why a route cannot make the new value of a field of the old one. groups is the condition on the host
+// whose groups the value has, or nil.
+func (c *changes) derives(key string, groups *text) error {
+	_, set := c.request.set[key]
+	_, added := c.request.add[key]
+	switch b := c.builder; {
+	case set || added || key == "host" && c.host != "":
+		return unable("an earlier rule sets the header field, and the variables of a route have the one that the client has sent")
+	case groups == nil:
+	case b.bind.port != 80 && b.bind.port != 443:
+		return unable("clients name this port in the host, and the groups of host_regex are without it")
+	case !slices.ContainsFunc(b.have.hosts, func(list []text) bool { return slices.Equal(list, []text{*groups}) }):
+		return unable("a route cannot have this regex beside its other conditions on the host")
+	}
+	return nil
+}
+
+// readsLater reports whether a rule that may come after a line has a header field of the request in its text.
+func (c *converter) readsLater(line *directive.Directive, key string) bool {
+	reads := regexp.MustCompile(`(?i)%\[(req\.)?f?hdr\(` + regexp.QuoteMeta(key) + `[,)]`)
+	has := func(d *directive.Directive) bool { return reads.MatchString(textOf(d)) && d.Words[0] != "use_backend" }
+	for _, s := range c.sections {
+		i := slices.Index(s.lines(), line)
+		if i < 0 {
+			continue
+		}
+		for j, d := range s.lines() {
+			to := c.backend(d.Arg(1))
+			chooses := to != nil && (d.Words[0] == "use_backend" || d.Words[0] == "default_backend")
+			if (j > i || d.Words[0] == "redirect") && has(d) || chooses && slices.ContainsFunc(to.lines(), has) {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,153 @@
+package haproxy
+
+import (
+	"regexp/syntax"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+)
+
+// This file is about conditions on url, which is the path with the query. A route compares each of the two by itself.
+
+const pathAlone = "a route looks for it in the path, and not in the query: waf of the listener looks for attacks in both"
+
+// The conditions that a request has a query, and that it has none.
+var (
+	anyQuery = text{how: whole, text: ".+"}
+	noQuery  = text{how: whole, text: "^$"}
+)
+
+// target makes conditions on the path and on the query of those on both.
+func (c *converter) target(s *section, texts []text) (*formula, error) {
+	var inPath, withoutQuery, inQuery []text
+	for _, t := range texts {
+		switch t.how {
+		case begin:
+			inPath = append(inPath, t)
+		case equal:
+			withoutQuery = append(withoutQuery, t)
+		case end:
+			withoutQuery, inQuery = append(withoutQuery, t), append(inQuery, t)
+		default:
+			regex := withoutMargins(t.text)
+			parsed, err := syntax.Parse(regex, syntax.Perl)
+			if err != nil || takesQuestionMark(parsed) {
+				c.partly, inPath = pathAlone, append(inPath, t)
+				continue
+			}
+			// So a match is within the path or within the query, of which neither has both ends of the URL.
+			changed := func(to []text, r *syntax.Regexp) []text {
+				switch {
+				case r == nil:
+					return to
+				case r == parsed:
+					return append(to, text{match, regex, t.fold})
+				}
+				return append(to, text{match, r.String(), t.fold})
+			}
+			unended := withoutAnchor(parsed, syntax.OpEndText)
+			if inPath = changed(inPath, unended); unended != parsed {
+				withoutQuery = changed(withoutQuery, parsed)
+			}
+			inQuery = changed(inQuery, withoutAnchor(parsed, syntax.OpBeginText))
+		}
+	}
+	always, err := c.paths(s, inPath)
+	if err != nil {
+		return nil, err
+	}
+	alone, err := c.paths(s, withoutQuery)
+	if err != nil {
+		return nil, err
+	}
+	parts := []*formula{always}
+	if len(inQuery) > 0 {
+		parts = append(parts, newAtom(atom{on: wholeQuery, texts: inQuery}))
+	}
+	return join(or, append(parts, join(and, alone, newAtom(atom{on: wholeQuery, texts: []text{noQuery}})))...), nil
+}
+
+// paths returns the condition that the path meets one of some texts.
+func (c *converter) paths(s *section, texts []text) (*formula, error) {
+	var any []*formula
+	for _, how := range []how{equal, begin, end, match} {
+		var values []string
+		for _, t := range texts {
+			if t.how == how {
+				values = append(values, t.text)
+			}
+		}
+		if len(values) == 0 {
+			continue
+		}
+		f, err := c.compare(s, sample{on: path, how: how}, values, texts[0].fold, false)
+		if err != nil {
+			return nil, err
+		}
+		any = append(any, f)
+	}
+	return join(or, any...), nil
+}
+
+// withoutMargins takes from the ends of a regex what matches any text, and so makes no difference.
+func withoutMargins(regex string) string {
+	if convert.HasAlternatives(regex) {
+		return regex
+	}
+	for _, margin := range []string{"^.*", ".*", "^(.*)", "(.*)"} {
+		if rest, found := strings.CutPrefix(regex, margin); found && rest != "" {
+			regex = rest
+		}
+	}
+	for _, margin := range []string{".*$", ".*", "(.*)$", "(.*)"} {
+		if rest, found := strings.CutSuffix(regex, margin); found && rest != "" && !convert.Escapes(rest) {
+			regex = rest
+		}
+	}
+	return regex
+}
+
+// takesQuestionMark reports whether a match can reach from the path into the query.
+func takesQuestionMark(r *syntax.Regexp) bool {
+	switch r.Op {
+	case syntax.OpAnyChar, syntax.OpAnyCharNotNL, syntax.OpBeginLine, syntax.OpEndLine:
+		return true
+	case syntax.OpLiteral:
+		return slices.Contains(r.Rune, '?')
+	case syntax.OpCharClass:
+		for pair := range slices.Chunk(r.Rune, 2) {
+			if pair[0] <= '?' && '?' <= pair[1] {
+				return true
+			}
+		}
+	}
+	return slices.ContainsFunc(r.Sub, takesQuestionMark)
+}
+
+// withoutAnchor returns what is left of a regex where an anchor never matches: r itself if it has none, and nil if
+// nothing is left.
+func withoutAnchor(r *syntax.Regexp, anchor syntax.Op) *syntax.Regexp {
+	if r.Op == anchor {
+		return nil
+	}
+	out := *r
+	out.Sub = nil
+	for _, sub := range r.Sub {
+		switch left := withoutAnchor(sub, anchor); {
+		case left != nil:
+			out.Sub = append(out.Sub, left)
+		case r.Op == syntax.OpStar || r.Op == syntax.OpQuest || r.Op == syntax.OpRepeat && r.Min == 0:
+			return &syntax.Regexp{Op: syntax.OpEmptyMatch}
+		case r.Op != syntax.OpAlternate:
+			return nil
+		}
+	}
+	switch {
+	case slices.Equal(out.Sub, r.Sub):
+		return r
+	case len(out.Sub) == 0:
+		return nil
+	}
+	return &out
+}

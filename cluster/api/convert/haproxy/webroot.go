@@ -1,0 +1,101 @@
+package haproxy
+
+import (
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// This file is about the Lua plugin acme-http01-webroot, which answers the challenges of a certificate authority with the
+// files that a program such as certbot has put into a folder.
+
+const challenges = "/.well-known/acme-challenge/"
+
+var (
+	luaComment = regexp.MustCompile(`(?m)^\s*--.*$`)
+	luaHook    = regexp.MustCompile(`core\.register_\w+`)
+	// These three are the parts of the plugin that say what it serves.
+	pluginService = regexp.MustCompile(`core\.register_service\(\s*"([^"]+)"\s*,\s*"http"\s*,\s*acme\.http01\s*\)`)
+	pluginRoot    = regexp.MustCompile(`(?m)\["non_chroot_webroot"\]\s*=\s*"([^"\\]*)"\s*[,}]?\s*$`)
+	pluginPath    = regexp.MustCompile(`acme\.conf\.non_chroot_webroot\s*\.\.\s*"/\.well-known/acme-challenge/"\s*\.\.\s*token`)
+)
+
+// webroot is the folder that a plugin serves, or why that is not known.
+type webroot struct {
+	folder string
+	err    error
+}
+
+// findWebroots reads the Lua files, and keeps the folders of those that are the plugin.
+func (c *converter) findWebroots() {
+	c.webroots = map[string]webroot{}
+	var loads []*directive.Directive
+	jail := ""
+	for _, s := range c.sections {
+		for _, line := range s.own {
+			switch {
+			case s.kind != "global":
+			case line.Words[0] == "chroot":
+				jail = line.Arg(1)
+			case line.Words[0] == "lua-load" || line.Words[0] == "lua-load-per-thread":
+				loads = append(loads, line)
+			}
+		}
+	}
+	for _, line := range loads {
+		data, _, err := c.file(line.Arg(1))
+		if err != nil {
+			if filepath.Base(line.Arg(1)) == "acme-http01-webroot.lua" {
+				err = unable(fmt.Sprintf("the plugin names the folder with the challenges: %v", err))
+				c.webroots["lua.acme-http01"] = webroot{err: err}
+				c.account.Say(line, convert.Lost, err.Error())
+			}
+			continue
+		}
+		service, folder, ok := readPlugin(string(data))
+		if !ok {
+			continue
+		}
+		w := webroot{folder: filepath.Join("/", jail, folder)}
+		if jail == "" && folder != "" && !filepath.IsAbs(folder) || jail != "" && !filepath.IsAbs(jail) {
+			w.err = unable("the folder with the challenges depends on where HAProxy is started: write a route with files")
+		}
+		c.webroots["lua."+service] = w
+		c.account.Say(line, convert.Converted, "it serves the challenges of ACME, as files of a route do")
+	}
+}
+
+// readPlugin returns the name of the plugin's service and its folder. ok is false for other code, and for a plugin that
+// somebody has given more to do.
+func readPlugin(code string) (service, folder string, ok bool) {
+	code = luaComment.ReplaceAllString(code, "")
+	name, root := pluginService.FindStringSubmatch(code), pluginRoot.FindStringSubmatch(code)
+	hooks := len(luaHook.FindAllString(code, -1)) - strings.Count(code, "core.register_init(acme.startup)")
+	if name == nil || root == nil || hooks != 1 || !pluginPath.MatchString(code) || strings.Count(code, "non_chroot_webroot") != 2 {
+		return "", "", false
+	}
+	return name[1], root[1], true
+}
+
+// serveChallenges returns the rule for a use-service that names the plugin.
+func (c *converter) serveChallenges(line *directive.Directive, when *formula, w webroot) ([]*rule, error) {
+	if w.err != nil {
+		return nil, w.err
+	}
+	c.account.Say(line, convert.Converted, fmt.Sprintf("each node serves %s as it is, and needs the files; certificates.acme needs no folder", filepath.Join(w.folder, challenges)))
+	within := newAtom(atom{on: path, texts: []text{{how: begin, text: challenges}}}).atom
+	return []*rule{{line: line, when: when, does: action{answer: func(b *builder, r *registry.Route) string {
+		if b.have.known(within) == yes {
+			r.Files = &registry.Files{Root: w.folder, Index: "none"}
+		} else { // The route would show all that is in the folder, and the plugin shows challenges alone.
+			c.account.Say(line, convert.Lost, "a route serves challenges at their own path: add the condition path_beg "+challenges)
+			r.Respond = &registry.Respond{Status: 404}
+		}
+		return "challenges"
+	}}}}, nil
+}
