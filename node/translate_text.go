@@ -40,6 +40,7 @@ var variables = map[registry.Variable]step.Variable{
 	registry.VariableSubject:       step.Subject,
 	registry.VariableFingerprint:   step.Fingerprint,
 	registry.VariablePEM:           step.PEM,
+	registry.VariableDER:           step.DER,
 	registry.VariableHostGroup:     step.HostGroup,
 	registry.VariableGroup:         step.Group,
 }

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	cryptotls "crypto/tls"
+	"encoding/base64"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -17,7 +18,7 @@ import (
 func TestVariablesInHeaderFields(t *testing.T) {
 	of := func(v step.Variable) step.Text { return step.Text{{Variable: v}} }
 	config := oneHTTPS(t, func(w http.ResponseWriter, r *http.Request) {
-		for _, name := range []string{"Client", "TLS", "Subject", "PEM", "ID", "Pool", "Host", "VIP"} {
+		for _, name := range []string{"Client", "TLS", "Subject", "PEM", "DER", "ID", "Pool", "Host", "VIP"} {
 			w.Header().Set("Got-"+name, r.Header.Get("X-"+name))
 		}
 	})
@@ -30,6 +31,7 @@ func TestVariablesInHeaderFields(t *testing.T) {
 			{Name: "X-TLS", Value: of(step.TLSVersion)},
 			{Name: "X-Subject", Value: of(step.Subject)},
 			{Name: "X-PEM", Value: of(step.PEM)},
+			{Name: "X-DER", Value: of(step.DER)},
 			{Name: "X-ID", Value: of(step.RequestID)},
 			{Name: "X-Pool", Value: of(step.PoolName)},
 			{Name: "X-Host", Value: step.Text{{Variable: step.Header, Text: "host"}}},
@@ -65,6 +67,9 @@ func TestVariablesInHeaderFields(t *testing.T) {
 				pem, _ := url.PathUnescape(h.Get("Got-PEM"))
 				if res.Proto != protocol || h.Get("Got-TLS") != "TLSv1.3" || pem != string(alice.Chain) || h.Get("Got-Pool") != config.Pools[0].Name || h.Get("Served-By") != "a" {
 					t.Errorf("%s: %v", res.Proto, h)
+				}
+				if want := base64.StdEncoding.EncodeToString(shown.Certificate[0]); h.Get("Got-DER") != want {
+					t.Errorf("the certificate is %q, want %q", h.Get("Got-DER"), want)
 				}
 				if h.Get("Got-Host") != listening(p) {
 					t.Errorf("the host is %q, want %s", h.Get("Got-Host"), listening(p))

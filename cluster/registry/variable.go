@@ -40,6 +40,7 @@ const (
 	VariableCommonName  Variable = "certificate.common_name" // the CN of its subject: alice
 	VariableFingerprint Variable = "certificate.fingerprint" // its SHA-256, in 64 hexadecimal digits
 	VariablePEM         Variable = "certificate.pem"         // the certificate in PEM, percent-encoded
+	VariableDER         Variable = "certificate.der"         // the certificate in DER, as one line of base64
 
 	VariableHostGroup Variable = "host.1" // a group of host_regex, up to ${host.9}
 	VariableGroup     Variable = "1"      // a group of path_regex, up to 9; $1 means the same
@@ -50,7 +51,7 @@ func variables() []Variable {
 	return []Variable{
 		VariableClientAddress, VariableClientPort, VariableVIPAddress, VariableVIPPort, VariableMethod, VariableScheme, VariableHost, VariablePort, VariablePath, VariableQuery,
 		VariableParameter, VariableHeader, VariableCookie, VariableRequestID, VariableTraceID, VariableListener, VariableRoute, VariablePool, VariableServer,
-		VariableNode, VariableTLSVersion, VariableTLSCipher, VariableSubject, VariableCommonName, VariableFingerprint, VariablePEM,
+		VariableNode, VariableTLSVersion, VariableTLSCipher, VariableSubject, VariableCommonName, VariableFingerprint, VariablePEM, VariableDER,
 		VariableHostGroup, VariableGroup,
 	}
 }

@@ -45,6 +45,7 @@ const (
 	CommonName
 	Fingerprint
 	PEM
+	DER
 	HostGroup
 	Group
 )
@@ -156,6 +157,8 @@ func appendTLS(dst []byte, v Variable, state *tls.ConnectionState) []byte {
 		return hex.AppendEncode(dst, sum[:])
 	case PEM:
 		return appendPEM(dst, shown)
+	case DER:
+		return base64.StdEncoding.AppendEncode(dst, shown.Raw)
 	}
 	return dst
 }

@@ -25,6 +25,7 @@
               X-User-Name: ${certificate.common_name}
               X-User-Fingerprint: ${certificate.fingerprint}
               X-User-Certificate: ${certificate.pem}
+              X-User-DER: ${certificate.der}
               X-Price: 5 $$
           response_headers:
             set:

@@ -404,6 +404,7 @@ listeners:
               X-Tenant: "${query.tenant}"
               X-User: "${certificate.subject}"
               X-User-Certificate: "${certificate.pem}"
+              X-User-DER: "${certificate.der}"
               X-User-Fingerprint: "${certificate.fingerprint}"
               X-User-Name: "${certificate.common_name}"
           response_headers: {set: {X-Served-By: "${node} ${listener} ${route} ${pool} ${server}"}}

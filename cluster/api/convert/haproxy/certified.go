@@ -90,8 +90,7 @@ func (c *converter) certificateValue(expression string) string {
 		c.partly = "servers get the subject as CN=alice,O=Example, and no longer as /O=Example/CN=alice: see that they can read it"
 		return "${certificate.subject}"
 	case "ssl_c_der,base64":
-		c.partly = "servers get the certificate in PEM, percent-encoded, and no longer in plain base64: see that they can read it"
-		return "${certificate.pem}"
+		return "${certificate.der}"
 	}
 	return ""
 }

@@ -13,6 +13,6 @@ func TestRulesOnTheCertificatesOfClients(t *testing.T) {
 		{name: "the subject", rules: "http-request set-header X-A %[ssl_c_s_dn(,0,rfc2253)]", has: "${certificate.subject}"},
 		{name: "the subject with slashes", rules: "http-request set-header X-A %[ssl_c_s_dn]", has: "${certificate.subject}", lost: "no longer as /O="},
 		{name: "the fingerprint", rules: "http-request set-header X-A %[ssl_c_der,sha2(256),hex,lower]", has: "${certificate.fingerprint}"},
-		{name: "the whole certificate", rules: "http-request set-header X-A %[ssl_c_der,base64]", has: "${certificate.pem}", lost: "plain base64"},
+		{name: "the whole certificate", rules: "http-request set-header X-A %[ssl_c_der,base64]", has: "${certificate.der}"},
 	})
 }
