@@ -85,12 +85,16 @@ func proxyListener(l registry.Listener, addresses []netip.Addr, line logLine) pr
 		addNaming(&out, l)
 	} else {
 		out.Idle, out.Log, out.LogFormat = l.Timeouts.Idle, *l.AccessLog, line.format
+		out.FirstBytes = firstBytes(l.FirstBytes)
 		for _, n := range l.ServerNames {
 			out.ServerNames = append(out.ServerNames, proxy.ServerName(n))
 		}
 	}
 	if o := l.Others; o != nil {
 		out.Others = proxy.Others{TLS: o.TLS, HTTP: o.HTTP, TCP: o.TCP}
+		for _, n := range o.ALPN {
+			out.Others.ALPN = append(out.Others.ALPN, proxy.OtherProtocol(n))
+		}
 		for _, n := range o.ServerNames {
 			out.Others.ServerNames = append(out.Others.ServerNames, proxy.OtherName(n))
 		}

@@ -79,6 +79,8 @@ type Listener struct {
 	// ServerNames select the pool by the server name (SNI) that the client asks for.
 	// TLS only.
 	ServerNames []ServerName
+	// FirstBytes selects the pool by what the client sends first; Pool may be empty then. TCP only.
+	FirstBytes *FirstBytes
 	// Idle is the time after which a connection or flow without traffic in either
 	// direction is closed. 0 means 1 h, or 30 s for UDP. TCP, TLS and UDP only.
 	Idle time.Duration
@@ -134,6 +136,14 @@ type Others struct {
 	// ServerNames take clients of TLS by the name that they ask for, which is looked up as that of a ServerName is.
 	// The listener's own ServerNames are looked up with them. TLS is for all other names.
 	ServerNames []OtherName
+	// ALPN take clients of TLS by a protocol that they offer, in this order and before all names.
+	ALPN []OtherProtocol
+}
+
+// OtherProtocol assigns application protocols of TLS to a listener.
+type OtherProtocol struct {
+	Protocols []string
+	Listener  string
 }
 
 // OtherName assigns TLS server names to a listener.
@@ -142,7 +152,7 @@ type OtherName struct {
 	Listener string
 }
 
-func (o Others) any() bool { return o.names() != [3]string{} || len(o.ServerNames) > 0 }
+func (o Others) any() bool { return o.names() != [3]string{} || len(o.ServerNames)+len(o.ALPN) > 0 }
 
 func (o Others) names() [3]string {
 	return [3]string{speaksTLS: o.TLS, speaksHTTP: o.HTTP, speaksElse: o.TCP}

@@ -234,6 +234,14 @@ func (s *explainer) explainStream(e *Explanation, l *Listener, at *site.Site, q 
 	if at.Stream.Names != nil {
 		to = at.Stream.Names.Find(strings.ToLower(q.Name))
 	}
+	if f := at.Stream.First; f != nil {
+		e.Notes = append(e.Notes, "first_bytes chooses the pool: this is the choice for a connection that begins with this request")
+		chosen, _ := f.Find(q.Head, true)
+		if to = cmp.Or(chosen, to); to == nil {
+			e.Refusal = "no rule of first_bytes matches, and the listener has no pool: the connection is closed"
+			return
+		}
+	}
 	if to == nil {
 		e.Refusal = fmt.Sprintf("no pool is for the server name %s", cmp.Or(q.Name, "that the client does not send"))
 		return

@@ -27,14 +27,19 @@ func (p *Proxy) withOthers(at *site.Site, l *Listener, config Config, bindings m
 		return nil
 	}
 	next, o := *at, l.Others
-	next.Sorted, next.ByName = true, nil
+	next.Sorted, next.ByName, next.ByProtocol = true, nil, nil
+	for _, n := range o.ALPN {
+		for _, protocol := range n.Protocols {
+			next.ByProtocol = append(next.ByProtocol, site.ProtocolTaker{Protocol: protocol, Accept: serving(n.Listener)})
+		}
+	}
 	for i, name := range o.names() {
 		next.Others[i] = serving(name)
 	}
-	if len(o.ServerNames) > 0 || o.TLS != "" && len(l.ServerNames) > 0 {
+	if len(o.ServerNames)+len(o.ALPN) > 0 || o.TLS != "" && len(l.ServerNames) > 0 {
 		next.ByName = takersOfTLS(l, serving)
 	}
-	next.SpeakFirst = next.ByName != nil && o.TCP == "" && (l.Protocol != TCP || l.TLS != nil)
+	next.SpeakFirst = o.TCP == "" && (next.ByName != nil && (l.Protocol != TCP || l.TLS != nil) || l.FirstBytes != nil && l.Pool == "")
 	return &next
 }
 
@@ -115,6 +120,12 @@ func (s *sorting) give(p speech) {
 func (s *sorting) giveByName(hello []byte) {
 	switch name, state := sni.Parse(hello); {
 	case state != sni.More:
+		for _, t := range s.at.ByProtocol {
+			if sni.Offers(hello, t.Protocol) {
+				s.hand(t.Accept)
+				return
+			}
+		}
 		s.hand(s.at.ByName.Find(name)) // which refuses a malformed one, with the reason
 	case !s.hello:
 		s.hello = true
@@ -162,7 +173,7 @@ func (s *sorting) Data(b []byte) {
 	switch p, sure := speechOf(first); {
 	case p == speaksTLS && s.at.ByName != nil:
 		s.giveByName(first)
-	case sure:
+	case sure, s.at.Stream.First != nil && s.at.Others[speaksHTTP] == nil && s.at.Others[speaksElse] == nil: // it stays in any case
 		s.give(p)
 	}
 }

@@ -17,6 +17,18 @@ const (
 	udpIdle = 30 * time.Second
 )
 
+// FirstBytes is [site.FirstBytes] with the names of pools.
+type FirstBytes struct {
+	Wait  time.Duration
+	Rules []FirstRule
+}
+
+// FirstRule leads the clients that show a sign to a pool of the same Config.
+type FirstRule struct {
+	Sign site.Sign
+	Pool string
+}
+
 // stream returns how the connections or flows of l are forwarded.
 func stream(l *Listener, pools map[string]*servedPool) site.Stream {
 	s := site.Stream{Idle: l.Idle, Log: l.Log, LogFormat: l.LogFormat}
@@ -26,6 +38,12 @@ func stream(l *Listener, pools map[string]*servedPool) site.Stream {
 		s.Idle = udpIdle
 	default:
 		s.Idle = tcpIdle
+	}
+	if f := l.FirstBytes; f != nil {
+		s.First = &site.FirstBytes{Wait: f.Wait}
+		for _, r := range f.Rules {
+			s.First.Rules = append(s.First.Rules, site.FirstRule{Sign: r.Sign, Pool: pools[r.Pool].pool})
+		}
 	}
 	if l.Protocol != TLS {
 		return s

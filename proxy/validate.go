@@ -32,6 +32,11 @@ func (c Config) Validate() error {
 				f.Add(fmt.Sprintf("listeners[%d].others.server_names[%d].listener", i, j), "there is no listener %q for connections", n.Listener)
 			}
 		}
+		for j, n := range l.Others.ALPN {
+			if !listeners[n.Listener] {
+				f.Add(fmt.Sprintf("listeners[%d].others.alpn[%d].listener", i, j), "there is no listener %q for connections", n.Listener)
+			}
+		}
 		sendsTo := func(pool, field string, at ...any) {
 			if !pools[pool] {
 				f.Add(fmt.Sprintf("listeners[%d].", i)+fmt.Sprintf(field, at...), "there is no pool %q", pool)
@@ -42,6 +47,11 @@ func (c Config) Validate() error {
 		}
 		for j, n := range l.ServerNames {
 			sendsTo(n.Pool, "server_names[%d].pool", j)
+		}
+		if l.FirstBytes != nil {
+			for j, r := range l.FirstBytes.Rules {
+				sendsTo(r.Pool, "first_bytes.rules[%d].pool", j)
+			}
 		}
 		for j, r := range l.Routes {
 			for k, t := range r.Targets {

@@ -49,6 +49,15 @@ func (g *generator) listener(name, vip string, port uint16) Listener {
 			l.ServerNames[i].Names[j] = fmt.Sprintf("s%d-%d.example", i, j)
 		}
 	}
+	if f := l.FirstBytes; f != nil {
+		for i := range f.Rules {
+			r := &f.Rules[i]
+			r.IgnoreCase = r.IgnoreCase && len(r.Paths)+len(r.PathPrefixes) > 0
+			if len(r.Hex) == 0 {
+				r.Offset, r.HTTP = 0, true
+			}
+		}
+	}
 	for i := range l.ErrorPages {
 		l.ErrorPages[i].Status = []int{400 + i, 500 + i}
 	}
@@ -117,6 +126,7 @@ func mendOthers(c *Config) {
 		}
 		if o.TLS != "" && i%4 == 0 {
 			o.ServerNames = []OtherName{{Names: []string{"of-another-listener.example"}, Listener: o.TLS}}
+			o.ALPN = []OtherProtocol{{Protocols: []string{"acme-tls/1"}, Listener: o.TLS}}
 		}
 		if o.TLS+o.HTTP+o.TCP != "" {
 			l.Others = &o

@@ -242,7 +242,7 @@ func (g *generator) text(format string) string {
 		"host": `[a-z0-9]{1,5}(\.[a-z]([a-z0-9-]{0,3}[a-z0-9])?){0,2}`, "method": `[A-Z_]{1,4}[0-9]`,
 		"path": `/([!"$&->@-~]|%2f){0,9}(\?[!"$-~]{0,9})?`, "route_path": `/([!"$&-.0-:<=>@A-Z\[\]^_a-z{|}~]|%20){1,9}z`, "redirect_path": `/([!"&->@-~]|%2f){0,9}`,
 		"cookie_path": `/[!-"$-:<-~]{0,9}`, "grpc_service": `([a-zA-Z.]{1,9})?`, "media_type": `[a-z]{1,5}/[a-z+.-]{1,5}(; charset=utf-8)?`,
-		"command": `[a-z][ -.0-~é]{0,9}`, "send": `[ -~é	\r\n]{1,9}`, "send_hex": "([0-9a-fA-F]{2} ?){1,4}", "expect_hex": "([0-9a-fA-F]{2} ?){1,4}",
+		"command": `[a-z][ -.0-~é]{0,9}`, "send": `[ -~é	\r\n]{1,9}`, "hex": "([0-9a-fA-F]{2}){1,4}", "send_hex": "([0-9a-fA-F]{2} ?){1,4}", "expect_hex": "([0-9a-fA-F]{2} ?){1,4}",
 		"root": `/[a-z ]{1,9}`, "interface": `(eth|br-|bond0\.)[0-9]{1,3}`, "header_value": `([!-~]([ -~é	]{0,9}[!-~é])?)?`, "regexp": `[a-z\\./-]{0,5}([.*+]|\([a-z]*\)|[a-z]\{2,3\}|\[\^"#: \])`,
 		"fingerprint": `([0-9a-f]{2}:){31}[0-9a-f]{2}|[0-9A-F]{64}`, "client_crl": `-----BEGIN X509 CRL-----\n[a-z]{4}\n-----END X509 CRL-----\n`,
 		"tsig_name": `[a-z]{1,5}(_[a-z]{1,3})?\.?`, "hmac": `([A-Za-z0-9_-]{4}){1,9}`, "secret": `([A-Za-z0-9+/]{4}){1,9}`,

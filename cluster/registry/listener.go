@@ -42,6 +42,8 @@ type Listener struct {
 	// closed. On tls, it may also be absent where Others take encrypted connections.
 	Pool        string       `json:"pool" ref:"pools"`
 	ServerNames []ServerName `json:"server_names" for:"tls" max:"1000"`
+	// FirstBytes chooses the pool by what a client sends first. Pool may be absent then.
+	FirstBytes *FirstBytes `json:"first_bytes" for:"tcp"`
 	// TLS is required on https. On tcp, the nodes decrypt what clients send, and encrypt it anew for
 	// servers whose pool has tls. Clients must encrypt from their first byte, as those of Redis, MQTT
 	// and SMTP on port 465 do, and those of PostgreSQL 17 with sslnegotiation=direct (set alpn to
@@ -166,7 +168,10 @@ type Others struct {
 	// can pass some names on unread, and decrypt others. As in the listener's own server_names, which
 	// count as well, a whole name comes before wildcards, and a longer wildcard before a shorter one.
 	ServerNames []OtherName `json:"server_names" max:"1000"`
-	HTTP        string      `json:"http" ref:"listeners"` // for clients that begin with a request such as GET /: a listener of http
+	// ALPN choose a listener by a protocol that an encrypted connection offers (RFC 7301), such as acme-tls/1.
+	// The first entry that matches applies, and comes before all server names.
+	ALPN []OtherProtocol `json:"alpn" max:"32"`
+	HTTP string          `json:"http" ref:"listeners"` // for clients that begin with a request such as GET /: a listener of http
 	// TCP is for all other clients: a listener of tcp. Clients that say nothing for 1 s, since
 	// they wait for the server, are among them.
 	TCP string `json:"tcp" ref:"listeners"`
@@ -178,8 +183,16 @@ type OtherName struct {
 	Listener string   `json:"listener" required:"true" ref:"listeners"` // of https, of tls, or of tcp with tls
 }
 
+// OtherProtocol says which listener serves the clients that offer one of some protocols.
+type OtherProtocol struct {
+	Protocols []string `json:"protocols" required:"true" format:"alpn" least:"have at least one protocol" max:"32"`
+	Listener  string   `json:"listener" required:"true" ref:"listeners"` // of https, of tls, or of tcp with tls
+}
+
 // takesTLS reports whether other listeners serve clients that begin with TLS. o may be nil.
-func (o *Others) takesTLS() bool { return o != nil && (o.TLS != "" || len(o.ServerNames) > 0) }
+func (o *Others) takesTLS() bool {
+	return o != nil && (o.TLS != "" || len(o.ServerNames)+len(o.ALPN) > 0)
+}
 
 // ServerName says where connections for some names go.
 type ServerName struct {
@@ -316,6 +329,11 @@ func (l Listener) Pools() []string {
 	add(l.Pool)
 	for _, s := range l.ServerNames {
 		add(s.Pool)
+	}
+	if l.FirstBytes != nil {
+		for _, r := range l.FirstBytes.Rules {
+			add(r.Pool)
+		}
 	}
 	for _, r := range l.Routes {
 		add(r.Pool)

@@ -72,6 +72,7 @@ func (c Config) obstacles(i int) Faults {
 	l, at := c.Listeners[i], element("listeners", i)
 	var all obstacles
 	all.add(l.Others != nil, at+".others", "takes a process that reads what clients say first")
+	all.add(l.FirstBytes != nil, at+".first_bytes", "takes a process that reads what clients say first")
 	all.add(l.TLS != nil, at+".tls", "takes a process that decrypts")
 	for _, list := range []struct {
 		key  string

@@ -15,7 +15,7 @@ func (c *checker) listener(p string, l Listener) {
 			c.add(p+".pool", "cannot stand beside redirect_https, which takes what no route takes")
 		}
 	case c.has(p, "routes", l) && l.Protocol.HTTP(), c.has(p, "server_names", l) && l.Protocol == ProtocolTLS:
-	case l.Others.takesTLS() && l.Protocol == ProtocolTLS:
+	case l.Others.takesTLS() && l.Protocol == ProtocolTLS, l.FirstBytes != nil && l.Protocol == ProtocolTCP:
 	case !c.has(p, "pool", l):
 		c.add(p+".pool", "is required")
 	}
@@ -32,6 +32,7 @@ func (c *checker) listener(p string, l Listener) {
 		c.clientLimit(p+".client_limit", l.Protocol, *l.ClientLimit)
 	}
 	c.serverNames(p, l)
+	c.firstBytes(p+".first_bytes", l.FirstBytes)
 	c.errorPages(p+".error_pages", l.ErrorPages)
 	c.auth(p+".auth", l.Auth)
 	c.certificateAuth(p, l)

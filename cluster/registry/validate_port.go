@@ -49,6 +49,9 @@ func (o Others) takers() []taker {
 	for i, n := range o.ServerNames {
 		all = append(all, secure(element("server_names", i)+".listener", n.Listener))
 	}
+	for i, n := range o.ALPN {
+		all = append(all, secure(element("alpn", i)+".listener", n.Listener))
+	}
 	return all
 }
 
@@ -60,7 +63,7 @@ func (c *checker) others(cfg Config) {
 		}
 		path := element("listeners", i) + ".others"
 		o := *l.Others
-		if !o.takesTLS() && o.HTTP == "" && o.TCP == "" && c.sure(path+".tls") && c.sure(path+".server_names") && c.sure(path+".http") && c.sure(path+".tcp") {
+		if !o.takesTLS() && o.HTTP == "" && o.TCP == "" && c.sure(path+".tls") && c.sure(path+".server_names") && c.sure(path+".alpn") && c.sure(path+".http") && c.sure(path+".tcp") {
 			c.add(path, "has no effect: name a listener")
 		}
 		for _, by := range o.takers() {

@@ -96,5 +96,8 @@ func (s *side) Opened() {
 		s.conn.Send(r.said)
 	}
 	r.said = nil
+	if r.client.eof {
+		s.conn.CloseWrite()
+	}
 	s.taken()
 }

@@ -68,7 +68,7 @@ func (r *relay) secured(c engine.Conn, state tls.ConnectionState) engine.Handler
 	r.l.Secured(state.DidResume)
 	r.client.conn = c
 	r.name, r.protocol = state.ServerName, state.NegotiatedProtocol
-	r.found(r.site.Pool)
+	r.begun()
 	return &r.client
 }
 

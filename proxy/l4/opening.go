@@ -1,6 +1,7 @@
 package l4
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/pool"
@@ -23,9 +24,12 @@ func (r *relay) await(p phase) {
 func (r *relay) listen(b []byte) {
 	r.said = append(r.said, b...)
 	r.client.bytes += int64(len(b))
-	if r.phase == awaitHeader {
+	switch r.phase {
+	case awaitHeader:
 		r.readHeader()
-	} else {
+	case awaitFirst:
+		r.readFirst(false)
+	default:
 		r.readHello()
 	}
 }
@@ -95,12 +99,31 @@ func (r *relay) introduced() {
 		return
 	}
 	if r.site.Stream.Names == nil {
-		r.found(r.site.Pool)
+		r.begun()
 		return
 	}
 	r.await(awaitHello)
 	if len(r.said) > 0 {
 		r.readHello()
+	}
+}
+
+// begun continues when what comes next from the client is for the server.
+func (r *relay) begun() {
+	first := r.site.Stream.First
+	if first == nil {
+		r.found(r.site.Pool)
+		return
+	}
+	r.phase = awaitFirst
+	r.crew.loop.Arm(&r.timer, first.Wait)
+	r.readFirst(false)
+}
+
+// readFirst chooses the pool by what the client has sent, if that is enough. last ends the wait for more.
+func (r *relay) readFirst(last bool) {
+	if p, sure := r.site.Stream.First.Find(r.said, last); sure {
+		r.found(cmp.Or(p, r.site.Pool))
 	}
 }
 
@@ -135,7 +158,7 @@ func (r *relay) readHello() {
 func (r *relay) found(p *pool.Pool) {
 	r.client.held = true
 	r.client.conn.Pause()
-	if p == nil { // the listener's configuration has just changed to one without a pool
+	if p == nil { // no rule matches, or the listener has just lost its pool
 		r.cut(noRoute)
 		return
 	}

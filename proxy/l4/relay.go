@@ -21,6 +21,7 @@ const (
 	awaitHeader phase = iota // waits for the PROXY header
 	awaitHello               // waits for the TLS ClientHello
 	shaking                  // the TLS handshake with the client is in progress
+	awaitFirst               // waits for the bytes that choose the pool
 	waiting                  // waits for a slot of the pool
 	connecting               // connects to a server
 	relaying
@@ -96,7 +97,7 @@ func (s *side) other() *side {
 func (s *side) Data(b []byte) {
 	r := s.r
 	switch r.phase {
-	case awaitHeader, awaitHello:
+	case awaitHeader, awaitHello, awaitFirst:
 		r.listen(b)
 		return
 	case waiting, connecting:
@@ -183,6 +184,15 @@ func (s *side) EOF() {
 	case awaitHello:
 		s.r.cut(noHello)
 		return
+	case awaitFirst:
+		s.eof = true // the server is told when it has got what the client said
+		s.r.readFirst(true)
+		return
+	case waiting, connecting:
+		if s == &s.r.client {
+			s.eof = true
+			return
+		}
 	case over:
 		return
 	}
@@ -299,6 +309,8 @@ func (r *relay) expired() {
 		r.notIntroduced(errNoHeader)
 	case awaitHello:
 		r.cut(noHello)
+	case awaitFirst:
+		r.readFirst(true)
 	case waiting:
 		r.overdue()
 	case connecting:

@@ -62,12 +62,20 @@ type Site struct {
 	// ByName serves the clients that speak TLS, by the server name that they ask for; nil: the name
 	// does not matter.
 	ByName *sni.Names[Accept]
-	// SpeakFirst is true if there is ByName, and no listener for clients that wait for the server.
+	// ByProtocol serves the clients of TLS that offer a protocol, and comes before ByName, which is not nil then.
+	ByProtocol []ProtocolTaker
+	// SpeakFirst is true if the first bytes choose among listeners or pools, and there is no listener for clients that wait for the server.
 	SpeakFirst bool
 
 	HTTP HTTP
 
 	Stream Stream
+}
+
+// ProtocolTaker serves the clients that offer a protocol by ALPN.
+type ProtocolTaker struct {
+	Protocol string
+	Accept   Accept
 }
 
 // Accept makes the handler of a connection that a loop has accepted. It is called on the loop.

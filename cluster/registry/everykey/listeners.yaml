@@ -81,9 +81,20 @@ listeners:
     pool: plain
     server_names:
       - {names: [a.example.com, "*.b.example.com"], pool: forwarded}
-    others: {server_names: [{names: [mqtt.example.com], listener: mqtt}], http: http, tcp: dns-tcp}
+    others: {server_names: [{names: [mqtt.example.com], listener: mqtt}], alpn: [{protocols: [mqtt], listener: mqtt}], http: http, tcp: dns-tcp}
   - {name: dns-tcp, vip: web, port: 53, protocol: tcp, pool: plain, client_limit: {rate: 0.5}, others: {tls: mqtt}}
-  - {name: mqtt, vip: web, port: 8883, protocol: tcp, pool: plain, tls: {certificates: [www], alpn: [mqtt]}}
+  - name: mqtt
+    vip: web
+    port: 8883
+    protocol: tcp
+    pool: plain
+    tls: {certificates: [www], alpn: [mqtt]}
+    first_bytes:
+      wait: 2s
+      rules:
+        - {paths: [/mqtt], path_prefixes: [/ws/], ignore_case: true, pool: plain}
+        - {hex: ["4d515454"], offset: 4, pool: plain}
+        - {http: true, pool: plain}
   - {name: dns-udp, vip: web, port: 53, protocol: udp, pool: plain, timeouts: {idle: 10s}, access_log: true}
   - {name: syslog, vip: web, port: 514, protocol: tcp, pool: syslog, dataplane: kernel, forward: {mode: tunnel, server_down: reset, max_opening: 5000}}
   - {name: media, vip: media, port: 5060, protocol: udp, pool: media, dataplane: kernel, forward: {mode: dsr, count_flows: true, all_ports: true}}

@@ -281,7 +281,13 @@ listeners:
     pool: plain
     server_names:
       - {names: [a.example.com, "*.b.example.com"], pool: forwarded}
-    others: {server_names: [{names: [mqtt.example.com], listener: mqtt}], http: http, tcp: dns-tcp}
+    others:
+      server_names:
+        - {names: [mqtt.example.com], listener: mqtt}
+      alpn:
+        - {protocols: [mqtt], listener: mqtt}
+      http: http
+      tcp: dns-tcp
   - name: dns-tcp
     vip: web
     port: 53
@@ -294,6 +300,12 @@ listeners:
     port: 8883
     protocol: tcp
     pool: plain
+    first_bytes:
+      wait: 2s
+      rules:
+        - {paths: [/mqtt], path_prefixes: [/ws/], ignore_case: true, pool: plain}
+        - {hex: ["4d515454"], offset: 4, pool: plain}
+        - {http: true, pool: plain}
     tls: {certificates: [www], alpn: [mqtt]}
   - name: dns-udp
     vip: web

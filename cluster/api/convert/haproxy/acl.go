@@ -93,6 +93,8 @@ func (c *converter) named(s *section, name string, depth int) (*formula, error) 
 		key += " for responses"
 	} else if c.monitoring {
 		key += " for the monitor"
+	} else if c.exact {
+		key += " for the first bytes"
 	}
 	if f, known := c.conditions[s.head][key]; known {
 		return f, nil
@@ -143,6 +145,9 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 		if f, err := c.responded(words); f != nil || err != nil {
 			return f, err
 		}
+	}
+	if f := exactly(words); f != nil && c.exact {
+		return f, nil
 	}
 	e, err := c.sample(s, words[0])
 	if err != nil {

@@ -90,10 +90,34 @@ func (h *handing) listener(backend *section) string {
 		return h.made[backend]
 	}
 	other := h.twin(h.from, h.l, h.bind, backend.name)
+	h.made[backend] = other.Name
+	if h.bind.tls && backend.http() {
+		h.readsFor(h.from, other, h.bind, backend)
+		return other.Name
+	}
+	if !h.bind.tls {
+		other.Protocol = registry.ProtocolTLS
+	}
 	other.TLS, other.Pool = h.l.TLS, h.pool(backend, false, h.bind.port).Name
 	h.streamTimeouts(h.from, backend, other)
-	h.made[backend] = other.Name
 	return other.Name
+}
+
+// readsFor has a listener read the requests of clients that a frontend for TCP gives to a backend for HTTP.
+// HAProxy reads them there, and applies the rules of the backend.
+func (c *converter) readsFor(s *section, l *convert.Listener, b bind, backend *section) {
+	if l.Protocol = registry.ProtocolHTTP; b.tls {
+		l.Protocol = registry.ProtocolHTTPS
+		c.bindTerms(l, b)
+	}
+	if backend.whole == nil {
+		whole := *backend
+		whole.kind, backend.whole = "listen", &whole
+	}
+	c.httpTimeouts(s, l)
+	c.routes(backend.whole, l, b)
+	c.errorPages(backend, l)
+	l.Compress, c.used[backend] = c.compress(backend), true
 }
 
 // behind makes the listener of a frontend that a backend leads to.

@@ -31,7 +31,7 @@ func TestFrontendsBehindOthers(t *testing.T) {
 		{
 			"protocols inside TLS", "frontend f\n bind :443 ssl crt a.pem\n use_backend web if HTTP\n default_backend other\n" +
 				"backend web\n server w 192.0.2.1:80\nbackend other\n server o 192.0.2.2:1194\n",
-			"pool: other", "tells protocols apart only before it ends TLS",
+			"pool: other", "only where tcp-request waits for the first bytes",
 		},
 		{"a wait for the first bytes", door + " tcp-request content accept if { req.payload(0,3) -m found }\n" + inner, "others: {tls: web}", ""},
 		{"none ends TLS", door + strings.Replace(inner, " ssl crt a.pem", "", 1), "", inward},

@@ -34,6 +34,7 @@ type converter struct {
 	partly     string                                       // what the last condition leaves out, or ""; see whole
 	responding bool                                         // the condition of a rule for responses is being read
 	monitoring bool                                         // the condition of a monitor fail is being read
+	exact      bool                                         // the condition is read by opening
 	tracking   bool                                         // the condition of a track-sc is being read
 	rules      map[*section][]*rule
 	pools      map[poolKey]*convert.Pool

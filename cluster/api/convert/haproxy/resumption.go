@@ -44,7 +44,7 @@ func (c *converter) canForwardTLS(l *convert.Listener) bool {
 	if l.Protocol == registry.ProtocolTLS {
 		return true
 	}
-	return l.Protocol == registry.ProtocolTCP && l.TLS == nil && l.Others == nil &&
+	return l.Protocol == registry.ProtocolTCP && l.TLS == nil && l.Others == nil && l.FirstBytes == nil &&
 		!slices.ContainsFunc(c.draft.Listeners, func(from *convert.Listener) bool {
 			o := from.Others
 			return o != nil && (o.TCP == l.Name || o.TLS == l.Name || slices.ContainsFunc(o.ServerNames, func(n registry.OtherName) bool { return n.Listener == l.Name }))

@@ -23,6 +23,8 @@ type section struct {
 
 	acls map[string][]*directive.Directive
 	all  []*directive.Directive // see lines
+
+	whole *section // a backend as if it had clients of its own; all such listeners share its pool
 }
 
 // kinds are the words that begin a section.

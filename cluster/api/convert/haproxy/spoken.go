@@ -14,7 +14,7 @@ import (
 // This file is about ports on which several protocols are spoken, such as TLS and SSH.
 
 // noProtocol is why other conditions on the bytes of a client have no counterpart.
-const noProtocol = unable("a listener tells clients of TLS, HTTP and SSH apart by their first bytes, and reads no more: give these clients a port of their own")
+const noProtocol = unable("only a tcp listener tells clients apart by their first bytes, where tcp-request waits for them and all rules are on whole bytes: write first_bytes, or give these clients a port of their own")
 
 // spoken makes a condition on the first bytes of a client one on its protocol.
 func spoken(values []string, binary bool) (*formula, error) {
@@ -39,7 +39,7 @@ func spoken(values []string, binary bool) (*formula, error) {
 		case !strings.HasPrefix(v, "SSH"):
 			return nil, noProtocol
 		}
-		any = append(any, newAtom(atom{on: on}))
+		any = append(any, newAtom(atom{on: on, name: string(payload)})) // the name tells it from a test of the protocol itself
 	}
 	if len(any) == 0 {
 		return nil, unable("the bytes are missing")
@@ -64,10 +64,7 @@ type dividing struct {
 
 // divides reports whether a condition depends on what a client speaks.
 func divides(when *formula) bool {
-	return slices.ContainsFunc([]subject{hello, asks, others}, func(on subject) bool {
-		_, found := when.with(on, yes)
-		return len(found) > 0
-	})
+	return mentions(when, hello, asks, others)
 }
 
 // divide adds listeners for clients of one port who speak different protocols, where rules send them to
@@ -79,7 +76,7 @@ func (c *converter) divide(s *section, l *convert.Listener, b bind, rules []divi
 	if b.tls {
 		for _, r := range rules {
 			if divides(r.when) {
-				c.account.Say(r.line, convert.Lost, "a listener tells protocols apart only before it ends TLS: give each one a server name or a port of its own")
+				c.account.Say(r.line, convert.Lost, "within TLS, a listener tells protocols apart only where tcp-request waits for the first bytes and all rules are on these: write first_bytes")
 			}
 		}
 		return

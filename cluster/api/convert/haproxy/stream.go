@@ -18,6 +18,9 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 	l.Protocol = registry.ProtocolTCP
 	c.bindTerms(l, b)
 	c.sources(s, l)
+	if c.byFirstBytes(s, l, b) {
+		return
+	}
 	var rest *section
 	var rules []dividing
 	var served []registry.ServerName // by pools and by other listeners
@@ -27,7 +30,7 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 		return linked && !b.handed
 	}
 	for _, line := range s.lines() {
-		if line.Words[0] != "use_backend" {
+		if line.Words[0] != "use_backend" || rest == nil && h.byProtocol(line, len(served) > 0) {
 			continue
 		}
 		words, when, err := c.condition(s, line.Args())
@@ -41,6 +44,10 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 			continue
 		}
 		when, _ = when.with(secure, truthOf(b.tls))
+		if rest, names := when.with(host, no); !b.tls && len(names) > 0 && !readsHTTP(s) && !slices.ContainsFunc(names, func(a *atom) bool { return !a.early }) {
+			when = rest
+			c.account.Say(line, convert.Converted, fmt.Sprintf("port %d ends no TLS, so ssl_fc_sni matches no client there, as in HAProxy", b.port))
+		}
 		c.checkPort(l, line, when)
 		when = when.at(b)
 		if _, asked := when.with(destination, no); len(asked) > 0 {
@@ -106,12 +113,17 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 	if rest == nil {
 		rest = last
 	}
-	if isLinked(rest) {
+	reads := rest != nil && rest.http() && !slices.ContainsFunc(rules, func(r dividing) bool { return divides(r.when) })
+	if reads && len(served)+len(h.others.ALPN) == 0 { // all clients of this bind get there
+		c.readsFor(s, l, b, rest)
+		return
+	}
+	if isLinked(rest) || reads && b.tls {
 		h.others.TLS = h.listener(rest)
 	} else if rest != nil {
 		l.Pool = c.pool(rest, false, b.port).Name
 	}
-	if h.others.TLS != "" || len(h.others.ServerNames) > 0 {
+	if h.others.TLS != "" || len(h.others.ServerNames)+len(h.others.ALPN) > 0 {
 		if l.Others = &h.others; l.Pool == "" {
 			l.Protocol, l.TLS = registry.ProtocolTLS, nil // it only reads the name
 		}
@@ -227,6 +239,10 @@ func (c *converter) sources(s *section, l *convert.Listener) {
 	accepted := map[string][]netip.Prefix{} // by the kind of rules, such as connection: accept ends those of its kind
 	for _, line := range s.lines() {
 		if line.Words[0] != "tcp-request" || line.Arg(1) == "inspect-delay" || line.Arg(1) == "session" && line.Arg(2) != "reject" {
+			continue
+		}
+		if c.onlyWaits(s, line) {
+			c.account.Say(line, convert.Converted, "")
 			continue
 		}
 		words, when, err := c.condition(s, line.Words[min(2, len(line.Words)):])

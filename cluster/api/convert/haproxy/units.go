@@ -22,8 +22,11 @@ func duration(s string) (time.Duration, error) {
 	unit, known := map[string]time.Duration{
 		"": time.Millisecond, "us": time.Microsecond, "ms": time.Millisecond, "s": time.Second, "m": time.Minute, "h": time.Hour, "d": 24 * time.Hour,
 	}[word[:min(len(word), 2)]]
-	if !known || n > int64(1000*24*time.Hour/unit) {
+	if !known {
 		return 0, fmt.Errorf("%q is no time", s)
+	}
+	if n > int64(1000*24*time.Hour/unit) {
+		return 0, fmt.Errorf("%q is too long: HAProxy refuses more than 24 days as well, so write the time that is meant", s)
 	}
 	return time.Duration(n) * unit, nil
 }

@@ -1,0 +1,281 @@
+package haproxy
+
+import (
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// This file is about frontends for TCP that choose by what a client opens its connection with: certain
+// bytes, the path of the first request, or a protocol in the ClientHello.
+
+// Subjects of the conditions that only opening returns.
+const (
+	leading subject = "bytes" // name has their offset, and the bytes in hexadecimal digits
+	offered subject = "alpn"  // the ClientHello offers the protocol name
+)
+
+// opening reads a condition as condition does, but keeps the very bytes and protocols that it asks for.
+func (c *converter) opening(s *section, words []string) ([]string, *formula, error) {
+	c.exact = true
+	defer func() { c.exact = false }()
+	return c.condition(s, words)
+}
+
+// exactly reads a test of bytes or of offered protocols. It returns nil for other tests.
+func exactly(words []string) *formula {
+	all, values, way := calls(words[0]), words[1:], ""
+	if len(values) > 1 && values[0] == "-m" {
+		way, values = values[1], values[2:]
+	}
+	if len(all) > 1 || len(values) == 0 || strings.HasPrefix(values[0], "-") {
+		return nil
+	}
+	var any []*formula
+	for _, v := range values {
+		var one *formula
+		switch name := all[0].name; {
+		case name == "req.ssl_alpn" && (way == "" || way == "str") && registry.Unfit("alpn", v) == "":
+			one = newAtom(atom{on: offered, name: v})
+		case plain[name] == payload && len(all[0].args) == 2:
+			one = bytesAt(all[0].args, way, v)
+		}
+		if one == nil {
+			return nil
+		}
+		any = append(any, one)
+	}
+	return join(or, any...)
+}
+
+// bytesAt makes a condition of the arguments of req.payload and one value, or returns nil. HAProxy compares
+// the whole sample, so the value must have its size. The size 0 stands for all that has come.
+func bytesAt(args []string, way, value string) *formula {
+	offset, err := strconv.Atoi(args[0])
+	size, other := strconv.Atoi(args[1])
+	if err != nil || other != nil || offset < 0 || offset > 4096 {
+		return nil
+	}
+	b := []byte(value)
+	if way == "bin" {
+		b, err = hex.DecodeString(value)
+	}
+	fits := len(b) == size && (way == "bin" || way == "str" || way == "beg") || size == 0 && way == "beg"
+	if err != nil || !fits || len(b) == 0 || len(b) > 256 {
+		return nil
+	}
+	return newAtom(atom{on: leading, name: fmt.Sprintf("%d %x", offset, b)})
+}
+
+// mentions reports whether a condition is about one of some subjects.
+func mentions(when *formula, subjects ...subject) bool {
+	return slices.ContainsFunc(subjects, func(on subject) bool {
+		_, found := when.with(on, yes)
+		return len(found) > 0
+	})
+}
+
+// onlyWaits reports whether a line accepts clients by their first bytes where no rule refuses any. All it
+// does is to end the wait for these bytes.
+func (c *converter) onlyWaits(s *section, line *directive.Directive) bool {
+	if !begins(line, "tcp-request", "content", "accept") || s.http() || s.last("tcp-request", "content", "reject") != nil ||
+		s.last("tcp-request", "content", "silent-drop") != nil {
+		return false
+	}
+	_, when, err := c.opening(s, line.Words[2:])
+	return err == nil && mentions(when, leading, offered)
+}
+
+// delay returns how long a frontend waits for the first bytes. It is 0 if no rule has it wait: then HAProxy
+// chooses the backend at once, and sees bytes only if they happen to be there.
+func (c *converter) delay(s *section) time.Duration {
+	line := s.last("tcp-request", "inspect-delay")
+	if line == nil || !slices.ContainsFunc(s.lines(), func(d *directive.Directive) bool {
+		if !begins(d, "tcp-request", "content", "accept") || len(d.Words) == 3 {
+			return false
+		}
+		_, when, err := c.opening(s, d.Words[2:])
+		return err == nil && (when.op == always || mentions(when, leading, offered, hello, asks, others, path))
+	}) {
+		return 0
+	}
+	d, _ := duration(line.Arg(2)) // 0 if it is no time
+	return d
+}
+
+// signsOf returns rules without a pool of which one matches where a condition holds. ok is false if there
+// are none such.
+func signsOf(when *formula) (rules []registry.FirstBytesRule, ok bool) {
+	for _, one := range when.alternatives() {
+		if mentions(one, path) && one.op == and { // only a request has a path
+			if rest, _ := one.with(asks, yes); rest.op == is {
+				one = rest
+			}
+		}
+		if one.op != is {
+			return nil, false
+		}
+		switch a := one.atom; {
+		case a.on == asks && a.name == "":
+			rules = append(rules, registry.FirstBytesRule{HTTP: true})
+		case a.on == leading:
+			at, digits, _ := strings.Cut(a.name, " ")
+			offset, _ := strconv.Atoi(at) // bytesAt has written it
+			rules = append(rules, registry.FirstBytesRule{Offset: offset, Hex: []string{digits}})
+		case a.on == path && len(a.texts) > 0:
+			for _, t := range a.texts {
+				r := registry.FirstBytesRule{IgnoreCase: t.fold}
+				switch {
+				case registry.Unfit("path", t.text) != "" || t.how != equal && t.how != begin:
+					return nil, false
+				case t.how == equal:
+					r.Paths = []string{t.text}
+				default:
+					r.PathPrefixes = []string{t.text}
+				}
+				rules = append(rules, r)
+			}
+		default:
+			return nil, false
+		}
+	}
+	return rules, true
+}
+
+// maxSigns is how many rules first_bytes can have.
+const maxSigns = 100
+
+// byFirstBytes converts the choice of a frontend whose conditions are all on the first bytes, where others of
+// a listener cannot tell its clients apart. It reports whether it has.
+func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
+	wait := c.delay(s)
+	if wait == 0 {
+		return false
+	}
+	type choice struct {
+		line  *directive.Directive
+		to    *section
+		signs []registry.FirstBytesRule
+	}
+	var choices []choice
+	var secured *section // the backend of clients of TLS, if it is another frontend
+	needed, count, likeTLS := b.tls, 0, false
+	for _, line := range s.lines() {
+		if line.Words[0] != "use_backend" {
+			continue
+		}
+		words, when, err := c.opening(s, line.Args())
+		if err != nil || len(words) == 0 || c.backend(words[0]) == nil {
+			return false
+		}
+		to := c.backend(words[0])
+		signs, ok := signsOf(when)
+		_, linked := c.linkOf(to, b)
+		switch isHello := when.op == is && when.atom.on == hello && when.atom.name == ""; {
+		case isHello && linked && !b.tls && secured == nil:
+			secured = to
+		case isHello && !linked:
+			signs = []registry.FirstBytesRule{{Hex: []string{"1603"}}} // RFC 8446 section 5.1
+		case !ok || linked:
+			return false
+		}
+		for _, r := range signs {
+			count++
+			for _, digits := range r.Hex {
+				_, err := spoken([]string{digits}, true)
+				needed = needed || err != nil || r.Offset > 0
+				likeTLS = likeTLS || r.Offset > 0 || strings.HasPrefix(digits, "16")
+			}
+		}
+		needed = needed || mentions(when, path)
+		choices = append(choices, choice{line, to, signs})
+	}
+	var rest *section
+	last := s.last("default_backend")
+	if last != nil {
+		if rest = c.backend(last.Arg(1)); rest == nil {
+			return false
+		}
+	} else if s.kind == "listen" && c.hasServers(s) {
+		rest = s
+	}
+	if _, linked := c.linkOf(rest, b); linked { // that frontend refuses all but TLS
+		if b.tls || secured != nil && secured != rest {
+			return false
+		}
+		secured, rest = rest, nil
+	}
+	if !needed || count == 0 || count > maxSigns || secured != nil && (likeTLS || b.handed) {
+		return false
+	}
+	l.FirstBytes = &registry.FirstBytes{Wait: within(wait, 10*time.Millisecond, time.Hour)}
+	idle := time.Duration(0)
+	lead := func(to *section) string {
+		c.streamTimeouts(s, to, l)
+		idle = max(idle, l.Timeouts.Idle)
+		return c.pool(to, false, b.port).Name
+	}
+	for _, one := range choices {
+		note := ""
+		if one.to.http() {
+			note = "the first request chooses the pool for the connection, as in HAProxy, and its server gets all requests unchanged"
+		}
+		c.account.Say(one.line, convert.Converted, note)
+		for _, r := range one.signs {
+			r.Pool = lead(one.to)
+			c.account.Keep(one.line, &l.Comments, fmt.Sprintf("first_bytes.rules[%d]", len(l.FirstBytes.Rules)))
+			l.FirstBytes.Rules = append(l.FirstBytes.Rules, r)
+		}
+	}
+	if rest != nil {
+		l.Pool = lead(rest)
+	}
+	l.Timeouts.Idle = idle // a listener has one, and the longest cuts no connection too early
+	if secured != nil {
+		h := &handing{converter: c, from: s, l: l, bind: b, made: map[*section]string{}}
+		if name := h.listener(secured); name != "" {
+			l.Others = &registry.Others{TLS: name}
+		}
+	}
+	if last != nil {
+		c.account.Say(last, convert.Converted, "")
+	}
+	c.account.Say(s.last("tcp-request", "inspect-delay"), convert.Converted, "")
+	return true
+}
+
+// byProtocol converts a use_backend that asks for protocols in the ClientHello, and reports whether the line
+// is one. late says that a rule before it takes clients of TLS by their server name.
+func (h *handing) byProtocol(line *directive.Directive, late bool) bool {
+	words, when, err := h.opening(h.from, line.Args())
+	if err != nil || len(words) == 0 || !mentions(when, offered) || h.backend(words[0]) == nil {
+		return false
+	}
+	var protocols []string
+	for _, one := range speaks(when, hello).alternatives() {
+		if one.op != is || one.atom.on != offered {
+			return false
+		}
+		protocols = append(protocols, one.atom.name)
+	}
+	switch {
+	case h.bind.tls || len(protocols) > 32 || len(h.others.ALPN) == 32:
+		return false
+	case late:
+		h.account.Say(line, convert.Lost, "a listener looks at the offered protocols before the server name: put this rule first, if it may come first")
+		return true
+	}
+	h.account.Say(line, convert.Converted, "")
+	if name := h.listener(h.backend(words[0])); name != "" {
+		h.account.Keep(line, &h.l.Comments, fmt.Sprintf("others.alpn[%d]", len(h.others.ALPN)))
+		h.others.ALPN = append(h.others.ALPN, registry.OtherProtocol{Protocols: distinct(protocols), Listener: name})
+	}
+	return true
+}

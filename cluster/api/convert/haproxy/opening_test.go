@@ -1,0 +1,32 @@
+package haproxy
+
+import "testing"
+
+// What first_bytes and others.alpn cannot do as HAProxy does is in the report.
+func TestOpeningsThatAreLost(t *testing.T) {
+	const (
+		waits    = " tcp-request inspect-delay 5s\n tcp-request content accept if { req.payload(0,1) -m found }\n"
+		desktops = " use_backend a if { req.payload(0,1) -m bin 03 }\n"
+		other    = "all rules are on whole bytes"
+	)
+	for _, tt := range []struct{ name, rules, has, lost string }{
+		{"it waits", waits + desktops, "first_bytes", ""},
+		{"it does not wait", desktops, "", other},
+		{"no rule has it wait", " tcp-request inspect-delay 5s\n" + desktops, "", other},
+		{"the sample is longer than the value", waits + " use_backend a if { req.payload(0,2) -m bin 03 }\n", "", other},
+		{"beside a network", waits + " use_backend a if { req.payload(0,1) -m bin 03 } { src 10.0.0.0/8 }\n", "", other},
+		{
+			"the bytes guard the port", " tcp-request inspect-delay 5s\n tcp-request content accept if { req.payload(0,1) -m bin 03 }\n tcp-request content reject\n",
+			"", other,
+		},
+		{
+			"a name before a protocol", waits + " use_backend b if { req.ssl_sni a.example }\n use_backend a if { req.ssl_alpn h2 }\n",
+			"", "protocols before the server name",
+		},
+		{"a time that HAProxy refuses", " timeout client 5000000000000ms\n", "", "is too long"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			checkConversion(t, "frontend f\n bind :443\n"+tt.rules+" default_backend b\nbackend a\n server s 192.0.2.1:1\nbackend b\n server s 192.0.2.2:1\n", tt.has, tt.lost)
+		})
+	}
+}

@@ -1,0 +1,55 @@
+package registry
+
+import (
+	"encoding/hex"
+	"time"
+)
+
+// FirstBytes chooses the pool of a connection by what its client sends first. With tls, these are the
+// decrypted bytes. The servers get them unchanged.
+type FirstBytes struct {
+	// Wait is how long a client may take to send enough for a choice. Then the bytes so far decide.
+	// Clients that wait for the server to speak are delayed by this time.
+	Wait time.Duration `json:"wait" default:"5s" range:"10ms..1h"`
+	// Rules are tried in their order. The listener's pool takes the clients that match none. Without
+	// that pool, their connections are closed.
+	Rules []FirstBytesRule `json:"rules" required:"true" least:"have at least one rule" max:"100"`
+}
+
+// FirstBytesRule matches a client if one of http, paths, path_prefixes and hex does.
+type FirstBytesRule struct {
+	HTTP bool `json:"http"` // any request of HTTP/1, or the preface of HTTP/2
+	// Paths are compared with the path of the first request of HTTP/1, as it was sent and without its query.
+	// Later requests of the connection go to the same server, so this keeps nobody from a path.
+	Paths        []string `json:"paths" format:"path" max:"100"`
+	PathPrefixes []string `json:"path_prefixes" format:"path" max:"100"` // likewise, with the beginning of the path
+	IgnoreCase   bool     `json:"ignore_case"`                           // of paths and path_prefixes
+	Hex          []string `json:"hex" max:"100"`                         // 1 to 256 bytes each, such as "0300" for RDP
+	Offset       int      `json:"offset" range:"0..4096"`                // how many bytes come before those of hex
+	Pool         string   `json:"pool" required:"true" ref:"pools"`
+}
+
+// firstBytes refuses rules that could match no client.
+func (c *checker) firstBytes(p string, f *FirstBytes) {
+	if f == nil {
+		return
+	}
+	for i, r := range f.Rules {
+		at := element(p+".rules", i)
+		paths := c.has(at, "paths", r) || c.has(at, "path_prefixes", r)
+		if !paths && !c.has(at, "http", r) && !c.has(at, "hex", r) {
+			c.add(at, "matches no client: write http, paths, path_prefixes or hex")
+		}
+		if !paths {
+			c.useless(at, r, "paths or path_prefixes only", "ignore_case")
+		}
+		if !c.has(at, "hex", r) {
+			c.useless(at, r, "hex only", "offset")
+		}
+		for j, digits := range r.Hex {
+			if b, err := hex.DecodeString(digits); err != nil || len(b) == 0 || len(b) > 256 {
+				c.add(element(at+".hex", j), "is %s, must be 1 to 256 pairs of hexadecimal digits", quote(digits))
+			}
+		}
+	}
+}

@@ -1,0 +1,221 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/lab/compare/sandbox"
+	"github.com/pharos-lb/pharos/node"
+)
+
+const openings = `
+defaults
+ mode tcp
+ timeout connect 30s
+ timeout client 30s
+ timeout server 30s
+frontend inside
+ bind :1001 ssl crt /etc/haproxy/certs/orchard.example.pem
+ tcp-request inspect-delay 20s
+ tcp-request content accept if HTTP
+ tcp-request content accept if { req.payload(0,1) -m bin 05 }
+ use_backend one if HTTP
+ default_backend two
+frontend paths
+ bind :1002
+ tcp-request inspect-delay 20s
+ tcp-request content accept if HTTP
+ use_backend one if { path_beg /disk } || { path -i /Tape }
+ default_backend two
+frontend desktops
+ bind :1003
+ tcp-request inspect-delay 20s
+ tcp-request content accept if { req.payload(0,2) -m bin 0300 } || { req.ssl_hello_type 1 }
+ use_backend one if { req.payload(0,2) -m bin 0300 }
+ default_backend inward
+frontend tunnels
+ bind :1004
+ tcp-request inspect-delay 20s
+ tcp-request content accept if { req.payload(0,3) -m found }
+ use_backend one if { req.payload(2,1) -m bin 38 } || { req.payload(0,3) -m str RFB }
+ default_backend two
+frontend challenges
+ bind :1005
+ tcp-request inspect-delay 20s
+ tcp-request content accept if { req.ssl_hello_type 1 }
+ use_backend secure if { req.ssl_alpn acme-tls/1 }
+ default_backend inward
+frontend mixed
+ bind :1006
+ bind :1007 ssl crt /etc/haproxy/certs/orchard.example.pem
+ use_backend one if { ssl_fc_sni one.example }
+ use_backend shop if { ssl_fc_sni shop.example }
+ default_backend site
+frontend silent
+ bind :1008
+ tcp-request inspect-delay 50ms
+ tcp-request content accept if { req.payload(0,1) -m bin 03 }
+ use_backend one if { req.payload(0,1) -m bin 03 }
+ default_backend greeter
+listen inner
+ bind abns@inner accept-proxy ssl crt /etc/haproxy/certs/orchard.example.pem
+ server s TWO
+backend inward
+ server s abns@inner send-proxy
+backend one
+ server s ONE
+backend two
+ server s TWO
+backend greeter
+ server s GREETER
+backend secure
+ server s SECURE
+backend shop
+ mode http
+ http-request return status 200 content-type text/plain string "[shop]"
+backend site
+ mode http
+ http-request return status 200 content-type text/plain string "[site]"
+`
+
+// namedServer answers with its name when the client has ended its side or sent a line, or at once if it greets.
+func namedServer(t *testing.T, name string, greets bool, config *tls.Config) string {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = l.Close() })
+	go func() {
+		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+			if config != nil {
+				c = tls.Server(c, config)
+			}
+			go func() {
+				defer c.Close()
+				for b := []byte{0}; !greets && b[0] != '\n'; {
+					if _, err := c.Read(b); err != nil {
+						break
+					}
+				}
+				fmt.Fprintf(c, "[%s]", name)
+				_, _ = io.Copy(io.Discard, c)
+			}()
+		}
+	}()
+	return l.Addr().String()
+}
+
+// HAProxy and Pharos choose the same server by what a client opens its connection with.
+func TestFirstBytesChooseAsInHAProxy(t *testing.T) {
+	t.Parallel()
+	s := sandbox.Enter(t)
+	if s == nil {
+		return
+	}
+	lender := httptest.NewTLSServer(http.NotFoundHandler()) // of a certificate
+	defer lender.Close()
+	text := strings.NewReplacer(
+		"ONE", namedServer(t, "one", false, nil), "TWO", namedServer(t, "two", false, nil), "GREETER", namedServer(t, "greeter", true, nil),
+		"SECURE", namedServer(t, "secure", false, &tls.Config{Certificates: lender.TLS.Certificates}),
+	).Replace(openings)
+	inFolder(t, t.TempDir())
+	write(t, "haproxy.cfg", text)
+	config, entries := converted(t, convert.Source{Name: "haproxy.cfg", Text: []byte(text)})
+	for _, e := range entries {
+		if e.Outcome == convert.Lost {
+			t.Errorf("lost: %+v", e)
+		}
+	}
+	vip := config.VIPs[0].Addresses[0]
+	s.Own(vip)
+	trial, err := node.NewTrial(config, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	running, end := context.WithCancel(t.Context())
+	ended := make(chan error, 1)
+	go func() { ended <- trial.Run(running) }()
+	defer func() { end(); <-ended }()
+	places, err := trial.Start(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.HAProxy("haproxy.cfg", netip.AddrPortFrom(vip, 1008).String())
+	doors := map[uint16]string{}
+	for _, l := range config.Listeners {
+		doors[l.Port] = places[slices.IndexFunc(places, func(p node.TrialListener) bool { return p.Name == l.Name })].Address.String()
+	}
+	get := func(target string) string { return "GET " + target + " HTTP/1.1\r\nHost: a.example\r\n\r\n" }
+	for _, tt := range []struct {
+		port       uint16
+		name, alpn string // with a name, the client speaks TLS
+		says       string
+		ends       bool // the client ends its side behind that
+		want       string
+	}{
+		{port: 1001, name: "a.example", says: get("/"), want: "one"},
+		{port: 1001, name: "a.example", says: "\x05\x01\n", want: "two"},
+		{port: 1002, says: get("/disk/a?b"), want: "one"},
+		{port: 1002, says: get("http://a.example/disk"), want: "one"},
+		{port: 1002, says: get("/tape?b"), want: "one"},
+		{port: 1002, says: get("/tapes"), want: "two"},
+		{port: 1002, says: get("/Disk"), want: "two"},
+		{port: 1002, says: "GET /di", ends: true, want: "two"},
+		{port: 1003, says: "\x03\x00\n", want: "one"},
+		{port: 1003, name: "a.example", says: "\x03\x00\n", want: "two"},
+		{port: 1003, says: "\x03\x01\n", ends: true},
+		{port: 1004, says: "\x00\x0e\x38\n", want: "one"},
+		{port: 1004, says: "RFB 003.008\n", want: "one"},
+		{port: 1004, says: "\x38\x0e\x00\n", want: "two"},
+		{port: 1005, name: "a.example", alpn: "h2 acme-tls/1", says: "\n", want: "secure"},
+		{port: 1005, name: "a.example", alpn: "acme-tls/12", says: "\n", want: "two"},
+		{port: 1005, name: "a.example", says: "\n", want: "two"},
+		{port: 1006, says: strings.Replace(get("/"), "a.example", "shop.example", 1), want: "site"},
+		{port: 1007, name: "one.example", says: get("/"), want: "one"},
+		{port: 1007, name: "shop.example", says: get("/"), want: "shop"},
+		{port: 1007, name: "a.example", says: get("/"), want: "site"},
+		{port: 1008, want: "greeter"},
+	} {
+		for address, header := range map[string]string{
+			netip.AddrPortFrom(vip, tt.port).String(): "",
+			doors[tt.port]: fmt.Sprintf("PROXY TCP4 %s %s 40000 %d\r\n", vip, vip, tt.port),
+		} {
+			raw, err := net.Dial("tcp", address)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_ = raw.SetDeadline(time.Now().Add(15 * time.Second))
+			_, _ = io.WriteString(raw, header)
+			c := raw
+			if tt.name != "" {
+				c = tls.Client(raw, &tls.Config{ServerName: tt.name, NextProtos: strings.Fields(tt.alpn), InsecureSkipVerify: true}) // #nosec G402
+			}
+			if _, _ = io.WriteString(c, tt.says); tt.ends {
+				_ = raw.(*net.TCPConn).CloseWrite()
+			}
+			var answer []byte
+			for b := []byte{0}; b[0] != ']'; answer = append(answer, b[0]) {
+				if _, err := io.ReadFull(c, b); err != nil {
+					break
+				}
+			}
+			_ = raw.Close()
+			if _, got, _ := strings.Cut(strings.TrimSuffix(string(answer), "]"), "["); got != tt.want {
+				t.Errorf("%s answers %q to %+v; HAProxy is at %s", address, answer, tt, vip)
+			}
+		}
+	}
+}

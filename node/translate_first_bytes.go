@@ -1,0 +1,32 @@
+package node
+
+import (
+	"encoding/hex"
+
+	"github.com/pharos-lb/pharos/cluster/registry"
+	"github.com/pharos-lb/pharos/proxy"
+	"github.com/pharos-lb/pharos/proxy/site"
+)
+
+// firstBytes translates the rules that choose a pool by what a client sends first. f may be nil.
+func firstBytes(f *registry.FirstBytes) *proxy.FirstBytes {
+	if f == nil {
+		return nil
+	}
+	out := &proxy.FirstBytes{Wait: f.Wait}
+	for _, r := range f.Rules {
+		sign := site.Sign{HTTP: r.HTTP, IgnoreCase: r.IgnoreCase, Offset: r.Offset}
+		for _, path := range r.Paths {
+			sign.Paths = append(sign.Paths, []byte(path))
+		}
+		for _, prefix := range r.PathPrefixes {
+			sign.PathPrefixes = append(sign.PathPrefixes, []byte(prefix))
+		}
+		for _, digits := range r.Hex {
+			b, _ := hex.DecodeString(digits) // the registry has checked them
+			sign.Bytes = append(sign.Bytes, b)
+		}
+		out.Rules = append(out.Rules, proxy.FirstRule{Sign: sign, Pool: r.Pool})
+	}
+	return out
+}

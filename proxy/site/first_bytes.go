@@ -1,0 +1,106 @@
+package site
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/pharos-lb/pharos/proxy/pool"
+)
+
+// FirstBytes selects the pool of a connection by what its client sends first.
+type FirstBytes struct {
+	Wait  time.Duration // how long a client may take to send enough
+	Rules []FirstRule   // the first one that matches applies
+}
+
+// FirstRule leads the clients that show a sign to a pool.
+type FirstRule struct {
+	Sign
+	Pool *pool.Pool
+}
+
+// Sign is how a kind of client begins. One of its conditions has to match.
+type Sign struct {
+	HTTP                bool     // any request line
+	Paths, PathPrefixes [][]byte // of the request line, as it was sent
+	IgnoreCase          bool     // of Paths and PathPrefixes
+	Bytes               [][]byte
+	Offset              int // of Bytes
+}
+
+// Find returns the pool of the first rule that matches said, or nil. sure is false if further bytes could
+// change that. last says that none will come.
+func (f *FirstBytes) Find(said []byte, last bool) (p *pool.Pool, sure bool) {
+	target, undecided := requestTarget(said)
+	path := pathOf(target)
+	for i := range f.Rules {
+		r := &f.Rules[i]
+		if target != nil && r.takes(path) {
+			return r.Pool, true
+		}
+		more := undecided && (r.HTTP || len(r.Paths)+len(r.PathPrefixes) > 0)
+		have := said[min(r.Offset, len(said)):]
+		for _, want := range r.Bytes {
+			if bytes.HasPrefix(have, want) {
+				return r.Pool, true
+			}
+			more = more || bytes.HasPrefix(want, have)
+		}
+		if more && !last {
+			return nil, false
+		}
+	}
+	return nil, true
+}
+
+// takes reports whether a request for a path shows the sign.
+func (s *Sign) takes(path []byte) bool {
+	same := bytes.Equal
+	if s.IgnoreCase {
+		same = bytes.EqualFold
+	}
+	return s.HTTP || slices.ContainsFunc(s.Paths, func(p []byte) bool { return same(path, p) }) ||
+		slices.ContainsFunc(s.PathPrefixes, func(p []byte) bool { return same(path[:min(len(p), len(path))], p) })
+}
+
+// These bound what is kept of a client, in bytes.
+const (
+	longestMethod = 32
+	longestLine   = 16 << 10
+)
+
+// requestTarget returns the target of the request line that b begins with (RFC 9112 section 3), or nil.
+// undecided is true if b is too short to say.
+func requestTarget(b []byte) (target []byte, undecided bool) {
+	method, _, found := bytes.Cut(b[:min(len(b), longestMethod+1)], []byte(" "))
+	if len(method) > longestMethod || found && len(method) == 0 ||
+		bytes.ContainsFunc(method, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return nil, false
+	}
+	if !found {
+		return nil, true
+	}
+	target, version, found := bytes.Cut(b[len(method)+1:min(len(b), longestLine)], []byte(" "))
+	const http = "HTTP/"
+	switch n := min(len(version), len(http)); {
+	case found && len(target) == 0, bytes.IndexByte(target, '\n') >= 0, string(version[:n]) != http[:n]:
+		return nil, false
+	case n < len(http):
+		return nil, len(b) < longestLine
+	}
+	return target, false
+}
+
+// pathOf returns the path of a target in origin form or absolute form (RFC 9112 section 3.2), or nil.
+func pathOf(target []byte) []byte {
+	target, _, _ = bytes.Cut(target, []byte("?"))
+	if bytes.HasPrefix(target, []byte("/")) {
+		return target
+	}
+	_, rest, _ := bytes.Cut(target, []byte("://"))
+	if i := bytes.IndexByte(rest, '/'); i >= 0 {
+		return rest[i:]
+	}
+	return nil
+}
