@@ -42,8 +42,10 @@ frontend paths
 frontend desktops
  bind :1003
  tcp-request inspect-delay 20s
- tcp-request content accept if { req.payload(0,2) -m bin 0300 } || { req.ssl_hello_type 1 }
- use_backend one if { req.payload(0,2) -m bin 0300 }
+ tcp-request content accept if { req.payload(0,2) -m bin 0300 } || { req.payload(0,3) -m str RDP } || { req.ssl_hello_type 1 }
+ use_backend one if !{ req.ssl_hello_type 1 } { req.payload(0,2) -m bin 0300 }
+ use_backend greeter if { req.payload(0,3) -m str RDP }
+ use_backend secure if { req.ssl_sni -m end .vpn.example }
  default_backend inward
 frontend tunnels
  bind :1004
@@ -176,6 +178,8 @@ func TestFirstBytesChooseAsInHAProxy(t *testing.T) {
 		{port: 1002, says: "GET /di", ends: true, want: "two"},
 		{port: 1003, says: "\x03\x00\n", want: "one"},
 		{port: 1003, name: "a.example", says: "\x03\x00\n", want: "two"},
+		{port: 1003, says: "RDP", want: "greeter"},
+		{port: 1003, name: "a.vpn.example", says: "\n", want: "secure"},
 		{port: 1003, says: "\x03\x01\n", ends: true},
 		{port: 1004, says: "\x00\x0e\x38\n", want: "one"},
 		{port: 1004, says: "RFB 003.008\n", want: "one"},

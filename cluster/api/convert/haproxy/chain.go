@@ -91,7 +91,7 @@ func (h *handing) listener(backend *section) string {
 	}
 	other := h.twin(h.from, h.l, h.bind, backend.name)
 	h.made[backend] = other.Name
-	if h.bind.tls && backend.http() {
+	if h.bind.tls && h.canRead(h.l, backend) {
 		h.readsFor(h.from, other, h.bind, backend)
 		return other.Name
 	}
@@ -101,6 +101,12 @@ func (h *handing) listener(backend *section) string {
 	other.TLS, other.Pool = h.l.TLS, h.pool(backend, false, h.bind.port).Name
 	h.streamTimeouts(h.from, backend, other)
 	return other.Name
+}
+
+// canRead reports whether readsFor would keep all that a listener does for a backend, which may be nil. A rate
+// of connections would become one of requests.
+func (c *converter) canRead(l *convert.Listener, backend *section) bool {
+	return backend != nil && backend.http() && c.spares[backend] == nil && (l.ClientLimit == nil || l.ClientLimit.Rate == 0)
 }
 
 // readsFor has a listener read the requests of clients that a frontend for TCP gives to a backend for HTTP.

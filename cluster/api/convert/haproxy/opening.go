@@ -119,6 +119,11 @@ func signsOf(when *formula) (rules []registry.FirstBytesRule, ok bool) {
 				one = rest
 			}
 		}
+		if rest, _ := one.with(hello, no); rest.op == is && rest.atom.on == leading && !mayBeTLS(rest.atom) && one.op == and {
+			if secure, _ := one.with(hello, yes); secure.op == never { // these bytes say as much
+				one = rest
+			}
+		}
 		if one.op != is {
 			return nil, false
 		}
@@ -149,6 +154,27 @@ func signsOf(when *formula) (rules []registry.FirstBytesRule, ok bool) {
 	return rules, true
 }
 
+// mayBeTLS reports whether a client of TLS could send the bytes of an atom.
+func mayBeTLS(a *atom) bool {
+	return !strings.HasPrefix(a.name, "0 ") || strings.HasPrefix(a.name, "0 16")
+}
+
+// exactNames returns the server names that a condition asks a client of TLS for. It returns nil if it asks
+// for anything else, or if names and wildcards would match other clients than it does.
+func exactNames(when *formula) []string {
+	for _, protocol := range []subject{asks, others} {
+		if rest, _ := speaks(when, protocol).with(sni, no); rest.op != never {
+			return nil
+		}
+	}
+	when = speaks(when, hello)
+	names, reason := serverNames(when, false)
+	if reason != "" || slices.ContainsFunc(when.atom.texts, func(t text) bool { return t.how == end && t.text[0] != '.' || t.how == contain }) {
+		return nil
+	}
+	return names
+}
+
 // maxSigns is how many rules first_bytes can have.
 const maxSigns = 100
 
@@ -163,8 +189,10 @@ func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
 		line  *directive.Directive
 		to    *section
 		signs []registry.FirstBytesRule
+		names []string
 	}
 	var choices []choice
+	var served []registry.ServerName
 	var secured *section // the backend of clients of TLS, if it is another frontend
 	needed, count, likeTLS := b.tls, 0, false
 	for _, line := range s.lines() {
@@ -176,6 +204,13 @@ func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
 			return false
 		}
 		to := c.backend(words[0])
+		// Server names come before all bytes in a listener, so no rule before them may take a client of TLS.
+		if names := exactNames(when); names != nil && !b.tls && !b.handed && !likeTLS && secured == nil {
+			names = slices.DeleteFunc(names, func(name string) bool { return isServed(served, name) })
+			served = append(served, registry.ServerName{Names: names})
+			choices = append(choices, choice{line: line, to: to, names: names})
+			continue
+		}
 		signs, ok := signsOf(when)
 		_, linked := c.linkOf(to, b)
 		switch isHello := when.op == is && when.atom.on == hello && when.atom.name == ""; {
@@ -195,7 +230,7 @@ func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
 			}
 		}
 		needed = needed || mentions(when, path)
-		choices = append(choices, choice{line, to, signs})
+		choices = append(choices, choice{line: line, to: to, signs: signs})
 	}
 	var rest *section
 	last := s.last("default_backend")
@@ -222,12 +257,19 @@ func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
 		idle = max(idle, l.Timeouts.Idle)
 		return c.pool(to, false, b.port).Name
 	}
+	h := &handing{converter: c, from: s, l: l, bind: b, made: map[*section]string{}}
 	for _, one := range choices {
 		note := ""
-		if one.to.http() {
+		if one.to.http() && len(one.signs) > 0 {
 			note = "the first request chooses the pool for the connection, as in HAProxy, and its server gets all requests unchanged"
 		}
 		c.account.Say(one.line, convert.Converted, note)
+		if len(one.names) > 0 {
+			if name := h.listener(one.to); name != "" {
+				c.account.Keep(one.line, &l.Comments, fmt.Sprintf("others.server_names[%d]", len(h.others.ServerNames)))
+				h.others.ServerNames = append(h.others.ServerNames, registry.OtherName{Names: one.names, Listener: name})
+			}
+		}
 		for _, r := range one.signs {
 			r.Pool = lead(one.to)
 			c.account.Keep(one.line, &l.Comments, fmt.Sprintf("first_bytes.rules[%d]", len(l.FirstBytes.Rules)))
@@ -239,10 +281,10 @@ func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
 	}
 	l.Timeouts.Idle = idle // a listener has one, and the longest cuts no connection too early
 	if secured != nil {
-		h := &handing{converter: c, from: s, l: l, bind: b, made: map[*section]string{}}
-		if name := h.listener(secured); name != "" {
-			l.Others = &registry.Others{TLS: name}
-		}
+		h.others.TLS = h.listener(secured)
+	}
+	if h.others.TLS != "" || len(h.others.ServerNames) > 0 {
+		l.Others = &h.others
 	}
 	if last != nil {
 		c.account.Say(last, convert.Converted, "")

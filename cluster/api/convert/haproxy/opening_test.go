@@ -23,6 +23,7 @@ func TestOpeningsThatAreLost(t *testing.T) {
 			"a name before a protocol", waits + " use_backend b if { req.ssl_sni a.example }\n use_backend a if { req.ssl_alpn h2 }\n",
 			"", "protocols before the server name",
 		},
+		{"bytes that TLS may have before a name", waits + " use_backend a if { req.payload(2,1) -m bin 03 }\n use_backend b if { req.ssl_sni a.example }\n", "", other},
 		{"a time that HAProxy refuses", " timeout client 5000000000000ms\n", "", "is too long"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

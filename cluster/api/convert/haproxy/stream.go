@@ -113,7 +113,7 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 	if rest == nil {
 		rest = last
 	}
-	reads := rest != nil && rest.http() && !slices.ContainsFunc(rules, func(r dividing) bool { return divides(r.when) })
+	reads := c.canRead(l, rest) && !slices.ContainsFunc(rules, func(r dividing) bool { return divides(r.when) })
 	if reads && len(served)+len(h.others.ALPN) == 0 { // all clients of this bind get there
 		c.readsFor(s, l, b, rest)
 		return
