@@ -23,6 +23,8 @@ type Client struct {
 	next  time.Time // the next turn; guarded by first
 
 	// The pacer's lock guards the rest.
+	since                time.Duration // when the pacer began to watch it
+	harm                 float32       // see enoughHarm
 	rate                 rate
 	waiting, mostWaiting int
 	// The ends of the last period, of the last one in which pacing may have helped the others, and
@@ -30,8 +32,8 @@ type Client struct {
 	seen, helped, eager time.Duration
 }
 
-func newClient(p *Pacer, address netip.Addr) *Client {
-	return &Client{pacer: p, address: address, released: make(chan struct{}), first: make(chan struct{}, 1)}
+func newClient(p *Pacer, address netip.Addr, now time.Duration) *Client {
+	return &Client{pacer: p, address: address, since: now, released: make(chan struct{}), first: make(chan struct{}, 1)}
 }
 
 // Wait returns when it is the turn of a request, or when ctx ends. Requests keep their order.

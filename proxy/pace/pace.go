@@ -5,7 +5,7 @@
 //
 //   - It sends most of the listener's requests, and these are several times as many as usual. A
 //     client that has always been large is part of what is usual.
-//   - Other clients send requests too, and half of these take twice as long as is usual.
+//   - Other clients send requests too, and many of these take twice as long as is usual.
 //   - It sends less when its answers come later. The users of a proxy do not.
 //   - The other clients are served sooner for it.
 //
@@ -35,6 +35,10 @@ const (
 	longestPeriod  = 2 * time.Second
 
 	surge = 4 // a client is watched when the listener has this many times its usual requests
+	// Late answers beyond harmlessShare are added up (Page's CUSUM test), and pacing begins at enoughHarm of
+	// them. So a few slow requests by chance do not start it, and one bad period does.
+	harmlessShare = 0.15
+	enoughHarm    = 5
 	// roundTrip is what a client on the Internet may need to send its next request.
 	roundTrip = 100 * time.Millisecond
 
@@ -141,7 +145,7 @@ func (p *Pacer) look(length, now time.Duration) {
 	client, leads := p.period.leader()
 	if leads && p.usual.known() && perSecond(p.period.requests, length) >= surge*p.usual.rate() &&
 		!p.exempts(client) && (client != p.spared || now >= p.sparedUntil) {
-		p.watched.Store(newClient(p, client))
+		p.watched.Store(newClient(p, client, now))
 		return
 	}
 	p.usual.learn(&p.period, length)
@@ -150,11 +154,16 @@ func (p *Pacer) look(length, now time.Duration) {
 // judge begins to pace the watched client if the others suffer.
 func (p *Pacer) judge(c *Client, length, now time.Duration) {
 	rate, others := perSecond(p.period.own, length), &p.period.others
+	if others.count() >= enoughAnswers {
+		c.harm = max(c.harm+others.above(p.usual.late())-harmlessShare*others.count(), 0)
+	}
 	switch {
 	case rate < surge/2*p.usual.rate() || !p.usual.known():
 		p.watched.Store(nil)
-	case others.count() < enoughAnswers || others.shareAbove(p.usual.late()) < 0.5:
-		p.usual.learn(&p.period, length)
+	case c.harm < enoughHarm:
+		if now-c.since >= memory { // sooner, a flood would become usual before its harm is certain
+			p.usual.learn(&p.period, length)
+		}
 	default:
 		c.rate = newRate(rate, p.usual.rate())
 		// By Little's law, a client that waits for its answers has no more requests than this at a time.

@@ -141,6 +141,7 @@ func TestOrdinaryClientsAreServedAsUsualBesideAGreedyOne(t *testing.T) {
 	}{
 		{"quick servers", 2, 100, 2 * time.Millisecond, 0, 100, 20 * time.Second},
 		{"a client far away", 2, 100, 2 * time.Millisecond, 50 * time.Millisecond, 100, 20 * time.Second},
+		{"few connections, which make only some of the others late", 2, 5, 2 * time.Millisecond, 0, 100, 20 * time.Second},
 		{"slow servers", 16, 100, 50 * time.Millisecond, 0, 20, 2 * time.Minute},
 		{"many connections", 8, 500, 10 * time.Millisecond, 0, 50, 2 * time.Minute},
 	} {
