@@ -141,7 +141,7 @@ func TestOrdinaryClientsAreServedAsUsualBesideAGreedyOne(t *testing.T) {
 	}{
 		{"quick servers", 2, 100, 2 * time.Millisecond, 0, 100, 20 * time.Second},
 		{"a client far away", 2, 100, 2 * time.Millisecond, 50 * time.Millisecond, 100, 20 * time.Second},
-		{"few connections, which make only some of the others late", 2, 5, 2 * time.Millisecond, 0, 100, 20 * time.Second},
+		{"few connections", 2, 5, 2 * time.Millisecond, 0, 100, 20 * time.Second},
 		{"slow servers", 16, 100, 50 * time.Millisecond, 0, 20, 2 * time.Minute},
 		{"many connections", 8, 500, 10 * time.Millisecond, 0, 50, 2 * time.Minute},
 	} {
@@ -260,6 +260,30 @@ func TestAnExemptionEndsPacingAtOnce(t *testing.T) {
 			t.Errorf("%d requests still wait", client.waiting)
 		}
 	})
+}
+
+// Where several nodes share a flood, each may see only some of its other clients late.
+func TestHowManyOthersMustBeLate(t *testing.T) {
+	other := netip.MustParseAddr("198.51.100.1")
+	for oneIn, want := range map[int]bool{4: true, 10: false} {
+		p, now := New(slog.New(slog.DiscardHandler)), time.Second
+		for ; now < 5*time.Second; now += 5 * time.Millisecond {
+			p.Note(0, other, time.Millisecond, now)
+		}
+		for i := 0; now < 6*time.Second && p.Paced(large) == nil; i, now = i+1, now+5*time.Millisecond {
+			answer := time.Millisecond
+			if i%oneIn == 0 {
+				answer *= 5
+			}
+			p.Note(0, other, answer, now)
+			for range 20 {
+				p.Note(0, large, time.Millisecond, now)
+			}
+		}
+		if paced := p.Paced(large) != nil; paced != want {
+			t.Errorf("with one in %d late, the client is paced: %v", oneIn, paced)
+		}
+	}
 }
 
 func TestLateIsAtMostTwiceTheUsualTime(t *testing.T) {

@@ -31,7 +31,7 @@ func TestLimitsOfTheLifetime(t *testing.T) {
 					if got := ask(t, s, "GET /"); got != "body" {
 						t.Errorf("just before its end, the cache answers %q", got)
 					}
-					time.Sleep(1)
+					time.Sleep(time.Nanosecond)
 				}
 				r := s.Request(asks(t, "GET /"))
 				if got := answer(t, r) + respond(t, r, "500 Broken"); got != "" {
