@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pharos-lb/pharos/proxy/proxytest"
+	"github.com/pharos-lb/pharos/proxy/l7/engine/enginetest"
 )
 
 func TestACheckWithoutDescriptorsIsNotMade(t *testing.T) {
@@ -42,7 +42,7 @@ func TestACheckWithoutDescriptorsIsNotMade(t *testing.T) {
 			later := task
 			later.First = time.Hour
 			defer runner.Start(later).Stop() // the event loop needs descriptors itself
-			proxytest.WithoutDescriptors(t, func() {
+			enginetest.WithoutDescriptors(t, func() {
 				defer runner.Start(task).Stop()
 				if r := <-results; !r.Unmade || r.OK || r.Reason != tt.reason {
 					t.Errorf("result %+v, want a check that was not made: %s", r, tt.reason)

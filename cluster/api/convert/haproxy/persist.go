@@ -44,16 +44,7 @@ func (c *converter) persistRules(s *section) []*rule {
 		}
 		c.account.Say(line, convert.Converted, "these requests go to a second pool of the same servers, without persistence: drain a server in both")
 		c.whole(line)
-		to := c.withoutPersistence(s)
-		does := c.forward(to).does
-		forward := does.answer
-		does.answer = func(b *builder, r *registry.Route) string {
-			if limitsServers(c.pool(to, true, b.bind.port)) {
-				c.account.Say(line, convert.Lost, dividedLimit)
-			}
-			return forward(b, r)
-		}
-		rules = append(rules, &rule{line: line, when: when, does: does})
+		rules = append(rules, c.toSecondPool(line, when, c.withoutPersistence(s)))
 	}
 	return rules
 }
@@ -88,16 +79,7 @@ func (c *converter) forcePersist(s *section, line *directive.Directive) ([]*rule
 		if err != nil {
 			return nil, err
 		}
-		to := c.forcedTo(s, server)
-		does := c.forward(to).does
-		forward := does.answer
-		does.answer = func(b *builder, r *registry.Route) string {
-			if limitsServers(c.pool(to, true, b.bind.port)) {
-				c.account.Say(line, convert.Lost, dividedLimit)
-			}
-			return forward(b, r)
-		}
-		rules = append(rules, &rule{line: line, when: join(and, when, named), does: does})
+		rules = append(rules, c.toSecondPool(line, join(and, when, named), c.forcedTo(s, server)))
 	}
 	c.account.Say(line, convert.Converted, "these requests go to a pool of their server alone, which has no health check")
 	if s.last("ignore-persist") != nil { // of the two kinds, the first rule that holds counts
@@ -163,4 +145,18 @@ func (c *converter) appSession(s *section, p *convert.Pool) {
 	p.Persistence = &registry.Persistence{Cookie: shorten(line.Arg(1), 56) + "-server"}
 	c.account.Say(line, convert.Converted, "Pharos sets a cookie of its own, "+p.Persistence.Cookie+": clients that have their session in the URL alone do not stay")
 	c.account.Keep(line, &p.Comments, "persistence")
+}
+
+// toSecondPool returns a rule that sends requests to a second pool of the same servers. Its line counts as lost if the
+// servers have a limit, since each pool would count it alone.
+func (c *converter) toSecondPool(line *directive.Directive, when *formula, to *section) *rule {
+	does := c.forward(to).does
+	forward := does.answer
+	does.answer = func(b *builder, r *registry.Route) string {
+		if limitsServers(c.pool(to, true, b.bind.port)) {
+			c.account.Say(line, convert.Lost, dividedLimit)
+		}
+		return forward(b, r)
+	}
+	return &rule{line: line, when: when, does: does}
 }

@@ -182,7 +182,7 @@ func testAcceptNoDescriptor(t *testing.T, e Engine) {
 		t.Fatal(err)
 	}
 	defer func() { _ = unix.Close(fd) }()
-	withoutDescriptors(t, func() {
+	WithoutDescriptors(t, func() {
 		a.Start() // io_uring looks at the limit once, as accepting begins
 		if err := unix.Connect(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: int(addr.Port())}); err != nil {
 			t.Error(err)

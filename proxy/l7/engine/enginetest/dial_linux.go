@@ -190,7 +190,7 @@ func testDialNoDescriptor(t *testing.T, e Engine) {
 	l := e.start(t)
 	_, addr := listen(t)
 	c := newCheck(t)
-	withoutDescriptors(t, func() {
+	WithoutDescriptors(t, func() {
 		l.do(func() {
 			c.inside = true
 			c.Conn = l.Dial(addr, c)
@@ -203,8 +203,8 @@ func testDialNoDescriptor(t *testing.T, e Engine) {
 	l.empty()
 }
 
-// withoutDescriptors calls f while the process cannot open any file.
-func withoutDescriptors(t *testing.T, f func()) {
+// WithoutDescriptors calls f while the process cannot open any file. No other test may run meanwhile.
+func WithoutDescriptors(t *testing.T, f func()) {
 	t.Helper()
 	var before unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &before); err != nil {
