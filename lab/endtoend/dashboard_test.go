@@ -39,10 +39,7 @@ func (v visitor) do(what string, steps ...chromedp.Action[chromedp.Void]) {
 // click waits for a link or button with a text in some part of the page, and clicks on it.
 func (v visitor) click(part, text string) {
 	v.t.Helper()
-	if part != question { // A question closes a moment after the page shows its result, and takes all clicks until then.
-		v.do("wait until no question is open", chromedp.WaitNotPresent(`//dialog[@open]`))
-	}
-	v.do("click on "+text, chromedp.Click(fmt.Sprintf(`//*[%s]//*[(self::a or self::button) and contains(normalize-space(.), "%s")]`, part, text)))
+	v.do("click on "+text, browser.Click(fmt.Sprintf(`//*[%s]//*[(self::a or self::button) and contains(normalize-space(.), "%s")]`, part, text)))
 }
 
 // sees waits for a text in some part of the page.
@@ -145,7 +142,7 @@ func (a ann) usesDashboard(t *testing.T) {
 	}()
 	defer func() { quiet(); <-ended }()
 
-	v.do("log in", chromedp.Navigate("https://"+address+"/"), chromedp.SendKeys(`input[name="token"]`, token), chromedp.Click(`.login button`))
+	v.do("log in", chromedp.Navigate("https://"+address+"/"), chromedp.SendKeys(`input[name="token"]`, token), browser.Click(`//form[@class="login"]/button`))
 	v.sees(content, "announced by 3 of 3")
 	v.click(navigation, "Drills")
 	v.do("choose a drill", chromedp.SendKeys(`input[name="target"]`, "web/b1"), chromedp.SetValue(`select[name="time"]`, "300"))
@@ -245,7 +242,7 @@ func (a ann) changesMore(v visitor) {
 	v.sees(content, "Version 3")
 
 	v.click(navigation, "Overview")
-	v.do("open n1", chromedp.Click(`a[data-id="node:n1"]`))
+	v.do("open n1", browser.Click(`//a[@data-id="node:n1"]`))
 	v.click(content, "Drain it")
 	v.sees(question, "n2, n3 take its traffic")
 	v.click(question, "Drain")

@@ -174,6 +174,20 @@ func TestALargeClusterInABrowser(t *testing.T) {
 		t.Errorf("when the first question ends late, the page shows %q (%v)", shown, err)
 	}
 
+	// The figures come later than the picture. They must not push it away from under the pointer.
+	const moved = `Promise.all(["overview", "model", "dom"].map((m) => import("/ui/" + m + ".js"))).then(async ([{ overview }, { model }, { draw }]) => {
+		const get = async (name) => (await fetch("/v1/" + name)).json();
+		const m = model({ status: await get("status"), config: { vips: [], pools: [] } }), activity = await get("activity");
+		const box = document.getElementById("main").appendChild(document.createElement("div"));
+		const place = (data) => (draw(box, overview.show({ model: m, data })), box.querySelector(".bar").offsetTop - box.offsetTop);
+		const by = place({ cluster: activity, present: activity }) - place({});
+		box.remove();
+		return by;
+	})`
+	if by, err := chromedp.Run(ctx, chromedp.Evaluate[int](moved, chromedp.EvalAwaitPromise)); err != nil || by != 0 {
+		t.Errorf("when the figures come, the picture moves by %d pixels (%v)", by, err)
+	}
+
 	// With the keyboard alone: a question opens, and gives the focus back.
 	do(t, ctx, "open the servers", chromedp.Navigate(address+"#/servers"), chromedp.WaitVisible(`[data-server="pool0/s0"] button`))
 	do(t, ctx, "ask by keyboard", chromedp.Focus(`[data-server="pool0/s0"] button`), chromedp.KeyEvent(kb.Enter), chromedp.WaitVisible(`#question form`), chromedp.KeyEvent(kb.Escape), chromedp.WaitNotVisible(`#question form`))
@@ -181,8 +195,8 @@ func TestALargeClusterInABrowser(t *testing.T) {
 		t.Errorf("after the question, the focus is on %q", focus)
 	}
 
-	do(t, ctx, "drain the node", chromedp.Navigate(address+"#/node/n1"), chromedp.Click(`//main//button[.="Drain it"]`), chromedp.Click(`#question button.danger`),
-		chromedp.WaitVisible(`//*[@id="question"]//p[.="n1 is drained: 3 connections ended, 1 were cut."]`), chromedp.Click(`//*[@id="question"]//button[.="Close"]`))
+	do(t, ctx, "drain the node", chromedp.Navigate(address+"#/node/n1"), browser.Click(`//main//button[.="Drain it"]`), browser.Click(`//*[@id="question"]//button[contains(@class, "danger")]`),
+		chromedp.WaitVisible(`//*[@id="question"]//p[.="n1 is drained: 3 connections ended, 1 were cut."]`), browser.Click(`//*[@id="question"]//button[.="Close"]`))
 
 	do(t, ctx, "take a phone", chromedp.EmulateViewport(400, 800))
 	for view, title := range map[string]string{
