@@ -63,7 +63,9 @@ func (w wrk) run(ctx context.Context, b *box, cores string, d time.Duration) (Sa
 		args = append(args, "-H", "Accept-Encoding: "+w.accept)
 	}
 	args = append(args, fmt.Sprintf("%s://%s:%d%s", scheme, vip, w.port, w.path))
-	out, err := exec.CommandContext(ctx, "taskset", args...).CombinedOutput()
+	cmd := exec.CommandContext(ctx, "taskset", args...)
+	cmd.Env = append(cmd.Environ(), "OPENSSL_CONF="+b.tls.openssl)
+	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return Sample{}, fmt.Errorf("wrk: %w: %s", err, out)
 	}

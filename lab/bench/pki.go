@@ -20,7 +20,19 @@ type pki struct {
 	chainFile  string
 	keyFile    string
 	roots      *x509.CertPool
+	openssl    string // path of a file with oneCurve
 }
+
+// oneCurve makes a client of OpenSSL offer the key exchange that HAProxy and nginx are set to
+// (config(5ssl)). A machine's own settings may prefer a slower one, which only Pharos would accept.
+const oneCurve = `openssl_conf = init
+[init]
+ssl_conf = ssl
+[ssl]
+system_default = client
+[client]
+Groups = X25519:P-256
+`
 
 func (b *box) makeTLS() error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -48,6 +60,9 @@ func (b *box) makeTLS() error {
 		return err
 	}
 	if b.tls.chainFile, err = b.file("chain.pem", b.tls.chain); err != nil {
+		return err
+	}
+	if b.tls.openssl, err = b.file("openssl.cnf", oneCurve); err != nil {
 		return err
 	}
 	b.tls.keyFile, err = b.file("key.pem", b.tls.key)
