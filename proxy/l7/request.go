@@ -3,6 +3,7 @@ package l7
 import (
 	"bytes"
 	"net/netip"
+	"slices"
 
 	"github.com/pharos-lb/pharos/proxy/accesslog"
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
@@ -80,7 +81,7 @@ func idempotent(method []byte) bool {
 
 // write makes the head that servers get of the request in view.
 func (r *request) write(v *view, p *passage) {
-	r.head = appendRequestHead(r.head[:0], v, p)
+	r.head = appendRequestHead(slices.Grow(r.head[:0], 256), v, p) // a new connection would enlarge it five times
 	if n := len(p.protocol); n > 0 {
 		end := len(r.head) - len("\r\n\r\n")
 		r.protocol = r.head[end-n : end]

@@ -61,6 +61,7 @@ func New(log *slog.Logger, timeouts Timeouts, loops int, opts ...Option) (*Serve
 	if err != nil {
 		return nil, err
 	}
+	socket.Reserve()
 	s := &Server{shared: shared{log: log, access: o.access, node: o.node, handshakes: secure.NewHandshakes(secure.Limits{}), timeouts: timeouts, windows: http2.NewWindows(memory() / windowShare)}, engine: chosen, workers: make(map[engine.Loop]*worker)}
 	for i := range loops {
 		l, err := chosen.New()

@@ -121,6 +121,7 @@ func setUp(fd, family, kind int, sa unix.Sockaddr) error {
 	}
 	// Accepted connections inherit these options.
 	socket.KeepAlive(fd)
+	socket.NoDelay(fd)
 	if err := unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, mostUnsent); err != nil {
 		return os.NewSyscallError("setsockopt TCP_NOTSENT_LOWAT", err)
 	}

@@ -16,7 +16,8 @@ type Driver interface {
 	// goroutine.
 	Load() int
 	// Adopt makes fd, a connected non-blocking socket, a connection of the
-	// loop, which takes ownership of it. The function handler may close or
+	// loop, which takes ownership of it. It keeps the options of its listening
+	// socket, such as TCP_NODELAY. The function handler may close or
 	// abort the connection at once; then the Handler that it returns is not
 	// called. Call Adopt only on the loop.
 	Adopt(fd int, peer netip.AddrPort, handler func(Conn) Handler)

@@ -6,21 +6,24 @@ import (
 	"net"
 	"syscall"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 var closeTests = map[string]func(*testing.T, Engine){
-	"what is pending is sent":          testClosePending,
-	"a small answer and the end":       testCloseAfterSend,
-	"from every callback":              testCloseInCallbacks,
-	"within a bounded time":            testCloseBounded,
-	"abort resets":                     testAbort,
-	"abort drops what is pending":      testAbortPending,
-	"half-close, ours":                 testCloseWrite,
-	"half-close, the peer's":           testPeerCloseWrite,
-	"an answer before a reset is read": testAnswerBeforeReset,
-	"much before a reset is read":      testDataBeforeReset,
-	"closed is told in the end":        testClosedInTheEnd,
-	"no more is taken after the end":   testNothingAfterClose,
+	"what is pending is sent":           testClosePending,
+	"a small answer and the end":        testCloseAfterSend,
+	"an answer in spite of unread data": testCloseWithUnread,
+	"from every callback":               testCloseInCallbacks,
+	"within a bounded time":             testCloseBounded,
+	"abort resets":                      testAbort,
+	"abort drops what is pending":       testAbortPending,
+	"half-close, ours":                  testCloseWrite,
+	"half-close, the peer's":            testPeerCloseWrite,
+	"an answer before a reset is read":  testAnswerBeforeReset,
+	"much before a reset is read":       testDataBeforeReset,
+	"closed is told in the end":         testClosedInTheEnd,
+	"no more is taken after the end":    testNothingAfterClose,
 }
 
 func testClosePending(t *testing.T, e Engine) {
@@ -50,6 +53,51 @@ func testCloseAfterSend(t *testing.T, e Engine) {
 		}
 		l.empty()
 	}, nil)
+}
+
+// testCloseWithUnread closes while data of the peer waits in the kernel, which then resets the
+// connection, and drops what it has not sent.
+func testCloseWithUnread(t *testing.T, e Engine) {
+	l, c := e.start(t), newCheck(t)
+	peer := l.adoptedWith(c, func(int) { c.Pause() })
+	_, _ = io.WriteString(peer, "unread")
+	l.do(func() { c.Send([]byte("answer")); c.Close() })
+	if b, err := io.ReadAll(peer); string(b) != "answer" {
+		t.Errorf("read %q, %v", b, err)
+	}
+}
+
+// LastPacket tests that a small answer and the FIN behind it travel in one packet. Only an
+// engine that collects the sends of a round can do this.
+func LastPacket(t *testing.T, e Engine) {
+	for name, end := range map[string]func(*check){"Close": (*check).Close, "CloseWrite": (*check).CloseWrite} {
+		t.Run(name, func(t *testing.T) {
+			l, c := e.start(t), newCheck(t)
+			peer := l.adopted(c)
+			before := emptyPackets(t, peer)
+			l.do(func() { c.Send([]byte("answer")); end(c) })
+			if b, err := io.ReadAll(peer); err != nil || string(b) != "answer" {
+				t.Errorf("read %q, %v", b, err)
+			}
+			if n := emptyPackets(t, peer) - before; n != 0 {
+				t.Errorf("%d packets came without data", n)
+			}
+		})
+	}
+}
+
+// emptyPackets returns how many packets without data a connection has received.
+func emptyPackets(t *testing.T, c *net.TCPConn) uint32 {
+	t.Helper()
+	raw, err := c.SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var info *unix.TCPInfo
+	if failed := raw.Control(func(fd uintptr) { info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) }); failed != nil || err != nil {
+		t.Fatal(failed, err)
+	}
+	return info.Segs_in - info.Data_segs_in
 }
 
 // testCloseInCallbacks relies on check: nothing may be called afterwards.

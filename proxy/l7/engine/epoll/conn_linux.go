@@ -161,7 +161,7 @@ func (c *conn) flush() {
 		c.shut()
 		return
 	case c.finish:
-		_ = unix.Shutdown(c.fd, unix.SHUT_WR)
+		socket.Shutdown(c.fd)
 	}
 	if c.handler != nil {
 		c.handler.Drained()
@@ -213,7 +213,7 @@ func (c *conn) CloseWrite() {
 	}
 	c.finish = true
 	if c.Pending() == 0 && !c.connecting {
-		_ = unix.Shutdown(c.fd, unix.SHUT_WR)
+		socket.Shutdown(c.fd)
 	}
 }
 
@@ -271,7 +271,7 @@ func (c *conn) connected(events uint32) {
 	}
 	c.connecting = false
 	if c.finish && c.Pending() == 0 {
-		_ = unix.Shutdown(c.fd, unix.SHUT_WR) // CloseWrite came while connecting
+		socket.Shutdown(c.fd) // CloseWrite came while connecting
 	}
 	c.handler.Opened()
 	if !c.dead && c.Pending() > 0 {

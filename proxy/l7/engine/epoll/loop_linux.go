@@ -306,7 +306,6 @@ func (l *Loop) dial(address netip.AddrPort, h engine.Handler, open func(netip.Ad
 func (l *Loop) Adopt(fd int, peer netip.AddrPort, handler func(engine.Conn) engine.Handler) {
 	c := &conn{loop: l, fd: fd, peer: peer}
 	l.load.Add(1)
-	socket.NoDelay(fd)
 	c.handler = handler(c)
 	if c.dead {
 		c.handler = nil // the handler refused the connection; its descriptor may already be reused

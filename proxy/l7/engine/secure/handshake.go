@@ -118,6 +118,7 @@ func (h *handshake) give(cause error) {
 
 // run performs the handshake in a coroutine.
 func (h *handshake) run(wait func(struct{}) bool) {
+	growStack(0)
 	c := h.c
 	h.wait = wait
 	if h.accept != nil {
@@ -126,6 +127,16 @@ func (h *handshake) run(wait func(struct{}) bool) {
 		c.tls = tls.Client((*wire)(c), h.config)
 	}
 	h.err = c.tls.Handshake()
+}
+
+// growStack gives a new coroutine the stack that a handshake needs. Go would double the
+// stack several times deep within package tls, and adjust all frames each time. The
+// argument only keeps the compiler from removing the array.
+//
+//go:noinline
+func growStack(i int) byte {
+	var room [12 << 10]byte
+	return room[i]
 }
 
 // proceed gives the handshake a turn, and processes its output.

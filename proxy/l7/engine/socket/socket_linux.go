@@ -3,6 +3,7 @@
 package socket
 
 import (
+	"encoding/binary"
 	"net/netip"
 	"os"
 	"time"
@@ -70,6 +71,7 @@ func KeepAlive(fd int) {
 }
 
 // NoDelay turns Nagle's algorithm off, since the proxy sends complete messages.
+// Accepted connections inherit this from their listening socket.
 func NoDelay(fd int) { _ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1) }
 
 // ResetOnClose makes closing fd reset the connection, and drop what the
@@ -118,31 +120,55 @@ func AddrPort(sa unix.Sockaddr) netip.AddrPort {
 
 // Peer returns the address that fd is connected to, or the zero value if it is
 // not connected.
-func Peer(fd int) netip.AddrPort {
-	sa, err := unix.Getpeername(fd)
-	if err != nil {
-		return netip.AddrPort{}
-	}
-	return AddrPort(sa)
-}
+func Peer(fd int) netip.AddrPort { return address(unix.SYS_GETPEERNAME, fd) }
 
 // Local returns the local address of fd, or the zero value if there is none.
-func Local(fd int) netip.AddrPort {
-	sa, err := unix.Getsockname(fd)
-	if err != nil {
+func Local(fd int) netip.AddrPort { return address(unix.SYS_GETSOCKNAME, fd) }
+
+// address calls getpeername or getsockname. The functions of package unix allocate, and make
+// a second system call to learn the protocol.
+func address(call uintptr, fd int) netip.AddrPort {
+	var six unix.RawSockaddrInet6
+	size := uint32(unix.SizeofSockaddrInet6)
+	if _, _, errno := unix.RawSyscall(call, uintptr(fd), uintptr(unsafe.Pointer(&six)), uintptr(unsafe.Pointer(&size))); errno != 0 {
 		return netip.AddrPort{}
 	}
-	return AddrPort(sa)
+	port := binary.BigEndian.Uint16((*[2]byte)(unsafe.Pointer(&six.Port))[:]) // at the same position in both families
+	switch six.Family {
+	case unix.AF_INET:
+		return netip.AddrPortFrom(netip.AddrFrom4((*unix.RawSockaddrInet4)(unsafe.Pointer(&six)).Addr), port)
+	case unix.AF_INET6:
+		return netip.AddrPortFrom(netip.AddrFrom16(six.Addr), port)
+	}
+	return netip.AddrPort{}
 }
 
-// Send and Recv use raw system calls without notifying Go's scheduler, since
+// The following functions use raw system calls without notifying Go's scheduler, since
 // they never block. This saves more than a microsecond for each call on slow
 // machines.
 
 // Send sends as much of b as the kernel accepts. b must not be empty.
-func Send(fd int, b []byte) (int, unix.Errno) {
+func Send(fd int, b []byte) (int, unix.Errno) { return send(fd, b, 0) }
+
+// SendLast is like Send, for the last bytes of a stream. If the kernel accepts
+// all of them, SendLast also ends the stream, and the FIN travels in the same
+// packet as they do.
+func SendLast(fd int, b []byte) (int, unix.Errno) {
+	n, errno := send(fd, b, unix.MSG_MORE)
+	if n == len(b) {
+		// This cannot be left to close: if unread data makes it reset the
+		// connection, it drops what MSG_MORE has held back.
+		Shutdown(fd)
+	}
+	return n, errno
+}
+
+// Shutdown sends a FIN after all data that the kernel has accepted.
+func Shutdown(fd int) { _, _, _ = unix.RawSyscall(unix.SYS_SHUTDOWN, uintptr(fd), unix.SHUT_WR, 0) }
+
+func send(fd int, b []byte, flags uintptr) (int, unix.Errno) {
 	for {
-		n, _, errno := unix.RawSyscall6(unix.SYS_SENDTO, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), unix.MSG_NOSIGNAL|unix.MSG_DONTWAIT, 0, 0)
+		n, _, errno := unix.RawSyscall6(unix.SYS_SENDTO, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), flags|unix.MSG_NOSIGNAL|unix.MSG_DONTWAIT, 0, 0)
 		if errno != unix.EINTR {
 			return Moved(n, errno)
 		}

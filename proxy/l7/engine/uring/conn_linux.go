@@ -111,7 +111,7 @@ func (c *conn) connected(res int32) {
 		return
 	}
 	if c.finish && !c.unsent() {
-		_ = unix.Shutdown(c.fd, unix.SHUT_WR) // CloseWrite came while connecting
+		socket.Shutdown(c.fd) // CloseWrite came while connecting
 	}
 	c.receive(recvPollFirst)
 	c.handler.Opened()
@@ -160,8 +160,13 @@ func (c *conn) CloseWrite() {
 		return
 	}
 	c.finish = true
-	if !c.unsent() && !c.connecting {
-		_ = unix.Shutdown(c.fd, unix.SHUT_WR)
+	switch {
+	case c.sending == sendGathered:
+		if errno := c.sendLast(); errno != 0 {
+			c.sendFailed(errno)
+		}
+	case !c.unsent() && !c.connecting:
+		socket.Shutdown(c.fd)
 	}
 }
 
@@ -175,6 +180,9 @@ func (c *conn) Close() {
 	}
 	c.handler = nil
 	c.unsplice()
+	if c.sending == sendGathered {
+		_ = c.sendLast() // after an error, nothing is left to send
+	}
 	if !c.unsent() || c.connecting {
 		c.shut()
 		return

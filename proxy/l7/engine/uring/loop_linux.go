@@ -67,7 +67,6 @@ type Loop struct {
 
 	backlog []sqe  // operations that did not fit into the submission queue
 	instant uint32 // number of submissions since the last wait that complete at once
-	prompt  bool   // something must be done after they have completed
 	ops     int    // number of operations that have not completed
 	quiet   bool   // the last wait returned no completions
 	ending  bool   // no new operations may begin
@@ -164,15 +163,15 @@ func (l *Loop) wait() error {
 	l.submit()
 	// Operations that complete at once do not count as events to wait for.
 	w := await{events: l.instant + 1, timeout: -1}
-	instant, prompt := l.instant > 0, l.prompt
-	l.instant, l.prompt = 0, false
+	instant := l.instant > 0
+	l.instant = 0
 	batch := l.pace.Batch(l.now)
 	if d, ok := l.wheel.Next(clock.Now()); ok {
 		w.timeout = d
 	}
 	posted := l.inbox.Sleep()
 	switch {
-	case prompt || posted || !l.again.Empty() || !l.failed.Empty() || len(l.backlog) > 0:
+	case posted || !l.again.Empty() || !l.failed.Empty() || len(l.backlog) > 0:
 		w.events = 0
 	case batch > 0 && w.timeout != 0:
 		w.events += uint32(batch) - 1
@@ -482,7 +481,6 @@ func (l *Loop) Dial(address netip.AddrPort, h engine.Handler) engine.Conn {
 // Adopt implements [engine.Driver].
 func (l *Loop) Adopt(fd int, peer netip.AddrPort, handler func(engine.Conn) engine.Handler) {
 	c := l.newConn(fd, peer)
-	socket.NoDelay(fd)
 	c.handler = handler(c)
 	if c.dead || c.closing {
 		c.handler = nil // the handler refused the connection

@@ -78,6 +78,22 @@ func (c *conn) revoke() []byte {
 	return s.bytes()
 }
 
+// sendLast sends the gathered data at once, together with the FIN. That saves a
+// packet and its acknowledgement, which is a tenth of the cost of a short
+// connection.
+func (c *conn) sendLast() unix.Errno {
+	b := c.revoke()
+	n, errno := socket.SendLast(c.fd, b)
+	if errno != 0 && errno != unix.EAGAIN {
+		return errno
+	}
+	if n < len(b) {
+		c.keep(b[n:])
+		c.awaitWritable()
+	}
+	return 0
+}
+
 // submitSends submits the gathered sends.
 func (l *Loop) submitSends() {
 	for _, i := range l.sends.round {
@@ -87,7 +103,6 @@ func (l *Loop) submitSends() {
 			continue
 		}
 		s.conn.sending = sendFlying
-		l.prompt = l.prompt || s.conn.closing || s.conn.finish
 		l.pushInstant(sqe{
 			opcode:   opSend,
 			fd:       int32(s.conn.fd),
@@ -214,7 +229,7 @@ func (c *conn) emptied() {
 	case c.closing:
 		c.shut()
 	case c.finish:
-		_ = unix.Shutdown(c.fd, unix.SHUT_WR)
+		socket.Shutdown(c.fd)
 	}
 }
 

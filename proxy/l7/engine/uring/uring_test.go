@@ -32,6 +32,11 @@ func TestEngine(t *testing.T) {
 	enginetest.Run(t, func() (engine.Driver, error) { return New() })
 }
 
+func TestTheEndTravelsWithTheLastData(t *testing.T) {
+	allowed(t)
+	enginetest.LastPacket(t, func() (engine.Driver, error) { return New() })
+}
+
 func TestSplice(t *testing.T) {
 	allowed(t)
 	enginetest.Splice(t, func(call func(from, to, n int) (int, unix.Errno)) (engine.Driver, *splice.Pipes) {
