@@ -32,7 +32,7 @@ func TestNobodyGetsInWhomHAProxyRefuses(t *testing.T) {
 		},
 		{
 			name:     "a text that is in the query",
-			frontend: " http-request deny if { url_reg -i union.*select }",
+			frontend: " http-request deny if { url_reg -i union.{1,20}select }",
 			want:     "union", report: "a route looks for it in the path, and not in the query",
 		},
 		{

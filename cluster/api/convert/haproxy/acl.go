@@ -21,8 +21,17 @@ type unable string
 func (u unable) Error() string { return string(u) }
 
 // condition reads what follows if or unless in the words of a directive. Without either, it always
-// holds.
+// holds. Within withValues, both results are for the present values of the variables.
 func (c *converter) condition(s *section, words []string) (rest []string, when *formula, err error) {
+	rest, when, err = c.plainCondition(s, words)
+	if v := c.valued; v != nil && err == nil {
+		return v.words[len(v.words)-len(rest):], join(and, when, v.when), nil
+	}
+	return rest, when, err
+}
+
+// plainCondition is condition for the words as they are written.
+func (c *converter) plainCondition(s *section, words []string) (rest []string, when *formula, err error) {
 	c.partly = ""
 	i := slices.IndexFunc(words, func(w string) bool { return w == "if" || w == "unless" })
 	if i < 0 {
@@ -131,7 +140,9 @@ func (c *converter) named(s *section, name string, depth int) (*formula, error) 
 	if c.conditions[s.head] == nil {
 		c.conditions[s.head] = map[string]*formula{}
 	}
-	c.conditions[s.head][key] = f
+	if !slices.ContainsFunc(lines, func(d *directive.Directive) bool { return strings.HasPrefix(d.Arg(2), "var(") }) {
+		c.conditions[s.head][key] = f // What a variable stands for depends on the rule that asks.
+	}
 	return f, nil
 }
 
@@ -148,8 +159,12 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 			return f, err
 		}
 	}
-	if all := calls(words[0]); all[0].name == "env" {
+	all := calls(words[0])
+	switch all[0].name {
+	case "env":
 		return c.testEnvironment(all, words[1:])
+	case "var":
+		return c.testVariable(s, words)
 	}
 	if f, err := c.testCertificate(words); f != nil || err != nil {
 		return f, err
@@ -157,56 +172,29 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 	if f := exactly(words); f != nil && c.exact {
 		return f, nil
 	}
+	with, err := c.comparison(words[1:])
+	if err != nil {
+		return nil, err
+	}
+	if value, fixed := constant(all); fixed {
+		return with.decide(all[0].name, value)
+	}
+	if c.staysZero(all, with) {
+		return &formula{op: never}, nil
+	}
 	e, err := c.sample(s, words[0])
+	if e.on == field && e.name != "" && e.name[0] != ':' && !isToken(e.name) {
+		return &formula{op: never}, nil // No request has a field with such a name.
+	}
 	if err != nil {
 		return nil, err
 	}
 	if len(e.others) > 0 {
 		return nil, unable(fmt.Sprintf("a route compares a part of the request, and not what %s makes of it", e.others[0].name))
 	}
-	fold, found, binary := false, false, false
-	values := words[1:]
-	for len(values) > 0 && strings.HasPrefix(values[0], "-") && len(values[0]) == 2 {
-		flag := values[0]
-		values = values[1:]
-		switch flag {
-		case "-i":
-			fold = true
-		case "-n", "--":
-		case "-m", "-f", "-M", "-u":
-			if len(values) == 0 {
-				return nil, unable(flag + " needs a word behind it")
-			}
-			word := values[0]
-			values = values[1:]
-			switch {
-			case flag == "-f":
-				more, err := c.patterns(word)
-				if err != nil {
-					return nil, unable(err.Error())
-				}
-				values = append(values[:len(values):len(values)], more...)
-			case flag == "-m" && word == "found":
-				found = true
-			case flag == "-m" && e.on == payload:
-				binary, e.behind = word == "bin", e.behind || word == "sub" || word == "end"
-			case flag == "-m" && word == "ip" && e.on != client && e.on != destination:
-				return nil, unable("a route compares texts, and not networks: write trusted_sources, and sources of the route")
-			case flag == "-m" && word != "ip" && word != "int" && word != "bool":
-				how, known := suffixes[word]
-				if e.folder = word == "dir"; !known && !e.folder {
-					return nil, unable(fmt.Sprintf("Pharos does not compare by -m %s", word))
-				}
-				e.how = how
-			case flag == "-m" && word == "int" && slices.ContainsFunc(values, isRange) && (e.on == field || e.on == cookie || e.on == query):
-				e.number = true
-			case flag == "-M":
-				return nil, unable("maps have no counterpart: write a route for each line of the file")
-			}
-		}
-		if flag == "--" {
-			break
-		}
+	fold, found, values := with.fold, with.way == "found", with.values
+	if err := e.compareBy(with); err != nil {
+		return nil, err
 	}
 	if e.on == payload && found {
 		return &formula{op: always}, nil // it only waits until the client has sent something
@@ -215,7 +203,7 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 	case e.on == payload && e.behind:
 		return nil, noProtocol
 	case e.on == payload:
-		return spoken(values, binary)
+		return spoken(values, with.way == "bin")
 	case found || len(values) == 0:
 	case e.number:
 		return above(e, values)
@@ -227,27 +215,32 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 	return c.compare(s, e, values, fold || e.fold, found)
 }
 
+// compareBy takes up the way to compare that -m names.
+func (e *sample) compareBy(with comparison) error {
+	isText := e.on == field || e.on == cookie || e.on == query
+	switch way := with.way; {
+	case way == "" || way == "found":
+	case e.on == payload:
+		e.behind = e.behind || way == "sub" || way == "end"
+	case way == "ip" && e.on != client && e.on != destination:
+		return unable("a route compares texts, and not networks: write trusted_sources, and sources of the route")
+	case way == "bool" && isText:
+		return unable("a route compares texts, and not numbers")
+	case way == "int":
+		e.number = e.number || isText && slices.ContainsFunc(with.values, isRange)
+	case way != "ip" && way != "bool":
+		how, known := suffixes[way]
+		if e.folder = way == "dir"; !known && !e.folder {
+			return unable(fmt.Sprintf("Pharos does not compare by -m %s", way))
+		}
+		e.how = how
+	}
+	return nil
+}
+
 // isRange reports whether a word makes a number stand for others, too: gt, or a range such as 1:5.
 func isRange(word string) bool {
 	return slices.Contains([]string{"eq", "ge", "gt", "le", "lt"}, word) || strings.Contains(word, ":")
-}
-
-// patterns reads a file with a pattern on each line.
-func (c *converter) patterns(name string) ([]string, error) {
-	data, _, err := c.file(name)
-	if err != nil {
-		return nil, err
-	}
-	var all []string
-	for line := range strings.Lines(string(data)) {
-		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
-			all = append(all, line)
-		}
-	}
-	if len(all) == 0 {
-		return nil, fmt.Errorf("the file %s is empty", name)
-	}
-	return all, nil
 }
 
 // compare makes a condition of a sample and its values.
@@ -258,13 +251,19 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 		if err != nil {
 			return nil, err
 		}
-		return early(f), nil
+		if e.ofTLS && f.op == is { // This tells ssl_fc_sni from the header field, even if no rule changes that.
+			a := *f.atom
+			a.early = true
+			f = newAtom(a)
+		}
+		if e.ofTLS && c.at != nil {
+			f = join(and, newAtom(atom{on: secure}), f)
+		}
+		return c.asItCame(f), nil
 	}
 	switch e.on {
 	case "always_true":
 		return &formula{op: always}, nil
-	case "always_false":
-		return &formula{op: never}, nil
 	case secure, hello, asks:
 		return newAtom(atom{on: e.on, name: e.name}), nil
 	case user: // http_auth_group names the groups as well
@@ -359,7 +358,7 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 		}
 		if e.query && !e.folder && e.how != domain && slices.ContainsFunc(texts, func(t text) bool { return t.how != begin }) {
 			if !e.decoded {
-				return c.target(s, texts)
+				return c.url(s, texts)
 			}
 			c.partly = pathAlone
 		}

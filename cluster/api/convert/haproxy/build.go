@@ -125,6 +125,9 @@ func (b *builder) run(rules []*rule) {
 		b.checkFields(r)
 		b.c.checkPort(b.l, r.line, r.when)
 		v, _ := r.when.value(b.known)
+		if v == yes {
+			b.checkTexts(r)
+		}
 		switch {
 		case v == no:
 			i++
@@ -168,7 +171,7 @@ func (b *builder) checkPath(r *rule) {
 		}
 		_, on := r.when.with(path, yes)
 		for _, a := range on {
-			if w.concerns(a.texts) && b.have.known(a) != no {
+			if !a.early && w.concerns(a.texts) && b.have.known(a) != no {
 				b.c.account.Say(r.line, convert.Lost, "an earlier rule replaces the path, and routes compare the one that the client has sent")
 				return
 			}
@@ -269,7 +272,7 @@ func (b *builder) rewritten(r *rule, changes *changes, w *rewriting) bool {
 				return false
 			}
 			v.set(&route)
-			b.add(route, r, changes, v.path)
+			b.add(route, r, changes, v.path+w.query)
 		}
 	}
 	return all

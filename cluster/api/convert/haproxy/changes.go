@@ -123,7 +123,7 @@ func (c *changes) apply(r *registry.Route, path string) {
 	response, rules := c.responseRules(c.responses)
 	path = strings.ReplaceAll(path, "$$", "%24")
 	texts := append(append(c.request.texts(), response.texts()...), c.host, path)
-	r.Variables = strings.HasPrefix(path, "$") ||
+	r.Variables = strings.HasPrefix(path, "$") || strings.Contains(path, "?") ||
 		slices.ContainsFunc(texts, func(s string) bool { return strings.Contains(strings.ReplaceAll(s, "$$", ""), "${") })
 	text := func(s string) string {
 		if r.Variables {

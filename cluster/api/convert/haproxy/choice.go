@@ -31,6 +31,10 @@ func (c *converter) useBackend(s *section, line *directive.Directive, otherwise 
 		return append(rules, &rule{line: line, when: when, does: unnamed})
 	}
 	to := c.backend(name)
+	if to == nil && c.valued != nil {
+		c.account.Say(line, convert.Converted, "")
+		return []*rule{{line: line, when: when, does: action{allow: true, next: otherwise}}}
+	}
 	if to == nil {
 		c.account.Say(line, convert.Lost, fmt.Sprintf("there is no backend %s in the file", name))
 		return nil
@@ -81,7 +85,7 @@ func (c *converter) chosen(s *section, line *directive.Directive, name string, w
 	}
 	var rules []*rule
 	add := func(how how, value, name string) error {
-		is, err := c.compare(s, sample{on: e.on, name: e.name, how: how, early: e.early}, []string{value}, e.fold, false)
+		is, err := c.compare(s, sample{on: e.on, name: e.name, how: how, ofTLS: e.ofTLS, early: e.early || c.valued != nil}, []string{value}, e.fold, false)
 		if err != nil {
 			return err
 		}

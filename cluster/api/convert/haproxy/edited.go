@@ -2,10 +2,13 @@ package haproxy
 
 import (
 	"cmp"
+	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
@@ -62,18 +65,94 @@ func (b *builder) checkFields(r *rule) {
 	}
 }
 
-// early returns a formula whose atoms are about the request as it came, as those of a variable are.
-func early(f *formula) *formula {
+// asItCame returns a formula whose atoms are about the request as it came, as those of a variable are.
+func (c *converter) asItCame(f *formula) *formula {
 	if f.op == is {
 		a := *f.atom
-		a.early = a.on == host || a.on == field
+		a.early = a.early || c.changed[partOf(a.on, a.name)] // Otherwise it is the same atom, of which more is known.
 		return newAtom(a)
 	}
 	out := &formula{op: f.op}
 	for _, p := range f.parts {
-		out.parts = append(out.parts, early(p))
+		out.parts = append(out.parts, c.asItCame(p))
 	}
 	return out
+}
+
+// partOf names a part of a request that rules can change: a header field in lower case, or "/" for the path. It is
+// empty for other subjects.
+func partOf(on subject, name string) string {
+	return map[subject]string{field: strings.ToLower(name), host: "host", path: "/"}[on]
+}
+
+// changedBy returns the part of requests that a line changes, or "".
+func changedBy(line *directive.Directive) string {
+	how, what, _ := strings.Cut(line.Arg(1), "-")
+	switch {
+	case line.Words[0] == "reqrep" || line.Words[0] == "reqirep":
+		return "/"
+	case line.Words[0] != "http-request" || !slices.Contains([]string{"set", "add", "del", "replace"}, how):
+	case what == "header" || what == "value":
+		return strings.ToLower(strings.TrimSuffix(line.Arg(2), ":"))
+	case what == "path" || what == "pathq" || what == "uri":
+		return "/"
+	}
+	return ""
+}
+
+// reads returns the parts of the request that a formula is about, as rules have left them.
+func (f *formula) reads() (parts []string) {
+	if f.op == is && !f.atom.early {
+		return []string{partOf(f.atom.on, f.atom.name)}
+	}
+	for _, p := range f.parts {
+		parts = append(parts, p.reads()...)
+	}
+	return parts
+}
+
+// changedBefore reports whether a rule before an http-request may have changed one of some parts of the request.
+func (c *converter) changedBefore(s *section, line *directive.Directive, parts []string) bool {
+	if parts = slices.DeleteFunc(parts, func(part string) bool { return !c.changed[part] }); len(parts) == 0 {
+		return false
+	}
+	changes := func(d *directive.Directive) bool { return slices.Contains(parts, changedBy(d)) }
+	return slices.ContainsFunc(s.lines()[:slices.Index(s.lines(), line)], changes) || s.kind != "frontend" &&
+		slices.ContainsFunc(c.sections, func(f *section) bool { return leadsTo(f, s) && slices.ContainsFunc(f.lines(), changes) })
+}
+
+// sampled finds the samples in a text that read the path, or else a header field, whose name is the group.
+var sampled = regexp.MustCompile(`%\[(?:(?:path|pathq|url)[,\]]|(?:req\.)?f?hdr\(([^,)]+))`)
+
+// partsIn returns the parts of the request that a line puts into a text.
+func partsIn(line *directive.Directive) (parts []string) {
+	for _, m := range sampled.FindAllStringSubmatch(textOf(line), -1) {
+		parts = append(parts, cmp.Or(strings.ToLower(m[1]), "/"))
+	}
+	if words := line.Words[:min(len(line.Words), 3)]; slices.Contains(words, "redirect") {
+		switch {
+		case slices.Contains(words, "scheme"):
+			parts = append(parts, "host", "/")
+		case slices.Contains(words, "prefix"):
+			parts = append(parts, "/")
+		}
+	}
+	return parts
+}
+
+// checkTexts reports a rule that holds, and takes a part of the request that an earlier one has changed.
+func (b *builder) checkTexts(r *rule) {
+	if len(b.c.changed) == 0 || r.stage != onRequest || r.line.Words[0] == "use_backend" || r.does.replaces != nil {
+		return // Other checks are for these.
+	}
+	for _, part := range partsIn(r.line) {
+		for _, before := range b.changes {
+			e, w := before.does.edits, before.does.replaces
+			if before.line != r.line && (e != nil && strings.EqualFold(e.name, part) || w != nil && part == "/" && w.mayMatch(b.have.paths)) {
+				b.c.account.Say(r.line, convert.Lost, fmt.Sprintf("it takes what line %d has changed, and the variables of a route have what the client has sent", before.line.At.Line))
+			}
+		}
+	}
 }
 
 // stage says when HAProxy applies a rule. A response passes the backend first, and then the frontend.

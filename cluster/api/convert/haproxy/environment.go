@@ -2,8 +2,6 @@ package haproxy
 
 import (
 	"fmt"
-	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -52,17 +50,8 @@ func (c *converter) ofEnvironment(all []call) (value string, ofNode bool, err er
 	if !known {
 		return "", false, notSet(name)
 	}
-	for _, one := range all[1:] {
-		switch one.name {
-		case "lower":
-			value = strings.ToLower(value)
-		case "upper":
-			value = strings.ToUpper(value)
-		default:
-			return "", false, unable(fmt.Sprintf("%s has no counterpart: give the variable the value that it makes", one.name))
-		}
-	}
-	return value, false, nil
+	value, err = inOtherCase(value, all[1:])
+	return value, false, err
 }
 
 // testEnvironment decides a condition on a variable, which is the same for all requests.
@@ -71,65 +60,12 @@ func (c *converter) testEnvironment(all []call, values []string) (*formula, erro
 	if err != nil {
 		return nil, err
 	}
-	way, fold := "str", false
-	for len(values) > 0 && len(values[0]) == 2 && values[0][0] == '-' {
-		flag := values[0]
-		if values = values[1:]; flag == "--" {
-			break
-		}
-		switch {
-		case flag == "-i":
-			fold = true
-		case flag == "-m" && len(values) > 0:
-			way, values = values[0], values[1:]
-		default:
-			return nil, unable("a condition on the environment has no " + flag)
-		}
+	with, err := c.comparison(values)
+	if err != nil {
+		return nil, err
 	}
-	holds := false
-	how, isText := suffixes[way]
-	number, notNumber := strconv.Atoi(value)
-	switch {
-	case way == "found":
-		holds = true
-	case ofNode:
+	if ofNode && with.way != "found" {
 		return nil, unable("all nodes have the same routes, whatever their names are")
-	case isText:
-		for _, v := range values {
-			t := text{how, v, fold}
-			if reason := notRegex(t); reason != "" {
-				return nil, unable(reason)
-			}
-			holds = holds || t.holds(value)
-		}
-	case way == "bool" && notNumber == nil:
-		holds = number != 0
-	case way == "int" && notNumber == nil:
-		if holds, err = meetsNumbers(number, values); err != nil {
-			return nil, err
-		}
-	default:
-		return nil, unable(fmt.Sprintf("the value of %s cannot be compared by -m %s", all[0].args[0], way))
 	}
-	if holds {
-		return &formula{op: always}, nil
-	}
-	return &formula{op: never}, nil
-}
-
-// meetsNumbers reports whether a number meets patterns such as 1 2, or gt 5.
-func meetsNumbers(number int, values []string) (bool, error) {
-	how, holds := "eq", false
-	for _, v := range values {
-		if slices.Contains([]string{"eq", "ge", "gt", "le", "lt"}, v) {
-			how = v
-			continue
-		}
-		n, err := strconv.Atoi(v)
-		if err != nil {
-			return false, unable(fmt.Sprintf("%q is no number", v))
-		}
-		holds = holds || map[string]bool{"eq": number == n, "ge": number >= n, "gt": number > n, "le": number <= n, "lt": number < n}[how]
-	}
-	return holds, nil
+	return with.decide("env", value)
 }

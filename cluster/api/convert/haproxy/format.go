@@ -98,18 +98,11 @@ func closing(s string) int {
 func (c *converter) value(s *section, expression string) (string, error) {
 	all := calls(expression)
 	first := all[0]
-	if first.name == "var" && len(first.args) == 1 && c.variables[first.args[0]] != "" {
-		inner := c.variables[first.args[0]]
-		if len(all) > 1 {
-			inner += expression[strings.Index(expression, ")")+1:]
-		}
-		return c.value(s, inner)
-	}
 	if first.name == "ssl_fc" && len(all) == 2 && all[1].name == "iif" && len(all[1].args) == 2 && all[1].args[0] == "https" && all[1].args[1] == "http" {
 		return schemeMark, nil
 	}
-	if first.name == "str" && len(first.args) == 1 && len(all) == 1 {
-		return escape(first.args[0]), nil
+	if value, fixed := constant(all); fixed {
+		return escape(value), nil
 	}
 	if first.name == "ssl_c_s_dn" && len(all) == 1 && len(first.args) == 1 && strings.EqualFold(first.args[0], "cn") {
 		return "${certificate.common_name}", nil
@@ -132,6 +125,8 @@ func (c *converter) value(s *section, expression string) (string, error) {
 		return "", unable(fmt.Sprintf("%s has no counterpart among the variables of a route", expression))
 	case len(e.others) > 0 || e.how != equal || e.fold:
 		return "", unable(fmt.Sprintf("variables of a route cannot be changed, as %s asks for", expression))
+	case e.list:
+		return "", lastOfList
 	}
 	switch e.on {
 	case host:

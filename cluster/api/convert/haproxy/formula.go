@@ -256,6 +256,15 @@ func (a *atom) hasNumber(number int) bool {
 	return number >= low && number <= high
 }
 
+// size returns how many parts a formula has.
+func (f *formula) size() int {
+	n := 1
+	for _, p := range f.parts {
+		n += p.size()
+	}
+	return n
+}
+
 // alternatives returns the parts of which one must hold.
 func (f *formula) alternatives() []*formula {
 	if f.op == or {

@@ -21,6 +21,9 @@ func (c *converter) limit(l *convert.Listener, line *directive.Directive, when, 
 		return nil, unable("a limit refuses all clients that exceed it: write each one as a rule of its own")
 	}
 	r := limits[0].limit
+	if r.among != nil && !excludes(rest, negate(r.among)) {
+		return nil, unable("a limit refuses the requests that it counts, and no others: give the rule the condition of its track-sc")
+	}
 	note := "clients that exceed it are answered by 429"
 	if l != nil && !l.Protocol.HTTP() {
 		note = "clients that exceed it are refused"
@@ -30,7 +33,7 @@ func (c *converter) limit(l *convert.Listener, line *directive.Directive, when, 
 		return nil, nil
 	}
 	c.account.Say(line, convert.Converted, note+", and each route counts by itself")
-	limit := registry.RouteLimit{Rate: r.perSecond, Burst: r.burst, Status: r.statuses, Requests: r.connections}
+	limit := registry.RouteLimit{Rate: r.perSecond, Burst: r.burst, Status: r.statuses, Requests: r.connections, IPv6Prefix: r.ipv6Prefix}
 	if r.key != registry.ClientKeyAddress {
 		limit.Key, limit.Name = registry.RouteKey(r.key), r.name
 	}
@@ -46,11 +49,11 @@ func (c *converter) limit(l *convert.Listener, line *directive.Directive, when, 
 // limitListener makes a limit the one of a whole listener. It returns false if the listener has another one.
 func limitListener(l *convert.Listener, r *rate, exempt []netip.Prefix) bool {
 	if l.ClientLimit == nil {
-		l.ClientLimit = &registry.ClientLimit{Exempt: exempt}
+		l.ClientLimit = &registry.ClientLimit{Exempt: exempt, IPv6Prefix: r.ipv6Prefix}
 	}
 	to := l.ClientLimit
 	switch {
-	case !slices.Equal(to.Exempt, exempt):
+	case !slices.Equal(to.Exempt, exempt), to.IPv6Prefix != r.ipv6Prefix:
 	case r.connections > 0 && to.Connections == 0 && r.key == registry.ClientKeyAddress:
 		to.Connections = r.connections
 		return true

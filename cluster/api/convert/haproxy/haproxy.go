@@ -30,7 +30,6 @@ type converter struct {
 	byName   map[string]*section
 
 	conditions map[*directive.Directive]map[string]*formula // ACLs, by the head of their section
-	variables  map[string]string                            // what var(NAME) stands for
 	partly     string                                       // what the last condition leaves out, or ""; see whole
 	responding bool                                         // the condition of a rule for responses is being read
 	monitoring bool                                         // the condition of a monitor fail is being read
@@ -47,6 +46,15 @@ type converter struct {
 	userlists  map[string][]string
 
 	resumptions []resumption
+
+	at        *directive.Directive                   // the rule of HTTP that is being read, or nil
+	valued    *valued                                // see withValues
+	writers   map[string][]*directive.Directive      // the lines that change a variable, by its name
+	written   map[*directive.Directive][]string      // the same, the other way round
+	elsewhere map[string]bool                        // variables that something other than a rule changes
+	assigned  map[[2]*directive.Directive]assignment // by the head of the section and the line
+	changed   map[string]bool                        // the parts of requests that some rule changes, as partOf names them
+	raised    map[string]bool                        // whether something changes the counters gpc, and gpt
 
 	env      environment
 	unknowns map[*directive.Directive]error // why lines lack the value of a variable
@@ -66,10 +74,12 @@ func Read(draft *convert.Draft, file convert.Source) error {
 // its frontend.
 func ReadAll(draft *convert.Draft, files []convert.Source) error {
 	c := &converter{
-		draft: draft, byName: map[string]*section{}, conditions: map[*directive.Directive]map[string]*formula{}, variables: map[string]string{},
+		draft: draft, byName: map[string]*section{}, conditions: map[*directive.Directive]map[string]*formula{},
 		rules: map[*section][]*rule{}, pools: map[poolKey]*convert.Pool{}, spares: map[*section]*section{}, used: map[*section]bool{}, taken: map[string]*section{}, userlists: map[string][]string{},
 		certificates: map[string]string{}, incomplete: map[string]string{}, links: map[string]link{}, unbound: map[*section]*section{},
-		forced: map[*directive.Directive]*section{},
+		forced: map[*directive.Directive]*section{}, writers: map[string][]*directive.Directive{}, elsewhere: map[string]bool{},
+		assigned: map[[2]*directive.Directive]assignment{}, changed: map[string]bool{}, raised: map[string]bool{},
+		written: map[*directive.Directive][]string{},
 	}
 	c.env, c.unknowns = environment{draft.System, map[string]string{}}, map[*directive.Directive]error{}
 	for _, file := range files {
@@ -95,9 +105,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) error {
 	c.findWebroots()
 	c.implyHTTP()
 	c.findLinks()
-	for _, s := range c.sections {
-		c.setVariables(s)
-	}
+	c.findVariables()
 	for _, s := range c.sections {
 		if s.kind == "frontend" || s.kind == "listen" {
 			c.frontend(s)

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -19,7 +20,9 @@ type rate struct {
 	perSecond   float64
 	burst       int
 	connections int
-	statuses    []int // the rate counts only requests that end with one of these; empty: all
+	ipv6Prefix  int      // 0: as Pharos has it by default
+	among       *formula // Only these requests are counted, while the condition holds for others too; nil: it does not.
+	statuses    []int    // the rate counts only requests that end with one of these; empty: all
 }
 
 // counters are what HAProxy counts of clients and Pharos can limit. The value says whether it is a
@@ -59,20 +62,31 @@ func (c *converter) exceeds(s *section, e sample, values []string) (*formula, er
 	if err != nil || most < 1 {
 		return nil, unable(fmt.Sprintf("%q is no limit", values[1]))
 	}
-	table, counted := s, &formula{op: always}
 	limit := rate{key: registry.ClientKeyAddress, statuses: countedStatuses(counter)}
+	var table *section
+	var counted *formula
 	if strings.HasPrefix(one.name, "src_") {
-		if len(one.args) > 0 {
+		if table = s; len(one.args) > 0 {
 			table = c.table(one.args[0])
+		}
+		if counted, err = c.trackedIn(table, &limit); err == nil {
+			if _, byAddress := counted.with(client, yes); len(counted.reads()) > len(byAddress) {
+				limit.among, counted = counted, &formula{op: always}
+			}
 		}
 	} else {
 		number := strings.TrimPrefix(strings.TrimSuffix(one.name, "_"+counter), "sc")
 		if number == "" && len(one.args) > 0 {
 			number = one.args[0]
 		}
-		if table, counted, err = c.tracked(s, number, &limit); err != nil {
-			return nil, err
-		}
+		lines := slices.DeleteFunc(slices.Clone(s.lines()), func(d *directive.Directive) bool { return tracking(d) == nil || tracking(d)[0] != "track-sc"+number })
+		table, counted, err = c.tracked(s, lines, &limit)
+	}
+	if err != nil || counted.op == never {
+		return counted, err
+	}
+	if table != nil && table.last("stick-table") != nil && limit.ipv6Prefix == 0 && places(table.last("stick-table").Words, "type")["type"] == "ipv6" {
+		limit.ipv6Prefix = 128
 	}
 	if !counters[counter] {
 		limit.connections = most
@@ -103,18 +117,57 @@ func (c *converter) table(name string) *section {
 	return nil
 }
 
-// tracked finds the directive that tracks clients under a number. It returns the section with the table, and which
+// tracking returns the words of a directive from its action track-sc on. They are empty for other directives.
+func tracking(d *directive.Directive) []string {
+	if i := slices.IndexFunc(d.Words[:len(d.Words)-1], func(word string) bool { return strings.HasPrefix(word, "track-sc") }); i >= 0 {
+		return d.Words[i:]
+	}
+	return nil
+}
+
+// trackedIn returns which requests are counted in a table that a sample such as src_conn_rate looks into.
+func (c *converter) trackedIn(table *section, limit *rate) (*formula, error) {
+	if table == nil || table.last("stick-table") == nil {
+		return nil, unable("the stick table that counts clients is not in the file")
+	}
+	for _, s := range c.sections {
+		lines := slices.DeleteFunc(slices.Clone(s.lines()), func(d *directive.Directive) bool {
+			return tracking(d) == nil || cmp.Or(places(d.Words, "table")["table"], s.name) != table.name
+		})
+		if len(lines) > 0 && s.kind != "defaults" {
+			_, counted, err := c.tracked(s, lines, limit)
+			if err == nil && limit.key != registry.ClientKeyAddress {
+				err = unable("it looks for the client's address in a table that counts something else")
+			}
+			return counted, err
+		}
+	}
+	if slices.Contains(table.last("stick-table").Words, "peers") {
+		return nil, unable("no directive tracks clients for it")
+	}
+	c.account.Say(table.last("stick-table"), convert.NotNeeded, "no track-sc counts clients in it, so HAProxy limits nobody by it: if that is meant, write client_limit")
+	return &formula{op: never}, nil
+}
+
+// byNetwork finds the sample that counts clients of IPv4 by their address, and others by a network. Its group is the
+// length of that.
+var byNetwork = regexp.MustCompile(`^src,ipmask\((?:32|255\.255\.255\.255),(1[6-9]|[2-9][0-9]|1[01][0-9]|12[0-8])\)$`)
+
+// tracked reads the directives that track clients for a counter. It returns the section with the table, and which
 // requests are counted. It puts what a client is told by into the limit.
-func (c *converter) tracked(s *section, number string, limit *rate) (table *section, counted *formula, err error) {
-	action := "track-sc" + number
-	lines := slices.DeleteFunc(slices.Clone(s.lines()), func(d *directive.Directive) bool {
-		return !slices.Contains(d.Words[:len(d.Words)-1], action)
-	})
+func (c *converter) tracked(s *section, lines []*directive.Directive, limit *rate) (table *section, counted *formula, err error) {
 	if len(lines) == 0 {
 		return nil, nil, unable("no directive tracks clients for it")
 	}
-	words := lines[0].Words[slices.Index(lines[0].Words, action)+1:]
+	words := tracking(lines[0])[1:]
+	var rule *directive.Directive
+	if lines[0].Words[0] == "http-request" {
+		rule = lines[0]
+	}
+	defer c.reading(rule)()
 	switch e, err := c.sample(s, words[0]); {
+	case byNetwork.MatchString(words[0]):
+		limit.ipv6Prefix, _ = strconv.Atoi(byNetwork.FindStringSubmatch(words[0])[1]) // The regex allows only numbers.
 	case err != nil || len(e.others) > 0 || e.on != client && e.on != field && e.on != cookie:
 		return nil, nil, unable(fmt.Sprintf("Pharos counts clients by their address, a header field or a cookie, and not by %s", words[0]))
 	case e.on == field:
@@ -127,7 +180,7 @@ func (c *converter) tracked(s *section, number string, limit *rate) (table *sect
 	}
 	defer func(partly string) { c.partly, c.tracking = cmp.Or(partly, c.partly), false }(c.partly)
 	c.tracking = true
-	if words, counted, err = c.condition(s, words); err != nil {
+	if words, counted, err = c.plainCondition(s, words); err != nil {
 		return nil, nil, err
 	}
 	if counted.op != always && len(lines) > 1 {
@@ -137,4 +190,45 @@ func (c *converter) tracked(s *section, number string, limit *rate) (table *sect
 		return c.table(name), counted, nil
 	}
 	return s, counted, nil
+}
+
+var (
+	// ofOwnCounter finds the samples that read a general purpose counter or tag. One of its groups is gpc or gpt.
+	ofOwnCounter = regexp.MustCompile(`^(?:sc[0-9]?|src)_(?:get_(gp[ct])[01]?|(gpc)[01]?_rate)$`)
+	raises       = regexp.MustCompile(`(?:inc|set|add)[-_](gp[ct])`)
+)
+
+// staysZero reports whether a condition never holds, since it is on a counter that nothing in the file changes.
+func (c *converter) staysZero(all []call, with comparison) bool {
+	m := ofOwnCounter.FindStringSubmatch(all[0].name)
+	if m == nil || len(all) > 1 {
+		return false
+	}
+	kind := m[1] + m[2]
+	if _, known := c.raised[kind]; !known {
+		c.raised[kind] = c.raises(kind)
+	}
+	holds, err := with.decide("int", "0")
+	return !c.raised[kind] && err == nil && holds.op == never
+}
+
+// raises reports whether something may change the counters of a kind. If not, it says so of their tables.
+func (c *converter) raises(kind string) bool {
+	var tables []*directive.Directive
+	for _, s := range c.sections {
+		for _, line := range s.own {
+			text := textOf(line)
+			if line.Words[0] == "stick-table" && strings.Contains(text, kind) {
+				tables = append(tables, line)
+			}
+			if s.kind == "peers" || line.Words[0] == "stick-table" && slices.Contains(line.Words, "peers") ||
+				slices.ContainsFunc(raises.FindAllStringSubmatch(text, -1), func(m []string) bool { return m[1] == kind }) {
+				return true
+			}
+		}
+	}
+	for _, line := range tables {
+		c.account.Say(line, convert.Converted, "nothing in the file changes "+kind+", so rules take it for 0: if you set it through HAProxy's socket to ban clients, write deny")
+	}
+	return false
 }

@@ -77,7 +77,9 @@ func (c conditions) and(a *atom) (out conditions, never bool, err error) {
 		}
 		c.nets, never = apart(both), len(both) == 0
 	case field, cookie, query:
-		c.atoms = append(c.atoms[:len(c.atoms):len(c.atoms)], a)
+		if !slices.ContainsFunc(c.atoms, func(have *atom) bool { return have.key == a.key }) {
+			c.atoms = append(c.atoms[:len(c.atoms):len(c.atoms)], a)
+		}
 	case destination:
 		return c, false, unable(noDestination)
 	default:

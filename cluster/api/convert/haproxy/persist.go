@@ -37,7 +37,7 @@ func (c *converter) persistRules(s *section) []*rule {
 		if line.Words[0] != "ignore-persist" || !c.persists(s) {
 			continue
 		}
-		_, when, err := c.condition(s, line.Args())
+		_, when, err := c.conditionOf(s, line)
 		if err != nil {
 			c.account.Say(line, convert.Lost, err.Error()+"; persistence holds for all requests of a pool")
 			continue
@@ -59,7 +59,7 @@ func (c *converter) forcePersist(s *section, line *directive.Directive) ([]*rule
 	if given == nil || !isToken(given.Arg(1)) || !has("insert") || has("dynamic") || has("maxidle") || has("maxlife") || s.last("stick") != nil || s.last("server-template") != nil {
 		return nil, unable(notForced)
 	}
-	_, when, err := c.condition(s, line.Args())
+	_, when, err := c.conditionOf(s, line)
 	if err != nil {
 		return nil, err
 	}

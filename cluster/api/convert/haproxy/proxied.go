@@ -53,8 +53,8 @@ func (b *builder) checkPeer() {
 	}
 	for _, k := range b.kept {
 		asks := slices.ContainsFunc(k.line.Words, ofPeer.MatchString)
-		for name, value := range b.c.variables {
-			asks = asks || ofPeer.MatchString(value) && strings.Contains(textOf(k.line), "var("+name+")")
+		for _, m := range inText.FindAllStringSubmatch(textOf(k.line), -1) {
+			asks = asks || slices.ContainsFunc(b.c.writers[arguments(m[1])[0]], func(d *directive.Directive) bool { return ofPeer.MatchString(textOf(d)) })
 		}
 		if asks {
 			b.c.account.Say(k.line, convert.Lost, "fc_src is the proxy in front, and the variables of a route have the client that this proxy names")

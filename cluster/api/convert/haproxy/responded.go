@@ -28,28 +28,16 @@ func (c *converter) responded(words []string) (*formula, error) {
 	if m == nil && words[0] != "status" {
 		return nil, nil
 	}
-	way, fold, values := "", false, words[1:]
-	if m != nil {
+	with, err := c.comparison(words[1:])
+	if err != nil {
+		return nil, err
+	}
+	way, fold, values := with.way, with.fold, with.values
+	if m != nil && (way == "" || way == "int" && m[2] == "cnt") {
 		way = m[2]
 	}
-	for len(values) > 0 && len(values[0]) == 2 && values[0][0] == '-' {
-		flag := values[0]
-		if values = values[1:]; flag == "--" {
-			break
-		}
-		switch {
-		case flag == "-i":
-			fold = true
-		case flag != "-m" || len(values) == 0:
-			return nil, unable("a condition on a response has no " + flag)
-		case values[0] == "int" && (m == nil || way == "cnt"):
-			values = values[1:]
-		default:
-			way, values = values[0], values[1:]
-		}
-	}
 	if m == nil {
-		if way != "" && way != "str" {
+		if way != "" && way != "str" && way != "int" {
 			return nil, unable("a status is compared as a number")
 		}
 		return numbers(status, values)
@@ -69,7 +57,6 @@ func (c *converter) responded(words []string) (*formula, error) {
 		return nil, unable("a condition on a response does not compare by " + way)
 	}
 	if m[4] != "" && !fold {
-		var err error
 		if values, err = inCase(sample{how: how}, values); err != nil {
 			return nil, err
 		}

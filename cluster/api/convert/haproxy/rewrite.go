@@ -16,6 +16,7 @@ type rewriting struct {
 	line  *directive.Directive
 	regex string
 	with  string // the new path, in which \1 is a group; otherwise in the form that texts with variables have
+	query string // the new query with its question mark, which alone takes it away; empty: it stays
 	part  bool   // replaces only what the regex matches, and not the whole path
 	fold  bool   // The regex matches in upper and in lower case.
 	sure  bool   // the regex must match the path of each request, since HAProxy would look in the query next
@@ -38,6 +39,12 @@ func (w *rewriting) concerns(all []text) bool {
 		s, known := beginning(t)
 		return !known || !isApart(begin, from, begin, s) || !isApart(begin, to, begin, s)
 	})
+}
+
+// mayMatch reports whether the regex may be found in a path that meets some conditions.
+func (w *rewriting) mayMatch(have [][]text) bool {
+	some, _, err := w.variants(have)
+	return err != nil || len(some) > 0
 }
 
 // variant is a route's condition on the path with the new path.
@@ -112,38 +119,50 @@ func (w *rewriting) leavesCaseOpen(t text) bool {
 // with a text. ok is false if it is no such case.
 func (w *rewriting) anywhere(t text) (out []variant, all, ok bool) {
 	literal, rest := literalOf(w.regex)
-	if t.how != begin || len(t.text) < 2 || w.part || len(literal) < 2 || literal[0] != '/' || convert.HasAlternatives(w.regex) {
+	if t.how != begin || len(t.text) < 2 || w.fold || len(literal) < 2 || literal[0] != '/' || convert.HasAlternatives(w.regex) {
 		return nil, false, false
 	}
 	ended := strings.HasSuffix(w.regex, "$") && !convert.Escapes(w.regex[:len(w.regex)-1])
-	regex := strings.TrimSuffix(w.regex, "$")
-	if !ended && !strings.HasSuffix(regex, ".*") && !strings.HasSuffix(regex, "(.*)") {
+	regex, tail := strings.TrimSuffix(w.regex, "$"), ""
+	groups := regexp.MustCompile(w.regex).NumSubexp() // variants has tried it
+	switch {
+	case w.part && groups > 7:
+		return nil, false, false
+	case !ended && w.part:
+		regex, tail = regex+"(.*)", "$"+strconv.Itoa(groups+2)
+	case !ended && !strings.HasSuffix(regex, ".*") && !strings.HasSuffix(regex, "(.*)"):
 		regex += ".*"
 	}
-	between := ".*?"
-	for i := range len(t.text) {
-		before, tail := regexp.QuoteMeta(t.text[:i]), t.text[i:]
+	behind := func(before, between string) variant {
+		if before = regexp.QuoteMeta(before); t.fold && before != "" {
+			before = "(?i:" + before + ")"
+		}
 		switch {
-		case tail == "/" && len(literal) > 1:
-			between = "(?:/.*?)?" // its slash can be that of the regex
-			t.text = t.text[:i]
-		case strings.HasPrefix(literal, tail):
-			out = append(out, variant{regex: "(?s)" + before + regex, path: w.path(0, "")})
-			if !t.fold && literal == tail && slices.Contains([]string{"(.*)", "(.*)$", "", ".*", "/?(.*)", "/?(.*)$", "(/)?(.*)", "(/)?(.*)$"}, rest) {
+		case w.part && before+between != "":
+			return variant{regex: "(?s)(" + before + between + ")" + regex, path: w.path(1, tail)}
+		case tail != "":
+			return variant{regex: "(?s)" + regex, path: w.path(0, "$"+strconv.Itoa(groups+1))}
+		}
+		return variant{regex: "(?s)" + before + between + regex, path: w.path(0, "")}
+	}
+	for i := range len(t.text) {
+		before, left := t.text[:i], t.text[i:]
+		switch {
+		case left == "/":
+			return append(out, behind(before, "(?:/.*?)??")), false, true // its slash can be that of the regex
+		case (text{begin, left, t.fold}).holds(literal):
+			out = append(out, behind(before, ""))
+			if !t.fold && literal == left && slices.Contains([]string{"(.*)", "(.*)$", "", ".*", "/?(.*)", "/?(.*)$", "(/)?(.*)", "(/)?(.*)$"}, rest) {
 				return out, true, true
 			}
-		case strings.HasPrefix(tail, literal) && !t.fold && (rest == "(.*)" || rest == "(.*)$"):
-			more := regexp.QuoteMeta(tail[len(literal):])
-			return append(out, variant{regex: "(?s)" + before + regexp.QuoteMeta(literal) + "(" + more + ".*)", path: w.path(0, "")}), true, true
-		case strings.HasPrefix(tail, literal):
+		case strings.HasPrefix(left, literal) && !t.fold && !w.part && (rest == "(.*)" || rest == "(.*)$"):
+			more := regexp.QuoteMeta(left[len(literal):])
+			return append(out, variant{regex: "(?s)" + regexp.QuoteMeta(before+literal) + "(" + more + ".*)", path: w.path(0, "")}), true, true
+		case (text{begin, literal, t.fold}).holds(left):
 			return nil, false, false
 		}
 	}
-	begins := regexp.QuoteMeta(t.text)
-	if t.fold {
-		begins = "(?i:" + begins + ")"
-	}
-	return append(out, variant{regex: "(?s)" + begins + between + regex, path: w.path(0, "")}), false, true
+	return append(out, behind(t.text, ".*?")), false, true
 }
 
 // variant is variants for one condition.

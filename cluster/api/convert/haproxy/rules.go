@@ -37,7 +37,11 @@ func (c *converter) frontendRules(s *section, l *convert.Listener) []*rule {
 	var before []*rule
 	for _, line := range s.lines() {
 		if line.Words[0] == "use_backend" {
-			before = append(before, c.useBackend(s, line, choice)...)
+			rules, err := c.withValues(s, line, func() ([]*rule, error) { return c.useBackend(s, line, choice), nil })
+			if err != nil {
+				c.account.Say(line, convert.Lost, err.Error())
+			}
+			before = append(before, rules...)
 		}
 	}
 	return c.requestRules(s, l, append(before, choice...))
@@ -65,7 +69,7 @@ func (c *converter) useServer(s *section) []*rule {
 		if line.Words[0] != "use-server" {
 			continue
 		}
-		words, when, err := c.condition(s, line.Args())
+		words, when, err := c.conditionOf(s, line)
 		only := *s
 		only.all, only.own = nil, slices.DeleteFunc(slices.Clone(s.own), func(d *directive.Directive) bool {
 			return d.Words[0] == "server-template" || d.Words[0] == "server" && d.Arg(1) != line.Arg(1)
@@ -105,18 +109,22 @@ func (c *converter) forward(s *section) *rule {
 func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule) []*rule {
 	var first, later, old, redirects []*rule
 	for _, line := range s.lines() {
+		if strings.HasPrefix(line.Words[0], "http-") && isVariableAction(line.Arg(1)) {
+			c.account.Say(line, convert.NotNeeded, unread) // see assignment
+			continue
+		}
 		var rules []*rule
 		var err error
 		into := &first
 		switch line.Words[0] {
 		case "http-request":
 			into = &later
-			rules, err = c.httpRequest(s, l, line, line.Args())
+			rules, err = c.withValues(s, line, func() ([]*rule, error) { return c.httpRequest(s, l, line, line.Args()) })
 		case "http-response", "http-after-response":
-			rules, err = c.httpResponse(s, line)
+			rules, err = c.withValues(s, line, func() ([]*rule, error) { return c.httpResponse(s, line) })
 		case "redirect":
 			into = &redirects
-			rules, err = c.redirect(s, line, line.Args())
+			rules, err = c.withValues(s, line, func() ([]*rule, error) { return c.redirect(s, line, line.Args()) })
 		case "monitor-uri":
 			if l == nil {
 				continue
@@ -147,7 +155,7 @@ func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule
 			rules, err = c.httpRequest(s, l, line, append([]string{"deny"}, line.Args()...))
 		case "reqadd", "reqset", "reqdel", "reqidel", "reqrep", "reqirep", "reqdeny", "reqideny", "rspadd", "rspdel", "rspidel", "rsprep", "rspirep":
 			into = &old
-			rules, err = c.oldRule(s, line)
+			rules, err = c.withValues(s, line, func() ([]*rule, error) { return c.oldRule(s, line) })
 		default:
 			continue
 		}
@@ -231,8 +239,6 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 			return nil, nil // see common
 		}
 		return nil, unable("timeouts belong to a pool or a listener: write a route with a pool of its own")
-	case name == "set-var":
-		return nil, nil // see setVariables
 	case name == "set-src":
 		return nil, c.trust(l, line, args, when, err)
 	case err != nil:
@@ -256,6 +262,9 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 		does, unneeded, err := c.edit(s, edit, args, false)
 		if err != nil || unneeded != "" {
 			c.account.Say(line, convert.NotNeeded, unneeded)
+			if err == nil && (slices.ContainsFunc(partsIn(line), func(part string) bool { return c.changed[part] }) || c.readsLater(line, changedBy(line))) {
+				return one(action{edits: does.edits, change: func(*changes) error { return nil }}), nil // It is there for checkTexts.
+			}
 			return nil, err
 		}
 		return one(does), nil
@@ -268,10 +277,14 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 	case name == "allow":
 		return one(action{allow: true}), nil
 	case name == "set-path" || name == "set-pathq" || name == "replace-path" || name == "replace-pathq" || name == "set-uri" || name == "replace-uri":
-		w, err := c.rewriting(s, line, name, args)
+		w, matches, err := c.rewriting(s, line, name, args)
+		if err == nil && strings.Contains(w.with, "://") {
+			err = unable("servers get a path, and no URL with a host: write rewrite with host and path")
+		}
 		if err != nil {
 			return nil, err
 		}
+		when = join(and, when, matches)
 		return one(action{replaces: w, change: func(c *changes) error { return c.replace(w) }}), nil
 	case name == "lua" || strings.HasPrefix(name, "lua."):
 		return nil, unable("Lua has no counterpart: a server can do it, or the auth of a route can ask one")
@@ -297,93 +310,6 @@ func matchesAll(regex string) bool {
 var unneededActions = map[string]string{
 	"use-service": "the nodes have metrics on port 9090", "wait-for-body": "a listener waits for bodies of a known length; wait_for_body says for which", "normalize-uri": "Pharos compares normalised paths",
 	"capture": "log_fields of a route adds to the access log", "disable-l7-retry": "Pharos repeats only what may be sent twice",
-}
-
-// setVariables keeps what the variables of a section stand for, so that all rules can have them.
-func (c *converter) setVariables(s *section) {
-	for _, line := range s.own {
-		if line.Words[0] != "http-request" || !strings.HasPrefix(line.Arg(1), "set-var(") {
-			continue
-		}
-		words, when, err := c.condition(s, line.Args())
-		if err == nil {
-			err = c.setVariable(s, words, when)
-		}
-		if err != nil {
-			c.account.Say(line, convert.Lost, err.Error())
-			continue
-		}
-		c.account.Say(line, convert.Converted, "")
-	}
-}
-
-func (c *converter) setVariable(s *section, words []string, when *formula) error {
-	_, name, _ := strings.Cut(strings.TrimSuffix(words[0], ")"), "(")
-	expression := strings.Join(words[1:], " ")
-	if when.op != always || strings.Contains(expression, "var(") || c.variables[name] != "" && c.variables[name] != expression {
-		return unable("a variable can stand for one part of the request, without a condition")
-	}
-	if _, err := c.value(s, expression); err != nil {
-		if _, err := c.sample(s, expression); err != nil {
-			return err
-		}
-	}
-	c.variables[name], c.partly = expression, "" // The rules that use it say what it leaves out.
-	return nil
-}
-
-// rewriting reads a rule that replaces the path.
-func (c *converter) rewriting(s *section, line *directive.Directive, name string, args []string) (*rewriting, error) {
-	if strings.HasPrefix(name, "replace-") {
-		if len(args) != 2 {
-			return nil, unable("it needs a regex and a text")
-		}
-		if name != "replace-path" && strings.Contains(args[0]+args[1], "?") && !strings.Contains(args[0], "(.*)") {
-			return nil, unable("a route can replace the path, and not the query")
-		}
-		with, err := c.format(s, args[1])
-		return &rewriting{line: line, regex: args[0], with: with}, err
-	}
-	text := strings.Join(args, " ")
-	if before, expression, found := strings.Cut(text, "%["); found && before == "" && strings.HasSuffix(expression, "]") {
-		if w := c.substitution(line, strings.TrimSuffix(expression, "]")); w != nil {
-			return w, nil
-		}
-	}
-	for _, whole := range []string{"%[path]", "%[url]", "%[pathq]", "%[capture.req.uri]"} {
-		if before, found := strings.CutSuffix(text, whole); found && !strings.Contains(before, "%") {
-			return &rewriting{line: line, regex: "^(.*)$", with: escape(before) + `\1`}, nil
-		}
-	}
-	with, err := c.format(s, text)
-	if err == nil && strings.Contains(with, "?") {
-		err = unable("a route can replace the path, and not the query")
-	}
-	return &rewriting{line: line, regex: "^.*$", with: strings.ReplaceAll(with, `\`, "%5C")}, err
-}
-
-// substitution reads an expression such as path,regsub(^/old,/new). It returns nil for others.
-func (c *converter) substitution(line *directive.Directive, expression string) *rewriting {
-	all := calls(expression)
-	if len(all) != 2 || all[1].name != "regsub" || !c.isPath(all[0].name) {
-		return nil
-	}
-	args := all[1].args
-	fold := false
-	if len(args) == 3 && strings.Trim(args[2], "gi") == "" {
-		if once := strings.HasPrefix(args[0], "^") && !convert.HasAlternatives(args[0]); !once && args[2] != "" {
-			return nil // A route replaces one place, and g asks for all.
-		}
-		fold, args = strings.Contains(args[2], "i"), args[:2]
-	}
-	if len(args) != 2 {
-		return nil
-	}
-	return &rewriting{line: line, regex: args[0], with: escape(args[1]), part: true, fold: fold}
-}
-
-func (c *converter) isPath(name string) bool {
-	return name == "path" || name == "url" || name == "pathq" || name == "capture.req.uri"
 }
 
 // httpResponse reads a rule for responses.
@@ -423,7 +349,7 @@ func (c *converter) httpResponse(s *section, line *directive.Directive) ([]*rule
 	if e, ok := substituted(words[1:], when); ok && edit == "set" {
 		return forResponses(line, when, replacing(e))
 	}
-	if slices.ContainsFunc(words, func(word string) bool { return strings.Contains(word, "%[hdr(") }) {
+	if strings.Contains(textOf(line), "%[hdr(") {
 		return nil, unable("in a rule for responses, hdr is a field of the response, and the variables of a route have those of the request")
 	}
 	does, unneeded, err := c.edit(s, edit, words[1:], true)

@@ -18,6 +18,7 @@ type sample struct {
 	number  bool   // The text is compared as a number.
 	list    bool   // Each of the values between commas is compared by itself.
 	early   bool   // No rule changes it, since it is a variable or the server name of TLS.
+	ofTLS   bool   // Only clients that speak TLS have it.
 	behind  bool   // The bytes of a payload are not the first ones.
 	query   bool   // the query counts as well, of which a condition on the path knows nothing
 	decoded bool   // by url_dec
@@ -93,7 +94,7 @@ func arguments(s string) []string {
 var plain = map[string]subject{
 	"path": path, "url": path, "uri": path, "pathq": path, "capture.req.uri": path, "base": base, "method": method, "capture.req.method": method, "src": client,
 	"ssl_fc": secure, "dst_port": port, "query": wholeQuery, "fc_dst_port": ownPort, "dst": destination, "ssl_fc_sni": host, "req.ssl_sni": sni, "req_ssl_sni": sni, "req.ssl_hello_type": hello, "req_ssl_hello_type": hello,
-	"always_true": "always_true", "always_false": "always_false", "req.proto_http": asks, "req_proto_http": asks, "wait_end": "always_true",
+	"req.proto_http": asks, "req_proto_http": asks, "wait_end": "always_true",
 	"req.len": length, "req_len": length, "payload": payload, "req.payload": payload, "fc_rcvd_proxy": "always_true",
 }
 
@@ -107,20 +108,12 @@ var named = map[string]subject{
 func (c *converter) sample(s *section, expression string) (sample, error) {
 	all := calls(expression)
 	first := all[0]
-	if first.name == "var" && len(first.args) == 1 {
-		set := c.variables[first.args[0]]
-		if set == "" {
-			return sample{}, unable(fmt.Sprintf("the variable %s has no counterpart", first.args[0]))
+	if first.name == "var" || first.name == "capture.req.hdr" {
+		stands := c.captured
+		if first.name == "var" {
+			stands = c.onlyValue
 		}
-		e, err := c.sample(s, set)
-		if err == nil {
-			e.early = true
-			err = e.take(all[1:])
-		}
-		return e, err
-	}
-	if first.name == "capture.req.hdr" {
-		set, err := c.captured(s, first.args)
+		set, err := stands(s, first.args)
 		if err != nil {
 			return sample{}, err
 		}
@@ -130,9 +123,6 @@ func (c *converter) sample(s *section, expression string) (sample, error) {
 			err = e.take(all[1:])
 		}
 		return e, err
-	}
-	if first.name == "str" && len(first.args) == 1 && len(all) == 1 {
-		return sample{on: "str", name: first.args[0]}, nil
 	}
 	if _, known := counters[counterOf(first.name)]; known {
 		return sample{on: over, name: expression}, nil
@@ -147,7 +137,8 @@ func (c *converter) sample(s *section, expression string) (sample, error) {
 		}
 	}
 	e.query = name == "url" || name == "uri" || name == "pathq" || name == "capture.req.uri"
-	e.early = name == "ssl_fc_sni"
+	e.ofTLS = name == "ssl_fc_sni"
+	e.early = e.ofTLS || name == "capture.req.uri"
 	e.number = strings.HasSuffix(name, "_val")
 	e.behind = plain[name] == payload && len(first.args) > 0 && first.args[0] != "0"
 	if name == "query" && len(first.args) > 0 {

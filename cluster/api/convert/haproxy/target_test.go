@@ -26,6 +26,8 @@ func TestConditionsOnTheURLHaveTheQuery(t *testing.T) {
 	for condition, regex := range map[string]string{
 		"url /a": `^/a$`, "url_end /a": `/a$`, "url_beg /a": `^/a`, "url_reg /a/b+": `/a/b+`, "url_reg ^/a(/|$)": `^/a(/|$)`,
 		"url_reg ^/b|a/$": `^/b|a/$`, "url_reg ^.*/[ab]$": `/[ab]$`, "url_reg ^/[ab]/.*": `^/[ab]/`, "capture.req.uri -m end b": `b$`,
+		"url_reg /a.+b": `/a.+b`, "url_reg /*.(a|bb)$": `/*.(a|bb)$`, "url_reg ^/a/.+$": `^/a/.+$`, "url_reg ^/[^/]+/b": `^/[^/]+/b`, "url_reg ^/a[?]b": `^/a[?]b`,
+		"url_reg ^/a.b|b.a$": `^/a.b|b.a$`, "url_reg a.?b": `a.?b`, "url_reg -i A.B": `a.b`,
 	} {
 		w, holds := way{name: condition, rules: "use_backend a if { " + condition + " }", goes: map[string]string{}}, regexp.MustCompile(regex)
 		for _, url := range allTexts([]string{"/", "a", "b", "?"}, 4) {
@@ -35,7 +37,7 @@ func TestConditionsOnTheURLHaveTheQuery(t *testing.T) {
 		}
 		ways = append(ways, w)
 	}
-	checkWays(t, append(ways, way{name: "from the path into the query", rules: "http-request deny if { url_reg /a.+b }", lost: "and not in the query"}))
+	checkWays(t, append(ways, way{name: "into the query in too many ways", rules: "http-request deny if { url_reg /a.{2,9}b }", lost: "and not in the query"}))
 }
 
 func TestPathsWithAnEndingAreReplaced(t *testing.T) {

@@ -16,6 +16,8 @@ var lists = []string{
 	"pragma", "sec-websocket-extensions", "sec-websocket-protocol", "via", "x-forwarded-for",
 }
 
+const lastOfList = unable("HAProxy takes the last of the values between the commas of this field, and a route has the field as a whole")
+
 // inList makes a condition on one value of a list a condition on the whole field. HAProxy tries each value by
 // itself, so that it finds upgrade in "keep-alive, Upgrade".
 func inList(t text) text {

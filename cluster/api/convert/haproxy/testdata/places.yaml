@@ -22,7 +22,7 @@ listeners:
         respond: {status: 301, headers: {Location: "http://${header.Host}${path}/"}}
         variables: true
       - {name: video, path_regex: "(?s)/api/streaming/(.*)", pool: video, rewrite: {path: "/$1"}}
-      - {name: video-2, path_regex: "(?s)/streaming(?:/.*?)?/api/streaming/(.*)", pool: video, rewrite: {path: "/$1"}}
+      - {name: video-2, path_regex: "(?s)/streaming(?:/.*?)??/api/streaming/(.*)", pool: video, rewrite: {path: "/$1"}}
       - {name: video-3, path_regex: "(?s)/live.*?/api/streaming/(.*)", pool: video, rewrite: {path: "/$1"}}
       - {name: video-4, path_regex: "(?s)/streaming/(.*)", pool: video, rewrite: {path: "/$1"}}
       - {name: video-5, path_regex: "(?s)/live.*?/streaming/(.*)", pool: video, rewrite: {path: "/$1"}}

@@ -1,0 +1,32 @@
+package haproxy
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestWhatIsCounted(t *testing.T) {
+	const (
+		table  = "stick-table type ip size 1k store gpc0,gpt0,http_req_rate(10s)\n"
+		track  = "http-request track-sc0 src"
+		deny   = "\nhttp-request deny if { src_http_req_rate gt 30 }"
+		banned = "\nhttp-request deny if { sc0_get_gpc0 gt 0 }"
+		limit  = "\nhttp-request deny if { sc_http_req_rate(0) gt 30 }"
+	)
+	checkWays(t, []way{
+		{name: "a counter that stays 0", rules: table + track + banned + "\ntcp-request connection reject if { src_get_gpt0 eq 1 }", goes: map[string]string{"h/": "rest"}},
+		{name: "an action raises it", rules: table + track + banned + "\nhttp-request sc-inc-gpc0(0) if { path /trap }", lost: "no condition on sc0_get_gpc0"},
+		{name: "a sample raises it", rules: table + track + banned + "\nacl flag src_inc_gpc0 gt 0", lost: "no condition on sc0_get_gpc0"},
+		{name: "a peer may raise it", rules: strings.Replace(table, "store", "peers all store", 1) + track + banned, lost: "no condition on sc0_get_gpc0"},
+		{name: "0 needs a client that is tracked", rules: table + "http-request deny if { sc0_get_gpc0 eq 0 }", lost: "no condition on sc0_get_gpc0"},
+		{name: "networks of IPv6", rules: table + track + ",ipmask(32,56)" + limit, has: "ipv6_prefix: 56"},
+		{name: "single addresses of IPv6", rules: strings.Replace(table, "ip", "ipv6", 1) + track + limit, has: "ipv6_prefix: 128"},
+		{name: "networks of IPv4", rules: table + track + ",ipmask(24,56)" + limit, lost: "and not by src,ipmask(24,56)"},
+		{name: "by the address", rules: table + track + deny, has: "burst: 30"},
+		{name: "those that are counted are refused", rules: table + track + " if { path /a }" + deny + " { path /a }", has: "burst: 30"},
+		{name: "others are refused too", rules: table + track + " if { path /a }" + deny, lost: "and no others"},
+	})
+	if document, _ := checkConversion(t, "listen web\nmode http\nbind :80\nserver s 192.0.2.1:80\n"+table+deny, "", ""); strings.Contains(document, "burst") {
+		t.Errorf("clients are limited, though nothing counts them:\n%s", document)
+	}
+}

@@ -1,0 +1,67 @@
+package haproxy
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// comparison is what follows the sample in a condition (section 7.1 of HAProxy's manual).
+type comparison struct {
+	way    string // It is the word behind -m, or empty.
+	fold   bool
+	values []string // Those of files are among them.
+}
+
+// comparison reads the flags and the values of a condition.
+func (c *converter) comparison(words []string) (with comparison, err error) {
+	var ofFiles []string
+	for len(words) > 0 && len(words[0]) == 2 && words[0][0] == '-' {
+		flag := words[0]
+		if words = words[1:]; flag == "--" {
+			break
+		}
+		switch {
+		case flag == "-i":
+			with.fold = true
+			continue
+		case flag == "-n":
+			continue
+		case flag == "-M":
+			return with, unable("maps have no counterpart: write a route for each line of the file")
+		case flag != "-m" && flag != "-f" && flag != "-u":
+			return with, unable("a condition has no flag " + flag)
+		case len(words) == 0:
+			return with, unable(flag + " needs a word behind it")
+		case flag == "-m":
+			with.way = words[0]
+		case flag == "-f":
+			more, err := c.patterns(words[0])
+			if err != nil {
+				return with, unable(err.Error())
+			}
+			ofFiles = append(ofFiles, more...)
+		}
+		words = words[1:]
+	}
+	with.values = slices.Concat(words, ofFiles)
+	return with, nil
+}
+
+// patterns reads a file with a pattern on each line.
+func (c *converter) patterns(name string) ([]string, error) {
+	data, _, err := c.file(name)
+	if err != nil {
+		return nil, err
+	}
+	var all []string
+	for line := range strings.Lines(string(data)) {
+		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+			all = append(all, line)
+		}
+	}
+	if len(all) == 0 {
+		return nil, fmt.Errorf("the file %s is empty", name)
+	}
+	return all, nil
+}

@@ -1,0 +1,147 @@
+package haproxy
+
+import (
+	"fmt"
+	"regexp"
+	"regexp/syntax"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+)
+
+// This file reads the rules that replace the path, or the path together with the query, as replace-uri does. A route
+// replaces the path, and the query either stays or is replaced as a whole.
+
+const notQuery = unable("a route can replace the path, and not a part of the query")
+
+// rewriting reads such a rule. It changes only requests for which matches holds.
+func (c *converter) rewriting(s *section, line *directive.Directive, name string, args []string) (w *rewriting, matches *formula, err error) {
+	withQuery, matches := !strings.HasSuffix(name, "-path"), &formula{op: always}
+	if strings.HasPrefix(name, "replace-") {
+		if len(args) != 2 {
+			return nil, nil, unable("it needs a regex and a text")
+		}
+		w = &rewriting{line: line, regex: args[0]}
+		if w.with, err = c.format(s, args[1]); err == nil && withQuery {
+			matches, err = c.inURI(w)
+		}
+		return w, matches, err
+	}
+	text, query, hasQuery := strings.Join(args, " "), "", false
+	if i := strings.LastIndexByte(text, '?'); i >= 0 && strings.Count(text[:i], "[") == strings.Count(text[:i], "]") {
+		text, query, hasQuery = text[:i], text[i+1:], true
+	}
+	before, expression, _ := strings.Cut(text, "%[")
+	expression, ends := strings.CutSuffix(expression, "]")
+	source := calls(expression)[0].name
+	switch {
+	case !ends || !c.isPath(source) || strings.Contains(before, "%"):
+	case expression == source:
+		w = &rewriting{line: line, regex: "^(.*)$", with: escape(before) + `\1`}
+	case before == "":
+		w = c.substitution(line, expression)
+	}
+	if w == nil {
+		w, source = &rewriting{line: line, regex: "^.*$"}, "path"
+		if w.with, err = c.format(s, text); err != nil {
+			return nil, nil, err
+		}
+		w.with = strings.ReplaceAll(w.with, `\`, "%5C")
+	}
+	switch {
+	case strings.Contains(w.with, "?"), hasQuery && (!withQuery || source != "path"):
+		err = notQuery
+	case source != "path" && !withQuery:
+		c.partly = "HAProxy sends the query twice, since " + source + " has it too, and a route sends it once: write path if that is meant"
+	case source != "path":
+		matches, err = c.inURI(w)
+	case withQuery && query != "%[query]":
+		if w.query, err = c.format(s, "?"+query); err == nil {
+			err = fits("redirect_path", "/"+strings.ReplaceAll(w.query, "?", "q"))
+		}
+		if w.part {
+			c.partly = "a route replaces the query only where it replaces a part of the path"
+		}
+	}
+	return w, matches, err
+}
+
+// substitution reads an expression such as path,regsub(^/old,/new). It returns nil for others.
+func (c *converter) substitution(line *directive.Directive, expression string) *rewriting {
+	all := calls(expression)
+	if len(all) != 2 || all[1].name != "regsub" || !c.isPath(all[0].name) {
+		return nil
+	}
+	args := all[1].args
+	fold := false
+	if len(args) == 3 && strings.Trim(args[2], "gi") == "" {
+		if once := strings.HasPrefix(args[0], "^") && !convert.HasAlternatives(args[0]); !once && args[2] != "" {
+			return nil // A route replaces one place, and g asks for all.
+		}
+		fold, args = strings.Contains(args[2], "i"), args[:2]
+	}
+	if len(args) != 2 {
+		return nil
+	}
+	return &rewriting{line: line, regex: args[0], with: escape(args[1]), part: true, fold: fold}
+}
+
+func (c *converter) isPath(name string) bool {
+	return name == "path" || name == "url" || name == "pathq" || name == "capture.req.uri"
+}
+
+// origin finds what HAProxy's manual puts before a regex for the scheme and host of a URI. It matches nothing in a path.
+var origin = regexp.MustCompile(`^\^?\(\[\^\\?/:\]\*:\\?/\\?/\[\^\\?/\]\*\)\?`)
+
+// inURI makes of a rewriting whose regex is for the path with the query one for the path. It returns what the query of
+// a request must be like for the regex to match.
+func (c *converter) inURI(w *rewriting) (*formula, error) {
+	parsed, err := syntax.Parse(origin.ReplaceAllString(w.regex, "^()"), syntax.Perl)
+	if err != nil {
+		return nil, unable(notRegex(text{how: match, text: w.regex}))
+	}
+	w.sure = withoutAnchor(parsed, syntax.OpBeginText) != nil
+	groups, reaches := cutRest(parsed)
+	uses, last := 0, false
+	for _, n := range groups {
+		group := fmt.Sprintf(`\%d`, n)
+		uses, last = uses+strings.Count(w.with, group), last || strings.HasSuffix(w.with, group)
+	}
+	ended := withoutAnchor(parsed, syntax.OpEndText)
+	switch {
+	case strings.Contains(w.with, "?"), strings.Contains(w.regex, `\?`):
+		return nil, notQuery
+	case takesQuestionMark(parsed), uses > 1, uses == 1 && !last, ended != nil && ended != parsed:
+		c.partly = string(notQuery) + ", into which this regex can reach: write the rule for the path"
+	case ended == nil:
+		return newAtom(atom{on: wholeQuery, texts: []text{noQuery}}), nil
+	case uses == 0 && (reaches || !w.part):
+		w.query = "?"
+	}
+	return &formula{op: always}, nil
+}
+
+// cutRest takes from the end of a regex the .* that matches all that is left, if it has one. groups are the numbers of
+// those that end with it.
+func cutRest(r *syntax.Regexp) (groups []int, found bool) {
+	switch r.Op {
+	case syntax.OpStar:
+		if found = r.Sub[0].Op == syntax.OpAnyCharNotNL && r.Flags&syntax.NonGreedy == 0; found {
+			*r = syntax.Regexp{Op: syntax.OpEmptyMatch}
+		}
+	case syntax.OpCapture:
+		if groups, found = cutRest(r.Sub[0]); found {
+			groups = append(groups, r.Cap)
+		}
+	case syntax.OpConcat:
+		last := len(r.Sub) - 1
+		if r.Sub[last].Op == syntax.OpEndText {
+			last--
+		}
+		if groups, found = cutRest(r.Sub[last]); found {
+			r.Sub = r.Sub[:last+1]
+		}
+	}
+	return groups, found
+}

@@ -1,0 +1,56 @@
+package haproxy
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestRulesForTheURIHaveTheQuery(t *testing.T) {
+	rule := func(rule, lost string, goes ...string) way {
+		w := way{name: rule, rules: "http-request " + rule, lost: lost, goes: map[string]string{}}
+		for i := 0; i < len(goes); i += 2 {
+			w.goes[goes[i]] = goes[i+1]
+		}
+		return w
+	}
+	checkWays(t, []way{ // A path that ends with a question mark takes the query away.
+		rule("set-uri /new", "", "h/a?q", "rest /new?"),
+		rule("set-pathq /new?page=1", "", "h/a?q", "rest /new?page=1"),
+		rule("set-uri /new%[path]", "", "h/a?q", "rest /new/a?"),
+		rule("set-uri /new%[path]?%[query]", "", "h/a?q", "rest /new/a"),
+		rule("set-uri /new%[url]", "", "h/a?q", "rest /new/a"),
+		rule(`replace-uri ^/a(/.*)$ /b\1`, "", "h/a/c?q", "rest /b/c"),
+		rule("replace-uri ^/a /b", "", "h/a/c?q", "rest /b?"),
+		rule("replace-uri ^/a$ /b", "", "h/a", "rest /b", "h/a?q", "rest"),
+		rule(`replace-uri ([^/:]*://[^/]*)?(.*) \1/b\2`, "", "h/a?q", "rest /b/a"),
+		rule("set-uri %[url,regsub(/a/,/)] if { path_beg /a/ }", "", "h/a/a/?q", "rest /a/"),
+		rule("set-uri %[url,regsub(/a/,/)] if { path_beg -i /a/ }", "not of the query", "h/a/b", "rest /b"),
+		rule("set-uri %[url,regsub(/a/,/)]", "not of the query"),
+		rule(`replace-uri ^/a/(.*) /\1/b`, "can reach"),
+		rule(`replace-uri ^/([^/]+)/a/(.*) /\2`, "can reach"),
+		rule("set-path /new%[url]", "the query twice"),
+		rule("set-uri http://inner/new", "no URL with a host"),
+	})
+}
+
+func TestAPartOfThePathIsReplacedWhereItIsFirst(t *testing.T) {
+	var ways []way
+	for _, part := range []string{"/a/", "/a/b", "/b"} {
+		for _, condition := range []string{"/a", "/a/", "-i /a/", "-i /A"} {
+			when := " if { path_beg " + condition + " }"
+			some := way{name: part + when, rules: "http-request set-path %[path,regsub(" + part + ",/x)]" + when, goes: map[string]string{}}
+			all := way{name: part + "(.*)" + when, rules: "http-request replace-path " + part + `(.*) /x\1` + when, goes: map[string]string{}}
+			meets := regexp.MustCompile(strings.Replace("^"+condition, "-i ", "(?i)", 1))
+			for _, path := range allTexts([]string{"/", "a", "A", "b"}, 5)[:600] {
+				path += "/b/a/b"[:len(path)%3*3]
+				some.goes["h"+path], all.goes["h"+path] = "rest", "rest"
+				if before, after, found := strings.Cut(path, part); found && meets.MatchString(path) {
+					some.goes["h"+path], all.goes["h"+path] = "rest "+before+"/x"+after, "rest /x"+after
+				}
+			}
+			ways = append(ways, some, all)
+		}
+	}
+	checkWays(t, ways)
+}

@@ -1,0 +1,372 @@
+package haproxy
+
+import (
+	"fmt"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+)
+
+// This file is about HAProxy's variables. Routes have none that rules could set. So a rule that reads one gets in its
+// place the expressions of the set-var before it, each with the condition under which it is the last one that holds.
+
+// assignment is a value that a variable has for some requests.
+type assignment struct {
+	when       *formula
+	expression string // It is empty for requests without a value.
+}
+
+// These bound the work, since a condition can ask for variables whose conditions ask for others.
+const (
+	maxAssignments = 16
+	maxParts       = 500
+)
+
+// writes finds the actions and converters that change a variable. Its group is the name.
+var writes = regexp.MustCompile(`(?:^|,)(?:set-var|set-var-fmt|unset-var|do-resolve)\(([^,)]+)`)
+
+// findVariables notes which lines change which variables. Such a line is needed only if a rule reads what it sets.
+func (c *converter) findVariables() {
+	for _, s := range c.sections {
+		for _, line := range s.own {
+			for _, word := range line.Words {
+				for _, m := range writes.FindAllStringSubmatch(word, -1) {
+					c.writers[m[1]], c.written[line] = append(c.writers[m[1]], line), append(c.written[line], m[1])
+					c.elsewhere[m[1]] = c.elsewhere[m[1]] || s.kind == "global" || line.Words[0] == "acl"
+				}
+			}
+			if s.kind == "global" && strings.HasPrefix(line.Words[0], "set-var") {
+				c.elsewhere[line.Arg(1)] = true
+			}
+			if part := changedBy(line); part != "" {
+				c.changed[part] = true
+			}
+		}
+	}
+}
+
+// isVariableAction reports whether an action does nothing but change a variable.
+func isVariableAction(word string) bool {
+	return strings.HasPrefix(word, "set-var") || strings.HasPrefix(word, "unset-var(")
+}
+
+// onlyLogs reports whether an action is for the log alone, so that the variables in it do not matter.
+func onlyLogs(word string) bool { return word == "capture" || strings.HasPrefix(word, "set-log") }
+
+const unread = "only rules that use it matter"
+
+// reading says which line conditions and texts are of, until the function that it returns is called.
+func (c *converter) reading(line *directive.Directive) (done func()) {
+	before := c.at
+	c.at = line
+	return func() { c.at = before }
+}
+
+// conditionOf is condition for a line that comes after the rules for requests, so that it can ask for variables.
+func (c *converter) conditionOf(s *section, line *directive.Directive) (rest []string, when *formula, err error) {
+	defer c.reading(line)()
+	return c.condition(s, line.Args())
+}
+
+// assignments returns the values that a variable has for the line that is being read. For each request, exactly one of
+// their conditions holds. args are those of the sample var.
+func (c *converter) assignments(s *section, args []string) ([]assignment, error) {
+	if len(args) == 0 || len(c.writers[args[0]]) == 0 || c.elsewhere[args[0]] {
+		return nil, unable(fmt.Sprintf("the variable %s has no counterpart", strings.Join(args[:min(1, len(args))], "")))
+	}
+	name, otherwise := args[0], ""
+	if len(args) > 1 {
+		otherwise = "str(" + args[1] + ")"
+	}
+	scope, _, _ := strings.Cut(name, ".")
+	set, err := c.assignedBefore(s, name)
+	if err != nil {
+		return nil, err
+	}
+	if scope == "req" && c.responds() {
+		set = nil // It has ended with the request.
+	}
+	var all []assignment
+	left := &formula{op: always}
+	for i, a := range slices.Backward(set) {
+		if _, fixed := constant(calls(a.expression)); !fixed && (i > 0 || otherwise != "" || scope != "txn" && scope != "req") {
+			there, err := c.testAssigned(s, []string{a.expression, "-m", "found"})
+			if err != nil {
+				return nil, err
+			}
+			a.when = join(and, a.when, there) // Without a value, set-var leaves the variable as it is.
+		}
+		if when := join(and, a.when, left); when.op != never {
+			all = append(all, assignment{when, a.expression})
+		}
+		left = join(and, left, negate(a.when))
+	}
+	switch {
+	case left.op == never:
+		return all, nil
+	case scope != "txn" && scope != "req":
+		return nil, unable(fmt.Sprintf("the variable %s keeps its value from one request to the next, and routes remember nothing", name))
+	}
+	return append(all, assignment{left, otherwise}), nil
+}
+
+// assignedBefore returns what the rules before the line that is being read give a variable, in their order.
+func (c *converter) assignedBefore(s *section, name string) ([]assignment, error) {
+	var ways [][]assignment
+	if s.kind != "backend" {
+		ways = append(ways, nil) // Its own clients come without a value.
+	}
+	responds := c.responds()
+	for _, other := range c.sections {
+		switch {
+		case other.head == s.head:
+		case s.kind != "frontend" && leadsTo(other, s):
+			set, err := c.assignedIn(other, name, nil)
+			if err != nil {
+				return nil, err
+			}
+			ways = append(ways, set)
+		case responds && other.kind != "frontend" && c.writtenIn(other, name) && leadsTo(s, other):
+			return nil, unable(fmt.Sprintf("the variable %s depends on the backend that a request goes to: write this rule there", name))
+		}
+	}
+	if slices.ContainsFunc(ways, func(set []assignment) bool { return !reflect.DeepEqual(set, ways[0]) }) {
+		return nil, unable(fmt.Sprintf("the variable %s depends on the frontend that a request comes by", name))
+	}
+	own, err := c.assignedIn(s, name, c.at)
+	if len(ways) > 0 {
+		own = slices.Concat(ways[0], own)
+	}
+	return own, err
+}
+
+// responds reports whether the line that is being read is a rule for responses.
+func (c *converter) responds() bool { return c.at != nil && stageOf(c.at.Words[0], true) != onRequest }
+
+func (c *converter) writtenIn(s *section, name string) bool {
+	return slices.ContainsFunc(s.lines(), func(d *directive.Directive) bool { return slices.Contains(c.written[d], name) })
+}
+
+// assignedIn returns what the rules of a section give a variable before reader, or all of them if that is none of
+// its http-request.
+func (c *converter) assignedIn(s *section, name string, reader *directive.Directive) (set []assignment, err error) {
+	within := reader != nil && reader.Words[0] == "http-request"
+	responds := c.responds()
+	var ends *directive.Directive // Some requests get from this rule to the reader, past those between them.
+	for _, line := range s.lines() {
+		if line == reader && within {
+			reader = nil
+		}
+		switch kind := line.Words[0]; {
+		case !slices.Contains(c.written[line], name):
+			if !within && (begins(line, "http-request", "allow") || responds && c.at.Words[0] == "http-after-response" && answers(line)) {
+				ends = line
+			}
+		case kind == "http-request" && within && reader == nil, stageOf(kind, true) != onRequest && !responds:
+		case kind != "http-request" || line.Arg(1) != "set-var("+name+")":
+			return nil, unable(fmt.Sprintf("line %d changes the variable %s, and only a plain set-var of http-request has a counterpart", line.At.Line, name))
+		case ends != nil:
+			return nil, unable(fmt.Sprintf("the rule of line %d keeps some requests from getting the variable %s: set it before that rule", ends.At.Line, name))
+		case len(set) == maxAssignments:
+			return nil, unable(fmt.Sprintf("more than %d rules set the variable %s: write a route for each value", maxAssignments, name))
+		default:
+			a, err := c.assignment(s, line)
+			if err != nil {
+				c.account.Say(line, convert.Lost, err.Error())
+				return nil, unable(fmt.Sprintf("it needs the variable %s of line %d, which has no counterpart", name, line.At.Line))
+			}
+			set = append(set, a)
+		}
+	}
+	return set, nil
+}
+
+// answers reports whether HAProxy answers by itself if the rule of a line holds.
+func answers(line *directive.Directive) bool {
+	return line.Words[0] == "http-request" && slices.Contains([]string{"auth", "deny", "redirect", "return", "tarpit"}, line.Arg(1))
+}
+
+// assignment reads a set-var.
+func (c *converter) assignment(s *section, line *directive.Directive) (assignment, error) {
+	key := [2]*directive.Directive{s.head, line}
+	if a, known := c.assigned[key]; known && a.when != nil {
+		return a, nil
+	} else if known { // It has failed before, or sections that lead to each other have come back to it.
+		return a, unable("its condition depends on the variable that it sets")
+	}
+	c.assigned[key] = assignment{}
+	defer c.reading(line)()
+	defer func(responding bool, partly string) { c.responding, c.partly = responding, partly }(c.responding, c.partly)
+	c.responding = false
+	words, when, err := c.plainCondition(s, line.Args())
+	if err != nil {
+		return assignment{}, err
+	}
+	c.whole(line)
+	a := assignment{c.asItCame(when), strings.Join(words[1:], " ")}
+	_, counts := when.with(over, yes)
+	switch {
+	case a.expression == "" || strings.Contains(a.expression, "var("):
+		return a, unable("a variable can stand for a text or for a part of the request, and not for another variable")
+	case when.size() > maxParts:
+		return a, unable("too many conditions depend on one another: write these routes by hand")
+	case len(counts) > 0:
+		return a, unable("a limit refuses all clients that exceed it, and sets no variable")
+	}
+	read := when.reads()
+	if e, err := c.sample(s, a.expression); err == nil && !e.early {
+		read = append(read, partOf(e.on, e.name))
+	}
+	if c.changedBefore(s, line, read) {
+		return a, unable("an earlier rule changes what it reads, and routes have the request as the client has sent it")
+	}
+	c.account.Say(line, convert.Converted, "")
+	c.assigned[key] = a
+	return a, nil
+}
+
+// testVariable reads a condition whose first word begins with the sample var.
+func (c *converter) testVariable(s *section, words []string) (*formula, error) {
+	first := calls(words[0])[0]
+	if c.at == nil {
+		return nil, unable("only rules for requests and responses of HTTP can ask for a variable")
+	}
+	all, err := c.assignments(s, first.args)
+	if err != nil {
+		return nil, err
+	}
+	_, converters, _ := strings.Cut(words[0], ")")
+	var any []*formula
+	for _, a := range all {
+		if a.expression == "" {
+			continue // No condition holds for a sample without a value.
+		}
+		if e, err := c.sample(s, a.expression); err == nil && e.list && !slices.Contains(words, "found") {
+			return nil, lastOfList
+		}
+		holds, err := c.testAssigned(s, append([]string{a.expression + converters}, words[1:]...))
+		if err != nil {
+			return nil, err
+		}
+		any = append(any, join(and, a.when, holds))
+	}
+	return join(or, any...), nil
+}
+
+// testAssigned is test for the expression of a set-var, which has seen the request as it came.
+func (c *converter) testAssigned(s *section, words []string) (*formula, error) {
+	defer func(responding bool) { c.responding = responding }(c.responding)
+	c.responding = false
+	holds, err := c.test(s, words)
+	if err != nil {
+		return nil, err
+	}
+	return c.asItCame(holds), nil
+}
+
+// onlyValue returns the expression that a variable stands for in all requests.
+func (c *converter) onlyValue(s *section, args []string) (string, error) {
+	all, err := c.assignments(s, args)
+	if err != nil {
+		return "", err
+	}
+	if len(all) > 1 || all[0].expression == "" {
+		return "", unable(fmt.Sprintf("here, the variable %s must stand for the same part of all requests", args[0]))
+	}
+	return all[0].expression, nil
+}
+
+// valued is a line for those requests in which its variables have certain values.
+type valued struct {
+	when  *formula
+	words []string // They are those before the condition, with the values in place of the variables.
+}
+
+// inText finds a variable in a text. Its groups are the arguments of var, and the converters.
+var inText = regexp.MustCompile(`%\[var\(([^()]*)\)((?:[^\[\]]|\[[^\[\]]*\])*)\]`)
+
+// withValues calls read once for each of the values that the variables in the texts of a line can have. Meanwhile,
+// condition gives the line for that value.
+func (c *converter) withValues(s *section, line *directive.Directive, read func() ([]*rule, error)) (rules []*rule, err error) {
+	defer c.reading(line)()
+	if !slices.ContainsFunc(line.Words, inText.MatchString) || onlyLogs(line.Arg(1)) {
+		return read()
+	}
+	c.responding = c.responds()
+	words, when, err := c.condition(s, line.Args())
+	if c.responding = false; err != nil {
+		return read()
+	}
+	all := []valued{{&formula{op: always}, words}}
+	for len(all) > 0 {
+		v := all[0]
+		all = all[1:]
+		m := inText.FindStringSubmatch(strings.Join(v.words, "\n"))
+		if m == nil {
+			c.valued = &v
+			more, err := read()
+			if c.valued = nil; err != nil {
+				return nil, err
+			}
+			c.whole(line)
+			rules = append(rules, more...)
+			continue
+		}
+		values, err := c.assignments(s, arguments(m[1]))
+		if err != nil {
+			return nil, err
+		}
+		for _, a := range values {
+			if !excludes(join(and, when, v.when), a.when) {
+				all = append(all, valued{join(and, v.when, a.when), replaceAll(v.words, m[0], a.inText(m[2]))})
+			}
+		}
+		if len(all) > 2*maxAssignments {
+			return nil, unable("its variables have too many values together: write a route for each")
+		}
+	}
+	return rules, nil
+}
+
+// inText returns the value behind some converters as a part of a text.
+func (a assignment) inText(converters string) string {
+	if a.expression == "" {
+		return ""
+	}
+	if value, fixed := constant(calls(a.expression + converters)); fixed {
+		return strings.ReplaceAll(value, "%", "%%")
+	}
+	return "%[" + a.expression + converters + "]"
+}
+
+func replaceAll(words []string, old, with string) (out []string) {
+	for _, word := range words {
+		out = append(out, strings.ReplaceAll(word, old, with))
+	}
+	return out
+}
+
+// excludes reports whether it is plain from their atoms that two conditions never hold together.
+func excludes(f, other *formula) bool {
+	for _, one := range f.alternatives() {
+		parts, assumed := []*formula{one}, map[string]truth{}
+		if one.op == and {
+			parts = one.parts
+		}
+		for _, p := range parts {
+			if p.op == is {
+				assumed[p.atom.key] = yes
+			} else if p.op == not && p.parts[0].op == is {
+				assumed[p.parts[0].atom.key] = no
+			}
+		}
+		if v, _ := other.value(func(a *atom) truth { return assumed[a.key] }); v != no {
+			return false
+		}
+	}
+	return true
+}

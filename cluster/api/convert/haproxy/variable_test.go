@@ -1,0 +1,69 @@
+package haproxy
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestVariablesStandForWhatRulesHaveSet(t *testing.T) {
+	const (
+		set   = "http-request set-var(txn.v) "
+		flag  = set + "bool(true) if { path_beg /a }\n"
+		asks  = " if { var(txn.v) -m bool }\n"
+		own   = "use_backend own\nbackend own\nserver s 192.0.2.9:80\n"
+		marks = " set-header X-A 1"
+	)
+	chain := "http-request set-var(txn.v0) bool(1) if { path /a }\n"
+	for i := range 60 {
+		chain += fmt.Sprintf("http-request set-var(txn.v%d) bool(1) if { var(txn.v%d) -m bool } METH_GET || !{ var(txn.v%[2]d) -m bool }\n", i+1, i)
+	}
+	checkWays(t, []way{
+		{name: "a flag", rules: flag + "use_backend a" + asks, goes: map[string]string{"h/a": "a", "h/b": "rest"}},
+		{name: "the last rule counts", rules: flag + set + "bool(false) if { path /ab }\nuse_backend a" + asks, goes: map[string]string{"h/a": "a", "h/ab": "rest"}},
+		{name: "a rule before it sees none", rules: "acl on var(txn.v) -m found\nhttp-request deny if on\n" + set + "path\nuse_backend a if on", goes: map[string]string{"h/a": "a"}},
+		{name: "that of another frontend", rules: "http-request deny if { var(txn.v) -m beg / }\nfrontend other\nbind :81\n" + set + "path", goes: map[string]string{"h/a": "rest"}},
+		{
+			name: "names of backends", rules: set + "str(a) if { path /1 }\n" + set + "str(b) if { path /2 }\n" + set + "str(gone) if { path /3 }\nuse_backend %[var(txn.v)]\nuse_backend a",
+			goes: map[string]string{"h/1": "a", "h/2": "b", "h/3": "rest", "h/4": "rest"},
+		},
+		{
+			name: "a missing field leaves the value", rules: set + "str(x)\n" + set + "req.hdr(X-A)\nuse_backend a if { var(txn.v) -m str x }",
+			goes: map[string]string{"h/": "a", "h/ X-A: x": "a", "h/ X-A: y": "rest"},
+		},
+		{
+			name: "the path before it is replaced", rules: set + "path\nhttp-request set-path /new\nuse_backend a if { var(txn.v) -m str /old }",
+			goes: map[string]string{"h/old": "a /new", "h/x": "rest /new"},
+		},
+		{name: "from the frontend to the backend", rules: flag + own + "http-request deny" + asks, goes: map[string]string{"h/a": "403", "h/b": "own"}},
+		{name: "nothing but the log reads it", rules: set + "rand(5) if { path /a }\nhttp-request capture var(txn.v) len 3\nhttp-response set-var(txn.s) status"},
+		{name: "frontends that differ", rules: flag + own + "http-request deny" + asks + "frontend other\nbind :81\ndefault_backend own", lost: "depends on the frontend"},
+		{name: "from the backend to the frontend", rules: "http-response" + marks + asks + own + flag, lost: "depends on the backend"},
+		{name: "some go past it", rules: "http-request allow if METH_GET\n" + flag + "use_backend a" + asks, lost: "keeps some requests"},
+		{name: "some are answered before it", rules: "http-request deny if METH_PUT\n" + flag + "http-after-response" + marks + asks, lost: "keeps some requests"},
+		{name: "a field that a rule has set", rules: "http-request" + marks + "\n" + set + "hdr(x-a)\nuse_backend a if { var(txn.v) -m str 1 }", lost: "an earlier rule changes"},
+		{name: "it lasts for the connection", rules: "http-request set-var(sess.v) int(1) if { path /a }\nuse_backend a if { var(sess.v) -m bool }", lost: "routes remember nothing"},
+		{name: "it is taken away", rules: flag + "http-request unset-var(txn.v) if METH_GET\nuse_backend a" + asks, lost: "only a plain set-var"},
+		{name: "it is set only once", rules: flag + "http-request set-var(txn.v,ifnotset) int(0)\nuse_backend a" + asks, lost: "only a plain set-var"},
+		{name: "a rule for connections", rules: set + "src\ntcp-request content reject if { var(txn.v) -m ip 192.0.2.7 }", lost: "only rules for requests"},
+		{name: "the last value of a list", rules: set + "hdr(accept)\nuse_backend a if { var(txn.v) -m str a/b }", lost: "the last of the values"},
+		{
+			name: "sections that lead to each other", lost: "depends on the variable that it sets",
+			rules: "listen x\nbind :81\n" + set + "int(1)" + asks + "use_backend %[var(txn.v)]\nlisten y\nbind :82\n" + set + "int(1)" + asks + "use_backend %[var(txn.v)]",
+		},
+		{name: "a long chain ends", rules: chain + "use_backend a if { var(txn.v60) -m bool }", lost: "too many conditions"},
+	})
+}
+
+func TestTextsDoNotTakeWhatRulesHaveChanged(t *testing.T) {
+	const host, changed = "http-request set-header Host inner\n", "has changed"
+	checkWays(t, []way{
+		{name: "a field", rules: host + "http-request set-header X-A %[hdr(host)]", lost: changed},
+		{name: "one that Pharos always sends", rules: host + "http-request set-header X-Forwarded-Host %[req.hdr(Host)]", lost: changed},
+		{name: "from one that Pharos always sends", rules: "http-request set-header X-Real-IP %[src]\nhttp-request set-header X-A %[hdr(x-real-ip)]", lost: changed},
+		{name: "in the other order", rules: "http-request set-header X-A %[hdr(host)]\n" + host},
+		{name: "by a variable", rules: "http-request set-var(txn.h) hdr(host)\n" + host + "http-request set-header X-A %[var(txn.h)]", has: "${header.Host}"},
+		{name: "the path of a redirect", rules: "http-request replace-path ^/a/(.*) /\\1\nredirect scheme https", lost: changed},
+		{name: "a redirect of other paths", rules: "http-request replace-path ^/a/(.*) /c/\\1\nredirect scheme https if { path_beg /b/ }"},
+		{name: "the last value of a list", rules: "http-request set-header X-A %[hdr(x-forwarded-for)]", lost: "the last of the values"},
+	})
+}
