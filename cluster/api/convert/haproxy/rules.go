@@ -280,6 +280,8 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 		w, matches, err := c.rewriting(s, line, name, args)
 		if err == nil && strings.Contains(w.with, "://") {
 			err = unable("servers get a path, and no URL with a host: write rewrite with host and path")
+		} else if err == nil && (strings.Contains("/"+w.with+"/", "/../") || strings.Contains("/"+w.with+"/", "/./")) {
+			err = unable("the new path cannot have . or .. for a segment")
 		}
 		if err != nil {
 			return nil, err

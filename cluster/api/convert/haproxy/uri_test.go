@@ -30,6 +30,7 @@ func TestRulesForTheURIHaveTheQuery(t *testing.T) {
 		rule(`replace-uri ^/a/(.*) /\1/b`, "can reach"),
 		rule(`replace-uri ^/([^/]+)/a/(.*) /\2`, "can reach"),
 		rule("set-path /new%[url]", "the query twice"),
+		rule("set-uri /../new", "for a segment"),
 		rule("set-uri http://inner/new", "no URL with a host"),
 	})
 }
