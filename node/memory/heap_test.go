@@ -5,20 +5,43 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"testing"
+	"time"
 )
 
 func TestPercentFor(t *testing.T) {
 	for _, tt := range []struct {
 		live uint64
 		want int
-	}{{0, 800}, {8 << 20, 400}, {32 << 20, 100}, {1 << 30, 100}} {
-		if got := percentFor(tt.live, 32<<20); got != tt.want {
+	}{{0, 800}, {8 << 20, 400}, {32 << 20, 100}, {64 << 20, 50}, {1 << 30, lean}} {
+		if got := percentFor(tt.live, 32<<20, lean); got != tt.want {
 			t.Errorf("%d bytes in use: %d %%, want %d", tt.live, got, tt.want)
 		}
 	}
 }
 
-// A heap that has grown is collected as by default, and one that has shrunk is not.
+func TestGarbageGetsMoreRoomWhileCollectionsAreCostly(t *testing.T) {
+	now, spent := time.Now(), 0.0
+	f := floor{percent: lean, since: now}
+	for _, step := range []struct {
+		what  string
+		lasts time.Duration
+		share float64
+		want  int
+	}{
+		{"a burst", time.Second, 1, lean},
+		{"the rest of its period", 9 * time.Second, 0.02, lean},
+		{"a load that lasts", period, 0.25, usual},
+		{"the same load with more room", period, 0.1, usual},
+		{"its end", period, 0.01, lean},
+	} {
+		now, spent = now.Add(step.lasts), spent+step.share*step.lasts.Seconds()
+		if f.follow(now, spent); f.percent != step.want {
+			t.Errorf("after %s: %d %%, want %d", step.what, f.percent, step.want)
+		}
+	}
+}
+
+// A heap that has grown gets a smaller percentage, and one that has shrunk a larger one.
 func TestSpareFollowsTheHeap(t *testing.T) {
 	t.Setenv("GOGC", "")
 	was := debug.SetGCPercent(100)
@@ -36,7 +59,7 @@ func TestSpareFollowsTheHeap(t *testing.T) {
 	large := make([]byte, 64<<20)
 	for i := 0; current() > 110; i++ {
 		if i > 1000 {
-			t.Fatalf("a large heap: %d %%, want about 100", current())
+			t.Fatalf("a large heap: %d %%, want 100 at most", current())
 		}
 		runtime.GC()
 		runtime.Gosched()
