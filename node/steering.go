@@ -6,6 +6,7 @@ import (
 	"hash/fnv"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/pharos-lb/pharos/bgp"
@@ -62,11 +63,15 @@ func (r *reconciler) steers() bool { return r.steering != nil && r.steering.Whol
 func (n *Node) followSteering(ctx context.Context) error {
 	ticker := time.NewTicker(metaInterval)
 	defer ticker.Stop()
+	var interfaces link.Cache
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	watching.Go(func() { interfaces.Run(ctx, n.logger) })
 	for {
 		view := n.reconciler.View()
 		live, news := n.members.Watch()
 		_, stored := n.store.Watch() // a new member announces soon, and must be no stranger by then
-		n.steer(ctx, view, live)
+		n.steer(ctx, view, live, &interfaces)
 		select {
 		case <-news:
 		case <-stored:
@@ -78,8 +83,8 @@ func (n *Node) followSteering(ctx context.Context) error {
 	}
 }
 
-func (n *Node) steer(ctx context.Context, view *View, live []member.Member) {
-	interfaces, err := link.List()
+func (n *Node) steer(ctx context.Context, view *View, live []member.Member, cache *link.Cache) {
+	interfaces, err := cache.List()
 	if err != nil {
 		n.logger.Warn("steering: could not list the network interfaces, using the last list", "error", err)
 		return

@@ -1,0 +1,42 @@
+package link
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/pharos-lb/pharos/vip/netnstest"
+)
+
+func TestACacheReadsTheListOnlyAfterAChange(t *testing.T) {
+	netnstest.Need(t)
+	var c Cache
+	ctx, cancel := context.WithCancel(context.Background())
+	var group sync.WaitGroup
+	group.Go(func() { c.Run(ctx, slog.New(slog.DiscardHandler)) })
+	t.Cleanup(func() { cancel(); group.Wait() })
+	list := func() []Interface {
+		all, err := c.List()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return all
+	}
+	await := func(what string, so func() bool) {
+		t.Helper()
+		for look, limit := time.Tick(time.Millisecond), time.After(20*time.Second); !so(); {
+			select {
+			case <-look:
+			case <-limit:
+				t.Fatalf("waited in vain for %s", what)
+			}
+		}
+	}
+	await("the same list twice", func() bool { first, second := list(), list(); return &first[0] == &second[0] })
+	netnstest.IP(t, "link", "add", "cached", "type", "veth", "peer", "name", "other")
+	t.Cleanup(func() { netnstest.IP(t, "link", "del", "cached") })
+	await("the new interface", func() bool { return slices.ContainsFunc(list(), func(i Interface) bool { return i.Name == "cached" }) })
+}
