@@ -12,6 +12,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/node/recent"
+	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/meter"
 )
 
@@ -43,15 +44,21 @@ func (n *Node) keepRecent(ctx context.Context) error {
 }
 
 // readings returns what the counters of the proxy and of the kernel say now.
-func (n *Node) readings() recent.Readings {
+func (n *Node) readings() recent.Readings { return n.readingsWith(n.proxy.Status()) }
+
+func (n *Node) readingsWith(ps proxy.Status) recent.Readings {
 	v := n.reconciler.View()
 	kernel := n.forwarding.Status()
-	return readingsOf(n.config.Name, withForwarded(n.proxy.Status(), v.Config, kernel), n.proxy.Traffic(), v.Config, kernel)
+	return readingsOf(n.config.Name, withForwarded(ps, v.Config, kernel), n.proxy.Traffic(), v.Config, kernel)
 }
 
 // Activity implements api.Node.
 func (a nodeAPI) Activity(r *pharosv1.ActivityRequest) *pharosv1.NodeActivityResponse {
-	answer := a.n.recent().Ask(time.Now(), a.n.readings(), recent.Query{Wants: wanted(r), Last: r.GetLast().AsDuration(), History: r.GetHistory()})
+	status := a.n.proxy.Summary
+	if activityKinds[r.GetKind()] == recent.Server {
+		status = a.n.proxy.Status
+	}
+	answer := a.n.recent().Ask(time.Now(), a.n.readingsWith(status()), recent.Query{Wants: wanted(r), Last: r.GetLast().AsDuration(), History: r.GetHistory()})
 	out := &pharosv1.NodeActivityResponse{Lasted: durationpb.New(answer.Lasted)}
 	for _, bound := range meter.Bounds {
 		out.Bounds = append(out.Bounds, durationpb.New(bound))

@@ -43,7 +43,7 @@ func readingsOf(node string, ps proxy.Status, traffic proxy.Traffic, c registry.
 		}
 		servers := make(map[string]recent.Now, len(ps.Pools))
 		for i := range ps.Pools {
-			servers[ps.Pools[i].Name] = recent.Now{Servers: len(ps.Pools[i].Servers), Healthy: ps.Pools[i].Healthy}
+			servers[ps.Pools[i].Name] = recent.Now{Servers: ps.Pools[i].Size, Healthy: ps.Pools[i].Healthy}
 			for j := range ps.Pools[i].Servers {
 				s := &ps.Pools[i].Servers[j]
 				if !tell(recent.Server, s.Pool, s.Name, serverCounts(s), recent.Now{Open: s.InFlight, State: s.State}) {

@@ -28,7 +28,7 @@ func TestWhatCountsAsAnErrorOrARefusal(t *testing.T) {
 			{Name: "tcp", Protocol: proxy.TCP, Accepted: 50, Requests: 40},
 			{Name: "web", Protocol: proxy.HTTP, Accepted: 30, Requests: 112},
 		},
-		Pools: []proxy.PoolStatus{{Name: "app", Healthy: 1, Servers: []proxy.ServerStatus{{Pool: "app", Name: "b1", Connections: 112, Responses: web.Responses[meter.Get], InFlight: 4, State: "HEALTHY", Traffic: &light}}}},
+		Pools: []proxy.PoolStatus{{Name: "app", Size: 1, Healthy: 1, Servers: []proxy.ServerStatus{{Pool: "app", Name: "b1", Connections: 112, Responses: web.Responses[meter.Get], InFlight: 4, State: "HEALTHY", Traffic: &light}}}},
 	}
 	traffic := proxy.Traffic{
 		Listeners: []proxy.ListenerTraffic{

@@ -313,6 +313,7 @@ type ListenerStatus struct {
 // PoolStatus is the state of one pool.
 type PoolStatus struct {
 	Name    string
+	Size    int          // number of servers, also in a summary
 	Healthy int          // servers that are healthy, in service, and have a weight above 0
 	Checked bool         // every server has at least one check result, or there is no check
 	Tier    balance.Tier // the group of servers that gets new requests

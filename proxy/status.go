@@ -93,6 +93,7 @@ func (s *servedPool) status(servers bool) PoolStatus {
 	n := &s.pool.Sessions
 	ps.Sessions = SessionsStatus{Begun: n.Begun.Load(), Moved: n.Moved.Load(), Unusable: n.Unusable.Load()}
 	members := s.pool.Members()
+	ps.Size = len(members)
 	if servers {
 		ps.Servers = make([]ServerStatus, 0, len(members))
 	}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"iter"
 	"slices"
 	"strconv"
 	"strings"
@@ -48,7 +49,7 @@ func routingPage(all *pharosv1.RoutingResponse, request *pharosv1.RoutingRequest
 	for _, n := range all.GetNodes() {
 		part := &pharosv1.NodeRoutingResponse{Node: n.GetNode(), Error: n.GetError(), Sessions: n.GetSessions()}
 		for _, a := range n.GetAnnouncements() {
-			name := strings.Join([]string{n.GetNode(), a.GetVip(), a.GetPrefix(), a.GetNeighbor(), a.GetInterface()}, "|")
+			name := announcementName(n.GetNode(), a)
 			switch {
 			case !begun:
 				begun = name == last
@@ -65,6 +66,28 @@ func routingPage(all *pharosv1.RoutingResponse, request *pharosv1.RoutingRequest
 		return nil, noPage(last)
 	}
 	return page, nil
+}
+
+// announcementName returns the token of the page after an announcement.
+func announcementName(node string, a *pharosv1.Announcement) string {
+	return strings.Join([]string{node, a.GetVip(), a.GetPrefix(), a.GetNeighbor(), a.GetInterface()}, "|")
+}
+
+// nearPage returns those of a node's announcements that routingPage may need: the one that the
+// token names, a page, and one more to show that the list goes on. A node can have tens of
+// thousands, and the dashboard asks for a page every two seconds.
+func nearPage(node string, all iter.Seq[*pharosv1.Announcement], request *pharosv1.RoutingRequest) (near []*pharosv1.Announcement) {
+	size, last := int(request.GetPageSize()), request.GetPageToken()
+	begun := !strings.HasPrefix(last, node+"|")
+	for a := range all {
+		if begun = begun || announcementName(node, a) == last; !begun {
+			continue
+		}
+		if near = append(near, a); size > 0 && len(near) == size+2 {
+			break
+		}
+	}
+	return near
 }
 
 // noPage returns the error for a page after something that is no longer in the list.

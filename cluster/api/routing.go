@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"slices"
 	"sync"
 
 	"google.golang.org/grpc"
@@ -91,6 +90,6 @@ func (s *Server) NodeRouting(ctx context.Context, request *pharosv1.RoutingReque
 			answer.Sessions = append(answer.Sessions, session)
 		}
 	}
-	answer.Announcements = slices.Collect(announcements)
+	answer.Announcements = nearPage(answer.Node, announcements, request)
 	return answer, nil
 }

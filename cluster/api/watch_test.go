@@ -164,7 +164,7 @@ func TestListsComeInPages(t *testing.T) {
 		t.Errorf("the history has %v", versions)
 	}
 	h.members["n1"].node.mu.Lock()
-	h.members["n1"].node.routing = &pharosv1.NodeRoutingResponse{Node: "n1", Announcements: []*pharosv1.Announcement{{Vip: "a"}, {Vip: "b"}, {Vip: "c"}}}
+	h.members["n1"].node.routing = &pharosv1.NodeRoutingResponse{Node: "n1", Announcements: []*pharosv1.Announcement{{Vip: "a"}, {Vip: "b"}, {Vip: "c"}, {Vip: "d"}, {Vip: "e"}, {Vip: "f"}, {Vip: "g"}}}
 	h.members["n1"].node.mu.Unlock()
 	var vips []string
 	routes := &pharosv1.RoutingRequest{PageSize: 2}
@@ -176,8 +176,11 @@ func TestListsComeInPages(t *testing.T) {
 		vips = append(vips, strings.Join(namesOf(answer.GetNodes()[0].GetAnnouncements(), (*pharosv1.Announcement).GetVip), "+"))
 		routes.PageToken = answer.GetNextPageToken()
 	}
-	if !slices.Equal(vips, []string{"a+b", "c"}) {
+	if !slices.Equal(vips, []string{"a+b", "c+d", "e+f", "g"}) {
 		t.Errorf("the pages of announcements are %v", vips)
+	}
+	if own, err := h.members["n1"].server.NodeRouting(t.Context(), routes); err != nil || len(own.GetAnnouncements()) > 4 {
+		t.Errorf("for a page of two, a node sends %d announcements (%v)", len(own.GetAnnouncements()), err)
 	}
 	_, err := client.ListServers(t.Context(), &pharosv1.ListServersRequest{PageSize: 1, PageToken: "web/gone"})
 	failed(t, err, codes.InvalidArgument, "begin with the first page")

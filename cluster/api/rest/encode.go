@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"math"
 	"strconv"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -86,6 +87,10 @@ func parts(m protoreflect.Message) (seconds, nanos int64) {
 }
 
 func appendText(b []byte, text string) []byte {
+	// Most texts are names, which need no escapes, and so no copy.
+	if !strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' || strings.ContainsRune(`"\<>&`, r) }) {
+		return append(append(append(b, '"'), text...), '"')
+	}
 	quoted, _ := json.Marshal(text) // a text
 	return append(b, quoted...)
 }
