@@ -113,7 +113,7 @@ func backendsOf(pools []registry.Pool, find func(resolve.Question) resolve.Resul
 	for _, p := range pools {
 		for _, s := range p.AllServers() {
 			name := p.Name + "/" + s.Name
-			if inTheirPlace && p.TLS != nil && slices.Contains(names, name) {
+			if inTheirPlace && p.ConnectionTo(s).TLS != nil && slices.Contains(names, name) {
 				return nil, fmt.Errorf("server %s uses TLS, and a drill has no certificate to answer in its place: use backend-kill instead", name)
 			}
 			if s.Address.Socket() != "" && slices.Contains(names, name) {

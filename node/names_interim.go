@@ -31,6 +31,8 @@ type interimServer struct {
 	State       health.Admin   `json:"state,omitempty"`
 	Created     time.Time      `json:"created,omitzero"`
 	MaxInFlight int            `json:"max_in_flight,omitempty"`
+
+	Connection *proxy.Connection `json:"connection,omitempty"`
 }
 
 // unread returns the names of the pools whose rows have never been read.

@@ -44,6 +44,10 @@ func proxyRefusals(c registry.Config) (faults registry.Faults) {
 	pc.CookieKeys = []sticky.Key{{1}} // any key will do for this check
 	for _, f := range pc.Faults() {
 		path := portOf.ReplaceAllString(inDocument.Replace(f.Field), ".port")
+		var pool, k int
+		if _, err := fmt.Sscanf(path, "pools[%d].servers[%d]", &pool, &k); err == nil && k >= len(c.Pools[pool].Servers) { // see AllServers
+			path = strings.Replace(path, fmt.Sprintf("servers[%d]", k), fmt.Sprintf("servers_by_dns[%d]", k-len(c.Pools[pool].Servers)), 1)
+		}
 		faults = append(faults, registry.Fault{Path: path, Message: inDocument.Replace(f.Reason)})
 	}
 	return faults

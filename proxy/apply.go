@@ -113,9 +113,9 @@ type parts struct {
 	// changed is the configuration without the listeners and pools that stay as they are. The
 	// maps have only parts of those in it.
 	changed  Config
-	drafts   map[string]*draft      // by listener
-	terms    map[string]*pool.Terms // by pool
-	probers  map[string]*prober     // by pool, for pools with a check
+	drafts   map[string]*draft // by listener
+	terms    map[way]*pool.Terms
+	probers  map[way]*prober        // for pools with a check
 	jars     map[string]*sticky.Jar // by pool, for pools with persistence
 	bindings map[bindKey]*binding
 	first    map[string]map[string]pool.FirstCheck // by pool and server; see checkNewcomers
@@ -373,9 +373,15 @@ func (p *Proxy) applyPools(config []Pool, made parts) map[string]*servedPool {
 		spec := pool.Spec{Checked: c.Check != nil, Health: c.Health, FailOpen: !c.FailClosed, AllBackups: c.AllBackups, Balance: c.Balance, Limits: c.Limits, First: made.first[c.Name]}
 		spec.Servers = make([]pool.ServerSpec, 0, len(c.Servers))
 		for _, server := range c.Servers {
-			spec.Servers = append(spec.Servers, pool.ServerSpec(server))
+			// Each server gets its terms, also if they are the pool's. Otherwise one whose TLS moves from
+			// the pool to itself would be spoken to in clear between the two calls below.
+			spec.Servers = append(spec.Servers, pool.ServerSpec{
+				ID: server.ID, Name: server.Name, Address: server.Address, Host: server.Host, Weight: server.Weight, Backup: server.Backup,
+				Unchecked: server.Unchecked, State: server.State, Created: server.Created, MaxInFlight: server.MaxInFlight,
+				Terms: made.terms[way{c.Name, server.Connection}],
+			})
 		}
-		s.pool.SetTerms(made.terms[c.Name])
+		s.pool.SetTerms(made.terms[way{pool: c.Name}])
 		s.update(spec)
 		s.pool.SetJar(made.jars[c.Name])
 		s.pool.KeepTLSSessions(c.TLSSessions, p.talk.Bell())

@@ -19,13 +19,15 @@ type prober struct {
 	spec   check.Spec
 	shared *check.Task // nil: each server has its own probe
 	client *tls.Client // TLS configuration of checks only; nil: as the pool
-	terms  *pool.Terms // of the pool
+	terms  *pool.Terms // of the servers
+
+	question question
 }
 
 // newProber compiles the health check of c, using the certificates in held. programs is the
 // folder of the programs that it may run. c.Check must not be nil.
 func newProber(c Pool, held *tls.Store, terms *pool.Terms, programs string) (*prober, error) {
-	b := &prober{spec: *c.Check, terms: terms}
+	b := &prober{spec: *c.Check, terms: terms, question: questionOf(c)}
 	b.spec.Programs = programs
 	task, err := check.TaskOf(b.spec)
 	if err != nil {
@@ -95,18 +97,20 @@ func (b *prober) taskOf(server checkedServer) (check.Task, error) {
 	return check.TaskOf(spec)
 }
 
-// probers makes the probers of all pools that have a check, by pool name.
-func (p *Proxy) probers(config Config, terms map[string]*pool.Terms) (map[string]*prober, error) {
-	made := make(map[string]*prober, len(config.Pools))
+// probers makes the probers of all pools that have a check.
+func (p *Proxy) probers(config Config, terms map[way]*pool.Terms) (map[way]*prober, error) {
+	made := make(map[way]*prober, len(config.Pools))
 	for _, c := range config.Pools {
 		if c.Check == nil {
 			continue
 		}
-		b, err := newProber(c, p.certificates, terms[c.Name], p.programs.folder)
-		if err != nil {
-			return nil, err
+		for _, own := range c.ways() {
+			b, err := newProber(c.with(own), p.certificates, terms[way{c.Name, own}], p.programs.folder)
+			if err != nil {
+				return nil, err
+			}
+			made[way{c.Name, own}] = b
 		}
-		made[c.Name] = b
 	}
 	return made, nil
 }
@@ -114,28 +118,29 @@ func (p *Proxy) probers(config Config, terms map[string]*pool.Terms) (map[string
 // applyChecks starts, shares and stops the checks of all servers. A check whose settings
 // did not change continues. The first runs of new checks are spread over time, across all
 // pools.
-func (p *Proxy) applyChecks(config []Pool, served map[string]*servedPool, made map[string]*prober) {
+func (p *Proxy) applyChecks(config []Pool, served map[string]*servedPool, made map[way]*prober) {
 	var starts []newCheck
 	for _, c := range config {
 		s := served[c.Name]
-		question := questionOf(c)
-		wanted := make(map[*pool.Server]bool)
-		for _, m := range s.pool.Members() {
-			wanted[m.Server] = c.Check != nil && !m.Unchecked && m.State != health.Maintenance
+		wanted := make(map[*pool.Server]*prober)
+		for i, m := range s.pool.Members() {
+			if c.Check != nil && !m.Unchecked && m.State != health.Maintenance {
+				wanted[m.Server] = made[way{c.Name, c.Servers[i].Connection}]
+			}
 		}
 		for server, running := range s.checks {
-			if !wanted[server] || running.key.question != question {
+			if b := wanted[server]; b == nil || running.key.question != b.question {
 				p.leaveCheck(running, server)
 				delete(s.checks, server)
 			}
 		}
-		for server, want := range wanted {
-			if !want || s.checks[server] != nil {
+		for server, b := range wanted {
+			if s.checks[server] != nil {
 				continue
 			}
-			key := checkKey{question, checkedServer{server.Address, server.Host}}
+			key := checkKey{b.question, checkedServer{server.Address, server.Host}}
 			if p.shared[key] == nil {
-				task, err := made[c.Name].task(key.server)
+				task, err := b.task(key.server)
 				if err != nil {
 					// This should not happen, since the check compiled before. The
 					// server's health would stay unknown.

@@ -263,6 +263,8 @@ type Server struct {
 	State       health.Admin
 	Created     time.Time // zero: not known
 	MaxInFlight int       // limit of concurrent requests or connections from this node; 0: no limit
+
+	Connection *Connection // nil: as the pool says
 }
 
 // Status is a snapshot of the proxy's state.

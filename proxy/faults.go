@@ -51,6 +51,14 @@ func (c Config) Faults() []*policy.Fault {
 			_, err = newProber(pool, held, terms, "")
 			note(err, "pools[%d].check", i)
 		}
+		for k, own := range pool.ways() {
+			if own == nil {
+				continue
+			}
+			if _, err := p.newTerms(pool.with(own)); err != nil {
+				all = append(all, faultsOf(fmt.Sprintf("pools[%d].servers[%d].connection.tls", i, k), err)...)
+			}
+		}
 		if pool.Persistence != nil {
 			_, err := sticky.New(*pool.Persistence, pool.Name, c.CookieKeys, p.nonces.fill)
 			note(err, "pools[%d].persistence", i)

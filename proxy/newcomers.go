@@ -17,7 +17,7 @@ const newcomersWait = 2 * time.Second
 // checkNewcomers checks the new servers of pools that the new configuration leaves without
 // a server known to be healthy. Such a pool would refuse all requests until its first
 // check. The old configuration is served meanwhile. The results are by pool and server.
-func (p *Proxy) checkNewcomers(ctx context.Context, config []Pool, probers map[string]*prober) map[string]map[string]pool.FirstCheck {
+func (p *Proxy) checkNewcomers(ctx context.Context, config []Pool, probers map[way]*prober) map[string]map[string]pool.FirstCheck {
 	if len(p.state.listeners) == 0 {
 		return nil // there are no clients yet, so waiting has no benefit
 	}
@@ -41,14 +41,14 @@ func (p *Proxy) checkNewcomers(ctx context.Context, config []Pool, probers map[s
 			continue
 		}
 		for _, s := range p.newcomers(c) {
-			at := checkedServer{s.Address, s.Host}
-			if shared := p.shared[checkKey{questionOf(c), at}]; shared != nil {
+			at, b := checkedServer{s.Address, s.Host}, probers[way{c.Name, s.Connection}]
+			if shared := p.shared[checkKey{b.question, at}]; shared != nil {
 				if last, ok := shared.result(); ok { // another pool's check already has a result
 					note(result{c.Name, s.Name, last})
 					continue
 				}
 			}
-			task, err := probers[c.Name].task(at)
+			task, err := b.task(at)
 			if err != nil {
 				continue // applyChecks logs the error
 			}

@@ -34,11 +34,8 @@ type checkedServer struct {
 // question is a hash of all settings that a pool's checks depend on, except the server.
 type question [sha256.Size]byte
 
-// questionOf returns the question of a pool, or the zero value for a pool without checks.
+// questionOf returns the question of a pool that has a check.
 func questionOf(c Pool) question {
-	if c.Check == nil {
-		return question{}
-	}
 	h := c.Health
 	spec := *c.Check
 	spec.TLS = nil // it is derived from the other fields

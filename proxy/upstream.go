@@ -2,10 +2,13 @@ package proxy
 
 import (
 	"fmt"
+	"iter"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/pool"
+	"github.com/pharos-lb/pharos/proxy/tls"
 )
 
 // The values of Pool.SendProxy.
@@ -27,28 +30,86 @@ func sameTerms(a, b Pool) bool {
 	return a.HTTP2 == b.HTTP2 && a.SendProxy == b.SendProxy && a.Timeouts == b.Timeouts && reflect.DeepEqual(a.TLS, b.TLS)
 }
 
+// Connection has what a server has in place of the fields of these names in its Pool.
+type Connection struct {
+	TLS       *tls.ClientConfig
+	HTTP2     bool
+	SendProxy string
+}
+
+// with returns the pool as it is for the servers with a connection, which may be nil.
+func (c Pool) with(own *Connection) Pool {
+	if own != nil {
+		c.TLS, c.HTTP2, c.SendProxy = own.TLS, own.HTTP2, own.SendProxy
+	}
+	return c
+}
+
+// way identifies the servers of a pool that are spoken to alike.
+type way struct {
+	pool string
+	own  *Connection // nil: as the pool says
+}
+
+// ways yields nil for the pool's own way with the index -1, and then each Connection with the index of
+// its first server. The addresses of one host name share theirs.
+func (c Pool) ways() iter.Seq2[int, *Connection] {
+	return func(yield func(int, *Connection) bool) {
+		if !yield(-1, nil) {
+			return
+		}
+		seen := map[*Connection]bool{}
+		for i := range c.Servers {
+			if own := c.Servers[i].Connection; own != nil && !seen[own] {
+				if seen[own] = true; !yield(i, own) {
+					return
+				}
+			}
+		}
+	}
+}
+
 // terms makes the connection terms of all pools of config, using the loaded
-// certificates. Pools whose settings did not change keep their present terms.
-func (p *Proxy) terms(config Config) (map[string]*pool.Terms, error) {
+// certificates. Pools and servers whose settings did not change keep their present terms.
+func (p *Proxy) terms(config Config) (map[way]*pool.Terms, error) {
 	before := make(map[string]Pool, len(p.state.config.Pools))
 	for _, c := range p.state.config.Pools {
 		before[c.Name] = c
 	}
-	made := make(map[string]*pool.Terms, len(config.Pools))
+	made := make(map[way]*pool.Terms, len(config.Pools))
 	for _, c := range config.Pools {
-		old, known := before[c.Name]
-		t, err := p.newTerms(c)
-		if err != nil {
-			return nil, fmt.Errorf("pool %s: tls: %w", c.Name, err)
+		for i, own := range c.ways() {
+			now := c.with(own)
+			t, err := p.newTerms(now)
+			if err != nil {
+				return nil, fmt.Errorf("pool %s: tls: %w", c.Name, err)
+			}
+			if old, present := p.presentTerms(before[c.Name], c, i); present != nil && sameTerms(old, now) {
+				t = present
+			} else if now.TLS != nil && now.TLS.InsecureSkipVerify {
+				p.log.Warn("the certificates of a pool's servers are not verified", "pool", c.Name)
+			}
+			made[way{c.Name, own}] = t
 		}
-		if s := p.state.pools[c.Name]; known && s != nil && sameTerms(old, c) {
-			t = s.pool.Terms()
-		} else if c.TLS != nil && c.TLS.InsecureSkipVerify {
-			p.log.Warn("the certificates of a pool's servers are not verified", "pool", c.Name)
-		}
-		made[c.Name] = t
 	}
 	return made, nil
+}
+
+// presentTerms returns the terms with which server i of c is served now, and what they were made of. They are nil for
+// a new server. old is the pool as it is served, and i is -1 for the terms of the pool itself.
+func (p *Proxy) presentTerms(old, c Pool, i int) (Pool, *pool.Terms) {
+	s := p.state.pools[old.Name]
+	if s == nil {
+		return old, nil
+	}
+	if i < 0 {
+		return old, s.pool.Terms()
+	}
+	k := slices.IndexFunc(old.Servers, func(was Server) bool { return was.Name == c.Servers[i].Name })
+	if k < 0 {
+		return old, nil
+	}
+	return old.with(old.Servers[k].Connection), s.pool.TermsOf(s.pool.Members()[k].Server)
 }
 
 func (p *Proxy) newTerms(c Pool) (*pool.Terms, error) {

@@ -11,12 +11,14 @@ type DNSServers struct {
 	Backup      bool     `json:"backup"`                                  // used only when no primary is usable
 	Unchecked   bool     `json:"unchecked"`                               // the pool's health check leaves them out
 	MaxRequests int      `json:"max_requests" range:"0..10000000"`        // of each, as that of a server
+	// Connection is that of each. Absent: as the pool says.
+	Connection *Connection `json:"connection" null:"write {} for a connection in clear and without a PROXY header, or take it out for that of the pool" described:"later"`
 }
 
 // server returns the server that stands for all that are found.
 func (d DNSServers) server() Server {
 	fill(valueOf(&d), true, "")
-	return Server{Name: d.Name, Address: d.DNS, Weight: d.Weight, Backup: d.Backup, Unchecked: d.Unchecked, MaxRequests: d.MaxRequests}
+	return Server{Name: d.Name, Address: d.DNS, Weight: d.Weight, Backup: d.Backup, Unchecked: d.Unchecked, MaxRequests: d.MaxRequests, Connection: d.Connection}
 }
 
 // MostFound returns how many of the addresses are used that nodes find for one of AllServers. It is 0 if all are.

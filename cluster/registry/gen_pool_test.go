@@ -88,6 +88,18 @@ func (g *generator) pool(plain bool) Pool {
 		mendCheck(p.HealthCheck)
 	}
 	g.mendDiscovery(&p)
+	for _, s := range p.AllServers() {
+		switch own := s.Connection; {
+		case own == nil:
+		case plain:
+			*own = Connection{}
+		case own.HTTP2:
+			own.SendProxy = ""
+		}
+		if t := p.ConnectionTo(s).TLS; t != nil && t.InsecureSkipVerify {
+			t.CA = ""
+		}
+	}
 	return p
 }
 
@@ -102,8 +114,10 @@ func mendUses(c *Config) {
 			if l.Protocol != ProtocolTLS && slices.Contains(used, p.Name) {
 				c.Pools[i].TLSSessions = 0
 			}
-			if l.Protocol.HTTP() && p.TLS != nil && slices.Contains(used, p.Name) {
-				c.Pools[i].TLS.ALPN = nil
+			for _, way := range p.connections("") {
+				if l.Protocol.HTTP() && way.TLS != nil && slices.Contains(used, p.Name) {
+					way.TLS.ALPN = nil
+				}
 			}
 		}
 	}

@@ -20,7 +20,7 @@ const (
 	BalanceLatency    Balance = "latency"     // the faster of two at random
 )
 
-// Pool is a set of servers that are equal but for their weights.
+// Pool is a set of servers that do the same work.
 type Pool struct {
 	Name        string       `json:"name" required:"true" format:"name"`
 	Balance     Balance      `json:"balance" default:"round_robin" filled:"true" words:"round_robin least_conn source_hash uri_hash header_hash cookie_hash random latency"`
@@ -178,6 +178,8 @@ type Server struct {
 	Backup      bool     `json:"backup"`                                          // used only when no primary is usable; see all_backups
 	Unchecked   bool     `json:"unchecked"`                                       // the pool's health check leaves the server out, so it counts as healthy; use it for a backup that only shows an error page
 	MaxRequests int      `json:"max_requests" range:"0..10000000"`                // in flight, in place of the pool's max_requests_per_server; 0: that one
+	// Connection is for a server that is spoken to in another way than the pool says. Absent: as the pool says.
+	Connection *Connection `json:"connection" null:"write {} for a connection in clear and without a PROXY header, or take it out for that of the pool"`
 }
 
 func (p *Pool) resolve() {

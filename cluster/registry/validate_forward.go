@@ -144,8 +144,10 @@ func (o *obstacles) add(found bool, path, format string, args ...any) {
 // nodes would choose different ones.
 func (o *obstacles) pool(at string, p Pool, counted bool) {
 	const uncounted = "is held to by the kernel in mode nat only, and where no other listener uses the pool"
-	o.add(p.TLS != nil, at+".tls", "takes a process that encrypts")
-	o.add(p.SendProxy != "", at+".send_proxy", "takes a process that sends the header")
+	for at, way := range p.connections(at) {
+		o.add(way.TLS != nil, at+".tls", "takes a process that encrypts")
+		o.add(way.SendProxy != "", at+".send_proxy", "takes a process that sends the header")
+	}
 	switch p.Balance {
 	case BalanceRandom, BalanceLatency:
 		o.add(true, at+".balance", "is %s, which takes a process that sees the connections", p.Balance)

@@ -115,24 +115,20 @@ func (c *checker) uses(cfg Config) {
 
 // usedBy checks a pool against the listeners that send to it.
 func (c *checker) usedBy(path string, p Pool, users []Listener) {
-	for _, refused := range []struct {
-		key  string
-		used bool
-		by   []Protocol
-	}{
-		{"persistence", p.Persistence != nil, []Protocol{ProtocolUDP}},
-		{"tls_sessions", p.TLSSessions > 0, []Protocol{ProtocolUDP, ProtocolTCP, ProtocolHTTP, ProtocolHTTPS}},
-		{"http2", p.HTTP2, []Protocol{ProtocolUDP, ProtocolTLS, ProtocolTCP}},
-		{"tls", p.TLS != nil, []Protocol{ProtocolUDP, ProtocolTLS}},
-		{"send_proxy", p.SendProxy != "", []Protocol{ProtocolUDP}},
-	} {
-		i := slices.IndexFunc(users, func(l Listener) bool { return slices.Contains(refused.by, l.Protocol) })
-		if i >= 0 && refused.used {
-			c.add(join(path, refused.key), "cannot be used by listener %s, which is %s: give that one a pool of its own", quote(users[i].Name), users[i].Protocol)
+	refuse := func(at, key string, used bool, by ...Protocol) {
+		if i := slices.IndexFunc(users, func(l Listener) bool { return slices.Contains(by, l.Protocol) }); i >= 0 && used {
+			c.add(join(at, key), "cannot be used by listener %s, which is %s: give that one a pool of its own", quote(users[i].Name), users[i].Protocol)
 		}
 	}
-	if i := slices.IndexFunc(users, func(l Listener) bool { return l.Protocol.HTTP() }); i >= 0 && p.TLS != nil && c.has(path+".tls", "alpn", *p.TLS) {
-		c.add(path+".tls.alpn", "is for tcp listeners, and %s is %s: http2 says whether the servers are asked for HTTP/2", quote(users[i].Name), users[i].Protocol)
+	refuse(path, "persistence", p.Persistence != nil, ProtocolUDP)
+	refuse(path, "tls_sessions", p.TLSSessions > 0, ProtocolUDP, ProtocolTCP, ProtocolHTTP, ProtocolHTTPS)
+	for at, way := range p.connections(path) {
+		refuse(at, "http2", way.HTTP2, ProtocolUDP, ProtocolTLS, ProtocolTCP)
+		refuse(at, "tls", way.TLS != nil, ProtocolUDP, ProtocolTLS)
+		refuse(at, "send_proxy", way.SendProxy != "", ProtocolUDP)
+		if i := slices.IndexFunc(users, func(l Listener) bool { return l.Protocol.HTTP() }); i >= 0 && way.TLS != nil && c.has(at+".tls", "alpn", *way.TLS) {
+			c.add(at+".tls.alpn", "is for tcp listeners, and %s is %s: http2 says whether the servers are asked for HTTP/2", quote(users[i].Name), users[i].Protocol)
+		}
 	}
 	c.datagrams(path, p, users)
 	if len(users) == 0 || slices.ContainsFunc(users, func(l Listener) bool { return l.Protocol.HTTP() }) {

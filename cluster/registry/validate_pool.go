@@ -38,8 +38,10 @@ func (c *checker) pool(p string, o Pool) {
 	if o.Persistence != nil {
 		c.persistence(p+".persistence", *o.Persistence)
 	}
-	if o.HTTP2 {
-		c.useless(p, o, "connections of one client only, and HTTP/2 shares them", "send_proxy")
+	for at, way := range o.connections(p) {
+		if way.HTTP2 {
+			c.useless(at, way, "connections of one client only, and HTTP/2 shares them", "send_proxy")
+		}
 	}
 }
 

@@ -21,7 +21,7 @@ func (r *relay) connect() {
 		r.cut(r.pick.why())
 		return
 	}
-	t := r.pool.Terms()
+	t := r.pool.TermsOf(r.pick.server)
 	r.dialled = r.crew.loop.Now()
 	r.server.conn = r.dial(r.pick.server, t)
 	r.crew.loop.Arm(&r.timer, t.Connect)

@@ -92,7 +92,7 @@ func (a *attempt) next() {
 		x.admission.pool.Retries.Add(1)
 	}
 	a.server, a.outcome = server, pool.Cancelled
-	a.terms = x.admission.pool.Terms()
+	a.terms = x.admission.pool.TermsOf(server)
 	x.touch()
 	a.began = x.moved
 	a.reach(false)

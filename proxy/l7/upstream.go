@@ -287,7 +287,7 @@ func (u *serverConn) expired() {
 
 // finish implements upstream.
 func (u *serverConn) finish(keep, whole bool) {
-	keep = keep && u.terms == u.x.admission.pool.Terms()
+	keep = keep && u.terms == u.x.admission.pool.TermsOf(u.server)
 	u.x = nil
 	switch {
 	case !whole:

@@ -61,7 +61,8 @@ type ServerSpec struct {
 	Unchecked   bool // it has no active check, and counts as healthy
 	State       health.Admin
 	Created     time.Time
-	MaxInFlight int // 0: no limit
+	MaxInFlight int    // 0: no limit
+	Terms       *Terms // nil: those of the pool
 }
 
 // Pool is a named set of servers. The same *Pool is kept across configuration

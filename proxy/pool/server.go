@@ -44,6 +44,7 @@ type Server struct {
 	aside    atomic.Bool  // the server gets no new requests now; see view.capacity
 	load     balance.Load // data for the balancing algorithm
 	gate     atomic.Uint32
+	terms    atomic.Pointer[Terms] // nil: those of the pool
 
 	refused atomic.Int64 // see reluctance
 
@@ -183,6 +184,7 @@ func (s *Server) stand(c *health.Config, now time.Duration) (st standing, next t
 func (s *Server) configure(spec *Spec, own ServerSpec) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.terms.Store(own.Terms)
 	s.checked = spec.Checked && !own.Unchecked && own.State != health.Maintenance
 	if s.checked {
 		s.machine.Retune(spec.Health.Fall, spec.Health.Rise)

@@ -35,6 +35,14 @@ func (p *Pool) Terms() *Terms {
 	return &noTerms
 }
 
+// TermsOf is like Terms, for the connections to one server.
+func (p *Pool) TermsOf(s *Server) *Terms {
+	if t := s.terms.Load(); t != nil {
+		return t
+	}
+	return p.Terms()
+}
+
 // SetTerms replaces the terms. Call it before the pool serves. t must not be changed afterwards.
 func (p *Pool) SetTerms(t *Terms) { p.terms.Store(t) }
 

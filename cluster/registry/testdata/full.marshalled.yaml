@@ -576,7 +576,11 @@ pools:
       - {name: node_01, address: "10.0.1.10:8080", weight: 3, max_requests: 20}
       - {name: node_02, address: "10.0.1.11:8080", weight: 0, backup: true, unchecked: true}
       - {name: node_03, address: "app.internal:8080", weight: 1}
-      - {name: node_04, address: "unix:/run/app.sock", weight: 1}
+      - {name: node_04, address: "unix:/run/app.sock", weight: 1, connection: {send_proxy: v1}}
+      - name: node_05
+        address: "10.0.2.10:8443"
+        weight: 1
+        connection: {tls: {server_name: far.internal}, http2: true}
   - name: shadow
     balance: round_robin
     health_check: {grpc: "", interval: 2s, timeout: 2s, fall: 3, rise: 5}
@@ -695,7 +699,7 @@ pools:
     servers_from: {dns: "_http._tcp.app.internal", max: 20}
     servers_by_dns:
       - {name: east, dns: "_http._tcp.east.internal", max: 10, weight: 2, max_requests: 50}
-      - {name: sorry, dns: "sorry.internal:8080", backup: true, unchecked: true}
+      - {name: sorry, dns: "sorry.internal:8080", backup: true, unchecked: true, connection: {send_proxy: v2}}
     resolvers:
       addresses: [10.0.0.53, "[2001:db8::53]:5353"]
       names: ["consul.internal:8600"]
