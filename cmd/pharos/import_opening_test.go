@@ -120,6 +120,40 @@ func namedServer(t *testing.T, name string, greets bool, config *tls.Config) str
 	return l.Addr().String()
 }
 
+// bothRun starts HAProxy with a file whose last port is last, and Pharos with what it converts to without loss. HAProxy is at vip.
+// doors has the addresses of Pharos by the ports of the file, and clients begin with a PROXY header there.
+func bothRun(t *testing.T, s *sandbox.Sandbox, text string, last uint16) (vip netip.Addr, doors map[uint16]string) {
+	t.Helper()
+	inFolder(t, t.TempDir())
+	write(t, "haproxy.cfg", text)
+	config, entries := converted(t, convert.Source{Name: "haproxy.cfg", Text: []byte(text)})
+	for _, e := range entries {
+		if e.Outcome == convert.Lost {
+			t.Errorf("lost: %+v", e)
+		}
+	}
+	vip = config.VIPs[0].Addresses[0]
+	s.Own(vip)
+	trial, err := node.NewTrial(config, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	running, end := context.WithCancel(t.Context())
+	ended := make(chan error, 1)
+	go func() { ended <- trial.Run(running) }()
+	t.Cleanup(func() { end(); <-ended })
+	places, err := trial.Start(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.HAProxy("haproxy.cfg", netip.AddrPortFrom(vip, last).String())
+	doors = map[uint16]string{}
+	for _, l := range config.Listeners {
+		doors[l.Port] = places[slices.IndexFunc(places, func(p node.TrialListener) bool { return p.Name == l.Name })].Address.String()
+	}
+	return vip, doors
+}
+
 // HAProxy and Pharos choose the same server by what a client opens its connection with.
 func TestFirstBytesChooseAsInHAProxy(t *testing.T) {
 	t.Parallel()
@@ -133,33 +167,7 @@ func TestFirstBytesChooseAsInHAProxy(t *testing.T) {
 		"ONE", namedServer(t, "one", false, nil), "TWO", namedServer(t, "two", false, nil), "GREETER", namedServer(t, "greeter", true, nil),
 		"SECURE", namedServer(t, "secure", false, &tls.Config{Certificates: lender.TLS.Certificates}),
 	).Replace(openings)
-	inFolder(t, t.TempDir())
-	write(t, "haproxy.cfg", text)
-	config, entries := converted(t, convert.Source{Name: "haproxy.cfg", Text: []byte(text)})
-	for _, e := range entries {
-		if e.Outcome == convert.Lost {
-			t.Errorf("lost: %+v", e)
-		}
-	}
-	vip := config.VIPs[0].Addresses[0]
-	s.Own(vip)
-	trial, err := node.NewTrial(config, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	running, end := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() { ended <- trial.Run(running) }()
-	defer func() { end(); <-ended }()
-	places, err := trial.Start(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.HAProxy("haproxy.cfg", netip.AddrPortFrom(vip, 1008).String())
-	doors := map[uint16]string{}
-	for _, l := range config.Listeners {
-		doors[l.Port] = places[slices.IndexFunc(places, func(p node.TrialListener) bool { return p.Name == l.Name })].Address.String()
-	}
+	vip, doors := bothRun(t, s, text, 1008)
 	get := func(target string) string { return "GET " + target + " HTTP/1.1\r\nHost: a.example\r\n\r\n" }
 	for _, tt := range []struct {
 		port       uint16

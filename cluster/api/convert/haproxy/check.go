@@ -42,8 +42,8 @@ func (c *converter) check(s *section, p *convert.Pool, o settings) {
 	if a, err := netip.ParseAddr(o.address); err == nil && !a.IsUnspecified() {
 		h.Address = a
 	}
-	if o.checkTLS && (!o.secure || o.port > 0 || o.address != "") {
-		h.TLS = &registry.CheckTLS{ServerName: o.checkName, InsecureSkipVerify: o.insecure || !o.secure}
+	if own := o.checkSpeech(); own.secure {
+		h.TLS = &registry.CheckTLS{ServerName: own.name, InsecureSkipVerify: own.insecure}
 	}
 	// The last option that names a kind of check counts.
 	for _, line := range slices.Backward(s.lines()) {

@@ -54,6 +54,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 	}
 	defaults, checked := settings{insecure: c.trustsServers()}, false
 	var common *settings
+	var spoken speeches
 	own := c.checksOwnPorts(s, port)
 	for _, line := range s.lines() {
 		switch line.Words[0] {
@@ -77,11 +78,16 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 			if s.forced {
 				o.check, o.disabled, o.observe = false, false, false
 			}
+			w := o.speech(s, http)
+			if address, _ := c.serverAddress(line.Arg(2), port); lost == "" && spoken.contradicts(p, address, w) {
+				lost = "a pool has one server at an address, which is spoken to in one way: give this one a pool of its own"
+			}
 			c.addServer(p, line, o, port)
+			spoken.note(p, w)
 			if lost == "" && common != nil {
 				lost = differs(*common, o)
 			}
-			if lost != "" {
+			if lost = cmp.Or(lost, w.lost()); lost != "" {
 				c.account.Say(line, convert.Lost, lost)
 			}
 			if common == nil || o.check && !checked {
@@ -94,10 +100,12 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 			if lost == "" && common != nil {
 				lost = differs(*common, o)
 			}
-			if lost != "" {
+			w := o.speech(s, http)
+			if lost = cmp.Or(lost, w.lost()); lost != "" {
 				c.account.Say(line, convert.Lost, lost)
 			}
 			c.template(s, p, line, o)
+			spoken.note(p, w)
 			if common == nil || o.check && !checked {
 				common = &o
 			}
@@ -107,6 +115,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 	if common == nil {
 		common = &defaults
 	}
+	c.connections(p, common.speech(s, http), spoken)
 	if to := c.spares[cmp.Or(s.origin, s)]; to != nil {
 		from := c.pool(to, http, port)
 		own, spares := p.AllServers(), from.AllServers()
@@ -114,7 +123,9 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 		spareTemplates(p, from)
 		for _, spare := range from.Servers {
 			spare.Backup, spare.Unchecked = true, spare.Unchecked || from.HealthCheck == nil
-			if !slices.ContainsFunc(p.Servers, func(have registry.Server) bool { return have.Name == spare.Name || have.Address == spare.Address }) {
+			spare.Connection = keptIn(p, from, spare.Connection)
+			if !slices.ContainsFunc(p.Servers, func(have registry.Server) bool { return have.Address == spare.Address }) {
+				spare.Name = freeName(p, spare.Name)
 				p.Servers = append(p.Servers, spare)
 			}
 		}
@@ -191,10 +202,11 @@ func hasPort(address string) bool {
 // differs says what servers of one pool cannot have differently, or returns "".
 func differs(a, b settings) string {
 	switch {
-	case a.secure != b.secure || a.proxy != b.proxy || a.http2 != b.http2:
-		return "servers of a pool are spoken to in the same way: give this one a pool of its own"
-	case a.check && b.check && (a.port != b.port || a.address != b.address):
+	case !a.check || !b.check:
+	case a.port != b.port || a.address != b.address:
 		return "the servers of a pool are checked at the same port: give this one a pool of its own"
+	case a.checkSpeech() != b.checkSpeech():
+		return "where checks have TLS of their own, it is the same for all servers of a pool: give this one a pool of its own"
 	}
 	return ""
 }
@@ -205,20 +217,6 @@ func (c *converter) common(s *section, p *convert.Pool, o settings, http bool) {
 		start := max(o.start, time.Second)
 		p.SlowStart = &start
 	}
-	if o.secure {
-		if o.asked && o.name == "" {
-			o.name = givenHost(s)
-		}
-		p.TLS = &registry.PoolTLS{ServerName: o.name, InsecureSkipVerify: o.insecure}
-		if o.ca != "" && !o.insecure && o.ca != "@system-ca" {
-			p.TLS.CA = c.authorities(o.ca, &p.Comments, "tls")
-		}
-		if o.certificate != "" {
-			p.TLS.Certificate = c.certificate(o.certificate)
-		}
-	}
-	p.HTTP2 = o.http2 && http
-	p.SendProxy = registry.ProxyHeader(o.proxy)
 	if o.observe {
 		p.Outlier = &registry.Outlier{}
 	}

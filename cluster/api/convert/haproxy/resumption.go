@@ -25,7 +25,7 @@ type resumption struct {
 func (c *converter) keepSessions() {
 	for _, r := range c.resumptions {
 		users := slices.DeleteFunc(slices.Clone(c.draft.Listeners), func(l *convert.Listener) bool { return !slices.Contains(l.Pools(), r.pool.Name) })
-		if r.pool.TLS != nil || slices.ContainsFunc(users, func(l *convert.Listener) bool { return !c.canForwardTLS(l) }) {
+		if r.pool.Encrypts() || slices.ContainsFunc(users, func(l *convert.Listener) bool { return !c.canForwardTLS(l) }) {
 			r.pool.Balance, r.pool.Hash.Name = registry.BalanceSourceHash, ""
 			c.account.Say(r.line, convert.Converted, "by the client's address, since not all listeners of this backend forward TLS")
 			continue

@@ -23,7 +23,7 @@ type settings struct {
 	fall, rise, port, most, queue                                       int
 	weight                                                              *int
 	address, cookie, name, checkName, ca, certificate, proxy, resolvers string
-	redir                                                               string
+	redir, alpn                                                         string
 	family                                                              registry.Family
 	http2, asked                                                        bool // asked: TLS names the host of the request
 }
@@ -134,8 +134,14 @@ func (o *settings) read(words []string) (lost string) {
 			o.proxy = "v2"
 		case "no-send-proxy", "no-send-proxy-v2":
 			o.proxy = ""
-		case "alpn", "proto":
-			o.http2 = strings.HasPrefix(value, "h2")
+		case "proto":
+			o.http2 = value == "h2"
+		case "alpn":
+			if all := strings.Split(value, ","); len(all) > 32 || slices.ContainsFunc(all, func(one string) bool { return registry.Unfit("alpn", one) != "" }) {
+				note("%q is no list of protocols", value)
+			} else {
+				o.alpn = value
+			}
 		case "sni", "verifyhost", "check-sni":
 			name, literal := strings.CutPrefix(value, "str(")
 			name = strings.ToLower(strings.Trim(name, `()"'`))
@@ -197,12 +203,7 @@ func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o sett
 		c.account.Say(line, convert.Converted, fmt.Sprintf("%s has the same address, and the weight of both", same.Name))
 		return
 	}
-	base := convert.ValidName(wished)
-	s.Name = base
-	for i := 2; slices.ContainsFunc(p.Servers, func(have registry.Server) bool { return have.Name == s.Name }); i++ {
-		tail := fmt.Sprintf("-%d", i)
-		s.Name = base[:min(len(base), 63-len(tail))] + tail
-	}
+	s.Name = freeName(p, convert.ValidName(wished))
 	note := ""
 	switch host, _, _ := strings.Cut(string(address), ":"); {
 	case address.AddrPort().Addr().IsLoopback() || host == "localhost" || host == "unix":
@@ -217,6 +218,16 @@ func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o sett
 	c.account.Say(line, convert.Converted, note)
 	p.Servers = append(p.Servers, s)
 	c.account.Keep(line, &p.Comments, fmt.Sprintf("servers[%d]", len(p.Servers)-1))
+}
+
+// freeName returns a name like base that no server of a pool has.
+func freeName(p *convert.Pool, base string) string {
+	name := base
+	for i := 2; slices.ContainsFunc(p.Servers, func(have registry.Server) bool { return have.Name == name }); i++ {
+		tail := fmt.Sprintf("-%d", i)
+		name = shorten(base, 63-len(tail)) + tail
+	}
+	return name
 }
 
 // behindPort finds a path behind a port, as in app:8080/orders. HAProxy 2 reads the digits, and ignores the rest.

@@ -81,6 +81,7 @@ func spareTemplates(p, from *convert.Pool) {
 	}
 	for _, spare := range all[:min(len(all), maxTemplates-len(p.ServersByDNS))] {
 		spare.Backup, spare.Unchecked = true, spare.Unchecked || from.HealthCheck == nil
+		spare.Connection = keptIn(p, from, spare.Connection)
 		p.ServersByDNS = append(p.ServersByDNS, spare)
 	}
 }

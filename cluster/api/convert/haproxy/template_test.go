@@ -10,7 +10,7 @@ func TestServersThatDNSNames(t *testing.T) {
 		{name: "its settings", rules: own + first + " weight 4 maxconn 9 backup", has: "max: 3, weight: 4, backup: true, max_requests: 9}"},
 		{name: "one without a check", rules: own + first + "\nserver a 192.0.2.9:80 check", has: `{name: a-2, dns: "a.internal:80", max: 3, unchecked: true}`},
 		{name: "one name twice", rules: own + first + "\nserver-template b 3 a.internal:80 backup", lost: "divides the addresses"},
-		{name: "one with TLS", rules: own + first + "\nserver-template b 3 b.internal:443 ssl verify none", lost: "spoken to in the same way"},
+		{name: "one with TLS", rules: own + first + "\nserver-template b 3 b.internal:443 ssl verify none", has: `max: 3, connection: {tls: {insecure_skip_verify: true}}}`},
 		{name: "the first that works", rules: own + "balance first\n" + first, lost: "the nearest are"},
 		{name: "spares", rules: "use_backend spare if { nbsrv(rest) eq 0 }\nbackend spare\n" + first, has: `{name: spare, dns: "a.internal:80", max: 3, backup: true}`},
 		{name: "a name server's name", rules: own + first + " resolvers r\nresolvers r\nnameserver n Consul:8600\nnameserver m 10.0.0.53", has: `addresses: ["10.0.0.53:53"], names: ["consul:8600"]`},

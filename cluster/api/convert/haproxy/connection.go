@@ -1,0 +1,122 @@
+package haproxy
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// This file is about how servers are spoken to. The servers of one backend can differ in that.
+
+// speech has those settings of a server that have an effect on its connections. So equal ones mean the same.
+type speech struct {
+	secure, insecure, http2            bool
+	name, ca, certificate, alpn, proxy string
+}
+
+// speech returns how a server of a section is spoken to.
+func (o settings) speech(s *section, http bool) speech {
+	w := speech{proxy: o.proxy, http2: http && (o.http2 || o.secure && strings.HasPrefix(o.alpn, "h2"))}
+	if !o.secure {
+		return w
+	}
+	w.secure, w.insecure, w.name, w.certificate = true, o.insecure, o.name, o.certificate
+	if o.asked && o.name == "" {
+		w.name = givenHost(s)
+	}
+	if !o.insecure && o.ca != "@system-ca" {
+		w.ca = o.ca
+	}
+	if !http {
+		w.alpn = o.alpn
+	}
+	return w
+}
+
+// checkSpeech returns the TLS that a server's checks have of their own. It is not secure if they have none.
+func (o settings) checkSpeech() speech {
+	switch {
+	case !o.checkTLS || o.secure && o.port == 0 && o.address == "":
+		return speech{}
+	case !o.secure:
+		return speech{secure: true, insecure: true, name: o.checkName}
+	case o.insecure:
+		o.ca = ""
+	}
+	return speech{secure: true, insecure: o.insecure, name: o.checkName, ca: o.ca, certificate: o.certificate}
+}
+
+// lost says what of it has no counterpart, or returns "".
+func (w speech) lost() string {
+	if w.http2 && w.proxy != "" {
+		return "clients share a connection of HTTP/2, so it has no PROXY header: this server is spoken to by HTTP/1.1"
+	}
+	return ""
+}
+
+// connection makes the keys for a pool or a server. at is the place for a comment.
+func (c *converter) connection(p *convert.Pool, w speech, at string) *registry.Connection {
+	made := &registry.Connection{HTTP2: w.http2 && w.proxy == "", SendProxy: registry.ProxyHeader(w.proxy)}
+	if !w.secure {
+		return made
+	}
+	made.TLS = &registry.PoolTLS{ServerName: w.name, InsecureSkipVerify: w.insecure}
+	if w.ca != "" {
+		made.TLS.CA = c.authorities(w.ca, &p.Comments, at)
+	}
+	if w.certificate != "" {
+		made.TLS.Certificate = c.certificate(w.certificate)
+	}
+	if w.alpn != "" {
+		made.TLS.ALPN = distinct(strings.Split(w.alpn, ","))
+	}
+	return made
+}
+
+// speeches has the speech of each element of a pool's servers and servers_by_dns.
+type speeches struct{ servers, found []speech }
+
+// note takes the speech of a line for the element that the line has added to a pool, if any.
+func (all *speeches) note(p *convert.Pool, w speech) {
+	if len(p.Servers) > len(all.servers) {
+		all.servers = append(all.servers, w)
+	}
+	if len(p.ServersByDNS) > len(all.found) {
+		all.found = append(all.found, w)
+	}
+}
+
+// contradicts reports whether a pool has a server at an address already that is spoken to in another way.
+func (all *speeches) contradicts(p *convert.Pool, address registry.Endpoint, w speech) bool {
+	i := slices.IndexFunc(p.Servers, func(have registry.Server) bool { return have.Address == address })
+	return i >= 0 && all.servers[i] != w
+}
+
+// connections gives a pool the common speech, and those of its servers that differ their own.
+func (c *converter) connections(p *convert.Pool, common speech, all speeches) {
+	made := c.connection(p, common, "tls")
+	p.TLS, p.HTTP2, p.SendProxy = made.TLS, made.HTTP2, made.SendProxy
+	for i, w := range all.servers {
+		if w != common {
+			p.Servers[i].Connection = c.connection(p, w, fmt.Sprintf("servers[%d]", i))
+		}
+	}
+	for i, w := range all.found {
+		if w != common {
+			p.ServersByDNS[i].Connection = c.connection(p, w, fmt.Sprintf("servers_by_dns[%d]", i))
+		}
+	}
+}
+
+// keptIn returns the connection that a server needs in the pool p to be spoken to as in the pool from, where it has own.
+func keptIn(p, from *convert.Pool, own *registry.Connection) *registry.Connection {
+	kept := from.ConnectionTo(registry.Server{Connection: own})
+	if reflect.DeepEqual(kept, p.ConnectionTo(registry.Server{})) {
+		return nil
+	}
+	return &kept
+}

@@ -1,0 +1,155 @@
+package main
+
+import (
+	"bufio"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/pharos-lb/pharos/lab/compare/sandbox"
+	"github.com/pharos-lb/pharos/proxy/proxyproto"
+	"github.com/pharos-lb/pharos/proxy/proxytest"
+)
+
+const unlikeServers = `
+defaults
+ timeout connect 30s
+ timeout client 30s
+ timeout server 30s
+ timeout check 10s
+ option httpchk GET /up
+ default-server check inter 200ms fall 100
+listen web
+ mode http
+ bind :1001
+ server a SECURE ssl verify none sni str(a.example)
+ server b NAMED ssl verify none sni str(b.example)
+ server c PLAIN
+ server d TOLD send-proxy
+ server e BOTH ssl verify none send-proxy-v2
+listen bytes
+ mode tcp
+ bind :1002
+ server d TOLD send-proxy
+ server c PLAIN
+ server a SECURE ssl verify none sni str(a.example)
+ server b NAMED ssl verify none sni str(b.example)
+ server e BOTH ssl verify none send-proxy-v2
+`
+
+// peeked is a connection whose first bytes were looked at.
+type peeked struct {
+	net.Conn
+	*bufio.Reader
+}
+
+func (c peeked) Read(b []byte) (int, error) { return c.Reader.Read(b) }
+
+// tellingServer answers one request on each connection with its name and with how the connection began. It tells
+// checked of requests for /up.
+func tellingServer(t *testing.T, name string, config *tls.Config, checked func(way, version string)) string {
+	return proxytest.TCP(t, func(raw *net.TCPConn) {
+		in, way := bufio.NewReader(raw), name
+		for size := 1; ; size++ {
+			head, err := in.Peek(size)
+			if err != nil {
+				return
+			}
+			h, n, err := proxyproto.Parse(head)
+			if n > 0 {
+				_, _ = in.Discard(n)
+				way += fmt.Sprintf(" v%d", h.Version)
+			}
+			if n > 0 || err != nil {
+				break
+			}
+		}
+		var c net.Conn = peeked{raw, in}
+		if first, err := in.Peek(1); err == nil && first[0] == 0x16 {
+			c, way = tls.Server(c, config), way+" tls"
+		}
+		r, err := http.ReadRequest(bufio.NewReader(c))
+		if err != nil {
+			return
+		}
+		if secure, ok := c.(*tls.Conn); r.URL.Path == "/up" {
+			checked(way, r.Proto)
+		} else if ok {
+			way = strings.TrimSpace(way + " " + secure.ConnectionState().ServerName)
+		}
+		fmt.Fprintf(c, "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s", len(way), way)
+	}).String()
+}
+
+// HAProxy and Pharos speak to each server of one backend in its own way, for clients and for checks.
+func TestUnlikeServersAreSpokenToAsByHAProxy(t *testing.T) {
+	t.Parallel()
+	s := sandbox.Enter(t)
+	if s == nil {
+		return
+	}
+	lender := httptest.NewTLSServer(http.NotFoundHandler()) // of a certificate
+	defer lender.Close()
+	var mu sync.Mutex
+	checks := map[string]map[string]bool{"HTTP/1.0": {}, "HTTP/1.1": {}} // those of HAProxy, and those of Pharos
+	text := unlikeServers
+	for _, name := range []string{"SECURE", "NAMED", "PLAIN", "TOLD", "BOTH"} {
+		text = strings.ReplaceAll(text, name, tellingServer(t, name, &tls.Config{Certificates: lender.TLS.Certificates}, func(way, version string) {
+			mu.Lock()
+			defer mu.Unlock()
+			checks[version][way] = true
+		}))
+	}
+	vip, doors := bothRun(t, s, text, 1002)
+	for port, door := range doors {
+		for address, header := range map[string]string{
+			netip.AddrPortFrom(vip, port).String(): "",
+			door:                                   fmt.Sprintf("PROXY TCP4 %s %s 40000 %d\r\n", vip, vip, port),
+		} {
+			ways := map[string]bool{}
+			proxytest.Eventually(t, "an answer of each server behind "+address, func() bool {
+				c, err := net.Dial("tcp", address)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer c.Close()
+				_ = c.SetDeadline(time.Now().Add(15 * time.Second))
+				_, _ = io.WriteString(c, header+"GET / HTTP/1.1\r\nHost: x.example\r\nConnection: close\r\n\r\n")
+				response, err := http.ReadResponse(bufio.NewReader(c), nil)
+				if err != nil {
+					t.Fatal(address, err)
+				}
+				defer response.Body.Close()
+				way, _ := io.ReadAll(response.Body)
+				ways[string(way)] = true
+				return len(ways) == 5
+			})
+			want := []string{"BOTH v2 tls", "NAMED tls b.example", "PLAIN", "SECURE tls a.example", "TOLD v1"}
+			if got := slices.Sorted(maps.Keys(ways)); !slices.Equal(got, want) {
+				t.Errorf("behind %s the servers say %q, want %q; HAProxy is at %s", address, got, want, vip)
+			}
+		}
+	}
+	for version := range checks {
+		var got []string
+		proxytest.Eventually(t, "a check of each server by "+version, func() bool {
+			mu.Lock()
+			defer mu.Unlock()
+			got = slices.Sorted(maps.Keys(checks[version]))
+			return len(got) >= 5
+		})
+		if want := []string{"BOTH v2 tls", "NAMED tls", "PLAIN", "SECURE tls", "TOLD v1"}; !slices.Equal(got, want) {
+			t.Errorf("the checks by %s came as %q, want %q", version, got, want)
+		}
+	}
+}
