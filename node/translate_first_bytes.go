@@ -2,6 +2,8 @@ package node
 
 import (
 	"encoding/hex"
+	"maps"
+	"slices"
 
 	"github.com/pharos-lb/pharos/cluster/registry"
 	"github.com/pharos-lb/pharos/proxy"
@@ -15,12 +17,15 @@ func firstBytes(f *registry.FirstBytes) *proxy.FirstBytes {
 	}
 	out := &proxy.FirstBytes{Wait: f.Wait}
 	for _, r := range f.Rules {
-		sign := site.Sign{HTTP: r.HTTP, IgnoreCase: r.IgnoreCase, Offset: r.Offset}
+		sign := site.Sign{HTTP: r.HTTP, IgnoreCase: r.IgnoreCase, Offset: r.Offset, Protocols: r.ALPN}
 		for _, path := range r.Paths {
 			sign.Paths = append(sign.Paths, []byte(path))
 		}
 		for _, prefix := range r.PathPrefixes {
 			sign.PathPrefixes = append(sign.PathPrefixes, []byte(prefix))
+		}
+		for _, name := range slices.Sorted(maps.Keys(r.Headers)) {
+			sign.Fields = append(sign.Fields, site.Field{Name: []byte(name), Value: []byte(r.Headers[name])})
 		}
 		for _, digits := range r.Hex {
 			b, _ := hex.DecodeString(digits) // the registry has checked them

@@ -236,7 +236,10 @@ func (s *explainer) explainStream(e *Explanation, l *Listener, at *site.Site, q 
 	}
 	if f := at.Stream.First; f != nil {
 		e.Notes = append(e.Notes, "first_bytes chooses the pool: this is the choice for a connection that begins with this request")
-		chosen, _ := f.Find(q.Head, true)
+		if slices.ContainsFunc(f.Rules, func(r site.FirstRule) bool { return len(r.Protocols) > 0 }) {
+			e.Notes = append(e.Notes, "the client is taken to offer no protocol by ALPN")
+		}
+		chosen, _ := f.Find("", q.Head, true)
 		if to = cmp.Or(chosen, to); to == nil {
 			e.Refusal = "no rule of first_bytes matches, and the listener has no pool: the connection is closed"
 			return

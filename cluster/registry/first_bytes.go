@@ -2,6 +2,7 @@ package registry
 
 import (
 	"encoding/hex"
+	"slices"
 	"time"
 )
 
@@ -16,35 +17,45 @@ type FirstBytes struct {
 	Rules []FirstBytesRule `json:"rules" required:"true" least:"have at least one rule" max:"100"`
 }
 
-// FirstBytesRule matches a client if one of http, paths, path_prefixes and hex does.
+// FirstBytesRule matches a client if one of http, paths, path_prefixes, headers, hex and alpn does.
 type FirstBytesRule struct {
 	HTTP bool `json:"http"` // any request of HTTP/1, or the preface of HTTP/2
 	// Paths are compared with the path of the first request of HTTP/1, as it was sent and without its query.
 	// Later requests of the connection go to the same server, so this keeps nobody from a path.
 	Paths        []string `json:"paths" format:"path" max:"100"`
 	PathPrefixes []string `json:"path_prefixes" format:"path" max:"100"` // likewise, with the beginning of the path
-	IgnoreCase   bool     `json:"ignore_case"`                           // of paths and path_prefixes
-	Hex          []string `json:"hex" max:"100"`                         // 1 to 256 bytes each, such as "0300" for RDP
-	Offset       int      `json:"offset" range:"0..4096"`                // how many bytes come before those of hex
-	Pool         string   `json:"pool" required:"true" ref:"pools"`
+	// Headers match if the first request of HTTP/1 has all of these fields in its first 16 KiB, each with its value as one of
+	// those between commas. Later requests of the connection go to the same server.
+	Headers    map[string]string `json:"headers" keys:"token" format:"header_value" max:"16"`
+	IgnoreCase bool              `json:"ignore_case"`                 // of paths, path_prefixes and the values of headers
+	Hex        []string          `json:"hex" max:"100"`               // 1 to 256 bytes each, such as "0300" for RDP
+	Offset     int               `json:"offset" range:"0..4096"`      // how many bytes come before those of hex
+	ALPN       []string          `json:"alpn" format:"alpn" max:"32"` // the listener has agreed with the client on one of these from its tls.alpn, which takes no waiting
+	Pool       string            `json:"pool" required:"true" ref:"pools"`
 }
 
 // firstBytes refuses rules that could match no client.
-func (c *checker) firstBytes(p string, f *FirstBytes) {
+func (c *checker) firstBytes(p string, l Listener) {
+	at, f := p+".first_bytes", l.FirstBytes
 	if f == nil {
 		return
 	}
 	for i, r := range f.Rules {
-		at := element(p+".rules", i)
-		paths := c.has(at, "paths", r) || c.has(at, "path_prefixes", r)
-		if !paths && !c.has(at, "http", r) && !c.has(at, "hex", r) {
-			c.add(at, "matches no client: write http, paths, path_prefixes or hex")
+		at := element(at+".rules", i)
+		texts := c.has(at, "paths", r) || c.has(at, "path_prefixes", r) || c.has(at, "headers", r)
+		if !texts && !c.has(at, "http", r) && !c.has(at, "hex", r) && !c.has(at, "alpn", r) {
+			c.add(at, "matches no client: write http, paths, path_prefixes, headers, hex or alpn")
 		}
-		if !paths {
-			c.useless(at, r, "paths or path_prefixes only", "ignore_case")
+		if !texts {
+			c.useless(at, r, "paths, path_prefixes or headers only", "ignore_case")
 		}
 		if !c.has(at, "hex", r) {
 			c.useless(at, r, "hex only", "offset")
+		}
+		for j, name := range r.ALPN {
+			if (l.TLS == nil || !slices.Contains(l.TLS.ALPN, name)) && c.sure(p+".tls") && c.sure(p+".tls.alpn") {
+				c.add(element(at+".alpn", j), "is %s, which no client can agree on: add it to tls.alpn of the listener", quote(name))
+			}
 		}
 		for j, digits := range r.Hex {
 			if b, err := hex.DecodeString(digits); err != nil || len(b) == 0 || len(b) > 256 {

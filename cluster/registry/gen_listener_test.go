@@ -53,6 +53,9 @@ func (g *generator) listener(name, vip string, port uint16) Listener {
 		for i := range f.Rules {
 			r := &f.Rules[i]
 			r.IgnoreCase = r.IgnoreCase && len(r.Paths)+len(r.PathPrefixes) > 0
+			if r.ALPN = nil; l.TLS != nil && g.bool("by protocol") {
+				r.ALPN = slices.Clone(l.TLS.ALPN)
+			}
 			if len(r.Hex) == 0 {
 				r.Offset, r.HTTP = 0, true
 			}
@@ -86,10 +89,11 @@ func mendForwarding(c *Config) {
 		}
 		l.Allow, l.Deny, l.AllowFiles, l.DenyFiles = nil, nil, nil, nil
 		l.TLS, l.AcceptProxy, l.AccessLog, l.ClientLimit, l.Forward.Mode = nil, nil, nil, nil, ForwardNAT
+		l.FirstBytes = nil
 		p := &c.Pools[slices.IndexFunc(c.Pools, func(p Pool) bool { return p.Name == l.Pool })]
 		*p = Pool{Name: p.Name, Balance: BalanceRoundRobin, HealthCheck: p.HealthCheck, Servers: p.Servers}
 		for j := range p.Servers {
-			p.Servers[j].MaxRequests = 0
+			p.Servers[j].MaxRequests, p.Servers[j].Connection = 0, nil
 		}
 		if len(c.Unforwardable(l.Name)) > 0 { // the servers are of the other family
 			l.Dataplane = DataplaneAuto

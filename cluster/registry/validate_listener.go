@@ -32,7 +32,7 @@ func (c *checker) listener(p string, l Listener) {
 		c.clientLimit(p+".client_limit", l.Protocol, *l.ClientLimit)
 	}
 	c.serverNames(p, l)
-	c.firstBytes(p+".first_bytes", l.FirstBytes)
+	c.firstBytes(p, l)
 	c.errorPages(p+".error_pages", l.ErrorPages)
 	c.auth(p+".auth", l.Auth)
 	c.certificateAuth(p, l)

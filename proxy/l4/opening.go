@@ -122,7 +122,7 @@ func (r *relay) begun() {
 
 // readFirst chooses the pool by what the client has sent, if that is enough. last ends the wait for more.
 func (r *relay) readFirst(last bool) {
-	if p, sure := r.site.Stream.First.Find(r.said, last); sure {
+	if p, sure := r.site.Stream.First.Find(r.protocol, r.said, last); sure {
 		r.found(cmp.Or(p, r.site.Pool))
 	}
 }

@@ -24,22 +24,34 @@ type FirstRule struct {
 type Sign struct {
 	HTTP                bool     // any request line
 	Paths, PathPrefixes [][]byte // of the request line, as it was sent
-	IgnoreCase          bool     // of Paths and PathPrefixes
+	Fields              []Field  // the request has all of them
+	IgnoreCase          bool     // of Paths, PathPrefixes and the values of Fields
 	Bytes               [][]byte
-	Offset              int // of Bytes
+	Offset              int      // of Bytes
+	Protocols           []string // one was agreed on by ALPN
 }
 
+// Field is a header field, with one of the values that it lists (RFC 9110 section 5.6.1).
+type Field struct{ Name, Value []byte }
+
 // Find returns the pool of the first rule that matches said, or nil. sure is false if further bytes could
-// change that. last says that none will come.
-func (f *FirstBytes) Find(said []byte, last bool) (p *pool.Pool, sure bool) {
+// change that. last says that none will come. protocol is the one agreed on in TLS, if any.
+func (f *FirstBytes) Find(protocol string, said []byte, last bool) (p *pool.Pool, sure bool) {
 	target, undecided := requestTarget(said)
 	path := pathOf(target)
 	for i := range f.Rules {
 		r := &f.Rules[i]
-		if target != nil && r.takes(path) {
+		if target != nil && r.takes(path) || slices.Contains(r.Protocols, protocol) {
 			return r.Pool, true
 		}
-		more := undecided && (r.HTTP || len(r.Paths)+len(r.PathPrefixes) > 0)
+		more := undecided && (r.HTTP || len(r.Paths)+len(r.PathPrefixes)+len(r.Fields) > 0)
+		if target != nil && len(r.Fields) > 0 {
+			found, ended := r.hasFields(said)
+			if found {
+				return r.Pool, true
+			}
+			more = !ended
+		}
 		have := said[min(r.Offset, len(said)):]
 		for _, want := range r.Bytes {
 			if bytes.HasPrefix(have, want) {
@@ -56,12 +68,44 @@ func (f *FirstBytes) Find(said []byte, last bool) (p *pool.Pool, sure bool) {
 
 // takes reports whether a request for a path shows the sign.
 func (s *Sign) takes(path []byte) bool {
-	same := bytes.Equal
-	if s.IgnoreCase {
-		same = bytes.EqualFold
+	return s.HTTP || slices.ContainsFunc(s.Paths, func(p []byte) bool { return s.same(path, p) }) ||
+		slices.ContainsFunc(s.PathPrefixes, func(p []byte) bool { return s.same(path[:min(len(p), len(path))], p) })
+}
+
+func (s *Sign) same(a, b []byte) bool {
+	return bytes.Equal(a, b) || s.IgnoreCase && bytes.EqualFold(a, b)
+}
+
+// hasFields reports whether the request that said begins with has all of Fields. ended is false while its head goes on.
+// Lines are read only then, so that a client that sends single bytes does not have them read each time.
+func (s *Sign) hasFields(said []byte) (found, ended bool) {
+	head := said[:min(len(said), longestLine)]
+	ended = len(head) == longestLine
+	for _, end := range []string{"\n\r\n", "\n\n"} {
+		if i := bytes.Index(head, []byte(end)); i >= 0 {
+			head, ended = head[:i+1], true
+		}
 	}
-	return s.HTTP || slices.ContainsFunc(s.Paths, func(p []byte) bool { return same(path, p) }) ||
-		slices.ContainsFunc(s.PathPrefixes, func(p []byte) bool { return same(path[:min(len(p), len(path))], p) })
+	if !ended {
+		return false, false
+	}
+	head = head[bytes.IndexByte(head, '\n')+1 : bytes.LastIndexByte(head, '\n')+1] // whole lines behind the first
+	return !slices.ContainsFunc(s.Fields, func(f Field) bool { return !s.hasField(head, f) }), true
+}
+
+func (s *Sign) hasField(lines []byte, f Field) bool {
+	for line := range bytes.Lines(lines) {
+		name, values, _ := bytes.Cut(line, []byte(":"))
+		if !bytes.EqualFold(name, f.Name) {
+			continue
+		}
+		for value := range bytes.SplitSeq(values, []byte(",")) {
+			if s.same(bytes.Trim(value, " \t\r\n"), f.Value) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // These bound what is kept of a client, in bytes.

@@ -1,6 +1,7 @@
 package site
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,16 +14,25 @@ func TestFirstBytesWaitUntilTheChoiceIsSure(t *testing.T) {
 	f := FirstBytes{Rules: []FirstRule{
 		{Sign{PathPrefixes: [][]byte{[]byte("/disk")}}, files},
 		{Sign{Bytes: [][]byte{{0x38, 1}}, Offset: 2}, tunnel},
+		{Sign{Fields: []Field{{[]byte("connection"), []byte("upgrade")}, {[]byte("Upgrade"), []byte("ssh")}}, IgnoreCase: true}, tunnel},
 		{Sign{HTTP: true}, web},
 	}}
+	f.Rules = slices.Insert(f.Rules, 0, FirstRule{Sign{Protocols: []string{"h2"}}, files})
+	if got, sure := f.Find("h2", nil, false); got != files || !sure {
+		t.Error("a protocol that was agreed on does not choose at once")
+	}
 	for _, tt := range []struct {
 		name, said string
 		want       *pool.Pool
 		sure       bool
 	}{
 		{"a path", "PROPFIND /disk/a HTTP/1.1\r\n", files, true},
-		{"a path in the query", "GET http://a?/disk HTTP/1.1\r\n", web, true},
-		{"HTTP/2", "PRI * HTTP/2.0\r\n", web, true},
+		{"a path in the query", "GET http://a?/disk HTTP/1.1\r\n\r\n", web, true},
+		{"HTTP/2", "PRI * HTTP/2.0\r\n\r\n", web, true},
+		{"two fields", "GET / HTTP/1.1\r\nupgrade:SSH\r\nConnection: keep-alive, Upgrade \r\n\r\n", tunnel, true},
+		{"one of them in the body", "PUT / HTTP/1.1\nUpgrade: ssh\n\nConnection: upgrade\r\n\r\n", web, true},
+		{"a longer value", "GET / HTTP/1.1\r\nUpgrade: ssh2\r\nConnection: upgrade\r\n\r\n", web, true},
+		{"a head that goes on", "GET / HTTP/1.1\r\nA: " + strings.Repeat("a", longestLine), web, true},
 		{"bytes at an offset", "\x00\x0e\x38\x01", tunnel, true},
 		{"too few of them", "\x00\x0e\x38", nil, false},
 		{"SSH", "SSH-2.0-OpenSSH_9 Debian\r\n", nil, true},
@@ -30,12 +40,12 @@ func TestFirstBytesWaitUntilTheChoiceIsSure(t *testing.T) {
 		{"a line without an end", "GET /" + strings.Repeat("a", longestLine), nil, true},
 	} {
 		for n := range len(tt.said) + 1 {
-			got, sure := f.Find([]byte(tt.said[:n]), false)
+			got, sure := f.Find("http/1.1", []byte(tt.said[:n]), false)
 			if sure && got != tt.want || n == len(tt.said) && sure != tt.sure {
 				t.Fatalf("%s: after %d bytes, the right pool is chosen: %t, and that is sure: %t", tt.name, n, got == tt.want, sure)
 			}
 		}
-		if got, sure := f.Find([]byte(tt.said), true); got != tt.want || !sure {
+		if got, sure := f.Find("http/1.1", []byte(tt.said), true); got != tt.want || !sure {
 			t.Errorf("%s: the end of the wait makes no choice, or the wrong one", tt.name)
 		}
 	}

@@ -305,6 +305,7 @@ listeners:
       rules:
         - {paths: [/mqtt], path_prefixes: [/ws/], ignore_case: true, pool: plain}
         - {hex: ["4d515454"], offset: 4, pool: plain}
+        - {headers: {Upgrade: websocket}, alpn: [mqtt], pool: plain}
         - {http: true, pool: plain}
     tls: {certificates: [www], alpn: [mqtt]}
   - name: dns-udp

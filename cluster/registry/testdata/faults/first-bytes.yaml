@@ -11,4 +11,5 @@ listeners:
         - {pool: app}
         - {hex: ["030", "zz"], ignore_case: true, pool: app}
         - {paths: [disk], offset: 2, pool: gone}
+        - {alpn: [h2], headers: {"a b": c}, pool: app}
   - {name: web, vip: web, port: 80, protocol: http, pool: app, first_bytes: {rules: [{http: true, pool: app}]}}
