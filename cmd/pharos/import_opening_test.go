@@ -65,6 +65,34 @@ frontend mixed
  use_backend one if { ssl_fc_sni one.example }
  use_backend shop if { ssl_fc_sni shop.example }
  default_backend site
+frontend protocols
+ bind :1009 ssl crt /etc/haproxy/certs/orchard.example.pem alpn h2,http/1.1
+ bind :1010
+ use_backend greeter if { ssl_fc_alpn h2 }
+ default_backend two
+frontend door
+ bind :1011
+ tcp-request inspect-delay 20s
+ tcp-request content accept if HTTP
+ tcp-request content accept if { req.ssl_hello_type 1 }
+ use_backend around if HTTP
+ default_backend to-upgrades
+backend around
+ server s abns@around send-proxy-v2 check
+frontend around
+ bind abns@around accept-proxy
+ default_backend one
+backend to-upgrades
+ server s abns@upgrades send-proxy-v2
+frontend upgrades
+ bind :1012
+ bind abns@upgrades accept-proxy ssl crt /etc/haproxy/certs/orchard.example.pem alpn h2,http/1.1
+ tcp-request inspect-delay 20s
+ tcp-request content accept if HTTP
+ use_backend greeter if { ssl_fc_alpn -i H2 }
+ use_backend one if { hdr(Connection) -i upgrade } { hdr(Upgrade) -i websocket }
+ use_backend greeter if { path_reg -i ^\/a(.*) }
+ default_backend two
 frontend silent
  bind :1008
  tcp-request inspect-delay 50ms
@@ -169,6 +197,9 @@ func TestFirstBytesChooseAsInHAProxy(t *testing.T) {
 	).Replace(openings)
 	vip, doors := bothRun(t, s, text, 1008)
 	get := func(target string) string { return "GET " + target + " HTTP/1.1\r\nHost: a.example\r\n\r\n" }
+	upgrade := func(connection, to string) string {
+		return strings.TrimSuffix(get("/"), "\r\n") + "upgrade: " + to + "\r\nConnection: " + connection + "\r\n\r\n"
+	}
 	for _, tt := range []struct {
 		port       uint16
 		name, alpn string // with a name, the client speaks TLS
@@ -199,6 +230,18 @@ func TestFirstBytesChooseAsInHAProxy(t *testing.T) {
 		{port: 1007, name: "one.example", says: get("/"), want: "one"},
 		{port: 1007, name: "shop.example", says: get("/"), want: "shop"},
 		{port: 1007, name: "a.example", says: get("/"), want: "site"},
+		{port: 1009, name: "a.example", alpn: "http/1.1 h2", want: "greeter"},
+		{port: 1009, name: "a.example", alpn: "http/1.1", says: "\n", want: "two"},
+		{port: 1009, name: "a.example", says: "\n", want: "two"},
+		{port: 1010, says: "\n", want: "two"},
+		{port: 1011, says: get("/"), want: "one"},
+		{port: 1011, name: "a.example", alpn: "h2", says: get("/"), want: "greeter"},
+		{port: 1011, name: "a.example", says: upgrade("Upgrade", "WebSocket"), want: "one"},
+		{port: 1011, name: "a.example", says: get("/"), want: "two"},
+		{port: 1012, says: upgrade("keep-alive, upgrade", "websocket"), want: "one"},
+		{port: 1012, says: upgrade("upgrade", "websockets"), want: "two"},
+		{port: 1012, says: upgrade("close", "websocket"), want: "two"},
+		{port: 1012, says: get("/Ab"), want: "greeter"},
 		{port: 1008, want: "greeter"},
 	} {
 		for address, header := range map[string]string{

@@ -70,6 +70,40 @@ func (c *converter) linkOf(backend *section, b bind) (link, bool) {
 	return to, found && slices.Contains(to.line.Words, "ssl") != b.tls
 }
 
+// onward returns the backend at which the clients of a backend for bytes arrive, which may be nil. That is another one if
+// it leads to a frontend that does nothing but pass them on with their addresses.
+func (c *converter) onward(backend *section) *section {
+	if backend == nil || backend.http() || backend.last("server") == nil {
+		return backend
+	}
+	server := backend.last("server")
+	to, linked := c.links[socketOf(c.expand(server.Arg(2)))]
+	only := func(words []string, allowed ...string) bool {
+		return !slices.ContainsFunc(words, func(w string) bool { return !slices.Contains(allowed, w) })
+	}
+	bare := func(s *section, own ...*directive.Directive) bool {
+		return s.defaults == backend.defaults && s.last("tcp-request") == nil && s.last("default-server") == nil &&
+			!slices.ContainsFunc(s.own, func(d *directive.Directive) bool {
+				return !slices.Contains(own, d) && !only(d.Words[:1], "mode", "log", "balance") && !begins(d, "option", "tcplog")
+			})
+	}
+	if !linked || to.frontend.http() || to.frontend.last("default_backend") == nil {
+		return backend
+	}
+	leads := to.frontend.last("default_backend")
+	next := c.backend(leads.Arg(1))
+	if next == nil || !bare(backend, server) || !bare(to.frontend, to.line, leads) ||
+		!only(server.Words[3:], "send-proxy", "send-proxy-v2", "check") || only(server.Words[3:], "check") ||
+		!only(to.line.Words[2:], "accept-proxy", "tfo") || only(to.line.Words[2:], "tfo") {
+		return backend
+	}
+	c.used[backend] = true
+	for _, line := range []*directive.Directive{server, to.line, leads} {
+		c.account.Say(line, convert.Converted, "these clients get to the pool of "+next.name+" without a socket")
+	}
+	return next
+}
+
 // handing makes the listeners that get clients of TLS from one listener.
 type handing struct {
 	*converter

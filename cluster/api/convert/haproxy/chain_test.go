@@ -8,8 +8,9 @@ import (
 // What one listener cannot hand to another is in the report, and no guard gets lost on the way.
 func TestFrontendsBehindOthers(t *testing.T) {
 	const (
-		door  = "backend on\n server s 127.0.0.1:8443 send-proxy\nfrontend door\n bind :443\n default_backend on\n"
-		inner = "listen web\n mode http\n bind 127.0.0.1:8443 accept-proxy ssl crt a.pem\n server w 192.0.2.1:80\n"
+		door   = "backend on\n server s 127.0.0.1:8443 send-proxy\nfrontend door\n bind :443\n default_backend on\n"
+		inner  = "listen web\n mode http\n bind 127.0.0.1:8443 accept-proxy ssl crt a.pem\n server w 192.0.2.1:80\n"
+		passes = "backend far\n server s 192.0.2.1:80\nfrontend passes\n bind 127.0.0.1:8443 accept-proxy\n default_backend far\n"
 	)
 	reject := func(network string) string { return " tcp-request connection reject if " + network + "\n" }
 	for _, tt := range []struct {
@@ -35,6 +36,9 @@ func TestFrontendsBehindOthers(t *testing.T) {
 		},
 		{"a wait for the first bytes", door + " tcp-request content accept if { req.payload(0,3) -m found }\n" + inner, "others: {tls: web}", ""},
 		{"none ends TLS", door + strings.Replace(inner, " ssl crt a.pem", "", 1), "", inward},
+		{"the inner one only passes on", door + passes, "pool: far", ""},
+		{"it refuses some", door + passes + reject("{ src 10.2.0.0/16 }"), "", inward},
+		{"it is not told the clients", strings.Replace(door, " send-proxy", "", 1) + passes, "", inward},
 		{"the outer one reads HTTP", "defaults\n mode http\n" + door + inner, "", inward},
 		{"a program of the machine names clients", inner, `allow: ["203.0.113.1/32"]`, "a listener cannot be for programs on the nodes alone"},
 	} {

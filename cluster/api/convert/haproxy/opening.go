@@ -3,6 +3,7 @@ package haproxy
 import (
 	"encoding/hex"
 	"fmt"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,12 +15,14 @@ import (
 )
 
 // This file is about frontends for TCP that choose by what a client opens its connection with: certain
-// bytes, the path of the first request, or a protocol in the ClientHello.
+// bytes, the path or header fields of the first request, or a protocol of ALPN.
 
 // Subjects of the conditions that only opening returns.
 const (
-	leading subject = "bytes" // name has their offset, and the bytes in hexadecimal digits
-	offered subject = "alpn"  // the ClientHello offers the protocol name
+	leading subject = "bytes"       // name has their offset, and the bytes in hexadecimal digits
+	offered subject = "alpn"        // the ClientHello offers the protocol name
+	agreed  subject = "ssl_fc_alpn" // the frontend has agreed with its client on the one protocol in texts
+	headed  subject = "first hdr"   // the first request has the field name with the one value in texts
 )
 
 // opening reads a condition as condition does, but keeps the very bytes and protocols that it asks for.
@@ -29,12 +32,18 @@ func (c *converter) opening(s *section, words []string) ([]string, *formula, err
 	return c.condition(s, words)
 }
 
-// exactly reads a test of bytes or of offered protocols. It returns nil for other tests.
+// exactly reads a test of bytes, of protocols or of whole values of a header field. It returns nil for other tests.
 func exactly(words []string) *formula {
 	all, values, way := calls(words[0]), words[1:], ""
-	if len(values) > 1 && values[0] == "-m" {
-		way, values = values[1], values[2:]
+	fold := false
+	for len(values) > 1 && (values[0] == "-m" || values[0] == "-i") {
+		if values[0] == "-i" {
+			fold, values = true, values[1:]
+		} else {
+			way, values = values[1], values[2:]
+		}
 	}
+	whole := way == "" || way == "str"
 	if len(all) > 1 || len(values) == 0 || strings.HasPrefix(values[0], "-") {
 		return nil
 	}
@@ -42,7 +51,13 @@ func exactly(words []string) *formula {
 	for _, v := range values {
 		var one *formula
 		switch name := all[0].name; {
-		case name == "req.ssl_alpn" && (way == "" || way == "str") && registry.Unfit("alpn", v) == "":
+		case name == "ssl_fc_alpn" && whole:
+			one = newAtom(atom{on: agreed, texts: []text{{equal, v, fold}}})
+		case (name == "hdr" || name == "req.hdr") && whole && len(all[0].args) == 1 && registry.Unfit("token", all[0].args[0]) == "" &&
+			v != "" && v == strings.TrimSpace(v) && !strings.ContainsAny(v, `,"`) && registry.Unfit("header_value", v) == "":
+			one = newAtom(atom{on: headed, name: all[0].args[0], texts: []text{{equal, v, fold}}})
+		case fold:
+		case name == "req.ssl_alpn" && whole && registry.Unfit("alpn", v) == "":
 			one = newAtom(atom{on: offered, name: v})
 		case plain[name] == payload && len(all[0].args) == 2:
 			one = bytesAt(all[0].args, way, v)
@@ -102,7 +117,7 @@ func (c *converter) delay(s *section) time.Duration {
 			return false
 		}
 		_, when, err := c.opening(s, d.Words[2:])
-		return err == nil && (when.op == always || mentions(when, leading, offered, hello, asks, others, path))
+		return err == nil && (when.op == always || mentions(when, leading, offered, hello, asks, others, path, headed))
 	}) {
 		return 0
 	}
@@ -111,9 +126,13 @@ func (c *converter) delay(s *section) time.Duration {
 }
 
 // signsOf returns rules without a pool of which one matches where a condition holds. ok is false if there
-// are none such.
-func signsOf(when *formula) (rules []registry.FirstBytesRule, ok bool) {
+// are none such. protocols are those that the listener can agree on.
+func signsOf(when *formula, protocols []string) (rules []registry.FirstBytesRule, ok bool) {
 	for _, one := range when.alternatives() {
+		if r, ok := fieldsOf(one); ok {
+			rules = append(rules, r)
+			continue
+		}
 		if mentions(one, path) && one.op == and { // only a request has a path
 			if rest, _ := one.with(asks, yes); rest.op == is {
 				one = rest
@@ -130,6 +149,10 @@ func signsOf(when *formula) (rules []registry.FirstBytesRule, ok bool) {
 		switch a := one.atom; {
 		case a.on == asks && a.name == "":
 			rules = append(rules, registry.FirstBytesRule{HTTP: true})
+		case a.on == agreed:
+			if some := slices.DeleteFunc(slices.Clone(protocols), func(p string) bool { return !a.texts[0].holds(p) }); len(some) > 0 {
+				rules = append(rules, registry.FirstBytesRule{ALPN: some})
+			}
 		case a.on == leading:
 			at, digits, _ := strings.Cut(a.name, " ")
 			offset, _ := strconv.Atoi(at) // bytesAt has written it
@@ -152,6 +175,29 @@ func signsOf(when *formula) (rules []registry.FirstBytesRule, ok bool) {
 		}
 	}
 	return rules, true
+}
+
+// fieldsOf returns a rule without a pool for a condition that asks for header fields alone.
+func fieldsOf(when *formula) (r registry.FirstBytesRule, ok bool) {
+	if rest, _ := when.with(asks, no); rest.op == never {
+		when, _ = when.with(asks, yes) // only a request has fields
+	}
+	parts := []*formula{when}
+	if when.op == and {
+		parts = when.parts
+	}
+	r.Headers = map[string]string{}
+	for i, p := range parts {
+		if p.op != is || p.atom.on != headed {
+			return r, false
+		}
+		name, value := http.CanonicalHeaderKey(p.atom.name), p.atom.texts[0]
+		if r.Headers[name] != "" || i > 0 && r.IgnoreCase != value.fold {
+			return r, false
+		}
+		r.Headers[name], r.IgnoreCase = value.text, value.fold
+	}
+	return r, len(parts) <= 16
 }
 
 // mayBeTLS reports whether a client of TLS could send the bytes of an atom.
@@ -182,8 +228,9 @@ const maxSigns = 100
 // a listener cannot tell its clients apart. It reports whether it has.
 func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
 	wait := c.delay(s)
-	if wait == 0 {
-		return false
+	var protocols []string
+	if l.TLS != nil {
+		protocols = l.TLS.ALPN
 	}
 	type choice struct {
 		line  *directive.Directive
@@ -195,6 +242,7 @@ func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
 	var served []registry.ServerName
 	var secured *section // the backend of clients of TLS, if it is another frontend
 	needed, count, likeTLS := b.tls, 0, false
+	unspoken := false // there may be no rule left, where the listener agrees on none of the protocols
 	for _, line := range s.lines() {
 		if line.Words[0] != "use_backend" {
 			continue
@@ -203,7 +251,10 @@ func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
 		if err != nil || len(words) == 0 || c.backend(words[0]) == nil {
 			return false
 		}
-		to := c.backend(words[0])
+		if rest, _ := when.with(agreed, no); wait == 0 && (rest.op != never || mentions(when, leading, headed, path, hello, asks, others, sni)) {
+			return false // only the protocol is known without waiting
+		}
+		to := c.onward(c.backend(words[0]))
 		// Server names come before all bytes in a listener, so no rule before them may take a client of TLS.
 		if names := exactNames(when); names != nil && !b.tls && !b.handed && !likeTLS && secured == nil {
 			names = slices.DeleteFunc(names, func(name string) bool { return isServed(served, name) })
@@ -211,7 +262,7 @@ func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
 			choices = append(choices, choice{line: line, to: to, names: names})
 			continue
 		}
-		signs, ok := signsOf(when)
+		signs, ok := signsOf(when, protocols)
 		_, linked := c.linkOf(to, b)
 		switch isHello := when.op == is && when.atom.on == hello && when.atom.name == ""; {
 		case isHello && linked && !b.tls && secured == nil:
@@ -229,13 +280,15 @@ func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
 				likeTLS = likeTLS || r.Offset > 0 || strings.HasPrefix(digits, "16")
 			}
 		}
-		needed = needed || mentions(when, path)
+		// others would have a listener read the requests for a backend that gets bytes.
+		needed = needed || mentions(when, path, headed, agreed) || mentions(when, asks) && !to.http()
+		unspoken = unspoken || mentions(when, agreed)
 		choices = append(choices, choice{line: line, to: to, signs: signs})
 	}
 	var rest *section
 	last := s.last("default_backend")
 	if last != nil {
-		if rest = c.backend(last.Arg(1)); rest == nil {
+		if rest = c.onward(c.backend(last.Arg(1))); rest == nil {
 			return false
 		}
 	} else if s.kind == "listen" && c.hasServers(s) {
@@ -247,10 +300,16 @@ func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
 		}
 		secured, rest = rest, nil
 	}
-	if !needed || count == 0 || count > maxSigns || secured != nil && (likeTLS || b.handed) {
+	if !needed || count == 0 && (!unspoken || rest == nil) || count > maxSigns || secured != nil && (likeTLS || b.handed) {
 		return false
 	}
-	l.FirstBytes = &registry.FirstBytes{Wait: within(wait, 10*time.Millisecond, time.Hour)}
+	if count > 0 {
+		l.FirstBytes = &registry.FirstBytes{}
+	}
+	if count > 0 && wait > 0 {
+		l.FirstBytes.Wait = within(wait, 10*time.Millisecond, time.Hour)
+		c.account.Say(s.last("tcp-request", "inspect-delay"), convert.Converted, "")
+	}
 	idle := time.Duration(0)
 	lead := func(to *section) string {
 		c.streamTimeouts(s, to, l)
@@ -289,7 +348,6 @@ func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
 	if last != nil {
 		c.account.Say(last, convert.Converted, "")
 	}
-	c.account.Say(s.last("tcp-request", "inspect-delay"), convert.Converted, "")
 	return true
 }
 

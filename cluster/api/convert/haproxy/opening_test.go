@@ -24,6 +24,11 @@ func TestOpeningsThatAreLost(t *testing.T) {
 			"", "protocols before the server name",
 		},
 		{"bytes that TLS may have before a name", waits + " use_backend a if { req.payload(2,1) -m bin 03 }\n use_backend b if { req.ssl_sni a.example }\n", "", other},
+		{"a field without waiting", " use_backend a if { hdr(upgrade) ssh }\n", "", "by whole server names"},
+		{"a part of a field", waits + " use_backend a if { hdr(upgrade) -m sub ssh }\n", "", "by whole server names"},
+		{"a field in any case beside another", waits + " use_backend a if { hdr(a) -i b } { hdr(c) d }\n", "", "by whole server names"},
+		{"a protocol where no TLS ends", " use_backend a if { ssl_fc_alpn h2 }\n", "pool: b", ""},
+		{"a protocol that is not there", " use_backend a unless { ssl_fc_alpn h2 }\n", "", "ssl_fc_alpn"},
 		{"a time that HAProxy refuses", " timeout client 5000000000000ms\n", "", "is too long"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

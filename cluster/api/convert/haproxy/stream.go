@@ -38,7 +38,7 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 			c.account.Say(line, convert.Lost, unable("the condition cannot be converted: "+errorText(err)).Error())
 			continue
 		}
-		to := c.backend(words[0])
+		to := c.onward(c.backend(words[0]))
 		if to == nil {
 			c.account.Say(line, convert.Lost, "there is no backend "+words[0]+" in the file")
 			continue
@@ -101,7 +101,7 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 	}
 	var last *section
 	if line := s.last("default_backend"); line != nil {
-		switch last = c.backend(line.Arg(1)); {
+		switch last = c.onward(c.backend(line.Arg(1))); {
 		case last == nil:
 			c.account.Say(line, convert.Lost, "there is no backend "+line.Arg(1)+" in the file")
 		case rest == nil || slices.ContainsFunc(rules, func(r dividing) bool { return divides(r.when) }):
