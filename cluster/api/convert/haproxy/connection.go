@@ -50,10 +50,15 @@ func (o settings) checkSpeech() speech {
 	return speech{secure: true, insecure: o.insecure, name: o.checkName, ca: o.ca, certificate: o.certificate}
 }
 
-// lost says what of it has no counterpart, or returns "".
-func (w speech) lost() string {
-	if w.http2 && w.proxy != "" {
+// unspeakable says what has no counterpart in how a server and its checks are spoken to, or returns "".
+func (o settings) unspeakable(w speech) string {
+	switch elsewhere := o.port > 0 || o.address != ""; {
+	case w.http2 && w.proxy != "":
 		return "clients share a connection of HTTP/2, so it has no PROXY header: this server is spoken to by HTTP/1.1"
+	case o.check && o.checkProxy && (elsewhere || w.proxy == ""):
+		return "a check has a PROXY header if the server gets one, and the check names no port or address"
+	case o.check && o.checkClear && w.secure && !elsewhere:
+		return "a check has the TLS of its server, unless it names a port: write health_check.port"
 	}
 	return ""
 }

@@ -87,7 +87,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 			if lost == "" && common != nil {
 				lost = differs(*common, o)
 			}
-			if lost = cmp.Or(lost, w.lost()); lost != "" {
+			if lost = cmp.Or(lost, o.unspeakable(w)); lost != "" {
 				c.account.Say(line, convert.Lost, lost)
 			}
 			if common == nil || o.check && !checked {
@@ -101,7 +101,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 				lost = differs(*common, o)
 			}
 			w := o.speech(s, http)
-			if lost = cmp.Or(lost, w.lost()); lost != "" {
+			if lost = cmp.Or(lost, o.unspeakable(w)); lost != "" {
 				c.account.Say(line, convert.Lost, lost)
 			}
 			c.template(s, p, line, o)

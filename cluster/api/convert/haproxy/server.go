@@ -25,6 +25,7 @@ type settings struct {
 	address, cookie, name, checkName, ca, certificate, proxy, resolvers string
 	redir, alpn                                                         string
 	family                                                              registry.Family
+	checkClear, checkProxy                                              bool
 	http2, asked                                                        bool // asked: TLS names the host of the request
 }
 
@@ -78,6 +79,8 @@ func (o *settings) read(words []string) (lost string) {
 			o.check = false
 		case "backup":
 			o.backup = true
+		case "no-backup":
+			o.backup = false
 		case "disabled":
 			o.disabled = true
 		case "enabled":
@@ -86,8 +89,10 @@ func (o *settings) read(words []string) (lost string) {
 			o.secure = true
 		case "no-ssl":
 			o.secure = false
-		case "check-ssl":
-			o.checkTLS = true
+		case "check-ssl", "no-check-ssl":
+			o.checkTLS, o.checkClear = word == "check-ssl", word != "check-ssl"
+		case "check-send-proxy":
+			o.checkProxy = true
 		case "verify":
 			o.insecure = value == "none"
 		case "inter":
