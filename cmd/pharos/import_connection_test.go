@@ -17,8 +17,6 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/lab/compare/sandbox"
-	"github.com/pharos-lb/pharos/proxy/proxyproto"
-	"github.com/pharos-lb/pharos/proxy/proxytest"
 )
 
 const unlikeServers = `
@@ -58,21 +56,17 @@ func (c peeked) Read(b []byte) (int, error) { return c.Reader.Read(b) }
 // tellingServer answers one request on each connection with its name and with how the connection began. It tells
 // checked of requests for /up.
 func tellingServer(t *testing.T, name string, config *tls.Config, checked func(way, version string)) string {
-	return proxytest.TCP(t, func(raw *net.TCPConn) {
+	return tcpServer(t, func(raw net.Conn) {
 		in, way := bufio.NewReader(raw), name
-		for size := 1; ; size++ {
-			head, err := in.Peek(size)
-			if err != nil {
-				return
-			}
-			h, n, err := proxyproto.Parse(head)
-			if n > 0 {
-				_, _ = in.Discard(n)
-				way += fmt.Sprintf(" v%d", h.Version)
-			}
-			if n > 0 || err != nil {
-				break
-			}
+		switch head, _ := in.Peek(16); {
+		case len(head) < 16:
+			return
+		case string(head[:6]) == "PROXY ":
+			_, _ = in.ReadString('\n')
+			way += " v1"
+		case string(head[:12]) == "\r\n\r\n\x00\r\nQUIT\n":
+			_, _ = in.Discard(16 + int(head[14])<<8 + int(head[15]))
+			way += " v2"
 		}
 		var c net.Conn = peeked{raw, in}
 		if first, err := in.Peek(1); err == nil && first[0] == 0x16 {
@@ -88,7 +82,7 @@ func tellingServer(t *testing.T, name string, config *tls.Config, checked func(w
 			way = strings.TrimSpace(way + " " + secure.ConnectionState().ServerName)
 		}
 		fmt.Fprintf(c, "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s", len(way), way)
-	}).String()
+	})
 }
 
 // HAProxy and Pharos speak to each server of one backend in its own way, for clients and for checks.
@@ -101,6 +95,7 @@ func TestUnlikeServersAreSpokenToAsByHAProxy(t *testing.T) {
 	lender := httptest.NewTLSServer(http.NotFoundHandler()) // of a certificate
 	defer lender.Close()
 	var mu sync.Mutex
+	checked := make(chan struct{}, 1)
 	checks := map[string]map[string]bool{"HTTP/1.0": {}, "HTTP/1.1": {}} // those of HAProxy, and those of Pharos
 	text := unlikeServers
 	for _, name := range []string{"SECURE", "NAMED", "PLAIN", "TOLD", "BOTH"} {
@@ -108,7 +103,21 @@ func TestUnlikeServersAreSpokenToAsByHAProxy(t *testing.T) {
 			mu.Lock()
 			defer mu.Unlock()
 			checks[version][way] = true
+			select {
+			case checked <- struct{}{}:
+			default:
+			}
 		}))
+	}
+	// until tries again after each check, since only checks change what the load balancers do.
+	until := func(what string, done func() bool) {
+		for deadline := time.After(time.Minute); !done(); {
+			select {
+			case <-checked:
+			case <-deadline:
+				t.Fatal("waited in vain for", what)
+			}
+		}
 	}
 	vip, doors := bothRun(t, s, text, 1002)
 	for port, door := range doors {
@@ -117,7 +126,7 @@ func TestUnlikeServersAreSpokenToAsByHAProxy(t *testing.T) {
 			door:                                   fmt.Sprintf("PROXY TCP4 %s %s 40000 %d\r\n", vip, vip, port),
 		} {
 			ways := map[string]bool{}
-			proxytest.Eventually(t, "an answer of each server behind "+address, func() bool {
+			until("an answer of each server behind "+address, func() bool {
 				c, err := net.Dial("tcp", address)
 				if err != nil {
 					t.Fatal(err)
@@ -142,7 +151,7 @@ func TestUnlikeServersAreSpokenToAsByHAProxy(t *testing.T) {
 	}
 	for version := range checks {
 		var got []string
-		proxytest.Eventually(t, "a check of each server by "+version, func() bool {
+		until("a check of each server by "+version, func() bool {
 			mu.Lock()
 			defer mu.Unlock()
 			got = slices.Sorted(maps.Keys(checks[version]))

@@ -120,8 +120,8 @@ backend site
  http-request return status 200 content-type text/plain string "[site]"
 `
 
-// namedServer answers with its name when the client has ended its side or sent a line, or at once if it greets.
-func namedServer(t *testing.T, name string, greets bool, config *tls.Config) string {
+// tcpServer calls handle for each connection to the address that it returns, and closes the connection afterwards.
+func tcpServer(t *testing.T, handle func(net.Conn)) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -130,22 +130,31 @@ func namedServer(t *testing.T, name string, greets bool, config *tls.Config) str
 	t.Cleanup(func() { _ = l.Close() })
 	go func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
-			if config != nil {
-				c = tls.Server(c, config)
-			}
 			go func() {
 				defer c.Close()
-				for b := []byte{0}; !greets && b[0] != '\n'; {
-					if _, err := c.Read(b); err != nil {
-						break
-					}
-				}
-				fmt.Fprintf(c, "[%s]", name)
-				_, _ = io.Copy(io.Discard, c)
+				handle(c)
 			}()
 		}
 	}()
 	return l.Addr().String()
+}
+
+// namedServer answers with its name when the client has ended its side or sent a line, or at once if it greets.
+func namedServer(t *testing.T, name string, greets bool, config *tls.Config) string {
+	t.Helper()
+	return tcpServer(t, func(c net.Conn) {
+		if config != nil {
+			c = tls.Server(c, config)
+			defer c.Close()
+		}
+		for b := []byte{0}; !greets && b[0] != '\n'; {
+			if _, err := c.Read(b); err != nil {
+				break
+			}
+		}
+		fmt.Fprintf(c, "[%s]", name)
+		_, _ = io.Copy(io.Discard, c)
+	})
 }
 
 // bothRun starts HAProxy with a file whose last port is last, and Pharos with what it converts to without loss. HAProxy is at vip.
