@@ -65,6 +65,34 @@ frontend mixed
  use_backend one if { ssl_fc_sni one.example }
  use_backend shop if { ssl_fc_sni shop.example }
  default_backend site
+frontend protocols
+ bind :1009 ssl crt /etc/haproxy/certs/orchard.example.pem alpn h2,http/1.1
+ bind :1010
+ use_backend greeter if { ssl_fc_alpn h2 }
+ default_backend two
+frontend door
+ bind :1011
+ tcp-request inspect-delay 20s
+ tcp-request content accept if HTTP
+ tcp-request content accept if { req.ssl_hello_type 1 }
+ use_backend around if HTTP
+ default_backend to-upgrades
+backend around
+ server s abns@around send-proxy-v2 check
+frontend around
+ bind abns@around accept-proxy
+ default_backend one
+backend to-upgrades
+ server s abns@upgrades send-proxy-v2
+frontend upgrades
+ bind :1012
+ bind abns@upgrades accept-proxy ssl crt /etc/haproxy/certs/orchard.example.pem alpn h2,http/1.1
+ tcp-request inspect-delay 20s
+ tcp-request content accept if HTTP
+ use_backend greeter if { ssl_fc_alpn -i H2 }
+ use_backend one if { hdr(Connection) -i upgrade } { hdr(Upgrade) -i websocket }
+ use_backend greeter if { path_reg -i ^\/a(.*) }
+ default_backend two
 frontend silent
  bind :1008
  tcp-request inspect-delay 50ms
@@ -92,8 +120,8 @@ backend site
  http-request return status 200 content-type text/plain string "[site]"
 `
 
-// namedServer answers with its name when the client has ended its side or sent a line, or at once if it greets.
-func namedServer(t *testing.T, name string, greets bool, config *tls.Config) string {
+// tcpServer calls handle for each connection to the address that it returns, and closes the connection afterwards.
+func tcpServer(t *testing.T, handle func(net.Conn)) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -102,22 +130,65 @@ func namedServer(t *testing.T, name string, greets bool, config *tls.Config) str
 	t.Cleanup(func() { _ = l.Close() })
 	go func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
-			if config != nil {
-				c = tls.Server(c, config)
-			}
 			go func() {
 				defer c.Close()
-				for b := []byte{0}; !greets && b[0] != '\n'; {
-					if _, err := c.Read(b); err != nil {
-						break
-					}
-				}
-				fmt.Fprintf(c, "[%s]", name)
-				_, _ = io.Copy(io.Discard, c)
+				handle(c)
 			}()
 		}
 	}()
 	return l.Addr().String()
+}
+
+// namedServer answers with its name when the client has ended its side or sent a line, or at once if it greets.
+func namedServer(t *testing.T, name string, greets bool, config *tls.Config) string {
+	t.Helper()
+	return tcpServer(t, func(c net.Conn) {
+		if config != nil {
+			c = tls.Server(c, config)
+			defer c.Close()
+		}
+		for b := []byte{0}; !greets && b[0] != '\n'; {
+			if _, err := c.Read(b); err != nil {
+				break
+			}
+		}
+		fmt.Fprintf(c, "[%s]", name)
+		_, _ = io.Copy(io.Discard, c)
+	})
+}
+
+// bothRun starts HAProxy with a file whose last port is last, and Pharos with what it converts to without loss. HAProxy is at vip.
+// doors has the addresses of Pharos by the ports of the file, and clients begin with a PROXY header there.
+func bothRun(t *testing.T, s *sandbox.Sandbox, text string, last uint16) (vip netip.Addr, doors map[uint16]string) {
+	t.Helper()
+	inFolder(t, t.TempDir())
+	write(t, "haproxy.cfg", text)
+	config, entries := converted(t, convert.Source{Name: "haproxy.cfg", Text: []byte(text)})
+	for _, e := range entries {
+		if e.Outcome == convert.Lost {
+			t.Errorf("lost: %+v", e)
+		}
+	}
+	vip = config.VIPs[0].Addresses[0]
+	s.Own(vip)
+	trial, err := node.NewTrial(config, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	running, end := context.WithCancel(t.Context())
+	ended := make(chan error, 1)
+	go func() { ended <- trial.Run(running) }()
+	t.Cleanup(func() { end(); <-ended })
+	places, err := trial.Start(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.HAProxy("haproxy.cfg", netip.AddrPortFrom(vip, last).String())
+	doors = map[uint16]string{}
+	for _, l := range config.Listeners {
+		doors[l.Port] = places[slices.IndexFunc(places, func(p node.TrialListener) bool { return p.Name == l.Name })].Address.String()
+	}
+	return vip, doors
 }
 
 // HAProxy and Pharos choose the same server by what a client opens its connection with.
@@ -133,34 +204,11 @@ func TestFirstBytesChooseAsInHAProxy(t *testing.T) {
 		"ONE", namedServer(t, "one", false, nil), "TWO", namedServer(t, "two", false, nil), "GREETER", namedServer(t, "greeter", true, nil),
 		"SECURE", namedServer(t, "secure", false, &tls.Config{Certificates: lender.TLS.Certificates}),
 	).Replace(openings)
-	inFolder(t, t.TempDir())
-	write(t, "haproxy.cfg", text)
-	config, entries := converted(t, convert.Source{Name: "haproxy.cfg", Text: []byte(text)})
-	for _, e := range entries {
-		if e.Outcome == convert.Lost {
-			t.Errorf("lost: %+v", e)
-		}
-	}
-	vip := config.VIPs[0].Addresses[0]
-	s.Own(vip)
-	trial, err := node.NewTrial(config, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	running, end := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() { ended <- trial.Run(running) }()
-	defer func() { end(); <-ended }()
-	places, err := trial.Start(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.HAProxy("haproxy.cfg", netip.AddrPortFrom(vip, 1008).String())
-	doors := map[uint16]string{}
-	for _, l := range config.Listeners {
-		doors[l.Port] = places[slices.IndexFunc(places, func(p node.TrialListener) bool { return p.Name == l.Name })].Address.String()
-	}
+	vip, doors := bothRun(t, s, text, 1008)
 	get := func(target string) string { return "GET " + target + " HTTP/1.1\r\nHost: a.example\r\n\r\n" }
+	upgrade := func(connection, to string) string {
+		return strings.TrimSuffix(get("/"), "\r\n") + "upgrade: " + to + "\r\nConnection: " + connection + "\r\n\r\n"
+	}
 	for _, tt := range []struct {
 		port       uint16
 		name, alpn string // with a name, the client speaks TLS
@@ -191,6 +239,18 @@ func TestFirstBytesChooseAsInHAProxy(t *testing.T) {
 		{port: 1007, name: "one.example", says: get("/"), want: "one"},
 		{port: 1007, name: "shop.example", says: get("/"), want: "shop"},
 		{port: 1007, name: "a.example", says: get("/"), want: "site"},
+		{port: 1009, name: "a.example", alpn: "http/1.1 h2", want: "greeter"},
+		{port: 1009, name: "a.example", alpn: "http/1.1", says: "\n", want: "two"},
+		{port: 1009, name: "a.example", says: "\n", want: "two"},
+		{port: 1010, says: "\n", want: "two"},
+		{port: 1011, says: get("/"), want: "one"},
+		{port: 1011, name: "a.example", alpn: "h2", says: get("/"), want: "greeter"},
+		{port: 1011, name: "a.example", says: upgrade("Upgrade", "WebSocket"), want: "one"},
+		{port: 1011, name: "a.example", says: get("/"), want: "two"},
+		{port: 1012, says: upgrade("keep-alive, upgrade", "websocket"), want: "one"},
+		{port: 1012, says: upgrade("upgrade", "websockets"), want: "two"},
+		{port: 1012, says: upgrade("close", "websocket"), want: "two"},
+		{port: 1012, says: get("/Ab"), want: "greeter"},
 		{port: 1008, want: "greeter"},
 	} {
 		for address, header := range map[string]string{
