@@ -2,6 +2,7 @@ package registry
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -73,7 +74,8 @@ func indented(lines []string) []string {
 // fits reports whether a mapping or list fits on one line, after the given number of
 // characters.
 func (n node) fits(behind int) bool {
-	return !n.hasBlockText() && !n.hasComments() && behind+len(n.flow()) <= lineWidth
+	var line [2 * lineWidth]byte
+	return behind+len(n.appendFlow(line[:0], lineWidth)) <= lineWidth && !n.hasBlockText() && !n.hasComments()
 }
 
 func (n node) hasBlockText() bool {
@@ -85,35 +87,46 @@ func (n node) hasBlockText() bool {
 // isBlockText reports whether text is written as a literal block (YAML 1.2.2
 // 8.1.2): two or more lines in which nothing needs an escape.
 func isBlockText(s string) bool {
-	lines := strings.Split(strings.TrimSuffix(s, "\n"), "\n")
-	return len(lines) > 1 && !slices.ContainsFunc(lines, func(line string) bool {
+	s = strings.TrimSuffix(s, "\n")
+	return strings.Contains(s, "\n") && !slices.ContainsFunc(strings.Split(s, "\n"), func(line string) bool {
 		return line == "" || strings.Trim(line, " ") != line || strings.ContainsFunc(line, func(r rune) bool { return r < ' ' || r > '~' })
 	})
 }
 
 // flow writes a node in flow style.
 func (n node) flow() string {
+	var line [2 * lineWidth]byte
+	return string(n.appendFlow(line[:0], math.MaxInt))
+}
+
+// appendFlow appends a node in flow style. It leaves out the rest of a list or mapping once b is
+// longer than most.
+func (n node) appendFlow(b []byte, most int) []byte {
 	switch n.kind {
 	case mappingKind:
-		all := make([]string, len(n.pairs))
-		for i, p := range n.pairs {
-			all[i] = scalar(p.key) + ": " + p.value.flow()
+		b = append(b, '{')
+		for i := 0; i < len(n.pairs) && len(b) <= most; i++ {
+			if i > 0 {
+				b = append(b, ", "...)
+			}
+			b = n.pairs[i].value.appendFlow(append(append(b, scalar(n.pairs[i].key)...), ": "...), most)
 		}
-		return "{" + strings.Join(all, ", ") + "}"
+		return append(b, '}')
 	case listKind:
-		all := make([]string, len(n.items))
-		for i, item := range n.items {
-			all[i] = item.flow()
+		b = append(b, '[')
+		for i := 0; i < len(n.items) && len(b) <= most; i++ {
+			if i > 0 {
+				b = append(b, ", "...)
+			}
+			b = n.items[i].appendFlow(b, most)
 		}
-		return "[" + strings.Join(all, ", ") + "]"
+		return append(b, ']')
 	case textKind:
-		if n.span {
-			return n.text // a duration has the same meaning in all versions of YAML
+		if !n.span { // a duration has the same meaning in all versions of YAML
+			return append(b, scalar(n.text)...)
 		}
-		return scalar(n.text)
-	default:
-		return n.text
 	}
+	return append(b, n.text...)
 }
 
 // scalar writes a text as YAML that every parser reads as the same text. It uses no quotes if
@@ -157,6 +170,7 @@ func isIPv4(s string) bool {
 // doubleQuoted writes text as a double-quoted YAML scalar (YAML 1.2.2 7.3.1).
 func doubleQuoted(s string) string {
 	var b strings.Builder
+	b.Grow(len(s) + 2)
 	b.WriteByte('"')
 	for _, r := range s {
 		switch {

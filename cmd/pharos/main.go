@@ -29,6 +29,7 @@ const (
 
 func main() {
 	memory.Keep()
+	memory.Spare()
 	root := newRoot()
 	root.SetArgs(os.Args[1:])
 	os.Exit(execute(context.Background(), root))
