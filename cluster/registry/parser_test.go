@@ -123,7 +123,10 @@ listeners:
 pools:
   - {name: app, servers: [{name: a, address: 10.0.0.1:80}]}
 `
-	for old, changed := range map[string]string{"port: 81": "port: 80", "protocol: http": "protocol: tcp", "port: 81, protocol: http": "port: 81, protocol: http, tracing: {sample: 1}"} {
+	for old, changed := range map[string]string{
+		"port: 81": "port: 80", "protocol: http": "protocol: tcp", "port: 81, protocol: http": "port: 81, protocol: http, tracing: {sample: 1}",
+		"others: {http: b}": "dataplane: auto, forward: {count_flows: true}",
+	} {
 		var p Parser
 		if _, err := p.Parse(nil, "f", []byte(doc)); err != nil || p.last == nil {
 			t.Fatalf("%v, kept %v", err, p.last)

@@ -26,7 +26,12 @@ func (c *checker) forwarding(cfg Config) {
 		if l.Forward.AllPorts {
 			c.allPorts(cfg, i)
 		}
-		if j, known := c.known["pools"][l.Pool]; known && l.Forward.CountFlows && cfg.Pools[j].Balance != BalanceLeastConn && c.sure(element("pools", j)+".balance") {
+		if !l.Forward.CountFlows {
+			continue
+		}
+		// The indexes of c.known do not fit where cfg is only the part that has changed.
+		j := slices.IndexFunc(cfg.Pools, func(p Pool) bool { return p.Name == l.Pool })
+		if j >= 0 && cfg.Pools[j].Balance != BalanceLeastConn && c.sure(element("pools", j)+".balance") {
 			c.add(path+".forward.count_flows", "is of use with balance least_conn only, which pool %s does not have", quote(l.Pool))
 		}
 	}
