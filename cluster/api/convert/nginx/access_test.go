@@ -65,6 +65,34 @@ func TestNobodyGetsInWhomNginxRefuses(t *testing.T) {
 			want:   []string{"basic: {users:"},
 			report: "all clients are asked for a password",
 		},
+		{
+			name: "the server of a login is asked for the whole path",
+			text: "server { location / { auth_request /sso/verify; proxy_pass http://192.0.2.9; } location /sso/ { proxy_pass http://192.0.2.8/; } }",
+			want: []string{"http://192.0.2.8/verify"},
+		},
+		{
+			name: "a client cannot name the user where nobody is asked",
+			text: "server { proxy_set_header X-User $user; location /open { proxy_pass http://192.0.2.9; }\n" +
+				"location /a { auth_request /b; auth_request_set $user $upstream_http_x_user; proxy_pass http://192.0.2.9; } location = /b { internal; proxy_pass http://192.0.2.8; } }",
+			want: []string{"remove: [X-User]", "headers: [X-User]"},
+		},
+		{
+			name:  "only some may name the client by a PROXY header",
+			text:  "server { listen 80 proxy_protocol; set_real_ip_from 10.0.0.0/8; real_ip_header proxy_protocol; allow 192.0.2.0/24; deny all; location / { proxy_pass http://192.0.2.9; } }",
+			want:  []string{`accept_proxy: ["10.0.0.0/8"]`},
+			never: "trusted_sources",
+		},
+		{
+			name: "the same with tcp",
+			text: "stream { server { listen 25 proxy_protocol; set_real_ip_from 10.0.0.0/8; proxy_pass 192.0.2.9:25; } }",
+			want: []string{`accept_proxy: ["10.0.0.0/8"]`},
+		},
+		{
+			name:   "a field that is passed on lets nobody choose an address",
+			text:   "server { location / { allow 10.1.0.0/16; deny all; proxy_set_header X-Forwarded-Proto $http_x_forwarded_proto; proxy_pass http://192.0.2.9; } }",
+			never:  "172.16.0.0/12",
+			report: "write the proxies in front as trusted_sources",
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			document, report := documentOf(t, tt.text)

@@ -54,6 +54,9 @@ func (s *site) cacheRules(at *scope) {
 			s.Say(d, convert.Lost, "the cache keeps to what servers say (RFC 9111): have them allow it")
 		}
 	}
+	if d := at.get("proxy_cache_use_stale"); d != nil && slices.ContainsFunc(d.Args(), func(word string) bool { return word != "off" && word != "updating" }) {
+		s.Say(d, convert.Lost, "an old response stands in for an error if its server has allowed that: have servers send stale-if-error in Cache-Control")
+	}
 	d := at.get("proxy_cache_key")
 	if d == nil {
 		return

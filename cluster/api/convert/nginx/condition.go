@@ -96,8 +96,8 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 	}
 	if same := sameAs(p.vars.set[name]); same != "" {
 		name = same
-	} else if _, set := p.vars.set[name]; set && (name == "uri" || name == "document_uri") {
-		return nil, uncertain, "routes have conditions on the path that the client asks for, and not on the rewritten one"
+	} else if _, set := p.vars.set[name]; set && slices.Contains([]string{"uri", "document_uri", "args", "query_string"}, name) {
+		return nil, uncertain, "routes have conditions on what the client asks for, and not on what it is rewritten to"
 	}
 	if operator == "=" && value == "" && (name == "ssl_protocol" || name == "ssl_cipher") {
 		return nil, never, "" // the listener speaks TLS
@@ -133,7 +133,7 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 	case e != nil:
 		field = registry.Condition{Regex: e.whole}
 	case value == "":
-		field = registry.Condition{Absent: true}
+		field = registry.Condition{Regex: emptyText}
 	}
 	switch name {
 	case "request_method":
@@ -153,7 +153,12 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 			return nil, never, ""
 		}
 		return one(func(p *place) { p.methods = words })
-	case "host", "http_host":
+	case "http_host": // Clients name the port unless it is the usual one.
+		if e != nil && strings.Contains(strings.ReplaceAll(value, "(?:", ""), ":") {
+			return nil, uncertain, "routes know a host without its port"
+		}
+		return s.compareHost(p, e, strings.TrimSuffix(value, ":"+strconv.Itoa(int(p.vars.port))))
+	case "host":
 		return s.compareHost(p, e, value)
 	case "uri", "document_uri", "request_uri":
 		if e == nil {
@@ -192,15 +197,17 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		}
 		return one(func(p *place) { p.sources = both })
 	case "args", "query_string":
-		key, rest, found := strings.Cut(value, "=")
-		if e == nil || !found || strings.Trim(strings.ToLower(key), "abcdefghijklmnopqrstuvwxyz0123456789_-") != "" {
-			return nil, uncertain, "write the parameters as routes.query"
+		whole := cmp.Or(field.Regex, regexp.QuoteMeta(field.Value))
+		if e != nil {
+			p = p.with(e.groupsOf("${query}"))
 		}
-		field = registry.Condition{Name: key, Value: rest}
-		if regexp.QuoteMeta(rest) != rest {
-			field = registry.Condition{Name: key, Regex: wholly("^" + rest)}
+		switch p.queryRegex {
+		case "":
+			return one(func(p *place) { p.queryRegex = whole })
+		case whole:
+			return []place{p}, every, ""
 		}
-		return one(func(p *place) { p.query = append(slices.Clone(p.query), field) })
+		return nil, uncertain, "a route has one expression for the query: write the parameters as routes.query"
 	}
 	lists := map[string]func(*place) *[]registry.Condition{
 		"http_":   func(p *place) *[]registry.Condition { return &p.headers },
@@ -237,7 +244,7 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		}
 		missing := p
 		taken, _, _ := one(func(p *place) { at := list(p); *at = append(slices.Clone(*at), field) })
-		if e != nil && before < 0 && e.re.MatchString("") { // For nginx, what is not sent is empty.
+		if before < 0 && fixed("", operator, value) == every { // For nginx, what is not sent is empty.
 			*list(&missing) = append(slices.Clone(known), registry.Condition{Name: rest, Absent: true})
 			taken = append(taken, missing)
 		}
@@ -374,7 +381,7 @@ func (s *site) compareHost(p place, e *expression, value string) ([]place, fate,
 	if registryHost(value) == "" {
 		return nil, never, ""
 	}
-	matches := len(p.hosts) == 0 && p.hostRegex == ""
+	matches := len(p.hosts) == 0 && (p.hostRegex == "" || region{whole: p.hostRegex}.has(value))
 	for _, h := range p.hosts {
 		domain, wild := strings.CutPrefix(h, "*")
 		matches = matches || h == value || wild && strings.HasSuffix(value, domain)

@@ -14,6 +14,9 @@ import (
 // content makes the routes for requests that reach what a location has for them: servers or files. Networks
 // that may not ask for it get routes of their own.
 func (s *site) content(at *scope, p place) {
+	if own := at.list("set_real_ip_from"); !slices.Equal(own, s.server.list("set_real_ip_from")) {
+		s.Say(own[0], convert.Lost, "trusted_sources is for a whole listener: write the networks there")
+	}
 	var keys []string
 	for _, d := range slices.Concat(at.list("limit_req"), at.list("limit_conn")) {
 		for _, word := range d.Args() {
@@ -71,11 +74,12 @@ func common(a, b []netip.Prefix) (both []netip.Prefix, found bool) {
 			if !x.Overlaps(y) {
 				continue
 			}
+			smaller := x
 			if y.Bits() > x.Bits() {
-				x, y = y, x
+				smaller = y
 			}
-			if !slices.Contains(both, x) {
-				both = append(both, x)
+			if !slices.Contains(both, smaller) {
+				both = append(both, smaller)
 			}
 		}
 	}
@@ -163,7 +167,7 @@ func (s *site) serve(at *scope, p place, asks bool) {
 			break
 		}
 	}
-	if !s.orElse(at, s.admitted(at, p, asks), asks) {
+	if !s.orElse(at, s.admitted(at, p, asks)) {
 		s.files(at, p, "", asks)
 	}
 }
@@ -176,6 +180,9 @@ func (s *site) common(at *scope, p place, r *registry.Route, asks bool) {
 	}
 	s.compress(at, r)
 }
+
+// limitNote says how all limits differ from those of nginx, where the locations of a zone count together.
+const limitNote = "each route counts by itself, what is beyond it is answered by 429"
 
 // limits converts limit_req and limit_conn.
 func (s *site) limits(at *scope, p place, r *registry.Route) {
@@ -204,7 +211,7 @@ func (s *site) limits(at *scope, p place, r *registry.Route) {
 				l.Rate = rate(v)
 			}
 		}
-		note := "what is beyond it is answered by 429"
+		note := limitNote
 		if delay && burst > 0 {
 			note += ", and nothing is delayed"
 		}
@@ -220,7 +227,7 @@ func (s *site) limits(at *scope, p place, r *registry.Route) {
 			s.Say(d, convert.Lost, "there is no limit_conn_zone of this name")
 			continue
 		}
-		s.limit(p, d, zone, r, registry.RouteLimit{Requests: n}, "what is beyond it is answered by 429")
+		s.limit(p, d, zone, r, registry.RouteLimit{Requests: n}, limitNote)
 	}
 }
 
@@ -316,10 +323,10 @@ func (s *site) auth(at *scope, r *registry.Route) {
 	l := s.server.find(ask.Arg(1))
 	var pass *directive.Directive
 	if l != nil && l.up != nil {
-		pass = l.own("proxy_pass")
+		pass = onlyPass(l.scope)
 	}
 	if pass == nil {
-		s.Say(ask, convert.Lost, "its location sends to no server: write the address as auth.forward.url")
+		s.Say(ask, convert.Lost, "its location sends to no server, or has rules of its own: write the address as auth.forward.url")
 		if r.Auth == nil {
 			r.Auth = &registry.Auth{Forward: &registry.ForwardAuth{}}
 		}
@@ -328,9 +335,12 @@ func (s *site) auth(at *scope, r *registry.Route) {
 	t, why := parseTarget(pass.Arg(1))
 	if u := s.upstreams[t.host]; u != nil && why == "" {
 		s.Say(u, convert.Converted, "")
-		for _, server := range u.All("server") {
-			t.host = server.Arg(1)
-			break
+		servers := slices.DeleteFunc(u.All("server"), func(d *directive.Directive) bool { return slices.Contains(d.Words, "down") })
+		if i := slices.IndexFunc(servers, func(d *directive.Directive) bool { return !slices.Contains(d.Words, "backup") }); i >= 0 {
+			t.host = servers[i].Arg(1)
+		}
+		if len(servers) > 1 {
+			s.Say(ask, convert.Lost, "only "+t.host+" is asked: give the servers a listener, and write that as auth.forward.url")
 		}
 	}
 	if why != "" || strings.Contains(t.host+t.uri, "$") || r.Auth != nil {
@@ -340,9 +350,9 @@ func (s *site) auth(at *scope, r *registry.Route) {
 		}
 		return
 	}
-	uri := t.uri
-	if uri == "" {
-		uri = ask.Arg(1)
+	uri := ask.Arg(1)
+	if t.uri != "" {
+		uri = t.uri + strings.TrimPrefix(uri, l.prefix)
 	}
 	s.Say(ask, convert.Converted, "")
 	s.Say(pass, convert.Converted, "")

@@ -32,7 +32,7 @@ func (s *site) elsewhere(d *directive.Directive) *scope {
 
 // orElse makes the route for files of a directory where an error_page sends requests without a file to a
 // server, as people wrote before there was try_files. It reports whether it is so.
-func (s *site) orElse(at *scope, p place, asks bool) bool {
+func (s *site) orElse(at *scope, p place) bool {
 	root := at.get("root")
 	if root == nil || at.get("alias") != nil || strings.Contains(root.Arg(1), "$") {
 		return false
@@ -54,30 +54,40 @@ func (s *site) orElse(at *scope, p place, asks bool) bool {
 			s.index(p.files, index)
 		}
 		s.fileHeaders(at, p, p.files)
-		s.serve(server, p, asks)
+		p.failed = true
+		s.goOn(at, server, p, d)
 		return true
 	}
 	return false
 }
 
-// spares makes backups of the servers that an error_page asks when no server of a location works.
-func (s *site) spares(at *scope, p *pool) {
-	if at.value("proxy_intercept_errors") == "on" {
-		return // see errorPools
+// spare returns the location to which an error_page sends requests as they are when no server of a proxy_pass works,
+// and the proxy_pass of that location. Both are nil if its servers cannot be backups.
+func (s *site) spare(at *scope, d, first *directive.Directive) (*scope, *directive.Directive) {
+	server := s.elsewhere(d)
+	if server == nil || !strings.HasPrefix(server.Arg(1), "@") || !slices.Contains(d.Words, "502") && !slices.Contains(d.Words, "504") ||
+		at.value("proxy_intercept_errors") == "on" { // see errorPools
+		return nil, nil
 	}
+	pass := onlyPass(server)
+	if pass == nil {
+		return nil, nil
+	}
+	t, why := parseTarget(pass.Arg(1))
+	if why != "" || t.uri != "" || strings.Contains(t.host, "$") || (t.scheme == "https") != strings.HasPrefix(first.Arg(1), "https") {
+		return nil, nil
+	}
+	return server, pass
+}
+
+// spares makes backups of the servers that an error_page asks when no server of a location works.
+func (s *site) spares(at *scope, p *pool, first *directive.Directive) {
 	for _, d := range at.list("error_page") {
-		server := s.elsewhere(d)
-		if server == nil || !slices.Contains(d.Words, "502") && !slices.Contains(d.Words, "504") {
-			continue
-		}
-		pass := server.own("proxy_pass")
+		server, pass := s.spare(at, d, first)
 		if pass == nil {
 			continue
 		}
-		t, why := parseTarget(pass.Arg(1))
-		if why != "" || t.uri != "" || strings.Contains(t.host, "$") {
-			continue
-		}
+		t, _ := parseTarget(pass.Arg(1))
 		other := s.httpPool(server, t, pass)
 		if other == p {
 			continue
@@ -99,6 +109,14 @@ func (s *site) listenerPages(at *scope) {
 	for _, page := range s.errorPages(at) {
 		taken := func(n int) bool {
 			return slices.ContainsFunc(s.listener.ErrorPages, func(o registry.ErrorPage) bool { return slices.Contains(o.Status, n) })
+		}
+		for _, d := range at.list("error_page") {
+			differs := func(o registry.ErrorPage) bool {
+				return o.Body != page.Body && slices.ContainsFunc(o.Status, func(n int) bool { return slices.Contains(page.Status, n) && slices.Contains(d.Words, fmt.Sprint(n)) })
+			}
+			if slices.ContainsFunc(s.listener.ErrorPages, differs) {
+				s.Say(d, convert.Lost, "a listener has one page for each status, and an earlier error_page has given it: write one page for all")
+			}
 		}
 		if page.Status = slices.DeleteFunc(page.Status, taken); len(page.Status) > 0 {
 			s.listener.ErrorPages = append(s.listener.ErrorPages, page)
@@ -276,7 +294,7 @@ func (s *site) errorPools(at *scope, p place, r *registry.Route) {
 	for _, d := range at.list("error_page") {
 		to := d.Arg(len(d.Words) - 1)
 		other := s.elsewhere(d)
-		if other == nil || other.own("proxy_pass") == nil {
+		if other == nil || onlyPass(other) == nil {
 			continue
 		}
 		pass := other.own("proxy_pass")

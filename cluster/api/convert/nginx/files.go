@@ -80,8 +80,8 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 		}
 		s.Say(named, convert.Converted, "")
 		then = func(p place) {
-			p.inside, p.broken, p.index = true, false, ""
-			s.follow(newScope(named, s.server.scope), p.comesFrom(named))
+			p.index = ""
+			s.goOn(at, newScope(named, s.server.scope), p.comesFrom(named), d)
 		}
 	case strings.HasPrefix(last, "="):
 		status, err := number(last[1:], 200, 599)
@@ -95,16 +95,13 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 	case strings.Contains(to, "$") && !strings.HasPrefix(to, "$uri"):
 		s.Say(d, convert.Lost, "write a route for each value of "+to+"; until then, these requests get 404")
 	case !isPath(to):
-	case l.Directive != at.Directive && len(l.All("proxy_pass", "fastcgi_pass", "uwsgi_pass", "scgi_pass")) > 0:
+	case l.Directive != at.Directive && len(l.All("proxy_pass", "fastcgi_pass", "uwsgi_pass", "scgi_pass", "return")) > 0:
 		target, ok := p.vars.text(last)
 		if !ok {
 			s.Say(d, convert.Lost, target+" has no counterpart in a path")
 			target = to
 		}
-		then = func(p place) {
-			p.broken = false
-			s.serve(l.scope, p.at(withQuery(target, false)), asks)
-		}
+		then = func(p place) { s.goOn(at, l.scope, p.at(withQuery(target, false)), d) }
 	default:
 		if l.Directive != at.Directive && directoryOf(l.scope) != directoryOf(at) && (at.own("alias") == nil || !strings.HasPrefix(to, newLocationName(at.Directive).prefix)) {
 			s.Say(d, convert.Lost, to+" is in another directory: copy it into this one")
@@ -126,6 +123,8 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 		}
 		p.files = &registry.Files{Root: rootOf(root), Index: index, Endings: p.endings, First: p.first}
 		s.fileHeaders(at, p, p.files)
+	} else if files && cmp.Or(root, at.get("alias")) != nil {
+		s.Say(d, convert.Lost, "files beside a server are in a root without variables; until then, "+last+" gets all requests")
 	}
 	then(p)
 	return true
@@ -163,6 +162,9 @@ func (s *site) fileTest(at *scope, p *place, d *directive.Directive, rest []*dir
 		p.files = f
 	default:
 		return false, false
+	}
+	if at.Directive == s.server.Directive && slices.ContainsFunc(at.All("location"), refusesSome) {
+		s.Say(d, convert.Lost, "files are sent before a location could refuse the request: write try_files into the locations")
 	}
 	s.Say(d, convert.Converted, "")
 	s.Say(root, convert.Converted, "the directory has to be on all nodes")
@@ -262,6 +264,9 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 			}
 		}
 	}
+	if t := at.get("types"); t != nil && len(t.Block) == 0 {
+		s.Say(t, convert.Lost, "the type of a file follows from its name: add Content-Disposition to files.headers for downloads")
+	}
 	if a := at.get("autoindex"); a != nil && a.Arg(1) == "on" {
 		s.Say(a, convert.Converted, "the list looks otherwise")
 		f.List = true
@@ -290,8 +295,29 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 			f.FallbackHeaders = other.Headers
 		}
 	}
+	if d == root {
+		s.indexLocation(at, s.admitted(at, p, asks), f, d)
+	}
 	s.common(at, p, &r, asks)
 	s.add(p, r)
+}
+
+// indexLocation makes a route for the directory of a location, if its index file has a location with other fields or
+// rules: nginx looks for that one.
+func (s *site) indexLocation(at *scope, p place, f *registry.Files, root *directive.Directive) {
+	directory := cmp.Or(p.region.exact, p.region.prefix, "/")
+	if p.target != "" || p.files != nil || f.Index == "none" || f.List || f.First != "" || !strings.HasSuffix(directory, "/") || !p.region.has(directory) {
+		return
+	}
+	file := directory + cmp.Or(f.Index, "index.html")
+	l := s.server.find(file)
+	fields := f.Fallback != file && len(l.All("add_header", "expires")) > 0 // A fallback has them already.
+	rules := len(l.All("deny", "auth_basic", "auth_request")) > 0
+	if !fields && !rules || l.Directive == at.Directive || directoryOf(l.scope) != directoryOf(at) || l.own("proxy_pass") != nil {
+		return
+	}
+	p.region, p.label = region{exact: directory}, p.label+"-index"
+	s.goOn(at, l.scope, p.at(strings.ReplaceAll(file, "$", "$$")), root)
 }
 
 // notFound has a page of the directory sent for paths that have no file, if error_page names one.

@@ -25,6 +25,9 @@ func inOrder(block *directive.Directive) []*directive.Directive {
 	return all
 }
 
+// acts has the variables that nginx itself acts on if they are set, with the nearest alternative.
+var acts = map[string]string{"$args": "write the query into rewrite.path of the route", "$limit_rate": notPossible["limit_rate"]}
+
 // flow follows the steps of a block for the requests of a place. What an if or a rewrite takes away gets
 // routes of its own, which come first.
 func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next) {
@@ -42,6 +45,9 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 			if name := s.mapVariable(p, d.Arg(2)); name != "" && leadsToServers(at, d.Arg(1)) {
 				s.byMap(p, s.maps["$"+name], name, func(p place) { s.flow(at, p, steps[i:], then) })
 				return
+			}
+			if why := acts[d.Arg(1)]; why != "" {
+				s.Say(d, convert.Lost, why)
 			}
 			value, ok := p.vars.text(d.Arg(2))
 			if !ok {

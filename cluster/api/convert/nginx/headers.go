@@ -1,7 +1,6 @@
 package nginx
 
 import (
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -54,20 +53,19 @@ func (s *site) setHeader(p place, r *registry.Route, d *directive.Directive, low
 		return
 	}
 	if value == "$http_"+strings.ReplaceAll(lower, "-", "_") {
-		if len(s.server.list("set_real_ip_from")) > 0 {
+		if len(s.server.list("set_real_ip_from")) > 0 && !s.server.believesProxyHeader() {
 			s.Say(d, convert.NotNeeded, "it is believed if it comes from trusted_sources")
 			return
 		}
 		if strings.HasPrefix(lower, "x-forwarded-") || lower == "x-real-ip" {
-			s.Say(d, convert.Converted, "it is believed of proxies in private networks: trusted_sources of the listener names them")
-			s.listener.TrustedSources = private()
+			s.passedOn = append(s.passedOn, d) // see trust
 			return
 		}
 		s.Say(d, convert.NotNeeded, "servers get the fields of the client")
 		return
 	}
 	if s.answered[value] {
-		return // see auth
+		return // see answeredHeaders
 	}
 	value, note := clientAddress(value)
 	text, ok := p.vars.text(inOneLine(value))
@@ -101,10 +99,22 @@ func clientAddress(value string) (changed, note string) {
 	return changed, note
 }
 
-// private returns the networks in which a proxy in front of Pharos usually is (RFC 1918 and RFC 4193).
-func private() []netip.Prefix {
-	return []netip.Prefix{
-		netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("172.16.0.0/12"), netip.MustParsePrefix("192.168.0.0/16"), netip.MustParsePrefix("fc00::/7"),
+// answeredHeaders takes out the fields that nginx fills from the answer to auth_request, unless the route does the same.
+// Otherwise a client could send them, and servers believe them.
+func (s *site) answeredHeaders(at *scope, auth *registry.Auth, remove *[]string) {
+	asks := auth != nil && auth.Forward != nil
+	for _, d := range at.list("proxy_set_header") {
+		isIt := func(name string) bool { return strings.EqualFold(name, d.Arg(1)) }
+		if !s.answered[d.Arg(2)] || asks && slices.ContainsFunc(auth.Forward.Headers, isIt) {
+			continue
+		}
+		if isField(d.Arg(1), "") && !slices.ContainsFunc(*remove, isIt) {
+			*remove = append(*remove, d.Arg(1))
+		}
+		s.Say(d, convert.Converted, "where nobody is asked, the field is taken out")
+		if asks {
+			s.Say(d, convert.Lost, "servers get fields of the answer by their own names: write them as auth.forward.headers")
+		}
 	}
 }
 

@@ -166,14 +166,22 @@ func (s *site) enter(p place, l *location) {
 	p.from = append(p.from[:len(p.from):len(p.from)], l.Directive)
 	if d := l.get("internal"); d != nil && !p.inside { // nginx refuses these before any step of the location.
 		s.Say(d, convert.Converted, "clients get 404")
+		if s.isForServers(l) {
+			s.Say(d, convert.Lost, "servers cannot lead a request here by X-Accel-Redirect: have them send the file themselves")
+		}
 		s.withValues(l.scope, p, nil, func(p place) { s.answer(l.scope, p, 404) })
 		return
 	}
-	if d := l.own("limit_except"); d != nil {
-		s.limitExcept(l.scope, p, d)
+	s.byMethods(l.scope, p)
+}
+
+// byMethods follows a location for the requests that may ask for it.
+func (s *site) byMethods(of *scope, p place) {
+	if d := of.own("limit_except"); d != nil {
+		s.limitExcept(of, p, d)
 		return
 	}
-	s.follow(l.scope, p)
+	s.follow(of, p)
 }
 
 // limitExcept parts the requests of a location by their methods. Those that the block does not name get its

@@ -85,17 +85,26 @@ func (s *site) byMap(p place, m *directive.Directive, name string, each func(pla
 	s.resolved(p, otherwise, func(p place, value string) { each(p.with(map[string]string{name: value})) })
 }
 
-// inOrderOfEntries returns the entries of a map as nginx tries them: whole texts come before expressions.
+// inOrderOfEntries returns the entries of a map as nginx tries them: whole texts, the longest names that begin with a
+// wildcard, the longest that end with one, and then expressions.
 func inOrderOfEntries(m *directive.Directive) []*directive.Directive {
-	var texts, expressions []*directive.Directive
+	var texts, heads, tails, expressions []*directive.Directive
 	for _, entry := range m.Block {
-		if operator, _ := comparison(m, entry); operator == "=" {
+		switch operator, _ := comparison(m, entry); {
+		case operator == "=":
 			texts = append(texts, entry)
-		} else {
+		case strings.HasPrefix(entry.Name(), "~"):
 			expressions = append(expressions, entry)
+		case strings.HasSuffix(entry.Name(), "*"):
+			tails = append(tails, entry)
+		default:
+			heads = append(heads, entry)
 		}
 	}
-	return append(texts, expressions...)
+	longest := func(a, b *directive.Directive) int { return len(b.Name()) - len(a.Name()) }
+	slices.SortStableFunc(heads, longest)
+	slices.SortStableFunc(tails, longest)
+	return slices.Concat(texts, heads, tails, expressions)
 }
 
 // withValues calls each for parts of a place in which all variables that maps set have their values, as far

@@ -53,6 +53,19 @@ func TestAnUpstreamOfAnotherFile(t *testing.T) {
 	}
 }
 
+func TestAnUpstreamOfAnotherFileIsSpokenToWithTLS(t *testing.T) {
+	draft := &convert.Draft{System: converttest.System{Folder: "testdata"}}
+	for _, text := range []string{"upstream wiki { server 192.0.2.9:8443; }", "server { location / { proxy_pass https://wiki; } }"} {
+		if err := Read(draft, convert.Source{Name: "f", Text: []byte(text)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p := draft.Pools[len(draft.Pools)-1]
+	if p.Name != draft.Listeners[0].Routes[0].Pool || p.TLS == nil || len(p.Servers) != 1 || p.Servers[0].Address != "192.0.2.9:8443" {
+		t.Errorf("the pool is %+v", p)
+	}
+}
+
 // Without the list, clients whose certificates were revoked would be let in.
 func TestRevocationListsStay(t *testing.T) {
 	draft := &convert.Draft{System: converttest.System{Folder: "testdata"}}

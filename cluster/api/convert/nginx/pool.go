@@ -72,20 +72,27 @@ func (c *converter) pool(t target, kind string, d *directive.Directive, settings
 			name = t.host
 		}
 	}
-	if u == nil {
-		// Another file may have the upstream.
-		for _, known := range c.draft.Pools {
-			if known.Name == convert.ValidName(t.host) && !strings.ContainsAny(t.host, ".:") {
-				c.pools[key] = &pool{Pool: known}
-				return c.pools[key]
-			}
-		}
+	// Another file may have the upstream. A pool that is named after its only server is none.
+	other := slices.IndexFunc(c.earlier, func(p *convert.Pool) bool {
+		return u == nil && p.Name == convert.ValidName(t.host) && !strings.ContainsAny(t.host, ".:") &&
+			(len(p.Servers) != 1 || !strings.EqualFold(p.Servers[0].Address.Host(), t.host))
+	})
+	if other >= 0 && kind == "http" {
+		c.pools[key] = &pool{Pool: c.earlier[other]}
+		return c.pools[key]
 	}
 	p := &pool{Pool: c.draft.AddPool(name)}
 	c.pools[key] = p
+	if other >= 0 {
+		from := c.earlier[other]
+		p.Servers, p.AllBackups, p.Balance, p.Hash = slices.Clone(from.Servers), from.AllBackups, from.Balance, from.Hash
+		p.MaxFails, p.FailTimeout, p.Persistence = from.MaxFails, from.FailTimeout, from.Persistence
+	}
 	settings(&p.Pool.Pool)
 	if u != nil {
 		c.upstream(p.Pool, u)
+	}
+	if u != nil || other >= 0 {
 		return p
 	}
 	port := 80
@@ -195,6 +202,9 @@ func (c *converter) upstream(p *convert.Pool, u *directive.Directive) {
 			c.upstreamServer(p, d)
 		case "least_conn", "ip_hash", "random", "least_time", "fair":
 			p.Balance = algorithms[name]
+			if name == "ip_hash" {
+				c.Say(d, convert.Converted, "the whole address counts, and "+otherHash)
+			}
 			c.Say(d, convert.Converted, "")
 			c.Keep(d, &p.Comments, "balance")
 		case "hash":
@@ -261,9 +271,6 @@ func (c *converter) upstreamServer(p *convert.Pool, d *directive.Directive) {
 			}
 		case "backup":
 			s.Backup = true
-		case "down":
-			zero := 0
-			s.Weight = &zero
 		case "max_conns":
 			if n, err := number(value, 0, 1e7); err == nil {
 				s.MaxRequests = n
@@ -292,6 +299,9 @@ func (c *converter) upstreamServer(p *convert.Pool, d *directive.Directive) {
 			c.Say(d, convert.Lost, "a session's cookie has the name of its server")
 		}
 	}
+	if slices.Contains(d.Words[2:], "down") {
+		s.Weight = new(int)
+	}
 	if i := slices.IndexFunc(p.Servers, func(have registry.Server) bool { return have.Address == s.Address }); i >= 0 {
 		c.Say(d, convert.Converted, "the pool has the server once, with the weight of both")
 		mergeServer(&p.Servers[i], s)
@@ -303,9 +313,11 @@ func (c *converter) upstreamServer(p *convert.Pool, d *directive.Directive) {
 	c.local(p, s.Address, d, number)
 }
 
+const otherHash = "the hash is not that of nginx, so requests may change their server once"
+
 // hash converts hash, which can be of any text.
 func (c *converter) hash(p *convert.Pool, d *directive.Directive) {
-	c.Say(d, convert.Converted, "")
+	note := otherHash
 	c.Keep(d, &p.Comments, "balance")
 	name := strings.Trim(strings.TrimPrefix(d.Arg(1), "$"), "{}")
 	hasPath := func(one piece) bool {
@@ -315,7 +327,7 @@ func (c *converter) hash(p *convert.Pool, d *directive.Directive) {
 	case slices.Contains([]string{"remote_addr", "binary_remote_addr", "realip_remote_addr"}, name):
 		p.Balance = registry.BalanceSourceHash
 	case slices.ContainsFunc(pieces(d.Arg(1)), hasPath):
-		p.Balance = registry.BalanceURIHash
+		p.Balance, note = registry.BalanceURIHash, "the path and the query count, and "+otherHash
 	case strings.HasPrefix(name, "cookie_") && len(pieces(d.Arg(1))) == 1:
 		p.Balance, p.Hash.Name = registry.BalanceCookieHash, strings.TrimPrefix(name, "cookie_")
 	case strings.HasPrefix(name, "http_") && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789_") == "":
@@ -324,6 +336,7 @@ func (c *converter) hash(p *convert.Pool, d *directive.Directive) {
 		p.Balance = registry.BalanceSourceHash
 		c.Say(d, convert.Lost, "the address, the path, a header field or a cookie can be hashed: the address is")
 	}
+	c.Say(d, convert.Converted, note)
 }
 
 // sticky converts the cookie that nginx makes to keep a client on its server.

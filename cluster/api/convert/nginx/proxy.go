@@ -1,6 +1,7 @@
 package nginx
 
 import (
+	"cmp"
 	"net"
 	"regexp"
 	"slices"
@@ -101,16 +102,20 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 	if d := at.get("proxy_pass_request_body"); d != nil && d.Arg(1) == "off" {
 		s.Say(d, convert.Lost, "servers get the body of the client")
 	}
+	if d := at.get("proxy_pass_request_headers"); d != nil && d.Arg(1) == "off" {
+		s.Say(d, convert.Lost, notPossible[d.Name()])
+	}
 	s.substitute(at, p, &r)
 	s.mirror(at, &r)
 	s.common(at, p, &r, asks)
+	s.answeredHeaders(at, cmp.Or(r.Auth, p.before.Auth), &r.Rewrite.RequestHeaders.Remove)
 	s.retries(at, &r)
 	if !p.uncached {
 		s.cache(at, &r)
 	}
 	s.serverPages(at, p, &r)
 	s.times(at, pool)
-	s.spares(at, pool)
+	s.spares(at, pool, d)
 	s.paths(at, p, r, t.uri, d)
 }
 
@@ -196,13 +201,16 @@ func (s *site) httpPool(at *scope, t target, d *directive.Directive) *pool {
 	kind := t.scheme
 	secure := t.scheme == "https" || t.scheme == "grpcs"
 	if secure {
-		for _, name := range []string{"proxy_ssl_name", "proxy_ssl_verify", "proxy_ssl_server_name", "proxy_ssl_certificate", "proxy_ssl_trusted_certificate"} {
-			kind += " " + at.value(name)
-		}
+		kind += tlsKind(at)
 	}
-	once := at.value("proxy_next_upstream") == "off"
+	once := s.triesOnce(at)
 	if once {
 		kind += " once"
+	}
+	for _, page := range at.list("error_page") { // Other locations do not get the backups of this one.
+		if _, pass := s.spare(at, page, d); pass != nil && pass.Arg(1) != d.Arg(1) {
+			kind += " or " + pass.Arg(1)
+		}
 	}
 	return s.pool(t, kind, d, func(p *registry.Pool) {
 		if once {
@@ -215,9 +223,32 @@ func (s *site) httpPool(at *scope, t target, d *directive.Directive) *pool {
 	})
 }
 
+// tlsKind returns what parts the pools of servers that are spoken to with TLS.
+func tlsKind(at *scope) (kind string) {
+	for _, name := range []string{"proxy_ssl_name", "proxy_ssl_verify", "proxy_ssl_server_name", "proxy_ssl_certificate", "proxy_ssl_trusted_certificate"} {
+		kind += " " + at.value(name)
+	}
+	return kind
+}
+
+// triesOnce reports whether nginx asks no other server when one has failed.
+func (c *converter) triesOnce(at *scope) (once bool) {
+	for _, setting := range [][2]string{{"proxy_next_upstream", "off"}, {"proxy_next_upstream_tries", "1"}} {
+		if d := at.get(setting[0]); d != nil && d.Arg(1) == setting[1] {
+			c.Say(d, convert.Converted, "")
+			once = true
+		}
+	}
+	return once
+}
+
 // upstreamTLS converts the settings of proxy_ssl for a server.
 func (c *converter) upstreamTLS(at *scope, host string) *registry.PoolTLS {
 	t := &registry.PoolTLS{InsecureSkipVerify: true}
+	named := at.value("proxy_ssl_server_name") == "on" || at.value("proxy_ssl_verify") == "on"
+	if named {
+		t.ServerName = registryHost(strings.ToLower(beforeColon(host)))
+	}
 	for _, name := range []string{"proxy_ssl_verify", "proxy_ssl_name", "proxy_ssl_server_name", "proxy_ssl_trusted_certificate", "proxy_ssl_certificate", "proxy_ssl_certificate_key"} {
 		d := at.get(name)
 		if d == nil {
@@ -228,15 +259,12 @@ func (c *converter) upstreamTLS(at *scope, host string) *registry.PoolTLS {
 		case "proxy_ssl_verify":
 			t.InsecureSkipVerify = d.Arg(1) != "on"
 		case "proxy_ssl_name":
-			t.ServerName = registryHost(strings.ToLower(d.Arg(1)))
-			used := at.value("proxy_ssl_server_name") == "on" || at.value("proxy_ssl_verify") == "on"
-			if used && t.ServerName == "" && d.Arg(1) != "$proxy_host" {
-				c.Say(d, convert.Lost, "a pool asks its servers for one name: write it as tls.server_name")
+			if !named || d.Arg(1) == "$proxy_host" {
+				continue
 			}
-		case "proxy_ssl_server_name":
-			if d.Arg(1) == "on" && t.ServerName == "" {
-				name, _, _ := strings.Cut(host, ":")
-				t.ServerName = registryHost(strings.ToLower(name))
+			t.ServerName = cmp.Or(registryHost(strings.ToLower(d.Arg(1))), t.ServerName)
+			if !strings.EqualFold(t.ServerName, d.Arg(1)) {
+				c.Say(d, convert.Lost, "a pool asks its servers for one name: write it as tls.server_name")
 			}
 		case "proxy_ssl_trusted_certificate":
 			data, err := c.draft.ReadFile(c.pathOf(d.Arg(1)))
@@ -298,7 +326,7 @@ func (s *site) mirror(at *scope, r *registry.Route) {
 		return
 	}
 	l := s.server.find(d.Arg(1))
-	pass := l.own("proxy_pass")
+	pass := onlyPass(l.scope)
 	if pass == nil {
 		s.Say(d, convert.Lost, "write mirror for the route, with a pool")
 		return

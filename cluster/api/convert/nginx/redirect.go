@@ -93,7 +93,9 @@ func (s *site) redirectHost(to *registry.Redirect, host string, d *directive.Dir
 	} else if strings.HasPrefix(host, "${") {
 		name, port, hasPort = host, "", false
 	}
-	if name != "${host}" {
+	// A redirect without a host, and with the scheme of the request, keeps the port of the request.
+	keepsPort := s.port != 80 && s.port != 443 && s.secure == (to.Scheme == "https")
+	if name != "${host}" || keepsPort && !hasPort {
 		to.Host = name
 		if !hasVariables(name, true) {
 			if to.Host = registryHost(strings.ToLower(name)); to.Host == "" {

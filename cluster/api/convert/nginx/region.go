@@ -38,6 +38,9 @@ func newExpression(text string, fold bool) (*expression, error) {
 	return e, err
 }
 
+// emptyText matches a text without characters. For a route, an empty expression is no condition at all.
+const emptyText = "^$"
+
 // wholly returns an expression that matches whole texts in which another one is found.
 func wholly(text string) string {
 	before := ".*"
@@ -53,7 +56,7 @@ func wholly(text string) string {
 		text = before + text
 	}
 	if rest, anchored := strings.CutSuffix(text, "$"); anchored && !convert.Escapes(rest) {
-		return rest
+		return cmp.Or(rest, emptyText)
 	}
 	if strings.HasSuffix(text, ".*") && !convert.Escapes(strings.TrimSuffix(text, ".*")) {
 		return text

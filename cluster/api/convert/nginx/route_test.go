@@ -97,6 +97,31 @@ func TestRequestsGoWhereNginxSendsThem(t *testing.T) {
 			name: "an expression that reaches into a prefix", server: `location /a/ { >one location ~ \.js$ { >two } } location ~* ^/(b|a/c+)/ { deny all; }`,
 			want: map[string]string{"/a/CC/d": "403", "/a/c": "one", "/a/b/": "one", "/a/c/d.js": "two", "/A/c/": "403"},
 		},
+		{
+			name: "several networks within that of a geo", http: "geo $to { 10.0.0.0/8 1; }",
+			server: "location / { deny 10.1.0.0/16; deny 10.2.0.0/16; if ($to) { >one } >two }",
+			want:   map[string]string{"/ from=10.1.0.1": "403", "/ from=10.2.0.1": "403", "/ from=10.3.0.1": "one"},
+		},
+		{
+			name: "expressions for names count in their order", server: `return 404; } server { server_name ~^api.*\.example$; location / { >one } } server { server_name ~^.*\.example$; location / { >two }`,
+			want: map[string]string{"/ Host=api1.example": "one", "/ Host=www.example": "two"},
+		},
+		{
+			name: "one of the names of an expression", server: `return 404; } server { server_name ~^\w+\.example$; if ($host = admin.example) { return 403; } location / { >one }`,
+			want: map[string]string{"/ Host=admin.example": "403", "/ Host=www.example": "one"},
+		},
+		{
+			name: "the default server of IPv4", server: "listen [::]:80 default_server; location / { >one } } server { listen 80; listen [::]:80; location / { >two }",
+			want: map[string]string{"/": "two"},
+		},
+		{
+			name: "a host with its port", server: "listen 81; if ($http_host = admin.example:81) { return 403; } location / { >one }",
+			want: map[string]string{"/ Host=admin.example": "403", "/ Host=www.example": "one"},
+		},
+		{
+			name: "the longest wildcard of a map", http: "map $http_x $to { hostnames; ~example one; *.example one; *.eu.example two; }", server: "location / { proxy_pass http://$to; }",
+			want: map[string]string{"/ X=a.eu.example": "two", "/ X=a.example": "one"},
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			text := tt.http + " server { " + regexp.MustCompile(`>(\w+)`).ReplaceAllString(tt.server, "proxy_pass http://$1;") + " }"

@@ -32,6 +32,7 @@ type listen struct {
 	port          uint16
 	secure, first bool
 	proxy, udp    bool
+	six           bool // for IPv6
 }
 
 // label begins the names of the server's routes.
@@ -109,7 +110,7 @@ func parseListen(d *directive.Directive) (l listen, last uint16, why string) {
 			return l, 0, "it is not an address with a port"
 		}
 	}
-	host = strings.Trim(host, "[]")
+	host, l.six = strings.Trim(host, "[]"), strings.HasPrefix(where, "[")
 	if port != "" {
 		from, to, isRange := strings.Cut(port, "-")
 		n, err := strconv.ParseUint(from, 10, 16)
@@ -126,7 +127,7 @@ func parseListen(d *directive.Directive) (l listen, last uint16, why string) {
 		}
 	}
 	last = max(last, l.port)
-	if host == "localhost" {
+	if host == "localhost" || host == "::1" {
 		host = "127.0.0.1"
 	}
 	a, err := netip.ParseAddr(host)
@@ -144,10 +145,6 @@ func parseListen(d *directive.Directive) (l listen, last uint16, why string) {
 func (c *converter) serverName(v *server, d *directive.Directive, name, asWritten string) {
 	name = strings.TrimSuffix(name, ".")
 	if rest, isRegex := strings.CutPrefix(asWritten, "~"); isRegex {
-		if wildcard := wildcardOf(rest); wildcard != "" {
-			v.names = append(v.names, wildcard)
-			return
-		}
 		e, err := newExpression(rest, true)
 		if err != nil {
 			c.Say(d, convert.Lost, "RE2 has no such expression: "+shortError(err))
@@ -187,17 +184,6 @@ func (c *converter) serverName(v *server, d *directive.Directive, name, asWritte
 		}
 	}
 	c.Say(d, convert.Converted, "no client can ask for "+name+", so it is left out")
-}
-
-// wildcards finds expressions that mean the same as a name with a wildcard.
-var wildcards = regexp.MustCompile(`^\^?(?:\(\?:)?(?:\.\+|\.\*|\(\.\+\)|\(\.\*\))\\\.((?:[a-z0-9-]+\\\.)*[a-z0-9-]+)\$$`)
-
-func wildcardOf(expression string) string {
-	m := wildcards.FindStringSubmatch(expression)
-	if m == nil || strings.Contains(expression, "(") {
-		return ""
-	}
-	return registryHost("*." + strings.ReplaceAll(m[1], `\.`, "."))
 }
 
 // registryHost returns a name as routes have it, or "" if it is none.

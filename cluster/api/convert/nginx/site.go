@@ -27,6 +27,8 @@ type site struct {
 	kept     []keep
 	// unlimited says that a location takes bodies of any length.
 	unlimited bool
+	byAddress map[*server]bool       // those with routes that tell clients apart by their addresses
+	passedOn  []*directive.Directive // each proxy_set_header that passes on what a proxy in front has said
 
 	server *server
 	depth  int // of rewrites that look for another location
@@ -47,21 +49,23 @@ type place struct {
 	headers   []registry.Condition
 	cookies   []registry.Condition
 	query     []registry.Condition
-	sources   []netip.Prefix
-	label     string // of the location, for the names of routes
-	from      []*directive.Directive
-	vars      values
-	target    string               // the path that servers get, if a rewrite changed it
-	movedBy   *directive.Directive // the rewrite for whose path no location has been looked for yet
-	uncached  bool                 // by proxy_cache_bypass or proxy_no_cache
-	entire    bool                 // a break of the server has servers get all of the rewritten path
-	failed    bool                 // an error_page has led the request here, which happens once
-	inside    bool                 // nginx itself has led the request here, so internal does not refuse it
-	broken    bool                 // by break: no more rewrites apply
-	files     *registry.Files      // that are looked for before a server is asked
-	first     string               // the file that answers all requests as long as it is there
-	index     string               // the file for a directory, if try_files says it
-	endings   []string             // that names of files may have beyond the path
+	// queryRegex is for the whole query, as the client has sent it.
+	queryRegex string
+	sources    []netip.Prefix
+	label      string // of the location, for the names of routes
+	from       []*directive.Directive
+	vars       values
+	target     string               // the path that servers get, if a rewrite changed it
+	movedBy    *directive.Directive // the rewrite for whose path no location has been looked for yet
+	uncached   bool                 // by proxy_cache_bypass or proxy_no_cache
+	entire     bool                 // a break of the server has servers get all of the rewritten path
+	failed     bool                 // an error_page has led the request here, which happens once
+	inside     bool                 // nginx itself has led the request here, so internal does not refuse it
+	broken     bool                 // by break: no more rewrites apply
+	files      *registry.Files      // that are looked for before a server is asked
+	first      string               // the file that answers all requests as long as it is there
+	index      string               // the file for a directory, if try_files says it
+	endings    []string             // that names of files may have beyond the path
 	// certificate says that clients without a certificate are refused.
 	certificate bool
 	// before has the auth and the limits of the location in which nginx has looked for a file. They hold as well where
@@ -103,7 +107,7 @@ func (p place) comesFrom(d *directive.Directive) place {
 // unless whole segments are meant, since nginx takes /apix for a location /api.
 func (p place) route() registry.Route {
 	r := registry.Route{
-		Hosts: p.hosts, HostRegex: p.hostRegex, Methods: p.methods, Headers: p.headers, Cookies: p.cookies, Query: p.query, Sources: p.sources,
+		Hosts: p.hosts, HostRegex: p.hostRegex, Methods: p.methods, Headers: p.headers, Cookies: p.cookies, Query: p.query, QueryRegex: p.queryRegex, Sources: p.sources,
 	}
 	switch g := p.region; {
 	case g.all():
@@ -112,7 +116,7 @@ func (p place) route() registry.Route {
 	case g.whole != "":
 		r.PathRegex = g.whole
 	default:
-		r.PathRegex = "(?s)" + g.pattern()
+		r.PathRegex = g.pattern()
 	}
 	return r
 }
@@ -130,11 +134,15 @@ func (s *site) add(p place, r registry.Route) {
 		}
 		return
 	}
-	key := fmt.Sprintf("%q %q %q %q %q %q %v %v %v %v", r.Hosts, r.HostRegex, r.Path, r.PathExact, r.PathRegex, r.Methods, r.Headers, r.Cookies, r.Query, r.Sources)
+	if strings.Contains(r.PathRegex, ".*") && !strings.HasPrefix(r.PathRegex, "(?s)") {
+		r.PathRegex = "(?s)" + r.PathRegex // Otherwise a path with %0a would get past the route.
+	}
+	key := fmt.Sprintf("%q %q %q %q %q %q %v %v %v %q %v", r.Hosts, r.HostRegex, r.Path, r.PathExact, r.PathRegex, r.Methods, r.Headers, r.Cookies, r.Query, r.QueryRegex, r.Sources)
 	if s.taken[key] {
 		return
 	}
 	s.taken[key] = true
+	s.byAddress[s.server] = s.byAddress[s.server] || len(r.Sources) > 0
 	finish(&r)
 	r.Auth = cmp.Or(r.Auth, p.before.Auth)
 	if r.Limits == nil {

@@ -3,6 +3,7 @@ package nginx
 import (
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -30,6 +31,11 @@ func (c *converter) stream(at *scope) {
 
 func (c *converter) streamListener(socket *socket) {
 	v := socket.first
+	for _, other := range socket.servers {
+		if other != v {
+			c.Say(other.Directive, convert.Lost, "the default server gets all connections of the port: write server_names for the listener")
+		}
+	}
 	pass := v.own("proxy_pass")
 	if pass == nil {
 		if d := v.own("return"); d != nil {
@@ -56,8 +62,9 @@ func (c *converter) streamListener(socket *socket) {
 	if socket.listen.secure {
 		l.TLS = c.listenerTLS(socket)
 	}
-	if socket.listen.proxy {
-		l.AcceptProxy = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
+	c.clientsOf(l, socket)
+	if socket.udp && v.get("proxy_responses") == nil {
+		l.Timeouts.Idle = 10 * time.Minute // nginx's default
 	}
 	if d := v.get("proxy_timeout"); d != nil {
 		if t, ok := duration(d.Arg(1)); ok && t > 0 {
@@ -66,6 +73,9 @@ func (c *converter) streamListener(socket *socket) {
 		}
 	}
 	c.networks(l, v.list("allow", "deny"))
+	if len(l.Allow)+len(l.Deny) > 0 {
+		c.rulesForProxies(socket, v)
+	}
 	for _, d := range v.list("limit_conn") {
 		zone := c.zones[d.Arg(1)]
 		n, err := number(d.Arg(2), 1, 1e6)
@@ -92,18 +102,25 @@ func (c *converter) streamPool(v *server, l *convert.Listener, d *directive.Dire
 	secure, proxy := v.get("proxy_ssl"), v.get("proxy_protocol")
 	kind := "tcp"
 	if secure != nil && secure.Arg(1) == "on" {
-		kind += " tls"
+		kind += " tls" + tlsKind(v.scope)
 		c.Say(secure, convert.Converted, "")
 	}
-	if proxy != nil && proxy.Arg(1) == "on" {
+	sends, once := proxy != nil && proxy.Arg(1) == "on", c.triesOnce(v.scope)
+	if sends {
 		kind += " proxy"
 		c.Say(proxy, convert.Converted, "")
 	}
+	if once {
+		kind += " once"
+	}
 	p := c.pool(target{host: host}, kind, d, func(p *registry.Pool) {
-		if strings.Contains(kind, "tls") {
+		if once {
+			p.Retry.Budget = -1
+		}
+		if strings.HasPrefix(kind, "tcp tls") {
 			p.TLS = c.upstreamTLS(v.scope, host)
 		}
-		if strings.Contains(kind, "proxy") {
+		if sends {
 			p.SendProxy = registry.ProxyV1
 		}
 	})
@@ -138,6 +155,9 @@ func (c *converter) serverNames(l *convert.Listener, v *server, pass *directive.
 				l.Pool = c.streamPool(v, l, entry, entry.Arg(1))
 			}
 			c.Say(entry, convert.Converted, "")
+			continue
+		case text == "" && !slices.ContainsFunc(m.All("default"), func(d *directive.Directive) bool { return d.Arg(1) == entry.Arg(1) }):
+			c.Say(entry, convert.Lost, "clients that ask for no name go where unknown names go: others.tcp of the listener is for those without TLS")
 			continue
 		case text == "hostnames" || text == "volatile" || text == "include" || text == "":
 			c.Say(entry, convert.Converted, "")
@@ -174,6 +194,17 @@ func (c *converter) serverNames(l *convert.Listener, v *server, pass *directive.
 		l.ServerNames[at].Names = append(l.ServerNames[at].Names, names...)
 		c.Keep(entry, &l.Comments, fmt.Sprintf("server_names[%d]", at))
 	}
+}
+
+// wildcards finds expressions that mean the same as a name with a wildcard.
+var wildcards = regexp.MustCompile(`^\^?(?:\(\?:)?(?:\.\+|\.\*|\(\.\+\)|\(\.\*\))\\\.((?:[a-z0-9-]+\\\.)*[a-z0-9-]+)\$$`)
+
+func wildcardOf(expression string) string {
+	m := wildcards.FindStringSubmatch(expression)
+	if m == nil || strings.Contains(expression, "(") {
+		return ""
+	}
+	return registryHost("*." + strings.ReplaceAll(m[1], `\.`, "."))
 }
 
 // networks converts allow and deny for a whole listener. nginx takes the first rule that has a client, and

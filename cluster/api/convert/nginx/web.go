@@ -3,7 +3,6 @@ package nginx
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 	"reflect"
 	"slices"
 	"strings"
@@ -23,6 +22,7 @@ type socket struct {
 	listen  listen // of the first server, and with ssl if any has it
 	servers []*server
 	first   *server // takes the names that no server has
+	six     bool    // first listens by IPv6
 }
 
 // sockets returns what the servers of a context listen to, in the order of the file.
@@ -33,13 +33,14 @@ func sockets(servers []*server) []*socket {
 			i := slices.IndexFunc(all, func(s *socket) bool { return s.bind == l.bind && s.port == l.port && s.udp == l.udp })
 			if i < 0 {
 				i = len(all)
-				all = append(all, &socket{bind: l.bind, port: l.port, udp: l.udp, listen: l, first: v})
+				all = append(all, &socket{bind: l.bind, port: l.port, udp: l.udp, listen: l, first: v, six: l.six})
 			}
 			s := all[i]
 			s.listen.secure = s.listen.secure || l.secure
 			s.listen.proxy = s.listen.proxy || l.proxy
-			if l.first {
-				s.first = v
+			// Each family has a default server of its own. That of IPv4 counts, since it has the most clients.
+			if s.six && !l.six || l.first && s.six == l.six {
+				s.first, s.six = v, l.six
 			}
 			if !slices.Contains(s.servers, v) {
 				s.servers = append(s.servers, v)
@@ -81,10 +82,8 @@ func (c *converter) httpListener(socket *socket) {
 		l.Protocol = registry.ProtocolHTTPS
 		l.TLS = c.listenerTLS(socket)
 	}
-	if socket.listen.proxy {
-		l.AcceptProxy = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
-	}
-	s := &site{converter: c, listener: l, port: socket.port, secure: socket.listen.secure, several: len(socket.servers) > 1, names: map[string]bool{}, taken: map[string]bool{}}
+	c.clientsOf(l, socket)
+	s := &site{converter: c, listener: l, port: socket.port, secure: socket.listen.secure, several: len(socket.servers) > 1, names: map[string]bool{}, taken: map[string]bool{}, byAddress: map[*server]bool{}}
 	for _, named := range inOrderOfNames(socket.servers, socket.first) {
 		s.serverRoutes(named)
 	}
@@ -97,6 +96,7 @@ func (c *converter) httpListener(socket *socket) {
 		c.Keep(v.Directive, &l.Comments, "")
 		s.listenerSettings(v)
 	}
+	s.trust(socket)
 	s.sharedHSTS()
 	s.simplify()
 	for _, k := range s.kept {
@@ -203,23 +203,6 @@ func (s *site) listenerSettings(v *server) {
 	l := s.listener
 	s.bodies(v)
 	s.listenerPages(v.scope)
-	for _, d := range v.list("set_real_ip_from") {
-		network, err := netip.ParsePrefix(d.Arg(1))
-		if a, notNetwork := netip.ParseAddr(d.Arg(1)); notNetwork == nil {
-			network, err = netip.PrefixFrom(a, a.BitLen()), nil
-		}
-		if err != nil {
-			s.Say(d, convert.Lost, "it is not a network")
-			continue
-		}
-		if network = network.Masked(); !slices.Contains(l.TrustedSources, network) {
-			l.TrustedSources = append(l.TrustedSources, network)
-		}
-		s.Say(d, convert.Converted, "")
-	}
-	if d := v.get("real_ip_header"); d != nil && len(v.list("set_real_ip_from")) > 0 && !slices.Contains(addressFields, strings.ToLower(d.Arg(1))) {
-		s.Say(d, convert.Lost, "trusted_sources takes the client's address from X-Forwarded-For, Forwarded or X-Real-IP: have the proxy in front send one of them")
-	}
 	if d := v.get("keepalive_timeout"); d != nil {
 		if t, ok := duration(d.Arg(1)); ok && t > 0 {
 			l.Timeouts.Idle = max(l.Timeouts.Idle, within(t, 10*time.Millisecond, 168*time.Hour))
@@ -240,15 +223,13 @@ func (s *site) listenerSettings(v *server) {
 			s.Say(d, convert.Converted, "")
 		}
 	}
-	if d := v.get("underscores_in_headers"); d != nil && d.Arg(1) == "on" {
-		l.Underscores = registry.UnderscoresKeep
-		s.Say(d, convert.Converted, "")
+	for name, keeps := range map[string]string{"underscores_in_headers": "on", "ignore_invalid_headers": "off"} {
+		if d := v.get(name); d != nil && d.Arg(1) == keeps {
+			l.Underscores = registry.UnderscoresKeep
+			s.Say(d, convert.Converted, "")
+		}
 	}
 }
-
-// addressFields are those values of real_ip_header that need nothing: fields that Pharos reads, those of networks that send
-// X-Forwarded-For as well, and the PROXY protocol.
-var addressFields = []string{"x-forwarded-for", "x-real-ip", "forwarded", "cf-connecting-ip", "true-client-ip", "fastly-client-ip", "proxy_protocol"}
 
 // bodies sets how long a body may be: as long as the most generous location allows.
 func (s *site) bodies(v *server) {

@@ -116,7 +116,7 @@ listeners:
         variables: true
         rewrite: {path: "${path}?", host: "192.0.2.30:8080"}
       # Ask 8233: /assets/a.css /a.js /pages/ /pages/a
-      - {name: root, path_regex: ".*\\.css", files: {root: /srv/fields, headers: {Cache-Control: "max-age=3600"}}}
+      - {name: root, path_regex: "(?s).*\\.css", files: {root: /srv/fields, headers: {Cache-Control: "max-age=3600"}}}
       - {name: root-2, files: {root: /srv/fields}}
   # What servers learn of the request.
   - name: http-8234

@@ -14,14 +14,17 @@ listeners:
       - {name: health, path_exact: /health, respond: {status: 200, content_type: text/plain, body: "healthy\n"}}
       - {name: actuator-denied, path_regex: "(?s)/actuator.*", respond: {status: 403, body: "403 Forbidden\n"}}
       - name: search
-        path_regex: "/search(/(?:v[0-9]+)/.*)"
+        path_regex: "(?s)/search(/(?:v[0-9]+)/.*)"
         pool: search
         variables: true
         rewrite: {path: "$1", host: "search:9200"}
       - {name: accounts, path_regex: "(?s)/accounts.*", pool: accounts}
       - {name: billing-slash, path_exact: /billing, redirect: {path: /billing/, status: 301}}
       - {name: billing, path: /billing/, pool: billing, rewrite: {path: /, host: billing.internal}}
-      - {name: mistake, path_regex: "/mistake(.*)", pool: billing, rewrite: {path: "/$1", host: billing, reverse: true}}
+      - name: mistake
+        path_regex: "(?s)/mistake(.*)"
+        pool: billing
+        rewrite: {path: "/$1", host: billing, reverse: true}
       - name: graphql
         path_regex: "(?s)/graphql.*"
         methods: [OPTIONS]
@@ -49,7 +52,7 @@ listeners:
       - {name: metrics-denied, path_regex: "(?s)/metrics.*", respond: {status: 403, body: "403 Forbidden\n"}}
       # another path there
       - name: docs
-        path_regex: "/docs(.*)"
+        path_regex: "(?s)/docs(.*)"
         pool: billing
         rewrite: {path: "/api/v1/docs$1", host: billing, reverse: true}
 pools:

@@ -31,7 +31,7 @@ listeners:
         respond: {status: 444, close: true}
       - name: orchard.example-php
         hosts: [orchard.example, "*.blog.orchard.example"]
-        path_regex: "/wp-content/plugins/.*\\.php"
+        path_regex: "(?s)/wp-content/plugins/.*\\.php"
         respond: {status: 403, body: "403 Forbidden\n"}
       - name: orchard.example-wp-content-plugins
         hosts: [orchard.example, "*.blog.orchard.example"]
@@ -47,7 +47,7 @@ listeners:
         pool: files
       - name: orchard.example-php-2
         hosts: [orchard.example, "*.blog.orchard.example"]
-        path_regex: ".*\\.php"
+        path_regex: "(?s).*\\.php"
         respond: {status: 403, body: "403 Forbidden\n"}
       - {name: orchard.example-root, hosts: [orchard.example, "*.blog.orchard.example"], pool: blog}
       - name: cdn.example-a-b-c

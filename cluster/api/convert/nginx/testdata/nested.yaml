@@ -14,7 +14,7 @@ listeners:
       - {name: root, path_exact: /, respond: {status: 200, content_type: text/plain, body: "exact root\n"}}
       - {name: favicon.ico, path_exact: /favicon.ico, respond: {status: 204}}
       - name: gif-jpg-jpeg
-        path_regex: "/images/raw/.*?(?i)\\.(gif|jpg|jpeg)"
+        path_regex: "(?s)/images/raw/.*?(?i)\\.(gif|jpg|jpeg)"
         respond: {status: 200, content_type: text/plain, body: "picture\n"}
       - name: images-raw
         path_regex: "(?s)/images/raw/.*"
@@ -22,18 +22,18 @@ listeners:
       - {name: images, path_regex: "(?s)/images/.*", respond: {status: 200, content_type: text/plain, body: "images\n"}}
       - {name: app-ping, path_exact: /app/ping, respond: {status: 200, content_type: text/plain, body: "pong\n"}}
       - name: secret
-        path_regex: "/app.*/secret.*"
+        path_regex: "(?s)/app.*/secret.*"
         respond: {status: 200, content_type: text/plain, body: "app secret\n"}
       - name: gif-jpg-jpeg-2
-        path_regex: "/app.*?(?i)\\.(gif|jpg|jpeg)"
+        path_regex: "(?s)/app.*?(?i)\\.(gif|jpg|jpeg)"
         respond: {status: 200, content_type: text/plain, body: "picture\n"}
       - {name: app-admin, path_regex: "(?s)/app/admin.*", respond: {status: 403, body: "403 Forbidden\n"}}
       - {name: app, path_regex: "(?s)/app.*", respond: {status: 200, content_type: text/plain, body: "app\n"}}
       - name: gif-jpg-jpeg-3
-        path_regex: "(?i).*?\\.(gif|jpg|jpeg)"
+        path_regex: "(?s)(?i).*?\\.(gif|jpg|jpeg)"
         respond: {status: 200, content_type: text/plain, body: "picture\n"}
       - name: documents-pdf
-        path_regex: "/documents/.*\\.pdf"
+        path_regex: "(?s)/documents/.*\\.pdf"
         respond: {status: 200, content_type: text/plain, body: "pdf\n"}
       - name: documents
         path_regex: "(?s)/documents/.*"

@@ -76,7 +76,7 @@ listeners:
           response_headers:
             add: {Strict-Transport-Security: "max-age=31536000; includeSubDomains", X-Frame-Options: SAMEORIGIN}
       - name: js-css-png-jpe-g-svg-woff2
-        path_regex: "(?i).*?\\.(js|css|png|jpe?g|svg|woff2?)"
+        path_regex: "(?s)(?i).*?\\.(js|css|png|jpe?g|svg|woff2?)"
         files: {root: /srv/shop, headers: {Cache-Control: "max-age=2592000", X-Kind: asset}}
       - name: root
         files:

@@ -179,9 +179,9 @@ listeners:
     route_order: listed
     routes:
       - name: well-known-denied
-        path_regex: ".*/\\.(?:$|[^w]|w(?:$|[^e]|e(?:$|[^l]|l(?:$|[^l]|l(?:$|[^\\-]|\\-(?:$|[^k]|k(?:$|[^n]|n(?:$|[^o]|o(?:$|[^w]|w(?:$|[^n])))))))))).*"
+        path_regex: "(?s).*/\\.(?:$|[^w]|w(?:$|[^e]|e(?:$|[^l]|l(?:$|[^l]|l(?:$|[^\\-]|\\-(?:$|[^k]|k(?:$|[^n]|n(?:$|[^o]|o(?:$|[^w]|w(?:$|[^n])))))))))).*"
         respond: {status: 403, body: "403 Forbidden\n"}
-      - {name: bak-old-sql, path_regex: "(?i).*?\\.(bak|old|sql)", respond: {status: 404, body: "404 Not Found\n"}}
+      - {name: bak-old-sql, path_regex: "(?s)(?i).*?\\.(bak|old|sql)", respond: {status: 404, body: "404 Not Found\n"}}
       - {name: root, files: {root: /srv/hidden}}
   - name: http-8114
     vip: vip-1
@@ -262,7 +262,7 @@ listeners:
     route_order: listed
     routes:
       - name: blog-0-9
-        path_regex: "/blog/([0-9]+)/(.*)"
+        path_regex: "(?s)/blog/([0-9]+)/(.*)"
         redirect: {path: "/articles/$2?year=$1&${query}", status: 301}
         variables: true
       - {name: index-html, path_regex: "/(.+)/index\\.html", redirect: {path: "/$1/", status: 302}, variables: true}
@@ -277,7 +277,7 @@ listeners:
     routes:
       - {name: reports-slash, path_exact: /reports, redirect: {path: /reports/, status: 301}}
       - name: reports
-        path_regex: "/reports/(.*)"
+        path_regex: "(?s)/reports/(.*)"
         pool: reports
         rewrite: {path: "/$1", request_headers: {set: {X-Forwarded-Prefix: /reports}}}
   - name: http-8122
@@ -293,7 +293,7 @@ listeners:
         variables: true
         rewrite: {path: "/$2?${query}", request_headers: {set: {X-Version: "$1"}}}
       - name: png-jpe-g
-        path_regex: "(?i).*?\\.(png|jpe?g)"
+        path_regex: "(?s)(?i).*?\\.(png|jpe?g)"
         pool: pictures
         rewrite: {host: "pictures:8080", reverse: true, success_headers: {set: {Cache-Control: "max-age=604800, public"}}}
   # The names of containers change their addresses.
@@ -385,7 +385,7 @@ listeners:
     routes:
       - name: unnamed
         host_regex: "(?i)www\\.(.*).*"
-        path_regex: "(/.*)"
+        path_regex: "(?s)(/.*)"
         redirect: {scheme: http, host: "${host.1}", path: "$1", status: 301}
         variables: true
       - {name: root, respond: {status: 200, content_type: text/plain, body: "${host}\n"}, variables: true}

@@ -17,7 +17,7 @@ listeners:
         methods: [OPTIONS]
         respond: {status: 204, headers: {Access-Control-Allow-Origin: "*"}}
       - {name: cors-2, path_regex: "(?s)/cors.*", pool: web, rewrite: {host: web, reverse: true}}
-      - {name: root, pool: web}
+      - {name: root, pool: web-2}
   - name: http-8090
     vip: vip-1
     port: 8090
@@ -42,6 +42,12 @@ listeners:
         rewrite: {host: "192.0.2.75:50051", reverse: true, request_headers: {set: {X-From: nginx}}}
 pools:
   - name: web
+    max_fails: 1
+    slow_start: 0s
+    servers:
+      - {name: 192.0.2.71, address: "192.0.2.71:8080"}
+      - {name: 192.0.2.72, address: "192.0.2.72:8080"}
+  - name: web-2
     max_fails: 1
     slow_start: 0s
     servers:

@@ -24,27 +24,27 @@ listeners:
         variables: true
         rewrite: {host: "${host}", request_headers: {set: {X-Plan: slow}}}
       - name: root-3
-        host_regex: "(?i)(?:.+\\.)?example\\.org"
+        host_regex: "(?i).+\\.example\\.net"
         headers:
           - {name: X-Plan, regex: "(?i)gold.*"}
-        pool: "192.0.2.83-8080"
+        pool: "192.0.2.84-8080"
         variables: true
         rewrite: {host: "${host}", request_headers: {set: {X-Plan: fast}}}
       - name: root-4
-        host_regex: "(?i)(?:.+\\.)?example\\.org"
-        pool: "192.0.2.83-8080"
+        host_regex: "(?i).+\\.example\\.net"
+        pool: "192.0.2.84-8080"
         variables: true
         rewrite: {host: "${host}", request_headers: {set: {X-Plan: slow}}}
       - name: root-5
-        host_regex: "(?i).+\\.example\\.net"
+        host_regex: "(?i)(?:.+\\.)?example\\.org"
         headers:
           - {name: X-Plan, regex: "(?i)gold.*"}
-        pool: "192.0.2.84-8080"
+        pool: "192.0.2.83-8080"
         variables: true
         rewrite: {host: "${host}", request_headers: {set: {X-Plan: fast}}}
       - name: root-6
-        host_regex: "(?i).+\\.example\\.net"
-        pool: "192.0.2.84-8080"
+        host_regex: "(?i)(?:.+\\.)?example\\.org"
+        pool: "192.0.2.83-8080"
         variables: true
         rewrite: {host: "${host}", request_headers: {set: {X-Plan: slow}}}
       - name: root-7
@@ -61,12 +61,12 @@ pools:
   - name: "192.0.2.82-8080"
     servers:
       - {name: 192.0.2.82, address: "192.0.2.82:8080"}
-  - name: "192.0.2.83-8080"
-    servers:
-      - {name: 192.0.2.83, address: "192.0.2.83:8080"}
   - name: "192.0.2.84-8080"
     servers:
       - {name: 192.0.2.84, address: "192.0.2.84:8080"}
+  - name: "192.0.2.83-8080"
+    servers:
+      - {name: 192.0.2.83, address: "192.0.2.83:8080"}
   - name: "192.0.2.81-8080"
     servers:
       - {name: 192.0.2.81, address: "192.0.2.81:8080"}

@@ -1,0 +1,148 @@
+package nginx
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// clientsOf says who connects to a listener, and whose PROXY header it believes.
+func (c *converter) clientsOf(l *convert.Listener, socket *socket) {
+	if a, err := netip.ParseAddr(socket.bind); err == nil && a.IsLoopback() {
+		c.loopback[l] = socket.listen.from
+	}
+	if !socket.listen.proxy {
+		return
+	}
+	for _, v := range socket.servers {
+		if v.believesProxyHeader() {
+			l.AcceptProxy = union(l.AcceptProxy, c.proxies(v, "these must send a PROXY header, and all others must not"))
+		}
+	}
+	if l.AcceptProxy == nil {
+		l.AcceptProxy = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
+	}
+}
+
+// believesProxyHeader reports whether a server takes the address of a client from the PROXY header.
+func (v *server) believesProxyHeader() bool {
+	return len(v.list("set_real_ip_from")) > 0 && (v.up.Name() == "stream" || v.value("real_ip_header") == "proxy_protocol")
+}
+
+// proxies returns the networks that a server believes about the address of a client.
+func (c *converter) proxies(v *server, note string) []netip.Prefix {
+	var all []netip.Prefix
+	for _, d := range v.list("set_real_ip_from") {
+		network, err := netip.ParsePrefix(d.Arg(1))
+		if a, notNetwork := netip.ParseAddr(d.Arg(1)); notNetwork == nil {
+			network, err = netip.PrefixFrom(a, a.BitLen()), nil
+		}
+		if err != nil {
+			c.Say(d, convert.Lost, "it is not a network")
+			continue
+		}
+		c.Say(d, convert.Converted, note)
+		all = append(all, network.Masked())
+	}
+	return all
+}
+
+func union(all, more []netip.Prefix) []netip.Prefix {
+	for _, network := range more {
+		if !slices.Contains(all, network) {
+			all = append(all, network)
+		}
+	}
+	return all
+}
+
+// rulesForProxies is for a server with rules on addresses. It reports if nginx applies these to the sender of a PROXY header.
+func (c *converter) rulesForProxies(socket *socket, v *server) {
+	if socket.listen.proxy && !v.believesProxyHeader() {
+		c.Say(socket.listen.from, convert.Lost, "rules on addresses apply to the client that the PROXY header names, and not to its sender: write the senders as accept_proxy")
+	}
+}
+
+// trust names the proxies whose header fields a listener believes. In nginx, each server has its own.
+func (s *site) trust(socket *socket) {
+	l := s.listener
+	own := map[*server][]netip.Prefix{}
+	for _, v := range socket.servers {
+		if v.believesProxyHeader() {
+			continue
+		}
+		own[v] = union(nil, s.proxies(v, ""))
+		l.TrustedSources = union(l.TrustedSources, own[v])
+		if d := v.get("real_ip_header"); d != nil && own[v] != nil && !slices.Contains(addressFields, strings.ToLower(d.Arg(1))) {
+			s.Say(d, convert.Lost, "trusted_sources takes the client's address from X-Forwarded-For, Forwarded or X-Real-IP: have the proxy in front send one of them")
+		}
+	}
+	rules := false
+	for _, v := range socket.servers {
+		if !s.byAddress[v] {
+			continue
+		}
+		rules = true
+		s.rulesForProxies(socket, v)
+		for _, other := range socket.servers {
+			if len(union(slices.Clone(own[v]), own[other])) > len(own[v]) {
+				s.Say(other.get("set_real_ip_from"), convert.Lost, "all servers of a port believe these proxies, also "+v.label()+" with its rules on addresses: give it a port or an address of its own")
+			}
+		}
+	}
+	for _, d := range s.passedOn {
+		if rules {
+			s.Say(d, convert.Lost, "write the proxies in front as trusted_sources: rules on addresses then apply to the clients that they name")
+			continue
+		}
+		s.Say(d, convert.Converted, "it is believed of proxies in private networks: trusted_sources of the listener names them")
+		l.TrustedSources = union(l.TrustedSources, private())
+	}
+}
+
+// addressFields are those values of real_ip_header that need nothing: fields that Pharos reads, and those of networks that send
+// X-Forwarded-For as well.
+var addressFields = []string{"x-forwarded-for", "x-real-ip", "forwarded", "cf-connecting-ip", "true-client-ip", "fastly-client-ip"}
+
+// private returns the networks in which a proxy in front of Pharos usually is (RFC 1918 and RFC 4193).
+func private() []netip.Prefix {
+	return []netip.Prefix{
+		netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("172.16.0.0/12"), netip.MustParsePrefix("192.168.0.0/16"), netip.MustParsePrefix("fc00::/7"),
+	}
+}
+
+// localListeners moves what listens to a loopback address to the VIP, since a document has no other listeners.
+func (c *converter) localListeners() {
+	for _, l := range c.draft.Listeners {
+		d := c.loopback[l]
+		if d == nil {
+			continue
+		}
+		if slices.ContainsFunc(c.draft.Listeners, func(o *convert.Listener) bool {
+			return o.Port == l.Port && (o.Protocol == registry.ProtocolUDP) == (l.Protocol == registry.ProtocolUDP) && (c.loopback[o] == nil || o.Local)
+		}) {
+			c.Keep(d, &c.draft.Comments, "")
+			c.Say(d, convert.Lost, "a listener has the address of a VIP, where another one has this port: choose another port")
+			continue
+		}
+		l.Bind, l.Local = "", true
+		c.Say(d, convert.Converted, "programs on the nodes reach it at the VIP, and come from that address; allow keeps all others out")
+		c.ownServers(l, d)
+	}
+}
+
+// ownServers reports if nginx sends requests to a loopback address of its own.
+func (c *converter) ownServers(l *convert.Listener, d *directive.Directive) {
+	for _, p := range c.draft.Pools {
+		for _, server := range p.Servers {
+			host, port := server.Address.Split()
+			if int(port) == int(l.Port) && (host == "localhost" || server.Address.AddrPort().Addr().IsLoopback()) {
+				c.Say(d, convert.Lost, "it is at the VIP now: write that address for the server of the pool "+p.Name)
+			}
+		}
+	}
+}

@@ -1,0 +1,75 @@
+package nginx
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+)
+
+// goOn follows the requests that try_files or error_page lead from one location to another, whose rules apply as well.
+func (s *site) goOn(from, to *scope, p place, d *directive.Directive) {
+	if s.depth >= maxRelocations {
+		s.Say(d, convert.Lost, "it goes round in circles")
+		p.failed = true
+		s.answer(from, p, 500)
+		return
+	}
+	s.depth++
+	defer func() { s.depth-- }()
+	first, second := loginOf(from), loginOf(to)
+	rules := to.list("allow", "deny")
+	denies := slices.ContainsFunc(rules, func(d *directive.Directive) bool { return d.Name() == "deny" }) && !slices.Equal(rules, from.list("allow", "deny"))
+	if second != "" && second != first && (first != "" || p.files != nil) || denies && p.files != nil {
+		s.Say(d, convert.Lost, "a route has one login and one list of clients for its files and its servers: write the same into both locations")
+	}
+	p.inside, p.broken = true, false
+	s.byMethods(to, p)
+}
+
+// loginOf returns what tells the logins of locations apart, or "" if there is none.
+func loginOf(at *scope) (login string) {
+	if realm := at.value("auth_basic"); realm != "" && realm != "off" {
+		login = "basic " + at.value("auth_basic_user_file")
+	}
+	if ask := at.value("auth_request"); ask != "off" {
+		login += ask
+	}
+	return login
+}
+
+// refusesSome reports whether a location keeps some clients from its files.
+func refusesSome(l *directive.Directive) bool {
+	return uses(l, "deny", "auth_basic", "auth_request", "internal", "return")
+}
+
+// onlyPass returns the proxy_pass of a location that does nothing else with its requests, or nil.
+func onlyPass(l *scope) *directive.Directive {
+	if len(l.All("if", "rewrite", "return", "deny", "limit_except")) > 0 {
+		return nil
+	}
+	return l.own("proxy_pass")
+}
+
+// isForServers reports whether only the X-Accel-Redirect of a server can lead to an internal location.
+func (s *site) isForServers(l *location) bool {
+	if l.exact || l.own("internal") == nil || len(l.All("root", "alias", "proxy_pass")) == 0 || !uses(s.server.Directive, "proxy_pass") {
+		return false
+	}
+	var leads func(d *directive.Directive) bool
+	leads = func(d *directive.Directive) bool {
+		var targets []string
+		switch d.Name() {
+		case "error_page", "try_files", "auth_request", "mirror", "index":
+			targets = d.Words[len(d.Words)-1:]
+		case "rewrite":
+			targets = []string{d.Arg(2)}
+		}
+		return slices.ContainsFunc(d.Block, leads) || slices.ContainsFunc(targets, func(to string) bool {
+			begin, _, open := strings.Cut(to, "$")
+			return strings.HasPrefix(to, "/") && (s.server.find(sampleOf(to)) == l || open && strings.HasPrefix(l.prefix, begin))
+		})
+	}
+	return !leads(s.server.Directive) && !slices.ContainsFunc(s.server.list("error_page"), leads)
+}
