@@ -1,6 +1,7 @@
 package keepalived
 
 import (
+	"math"
 	"slices"
 	"strconv"
 
@@ -18,11 +19,12 @@ var algorithms = map[string]registry.Balance{
 
 // balance converts how a server is chosen. The pool has its servers already.
 func (v *virtual) balance(d *directive.Directive) {
-	always := v.listener.Forward.AllPorts && v.markedAs == "" // keepalived turns it on for port 0
+	always := v.listener.Forward.AllPorts && v.markedAs == ""    // keepalived turns it on for port 0
+	always = always || len(d.All("persistence_granularity")) > 0 // and for this
 	persistent := always
 	for _, s := range d.All("persistence_timeout") {
 		if persistent = always || s.Arg(1) != "0"; persistent {
-			v.Say(s, convert.Converted, "with source_hash, a client stays with its server as long as that is there")
+			v.Say(s, convert.Converted, "with source_hash, a client stays with its server, but some change theirs when a server comes or is back")
 		} else {
 			v.Say(s, convert.NotNeeded, "it is off")
 		}
@@ -60,7 +62,28 @@ func (v *virtual) balance(d *directive.Directive) {
 	case "fo":
 		v.failOver(s)
 	}
+	v.scaleWeights()
 	v.keys(d, persistent)
+}
+
+// maxWeight is the highest weight of a server. That of IPVS is far higher.
+const maxWeight = 256
+
+// scaleWeights makes all weights smaller by one factor, if one of them is too high.
+func (v *virtual) scaleWeights() {
+	most := 0
+	for _, server := range v.pool.Servers {
+		most = max(most, weightOf(server))
+	}
+	if most <= maxWeight {
+		return
+	}
+	for _, server := range v.pool.Servers {
+		if w := weightOf(server); w > 1 {
+			*server.Weight = max(1, int(math.Round(float64(w)*maxWeight/float64(most))))
+		}
+	}
+	v.pool.Comments.Add("", "The weights are smaller than they were, in about the same proportion, since 256 is the most.")
 }
 
 // hasChoice reports whether more than one real server takes work.
@@ -131,40 +154,29 @@ func (v *virtual) keys(d *directive.Directive, persistent bool) {
 		switch name := s.Name(); {
 		case name == "ops" && v.listener.Protocol == registry.ProtocolUDP && !persistent:
 			v.Say(s, convert.Lost, "all datagrams of a flow go to one server")
-		case name == "persistence_engine" && persistent,
-			name == "persistence_granularity" && persistent && s.Arg(1) != "255.255.255.255" && s.Arg(1) != "128",
+		case name == "persistence_granularity" && (s.Arg(1) == "255.255.255.255" || s.Arg(1) == "128"):
+			v.Say(s, convert.Converted, "it turns persistence on, which source_hash stands for")
+		case name == "persistence_engine" && persistent, name == "persistence_granularity",
 			(name == "sh-port" || name == "mh-port") && !persistent && v.pool.Balance == registry.BalanceSourceHash:
 			v.Say(s, convert.Lost, "source_hash goes by the whole address of a client, and by nothing else")
 		}
 	}
 }
 
-// quorum sets how many servers a node must see to announce the VIP. keepalived counts their weights, so it is
-// as many as can have that weight together.
+// quorum reports the least weight of servers. Without it, keepalived sends all to the sorry_server. If there is none, it
+// only runs the programs of quorum_up and quorum_down: the VIP stays, and so do the servers that are left.
 func (v *virtual) quorum(d *directive.Directive) {
-	var weights []int
-	for _, server := range v.pool.Servers {
-		if !server.Backup {
-			weights = append(weights, weightOf(server))
-		}
-	}
-	slices.Sort(weights)
 	for _, s := range d.All("quorum") {
-		lacking, err := strconv.Atoi(s.Arg(1))
+		weight, err := strconv.Atoi(s.Arg(1))
 		switch {
-		case err != nil || lacking < 1:
+		case err != nil || weight < 1:
 			v.Say(s, convert.NotNeeded, "it is not a weight, so keepalived ignores it as well")
-		case lacking == 1:
-			v.Say(s, convert.NotNeeded, "it is the default")
-		case v.vip == nil:
-			v.Say(s, convert.Lost, "write it as min_healthy of the VIP")
+		case len(d.All("sorry_server")) == 0:
+			v.Say(s, convert.NotNeeded, "without a sorry_server, the servers that are left go on working; vips.min_healthy would move the VIP")
+		case slices.ContainsFunc(v.pool.Servers, func(o registry.Server) bool { return !o.Backup && weightOf(o) > 0 && weightOf(o) < weight }):
+			v.Say(s, convert.Lost, "a backup gets work only when no other server is left; vips.min_healthy moves the VIP to a node that sees more")
 		default:
-			n := 0
-			for ; lacking > 0 && n < len(weights); n++ {
-				lacking -= weights[len(weights)-1-n]
-			}
-			v.vip.MinHealthy = max(v.vip.MinHealthy, min(n, 10000))
-			v.Say(s, convert.Converted, "a node that sees fewer healthy servers gives the VIP to another one")
+			v.Say(s, convert.NotNeeded, "each server has this weight by itself")
 		}
 	}
 }

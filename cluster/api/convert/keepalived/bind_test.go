@@ -12,7 +12,7 @@ func TestAllPorts(t *testing.T) {
 	}
 	checked := realServer("1 0", "TCP_CHECK { connect_port 21 }") + realServer("2 0", "TCP_CHECK { connect_port 21 }")
 	run(t, []example{
-		{name: "they are always persistent", text: all("lb_kind DR;" + checked), has: []string{"port: 21", "mode: dsr, all_ports: true", "source_hash"}},
+		{name: "they are always persistent", text: all("lb_kind DR;" + checked), has: []string{"port: 21", "mode: dsr, server_down: reset, all_ports: true", "source_hash"}},
 		{name: "beside a port of its own", text: lvs("lb_kind DR;"+realServer("1 80", "")) + all("lb_kind TUN;"+realServer("1", "")), has: []string{"port: 80", "port: 81"}},
 		{name: "not with NAT", text: vrrp("") + all(checked), lost: []string{"virtual_server"}},
 		{name: "not beside NAT", text: lvs(realServer("1 80", "")) + all("lb_kind DR;"+checked), lost: []string{"virtual_server"}},

@@ -131,12 +131,8 @@ func (p probe) shapeOf(d *directive.Directive) string {
 	return d.Name() + "{" + b.String() + "}"
 }
 
-// commandOf returns the words of a misc_path.
-func commandOf(f *directive.Directive) []string { return strings.Fields(strings.Join(f.Args(), " ")) }
-
 // general returns a command with variables where it names its server, so that it is the same for all servers.
-func (p probe) general(words []string) string {
-	line := strings.Join(words, " ")
+func (p probe) general(line string) string {
 	with := replaceWhole(line, p.server.Addr().String(), "${PHAROS_SERVER_ADDRESS}")
 	if with == line {
 		return line
@@ -164,7 +160,7 @@ func (v *virtual) all(d *directive.Directive, outcome convert.Outcome, note stri
 func (v *virtual) healthCheck(d *directive.Directive, p probe) *registry.HealthCheck {
 	s := p.Directive
 	h := &registry.HealthCheck{Interval: time.Minute, Rise: 1}
-	timeout, tries, pause := 5.0, 2, 1.0
+	timeout, tries, pause, sni := 5.0, 2, 1.0, false
 	switch s.Name() {
 	case "TCP_CHECK":
 	case "HTTP_GET", "SSL_GET":
@@ -175,9 +171,9 @@ func (v *virtual) healthCheck(d *directive.Directive, p probe) *registry.HealthC
 	case "SMTP_CHECK":
 		h.SMTP = &registry.SMTPCheck{}
 	case "DNS_CHECK":
-		h.DNS, tries, pause = &registry.DNSCheck{Type: "SOA"}, 4, 0
+		h.DNS, tries, pause = &registry.DNSCheck{Type: "SOA", RCode: "NOERROR"}, 4, 1
 	case "MISC_CHECK":
-		h.Command, tries = []string{"check"}, 1
+		h.Command, tries, timeout = []string{"check"}, 1, 0
 	case "PING_CHECK":
 		v.wrap(h, s, "ping -c 1 ${PHAROS_SERVER_ADDRESS}")
 	default:
@@ -192,10 +188,12 @@ func (v *virtual) healthCheck(d *directive.Directive, p probe) *registry.HealthC
 		switch name := f.Name(); {
 		case name == "delay_loop" && number:
 			h.Interval = seconds(n, 50*time.Millisecond, time.Hour)
-		case (name == "connect_timeout" || name == "misc_timeout") && number:
-			timeout = n
-		case name == "nb_get_retry" && h.HTTP == "":
-			v.Say(f, convert.NotNeeded, "keepalived knows it in HTTP_GET and SSL_GET only, and ignores it here")
+		case (name == "connect_timeout" && s.Name() != "MISC_CHECK" || name == "misc_timeout") && number:
+			if timeout = n; n > 10 {
+				v.Say(f, convert.Converted, "10 s is the most")
+			}
+		case name == "connect_timeout" && number:
+			v.Say(f, convert.NotNeeded, "a program has misc_timeout")
 			used = false
 		case (name == "retry" || name == "nb_get_retry") && number:
 			tries = int(min(n, 99)) + 1
@@ -215,7 +213,9 @@ func (v *virtual) healthCheck(d *directive.Directive, p probe) *registry.HealthC
 			h.DNS.Type = strings.ToUpper(f.Arg(1))
 		case name == "virtualhost" && h.HTTP != "":
 			h.Host = f.Arg(1)
-		case name == "warmup", name == "user", name == "http_protocol", name == "enable_sni", name == "fast_recovery":
+		case name == "enable_sni" && h.TLS != nil && !needsProgram(s):
+			sni = !isOff(f)
+		case name == "warmup", name == "user", name == "http_protocol", name == "enable_sni" && h.TLS == nil, name == "fast_recovery":
 			v.Say(f, convert.NotNeeded, "checks do without it")
 			used = false
 		default:
@@ -228,7 +228,10 @@ func (v *virtual) healthCheck(d *directive.Directive, p probe) *registry.HealthC
 	if h.HTTP != "" {
 		v.urls(h, s)
 	}
-	h.Timeout = seconds(timeout, time.Millisecond, 10*time.Second)
+	if sni {
+		h.TLS.ServerName, _, _ = strings.Cut(strings.ToLower(h.Host), ":")
+	}
+	h.Timeout = seconds(cmp.Or(timeout, h.Interval.Seconds()), time.Millisecond, 10*time.Second)
 	h.Fall = tries
 	if tries > 1 && pause > 0 {
 		h.FastInterval = seconds(pause, 50*time.Millisecond, time.Hour)
@@ -262,13 +265,15 @@ func (v *virtual) urls(h *registry.HealthCheck, s *directive.Directive) {
 // url converts what one url asks for.
 func (v *virtual) url(h *registry.HealthCheck, u *directive.Directive) {
 	v.Say(u, convert.Converted, "")
+	if len(u.All("status_code")) > 0 {
+		h.ExpectStatus = nil // several lines add up
+	}
 	for _, f := range u.Block {
 		outcome, note := convert.Converted, ""
 		switch f.Name() {
 		case "path":
 			h.HTTP = f.Arg(1)
 		case "status_code":
-			h.ExpectStatus = nil
 			for _, word := range f.Args() {
 				from, to, isRange := strings.Cut(word, "-")
 				first, _ := strconv.Atoi(from)
@@ -277,7 +282,9 @@ func (v *virtual) url(h *registry.HealthCheck, u *directive.Directive) {
 					last, _ = strconv.Atoi(to)
 				}
 				for n := max(first, 200); n <= min(last, 599); n++ {
-					h.ExpectStatus = append(h.ExpectStatus, n)
+					if !slices.Contains(h.ExpectStatus, n) {
+						h.ExpectStatus = append(h.ExpectStatus, n)
+					}
 				}
 			}
 			if len(h.ExpectStatus) == 0 {
@@ -309,30 +316,25 @@ func (v *virtual) url(h *registry.HealthCheck, u *directive.Directive) {
 
 // command converts the program of a MISC_CHECK.
 func (v *virtual) command(h *registry.HealthCheck, f *directive.Directive, p probe) {
-	words := commandOf(f)
+	line := commandOf(f)
+	words := wordsOf(line)
 	if len(words) == 0 || strings.Trim(path.Base(words[0]), "./") == "" {
 		v.Say(f, convert.Lost, "there is no program")
 		return
 	}
+	v.extraWords(f)
 	program := path.Base(words[0])
-	if program == "dig" || program == "host" || program == "nslookup" {
-		h.Command, h.DNS = nil, &registry.DNSCheck{}
-		for _, word := range words[1:] {
-			if strings.Contains(word, ".") && strings.Trim(strings.ToLower(word), "abcdefghijklmnopqrstuvwxyz0123456789-.") == "" {
-				if _, err := netip.ParseAddr(word); err != nil {
-					h.DNS.Name = strings.Trim(strings.ToLower(word), ".")
-				}
-			}
-		}
+	if dns := questionOf(program, words[1:], p.server); dns != nil {
+		h.Command, h.DNS = nil, dns
 		v.Say(f, convert.Converted, "with a check of its own for DNS")
 		return
 	}
-	if line := p.general(words); line != strings.Join(words, " ") {
-		v.wrap(h, f, line)
+	if general := p.general(line); general != line {
+		v.wrap(h, f, general)
 		return
 	}
 	h.Command = append([]string{program}, words[1:min(len(words), 64)]...)
-	note := "put " + words[0] + " into the folder that check_commands of the node file names"
+	note := programNote(words[0])
 	v.Say(f, convert.Converted, note)
 	v.pool.Comments.Add("health_check.command", sentence(note))
 }

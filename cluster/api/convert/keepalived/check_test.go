@@ -51,15 +51,19 @@ func TestChecksHaveTheDefaultsOfKeepalived(t *testing.T) {
 	run(t, []example{
 		{name: "one more try, and no work for servers that fail", text: lvs(realServer("1 80", "TCP_CHECK { }")), has: []string{"fall: 2", "fail_open: false"}},
 		{name: "any success, and a pause of 3s", text: lvs(realServer("1 80", "HTTP_GET { url { path /up } }")), has: []string{`"200-299"`, "fast_interval: 3s"}},
+		{name: "statuses add up", text: lvs(realServer("1 80", "HTTP_GET { url { path /; status_code 200; status_code 302 } }")), has: []string{"[200, 302]"}},
+		{name: "a name for TLS", text: lvs(realServer("1 80", "SSL_GET { enable_sni; url { path /; virtualhost a.example } }")), has: []string{"server_name: a.example"}},
+		{name: "DNS must not refuse", text: lvs(realServer("1 53", "DNS_CHECK { }")), has: []string{"rcode: NOERROR"}},
+		{name: "a program has the time of a round", text: lvs("delay_loop 8; connect_timeout 1;" + realServer("1 80", "MISC_CHECK { misc_path /bin/a }")), has: []string{"timeout: 8s"}},
 		{name: "TCP has no nb_get_retry", text: lvs(realServer("1 80", "TCP_CHECK { nb_get_retry 7 }")), has: []string{"fall: 2"}},
 		{
 			name: "the innermost setting counts",
-			text: lvs("retry 9; virtualhost outer.example;" + realServer("1 80", "retry 4; HTTP_GET { url { virtualhost inner.example } }") + realServer("2 80", "retry 4; HTTP_GET { url { virtualhost inner.example } }")),
+			text: lvs("retry 9; virtualhost outer.example;" + realServer("1 80", "retry 4; HTTP_GET { url { path /; virtualhost inner.example } }") + realServer("2 80", "retry 4; HTTP_GET { url { path /; virtualhost inner.example } }")),
 			has:  []string{"fall: 5", "host: inner.example"},
 		},
 		{
 			name:  "a text that must not be there is not asked for",
-			text:  lvs(realServer("1 80", "HTTP_GET { url { regex broken; regex_no_match } }")),
+			text:  lvs(realServer("1 80", "HTTP_GET { url { path /; regex broken; regex_no_match } }")),
 			lacks: []string{"body:"}, lost: []string{"regex_no_match"},
 		},
 	})
@@ -78,6 +82,10 @@ func TestProgramsThatCheckServers(t *testing.T) {
 			text: lvs(realServer("1 80", misc("/bin/ask left")) + realServer("2 80", misc("/bin/ask right"))),
 			lost: []string{"MISC_CHECK"},
 		},
+		{name: "an argument in quotes", text: lvs(realServer("1 80", misc("/bin/ask 'a b'"))), has: []string{`[ask, "a b"]`}},
+		{name: "nslookup wants an answer", text: lvs(realServer("1 53", misc("nslookup -type=mx a.example 198.51.100.1"))), has: []string{"type: MX, rcode: NOERROR"}},
+		{name: "dig that looks at the answer", text: lvs(realServer("1 53", misc("dig @198.51.100.1 a.example | grep 192"))), has: []string{"that does: dig"}},
+		{name: "dig that asks another server", text: lvs(realServer("1 53", misc("dig @198.51.100.7 a.example"))), has: []string{"command: [dig,"}},
 		{name: "ping", text: lvs(realServer("1 80", "PING_CHECK { }")), has: []string{"ping -c 1 ${PHAROS_SERVER_ADDRESS}"}},
 	})
 }

@@ -43,6 +43,9 @@ func (c *converter) notify(vip *convert.VIP, of, s *directive.Directive) {
 		c.Say(s, convert.NotNeeded, "it names no program")
 		return
 	}
+	if text, _ := c.textOf(command); steers.MatchString(text) {
+		c.Say(s, convert.Lost, "it acts on keepalived or IPVS, which means nothing to Pharos: take that out of it")
+	}
 	command = oneCommand(command)
 	if s.Name() == "notify" {
 		kind := "INSTANCE"
@@ -50,6 +53,10 @@ func (c *converter) notify(vip *convert.VIP, of, s *directive.Directive) {
 			kind = "GROUP"
 		}
 		command += " " + kind + " " + shellWord(of.Arg(1)) + ` "$3" "$4"`
+	}
+	if slices.Contains(c.earlier, vip) && !slices.Contains(vip.Comments[""], hookLine(vip, states[s.Name()], command)) {
+		c.Say(s, convert.Lost, "the nodes have different programs: put this one into the script of vip_hooks on its own node")
+		return
 	}
 	note := hookNote
 	if user := s.Arg(2); user != "" {

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
@@ -28,6 +29,9 @@ type converter struct {
 	*directive.Account
 	draft *convert.Draft
 
+	only      map[*directive.Directive]string      // as in parser
+	globals   *directive.Directive                 // has the settings of all global_defs
+	earlier   []*convert.VIP                       // those of the files before this one
 	node      string                               // the file's router_id
 	mail      []string                             // whom smtp_alert tells
 	nodes     []netip.Addr                         // the addresses that the file gives to its own machine and its peers
@@ -47,33 +51,32 @@ type converter struct {
 // Read adds what a file describes to a draft.
 func Read(draft *convert.Draft, file convert.Source) error {
 	account := &directive.Account{}
-	p := &parser{draft: draft, account: account, variables: map[string]string{}, open: map[string]bool{file.Name: true}}
-	all, err := p.parse(file)
+	p := &parser{draft: draft, account: account, variables: map[string]string{}, only: map[*directive.Directive]string{}, open: map[string]bool{file.Name: true}}
+	whole, err := p.parse(file)
 	if err != nil {
 		return err
 	}
 	c := &converter{
-		Account: account, draft: draft,
+		Account: account, draft: draft, only: p.only, globals: &directive.Directive{}, earlier: slices.Clone(draft.VIPs),
 		scripts: map[string]*directive.Directive{}, processes: map[string]*directive.Directive{},
 		groups:   map[string]*directive.Directive{},
 		links:    map[*directive.Directive][]string{},
 		together: map[string]*directive.Directive{}, vips: map[*directive.Directive][]*instance{},
 	}
+	all, restore := c.inEffect(whole)
 	for _, d := range all {
 		switch d.Name() {
 		case "global_defs":
+			c.globals.Block = append(c.globals.Block, d.Block...)
 			for _, id := range d.All("router_id") {
 				c.node = id.Arg(1)
-			}
-			for _, s := range d.All("smtp_alert_vrrp") {
-				c.alerts = s
 			}
 			for _, list := range d.All("notification_email") {
 				for _, line := range list.Block {
 					c.mail = append(c.mail, line.Name())
 				}
 			}
-		case "vrrp_script", "vvrp_script": // keepalived warns of the second one, and goes on
+		case "vrrp_script":
 			c.scripts[d.Arg(1)] = d
 		case "vrrp_track_process":
 			c.processes[d.Arg(1)] = d
@@ -88,6 +91,9 @@ func Read(draft *convert.Draft, file convert.Source) error {
 			c.instances++
 		}
 	}
+	for _, s := range append(c.globals.All("smtp_alert"), c.globals.All("smtp_alert_vrrp")...) {
+		c.alerts = s
+	}
 	c.findServices(all)
 	for _, step := range []struct {
 		name    string
@@ -100,19 +106,32 @@ func Read(draft *convert.Draft, file convert.Source) error {
 		}
 	}
 	c.syncDaemon(all)
-	c.misplaced(homes(), "", all)
-	c.Report(draft, all, c.unsaid)
+	c.otherGlobals()
+	c.forSomeNodes()
+	restore()
+	c.Report(draft, whole, c.unsaid)
 	return nil
 }
 
-// misplaced sets those settings aside that are in a block where keepalived does not know them.
-func (c *converter) misplaced(homes map[string][]string, within string, all []*directive.Directive) {
-	for _, d := range all {
-		if home := homes[d.Name()]; home != nil && !slices.Contains(home, within) && within != "vvrp_script" {
-			c.Say(d, convert.NotNeeded, "keepalived does not know it at this place, and ignores it")
+// otherGlobals reports those settings of global_defs that are about more than keepalived's own process.
+func (c *converter) otherGlobals() {
+	alternatives := notPossible()
+	for _, s := range c.globals.Block {
+		switch _, said := c.Outcome(s); {
+		case said || isOff(s):
+		case alternatives[s.Name()] != "":
+			c.Say(s, convert.Lost, alternatives[s.Name()])
+		case s.Name() == "notification_email":
+			c.Say(s, convert.NotNeeded, noMail)
 		}
-		if outcome, _ := c.Outcome(d); outcome == convert.Converted || d.Name() == "global_defs" {
-			c.misplaced(homes, d.Name(), d.Block)
+	}
+}
+
+// forSomeNodes reports the directives that only some nodes read, and that the document has for all.
+func (c *converter) forSomeNodes() {
+	for d, only := range c.only {
+		if outcome, _ := c.Outcome(d); outcome == convert.Converted && !slices.Contains([]string{"priority", "interface", "nopreempt"}, d.Name()) {
+			c.Say(d, convert.Lost, "it is only for "+only+", and all nodes have the same document")
 		}
 	}
 }
@@ -124,6 +143,9 @@ func (c *converter) unsaid(d *directive.Directive) (convert.Outcome, string) {
 	}
 	if alternative, known := notPossible()[d.Name()]; known {
 		return convert.Lost, alternative
+	}
+	if strings.HasPrefix(d.Name(), "~") || strings.Contains(d.Name(), " ") {
+		return convert.Lost, "the import does not unfold ~SEQ, ~LST, or a variable that stands for several words: write the lines out"
 	}
 	if slices.Contains(placed, d.Name()) {
 		return convert.Lost, "it is not known at this place"

@@ -81,7 +81,7 @@ func TestFilesOfAPairAreOneVIP(t *testing.T) {
   - name: vi_1
     addresses: [192.0.2.51]
     mode: arp
-    arp: {interface: eth0, nodes: [{name: lb1, priority: 150}, {name: lb2, priority: 100}]}
+    arp: {interface: eth0, nodes: [{name: lb1, priority: 150}, {name: lb2, priority: 100}], preempt: true}
     without_listener: true
 `
 	if diff := cmp.Diff(want, string(got)); diff != "" {
@@ -158,7 +158,7 @@ func TestSlipsThatKeepalivedPutsUpWith(t *testing.T) {
 		{name: "no braces at the end", text: "vrrp_instance A {; authentication {; auth_type PASS;}; virtual_ipaddress {; 192.0.2.7", has: []string{"addresses: [192.0.2.7]"}},
 		{name: "an apostrophe in a password", text: vrrp("authentication {; auth_pass o'clock;}"), lacks: []string{"clock"}},
 		{name: "a program outside its instance", text: vrrp("") + "notify_master /bin/up", lacks: []string{"vip_hooks"}},
-		{name: "a timeout within the url", text: lvs(realServer("1 80", "HTTP_GET { url { connect_timeout 1 } }")), has: []string{"timeout: 5s"}},
+		{name: "a timeout within the url", text: lvs(realServer("1 80", "HTTP_GET { url { path /; connect_timeout 1 } }")), has: []string{"timeout: 5s"}},
 		{name: "a port outside the check", text: lvs(realServer("1 80", "connect_port 81; TCP_CHECK { }")), has: []string{"not needed: connect_port 81"}},
 	})
 }

@@ -22,6 +22,6 @@ func TestPagesThatOnlyAProgramCanCheck(t *testing.T) {
 			text: lvs(realServer("1 80", summed) + realServer("2 80", "HTTP_GET { url { path /up; digest ffeeddccbbaa99887766554433221100 } }")),
 			lost: []string{"HTTP_GET"},
 		},
-		{name: "a sum beside an expression", text: lvs(realServer("1 80", "HTTP_GET { url { regex ok;"+sum+"} }")), lost: []string{"digest"}},
+		{name: "a sum beside an expression", text: lvs(realServer("1 80", "HTTP_GET { url { path /; regex ok;"+sum+"} }")), lost: []string{"digest"}},
 	})
 }

@@ -20,6 +20,7 @@ type parser struct {
 	draft     *convert.Draft
 	account   *directive.Account
 	variables map[string]string
+	only      map[*directive.Directive]string // the nodes that read a directive, unless all do
 	files     int
 	filled    int             // bytes of the variables' values so far
 	open      map[string]bool // files that are being read, so that one cannot include itself
@@ -64,6 +65,7 @@ func (p *parser) parse(file convert.Source) ([]*directive.Directive, error) {
 		}
 		if p.define(words) {
 			d := &directive.Directive{At: words[0].at, Words: []string{words[0].text}, Comments: waiting}
+			p.limit(d, only)
 			p.account.Say(d, convert.Converted, "its value stands wherever it is used")
 			top := &stack[len(stack)-1]
 			top.items, waiting = append(top.items, d), nil
@@ -108,9 +110,7 @@ func (p *parser) parse(file convert.Source) ([]*directive.Directive, error) {
 				continue
 			}
 			d := &directive.Directive{At: words[0].at, Comments: waiting}
-			if only != "" {
-				d.Comments = append(d.Comments, onlyOn+only)
-			}
+			p.limit(d, only)
 			waiting = nil
 			for len(words) > 0 && !words[0].is("{") && !words[0].is("}") {
 				d.Words = append(d.Words, words[0].text)
@@ -151,6 +151,13 @@ func (p *parser) parse(file convert.Source) ([]*directive.Directive, error) {
 		last.Comments = append(last.Comments, waiting...)
 	}
 	return stack[0].items, nil
+}
+
+// limit notes which nodes read a directive. It does nothing if only is empty.
+func (p *parser) limit(d *directive.Directive, only string) {
+	if only != "" {
+		p.only[d], d.Comments = only, append(d.Comments, "only on "+only)
+	}
 }
 
 // inner has the blocks that keepalived knows within each block.

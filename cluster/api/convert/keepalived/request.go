@@ -22,6 +22,42 @@ var (
 	}
 )
 
+var (
+	dnsName = regexp.MustCompile(`^([a-z0-9-]+\.)+[a-z][a-z0-9-]*\.?$`)
+	dnsType = regexp.MustCompile(`^(?:-(?:type|query|q)=)?(a|aaaa|cname|mx|ns|ptr|soa|srv|txt)$`)
+	// ofWaiting finds the options of dig and nslookup that do not change the question.
+	ofWaiting = regexp.MustCompile(`^(\+short|[+-](time|timeout|tries|retry)=[0-9]+)$`)
+)
+
+// questionOf returns the check that does what dig, host or nslookup does with these arguments. It is nil for another
+// program, and if they do more than ask the server one question over UDP.
+func questionOf(program string, args []string, server netip.AddrPort) *registry.DNSCheck {
+	if program != "dig" && program != "host" && program != "nslookup" || server.Port() != 53 {
+		return nil
+	}
+	check, asked := &registry.DNSCheck{}, false
+	if program != "dig" { // which is content with any answer
+		check.RCode = "NOERROR"
+	}
+	for _, word := range args {
+		word = strings.ToLower(word)
+		switch m := dnsType.FindStringSubmatch(word); {
+		case strings.TrimPrefix(word, "@") == server.Addr().String():
+			asked = true
+		case m != nil:
+			check.Type = strings.ToUpper(m[1])
+		case dnsName.MatchString(word) && check.Name == "":
+			check.Name = strings.TrimSuffix(word, ".")
+		case !ofWaiting.MatchString(word):
+			return nil
+		}
+	}
+	if !asked {
+		return nil
+	}
+	return check
+}
+
 // requestOf returns the check that does what curl or wget does with these arguments. It is nil if they
 // ask for more than a status of the node's own service, since the program itself has to run then.
 func requestOf(program string, args []string) *registry.HealthCheck {

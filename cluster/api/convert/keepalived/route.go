@@ -102,8 +102,7 @@ func (c *converter) routes(i *instance, d *directive.Directive, links []string) 
 				c.Say(line, convert.Lost, "the import does not know this form of a route: set it with ip route in a program of vip_hooks")
 				continue
 			}
-			forOne := slices.ContainsFunc(line.Comments, func(text string) bool { return strings.HasPrefix(text, onlyOn) })
-			if forOne || paired && !slices.Contains(before, hookLine(i.vip, "MASTER", r.command(r.verb))) {
+			if c.only[line] != "" || paired && !slices.Contains(before, hookLine(i.vip, "MASTER", r.command(r.verb))) {
 				c.Say(line, convert.Lost, "the nodes have different routes: put this one into the script of vip_hooks on its own node")
 				continue
 			}

@@ -2,7 +2,6 @@ package keepalived
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -16,9 +15,6 @@ const (
 	serverHookNote    = "add to the node file of each node: server_hooks: {command: /etc/pharos/server-hook}; the document has the lines of that script"
 	serverHookHeading = "The node file needs server_hooks: {command: /etc/pharos/server-hook}. That script begins with #!/bin/sh, and has these lines:"
 )
-
-// steers finds the commands that act on keepalived or IPVS. They would do nothing to Pharos. A folder of that name is none.
-var steers = regexp.MustCompile(`(?m)^[^#\n]*(\bipvsadm\b|\b(p?kill|killall|systemctl|service|pidof|pgrep|grep)\b.*\bkeepalived(\.service|\.pid)?([^\w./-]|$)|init\.d/keepalived)`)
 
 // serverHooks converts the notify_up and notify_down of the real servers.
 func (v *virtual) serverHooks(d *directive.Directive) {
@@ -65,15 +61,7 @@ func (v *virtual) judgeHook(d, server, s *directive.Directive, command string) (
 	case v.names[server] == "" || v.pool.HealthCheck == nil:
 		return convert.Lost, "the document has no check of this server"
 	}
-	text, read := command, true
-	for word := range strings.FieldsSeq(command) {
-		if strings.HasPrefix(word, "/") && !strings.HasPrefix(word, "/dev/") {
-			script, err := v.draft.ReadFile(word)
-			if read = read && err == nil; !strings.ContainsRune(string(script), 0) {
-				text += "\n" + string(script)
-			}
-		}
-	}
+	text, read := v.textOf(command)
 	switch {
 	case steers.MatchString(text):
 		return convert.Lost, "it acts on keepalived or IPVS, which means nothing to Pharos; " + instead

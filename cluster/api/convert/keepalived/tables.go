@@ -5,11 +5,13 @@ import (
 	"strings"
 )
 
+const noMail = "Pharos sends no mail, as keepalived does of real servers that go up or down: server_hooks of the node file can"
+
 // notNeeded has the directives that Pharos has no use for, with the reason.
 func notNeeded() map[string]string {
 	const (
 		unused  = "nothing uses it"
-		mail    = "keepalived sends mail only where smtp_alert asks for it; alerts can follow the metrics of Pharos"
+		mail    = noMail
 		process = "a setting of keepalived's own process"
 		vrrp    = "the nodes know one another, and speak TLS instead of VRRP"
 		arp     = "a node tells its neighbors by itself when it takes a VIP"
@@ -18,7 +20,7 @@ func notNeeded() map[string]string {
 	)
 	all := map[string]string{
 		"notification_email": mail, "notification_email_from": mail, "smtp_server": mail, "smtp_connect_timeout": mail, "smtp_helo_name": mail,
-		"smtp_alert_checker": mail, "smtp_alert_vrrp": mail, "email_faults": mail,
+		"smtp_alert_vrrp": mail, "email_faults": mail,
 		"router_id":   "nodes have names of their own",
 		"global_defs": process, "script_user": "checks run as nobody, and hooks as vip_hooks.user in the node file says",
 		"enable_script_security": "Pharos always insists on programs that only root may change",
@@ -29,16 +31,16 @@ func notNeeded() map[string]string {
 		"unicast_ttl": vrrp, "check_unicast_src": vrrp, "vrrp_check_unicast_src": vrrp, "higher_prio_send_advert": vrrp, "vrrp_higher_prio_send_advert": vrrp,
 		"track_interface": link, "dont_track_primary": link, "linkbeat_use_polling": link,
 		"lvs_sync_daemon": "nodes hand packets on to the node that has a connection", "lvs_sync_daemon_interface": "nodes hand packets on to the node that has a connection",
-		"vrrp_script": unused, "vvrp_script": unused, "vrrp_track_process": unused, "virtual_server_group": unused, "delay_loop": "no server has a check",
+		"vrrp_script": unused, "vrrp_track_process": unused, "virtual_server_group": unused, "delay_loop": "no server has a check",
 		"debug": process, "preempt": "it is the default", "group": "it is part of its block",
 		"ha_suspend": "a node checks servers whether it answers or not, so that it can take over at once",
 		"alpha":      "new servers get no work before their first check has passed, where the pool says fail_open: false", "omega": "a node that stops finishes what is in flight",
-		"ops": ipvs, "persistence_granularity": ipvs, "lvs_flush": ipvs, "lvs_flush_onstop": ipvs, "lvs_timeouts": ipvs, "ip_family": ipvs, "net_namespace": process, "instance": process, "use_pid_dir": process,
-		"inhibit_on_failure": "a server that is down keeps its open connections (forward.server_down: keep)",
-		"hysteresis":         "vips.min_healthy has none", "weight": "a node whose check fails does not answer, whatever its priority is",
+		"ops": ipvs, "persistence_granularity": ipvs, "lvs_flush": ipvs, "lvs_flush_onstop": ipvs, "lvs_timeouts": ipvs, "ip_family": ipvs, "instance": process, "use_pid_dir": process,
+		"inhibit_on_failure": "no check takes this server out",
+		"hysteresis":         "it belongs to quorum", "weight": "a node whose check fails does not answer, whatever its priority is",
 		"max_auto_priority": process, "min_auto_priority_delay": process, "init_file": process, "json_version": process, "process_names": process, "reload_repeat": process,
-		"vrrp_startup_delay": process, "startup_script": process, "reload_time_file": process, "nftables": process, "iptables": process, "vrrp_iptables": process, "vrrp_ipsets": process,
-		"dynamic_interfaces": process, "snmp_socket": process, "enable_snmp_vrrp": process, "enable_snmp_checker": process, "enable_traps": process, "notify_fifo": process, "notify_fifo_script": process,
+		"vrrp_startup_delay": process, "reload_time_file": process, "nftables": process, "iptables": process, "vrrp_iptables": process, "vrrp_ipsets": process,
+		"dynamic_interfaces": process, "snmp_socket": process, "enable_snmp_vrrp": process, "enable_snmp_checker": process, "enable_traps": process,
 	}
 	for _, name := range []string{
 		"garp_master_delay", "garp_master_repeat", "garp_master_refresh", "garp_master_refresh_repeat", "garp_lower_prio_delay", "garp_lower_prio_repeat",
@@ -53,7 +55,7 @@ func notNeeded() map[string]string {
 			"log_unknown_vrids", "skip_check_adv_addr", "timer_expired_backup", "thread_timer_expired", "kernel_rx_buf_size", "vrf", "param_match",
 		},
 		link: {"linkbeat_interfaces", "interface_up_down_delays", "track_group", "sync_group_tracking_weight", "global_tracking"},
-		ipvs: {"lvs_flush_on_stop", "lvs_notify_fifo", "lvs_notify_fifo_script", "persistence_engine", "hashed", "flag-1", "flag-2", "flag-3", "sh-fallback", "sh-port", "mh-fallback", "mh-port", "nat_mask", "lvs_method"},
+		ipvs: {"lvs_flush_on_stop", "persistence_engine", "hashed", "flag-1", "flag-2", "flag-3", "sh-fallback", "sh-port", "mh-fallback", "mh-port", "nat_mask", "lvs_method"},
 		mail: {"no_checker_emails", "no_email_faults"},
 		process: {
 			"bfd_cpu_affinity", "bfd_no_swap", "bfd_priority", "bfd_process_name", "bfd_rlimit_rtime", "bfd_rlimit_rttime", "bfd_rt_priority", "checker_cpu_affinity",
@@ -62,9 +64,9 @@ func notNeeded() map[string]string {
 			"child_wait_time", "config_save_dir", "data_use_instance", "dbus_no_interface_name", "dbus_service_name", "enable_dbus", "default_interface", "enable_snmp_keepalived", "enable_snmp_rfc",
 			"enable_snmp_rfcv2", "enable_snmp_rfcv3", "fifo_write_vrrp_states_on_reload", "fork_delay", "full_command", "include_check", "iproute_etc_dir", "iproute_usr_dir", "json_dump_file",
 			"log_all_failures", "checker_log_all_failures", "namespace_with_ipsets", "net_namespace_ipvs", "notify_priority_changes", "vrrp_notify_priority_changes", "process_monitor_rcv_bufs",
-			"process_monitor_rcv_bufs_force", "process_name", "promote_secondaries", "random_seed", "reload_check_config", "reload_file", "rs_init_notifies", "set_supplementary_groups", "shutdown_script",
+			"process_monitor_rcv_bufs_force", "process_name", "promote_secondaries", "random_seed", "reload_check_config", "reload_file", "rs_init_notifies", "set_supplementary_groups",
 			"shutdown_script_timeout", "snmp_name", "snmp_rs_stats_update_interval", "snmp_vs_stats_update_interval", "startup_script_timeout", "state_dump_file", "stats_dump_file", "terminate_delay",
-			"tmp_config_directory", "umask", "use_symlink_paths", "vrrp_delay_after_boot", "vrrp_notify_fifo", "vrrp_notify_fifo_script", "vrrp_rx_bufs_multiplier", "vrrp_rx_bufs_policy", "lvs_process_name",
+			"tmp_config_directory", "umask", "use_symlink_paths", "vrrp_delay_after_boot", "vrrp_rx_bufs_multiplier", "vrrp_rx_bufs_policy", "lvs_process_name",
 			"nftables_counters", "nftables_ifindex", "nftables_ipvs", "nftables_ipvs_priority", "nftables_ipvs_start_fwmark", "nftables_priority", "tls_compliant",
 			"lvs_netlink_cmd_rcv_bufs", "lvs_netlink_cmd_rcv_bufs_force", "lvs_netlink_monitor_rcv_bufs", "lvs_netlink_monitor_rcv_bufs_force",
 			"vrrp_netlink_cmd_rcv_bufs", "vrrp_netlink_cmd_rcv_bufs_force", "vrrp_netlink_monitor_rcv_bufs", "vrrp_netlink_monitor_rcv_bufs_force",
@@ -88,7 +90,11 @@ func notPossible() map[string]string {
 	const routes = "Pharos changes no routes: give them to the nodes' network configuration, or set them in a program of vip_hooks"
 	const states = "vip_hooks of the node file are told of MASTER, BACKUP, FAULT and STOP only"
 	const servers = "name a program in server_hooks of the node file"
+	const events, unit = "name a program in vip_hooks or server_hooks of the node file, or read pharos watch -o json", "run it from the unit of systemd that starts Pharos"
 	return map[string]string{
+		"notify_fifo": events, "vrrp_notify_fifo": events, "lvs_notify_fifo": events,
+		"notify_fifo_script": events, "vrrp_notify_fifo_script": events, "lvs_notify_fifo_script": events,
+		"startup_script": unit, "shutdown_script": unit, "net_namespace": "start Pharos in that namespace",
 		"smtp_alert":    "Pharos sends no mail: name a program or a webhook in vip_hooks of the node file",
 		"virtual_rules": routes, "static_routes": routes, "static_rules": routes,
 		"static_ipaddress": "it belongs to the nodes' network configuration", "static_track_group": routes,
@@ -96,7 +102,7 @@ func notPossible() map[string]string {
 		"vrrp_track_file": "write a check with a command that reads the file",
 		"quorum_up":       "name a program in vip_hooks of the node file", "quorum_down": "name a program in vip_hooks of the node file",
 		"notify_deleted": states, "notify_master_rx_lower_pri": states,
-		"notify_up": servers, "notify_down": servers,
+		"smtp_alert_checker": noMail, "notify_up": servers, "notify_down": servers,
 	}
 }
 

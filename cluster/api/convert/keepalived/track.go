@@ -15,10 +15,10 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-const gate = "a node answers for a VIP only while its listeners work"
+const gate = "a node answers for a VIP only while its listeners work: import the file of the load balancer as well, or write vips.check if that stays"
 
 // balancers finds the programs whose work Pharos takes over.
-var balancers = regexp.MustCompile(`(?i)haproxy|nginx|\bha_?check|envoy|traefik|pharos|\blvs|httpd|apache|varnish|caddy|openresty|tengine|stats/?(socket|\.sock)`)
+var balancers = regexp.MustCompile(`(?i)haproxy|nginx|\bha_?check|envoy|traefik|pharos|\blvs|httpd|apache([^-]|$)|varnish|caddy|openresty|tengine|stats/?(socket|\.sock)`)
 
 // tracked converts the track_script and track_process of a vrrp_instance or a group.
 func (c *converter) tracked(i *instance, d *directive.Directive) {
@@ -32,7 +32,6 @@ func (c *converter) tracked(i *instance, d *directive.Directive) {
 			}
 			script := known[line.Name()]
 			if script == nil {
-				c.Say(line, convert.NotNeeded, "there is no such check, and keepalived ignores it as well")
 				continue
 			}
 			if block.Name() == "track_script" && lowers(line, script) && c.hasFixedPriority(d) {
@@ -43,9 +42,6 @@ func (c *converter) tracked(i *instance, d *directive.Directive) {
 			}
 			c.track(i, line, script)
 		}
-		if !slices.ContainsFunc(block.Block, c.converts) {
-			c.Say(block, convert.NotNeeded, gate)
-		}
 	}
 }
 
@@ -55,18 +51,16 @@ func (c *converter) hasFixedPriority(d *directive.Directive) bool {
 		return false
 	}
 	group := c.together[d.Arg(1)]
-	return says(d, "priority", "255") || group != nil && len(group.All("sync_group_tracking_weight", "global_tracking")) == 0
+	return isOwner(d) || group != nil && len(group.All("sync_group_tracking_weight", "global_tracking")) == 0
 }
 
 // track converts one check of a vrrp_instance.
 func (c *converter) track(i *instance, line, script *directive.Directive) {
-	var command []string
+	var command string
 	for _, s := range script.All("script", "process") {
-		if command = s.Args(); len(command) == 1 {
-			command = strings.Fields(command[0])
-		}
+		command = commandOf(s)
 	}
-	if len(command) == 0 {
+	if len(wordsOf(command)) == 0 {
 		c.Say(line, convert.NotNeeded, "the check has no command")
 		return
 	}
@@ -83,24 +77,47 @@ func (c *converter) track(i *instance, line, script *directive.Directive) {
 		c.Say(line, convert.Lost, "write a program that fails where this one succeeds")
 		return
 	}
-	if !lowers(line, script) {
+	text, read := c.textOf(command)
+	if steers.MatchString(text) {
+		c.Say(line, convert.Lost, "its program acts on keepalived or IPVS, which means nothing to Pharos: have it end with status 1 where it stops keepalived")
+	}
+	if lowers(line, script) {
+		i.weighted = append(i.weighted, line)
+		c.Say(line, convert.Converted, "a node whose check fails gives the VIP to one that passes, however small the weight is, and with nopreempt too")
+	} else {
 		closed := false
 		i.vip.FailOpen = &closed
 		c.Say(line, convert.Converted, "while it fails on all nodes, none has the VIP (fail_open)")
 	}
 	check, note := checkOf(script.Name(), command, i.script())
 	c.timing(check, script)
-	note = i.addCheck(check, strings.Join(command, " "), note)
-	c.Say(line, convert.Converted, "")
+	note = i.addCheck(check, command, note)
+	if !read && check.Command != nil {
+		note = strings.TrimPrefix(note+"; it is not here to be read: if it stops keepalived, have it end with status 1 instead", "; ")
+	}
 	c.Say(script, convert.Converted, note)
 	c.Keep(script, &i.vip.Comments, "check")
 	for _, s := range script.Block {
 		switch s.Name() {
 		case "script", "process", "interval", "timeout", "fall", "rise", "delay":
+			if s.Name() == "script" {
+				c.extraWords(s)
+			} else if s.Name() == "process" && s.Arg(2) != "" {
+				c.Say(s, convert.Lost, "the check takes any process of this name: write pgrep -f to look at the arguments")
+			}
 			c.Say(s, convert.Converted, "")
 			c.Keep(s, &i.vip.Comments, "check")
 		case "user":
 			c.Say(s, convert.Converted, "checks run as nobody: give that user what the program needs")
+		}
+	}
+}
+
+// mixedChecks reports the checks with a weight of a VIP that has one without as well.
+func (c *converter) mixedChecks(i *instance) {
+	for _, line := range i.weighted {
+		if i.vip.FailOpen != nil && len(i.commands) > 1 {
+			c.Say(line, convert.Lost, "beside a check without a weight, no node has the VIP while this one fails on all: leave it out, or write fail_open: true")
 		}
 	}
 }
@@ -153,6 +170,8 @@ func (c *converter) trackLinks(i *instance, d *directive.Directive, own []string
 			}
 			if !lowers(line, block) {
 				i.vip.FailOpen = new(bool)
+			} else {
+				i.weighted = append(i.weighted, line)
 			}
 			c.Say(line, convert.Converted, i.checkLink(line.Name()))
 		}
@@ -168,11 +187,6 @@ func (i *instance) checkLink(name string) string {
 
 // script returns the name of the program that the user writes for the check. Each VIP has its own.
 func (i *instance) script() string { return "check-" + i.vip.Name }
-
-// scriptNote asks for a program that runs a line of a shell.
-func scriptNote(name, line string) string {
-	return "write a program " + name + " that does: " + line + "; put it into the folder that check_commands of the node file names"
-}
 
 // isReversed reports whether a check counts as passed when it fails.
 func isReversed(line, script *directive.Directive) bool {
@@ -198,12 +212,6 @@ func lowers(line, script *directive.Directive) bool {
 	return err == nil && n != 0
 }
 
-// converts reports whether a line became a part of the document.
-func (c *converter) converts(line *directive.Directive) bool {
-	outcome, _ := c.Outcome(line)
-	return outcome != convert.NotNeeded
-}
-
 // setAside says of a check and its settings why they are not needed.
 func (c *converter) setAside(script *directive.Directive, why string) {
 	c.Say(script, convert.NotNeeded, why)
@@ -214,24 +222,16 @@ func (c *converter) setAside(script *directive.Directive, why string) {
 
 // looksAfterBalancer reports whether a check is of the load balancer that Pharos replaces. A program is
 // judged by its text, if it can be read.
-func (c *converter) looksAfterBalancer(script *directive.Directive, command []string) bool {
-	text := strings.Join(command, " ")
-	if balancers.MatchString(text) || balancers.MatchString(script.Arg(1)) {
+func (c *converter) looksAfterBalancer(script *directive.Directive, command string) bool {
+	if text, _ := c.textOf(command); balancers.MatchString(text) || balancers.MatchString(script.Arg(1)) {
 		return true
 	}
-	if m := devTCP.FindStringSubmatch(text); m != nil && (m[1] == "80" || m[1] == "443") {
+	if m := devTCP.FindStringSubmatch(command); m != nil && (m[1] == "80" || m[1] == "443") {
 		return true
 	}
-	for _, word := range command {
-		if u, err := url.Parse(word); err == nil && u.Scheme != "" && isLocal(u.Hostname()) && (u.Port() == "" || u.Port() == "80" || u.Port() == "443") {
+	for word := range strings.FieldsSeq(command) {
+		if u, err := url.Parse(strings.Trim(word, `'"`)); err == nil && u.Scheme != "" && isLocal(u.Hostname()) && (u.Port() == "" || u.Port() == "80" || u.Port() == "443") {
 			return true // whatever answers there is what clients of a VIP connect to
-		}
-		if !strings.HasPrefix(word, "/") || strings.HasPrefix(word, "/dev/") {
-			continue
-		}
-		text, err := c.draft.ReadFile(word)
-		if err == nil && len(text) < 1<<20 && strings.HasPrefix(string(text), "#!") && balancers.Match(text) {
-			return true
 		}
 	}
 	return false
@@ -260,17 +260,24 @@ var services = []struct {
 	{regexp.MustCompile(`^slapd$`), registry.HealthCheck{LDAP: &registry.LDAPCheck{}, Port: 389}},
 }
 
+var (
+	// probing finds the beginning of a killall or a pkill that sends no signal.
+	probing = regexp.MustCompile(`^\S+ (-q )?(-0|-s 0|--signal[ =]0) (-q )?`)
+	// byUDP finds the option of nc for UDP.
+	byUDP = regexp.MustCompile(` (-[a-z0-9]*u|--udp)`)
+)
+
 // checkOf returns the check that does what a command does. The note is what the user has to do. script
 // is the name for a program, if one has to be written.
-func checkOf(kind string, command []string, script string) (check *registry.HealthCheck, note string) {
-	check = &registry.HealthCheck{}
+func checkOf(kind, line, script string) (check *registry.HealthCheck, note string) {
+	check, command := &registry.HealthCheck{}, wordsOf(line)
 	last := strings.TrimSuffix(command[len(command)-1], ".service")
 	program := path.Base(command[0])
 	if kind == "vrrp_track_process" || slices.Contains([]string{"killall", "pidof", "pgrep", "systemctl", "service"}, program) {
 		for _, s := range services {
 			if s.name.MatchString(path.Base(last)) {
 				*check = s.check
-				return check, ""
+				return check, "the check asks the service itself, at the VIP and port " + strconv.Itoa(int(check.Port)) + ": write check.address or check.port if it listens elsewhere"
 			}
 		}
 		if kind == "vrrp_track_process" {
@@ -285,28 +292,26 @@ func checkOf(kind string, command []string, script string) (check *registry.Heal
 		}
 	case "killall", "pkill":
 		// Checks run as nobody, who may look for the processes of others but may not signal them.
-		if len(command) == 3 && command[1] == "-0" {
-			if command = []string{"pgrep", command[2]}; program == "killall" {
-				command = []string{"pidof", "-x", command[1]}
-			}
-			program = command[0]
+		if m := probing.FindStringIndex(line); m != nil {
+			finder := map[string]string{"killall": "pidof -x ", "pkill": "pgrep "}[program]
+			return checkOf(kind, finder+line[m[1]:], script)
 		}
 	case "nc", "ncat", "netcat":
 		port, err := strconv.ParseUint(last, 10, 16)
-		if err == nil && port > 0 && len(command) > 2 && isLocal(command[len(command)-2]) {
+		if err == nil && port > 0 && len(command) > 2 && isLocal(command[len(command)-2]) && !byUDP.MatchString(line) && !strings.ContainsAny(line, ofShell) {
 			check.Port, check.Address = uint16(port), netip.AddrFrom4([4]byte{127, 0, 0, 1})
 			return check, ""
 		}
 	}
-	if m := devTCP.FindStringSubmatch(strings.Join(command, " ")); m != nil {
+	if m := devTCP.FindStringSubmatch(line); m != nil && strings.Count(line, "/dev/tcp/") == 1 {
 		if port, err := strconv.ParseUint(m[1], 10, 16); err == nil && port > 0 {
 			check.Port, check.Address = uint16(port), netip.AddrFrom4([4]byte{127, 0, 0, 1})
 			return check, ""
 		}
 	}
-	if strings.ContainsAny(strings.Join(command, " "), "|&;<>`$(") && program != "sh" && program != "bash" {
+	if strings.ContainsAny(line, ofShell) && program != "sh" && program != "bash" {
 		check.Command = []string{script}
-		return check, scriptNote(script, strings.Join(command, " "))
+		return check, scriptNote(script, line)
 	}
 	check.Command = append([]string{program}, command[1:]...)
 	if program == "" || strings.Trim(program, "./") == "" {
@@ -316,7 +321,7 @@ func checkOf(kind string, command []string, script string) (check *registry.Heal
 		check.Command[k] = strings.ReplaceAll(word[:min(len(word), 4096)], "\x00", "")
 	}
 	check.Command = check.Command[:min(len(check.Command), 64)]
-	return check, "put " + command[0] + " into the folder that check_commands of the node file names"
+	return check, programNote(command[0])
 }
 
 // timing sets how often a check is made. The defaults are those of keepalived.

@@ -80,7 +80,7 @@ func (c *converter) serve(d *directive.Directive, f front, first bool) {
 	}
 	pool := c.draft.AddPool(name)
 	l := registry.Listener{Protocol: registry.ProtocolTCP, Dataplane: registry.DataplaneKernel, Pool: pool.Name}
-	v := &virtual{converter: c, vip: vip, listener: &l, pool: pool, address: binds[0].Addr(), port: binds[0].Port(), shared: len(binds) > 1, paths: map[string]string{}, names: map[*directive.Directive]string{}}
+	v := &virtual{converter: c, listener: &l, pool: pool, address: binds[0].Addr(), port: binds[0].Port(), shared: len(binds) > 1, paths: map[string]string{}, names: map[*directive.Directive]string{}}
 	l.Forward.AllPorts = f.allPorts
 	v.markedAs = f.protocol
 	v.forwarding(d)
@@ -88,6 +88,7 @@ func (c *converter) serve(d *directive.Directive, f front, first bool) {
 	v.servers(d)
 	v.quorum(d)
 	v.balance(d)
+	v.flows(d)
 	if l.Dataplane == registry.DataplaneUser {
 		pool.SlowStart = new(time.Duration) // IPVS gives a server that is back its whole share at once
 	}
@@ -156,7 +157,6 @@ func (c *converter) sample(d *directive.Directive) bool {
 // virtual converts what is in the braces of a virtual_server.
 type virtual struct {
 	*converter
-	vip      *convert.VIP // nil: no vrrp_instance has the address
 	listener *registry.Listener
 	pool     *convert.Pool
 	address  netip.Addr
@@ -202,7 +202,7 @@ func (v *virtual) forwarding(d *directive.Directive) {
 			v.Say(s, convert.Converted, "")
 		case name == "UDP":
 			l.Protocol = registry.ProtocolUDP
-			v.Say(s, convert.Converted, "")
+			v.Say(s, convert.Converted, "a flow ends after timeouts.idle without a datagram: its default is 30 s, and that of IPVS 5 min")
 		default:
 			v.Say(s, convert.Lost, "there are listeners for TCP and UDP")
 		}
@@ -251,7 +251,7 @@ func (v *virtual) forwarded(named netip.AddrPort) netip.AddrPort {
 
 func (v *virtual) servers(d *directive.Directive) {
 	v.check(d)
-	for _, s := range d.All("real_server", "sorry_server") {
+	for _, s := range append(d.All("real_server"), d.All("sorry_server")...) {
 		named, ok := v.addressOf(s)
 		if !ok {
 			v.Say(s, convert.Lost, "it has no address with a port")
@@ -286,7 +286,10 @@ func (v *virtual) servers(d *directive.Directive) {
 		server := registry.Server{Name: convert.ValidName(at.Addr().String()), Address: registry.EndpointAt(at), Backup: s.Name() == "sorry_server"}
 		server.Unchecked = v.pool.HealthCheck != nil && len(s.All(kinds...)) == 0
 		if slices.ContainsFunc(v.pool.Servers, func(o registry.Server) bool { return o.Address == server.Address }) {
-			v.Say(s, convert.NotNeeded, "the pool has this server already")
+			if server.Backup {
+				v.Say(s, convert.Lost, "it is a real server too, and gets nothing while it fails its check; pools.fail_open uses all servers then")
+			}
+			v.Say(s, convert.Converted, "the pool has this server already")
 			continue
 		}
 		if slices.ContainsFunc(v.pool.Servers, func(o registry.Server) bool { return o.Name == server.Name }) {
@@ -295,7 +298,11 @@ func (v *virtual) servers(d *directive.Directive) {
 		number := len(v.pool.Servers)
 		v.names[s] = server.Name
 		v.Keep(s, &v.pool.Comments, fmt.Sprintf("servers[%d]", number))
-		for _, f := range s.Block {
+		settings := s.Block
+		if !server.Backup && len(s.All("weight")) == 0 {
+			settings = append(d.All("weight"), settings...)
+		}
+		for _, f := range settings {
 			switch f.Name() {
 			case "weight":
 				n, err := strconv.Atoi(f.Arg(1))
@@ -303,12 +310,8 @@ func (v *virtual) servers(d *directive.Directive) {
 					v.Say(f, convert.Lost, "it is not a number")
 					continue
 				}
-				note := ""
-				if n > 256 {
-					n, note = 256, "256 is the most"
-				}
 				server.Weight = &n
-				v.Say(f, convert.Converted, note)
+				v.Say(f, convert.Converted, "")
 				v.Keep(f, &v.pool.Comments, fmt.Sprintf("servers[%d].weight", number))
 			case "uthreshold", "lthreshold":
 				v.threshold(&server, f)

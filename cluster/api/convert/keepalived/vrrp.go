@@ -19,8 +19,9 @@ import (
 type instance struct {
 	vip        *convert.VIP
 	interfaces []string
-	of         *directive.Directive // the vrrp_instance, in its first VIP, if it is in a vrrp_sync_group
-	commands   []string             // what the VIP's check stands for
+	of         *directive.Directive   // the vrrp_instance, in its first VIP, if it is in a vrrp_sync_group
+	weighted   []*directive.Directive // the checks that only lower the priority
+	commands   []string               // what the VIP's check stands for
 }
 
 func (i *instance) arp() *registry.ARP {
@@ -42,8 +43,12 @@ type held struct {
 func (c *converter) instance(d *directive.Directive) {
 	c.Say(d, convert.Converted, "")
 	var own string
-	for _, s := range d.All("interface") {
-		own = cmp.Or(own, s.Arg(1))
+	for k, s := range d.All("interface") { // several are for different nodes
+		if k > 0 && s.Arg(1) != own {
+			own = ""
+			break
+		}
+		own = s.Arg(1)
 	}
 	var all []held
 	for _, block := range d.All("virtual_ipaddress", "virtual_ipaddress_excluded") {
@@ -81,7 +86,9 @@ func (c *converter) instance(d *directive.Directive) {
 		first.of = d // the other links of the group are not known yet
 	} else {
 		c.trackLinks(first, d, links)
+		c.mixedChecks(first)
 	}
+	c.acceptance(d)
 	for _, part := range parts[1:] {
 		first.vip.Group = cmp.Or(first.vip.Group, first.vip.Name)
 		c.hold(d, part).vip.Group = first.vip.Group
@@ -118,7 +125,8 @@ func (c *converter) hold(d *directive.Directive, part []held) *instance {
 		}
 		i.interfaces = append(i.interfaces, h.dev)
 	}
-	c.setInterface(i)
+	c.setInterface(i, d)
+	c.preemption(i, d)
 	c.settings(i, d)
 	c.tracked(i, d)
 	return i
@@ -173,8 +181,11 @@ func (c *converter) address(line *directive.Directive) (a netip.Addr, dev string
 	case err != nil || a.Zone() != "":
 		c.Say(line, convert.Lost, "it is not an address")
 		return a, "", false
+	case a.IsLinkLocalUnicast() && a.Is4():
+		c.Say(line, convert.Lost, "a VIP cannot be link-local: give its clients another address")
+		return a, "", false
 	case a.IsLinkLocalUnicast():
-		c.Say(line, convert.NotNeeded, "VRRP needs a link-local address, and Pharos does not")
+		c.Say(line, convert.NotNeeded, "VRRP needs a link-local address, and Pharos does not; hosts that have it as their gateway need another one")
 		return a, "", false
 	case a.IsLoopback() || a.IsMulticast() || a.IsUnspecified():
 		c.Say(line, convert.Lost, "no client can reach this address")
@@ -193,12 +204,18 @@ func (c *converter) address(line *directive.Directive) (a netip.Addr, dev string
 	return a.Unmap(), dev, true
 }
 
-// setInterface names the interface, if all addresses are on the same.
-func (c *converter) setInterface(i *instance) {
+// setInterface names the interface, if all addresses are on the same, in the files of all nodes.
+func (c *converter) setInterface(i *instance, d *directive.Directive) {
 	slices.Sort(i.interfaces)
 	i.interfaces = slices.DeleteFunc(slices.Compact(i.interfaces), func(name string) bool { return name == "" })
+	differs := slices.Contains(c.earlier, i.vip) && !slices.Contains(i.interfaces, i.arp().Interface)
+	for _, s := range d.All("interface") {
+		if differs || len(i.interfaces) == 0 {
+			c.Say(s, convert.Converted, "each node takes the interface that has the network of the VIP; vips.arp.nodes can name one")
+		}
+	}
 	switch {
-	case len(i.interfaces) == 1 && i.interfaces[0] != "lo" && len(i.interfaces[0]) <= 15 && !strings.ContainsAny(i.interfaces[0], "/: \t$"):
+	case !differs && len(i.interfaces) == 1 && i.interfaces[0] != "lo" && len(i.interfaces[0]) <= 15 && !strings.ContainsAny(i.interfaces[0], "/: \t$"):
 		i.arp().Interface = i.interfaces[0]
 	case i.vip.ARP != nil:
 		i.vip.ARP.Interface = ""
@@ -208,28 +225,16 @@ func (c *converter) setInterface(i *instance) {
 	}
 }
 
-// settings converts the other directives of a vrrp_instance or a group.
+// settings converts the other directives of a vrrp_instance.
 func (c *converter) settings(i *instance, d *directive.Directive) {
 	for _, s := range d.Block {
 		switch s.Name() {
 		case "interface":
 			c.Say(s, convert.Converted, "")
 			c.Keep(s, &i.vip.Comments, "arp.interface")
-		case "nopreempt":
-			c.Keep(s, &i.vip.Comments, "arp.preempt")
-			// The master takes the VIP back whatever the file of the other node says, so its word counts.
-			preempts := startsAsMaster(d)
-			if preempts || i.arp().Preempt == nil {
-				i.arp().Preempt = &preempts
-			}
-			if preempts {
-				c.Say(s, convert.NotNeeded, ofMaster)
-			} else {
-				c.Say(s, convert.Converted, "")
-			}
 		case "preempt_delay":
-			if startsAsMaster(d) {
-				c.Say(s, convert.NotNeeded, ofMaster)
+			if c.startsAsMaster(d) || c.strict(d) != nil {
+				c.Say(s, convert.NotNeeded, ofMaster+", and in strict mode")
 				continue
 			}
 			seconds, err := strconv.ParseFloat(s.Arg(1), 64)
@@ -251,9 +256,59 @@ func (c *converter) settings(i *instance, d *directive.Directive) {
 
 const ofMaster = "keepalived ignores it beside state MASTER or priority 255"
 
+// preemption settles whether a node takes the VIP back. A master does, whatever the file of the other node says.
+func (c *converter) preemption(i *instance, d *directive.Directive) {
+	master := c.startsAsMaster(d)
+	if master {
+		i.arp().Preempt = &master
+	}
+	for _, s := range d.All("nopreempt") {
+		c.Keep(s, &i.vip.Comments, "arp.preempt")
+		if master {
+			c.Say(s, convert.NotNeeded, ofMaster)
+			continue
+		}
+		i.arp().Preempt = cmp.Or(i.arp().Preempt, new(bool))
+		c.Say(s, convert.Converted, "it counts for all nodes, unless the file of one has state MASTER")
+	}
+}
+
 // startsAsMaster reports whether a vrrp_instance takes its addresses as soon as it starts.
-func startsAsMaster(d *directive.Directive) bool {
-	return says(d, "state", "MASTER") || says(d, "priority", "255")
+func (c *converter) startsAsMaster(d *directive.Directive) bool {
+	return isOwner(d) || c.strict(d) == nil && saysMaster(d)
+}
+
+// saysMaster reports whether a vrrp_instance has state MASTER. A later state does not undo that.
+func saysMaster(d *directive.Directive) bool {
+	return slices.ContainsFunc(d.All("state"), func(s *directive.Directive) bool { return s.Arg(1) == "MASTER" })
+}
+
+// isOwner reports whether a vrrp_instance has priority 255, which is the default of a master.
+func isOwner(d *directive.Directive) bool {
+	return says(d, "priority", "255") || len(d.All("priority")) == 0 && saysMaster(d)
+}
+
+// strict returns the setting that puts a vrrp_instance into strict mode, or nil.
+func (c *converter) strict(d *directive.Directive) *directive.Directive {
+	if all := append(c.globals.All("vrrp_strict"), d.All("strict_mode")...); len(all) > 0 && !isOff(all[len(all)-1]) {
+		return all[len(all)-1]
+	}
+	return nil
+}
+
+// acceptance reports the setting that has keepalived drop all packets to the addresses of a vrrp_instance.
+func (c *converter) acceptance(d *directive.Directive) {
+	by := c.strict(d)
+	if all := d.All("accept", "no_accept"); len(all) > 0 {
+		if last := all[len(all)-1]; last.Name() == "no_accept" {
+			by = last
+		} else if says(d, "version", "3") || says(c.globals, "vrrp_version", "3") {
+			by = nil
+		}
+	}
+	if by != nil && !isOwner(d) {
+		c.Say(by, convert.Lost, "keepalived drops the packets to the VIP, and with Pharos they reach the services of the node: close those in the firewall")
+	}
 }
 
 // says reports whether the last setting of a name has a value.
@@ -286,11 +341,11 @@ func (c *converter) priority(i *instance, s *directive.Directive) {
 		c.Say(s, convert.NotNeeded, "it is not a number from 1 to 255, so keepalived ignores it as well")
 		return
 	}
-	node := c.node
-	for _, line := range s.Comments {
-		if name, found := strings.CutPrefix(line, onlyOn); found {
-			node = name
-		}
+	node := cmp.Or(c.only[s], c.node)
+	if strings.HasPrefix(node, allBut) {
+		i.arp().Priority = min(n, 254)
+		c.Say(s, convert.Converted, "")
+		return
 	}
 	if registry.CheckName(node) != nil {
 		c.Say(s, convert.NotNeeded, "VIPs are spread over the nodes; vips.arp.nodes gives one of them a higher priority")
@@ -332,15 +387,17 @@ func (c *converter) groupSettings(d *directive.Directive) {
 	}
 	var common registry.ARP
 	for _, i := range c.vips[d] {
-		c.settings(i, d)
 		c.tracked(i, d)
 		if i.of != nil {
 			c.trackLinks(i, i.of, c.links[d])
 			c.trackLinks(i, d, c.links[d])
 		}
+		c.mixedChecks(i)
 		a := i.arp()
 		common.Priority = cmp.Or(common.Priority, a.Priority)
-		common.Preempt = cmp.Or(common.Preempt, a.Preempt)
+		if common.Preempt == nil || a.Preempt != nil && !*a.Preempt { // a group moves only when all its instances do
+			common.Preempt = a.Preempt
+		}
 		common.PreemptDelay = cmp.Or(common.PreemptDelay, a.PreemptDelay)
 		common.Lease = max(common.Lease, a.Lease)
 		for _, n := range a.Nodes {

@@ -30,6 +30,28 @@ func TestTheVirtualServersOfAPairAreThereOnce(t *testing.T) {
 	example{lacks: []string{"vi_1-80-2"}, lost: []string{"virtual_server"}}.check(t, document, report)
 }
 
+func TestNodesThatDiffer(t *testing.T) {
+	for _, tt := range []struct {
+		one, other string
+		want       example
+	}{
+		{"state MASTER", "state BACKUP; nopreempt", example{lacks: []string{"preempt: false"}}},
+		{"state BACKUP; nopreempt", "state MASTER", example{lacks: []string{"preempt: false"}}},
+		{"", "interface ens3", example{lacks: []string{"interface:"}}},
+		{`notify_backup "/bin/follow b"`, `notify_backup "/bin/follow a"`, example{lacks: []string{"|| /bin/follow a"}, lost: []string{"notify_backup"}}},
+		{"notify_backup /bin/follow", "notify_backup /bin/follow", example{has: []string{"|| /bin/follow", "interface: eth0"}}},
+	} {
+		document, report := read(t, vrrp(tt.one), vrrp(tt.other))
+		tt.want.check(t, document, report)
+	}
+	run(t, []example{
+		{name: "an interface of one node", text: vrrp("@b interface ens3"), lacks: []string{"interface:"}},
+		{name: "the priority of the others", text: vrrp("@a priority 100; @^a priority 50"), has: []string{"priority: 50", "{name: a, priority: 100}"}},
+		{name: "a state for each", text: vrrp("@a state MASTER; @b state BACKUP; nopreempt"), lacks: []string{"preempt: false"}},
+		{name: "a server of one node", text: lvs(realServer("1 80", "") + "@a " + realServer("2 80", "")), lost: []string{"real_server"}},
+	})
+}
+
 func TestWhatKeepalivedIgnoresHasNoEffect(t *testing.T) {
 	const script = "vrrp_script a {; script /bin/a; weight -5;};"
 	tracked := script + vrrp("track_script { a }")
@@ -39,6 +61,7 @@ func TestWhatKeepalivedIgnoresHasNoEffect(t *testing.T) {
 		{name: "a weight in a group", text: tracked + "vrrp_sync_group G { group { VI_1 } }", lacks: []string{"check:"}},
 		{name: "a group that allows weights", text: tracked + "vrrp_sync_group G {; group { VI_1 }; sync_group_tracking_weight;}", has: []string{"check:"}},
 		{name: "a weight at the highest priority", text: script + vrrp("priority 255; track_script { a }"), lacks: []string{"check:"}},
+		{name: "a master without a priority has it", text: script + vrrp("state MASTER; track_script { a }"), lacks: []string{"check:"}},
 		{name: "direct routing in small letters", text: lvs("lb_kind dr;" + realServer("1 80", "")), lacks: []string{"mode: dsr"}, has: []string{"not needed: lb_kind dr"}},
 	})
 	master, backup := vrrp("state MASTER; nopreempt"), vrrp("state BACKUP; nopreempt")

@@ -101,8 +101,8 @@ func continued(line string) bool {
 	return strings.HasSuffix(line, "\\") && !strings.ContainsAny(line, "#!")
 }
 
-// onlyOn begins the comment of a directive that only one node reads.
-const onlyOn = "only on "
+// allBut begins the condition of a directive that one node does not read.
+const allBut = "nodes other than "
 
 // condition takes away a word such as @main, which has a line read only on the node of that name,
 // and @^main on all others.
@@ -112,7 +112,7 @@ func condition(words []word) (rest []word, only string) {
 		return words, ""
 	}
 	if other, not := strings.CutPrefix(name, "^"); not {
-		return words[1:], "nodes other than " + other
+		return words[1:], allBut + other
 	}
 	return words[1:], name
 }

@@ -12,11 +12,11 @@ vips:
     addresses: [198.51.100.2]
     mode: arp
     group: gateway
-    arp: {interface: wan0}
+    arp: {interface: wan0, preempt: true}
     without_listener: true
   - name: inside
     addresses: [10.20.0.1, "fd00:20::1"]
     mode: arp
     group: gateway
-    arp: {interface: lan0}
+    arp: {interface: lan0, preempt: true}
     without_listener: true

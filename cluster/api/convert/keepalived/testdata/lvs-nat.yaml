@@ -23,7 +23,7 @@ listeners:
     protocol: tcp
     pool: "192.0.2.25-25"
     dataplane: kernel
-    forward: {count_flows: true}
+    forward: {server_down: reset, count_flows: true}
   - name: "192.0.2.25-53"
     vip: vip-1
     port: 53
@@ -36,18 +36,21 @@ listeners:
     protocol: tcp
     pool: portal
     dataplane: kernel
+    forward: {server_down: reset}
   - name: portal-2
     vip: vip-3
     port: 8443
     protocol: tcp
     pool: portal
     dataplane: kernel
+    forward: {server_down: reset}
   - name: portal-3
     vip: vip-4
     port: 8443
     protocol: tcp
     pool: portal
     dataplane: kernel
+    forward: {server_down: reset}
 pools:
   - name: "192.0.2.25-25"
     balance: least_conn

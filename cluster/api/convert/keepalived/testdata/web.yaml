@@ -18,5 +18,6 @@ vips:
     arp:
       # interface to monitor
       interface: eth0
+      preempt: true
     # No file says what listens here. Import that of the load balancer as well, or, if it stays, write check: {port: 80} in place of this.
     without_listener: true

@@ -1,8 +1,7 @@
+# saved on Windows, with a misspelt script and no newline at the end
 vips:
-  # saved on Windows, with a misspelt script and no newline at the end
   - name: vi_1
     addresses: [192.0.2.10]
     mode: arp
-    arp: {interface: eth0}
-    # No file says what listens here. Import that of the load balancer as well, or, if it stays, write check: {port: 80} in place of this.
+    arp: {interface: eth0, preempt: true}
     without_listener: true
