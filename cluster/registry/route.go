@@ -22,7 +22,7 @@ type Route struct {
 	HostRegex string      `json:"host_regex" format:"regexp"`
 	Path      string      `json:"path" format:"route_path"`       // a prefix, by segment; at most one of the three
 	PathExact string      `json:"path_exact" format:"route_path"` // the whole path
-	PathRegex string      `json:"path_regex" format:"regexp"`     // RE2, matched against the whole path
+	PathRegex string      `json:"path_regex" format:"regexp"`     // RE2, matched against the whole decoded path; a dot also matches a line feed
 	Methods   []string    `json:"methods" format:"method" max:"16"`
 	Headers   []Condition `json:"headers" max:"16"`
 	Cookies   []Condition `json:"cookies" max:"16"`

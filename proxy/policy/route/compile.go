@@ -146,8 +146,9 @@ func rulePath(r Rule) string {
 }
 
 // Whole returns a regex that matches only whole values. The given regex must be
-// valid by itself.
-func Whole(regex string) string { return `\A(?:` + regex + `)\z` }
+// valid by itself. Its dots also match a line feed: paths and parameters are
+// decoded, so otherwise /admin/%0a would get past a rule for /admin/.*.
+func Whole(regex string) string { return `\A(?s:` + regex + `)\z` }
 
 // checkShadowed reports regexes that can never match, because a prefix before
 // them matches every path.

@@ -94,3 +94,21 @@ func BenchmarkMatchListed(b *testing.B) {
 		})
 	}
 }
+
+func TestALineFeedGetsNoRequestPastARegex(t *testing.T) {
+	table := mustCompileListed(t, []Rule{
+		0: {Path: "/admin/.*", PathKind: Regex},
+		1: {Path: `/.+\.php`, PathKind: Regex},
+		2: {Query: []Field{{Name: "do", Regex: ".*delete.*"}}},
+		3: {Path: "/"},
+	})
+	for want, r := range []*request{
+		get("example.org/admin/%0a"),
+		get("example.org/a%0A/b.php"),
+		get("example.org/").with(func(r *request) { r.query = []byte("do=delete%0a") }),
+	} {
+		if got, why := table.Find(r); got != want {
+			t.Errorf("%s?%s has rule %d (%v), want %d", r.path, r.query, got, why, want)
+		}
+	}
+}

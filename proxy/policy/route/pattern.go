@@ -26,9 +26,9 @@ func (p *pattern) matches(path []byte) bool {
 	return bytes.HasPrefix(path, p.begins) && (p.open || p.regex.Match(path))
 }
 
-// isOpen reports whether a regex is a text with any characters behind it, such as (?s)/api.*
+// isOpen reports whether a regex is a text with any characters behind it, such as /api.*
 func isOpen(regex string) bool {
-	r, err := syntax.Parse(regex, syntax.Perl)
+	r, err := syntax.Parse(regex, syntax.Perl|syntax.DotNL)
 	if err != nil || r.Op != syntax.OpConcat || len(r.Sub) != 2 {
 		return false
 	}

@@ -152,14 +152,14 @@ func referencePath(rule Rule, path string) bool {
 	case rule.PathKind == Exact:
 		return path == want
 	case rule.PathKind == Regex:
-		return regexp.MustCompile("^(?:" + rule.Path + ")$").MatchString(path)
+		return regexp.MustCompile("^(?s:" + rule.Path + ")$").MatchString(path)
 	}
 	want = strings.TrimSuffix(want, "/")
 	return path == want || strings.HasPrefix(path, want+"/")
 }
 
 func referenceHolds(rule Rule, r policy.Request) bool {
-	if rule.HostRegex != "" && !regexp.MustCompile("^(?:"+rule.HostRegex+")$").Match(r.Host()) {
+	if rule.HostRegex != "" && !regexp.MustCompile("^(?s:"+rule.HostRegex+")$").Match(r.Host()) {
 		return false
 	}
 	if len(rule.Methods) > 0 && !slices.Contains(rule.Methods, string(r.Method())) {
@@ -171,7 +171,7 @@ func referenceHolds(rule Rule, r policy.Request) bool {
 	all := func(fields []Field, get func(name string) (string, bool)) bool {
 		for _, f := range fields {
 			v, ok := get(f.Name)
-			if ok == f.Absent || f.Value != "" && v != f.Value || f.Regex != "" && !regexp.MustCompile("^(?:"+f.Regex+")$").MatchString(v) {
+			if ok == f.Absent || f.Value != "" && v != f.Value || f.Regex != "" && !regexp.MustCompile("^(?s:"+f.Regex+")$").MatchString(v) {
 				return false
 			}
 		}

@@ -134,9 +134,6 @@ func (s *site) add(p place, r registry.Route) {
 		}
 		return
 	}
-	if strings.Contains(r.PathRegex, ".*") && !strings.HasPrefix(r.PathRegex, "(?s)") {
-		r.PathRegex = "(?s)" + r.PathRegex // Otherwise a path with %0a would get past the route.
-	}
 	key := fmt.Sprintf("%q %q %q %q %q %q %v %v %v %q %v", r.Hosts, r.HostRegex, r.Path, r.PathExact, r.PathRegex, r.Methods, r.Headers, r.Cookies, r.Query, r.QueryRegex, r.Sources)
 	if s.taken[key] {
 		return

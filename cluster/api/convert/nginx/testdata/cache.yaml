@@ -17,14 +17,14 @@ listeners:
           - {requests: 100}
         compress: {encodings: [gzip], types: ["*/*"], min_size: 1000}
       - name: status
-        path_regex: "(?s)/status.*"
+        path_regex: "/status.*"
         sources: ["127.0.0.1/32"]
         respond: {status: 404, body: "404 Not Found\n"}
-      - {name: status-denied, path_regex: "(?s)/status.*", respond: {status: 403, body: "403 Forbidden\n"}}
+      - {name: status-denied, path_regex: "/status.*", respond: {status: 403, body: "403 Forbidden\n"}}
       - {name: live-slash, path_exact: /live, redirect: {path: /live/, status: 301}}
       - {name: live, path: /live/, pool: news, variables: true, limits: [{requests: 100}], rewrite: {host: "${host}"}}
       - name: text
-        path_regex: "(?s)/text.*"
+        path_regex: "/text.*"
         pool: news
         variables: true
         limits:

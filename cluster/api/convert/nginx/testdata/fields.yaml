@@ -43,7 +43,7 @@ listeners:
         variables: true
       - {name: api-slash-3, path_exact: /api, redirect: {path: /api/, status: 301}}
       - name: api
-        path_regex: "(?s)/api/.*"
+        path_regex: "/api/.*"
         methods: [OPTIONS]
         headers:
           - {name: Origin, regex: "(?i)https://old\\.example\\.com"}
@@ -51,7 +51,7 @@ listeners:
           status: 204
           headers: {Access-Control-Allow-Credentials: "true", Access-Control-Allow-Origin: "https://www.example.com"}
       - name: api-2
-        path_regex: "(?s)/api/.*"
+        path_regex: "/api/.*"
         methods: [OPTIONS]
         headers:
           - {name: Origin, regex: "https://.*\\.example\\.com"}
@@ -59,7 +59,7 @@ listeners:
           status: 204
           headers: {Access-Control-Allow-Credentials: "true", Access-Control-Allow-Origin: "${header.origin}"}
         variables: true
-      - {name: api-3, path_regex: "(?s)/api/.*", methods: [OPTIONS], respond: {status: 204}}
+      - {name: api-3, path_regex: "/api/.*", methods: [OPTIONS], respond: {status: 204}}
       - name: api-4
         path: /api/
         headers:
@@ -111,12 +111,12 @@ listeners:
         variables: true
         rewrite: {path: "/start?", host: "192.0.2.30:8080"}
       - name: pages-2
-        path_regex: "(?s)/pages/.*"
+        path_regex: "/pages/.*"
         pool: "192.0.2.30-8080"
         variables: true
         rewrite: {path: "${path}?", host: "192.0.2.30:8080"}
       # Ask 8233: /assets/a.css /a.js /pages/ /pages/a
-      - {name: root, path_regex: "(?s).*\\.css", files: {root: /srv/fields, headers: {Cache-Control: "max-age=3600"}}}
+      - {name: root, path_regex: ".*\\.css", files: {root: /srv/fields, headers: {Cache-Control: "max-age=3600"}}}
       - {name: root-2, files: {root: /srv/fields}}
   # What servers learn of the request.
   - name: http-8234

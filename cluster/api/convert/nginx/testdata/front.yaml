@@ -18,13 +18,13 @@ listeners:
     route_order: listed
     routes:
       # Not possible: fastcgi_pass 192.0.2.82:9000: have the application, or an HTTP server before it, speak HTTP, and write a pool with it; until then, these requests get 502
-      - {name: php, path_regex: "(?s).*\\.php", respond: {status: 502, body: "502 Bad Gateway\n"}}
+      - {name: php, path_regex: ".*\\.php", respond: {status: 502, body: "502 Bad Gateway\n"}}
       - {name: grpc.service-slash, path_exact: /grpc.Service, redirect: {path: /grpc.Service/, status: 301}}
       - name: grpc.service
         path: /grpc.Service/
         pool: "192.0.2.81-50051"
         rewrite: {host: "192.0.2.81:50051", reverse: true}
-      - {name: old, path_regex: "(?s)/old.*", pool: app, rewrite: {host: localhost, reverse: true}}
+      - {name: old, path_regex: "/old.*", pool: app, rewrite: {host: localhost, reverse: true}}
       - name: root
         pool: origin.example
         rewrite:
@@ -39,13 +39,13 @@ listeners:
     limits: {body: 1048576}
     route_order: listed
     routes:
-      - {name: php, path_regex: "(?s).*\\.php", respond: {status: 502, body: "502 Bad Gateway\n"}}
+      - {name: php, path_regex: ".*\\.php", respond: {status: 502, body: "502 Bad Gateway\n"}}
       - {name: grpc.service-slash, path_exact: /grpc.Service, redirect: {path: /grpc.Service/, status: 301}}
       - name: grpc.service
         path: /grpc.Service/
         pool: "192.0.2.81-50051"
         rewrite: {host: "192.0.2.81:50051", reverse: true}
-      - {name: old, path_regex: "(?s)/old.*", pool: app, rewrite: {host: localhost, reverse: true}}
+      - {name: old, path_regex: "/old.*", pool: app, rewrite: {host: localhost, reverse: true}}
       - name: root
         pool: origin.example
         rewrite:

@@ -12,21 +12,18 @@ listeners:
     route_order: listed
     routes:
       - {name: health, path_exact: /health, respond: {status: 200, content_type: text/plain, body: "healthy\n"}}
-      - {name: actuator-denied, path_regex: "(?s)/actuator.*", respond: {status: 403, body: "403 Forbidden\n"}}
+      - {name: actuator-denied, path_regex: "/actuator.*", respond: {status: 403, body: "403 Forbidden\n"}}
       - name: search
-        path_regex: "(?s)/search(/(?:v[0-9]+)/.*)"
+        path_regex: "/search(/(?:v[0-9]+)/.*)"
         pool: search
         variables: true
         rewrite: {path: "$1", host: "search:9200"}
-      - {name: accounts, path_regex: "(?s)/accounts.*", pool: accounts}
+      - {name: accounts, path_regex: "/accounts.*", pool: accounts}
       - {name: billing-slash, path_exact: /billing, redirect: {path: /billing/, status: 301}}
       - {name: billing, path: /billing/, pool: billing, rewrite: {path: /, host: billing.internal}}
-      - name: mistake
-        path_regex: "(?s)/mistake(.*)"
-        pool: billing
-        rewrite: {path: "/$1", host: billing, reverse: true}
+      - {name: mistake, path_regex: "/mistake(.*)", pool: billing, rewrite: {path: "/$1", host: billing, reverse: true}}
       - name: graphql
-        path_regex: "(?s)/graphql.*"
+        path_regex: "/graphql.*"
         methods: [OPTIONS]
         respond:
           status: 204
@@ -35,7 +32,7 @@ listeners:
             Access-Control-Allow-Origin: "*"
             Access-Control-Max-Age: "1728000"
       - name: graphql-2
-        path_regex: "(?s)/graphql.*"
+        path_regex: "/graphql.*"
         pool: accounts
         variables: true
         retry_on: [502, 503]
@@ -45,14 +42,14 @@ listeners:
           request_headers: {set: {X-Request-ID: "${request.id}"}}
           response_headers: {add: {Access-Control-Allow-Origin: "*"}}
       - name: metrics
-        path_regex: "(?s)/metrics.*"
+        path_regex: "/metrics.*"
         sources: ["192.0.2.0/24"]
         pool: accounts
         rewrite: {host: "accounts:8081", reverse: true}
-      - {name: metrics-denied, path_regex: "(?s)/metrics.*", respond: {status: 403, body: "403 Forbidden\n"}}
+      - {name: metrics-denied, path_regex: "/metrics.*", respond: {status: 403, body: "403 Forbidden\n"}}
       # another path there
       - name: docs
-        path_regex: "(?s)/docs(.*)"
+        path_regex: "/docs(.*)"
         pool: billing
         rewrite: {path: "/api/v1/docs$1", host: billing, reverse: true}
 pools:

@@ -31,11 +31,11 @@ listeners:
         respond: {status: 444, close: true}
       - name: orchard.example-php
         hosts: [orchard.example, "*.blog.orchard.example"]
-        path_regex: "(?s)/wp-content/plugins/.*\\.php"
+        path_regex: "/wp-content/plugins/.*\\.php"
         respond: {status: 403, body: "403 Forbidden\n"}
       - name: orchard.example-wp-content-plugins
         hosts: [orchard.example, "*.blog.orchard.example"]
-        path_regex: "(?s)/wp-content/plugins/.*"
+        path_regex: "/wp-content/plugins/.*"
         respond: {status: 403, body: "403 Forbidden\n"}
       - name: orchard.example-wp-content-slash
         hosts: [orchard.example, "*.blog.orchard.example"]
@@ -47,7 +47,7 @@ listeners:
         pool: files
       - name: orchard.example-php-2
         hosts: [orchard.example, "*.blog.orchard.example"]
-        path_regex: "(?s).*\\.php"
+        path_regex: ".*\\.php"
         respond: {status: 403, body: "403 Forbidden\n"}
       - {name: orchard.example-root, hosts: [orchard.example, "*.blog.orchard.example"], pool: blog}
       - name: cdn.example-a-b-c
@@ -56,11 +56,11 @@ listeners:
         respond: {status: 200, content_type: text/plain, body: "abc\n"}
       - name: cdn.example-a-b
         hosts: [cdn.example, "*.cdn.example"]
-        path_regex: "(?s)/a/b/.*"
+        path_regex: "/a/b/.*"
         respond: {status: 200, content_type: text/plain, body: "ab\n"}
       - name: cdn.example-a
         hosts: [cdn.example, "*.cdn.example"]
-        path_regex: "(?s)/a.*"
+        path_regex: "/a.*"
         respond: {status: 200, content_type: text/plain, body: "a\n"}
       - {name: cdn.example-rest, hosts: [cdn.example, "*.cdn.example"], respond: {status: 404, body: "404 Not Found\n"}}
       - name: default-root

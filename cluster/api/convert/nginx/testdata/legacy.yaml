@@ -27,7 +27,7 @@ listeners:
           - {name: User-Agent, regex: "(?i).*curl/1.*"}
         respond: {status: 429, body: "429 Too Many Requests\n"}
       - name: shop
-        path_regex: "(?s)/shop/(.*)"
+        path_regex: "/shop/(.*)"
         methods: [GET, HEAD, POST]
         redirect: {path: "/store/$1", status: 301}
         variables: true
@@ -44,47 +44,47 @@ listeners:
         variables: true
         rewrite: {path: "/items?id=$1&${query}", request_headers: {set: {X-From: "items ${method}"}}}
       - name: well-known-denied
-        path_regex: "(?s).*/\\.(?:$|[^w]|w(?:$|[^e]|e(?:$|[^l]|l(?:$|[^l]|l(?:$|[^\\-]|\\-(?:$|[^k]|k(?:$|[^n]|n(?:$|[^o]|o(?:$|[^w]|w(?:$|[^n])))))))))).*"
+        path_regex: ".*/\\.(?:$|[^w]|w(?:$|[^e]|e(?:$|[^l]|l(?:$|[^l]|l(?:$|[^\\-]|\\-(?:$|[^k]|k(?:$|[^n]|n(?:$|[^o]|o(?:$|[^w]|w(?:$|[^n])))))))))).*"
         methods: [GET, HEAD, POST]
         respond: {status: 403, body: "403 Forbidden\n"}
       - name: u-a-z
-        path_regex: "(?s)/u/([a-z]+)/(.*)"
+        path_regex: "/u/([a-z]+)/(.*)"
         methods: [GET, HEAD, POST]
         redirect: {scheme: http, host: "$1.users.example", path: "/$2?", status: 302}
         variables: true
       - {name: api-v1-slash, path_exact: /api/v1, methods: [GET, HEAD, POST], redirect: {path: /api/v1/, status: 301}}
       - name: api-v1
-        path_regex: "(?s)/api/v1/(.*)"
+        path_regex: "/api/v1/(.*)"
         methods: [GET, HEAD, POST]
         pool: old
         rewrite: {path: "/$1", host: legacy.internal}
       - name: secure
-        path_regex: "(?s)/secure.*"
+        path_regex: "/secure.*"
         methods: [GET, HEAD, POST]
         headers:
           - {name: X-Token, regex: "^$"}
         respond: {status: 401, body: "401 Unauthorized\n"}
       - name: secure-2
-        path_regex: "(?s)/secure.*"
+        path_regex: "/secure.*"
         methods: [GET, HEAD, POST]
         headers:
           - {name: X-Token, absent: true}
         respond: {status: 401, body: "401 Unauthorized\n"}
-      - {name: secure-3, path_regex: "(?s)/secure.*", methods: [GET, HEAD, POST], pool: old}
+      - {name: secure-3, path_regex: "/secure.*", methods: [GET, HEAD, POST], pool: old}
       - name: items-3
-        path_regex: "(?s)/items.*"
+        path_regex: "/items.*"
         methods: [GET, HEAD, POST]
         query:
           - {name: debug, value: "1"}
         respond: {status: 403, body: "403 Forbidden\n"}
       - name: items-4
-        path_regex: "(?s)/items.*"
+        path_regex: "/items.*"
         methods: [GET, HEAD, POST]
         pool: old
         variables: true
         rewrite: {request_headers: {set: {X-From: "items ${method}"}}}
       - name: moved
-        path_regex: "(?s)/moved.*"
+        path_regex: "/moved.*"
         methods: [GET, HEAD, POST]
         redirect: {scheme: https, host: new.example, path: "/here?", status: 301}
         variables: true

@@ -12,26 +12,26 @@ listeners:
     routes:
       - {name: copy, path_exact: /copy, respond: {status: 404, body: "404 Not Found\n"}}
       - name: office
-        path_regex: "(?s)/office.*"
+        path_regex: "/office.*"
         sources: ["127.0.0.0/8", "198.51.100.7/32"]
         pool: one
         variables: true
         rewrite: {host: "${host}"}
-      - {name: office-2, path_regex: "(?s)/office.*", respond: {status: 403, body: "403 Forbidden\n"}}
+      - {name: office-2, path_regex: "/office.*", respond: {status: 403, body: "403 Forbidden\n"}}
       - name: copied
-        path_regex: "(?s)/copied.*"
+        path_regex: "/copied.*"
         pool: one
         variables: true
         mirror: {pool: shadow}
         rewrite: {host: "${host}"}
       - name: api
-        path_regex: "(?s)/api.*"
+        path_regex: "/api.*"
         headers:
           - {name: X-Version, value: "2"}
         pool: v2
         variables: true
         rewrite: {host: "${host}"}
-      - {name: api-2, path_regex: "(?s)/api.*", pool: v1, variables: true, rewrite: {host: "${host}"}}
+      - {name: api-2, path_regex: "/api.*", pool: v1, variables: true, rewrite: {host: "${host}"}}
       - {name: root, hosts: [a.tenants.example], pool: one, variables: true, rewrite: {host: "${host}"}}
       - {name: root-2, hosts: [b.tenants.example], pool: two, variables: true, rewrite: {host: "${host}"}}
       - {name: root-3, host_regex: "c[0-9]+\\..*", pool: two, variables: true, rewrite: {host: "${host}"}}

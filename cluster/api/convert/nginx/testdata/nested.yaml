@@ -14,33 +14,31 @@ listeners:
       - {name: root, path_exact: /, respond: {status: 200, content_type: text/plain, body: "exact root\n"}}
       - {name: favicon.ico, path_exact: /favicon.ico, respond: {status: 204}}
       - name: gif-jpg-jpeg
-        path_regex: "(?s)/images/raw/.*?(?i)\\.(gif|jpg|jpeg)"
+        path_regex: "/images/raw/.*?(?i)\\.(gif|jpg|jpeg)"
         respond: {status: 200, content_type: text/plain, body: "picture\n"}
       - name: images-raw
-        path_regex: "(?s)/images/raw/.*"
+        path_regex: "/images/raw/.*"
         respond: {status: 200, content_type: text/plain, body: "raw\n"}
-      - {name: images, path_regex: "(?s)/images/.*", respond: {status: 200, content_type: text/plain, body: "images\n"}}
+      - {name: images, path_regex: "/images/.*", respond: {status: 200, content_type: text/plain, body: "images\n"}}
       - {name: app-ping, path_exact: /app/ping, respond: {status: 200, content_type: text/plain, body: "pong\n"}}
       - name: secret
-        path_regex: "(?s)/app.*/secret.*"
+        path_regex: "/app.*/secret.*"
         respond: {status: 200, content_type: text/plain, body: "app secret\n"}
       - name: gif-jpg-jpeg-2
-        path_regex: "(?s)/app.*?(?i)\\.(gif|jpg|jpeg)"
+        path_regex: "/app.*?(?i)\\.(gif|jpg|jpeg)"
         respond: {status: 200, content_type: text/plain, body: "picture\n"}
-      - {name: app-admin, path_regex: "(?s)/app/admin.*", respond: {status: 403, body: "403 Forbidden\n"}}
-      - {name: app, path_regex: "(?s)/app.*", respond: {status: 200, content_type: text/plain, body: "app\n"}}
+      - {name: app-admin, path_regex: "/app/admin.*", respond: {status: 403, body: "403 Forbidden\n"}}
+      - {name: app, path_regex: "/app.*", respond: {status: 200, content_type: text/plain, body: "app\n"}}
       - name: gif-jpg-jpeg-3
-        path_regex: "(?s)(?i).*?\\.(gif|jpg|jpeg)"
+        path_regex: "(?i).*?\\.(gif|jpg|jpeg)"
         respond: {status: 200, content_type: text/plain, body: "picture\n"}
       - name: documents-pdf
-        path_regex: "(?s)/documents/.*\\.pdf"
+        path_regex: "/documents/.*\\.pdf"
         respond: {status: 200, content_type: text/plain, body: "pdf\n"}
       - name: documents
-        path_regex: "(?s)/documents/.*"
+        path_regex: "/documents/.*"
         respond: {status: 200, content_type: text/plain, body: "documents\n"}
-      - name: fallback
-        path_regex: "(?s)/fallback.*"
-        respond: {status: 200, content_type: text/plain, body: "named\n"}
+      - {name: fallback, path_regex: "/fallback.*", respond: {status: 200, content_type: text/plain, body: "named\n"}}
       - {name: root-2, path_exact: /static, respond: {status: 200, content_type: text/plain, body: "root\n"}}
       - {name: static, path: /static/, files: {root: /srv/static}}
       - {name: root-3, respond: {status: 200, content_type: text/plain, body: "root\n"}}

@@ -16,7 +16,7 @@ listeners:
     tls: {certificates: [orchard.example]}
     limits: {body: 1048576}
     routes:
-      - {name: v1-payments, path_regex: "(?s)/v1/payments.*", pool: payments}
+      - {name: v1-payments, path_regex: "/v1/payments.*", pool: payments}
 pools:
   # the payment service
   - name: payments

@@ -12,12 +12,12 @@ listeners:
     route_order: listed
     routes:
       - name: assets
-        path_regex: "(?s)/assets/.*"
+        path_regex: "/assets/.*"
         files: {root: /srv/rails/public, precompressed: [gzip], headers: {Cache-Control: "max-age=315360000, public"}}
       - name: packs
-        path_regex: "(?s)/packs/.*"
+        path_regex: "/packs/.*"
         files: {root: /srv/rails/public, headers: {Cache-Control: "max-age=31536000"}}
-      - {name: cable, path_regex: "(?s)/cable.*", pool: puma}
+      - {name: cable, path_regex: "/cable.*", pool: puma}
       - {name: rest, pool: puma, files: {root: /srv/rails/public, endings: [".html"]}}
 pools:
   - name: puma

@@ -18,7 +18,7 @@ listeners:
         methods: [GET, HEAD]
         pool: wiki
         rewrite: {path: /, host: "wiki:8080", reverse: true}
-      - {name: wiki-denied, path_regex: "(?s)/wiki/.*", respond: {status: 403, body: "403 Forbidden\n"}}
+      - {name: wiki-denied, path_regex: "/wiki/.*", respond: {status: 403, body: "403 Forbidden\n"}}
       - {name: shop-slash, path_exact: /shop, redirect: {path: /shop/, status: 301}}
       - {name: shop, path: /shop/, methods: [GET, POST, HEAD], pool: shop, rewrite: {host: "shop:8080", reverse: true}}
       - name: shop-2
@@ -26,7 +26,7 @@ listeners:
         sources: ["198.51.100.0/24"]
         pool: shop
         rewrite: {host: "shop:8080", reverse: true}
-      - {name: shop-denied, path_regex: "(?s)/shop/.*", respond: {status: 403, body: "403 Forbidden\n"}}
+      - {name: shop-denied, path_regex: "/shop/.*", respond: {status: 403, body: "403 Forbidden\n"}}
       - {name: blog-slash, path_exact: /blog, redirect: {path: /blog/, status: 301}}
       - {name: blog, path: /blog/, methods: [GET, HEAD], pool: blog, rewrite: {host: "blog:8080", reverse: true}}
       - {name: blog-2, path: /blog/, pool: editor, rewrite: {host: "editor:8080", reverse: true}}

@@ -15,16 +15,16 @@ listeners:
     routes:
       - {name: shop-slash, path_exact: /shop, redirect: {path: /shop/, status: 301}}
       - name: shop
-        path_regex: "(?s)/shop/.*"
+        path_regex: "/shop/.*"
         query:
           - {name: beta, regex: "(?:[^0]|0.).*"}
         pool: beta
         rewrite: {host: "beta:8080", reverse: true}
       - {name: shop-2, path: /shop/, pool: shop, rewrite: {host: "shop:8080", reverse: true}}
-      - {name: staff-denied, path_regex: "(?s)/staff.*", redirect: {path: "/login?", status: 302}, variables: true}
+      - {name: staff-denied, path_regex: "/staff.*", redirect: {path: "/login?", status: 302}, variables: true}
       # Ask 8241: / /shop/a /shop/a?beta=1 /staff /gone
       - name: gone
-        path_regex: "(?s)/gone.*"
+        path_regex: "/gone.*"
         redirect: {scheme: https, host: www.example.com, path: "/search?", status: 302}
         variables: true
       - {name: rest, redirect: {scheme: https, host: www.example.com, path: "/search?", status: 302}, variables: true}
@@ -71,22 +71,18 @@ listeners:
     route_order: listed
     routes:
       - {name: gone, path_exact: /gone, respond: {status: 410, body: "410 Gone\n"}}
-      - {name: closed-denied, path_regex: "(?s)/closed.*", respond: {status: 403, body: "403 Forbidden\n"}}
+      - {name: closed-denied, path_regex: "/closed.*", respond: {status: 403, body: "403 Forbidden\n"}}
       - {name: old-slash, path_exact: /old, redirect: {path: /old/, status: 301}}
-      - {name: old, path_regex: "(?s)/old/(.*)", pool: shop, rewrite: {path: "/new/$1", host: "shop:8080"}}
+      - {name: old, path_regex: "/old/(.*)", pool: shop, rewrite: {path: "/new/$1", host: "shop:8080"}}
       - name: c
-        path_regex: "(?s)/c/(.*)"
+        path_regex: "/c/(.*)"
         pool: shop
         files: {root: /srv/refusals}
         rewrite: {path: "/$1", host: "shop:8080"}
       # Ask 8246: /a /b /c/a.js /c/none /d
-      - {name: a-denied, path_regex: "(?s)/a.*", respond: {status: 403, body: "403 Forbidden\n"}}
-      - {name: b, path_regex: "(?s)/b.*", respond: {status: 410, body: "410 Gone\n"}}
-      - name: old-2
-        path_regex: "(?s)/d.*"
-        pool: shop
-        variables: true
-        rewrite: {path: "/new/d?", host: "shop:8080"}
+      - {name: a-denied, path_regex: "/a.*", respond: {status: 403, body: "403 Forbidden\n"}}
+      - {name: b, path_regex: "/b.*", respond: {status: 410, body: "410 Gone\n"}}
+      - {name: old-2, path_regex: "/d.*", pool: shop, variables: true, rewrite: {path: "/new/d?", host: "shop:8080"}}
   # What is empty, and what is somewhere in the query.
   - name: http-8247
     vip: vip-1
@@ -97,41 +93,33 @@ listeners:
     routes:
       # Ask 8247: /a /a?token= /a?token=1 /b /b?v= /b?v=1 /c?xid=55 /c?ID=5 /c?a=1 /d /d?a /e /f
       - name: a
-        path_regex: "(?s)/a.*"
+        path_regex: "/a.*"
         query:
           - {name: token, regex: "^$"}
         respond: {status: 401, body: "401 Unauthorized\n"}
       - name: a-2
-        path_regex: "(?s)/a.*"
+        path_regex: "/a.*"
         query:
           - {name: token, absent: true}
         respond: {status: 401, body: "401 Unauthorized\n"}
-      - {name: a-3, path_regex: "(?s)/a.*", pool: shop, rewrite: {host: "shop:8080", reverse: true}}
-      - name: b
-        path_regex: "(?s)/b.*"
-        query:
-          - {name: v, regex: "^$"}
-        respond: {status: 403, body: "403 Forbidden\n"}
+      - {name: a-3, path_regex: "/a.*", pool: shop, rewrite: {host: "shop:8080", reverse: true}}
+      - {name: b, path_regex: "/b.*", query: [{name: v, regex: "^$"}], respond: {status: 403, body: "403 Forbidden\n"}}
       - name: b-2
-        path_regex: "(?s)/b.*"
+        path_regex: "/b.*"
         query:
           - {name: v, absent: true}
         respond: {status: 403, body: "403 Forbidden\n"}
-      - {name: b-3, path_regex: "(?s)/b.*", pool: shop, rewrite: {host: "shop:8080", reverse: true}}
-      - {name: c, path_regex: "(?s)/c.*", query_regex: "(?i).*id=5.*", respond: {status: 403, body: "403 Forbidden\n"}}
-      - {name: c-2, path_regex: "(?s)/c.*", pool: shop, rewrite: {host: "shop:8080", reverse: true}}
-      - {name: d, path_regex: "(?s)/d.*", query_regex: "^$", pool: shop, rewrite: {host: "shop:8080", reverse: true}}
-      - {name: d-2, path_regex: "(?s)/d.*", respond: {status: 403, body: "403 Forbidden\n"}}
+      - {name: b-3, path_regex: "/b.*", pool: shop, rewrite: {host: "shop:8080", reverse: true}}
+      - {name: c, path_regex: "/c.*", query_regex: "(?i).*id=5.*", respond: {status: 403, body: "403 Forbidden\n"}}
+      - {name: c-2, path_regex: "/c.*", pool: shop, rewrite: {host: "shop:8080", reverse: true}}
+      - {name: d, path_regex: "/d.*", query_regex: "^$", pool: shop, rewrite: {host: "shop:8080", reverse: true}}
+      - {name: d-2, path_regex: "/d.*", respond: {status: 403, body: "403 Forbidden\n"}}
       - name: e
-        path_regex: "(?s)/e.*"
+        path_regex: "/e.*"
         redirect: {scheme: http, host: "${host}", path: "/shop?", status: 302}
         variables: true
-      - name: f
-        hosts: [www.example.com]
-        path_regex: "(?s)/f.*"
-        pool: shop
-        rewrite: {host: "shop:8080", reverse: true}
-      - {name: f-2, path_regex: "(?s)/f.*", respond: {status: 403, body: "403 Forbidden\n"}}
+      - {name: f, hosts: [www.example.com], path_regex: "/f.*", pool: shop, rewrite: {host: "shop:8080", reverse: true}}
+      - {name: f-2, path_regex: "/f.*", respond: {status: 403, body: "403 Forbidden\n"}}
   # A host has several ports.
   - name: http-8248
     vip: vip-1
@@ -141,8 +129,8 @@ listeners:
     route_order: listed
     routes:
       # Ask 8248: /a /b
-      - {name: a, path_regex: "(?s)/a.*", pool: shop, rewrite: {host: "shop:8080", reverse: true}}
-      - {name: b, path_regex: "(?s)/b.*", pool: shop-2, rewrite: {host: shop, reverse: true}}
+      - {name: a, path_regex: "/a.*", pool: shop, rewrite: {host: "shop:8080", reverse: true}}
+      - {name: b, path_regex: "/b.*", pool: shop-2, rewrite: {host: shop, reverse: true}}
   # The index file of a directory has a location of its own.
   - name: http-8249
     vip: vip-1
@@ -165,10 +153,10 @@ listeners:
     limits: {body: 1048576}
     route_order: listed
     routes:
-      - {name: bak-denied, path_regex: "(?s).*\\.bak", respond: {status: 403, body: "403 Forbidden\n"}}
-      - {name: keys-denied, path_regex: "(?s)/keys/.*", respond: {status: 403, body: "403 Forbidden\n"}}
+      - {name: bak-denied, path_regex: ".*\\.bak", respond: {status: 403, body: "403 Forbidden\n"}}
+      - {name: keys-denied, path_regex: "/keys/.*", respond: {status: 403, body: "403 Forbidden\n"}}
       # Ask 8250: /staff /%73taff /a/../staff /staff%2fa /staff/%0a /a%0a.bak /keys/%0a /a
-      - {name: staff-denied, path_regex: "(?s)/staff.*", respond: {status: 403, body: "403 Forbidden\n"}}
+      - {name: staff-denied, path_regex: "/staff.*", respond: {status: 403, body: "403 Forbidden\n"}}
       - {name: root, pool: shop, rewrite: {host: "shop:8080", reverse: true}}
 pools:
   - name: beta

@@ -15,36 +15,36 @@ listeners:
       - {name: shop, path_exact: /basket, pool: shop, rewrite: {path: /v2/cart, host: "shop:8080"}}
       - {name: dynamic-slash, path_exact: /dynamic, redirect: {path: /dynamic/, status: 301}}
       - name: dynamic
-        path_regex: "(?s)/dynamic/(.*)"
+        path_regex: "/dynamic/(.*)"
         pool: blog
         variables: true
         rewrite: {path: "/$1?${query}", host: "blog:8080"}
       - name: secret
-        path_regex: "(?s)/private/(.*)"
+        path_regex: "/private/(.*)"
         pool: accounts
         rewrite: {path: "/secret/$1", host: "accounts:8080"}
       - {name: secret-slash, path_exact: /secret, respond: {status: 404, body: "404 Not Found\n"}}
-      - {name: secret-2, path_regex: "(?s)/secret/.*", respond: {status: 404, body: "404 Not Found\n"}}
+      - {name: secret-2, path_regex: "/secret/.*", respond: {status: 404, body: "404 Not Found\n"}}
       - {name: shop-slash, path_exact: /shop, redirect: {path: /shop/, status: 301}}
       - {name: shop-2, path: /shop/, pool: shop, rewrite: {path: /v2/, host: "shop:8080", reverse: true}}
       # Ask 8211: /old/a /old/shop/a /old/status /cart?id=1 /basket /dynamic/a?b=c /private/a /secret/a /old/dynamic/a /old/private/a
       - name: dynamic-2
-        path_regex: "(?s)/old/dynamic/(.*)"
+        path_regex: "/old/dynamic/(.*)"
         pool: blog
         variables: true
         rewrite: {path: "/$1?${query}", host: "blog:8080"}
       - name: secret-3
-        path_regex: "(?s)/old/private/(.*)"
+        path_regex: "/old/private/(.*)"
         pool: accounts
         rewrite: {path: "/secret/$1", host: "accounts:8080"}
       - name: secret-4
-        path_regex: "(?s)/old/secret/(.*)"
+        path_regex: "/old/secret/(.*)"
         pool: accounts
         rewrite: {path: "/secret/$1", host: "accounts:8080"}
       - {name: status-2, path_exact: /old/status, respond: {status: 204}}
       - {name: shop-3, path_exact: /old/basket, pool: shop, rewrite: {path: /v2/cart, host: "shop:8080"}}
-      - {name: shop-4, path_regex: "(?s)/old/shop/(.*)", pool: shop, rewrite: {path: "/v2/$1", host: "shop:8080"}}
-      - {name: root, path_regex: "(?s)/old/(.*)", pool: blog, rewrite: {path: "/$1", host: "blog:8080"}}
+      - {name: shop-4, path_regex: "/old/shop/(.*)", pool: shop, rewrite: {path: "/v2/$1", host: "shop:8080"}}
+      - {name: root, path_regex: "/old/(.*)", pool: blog, rewrite: {path: "/$1", host: "blog:8080"}}
       - {name: root-2, pool: blog, rewrite: {host: "blog:8080", reverse: true}}
   - name: http-8212
     vip: vip-1
@@ -54,16 +54,16 @@ listeners:
     route_order: listed
     routes:
       # Ask 8212: /app/a/b /v1/a.css /v1/none.css /pages/a?b=c /api/a
-      - {name: backend, path_regex: "(?s)/api/(.*)", pool: blog, rewrite: {path: "/backend/$1", host: "blog:8080"}}
+      - {name: backend, path_regex: "/api/(.*)", pool: blog, rewrite: {path: "/backend/$1", host: "blog:8080"}}
       - {name: backend-slash, path_exact: /backend, redirect: {path: /backend/, status: 301}}
       - {name: backend-2, path: /backend/, pool: blog, rewrite: {path: /, host: "blog:8080", reverse: true}}
       - name: pages
-        path_regex: "(?s)/pages/.*"
+        path_regex: "/pages/.*"
         pool: blog
         files: {root: /srv/rewritten, index: none}
         variables: true
         rewrite: {path: "/page?path=${path}", host: "blog:8080"}
-      - {name: unnamed, path_regex: "(?s)/app/.*", files: {root: /srv/rewritten, first: /missing.html}}
+      - {name: unnamed, path_regex: "/app/.*", files: {root: /srv/rewritten, first: /missing.html}}
       - {name: v1, path_exact: /v1, files: {root: /srv/rewritten}}
       - {name: v1-2, path: /v1/, files: {root: /srv/rewritten/assets}}
       - {name: rest, files: {root: /srv/rewritten}}
@@ -75,7 +75,7 @@ listeners:
     limits: {body: 1048576}
     routes:
       # Ask 8213: / /a.js /assets/a.css /orders/1
-      - {name: root, path_regex: "(?s)(/.*)", files: {root: /srv/rewritten, fallback: /index.html}}
+      - {name: root, path_regex: "(/.*)", files: {root: /srv/rewritten, fallback: /index.html}}
   - name: http-8214
     vip: vip-1
     port: 8214

@@ -21,9 +21,7 @@ listeners:
       types: [text/html, text/plain, text/css, application/json, application/javascript, "image/svg+xml"]
       min_size: 20
     routes:
-      - name: well-known-acme-challenge
-        path_regex: "(?s)/\\.well-known/acme-challenge/.*"
-        files: {root: /srv/certbot}
+      - {name: well-known-acme-challenge, path_regex: "/\\.well-known/acme-challenge/.*", files: {root: /srv/certbot}}
   - name: https
     vip: vip-1
     port: 443
@@ -76,7 +74,7 @@ listeners:
           response_headers:
             add: {Strict-Transport-Security: "max-age=31536000; includeSubDomains", X-Frame-Options: SAMEORIGIN}
       - name: js-css-png-jpe-g-svg-woff2
-        path_regex: "(?s)(?i).*?\\.(js|css|png|jpe?g|svg|woff2?)"
+        path_regex: "(?i).*?\\.(js|css|png|jpe?g|svg|woff2?)"
         files: {root: /srv/shop, headers: {Cache-Control: "max-age=2592000", X-Kind: asset}}
       - name: root
         files:

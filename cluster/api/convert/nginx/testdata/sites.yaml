@@ -31,7 +31,7 @@ listeners:
     limits: {body: 1048576}
     route_order: listed
     routes:
-      - {name: well-known-acme-challenge, path_regex: "(?s)/\\.well-known/acme-challenge/.*", files: {root: /srv/acme}}
+      - {name: well-known-acme-challenge, path_regex: "/\\.well-known/acme-challenge/.*", files: {root: /srv/acme}}
       - {name: root, redirect: {scheme: https, host: pay.example, status: 301}}
   - name: http-8103
     vip: vip-1
@@ -42,11 +42,11 @@ listeners:
     routes:
       # the office
       - name: admin
-        path_regex: "(?s)/admin.*"
+        path_regex: "/admin.*"
         sources: ["10.0.0.0/8", "192.0.2.200/32"]
         pool: shop-admin
         rewrite: {host: "shop-admin:3001", reverse: true}
-      - {name: admin-denied, path_regex: "(?s)/admin.*", respond: {status: 403, body: "403 Forbidden\n"}}
+      - {name: admin-denied, path_regex: "/admin.*", respond: {status: 403, body: "403 Forbidden\n"}}
       - {name: root, pool: shop-web, rewrite: {host: "shop-web:3000", reverse: true}}
   # Testers have a cookie, and get the next version.
   - name: http-8104
@@ -93,7 +93,7 @@ listeners:
         path_exact: /api
         redirect: {path: /api/, status: 301, headers: {Access-Control-Allow-Origin: "*"}}
       - name: api
-        path_regex: "(?s)/api/.*"
+        path_regex: "/api/.*"
         methods: [OPTIONS]
         respond:
           status: 204
@@ -131,7 +131,7 @@ listeners:
     limits: {body: 1048576}
     route_order: listed
     routes:
-      - {name: private, path_regex: "(?s)/private/.*", files: {root: /srv/downloads}}
+      - {name: private, path_regex: "/private/.*", files: {root: /srv/downloads}}
       - {name: rest, files: {root: /srv/downloads, list: true}}
   # A site that a generator has written: /about is about.html.
   - name: http-8109
@@ -157,7 +157,7 @@ listeners:
     route_order: listed
     routes:
       - {name: healthz, path_exact: /healthz, respond: {status: 200, content_type: text/plain, body: ok}}
-      - {name: payments, path_regex: "(?s)/payments.*", pool: payments, rewrite: {host: "payments:3003", reverse: true}}
+      - {name: payments, path_regex: "/payments.*", pool: payments, rewrite: {host: "payments:3003", reverse: true}}
       - {name: orders-slash, path_exact: /orders, redirect: {path: /orders/, status: 301}}
       - {name: orders, path: /orders/, pool: orders, rewrite: {path: /api/v1/, host: "orders:3002", reverse: true}}
       - {name: users-slash, path_exact: /users, redirect: {path: /users/, status: 301}}
@@ -179,9 +179,9 @@ listeners:
     route_order: listed
     routes:
       - name: well-known-denied
-        path_regex: "(?s).*/\\.(?:$|[^w]|w(?:$|[^e]|e(?:$|[^l]|l(?:$|[^l]|l(?:$|[^\\-]|\\-(?:$|[^k]|k(?:$|[^n]|n(?:$|[^o]|o(?:$|[^w]|w(?:$|[^n])))))))))).*"
+        path_regex: ".*/\\.(?:$|[^w]|w(?:$|[^e]|e(?:$|[^l]|l(?:$|[^l]|l(?:$|[^\\-]|\\-(?:$|[^k]|k(?:$|[^n]|n(?:$|[^o]|o(?:$|[^w]|w(?:$|[^n])))))))))).*"
         respond: {status: 403, body: "403 Forbidden\n"}
-      - {name: bak-old-sql, path_regex: "(?s)(?i).*?\\.(bak|old|sql)", respond: {status: 404, body: "404 Not Found\n"}}
+      - {name: bak-old-sql, path_regex: "(?i).*?\\.(bak|old|sql)", respond: {status: 404, body: "404 Not Found\n"}}
       - {name: root, files: {root: /srv/hidden}}
   - name: http-8114
     vip: vip-1
@@ -231,7 +231,7 @@ listeners:
     route_order: listed
     routes:
       - name: login
-        path_regex: "(?s)/login.*"
+        path_regex: "/login.*"
         pool: login
         limits:
           - {rate: 5000, burst: 2001}
@@ -262,11 +262,11 @@ listeners:
     route_order: listed
     routes:
       - name: blog-0-9
-        path_regex: "(?s)/blog/([0-9]+)/(.*)"
+        path_regex: "/blog/([0-9]+)/(.*)"
         redirect: {path: "/articles/$2?year=$1&${query}", status: 301}
         variables: true
       - {name: index-html, path_regex: "/(.+)/index\\.html", redirect: {path: "/$1/", status: 302}, variables: true}
-      - {name: articles, path_regex: "(?s)/articles.*", pool: articles}
+      - {name: articles, path_regex: "/articles.*", pool: articles}
       - {name: root, respond: {status: 410, body: "410 Gone\n"}}
   - name: http-8121
     vip: vip-1
@@ -277,7 +277,7 @@ listeners:
     routes:
       - {name: reports-slash, path_exact: /reports, redirect: {path: /reports/, status: 301}}
       - name: reports
-        path_regex: "(?s)/reports/(.*)"
+        path_regex: "/reports/(.*)"
         pool: reports
         rewrite: {path: "/$1", request_headers: {set: {X-Forwarded-Prefix: /reports}}}
   - name: http-8122
@@ -293,7 +293,7 @@ listeners:
         variables: true
         rewrite: {path: "/$2?${query}", request_headers: {set: {X-Version: "$1"}}}
       - name: png-jpe-g
-        path_regex: "(?s)(?i).*?\\.(png|jpe?g)"
+        path_regex: "(?i).*?\\.(png|jpe?g)"
         pool: pictures
         rewrite: {host: "pictures:8080", reverse: true, success_headers: {set: {Cache-Control: "max-age=604800, public"}}}
   # The names of containers change their addresses.
@@ -343,7 +343,7 @@ listeners:
     routes:
       - {name: index.html, path_exact: /index.html, files: {root: /srv/spa, headers: {Cache-Control: no-cache}}}
       - name: assets
-        path_regex: "(?s)/assets/.*"
+        path_regex: "/assets/.*"
         files: {root: /srv/spa, index: none, headers: {Cache-Control: "max-age=31536000, public, immutable"}}
       - {name: root, files: {root: /srv/spa, fallback: /index.html, fallback_headers: {Cache-Control: no-cache}}}
   - name: http-8128
@@ -385,7 +385,7 @@ listeners:
     routes:
       - name: unnamed
         host_regex: "(?i)www\\.(.*).*"
-        path_regex: "(?s)(/.*)"
+        path_regex: "(/.*)"
         redirect: {scheme: http, host: "${host.1}", path: "$1", status: 301}
         variables: true
       - {name: root, respond: {status: 200, content_type: text/plain, body: "${host}\n"}, variables: true}
@@ -397,8 +397,8 @@ listeners:
     timeouts: {exchange: 10m}
     route_order: listed
     routes:
-      - {name: upload, path_regex: "(?s)/upload.*", pool: uploads}
-      - {name: small, path_regex: "(?s)/small.*", pool: uploads}
+      - {name: upload, path_regex: "/upload.*", pool: uploads}
+      - {name: small, path_regex: "/small.*", pool: uploads}
   - name: http-8130
     vip: vip-1
     port: 8130
@@ -407,7 +407,7 @@ listeners:
     route_order: listed
     routes:
       - name: api
-        path_regex: "(?s)/api.*"
+        path_regex: "/api.*"
         headers:
           - {name: X-Api-Version, value: "2"}
         query:
@@ -415,18 +415,18 @@ listeners:
         pool: api-2
         rewrite: {host: "api-2:8080", reverse: true}
       - name: api-2
-        path_regex: "(?s)/api.*"
+        path_regex: "/api.*"
         query:
           - {name: version, value: "2"}
         pool: api-2
         rewrite: {host: "api-2:8080", reverse: true}
       - name: api-3
-        path_regex: "(?s)/api.*"
+        path_regex: "/api.*"
         headers:
           - {name: X-Api-Version, value: "2"}
         pool: api-2
         rewrite: {host: "api-2:8080", reverse: true}
-      - {name: api-4, path_regex: "(?s)/api.*", pool: api-1, rewrite: {host: "api-1:8080", reverse: true}}
+      - {name: api-4, path_regex: "/api.*", pool: api-1, rewrite: {host: "api-1:8080", reverse: true}}
 pools:
   - name: accounts
     servers:

@@ -11,12 +11,12 @@ listeners:
     limits: {body: 1048576}
     route_order: listed
     routes:
-      - {name: static, path_regex: "(?s)/static/.*", pool: web, files: {root: /srv/site}}
+      - {name: static, path_regex: "/static/.*", pool: web, files: {root: /srv/site}}
       - name: cors
-        path_regex: "(?s)/cors.*"
+        path_regex: "/cors.*"
         methods: [OPTIONS]
         respond: {status: 204, headers: {Access-Control-Allow-Origin: "*"}}
-      - {name: cors-2, path_regex: "(?s)/cors.*", pool: web, rewrite: {host: web, reverse: true}}
+      - {name: cors-2, path_regex: "/cors.*", pool: web, rewrite: {host: web, reverse: true}}
       - {name: root, pool: web-2}
   - name: http-8090
     vip: vip-1

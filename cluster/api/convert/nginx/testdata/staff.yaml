@@ -27,13 +27,13 @@ listeners:
       # Not possible: proxy_set_header X-Original-URI $request_uri: the server of auth.forward gets X-Forwarded-Method, -Proto, -Host and -Uri: have it read these
       - {name: verify, path_exact: /verify, respond: {status: 404, body: "404 Not Found\n"}}
       - name: open
-        path_regex: "(?s)/open.*"
+        path_regex: "/open.*"
         sources: ["127.0.0.1/32"]
         pool: wiki
         variables: true
         rewrite: {host: "${host}"}
       - name: open-2
-        path_regex: "(?s)/open.*"
+        path_regex: "/open.*"
         pool: wiki
         variables: true
         rewrite: {host: "${host}"}

@@ -12,27 +12,23 @@ listeners:
     route_order: listed
     routes:
       - name: v2-users-me-new
-        path_regex: "(?s)/v2/users/(me|new).*"
+        path_regex: "/v2/users/(me|new).*"
         pool: accounts
         rewrite: {host: "accounts:8080", reverse: true}
       # Ask 8201: /wikipedia /v2/orders/1 /v2/users/me /v2/users/1
       - name: v2-users-orders
-        path_regex: "(?s)/v2/(users|orders)/.*"
+        path_regex: "/v2/(users|orders)/.*"
         pool: shop
         rewrite: {host: "shop:8080", reverse: true}
       - {name: blog-slash, path_exact: /blog, redirect: {path: /blog/, status: 301}}
-      - {name: blog, path_regex: "(?s)/blog/(.*)", pool: blog, rewrite: {path: "/$1", host: "blog:8080"}}
+      - {name: blog, path_regex: "/blog/(.*)", pool: blog, rewrite: {path: "/$1", host: "blog:8080"}}
       - {name: docs-slash, path_exact: /docs, redirect: {path: /docs/, status: 301}}
-      - {name: docs, path_regex: "(?s)/docs/(.*)", pool: docs, rewrite: {path: "/manual/$1", host: "docs:8080"}}
+      - {name: docs, path_regex: "/docs/(.*)", pool: docs, rewrite: {path: "/manual/$1", host: "docs:8080"}}
       # Ask 8201: /shop /shop/ /shop/cart?id=1 /shopping/shop/a /blog /blog/ /blog/a/b /docs/ /docs/a /wiki/a
-      - {name: shop, path_regex: "(?s)(?:|/shop.*?)/shop/(.*).*", pool: shop, rewrite: {path: "/$1", host: "shop:8080"}}
-      - {name: shop-2, path_regex: "(?s)/shop.*", pool: shop, rewrite: {host: "shop:8080", reverse: true}}
-      - name: wiki
-        path_regex: "(?s)/wiki(/.*)"
-        pool: wiki
-        variables: true
-        rewrite: {path: "$1", host: "wiki:8080"}
-      - {name: wiki-2, path_regex: "(?s)/wiki.*", pool: wiki, rewrite: {host: "wiki:8080", reverse: true}}
+      - {name: shop, path_regex: "(?:|/shop.*?)/shop/(.*).*", pool: shop, rewrite: {path: "/$1", host: "shop:8080"}}
+      - {name: shop-2, path_regex: "/shop.*", pool: shop, rewrite: {host: "shop:8080", reverse: true}}
+      - {name: wiki, path_regex: "/wiki(/.*)", pool: wiki, variables: true, rewrite: {path: "$1", host: "wiki:8080"}}
+      - {name: wiki-2, path_regex: "/wiki.*", pool: wiki, rewrite: {host: "wiki:8080", reverse: true}}
   # An if of the server leaves some paths to the locations.
   - name: http-8202
     vip: vip-1
@@ -42,10 +38,10 @@ listeners:
     route_order: listed
     routes:
       - name: health-db
-        path_regex: "(?s)/health/db(.*)"
+        path_regex: "/health/db(.*)"
         pool: accounts
         rewrite: {path: "/db$1", host: "accounts:8080", reverse: true}
-      - {name: root, path_regex: "(?s)/health.*", pool: blog, rewrite: {host: "blog:8080", reverse: true}}
+      - {name: root, path_regex: "/health.*", pool: blog, rewrite: {host: "blog:8080", reverse: true}}
       # Ask 8202: / /shop/a /health /health/db /health/db/a /healthy /status
       - {name: root-2, redirect: {scheme: https, host: www.example.com, status: 302}}
   # The path of proxy_pass replaces the prefix of the location, and nothing else.
@@ -62,10 +58,7 @@ listeners:
       # Ask 8203: / /a /img /img/a.js
       - {name: root-2, path_exact: /img, pool: blog, rewrite: {path: /site-img, host: "blog:8080"}}
       - {name: img, path: /img/, files: {root: /srv/images}}
-      - name: root-3
-        path_regex: "(?s)/(.*)"
-        pool: blog
-        rewrite: {path: "/site-$1", host: "blog:8080", reverse: true}
+      - {name: root-3, path_regex: "/(.*)", pool: blog, rewrite: {path: "/site-$1", host: "blog:8080", reverse: true}}
 pools:
   - name: accounts
     servers:
