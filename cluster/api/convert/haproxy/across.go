@@ -89,10 +89,6 @@ func (c *converter) across(s *section, t text) *formula {
 		return nil
 	}
 	ways, ok := parted(parsed)
-	parts := []*syntax.Regexp{parsed}
-	if parsed.Op == syntax.OpConcat {
-		parts = parsed.Sub
-	}
 	inPath := func(regex string) *formula {
 		f, err := c.paths(s, []text{{match, regex, t.fold}})
 		if err != nil {
@@ -109,15 +105,15 @@ func (c *converter) across(s *section, t text) *formula {
 		return newAtom(atom{on: wholeQuery, texts: []text{found}})
 	}
 	var any []*formula
-	if regex, possible := written(parts, syntax.OpEndText); possible {
-		any = append(any, inPath(regex))
+	always, withoutQuery, ofQuery := oneSided(t, parsed)
+	for _, one := range always {
+		any = append(any, inPath(one.text))
 	}
-	if withoutAnchor(parsed, syntax.OpEndText) != parsed {
-		regex, _ := written(parts, syntax.OpNoMatch)
-		any = append(any, join(and, inPath(regex), newAtom(atom{on: wholeQuery, texts: []text{noQuery}})))
+	for _, one := range withoutQuery {
+		any = append(any, join(and, inPath(one.text), newAtom(atom{on: wholeQuery, texts: []text{noQuery}})))
 	}
-	if regex, possible := written(parts, syntax.OpBeginText); possible {
-		any = append(any, inQuery(regex))
+	for _, one := range ofQuery {
+		any = append(any, inQuery(one.text))
 	}
 	for _, h := range ways {
 		before, first := written(h.before, syntax.OpEndText)

@@ -30,27 +30,13 @@ func (c *converter) target(s *section, texts []text) (*formula, error) {
 		case end:
 			withoutQuery, inQuery = append(withoutQuery, t), append(inQuery, t)
 		default:
-			regex := withoutMargins(t.text)
-			parsed, err := syntax.Parse(regex, syntax.Perl)
+			parsed, err := syntax.Parse(withoutMargins(t.text), syntax.Perl)
 			if err != nil || takesQuestionMark(parsed) {
 				c.partly, inPath = pathAlone, append(inPath, t)
 				continue
 			}
-			// So a match is within the path or within the query, of which neither has both ends of the URL.
-			changed := func(to []text, r *syntax.Regexp) []text {
-				switch {
-				case r == nil:
-					return to
-				case r == parsed:
-					return append(to, text{match, regex, t.fold})
-				}
-				return append(to, text{match, r.String(), t.fold})
-			}
-			unended := withoutAnchor(parsed, syntax.OpEndText)
-			if inPath = changed(inPath, unended); unended != parsed {
-				withoutQuery = changed(withoutQuery, parsed)
-			}
-			inQuery = changed(inQuery, withoutAnchor(parsed, syntax.OpBeginText))
+			always, alone, ofQuery := oneSided(t, parsed)
+			inPath, withoutQuery, inQuery = append(inPath, always...), append(withoutQuery, alone...), append(inQuery, ofQuery...)
 		}
 	}
 	always, err := c.paths(s, inPath)
@@ -66,6 +52,28 @@ func (c *converter) target(s *section, texts []text) (*formula, error) {
 		parts = append(parts, newAtom(atom{on: wholeQuery, texts: inQuery}))
 	}
 	return join(or, append(parts, join(and, alone, newAtom(atom{on: wholeQuery, texts: []text{noQuery}})))...), nil
+}
+
+// oneSided returns the conditions for those matches of a regex that are within the path or within the query, of which
+// neither has both ends of the URL. Each list has one at most. withoutQuery is for the path of a URL that has no query.
+func oneSided(t text, parsed *syntax.Regexp) (inPath, withoutQuery, inQuery []text) {
+	parts := []*syntax.Regexp{parsed}
+	if parsed.Op == syntax.OpConcat {
+		parts = parsed.Sub
+	}
+	without := func(anchor syntax.Op) []text {
+		if withoutAnchor(parsed, anchor) == parsed {
+			return []text{{match, withoutMargins(t.text), t.fold}}
+		}
+		if regex, possible := written(parts, anchor); possible {
+			return []text{{match, regex, t.fold}}
+		}
+		return nil
+	}
+	if withoutAnchor(parsed, syntax.OpEndText) != parsed {
+		withoutQuery = without(syntax.OpNoMatch)
+	}
+	return without(syntax.OpEndText), withoutQuery, without(syntax.OpBeginText)
 }
 
 // paths returns the condition that the path meets one of some texts.

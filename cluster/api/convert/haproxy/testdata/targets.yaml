@@ -26,7 +26,7 @@ listeners:
       - {name: pictures, query_regex: ".*\\.png", pool: pictures}
       - {name: pictures-2, path_regex: "(?s).*\\.png", query_regex: "^$", pool: pictures}
       - {name: pictures-3, path_exact: /logo, query_regex: "^$", pool: pictures}
-      - {name: pictures-4, path_regex: "(?s).*\\A/img(/).*", pool: pictures}
+      - {name: pictures-4, path_regex: "(?s)/img(/).*", pool: pictures}
       - {name: pictures-5, path_regex: "(?s)/img(/|$).*", query_regex: "^$", pool: pictures}
   - name: fields
     vip: vip-1
