@@ -89,7 +89,7 @@ func (c *converter) terms(s *section, words []string, depth int) (*formula, erro
 
 // predefined are the ACLs that HAProxy has by itself.
 var predefined = map[string][]string{
-	"TRUE": {"always_true"}, "FALSE": {"always_false"}, "HTTP": {"req.proto_http"}, "HTTP_CONTENT": {"hdr(content-length)", "-m", "found"},
+	"TRUE": {"always_true"}, "FALSE": {"always_false"}, "HTTP": {"req.proto_http"}, "HTTP_CONTENT": {"hdr(content-length)", "-m", "reg", "[1-9]"},
 	"LOCALHOST": {"src", "127.0.0.0/8", "::1"}, "METH_CONNECT": {"method", "CONNECT"}, "METH_DELETE": {"method", "DELETE"},
 	"METH_GET": {"method", "GET", "HEAD"}, "METH_HEAD": {"method", "HEAD"}, "METH_OPTIONS": {"method", "OPTIONS"}, "METH_POST": {"method", "POST"},
 	"METH_PUT": {"method", "PUT"}, "METH_TRACE": {"method", "TRACE"}, "HTTP_1.1": {"always_true"}, "REQ_CONTENT": {"always_true"}, "WAIT_END": {"always_true"},
@@ -204,6 +204,8 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 		return nil, noProtocol
 	case e.on == payload:
 		return spoken(values, with.way == "bin")
+	case !found && len(values) == 0 && slices.Contains([]subject{host, path, base, method, field, cookie, query, wholeQuery, sni}, e.on) && with.way != "bool":
+		return &formula{op: never}, nil // There is nothing that the text could be equal to.
 	case found || len(values) == 0:
 	case e.number:
 		return above(e, values)
@@ -343,7 +345,9 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 	switch e.on {
 	case base:
 		return splitBase(texts)
-	case host, sni:
+	case host:
+		return c.hostsAtPorts(s, texts)
+	case sni:
 		return hosts(e.on, texts)
 	case path:
 		if slices.ContainsFunc(texts, func(t text) bool { return t.how != match && strings.Contains(t.text, "?") }) {
@@ -429,34 +433,6 @@ func splitBase(texts []text) (*formula, error) {
 			newAtom(atom{on: path, texts: []text{{t.how, "/" + rest, t.fold}}})))
 	}
 	return join(or, any...), nil
-}
-
-// hosts makes conditions on a host, which is compared in lower case and without its port.
-func hosts(on subject, texts []text) (*formula, error) {
-	var out []text
-	for _, t := range texts {
-		if t.how != match {
-			t.text = withoutPort(strings.ToLower(t.text))
-		}
-		if t.fold = t.fold && t.how == match; t.how == domain && strings.Contains(t.text, ".") {
-			name := strings.Trim(t.text, ".")
-			out = append(out, text{equal, name, false}, text{end, "." + name, false})
-			continue
-		}
-		if t.text == "" {
-			return nil, unable("a route cannot ask for an empty host")
-		}
-		out = append(out, t)
-	}
-	return newAtom(atom{on: on, texts: out}), nil
-}
-
-// withoutPort takes the port from a host.
-func withoutPort(name string) string {
-	if i := strings.LastIndexByte(name, ':'); i >= 0 && !strings.HasSuffix(name, "]") && i < len(name)-1 && strings.Trim(name[i+1:], "0123456789") == "" {
-		return name[:i]
-	}
-	return name
 }
 
 // cookieIn makes conditions on cookies of those on the whole header field, such as SESSION=abc.

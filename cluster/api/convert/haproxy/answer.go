@@ -2,7 +2,6 @@ package haproxy
 
 import (
 	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -91,7 +90,8 @@ func (c *converter) refuse(s *section, l *convert.Listener, line *directive.Dire
 		return nil, err
 	}
 	if response.Body == "" && name != "return" {
-		response.ContentType, response.Body = c.standard(s, response.Status)
+		page := c.standard(s, response.Status)
+		response.Status, response.ContentType, response.Body = page.Status, page.ContentType, page.Body
 	}
 	if !formatted {
 		response.Body = escape(response.Body)
@@ -102,17 +102,6 @@ func (c *converter) refuse(s *section, l *convert.Listener, line *directive.Dire
 		}
 	}
 	return []*rule{{line: line, when: when, does: respond(label, response)}}, nil
-}
-
-// standard returns the page of a section for a status, or a short text.
-func (c *converter) standard(s *section, status int) (kind, body string) {
-	if page := c.errorPage(s, status); page != nil {
-		return page.ContentType, page.Body
-	}
-	if status == 204 || status == 205 || status == 304 {
-		return "", ""
-	}
-	return "text/plain", fmt.Sprintf("%d %s\n", status, http.StatusText(status))
 }
 
 // content reads the status, header fields and body of a response. If the body has variables, it sets
@@ -158,7 +147,7 @@ func (c *converter) content(s *section, args []string, r *registry.Respond, form
 			if err != nil {
 				return unable(err.Error())
 			}
-			r.ContentType, r.Body = page.ContentType, page.Body
+			r.Status, r.ContentType, r.Body = page.Status[0], page.ContentType, page.Body
 		case "hdr":
 			if i+1 >= len(args) {
 				return unable("the value of the header field is missing")
@@ -221,14 +210,17 @@ func (c *converter) redirect(s *section, line *directive.Directive, words []stri
 // redirectTo is redirect for a condition that was read already. tail is what the path gets at its end.
 func (c *converter) redirectTo(s *section, line *directive.Directive, words []string, when *formula, tail string) ([]*rule, error) {
 	var err error
-	args := places(words, "location", "prefix", "scheme", "code", "set-cookie", "clear-cookie")
+	args := places(words, "location", "prefix", "scheme", "code", "set-cookie", "set-cookie-fmt", "clear-cookie")
 	status := 302
 	if code := args["code"]; code != "" {
 		if status, err = strconv.Atoi(code); err != nil || !slices.Contains([]int{301, 302, 303, 307, 308}, status) {
 			return nil, unable(fmt.Sprintf("%q is no status of a redirect", code))
 		}
 	}
-	if args["set-cookie"]+args["clear-cookie"] != "" {
+	if slices.Contains(words, "keep-query") {
+		return nil, unable("write a route with redirect, which keeps the query")
+	}
+	if args["set-cookie"]+args["set-cookie-fmt"]+args["clear-cookie"] != "" {
 		return nil, unable("a redirect that sets a cookie has no counterpart: write respond with Location and Set-Cookie")
 	}
 	one := func(does action) []*rule { return []*rule{{line: line, when: when, does: does}} }

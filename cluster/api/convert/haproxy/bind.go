@@ -69,6 +69,10 @@ func (c *converter) binds(s *section) []bind {
 					all = append(all, b)
 				case other != s:
 					c.account.Say(line, convert.Lost, fmt.Sprintf("%s has port %d already", other.name, b.port))
+				default: // A bind for all clients takes the place of one for the machine itself.
+					if i := slices.IndexFunc(all, func(have bind) bool { return have.local && have.port == b.port }); i >= 0 && b.address == "" && !b.local {
+						all[i] = b
+					}
 				}
 			}
 		}
@@ -181,6 +185,9 @@ func (c *converter) bindTerms(l *convert.Listener, b bind) {
 		l.AcceptProxy = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
 		c.account.Say(b.line, convert.Converted, "accept_proxy should have only the networks of the proxies in front")
 	}
+	if name := last("interface"); name != "" && b.address == "" && !b.local {
+		c.account.Say(b.line, convert.Lost, "a listener serves all who reach its VIP, and not only those on "+name+": write allow with their networks")
+	}
 	if !b.tls {
 		return
 	}
@@ -221,7 +228,9 @@ func (c *converter) bindTerms(l *convert.Listener, b bind) {
 	}
 	if global != nil {
 		if line := global.last("ssl-default-bind-options"); line != nil {
-			options += " " + textOf(line)
+			if last("ssl-min-ver") == "" { // That of the bind counts in its place.
+				options += " " + textOf(line)
+			}
 			c.account.Say(line, convert.Converted, "")
 		}
 	}

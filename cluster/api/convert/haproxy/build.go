@@ -51,6 +51,7 @@ type builder struct {
 	deepest int                  // how deep they may be
 	full    *directive.Directive // the line at which there were too many routes; nil: there are not
 	kept    []kept
+	reached []*section // the backends whose servers get requests
 }
 
 // kept is a line whose comments belong to a route.
@@ -287,6 +288,9 @@ func (b *builder) add(route registry.Route, r *rule, changes *changes, path stri
 	if !b.reach.Add(&route) {
 		return
 	}
+	if r.does.pool && !slices.Contains(b.reached, r.does.servers) {
+		b.reached = append(b.reached, r.does.servers)
+	}
 	name := r.does.answer(b, &route)
 	if r.does.moves != nil {
 		moveTo(&route, path)
@@ -313,7 +317,7 @@ func (b *builder) name(wished string) string {
 	return name
 }
 
-// routes makes the routes of a frontend for one of its listeners.
+// routes makes the routes of a frontend for one of its listeners, and sets what depends on where these lead.
 func (c *converter) routes(s *section, l *convert.Listener, at bind) {
 	rules := c.frontendRules(s, l)
 	var b *builder
@@ -328,6 +332,9 @@ func (c *converter) routes(s *section, l *convert.Listener, at bind) {
 		c.account.Say(b.full, convert.Lost, fmt.Sprintf("a listener has at most %d routes, and those from here on are missing", maxRoutes))
 	}
 	b.checkPeer()
+	c.headerLimits(s, l)
+	c.backendTimeouts(l, b.reached)
+	c.errorPages(s, l, b.reached)
 	if len(l.Routes) == 0 {
 		return
 	}

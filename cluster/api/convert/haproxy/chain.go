@@ -133,7 +133,7 @@ func (h *handing) listener(backend *section) string {
 		other.Protocol = registry.ProtocolTLS
 	}
 	other.TLS, other.Pool = h.l.TLS, h.pool(backend, false, h.bind.port).Name
-	h.streamTimeouts(h.from, backend, other)
+	h.streamTimeouts(h.from, other, backend)
 	return other.Name
 }
 
@@ -156,7 +156,6 @@ func (c *converter) readsFor(s *section, l *convert.Listener, b bind, backend *s
 	}
 	c.httpTimeouts(s, l)
 	c.routes(backend.whole, l, b)
-	c.errorPages(backend, l)
 	l.Compress, c.used[backend] = c.compress(backend), true
 }
 

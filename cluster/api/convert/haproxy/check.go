@@ -19,21 +19,13 @@ import (
 // check makes the health check of a pool, from the section's directives and what its servers have in
 // common.
 func (c *converter) check(s *section, p *convert.Pool, o settings) {
-	h := &registry.HealthCheck{Interval: 2 * time.Second, Fall: 3, Rise: 2} // HAProxy's defaults
+	h := &registry.HealthCheck{Interval: o.interval, Fall: o.fall, Rise: o.rise, FastInterval: o.fast, DownInterval: o.slow}
 	p.HealthCheck = h
-	if o.interval > 0 {
-		h.Interval = o.interval
-	}
-	if o.fall > 0 {
-		h.Fall = o.fall
-	}
-	if o.rise > 0 {
-		h.Rise = o.rise
-	}
-	h.FastInterval, h.DownInterval = o.fast, o.slow
 	h.Timeout = min(h.Interval, 10*time.Second)
 	if d, line := c.timeout(s, "check", ""); line != nil {
-		h.Timeout = within(d, time.Millisecond, 10*time.Second)
+		if h.Timeout = within(d, time.Millisecond, 10*time.Second); d > h.Timeout {
+			c.account.Say(line, convert.Converted, "a check can wait for 10s at most")
+		}
 	}
 	if o.close {
 		h.OnDown = registry.OnDownClose
@@ -146,26 +138,42 @@ func checkHeader(h *registry.HealthCheck, name, value string) {
 	}
 }
 
+// checkRules returns the directives of a name that count for a section. One that has a rule of its own, or the option
+// that makes one, takes none from its defaults.
+func (c *converter) checkRules(s *section, name, option string) []*directive.Directive {
+	isRule := func(d *directive.Directive) bool {
+		return d.Words[0] == name && d.Arg(1) != "disable-on-404" && d.Arg(1) != "send-state" || begins(d, "option", option)
+	}
+	from := s
+	for from.defaults != nil && !slices.ContainsFunc(from.own, isRule) {
+		from = from.defaults
+	}
+	var all []*directive.Directive
+	for _, line := range s.lines() {
+		switch {
+		case line.Words[0] != name:
+		case isRule(line) && !slices.Contains(from.own, line):
+			c.account.Say(line, convert.NotNeeded, "the sections with checks have rules of their own, which count in its place")
+		default:
+			all = append(all, line)
+		}
+	}
+	return all
+}
+
 // httpCheck reads the http-check directives of a section.
 func (c *converter) httpCheck(s *section, h *registry.HealthCheck) {
 	sends, expects := 0, 0
 	for status := 200; status < 400; status++ {
 		h.ExpectStatus = append(h.ExpectStatus, status)
 	}
-	for _, line := range s.lines() {
-		if line.Words[0] != "http-check" {
-			continue
-		}
+	for _, line := range c.checkRules(s, "http-check", "httpchk") {
 		c.account.Say(line, convert.Converted, "")
 		switch line.Arg(1) {
 		case "expect":
 			statuses, body := h.ExpectStatus, h.Body
 			if err := expect(h, line.Words[2:]); err != nil {
 				c.account.Say(line, convert.Lost, err.Error())
-				continue
-			}
-			if !slices.Contains(s.own, line) && slices.ContainsFunc(s.own, func(d *directive.Directive) bool { return begins(d, "http-check", "expect") }) {
-				h.Body = body // The section has its own, which count in place of those of its defaults.
 				continue
 			}
 			if expects++; expects == 1 {
@@ -341,10 +349,7 @@ func inRanges(list string, status int) bool {
 // dialogue reads the tcp-check directives of a section.
 func (c *converter) dialogue(s *section, h *registry.HealthCheck) {
 	connected := false
-	for _, line := range s.lines() {
-		if line.Words[0] != "tcp-check" {
-			continue
-		}
+	for _, line := range c.checkRules(s, "tcp-check", "") {
 		c.account.Say(line, convert.Converted, "")
 		args := line.Words[min(2, len(line.Words)):]
 		text := strings.Join(args, " ")

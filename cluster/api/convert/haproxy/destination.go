@@ -130,16 +130,22 @@ func destinations(s *section) (all []netip.Addr) {
 func (c *converter) bound() map[string]bool {
 	all := map[string]bool{}
 	for _, s := range c.sections {
-		for _, line := range s.own {
-			if line.Words[0] != "bind" {
-				continue
-			}
-			for address := range strings.SplitSeq(c.expand(line.Arg(1)), ",") {
-				some, _ := addressesOf(address)
-				for _, b := range some {
-					all[fmt.Sprintf("%s %d", b.address, b.port)] = true
-				}
-			}
+		for _, b := range c.listensTo(s) {
+			all[fmt.Sprintf("%s %d", b.address, b.port)] = true
+		}
+	}
+	return all
+}
+
+// listensTo returns the addresses and ports in the bind lines of a section, whatever becomes of them.
+func (c *converter) listensTo(s *section) (all []bind) {
+	for _, line := range s.own {
+		if line.Words[0] != "bind" {
+			continue
+		}
+		for address := range strings.SplitSeq(c.expand(line.Arg(1)), ",") {
+			some, _ := addressesOf(address)
+			all = append(all, some...)
 		}
 	}
 	return all

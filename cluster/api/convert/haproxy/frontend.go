@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
-	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
@@ -73,7 +73,6 @@ func (c *converter) serve(s *section, l *convert.Listener, b bind) bool {
 	l.Compress = c.compress(s)
 	l.Forwarded = s.last("option", "forwarded") != nil
 	c.routes(s, l, b)
-	c.errorPages(s, l)
 	return true
 }
 
@@ -153,21 +152,31 @@ func (c *converter) implyHTTP() {
 	}
 }
 
-// httpTimeouts sets how long an HTTP listener waits for its clients.
-func (c *converter) httpTimeouts(s *section, l *convert.Listener) {
-	t := &l.Timeouts
-	if d, line := c.timeout(s, "client", "clitimeout"); line != nil {
-		t.Exchange = within(d, 10*time.Millisecond, 168*time.Hour)
-		t.Idle = t.Exchange
+// headerLimits has a listener take the header fields that HAProxy takes.
+func (c *converter) headerLimits(s *section, l *convert.Listener) {
+	l.Underscores = registry.UnderscoresKeep
+	if line := s.last("option", "http-restrict-req-hdr-names"); line != nil {
+		c.account.Say(line, convert.Converted, "")
+		switch line.Arg(2) {
+		case "delete":
+			l.Underscores = registry.UnderscoresDrop
+		case "reject":
+			l.Underscores = registry.UnderscoresRefuse
+		}
 	}
-	if d, line := c.timeout(s, "http-request", ""); line != nil {
-		t.Header = within(d, 10*time.Millisecond, time.Hour)
-		t.Idle = t.Header
+	tuned := func(name string, usual, most int) int {
+		global := c.find("global", "")
+		if global == nil || global.last(name) == nil {
+			return 0
+		}
+		n, err := strconv.Atoi(global.last(name).Arg(1))
+		if err != nil || n <= usual {
+			return 0
+		}
+		c.account.Say(global.last(name), convert.Converted, "")
+		return min(n, most)
 	}
-	if d, line := c.timeout(s, "http-keep-alive", ""); line != nil {
-		t.Idle = within(d, 10*time.Millisecond, 168*time.Hour)
-	}
-	if d, line := c.timeout(s, "tunnel", ""); line != nil {
-		t.Tunnel = within(d, 10*time.Millisecond, 168*time.Hour)
-	}
+	l.Limits.HeaderFields = tuned("tune.http.maxhdr", 101, 1000)
+	l.Limits.HeaderSize = tuned("tune.bufsize", 16384, 131072)
+	l.Limits.HeaderLine = min(l.Limits.HeaderSize, 65536)
 }

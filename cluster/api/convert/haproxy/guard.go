@@ -24,6 +24,12 @@ func (c *converter) limit(l *convert.Listener, line *directive.Directive, when, 
 	if r.among != nil && !excludes(rest, negate(r.among)) {
 		return nil, unable("a limit refuses the requests that it counts, and no others: give the rule the condition of its track-sc")
 	}
+	if r.opened && (l == nil || l.Protocol.HTTP()) {
+		return nil, unable("with HTTP, Pharos limits the rate of requests, of which one connection has many: write client_limit with such a rate, or with connections")
+	}
+	if r.onlyIPv4 {
+		exempt = unique(slices.Concat(exempt, everyone[1:]))
+	}
 	note := "clients that exceed it are answered by 429"
 	if l != nil && !l.Protocol.HTTP() {
 		note = "clients that exceed it are refused"
@@ -33,6 +39,9 @@ func (c *converter) limit(l *convert.Listener, line *directive.Directive, when, 
 		return nil, nil
 	}
 	c.account.Say(line, convert.Converted, note+", and each route counts by itself")
+	if r.onlyIPv4 {
+		rest = join(and, rest, newAtom(atom{on: client, nets: everyone[:1]}))
+	}
 	limit := registry.RouteLimit{Rate: r.perSecond, Burst: r.burst, Status: r.statuses, Requests: r.connections, IPv6Prefix: r.ipv6Prefix}
 	if r.key != registry.ClientKeyAddress {
 		limit.Key, limit.Name = registry.RouteKey(r.key), r.name

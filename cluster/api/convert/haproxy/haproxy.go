@@ -130,6 +130,7 @@ func (c *converter) settle() {
 		}
 	}
 	for _, s := range c.sections {
+		c.noteDifferences(s)
 		note, known := wholly[s.kind]
 		lost := "sections of this kind have no counterpart"
 		switch {

@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
@@ -41,7 +42,8 @@ var unneeded = map[string]string{
 	"ssl-default-bind-sigalgs": "Go's own choice is safe", "ssl-default-bind-client-sigalgs": "Go's own choice is safe", "ssl-security-level": "Go's own choice is safe",
 
 	"stats": statistics, "option forwardfor": "servers always get the client's address in X-Forwarded-For and X-Real-IP",
-	"option http-server-close": pooled, "option http-keep-alive": pooled, "option httpclose": pooled, "option forceclose": pooled, "option http-tunnel": pooled,
+	"option forwardfor if-none": "Pharos always adds the address that it sees to X-Forwarded-For: trusted_sources says which proxies name the client",
+	"option http-server-close":  pooled, "option http-keep-alive": pooled, "option httpclose": pooled, "option forceclose": pooled, "option http-tunnel": pooled,
 	"option http-pretend-keepalive": pooled, "option prefer-last-server": pooled, "http-reuse": pooled, "option http-no-delay": byItself, "option http-use-proxy-header": byItself,
 	"option redispatch": "a request goes to another server if one fails", "retries": "a request goes to another server if one fails; retry of a pool bounds that",
 	"option abortonclose": byItself, "option allbackups": "no pool has several backups", "option persist": "no client stays with a server that can be down", "option tcpka": byItself, "option clitcpka": byItself, "option srvtcpka": byItself,
@@ -124,4 +126,29 @@ func (c *converter) unsaid(d *directive.Directive) (convert.Outcome, string) {
 var wholly = map[string]string{
 	"crt-store": "certificates are in the document", "peers": "nodes need no common table", "mailers": "metrics tell of servers that fail", "ring": logs, "log-forward": logs, "log-profile": logs, "traces": process,
 	"userlist": "no rule asks for its users", "resolvers": "no server uses it", "http-errors": "no section uses it", "cache": "no route stores responses in it",
+}
+
+// differences are small ones that converted lines have, by what is in their text.
+var differences = []struct {
+	in   *regexp.Regexp
+	note string
+}{
+	{regexp.MustCompile(`(?i)hdr(_dom\(host\)|\(host\)( -i)? -m dom) [^}]*\.`), "for the name and those below it: a host that goes on behind it, as with .net at its end, does not match"},
+	{regexp.MustCompile(`^(bind|ssl-default-bind-options) .*(ssl-min-ver (SSL|TLSv1\.[01])|force-tlsv1[01])`), "clients need TLS 1.2 at least"},
+	{regexp.MustCompile(`^bind .* strict-sni`), "a client that asks for another name gets the first certificate, where HAProxy ends the handshake"},
+	{regexp.MustCompile(`^balance (source|uri|hdr|hash)`), "the hash is another than HAProxy's, so clients can get another server once"},
+}
+
+// noteDifferences adds the differences to the converted lines of a section.
+func (c *converter) noteDifferences(s *section) {
+	for _, line := range s.own {
+		if outcome, said := c.account.Outcome(line); !said || outcome != convert.Converted {
+			continue
+		}
+		for _, d := range differences {
+			if d.in.MatchString(textOf(line)) {
+				c.account.Say(line, convert.Converted, d.note)
+			}
+		}
+	}
 }

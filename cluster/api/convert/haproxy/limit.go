@@ -22,6 +22,8 @@ type rate struct {
 	connections int
 	ipv6Prefix  int      // 0: as Pharos has it by default
 	among       *formula // Only these requests are counted, while the condition holds for others too; nil: it does not.
+	onlyIPv4    bool     // Other clients are not counted.
+	opened      bool     // The rate is one of connections.
 	statuses    []int    // the rate counts only requests that end with one of these; empty: all
 }
 
@@ -62,7 +64,7 @@ func (c *converter) exceeds(s *section, e sample, values []string) (*formula, er
 	if err != nil || most < 1 {
 		return nil, unable(fmt.Sprintf("%q is no limit", values[1]))
 	}
-	limit := rate{key: registry.ClientKeyAddress, statuses: countedStatuses(counter)}
+	limit := rate{key: registry.ClientKeyAddress, statuses: countedStatuses(counter), opened: counter == "conn_rate" || counter == "sess_rate"}
 	var table *section
 	var counted *formula
 	if strings.HasPrefix(one.name, "src_") {
@@ -85,8 +87,13 @@ func (c *converter) exceeds(s *section, e sample, values []string) (*formula, er
 	if err != nil || counted.op == never {
 		return counted, err
 	}
-	if table != nil && table.last("stick-table") != nil && limit.ipv6Prefix == 0 && places(table.last("stick-table").Words, "type")["type"] == "ipv6" {
-		limit.ipv6Prefix = 128
+	if table != nil && table.last("stick-table") != nil {
+		switch places(table.last("stick-table").Words, "type")["type"] {
+		case "ipv6":
+			limit.ipv6Prefix = cmp.Or(limit.ipv6Prefix, 128)
+		case "ip":
+			limit.onlyIPv4 = limit.key == registry.ClientKeyAddress && c.meetsIPv6()
+		}
 	}
 	if !counters[counter] {
 		limit.connections = most
@@ -105,6 +112,16 @@ func (c *converter) exceeds(s *section, e sample, values []string) (*formula, er
 	}
 	limit.perSecond, limit.burst = min(max(float64(most)/window.Seconds(), 0.001), 1e6), most
 	return join(and, counted, newAtom(atom{on: over, limit: &limit})), nil
+}
+
+// ofIPv6 finds the lines by which clients can have addresses of IPv6.
+var ofIPv6 = regexp.MustCompile(`^bind (\S*(ipv6@|:[0-9a-fA-F]*:)|.* accept-proxy)|^http-request set-src `)
+
+// meetsIPv6 reports whether HAProxy can have clients of IPv6.
+func (c *converter) meetsIPv6() bool {
+	return slices.ContainsFunc(c.sections, func(s *section) bool {
+		return slices.ContainsFunc(s.own, func(d *directive.Directive) bool { return ofIPv6.MatchString(textOf(d)) })
+	})
 }
 
 // table returns the section that has the stick table of a name, or nil.

@@ -312,7 +312,7 @@ func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
 	}
 	idle := time.Duration(0)
 	lead := func(to *section) string {
-		c.streamTimeouts(s, to, l)
+		c.streamTimeouts(s, l, to)
 		idle = max(idle, l.Timeouts.Idle)
 		return c.pool(to, false, b.port).Name
 	}

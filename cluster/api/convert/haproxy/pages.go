@@ -41,8 +41,11 @@ func (c *converter) page(name string) (*registry.ErrorPage, error) {
 	page := &registry.ErrorPage{ContentType: "text/html"}
 	head, body, found := bytes.Cut(data, []byte("\n\n"))
 	response, err := http.ReadResponse(bufio.NewReader(io.MultiReader(bytes.NewReader(head), strings.NewReader("\r\n\r\n"))), nil)
-	if !found || err != nil {
+	if !found || err != nil || response.StatusCode < 200 || response.StatusCode > 599 {
 		return nil, fmt.Errorf("%s has no HTTP response", name)
+	}
+	if response.Header.Get("Location") != "" {
+		return nil, fmt.Errorf("%s has a redirect, which a page cannot have", name)
 	}
 	if kind := response.Header.Get("Content-Type"); kind != "" && registry.Unfit("media_type", kind) == "" {
 		page.ContentType = kind
@@ -50,7 +53,7 @@ func (c *converter) page(name string) (*registry.ErrorPage, error) {
 	if len(body) > 65536 {
 		return nil, fmt.Errorf("%s has %d bytes, and a page can have 65536", name, len(body))
 	}
-	page.Body = string(body)
+	page.Status, page.Body = []int{response.StatusCode}, string(body)
 	return page, nil
 }
 
@@ -77,44 +80,81 @@ func (c *converter) withPages(s *section) []*directive.Directive {
 	return all
 }
 
-// errorPage returns the page that a section has for a status, or nil.
-func (c *converter) errorPage(s *section, status int) *registry.ErrorPage {
+// statusOf returns the status for which a line has a page, or 0 if it is no such line.
+func statusOf(line *directive.Directive) int {
+	text := map[string]string{"errorfile": line.Arg(1), "http-error": places(line.Words, "status")["status"]}[line.Words[0]]
+	status, _ := strconv.Atoi(text) // 0 if it is no number
+	return status
+}
+
+// pageLine returns the line that gives a section its page for a status, or nil.
+func (c *converter) pageLine(s *section, status int) *directive.Directive {
 	for _, line := range slices.Backward(c.withPages(s)) {
-		if line.Words[0] == "errorfile" && line.Arg(1) == strconv.Itoa(status) {
-			if page, err := c.page(line.Arg(2)); err == nil {
-				c.account.Say(line, convert.Converted, "")
-				return page
-			}
+		if statusOf(line) == status {
+			return line
 		}
 	}
 	return nil
 }
 
-// errorPages puts the pages of a section into a listener. Those of a backend count for all pools, since
-// a listener has one page for a status.
-func (c *converter) errorPages(s *section, l *convert.Listener) {
-	for _, line := range slices.Backward(c.withPages(s)) {
-		var page *registry.ErrorPage
-		var err error
-		status := line.Arg(1)
-		switch line.Words[0] {
-		case "errorfile":
-			if line.Arg(2) == "/dev/null" {
-				c.account.Say(line, convert.NotNeeded, "it has no page")
-				continue
+// pageOf reads the page of a line. Its status is the one that clients get, which a file can choose.
+func (c *converter) pageOf(s *section, line *directive.Directive) (*registry.ErrorPage, error) {
+	if line.Words[0] == "errorfile" {
+		return c.page(line.Arg(2))
+	}
+	var r registry.Respond
+	err := c.content(s, line.Args(), &r, nil)
+	return &registry.ErrorPage{Status: []int{r.Status}, ContentType: r.ContentType, Body: r.Body}, err
+}
+
+// standard returns what a section answers for a status: its page, or a short text.
+func (c *converter) standard(s *section, status int) registry.Respond {
+	r := registry.Respond{Status: status, ContentType: "text/plain", Body: fmt.Sprintf("%d %s\n", status, http.StatusText(status))}
+	if line := c.pageLine(s, status); line != nil && line.Arg(2) != "/dev/null" {
+		if page, err := c.pageOf(s, line); err != nil {
+			c.account.Say(line, convert.Lost, fmt.Sprintf("%v; write respond", err))
+		} else {
+			c.account.Say(line, convert.Converted, "")
+			r = registry.Respond{Status: page.Status[0], ContentType: page.ContentType, Body: page.Body}
+		}
+	}
+	if r.Status == 204 || r.Status == 205 || r.Status == 304 || r.Body == "" {
+		r.ContentType, r.Body = "", ""
+	}
+	return r
+}
+
+// backendPages returns the lines by which all backends of a frontend have the same page for servers that fail, in
+// place of the frontend's.
+func (c *converter) backendPages(s *section, backends []*section) (shared []*directive.Directive) {
+	for _, status := range []int{502, 503, 504} {
+		own := c.pageLine(s, status)
+		same := func(a, b *directive.Directive) bool { return a != nil && b != nil && slices.Equal(a.Words, b.Words) }
+		for _, to := range backends {
+			switch line := c.pageLine(to, status); {
+			case line == nil || line == own:
+			case same(line, own) || !slices.ContainsFunc(backends, func(other *section) bool { return !same(line, c.pageLine(other, status)) }):
+				shared = append(shared, line)
+			default:
+				c.account.Say(line, convert.Lost, "a listener has one page for a status, whatever the pool: error_pools of a route can ask a server for another one")
 			}
-			page, err = c.page(line.Arg(2))
-		case "http-error":
-			args := places(line.Words, "status")
-			status = args["status"]
-			r := registry.Respond{}
-			err = c.content(s, line.Args(), &r, nil)
-			page = &registry.ErrorPage{ContentType: r.ContentType, Body: r.Body}
-		default:
+		}
+	}
+	return shared
+}
+
+// errorPages puts the pages of a frontend and of its backends into a listener.
+func (c *converter) errorPages(s *section, l *convert.Listener, backends []*section) {
+	for _, line := range slices.Backward(append(c.withPages(s), c.backendPages(s, backends)...)) {
+		if line.Words[0] != "errorfile" && line.Words[0] != "http-error" {
 			continue
 		}
-		n, _ := strconv.Atoi(status)
-		switch {
+		if line.Arg(2) == "/dev/null" {
+			c.account.Say(line, convert.NotNeeded, "it has no page")
+			continue
+		}
+		page, err := c.pageOf(s, line)
+		switch n := statusOf(line); {
 		case err != nil:
 			c.account.Say(line, convert.Lost, fmt.Sprintf("%v; write error_pages", err))
 		case n < 400 || n > 599:
@@ -122,7 +162,11 @@ func (c *converter) errorPages(s *section, l *convert.Listener) {
 		case slices.ContainsFunc(l.ErrorPages, func(p registry.ErrorPage) bool { return slices.Contains(p.Status, n) }):
 			c.account.Say(line, convert.Converted, "")
 		default:
-			c.account.Say(line, convert.Converted, "")
+			note := ""
+			if page.Status[0] != n {
+				note = fmt.Sprintf("where no rule answers with it, the page has the status %d, and not the %d of its file", n, page.Status[0])
+			}
+			c.account.Say(line, convert.Converted, note)
 			page.Status = []int{n}
 			l.ErrorPages = append(l.ErrorPages, *page)
 			c.account.Keep(line, &l.Comments, "error_pages")

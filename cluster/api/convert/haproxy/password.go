@@ -30,9 +30,9 @@ func realmOf(args []string) string {
 // challenge reads an http-request auth whose condition names no users.
 func (c *converter) challenge(s *section, line *directive.Directive, args []string, when *formula) []*rule {
 	realm := realmOf(args)
-	kind, body := c.standard(s, 401)
+	page := c.standard(s, 401)
 	field := `Basic realm="` + strings.NewReplacer(`"`, `\"`, `\`, `\\`).Replace(cmp.Or(realm, realmOf([]string{"realm", s.name}))) + `"`
-	does := respond("password", registry.Respond{Status: 401, ContentType: kind, Body: escape(body), Headers: map[string]string{"WWW-Authenticate": escape(field)}})
+	does := respond("password", registry.Respond{Status: 401, ContentType: page.ContentType, Body: escape(page.Body), Headers: map[string]string{"WWW-Authenticate": escape(field)}})
 	does.asks = &asking{realm: realm}
 	return []*rule{{line: line, when: when, does: does}}
 }

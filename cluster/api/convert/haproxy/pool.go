@@ -52,9 +52,10 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 	if !http {
 		c.alwaysPersists(s)
 	}
-	defaults, checked := settings{insecure: c.trustsServers()}, false
+	defaults, checked := settings{insecure: c.trustsServers(), interval: 2 * time.Second, fall: 3, rise: 2}, false
 	var common *settings
 	var spoken speeches
+	all := map[*directive.Directive]settings{}
 	own := c.checksOwnPorts(s, port)
 	for _, line := range s.lines() {
 		switch line.Words[0] {
@@ -93,7 +94,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 			if common == nil || o.check && !checked {
 				common = &o
 			}
-			checked = checked || o.check
+			checked, all[line] = checked || o.check, o
 		case "server-template":
 			o := defaults
 			lost := o.read(line.Words[min(4, len(line.Words)):])
@@ -109,12 +110,13 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 			if common == nil || o.check && !checked {
 				common = &o
 			}
-			checked = checked || o.check
+			checked, all[line] = checked || o.check, o
 		}
 	}
 	if common == nil {
 		common = &defaults
 	}
+	c.reconcile(common, all)
 	c.connections(p, common.speech(s, http), spoken)
 	if to := c.spares[cmp.Or(s.origin, s)]; to != nil {
 		from := c.pool(to, http, port)
@@ -211,6 +213,27 @@ func differs(a, b settings) string {
 	return ""
 }
 
+// reconcile tells of the servers that have other timings than their pool gets. What only some servers ask for, all get.
+func (c *converter) reconcile(common *settings, all map[*directive.Directive]settings) {
+	for _, o := range all {
+		common.close, common.observe = common.close || o.close, common.observe || o.observe
+	}
+	for line, o := range all {
+		var words []string
+		for word, same := range map[string]bool{
+			"inter": o.interval == common.interval, "fastinter": o.fast == common.fast, "downinter": o.slow == common.slow, "fall": o.fall == common.fall,
+			"rise": o.rise == common.rise, "slowstart": o.start == common.start, "on-marked-down": o.close == common.close, "observe": o.observe == common.observe,
+		} {
+			if !same && o.check {
+				words = append(words, word)
+			}
+		}
+		if slices.Sort(words); len(words) > 0 {
+			c.account.Say(line, convert.Converted, "the servers of a pool are checked alike, so this one has the "+strings.Join(words, ", ")+" of another one")
+		}
+	}
+}
+
 // common sets what all servers of a pool have in common.
 func (c *converter) common(s *section, p *convert.Pool, o settings, http bool) {
 	if o.start > 0 {
@@ -280,24 +303,6 @@ func givenHost(s *section) string {
 	return ""
 }
 
-// timeout returns a timeout of a section, and its line if there is one. old is its name in HAProxy 1.x.
-func (c *converter) timeout(s *section, name, old string) (time.Duration, *directive.Directive) {
-	line, value := s.last("timeout", name), 2
-	if line == nil && old != "" {
-		line, value = s.last(old), 1
-	}
-	if line == nil {
-		return 0, nil
-	}
-	d, err := duration(line.Arg(value))
-	if err != nil {
-		c.account.Say(line, convert.Lost, err.Error())
-		return 0, nil
-	}
-	c.account.Say(line, convert.Converted, "")
-	return d, line
-}
-
 // balance sets the algorithm of a pool.
 func (c *converter) balance(s *section, p *convert.Pool, http bool) {
 	if line := s.last("balance"); line != nil {
@@ -317,8 +322,16 @@ func (c *converter) balance(s *section, p *convert.Pool, http bool) {
 			p.Balance = registry.BalanceRandom
 		case name == "uri" && http:
 			p.Balance = registry.BalanceURIHash
+			if slices.Contains(line.Words, "len") || slices.Contains(line.Words, "depth") {
+				outcome, note = convert.Lost, "uri_hash takes the whole path and the query, so paths that begin alike do not stay together: hash a header field or a cookie"
+			} else if !slices.Contains(line.Words, "whole") {
+				note = "uri_hash takes the query as well, so requests for one path can go to several servers"
+			}
 		case name == "hdr" && http && isToken(argument):
 			p.Balance, p.Hash.Name = registry.BalanceHeaderHash, argument
+			if slices.Contains(line.Words, "use_domain_only") {
+				outcome, note = convert.Lost, "header_hash takes the whole value, so the hosts of a domain do not stay together"
+			}
 		case name == "hash":
 			e, err := c.sample(s, argument)
 			switch {
@@ -342,40 +355,7 @@ func (c *converter) balance(s *section, p *convert.Pool, http bool) {
 		c.account.Say(line, outcome, note)
 		c.account.Keep(line, &p.Comments, "balance")
 	}
-	for _, line := range s.lines() {
-		if line.Words[0] != "stick" {
-			continue
-		}
-		words := places(line.Words, "on", "match")
-		if strings.HasPrefix(line.Arg(1), "store-") {
-			if s.last("stick", "on") == nil && s.last("stick", "match") == nil {
-				c.account.Say(line, convert.NotNeeded, "no rule looks for what it stores")
-			} else if strings.HasPrefix(line.Arg(2), sessionID) {
-				c.account.Say(line, convert.Converted, "")
-			} else {
-				c.account.Say(line, convert.Converted, "by a hash, which needs no table")
-			}
-			continue
-		}
-		if strings.HasPrefix(words["on"]+words["match"], sessionID) {
-			c.resumptions = append(c.resumptions, resumption{line, s, p})
-			continue
-		}
-		e, err := c.sample(s, words["on"]+words["match"])
-		switch {
-		case err == nil && e.on == client:
-			p.Balance, p.Hash.Name = registry.BalanceSourceHash, ""
-		case err == nil && e.on == cookie && http:
-			p.Balance, p.Hash.Name = registry.BalanceCookieHash, e.name
-		case err == nil && e.on == field && http:
-			p.Balance, p.Hash.Name = registry.BalanceHeaderHash, e.name
-		default:
-			c.account.Say(line, convert.Lost, "a client stays with its server by its address, a header field or a cookie: write balance or persistence")
-			continue
-		}
-		c.account.Say(line, convert.Converted, "by a hash, which needs no table")
-		c.account.Keep(line, &p.Comments, "balance")
-	}
+	c.stick(s, p, http)
 }
 
 // active returns how many servers are no backups.
@@ -429,12 +409,39 @@ func (c *converter) persistence(s *section, p *convert.Pool) {
 	if domain := strings.TrimPrefix(strings.ToLower(args["domain"]), "."); domain != "" && registry.Unfit("host", domain) == "" {
 		k.Domain = domain
 	}
+	if err := attributes(k, line.Words[2:]); err != nil {
+		c.account.Say(line, convert.Lost, err.Error())
+	}
 	c.account.Say(line, convert.Converted, note)
 	c.account.Keep(line, &p.Comments, "persistence")
 	if learnt := s.last("appsession"); learnt != nil {
 		c.account.Say(learnt, convert.NotNeeded, "the cookie keeps clients on their servers")
 	}
 	p.Persistence = k
+}
+
+// attributes gives a cookie what its line has behind attr.
+func attributes(k *registry.Persistence, words []string) (err error) {
+	for i := 1; i < len(words); i++ {
+		if words[i-1] != "attr" {
+			continue
+		}
+		switch name, value, _ := strings.Cut(strings.ToLower(words[i]), "="); {
+		case name == "samesite" && (value == "lax" || value == "strict" || value == "none"):
+			k.SameSite = registry.SameSite(value)
+		case name == "secure":
+			k.Secure = true
+		case name == "httponly":
+			*k.HTTPOnly = true
+		default:
+			err = unable("the cookie cannot have " + words[i] + ": persistence has path, same_site and max_life")
+		}
+	}
+	if k.SameSite == registry.SameSiteNone && !k.Secure {
+		k.SameSite = ""
+		return unable("browsers refuse SameSite=None without Secure: write same_site and secure of persistence")
+	}
+	return err
 }
 
 func shorten(s string, most int) string { return s[:min(len(s), most)] }

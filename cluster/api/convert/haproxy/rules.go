@@ -30,8 +30,8 @@ func (c *converter) frontendRules(s *section, l *convert.Listener) []*rule {
 		choice = append(choice, c.serverRules(s)...)
 	}
 	choice = append(choice, &rule{line: s.head, when: &formula{op: always}, does: action{answer: func(_ *builder, r *registry.Route) string {
-		kind, body := c.standard(s, 503)
-		r.Respond = &registry.Respond{Status: 503, ContentType: kind, Body: body}
+		page := c.standard(s, 503)
+		r.Respond = &page
 		return "no-backend"
 	}}})
 	var before []*rule
@@ -79,9 +79,17 @@ func (c *converter) useServer(s *section) []*rule {
 			c.account.Say(line, convert.Lost, "a route has a pool: write one with this server alone")
 			continue
 		}
+		c.whole(line)
 		c.account.Say(line, convert.Converted, "")
-		r := c.forward(&only)
-		rules = append(rules, &rule{line: line, when: when, does: r.does})
+		does := c.forward(&only).does
+		forward := does.answer
+		does.answer = func(b *builder, r *registry.Route) string {
+			if c.pool(&only, true, b.bind.port).HealthCheck != nil && len(only.own) < len(s.own) {
+				c.account.Say(line, convert.Lost, "while this server is down, its requests fail, where HAProxy gives them to the others: add these to its pool as backups")
+			}
+			return forward(b, r)
+		}
+		rules = append(rules, &rule{line: line, when: when, does: does})
 	}
 	return rules
 }
@@ -97,8 +105,8 @@ func (c *converter) forward(s *section) *rule {
 		return r
 	}
 	r.does.answer = func(_ *builder, r *registry.Route) string {
-		kind, body := c.standard(s, 503)
-		r.Respond = &registry.Respond{Status: 503, ContentType: kind, Body: body}
+		page := c.standard(s, 503)
+		r.Respond = &page
 		return s.name
 	}
 	return r
@@ -137,7 +145,7 @@ func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule
 		case "option":
 			if line.Arg(1) == "forwarded" && line == s.last("option", "forwarded") {
 				rules = forwarded(line)
-			} else if rules = c.forwardFor(line); len(rules) == 0 || l == nil {
+			} else if rules = c.forwardFor(s, line); len(rules) == 0 {
 				continue
 			}
 		case "unique-id-header":
@@ -180,9 +188,9 @@ func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule
 }
 
 // forwardFor adds the header field of option forwardfor, if it is none that Pharos always sends.
-func (c *converter) forwardFor(line *directive.Directive) []*rule {
+func (c *converter) forwardFor(s *section, line *directive.Directive) []*rule {
 	name := places(line.Args(), "header")["header"]
-	if line.Arg(1) != "forwardfor" || !isToken(name) {
+	if !isToken(name) || line != s.last("option", "forwardfor") {
 		return nil
 	}
 	does, unneeded, err := c.editTo("add", name, "${client.address}", false)

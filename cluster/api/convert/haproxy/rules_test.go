@@ -60,3 +60,33 @@ func TestMonitorURI(t *testing.T) {
 		})
 	}
 }
+
+func TestWhatAFrontendTakesAndAnswers(t *testing.T) {
+	const own = "backend own\nserver s 192.0.2.8:80\nerrorfile 503 testdata/pages/closed.http"
+	checkWays(t, []way{
+		{name: "large header fields", rules: "global\ntune.bufsize 32768\ntune.http.maxhdr 200", has: "header_fields: 200, header_line: 32768, header_size: 32768"},
+		{name: "underscores are refused", rules: "option http-restrict-req-hdr-names reject", has: "underscores: refuse"},
+		{name: "a domain", rules: "use_backend a if { hdr_dom(host) -i example.com }", note: "goes on behind it"},
+		{name: "a redirect that keeps the query", rules: "redirect location /a keep-query", lost: "keeps the query"},
+		{name: "the page of the only backend", rules: "default_backend own\n" + own, has: "Closed"},
+		{name: "the page of one backend of two", rules: "use_backend own if { path /a }\n" + own, lost: "one page for a status"},
+	})
+}
+
+func TestAHostWithAPortIsForThatPort(t *testing.T) {
+	_, draft := checkConversion(t, `defaults
+		mode http
+	frontend web
+		bind :8080,:9090
+		use_backend a if { hdr(host) example.com:8080 }
+		use_backend b if { hdr(host) example.com:9090 }
+	backend a
+		server s 192.0.2.1:80
+	backend b
+		server s 192.0.2.2:80`, "", "")
+	for i, want := range []string{"a", "b"} {
+		if got := fate(draft.Listeners[i], "example.com/"); got != want {
+			t.Errorf("port %d leads to %q, want %q", draft.Listeners[i].Port, got, want)
+		}
+	}
+}

@@ -193,17 +193,19 @@ func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o sett
 		}
 	}
 	s := registry.Server{Address: address, Backup: o.backup, Unchecked: !o.check, MaxRequests: o.most, Weight: o.weight}
-	if s.Weight == nil {
+	if o.disabled { // The servers of one default-server share its weight, so that must stay as it is.
+		s.Weight = new(int)
+	} else if s.Weight == nil {
 		s.Weight = new(int)
 		*s.Weight = 1
-	}
-	if o.disabled {
-		*s.Weight = 0
 	}
 	if i := slices.IndexFunc(p.Servers, func(have registry.Server) bool { return have.Address == address }); i >= 0 {
 		same := &p.Servers[i]
 		if same.Backup == s.Backup {
-			*same.Weight = min(*same.Weight+*s.Weight, 256)
+			weight := min(*same.Weight+*s.Weight, 256)
+			same.Weight = &weight
+		} else if same.Backup {
+			same.Backup, same.Weight = false, s.Weight
 		}
 		c.account.Say(line, convert.Converted, fmt.Sprintf("%s has the same address, and the weight of both", same.Name))
 		return

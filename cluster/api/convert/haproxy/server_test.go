@@ -28,7 +28,46 @@ func TestServersAndBindsMeanWhatTheyMeanToHAProxy(t *testing.T) {
 		{name: "HTTP/2 with a header", rules: own + secure + " alpn h2 send-proxy", lost: "by HTTP/1.1"},
 		{name: "protocols for bytes", rules: "listen bytes\nmode tcp\nbind :81\n" + secure + " alpn mqtt", has: "alpn: [mqtt]"},
 		{name: "a method in lower case", rules: own + "option httpchk get /up\nserver s 192.0.2.8:80 check", has: `send: "get /up HTTP/1.0`},
+		{name: "one server of a default weight is disabled", rules: own + "default-server weight 10\nserver s 192.0.2.8:80\nserver t 192.0.2.9:80 disabled", has: `"192.0.2.8:80", weight: 10}`},
+		{name: "an address twice, with a default weight", rules: own + "default-server weight 10\nserver s 192.0.2.8:80\nserver t 192.0.2.8:80\nserver u 192.0.2.9:80", has: `"192.0.2.9:80", weight: 10}`},
+		{name: "a backup that is a primary too", rules: own + "server s 192.0.2.8:80 backup\nserver t 192.0.2.8:80", has: `"192.0.2.8:80", weight: 1}`},
+		{name: "a chosen server can be down", rules: own + "use-server s if { path /s }\nserver s 192.0.2.8:80 check\nserver t 192.0.2.9:80", lost: "gives them to the others"},
+		{name: "loopback before all addresses", rules: "listen both\nbind 127.0.0.1:81\nbind :81\nserver s 192.0.2.8:80", has: "port: 81\n    protocol: http\n    pool: both\n    underscores: keep\npools"},
+		{name: "one interface", rules: "bind :81 interface eth1", lost: "only those on eth1"},
+		{name: "the version of a bind", rules: "bind :443 ssl crt a.pem ssl-min-ver TLSv1.2\nglobal\nssl-default-bind-options ssl-min-ver TLSv1.3", has: "tls: {certificates: [a]}"},
+		{name: "an old version", rules: "bind :443 ssl crt a.pem ssl-min-ver TLSv1.0", note: "TLS 1.2 at least"},
 		{name: "a bind with a name", rules: "bind lb.example:81", has: "port: 81"},
 		{name: "an address with a mistake", rules: "bind 192.0.2.300:81", lost: "is no address"},
+	})
+}
+
+func TestChecksMeanWhatTheyMeanToHAProxy(t *testing.T) {
+	const two = "backend own\nserver s 192.0.2.8:80 check\nserver t 192.0.2.9:80 check "
+	const inherited = "defaults\nmode http\noption httpchk\nhttp-check send meth GET uri /all\nhttp-check expect status 204\n" + two + "\n"
+	checkWays(t, []way{
+		{name: "other timings", rules: two + "inter 9s fall 3 rise 7", note: "has the inter, rise of another one"},
+		{name: "one server ends its sessions", rules: two + "on-marked-down shutdown-sessions", has: "on_down: close", note: "the on-marked-down of another one"},
+		{name: "a long timeout", rules: two + "\ntimeout check 30s", note: "10s at most"},
+		{name: "rules of the defaults", rules: inherited, has: "expect_status: [204]"},
+		{name: "an option of its own", rules: inherited + "option httpchk GET /own", has: `expect_status: ["200-399"]`},
+		{name: "a request of its own", rules: inherited + "http-check send meth GET uri /own", has: "http: /own"},
+		{name: "a dialogue of its own", rules: "defaults\noption tcp-check\ntcp-check connect port 1\n" + two + "\ntcp-check connect port 2", has: "port: 2"},
+	})
+}
+
+func TestClientsStayWithTheirServers(t *testing.T) {
+	const own = "default_backend own\nbackend own\nserver s 192.0.2.8:80 cookie s\nserver t 192.0.2.9:80 cookie t\n"
+	checkWays(t, []way{
+		{name: "a cookie that servers set", rules: own + "stick on req.cook(SID)\nstick store-response res.cook(SID)", has: "cookie: SID-server"},
+		{name: "a field that servers set", rules: own + "stick on req.hdr(Sid)\nstick store-response res.hdr(Sid)", lost: "write balance or persistence"},
+		{name: "a part of a field", rules: own + "stick on req.hdr(Sid),field(1,.)", lost: "write balance or persistence"},
+		{name: "two rules", rules: own + "stick on req.hdr(Sid)\nstick on src", has: "header_hash", lost: "one hash"},
+		{name: "a rule with a condition", rules: own + "stick on src if { path /a }", note: "whatever the condition says"},
+		{name: "the beginning of the path", rules: own + "balance uri depth 2", lost: "paths that begin alike"},
+		{name: "the path", rules: own + "balance uri", note: "takes the query as well"},
+		{name: "the domain", rules: own + "balance hdr(host) use_domain_only", lost: "the hosts of a domain"},
+		{name: "another hash", rules: own + "balance source", note: "another server once"},
+		{name: "attributes", rules: own + "cookie S insert attr SameSite=None attr Secure", has: "same_site: none"},
+		{name: "an unknown attribute", rules: own + "cookie S insert attr Partitioned", lost: "cannot have Partitioned"},
 	})
 }

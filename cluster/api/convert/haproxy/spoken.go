@@ -106,7 +106,7 @@ func (c *converter) divide(s *section, l *convert.Listener, b bind, rules []divi
 		secure.Protocol, secure.Pool, secure.ServerNames = registry.ProtocolTLS, l.Pool, l.ServerNames
 		l.Protocol, l.ServerNames, l.Pool = registry.ProtocolTCP, nil, c.pool(elsewhere, false, b.port).Name
 		secure.Timeouts = l.Timeouts
-		c.streamTimeouts(s, elsewhere, l)
+		c.streamTimeouts(s, l, elsewhere)
 		l.Others = &registry.Others{TLS: secure.Name}
 		c.keepBeside(at, l, "pool")
 		return
@@ -159,6 +159,6 @@ func (c *converter) beside(s *section, l *convert.Listener, b bind, to *section,
 		return other.Name
 	}
 	other.Pool = c.pool(to, false, b.port).Name
-	c.streamTimeouts(s, to, other)
+	c.streamTimeouts(s, other, to)
 	return other.Name
 }

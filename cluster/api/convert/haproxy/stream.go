@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
@@ -23,6 +22,7 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 	}
 	var rest *section
 	var rules []dividing
+	var byName []*section
 	var served []registry.ServerName // by pools and by other listeners
 	h := &handing{converter: c, from: s, l: l, bind: b, made: map[*section]string{}}
 	isLinked := func(to *section) bool {
@@ -95,7 +95,7 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 			}
 			continue
 		}
-		l.Protocol = registry.ProtocolTLS
+		l.Protocol, byName = registry.ProtocolTLS, append(byName, to)
 		l.ServerNames = append(l.ServerNames, registry.ServerName{Names: names, Pool: c.pool(to, false, b.port).Name})
 		c.account.Keep(line, &l.Comments, fmt.Sprintf("server_names[%d]", len(l.ServerNames)-1))
 	}
@@ -128,7 +128,7 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 			l.Protocol, l.TLS = registry.ProtocolTLS, nil // it only reads the name
 		}
 	}
-	c.streamTimeouts(s, rest, l)
+	c.streamTimeouts(s, l, append(byName, rest)...)
 	c.divide(s, l, b, rules, last, rest)
 }
 
@@ -205,150 +205,4 @@ func isServed(before []registry.ServerName, name string) bool {
 		}
 	}
 	return false
-}
-
-// streamTimeouts sets how long nothing may move on a connection. HAProxy counts both sides.
-func (c *converter) streamTimeouts(s, to *section, l *convert.Listener) {
-	var idle time.Duration
-	if d, line := c.timeout(s, "client", "clitimeout"); line != nil {
-		idle = d
-	}
-	if to != nil {
-		if d, line := c.timeout(to, "server", "srvtimeout"); line != nil && (idle == 0 || d < idle) {
-			idle = d
-		}
-		if d, line := c.timeout(to, "tunnel", ""); line != nil {
-			idle = d
-		}
-	}
-	if idle > 0 {
-		l.Timeouts.Idle = within(idle, 10*time.Millisecond, 168*time.Hour)
-	}
-}
-
-// maxExempt is how many networks client_limit can exempt.
-const maxExempt = 1000
-
-// everyone is each address there is.
-var everyone = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
-
-// sources says whom a listener serves. tcp-request accepts and rejects clients by the first rule that
-// holds.
-func (c *converter) sources(s *section, l *convert.Listener) {
-	var left rest
-	accepted := map[string][]netip.Prefix{} // by the kind of rules, such as connection: accept ends those of its kind
-	for _, line := range s.lines() {
-		if line.Words[0] != "tcp-request" || line.Arg(1) == "inspect-delay" || line.Arg(1) == "session" && line.Arg(2) != "reject" {
-			continue
-		}
-		if c.onlyWaits(s, line) {
-			c.account.Say(line, convert.Converted, "")
-			continue
-		}
-		words, when, err := c.condition(s, line.Words[min(2, len(line.Words)):])
-		action := ""
-		if len(words) > 0 {
-			action = words[0]
-		}
-		accepts := action == "accept"
-		switch {
-		case strings.HasPrefix(action, "track-sc"), strings.HasPrefix(action, "set-var("), action == "capture":
-			continue
-		case !accepts && action != "reject" && action != "silent-drop":
-			c.account.Say(line, convert.Lost, action+" has no counterpart: allow and deny say whom a listener serves")
-			continue
-		case err != nil:
-			c.account.Say(line, convert.Lost, err.Error())
-			continue
-		}
-		_, onHTTP := when.with(asks, yes)
-		switch {
-		case l.Protocol.HTTP() && len(onHTTP) > 0:
-			when = speaks(when, asks)
-		case len(onHTTP) > 0 && (!accepts || rejectsRest(s)):
-			c.account.Say(line, convert.Lost, "a listener refuses clients by their networks, and not by what they speak")
-			when = &formula{op: never}
-			if accepts {
-				when = &formula{op: always} // Otherwise a later rule would refuse everybody.
-			}
-		default:
-			when = speaks(when, hello)
-		}
-		if rest, limits := when.with(over, yes); len(limits) > 0 && !accepts {
-			exempt := accepted[line.Arg(1)]
-			if rest.op == not && rest.parts[0].op == is && rest.parts[0].atom.on == client {
-				exempt, rest = slices.Concat(exempt, rest.parts[0].atom.nets), &formula{op: always}
-			}
-			if exempt = unique(exempt); len(exempt) > maxExempt {
-				c.account.Say(line, convert.Lost, fmt.Sprintf("client_limit can exempt %d networks", maxExempt))
-			} else if routes, err := c.limit(l, line, when, rest, limits, exempt); err != nil || len(routes) > 0 {
-				c.account.Say(line, convert.Lost, "a listener has one limit for all clients but those of some networks: write client_limit")
-			}
-			continue
-		}
-		if accepts && when.op == is && when.atom.on == client {
-			accepted[line.Arg(1)] = append(accepted[line.Arg(1)], when.atom.nets...)
-		}
-		if reason := admit(l, when, accepts, &left); reason != "" {
-			c.account.Say(line, convert.Lost, reason)
-			continue
-		}
-		c.account.Say(line, convert.Converted, "")
-		c.account.Keep(line, &l.Comments, "deny")
-	}
-	switch {
-	case left.refused:
-	case len(l.Deny) == 0:
-		l.Allow = nil // all are served in any case
-	case len(l.Allow) > 0:
-		l.Allow = append(l.Allow, everyone...) // the others are exceptions from deny
-	}
-	l.Allow, l.Deny = unique(l.Allow), apart(l.Deny)
-}
-
-// rejectsRest reports whether a section refuses all clients whose first bytes no rule has accepted.
-func rejectsRest(s *section) bool {
-	line := s.last("tcp-request", "content", "reject")
-	return line != nil && len(line.Words) == 3
-}
-
-// rest says what becomes of clients for whom no rule has held so far.
-type rest struct {
-	decided bool // no further rule counts
-	refused bool
-}
-
-// admit adds networks to allow or deny.
-func admit(l *convert.Listener, when *formula, accepts bool, left *rest) (reason string) {
-	const other = "a listener serves or refuses clients by their networks: write allow and deny"
-	inverted := when.op == not
-	switch {
-	case when.op == never || left.decided:
-		return ""
-	case when.op == always:
-		left.decided, left.refused = true, !accepts
-		if !accepts && len(l.Allow) == 0 {
-			l.Deny = everyone
-		}
-		return ""
-	case inverted:
-		when = when.parts[0]
-	}
-	switch {
-	case when.op != is || when.atom.on != client || accepts && inverted:
-		return other
-	case accepts:
-		l.Allow = append(l.Allow, when.atom.nets...)
-	case inverted:
-		l.Allow = append(l.Allow, when.atom.nets...)
-		left.decided, left.refused = true, true
-	default:
-		l.Deny = append(l.Deny, when.atom.nets...)
-	}
-	return ""
-}
-
-// unique sorts networks and takes out those that are there twice.
-func unique(nets []netip.Prefix) []netip.Prefix {
-	return slices.Compact(slices.SortedFunc(slices.Values(nets), netip.Prefix.Compare))
 }

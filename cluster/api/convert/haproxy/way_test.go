@@ -17,6 +17,7 @@ type way struct {
 	name, rules string
 	goes        map[string]string // For a request such as "host/path Field: value", it has what becomes of it.
 	has         string            // The document has this text.
+	note        string            // The report has this note.
 	lost        string            // The report has this reason. If it is empty, nothing may be lost.
 }
 
@@ -28,6 +29,9 @@ func checkWays(t *testing.T, ways []way) {
 			text := "defaults\n mode http\nbackend a\n server s 192.0.2.1:80\nbackend b\n server s 192.0.2.2:80\nbackend rest\n server s 192.0.2.3:80\n" +
 				"frontend web\n bind :80\n default_backend rest\n" + w.rules + "\n"
 			document, draft := checkConversion(t, text, w.has, w.lost)
+			if !slices.ContainsFunc(draft.Entries, func(e convert.Entry) bool { return strings.Contains(e.Note, w.note) }) {
+				t.Errorf("the report lacks the note %q: %v", w.note, draft.Entries)
+			}
 			for request, want := range w.goes {
 				if got := fate(draft.Listeners[0], request); got != want {
 					t.Errorf("%s: got %q, want %q", request, got, want)

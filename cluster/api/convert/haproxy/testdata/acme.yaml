@@ -15,6 +15,7 @@ listeners:
     port: 80
     protocol: http
     redirect_https: {port: 443, status: 301}
+    underscores: keep
     timeouts: {idle: 50s, exchange: 50s}
     routes:
       - {name: letsencrypt-backend, path_regex: "(?s)/\\.well-known/acme-challenge/.*", pool: letsencrypt-backend}
@@ -23,6 +24,7 @@ listeners:
     port: 443
     protocol: https
     tls: {certificates: [orchard.example]}
+    underscores: keep
     timeouts: {idle: 50s, exchange: 50s}
     routes:
       - name: www-backend

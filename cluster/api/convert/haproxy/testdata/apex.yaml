@@ -9,6 +9,7 @@ listeners:
     port: 80
     protocol: http
     pool: www
+    underscores: keep
     timeouts: {idle: 20s, exchange: 20s}
     route_order: listed
     routes:

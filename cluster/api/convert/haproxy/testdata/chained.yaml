@@ -39,6 +39,7 @@ listeners:
     protocol: https
     pool: pages
     tls: {certificates: [orchard.example]}
+    underscores: keep
     deny: ["198.51.100.0/24"]
     timeouts: {idle: 1m, exchange: 1m}
     routes:

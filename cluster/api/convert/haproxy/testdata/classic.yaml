@@ -9,6 +9,7 @@ listeners:
     port: 80
     protocol: http
     pool: http_back
+    underscores: keep
     timeouts: {idle: 50s, exchange: 50s}
 pools:
   - name: http_back

@@ -8,6 +8,7 @@ listeners:
     port: 80
     protocol: http
     pool: shop
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
 pools:
   - name: shop

@@ -7,9 +7,10 @@ listeners:
     vip: vip-1
     port: 80
     protocol: http
-    pool: app
+    underscores: keep
     timeouts: {idle: 5s, exchange: 5s}
     error_pages:
+      - {status: [403], content_type: text/plain, body: "Keep out"}
       - {status: [503], content_type: "text/html; charset=utf-8", body: "<h1>Sorry</h1>\n"}
     route_order: listed
     routes:
@@ -23,10 +24,20 @@ listeners:
             Service ready.
             </body></html>
           headers: {Cache-Control: no-cache}
+      - {name: deny, path_exact: /private, respond: {status: 403, content_type: text/plain, body: "Keep out"}}
       # the shop is closed until spring
       - name: closed
         path_regex: "(?s)/closed.*"
         respond: {status: 503, content_type: text/html, body: "<h1>Closed</h1>\n"}
+      - name: robots
+        path_exact: /robots.txt
+        respond: {status: 200, content_type: text/plain, body: "User-agent: *\n"}
+      - name: deny-2
+        methods: [PUT]
+        headers:
+          - {name: content-length, regex: ".*[1-9].*"}
+        respond: {status: 403, content_type: text/plain, body: "403 Forbidden\n"}
+      - {name: app, pool: app, variables: true, rewrite: {request_headers: {add: {X-Client: "${client.address}"}}}}
 pools:
   - name: app
     balance: round_robin

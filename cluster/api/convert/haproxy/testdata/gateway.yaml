@@ -8,6 +8,7 @@ listeners:
     vip: vip-1
     port: 80
     protocol: http
+    underscores: keep
     timeouts: {idle: 20s, exchange: 20s}
     route_order: listed
     routes:

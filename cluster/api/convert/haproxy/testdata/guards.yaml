@@ -8,6 +8,7 @@ listeners:
     port: 80
     protocol: http
     pool: app
+    underscores: keep
     deny: ["198.51.100.0/24", "203.0.113.9/32"]
     client_limit: {rate: 100, burst: 1000}
     timeouts: {idle: 30s, exchange: 30s}

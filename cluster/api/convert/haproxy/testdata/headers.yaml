@@ -7,6 +7,7 @@ listeners:
     vip: vip-1
     port: 80
     protocol: http
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     route_order: listed
     routes:

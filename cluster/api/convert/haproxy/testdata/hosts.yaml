@@ -9,6 +9,7 @@ listeners:
     port: 80
     protocol: http
     pool: site
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     route_order: listed
     routes:

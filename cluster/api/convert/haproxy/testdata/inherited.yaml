@@ -13,7 +13,8 @@ listeners:
     vip: vip-1
     port: 80
     protocol: http
-    timeouts: {idle: 30s, exchange: 30s}
+    underscores: keep
+    timeouts: {idle: 30s, exchange: 10m}
     route_order: listed
     routes:
       - {name: reports, path_regex: "(?s)/reports.*", pool: reports}
@@ -23,7 +24,8 @@ listeners:
     port: 443
     protocol: https
     tls: {certificates: [orchard.example]}
-    timeouts: {idle: 30s, exchange: 30s}
+    underscores: keep
+    timeouts: {idle: 30s, exchange: 10m}
     route_order: listed
     routes:
       - {name: reports, path_regex: "(?s)/reports.*", pool: reports}

@@ -10,6 +10,7 @@ listeners:
     port: 80
     protocol: http
     pool: pages
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     routes:
       - name: reports

@@ -16,6 +16,7 @@ listeners:
     port: 80
     protocol: http
     pool: web
+    underscores: keep
     timeouts: {idle: 20s, exchange: 20s}
     routes:
       - {name: web, path_exact: /login, pool: web, limits: [{rate: 2, burst: 20}]}
@@ -24,6 +25,7 @@ listeners:
     vip: vip-1
     port: 8080
     protocol: http
+    underscores: keep
     timeouts: {idle: 20s, exchange: 20s}
     routes:
       - {name: shop, pool: shop, limits: [{rate: 2, burst: 20, status: ["400-499"]}]}

@@ -8,6 +8,7 @@ listeners:
     vip: vip-1
     port: 80
     protocol: http
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     compress: {encodings: [gzip], types: [text/css, text/javascript, application/json]}
     route_order: listed

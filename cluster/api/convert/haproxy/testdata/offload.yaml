@@ -10,6 +10,7 @@ listeners:
     port: 5000
     protocol: http
     pool: app
+    underscores: keep
     timeouts: {header: 10s, idle: 10s, exchange: 1m}
     routes:
       - name: static

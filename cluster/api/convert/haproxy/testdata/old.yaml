@@ -7,6 +7,7 @@ listeners:
     vip: vip-1
     port: 80
     protocol: http
+    underscores: keep
     timeouts: {idle: 50s, exchange: 50s}
     route_order: listed
     routes:

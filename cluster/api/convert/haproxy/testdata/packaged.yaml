@@ -11,6 +11,7 @@ listeners:
     port: 80
     protocol: http
     pool: app
+    underscores: keep
     timeouts: {header: 10s, idle: 10s, exchange: 1m}
     routes:
       - name: static

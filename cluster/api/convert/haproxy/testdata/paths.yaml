@@ -8,6 +8,7 @@ listeners:
     port: 80
     protocol: http
     pool: web
+    underscores: keep
     timeouts: {idle: 1m, exchange: 1m}
     route_order: listed
     routes:

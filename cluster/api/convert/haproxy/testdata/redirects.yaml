@@ -15,6 +15,7 @@ listeners:
     port: 80
     protocol: http
     redirect_https: {port: 443, status: 301}
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     route_order: listed
     routes:
@@ -31,6 +32,7 @@ listeners:
     protocol: https
     pool: app
     tls: {certificates: [orchard.example]}
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     route_order: listed
     routes:

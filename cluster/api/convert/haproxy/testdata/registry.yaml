@@ -9,6 +9,7 @@ listeners:
     port: 80
     protocol: http
     pool: registry
+    underscores: keep
     timeouts: {idle: 5m, exchange: 5m}
     route_order: listed
     routes:

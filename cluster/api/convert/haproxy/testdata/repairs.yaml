@@ -8,6 +8,7 @@ listeners:
     vip: vip-1
     port: 80
     protocol: http
+    underscores: keep
     timeouts: {idle: 10s, exchange: 10s}
     error_pages:
       - {status: [503], content_type: "text/html; charset=utf-8", body: "<h1>Sorry</h1>\n"}

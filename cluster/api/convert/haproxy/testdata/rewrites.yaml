@@ -8,6 +8,7 @@ listeners:
     port: 80
     protocol: http
     pool: web
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     route_order: listed
     routes:

@@ -15,6 +15,7 @@ listeners:
     port: 80
     protocol: http
     redirect_https: {port: 443, status: 301}
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     routes:
       - name: acme
@@ -28,6 +29,7 @@ listeners:
     tls:
       certificates: [orchard.example]
       ciphers: [TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256]
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     route_order: listed
     routes:

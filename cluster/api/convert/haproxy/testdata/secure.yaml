@@ -21,6 +21,7 @@ listeners:
         (CERTIFICATE)
       # Each node needs this file, under its whole path.
       client_crl_files: [/etc/haproxy/partners.crl]
+    underscores: keep
     accept_proxy: ["0.0.0.0/0", "::/0"]
     timeouts: {idle: 30s, exchange: 30s}
     routes:

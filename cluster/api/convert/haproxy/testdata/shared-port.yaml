@@ -43,12 +43,14 @@ listeners:
     port: 18444
     protocol: http
     redirect_https: {port: 443, status: 301}
+    underscores: keep
     timeouts: {idle: 1m, exchange: 1m}
   # HAProxy reads bytes here, and clients often get no answer.
   - name: forgotten
     vip: vip-1
     port: 8090
     protocol: http
+    underscores: keep
     timeouts: {idle: 1m, exchange: 1m}
     route_order: listed
     routes:

@@ -9,6 +9,7 @@ listeners:
     port: 80
     protocol: http
     pool: pages
+    underscores: keep
     timeouts: {header: 15s, idle: 1s, exchange: 25s, tunnel: 1h}
     route_order: listed
     routes:

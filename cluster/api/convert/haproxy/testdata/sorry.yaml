@@ -8,6 +8,7 @@ listeners:
     vip: vip-1
     port: 80
     protocol: http
+    underscores: keep
     timeouts: {idle: 20s, exchange: 20s}
     routes:
       - name: shop
@@ -19,6 +20,7 @@ listeners:
     vip: vip-1
     port: 3128
     protocol: http
+    underscores: keep
     timeouts: {idle: 20s, exchange: 20s}
     routes:
       - name: pages
@@ -30,6 +32,7 @@ listeners:
     port: 8080
     protocol: http
     pool: pair
+    underscores: keep
     timeouts: {idle: 20s, exchange: 20s}
     error_pages:
       - {status: [503], content_type: "text/html; charset=utf-8", body: "<h1>Sorry</h1>\n"}

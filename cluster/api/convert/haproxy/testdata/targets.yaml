@@ -14,6 +14,7 @@ listeners:
     port: 80
     protocol: http
     pool: pages
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     route_order: listed
     routes:
@@ -32,6 +33,7 @@ listeners:
     vip: vip-1
     port: 8081
     protocol: http
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     route_order: listed
     routes:
@@ -66,6 +68,7 @@ listeners:
     port: 8082
     protocol: http
     pool: pages
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     route_order: listed
     routes:
@@ -100,6 +103,7 @@ listeners:
       client_auth: optional
       client_ca: |
         (CERTIFICATE)
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     route_order: listed
     routes:
@@ -123,6 +127,7 @@ listeners:
     protocol: https
     pool: pages
     tls: {certificates: [orchard.example]}
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     routes:
       - name: deny

@@ -8,6 +8,7 @@ listeners:
     vip: vip-1
     port: 80
     protocol: http
+    underscores: keep
     client_limit: {rate: 1000, burst: 10000}
     timeouts: {header: 10s, idle: 10s, exchange: 15m}
     compress: {encodings: [gzip], types: [text/html, text/plain]}

@@ -9,6 +9,7 @@ listeners:
     port: 80
     protocol: http
     pool: pages
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     route_order: listed
     routes:
@@ -57,6 +58,7 @@ listeners:
     port: 8081
     protocol: http
     pool: pages
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     route_order: listed
     routes:
@@ -79,6 +81,7 @@ listeners:
     vip: vip-1
     port: 8082
     protocol: http
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     routes:
       - name: assets

@@ -8,6 +8,7 @@ listeners:
     port: 80
     protocol: http
     pool: pages
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     route_order: listed
     routes:
@@ -25,6 +26,7 @@ listeners:
     vip: vip-1
     port: 8081
     protocol: http
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     route_order: listed
     routes:
@@ -130,6 +132,7 @@ listeners:
     port: 8082
     protocol: http
     pool: pages
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     route_order: listed
     routes:

@@ -9,6 +9,7 @@ listeners:
     port: 80
     protocol: http
     pool: app
+    underscores: keep
     timeouts: {idle: 5s, exchange: 5s}
 pools:
   - name: app

@@ -1,0 +1,78 @@
+package haproxy
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// hostsAtPorts is hosts for a frontend that may have several ports. There, a host such as example.com:8080 is only for the
+// listener at that port. Any other port may be one that a router in front translates.
+func (c *converter) hostsAtPorts(s *section, texts []text) (*formula, error) {
+	var anywhere []text
+	var any []*formula
+	for _, t := range texts {
+		bare := text{t.how, withoutPort(t.text), t.fold}
+		number := strings.TrimPrefix(t.text[len(bare.text):], ":")
+		if t.how == match || number == "" || !c.hasAmongOthers(s, number) || slices.Contains(texts, bare) {
+			anywhere = append(anywhere, t)
+			continue
+		}
+		f, err := numbers(ownPort, []string{number})
+		if err == nil && bare.text != "" {
+			var named *formula
+			if named, err = hosts(host, []text{t}); err == nil {
+				f = join(and, f, named)
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+		any = append(any, f)
+	}
+	if len(anywhere) == 0 {
+		return join(or, any...), nil
+	}
+	f, err := hosts(host, anywhere)
+	if err != nil {
+		return nil, err
+	}
+	return join(or, append(any, f)...), nil
+}
+
+// hasAmongOthers reports whether a section listens to a port, and to others as well.
+func (c *converter) hasAmongOthers(s *section, number string) bool {
+	found := map[bool]bool{}
+	for _, b := range c.listensTo(s) {
+		found[strconv.Itoa(int(b.port)) == number] = true
+	}
+	return len(found) == 2
+}
+
+// hosts makes conditions on a host, which is compared in lower case and without its port.
+func hosts(on subject, texts []text) (*formula, error) {
+	var out []text
+	for _, t := range texts {
+		if t.how != match {
+			t.text = withoutPort(strings.ToLower(t.text))
+		}
+		if t.fold = t.fold && t.how == match; t.how == domain && strings.Contains(t.text, ".") {
+			name := strings.Trim(t.text, ".")
+			out = append(out, text{equal, name, false}, text{end, "." + name, false})
+			continue
+		}
+		if t.text == "" {
+			return nil, unable("a route cannot ask for an empty host")
+		}
+		out = append(out, t)
+	}
+	return newAtom(atom{on: on, texts: out}), nil
+}
+
+// withoutPort takes the port from a host.
+func withoutPort(name string) string {
+	if i := strings.LastIndexByte(name, ':'); i >= 0 && !strings.HasSuffix(name, "]") && i < len(name)-1 && strings.Trim(name[i+1:], "0123456789") == "" {
+		return name[:i]
+	}
+	return name
+}

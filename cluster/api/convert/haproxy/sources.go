@@ -1,0 +1,178 @@
+package haproxy
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+)
+
+// This file is about the rules of tcp-request, which say whom a listener serves.
+
+// maxExempt is how many networks client_limit can exempt.
+const maxExempt = 1000
+
+// everyone is each address there is.
+var everyone = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
+
+// sources says whom a listener serves. tcp-request accepts and rejects clients by the first rule that
+// holds.
+func (c *converter) sources(s *section, l *convert.Listener) {
+	rules := map[string][]admission{}       // by their kind, such as connection: accept ends only those of its kind
+	accepted := map[string][]netip.Prefix{} // likewise
+	for _, line := range s.lines() {
+		if line.Words[0] != "tcp-request" || line.Arg(1) == "inspect-delay" {
+			continue
+		}
+		if c.onlyWaits(s, line) {
+			c.account.Say(line, convert.Converted, "")
+			continue
+		}
+		words, when, err := c.condition(s, line.Words[min(2, len(line.Words)):])
+		action := ""
+		if len(words) > 0 {
+			action = words[0]
+		}
+		accepts := action == "accept"
+		switch {
+		case strings.HasPrefix(action, "track-sc"), strings.HasPrefix(action, "set-var("), action == "capture":
+			continue
+		case !accepts && action != "reject" && action != "silent-drop":
+			c.account.Say(line, convert.Lost, action+" has no counterpart: allow and deny say whom a listener serves")
+			continue
+		case err != nil:
+			c.account.Say(line, convert.Lost, err.Error())
+			continue
+		}
+		_, onHTTP := when.with(asks, yes)
+		switch {
+		case l.Protocol.HTTP() && len(onHTTP) > 0:
+			when = speaks(when, asks)
+		case len(onHTTP) > 0 && (!accepts || rejectsRest(s)):
+			c.account.Say(line, convert.Lost, "a listener refuses clients by their networks, and not by what they speak")
+			when = &formula{op: never}
+			if accepts {
+				when = &formula{op: always} // Otherwise a later rule would refuse everybody.
+			}
+		default:
+			when = speaks(when, hello)
+		}
+		if rest, limits := when.with(over, yes); len(limits) > 0 && !accepts {
+			exempt := accepted[line.Arg(1)]
+			if rest.op == not && rest.parts[0].op == is && rest.parts[0].atom.on == client {
+				exempt, rest = slices.Concat(exempt, rest.parts[0].atom.nets), &formula{op: always}
+			}
+			if exempt = unique(exempt); len(exempt) > maxExempt {
+				c.account.Say(line, convert.Lost, fmt.Sprintf("client_limit can exempt %d networks", maxExempt))
+			} else if routes, err := c.limit(l, line, when, rest, limits, exempt); err != nil {
+				c.account.Say(line, convert.Lost, err.Error())
+			} else if len(routes) > 0 {
+				c.account.Say(line, convert.Lost, "a listener has one limit for all clients but those of some networks: write client_limit")
+			}
+			continue
+		}
+		if accepts && when.op == is && when.atom.on == client {
+			accepted[line.Arg(1)] = append(accepted[line.Arg(1)], when.atom.nets...)
+		}
+		before := rules[line.Arg(1)]
+		_, named := when.with(client, yes)
+		switch {
+		case len(before) > 0 && before[len(before)-1].when.op == always: // No client gets to this rule.
+		case !onlyNetworks(when):
+			c.account.Say(line, convert.Lost, "a listener serves or refuses clients by their networks: write allow and deny")
+			continue
+		default:
+			if len(named) > 0 && (line.Arg(1) == "connection" && len(l.AcceptProxy) > 0 || s.last("http-request", "set-src") != nil) {
+				c.account.Say(line, convert.Lost, "HAProxy compares the address of the proxy in front here, and allow and deny that of the client whom it names: let a firewall say who may connect")
+			}
+			rules[line.Arg(1)] = append(before, admission{when, accepts})
+		}
+		c.account.Say(line, convert.Converted, "")
+		c.account.Keep(line, &l.Comments, "deny")
+	}
+	admit(l, rules)
+}
+
+// rejectsRest reports whether a section refuses all clients whose first bytes no rule has accepted.
+func rejectsRest(s *section) bool {
+	line := s.last("tcp-request", "content", "reject")
+	return line != nil && len(line.Words) == 3
+}
+
+// admission is a rule that accepts or rejects clients by their networks.
+type admission struct {
+	when    *formula
+	accepts bool
+}
+
+// onlyNetworks reports whether a condition depends on nothing but the client's address.
+func onlyNetworks(f *formula) bool {
+	if f.op == is {
+		return f.atom.on == client
+	}
+	return !slices.ContainsFunc(f.parts, func(part *formula) bool { return !onlyNetworks(part) })
+}
+
+// admit makes allow and deny of rules. In HAProxy, the first rule of each kind that holds decides, and in a listener the
+// smallest network. So a network is listed where the rules treat it otherwise than the addresses around it.
+func admit(l *convert.Listener, kinds map[string][]admission) {
+	var all []netip.Prefix
+	named := map[*atom]map[netip.Prefix]bool{}
+	for _, rules := range kinds {
+		for _, r := range rules {
+			_, atoms := r.when.with(client, yes)
+			for _, a := range atoms {
+				all, named[a] = append(all, a.nets...), map[netip.Prefix]bool{}
+				for _, n := range a.nets {
+					named[a][n] = true
+				}
+			}
+		}
+	}
+	// served is for those clients of a network who are in no smaller one that a rule names.
+	served := func(n netip.Prefix) bool {
+		contains := func(a *atom) truth {
+			for around := n; around.IsValid(); around = wider(around) {
+				if named[a][around] {
+					return yes
+				}
+			}
+			return no
+		}
+		for _, rules := range kinds {
+			first := slices.IndexFunc(rules, func(r admission) bool {
+				holds, _ := r.when.value(contains)
+				return holds == yes
+			})
+			if first >= 0 && !rules[first].accepts {
+				return false
+			}
+		}
+		return true
+	}
+	for _, n := range unique(all) {
+		switch inside := served(n); {
+		case inside == served(wider(n)):
+		case inside:
+			l.Allow = append(l.Allow, n)
+		default:
+			l.Deny = append(l.Deny, n)
+		}
+	}
+	switch unnamed := served(netip.Prefix{}); {
+	case unnamed && len(l.Allow) > 0:
+		l.Allow = unique(append(l.Allow, everyone...)) // the others are exceptions from deny
+	case !unnamed && len(l.Allow) == 0:
+		l.Deny = everyone
+	}
+}
+
+// wider returns the network that has twice the addresses. It is not valid if there is none.
+func wider(n netip.Prefix) netip.Prefix { return netip.PrefixFrom(n.Addr(), n.Bits()-1).Masked() }
+
+// unique sorts networks and takes out those that are there twice.
+func unique(nets []netip.Prefix) []netip.Prefix {
+	return slices.Compact(slices.SortedFunc(slices.Values(nets), netip.Prefix.Compare))
+}

@@ -1,0 +1,72 @@
+package haproxy
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// stick keeps clients on their servers where HAProxy does it by a table. Of several rules, HAProxy tries the first one first.
+func (c *converter) stick(s *section, p *convert.Pool, http bool) {
+	learns := slices.ContainsFunc(s.own, func(d *directive.Directive) bool {
+		return begins(d, "stick", "store-response") && !strings.HasPrefix(d.Arg(2), sessionID)
+	})
+	hashed := false
+	for _, line := range s.lines() {
+		if line.Words[0] != "stick" {
+			continue
+		}
+		words := places(line.Words, "on", "match")
+		if strings.HasPrefix(line.Arg(1), "store-") {
+			if s.last("stick", "on") == nil && s.last("stick", "match") == nil {
+				c.account.Say(line, convert.NotNeeded, "no rule looks for what it stores")
+			} else if strings.HasPrefix(line.Arg(2), sessionID) || learns {
+				c.account.Say(line, convert.Converted, "")
+			} else {
+				c.account.Say(line, convert.Converted, "by a hash, which needs no table")
+			}
+			continue
+		}
+		if strings.HasPrefix(words["on"]+words["match"], sessionID) {
+			c.resumptions = append(c.resumptions, resumption{line, s, p})
+			continue
+		}
+		e, err := c.sample(s, words["on"]+words["match"])
+		note := "by a hash, which needs no table"
+		switch {
+		case hashed:
+			c.account.Say(line, convert.Lost, "a pool has one hash, which is that of an earlier rule: persistence keeps clients of HTTP by a cookie")
+			continue
+		case err == nil && learns && e.on == cookie && http:
+			// A hash of the value that a server has chosen would lead to another server.
+			if p.Persistence == nil {
+				p.Persistence = &registry.Persistence{Cookie: shorten(e.name, 56) + "-server"}
+			}
+			c.account.Say(line, convert.Converted, "Pharos sets a cookie of its own, "+p.Persistence.Cookie+": clients that do not send it back do not stay")
+			c.account.Keep(line, &p.Comments, "persistence")
+			continue
+		case err != nil || len(e.others) > 0 || learns && e.on != client:
+			c.account.Say(line, convert.Lost, noStick)
+			continue
+		case e.on == client:
+			p.Balance, p.Hash.Name = registry.BalanceSourceHash, ""
+		case e.on == cookie && http:
+			p.Balance, p.Hash.Name = registry.BalanceCookieHash, e.name
+		case e.on == field && http:
+			p.Balance, p.Hash.Name = registry.BalanceHeaderHash, e.name
+		default:
+			c.account.Say(line, convert.Lost, noStick)
+			continue
+		}
+		if hashed = true; slices.Contains(line.Words, "if") || slices.Contains(line.Words, "unless") {
+			note += ", and whatever the condition says"
+		}
+		c.account.Say(line, convert.Converted, note)
+		c.account.Keep(line, &p.Comments, "balance")
+	}
+}
+
+const noStick = "a client stays with its server by its address, a header field or a cookie: write balance or persistence"

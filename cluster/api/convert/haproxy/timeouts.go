@@ -1,0 +1,104 @@
+package haproxy
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+)
+
+// longest is the longest time for which a listener can wait.
+const longest = 168 * time.Hour
+
+// timeout returns a timeout of a section, and its line if there is one. old is its name in HAProxy 1.x.
+func (c *converter) timeout(s *section, name, old string) (time.Duration, *directive.Directive) {
+	line, value := s.last("timeout", name), 2
+	if line == nil && old != "" {
+		line, value = s.last(old), 1
+	}
+	if line == nil {
+		return 0, nil
+	}
+	d, err := duration(line.Arg(value))
+	if err != nil {
+		c.account.Say(line, convert.Lost, err.Error())
+		return 0, nil
+	}
+	switch {
+	case d > 0:
+		c.account.Say(line, convert.Converted, "")
+	case name == "client" || name == "server" || name == "connect":
+		c.account.Say(line, convert.Converted, "0 is no limit, and the document has the longest time that it can have")
+		return longest, line
+	default:
+		c.account.Say(line, convert.NotNeeded, "0 is the same as none")
+		return 0, nil
+	}
+	return d, line
+}
+
+// httpTimeouts sets how long an HTTP listener waits for its clients.
+func (c *converter) httpTimeouts(s *section, l *convert.Listener) {
+	t := &l.Timeouts
+	if d, line := c.timeout(s, "client", "clitimeout"); line != nil {
+		t.Exchange = within(d, 10*time.Millisecond, longest)
+		t.Idle = t.Exchange
+	}
+	if d, line := c.timeout(s, "http-request", ""); line != nil {
+		t.Header = within(d, 10*time.Millisecond, time.Hour)
+		t.Idle = t.Header
+	}
+	if d, line := c.timeout(s, "http-keep-alive", ""); line != nil {
+		t.Idle = within(d, 10*time.Millisecond, longest)
+	}
+}
+
+// backendTimeouts has an HTTP listener wait as long as the most patient of its backends: for the next part of a response,
+// and after an upgrade.
+func (c *converter) backendTimeouts(l *convert.Listener, backends []*section) {
+	t := &l.Timeouts
+	client := t.Exchange
+	for _, to := range backends {
+		server, line := c.timeout(to, "server", "srvtimeout")
+		if line == nil {
+			c.account.Say(to.head, convert.Converted, "without timeout server, HAProxy waits for ever, and Pharos for 60s: timeouts.response of the pool says it")
+		}
+		if server > cmp.Or(t.Exchange, time.Minute) {
+			t.Exchange = min(server, longest)
+		}
+	}
+	tunnel := c.quiet(client, backends)
+	if tunnel > time.Hour || tunnel > 0 && slices.ContainsFunc(backends, func(to *section) bool { return to.last("timeout", "tunnel") != nil }) {
+		t.Tunnel = tunnel
+	}
+}
+
+// streamTimeouts sets how long nothing may move on a connection to one of some backends. These may be nil.
+func (c *converter) streamTimeouts(s *section, l *convert.Listener, backends ...*section) {
+	client, _ := c.timeout(s, "client", "clitimeout")
+	if idle := c.quiet(client, backends); idle > 0 {
+		l.Timeouts.Idle = idle
+	} else if l.Pool != "" || len(l.ServerNames) > 0 {
+		c.account.Say(s.head, convert.Converted, "without timeouts, HAProxy keeps an idle connection for ever, and Pharos for 1h: timeouts.idle of the listener says it")
+	}
+}
+
+// quiet returns the longest time for which one of some backends lets a connection be idle, or 0 if none has a timeout.
+// HAProxy counts both sides, unless the backend has timeout tunnel.
+func (c *converter) quiet(client time.Duration, backends []*section) time.Duration {
+	var most time.Duration
+	for _, to := range backends {
+		if to == nil {
+			continue
+		}
+		server, _ := c.timeout(to, "server", "srvtimeout")
+		tunnel, _ := c.timeout(to, "tunnel", "")
+		most = max(most, cmp.Or(tunnel, min(client, server), client, server))
+	}
+	if most = cmp.Or(most, client); most == 0 {
+		return 0
+	}
+	return within(most, 10*time.Millisecond, longest)
+}
