@@ -14,6 +14,7 @@ listeners:
     port: 80
     protocol: http
     pool: pages
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     route_order: listed
     routes:
@@ -26,12 +27,13 @@ listeners:
       - {name: pictures, query_regex: ".*\\.png", pool: pictures}
       - {name: pictures-2, path_regex: "(?s).*\\.png", query_regex: "^$", pool: pictures}
       - {name: pictures-3, path_exact: /logo, query_regex: "^$", pool: pictures}
-      - {name: pictures-4, path_regex: "(?s).*\\A/img(/).*", pool: pictures}
+      - {name: pictures-4, path_regex: "(?s)/img(/).*", pool: pictures}
       - {name: pictures-5, path_regex: "(?s)/img(/|$).*", query_regex: "^$", pool: pictures}
   - name: fields
     vip: vip-1
     port: 8081
     protocol: http
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     route_order: listed
     routes:
@@ -66,6 +68,7 @@ listeners:
     port: 8082
     protocol: http
     pool: pages
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     route_order: listed
     routes:
@@ -100,6 +103,7 @@ listeners:
       client_auth: optional
       client_ca: |
         (CERTIFICATE)
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     route_order: listed
     routes:
@@ -123,6 +127,7 @@ listeners:
     protocol: https
     pool: pages
     tls: {certificates: [orchard.example]}
+    underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     routes:
       - name: deny
