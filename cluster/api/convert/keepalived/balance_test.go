@@ -23,7 +23,7 @@ func TestSchedulers(t *testing.T) {
 		{name: "a server for each datagram", text: lvs("protocol UDP; ops;" + two), lost: []string{"ops"}},
 		{name: "a server for each network", text: lvs("persistence_timeout; persistence_granularity 255.255.0.0;" + two), lost: []string{"persistence_granularity"}},
 		{name: "a quorum alone moves nothing", text: vrrp("") + lvs("quorum 6;"+two), lacks: []string{"min_healthy:"}},
-		{name: "a quorum calls the sorry server", text: vrrp("") + lvs("quorum 6; sorry_server 198.51.100.9 80;" + two), lost: []string{"quorum"}},
+		{name: "a quorum calls the sorry server", text: vrrp("") + lvs("quorum 6; sorry_server 198.51.100.9 80;"+two), lost: []string{"quorum"}},
 		{name: "a quorum that each server has", text: lvs("quorum 2; sorry_server 198.51.100.9 80;" + two)},
 		{name: "a granularity turns persistence on", text: lvs("persistence_granularity 255.255.255.255;" + two), has: []string{"balance: source_hash"}},
 		{name: "high weights keep their proportion", text: lvs(realServer("1 80", "weight 1000") + realServer("2 80", "weight 500")), has: []string{"weight: 256", "weight: 128"}},
