@@ -122,7 +122,7 @@ func TestRoutesOfTheWholeConfiguration(t *testing.T) {
 		{Name: "exact", Match: route.Rule{Path: "/", PathKind: route.Exact}, Targets: []proxy.Target{{Pool: "app", Weight: 1}}},
 		{
 			Name: "regex", Match: route.Rule{Path: "/u/([0-9]+)", PathKind: route.Regex}, Targets: []proxy.Target{{Pool: "app", Weight: 1}},
-			Steps: []step.Step{&step.Rewrite{Path: "/user/${1}", Regex: regexp.MustCompile(`\A(?:/u/([0-9]+))\z`)}},
+			Steps: []step.Step{&step.Rewrite{Path: "/user/${1}", Regex: regexp.MustCompile(`\A(?s:/u/([0-9]+))\z`)}},
 		},
 		{
 			Name: "moved", Match: route.Rule{Hosts: []string{"old.example.com"}},
