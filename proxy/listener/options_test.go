@@ -1,7 +1,6 @@
 package listener
 
 import (
-	"net"
 	"net/netip"
 	"testing"
 
@@ -11,21 +10,7 @@ import (
 // Accepted connections inherit the options of the listening socket, so that no
 // call is needed for each.
 func TestAcceptedConnectionsAreKeptAlive(t *testing.T) {
-	s, err := Bind(netip.MustParseAddrPort("127.0.0.1:0"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = s.Close() }()
-	c, err := net.Dial("tcp", s.Address().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = c.Close() }()
-	fd, ok := s.AcceptQueued()
-	if !ok {
-		t.Fatal("nobody waits")
-	}
-	defer func() { _ = unix.Close(fd) }()
+	fd := accepted(t)
 	for name, row := range map[string]struct{ level, option, want int }{
 		"SO_KEEPALIVE":     {unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1},
 		"TCP_KEEPIDLE":     {unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, 60},

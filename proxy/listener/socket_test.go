@@ -105,18 +105,19 @@ func TestAcceptQueued(t *testing.T) {
 	}
 }
 
-// A client that stopped reading once held 4 MB of the kernel's memory.
-func TestLittleWaitsForAClientThatDoesNotRead(t *testing.T) {
+// accepted returns the descriptor of a connection that a new listening socket has accepted.
+func accepted(t *testing.T) int {
+	t.Helper()
 	s, err := Bind(netip.MustParseAddrPort("127.0.0.1:0"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = s.Close() }()
+	t.Cleanup(func() { _ = s.Close() })
 	c, err := net.Dial("tcp", s.Address().String())
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = c.Close() }()
+	t.Cleanup(func() { _ = c.Close() })
 	if _, err := unix.Poll([]unix.PollFd{{Fd: int32(s.fd), Events: unix.POLLIN}}, 30_000); err != nil && err != unix.EINTR {
 		t.Fatal(err)
 	}
@@ -124,7 +125,14 @@ func TestLittleWaitsForAClientThatDoesNotRead(t *testing.T) {
 	if !ok {
 		t.Fatal("the connection is not there")
 	}
-	defer func() { _ = unix.Close(fd) }()
+	t.Cleanup(func() { _ = unix.Close(fd) })
+	return fd
+}
+
+// A client that stopped reading once held 4 MB of the kernel's memory.
+func TestLittleWaitsForAClientThatDoesNotRead(t *testing.T) {
+	fd := accepted(t)
+	var err error
 	for piece := make([]byte, 64<<10); err == nil; {
 		_, err = unix.Write(fd, piece)
 	}

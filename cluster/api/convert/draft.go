@@ -3,6 +3,7 @@ package convert
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/registry"
@@ -151,4 +152,9 @@ func (d *Draft) ReadFile(name string) ([]byte, error) {
 	data, err := d.System.ReadFile(name)
 	d.read += len(data) + 4096 // a file also takes time if it is empty
 	return data, err
+}
+
+// Everyone returns the networks that contain all addresses: that of IPv4, and then that of IPv6.
+func Everyone() []netip.Prefix {
+	return []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
 }

@@ -182,7 +182,7 @@ func (c *converter) bindTerms(l *convert.Listener, b bind) {
 	case b.local: // anybody could name the VIP in a header, and pass for a program on the nodes
 		c.account.Say(b.line, convert.Lost, "a listener cannot be for programs on the nodes alone and take the clients that they name: write accept_proxy with the VIP, and allow for these clients")
 	default:
-		l.AcceptProxy = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
+		l.AcceptProxy = convert.Everyone()
 		c.account.Say(b.line, convert.Converted, "accept_proxy should have only the networks of the proxies in front")
 	}
 	if name := last("interface"); name != "" && b.address == "" && !b.local {

@@ -28,7 +28,7 @@ func (c *converter) limit(l *convert.Listener, line *directive.Directive, when, 
 		return nil, unable("with HTTP, Pharos limits the rate of requests, of which one connection has many: write client_limit with such a rate, or with connections")
 	}
 	if r.onlyIPv4 {
-		exempt = unique(slices.Concat(exempt, everyone[1:]))
+		exempt = unique(slices.Concat(exempt, convert.Everyone()[1:]))
 	}
 	note := "clients that exceed it are answered by 429"
 	if l != nil && !l.Protocol.HTTP() {
@@ -40,7 +40,7 @@ func (c *converter) limit(l *convert.Listener, line *directive.Directive, when, 
 	}
 	c.account.Say(line, convert.Converted, note+", and each route counts by itself")
 	if r.onlyIPv4 {
-		rest = join(and, rest, newAtom(atom{on: client, nets: everyone[:1]}))
+		rest = join(and, rest, newAtom(atom{on: client, nets: convert.Everyone()[:1]}))
 	}
 	limit := registry.RouteLimit{Rate: r.perSecond, Burst: r.burst, Status: r.statuses, Requests: r.connections, IPv6Prefix: r.ipv6Prefix}
 	if r.key != registry.ClientKeyAddress {
@@ -122,7 +122,7 @@ func (c *converter) trust(l *convert.Listener, line *directive.Directive, args [
 		l.TrustedSources = unique(append(l.TrustedSources, when.atom.nets...))
 		note = ""
 	} else if when.op == always {
-		l.TrustedSources = everyone
+		l.TrustedSources = convert.Everyone()
 	} else {
 		return unable("trusted_sources of a listener has networks, and no other conditions")
 	}

@@ -14,9 +14,6 @@ import (
 // maxExempt is how many networks client_limit can exempt.
 const maxExempt = 1000
 
-// everyone is each address there is.
-var everyone = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
-
 // sources says whom a listener serves. tcp-request accepts and rejects clients by the first rule that
 // holds.
 func (c *converter) sources(s *section, l *convert.Listener) {
@@ -163,9 +160,9 @@ func admit(l *convert.Listener, kinds map[string][]admission) {
 	}
 	switch unnamed := served(netip.Prefix{}); {
 	case unnamed && len(l.Allow) > 0:
-		l.Allow = unique(append(l.Allow, everyone...)) // the others are exceptions from deny
+		l.Allow = unique(append(l.Allow, convert.Everyone()...)) // the others are exceptions from deny
 	case !unnamed && len(l.Allow) == 0:
-		l.Deny = everyone
+		l.Deny = convert.Everyone()
 	}
 }
 

@@ -24,7 +24,7 @@ func (c *converter) clientsOf(l *convert.Listener, socket *socket) {
 		}
 	}
 	if l.AcceptProxy == nil {
-		l.AcceptProxy = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
+		l.AcceptProxy = convert.Everyone()
 	}
 }
 

@@ -228,7 +228,7 @@ func (c *converter) networks(l *convert.Listener, rules []*directive.Directive) 
 			}
 		}
 	}
-	all := []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
+	all := convert.Everyone()
 	switch {
 	case others && len(l.Deny) == 0:
 		l.Allow = nil
