@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/accesslog"
 	"github.com/pharos-lb/pharos/proxy/check"
+	"github.com/pharos-lb/pharos/proxy/cores"
 	"github.com/pharos-lb/pharos/proxy/crowd"
 	"github.com/pharos-lb/pharos/proxy/l4"
 	"github.com/pharos-lb/pharos/proxy/l7"
@@ -33,7 +33,7 @@ type Options struct {
 
 	Node string // the node's name, for texts with variables
 
-	Loops int // number of event loops for TCP and HTTP; default: GOMAXPROCS
+	Loops int // number of event loops for TCP and HTTP; default: one for each processor
 
 	// Engine is the I/O engine for TCP and HTTP; default choice.Auto.
 	Engine choice.Kind
@@ -64,7 +64,7 @@ func (o Options) withDefaults() Options {
 		o.Engine = choice.Auto
 	}
 	if o.Loops == 0 {
-		o.Loops = runtime.GOMAXPROCS(0)
+		o.Loops = cores.Count()
 	}
 	return o
 }
@@ -167,6 +167,7 @@ func New(opts Options) (*Proxy, error) {
 // goroutines have ended. It may be called once. It fails if the event loops
 // cannot be made, or break.
 func (p *Proxy) Run(ctx context.Context) error {
+	cores.MakeRoom()
 	http, err := l7.New(p.log, l7.DefaultTimeouts(), p.opts.Loops, l7.WithAccessLog(p.opts.AccessLog), l7.WithEngine(p.opts.Engine), l7.WithNode(p.opts.Node))
 	if err != nil {
 		close(p.stopped)

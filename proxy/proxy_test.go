@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -141,6 +142,14 @@ func ask(t *testing.T, address string) string {
 		t.Fatalf("reading from %s: %v", address, err)
 	}
 	return string(b)
+}
+
+// Busy event loops keep their Ps, so that health checks and heartbeats need others.
+func TestTheEventLoopsLeaveRoomForOtherGoroutines(t *testing.T) {
+	p := start(t, oneListener(TCP, Server{Name: "a", Address: deadAddress(t)}))
+	if loops, all := len(p.http.Loops()), runtime.GOMAXPROCS(0); all < loops+2 {
+		t.Errorf("GOMAXPROCS is %d with %d event loops, want two more", all, loops)
+	}
 }
 
 func TestTCPSharesFollowWeights(t *testing.T) {

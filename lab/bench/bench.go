@@ -47,7 +47,7 @@ func (s Sample) PerUnit() time.Duration {
 	return s.CPU / time.Duration(s.Units)
 }
 
-// Result is the result of one proxy in one case: the median of its turns by CPU time.
+// Result is the result of one proxy in one case: the median of its turns.
 type Result struct {
 	Proxy  string        `json:"proxy"`
 	CPU    time.Duration `json:"cpu_per_unit_ns"`
@@ -182,7 +182,12 @@ func middle(proxy string, turns []Sample) Result {
 		return cmp.Or(cmp.Compare(x.PerUnit(), y.PerUnit()), cmp.Compare(x.Memory, y.Memory))
 	})
 	m := turns[len(turns)/2]
-	r := Result{Proxy: proxy, CPU: m.PerUnit(), Low: turns[len(turns)/4].PerUnit(), High: turns[len(turns)*3/4].PerUnit(), P50: m.P50, P99: m.P99, Memory: m.Memory, Units: m.Units}
+	r := Result{Proxy: proxy, CPU: m.PerUnit(), Low: turns[len(turns)/4].PerUnit(), High: turns[len(turns)*3/4].PerUnit(), Memory: m.Memory, Units: m.Units}
+	// The turn with the median CPU time may have any latency, so latencies have medians of their own.
+	median := func(of func(Sample) time.Duration) time.Duration {
+		return of(slices.SortedFunc(slices.Values(turns), func(x, y Sample) int { return cmp.Compare(of(x), of(y)) })[len(turns)/2])
+	}
+	r.P50, r.P99 = median(func(s Sample) time.Duration { return s.P50 }), median(func(s Sample) time.Duration { return s.P99 })
 	if m.Took > 0 {
 		r.Rate = float64(m.Units) / m.Took.Seconds()
 	}

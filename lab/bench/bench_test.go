@@ -110,8 +110,12 @@ func TestAnotherBuildIsCompared(t *testing.T) {
 }
 
 func TestTheMiddleTurnCounts(t *testing.T) {
-	got := middle("x", []Sample{{Units: 1, CPU: 9}, {Units: 2, CPU: 2, Failed: 1, Why: "a"}, {Units: 1, CPU: 5, Took: time.Second, Failed: 2}})
-	want := Result{Proxy: "x", CPU: 5, Low: 1, High: 9, Rate: 1, Failed: 3, Why: "a", Units: 1}
+	got := middle("x", []Sample{
+		{Units: 1, CPU: 9, P50: 2, P99: 10},
+		{Units: 2, CPU: 2, P50: 3, P99: 20, Failed: 1, Why: "a"},
+		{Units: 1, CPU: 5, P50: 1, P99: 90, Took: time.Second, Failed: 2},
+	})
+	want := Result{Proxy: "x", P50: 2, P99: 20, CPU: 5, Low: 1, High: 9, Rate: 1, Failed: 3, Why: "a", Units: 1}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

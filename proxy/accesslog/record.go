@@ -64,7 +64,7 @@ type Record struct {
 // Append appends the record as a line of JSON.
 func Append(dst []byte, r *Record) []byte {
 	dst = append(dst, `{"time":"`...)
-	dst = r.At.UTC().AppendFormat(dst, timeFormat)
+	dst = appendStamp(dst, r.At)
 	dst = append(dst, `","listener":"`...)
 	dst = append(dst, r.Listener...)
 	dst = append(dst, `","client":"`...)
@@ -110,6 +110,14 @@ func Append(dst []byte, r *Record) []byte {
 		dst = appendFields(append(dst, `,"fields":`...), r.Fields)
 	}
 	return append(dst, '}', '\n')
+}
+
+// appendStamp appends a time in UTC and in timeFormat. Package time writes RFC 3339 several times
+// as fast as any other layout.
+func appendStamp(dst []byte, t time.Time) []byte {
+	dst = t.UTC().AppendFormat(dst, time.RFC3339)
+	ms := t.Nanosecond() / 1e6
+	return append(dst[:len(dst)-len("Z")], '.', byte('0'+ms/100), byte('0'+ms/10%10), byte('0'+ms%10), 'Z')
 }
 
 // appendFields appends an object with the fields that have a value.

@@ -113,7 +113,7 @@ func (r *Record) append(dst []byte, p *Piece) []byte {
 		}
 		return dst
 	case Time:
-		return r.At.UTC().AppendFormat(dst, timeFormat)
+		return appendStamp(dst, r.At)
 	case LocalTime:
 		return r.At.Local().AppendFormat(dst, "02/Jan/2006:15:04:05 -0700")
 	case UnixTime:

@@ -1,8 +1,7 @@
 package l7
 
 import (
-	"runtime"
-
+	"github.com/pharos-lb/pharos/proxy/cores"
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/step"
 )
@@ -22,8 +21,8 @@ type apart struct {
 	trailer []http1.Field
 }
 
-// newEfforts leaves one processor to the loops, if there are several.
-func newEfforts() chan struct{} { return make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1)) }
+// newEfforts returns the places of the goroutines that work on bodies.
+func newEfforts() chan struct{} { return make(chan struct{}, cores.BesideLoops()) }
 
 func (a *apart) pending() int { return a.working + len(a.in) }
 

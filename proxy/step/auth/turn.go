@@ -2,9 +2,9 @@ package auth
 
 import (
 	"context"
-	"runtime"
 	"sync/atomic"
 
+	"github.com/pharos-lb/pharos/proxy/cores"
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
@@ -12,7 +12,7 @@ import (
 // one, which stays for the event loops. waiting counts those that wait for that as well, of which
 // there are at most maxWaiting: others are told to come back.
 var (
-	checks  = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1))
+	checks  = make(chan struct{}, cores.BesideLoops())
 	waiting atomic.Int64
 )
 

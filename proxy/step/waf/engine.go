@@ -15,6 +15,8 @@ import (
 	"github.com/corazawaf/coraza/v3/experimental/plugins"
 	"github.com/corazawaf/coraza/v3/experimental/plugins/plugintypes"
 	"github.com/corazawaf/coraza/v3/types"
+
+	"github.com/pharos-lb/pharos/proxy/cores"
 )
 
 // engine is a rule set that was compiled. It takes 2 MB of memory, and the expressions that all engines have
@@ -51,7 +53,7 @@ func newEngine(text string, alone *regexp.Regexp) (*engine, error) {
 	e := &engine{text: text, waf: w, alone: alone}
 	runtime.AddCleanup(e, release, w)
 	if alone != nil {
-		e.spares = make(chan coraza.WAF, runtime.GOMAXPROCS(0))
+		e.spares = make(chan coraza.WAF, cores.Count())
 		err = e.prepare()
 	}
 	return e, err

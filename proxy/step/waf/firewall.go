@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"regexp"
-	"runtime"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
 	"weak"
 
+	"github.com/pharos-lb/pharos/proxy/cores"
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
@@ -40,7 +40,7 @@ const (
 
 // Shared returns the firewall of this process.
 var Shared = sync.OnceValue(func() *Firewall {
-	return newFirewall(max(1, runtime.GOMAXPROCS(0)-1)) // the loops keep a processor
+	return newFirewall(cores.BesideLoops())
 })
 
 func newFirewall(processors int) *Firewall {

@@ -1,0 +1,32 @@
+// Package cores shares the processors between the event loops and all other work.
+package cores
+
+import (
+	"runtime"
+	"sync"
+)
+
+// count is read before anything in this process raises GOMAXPROCS.
+var count = runtime.GOMAXPROCS(0)
+
+// Count returns how many processors the process may keep busy. Unlike GOMAXPROCS, it does not
+// include the room that [MakeRoom] or BFD has added.
+func Count() int { return count }
+
+// BesideLoops returns how many goroutines may compute for a long time at once. It leaves one
+// processor to the event loops, if there are several.
+func BesideLoops() int { return max(1, count-1) }
+
+// room is the number of Ps that no event loop of the proxy has. A thread that blocks in a system
+// call, as the loop of the health checks does, keeps its P for up to 20 ms. So one is not enough.
+const room = 2
+
+// MakeRoom raises GOMAXPROCS, so that other goroutines can run while all event loops are busy.
+// Only its first call has an effect.
+//
+// A goroutine needs one of the runtime's Ps to run, and a busy loop gives up its P only when the
+// runtime forces it to, every 20 ms. Without room, health checks, heartbeats and the access log
+// wait that long. If one of them then blocks in a system call, the loop waits as long again.
+func MakeRoom() { makeRoom() }
+
+var makeRoom = sync.OnceFunc(func() { runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + room) })
