@@ -146,7 +146,15 @@ func readImported(draft *convert.Draft, formats []convert.Format, from string, f
 		}
 		sources[format.Name] = append(sources[format.Name], convert.Source{Name: name, Text: data})
 	}
+	var first, last []convert.Format
 	for _, format := range formats {
+		if format.Last {
+			last = append(last, format)
+		} else {
+			first = append(first, format)
+		}
+	}
+	for _, format := range append(first, last...) {
 		found := sources[format.Name]
 		if format.ReadAll != nil && len(found) > 0 {
 			if err := format.ReadAll(draft, found); err != nil {

@@ -22,6 +22,8 @@ type Format struct {
 	// ReadAll does the same with all files of the format, for those that are parts of one configuration.
 	// Nil: each file is read by itself.
 	ReadAll func(d *Draft, files []Source) error
+	// Last has its files read after those of the other formats, since it depends on what these have made.
+	Last bool
 }
 
 // PlainText returns a text in UTF-8 with the line ends of Unix, whatever editor has saved it. Old

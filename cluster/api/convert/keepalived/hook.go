@@ -63,7 +63,7 @@ func (c *converter) notify(vip *convert.VIP, of, s *directive.Directive) {
 		note += "; keepalived takes " + user + " for the name of a user, as which vip_hooks.user can run the script"
 	}
 	c.Say(s, convert.Converted, note)
-	addHook(vip, states[s.Name()], command)
+	c.addHook(vip, states[s.Name()], command)
 }
 
 // oneCommand returns a line of a shell as a single command, to which arguments can be added.
@@ -85,7 +85,7 @@ func (c *converter) alert(vip *convert.VIP, s *directive.Directive) {
 		command += " " + shellWord(address)
 	}
 	c.Say(s, convert.Converted, hookNote)
-	addHook(vip, "", command)
+	c.addHook(vip, "", command)
 }
 
 // isOff reports whether a switch is turned off. Without a word, it is on.
@@ -102,12 +102,30 @@ func hookLine(vip *convert.VIP, state, command string) string {
 }
 
 // addHook adds such a line to the script, unless it is there.
-func addHook(vip *convert.VIP, state, command string) {
+func (c *converter) addHook(vip *convert.VIP, state, command string) {
 	line, lines := hookLine(vip, state, command), vip.Comments[""]
+	c.hooked[line] = true
 	if !slices.Contains(lines, hookHeading) {
 		vip.Comments.Add("", hookHeading, line)
 	} else if !slices.Contains(lines, line) {
 		vip.Comments[""] = slices.Insert(lines, endOfHook(lines), line)
+	}
+}
+
+// othersHooks reports the lines of the script that the file of another node has made, and this one has not.
+func (c *converter) othersHooks() {
+	for _, vip := range c.earlier {
+		d, lines := c.blocks[vip], vip.Comments[""]
+		if d == nil || !slices.Contains(lines, hookHeading) {
+			continue
+		}
+		for _, line := range lines[slices.Index(lines, hookHeading)+1 : endOfHook(lines)] {
+			if !c.hooked[line] {
+				note := "only the file of another node has this line of the script of vip_hooks, so leave it out on this one: " + strings.TrimSpace(line)
+				c.draft.Report(d.At, d.String(), convert.Lost, note)
+				vip.Comments.Add("", "Not possible: "+d.String()+" in "+d.At.File+": "+note)
+			}
+		}
 	}
 }
 

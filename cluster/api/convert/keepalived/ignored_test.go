@@ -26,12 +26,7 @@ func TestOnlyWhatCountsForKeepalivedIsConverted(t *testing.T) {
 func TestWhatHasAnEffectIsNotCalledNeedless(t *testing.T) {
 	globals := func(lines string) string { return "global_defs {;" + lines + ";};" }
 	run(t, []example{
-		{name: "packets to the VIP are dropped", text: vrrp("no_accept"), lost: []string{"no_accept"}},
-		{name: "strict mode drops them too", text: globals("vrrp_strict") + vrrp("accept"), lost: []string{"vrrp_strict"}},
-		{name: "unless version 3 accepts them", text: globals("vrrp_strict") + vrrp("version 3; accept")},
-		{name: "or the instance is not strict", text: globals("vrrp_strict") + vrrp("strict_mode off")},
-		{name: "or it owns the address", text: globals("vrrp_strict") + vrrp("priority 255")},
-		{name: "strict mode has no master", text: vrrp("strict_mode; state MASTER; priority 100; nopreempt"), has: []string{"preempt: false"}, lost: []string{"strict_mode"}},
+		{name: "strict mode has no master", text: vrrp("strict_mode; state MASTER; priority 100; nopreempt"), has: []string{"preempt: false"}},
 		{
 			name: "programs and mail of the process", text: globals("startup_script /bin/a; notify_fifo /run/a; net_namespace a; smtp_alert_checker") + vrrp(""),
 			lost: []string{"startup_script", "notify_fifo", "net_namespace", "smtp_alert_checker"},

@@ -15,7 +15,7 @@ import (
 
 // Format returns the format for the import command.
 func Format() convert.Format {
-	return convert.Format{Name: "keepalived", Recognises: recognises, Read: Read}
+	return convert.Format{Name: "keepalived", Recognises: recognises, Read: Read, Last: true}
 }
 
 var begins = regexp.MustCompile(`(?m)^\s*(vrrp_instance|vrrp_sync_group|vrrp_script|virtual_server|virtual_server_group|global_defs|vrrp_track_process)\b[^;]*\s*\{?\s*([#!].*)?\r?$`)
@@ -29,23 +29,25 @@ type converter struct {
 	*directive.Account
 	draft *convert.Draft
 
-	only      map[*directive.Directive]string      // as in parser
-	globals   *directive.Directive                 // has the settings of all global_defs
-	earlier   []*convert.VIP                       // those of the files before this one
-	node      string                               // the file's router_id
-	mail      []string                             // whom smtp_alert tells
-	nodes     []netip.Addr                         // the addresses that the file gives to its own machine and its peers
-	instances int                                  // how many vrrp_instance it has
-	alerts    *directive.Directive                 // smtp_alert_vrrp, or nil
-	scripts   map[string]*directive.Directive      // vrrp_script by name
-	processes map[string]*directive.Directive      // vrrp_track_process by name
-	groups    map[string]*directive.Directive      // virtual_server_group by name
-	together  map[string]*directive.Directive      // vrrp_sync_group by the name of an instance
-	vips      map[*directive.Directive][]*instance // by vrrp_sync_group
-	links     map[*directive.Directive][]string    // the interfaces of the addresses, by vrrp_sync_group
-	services  map[netip.Addr][]service             // the virtual servers at each address
-	rules     []markRule                           // those of the firewall, once a virtual_server has asked for them
-	ownFlows  bool                                 // a listener has connections that end with their node
+	only      map[*directive.Directive]string       // as in parser
+	globals   *directive.Directive                  // has the settings of all global_defs
+	earlier   []*convert.VIP                        // those of the files before this one
+	node      string                                // the file's router_id
+	mail      []string                              // whom smtp_alert tells
+	nodes     []netip.Addr                          // the addresses that the file gives to its own machine and its peers
+	instances int                                   // how many vrrp_instance it has
+	alerts    *directive.Directive                  // smtp_alert_vrrp, or nil
+	scripts   map[string]*directive.Directive       // vrrp_script by name
+	processes map[string]*directive.Directive       // vrrp_track_process by name
+	groups    map[string]*directive.Directive       // virtual_server_group by name
+	together  map[string]*directive.Directive       // vrrp_sync_group by the name of an instance
+	vips      map[*directive.Directive][]*instance  // by vrrp_sync_group
+	links     map[*directive.Directive][]string     // the interfaces of the addresses, by vrrp_sync_group
+	services  map[netip.Addr][]service              // the virtual servers at each address
+	rules     []markRule                            // those of the firewall, once a virtual_server has asked for them
+	blocks    map[*convert.VIP]*directive.Directive // the vrrp_instance of each VIP that the file has
+	hooked    map[string]bool                       // the lines of the script of vip_hooks that the file asks for
+	ownFlows  bool                                  // a listener has connections that end with their node
 }
 
 // Read adds what a file describes to a draft.
@@ -59,7 +61,8 @@ func Read(draft *convert.Draft, file convert.Source) error {
 	c := &converter{
 		Account: account, draft: draft, only: p.only, globals: &directive.Directive{}, earlier: slices.Clone(draft.VIPs),
 		scripts: map[string]*directive.Directive{}, processes: map[string]*directive.Directive{},
-		groups:   map[string]*directive.Directive{},
+		groups: map[string]*directive.Directive{},
+		blocks: map[*convert.VIP]*directive.Directive{}, hooked: map[string]bool{},
 		links:    map[*directive.Directive][]string{},
 		together: map[string]*directive.Directive{}, vips: map[*directive.Directive][]*instance{},
 	}
@@ -110,6 +113,7 @@ func Read(draft *convert.Draft, file convert.Source) error {
 	c.forSomeNodes()
 	restore()
 	c.Report(draft, whole, c.unsaid)
+	c.othersHooks()
 	return nil
 }
 

@@ -156,6 +156,7 @@ func TestSlipsThatKeepalivedPutsUpWith(t *testing.T) {
 		{name: "a brace too many", text: vrrp("") + "}", has: []string{"192.0.2.1", "there is no { for it"}},
 		{name: "a server behind a brace too many", text: lvs(realServer("1 80", "") + "};" + realServer("2 80", "")), has: []string{"ends too early"}, lacks: []string{"198.51.100.2:80"}},
 		{name: "no braces at the end", text: "vrrp_instance A {; authentication {; auth_type PASS;}; virtual_ipaddress {; 192.0.2.7", has: []string{"addresses: [192.0.2.7]"}},
+		{name: "a check in the place of the last brace", text: "vrrp_instance A {; virtual_ipaddress { 192.0.2.7 }; vrrp_script a {; script /bin/a; weight 2;}", has: []string{"addresses: [192.0.2.7]", "lacks its }"}},
 		{name: "an apostrophe in a password", text: vrrp("authentication {; auth_pass o'clock;}"), lacks: []string{"clock"}},
 		{name: "a program outside its instance", text: vrrp("") + "notify_master /bin/up", lacks: []string{"vip_hooks"}},
 		{name: "a timeout within the url", text: lvs(realServer("1 80", "HTTP_GET { url { path /; connect_timeout 1 } }")), has: []string{"timeout: 5s"}},

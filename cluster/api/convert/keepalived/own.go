@@ -2,8 +2,6 @@ package keepalived
 
 import (
 	"net/netip"
-	"regexp"
-	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
@@ -39,7 +37,9 @@ func (c *converter) ownService(d *directive.Directive, at netip.AddrPort) bool {
 		return false // stopping keepalived ends the other instances and virtual servers as well
 	}
 	server, down := servers[0], servers[0].All("notify_down")
-	if !says(d, "lb_kind", "DR") && !says(d, "lvs_method", "DR") || len(down) != 1 || !c.stopsKeepalived(down[0].Arg(1)) {
+	// With NAT to another port, clients would not find the service without a listener.
+	direct := says(d, "lb_kind", "DR") || says(d, "lvs_method", "DR")
+	if !direct && server.Arg(2) != d.Arg(2) || len(down) != 1 || !c.stopsKeepalived(down[0].Arg(1)) {
 		return false
 	}
 	v := &virtual{converter: c, listener: &registry.Listener{}, pool: &convert.Pool{}, port: at.Port()}
@@ -63,40 +63,16 @@ func (c *converter) ownService(d *directive.Directive, at netip.AddrPort) bool {
 		(&instance{vip: each}).arp().Preempt = new(bool)
 	}
 	note := server.Arg(1) + " is taken for this machine itself, so there is no listener: the VIP is at a node whose own service passes vips.check"
+	if !direct {
+		note += "; that service has to listen at the VIP as well"
+	}
 	vip.Comments.Add("check", note+".")
 	c.Say(d, convert.Converted, note)
 	c.Say(server, convert.Converted, "")
-	c.Say(down[0], convert.Converted, "a node whose check fails gives the VIP up; unlike a stopped keepalived, it can have it again when the other one fails")
+	c.Say(down[0], convert.Converted, resigned)
 	c.Keep(d, &vip.Comments, "check")
 	for _, s := range append(d.All("lb_algo", "lvs_sched", "lb_kind", "lvs_method", "protocol", "persistence_timeout"), server.All("weight")...) {
 		c.Say(s, convert.NotNeeded, "clients reach the service of the node directly")
 	}
 	return true
-}
-
-var (
-	stops = regexp.MustCompile(`^(\S*/)?(systemctl stop keepalived(\.service)?|service keepalived stop|init\.d/keepalived stop|(pkill|killall)( -(9|15|TERM|KILL))? keepalived)$`)
-	idles = regexp.MustCompile(`^(#.*|sleep [0-9]+|exit 0)?$`)
-)
-
-// stopsKeepalived reports whether a command does nothing but that. A script that cannot be read may do anything.
-func (c *converter) stopsKeepalived(command string) bool {
-	text := command
-	if strings.HasPrefix(command, "/") && !strings.Contains(command, " ") {
-		script, err := c.draft.ReadFile(command)
-		if err != nil {
-			return false
-		}
-		text = string(script)
-	}
-	found := false
-	for line := range strings.Lines(text) {
-		line = strings.Join(strings.Fields(line), " ")
-		if stops.MatchString(line) {
-			found = true
-		} else if !idles.MatchString(line) {
-			return false
-		}
-	}
-	return found
 }

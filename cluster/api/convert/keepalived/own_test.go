@@ -11,6 +11,9 @@ func TestAServerThatStopsKeepalivedIsTheCheckOfTheVIP(t *testing.T) {
 	run(t, []example{
 		{name: "a command", text: file(server("1", stop)), has: own, lacks: none},
 		{name: "a script", text: file(server("1", "/etc/scripts/resign.sh")), has: own, lacks: none},
+		{name: "NAT to the same port", text: vrrp("") + lvs("delay_loop 4;"+server("1", stop)), has: own, lacks: none},
+		{name: "NAT to another port", text: vrrp("") + lvs(realServer("1 81", "notify_down "+stop+"; TCP_CHECK { }")), lost: down},
+		{name: "by its process ID", text: file(server("1", `"sudo kill $(cat /run/keepalived.pid) 2>/dev/null"`)), has: own, lacks: none},
 		{name: "a script that does more", text: file(server("1", "/etc/scripts/promote.sh")), lost: down},
 		{name: "a script that is not here", text: file(server("1", "/etc/scripts/missing.sh")), lost: down},
 		{name: "one of two servers", text: file(server("1", stop) + realServer("2 80", "")), lost: down},

@@ -143,7 +143,13 @@ func (p *parser) parse(file convert.Source) ([]*directive.Directive, error) {
 	// including file, and where a brace is missing further up, it takes later ones otherwise than they are meant.
 	for ; len(stack) > 1; stack = stack[:len(stack)-1] {
 		top := stack[len(stack)-1]
-		if top.of.Block = top.items; len(p.open) > 1 || !isInOrder(top.of) {
+		top.of.Block = top.items
+		known := *top.of
+		if n := len(top.items) - 1; len(stack) == 2 && top.of.Name() == "vrrp_instance" && n >= 0 && isBareCheck(top.items[n]) {
+			known.Block = top.items[:n]
+			p.account.Say(top.items[n], convert.NotNeeded, "it is within a vrrp_instance that lacks its }, so keepalived ignores it")
+		}
+		if len(p.open) > 1 || !isInOrder(&known) {
 			return nil, &convert.SyntaxError{At: top.of.At, Reason: "the { of " + top.of.Name() + " has no }"}
 		}
 	}
@@ -151,6 +157,11 @@ func (p *parser) parse(file convert.Source) ([]*directive.Directive, error) {
 		last.Comments = append(last.Comments, waiting...)
 	}
 	return stack[0].items, nil
+}
+
+// isBareCheck reports whether a directive is a vrrp_script none of whose lines means anything in a vrrp_instance.
+func isBareCheck(d *directive.Directive) bool {
+	return d.Name() == "vrrp_script" && len(d.All("script", "interval", "timeout", "weight", "fall", "rise", "user", "init_fail")) == len(d.Block)
 }
 
 // limit notes which nodes read a directive. It does nothing if only is empty.

@@ -106,8 +106,8 @@ func (c *converter) routes(i *instance, d *directive.Directive, links []string) 
 				c.Say(line, convert.Lost, "the nodes have different routes: put this one into the script of vip_hooks on its own node")
 				continue
 			}
-			addHook(i.vip, "MASTER", r.command(r.verb))
-			addHook(i.vip, "", `[ "$3" = MASTER ] || `+r.command("del")+" 2>/dev/null || true")
+			c.addHook(i.vip, "MASTER", r.command(r.verb))
+			c.addHook(i.vip, "", `[ "$3" = MASTER ] || `+r.command("del")+" 2>/dev/null || true")
 			outcome, note := c.reach(r, d)
 			c.Say(line, outcome, note)
 			if r.tracked && r.dev != "" && r.dev != "lo" && !slices.Contains(links, r.dev) {

@@ -79,6 +79,10 @@ func (c *converter) track(i *instance, line, script *directive.Directive) {
 	}
 	text, read := c.textOf(command)
 	if steers.MatchString(text) {
+		if c.resigning(i, line, script, command) {
+			c.checkSettings(i, script)
+			return
+		}
 		c.Say(line, convert.Lost, "its program acts on keepalived or IPVS, which means nothing to Pharos: have it end with status 1 where it stops keepalived")
 	}
 	if lowers(line, script) {
@@ -96,6 +100,11 @@ func (c *converter) track(i *instance, line, script *directive.Directive) {
 		note = strings.TrimPrefix(note+"; it is not here to be read: if it stops keepalived, have it end with status 1 instead", "; ")
 	}
 	c.Say(script, convert.Converted, note)
+	c.checkSettings(i, script)
+}
+
+// checkSettings reports the lines of a check that is converted.
+func (c *converter) checkSettings(i *instance, script *directive.Directive) {
 	c.Keep(script, &i.vip.Comments, "check")
 	for _, s := range script.Block {
 		switch s.Name() {
@@ -113,8 +122,11 @@ func (c *converter) track(i *instance, line, script *directive.Directive) {
 	}
 }
 
-// mixedChecks reports the checks with a weight of a VIP that has one without as well.
+// mixedChecks reports the checks of a VIP that cannot be one program with its others.
 func (c *converter) mixedChecks(i *instance) {
+	if i.resigns != nil && len(i.commands) > 1 {
+		c.Say(i.resigns, convert.Lost, "a VIP has one check: have its program make all of them, and end with status 1 where this one stops keepalived")
+	}
 	for _, line := range i.weighted {
 		if i.vip.FailOpen != nil && len(i.commands) > 1 {
 			c.Say(line, convert.Lost, "beside a check without a weight, no node has the VIP while this one fails on all: leave it out, or write fail_open: true")

@@ -21,6 +21,7 @@ type instance struct {
 	interfaces []string
 	of         *directive.Directive   // the vrrp_instance, in its first VIP, if it is in a vrrp_sync_group
 	weighted   []*directive.Directive // the checks that only lower the priority
+	resigns    *directive.Directive   // the check whose script stops keepalived, or nil
 	commands   []string               // what the VIP's check stands for
 }
 
@@ -88,7 +89,7 @@ func (c *converter) instance(d *directive.Directive) {
 		c.trackLinks(first, d, links)
 		c.mixedChecks(first)
 	}
-	c.acceptance(d)
+	c.acceptance(first.vip, d, all)
 	for _, part := range parts[1:] {
 		first.vip.Group = cmp.Or(first.vip.Group, first.vip.Name)
 		c.hold(d, part).vip.Group = first.vip.Group
@@ -114,6 +115,9 @@ func (c *converter) parts(all []held) [][]held {
 func (c *converter) hold(d *directive.Directive, part []held) *instance {
 	i := c.place(d, part)
 	c.Keep(d, &i.vip.Comments, "")
+	if c.blocks[i.vip] == nil {
+		c.blocks[i.vip] = d
+	}
 	for _, h := range part {
 		at := slices.Index(i.vip.Addresses, h.address)
 		if at < 0 && c.vipOf(h.address) == nil {
@@ -294,21 +298,6 @@ func (c *converter) strict(d *directive.Directive) *directive.Directive {
 		return all[len(all)-1]
 	}
 	return nil
-}
-
-// acceptance reports the setting that has keepalived drop all packets to the addresses of a vrrp_instance.
-func (c *converter) acceptance(d *directive.Directive) {
-	by := c.strict(d)
-	if all := d.All("accept", "no_accept"); len(all) > 0 {
-		if last := all[len(all)-1]; last.Name() == "no_accept" {
-			by = last
-		} else if says(d, "version", "3") || says(c.globals, "vrrp_version", "3") {
-			by = nil
-		}
-	}
-	if by != nil && !isOwner(d) {
-		c.Say(by, convert.Lost, "keepalived drops the packets to the VIP, and with Pharos they reach the services of the node: close those in the firewall")
-	}
 }
 
 // says reports whether the last setting of a name has a value.
