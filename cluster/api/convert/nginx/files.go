@@ -191,8 +191,12 @@ func rootOf(d *directive.Directive) string {
 	return cmp.Or(strings.TrimRight(root, "/"), "/")
 }
 
+// fieldNames has the directives that change the fields of responses.
+var fieldNames = []string{"add_header", "expires", "more_set_headers", "more_clear_headers"}
+
 // fileHeaders adds the fields of add_header and expires to files.
 func (s *site) fileHeaders(at *scope, p place, f *registry.Files) {
+	s.moreOfFiles(at, p)
 	s.responseHeaders(at, p, 200, func(name, value string) {
 		if strings.EqualFold(name, "Content-Type") {
 			return // that of a file follows from its name
@@ -289,7 +293,7 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	s.fileHeaders(at, p, f)
 	if f.Fallback != "" && d == root {
 		// nginx looks for the location of the fallback, whose fields count.
-		if l := s.server.find(f.Fallback); l.Directive != at.Directive && (l.own("add_header") != nil || l.own("expires") != nil) {
+		if l := s.server.find(f.Fallback); l.Directive != at.Directive && len(l.All(fieldNames...)) > 0 {
 			var other registry.Files
 			s.fileHeaders(l.scope, p, &other)
 			f.FallbackHeaders = other.Headers
@@ -311,7 +315,7 @@ func (s *site) indexLocation(at *scope, p place, f *registry.Files, root *direct
 	}
 	file := directory + cmp.Or(f.Index, "index.html")
 	l := s.server.find(file)
-	fields := f.Fallback != file && len(l.All("add_header", "expires")) > 0 // A fallback has them already.
+	fields := f.Fallback != file && len(l.All(fieldNames...)) > 0 // A fallback has them already.
 	rules := len(l.All("deny", "auth_basic", "auth_request")) > 0
 	if !fields && !rules || l.Directive == at.Directive || directoryOf(l.scope) != directoryOf(at) || l.own("proxy_pass") != nil {
 		return

@@ -163,6 +163,9 @@ func (s *site) expressions(p place, all []*location) {
 // enter follows what a location does with its requests.
 func (s *site) enter(p place, l *location) {
 	p.label = label(l)
+	if !p.inside && p.target == "" {
+		p.entered = l
+	}
 	p.from = append(p.from[:len(p.from):len(p.from)], l.Directive)
 	if d := l.get("internal"); d != nil && !p.inside { // nginx refuses these before any step of the location.
 		s.Say(d, convert.Converted, "clients get 404")
@@ -265,15 +268,25 @@ func (s *site) slash(p place, of, l *location) {
 
 // find returns the location of a path.
 func (v *server) find(path string) *location {
-	at := v.root
-	var regexes []*location
+	at, regexes := v.candidates(path)
+	for _, l := range regexes {
+		if l.regex.re.MatchString(path) {
+			return l
+		}
+	}
+	return at
+}
+
+// candidates returns the location that has a path unless an expression takes it, and those that nginx tries.
+func (v *server) candidates(path string) (at *location, regexes []*location) {
+	at = v.root
 	for {
 		var best *location
 		for _, l := range at.inner {
 			switch {
 			case l.regex != nil:
 			case l.exact && l.prefix == path:
-				return l
+				return l, nil
 			case !l.exact && strings.HasPrefix(path, l.prefix) && (best == nil || len(l.prefix) > len(best.prefix)):
 				best = l
 			}
@@ -284,16 +297,10 @@ func (v *server) find(path string) *location {
 			regexes = append(at.regexes[:len(at.regexes):len(at.regexes)], regexes...)
 		}
 		if best == nil {
-			break
+			return at, regexes
 		}
 		at = best
 	}
-	for _, l := range regexes {
-		if l.regex.re.MatchString(path) {
-			return l
-		}
-	}
-	return at
 }
 
 // namedLocation returns the location of a name such as @app.

@@ -91,14 +91,6 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 			r.Rewrite.ResponseHeaders.Remove = append(r.Rewrite.ResponseHeaders.Remove, name)
 		}
 	}
-	for _, h := range at.list("more_clear_headers") {
-		for _, name := range h.Args() {
-			if name = strings.TrimSuffix(name, ":"); isField(name, "") && !slices.Contains(r.Rewrite.ResponseHeaders.Remove, name) {
-				r.Rewrite.ResponseHeaders.Remove = append(r.Rewrite.ResponseHeaders.Remove, name)
-			}
-		}
-		s.Say(h, convert.Converted, "")
-	}
 	if d := at.get("proxy_pass_request_body"); d != nil && d.Arg(1) == "off" {
 		s.Say(d, convert.Lost, "servers get the body of the client")
 	}

@@ -10,6 +10,9 @@ func TestWhatDiffersIsReported(t *testing.T) {
 	const pass = " proxy_pass http://192.0.2.9; "
 	for _, tt := range []struct{ name, text, want string }{
 		{"a rewrite whose paths lead to several locations", "rewrite ^/(.*)/$ /$1; location /a {" + pass + "} location / { return 404; }", "belong to several locations"},
+		{"a rewrite that gives paths the ending of an expression", `location /a/ { rewrite ^/a/(.*)/(.*)$ /b/$2.$1 last; } location ~ \.php$ { deny all; } location /b/ {` + pass + "}", "belong to several locations"},
+		{"fields by a part of their names", "location / { more_clear_headers X-Debug-*;" + pass + "}", "the whole name"},
+		{"a file without its ETag", "root /srv; more_clear_headers ETag;", "follows from the file"},
 		{"a rewrite of a rewritten path", "location / { rewrite ^/a/(.*)/(.*) /b/$2/$1; rewrite ^/b/x(.*) /c/$1 break;" + pass + "}", "has been rewritten before"},
 		{"a path without a query", "if ($request_uri = /) { return 302 /shop; }", "only without a query"},
 		{"a map of paths without a query", "listen 81; } map $request_uri $to { /a /b; } server { if ($to) { return 302 $to; }", "only without a query"},
@@ -93,6 +96,9 @@ func TestWhatTheComparisonWithNginxCannotShow(t *testing.T) {
 		{"a group with a whole field", "location / { if ($http_origin ~ ^(https://.+)$) { add_header Friend $1; }" + pass + "}", `Friend: "${header.origin}"`},
 		{"a group of a known text", "set $a one-two; if ($a ~ -(.+)) { return 302 /$1; }", `path: "/two?"`},
 		{"a field of several lines", "location / { add_header Policy \" a;\n\t b; \";" + pass + "}", `Policy: "a; b;"`},
+		{"more fields of all blocks around", `more_set_headers "A: 1" "B: 1"; more_clear_headers C; location / { more_set_headers "b: 2" "D:";` + pass + "}", `response_headers: {set: {A: "1", b: "2"}, remove: [C, D]}`},
+		{"more fields of a fixed response", `more_set_headers "A: 1" "B: 1"; location / { more_clear_headers B; add_header A 2; return 200 x; }`, `headers: {A: "1, 2"}`},
+		{"an ending that a rewrite keeps", `location /a/ { rewrite ^/a/(\d+)/(.*)$ /b/$1/x/$2 last; } location ~ \.php$ { deny all; } location /b/ {` + pass + "}", "/b/$1/x/$2"},
 		{"a time in the past", "location / { expires -1h;" + pass + "}", "Cache-Control: no-cache"},
 		{"an expression for the scheme of redirects", "location / { proxy_set_header Host $host; proxy_redirect ~^http://(.*)$ https://$1;" + pass + "}", "reverse: true"},
 		{"settings without an effect", "limit_rate 0; brotli_static on; location / {" + pass + "}", "0 is no limit"},

@@ -7,12 +7,32 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
-	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// responseHeaders gives the fields that add_header and expires add to responses with a status.
+// responseHeaders gives the fields of a response with a status that nginx makes itself.
 func (s *site) responseHeaders(at *scope, p place, status int, add func(name, value string)) {
+	more := slices.DeleteFunc(s.moreFields(at, p), func(f moreField) bool {
+		return f.value == "" || strings.EqualFold(f.name, "Cache-Control") && s.expires(at, p, status) != "" // which replaces it
+	})
+	s.addedHeaders(at, p, status, func(name, value string) {
+		if i := slices.IndexFunc(more, func(f moreField) bool { return strings.EqualFold(f.name, name) }); i >= 0 {
+			if strings.EqualFold(name, "Set-Cookie") {
+				s.Say(more[i].from, convert.Lost, "a route adds one cookie: have the server add the others")
+			} else if !strings.EqualFold(name, "Content-Type") {
+				value = more[i].value + ", " + value
+			}
+			more = slices.Delete(more, i, i+1)
+		}
+		add(name, value)
+	})
+	for _, f := range more {
+		add(f.name, f.value)
+	}
+}
+
+// addedHeaders gives the fields that add_header and expires add to responses with a status.
+func (s *site) addedHeaders(at *scope, p place, status int, add func(name, value string)) {
 	seen := map[string]bool{}
 	var names []string
 	values := map[string]string{} // by the names in lower case
@@ -61,9 +81,6 @@ func (s *site) responseHeaders(at *scope, p place, status int, add func(name, va
 			add(name, values[lower])
 		}
 	}
-	for _, d := range at.list("more_set_headers") {
-		s.moreHeaders(p, d, seen, add)
-	}
 	lifetime := s.expires(at, p, status)
 	if parts := slices.DeleteFunc([]string{lifetime, cacheControl}, func(p string) bool { return p == "" }); len(parts) > 0 && !slices.Contains(strings.Split(cacheControl, ", "), lifetime) {
 		add("Cache-Control", strings.Join(parts, ", "))
@@ -76,11 +93,12 @@ func (s *site) responseHeaders(at *scope, p place, status int, add func(name, va
 // word always.
 func (s *site) serversHeaders(at *scope, p place, w *registry.Rewrite) {
 	always := map[string]string{} // by the names in lower case
-	s.responseHeaders(at, p, 500, func(name, value string) {
+	s.moreOfServers(at, p, &w.ResponseHeaders)
+	s.addedHeaders(at, p, 500, func(name, value string) {
 		set(&w.ResponseHeaders.Add, name, value)
 		always[strings.ToLower(name)] = value
 	})
-	s.responseHeaders(at, p, 200, func(name, value string) {
+	s.addedHeaders(at, p, 200, func(name, value string) {
 		had, both := always[strings.ToLower(name)]
 		if !both && strings.EqualFold(name, hstsField) { // see sharedHSTS; it does no harm in an error
 			set(&w.ResponseHeaders.Add, name, value)
@@ -126,26 +144,6 @@ func (s *site) expires(at *scope, p place, status int) (value string) {
 	}
 	s.Say(expires, convert.Converted, "as Cache-Control, which counts before Expires")
 	return value
-}
-
-// moreHeaders converts more_set_headers, of a module that many packages have.
-func (s *site) moreHeaders(p place, d *directive.Directive, seen map[string]bool, add func(name, value string)) {
-	for _, word := range d.Args() {
-		name, value, found := strings.Cut(word, ":")
-		text, ok := p.vars.text(strings.TrimSpace(value))
-		lower := strings.ToLower(name)
-		switch {
-		case strings.HasPrefix(word, "-") || !ok:
-			s.Say(d, convert.Lost, "write response_headers of the route")
-			return
-		case !found || text == "" || seen[lower] || lower == "server" || !isField(name, text):
-			s.Say(d, convert.Converted, "")
-			continue
-		}
-		seen[lower] = true
-		s.Say(d, convert.Converted, "")
-		add(name, text)
-	}
 }
 
 // folds finds where a value goes on in the next line.

@@ -176,6 +176,9 @@ func (s *site) relocate(p place) {
 		switch {
 		case s.budget < 0:
 			return
+		case replaces && other.regex != nil && l.regex == nil: // see expressionsAgain
+		case other == l && l.regex != nil && s.overlaps.of(now.whole, l.regex.whole).first:
+			s.Say(d, convert.Lost, severalLocations)
 		case other == l && l.regex == nil && (!replaces || !below || rest == ""):
 		case replaces && other != l && below && slices.Contains(other.Block, d):
 			s.Say(d, convert.Converted, "a path that repeats the prefix loses it once")
@@ -186,29 +189,33 @@ func (s *site) relocate(p place) {
 		case replaces && other.regex == nil && below && rest != "":
 			part := p.at(other.prefix + "$1")
 			part.region = region{whole: regexp.QuoteMeta(from+rest) + "(.*)"}
+			s.expressionsAgain(part, d)
 			s.arrive(part, other)
-		case other != l && s.takesFrom(other, l, now, p.target):
-			s.Say(d, convert.Lost, "its new paths belong to several locations, and all go to one of them: write a rewrite for each")
+		case other != l && s.takesFrom(other, l, now, p):
+			s.Say(d, convert.Lost, severalLocations)
 		}
+	}
+	if l.regex == nil {
+		s.expressionsAgain(p, d)
 	}
 	s.arrive(p, l)
 }
 
 // takesFrom reports whether a location gets some of the rewritten paths, for which another one has been found.
-func (s *site) takesFrom(other, found *location, now region, target string) bool {
+func (s *site) takesFrom(other, found *location, now region, p place) bool {
 	s.budget--
 	switch {
 	case other.exact:
 		return now.has(other.prefix)
 	case other.regex == nil:
-		begin, _, _ := strings.Cut(target, "$")
+		begin, _, _ := strings.Cut(p.target, "$")
 		begin, _, _ = strings.Cut(begin, "?")
 		apart := !strings.HasPrefix(other.prefix, begin) && !strings.HasPrefix(begin, other.prefix)
 		return found.regex == nil && len(other.prefix) > len(found.prefix) && !apart && s.overlaps.of(now.whole, region{prefix: other.prefix}.pattern()).both
-	case found.first || !strings.HasPrefix(other.regex.text, "^") && s.server.own("rewrite") == nil:
-		return false // an expression for the endings of files has had the old paths already
+	case found.first || found.regex != nil && slices.Index(s.server.root.regexes, other) > slices.Index(s.server.root.regexes, found):
+		return false
 	}
-	return s.overlaps.of(now.whole, other.regex.whole).both
+	return s.overlaps.of(now.whole, other.regex.whole).both && !s.hasHad(p, other)
 }
 
 // sampleOf returns one of the paths that a text with variables stands for.

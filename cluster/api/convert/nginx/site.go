@@ -57,6 +57,7 @@ type place struct {
 	vars       values
 	target     string               // the path that servers get, if a rewrite changed it
 	movedBy    *directive.Directive // the rewrite for whose path no location has been looked for yet
+	entered    *location            // the location of the path that the client has sent; nil: it has none yet
 	uncached   bool                 // by proxy_cache_bypass or proxy_no_cache
 	entire     bool                 // a break of the server has servers get all of the rewritten path
 	failed     bool                 // an error_page has led the request here, which happens once

@@ -79,7 +79,7 @@ var notNeeded = []struct {
 	{"Pharos knows the types of files", []string{"types", "default_type", "charset*", "override_charset", "source_charset"}},
 	{"Pharos does it by itself", []string{
 		"server_tokens", "etag", "if_modified_since", "merge_slashes", "absolute_redirect", "port_in_redirect", "server_name_in_redirect", "msie_*", "ignore_invalid_headers", "gzip_vary",
-		"gzip_comp_level", "gzip_proxied", "gzip_buffers", "gzip_disable", "gzip_http_version", "gzip_hash", "gzip_no_buffer", "gzip_window", "brotli_comp_level", "brotli_window", "brotli_buffers", "brotli_min_length", "more_clear_headers", "postpone_gzipping", "gunzip", "gunzip_buffers", "ancient_browser*", "modern_browser*", "grpc_socket_*", "grpc_next_upstream_*",
+		"gzip_comp_level", "gzip_proxied", "gzip_buffers", "gzip_disable", "gzip_http_version", "gzip_hash", "gzip_no_buffer", "gzip_window", "brotli_comp_level", "brotli_window", "brotli_buffers", "brotli_min_length", "postpone_gzipping", "gunzip", "gunzip_buffers", "ancient_browser*", "modern_browser*", "grpc_socket_*", "grpc_next_upstream_*",
 		"grpc_pass_header", "proxy_pass_trailers", "proxy_force_ranges", "grpc_intercept_errors", "mirror_request_body", "early_hints", "slice", "gzip", "recursive_error_pages", "real_ip_*", "disable_symlinks",
 		"proxy_ignore_client_abort", "proxy_pass_header", "proxy_pass_request_body", "proxy_next_upstream_*", "proxy_responses", "proxy_requests", "proxy_half_close",
 		"limit_req_log_level", "limit_conn_log_level", "limit_req_status", "limit_conn_status", "limit_req_dry_run", "limit_conn_dry_run", "stub_status", "http2_push_preload", "server_rewrite_log", "index",
@@ -128,6 +128,6 @@ var converted = []string{
 	"proxy_timeout", "proxy_next_upstream", "proxy_ssl_*", "proxy_ssl_server_name", "proxy_ssl_name", "proxy_ssl_verify", "proxy_ssl_trusted_certificate", "proxy_ssl_certificate", "proxy_ssl_certificate_key",
 	"add_header", "expires", "client_max_body_size", "client_body_timeout", "client_header_timeout", "send_timeout", "keepalive_timeout", "limit_req", "limit_conn", "limit_req_zone", "limit_conn_zone",
 	"proxy_cache", "proxy_cache_path", "auth_basic", "auth_basic_user_file", "auth_request", "auth_request_set", "allow", "deny", "set_real_ip_from", "underscores_in_headers", "autoindex", "gzip_types",
-	"gzip_min_length", "gzip_static", "brotli_static", "brotli", "brotli_types", "more_set_headers", "error_page", "sub_filter", "sub_filter_once", "sub_filter_types", "sub_filter_last_modified", "proxy_protocol", "proxy_ssl", "ssl_preread", "grpc_pass", "grpc_set_header", "grpc_connect_timeout", "grpc_read_timeout",
+	"gzip_min_length", "gzip_static", "brotli_static", "brotli", "brotli_types", "more_set_headers", "more_clear_headers", "error_page", "sub_filter", "sub_filter_once", "sub_filter_types", "sub_filter_last_modified", "proxy_protocol", "proxy_ssl", "ssl_preread", "grpc_pass", "grpc_set_header", "grpc_connect_timeout", "grpc_read_timeout",
 	"grpc_send_timeout", "grpc_hide_header", "grpc_next_upstream", "grpc_ssl_verify", "grpc_ssl_name", "grpc_ssl_server_name", "grpc_ssl_trusted_certificate", "grpc_ssl_certificate", "grpc_ssl_certificate_key", "stream", "http",
 }

@@ -84,6 +84,50 @@ listeners:
     routes:
       # Ask 8214: / /a.js /assets/a.css /orders/1
       - {name: root, files: {root: /srv/rewritten, fallback: /index.html}}
+  # Expressions are tried again for the new path.
+  - name: http-8215
+    vip: vip-1
+    port: 8215
+    protocol: http
+    limits: {body: 1048576}
+    route_order: listed
+    routes:
+      - {name: new-safe-slash, path_exact: /new/safe, redirect: {path: /new/safe/, status: 301}}
+      - {name: new-safe, path: /new/safe/, pool: shop, rewrite: {host: "shop:8080", reverse: true}}
+      # Ask 8215: /old/a /old/a.php /old/a.PHP /old/.git /old/shop/a.php /old/shop/a /old/safe/a.php /v1/a /v1/admin/a /v1/a.php /v1/b/admin/a
+      - name: php
+        path_regex: "/old/shop/((?:(?i-s:.*\\.PHP)))"
+        pool: accounts
+        rewrite: {path: "/new/shop/$1", host: "accounts:8080"}
+      - name: unnamed-denied
+        path_regex: "/old/shop/((?:(?:(?-s:.*/\\..*|\\..*))))"
+        respond: {status: 403, body: "403 Forbidden\n"}
+      - name: api-admin
+        path_regex: "/old/shop/((?:(?:(?-s:.*/api/admin/.*|api/admin/.*))))"
+        respond: {status: 401, body: "401 Unauthorized\n"}
+      - {name: new-shop, path_regex: "/old/shop/(.*)", pool: shop, rewrite: {path: "/new/shop/$1", host: "shop:8080"}}
+      - {name: new-safe-2, path_regex: "/old/safe/(.*)", pool: shop, rewrite: {path: "/new/safe/$1", host: "shop:8080"}}
+      - name: php-2
+        path_regex: "/old/((?:(?i-s:.*\\.PHP)))"
+        pool: accounts
+        rewrite: {path: "/new/$1", host: "accounts:8080"}
+      - name: unnamed-denied-2
+        path_regex: "/old/((?:(?:(?-s:.*/\\..*|\\..*))))"
+        respond: {status: 403, body: "403 Forbidden\n"}
+      - name: api-admin-2
+        path_regex: "/old/((?:(?:(?-s:.*/api/admin/.*|api/admin/.*))))"
+        respond: {status: 401, body: "401 Unauthorized\n"}
+      - {name: root, path_regex: "/old/(.*)", pool: blog, rewrite: {path: "/new/$1", host: "blog:8080"}}
+      - {name: php-3, path_regex: "(?i).*\\.php", pool: accounts, rewrite: {host: "accounts:8080", reverse: true}}
+      - {name: unnamed-denied-3, path_regex: ".*/\\..*", respond: {status: 403, body: "403 Forbidden\n"}}
+      - {name: api-admin-3, path_regex: ".*/api/admin/.*", respond: {status: 401, body: "401 Unauthorized\n"}}
+      - {name: new-shop-slash, path_exact: /new/shop, redirect: {path: /new/shop/, status: 301}}
+      - {name: new-shop-2, path: /new/shop/, pool: shop, rewrite: {host: "shop:8080", reverse: true}}
+      - name: api-admin-4
+        path_regex: "/v1/((?:(?:(?-s:.*/api/admin/.*|api/admin/.*|admin/.*))))"
+        respond: {status: 401, body: "401 Unauthorized\n"}
+      - {name: root-2, path_regex: "/v1/(.*)", pool: blog, rewrite: {path: "/api/$1", host: "blog:8080"}}
+      - {name: root-3, pool: blog, rewrite: {host: "blog:8080", reverse: true}}
 pools:
   - name: shop
     servers:

@@ -1,0 +1,79 @@
+package nginx
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+)
+
+const severalLocations = "its new paths belong to several locations, and all go to one of them: write a rewrite for each"
+
+// expressionsAgain follows those requests of a place that a location with an expression takes, after a rewrite has
+// replaced one prefix by another.
+func (s *site) expressionsAgain(p place, d *directive.Directive) {
+	from, to, ok := p.replacedPrefix()
+	if !ok {
+		return
+	}
+	_, all := s.server.candidates(sampleOf(p.target))
+	for _, l := range all {
+		if s.budget--; s.budget < 0 {
+			return
+		}
+		if !s.overlaps.of(region{prefix: to}.pattern(), l.regex.whole).both || s.hasHad(p, l) {
+			continue
+		}
+		rest, ok := behind(l.regex.whole, to)
+		if !ok {
+			s.Say(d, convert.Lost, severalLocations)
+			continue
+		}
+		part := p.at(to + "$1")
+		part.region = region{whole: regexp.QuoteMeta(from) + "(" + rest + ")"}
+		s.arrive(part, l)
+	}
+}
+
+// hasHad reports whether a location with an expression has taken all requests by their old paths that it would take
+// by their new ones. It is so with an expression for the endings of files, if the rewrite leaves those as they are.
+func (s *site) hasHad(p place, l *location) bool {
+	root, first := s.server.root, p.entered
+	order := slices.Index(root.regexes, l)
+	if order < 0 || !slices.Contains(root.inner, first) || first.exact || first.first || first.regex != nil && slices.Index(root.regexes, first) <= order {
+		return false // nginx has not tried it before the location of the rewrite
+	}
+	before, now, ok := p.beforeKeptEnd()
+	if !ok || hasVariables(now, true) && !strings.HasSuffix(l.regex.text, "$") {
+		return false
+	}
+	rest, ok := behind(l.regex.whole, sampleOf(now))
+	return ok && !s.overlaps.of(before+rest, l.regex.whole).first
+}
+
+// beforeKeptEnd reports whether a rewrite keeps the ends of paths. It returns an expression for what the old paths have
+// before that end, and the text that the new ones have there.
+func (p place) beforeKeptEnd() (before, now string, ok bool) {
+	path, _, _ := strings.Cut(p.target, "?")
+	if now, ok = strings.CutSuffix(path, "${path}"); ok {
+		return "/", now + "/", true
+	}
+	re, err := regexp.Compile(p.region.whole)
+	if err != nil || convert.HasAlternatives(p.region.whole) {
+		return "", "", false
+	}
+	if now, ok = strings.CutSuffix(path, "$"+strconv.Itoa(re.NumSubexp())); !ok {
+		return "", "", false
+	}
+	for _, start := range []string{"", "/"} {
+		for _, end := range []string{".*)", ".+)", ".*).*", ".+).*"} {
+			if before, ok = strings.CutSuffix(p.region.whole, "("+start+end); ok {
+				return before + start, now + start, true
+			}
+		}
+	}
+	return "", "", false
+}

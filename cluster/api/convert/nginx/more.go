@@ -1,0 +1,72 @@
+package nginx
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// moreField is what more_set_headers or more_clear_headers, of a module that many packages have, make of one field.
+type moreField struct {
+	name, value string // without a value, the field is taken out
+	from        *directive.Directive
+}
+
+// moreFields returns these fields of a block. Unlike with add_header, those of the blocks around it count as well,
+// and the last word on a name holds.
+func (s *site) moreFields(at *scope, p place) []moreField {
+	if at == nil {
+		return nil
+	}
+	all := s.moreFields(at.up, p)
+	for _, d := range at.All("more_set_headers", "more_clear_headers") {
+		if slices.ContainsFunc(d.Args(), func(word string) bool { return strings.HasPrefix(word, "-") }) {
+			s.Say(d, convert.Lost, "write rewrite.response_rules of the route")
+			continue
+		}
+		for _, word := range d.Args() {
+			name, value, _ := strings.Cut(word, ":")
+			if name = strings.TrimSpace(name); d.Name() == "more_clear_headers" {
+				value = ""
+			}
+			text, ok := p.vars.text(inOneLine(value))
+			switch {
+			case !ok:
+				s.Say(d, convert.Lost, text+" has no counterpart in header fields")
+			case slices.Contains(ownFields, strings.ToLower(name)):
+				s.Say(d, convert.NotNeeded, "Pharos sets this field itself")
+			case strings.HasSuffix(name, "*") || !isField(name, text):
+				s.Say(d, convert.Lost, "write the whole name of each field into rewrite.response_headers of the route")
+			default:
+				s.Say(d, convert.Converted, "")
+				all = append(slices.DeleteFunc(all, func(f moreField) bool { return strings.EqualFold(f.name, name) }), moreField{name, text, d})
+			}
+		}
+	}
+	return all
+}
+
+// moreOfServers has these fields replace those of servers, whatever the status is.
+func (s *site) moreOfServers(at *scope, p place, e *registry.HeaderEdit) {
+	for _, f := range s.moreFields(at, p) {
+		if f.value != "" {
+			set(&e.Set, f.name, f.value)
+		} else if !slices.ContainsFunc(e.Remove, func(name string) bool { return strings.EqualFold(name, f.name) }) {
+			e.Remove = append(e.Remove, f.name)
+		}
+	}
+}
+
+// moreOfFiles reports those of these fields that files cannot have otherwise.
+func (s *site) moreOfFiles(at *scope, p place) {
+	for _, f := range s.moreFields(at, p) {
+		if slices.Contains([]string{"content-type", "etag", "last-modified", "accept-ranges"}, strings.ToLower(f.name)) {
+			s.Say(f.from, convert.Lost, "this field of a file follows from the file")
+		} else if hasVariables(f.value, true) {
+			s.Say(f.from, convert.Lost, "the fields of files have no variables")
+		}
+	}
+}
