@@ -132,6 +132,16 @@ func TestImportJoinsFiles(t *testing.T) {
 	}
 }
 
+// Strict mode of keepalived must not become a rule that cuts off the listeners of a format that is listed behind it.
+func TestImportReadsKeepalivedLast(t *testing.T) {
+	t.Parallel()
+	names := files(t, "vrrp_instance web {\n  no_accept\n  virtual_ipaddress {\n    192.0.2.77\n  }\n}\n", "server { listen 80; return 204; }")
+	stdout, stderr, code := pharos(t, nodeFiles(), "", append([]string{"import"}, names...)...)
+	if code != 0 || strings.Contains(stdout, "nft") || !strings.Contains(stdout, "Not possible: no_accept") {
+		t.Errorf("exit code %d\n%s%s", code, stderr, stdout)
+	}
+}
+
 func TestFilesOfRunningLoadBalancers(t *testing.T) {
 	t.Parallel()
 	proc := t.TempDir()

@@ -271,6 +271,11 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	if t := at.get("types"); t != nil && len(t.Block) == 0 {
 		s.Say(t, convert.Lost, "the type of a file follows from its name: add Content-Disposition to files.headers for downloads")
 	}
+	for _, name := range []string{"etag", "if_modified_since"} {
+		if off := at.get(name); off != nil && off.Arg(1) == "off" {
+			s.Say(off, convert.Lost, "files have an ETag, and clients that have the present one get 304: Cache-Control: no-store in files.headers keeps them from asking so")
+		}
+	}
 	if a := at.get("autoindex"); a != nil && a.Arg(1) == "on" {
 		s.Say(a, convert.Converted, "the list looks otherwise")
 		f.List = true

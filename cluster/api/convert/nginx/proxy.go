@@ -170,7 +170,7 @@ func (s *site) paths(at *scope, p place, r registry.Route, uri string, d *direct
 		r.PathRegex = quoted + "(" + withoutGroups(rest) + ")"
 		r.Rewrite.Path = uri + "$1"
 	}
-	s.reverse(at, p, &r)
+	s.reverse(at, p, &r, d)
 	r.Files = p.files
 	tidy(&r)
 	s.add(p, r)

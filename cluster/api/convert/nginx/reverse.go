@@ -12,36 +12,75 @@ import (
 )
 
 // reverse converts proxy_redirect. By default, nginx undoes the host and the path in Location where a
-// server names itself.
-func (s *site) reverse(at *scope, p place, r *registry.Route) {
+// server names itself. rewrite.reverse says that in a word. But it gives a changed prefix to the paths of cookies too,
+// which nginx leaves alone, so that the other locations get them.
+func (s *site) reverse(at *scope, p place, r *registry.Route, pass *directive.Directive) {
 	w := r.Rewrite
 	from, to, replaces := prefixes(p, r)
 	possible := w.Host != "" && !strings.Contains(w.Host, "$") && (w.Path == "" || replaces && p.target == "")
+	moves := w.Path != "" && from != to
 	all := at.list("proxy_redirect")
-	w.Reverse = possible && len(all) == 0
-	for _, d := range all {
-		switch {
-		case d.Arg(1) == "off":
-			s.Say(d, convert.NotNeeded, "Location stays as servers send it")
-		case d.Arg(1) == "default":
-			w.Reverse = w.Reverse || possible
+	byDefault := !slices.ContainsFunc(all, func(d *directive.Directive) bool { return d.Arg(1) != "default" })
+	if len(all) == 0 {
+		all = []*directive.Directive{{Words: []string{"proxy_redirect", "default"}}}
+	}
+	exactly := func(d *directive.Directive) (replacement, bool) {
+		if d.Arg(1) != "default" {
+			return p.newLocation(d.Arg(1), d.Arg(2))
+		}
+		if _, uri := splitURL(pass.Arg(1)); uri != "" {
+			return p.newLocation(pass.Arg(1), locationOf(at).prefix)
+		}
+		return p.newLocation(pass.Arg(1)+"/", "/")
+	}
+	switch off := slices.IndexFunc(all, func(d *directive.Directive) bool { return d.Arg(1) == "off" }); {
+	case off >= 0:
+		s.Say(all[off], convert.NotNeeded, "Location stays as servers send it")
+	case byDefault && (!possible || pass.Name() == "grpc_pass" || !moves && at.get("proxy_cookie_domain") == nil):
+		w.Reverse = possible
+		for _, d := range all {
 			s.Say(d, convert.Converted, "")
-		case possible && !strings.HasSuffix(d.Arg(1), "://") && !strings.HasSuffix(d.Arg(2), "://$1") && s.leadsHere(d.Arg(2)):
-			w.Reverse = true
-			s.Say(d, convert.Converted, "")
-		case replaces && !strings.Contains(w.Host, "$") && s.ownAddress(d, from, to):
-			if w.Path == "" && w.Host == "" { // reverse needs one of them
-				if w.Path = from; r.PathRegex != "" {
-					r.PathRegex, w.Path = regexp.QuoteMeta(from)+"(.*)", from+"$1"
-				}
+		}
+	case pass.Name() == "proxy_pass" && strings.Contains(pass.Arg(1), "://") && s.replace(r, all, exactly):
+	default:
+		for _, d := range all {
+			s.roughly(r, d, from, to, replaces, possible)
+			if w.Reverse && moves {
+				s.Say(d, convert.Lost, "rewrite.reverse gives the prefix to the paths of cookies as well: write rewrite.response_rules for Location if that is wrong")
 			}
-			w.Reverse = true
-			s.Say(d, convert.Converted, "servers get the client's Host; where they name it in Location, a path takes its place, which keeps the client's scheme")
-		default:
-			s.Say(d, convert.Lost, "servers learn from X-Forwarded-Proto and X-Forwarded-Host what clients ask for; rewrite.reverse undoes a changed path or host")
 		}
 	}
-	s.cookies(at, r, from, to, replaces)
+	s.cookies(at, p, r)
+}
+
+// roughly converts a proxy_redirect whose texts differ from request to request, if rewrite.reverse has the same effect.
+func (s *site) roughly(r *registry.Route, d *directive.Directive, from, to string, replaces, possible bool) {
+	switch w := r.Rewrite; {
+	case d.Arg(1) == "default":
+		w.Reverse = w.Reverse || possible
+		s.Say(d, convert.Converted, "")
+	case possible && !strings.HasSuffix(d.Arg(1), "://") && !strings.HasSuffix(d.Arg(2), "://$1") && s.leadsHere(d.Arg(2)):
+		w.Reverse = true
+		s.Say(d, convert.Converted, "")
+	case replaces && !strings.Contains(w.Host, "$") && s.ownAddress(d, from, to):
+		if w.Path == "" && w.Host == "" { // reverse needs one of them
+			if w.Path = from; r.PathRegex != "" {
+				r.PathRegex, w.Path = regexp.QuoteMeta(from)+"(.*)", from+"$1"
+			}
+		}
+		w.Reverse = true
+		s.Say(d, convert.Converted, "servers get the client's Host; where they name it in Location, a path takes its place, which keeps the client's scheme")
+	default:
+		s.Say(d, convert.Lost, "servers learn from X-Forwarded-Proto and X-Forwarded-Host what clients ask for; rewrite.response_rules can change Location, without variables")
+	}
+}
+
+// locationOf returns the prefix of the location that a block is, or is in.
+func locationOf(at *scope) location {
+	for at.up != nil && (at.Name() == "if" || at.Name() == "limit_except") {
+		at = at.up
+	}
+	return newLocationName(at.Directive)
 }
 
 // prefixes returns the prefix of a route, and the one that servers get in its place, if nothing else of the
@@ -60,27 +99,24 @@ func prefixes(p place, r *registry.Route) (from, to string, ok bool) {
 	return registry.ReplacedPrefix(r.PathRegex, path)
 }
 
-// cookies converts proxy_cookie_path and proxy_cookie_domain where they undo what the route has changed.
-func (s *site) cookies(at *scope, r *registry.Route, from, to string, replaces bool) {
-	w := r.Rewrite
-	for _, d := range at.list("proxy_cookie_path") {
-		switch old, now := strings.TrimRight(d.Arg(1), "/"), strings.TrimRight(d.Arg(2), "/"); {
-		case d.Arg(1) == "off", d.Arg(1) == d.Arg(2):
-			s.Say(d, convert.NotNeeded, "it changes nothing")
-		case replaces && w.Path != "" && !strings.Contains(w.Host, "$") && old == strings.TrimRight(to, "/") && now == strings.TrimRight(from, "/"):
-			w.Reverse = true
-			s.Say(d, convert.Converted, "by rewrite.reverse, which changes Location in the same way")
-		default:
-			s.Say(d, convert.Lost, notPossible[d.Name()])
+// cookies converts what changes the cookies of servers.
+func (s *site) cookies(at *scope, p place, r *registry.Route) {
+	for _, kind := range []struct {
+		name string
+		of   func(*directive.Directive) (replacement, bool)
+	}{{"proxy_cookie_domain", p.newCookieDomain}, {"proxy_cookie_path", p.newCookiePath}, {"proxy_cookie_flags", newCookieFlags}} {
+		var all []*directive.Directive
+		for _, d := range at.list(kind.name) {
+			if d.Arg(1) == "off" || d.Arg(1) == d.Arg(2) {
+				s.Say(d, convert.NotNeeded, "it changes nothing")
+			} else {
+				all = append(all, d)
+			}
 		}
-	}
-	for _, d := range at.list("proxy_cookie_domain") {
-		switch {
-		case d.Arg(1) == "off":
-		case w.Reverse && strings.EqualFold(strings.TrimPrefix(d.Arg(1), "."), beforeColon(w.Host)) && s.isOwnName(d.Arg(2)):
-			s.Say(d, convert.Converted, "such cookies have no domain, so they are for the client's host")
-		default:
-			s.Say(d, convert.Lost, notPossible[d.Name()])
+		if !s.replace(r, all, kind.of) {
+			for _, d := range all {
+				s.Say(d, convert.Lost, notPossible[kind.name])
+			}
 		}
 	}
 }
@@ -120,7 +156,7 @@ func (s *site) ownAddress(d *directive.Directive, asked, given string) bool {
 func (s *site) leadsHere(url string) bool {
 	_, rest, found := strings.Cut(url, "://")
 	host, _, _ := strings.Cut(rest, "/")
-	return !found || strings.HasPrefix(host, "$") || s.isOwnName(beforeColon(host))
+	return !found || s.isOwnName(beforeColon(host))
 }
 
 // replacedBeginning returns the two texts of a proxy_redirect whose expression only replaces one beginning by another,

@@ -92,6 +92,8 @@ var notNeeded = []struct {
 	{"a file is sent as it is", []string{"mp4_*", "image_filter_*", "ssi_*", "xslt_*", "xml_entities", "min_delete_depth", "create_full_put_path", "dav_access"}},
 }
 
+const forCookies = "write rewrite.response_rules that replace Set-Cookie"
+
 // notPossible has the directives without a counterpart, with the nearest alternative.
 var notPossible = map[string]string{
 	"userid": "persistence.cookie of a pool has a cookie of its own; have a server set others", "xslt_stylesheet": "have a server do it", "proxy_limit_rate": "nothing slows a response down",
@@ -107,7 +109,7 @@ var notPossible = map[string]string{
 	"proxy_download_rate":        "nothing slows a connection down", "proxy_upload_rate": "nothing slows a connection down",
 	"ssl_ocsp":   "whether a client's certificate was revoked is known from tls.client_crl_files",
 	"limit_rate": "nothing slows a response down", "limit_rate_after": "nothing slows a response down",
-	"proxy_cookie_path": "rewrite.reverse changes the path of cookies", "proxy_cookie_domain": "rewrite.reverse changes the domain of cookies", "proxy_cookie_flags": "have the server set them",
+	"proxy_cookie_path": forCookies, "proxy_cookie_domain": forCookies, "proxy_cookie_flags": forCookies,
 	"proxy_redirect": "rewrite.reverse changes Location", "proxy_set_body": "have the client send it", "mirror": "write mirror for the route, with a pool",
 	"split_clients": "write split for a route", "geoip_country": "write the networks of countries into a file for deny_files",
 	"geoip2":      "write the networks of countries into a file for deny_files",

@@ -21,7 +21,14 @@ listeners:
       - {name: accounts, path_regex: "/accounts.*", pool: accounts}
       - {name: billing-slash, path_exact: /billing, redirect: {path: /billing/, status: 301}}
       - {name: billing, path: /billing/, pool: billing, rewrite: {path: /, host: billing.internal}}
-      - {name: mistake, path_regex: "/mistake(.*)", pool: billing, rewrite: {path: "/$1", host: billing, reverse: true}}
+      - name: mistake
+        path_regex: "/mistake(.*)"
+        pool: billing
+        rewrite:
+          path: "/$1"
+          host: billing
+          response_rules:
+            - {replace: [{field: Location, regex: "http://billing/(.*)", with: "/mistake$1"}]}
       - name: graphql
         path_regex: "/graphql.*"
         methods: [OPTIONS]
@@ -51,7 +58,11 @@ listeners:
       - name: docs
         path_regex: "/docs(.*)"
         pool: billing
-        rewrite: {path: "/api/v1/docs$1", host: billing, reverse: true}
+        rewrite:
+          path: "/api/v1/docs$1"
+          host: billing
+          response_rules:
+            - {replace: [{field: Location, regex: "http://billing/api/v1/docs(.*)", with: "/docs$1"}]}
 pools:
   - name: search
     servers:

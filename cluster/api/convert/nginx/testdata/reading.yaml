@@ -17,7 +17,11 @@ listeners:
         path: /wiki/
         methods: [GET, HEAD]
         pool: wiki
-        rewrite: {path: /, host: "wiki:8080", reverse: true}
+        rewrite:
+          path: /
+          host: "wiki:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://wiki:8080/(.*)", with: "/wiki/$1"}]}
       - {name: wiki-denied, path_regex: "/wiki/.*", respond: {status: 403, body: "403 Forbidden\n"}}
       - {name: shop-slash, path_exact: /shop, redirect: {path: /shop/, status: 301}}
       - {name: shop, path: /shop/, methods: [GET, POST, HEAD], pool: shop, rewrite: {host: "shop:8080", reverse: true}}

@@ -26,7 +26,14 @@ listeners:
       - {name: secret-slash, path_exact: /secret, respond: {status: 404, body: "404 Not Found\n"}}
       - {name: secret-2, path_regex: "/secret/.*", respond: {status: 404, body: "404 Not Found\n"}}
       - {name: shop-slash, path_exact: /shop, redirect: {path: /shop/, status: 301}}
-      - {name: shop-2, path: /shop/, pool: shop, rewrite: {path: /v2/, host: "shop:8080", reverse: true}}
+      - name: shop-2
+        path: /shop/
+        pool: shop
+        rewrite:
+          path: /v2/
+          host: "shop:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://shop:8080/v2/(.*)", with: "/shop/$1"}]}
       # Ask 8211: /old/a /old/shop/a /old/status /cart?id=1 /basket /dynamic/a?b=c /private/a /secret/a /old/dynamic/a /old/private/a
       - name: dynamic-2
         path_regex: "/old/dynamic/(.*)"
@@ -56,7 +63,14 @@ listeners:
       # Ask 8212: /app/a/b /v1/a.css /v1/none.css /pages/a?b=c /api/a
       - {name: backend, path_regex: "/api/(.*)", pool: blog, rewrite: {path: "/backend/$1", host: "blog:8080"}}
       - {name: backend-slash, path_exact: /backend, redirect: {path: /backend/, status: 301}}
-      - {name: backend-2, path: /backend/, pool: blog, rewrite: {path: /, host: "blog:8080", reverse: true}}
+      - name: backend-2
+        path: /backend/
+        pool: blog
+        rewrite:
+          path: /
+          host: "blog:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://blog:8080/(.*)", with: "/backend/$1"}]}
       - name: pages
         path_regex: "/pages/.*"
         pool: blog
@@ -99,8 +113,8 @@ listeners:
         path_regex: "/old/shop/((?:(?i-s:.*\\.PHP)))"
         pool: accounts
         rewrite: {path: "/new/shop/$1", host: "accounts:8080"}
-      - name: unnamed-denied
-        path_regex: "/old/shop/((?:(?:(?-s:.*/\\..*|\\..*))))"
+      - name: git-denied
+        path_regex: "/old/shop/((?:(?:(?-s:.*/\\.git.*|\\.git.*))))"
         respond: {status: 403, body: "403 Forbidden\n"}
       - name: api-admin
         path_regex: "/old/shop/((?:(?:(?-s:.*/api/admin/.*|api/admin/.*))))"
@@ -111,15 +125,15 @@ listeners:
         path_regex: "/old/((?:(?i-s:.*\\.PHP)))"
         pool: accounts
         rewrite: {path: "/new/$1", host: "accounts:8080"}
-      - name: unnamed-denied-2
-        path_regex: "/old/((?:(?:(?-s:.*/\\..*|\\..*))))"
+      - name: git-denied-2
+        path_regex: "/old/((?:(?:(?-s:.*/\\.git.*|\\.git.*))))"
         respond: {status: 403, body: "403 Forbidden\n"}
       - name: api-admin-2
         path_regex: "/old/((?:(?:(?-s:.*/api/admin/.*|api/admin/.*))))"
         respond: {status: 401, body: "401 Unauthorized\n"}
       - {name: root, path_regex: "/old/(.*)", pool: blog, rewrite: {path: "/new/$1", host: "blog:8080"}}
       - {name: php-3, path_regex: "(?i).*\\.php", pool: accounts, rewrite: {host: "accounts:8080", reverse: true}}
-      - {name: unnamed-denied-3, path_regex: ".*/\\..*", respond: {status: 403, body: "403 Forbidden\n"}}
+      - {name: git-denied-3, path_regex: ".*/\\.git.*", respond: {status: 403, body: "403 Forbidden\n"}}
       - {name: api-admin-3, path_regex: ".*/api/admin/.*", respond: {status: 401, body: "401 Unauthorized\n"}}
       - {name: new-shop-slash, path_exact: /new/shop, redirect: {path: /new/shop/, status: 301}}
       - {name: new-shop-2, path: /new/shop/, pool: shop, rewrite: {host: "shop:8080", reverse: true}}

@@ -107,8 +107,9 @@ listeners:
         rewrite:
           path: /
           host: "catalog:8080"
-          reverse: true
           response_headers: {add: {Access-Control-Allow-Origin: "*"}}
+          response_rules:
+            - {replace: [{field: Location, regex: "http://catalog:8080/(.*)", with: "/api/$1"}]}
   - name: http-8107
     vip: vip-1
     port: 8107
@@ -159,9 +160,23 @@ listeners:
       - {name: healthz, path_exact: /healthz, respond: {status: 200, content_type: text/plain, body: ok}}
       - {name: payments, path_regex: "/payments.*", pool: payments, rewrite: {host: "payments:3003", reverse: true}}
       - {name: orders-slash, path_exact: /orders, redirect: {path: /orders/, status: 301}}
-      - {name: orders, path: /orders/, pool: orders, rewrite: {path: /api/v1/, host: "orders:3002", reverse: true}}
+      - name: orders
+        path: /orders/
+        pool: orders
+        rewrite:
+          path: /api/v1/
+          host: "orders:3002"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://orders:3002/api/v1/(.*)", with: "/orders/$1"}]}
       - {name: users-slash, path_exact: /users, redirect: {path: /users/, status: 301}}
-      - {name: users, path: /users/, pool: users, rewrite: {path: /, host: "users:3001", reverse: true}}
+      - name: users
+        path: /users/
+        pool: users
+        rewrite:
+          path: /
+          host: "users:3001"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://users:3001/(.*)", with: "/users/$1"}]}
   - name: http-8112
     vip: vip-1
     port: 8112
@@ -170,7 +185,13 @@ listeners:
     route_order: listed
     routes:
       - {name: grafana, path_exact: /grafana, redirect: {path: "/grafana/?", status: 302}, variables: true}
-      - {name: grafana-2, path: /grafana/, pool: grafana, rewrite: {path: /grafana/, reverse: true}}
+      - name: grafana-2
+        path: /grafana/
+        pool: grafana
+        rewrite:
+          path: /grafana/
+          response_rules:
+            - {replace: [{field: Location, regex: "http://grafana:3000/grafana/(.*)", with: "/grafana/$1"}]}
   - name: http-8113
     vip: vip-1
     port: 8113

@@ -40,7 +40,11 @@ listeners:
       - name: health-db
         path_regex: "/health/db(.*)"
         pool: accounts
-        rewrite: {path: "/db$1", host: "accounts:8080", reverse: true}
+        rewrite:
+          path: "/db$1"
+          host: "accounts:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://accounts:8080/db(.*)", with: "/health/db$1"}]}
       - {name: root, path_regex: "/health.*", pool: blog, rewrite: {host: "blog:8080", reverse: true}}
       # Ask 8202: / /shop/a /health /health/db /health/db/a /healthy /status
       - {name: root-2, redirect: {scheme: https, host: www.example.com, status: 302}}
@@ -58,7 +62,14 @@ listeners:
       # Ask 8203: / /a /img /img/a.js
       - {name: root-2, path_exact: /img, pool: blog, rewrite: {path: /site-img, host: "blog:8080"}}
       - {name: img, path: /img/, files: {root: /srv/images}}
-      - {name: root-3, path_regex: "/(.*)", pool: blog, rewrite: {path: "/site-$1", host: "blog:8080", reverse: true}}
+      - name: root-3
+        path_regex: "/(.*)"
+        pool: blog
+        rewrite:
+          path: "/site-$1"
+          host: "blog:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://blog:8080/site-(.*)", with: "/$1"}]}
 pools:
   - name: accounts
     servers:

@@ -1,0 +1,144 @@
+package nginx
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// replacement is what a directive does to a field of servers' responses.
+type replacement struct {
+	registry.FieldReplacement
+	result string // an expression for the values that it makes, or for more than these
+}
+
+// maxReplacements is how many replacements one of response_rules may have.
+const maxReplacements = 16
+
+// replace adds the replacements of a list of directives to a route, and reports whether all have one. nginx stops at the
+// first that matches, and a route goes on. So none may match what an earlier one has made.
+func (s *site) replace(r *registry.Route, list []*directive.Directive, of func(*directive.Directive) (replacement, bool)) bool {
+	var all []replacement
+	var rule registry.ResponseRule
+	for _, d := range list {
+		one, ok := of(d)
+		if slices.Contains(all, one) {
+			continue
+		}
+		again := func(earlier replacement) bool { return s.overlaps.of(earlier.result, one.Regex).both }
+		if !ok || len(all) == maxReplacements || len(one.Regex) > 1000 || one.With == "" || !isField(one.Field, one.With) || slices.ContainsFunc(all, again) {
+			return false
+		}
+		all, rule.Replace = append(all, one), append(rule.Replace, one.FieldReplacement)
+	}
+	for _, d := range list {
+		s.Say(d, convert.Converted, "")
+	}
+	if len(all) > 0 {
+		r.Rewrite.ResponseRules = append(r.Rewrite.ResponseRules, rule)
+	}
+	return true
+}
+
+// fixedText returns a text whose variables have the same values for all requests of a place.
+func (p place) fixedText(word string) (string, bool) {
+	text, ok := p.vars.text(word)
+	return plain(text), ok && !hasVariables(text, true)
+}
+
+// literal writes a text for a replacement.
+func literal(text string) string { return strings.ReplaceAll(text, "$", "$$") }
+
+// ownOrigin finds the beginning of an address that has the host which the client has asked for.
+var ownOrigin = regexp.MustCompile(`^(\$scheme|https?)://(\$http_host|\$host:\$server_port|\$host)/`)
+
+// newLocation returns the replacement of Location for the two texts of a proxy_redirect.
+func (p place) newLocation(old, now string) (replacement, bool) {
+	one := replacement{FieldReplacement: registry.FieldReplacement{Field: "Location"}}
+	if m := ownOrigin.FindStringSubmatch(now); m != nil {
+		usual := p.vars.port == 80 && !p.vars.secure || p.vars.port == 443 && p.vars.secure
+		if (m[1] == "$scheme" || (m[1] == "https") == p.vars.secure) && (m[2] != "$host" || usual) {
+			now = now[len(m[0])-1:] // a path means the same
+		}
+	}
+	text, isRegex := strings.CutPrefix(old, "~")
+	if !isRegex {
+		old, known := p.fixedText(old)
+		now, ok := p.fixedText(now)
+		one.Regex, one.With, one.result = regexp.QuoteMeta(old)+"(.*)", literal(now)+"$1", regexp.QuoteMeta(now)+".*"
+		return one, known && ok
+	}
+	text, fold := strings.CutPrefix(text, "*")
+	e, err := newExpression(text, fold)
+	if err != nil {
+		return one, false
+	}
+	one.Regex = e.whole
+	for _, part := range pieces(now) {
+		if n, err := strconv.Atoi(part.variable); err == nil && n > 0 && n <= min(9, e.re.NumSubexp()) {
+			one.With, one.result = one.With+"$"+strconv.Itoa(n), one.result+".*"
+			continue
+		}
+		if part.variable != "" {
+			var ok bool
+			if part.text, ok = p.fixedText("${" + part.variable + "}"); !ok {
+				return one, false
+			}
+		}
+		one.With, one.result = one.With+literal(part.text), one.result+regexp.QuoteMeta(part.text)
+	}
+	return one, true
+}
+
+// newCookiePath returns the replacement for a proxy_cookie_path, which changes the beginning of the path. Many write
+// flags there.
+func (p place) newCookiePath(d *directive.Directive) (replacement, bool) {
+	old, known := p.fixedText(d.Arg(1))
+	now, ok := p.fixedText(d.Arg(2))
+	return cookieReplacement(`(.*?; *(?i:path) *= *)`+regexp.QuoteMeta(old)+"(.*)", "$1"+literal(now)+"$2"), known && ok && !strings.HasPrefix(old, "~")
+}
+
+// newCookieDomain returns the replacement for a proxy_cookie_domain. A cookie without a domain is for the client's host.
+func (p place) newCookieDomain(d *directive.Directive) (replacement, bool) {
+	old, known := p.fixedText(d.Arg(1))
+	known = known && !strings.HasPrefix(old, "~")
+	domain := `(?i:` + regexp.QuoteMeta(strings.TrimPrefix(old, ".")) + `) *(;.*|)`
+	if d.Arg(2) == "$host" {
+		return cookieReplacement(`(.*?); *(?i:domain) *= *\.?`+domain, "$1$2"), known
+	}
+	now, ok := p.fixedText(d.Arg(2))
+	return cookieReplacement(`(.*?; *(?i:domain) *= *\.?)`+domain, "$1"+literal(strings.TrimPrefix(now, "."))+"$2"), known && ok
+}
+
+// cookieFlags has the attributes that proxy_cookie_flags adds.
+var cookieFlags = map[string]string{
+	"secure": "Secure", "httponly": "HttpOnly", "samesite=strict": "SameSite=Strict", "samesite=lax": "SameSite=Lax", "samesite=none": "SameSite=None",
+}
+
+// newCookieFlags returns the replacement for a proxy_cookie_flags. Of two attributes with one name, the last one counts
+// (RFC 6265 section 5.3).
+func newCookieFlags(d *directive.Directive) (replacement, bool) {
+	all := slices.Contains([]string{"~", "~.*", "~.+"}, d.Arg(1))
+	one := cookieReplacement("(.*)", "$1")
+	if !all {
+		one.Regex = "((?i:" + regexp.QuoteMeta(d.Arg(1)) + ") *=.*)"
+	}
+	one.result = one.Regex
+	for _, word := range d.Words[min(2, len(d.Words)):] {
+		flag := cookieFlags[strings.ToLower(word)]
+		if flag == "" {
+			return one, false
+		}
+		one.With += "; " + flag
+	}
+	return one, all || !strings.HasPrefix(d.Arg(1), "~")
+}
+
+func cookieReplacement(regex, with string) replacement {
+	return replacement{registry.FieldReplacement{Field: "Set-Cookie", Regex: regex, With: with}, ".*"}
+}
