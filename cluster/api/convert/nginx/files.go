@@ -191,8 +191,12 @@ func rootOf(d *directive.Directive) string {
 	return cmp.Or(strings.TrimRight(root, "/"), "/")
 }
 
+// fieldNames has the directives that change the fields of responses.
+var fieldNames = []string{"add_header", "expires", "more_set_headers", "more_clear_headers"}
+
 // fileHeaders adds the fields of add_header and expires to files.
 func (s *site) fileHeaders(at *scope, p place, f *registry.Files) {
+	s.moreOfFiles(at, p)
 	s.responseHeaders(at, p, 200, func(name, value string) {
 		if strings.EqualFold(name, "Content-Type") {
 			return // that of a file follows from its name
@@ -267,6 +271,11 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	if t := at.get("types"); t != nil && len(t.Block) == 0 {
 		s.Say(t, convert.Lost, "the type of a file follows from its name: add Content-Disposition to files.headers for downloads")
 	}
+	for _, name := range []string{"etag", "if_modified_since"} {
+		if off := at.get(name); off != nil && off.Arg(1) == "off" {
+			s.Say(off, convert.Lost, "files have an ETag, and clients that have the present one get 304: Cache-Control: no-store in files.headers keeps them from asking so")
+		}
+	}
 	if a := at.get("autoindex"); a != nil && a.Arg(1) == "on" {
 		s.Say(a, convert.Converted, "the list looks otherwise")
 		f.List = true
@@ -289,7 +298,7 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	s.fileHeaders(at, p, f)
 	if f.Fallback != "" && d == root {
 		// nginx looks for the location of the fallback, whose fields count.
-		if l := s.server.find(f.Fallback); l.Directive != at.Directive && (l.own("add_header") != nil || l.own("expires") != nil) {
+		if l := s.server.find(f.Fallback); l.Directive != at.Directive && len(l.All(fieldNames...)) > 0 {
 			var other registry.Files
 			s.fileHeaders(l.scope, p, &other)
 			f.FallbackHeaders = other.Headers
@@ -311,7 +320,7 @@ func (s *site) indexLocation(at *scope, p place, f *registry.Files, root *direct
 	}
 	file := directory + cmp.Or(f.Index, "index.html")
 	l := s.server.find(file)
-	fields := f.Fallback != file && len(l.All("add_header", "expires")) > 0 // A fallback has them already.
+	fields := f.Fallback != file && len(l.All(fieldNames...)) > 0 // A fallback has them already.
 	rules := len(l.All("deny", "auth_basic", "auth_request")) > 0
 	if !fields && !rules || l.Directive == at.Directive || directoryOf(l.scope) != directoryOf(at) || l.own("proxy_pass") != nil {
 		return
