@@ -35,7 +35,7 @@ type converter struct {
 	node      string                                // the file's router_id
 	mail      []string                              // whom smtp_alert tells
 	nodes     []netip.Addr                          // the addresses that the file gives to its own machine and its peers
-	instances int                                   // how many vrrp_instance it has
+	instances []*directive.Directive                // its vrrp_instance
 	alerts    *directive.Directive                  // smtp_alert_vrrp, or nil
 	scripts   map[string]*directive.Directive       // vrrp_script by name
 	processes map[string]*directive.Directive       // vrrp_track_process by name
@@ -91,7 +91,7 @@ func Read(draft *convert.Draft, file convert.Source) error {
 			c.syncGroup(d)
 		case "vrrp_instance":
 			c.nodes = append(c.nodes, nodesOf(d)...)
-			c.instances++
+			c.instances = append(c.instances, d)
 		}
 	}
 	for _, s := range append(c.globals.All("smtp_alert"), c.globals.All("smtp_alert_vrrp")...) {

@@ -33,7 +33,7 @@ func nodesOf(d *directive.Directive) []netip.Addr {
 // keepalived, so that the other machine gets the VIP. That is what vips.check does.
 func (c *converter) ownService(d *directive.Directive, at netip.AddrPort) bool {
 	servers, vip := d.All("real_server", "sorry_server"), c.vipOf(at.Addr())
-	if len(servers) != 1 || vip == nil || c.instances != 1 || len(c.services) != 1 || len(c.services[at.Addr()]) != 1 {
+	if len(servers) != 1 || vip == nil || len(c.instances) != 1 || len(c.services) != 1 || len(c.services[at.Addr()]) != 1 {
 		return false // stopping keepalived ends the other instances and virtual servers as well
 	}
 	server, down := servers[0], servers[0].All("notify_down")

@@ -61,7 +61,7 @@ func (c *converter) stopsKeepalived(command string) bool {
 // have no other way to fail.
 func (c *converter) resigning(i *instance, line, script *directive.Directive, command string) bool {
 	words := wordsOf(command)
-	if c.instances != 1 || len(c.services) > 0 || !strings.HasPrefix(words[0], "/") || strings.ContainsAny(command, ofShell) {
+	if !c.allTrack(script) || len(c.services) > 0 || !strings.HasPrefix(words[0], "/") || strings.ContainsAny(command, ofShell) {
 		return false // stopping keepalived ends the other instances and virtual servers as well
 	}
 	text, err := c.draft.ReadFile(words[0])
@@ -94,6 +94,14 @@ func (c *converter) resigning(i *instance, line, script *directive.Directive, co
 	return true
 }
 
+// allTrack reports whether each vrrp_instance of the file has a check, so that all VIPs move when it fails.
+func (c *converter) allTrack(script *directive.Directive) bool {
+	names := func(block *directive.Directive) bool { return len(block.All(script.Arg(1))) > 0 }
+	return len(c.instances) == 1 || !slices.ContainsFunc(c.instances, func(d *directive.Directive) bool {
+		return c.hasFixedPriority(d) || !slices.ContainsFunc(d.All("track_script"), names)
+	})
+}
+
 const resigned = "a node whose check fails gives the VIP up; unlike a stopped keepalived, it can have it again when the other one fails"
 
 // stopEdits returns the arguments of sed that have a script end where it stops keepalived. It returns none if the
@@ -101,7 +109,7 @@ const resigned = "a node whose check fails gives the VIP up; unlike a stopped ke
 // that once, and a check would run it again and again.
 func stopEdits(lines []string) (edits string) {
 	harmless := func(line string) bool {
-		return idles.MatchString(line) || tells.MatchString(line) || exits.MatchString(line)
+		return stops.MatchString(line) || idles.MatchString(line) || tells.MatchString(line) || exits.MatchString(line)
 	}
 	for n, line := range lines {
 		if !stops.MatchString(line) {

@@ -44,7 +44,9 @@ func TestStoppingKeepalivedEndsMoreThanOneCheckCan(t *testing.T) {
 		{name: "a virtual server", text: guard + lvs(realServer("1 80", "")), lost: lost},
 		{name: "another check", text: "vrrp_script a { script /etc/scripts/guard.sh };" + vrrp("track_script { a }; track_interface { eth4 }"), lost: lost},
 	})
-	document, report := read(t, guard, guard)
+	document, report := read(t, guard+"vrrp_instance B {; virtual_ipaddress { 192.0.2.2 }; track_script { a };}")
+	example{has: []string{"command: [check-vi_1]", "command: [check-b]"}}.check(t, document, report)
+	document, report = read(t, guard, guard)
 	example{has: []string{"command: [check-vi_1]"}}.check(t, document, report)
 }
 
@@ -54,6 +56,7 @@ func TestWhereScriptsStopKeepalived(t *testing.T) {
 		onlyStops           bool
 	}{
 		{"in a branch", "if ! up; then|killall keepalived # over|exit 1|fi", " -e '2ckill $$'", true},
+		{"in two ways", "if ! up; then|service keepalived stop|killall keepalived|fi", " -e '2ckill $$' -e '3ckill $$'", true},
 		{"with another way to fail", "up|if slow; then|exit 1|else|pkill keepalived|fi", " -e '5ckill $$'", false},
 		{"with the status of a command", "if a; then|pkill keepalived|fi|up", " -e '2ckill $$'", false},
 		{"after a step that must not be repeated", "if a; then|promote|pkill keepalived|fi", "", true},
