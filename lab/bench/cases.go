@@ -50,7 +50,7 @@ func cases() []benchCase {
 	small := wrk{port: httpPort, path: "/small", connections: 64}
 	large := wrk{port: httpPort, path: "/16k", connections: 64}
 	overTLS := func(w wrk) wrk { w.port, w.secure = httpsPort, true; return w }
-	return append([]benchCase{
+	all := []benchCase{
 		{name: "http-small", unit: "requests", cores: 2, load: small, limit: 0.80},
 		{name: "http-16k", unit: "requests", cores: 2, load: large, limit: 0.65},
 		{name: "http-small-1core", unit: "requests", cores: 1, load: small, limit: 0.80},
@@ -76,5 +76,11 @@ func cases() []benchCase {
 		{name: "tcp-tls-small", unit: "exchanges", cores: 2, load: wrk{port: tcpsPort, path: "/small", connections: 64, secure: true}, limit: 0.80},
 		{name: "tcp-tls-1m", unit: "MiB", cores: 2, load: wrk{port: tcpsPort, path: "/1m", connections: 16, secure: true}, limit: 0.80},
 		{name: "http-idle", unit: "connections", cores: 2, idle: 20_000},
-	}, sizedCases()...)
+	}
+	for i := range all {
+		if all[i].limit > 0 { // where the cost has a goal, the tail of the latency has one as well
+			all[i].p99 = 1
+		}
+	}
+	return append(all, sizedCases()...)
 }

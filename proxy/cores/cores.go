@@ -4,6 +4,7 @@ package cores
 import (
 	"runtime"
 	"sync"
+	"sync/atomic"
 )
 
 // count is read before anything in this process raises GOMAXPROCS.
@@ -30,3 +31,19 @@ const room = 2
 func MakeRoom() { makeRoom() }
 
 var makeRoom = sync.OnceFunc(func() { runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + room) })
+
+// held is the number of event loops that keep their Ps while they wait.
+var held atomic.Int64
+
+// Hold reports whether one more event loop may keep its P while it waits. It refuses the last P,
+// which matters in a process with several proxies. After true, the caller must call [Release].
+func Hold() bool {
+	if held.Add(1) < int64(runtime.GOMAXPROCS(0)) {
+		return true
+	}
+	Release()
+	return false
+}
+
+// Release ends what [Hold] has allowed.
+func Release() { held.Add(-1) }

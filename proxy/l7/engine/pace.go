@@ -1,33 +1,69 @@
 package engine
 
-import "time"
+import (
+	"time"
 
-// Pace decides when a loop should wait for several events instead of one.
-//
-// Each wait costs two context switches and a system call. Under load, one wait
-// for several events saves most of this cost, and the additional delay is
-// shorter than the time that events would wait in the loop's queue anyway. With
-// little load, the delay would only increase latency. A loop therefore waits
-// for several events only while many different connections receive data within
-// a millisecond. One client, or a few, that send requests as fast as they can
-// are served without delay.
-type Pace struct {
-	window uint32
-	began  time.Duration
-	active int // number of connections that received data in this window
-	batch  int
+	"github.com/pharos-lb/pharos/proxy/cores"
+)
+
+// Wait says how a loop waits when it has nothing to do.
+type Wait uint8
+
+const (
+	// Rest is a wait of which Go's scheduler is told, so that other goroutines
+	// can have the loop's P. It may take any time.
+	Rest Wait = iota
+	// Hold is a wait by a raw system call, during which the loop keeps its P.
+	// With Rest, each short pause of a busy loop would wake the runtime's
+	// monitor thread many times.
+	Hold
+	// Yield is like Hold, but first the loop lets other threads have its
+	// processor (sched_yield(2)). If a client or a server runs there, the loop
+	// then finds several events, and nobody has to wake it. If no other thread
+	// waits, the call returns at once.
+	Yield
+)
+
+// holdFor limits a wait that keeps the P. It is longer than a tick of the
+// kernel on purpose. For a timeout that ends before the next tick, the kernel
+// programs the processor's timer twice, which is slow in a virtual machine.
+const holdFor = Tick
+
+// Timeout returns how long the wait may take with these timers. A negative time
+// means that there is no limit.
+func (w Wait) Timeout(timers *Wheel, now time.Duration) time.Duration {
+	d, ok := timers.Next(now)
+	switch {
+	case w != Rest && (!ok || d > holdFor):
+		return holdFor
+	case !ok:
+		return -1
+	}
+	return d
 }
 
 const (
-	// BatchWait is how long a loop may wait for further events. In
-	// measurements, 50 us was best; with 20 us, half of the gain is lost.
-	BatchWait = 50 * time.Microsecond
-
-	paceWindow  = time.Millisecond
-	paceMinimum = 16 // minimum number of active connections in a window
-	paceShare   = 4  // wait for events of one in this many active connections
-	paceMaximum = 32 // maximum number of events to wait for
+	// A loop is busy after busyRounds rounds, of which each began within
+	// busyGap of the one before. A probe or a single request takes fewer.
+	busyRounds = 32
+	busyGap    = 5 * time.Millisecond
+	// A busy loop is crowded while this many connections receive data within
+	// crowdWindow. A few clients do not pay for a yield with their latency.
+	crowd       = 8
+	crowdWindow = time.Millisecond
 )
+
+// Pace chooses how a loop waits, by how much it has had to do lately.
+type Pace struct {
+	last   time.Duration // beginning of the last round
+	rounds int           // number of rounds in quick succession, up to busyRounds
+	holds  bool          // package cores lets the loop keep its P
+
+	window  uint32
+	began   time.Duration // beginning of the window
+	active  int           // number of connections that received data in this window
+	crowded bool
+}
 
 // Seen records that a connection has received data. mark is a field of the
 // connection that only Pace uses.
@@ -38,19 +74,35 @@ func (p *Pace) Seen(mark *uint32) {
 	}
 }
 
-// Batch returns for how many events the loop should wait, or 0 if it should not
-// wait for several. It must be called in every round with the loop's time.
-func (p *Pace) Batch(now time.Duration) int {
-	elapsed := now - p.began
-	if elapsed < paceWindow {
-		return p.batch
+// Next returns how the loop waits if it has to. It must be called after each
+// round, with the loop's time.
+func (p *Pace) Next(now time.Duration) Wait {
+	if elapsed := now - p.began; elapsed >= crowdWindow {
+		p.crowded = time.Duration(p.active)*crowdWindow/elapsed >= crowd
+		p.window++
+		p.began, p.active = now, 0
 	}
-	rate := int(time.Duration(p.active) * paceWindow / elapsed)
-	p.batch = 0
-	if rate >= paceMinimum {
-		p.batch = min(rate/paceShare, paceMaximum)
+	if now-p.last > busyGap {
+		p.End()
+	} else if !p.holds {
+		if p.rounds++; p.rounds == busyRounds {
+			p.holds, p.rounds = cores.Hold(), 0
+		}
 	}
-	p.window++
-	p.began, p.active = now, 0
-	return p.batch
+	p.last = now
+	switch {
+	case !p.holds:
+		return Rest
+	case p.crowded:
+		return Yield
+	}
+	return Hold
+}
+
+// End makes the loop count as not busy. It must be called when the loop ends.
+func (p *Pace) End() {
+	if p.holds {
+		cores.Release()
+	}
+	p.holds, p.rounds = false, 0
 }

@@ -108,50 +108,44 @@ func (l *Loop) Run(done func() bool) error {
 
 // wait waits for events, timers and posted functions.
 func (l *Loop) wait(events []unix.EpollEvent) (int, error) {
-	// First poll without blocking and without notifying the scheduler, since
-	// there are nearly always events under load.
-	n, err := l.poll(events)
-	if n > 0 || err != nil {
+	how := l.pace.Next(l.now)
+	// First poll without blocking, since there are nearly always events under
+	// load.
+	n, err := l.poll(events, 0, true)
+	if n > 0 || err != nil || !l.again.Empty() || !l.failed.Empty() {
 		return n, err
 	}
-	if l.pace.Batch(clock.Now()) > 0 {
-		// Many connections are active. A short sleep collects several events,
-		// which costs less than a wake-up for each. The sleep does not notify
-		// the scheduler either.
-		nap := unix.NsecToTimespec(int64(engine.BatchWait))
-		_, _, _ = unix.RawSyscall(unix.SYS_NANOSLEEP, uintptr(unsafe.Pointer(&nap)), 0, 0)
-		if n, err := l.poll(events); n > 0 || err != nil {
-			return n, err
-		}
+	if how == engine.Yield {
+		socket.Yield()
+	}
+	defer l.inbox.Awake()
+	if l.inbox.Sleep() {
+		return 0, nil
 	}
 	timeout := -1
-	if d, ok := l.wheel.Next(clock.Now()); ok {
+	if d := how.Timeout(l.wheel, clock.Now()); d >= 0 {
 		timeout = int((d + time.Millisecond - 1) / time.Millisecond)
 	}
-	if l.inbox.Sleep() || !l.again.Empty() || !l.failed.Empty() {
-		timeout = 0
+	return l.poll(events, timeout, how != engine.Rest)
+}
+
+// poll returns the events that are available within a timeout in milliseconds.
+// A raw call does not notify Go's scheduler.
+func (l *Loop) poll(events []unix.EpollEvent, timeout int, raw bool) (int, error) {
+	var n uintptr
+	var errno unix.Errno
+	if raw {
+		n, _, errno = unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(l.epfd), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), uintptr(timeout), 0, 0)
+	} else {
+		n, _, errno = unix.Syscall6(unix.SYS_EPOLL_PWAIT, uintptr(l.epfd), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), uintptr(timeout), 0, 0)
 	}
-	m, err := unix.EpollWait(l.epfd, events, timeout)
-	l.inbox.Awake()
-	switch err {
-	case nil:
-		return m, nil
+	switch errno {
+	case 0:
+		return int(n), nil
 	case unix.EINTR:
 		return 0, nil
 	}
-	return 0, os.NewSyscallError("epoll_wait", err)
-}
-
-// poll returns the events that are available now.
-func (l *Loop) poll(events []unix.EpollEvent) (int, error) {
-	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(l.epfd), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), 0, 0, 0)
-	if errno != 0 && errno != unix.EINTR {
-		return 0, os.NewSyscallError("epoll_wait", errno)
-	}
-	if errno != 0 {
-		return 0, nil
-	}
-	return int(n), nil
+	return 0, os.NewSyscallError("epoll_wait", errno)
 }
 
 func (l *Loop) dispatch(ev *unix.EpollEvent) {
@@ -237,6 +231,7 @@ func (l *Loop) Post(f func()) bool { return l.inbox.Post(f) }
 
 func (l *Loop) end() {
 	l.inbox.End()
+	l.pace.End()
 	for i := range l.slots {
 		if c := l.slots[i].conn; c != nil {
 			c.Abort()

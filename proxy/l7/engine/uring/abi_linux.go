@@ -34,7 +34,6 @@ const (
 	featNoDrop     = 1 << 1
 	featFastPoll   = 1 << 5
 	featExtArg     = 1 << 8  // 5.11
-	featMinTimeout = 1 << 15 // 6.12
 	featNoIOWait   = 1 << 17 // 6.15
 )
 
@@ -121,7 +120,7 @@ type params struct {
 type getEventsArg struct {
 	sigmask     uint64
 	sigmaskSize uint32
-	minWaitUsec uint32 // 6.12
+	_           uint32
 	ts          uint64 // a *timespec
 }
 

@@ -1,6 +1,6 @@
 // Package uring is the I/O engine that uses io_uring. It uses multishot accepts,
 // and multishot receives into provided buffers. The sends of a round are
-// collected and submitted together with the next wait. It uses raw system calls,
+// collected and submitted together. It uses raw system calls,
 // with one thread and one ring for each loop.
 //
 // Memory that the kernel uses must stay valid until the operation has completed.
@@ -65,11 +65,10 @@ type Loop struct {
 	held      []*conn             // connections whose receive must be stopped
 	failed    engine.Failures
 
-	backlog []sqe  // operations that did not fit into the submission queue
-	instant uint32 // number of submissions since the last wait that complete at once
-	ops     int    // number of operations that have not completed
-	quiet   bool   // the last wait returned no completions
-	ending  bool   // no new operations may begin
+	backlog []sqe // operations that did not fit into the submission queue
+	instant bool  // an operation that completes at once was queued since the last wait
+	ops     int   // number of operations that have not completed
+	ending  bool  // no new operations may begin
 
 	load atomic.Int64 // connections of the loop
 
@@ -154,60 +153,38 @@ func (l *Loop) round() {
 	l.failed.Tell()
 }
 
-// shortWait is the maximum duration of a wait without notifying Go's scheduler.
-const shortWait = 500 * time.Microsecond
-
 // wait submits the queued operations, and waits for completions, timers and
 // posted functions.
 func (l *Loop) wait() error {
 	l.submit()
-	// Operations that complete at once do not count as events to wait for.
-	w := await{events: l.instant + 1, timeout: -1}
-	instant := l.instant > 0
-	l.instant = 0
-	batch := l.pace.Batch(l.now)
-	if d, ok := l.wheel.Next(clock.Now()); ok {
-		w.timeout = d
-	}
-	posted := l.inbox.Sleep()
-	switch {
-	case posted || !l.again.Empty() || !l.failed.Empty() || len(l.backlog) > 0:
-		w.events = 0
-	case batch > 0 && w.timeout != 0:
-		w.events += uint32(batch) - 1
-		w.atLeast = engine.BatchWait
-		w.timeout = limit(w.timeout, shortWait)
-		w.raw = true
-		if l.ring.features&featMinTimeout == 0 {
-			// Kernels before 6.12 do not support atLeast and would refuse it. Use
-			// a short timeout instead.
-			w.atLeast, w.timeout = 0, engine.BatchWait
-		}
-	case !l.quiet || instant:
-		// If one of the instant operations has failed, this is noticed after the
-		// timeout.
-		w.timeout = limit(w.timeout, shortWait)
-		w.raw = true
-	}
-	errno := l.ring.enter(w)
+	errno := l.ring.enter(l.await())
 	l.inbox.Awake()
 	if len(l.addresses) > 0 && len(l.backlog) == 0 && l.ring.queued() == 0 {
 		clear(l.addresses) // the kernel has read the addresses
 		l.addresses = l.addresses[:0]
 	}
-	l.quiet = l.ring.ready() == 0
 	if errno != 0 {
 		return os.NewSyscallError("io_uring_enter", errno)
 	}
 	return nil
 }
 
-// limit limits a timeout to most. A negative timeout means none.
-func limit(timeout, most time.Duration) time.Duration {
-	if timeout < 0 {
-		return most
+// await prepares a wait, and returns what the loop waits for.
+func (l *Loop) await() await {
+	how := l.pace.Next(l.now)
+	// The results of instant operations are there at once, and one that has
+	// failed needs attention.
+	if l.instant || !l.again.Empty() || !l.failed.Empty() || len(l.backlog) > 0 {
+		l.instant = false
+		return await{}
 	}
-	return min(timeout, most)
+	if how == engine.Yield && l.ring.queued() == 0 {
+		socket.Yield()
+	}
+	if l.inbox.Sleep() {
+		return await{}
+	}
+	return await{events: 1, timeout: how.Timeout(l.wheel, clock.Now()), raw: how != engine.Rest}
 }
 
 // submit puts the operations of the round into the submission queue.
@@ -248,7 +225,7 @@ func (l *Loop) push(s sqe) {
 
 // pushInstant is like push, for operations that complete during their submission.
 func (l *Loop) pushInstant(s sqe) {
-	l.instant++
+	l.instant = true
 	l.push(s)
 }
 
@@ -379,6 +356,7 @@ const endWithin = 2 * time.Second
 // operations have completed.
 func (l *Loop) end() {
 	l.inbox.End()
+	l.pace.End()
 	l.ending = true
 	for i := range l.slots {
 		switch s := &l.slots[i]; {
@@ -392,8 +370,7 @@ func (l *Loop) end() {
 	l.cancel(userData(kindWake, 0, 0))
 	for deadline := time.Now().Add(endWithin); l.ops > 0 && time.Now().Before(deadline); {
 		l.submit()
-		l.instant = 0
-		if l.ring.enter(await{events: 1, timeout: shortWait}) != 0 {
+		if l.ring.enter(await{events: 1, timeout: engine.Tick}) != 0 {
 			break
 		}
 		for {

@@ -160,7 +160,6 @@ func (r *ring) queued() uint32 { return r.tail - atomic.LoadUint32(r.sqHead) }
 // await says what enter waits for.
 type await struct {
 	events  uint32        // number of completions to wait for; 0: do not wait
-	atLeast time.Duration // after this time, one completion is enough, if the kernel supports it
 	timeout time.Duration // total timeout; negative: none
 	raw     bool          // wait without notifying Go's scheduler
 }
@@ -180,7 +179,7 @@ func (r *ring) enter(w await) unix.Errno {
 	var arg, size uintptr
 	if w.events > 0 && w.timeout >= 0 {
 		r.ts = timespec{sec: int64(w.timeout / time.Second), nsec: int64(w.timeout % time.Second)}
-		r.arg = getEventsArg{minWaitUsec: uint32(w.atLeast / time.Microsecond), ts: uint64(uintptr(unsafe.Pointer(&r.ts)))}
+		r.arg = getEventsArg{ts: uint64(uintptr(unsafe.Pointer(&r.ts)))}
 		arg, size = uintptr(unsafe.Pointer(&r.arg)), unsafe.Sizeof(r.arg)
 		flags |= enterExtArg
 	}
