@@ -20,6 +20,9 @@ func addCompression(out *proxy.Listener, l registry.Listener) {
 		// Pages for errors are needed before a route is found, too.
 		if answers := s.(*compress.Step).Answers(ownTexts(out)...); answers != nil {
 			out.Steps = slices.Concat(out.Steps, []step.Step{answers})
+			for _, pages := range failurePages(out) {
+				pages.Encoder = answers
+			}
 		}
 	}
 	if l.Pool != "" {
@@ -49,6 +52,23 @@ func ownTexts(l *proxy.Listener) (all [][]byte) {
 		for _, s := range r.Steps {
 			if fixed, is := s.(*step.Respond); is {
 				all = append(all, fixed.Body)
+			}
+		}
+	}
+	for _, own := range failurePages(l) {
+		for _, page := range own.Pages {
+			all = append(all, page.Body)
+		}
+	}
+	return all
+}
+
+// failurePages returns the steps by which the routes of a listener have pages of their own.
+func failurePages(l *proxy.Listener) (all []*step.FailurePages) {
+	for _, r := range l.Routes {
+		for _, s := range r.Steps {
+			if pages, is := s.(*step.FailurePages); is {
+				all = append(all, pages)
 			}
 		}
 	}

@@ -61,3 +61,11 @@ func TestLongTextsOfTheConfigurationAreCompressed(t *testing.T) {
 		t.Errorf("the step knows of these pages: %v", s.Pages)
 	}
 }
+
+func TestThePageOfARouteForFailuresIsCompressed(t *testing.T) {
+	l := listenerOf(t, "    compress: {}\n    routes: [{name: a, pool: app, failure_pages: [{status: [503], body: "+strings.Repeat("a", 1024)+"}]}]\n")
+	pages := l.Routes[0].Steps[0].(*step.FailurePages)
+	if len(l.Steps) != 1 || pages.Encoder != l.Steps[0] || len(pages.Pages[503].Body) != 1024 {
+		t.Errorf("the route has %+v, and the listener %v", pages, l.Steps)
+	}
+}

@@ -46,3 +46,10 @@ func TestTextsAreReplacedBeforeTheRest(t *testing.T) {
 		t.Error("HTML is not changed, which is the default")
 	}
 }
+
+func TestNewConnectionsHaveALimitOfTheirOwn(t *testing.T) {
+	l := listenerOf(t, "    client_limit: {key: header, name: X-User, rate: 100, connection_rate: 2.5, exempt: [10.0.0.0/8]}\n")
+	if o := l.Openings; o == nil || o.Key != "address" || o.Rate != 2.5 || o.Burst != 3 || o.PrefixV6 != 64 || len(o.Exempt) != 1 || l.Clients.Rate != 100 {
+		t.Errorf("connections have the limit %+v, and requests %+v", o, l.Clients)
+	}
+}

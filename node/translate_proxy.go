@@ -65,7 +65,7 @@ func certificateFiles(c registry.Config) (all map[string]pairs.Source) {
 func proxyListener(l registry.Listener, addresses []netip.Addr, line logLine) proxy.Listener {
 	out := proxy.Listener{
 		Name: l.Name, Protocol: proxy.Protocol(l.Protocol), Pool: l.Pool,
-		Clients: clientLimits(l.ClientLimit), AcceptProxy: l.AcceptProxy,
+		Clients: clientLimits(l.ClientLimit), Openings: openings(l.ClientLimit), AcceptProxy: l.AcceptProxy,
 		Sources: sources.Lists{Allow: l.Allow, Deny: l.Deny, AllowFiles: l.AllowFiles, DenyFiles: l.DenyFiles},
 	}
 	for _, a := range addresses {
@@ -118,6 +118,14 @@ func clientLimits(c *registry.ClientLimit) *shed.ClientConfig {
 	return &shed.ClientConfig{
 		Key: shed.ClientKey(c.Key), Name: c.Name, Rate: c.Rate, Burst: c.Burst, Connections: c.Connections, PrefixV6: c.IPv6Prefix, Exempt: c.Exempt,
 	}
+}
+
+// openings returns the limit on the rate of a client's new connections, or nil.
+func openings(c *registry.ClientLimit) *shed.ClientConfig {
+	if c == nil || c.ConnectionRate == 0 {
+		return nil
+	}
+	return &shed.ClientConfig{Key: shed.ByAddress, Rate: c.ConnectionRate, Burst: c.ConnectionBurst, PrefixV6: c.IPv6Prefix, Exempt: c.Exempt}
 }
 
 func httpTerms(l registry.Listener) site.HTTP {

@@ -70,6 +70,15 @@ func routeSteps(r registry.Route) []step.Step {
 		}
 		steps = append(steps, out)
 	}
+	if len(r.FailurePages) > 0 {
+		out := &step.FailurePages{Pages: map[int]step.FailurePage{}}
+		for _, page := range r.FailurePages {
+			for _, status := range page.Status {
+				out.Pages[status] = step.FailurePage{Type: []byte(page.ContentType), Body: []byte(page.Body)}
+			}
+		}
+		steps = append(steps, out)
+	}
 	if d := r.Redirect; d != nil {
 		out := &step.Redirect{Status: d.Status, Scheme: d.Scheme, Host: d.Host, Port: d.Port, Path: d.Path, Headers: fields(d.Headers)}
 		if d.Prefix {

@@ -41,6 +41,9 @@ var variables = map[registry.Variable]step.Variable{
 	registry.VariableFingerprint:   step.Fingerprint,
 	registry.VariablePEM:           step.PEM,
 	registry.VariableDER:           step.DER,
+	registry.VariableDate:          step.Date,
+	registry.VariableMilliseconds:  step.Milliseconds,
+	registry.VariableHTTPDate:      step.HTTPDate,
 	registry.VariableHostGroup:     step.HostGroup,
 	registry.VariableGroup:         step.Group,
 }

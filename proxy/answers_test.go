@@ -9,6 +9,7 @@ import (
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
+	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/proxytest"
 	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/step"
@@ -106,6 +107,49 @@ func TestARouteClosesTheConnection(t *testing.T) {
 					t.Errorf("%s: %v, %v", path, res, err)
 				}
 			}
+		}
+	})
+}
+
+// A route's page is for what the proxy says when no server answers, and not for what a server says.
+func TestARouteHasItsOwnPageForFailures(t *testing.T) {
+	config := oneHTTPS(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+		_, _ = io.WriteString(w, "server")
+	})
+	config.Pools = append(config.Pools, Pool{Name: "empty"})
+	l := &config.Listeners[0]
+	l.HTTP.Pages = map[int]site.Page{503: {Type: "text/plain", Body: []byte("listener")}}
+	own := []step.Step{&step.FailurePages{Pages: map[int]step.FailurePage{503: {Type: []byte("text/html"), Body: []byte("route")}}}}
+	l.Pool, l.Routes = "empty", []Route{
+		{Name: "route", Match: route.Rule{Path: "/route", PathKind: route.Exact}, Steps: own, Targets: []Target{{Pool: "empty", Weight: 1}}},
+		{Name: "server", Match: route.Rule{Path: "/server", PathKind: route.Exact}, Steps: own, Targets: []Target{{Pool: "web", Weight: 1}}},
+	}
+	p := start(t, config)
+	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+		for _, who := range []string{"route", "server", "listener"} {
+			if status, body := get(t, c, "https://"+listening(p)+"/"+who); status != http.StatusServiceUnavailable || body != who {
+				t.Errorf("/%s: %d %q", who, status, body)
+			}
+		}
+	})
+}
+
+func TestAListenerLimitsNewConnectionsAndNotTheirRequests(t *testing.T) {
+	config := oneHTTPS(t, named("web"))
+	config.Listeners[0].Openings = &shed.ClientConfig{Rate: 0.001, Burst: 2, PrefixV6: 64}
+	p := start(t, config)
+	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+		for range 3 {
+			if status, _ := get(t, c, "https://"+listening(p)+"/"); status != http.StatusOK {
+				t.Errorf("status %d", status)
+			}
+		}
+	})
+	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+		if res, err := c.Get("https://" + listening(p) + "/"); err == nil {
+			_ = res.Body.Close()
+			t.Error("a third connection was served")
 		}
 	})
 }

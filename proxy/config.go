@@ -105,6 +105,8 @@ type Listener struct {
 	// UDP, a connection or flow counts as a request, and clients are distinguished
 	// only by address.
 	Clients *shed.ClientConfig
+	// Openings limits the rate of a client's new connections; nil means no limit. HTTP and HTTPS only.
+	Openings *shed.ClientConfig
 	// Pace slows down a client that makes the others wait. Proxies in AcceptProxy or HTTP.Trusted,
 	// and clients that Clients exempts, are not slowed down. HTTP and HTTPS only.
 	Pace bool

@@ -53,6 +53,9 @@ func eachLimiter(l *listener.Listener, f func(l *shed.ClientLimiter, route strin
 	if s.Clients != nil {
 		f(s.Clients, "", 0)
 	}
+	if s.Openings != nil {
+		f(s.Openings, "", 1)
+	}
 	for _, r := range s.Rules {
 		for i, limiter := range r.Limits {
 			f(limiter, r.Name, i+1)

@@ -101,6 +101,11 @@ func (d *draft) site(pools map[string]*servedPool, before *site.Site, seed *shed
 			s.Steps = append([]step.Step{&step.ClientRate{Clients: s.Clients}}, s.Steps...)
 		}
 	}
+	if c := d.listener.Openings; c != nil {
+		if s.Openings = before.Openings; s.Openings == nil || !s.Openings.Retune(*c) {
+			s.Openings = shed.NewClientLimiter(*c, seed)
+		}
+	}
 	if d.revoked != nil {
 		s.Revoked = d.revoked
 		s.Steps = append([]step.Step{d.revoked}, s.Steps...)

@@ -150,6 +150,12 @@ func (g *generator) mendLimit(l *ClientLimit) {
 	if float64(l.Burst) > l.Rate*86400 {
 		l.Burst = 1
 	}
+	if !g.protocol.HTTP() {
+		l.ConnectionRate = 0
+	}
+	if float64(l.ConnectionBurst) > l.ConnectionRate*86400 {
+		l.ConnectionBurst = 0
+	}
 	if l.Rate == 0 {
 		l.Burst, l.Connections = 0, max(l.Connections, 1)
 	}

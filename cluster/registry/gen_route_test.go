@@ -73,6 +73,9 @@ func (g *generator) mendRoute(r *Route, i int) {
 		}
 	}
 	r.ErrorPages = slices.DeleteFunc(r.ErrorPages, func(e ErrorPage) bool { return len(e.Status) == 0 })
+	for i := range r.FailurePages {
+		r.FailurePages[i].Status = []int{502 + i}
+	}
 	for i := range r.ErrorPools {
 		e := &r.ErrorPools[i]
 		e.Status = []int{500 + i}
@@ -146,7 +149,7 @@ func (g *generator) mendRoute(r *Route, i int) {
 		r.Files = &f
 	}
 	if action > 1 {
-		r.Mirror, r.Rewrite, r.ErrorPages, r.RetryOn, r.ErrorPools, r.Cache = nil, nil, nil, nil, nil, nil
+		r.Mirror, r.Rewrite, r.ErrorPages, r.RetryOn, r.ErrorPools, r.Cache, r.FailurePages = nil, nil, nil, nil, nil, nil, nil
 	}
 	if action == 2 || action == 3 {
 		r.Compress, r.WAF = nil, nil

@@ -268,7 +268,7 @@ type Limits struct {
 }
 
 // ClientLimit bounds what one client may do on all nodes together. It bounds the
-// rate, the connections or both. Nodes tell each other what clients do that are near a
+// rate, the connections that are open, the rate of new ones, or several of these. Nodes tell each other what clients do that are near a
 // limit, a few milliseconds later. What a client gets too much meanwhile, through several nodes
 // at one moment, it lacks afterwards. A node that cannot reach half of the others
 // or more uses its share of the limit.
@@ -279,6 +279,10 @@ type ClientLimit struct {
 	Burst int       `json:"burst" range:"1..10000000"`           // at one time; default: rate, rounded up
 	// Connections open at one time, by address whatever Key says. 0: off.
 	Connections int `json:"connections" range:"0..1000000"`
+	// ConnectionRate is how many connections a second a client of http or https may open, by address whatever Key
+	// says. Further ones are closed before TLS and without an answer. 0: off.
+	ConnectionRate  float64 `json:"connection_rate" range:"0.001..1000000" off:"0"`
+	ConnectionBurst int     `json:"connection_burst" range:"1..10000000"` // opened at one time; default: connection_rate, rounded up
 	// IPv6Prefix is the length of the prefix that counts as one client, who has
 	// that many addresses to choose from.
 	IPv6Prefix int `json:"ipv6_prefix" default:"64" range:"16..128"`
@@ -373,5 +377,8 @@ func (l *Listener) resolve() {
 func (c *ClientLimit) resolve() {
 	if c.Rate > 0 {
 		orDefault(&c.Burst, max(int(math.Ceil(c.Rate)), 1))
+	}
+	if c.ConnectionRate > 0 {
+		orDefault(&c.ConnectionBurst, max(int(math.Ceil(c.ConnectionRate)), 1))
 	}
 }

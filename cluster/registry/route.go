@@ -55,6 +55,9 @@ type Route struct {
 
 	// ErrorPages replace the bodies of what servers answer with these statuses.
 	ErrorPages []ErrorPage `json:"error_pages" max:"100"`
+	// FailurePages replace the bodies of what the proxy itself answers when no server of the route does: with 502, 503
+	// or 504. They count before the listener's error_pages.
+	FailurePages []ErrorPage `json:"failure_pages" max:"3"`
 	// RetryOn are statuses for which another server is asked, once: for requests without a body
 	// that may be sent twice, as GET may, and as long as the pool's retry budget lasts.
 	RetryOn []int `json:"retry_on" range:"400..599" max:"200"`

@@ -77,19 +77,37 @@ func (c *checker) clientLimit(p string, protocol Protocol, l ClientLimit) {
 	case !byName && c.sure(p+".key"):
 		c.useless(p, l, "key header or cookie only", "name")
 	}
-	c.clientRate(p, l, l.Rate, l.Burst, "connections", l.Connections)
+	most := l.Connections
+	switch {
+	case !c.sure(p + ".connection_rate"):
+		most = 1 // its fault has been told, and is not that it limits nothing
+	case l.ConnectionRate == 0:
+		c.useless(p, l, "connection_rate only", "connection_burst")
+	case protocol.known() && !protocol.HTTP():
+		c.add(p+".connection_rate", "is of use with http and https only: write rate, which counts the connections of a %s listener", protocol)
+		most = 1
+	default:
+		c.comesBack(p+".connection_burst", l.ConnectionRate, l.ConnectionBurst)
+		most = 1
+	}
+	c.clientRate(p, l, l.Rate, l.Burst, "connections", most)
 }
 
 // clientRate checks the rate of a limit for clients, whose other limit is most, of that key.
 func (c *checker) clientRate(p string, limit any, rate float64, burst int, key string, most int) {
-	if rate > 0 && float64(burst)/rate > 24*60*60 {
-		c.add(p+".burst", "is %d, which takes more than a day to come back at a rate of %v", burst, rate)
-	}
+	c.comesBack(p+".burst", rate, burst)
 	if rate == 0 && c.sure(p+".rate") {
 		c.useless(p, limit, "rate only", "burst")
 		if most == 0 && c.sure(join(p, key)) {
 			c.add(p, "limits nothing: give it a rate, %s or both", key)
 		}
+	}
+}
+
+// comesBack refuses a burst that a rate takes too long to fill.
+func (c *checker) comesBack(p string, rate float64, burst int) {
+	if rate > 0 && float64(burst)/rate > 24*60*60 {
+		c.add(p, "is %d, which takes more than a day to come back at a rate of %v", burst, rate)
 	}
 }
 

@@ -38,7 +38,7 @@ func (c *checker) route(p string, r Route) {
 	}
 	forwards := c.has(p, "pool", r) || c.has(p, "split", r)
 	if !forwards {
-		c.useless(p, r, "pool or split only", "mirror", "rewrite", "error_pages", "retry_on", "error_pools", "cache")
+		c.useless(p, r, "pool or split only", "mirror", "rewrite", "error_pages", "failure_pages", "retry_on", "error_pools", "cache")
 	}
 	c.auth(p+".auth", r.Auth)
 	c.cache(p+".cache", r.Cache)
@@ -70,6 +70,7 @@ func (c *checker) route(p string, r Route) {
 		c.rewrite(p+".rewrite", r, *r.Rewrite)
 	}
 	c.errorPages(p+".error_pages", r.ErrorPages)
+	c.failurePages(p+".failure_pages", r.FailurePages)
 	statuses := make([][]int, len(r.ErrorPools))
 	for i, e := range r.ErrorPools {
 		statuses[i] = e.Status
@@ -91,6 +92,18 @@ func (c *checker) errorPages(p string, pages []ErrorPage) {
 		statuses[i] = e.Status
 	}
 	c.onceEach(p, statuses, "page")
+}
+
+// failurePages also refuses the statuses that the proxy does not answer with for servers that fail.
+func (c *checker) failurePages(p string, pages []ErrorPage) {
+	c.errorPages(p, pages)
+	for i, e := range pages {
+		for j, status := range e.Status {
+			if at := element(element(p, i)+".status", j); (status < 502 || status > 504) && c.sure(at) {
+				c.add(at, "is %d, must be 502, 503 or 504: error_pages of the listener are for the others", status)
+			}
+		}
+	}
 }
 
 // onceEach refuses a status that two elements of a list have.

@@ -15,6 +15,8 @@ func TestRoutesThatAreRefused(t *testing.T) {
 		{`pool: app, limits: [{requests: 1, burst: 3}]`, "listeners[0].routes[0].limits[0].burst: is of use with rate only"},
 		{`pool: app, limits: [{rate: 0.001, burst: 1000}]`, "listeners[0].routes[0].limits[0].burst: is 1000, which takes more than a day"},
 		{`redirect: {host: a.example}, retry_on: [503]`, "listeners[0].routes[0].retry_on: is of use with pool or split only"},
+		{`pool: app, failure_pages: [{status: [404]}]`, "listeners[0].routes[0].failure_pages[0].status[0]: is 404, must be 502, 503 or 504: error_pages of the listener are for the others"},
+		{`redirect: {host: a.example}, failure_pages: [{status: [503]}]`, "listeners[0].routes[0].failure_pages: is of use with pool or split only"},
 		{`pool: app, retry_on: [200]`, "listeners[0].routes[0].retry_on[0]: is 200, must be 400 to 599"},
 		{`pool: app, error_pages: [{status: [500], body: a}, {status: [502, 500], body: b}]`, "listeners[0].routes[0].error_pages[1].status[1]: 500 has page number 1 already"},
 		{`pool: app, rewrite: {request_headers: {remove: [X]}, reverse: true}`, "listeners[0].routes[0].rewrite.reverse: is of use with path or host only"},
@@ -40,5 +42,19 @@ func TestTooManyLimitsOfRoutes(t *testing.T) {
 	}
 	if len(c.faults) != 1 || !strings.HasPrefix(c.faults[0].Message, "is one more than the 1000 limits") {
 		t.Errorf("two too many: %v", c.faults)
+	}
+}
+
+func TestLimitsOnNewConnections(t *testing.T) {
+	for listener, want := range map[string]string{
+		"http, client_limit: {connection_rate: 5}":                            "",
+		"tcp, client_limit: {connection_rate: 5}":                             "connection_rate: is of use with http and https only",
+		"http, client_limit: {rate: 5, connection_burst: 5}":                  "connection_burst: is of use with connection_rate only",
+		"http, client_limit: {connection_rate: 0.001, connection_burst: 100}": "connection_burst: is 100, which takes more than a day",
+	} {
+		_, err := Parse("f", []byte("vips: [{name: web, addresses: [198.51.100.1]}]\npools: [{name: app}]\nlisteners: [{name: a, vip: web, port: 80, pool: app, protocol: "+listener+"}]"))
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s:\ngot  %v\nwant %s", listener, err, want)
+		}
 	}
 }

@@ -42,6 +42,10 @@ const (
 	VariablePEM         Variable = "certificate.pem"         // the certificate in PEM, percent-encoded
 	VariableDER         Variable = "certificate.der"         // the certificate in DER, as one line of base64
 
+	VariableDate         Variable = "date.unix"    // 1797901323: when the route took the request, in seconds since 1970; empty in the log of tcp, tls and udp
+	VariableMilliseconds Variable = "date.unix_ms" // 1797901323456: the same in milliseconds, as for X-Request-Start
+	VariableHTTPDate     Variable = "date.http"    // the same as the header field Date has it: Tue, 22 Dec 2026 01:02:03 GMT
+
 	VariableHostGroup Variable = "host.1" // a group of host_regex, up to ${host.9}
 	VariableGroup     Variable = "1"      // a group of path_regex, up to 9; $1 means the same
 )
@@ -52,7 +56,7 @@ func variables() []Variable {
 		VariableClientAddress, VariableClientPort, VariableVIPAddress, VariableVIPPort, VariableMethod, VariableScheme, VariableHost, VariablePort, VariablePath, VariableQuery,
 		VariableParameter, VariableHeader, VariableCookie, VariableRequestID, VariableTraceID, VariableListener, VariableRoute, VariablePool, VariableServer,
 		VariableNode, VariableTLSVersion, VariableTLSCipher, VariableSubject, VariableCommonName, VariableFingerprint, VariablePEM, VariableDER,
-		VariableHostGroup, VariableGroup,
+		VariableDate, VariableMilliseconds, VariableHTTPDate, VariableHostGroup, VariableGroup,
 	}
 }
 

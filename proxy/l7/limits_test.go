@@ -71,6 +71,25 @@ func TestAClientWithTooManyConnectionsIsClosed(t *testing.T) {
 	r.settled(t)
 }
 
+func TestAClientThatConnectsTooOftenIsClosed(t *testing.T) {
+	r := newRig()
+	r.serve(func(s *site.Site) {
+		s.Openings = shed.NewClientLimiter(shed.ClientConfig{Rate: 1, Burst: 2}, shed.NewSeed())
+	})
+	one, two, three := r.client(), r.client(), r.client()
+	r.loop.Run()
+	if one.EOF || two.EOF || !three.EOF {
+		t.Fatalf("closed: %v %v %v, want the third alone", one.EOF, two.EOF, three.EOF)
+	}
+	r.loop.Advance(time.Second)
+	next, more := r.client(), r.client()
+	r.loop.Run()
+	if next.EOF || !more.EOF {
+		t.Errorf("closed after a second: %v %v, want the second alone", next.EOF, more.EOF)
+	}
+	r.settled(t)
+}
+
 // Servers that are slower than all clients are patient answer nobody. The limit has
 // to come down all the same.
 func TestAnswersThatNobodyWaitsForLowerAnAdaptiveLimit(t *testing.T) {

@@ -143,23 +143,23 @@ func (w *worker) accept(l *listener.Listener, conn engine.Conn) engine.Handler {
 }
 
 // welcome makes the handler of a client connection once the client's address is known. If
-// the client has too many connections, this one is closed without an answer, since an
+// the client has or opens too many connections, this one is closed without an answer, since an
 // answer would cost the CPU time that the limit is there to save.
 func (w *worker) welcome(l *listener.Listener, conn engine.Conn) engine.Handler {
 	at := l.Site()
 	if !w.serves(l, at, conn) {
 		return nobody{}
 	}
+	if o := at.Openings; o != nil {
+		if ok, _ := o.Allow(o.AddressKey(conn.Peer().Addr()), w.loop.Now()); !ok {
+			return w.turnAway(l, conn, "client-rate")
+		}
+	}
 	var place shed.ClientSlot
 	if at.Clients != nil {
 		var ok bool
 		if place, ok = at.Clients.Acquire(conn.Peer().Addr()); !ok {
-			l.Accepted.Add(1)
-			l.Failed.Add(1)
-			l.Ended.Add("client-connections")
-			l.Clients.Note(w.number, conn.Peer().Addr(), w.loop.Now(), tally.Load{Connections: 1, Refusals: 1})
-			w.loop.Post(conn.Close) // it has no handler yet
-			return nobody{}
+			return w.turnAway(l, conn, "client-connections")
 		}
 	}
 	if at.TLS == nil {
@@ -192,6 +192,16 @@ func (w *worker) welcome(l *listener.Listener, conn engine.Conn) engine.Handler 
 			}
 		},
 	})
+}
+
+// turnAway closes the connection of a client that exceeds a limit.
+func (w *worker) turnAway(l *listener.Listener, conn engine.Conn, why string) engine.Handler {
+	l.Accepted.Add(1)
+	l.Failed.Add(1)
+	l.Ended.Add(why)
+	l.Clients.Note(w.number, conn.Peer().Addr(), w.loop.Now(), tally.Load{Connections: 1, Refusals: 1})
+	w.loop.Post(conn.Close) // it has no handler yet
+	return nobody{}
 }
 
 // serves reports whether the networks of clients are such that a connection is served. Otherwise

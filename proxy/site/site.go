@@ -46,6 +46,8 @@ type Site struct {
 	// Clients limits the connections of one client; nil means no limit. The limit on
 	// the rate of requests is checked by a step.
 	Clients *shed.ClientLimiter
+	// Openings limits the rate of one client's new connections of HTTP; nil means no limit.
+	Openings *shed.ClientLimiter
 	// Pacer slows down a client that makes the others wait; nil: no client is slowed down.
 	Pacer *pace.Pacer
 

@@ -6,7 +6,9 @@ import (
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/hex"
+	"net/http"
 	"strconv"
+	"time"
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
@@ -46,6 +48,9 @@ const (
 	Fingerprint
 	PEM
 	DER
+	Date
+	Milliseconds
+	HTTPDate
 	HostGroup
 	Group
 )
@@ -119,6 +124,12 @@ func (f *filling) appendValue(dst []byte, p *Piece) []byte {
 		return append(dst, r.Names().Route...)
 	case NodeName:
 		return append(dst, r.Names().Node...)
+	case Date:
+		return strconv.AppendInt(dst, time.Now().Unix(), 10)
+	case Milliseconds:
+		return strconv.AppendInt(dst, time.Now().UnixMilli(), 10)
+	case HTTPDate:
+		return time.Now().UTC().AppendFormat(dst, http.TimeFormat)
 	case PoolName:
 		return append(dst, laterPool)
 	case ServerName:

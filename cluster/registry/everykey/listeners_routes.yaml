@@ -26,6 +26,8 @@
               X-User-Fingerprint: ${certificate.fingerprint}
               X-User-Certificate: ${certificate.pem}
               X-User-DER: ${certificate.der}
+              X-Request-Start: t=${date.unix_ms}
+              X-Received: ${date.http} (${date.unix})
               X-Price: 5 $$
           response_headers:
             set:
@@ -42,6 +44,8 @@
         rewrite: {path: /, reverse: true, title_case: true}
         log_fields: {user: "${header.X-User}", tls: "${tls.version}"}
         retry_on: [502, 503]
+        failure_pages:
+          - {status: [502, 503], content_type: text/html, body: <h1>The shop is back soon</h1>}
         error_pools: [{status: [404], pool: shadow, path: /index.html}]
         error_pages:
           - {status: [500], content_type: text/html, body: <h1>Sorry</h1>}

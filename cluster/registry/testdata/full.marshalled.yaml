@@ -218,6 +218,8 @@ listeners:
       rate: 100
       burst: 200
       connections: 50
+      connection_rate: 10
+      connection_burst: 30
       ipv6_prefix: 56
       exempt: ["10.9.0.0/16"]
     timeouts: {header: 5s, idle: 30s, exchange: 2m, tunnel: 30m}
@@ -411,7 +413,9 @@ listeners:
               X-Original-Port: "${vip.port}"
               X-Original-To: "${vip.address}"
               X-Price: "5 $$"
+              X-Received: "${date.http} (${date.unix})"
               X-Request: "${request.id} ${method} ${scheme} ${path}"
+              X-Request-Start: "t=${date.unix_ms}"
               X-Session: "${cookie.session}"
               X-TLS: "${tls.version} ${tls.cipher}"
               X-Tenant: "${query.tenant}"
@@ -433,6 +437,8 @@ listeners:
           - {key: header, name: X-User, requests: 5, ipv6_prefix: 56}
         error_pages:
           - {status: [500], content_type: text/html, body: "<h1>Sorry</h1>"}
+        failure_pages:
+          - {status: [502, 503], content_type: text/html, body: "<h1>The shop is back soon</h1>"}
         retry_on: [502, 503]
         error_pools:
           - {status: [404], pool: shadow, path: /index.html}

@@ -1,0 +1,39 @@
+package step
+
+import "github.com/pharos-lb/pharos/proxy/l7/http1"
+
+// FailurePages is a step that replaces the bodies of what the proxy itself answers.
+type FailurePages struct {
+	Pages map[int]FailurePage // by status
+	// Encoder is the step whose Encode this one takes the place of. It is given the answer afterwards; nil: there is none.
+	Encoder Step
+}
+
+// FailurePage is one page. It is the same for all requests.
+type FailurePage struct{ Type, Body []byte }
+
+// Request implements [Step].
+func (f *FailurePages) Request(r Request) Result {
+	var then func(*Answer)
+	if f.Encoder != nil {
+		then = f.Encoder.Request(r).Encode
+	}
+	return Result{Encode: func(a *Answer) {
+		if f.replace(a); then != nil {
+			then(a)
+		}
+	}}
+}
+
+func (f *FailurePages) replace(a *Answer) {
+	page, found := f.Pages[a.Status]
+	if !found {
+		return
+	}
+	a.Body = page.Body
+	for i := range a.Fields {
+		if http1.EqualFold(a.Fields[i].Name, "content-type") {
+			a.Fields[i].Value = page.Type
+		}
+	}
+}
