@@ -179,6 +179,10 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 	if value, fixed := constant(all); fixed {
 		return with.decide(all[0].name, value)
 	}
+	if name := all[0].name; (name == "req.ssl_ver" || name == "req_ssl_ver") && len(all) == 1 &&
+		(with.way == "found" || slices.Contains([]string{"gt 0", "ge 3", "ge 3.0"}, strings.Join(with.values, " "))) {
+		return newAtom(atom{on: hello}), nil
+	}
 	if c.staysZero(all, with) {
 		return &formula{op: never}, nil
 	}
@@ -188,6 +192,23 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 	}
 	if err != nil {
 		return nil, err
+	}
+	if e.measure != "" && len(e.others) == 1 {
+		e.others, with.way = nil, cmp.Or(with.way, e.measure)
+		if with.way != e.measure {
+			return nil, unable(fmt.Sprintf("%s cannot be compared by -m %s", all[0].name, with.way))
+		}
+	}
+	switch {
+	case c.responding && e.measure != "":
+		return nil, unable(all[0].name + " has no counterpart for responses")
+	case c.responding:
+	case len(e.others) == 0 && with.way == "len" && e.on != payload:
+		return ofLength(e, with.values)
+	case len(e.others) == 0 && with.way == "ip" && e.on == field:
+		return ofAddress(e, with.values)
+	case e.takesFirstPart() && !e.fold && (with.way == "" || with.way == "str"):
+		return c.firstPart(s, e, with.values, with.fold)
 	}
 	if len(e.others) > 0 {
 		return nil, unable(fmt.Sprintf("a route compares a part of the request, and not what %s makes of it", e.others[0].name))
@@ -292,6 +313,9 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 	case client, destination:
 		var nets []netip.Prefix
 		for _, v := range values {
+			if v == "localhost" {
+				v = "127.0.0.1"
+			}
 			n, err := network(v)
 			if err != nil {
 				return nil, err
@@ -320,6 +344,9 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 	if len(values) == 0 || found {
 		if e.on == host || e.on == path || e.on == method {
 			return &formula{op: always}, nil // each request has them
+		}
+		if e.on == field && strings.EqualFold(e.name, "cookie") {
+			return cookieIn([]text{{}})
 		}
 		if e.on == wholeQuery {
 			return newAtom(atom{on: wholeQuery, texts: []text{anyQuery}}), nil
@@ -351,7 +378,7 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 		return hosts(e.on, texts)
 	case path:
 		if slices.ContainsFunc(texts, func(t text) bool { return t.how != match && strings.Contains(t.text, "?") }) {
-			return nil, unable("a route has conditions on the path and on single parameters, and not on both as one text")
+			return c.withQuery(s, e, values, fold)
 		}
 		if e.query && !e.decoded && !e.folder && (e.how == contain || !slices.ContainsFunc(texts, func(t text) bool { return !onlyWords(t) })) {
 			inPath, err := c.compare(s, sample{on: path, how: e.how}, values, fold, false)

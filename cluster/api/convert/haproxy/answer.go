@@ -2,6 +2,7 @@ package haproxy
 
 import (
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"strconv"
@@ -89,19 +90,23 @@ func (c *converter) refuse(s *section, l *convert.Listener, line *directive.Dire
 	if err := c.content(s, args, &response, &formatted); err != nil {
 		return nil, err
 	}
-	if response.Body == "" && name != "return" {
-		page := c.standard(s, response.Status)
-		response.Status, response.ContentType, response.Body = page.Status, page.ContentType, page.Body
-	}
 	if !formatted {
 		response.Body = escape(response.Body)
 	}
+	does := respond(label, response)
+	if response.Body == "" && name != "return" {
+		does.answer = func(b *builder, r *registry.Route) string {
+			page := b.standard(s, response.Status)
+			page.Body, page.Headers = escape(page.Body), response.Headers
+			return respond(label, page).answer(b, r)
+		}
+	}
 	if name == "deny" && len(args) == 0 {
-		if rules := c.askCertificate(line, when, respond(label, response)); rules != nil {
+		if rules := c.askCertificate(line, when, does); rules != nil {
 			return rules, nil
 		}
 	}
-	return []*rule{{line: line, when: when, does: respond(label, response)}}, nil
+	return []*rule{{line: line, when: when, does: does}}, nil
 }
 
 // content reads the status, header fields and body of a response. If the body has variables, it sets
@@ -191,6 +196,53 @@ func (c *converter) redirect(s *section, line *directive.Directive, words []stri
 	if err != nil {
 		return nil, err
 	}
+	cookie, err := cookieOf(words)
+	if err != nil {
+		return nil, err
+	}
+	rules, err := c.redirects(s, line, words, when)
+	for _, r := range rules {
+		if cookie != "" {
+			r.does = withCookie(r.does, cookie)
+		}
+	}
+	return rules, err
+}
+
+// cookieOf returns the Set-Cookie of a redirect, or "".
+func cookieOf(words []string) (string, error) {
+	args := places(words, "location", "prefix", "set-cookie", "set-cookie-fmt", "clear-cookie")
+	cookie := ""
+	if set := args["set-cookie"]; set != "" {
+		cookie = set + "; path=/;"
+	} else if cleared := args["clear-cookie"]; cleared != "" {
+		cookie = cleared + "; path=/; Max-Age=0;"
+	}
+	if args["set-cookie-fmt"] != "" || args["set-cookie"] != "" && args["clear-cookie"] != "" || strings.Contains(cookie, "$") || cookie != "" && fits("header_value", cookie) != nil {
+		return "", unable("a redirect sets one cookie with a plain text: write redirect with Set-Cookie among its headers")
+	}
+	return cookie, nil
+}
+
+// withCookie returns a redirect that also sets a cookie.
+func withCookie(does action, cookie string) action {
+	answer := does.answer
+	does.answer = func(b *builder, r *registry.Route) string {
+		name := answer(b, r)
+		headers := map[string]string{"Set-Cookie": cookie}
+		if r.Redirect != nil {
+			r.Redirect.Headers = headers
+		} else {
+			maps.Copy(headers, r.Respond.Headers)
+			r.Respond.Headers = headers
+		}
+		return name
+	}
+	return does
+}
+
+// redirects is redirect for a condition that was read already.
+func (c *converter) redirects(s *section, line *directive.Directive, words []string, when *formula) ([]*rule, error) {
 	if prefix, rest := withoutHostPrefix(words); prefix != "" {
 		return c.redirectShorter(s, line, rest, when, prefix)
 	}
@@ -207,7 +259,7 @@ func (c *converter) redirect(s *section, line *directive.Directive, words []stri
 	return append(rules, more...), err
 }
 
-// redirectTo is redirect for a condition that was read already. tail is what the path gets at its end.
+// redirectTo makes one kind of redirect. tail is what the path gets at its end.
 func (c *converter) redirectTo(s *section, line *directive.Directive, words []string, when *formula, tail string) ([]*rule, error) {
 	var err error
 	args := places(words, "location", "prefix", "scheme", "code", "set-cookie", "set-cookie-fmt", "clear-cookie")
@@ -219,9 +271,6 @@ func (c *converter) redirectTo(s *section, line *directive.Directive, words []st
 	}
 	if slices.Contains(words, "keep-query") {
 		return nil, unable("write a route with redirect, which keeps the query")
-	}
-	if args["set-cookie"]+args["set-cookie-fmt"]+args["clear-cookie"] != "" {
-		return nil, unable("a redirect that sets a cookie has no counterpart: write respond with Location and Set-Cookie")
 	}
 	one := func(does action) []*rule { return []*rule{{line: line, when: when, does: does}} }
 	drop := slices.Contains(words, "drop-query")
@@ -289,7 +338,7 @@ func (c *converter) redirectTo(s *section, line *directive.Directive, words []st
 // moved returns a redirect to the same path and query below another address.
 func moved(to string) (registry.Redirect, bool) {
 	const own = "variable.invalid"
-	u, err := url.Parse(strings.ReplaceAll(strings.ReplaceAll(to, schemeMark+"://", "//"), "${header.Host}", own))
+	u, err := url.Parse(strings.NewReplacer(schemeMark+"://", "//", "${header.Host}", own, "${host}", own).Replace(to))
 	if err != nil || u.RawQuery != "" || u.Fragment != "" || u.User != nil || strings.Contains(u.Host+u.Path, "$") && !strings.Contains(u.Host+u.Path, "$$") {
 		return registry.Redirect{}, false
 	}

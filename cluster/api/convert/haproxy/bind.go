@@ -68,7 +68,9 @@ func (c *converter) binds(s *section) []bind {
 					c.taken[at] = s
 					all = append(all, b)
 				case other != s:
-					c.account.Say(line, convert.Lost, fmt.Sprintf("%s has port %d already", other.name, b.port))
+					c.account.Say(line, convert.Lost, fmt.Sprintf("%s has port %d already: %s", other.name, b.port, byChance))
+				case slices.ContainsFunc(all, b.contradicts):
+					c.account.Say(line, convert.Lost, fmt.Sprintf("port %d is there with TLS and without: %s", b.port, byChance))
 				default: // A bind for all clients takes the place of one for the machine itself.
 					if i := slices.IndexFunc(all, func(have bind) bool { return have.local && have.port == b.port }); i >= 0 && b.address == "" && !b.local {
 						all[i] = b
@@ -88,13 +90,20 @@ func (c *converter) binds(s *section) []bind {
 	return all
 }
 
+const byChance = "where two binds have one address, HAProxy gives each connection to one of them by chance, and here the first one has all"
+
+// contradicts reports whether two binds for the same clients differ in TLS.
+func (b bind) contradicts(other bind) bool {
+	return b.address == other.address && b.port == other.port && b.local == other.local && b.tls != other.tls
+}
+
 // addressesOf reads an address such as *:80, 192.0.2.1:80, :::80 or :8000-8010.
 func addressesOf(s string) (all []bind, reason string) {
 	if kind, rest, found := strings.Cut(s, "@"); found {
 		if strings.HasPrefix(kind, "quic") {
 			return nil, "Pharos speaks HTTP/1.1 and HTTP/2, which clients of HTTP/3 speak as well"
 		}
-		if kind != "ipv4" && kind != "ipv6" {
+		if !slices.Contains(families, kind) {
 			return nil, "listeners are at VIPs, and not at " + kind + "@"
 		}
 		s = rest
@@ -104,7 +113,7 @@ func addressesOf(s string) (all []bind, reason string) {
 		return nil, fmt.Sprintf("listeners are at a port of a VIP, and not at %q", s)
 	}
 	address := strings.Trim(s[:i], "[]")
-	if address == "*" || address == "::" || address == "0.0.0.0" {
+	if address == "*" || address == "::" || address == "0.0.0.0" || address == "0" {
 		address = ""
 	}
 	a, err := netip.ParseAddr(address)

@@ -51,7 +51,8 @@ type builder struct {
 	deepest int                  // how deep they may be
 	full    *directive.Directive // the line at which there were too many routes; nil: there are not
 	kept    []kept
-	reached []*section // the backends whose servers get requests
+	reached []*section         // the backends whose servers get requests
+	leading map[*section][]int // the routes that lead to each of these
 }
 
 // kept is a line whose comments belong to a route.
@@ -122,10 +123,13 @@ func (b *builder) run(rules []*rule) {
 			return
 		}
 		r := rules[i]
-		b.checkPath(r)
+		when, told := b.asSent(r.when)
+		if !told {
+			b.checkPath(r)
+		}
 		b.checkFields(r)
 		b.c.checkPort(b.l, r.line, r.when)
-		v, _ := r.when.value(b.known)
+		v, _ := when.value(b.known)
 		if v == yes {
 			b.checkTexts(r)
 		}
@@ -139,13 +143,13 @@ func (b *builder) run(rules []*rule) {
 			b.changes = append(b.changes, r)
 			i++
 		default:
-			if a := r.when.inverted(b.known); a != nil {
+			if a := when.inverted(b.known); a != nil {
 				b.apart(rules[i:], []*atom{a})
 				b.assumed[a.key] = false
 				denied = append(denied, a.key)
 				continue
 			}
-			for _, part := range r.when.alternatives() {
+			for _, part := range when.alternatives() {
 				if needed := part.needed(b.known); len(needed) > 0 {
 					if r.does.to != nil && slices.ContainsFunc(needed, asksForTunnel) {
 						b.c.account.Say(r.line, convert.Lost, "Pharos refuses CONNECT, since it is no forward proxy: give those clients a listener of tcp")
@@ -231,6 +235,8 @@ func (b *builder) end(r *rule) {
 	case r.does.allow:
 		b.run(r.does.next)
 		return
+	case r.does.pool && b.endByHost(r):
+		return
 	}
 	changes := changes{c: b.c, builder: b}
 	for _, change := range inStages(b.changes, r.does.pool) {
@@ -288,8 +294,11 @@ func (b *builder) add(route registry.Route, r *rule, changes *changes, path stri
 	if !b.reach.Add(&route) {
 		return
 	}
-	if r.does.pool && !slices.Contains(b.reached, r.does.servers) {
-		b.reached = append(b.reached, r.does.servers)
+	if to := r.does.servers; r.does.pool {
+		if b.leading[to] == nil {
+			b.reached = append(b.reached, to)
+		}
+		b.leading[to] = append(b.leading[to], len(b.l.Routes))
 	}
 	name := r.does.answer(b, &route)
 	if r.does.moves != nil {
@@ -323,7 +332,7 @@ func (c *converter) routes(s *section, l *convert.Listener, at bind) {
 	var b *builder
 	for _, deepest := range []int{8, 4, 2} { // each condition within others can double the number of routes
 		l.Routes = nil
-		b = &builder{c: c, frontend: s, l: l, bind: at, assumed: map[string]bool{}, names: map[string]int{}, deepest: deepest}
+		b = &builder{c: c, frontend: s, l: l, bind: at, assumed: map[string]bool{}, names: map[string]int{}, leading: map[*section][]int{}, deepest: deepest}
 		if b.run(rules); b.full == nil {
 			break
 		}
@@ -334,7 +343,7 @@ func (c *converter) routes(s *section, l *convert.Listener, at bind) {
 	b.checkPeer()
 	c.headerLimits(s, l)
 	c.backendTimeouts(l, b.reached)
-	c.errorPages(s, l, b.reached)
+	c.errorPages(s, l, b.backendPages())
 	if len(l.Routes) == 0 {
 		return
 	}

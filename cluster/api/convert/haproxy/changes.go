@@ -31,9 +31,14 @@ type changes struct {
 	retryOn   []int
 }
 
-// replace adds a rewriting. There can be several for different paths.
+// replace adds a rewriting. There can be several for different paths, or several that swap prefixes.
 func (c *changes) replace(w *rewriting) error {
-	if len(c.rewrites) > 0 && slices.ContainsFunc(c.rewrites, func(o *rewriting) bool { return !w.apart(o) }) {
+	all, swaps := followedBy(c.rewrites, w)
+	if swaps && len(all) <= maxSwaps {
+		c.rewrites = all
+		return nil
+	}
+	if swaps || slices.ContainsFunc(c.rewrites, func(o *rewriting) bool { return !w.apart(o) }) {
 		return unable("a route can replace the path once")
 	}
 	c.rewrites = append(c.rewrites, w)
@@ -170,6 +175,9 @@ func (c *converter) edit(s *section, how string, words []string, response bool) 
 // editTo is edit for a value that was read already. The text is why the change is not needed.
 func (c *converter) editTo(how, name, value string, response bool) (action, string, error) {
 	key := strings.ToLower(name)
+	if !response && (strings.Contains(value, "${server}") || key == "host" && strings.Contains(value, "${pool}")) {
+		return action{}, "", unable("header fields of a request are set before its server is chosen: write the name itself")
+	}
 	switch key {
 	case "connection", "content-length", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade", "http2-settings":
 		return action{}, "Pharos sets this field itself", nil

@@ -70,7 +70,7 @@ func (c *converter) spare(line *directive.Directive, when *formula, dead []*atom
 	c.account.Say(line, convert.Converted, fmt.Sprintf("the servers of %s are backups of %s", to.name, from.name))
 }
 
-// chosen makes a rule for each backend that an expression can name: by the host, or by a map.
+// chosen makes a rule for each backend that an expression can name: by a part of the request, or by a map.
 // unnamed is for requests whose backend is not there.
 func (c *converter) chosen(s *section, line *directive.Directive, name string, when *formula, unnamed action) ([]*rule, error) {
 	before, rest, _ := strings.Cut(name, "%")
@@ -86,6 +86,9 @@ func (c *converter) chosen(s *section, line *directive.Directive, name string, w
 	var rules []*rule
 	add := func(how how, value, name string) error {
 		is, err := c.compare(s, sample{on: e.on, name: e.name, how: how, ofTLS: e.ofTLS, early: e.early || c.valued != nil}, []string{value}, e.fold, false)
+		if e.takesFirstPart() {
+			is, err = c.firstPart(s, e, []string{value}, e.fold)
+		}
 		if err != nil {
 			return err
 		}
@@ -96,18 +99,19 @@ func (c *converter) chosen(s *section, line *directive.Directive, name string, w
 		rules = append(rules, &rule{line: line, when: join(and, when, is), does: does})
 		return nil
 	}
-	if len(e.others) == 0 && e.on == host {
+	whole := len(e.others) == 0 && (e.on == host || e.on == sni)
+	if whole || !e.fold && (e.takesFirstPart() || len(e.others) == 0 && !e.list && slices.Contains([]subject{field, cookie, query}, e.on)) {
 		for _, to := range c.sections {
 			name, begins := strings.CutPrefix(to.name, before)
 			name, ends := strings.CutSuffix(name, after)
-			if to.kind == "backend" && begins && ends && name != "" && (before+after != "" || strings.Contains(name, ".")) {
+			if (to.kind == "backend" || to.kind == "listen" && c.hasServers(to)) && (whole || to.http()) && begins && ends && name != "" && (!whole || before+after != "" || strings.Contains(name, ".")) {
 				if err := add(equal, name, name); err != nil {
 					return nil, err
 				}
 			}
 		}
 		if len(rules) == 0 {
-			return nil, unable("no backend has the name of a host")
+			return nil, unable("no backend has a name that it can make")
 		}
 		return rules, nil
 	}

@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -25,8 +26,8 @@ func (o settings) speech(s *section, http bool) speech {
 		return w
 	}
 	w.secure, w.insecure, w.name, w.certificate = true, o.insecure, o.name, o.certificate
-	if o.asked && o.name == "" {
-		w.name = givenHost(s)
+	if o.asked != "" {
+		w.name = cmp.Or(s.host, o.name, givenHost(s))
 	}
 	if !o.insecure && o.ca != "@system-ca" {
 		w.ca = o.ca

@@ -122,12 +122,15 @@ func (c *converter) changedBefore(s *section, line *directive.Directive, parts [
 }
 
 // sampled finds the samples in a text that read the path, or else a header field, whose name is the group.
-var sampled = regexp.MustCompile(`%\[(?:(?:path|pathq|url)[,\]]|(?:req\.)?f?hdr\(([^,)]+))`)
+var sampled = regexp.MustCompile(`%\[(?:(?:path|pathq|url|base)[,\]]|(?:req\.)?f?hdr\(([^,)]+))`)
 
 // partsIn returns the parts of the request that a line puts into a text.
 func partsIn(line *directive.Directive) (parts []string) {
 	for _, m := range sampled.FindAllStringSubmatch(textOf(line), -1) {
 		parts = append(parts, cmp.Or(strings.ToLower(m[1]), "/"))
+	}
+	if strings.Contains(textOf(line), "%[base]") {
+		parts = append(parts, "host")
 	}
 	if words := line.Words[:min(len(line.Words), 3)]; slices.Contains(words, "redirect") {
 		switch {

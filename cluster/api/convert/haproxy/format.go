@@ -19,13 +19,14 @@ var variables = map[string]string{
 	"src": "${client.address}", "src_port": "${client.port}", "path": "${path}", "query": "${query}", "method": "${method}", "host": "${host}",
 	"unique-id": "${request.id}", "uuid": "${request.id}", "hostname": "${node}", "ssl_fc_protocol": "${tls.version}", "ssl_fc_cipher": "${tls.cipher}",
 	"srv_name": "${server}", "be_name": "${pool}", "fe_name": "${listener}", "dst_port": portMark, "fc_dst_port": ownPortMark,
-	"dst": "${vip.address}", "fc_src": "${client.address}", "fc_src_port": "${client.port}",
+	"dst": "${vip.address}", "fc_src": "${client.address}", "fc_src_port": "${client.port}", "date": "${date.unix}",
 }
 
 // short are HAProxy's log variables that stand for a variable of Pharos.
 var short = map[string]string{
 	"ci": "${client.address}", "cp": "${client.port}", "HM": "${method}", "HP": "${path}", "ID": "${request.id}", "H": "${node}", "s": "${server}",
 	"b": "${pool}", "f": "${listener}", "ft": "${listener}", "fi": "${vip.address}", "fp": portMark, "sslv": "${tls.version}", "sslc": "${tls.cipher}",
+	"Ts": "${date.unix}",
 }
 
 // sentAlways has the header fields that servers get from Pharos in any case, with their values.
@@ -47,6 +48,11 @@ func (c *converter) format(s *section, text string) (string, error) {
 		if strings.HasPrefix(after, "%") {
 			b.WriteByte('%')
 			text = after[1:]
+			continue
+		}
+		if rest, found := strings.CutPrefix(after, "Ts%ms"); found {
+			b.WriteString("${date.unix_ms}")
+			text = rest
 			continue
 		}
 		if strings.HasPrefix(after, "{") { // flags such as {+Q}
@@ -101,6 +107,14 @@ func (c *converter) value(s *section, expression string) (string, error) {
 	if first.name == "ssl_fc" && len(all) == 2 && all[1].name == "iif" && len(all[1].args) == 2 && all[1].args[0] == "https" && all[1].args[1] == "http" {
 		return schemeMark, nil
 	}
+	switch strings.ReplaceAll(expression, "()", "") {
+	case "date(0)":
+		return "${date.unix}", nil
+	case "date(0,ms)":
+		return "${date.unix_ms}", nil
+	case "date,http_date", "date(0),http_date":
+		return "${date.http}", nil
+	}
 	if value, fixed := constant(all); fixed {
 		return escape(value), nil
 	}
@@ -130,7 +144,14 @@ func (c *converter) value(s *section, expression string) (string, error) {
 	}
 	switch e.on {
 	case host:
+		if e.bare {
+			return "${host}", nil
+		}
 		return "${header.Host}", nil // with its port
+	case base:
+		if first.name == "base" {
+			return "${header.Host}${path}", nil
+		}
 	case field:
 		return "${header." + e.name + "}", nil
 	case cookie:

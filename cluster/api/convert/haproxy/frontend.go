@@ -14,9 +14,16 @@ import (
 
 // frontend makes the listeners of a frontend or listen section: one for each port.
 func (c *converter) frontend(s *section) {
-	if c.isStatistics(s) {
+	if line := s.last("disabled"); line != nil {
+		c.account.Say(line, convert.NotNeeded, "a frontend that is disabled gets no listener")
+	}
+	if off := isDisabled(s); off || c.isStatistics(s) {
+		why := statistics
+		if off {
+			why = "the section is disabled, so HAProxy does not listen for it"
+		}
 		for _, line := range append([]*directive.Directive{s.head}, s.own...) {
-			c.account.Say(line, convert.NotNeeded, statistics)
+			c.account.Say(line, convert.NotNeeded, why)
 		}
 		return
 	}

@@ -17,6 +17,21 @@ import (
 // limit makes a limit of a rule that refuses clients above one. rest is the condition without it. exempt
 // are networks that earlier rules have accepted.
 func (c *converter) limit(l *convert.Listener, line *directive.Directive, when, rest *formula, limits []*atom, exempt []netip.Prefix) ([]*rule, error) {
+	if when.op == or && len(limits) > 1 {
+		var all []*rule
+		for _, one := range when.parts {
+			rest, own := one.with(over, yes)
+			if len(own) == 0 {
+				return nil, unable("a limit refuses all clients that exceed it: write each one as a rule of its own")
+			}
+			rules, err := c.limit(l, line, one, rest, own, exempt)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, rules...)
+		}
+		return all, nil
+	}
 	if other, _ := when.with(over, no); other.op != never || len(limits) > 1 {
 		return nil, unable("a limit refuses all clients that exceed it: write each one as a rule of its own")
 	}
@@ -24,13 +39,16 @@ func (c *converter) limit(l *convert.Listener, line *directive.Directive, when, 
 	if r.among != nil && !excludes(rest, negate(r.among)) {
 		return nil, unable("a limit refuses the requests that it counts, and no others: give the rule the condition of its track-sc")
 	}
-	if r.opened && (l == nil || l.Protocol.HTTP()) {
-		return nil, unable("with HTTP, Pharos limits the rate of requests, of which one connection has many: write client_limit with such a rate, or with connections")
-	}
 	if r.onlyIPv4 {
 		exempt = unique(slices.Concat(exempt, convert.Everyone()[1:]))
 	}
 	note := "clients that exceed it are answered by 429"
+	if r.opened && (l == nil || l.Protocol.HTTP()) {
+		if !r.byRequest || r.sessions || onConnection(line) {
+			return nil, c.limitOpenings(l, line, r, rest, exempt)
+		}
+		note = "HAProxy counts each request as a connection where a rule for requests tracks clients, so this is a rate of requests: " + note
+	}
 	if l != nil && !l.Protocol.HTTP() {
 		note = "clients that exceed it are refused"
 	}
@@ -53,6 +71,32 @@ func (c *converter) limit(l *convert.Listener, line *directive.Directive, when, 
 		c.limits = append(c.limits, limit)
 		return nil
 	}}}}, nil
+}
+
+// limitOpenings makes a limit on the new connections of a listener for HTTP.
+func (c *converter) limitOpenings(l *convert.Listener, line *directive.Directive, r *rate, rest *formula, exempt []netip.Prefix) error {
+	const other = unable("with HTTP, a listener has one limit on new connections, for all clients but those of some networks: write connection_rate of client_limit")
+	if rest, exempt = exempting(rest, exempt); l == nil || rest.op != always || len(exempt) > maxExempt || r.byRequest || r.key != registry.ClientKeyAddress || len(l.AcceptProxy) > 0 {
+		return other
+	}
+	if l.ClientLimit == nil {
+		l.ClientLimit = &registry.ClientLimit{Exempt: exempt, IPv6Prefix: r.ipv6Prefix}
+	}
+	to := l.ClientLimit
+	if !slices.Equal(to.Exempt, exempt) || to.IPv6Prefix != r.ipv6Prefix || to.ConnectionRate > 0 && (to.ConnectionRate != r.perSecond || to.ConnectionBurst != r.burst) {
+		return other
+	}
+	to.ConnectionRate, to.ConnectionBurst = r.perSecond, r.burst
+	c.account.Say(line, convert.Converted, "the new connections of clients that exceed it are closed, and those that they have go on")
+	return nil
+}
+
+// exempting takes a condition that leaves out some networks from a limit, and adds these to the exempt ones.
+func exempting(rest *formula, exempt []netip.Prefix) (*formula, []netip.Prefix) {
+	if rest.op == not && rest.parts[0].op == is && rest.parts[0].atom.on == client {
+		return &formula{op: always}, unique(slices.Concat(exempt, rest.parts[0].atom.nets))
+	}
+	return rest, unique(exempt)
 }
 
 // limitListener makes a limit the one of a whole listener. It returns false if the listener has another one.

@@ -42,6 +42,7 @@ type converter struct {
 	spares     map[*section]*section             // whose servers are backups of a backend
 	unbound    map[*section]*section             // copies without persistence
 	forced     map[*directive.Directive]*section // copies with one server, by its line
+	hosted     map[*section]map[string]*section  // copies for one host, by that
 	links      map[string]link                   // by socket
 	userlists  map[string][]string
 
@@ -79,7 +80,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) error {
 		certificates: map[string]string{}, incomplete: map[string]string{}, links: map[string]link{}, unbound: map[*section]*section{},
 		forced: map[*directive.Directive]*section{}, writers: map[string][]*directive.Directive{}, elsewhere: map[string]bool{},
 		assigned: map[[2]*directive.Directive]assignment{}, changed: map[string]bool{}, raised: map[string]bool{},
-		written: map[*directive.Directive][]string{},
+		written: map[*directive.Directive][]string{}, hosted: map[*section]map[string]*section{},
 	}
 	c.env, c.unknowns = environment{draft.System, map[string]string{}}, map[*directive.Directive]error{}
 	for _, file := range files {
@@ -102,6 +103,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) error {
 			}
 		}
 	}
+	c.findDispatches()
 	c.findWebroots()
 	c.implyHTTP()
 	c.findLinks()
@@ -119,6 +121,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) error {
 	c.keepSessions()
 	c.settle()
 	c.account.Report(draft, c.heads, c.unsaid)
+	c.excuseUnreached()
 	return nil
 }
 

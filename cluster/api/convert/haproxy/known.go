@@ -81,6 +81,9 @@ var unneeded = map[string]string{
 	"noreuseport": process, "server-state-file-name": process, "cluster-secret": process,
 	"option originalto": "it applies to no request of HTTP that goes to a server", "filter trace": logs, "enabled": byItself,
 	"server": "no request gets to it", "server-template": "no request gets to it", "appsession": untouched,
+	"retry-on": "no request of HTTP gets to it, and a connection that fails goes to another server", "redispatch": "a request goes to another server if one fails",
+	"http-error": "no listener uses it", "http-after-response": untouched, "block": untouched, "max-session-srv-conns": pooled,
+	"compression algo-res": "compress of a listener or route has gzip", "compression type-res": "compress of a listener or route has types",
 	"monitor fail": "the section has no monitor-uri", "filter cache": "cache of a route does it", "force-persist": "no client stays with a server of this section",
 }
 
@@ -88,6 +91,7 @@ var unneeded = map[string]string{
 var impossible = map[string]string{
 	"lua-load": "Lua has no counterpart: a server can do it, or the auth of a route can ask one", "lua-load-per-thread": "Lua has no counterpart: a server can do it, or the auth of a route can ask one",
 	"filter": "filters have no counterpart: cache and compress of a route are the nearest, or auth with forward", "use-server": "a route has a pool: write one with this server alone",
+	"http-send-name-header": "header fields are set before the server is chosen: give each server a route and a pool of its own", "persist": "write balance source_hash",
 	"dispatch": "write the address as a server", "errorloc": "error_pages has a page for each status", "errorloc302": "error_pages has a page for each status",
 	"errorloc303": "error_pages has a page for each status", "errorfiles": "its section http-errors is not in the file, or it is for a backend: write error_pages at the listener", "monitor-net": "write a route with sources and respond",
 	"disabled": "take the listener or pool out of the document", "source": "nodes connect from their own addresses: send_proxy tells servers the client's", "tcp-response": "Pharos does not look into what servers send",
@@ -101,6 +105,9 @@ func (c *converter) unsaid(d *directive.Directive) (convert.Outcome, string) {
 	words := d.Words
 	if words[0] == "no" && len(words) > 1 {
 		return convert.NotNeeded, "it turns off what Pharos does not have"
+	}
+	if words[0] == "source" && len(words) == 2 && isAnySource(words[1]) {
+		return convert.NotNeeded, "it leaves the address to the kernel, as the nodes do"
 	}
 	if words[0] == "tcp-request" && (slices.Contains(words, "reject") || slices.Contains(words, "silent-drop")) {
 		return convert.Lost, "only listeners refuse clients by their networks: write deny there, or sources of a route"
@@ -119,8 +126,10 @@ func (c *converter) unsaid(d *directive.Directive) (convert.Outcome, string) {
 			return convert.NotNeeded, process
 		}
 	}
-	return convert.Lost, "it is not known: HAProxy may refuse it, too"
+	return convert.Lost, notKnown
 }
+
+const notKnown = "it is not known: HAProxy may refuse it, too"
 
 // wholly has the reasons why sections need no counterpart as a whole.
 var wholly = map[string]string{
@@ -134,6 +143,13 @@ var differences = []struct {
 	note string
 }{
 	{regexp.MustCompile(`(?i)hdr(_dom\(host\)|\(host\)( -i)? -m dom) [^}]*\.`), "for the name and those below it: a host that goes on behind it, as with .net at its end, does not match"},
+	{
+		regexp.MustCompile(`(?i)(^acl \S+|\{) (req\.)?f?hdr((_str|_end|_reg)?\(host\)(,lower)? |_(beg|sub)\(host\) [^-])`),
+		"a route compares the host in any case and without its port, so a host such as Example.com:80 matches where example.com does",
+	},
+	{regexp.MustCompile(`hdr_len\(|hdr\([^)]*\) -m len`), "a route counts characters, and not bytes, and it also parts the values at a comma between quotes"},
+	{regexp.MustCompile(`-header .*(%\[url\]|%HU)`), "it is the path with the query, also for clients of HTTP/2, for whom HAProxy puts the scheme and the host before it"},
+	{regexp.MustCompile(`^http-(after-)?response .*%\[date`), "it is the time of the request, and not that of the response"},
 	{regexp.MustCompile(`^(bind|ssl-default-bind-options) .*(ssl-min-ver (SSL|TLSv1\.[01])|force-tlsv1[01])`), "clients need TLS 1.2 at least"},
 	{regexp.MustCompile(`^bind .* strict-sni`), "a client that asks for another name gets the first certificate, where HAProxy ends the handshake"},
 	{regexp.MustCompile(`^balance (source|uri|hdr|hash)`), "the hash is another than HAProxy's, so clients can get another server once"},

@@ -24,6 +24,8 @@ type rate struct {
 	among       *formula // Only these requests are counted, while the condition holds for others too; nil: it does not.
 	onlyIPv4    bool     // Other clients are not counted.
 	opened      bool     // The rate is one of connections.
+	byRequest   bool     // Only rules for requests track clients, so that conn_rate counts each request, and sess_rate nothing.
+	sessions    bool     // The rate is sess_rate.
 	statuses    []int    // the rate counts only requests that end with one of these; empty: all
 }
 
@@ -57,6 +59,12 @@ func counterOf(name string) string {
 func (c *converter) exceeds(s *section, e sample, values []string) (*formula, error) {
 	one := calls(e.name)[0]
 	counter := counterOf(one.name)
+	if opposite := map[string]string{"lt": "ge", "le": "gt"}; len(values) == 2 && opposite[values[0]] != "" {
+		f, err := c.exceeds(s, e, []string{opposite[values[0]], values[1]})
+		if err == nil && f.op == is { // For clients that are not counted, neither of the two holds.
+			return negate(f), nil
+		}
+	}
 	if len(values) != 2 || values[0] != "gt" && values[0] != "ge" {
 		return nil, unable("Pharos limits clients that exceed a number: write client_limit, or limits of a route")
 	}
@@ -64,7 +72,7 @@ func (c *converter) exceeds(s *section, e sample, values []string) (*formula, er
 	if err != nil || most < 1 {
 		return nil, unable(fmt.Sprintf("%q is no limit", values[1]))
 	}
-	limit := rate{key: registry.ClientKeyAddress, statuses: countedStatuses(counter), opened: counter == "conn_rate" || counter == "sess_rate"}
+	limit := rate{key: registry.ClientKeyAddress, statuses: countedStatuses(counter), opened: counter == "conn_rate" || counter == "sess_rate", sessions: counter == "sess_rate"}
 	var table *section
 	var counted *formula
 	if strings.HasPrefix(one.name, "src_") {
@@ -115,7 +123,7 @@ func (c *converter) exceeds(s *section, e sample, values []string) (*formula, er
 }
 
 // ofIPv6 finds the lines by which clients can have addresses of IPv6.
-var ofIPv6 = regexp.MustCompile(`^bind (\S*(ipv6@|:[0-9a-fA-F]*:)|.* accept-proxy)|^http-request set-src `)
+var ofIPv6 = regexp.MustCompile(`^bind (\S*(ipv6@|:[0-9a-fA-F]*:)|.* accept-proxy)|^http-request set-src |^tcp-request connection expect-proxy `)
 
 // meetsIPv6 reports whether HAProxy can have clients of IPv6.
 func (c *converter) meetsIPv6() bool {
@@ -140,6 +148,11 @@ func tracking(d *directive.Directive) []string {
 		return d.Words[i:]
 	}
 	return nil
+}
+
+// onConnection reports whether HAProxy applies a rule once for each connection, and not for each request.
+func onConnection(d *directive.Directive) bool {
+	return begins(d, "tcp-request", "connection") || begins(d, "tcp-request", "session")
 }
 
 // trackedIn returns which requests are counted in a table that a sample such as src_conn_rate looks into.
@@ -177,6 +190,7 @@ func (c *converter) tracked(s *section, lines []*directive.Directive, limit *rat
 		return nil, nil, unable("no directive tracks clients for it")
 	}
 	words := tracking(lines[0])[1:]
+	limit.byRequest = !slices.ContainsFunc(lines, onConnection)
 	var rule *directive.Directive
 	if lines[0].Words[0] == "http-request" {
 		rule = lines[0]

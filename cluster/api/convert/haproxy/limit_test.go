@@ -12,6 +12,10 @@ func TestWhatIsCounted(t *testing.T) {
 		deny   = "\nhttp-request deny if { src_http_req_rate gt 30 }"
 		banned = "\nhttp-request deny if { sc0_get_gpc0 gt 0 }"
 		limit  = "\nhttp-request deny if { sc_http_req_rate(0) gt 30 }"
+
+		opened   = "stick-table type ip size 1k store conn_rate(3s),sess_rate(3s),conn_cur\n"
+		connects = "tcp-request connection track-sc0 src"
+		reject   = "\ntcp-request connection reject if { sc0_conn_rate gt 9 }"
 	)
 	checkWays(t, []way{
 		{name: "a counter that stays 0", rules: table + track + banned + "\ntcp-request connection reject if { src_get_gpt0 eq 1 }", goes: map[string]string{"h/": "rest"}},
@@ -23,7 +27,16 @@ func TestWhatIsCounted(t *testing.T) {
 		{name: "single addresses of IPv6", rules: strings.Replace(table, "ip", "ipv6", 1) + track + limit, has: "ipv6_prefix: 128"},
 		{name: "a table for IPv4 alone", rules: "bind :::80\n" + table + track + limit, has: `exempt: ["::/0"]`},
 		{name: "such a table for a route", rules: "bind [::]:80\n" + table + track + limit + " { path /a }", has: `sources: ["0.0.0.0/0"]`},
-		{name: "connections are no requests", rules: "stick-table type ip size 1k store conn_rate(3s)\n" + track + "\ntcp-request content reject if { sc0_conn_rate gt 9 }", lost: "one connection has many"},
+		{name: "each request that is tracked counts as a connection", rules: opened + track + "\nhttp-request deny if { sc0_conn_rate gt 9 }", has: "{rate: 3, burst: 9}"},
+		{name: "such requests keep connections out", rules: opened + track + reject, lost: "write connection_rate"},
+		{name: "such requests are no sessions", rules: opened + track + "\nhttp-request deny if { sc0_sess_rate gt 9 }", lost: "write connection_rate"},
+		{name: "new connections", rules: opened + connects + reject, has: "{connection_rate: 3, connection_burst: 9}"},
+		{name: "new and open connections", rules: opened + connects + reject + " || { src_conn_cur gt 4 }", has: "{connections: 4, connection_rate: 3, connection_burst: 9}"},
+		{name: "new connections of most networks", rules: opened + connects + "\nhttp-request deny if { sc0_conn_rate gt 9 } !{ src 10.0.0.0/8 }", has: "connection_burst: 9, exempt: ["},
+		{name: "new connections for one path", rules: opened + connects + "\nhttp-request deny if { sc0_conn_rate gt 9 } { path /a }", lost: "write connection_rate"},
+		{name: "a limit or a path", rules: table + track + limit + " || { src_conn_cur gt 4 } || { path /a }", lost: "a rule of its own"},
+		{name: "a converter looks into the table", rules: table + track + "\nhttp-request deny if { src,table_http_req_rate(web) gt 30 }", has: "burst: 30"},
+		{name: "all but those below the limit", rules: table + track + "\nhttp-request deny unless { sc_http_req_rate(0) le 30 }", has: "burst: 30"},
 		{name: "networks of IPv4", rules: table + track + ",ipmask(24,56)" + limit, lost: "and not by src,ipmask(24,56)"},
 		{name: "by the address", rules: table + track + deny, has: "burst: 30"},
 		{name: "those that are counted are refused", rules: table + track + " if { path /a }" + deny + " { path /a }", has: "burst: 30"},

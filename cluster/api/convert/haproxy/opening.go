@@ -105,7 +105,7 @@ func (c *converter) onlyWaits(s *section, line *directive.Directive) bool {
 		return false
 	}
 	_, when, err := c.opening(s, line.Words[2:])
-	return err == nil && mentions(when, leading, offered)
+	return err == nil && mentions(when, leading, offered, sni)
 }
 
 // delay returns how long a frontend waits for the first bytes. It is 0 if no rule has it wait: then HAProxy

@@ -124,54 +124,73 @@ func (c *converter) standard(s *section, status int) registry.Respond {
 	return r
 }
 
-// backendPages returns the lines by which all backends of a frontend have the same page for servers that fail, in
-// place of the frontend's.
-func (c *converter) backendPages(s *section, backends []*section) (shared []*directive.Directive) {
+// standard is the converter's for a backend, which takes the page of the frontend if it has none.
+func (b *builder) standard(s *section, status int) registry.Respond {
+	if b.c.pageLine(s, status) == nil {
+		s = b.frontend
+	}
+	return b.c.standard(s, status)
+}
+
+// backendPages gives routes the pages that their backends have for servers that fail. It returns the lines by which all
+// backends have the same page, which the listener gets in place of the frontend's.
+func (b *builder) backendPages() (shared []*directive.Directive) {
+	c := b.c
 	for _, status := range []int{502, 503, 504} {
-		own := c.pageLine(s, status)
+		own := c.pageLine(b.frontend, status)
 		same := func(a, b *directive.Directive) bool { return a != nil && b != nil && slices.Equal(a.Words, b.Words) }
-		for _, to := range backends {
+		for _, to := range b.reached {
 			switch line := c.pageLine(to, status); {
 			case line == nil || line == own:
-			case same(line, own) || !slices.ContainsFunc(backends, func(other *section) bool { return !same(line, c.pageLine(other, status)) }):
+			case same(line, own) || !slices.ContainsFunc(b.reached, func(other *section) bool { return !same(line, c.pageLine(other, status)) }):
 				shared = append(shared, line)
 			default:
-				c.account.Say(line, convert.Lost, "a listener has one page for a status, whatever the pool: error_pools of a route can ask a server for another one")
+				if page := c.errorPage(to, line, "failure_pages"); page != nil {
+					for _, i := range b.leading[to] {
+						b.l.Routes[i].FailurePages = append(b.l.Routes[i].FailurePages, *page)
+					}
+				}
 			}
 		}
 	}
 	return shared
 }
 
-// errorPages puts the pages of a frontend and of its backends into a listener.
-func (c *converter) errorPages(s *section, l *convert.Listener, backends []*section) {
-	for _, line := range slices.Backward(append(c.withPages(s), c.backendPages(s, backends)...)) {
+// errorPages puts the pages of a frontend into a listener, and before these the ones that its backends share.
+func (c *converter) errorPages(s *section, l *convert.Listener, shared []*directive.Directive) {
+	for _, line := range slices.Backward(append(c.withPages(s), shared...)) {
 		if line.Words[0] != "errorfile" && line.Words[0] != "http-error" {
 			continue
 		}
-		if line.Arg(2) == "/dev/null" {
-			c.account.Say(line, convert.NotNeeded, "it has no page")
-			continue
-		}
-		page, err := c.pageOf(s, line)
-		switch n := statusOf(line); {
-		case err != nil:
-			c.account.Say(line, convert.Lost, fmt.Sprintf("%v; write error_pages", err))
-		case n < 400 || n > 599:
-			c.account.Say(line, convert.Lost, "error_pages are for 400 to 599: a route can respond with others")
-		case slices.ContainsFunc(l.ErrorPages, func(p registry.ErrorPage) bool { return slices.Contains(p.Status, n) }):
-			c.account.Say(line, convert.Converted, "")
-		default:
-			note := ""
-			if page.Status[0] != n {
-				note = fmt.Sprintf("where no rule answers with it, the page has the status %d, and not the %d of its file", n, page.Status[0])
-			}
-			c.account.Say(line, convert.Converted, note)
-			page.Status = []int{n}
+		page := c.errorPage(s, line, "error_pages")
+		if page != nil && !slices.ContainsFunc(l.ErrorPages, func(p registry.ErrorPage) bool { return slices.Equal(p.Status, page.Status) }) {
 			l.ErrorPages = append(l.ErrorPages, *page)
 			c.account.Keep(line, &l.Comments, "error_pages")
 		}
 	}
+}
+
+// errorPage returns the page of a line for a key of the document, or nil, and says what has become of the line.
+func (c *converter) errorPage(s *section, line *directive.Directive, key string) *registry.ErrorPage {
+	if line.Arg(2) == "/dev/null" {
+		c.account.Say(line, convert.NotNeeded, "it has no page")
+		return nil
+	}
+	page, err := c.pageOf(s, line)
+	n, note := statusOf(line), ""
+	switch {
+	case err != nil:
+		c.account.Say(line, convert.Lost, fmt.Sprintf("%v; write %s", err, key))
+		return nil
+	case n < 400 || n > 599:
+		c.account.Say(line, convert.Lost, "error_pages are for 400 to 599: a route can respond with others")
+		return nil
+	case page.Status[0] != n:
+		note = fmt.Sprintf("where no rule answers with it, the page has the status %d, and not the %d of its file", n, page.Status[0])
+	}
+	c.account.Say(line, convert.Converted, note)
+	page.Status = []int{n}
+	return page
 }
 
 // serverPage makes an error page of a response rule that replaces what servers answer.

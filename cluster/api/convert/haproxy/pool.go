@@ -67,13 +67,12 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 		case "server":
 			o := defaults
 			lost := o.read(line.Words[min(3, len(line.Words)):])
-			if lost == hostOfRequest && givenHost(s) != "" {
-				lost = ""
-			}
 			if own && !o.secure && o.proxy == "" { // with a port, HAProxy checks without TLS and PROXY header
 				o.port = 0
 			}
-			if s.alone {
+			if s.first != "" && line.Arg(1) != s.first {
+				o.backup = true
+			} else if s.alone {
 				o.weight, o.backup = nil, false
 			}
 			if s.forced {
@@ -88,7 +87,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 			if lost == "" && common != nil {
 				lost = differs(*common, o)
 			}
-			if lost = cmp.Or(lost, o.unspeakable(w)); lost != "" {
+			if lost = cmp.Or(lost, o.unnamed(s), o.unspeakable(w)); lost != "" {
 				c.account.Say(line, convert.Lost, lost)
 			}
 			if common == nil || o.check && !checked {
@@ -102,7 +101,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 				lost = differs(*common, o)
 			}
 			w := o.speech(s, http)
-			if lost = cmp.Or(lost, o.unspeakable(w)); lost != "" {
+			if lost = cmp.Or(lost, o.unnamed(s), o.unspeakable(w)); lost != "" {
 				c.account.Say(line, convert.Lost, lost)
 			}
 			c.template(s, p, line, o)
@@ -137,10 +136,12 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 		p.AllBackups = true
 		c.account.Say(line, convert.Converted, "")
 	}
+	p.AllBackups = p.AllBackups || s.shares && len(p.Servers)-active(p.Servers) > 1
 	for i := range p.Servers {
 		p.Servers[i].Unchecked = p.Servers[i].Unchecked && checked // a pool without a check needs no exceptions
 	}
 	settleTemplates(p, checked)
+	c.checkDisabled(s)
 	c.checkRedirs(s, http)
 	c.checkPersist(s, checked)
 	c.common(s, p, *common, http)
@@ -197,8 +198,8 @@ func hasPort(address string) bool {
 	}
 	address = behindPort.ReplaceAllString(address, "$1")
 	i := strings.LastIndexByte(address, ':')
-	_, err := strconv.ParseUint(address[i+1:], 10, 16)
-	return i >= 0 && err == nil
+	n, err := strconv.ParseUint(address[i+1:], 10, 16)
+	return i >= 0 && err == nil && n > 0
 }
 
 // differs says what servers of one pool cannot have differently, or returns "".
@@ -312,7 +313,7 @@ func (c *converter) balance(s *section, p *convert.Pool, http bool) {
 		}
 		outcome, note := convert.Converted, ""
 		switch {
-		case name == "roundrobin" || name == "static-rr":
+		case name == "roundrobin" || name == "static-rr" || name == "":
 		case name == "first" && !findsServers(p) && active(p.Servers) < 2:
 		case name == "leastconn":
 			p.Balance = registry.BalanceLeastConn
@@ -351,6 +352,9 @@ func (c *converter) balance(s *section, p *convert.Pool, http bool) {
 			}
 		default:
 			outcome, note = convert.Lost, "the nearest are round_robin, least_conn and the hashes of balance"
+		}
+		if outcome == convert.Lost && !findsServers(p) && active(p.Servers) == 1 && !p.AllBackups {
+			outcome, note = convert.NotNeeded, "the pool has one server to choose from"
 		}
 		c.account.Say(line, outcome, note)
 		c.account.Keep(line, &p.Comments, "balance")

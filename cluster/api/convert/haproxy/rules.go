@@ -62,50 +62,18 @@ func (c *converter) serverRules(s *section) []*rule {
 	return slices.Concat(c.redirRules(s), c.useServer(s), c.persistRules(s), []*rule{c.forward(s)})
 }
 
-// useServer makes a pool of a server that a use-server chooses.
-func (c *converter) useServer(s *section) []*rule {
-	var rules []*rule
-	for _, line := range s.own {
-		if line.Words[0] != "use-server" {
-			continue
-		}
-		words, when, err := c.conditionOf(s, line)
-		only := *s
-		only.all, only.own = nil, slices.DeleteFunc(slices.Clone(s.own), func(d *directive.Directive) bool {
-			return d.Words[0] == "server-template" || d.Words[0] == "server" && d.Arg(1) != line.Arg(1)
-		})
-		only.name, only.alone = s.name+"-"+line.Arg(1), true
-		if err != nil || len(words) != 1 || !c.hasServers(&only) {
-			c.account.Say(line, convert.Lost, "a route has a pool: write one with this server alone")
-			continue
-		}
-		c.whole(line)
-		c.account.Say(line, convert.Converted, "")
-		does := c.forward(&only).does
-		forward := does.answer
-		does.answer = func(b *builder, r *registry.Route) string {
-			if c.pool(&only, true, b.bind.port).HealthCheck != nil && len(only.own) < len(s.own) {
-				c.account.Say(line, convert.Lost, "while this server is down, its requests fail, where HAProxy gives them to the others: add these to its pool as backups")
-			}
-			return forward(b, r)
-		}
-		rules = append(rules, &rule{line: line, when: when, does: does})
-	}
-	return rules
-}
-
 // forward returns the rule that gives requests to the servers of a backend.
 func (c *converter) forward(s *section) *rule {
 	r := &rule{line: s.head, when: &formula{op: always}}
 	if c.hasServers(s) {
 		r.does = action{pool: true, servers: s, answer: func(b *builder, r *registry.Route) string {
-			r.Pool = c.pool(s, true, b.bind.port).Name
+			r.Pool = b.poolOf(s).Name
 			return s.name
 		}}
 		return r
 	}
-	r.does.answer = func(_ *builder, r *registry.Route) string {
-		page := c.standard(s, 503)
+	r.does.answer = func(b *builder, r *registry.Route) string {
+		page := b.standard(s, 503)
 		r.Respond = &page
 		return s.name
 	}
@@ -184,6 +152,9 @@ func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule
 			r.does.next = after
 		}
 	}
+	if l == nil {
+		first = append(c.rejections(s), first...)
+	}
 	return slices.Concat(first, later, after)
 }
 
@@ -234,7 +205,8 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 		return c.serveChallenges(line, when, plugin)
 	case strings.HasPrefix(name, "track-sc"), name == "capture", strings.HasPrefix(name, "set-log"), name == "set-nice", name == "set-priority-class",
 		name == "set-priority-offset", name == "sc-inc-gpc0", name == "wait-for-body", name == "wait-for-handshake", name == "use-service",
-		name == "disable-l7-retry", name == "strict-mode", name == "set-mark", name == "set-tos", name == "normalize-uri", name == "set-bc-mark", name == "set-fc-mark":
+		name == "disable-l7-retry", name == "strict-mode", name == "set-mark", name == "set-tos", name == "normalize-uri", name == "set-bc-mark", name == "set-fc-mark",
+		name == "set-bc-tos", name == "set-fc-tos", name == "do-log", name == "sc-inc-gpc1", name == "sc-inc-gpc":
 		if name == "use-service" && !slices.Contains(args, "prometheus-exporter") {
 			return nil, unable("services within HAProxy have no counterpart")
 		}
@@ -332,7 +304,8 @@ func (c *converter) httpResponse(s *section, line *directive.Directive) ([]*rule
 	switch {
 	case err == nil && when.op == never:
 		return nil, nil
-	case strings.HasPrefix(words[0], "set-log"), words[0] == "capture", strings.HasPrefix(words[0], "track-sc"), words[0] == "set-mark", words[0] == "set-tos":
+	case strings.HasPrefix(words[0], "set-log"), words[0] == "capture", strings.HasPrefix(words[0], "track-sc"), words[0] == "set-mark", words[0] == "set-tos",
+		words[0] == "set-nice", words[0] == "strict-mode", words[0] == "do-log", strings.HasPrefix(words[0], "sc-inc-gpc"):
 		c.account.Say(line, convert.NotNeeded, unneededActions[words[0]])
 		return nil, nil
 	case words[0] == "return":

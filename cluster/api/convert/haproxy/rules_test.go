@@ -69,7 +69,7 @@ func TestWhatAFrontendTakesAndAnswers(t *testing.T) {
 		{name: "a domain", rules: "use_backend a if { hdr_dom(host) -i example.com }", note: "goes on behind it"},
 		{name: "a redirect that keeps the query", rules: "redirect location /a keep-query", lost: "keeps the query"},
 		{name: "the page of the only backend", rules: "default_backend own\n" + own, has: "Closed"},
-		{name: "the page of one backend of two", rules: "use_backend own if { path /a }\n" + own, lost: "one page for a status"},
+		{name: "the page of one backend of two", rules: "use_backend own if { path /a }\n" + own, has: "failure_pages:"},
 	})
 }
 
@@ -89,4 +89,28 @@ func TestAHostWithAPortIsForThatPort(t *testing.T) {
 			t.Errorf("port %d leads to %q, want %q", draft.Listeners[i].Port, got, want)
 		}
 	}
+}
+
+func TestLessUsualTextsAndAnswers(t *testing.T) {
+	const page = "http-error status 403 content-type text/plain string Away\n"
+	checkWays(t, []way{
+		{name: "a backend refuses with the page of the frontend", rules: page + "default_backend own\nbackend own\nhttp-request deny", has: "respond: {status: 403, content_type: text/plain, body: Away}"},
+		{name: "a redirect sets a cookie", rules: "redirect scheme https set-cookie A=1", has: `Set-Cookie: "A=1; path=/;"`},
+		{name: "a redirect clears a cookie", rules: "redirect location /a clear-cookie A=", has: `Set-Cookie: "A=; path=/; Max-Age=0;"`},
+		{name: "the target in a field", rules: "http-request set-header A %[pathq]", has: `A: "${path}?${query}"`},
+		{name: "the target in a query", rules: "http-request redirect location /in?to=%[capture.req.uri]", has: `Location: "/in?to=${path}"`},
+		{name: "whether it is TLS", rules: "http-request set-header A %[ssl_fc]-%[ssl_fc,iif(on,off)]", has: "0-off"},
+		{name: "the host without its port", rules: "http-request set-header A %[req.hdr(host),field(1,:)]", has: `A: "${host}"`},
+		{name: "the host with the path", rules: "http-request set-header A %[base]", has: `A: "${header.Host}${path}"`},
+		{name: "the time", rules: "http-request set-header A %Ts%ms/%Ts/%[date()]/%[date,http_date]", has: "${date.unix_ms}/${date.unix}/${date.unix}/${date.http}"},
+		{name: "a later time", rules: "http-request set-header A %[date(60)]", lost: "no counterpart"},
+		{name: "no server is chosen yet", rules: "http-request set-header Host %[srv_name]", lost: "before its server is chosen"},
+		{name: "some proxies name the client", rules: "tcp-request connection expect-proxy layer4 if { src 10.0.0.0/8 }", has: "accept_proxy: ["},
+		{name: "a rule comes before that", rules: "tcp-request connection accept if { src 10.0.0.1 }\ntcp-request connection expect-proxy layer4", lost: "write accept_proxy"},
+		{name: "a backend closes connections", rules: "default_backend own\nbackend own\ntcp-request content reject if { src 10.0.0.0/8 }\nserver s 192.0.2.8:80", has: "close: true"},
+		{
+			name: "a backend for bytes does", has: "deny: [",
+			rules: "defaults\nfrontend raw\nbind :81\ndefault_backend own\nbackend own\ntcp-request content reject if { src 10.0.0.0/8 }\nserver s 192.0.2.8:80",
+		},
+	})
 }

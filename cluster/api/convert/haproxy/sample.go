@@ -22,6 +22,10 @@ type sample struct {
 	behind  bool   // The bytes of a payload are not the first ones.
 	query   bool   // the query counts as well, of which a condition on the path knows nothing
 	decoded bool   // by url_dec
+	bare    bool   // The host is without its port.
+	measure string // len or ip: the length of the text is compared, or the address in it
+	uncut   bool   // The field is not parted at its commas.
+	picks   bool   // Only one value of the field counts, by its number.
 	others  []call // converters that are left
 }
 
@@ -124,6 +128,10 @@ func (c *converter) sample(s *section, expression string) (sample, error) {
 		}
 		return e, err
 	}
+	if counter, found := strings.CutPrefix(expression, "src,table_"); found && len(all) == 2 {
+		expression = "src_" + counter
+		first = calls(expression)[0]
+	}
 	if _, known := counters[counterOf(first.name)]; known {
 		return sample{on: over, name: expression}, nil
 	}
@@ -134,6 +142,8 @@ func (c *converter) sample(s *section, expression string) (sample, error) {
 			name, e.how = name[:i], how
 		} else if name[i+1:] == "dir" {
 			name, e.folder = name[:i], true
+		} else if named[name[:i]] == field && (name[i+1:] == "len" || name[i+1:] == "ip") {
+			name, e.measure = name[:i], name[i+1:]
 		}
 	}
 	e.query = name == "url" || name == "uri" || name == "pathq" || name == "capture.req.uri"
@@ -160,6 +170,7 @@ func (c *converter) sample(s *section, expression string) (sample, error) {
 		} else {
 			e.name = s.name
 		}
+		e.uncut, e.picks = strings.HasSuffix(name, "fhdr"), len(first.args) > 1
 		e.list = e.on == field && !strings.HasSuffix(name, "fhdr") && slices.Contains(lists, strings.ToLower(e.name))
 		switch {
 		case e.on == field && strings.EqualFold(e.name, "host"):
@@ -170,8 +181,15 @@ func (c *converter) sample(s *section, expression string) (sample, error) {
 	default:
 		return e, unable(fmt.Sprintf("a route has no condition on %s", first.name))
 	}
+	if e.measure != "" { // Whoever wants the text of the field cannot use such a sample.
+		e.others = append([]call{{name: first.name}}, all[1:]...)
+		return e, nil
+	}
 	return e, e.take(all[1:])
 }
+
+// anyPort finds the regexes for the port of a host.
+var anyPort = regexp.MustCompile(`^:(\[0-9\]|\\d|\.)[+*]\$?$`)
 
 // take applies converters that make no difference to Pharos, or only to the case.
 func (e *sample) take(converters []call) error {
@@ -181,7 +199,9 @@ func (e *sample) take(converters []call) error {
 			e.fold, e.upper = e.on != host && e.on != sni && e.on != method, one.name == "upper"
 		case one.name == "url_dec" && (e.on == path || e.on == query):
 			e.decoded = true
-		case e.on == host && (one.name == "host_only" || (one.name == "field" || one.name == "word") && slices.Equal(one.args, []string{"1", ":"})):
+		case e.on == host && (one.name == "host_only" || (one.name == "field" || one.name == "word") && slices.Equal(one.args, []string{"1", ":"})),
+			e.on == host && one.name == "regsub" && len(one.args) == 2 && one.args[1] == "" && anyPort.MatchString(one.args[0]):
+			e.bare = true
 		default:
 			e.others = converters[i:]
 			return nil

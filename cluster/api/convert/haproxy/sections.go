@@ -17,6 +17,9 @@ type section struct {
 	own        []*directive.Directive
 	defaults   *section // nil: there is none
 	alone      bool     // its pool has one server, which use-server chooses whatever its weight is
+	first      string   // with alone: the name of that server, if the others are there as its backups
+	shares     bool     // those backups share the work
+	host       string   // the one that all its requests are for, if its servers get that as the server name of TLS
 	forced     bool     // that server gets requests also while it is down
 	origin     *section // of which this is a copy without persistence; nil: it is none
 	implied    bool     // no mode is named, and its rules ask for HTTP

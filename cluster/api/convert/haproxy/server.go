@@ -26,10 +26,9 @@ type settings struct {
 	redir, alpn                                                         string
 	family                                                              registry.Family
 	checkClear, checkProxy                                              bool
-	http2, asked                                                        bool // asked: TLS names the host of the request
+	http2                                                               bool
+	asked                                                               string // the sample by which TLS names the host of the request
 }
-
-const hostOfRequest = "a pool has one server_name in TLS, and not that of the request"
 
 // without are the words of a server line that have no argument.
 var without = []string{
@@ -160,20 +159,40 @@ func (o *settings) read(words []string) (lost string) {
 					o.name = name
 				}
 			default:
-				o.asked = true
-				note(hostOfRequest)
+				o.asked = value
 			}
 		case "on-marked-down":
 			o.close = value == "shutdown-sessions"
 		case "observe":
 			o.observe = value == "layer4" || value == "layer7"
-		case "track", "socks4", "agent-check", "agent-port", "agent-addr", "agent-inter", "agent-send", "ws", "on-marked-up", "source", "usesrc",
-			"namespace", "check-proto", "check-alpn", "crl-file":
+		case "source":
+			if !isAnySource(value) {
+				note("source has no counterpart")
+			}
+		case "track", "socks4", "agent-check", "ws", "on-marked-up", "usesrc", "interface", "namespace", "check-proto", "check-alpn", "crl-file":
 			note("%s has no counterpart", word)
 		}
 	}
 	return lost
 }
+
+// isAnySource reports whether the address of a source is one that the kernel chooses.
+func isAnySource(address string) bool { return strings.TrimSuffix(address, ":0") == "0.0.0.0" }
+
+// findDispatches makes a server of each dispatch that is the only way of its section's clients. HAProxy ignores one
+// beside a balance.
+func (c *converter) findDispatches() {
+	for _, s := range c.sections {
+		line := s.last("dispatch")
+		if line != nil && len(line.Words) == 2 && (s.kind == "backend" || s.kind == "listen") && slices.Contains(s.own, line) &&
+			!c.hasServers(s) && s.last("balance") == nil && s.last("default-server") == nil {
+			line.Words = []string{"server", "dispatch", line.Words[1]}
+		}
+	}
+}
+
+// families are the words before @ in the addresses of TCP.
+var families = []string{"ipv4", "ipv6", "tcp", "tcp4", "tcp6"}
 
 // addServer adds the server of a line to a pool. port is that of the listener, for servers that have none.
 func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o settings, port uint16) {
@@ -244,7 +263,7 @@ var behindPort = regexp.MustCompile(`(:[0-9]+)/[^:]*$`)
 func (c *converter) serverAddress(s string, port uint16) (address registry.Endpoint, reason string) {
 	s = c.expand(s)
 	if kind, rest, found := strings.Cut(s, "@"); found {
-		if kind != "ipv4" && kind != "ipv6" && kind != "unix" {
+		if !slices.Contains(families, kind) && kind != "unix" {
 			return "", "servers have addresses, names or unix sockets, and no " + kind + "@: have it listen to a port"
 		}
 		s = rest
@@ -256,6 +275,9 @@ func (c *converter) serverAddress(s string, port uint16) (address registry.Endpo
 		return registry.Endpoint("unix:" + s), ""
 	}
 	s = behindPort.ReplaceAllString(s, "$1")
+	if host, _, _ := strings.Cut(s, ":"); host != "" && (s == host+":" || s == host+":0") {
+		s = host
+	}
 	at := fmt.Sprint(port)
 	if a, err := netip.ParseAddr(s); err == nil && strings.Count(s, ":") < 7 && !strings.Contains(s, "]") && a.Is4() {
 		s += ":" + at

@@ -31,7 +31,7 @@ func TestServersAndBindsMeanWhatTheyMeanToHAProxy(t *testing.T) {
 		{name: "one server of a default weight is disabled", rules: own + "default-server weight 10\nserver s 192.0.2.8:80\nserver t 192.0.2.9:80 disabled", has: `"192.0.2.8:80", weight: 10}`},
 		{name: "an address twice, with a default weight", rules: own + "default-server weight 10\nserver s 192.0.2.8:80\nserver t 192.0.2.8:80\nserver u 192.0.2.9:80", has: `"192.0.2.9:80", weight: 10}`},
 		{name: "a backup that is a primary too", rules: own + "server s 192.0.2.8:80 backup\nserver t 192.0.2.8:80", has: `"192.0.2.8:80", weight: 1}`},
-		{name: "a chosen server can be down", rules: own + "use-server s if { path /s }\nserver s 192.0.2.8:80 check\nserver t 192.0.2.9:80", lost: "gives them to the others"},
+		{name: "a chosen server can be down", rules: own + "use-server s if { path /s }\nserver s 192.0.2.8:80 check\nserver t 192.0.2.9:80 maxconn 5", lost: "gives them to the others"},
 		{name: "loopback before all addresses", rules: "listen both\nbind 127.0.0.1:81\nbind :81\nserver s 192.0.2.8:80", has: "port: 81\n    protocol: http\n    pool: both\n    underscores: keep\npools"},
 		{name: "one interface", rules: "bind :81 interface eth1", lost: "only those on eth1"},
 		{name: "the version of a bind", rules: "bind :443 ssl crt a.pem ssl-min-ver TLSv1.2\nglobal\nssl-default-bind-options ssl-min-ver TLSv1.3", has: "tls: {certificates: [a]}"},
@@ -69,5 +69,24 @@ func TestClientsStayWithTheirServers(t *testing.T) {
 		{name: "another hash", rules: own + "balance source", note: "another server once"},
 		{name: "attributes", rules: own + "cookie S insert attr SameSite=None attr Secure", has: "same_site: none"},
 		{name: "an unknown attribute", rules: own + "cookie S insert attr Partitioned", lost: "cannot have Partitioned"},
+	})
+}
+
+func TestLessUsualServersAndBinds(t *testing.T) {
+	const own = "default_backend own\nbackend own\n"
+	checkWays(t, []way{
+		{name: "the port 0 is the client's", rules: own + "server s 192.0.2.8:0\nserver t tcp@192.0.2.9:", has: `"192.0.2.9:80"`},
+		{name: "dispatch", rules: own + "dispatch 192.0.2.8:81", has: `"192.0.2.8:81"`},
+		{name: "dispatch beside a balance", rules: own + "balance source\ndispatch 192.0.2.8:81", lost: "write the address as a server"},
+		{name: "any source", rules: own + "source 0.0.0.0\nserver s 192.0.2.8:80 source 0.0.0.0:0"},
+		{name: "the client as the source", rules: own + "server s 192.0.2.8:80 source 0.0.0.0 usesrc clientip", lost: "usesrc"},
+		{name: "an agent that is not asked", rules: own + "server s 192.0.2.8:80 agent-port 99"},
+		{name: "one server needs no balance", rules: own + "balance url_param id\nstick on dst\nserver s 192.0.2.8:80"},
+		{name: "a backup that keeps its clients", rules: own + "stick on dst\nserver s 192.0.2.8:80\nserver t 192.0.2.9:80 backup", lost: "write balance or persistence"},
+		{name: "each host on a server", rules: own + "stick on hdr(host)\nserver s 192.0.2.8:80\nserver t 192.0.2.9:80", has: "header_hash"},
+		{name: "a stick that says nothing", rules: own + "stick none\nserver s 192.0.2.8:80", lost: "HAProxy refuses it"},
+		{name: "short for all addresses", rules: "bind tcp@0:81", has: "port: 81"},
+		{name: "two frontends at a port", rules: "listen other\nbind :80\nserver s 192.0.2.8:80", lost: "by chance"},
+		{name: "a port with TLS and without", rules: "bind :80 ssl crt a.pem", lost: "with TLS and without"},
 	})
 }

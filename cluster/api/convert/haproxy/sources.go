@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 // This file is about the rules of tcp-request, which say whom a listener serves.
@@ -15,14 +17,73 @@ import (
 const maxExempt = 1000
 
 // sources says whom a listener serves. tcp-request accepts and rejects clients by the first rule that
-// holds.
-func (c *converter) sources(s *section, l *convert.Listener) {
-	rules := map[string][]admission{}       // by their kind, such as connection: accept ends only those of its kind
-	accepted := map[string][]netip.Prefix{} // likewise
+// holds. done are lines that have been converted otherwise.
+func (c *converter) sources(s *section, l *convert.Listener, done ...*directive.Directive) {
+	rules := map[string][]admission{} // by their kind, such as connection: accept ends only those of its kind
+	c.expectProxy(s, l)
+	c.admissions(s, l, rules, done)
+	if line := s.last("default_backend"); line != nil && !l.Protocol.HTTP() && s.last("use_backend") == nil {
+		if to := c.backend(line.Arg(1)); to != nil && to.kind == "backend" && !to.http() && to.last("tcp-request", "content") != nil {
+			c.admissions(to, l, rules, nil) // All clients get there.
+		}
+	}
+	admit(l, rules)
+}
+
+// expectProxy makes accept_proxy of a rule that has clients of some networks send a PROXY header. No other rule for
+// connections may come before it.
+func (c *converter) expectProxy(s *section, l *convert.Listener) {
+	line := s.last("tcp-request", "connection", "expect-proxy")
+	if line == nil {
+		return
+	}
+	_, when, err := c.condition(s, line.Args())
+	asksDestination := slices.ContainsFunc(s.lines(), func(d *directive.Directive) bool { return slices.Contains(d.Words, "dst") })
+	switch {
+	case err != nil || l.Local || asksDestination || len(l.AcceptProxy) > 0 || s.lines()[slices.IndexFunc(s.lines(), onConnection)] != line:
+	case when.op == always:
+		l.AcceptProxy = convert.Everyone()
+		c.account.Say(line, convert.Converted, "accept_proxy should have only the networks of the proxies in front")
+		return
+	case when.op == is && when.atom.on == client && len(when.atom.nets) <= maxExempt:
+		l.AcceptProxy = apart(when.atom.nets)
+		c.account.Say(line, convert.Converted, "")
+		c.account.Keep(line, &l.Comments, "accept_proxy")
+		return
+	}
+	c.account.Say(line, convert.Lost, "a listener expects a PROXY header of some networks, before all other rules: write accept_proxy")
+}
+
+// rejections returns the rules by which a backend for HTTP closes the connections of some networks.
+func (c *converter) rejections(s *section) (rules []*rule) {
+	left := &formula{op: always} // the clients that no rule has accepted
 	for _, line := range s.lines() {
-		if line.Words[0] != "tcp-request" || line.Arg(1) == "inspect-delay" {
+		action := line.Arg(2)
+		if !begins(line, "tcp-request", "content") || action != "accept" && action != "reject" {
 			continue
 		}
+		_, when, err := c.condition(s, line.Args())
+		if err != nil || !onlyNetworks(when) {
+			break // Those that refuse clients from here on are reported by unsaid.
+		}
+		c.account.Say(line, convert.Converted, "")
+		if action == "accept" {
+			left = join(and, left, negate(when))
+		} else {
+			rules = append(rules, &rule{line: line, when: join(and, left, when), does: respond("deny", registry.Respond{Status: 403, Close: true})})
+		}
+	}
+	return rules
+}
+
+// admissions adds the rules of a section to those for a listener, but for the lines that are done.
+func (c *converter) admissions(s *section, l *convert.Listener, rules map[string][]admission, done []*directive.Directive) {
+	accepted := map[string][]netip.Prefix{} // by kind
+	for _, line := range s.lines() {
+		if line.Words[0] != "tcp-request" || line.Arg(1) == "inspect-delay" || slices.Contains(done, line) || line == s.last("tcp-request", "connection", "expect-proxy") {
+			continue
+		}
+		kind := s.kind + " " + line.Arg(1)
 		if c.onlyWaits(s, line) {
 			c.account.Say(line, convert.Converted, "")
 			continue
@@ -34,7 +95,7 @@ func (c *converter) sources(s *section, l *convert.Listener) {
 		}
 		accepts := action == "accept"
 		switch {
-		case strings.HasPrefix(action, "track-sc"), strings.HasPrefix(action, "set-var("), action == "capture":
+		case strings.HasPrefix(action, "track-sc"), strings.HasPrefix(action, "set-var("), onlyLogs(action):
 			continue
 		case !accepts && action != "reject" && action != "silent-drop":
 			c.account.Say(line, convert.Lost, action+" has no counterpart: allow and deny say whom a listener serves")
@@ -57,11 +118,7 @@ func (c *converter) sources(s *section, l *convert.Listener) {
 			when = speaks(when, hello)
 		}
 		if rest, limits := when.with(over, yes); len(limits) > 0 && !accepts {
-			exempt := accepted[line.Arg(1)]
-			if rest.op == not && rest.parts[0].op == is && rest.parts[0].atom.on == client {
-				exempt, rest = slices.Concat(exempt, rest.parts[0].atom.nets), &formula{op: always}
-			}
-			if exempt = unique(exempt); len(exempt) > maxExempt {
+			if rest, exempt := exempting(rest, accepted[kind]); len(exempt) > maxExempt {
 				c.account.Say(line, convert.Lost, fmt.Sprintf("client_limit can exempt %d networks", maxExempt))
 			} else if routes, err := c.limit(l, line, when, rest, limits, exempt); err != nil {
 				c.account.Say(line, convert.Lost, err.Error())
@@ -71,9 +128,9 @@ func (c *converter) sources(s *section, l *convert.Listener) {
 			continue
 		}
 		if accepts && when.op == is && when.atom.on == client {
-			accepted[line.Arg(1)] = append(accepted[line.Arg(1)], when.atom.nets...)
+			accepted[kind] = append(accepted[kind], when.atom.nets...)
 		}
-		before := rules[line.Arg(1)]
+		before := rules[kind]
 		_, named := when.with(client, yes)
 		switch {
 		case len(before) > 0 && before[len(before)-1].when.op == always: // No client gets to this rule.
@@ -84,12 +141,11 @@ func (c *converter) sources(s *section, l *convert.Listener) {
 			if len(named) > 0 && (line.Arg(1) == "connection" && len(l.AcceptProxy) > 0 || s.last("http-request", "set-src") != nil) {
 				c.account.Say(line, convert.Lost, "HAProxy compares the address of the proxy in front here, and allow and deny that of the client whom it names: let a firewall say who may connect")
 			}
-			rules[line.Arg(1)] = append(before, admission{when, accepts})
+			rules[kind] = append(before, admission{when, accepts})
 		}
 		c.account.Say(line, convert.Converted, "")
 		c.account.Keep(line, &l.Comments, "deny")
 	}
-	admit(l, rules)
 }
 
 // rejectsRest reports whether a section refuses all clients whose first bytes no rule has accepted.

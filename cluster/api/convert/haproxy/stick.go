@@ -37,6 +37,9 @@ func (c *converter) stick(s *section, p *convert.Pool, http bool) {
 		e, err := c.sample(s, words["on"]+words["match"])
 		note := "by a hash, which needs no table"
 		switch {
+		case words["on"]+words["match"] == "":
+			c.account.Say(line, convert.Lost, "HAProxy refuses it, too, since stick needs on, match or store: take it out if no client has to stay with its server")
+			continue
 		case hashed:
 			c.account.Say(line, convert.Lost, "a pool has one hash, which is that of an earlier rule: persistence keeps clients of HTTP by a cookie")
 			continue
@@ -49,7 +52,7 @@ func (c *converter) stick(s *section, p *convert.Pool, http bool) {
 			c.account.Keep(line, &p.Comments, "persistence")
 			continue
 		case err != nil || len(e.others) > 0 || learns && e.on != client:
-			c.account.Say(line, convert.Lost, noStick)
+			c.cannotStick(line, p)
 			continue
 		case e.on == client:
 			p.Balance, p.Hash.Name = registry.BalanceSourceHash, ""
@@ -57,8 +60,10 @@ func (c *converter) stick(s *section, p *convert.Pool, http bool) {
 			p.Balance, p.Hash.Name = registry.BalanceCookieHash, e.name
 		case e.on == field && http:
 			p.Balance, p.Hash.Name = registry.BalanceHeaderHash, e.name
+		case e.on == host && http && !e.ofTLS:
+			p.Balance, p.Hash.Name = registry.BalanceHeaderHash, "Host"
 		default:
-			c.account.Say(line, convert.Lost, noStick)
+			c.cannotStick(line, p)
 			continue
 		}
 		if hashed = true; slices.Contains(line.Words, "if") || slices.Contains(line.Words, "unless") {
@@ -69,4 +74,11 @@ func (c *converter) stick(s *section, p *convert.Pool, http bool) {
 	}
 }
 
-const noStick = "a client stays with its server by its address, a header field or a cookie: write balance or persistence"
+// cannotStick reports a rule that has no counterpart.
+func (c *converter) cannotStick(line *directive.Directive, p *convert.Pool) {
+	if len(p.Servers) == 1 && !findsServers(p) {
+		c.account.Say(line, convert.NotNeeded, "the pool has one server, with which all clients stay")
+		return
+	}
+	c.account.Say(line, convert.Lost, "a client stays with its server by its address, a header field or a cookie: write balance or persistence")
+}

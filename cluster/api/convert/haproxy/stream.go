@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -16,9 +17,18 @@ import (
 func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 	l.Protocol = registry.ProtocolTCP
 	c.bindTerms(l, b)
-	c.sources(s, l)
-	if c.byFirstBytes(s, l, b) {
-		return
+	given, guards := c.sortByName(s, b)
+	c.sources(s, l, guards...)
+	sorted := given != nil
+	if !sorted {
+		if c.byFirstBytes(s, l, b) {
+			return
+		}
+		for _, line := range s.lines() {
+			if line.Words[0] == "use_backend" {
+				given = append(given, dividing{line: line})
+			}
+		}
 	}
 	var rest *section
 	var rules []dividing
@@ -29,20 +39,11 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 		_, linked := c.linkOf(to, b)
 		return linked && !b.handed
 	}
-	for _, line := range s.lines() {
-		if line.Words[0] != "use_backend" || rest == nil && h.byProtocol(line, len(served) > 0) {
+	for _, r := range given {
+		if !sorted && (rest == nil && h.byProtocol(r.line, len(served) > 0) || !c.readChoice(s, &r)) {
 			continue
 		}
-		words, when, err := c.condition(s, line.Args())
-		if err != nil || len(words) == 0 {
-			c.account.Say(line, convert.Lost, unable("the condition cannot be converted: "+errorText(err)).Error())
-			continue
-		}
-		to := c.onward(c.backend(words[0]))
-		if to == nil {
-			c.account.Say(line, convert.Lost, "there is no backend "+words[0]+" in the file")
-			continue
-		}
+		line, when, to := r.line, r.when, c.onward(r.to)
 		when, _ = when.with(secure, truthOf(b.tls))
 		if rest, names := when.with(host, no); !b.tls && len(names) > 0 && !readsHTTP(s) && !slices.ContainsFunc(names, func(a *atom) bool { return !a.early }) {
 			when = rest
@@ -100,14 +101,14 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 		c.account.Keep(line, &l.Comments, fmt.Sprintf("server_names[%d]", len(l.ServerNames)-1))
 	}
 	var last *section
-	if line := s.last("default_backend"); line != nil {
+	if line := s.last("default_backend"); line != nil && !sorted {
 		switch last = c.onward(c.backend(line.Arg(1))); {
 		case last == nil:
 			c.account.Say(line, convert.Lost, "there is no backend "+line.Arg(1)+" in the file")
 		case rest == nil || slices.ContainsFunc(rules, func(r dividing) bool { return divides(r.when) }):
 			c.account.Say(line, convert.Converted, "")
 		}
-	} else if s.kind == "listen" && c.hasServers(s) {
+	} else if s.kind == "listen" && c.hasServers(s) && !sorted {
 		last = s
 	}
 	if rest == nil {
@@ -130,6 +131,24 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 	}
 	c.streamTimeouts(s, l, append(byName, rest)...)
 	c.divide(s, l, b, rules, last, rest)
+}
+
+// readChoice completes a rule from its line of use_backend. It reports whether that is possible.
+func (c *converter) readChoice(s *section, r *dividing) bool {
+	words, when, err := c.condition(s, r.line.Args())
+	if err != nil || len(words) == 0 {
+		c.account.Say(r.line, convert.Lost, "the condition cannot be converted: "+errorText(err))
+		return false
+	}
+	if strings.Contains(words[0], "%[") {
+		_, err := c.chosen(s, r.line, words[0], when, action{})
+		c.account.Say(r.line, convert.Lost, cmp.Or[error](err, unable("a listener for bytes takes its pool from a map only where TLS is passed on, and all rules are on the server name")).Error())
+		return false
+	}
+	if r.when, r.to = when, c.backend(words[0]); r.to == nil {
+		c.account.Say(r.line, convert.Lost, "there is no backend "+words[0]+" in the file")
+	}
+	return r.to != nil
 }
 
 func errorText(err error) string {

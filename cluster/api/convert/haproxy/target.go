@@ -159,3 +159,34 @@ func withoutAnchor(r *syntax.Regexp, anchor syntax.Op) *syntax.Regexp {
 	}
 	return &out
 }
+
+// withQuery makes conditions on the path and on the query of texts of which some have a question mark.
+func (c *converter) withQuery(s *section, e sample, values []string, fold bool) (*formula, error) {
+	var any []*formula
+	for _, v := range values {
+		before, after, found := strings.Cut(v, "?")
+		var f *formula
+		var err error
+		switch {
+		case !found:
+			f, err = c.compare(s, e, []string{v}, fold, false)
+		case e.decoded || e.folder || e.how == domain || e.query && (e.how > begin || after == "" && e.how == equal):
+			err = unable("a route has conditions on the path and on single parameters, and not on both as one text")
+		case !e.query:
+			continue // No path has a question mark.
+		default:
+			inQuery := text{e.how, after, fold}
+			if after == "" {
+				inQuery = anyQuery
+			}
+			if f, err = c.compare(s, sample{on: path}, []string{before}, fold, false); err == nil {
+				f = join(and, f, newAtom(atom{on: wholeQuery, texts: []text{inQuery}}))
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+		any = append(any, f)
+	}
+	return join(or, any...), nil
+}

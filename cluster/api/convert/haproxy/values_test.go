@@ -4,7 +4,7 @@ import "testing"
 
 func TestConditionsMeanWhatTheyMeanToHAProxy(t *testing.T) {
 	checkWays(t, []way{
-		{name: "a converter is not passed over", rules: "use_backend a if { path,field(2,/) -m str api }", lost: "not what field makes of it"},
+		{name: "a converter is not passed over", rules: "use_backend a if { path,field(3,/) -m str api }", lost: "not what field makes of it"},
 		{name: "a map of clients is not passed over", rules: "http-request deny if { src,map_ip(lists/hosts.map) -m found }", lost: "not what map_ip makes of it"},
 		{
 			name: "a path in lower case", rules: "http-request deny if { path,lower -m beg /admin /Never }",
@@ -34,7 +34,7 @@ func TestConditionsMeanWhatTheyMeanToHAProxy(t *testing.T) {
 		},
 		{name: "a number below another", rules: "use_backend a if { hdr_val(X-N) lt 5 }", lost: "and not numbers"},
 		{name: "a field as a number", rules: "use_backend a if { hdr(X-N) -m bool }", lost: "and not numbers"},
-		{name: "a network in a field", rules: "http-request deny if { req.hdr(X-Client) -m ip 10.0.0.0/8 }", lost: "and not networks"},
+		{name: "a network in a cookie", rules: "http-request deny if { req.cook(client) -m ip 10.0.0.0/8 }", lost: "and not networks"},
 		{name: "a regex for host and path", rules: "use_backend a if { base_reg ^shop.*/cart }", lost: "on the host and on the path"},
 		{name: "the beginning of host and path", rules: "use_backend a if { base_beg shop. }", goes: map[string]string{"shop.example/x": "a", "h/": "rest"}},
 		{name: "a command of a database is no protocol", rules: "mode tcp\nuse_backend a if { req.payload(0,3) -m str SET }", lost: "by their first bytes"},

@@ -293,7 +293,7 @@ var inText = regexp.MustCompile(`%\[var\(([^()]*)\)((?:[^\[\]]|\[[^\[\]]*\])*)\]
 // condition gives the line for that value.
 func (c *converter) withValues(s *section, line *directive.Directive, read func() ([]*rule, error)) (rules []*rule, err error) {
 	defer c.reading(line)()
-	if !slices.ContainsFunc(line.Words, inText.MatchString) || onlyLogs(line.Arg(1)) {
+	if sample, _, _, _ := caseIn(line, line.Args()); sample == "" && !slices.ContainsFunc(line.Words, inText.MatchString) || onlyLogs(line.Arg(1)) {
 		return read()
 	}
 	c.responding = c.responds()
@@ -306,6 +306,10 @@ func (c *converter) withValues(s *section, line *directive.Directive, read func(
 		v := all[0]
 		all = all[1:]
 		m := inText.FindStringSubmatch(strings.Join(v.words, "\n"))
+		if sample, holds, with, without := caseIn(line, v.words); m == nil && sample != "" && len(all) < maxAssignments {
+			all = append(all, valued{join(and, v.when, holds), replaceAll(v.words, sample, with)}, valued{join(and, v.when, negate(holds)), replaceAll(v.words, sample, without)})
+			continue
+		}
 		if m == nil {
 			c.valued = &v
 			more, err := read()

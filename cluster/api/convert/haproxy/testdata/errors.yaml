@@ -36,7 +36,7 @@ listeners:
         methods: [PUT]
         headers:
           - {name: content-length, regex: ".*[1-9].*"}
-        respond: {status: 403, content_type: text/plain, body: "403 Forbidden\n"}
+        respond: {status: 403, content_type: text/plain, body: "Keep out"}
       - {name: app, pool: app, variables: true, rewrite: {request_headers: {add: {X-Client: "${client.address}"}}}}
 pools:
   - name: app

@@ -1,0 +1,41 @@
+package haproxy
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+)
+
+// This file is about samples in texts that no variable of a route stands for, but two texts do: one for the requests
+// that meet a condition, and one for the others.
+
+var (
+	// ofTarget finds the samples for the path with the query, which has a question mark only if there is a query.
+	ofTarget = regexp.MustCompile(`%\[(?:url|pathq|capture\.req\.uri)\]|%HU`)
+	// ofSecure finds those that say whether the client speaks TLS. Its groups are the two values, if it names them.
+	ofSecure = regexp.MustCompile(`%\[ssl_fc(?:,iif\(([\w.-]+),([\w.-]+)\))?\]`)
+)
+
+// caseIn returns the first such sample of a rule, and what stands for it where a condition holds and where it does not.
+// sample is empty if the rule has none, or if its action has other means for it.
+func caseIn(line *directive.Directive, words []string) (sample string, when *formula, with, without string) {
+	all := strings.Join(words, "\n")
+	redirects := line.Words[0] == "redirect" || begins(line, "http-request", "redirect")
+	if !redirects && (line.Words[0] != "http-request" || !slices.Contains([]string{"set-header", "add-header", "return"}, line.Arg(1))) {
+		return "", nil, "", ""
+	}
+	if at := ofTarget.FindStringIndex(all); at != nil && (!redirects || strings.Contains(all[:at[0]], "?")) {
+		return all[at[0]:at[1]], newAtom(atom{on: wholeQuery, texts: []text{anyQuery}}), "%[path]?%[query]", "%[path]"
+	}
+	for _, m := range ofSecure.FindAllStringSubmatch(all, -1) {
+		if m[1] == "" {
+			m[1], m[2] = "1", "0"
+		}
+		if m[1] != "https" || m[2] != "http" { // which is the scheme
+			return m[0], newAtom(atom{on: secure}), m[1], m[2]
+		}
+	}
+	return "", nil, "", ""
+}

@@ -1,0 +1,142 @@
+package haproxy
+
+import (
+	"fmt"
+	"net/netip"
+	"strconv"
+	"strings"
+)
+
+// This file is about conditions on the length of a header field, on an address in it, and on the first part of a host or
+// path. Each becomes a condition on the text.
+
+// maxLength is the highest count that a regex can have.
+const maxLength = 1000
+
+// eachValue makes a condition of a regex for one value of a field. HAProxy tries each of those between commas, unless the
+// sample is an fhdr.
+func eachValue(e sample, regex string) (*formula, error) {
+	if e.on != field || e.picks || strings.EqualFold(e.name, "cookie") {
+		return nil, unable("a route compares lengths and networks only in header fields, with all their values: for the client's address, write trusted_sources and sources")
+	}
+	if !e.uncut {
+		regex = `(.*,)?\s*(` + regex + `)\s*(,.*)?`
+	}
+	if len(regex) > 900 {
+		return nil, unable("these networks make too long a regex: write trusted_sources, and sources of the route")
+	}
+	return newAtom(atom{on: field, name: e.name, early: e.early, texts: []text{{how: whole, text: regex}}}), nil
+}
+
+// ofLength makes a condition such as hdr_len(user-agent) le 32.
+func ofLength(e sample, values []string) (*formula, error) {
+	if len(values) == 1 {
+		values = []string{"eq", values[0]}
+	}
+	n, err := strconv.Atoi(strings.Join(values[min(1, len(values)):], " "))
+	if err != nil || n < 0 || n >= maxLength {
+		return nil, unable(fmt.Sprintf("a route compares a length with one number below %d: limits of a listener bound longer fields", maxLength))
+	}
+	const any = -1
+	bounds, known := map[string][2]int{"eq": {n, n}, "ge": {n, any}, "gt": {n + 1, any}, "le": {0, n}, "lt": {0, n - 1}}[values[0]]
+	if !known {
+		return nil, unable(fmt.Sprintf("%q is no comparison", values[0]))
+	}
+	if values[0] == "lt" && n == 0 {
+		return &formula{op: never}, nil
+	}
+	// A value neither begins nor ends with a blank.
+	end, inner := `[^,\s]`, `[^,]`
+	if e.uncut {
+		end, inner = `\S`, `.`
+	}
+	low, high := bounds[0], bounds[1]
+	var ways []string
+	if low == 0 {
+		ways = append(ways, "^$")
+		if !e.uncut {
+			ways[0] = ""
+		}
+	}
+	if low <= 1 && high != 0 {
+		ways = append(ways, end)
+	}
+	if high == any {
+		ways = append(ways, fmt.Sprintf("%s%s{%d,}%s", end, inner, max(low-2, 0), end))
+	} else if high >= 2 {
+		ways = append(ways, fmt.Sprintf("%s%s{%d,%d}%s", end, inner, max(low-2, 0), high-2, end))
+	}
+	return eachValue(e, strings.Join(ways, "|"))
+}
+
+// ofAddress makes a condition such as hdr_ip(x-real-ip) 10.0.0.0/8. As HAProxy does, it takes an address with zeros before
+// its numbers, with a port, or mapped into IPv6.
+func ofAddress(e sample, values []string) (*formula, error) {
+	var ways []string
+	for _, v := range values {
+		n, err := network(v)
+		if err != nil {
+			return nil, err
+		}
+		if !n.Addr().Is4() {
+			return nil, unable("a route compares texts, and an address of IPv6 has many spellings: write trusted_sources, and sources of the route")
+		}
+		ways = append(ways, regexOfNetwork(n))
+	}
+	if len(ways) == 0 {
+		return nil, unable("the networks are missing")
+	}
+	return eachValue(e, `(?i:::ffff:)?(`+strings.Join(ways, "|")+`)(:\d+)?`)
+}
+
+// regexOfNetwork returns a regex for the addresses of a network of IPv4.
+func regexOfNetwork(n netip.Prefix) string {
+	var parts []string
+	for i, first := range n.Addr().As4() {
+		switch free := min(max(8*(i+1)-n.Bits(), 0), 8); free {
+		case 0:
+			parts = append(parts, fmt.Sprintf("0*%d", first))
+		case 8:
+			parts = append(parts, `\d+`)
+		default:
+			var tens []string
+			for from, last := int(first), int(first)+1<<free-1; from <= last; from += 10 - from%10 {
+				tens = append(tens, strings.TrimPrefix(fmt.Sprintf("%d[%d-%d]", from/10, from%10, min(last-from+from%10, 9)), "0"))
+			}
+			parts = append(parts, "0*("+strings.Join(tens, "|")+")")
+		}
+	}
+	return strings.Join(parts, `\.`)
+}
+
+// takesFirstPart reports whether all that is left of a sample's converters takes the first label of the host, or the first
+// segment of the path.
+func (e sample) takesFirstPart() bool {
+	if len(e.others) != 1 || e.query || e.how != equal || e.folder {
+		return false
+	}
+	call := e.others[0].name + " " + strings.Join(e.others[0].args, " ")
+	return e.on == host && (call == "field 1 ." || call == "word 1 .") || e.on == path && (call == "field 2 /" || call == "word 1 /")
+}
+
+// firstPart makes the condition that this part is one of some values.
+func (c *converter) firstPart(s *section, e sample, values []string, fold bool) (*formula, error) {
+	before, mark := "", "."
+	if e.on == path {
+		before, mark = "/", "/"
+	}
+	var any []*formula
+	for _, v := range values {
+		if strings.Contains(v, mark) {
+			continue // No part has one.
+		}
+		for i, way := range []string{before + v, before + v + mark} {
+			f, err := c.compare(s, sample{on: e.on, how: []how{equal, begin}[i], early: e.early, ofTLS: e.ofTLS}, []string{way}, fold, false)
+			if err != nil {
+				return nil, err
+			}
+			any = append(any, f)
+		}
+	}
+	return join(or, any...), nil
+}

@@ -1,0 +1,192 @@
+package haproxy
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+)
+
+// This file is about frontends that pass TLS on, and whose rules on the server name are more than a list of names: they
+// have exceptions, refuse clients, or take the backend from a map. The names in the rules part all clients into classes.
+// The rules are followed for each class, which gives a list that a listener can have.
+
+// maxSorting bounds the work, as the product of classes and rules.
+const maxSorting = 1 << 22
+
+// sorting is a frontend's choice by the server name.
+type sorting struct {
+	admissions []admission
+	guards     []*directive.Directive // the lines of admissions
+	rules      []dividing             // The last one holds for all clients. A backend is nil if they are closed.
+	names      map[*atom][]string
+}
+
+// sortByName returns rules with plain lists of names in place of those of a frontend, and the lines of tcp-request that they
+// stand for as well. It returns nil if the frontend has plain lists itself, or rules on something else.
+func (c *converter) sortByName(s *section, b bind) (plain []dividing, guards []*directive.Directive) {
+	if b.tls || b.handed {
+		return nil, nil
+	}
+	o := &sorting{names: map[*atom][]string{}}
+	mixed, ok := o.read(c, s)
+	classes := map[string]bool{}
+	for _, names := range o.names {
+		for _, name := range names {
+			classes[name] = true
+		}
+	}
+	const unnamed = "." // a server name that no rule has
+	if !ok || !mixed || len(classes) == 0 || len(classes)*(len(o.rules)+len(o.admissions)) > maxSorting {
+		return nil, nil
+	}
+	rest := o.follow(unnamed, true)
+	if rest.to != o.follow("", true).to {
+		return nil, nil // A listener has one pool for other names and for none.
+	}
+	if other := o.follow("", false); other.to != nil {
+		plain = append(plain, dividing{other.line, negate(newAtom(atom{on: hello})), other.to})
+	}
+	// Whole names come first, and then the longest wildcards, as a listener looks them up.
+	sorted := slices.SortedFunc(maps.Keys(classes), func(x, y string) int {
+		rank := func(name string) int { return strings.Count(name, "*") * (1000 - len(name)) }
+		return cmp.Or(rank(x)-rank(y), strings.Compare(x, y))
+	})
+	wildcards := slices.DeleteFunc(slices.Clone(sorted), func(name string) bool { return name[0] != '*' })
+	closed := &section{kind: "listen", name: s.name + "-closed", head: s.head}
+	for _, name := range sorted {
+		r, around := o.follow(name, true), rest
+		if i := slices.IndexFunc(wildcards, func(w string) bool { return w != name && covers(w, name) }); i >= 0 {
+			around = o.follow(wildcards[i], true)
+		}
+		if r.to == around.to {
+			continue
+		}
+		t := text{how: equal, text: name}
+		if name[0] == '*' {
+			t = text{how: end, text: name[1:]}
+		}
+		r.when, r.to = newAtom(atom{on: sni, texts: []text{t}}), cmp.Or(r.to, closed)
+		if last := len(plain) - 1; last >= 0 && plain[last].to == r.to && plain[last].when.op == is && len(plain[last].when.atom.texts) < maxNames {
+			plain[last].when = join(or, plain[last].when, r.when)
+		} else {
+			plain = append(plain, r)
+		}
+	}
+	if !slices.ContainsFunc(plain, func(r dividing) bool { return r.when.op == is }) {
+		return nil, nil
+	}
+	if rest.to != nil {
+		plain = append(plain, dividing{rest.line, newAtom(atom{on: hello}), rest.to})
+	}
+	for _, r := range o.rules {
+		c.account.Say(r.line, convert.Converted, "")
+	}
+	for _, line := range o.guards {
+		c.account.Say(line, convert.Converted, "")
+	}
+	return plain, o.guards
+}
+
+// read takes up the rules of a frontend. mixed says that they are no plain lists, and ok that all are on the server name.
+func (o *sorting) read(c *converter, s *section) (mixed, ok bool) {
+	rest := dividing{line: s.head, when: &formula{op: always}}
+	if line := s.last("default_backend"); line != nil {
+		if rest.line, rest.to = line, c.backend(line.Arg(1)); rest.to == nil {
+			return false, false
+		}
+	} else if s.kind == "listen" && c.hasServers(s) {
+		rest.to = s
+	}
+	for _, line := range s.lines() {
+		if line.Words[0] != "use_backend" {
+			continue
+		}
+		words, when, err := c.opening(s, line.Args())
+		if err != nil || len(words) != 1 {
+			return false, false
+		}
+		rules := []*rule{{when: when, does: action{to: c.backend(words[0])}}}
+		if strings.Contains(words[0], "%[") {
+			if rules, err = c.chosen(s, line, words[0], when, action{to: rest.to}); err != nil {
+				return false, false
+			}
+			rules, mixed = append(rules, &rule{when: when, does: action{to: rest.to}}), true
+		} else if rules[0].does.to == nil {
+			return false, false
+		}
+		for _, r := range rules {
+			if !o.note(r.when) {
+				return false, false
+			}
+			f := speaks(r.when, hello)
+			mixed = mixed || f.op != always && f.op != never && (f.op != is || f.atom.texts == nil)
+			o.rules = append(o.rules, dividing{line, r.when, r.does.to})
+		}
+	}
+	o.rules = append(o.rules, rest)
+	guarded, ok := o.readGuards(c, s)
+	return mixed || guarded, ok
+}
+
+// readGuards takes up the rules of tcp-request content, if these refuse clients by the server name.
+func (o *sorting) readGuards(c *converter, s *section) (guarded, ok bool) {
+	if s.last("tcp-request", "content", "reject") == nil {
+		return false, true
+	}
+	ok = true
+	for _, line := range s.lines() {
+		if action := line.Arg(2); begins(line, "tcp-request", "content") && (action == "accept" || action == "reject" || action == "silent-drop") {
+			_, when, err := c.opening(s, line.Args())
+			if err != nil {
+				return false, false
+			}
+			guarded, ok = guarded || mentions(when, sni), ok && o.note(when)
+			o.admissions, o.guards = append(o.admissions, admission{when, action == "accept"}), append(o.guards, line)
+		}
+	}
+	if !guarded && !ok { // They are on networks, and sources converts them.
+		o.admissions, o.guards = nil, nil
+		return false, true
+	}
+	return guarded, ok
+}
+
+// note takes up the names of a condition. It reports whether that asks for nothing but TLS and names.
+func (o *sorting) note(f *formula) bool {
+	switch {
+	case f.op != is:
+		return !slices.ContainsFunc(f.parts, func(p *formula) bool { return !o.note(p) })
+	case f.atom.on != sni:
+		return f.atom.on == hello
+	case f.atom.texts == nil:
+		return true
+	}
+	o.names[f.atom] = exactNames(f)
+	return o.names[f.atom] != nil
+}
+
+// covers reports whether a name or wildcard stands for all that another one does.
+func covers(wide, name string) bool {
+	return wide == name || wide[0] == '*' && strings.HasSuffix(name, wide[1:])
+}
+
+// follow returns the rule that decides on the clients of a class. name is empty for those without one.
+func (o *sorting) follow(name string, secure bool) dividing {
+	holds := func(f *formula) bool {
+		v, _ := f.value(func(a *atom) truth {
+			if a.on == hello {
+				return truthOf(secure)
+			}
+			return truthOf(name != "" && (a.texts == nil || slices.ContainsFunc(o.names[a], func(wide string) bool { return covers(wide, name) })))
+		})
+		return v == yes
+	}
+	if i := slices.IndexFunc(o.admissions, func(r admission) bool { return holds(r.when) }); i >= 0 && !o.admissions[i].accepts {
+		return dividing{line: o.guards[i]}
+	}
+	return o.rules[slices.IndexFunc(o.rules, func(r dividing) bool { return holds(r.when) })]
+}

@@ -1,0 +1,32 @@
+package haproxy
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestRulesOnTheServerNameBecomeLists(t *testing.T) {
+	const begin = "backend a\nserver s 192.0.2.1:1\nbackend b\nserver s 192.0.2.2:1\nbackend x.example\nserver s 192.0.2.3:1\nfrontend tls\nbind :443\ntcp-request inspect-delay 5s\n"
+	const guard = "tcp-request content reject unless { req.ssl_hello_type 1 }\n"
+	for _, tt := range []struct{ name, rules, want, lost string }{
+		{
+			name: "an exception", want: "[{[x.example] b} {[*.example] a}] b",
+			rules: guard + "use_backend a if { req.ssl_sni -m end .example } !{ req.ssl_sni x.example }\ndefault_backend b",
+		},
+		{name: "an exception that leads nowhere", rules: "use_backend a if { req.ssl_sni -m end .example } !{ req.ssl_sni x.example }", want: "[{[x.example] tls-closed} {[*.example] a}] "},
+		{name: "all but one", rules: guard + "use_backend a unless { req.ssl_sni x.example }\ndefault_backend b", want: "[{[x.example] b}] a"},
+		{name: "other names are refused", rules: "tcp-request content accept if { req.ssl_sni x.example y.example }\ntcp-request content reject\ndefault_backend b", want: "[{[x.example y.example] b}] "},
+		{name: "the name is that of the backend", rules: guard + "use_backend %[req.ssl_sni,lower]\ndefault_backend b", want: "[{[x.example] x.example}] b"},
+		{name: "it only waits for the name", rules: "tcp-request content accept if { req.ssl_sni -m found }\nuse_backend a if { req.ssl_sni x.example }", want: "[{[x.example] a}] "},
+		{name: "it only waits for TLS", rules: "tcp-request content accept if { req.ssl_ver gt 0 }\nuse_backend a if { req.ssl_sni x.example }", want: "[{[x.example] a}] "},
+		{name: "no name is not another name", rules: "use_backend a if { req.ssl_sni -m found } !{ req.ssl_sni x.example }\ndefault_backend b", want: "[] b", lost: "whole server names"},
+		{name: "a network beside the name", rules: "use_backend a if { req.ssl_sni x.example } { src 10.0.0.0/8 }\ndefault_backend b", want: "[] b", lost: "whole server names"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			document, draft := checkConversion(t, begin+tt.rules+"\n", "", tt.lost)
+			if l := draft.Listeners[0]; len(draft.Listeners) != 1 || fmt.Sprint(l.ServerNames, " ", l.Pool) != tt.want {
+				t.Errorf("want one listener with %s:\n%s", tt.want, document)
+			}
+		})
+	}
+}
