@@ -148,6 +148,7 @@ var differences = []struct {
 		"a route compares the host in any case and without its port, so a host such as Example.com:80 matches where example.com does",
 	},
 	{regexp.MustCompile(`hdr_len\(|hdr\([^)]*\) -m len`), "a route counts characters, and not bytes, and it also parts the values at a comma between quotes"},
+	{regexp.MustCompile(`(^acl \S+|\{) (req\.)?f?hdr(_ip\(|\([^)]*\) -m ip)`), "a regex stands for the networks, which also takes a number above 255 where any number may stand"},
 	{regexp.MustCompile(`-header .*(%\[url\]|%HU)`), "it is the path with the query, also for clients of HTTP/2, for whom HAProxy puts the scheme and the host before it"},
 	{regexp.MustCompile(`^http-(after-)?response .*%\[date`), "it is the time of the request, and not that of the response"},
 	{regexp.MustCompile(`^(bind|ssl-default-bind-options) .*(ssl-min-ver (SSL|TLSv1\.[01])|force-tlsv1[01])`), "clients need TLS 1.2 at least"},

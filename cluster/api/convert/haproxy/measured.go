@@ -70,7 +70,7 @@ func ofLength(e sample, values []string) (*formula, error) {
 }
 
 // ofAddress makes a condition such as hdr_ip(x-real-ip) 10.0.0.0/8. As HAProxy does, it takes an address with zeros before
-// its numbers, with a port, or mapped into IPv6.
+// its numbers or with a port, and one without these that is mapped into IPv6.
 func ofAddress(e sample, values []string) (*formula, error) {
 	var ways []string
 	for _, v := range values {
@@ -86,7 +86,8 @@ func ofAddress(e sample, values []string) (*formula, error) {
 	if len(ways) == 0 {
 		return nil, unable("the networks are missing")
 	}
-	return eachValue(e, `(?i:::ffff:)?(`+strings.Join(ways, "|")+`)(:\d+)?`)
+	any := "(" + strings.Join(ways, "|") + ")"
+	return eachValue(e, any+`(:\d+)?|(?i:::ffff:)`+strings.ReplaceAll(any, "0*", ""))
 }
 
 // regexOfNetwork returns a regex for the addresses of a network of IPv4.

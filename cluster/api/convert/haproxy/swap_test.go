@@ -1,6 +1,10 @@
 package haproxy
 
-import "testing"
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
 
 func TestRulesSeeThePathThatEarlierOnesHaveMade(t *testing.T) {
 	const strip = "http-request set-path %[path,regsub(^/api/,/)]\n"
@@ -17,4 +21,31 @@ func TestRulesSeeThePathThatEarlierOnesHaveMade(t *testing.T) {
 		{name: "a regex behind it", rules: strip + "use_backend a if { path_reg x+ }", lost: "an earlier rule replaces the path"},
 		{name: "no prefix", rules: strip + "http-request set-path %[path,regsub(x+,y)]", lost: "replace the path once"},
 	})
+}
+
+// Each pair of swaps, with a condition behind it, does with each path what the rules do one after the other.
+func TestSwapsInARow(t *testing.T) {
+	swaps := []swap{{"/a/", "/"}, {"/a/", "/b/"}, {"/a/b/", "/a/"}, {"/", "/a/"}, {"/b/", "/a/b/"}}
+	for _, first := range swaps {
+		for _, second := range swaps {
+			w := way{name: fmt.Sprint(first, second), goes: map[string]string{}}
+			w.rules = fmt.Sprintf("http-request set-path %%[path,regsub(^%s,%s)]\nhttp-request replace-path ^%s(.*) %s\\1\nuse_backend a if { path_beg /a/b/ }",
+				first.from, first.to, second.from, second.to)
+			for _, sent := range []string{"/x", "/a/x", "/b/x", "/a/a/x", "/a/b/x", "/b/a/x", "/b/b/x", "/a/a/b/x", "/a/b/b/x", "/a/a/b/b/x"} {
+				got, replaced, pool := sent, false, "rest"
+				for _, s := range []swap{first, second} {
+					if rest, found := strings.CutPrefix(got, s.from); found {
+						got, replaced = s.to+rest, true
+					}
+				}
+				if strings.HasPrefix(got, "/a/b/") {
+					pool = "a"
+				}
+				if w.goes["h"+sent] = pool; replaced {
+					w.goes["h"+sent] += " " + got
+				}
+			}
+			checkWays(t, []way{w})
+		}
+	}
 }

@@ -18,7 +18,7 @@ listeners:
       - name: deny-2
         headers:
           - name: x-client
-            regex: "(.*,)?\\s*((?i:::ffff:)?(0*172\\.0*(1[6-9]|2[0-9]|3[0-1])\\.\\d+\\.\\d+)(:\\d+)?)\\s*(,.*)?"
+            regex: "(.*,)?\\s*((0*172\\.0*(1[6-9]|2[0-9]|3[0-1])\\.\\d+\\.\\d+)(:\\d+)?|(?i:::ffff:)(172\\.(1[6-9]|2[0-9]|3[0-1])\\.\\d+\\.\\d+))\\s*(,.*)?"
         respond: {status: 403, content_type: text/plain, body: "403 Forbidden\n"}
       - name: redirect
         path_exact: /account
