@@ -2,6 +2,7 @@ package haproxy
 
 import (
 	"net/netip"
+	"regexp"
 	"testing"
 )
 
@@ -35,10 +36,10 @@ func TestARegexHasTheAddressesOfItsNetwork(t *testing.T) {
 	for bits := 24; bits <= 32; bits++ {
 		for _, last := range []byte{0, 9, 100, 255} {
 			n := netip.PrefixFrom(netip.AddrFrom4([4]byte{192, 0, 2, last}), bits).Masked()
-			regex := text{how: whole, text: regexOfNetwork(n)}
+			regex := regexp.MustCompile("^" + regexOfNetwork(n) + "$")
 			for a := netip.MustParseAddr("192.0.2.0"); a.As4()[2] == 2; a = a.Next() {
-				if regex.holds(a.String()) != n.Contains(a) {
-					t.Fatalf("%s is wrong about %s: %s", n, a, regex.text)
+				if regex.MatchString(a.String()) != n.Contains(a) {
+					t.Fatalf("%s is wrong about %s: %s", n, a, regex)
 				}
 			}
 		}
