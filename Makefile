@@ -59,6 +59,7 @@ PEERS := $(CURDIR)/bin/peers
 BESIDE_PEERS := DoTheSame|DoWhatNginxDoes
 # How many labs are up at a time, and of how many packages the tests run at a time. A lab needs two processors: two labs
 # overloaded two slow ones, and drills failed. With the race detector, four packages there made tests run into their deadlines.
+# Labs that mostly wait run two at a time even with LABS=1: see lab/endtoend/beside_test.go.
 LABS ?= $(shell [ "$$(nproc)" -ge 4 ] && echo 2 || echo 1)
 PACKAGES ?= 3
 
@@ -105,7 +106,7 @@ test: deps-lab deps-test deps-failover build ## all tests: unit, integration wit
 	@$(MAKE) --no-print-directory -j 2 $(ROUTER_FROM) $(PEERS) test-packages # other releases are downloaded meanwhile
 	PHAROS_PEERS=$(PEERS) PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(TESTS) -run '$(BESIDE_PEERS)' ./cmd/pharos
 	@$(MAKE) --no-print-directory test-norace
-	$(LAB_TESTS) -parallel $(LABS) -timeout 60m ./lab/endtoend
+	PHAROS_LABS=$(LABS) $(LAB_TESTS) -parallel $(if $(filter 1,$(LABS)),2,$(LABS)) -timeout 60m ./lab/endtoend
 
 test-packages: bin/tofu
 	@echo "tests of packages, with the race detector"

@@ -18,17 +18,28 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
+// routedNodes has the addresses of the metrics in the lab with a router.
+const routedNodes = `"10.0.1.2:9090", "10.0.2.2:9090", "10.0.3.2:9090"`
+
 // TestAlertsFireInTheirDrills has Debian's Prometheus scrape the lab with the alert rules that come with
 // Pharos. Only their times are shorter here: they are minutes, and a drill takes seconds.
 func TestAlertsFireInTheirDrills(t *testing.T) {
-	t.Parallel()
+	patient(t)
 	s := bringUp(t, "alerts", "--topology", withPatientBFD(t))
-	s.alertsFire(s.prometheus(`"10.0.1.2:9090", "10.0.2.2:9090", "10.0.3.2:9090"`), []alerting{
-		{drill: "drain --node n1"},
+	s.alertsFire(s.prometheus(routedNodes), []alerting{
 		{drill: "node-kill --node n2 --settle 12s", want: []string{"PharosNodeDown"}},
-		{drill: "all-down --hold 13s", want: []string{"PharosErrors", "PharosPoolDown", "PharosServerDown", "PharosServerErrors"}},
 		{drill: "quorum-loss --hold 12s", want: []string{"PharosNoLeader"}},
 		{drill: "router-restart --settle 12s", want: []string{"PharosBGPSessionDown", "PharosVIPDown"}},
+		{drill: "drain --node n1"}, // the last one, so that the end of each alert is seen
+	})
+}
+
+// TestAlertsFireInTheirDrillsOfCapacity does the same for servers and descriptors that run out.
+func TestAlertsFireInTheirDrillsOfCapacity(t *testing.T) {
+	patient(t)
+	s := bringUp(t, "alertscap", "--topology", withPatientBFD(t))
+	s.alertsFire(s.prometheus(routedNodes), []alerting{
+		{drill: "all-down --hold 13s", want: []string{"PharosErrors", "PharosPoolDown", "PharosServerDown", "PharosServerErrors"}},
 		{drill: "fd-exhaustion --node n2 --settle 15s --interval 25ms", want: []string{"PharosFileDescriptors"}, may: []string{"PharosErrors", "PharosServerErrors"}},
 		{drill: "cascade --hold 13s --interval 5ms", want: []string{"PharosOverload", "PharosServerDown"}, may: []string{"PharosErrors", "PharosServerErrors"}},
 	})
@@ -36,7 +47,7 @@ func TestAlertsFireInTheirDrills(t *testing.T) {
 
 // TestAlertsFireInTheirDrillsByARP does the same in the lab without a router.
 func TestAlertsFireInTheirDrillsByARP(t *testing.T) {
-	t.Parallel()
+	patient(t)
 	s := bringUp(t, "alertsarp", "--topology", "l2")
 	s.alertsFire(s.prometheus(`"10.0.50.11:9090", "10.0.50.12:9090", "10.0.50.13:9090"`), []alerting{
 		{drill: "arp-conflict --after 5s", want: []string{"PharosVIPConflict"}},

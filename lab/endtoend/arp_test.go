@@ -15,7 +15,7 @@ import (
 // hears who answers for the VIPs, never two at one time. Its drills are in
 // TestDrillMatrix.
 func TestARP(t *testing.T) {
-	t.Parallel()
+	tight(t)
 	s := bringUp(t, "arp", "--topology", "l2")
 	drill := func(args ...string) result {
 		return s.conclusive(t, append([]string{s.binary, "drill"}, append(args, "--lab", s.name)...)...)
@@ -35,6 +35,9 @@ const home = "n1"
 // node must come back without it, and the configuration too.
 func killedOnSegment(t *testing.T, s *site) {
 	s.t = t
+	// The VIP goes home twice, which by default takes 10 s each time. The drill sets another delay than this one.
+	s.apply(s.clusterYAML("mode: arp}", "mode: arp, arp: {preempt_delay: 500ms}}"))
+	defer s.apply(s.lab.ClusterFile())
 	before := s.configuration()
 	atHome := func() error {
 		now, err := s.holder()

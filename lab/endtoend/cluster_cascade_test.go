@@ -46,7 +46,7 @@ func (a ann) isGone(before string) error {
 // TestDrillWithServersOfItsOwn has a real cluster serve what runs on the drill's machine.
 // Nodes need not allow drills for that: none is broken.
 func TestDrillWithServersOfItsOwn(t *testing.T) {
-	t.Parallel()
+	tight(t)
 	s := bringUp(t, "cascades")
 	a := newAnn(t, s, "10.0.1.2")
 	a.awaitReady()

@@ -220,7 +220,7 @@ func (a ann) awaitWell() {
 // TestDrillsOfAClusterByARP has the node that answers for the VIP break itself, as far as
 // clients can tell.
 func TestDrillsOfAClusterByARP(t *testing.T) {
-	t.Parallel()
+	patient(t)
 	s := bringUp(t, "breaksarp", "--topology", "l2")
 	a := newAnn(t, s, "10.0.50.11")
 	a.allowed()
@@ -237,9 +237,48 @@ func TestDrillsOfAClusterByARP(t *testing.T) {
 	s.t = t
 }
 
+// TestDrillsOfAClusterThatEndEarly kills and aborts drills in the middle of their faults, and waits for the nodes' timers.
+func TestDrillsOfAClusterThatEndEarly(t *testing.T) {
+	patient(t)
+	s := bringUp(t, "breaksoff", "--topology", withPatientBFD(t))
+	a := newAnn(t, s, "10.0.1.2")
+	a.allowed()
+	t.Run("a node ends its fault though whoever ran the drill is killed", func(t *testing.T) {
+		a.awaitReady()
+		a.killed(t, "n3", a.drill("partition", append(a.watched(), "--node", "n3", "--hold", "1m")...), func() {
+			s.refused("client", a.drill("drain", "--node", "n2"), "one_drill", "partition of operator ann", "pharos drill abort")
+		})
+		a.awaitMended("n3")
+		s.must("client", a.command("--address", "10.0.1.2", "drill", "abort")...)
+	})
+	t.Run("an abort mends at once", func(t *testing.T) {
+		a.awaitReady()
+		d := a.begin(t, a.drill("partition", append(a.watched(), "--node", "n3", "--hold", "1m")...), "the fault of n3", a.faulty("n3"))
+		out := s.must("client", a.command("--address", "10.0.1.2", "drill", "abort")...)
+		if !strings.Contains(out, "partition of operator ann is ended") || a.silenced("n3") {
+			t.Errorf("n3 drops packets: %v\n%s", a.silenced("n3"), out)
+		}
+		if err := <-d.ended; err == nil || !strings.Contains(d.said.String(), "the drill was aborted") {
+			t.Errorf("whoever ran it: %v\n%s", err, d.said.String())
+		}
+	})
+	t.Run("silence ends though the node's process is killed in it", func(t *testing.T) {
+		a.awaitReady()
+		a.killed(t, "n2", a.drill("silent-loss", append(a.watched(), "--node", "n2", "--hold", "5s")...), func() {
+			s.end("n2", syscall.SIGKILL)
+		})
+		a.awaitMended("n2")
+		s.must("client", a.command("--address", "10.0.1.2", "drill", "abort")...)
+		s.refused("client", a.drill("drain", "--node", "n3"), "healthy", "n2 is dead")
+		s.start("n2")
+	})
+	a.awaitReady()
+	a.passes(a.drill("drain", "--node", "n2")) // nothing is left that would refuse the next drill
+}
+
 // TestDrillsOfACluster has nodes break themselves.
 func TestDrillsOfACluster(t *testing.T) {
-	t.Parallel()
+	tight(t)
 	s := bringUp(t, "breaks")
 	a := newAnn(t, s, "10.0.1.2")
 	s.refused("client", a.drill("drain", "--node", "n2"), "drills are not allowed on this node", "drills: true", "n2")
@@ -275,35 +314,6 @@ func TestDrillsOfACluster(t *testing.T) {
 				t.Errorf("the nodes' logs do not say %s", audited)
 			}
 		}
-	})
-	t.Run("a node ends its fault though whoever ran the drill is killed", func(t *testing.T) {
-		a.awaitReady()
-		a.killed(t, "n3", a.drill("partition", append(a.watched(), "--node", "n3", "--hold", "1m")...), func() {
-			s.refused("client", a.drill("drain", "--node", "n2"), "one_drill", "partition of operator ann", "pharos drill abort")
-		})
-		a.awaitMended("n3")
-		s.must("client", a.command("--address", "10.0.1.2", "drill", "abort")...)
-	})
-	t.Run("an abort mends at once", func(t *testing.T) {
-		a.awaitReady()
-		d := a.begin(t, a.drill("partition", append(a.watched(), "--node", "n3", "--hold", "1m")...), "the fault of n3", a.faulty("n3"))
-		out := s.must("client", a.command("--address", "10.0.1.2", "drill", "abort")...)
-		if !strings.Contains(out, "partition of operator ann is ended") || a.silenced("n3") {
-			t.Errorf("n3 drops packets: %v\n%s", a.silenced("n3"), out)
-		}
-		if err := <-d.ended; err == nil || !strings.Contains(d.said.String(), "the drill was aborted") {
-			t.Errorf("whoever ran it: %v\n%s", err, d.said.String())
-		}
-	})
-	t.Run("silence ends though the node's process is killed in it", func(t *testing.T) {
-		a.awaitReady()
-		a.killed(t, "n2", a.drill("silent-loss", append(a.watched(), "--node", "n2", "--hold", "5s")...), func() {
-			s.end("n2", syscall.SIGKILL)
-		})
-		a.awaitMended("n2")
-		s.must("client", a.command("--address", "10.0.1.2", "drill", "abort")...)
-		s.refused("client", a.drill("drain", "--node", "n3"), "healthy", "n2 is dead")
-		s.start("n2")
 	})
 	t.Run("each node is restarted in turn", func(t *testing.T) {
 		a.awaitReady()

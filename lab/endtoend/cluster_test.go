@@ -28,7 +28,7 @@ const (
 func TestCluster(t *testing.T) {
 	needLab(t)
 	binary := build(t, true) // before other labs are up, which compilers would starve
-	t.Parallel()
+	tight(t)
 	s := bringUpBy(t, binary, "cluster")
 	for _, step := range []struct {
 		name string

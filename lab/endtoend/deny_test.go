@@ -56,7 +56,8 @@ func (s *site) dialAs(client string, limit time.Duration) (c net.Conn, err error
 
 // TestADeniedClientGetsNothing: all nodes drop what it sends, others notice nothing, and it ends by itself.
 func TestADeniedClientGetsNothing(t *testing.T) {
-	s := bringUp(t, "deny")
+	patient(t)
+	s := bringUp(t, "deny", "--topology", withPatientBFD(t))
 	s.awaitNextHops(hop1, hop2, hop3)
 	s.must("client", "ip", "addr", "add", deniedClient+"/24", "dev", "eth1")
 	const connections = 60

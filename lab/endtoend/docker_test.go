@@ -21,7 +21,7 @@ import (
 // TestDocker brings the lab's topologies up with containers, by an engine of the
 // test's own, from images that are made here.
 func TestDocker(t *testing.T) {
-	t.Parallel()
+	tight(t)
 	if os.Geteuid() != 0 {
 		if os.Getenv("PHAROS_REQUIRE_ROOT") == "1" {
 			t.Fatal("these tests need root, and PHAROS_REQUIRE_ROOT=1 says that they must run")

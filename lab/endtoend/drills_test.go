@@ -16,7 +16,7 @@ import (
 // TestDrills is about what is around the drills: their exit codes, what is kept of
 // them, and that one which is killed leaves nothing broken. TestDrillMatrix runs them.
 func TestDrills(t *testing.T) {
-	t.Parallel()
+	tight(t)
 	s := bringUp(t, "drills")
 	drill := func(t *testing.T, args ...string) result {
 		return s.conclusive(t, append([]string{s.binary, "drill"}, append(args, "--lab", s.name)...)...)
@@ -26,7 +26,7 @@ func TestDrills(t *testing.T) {
 	}
 	t.Run("a limit that is broken is told", func(t *testing.T) {
 		// By a fault that costs something for certain: one process's death may not.
-		if r := drill(t, "run", "silent-loss", "--node", "n2", "--max-gap", "1us", "--max-late", "900ms"); r.code != 1 {
+		if r := drill(t, "run", "silent-loss", "--node", "n2", "--max-gap", "1us", "--max-late", "900ms", "--before", "500ms", "--settle", "500ms", "--after", "500ms"); r.code != 1 {
 			t.Errorf("exit code %d, want 1\n%s%s", r.code, r.stdout, r.stderr)
 		}
 	})
@@ -150,7 +150,7 @@ func keptDrills(t *testing.T, s *site) {
 
 // TestDownRemovesEveryTrace looks for what a lab could leave.
 func TestDownRemovesEveryTrace(t *testing.T) {
-	t.Parallel()
+	patient(t)
 	s := bringUp(t, "traces")
 	if out, err := exec.Command("ip", "netns", "list").Output(); err != nil || !strings.Contains(string(out), s.name) {
 		t.Fatalf("the lab's namespaces are not listed while it is up: %v\n%s", err, out)

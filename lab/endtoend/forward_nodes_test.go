@@ -31,7 +31,7 @@ pools:
 // The nodes are the servers, as in many pairs with keepalived. A drained node has no VIPs, so it must get nothing.
 // No hash tells the server of a counted flow, and it outlives a move of the VIP all the same.
 func TestNodesAreTheirOwnServers(t *testing.T) {
-	t.Parallel()
+	tight(t)
 	s := bringUp(t, "forward-own", "--topology", "l2")
 	const vip = "10.0.50.110"
 	nodes := []string{"n1", "n2", "n3"}

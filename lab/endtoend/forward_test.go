@@ -186,7 +186,7 @@ const (
 // TestForwarding lets the nodes' kernels forward connections, and then stops nodes. With NAT,
 // a connection depends on the node that forwards it. With the tunnel, it depends on no node.
 func TestForwarding(t *testing.T) {
-	t.Parallel()
+	tight(t)
 	s := bringUp(t, "forward")
 	for i, b := range []string{"b1", "b2", "b3"} {
 		s.decapsulate(b, "198.51.100.1", hop1, hop2, hop3)
@@ -301,7 +301,7 @@ pools:
 // VIP by ARP and NDP: one forwards at a time. By DSR servers answer clients themselves, and
 // no connection is a node's own. By NAT it is, and lives as long as that node's kernel.
 func TestForwardingOnASegment(t *testing.T) {
-	t.Parallel()
+	tight(t)
 	s := bringUp(t, "forward-l2", "--topology", "l2")
 	const vip4, vip6 = "10.0.50.100", "2001:db8:50::100"
 	for i, b := range []string{"b1", "b2", "b3"} {

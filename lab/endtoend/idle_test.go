@@ -15,6 +15,7 @@ import (
 // Pharos and the programs beside it announce their VIPs, and the time of both is counted. How much it is, is for a quiet
 // machine to say.
 func TestIdleNodesBesideOthers(t *testing.T) {
+	patient(t)
 	needLab(t)
 	name := fmt.Sprintf("idle-%d", os.Getpid())
 	var progress bytes.Buffer

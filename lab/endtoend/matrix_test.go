@@ -63,9 +63,6 @@ var ofControl = []drillRow{
 var ofMachines = []drillRow{
 	{name: "disk-full"},
 	{name: "disk-full-everywhere"},
-	// The node has 40 descriptors left, and each connection that has come during a pause of the machine takes two.
-	{name: "fd-exhaustion", args: "--interval 25ms --before 1s"},
-	{name: "cpu-starve", args: "--hold 6s"}, // so long that a pause of the machine does not delay half of the answers
 	{name: "certificate-expired"},
 	{name: "packet-loss"},
 	{name: "latency", refused: "delays no packets"},
@@ -74,6 +71,13 @@ var ofMachines = []drillRow{
 	{name: "leave"},
 	{name: "rolling-restart"},
 	{name: "rolling-upgrade"},
+}
+
+// ofShortage are those that leave a node so little that other work on the machine would decide them.
+var ofShortage = []drillRow{
+	// The node has 40 descriptors left, and each connection that has come during a pause of the machine takes two.
+	{name: "fd-exhaustion", args: "--interval 25ms --before 1s"},
+	{name: "cpu-starve", args: "--hold 6s"}, // so long that a pause of the machine does not delay half of the answers
 }
 
 // ofServers are those of servers and clients. A server that is back has to start and to pass two checks, and then gets a
@@ -110,36 +114,48 @@ var switched = []drillRow{
 	{name: "bgp-reset", refused: "no router"},
 }
 
-// TestDrillMatrix runs every drill that there is, and says what was refused. "make test-drills" runs
-// it alone, and the drills that matter most several times.
+// TestDrillMatrix and the tests whose names begin with it run every drill that there is, and say what was refused.
+// "make test-drills" runs them one at a time, and the drills that matter most several times.
 func TestDrillMatrix(t *testing.T) {
-	t.Parallel()
-	patient := "anycast"
-	if !alone() {
-		patient = withPatientBFD(t)
+	tight(t)
+	t.Run("nodes", func(t *testing.T) {
+		tight(t)
+		s := bringUp(t, "nodes", "--disk", "128")
+		s.runsDrills(t, ofNodes)
+		t.Run("drain without steering", func(t *testing.T) { unsteered(t, s) })
+	})
+	t.Run("servers", func(t *testing.T) {
+		tight(t)
+		bringUp(t, "servers", "--topology", keepingNextHops(t)).runsDrills(t, slices.Concat(ofServers, ofShortage))
+	})
+	t.Run("switched", func(t *testing.T) {
+		tight(t)
+		bringUp(t, "switched", "--topology", "l2").runsDrills(t, switched)
+	})
+}
+
+func TestDrillMatrixOfControl(t *testing.T) {
+	patient(t)
+	bringUp(t, "control", "--topology", keepingNextHops(t)).runsDrills(t, ofControl)
+}
+
+func TestDrillMatrixOfMachines(t *testing.T) {
+	patient(t)
+	bringUp(t, "machines", "--topology", keepingNextHops(t), "--disk", "128").runsDrills(t, ofMachines)
+}
+
+func (s *site) runsDrills(t *testing.T, rows []drillRow) {
+	for _, row := range rows {
+		t.Run(strings.TrimSpace(row.name+" "+row.args), func(t *testing.T) { row.run(t, s) })
 	}
-	for _, lab := range []struct {
-		name  string
-		flags []string
-		rows  []drillRow
-	}{
-		{"nodes", []string{"--disk", "128"}, ofNodes},
-		{"machines", []string{"--topology", patient, "--disk", "128"}, ofMachines},
-		{"servers", []string{"--topology", patient}, ofServers},
-		{"switched", []string{"--topology", "l2"}, switched},
-		{"control", []string{"--topology", patient}, ofControl},
-	} {
-		t.Run(lab.name, func(t *testing.T) {
-			t.Parallel()
-			s := bringUp(t, lab.name, lab.flags...)
-			for _, row := range lab.rows {
-				t.Run(strings.TrimSpace(row.name+" "+row.args), func(t *testing.T) { row.run(t, s) })
-			}
-			if lab.name == "nodes" {
-				t.Run("drain without steering", func(t *testing.T) { unsteered(t, s) })
-			}
-		})
+}
+
+// keepingNextHops returns the topology for drills in which the router must keep its next hops.
+func keepingNextHops(t *testing.T) string {
+	if alone() {
+		return "anycast"
 	}
+	return withPatientBFD(t)
 }
 
 // alone reports whether the drills have the machine for themselves, as in "make test-drills".
@@ -267,11 +283,11 @@ func (row drillRow) run(t *testing.T, s *site) {
 // TestTheMatrixHasEveryDrill needs no lab.
 func TestTheMatrixHasEveryDrill(t *testing.T) {
 	for _, s := range drill.Scenarios() {
-		if !slices.ContainsFunc(slices.Concat(ofNodes, ofControl, ofMachines, ofServers), func(row drillRow) bool { return row.name == s.Name }) {
+		if !slices.ContainsFunc(slices.Concat(ofNodes, ofControl, ofMachines, ofShortage, ofServers), func(row drillRow) bool { return row.name == s.Name }) {
 			t.Errorf("%s is in no row: `make test-drills` would not run it", s.Name)
 		}
 	}
-	for _, row := range slices.Concat(ofNodes, ofControl, ofMachines, ofServers, switched) {
+	for _, row := range slices.Concat(ofNodes, ofControl, ofMachines, ofShortage, ofServers, switched) {
 		if _, err := drill.Find(row.name); err != nil {
 			t.Error(err)
 		}

@@ -21,7 +21,7 @@ import (
 func TestARollingUpgrade(t *testing.T) {
 	needLab(t)
 	previous, later := buildPrevious(t), buildLater(t) // before other labs are up, which compilers would starve
-	t.Parallel()
+	tight(t)
 	start := time.Now()
 	s := rolling{site: bringUpOf(t, "rolling", previous), runs: map[string]string{"n1": previous, "n2": previous, "n3": previous}}
 

@@ -14,7 +14,10 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"testing"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // These are versions of the package. All but one have the binary under test.
@@ -24,22 +27,34 @@ const (
 	brokenVersion = "1.2.0" // does not start
 )
 
-// makePackages makes all versions of the package in a format.
-func (m *machine) makePackages(format string) {
-	m.t.Helper()
+// makePackages makes all versions of the package in both formats, and returns their folder. That keeps two processors
+// busy, so it is done before the lab is up.
+func makePackages(t *testing.T, binary string) (dir string) {
+	t.Helper()
 	makefile, err := os.ReadFile("../../Makefile")
 	if err != nil {
-		m.t.Fatal(err)
+		t.Fatal(err)
 	}
 	_, nfpm, _ := strings.Cut(string(makefile), "\nNFPM ")
 	nfpm, _, _ = strings.Cut(nfpm, "\n")
 	_, nfpm, _ = strings.Cut(nfpm, "$(GO) ") // the rest names the version
-	broken := m.write("pharos", "#!/bin/sh\nexit 3\n")
-	cmd := exec.Command("../deploy/packaging/package.sh", m.packages, format, runtime.GOARCH, firstVersion+"="+m.binary, nextVersion+"="+m.binary, brokenVersion+"="+broken)
-	cmd.Env = append(os.Environ(), "NFPM=go "+nfpm, "PHAROS="+m.binary, "SOURCE_DATE_EPOCH=1700000000")
-	if out, err := cmd.CombinedOutput(); err != nil || nfpm == "" {
-		m.t.Fatalf("make the packages, by %q: %v\n%s", nfpm, err, out)
+	dir = t.TempDir()
+	broken := (&site{t: t}).write("pharos", "#!/bin/sh\nexit 3\n")
+	var formats errgroup.Group
+	for _, format := range []string{"deb", "rpm"} {
+		formats.Go(func() error {
+			cmd := exec.Command("../deploy/packaging/package.sh", dir, format, runtime.GOARCH, firstVersion+"="+binary, nextVersion+"="+binary, brokenVersion+"="+broken)
+			cmd.Env = append(os.Environ(), "NFPM=go "+nfpm, "PHAROS="+binary, "SOURCE_DATE_EPOCH=1700000000")
+			if out, err := cmd.CombinedOutput(); err != nil {
+				return fmt.Errorf("%s: %w\n%s", format, err, out)
+			}
+			return nil
+		})
 	}
+	if err := formats.Wait(); err != nil || nfpm == "" {
+		t.Fatalf("make the packages, by %q: %v", nfpm, err)
+	}
+	return dir
 }
 
 // deb and rpm return the path of a package on the machine.
@@ -319,7 +334,6 @@ func (m *machine) worksWithRPM() {
 		}
 		return r.stdout + r.stderr
 	}
-	m.makePackages("rpm")
 	if said := run("--install", rpm(firstVersion)); !strings.Contains(said, "pharos init") {
 		m.t.Errorf("rpm does not say how to go on:\n%s", said)
 	}

@@ -16,7 +16,7 @@ func routerFrom() string { return os.Getenv("PHAROS_ROUTER_FROM") }
 // TestAnotherReleaseOfTheRouter runs the core drills with the FRR of that folder.
 // TestDrillMatrix does with the installed one.
 func TestAnotherReleaseOfTheRouter(t *testing.T) {
-	t.Parallel()
+	tight(t)
 	if routerFrom() == "" {
 		t.Skip("PHAROS_ROUTER_FROM names no folder with another release of FRR")
 	}

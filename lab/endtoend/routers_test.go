@@ -20,7 +20,7 @@ import (
 // TestTwoRouters brings up the lab in which every machine has a link to each of two
 // routers, has one of them die, and come back.
 func TestTwoRouters(t *testing.T) {
-	t.Parallel()
+	tight(t)
 	s := bringUp(t, "routers", "--topology", "dual-router")
 	for _, router := range s.lab.NodesOf(topo.RoleRouter) {
 		t.Run(router.Name, func(t *testing.T) {

@@ -46,7 +46,7 @@ func sandboxed(t *testing.T, test func()) {
 		test()
 		return
 	}
-	t.Parallel()
+	tight(t)
 	needLab(t)
 	self, err := os.Executable()
 	if err != nil {

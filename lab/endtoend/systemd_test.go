@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,15 +19,17 @@ import (
 // TestSystemd installs the Debian package on a node, has systemd run it there, and breaks it: who holds a
 // fault must outlive the service, and start it again. Then it upgrades the package, removes it and purges it.
 func TestSystemd(t *testing.T) {
-	t.Parallel()
-	s := bringUp(t, "systemd")
+	needLab(t)
+	binary := build(t, false)
+	packages := makePackages(t, binary)
+	tight(t)
+	s := bringUpBy(t, binary, "systemd")
 	a := newAnn(t, s, "10.0.1.2")
 	a.allowed()
 	s.end("n2", syscall.SIGTERM)
-	n2 := s.boot("n2")
+	n2 := s.boot("n2", packages)
 	n2.manual = openManual(t)
 	n2.runsPrograms()
-	n2.makePackages("deb")
 	n2.enter("install", "apt install ./")
 	n2.override("[Service]\nRestart=no\n")
 	subtest := func(name string, do func()) {
@@ -84,6 +87,7 @@ func TestSystemd(t *testing.T) {
 // systemd must start it again: not only when that connection ends.
 func (m *machine) diesAfterUpgrade(a ann) {
 	m.t.Helper()
+	m.drainsWithin("2s") // systemd waits for that before it starts the node
 	a.awaitReady()
 	before := m.show("MainPID")
 	m.hold(30) // some of them come to this node
@@ -100,6 +104,25 @@ func (m *machine) diesAfterUpgrade(a ann) {
 		return nil
 	})
 	a.awaitReady()
+}
+
+// drainsWithin has the node go on in a process with another drain_timeout. Later processes have the usual one again.
+func (m *machine) drainsWithin(timeout string) {
+	m.t.Helper()
+	file := filepath.Join(m.lab.NodeDir(m.node), "pharos.yaml")
+	usual, err := os.ReadFile(file)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	write := func(text []byte) {
+		if err := os.WriteFile(file, text, 0o644); err != nil {
+			m.t.Fatal(err)
+		}
+	}
+	others := regexp.MustCompile(`(?m)^drain_timeout:.*\n`).ReplaceAll(usual, nil)
+	write(fmt.Appendf(others, "drain_timeout: %s\n", timeout))
+	m.systemctl("reload", "pharos")
+	write(usual)
 }
 
 // getsItsAddressLate has systemd start the node on a machine that does not have its address yet.
@@ -173,9 +196,9 @@ umount -l /mnt
 exec /lib/systemd/systemd --system --unit=multi-user.target --log-target=null --show-status=no`
 
 // boot has a systemd of its own on a node that has ended. It goes away with the test, and all that it has started.
-func (s *site) boot(node string) *machine {
+func (s *site) boot(node, packages string) *machine {
 	s.t.Helper()
-	m := &machine{site: s, node: node, packages: s.t.TempDir()}
+	m := &machine{site: s, node: node, packages: packages}
 	system := cmp.Or(os.Getenv("PHAROS_SYSTEM"), "/") // where a Debian was unpacked, such as another release
 	cmd := exec.Command("sh", "-c", bootScript, "sh", system, filepath.Dir(s.lab.LogFile(node, "main")), s.lab.NodeDir(node), m.packages)
 	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "container=lab"}
