@@ -126,7 +126,7 @@ func TestDrillMatrix(t *testing.T) {
 	})
 	t.Run("servers", func(t *testing.T) {
 		tight(t)
-		bringUp(t, "servers", "--topology", keepingNextHops(t)).runsDrills(t, slices.Concat(ofServers, ofShortage))
+		bringUp(t, "servers", "--topology", keepingNextHops(t)).runsDrills(t, slices.Concat(ofShortage, ofServers))
 	})
 	t.Run("switched", func(t *testing.T) {
 		tight(t)
