@@ -2,6 +2,7 @@ package check
 
 import (
 	"io"
+	"slices"
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/l7/engine"
@@ -20,6 +21,8 @@ type loop struct {
 	waiting        []*looped // checks that are due, while the bound is reached
 	waitingDown    []*looped
 
+	routine []*looped // checks of this round whose results are no news: see finish
+
 	answers []*response // for reuse
 	request []byte      // the same
 }
@@ -32,11 +35,34 @@ func newLoop(bound int) (*loop, error) {
 	l := &loop{engine: e, bound: bound, ended: make(chan struct{})}
 	go func() {
 		defer close(l.ended)
-		if err := e.Run(func() bool { return l.over }); err != nil {
+		if err := e.Run(l.endRound); err != nil {
 			panic("the event loop of health checks has failed: " + err.Error()) // cannot happen: see epoll_wait(2)
 		}
 	}()
 	return l, nil
+}
+
+// endRound is called after each round of the loop, and reports whether the loop is to end.
+func (l *loop) endRound() bool {
+	if len(l.routine) > 0 {
+		go l.report(slices.Clone(l.routine))
+		clear(l.routine)
+		l.routine = l.routine[:0]
+	}
+	return l.over
+}
+
+// report passes on the results of some checks, and has the loop plan the next ones. It does not run
+// on the loop, since the receivers may have to wait for a lock.
+func (l *loop) report(tasks []*looped) {
+	for _, t := range tasks {
+		t.report()
+	}
+	l.engine.Post(func() {
+		for _, t := range tasks {
+			t.reported()
+		}
+	})
 }
 
 // end ends the loop. It must have no tasks any more.
@@ -74,7 +100,9 @@ type looped struct {
 	attempt attempt
 	began   time.Duration
 
-	down      bool // Next.Down of the last report
+	// While reporting is set, result and next belong to the goroutine that reports.
+	result    Result // the last one
+	next      Next   // what its report has returned
 	reporting bool
 	stopped   bool
 }
@@ -84,7 +112,7 @@ func (t *looped) fire() {
 	switch {
 	case t.conn != nil:
 		t.finish(t.attempt.late())
-	case t.down && l.down >= l.bound/2:
+	case t.next.Down && l.down >= l.bound/2:
 		l.waitingDown = append(l.waitingDown, t)
 	case l.inFlight >= l.bound:
 		l.waiting = append(l.waiting, t)
@@ -97,7 +125,7 @@ func (t *looped) fire() {
 func (t *looped) begin() {
 	l, task := t.loop, &t.running.task
 	l.inFlight++
-	if t.down {
+	if t.next.Down {
 		l.down++
 	}
 	t.began = l.engine.Now()
@@ -115,7 +143,7 @@ func (t *looped) leave() {
 	t.attempt.answer.reset()
 	l.answers = append(l.answers, t.attempt.answer)
 	l.inFlight--
-	if t.down {
+	if t.next.Down {
 		l.down--
 	}
 	for l.inFlight < l.bound {
@@ -144,31 +172,40 @@ func (l *loop) takeAnswer() *response {
 	return a
 }
 
+// finish ends the check in flight with its result. Nearly all results say that a healthy server is
+// still healthy. A goroutine and a wake-up of the loop for each of them would take a tenth of a
+// check's time, so those of a round are reported together. Any other result may have its receiver
+// write to the log or end connections, and gets a goroutine of its own, so that it delays no other.
 func (t *looped) finish(err error) {
-	result := resultOf(t.attempt.spec.located(t.attempt.server, err), time.Now())
+	l, passed := t.loop, t.result.OK
+	t.result = resultOf(t.attempt.spec.located(t.attempt.server, err), time.Now())
 	t.leave()
 	t.reporting = true
-	go t.report(result) // the receivers may have to wait for a lock
+	if passed && t.result.OK && !t.next.Down {
+		l.routine = append(l.routine, t)
+		return
+	}
+	go l.report([]*looped{t})
 }
 
-func (t *looped) report(r Result) {
+func (t *looped) report() {
 	c := t.running
 	c.mu.Lock()
 	stopped := c.stopped
 	c.mu.Unlock()
-	var next Next
 	if !stopped {
-		next = c.task.Report(r)
+		t.next = c.task.Report(t.result)
 	}
-	t.loop.engine.Post(func() {
-		t.reporting = false
-		if t.stopped {
-			c.runner.group.Done()
-			return
-		}
-		t.down = next.Down
-		t.loop.engine.Arm(&t.timer, next.Wait-(t.loop.engine.Now()-t.began))
-	})
+}
+
+// reported sets the timer for the next check.
+func (t *looped) reported() {
+	t.reporting = false
+	if t.stopped {
+		t.running.runner.group.Done()
+		return
+	}
+	t.loop.engine.Arm(&t.timer, t.next.Wait-(t.loop.engine.Now()-t.began))
 }
 
 // stop ends the task. It does not wait for the loop.

@@ -45,7 +45,8 @@ type Task struct {
 	Timeout time.Duration // the timeout of one check
 	First   time.Duration // until the first check
 	// Report is called with each result, one after the other. It returns when
-	// the next check begins.
+	// the next check begins. It must not take long for a check that has passed like the one
+	// before it, unless the server is down: the reports of other tasks may wait for that.
 	Report func(Result) Next
 }
 

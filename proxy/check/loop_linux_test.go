@@ -1,0 +1,85 @@
+package check
+
+import (
+	"net"
+	"net/netip"
+	"sync"
+	"testing"
+	"time"
+)
+
+// loopTasks starts checks of a server on the event loop, all at the same time. report makes the
+// Report of each. They end with the test.
+func loopTasks(t *testing.T, server netip.AddrPort, n int, report func() func(Result) Next) {
+	t.Helper()
+	task, err := TaskOf(filled(Spec{}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	task.Server, task.Timeout = server, patience
+	r := NewRunner(0)
+	t.Cleanup(r.Wait)
+	for range n {
+		task.Report = report()
+		t.Cleanup(r.Start(task).Stop)
+	}
+}
+
+func TestRoutineResultsAreAllReportedAndTheChecksGoOn(t *testing.T) {
+	const tasks, each = 20, 4
+	var finished sync.WaitGroup
+	finished.Add(tasks)
+	loopTasks(t, serve(t, func(net.Conn) {}), tasks, func() func(Result) Next {
+		var last time.Time
+		reports := 0
+		return func(r Result) Next {
+			if !r.At.After(last) {
+				t.Errorf("report %d is %+v, after one of %v", reports, r, last)
+			}
+			last = r.At
+			if reports++; reports < each {
+				return Next{}
+			}
+			finished.Done()
+			return Next{Wait: time.Hour}
+		}
+	})
+	finished.Wait()
+}
+
+// A receiver may take long over a result that is news: it writes to the log, or ends connections.
+// Here each waits until all others have their second result, which they could not get in turns.
+func TestResultsThatAreNewsDoNotWaitForEachOther(t *testing.T) {
+	for name, tt := range map[string]struct {
+		server netip.AddrPort
+		down   bool
+	}{
+		"failures":                           {server: dead(t)},
+		"successes of servers that are down": {server: serve(t, func(net.Conn) {}), down: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			const tasks = 20
+			arrived, leave := make(chan struct{}, tasks), make(chan struct{})
+			defer close(leave)
+			loopTasks(t, tt.server, tasks, func() func(Result) Next {
+				first := true
+				return func(Result) Next {
+					if first {
+						first = false
+						return Next{Down: tt.down}
+					}
+					arrived <- struct{}{}
+					<-leave
+					return Next{Wait: time.Hour}
+				}
+			})
+			for i := range tasks {
+				select {
+				case <-arrived:
+				case <-time.After(patience):
+					t.Fatalf("only %d of %d results were reported", i, tasks)
+				}
+			}
+		})
+	}
+}
