@@ -22,6 +22,7 @@ type checker struct {
 	regexps  map[string]int            // of good patterns: how many groups
 	states   int                       // of all good patterns
 	clients  int                       // limits of clients, of all routes
+	chains   map[string]parsedChain    // by their text: see chain
 	faults   Faults
 }
 
@@ -45,6 +46,7 @@ func (c *checker) sure(path string) bool { return c.doc == nil || !c.doc.unreada
 
 // record checks the fields of a struct of the model, one by one.
 func (c *checker) record(path string, v reflect.Value) {
+	schema := recordOf(v.Type())
 	switch v.Type() {
 	case reflect.TypeFor[Listener]():
 		if l := v.Interface().(Listener); l.Protocol.known() {
@@ -52,14 +54,13 @@ func (c *checker) record(path string, v reflect.Value) {
 		}
 		defer func() { c.protocol = "" }()
 	case reflect.TypeFor[Route]():
-		c.expands = v.Interface().(Route).Variables
+		c.expands = v.Field(schema.byKey["variables"].index).Bool() // Interface would copy the route
 		defer func() { c.expands = false }()
 	}
 	var leftOut uint64
 	if c.doc != nil {
 		leftOut = c.doc.leftOut(path)
 	}
-	schema := recordOf(v.Type())
 	for i := range schema.fields {
 		if f := &schema.fields[i]; f.required || leftOut&(1<<f.index) == 0 {
 			c.field(join(path, f.key), v.Field(f.index), f)
@@ -210,6 +211,10 @@ func (c *checker) text(path, s string, f *field) {
 		c.reference(path, s, f.ref)
 	case f.format == "regexp":
 		c.pattern(path, s)
+	case f.format == "chain":
+		if reason := c.chain(s).reason; reason != "" {
+			c.add(path, "%s", reason)
+		}
 	case c.expands && hasVariables(f.format): // see validate_text.go
 	case f.format != "":
 		if message := checkFormat(f.format, s); message != "" {

@@ -47,16 +47,16 @@ type Change struct {
 func Diff(from, to Config) []Change {
 	from, to = apart(from, to)
 	before, after := from.things(), to.things()
-	var all []Change
+	var all [][]Change
 	orders := reordered(from.Listeners, to.Listeners)
 	for _, kind := range []string{KindVIP, KindNeighbor, KindCertificate, KindListener, KindRoute, KindPool, KindServer, KindSteering, KindHistory, KindRegistry, KindAccessLog, KindTracing} {
 		changes := diffKind(kind, before[kind], after[kind])
 		if kind == KindListener {
 			changes = withOrders(changes, orders)
 		}
-		all = append(all, changes...)
+		all = append(all, changes)
 	}
-	return all
+	return slices.Concat(all...)
 }
 
 // apart returns two configurations without the objects that they share in memory. Usually these
@@ -148,7 +148,11 @@ func sameList[T any](a, b []T) bool { return len(a) == len(b) && (len(a) == 0 ||
 
 // Equal reports whether two valid configurations have the same meaning, that is, whether Diff
 // finds no changes.
-func (c Config) Equal(other Config) bool { return len(Diff(c, other)) == 0 }
+func (c Config) Equal(other Config) bool {
+	// To describe thousands of additions takes long, and the numbers of objects tell that there are some.
+	return len(c.Certificates) == len(other.Certificates) && len(c.Listeners) == len(other.Listeners) && len(c.Pools) == len(other.Pools) &&
+		len(Diff(c, other)) == 0
+}
 
 // thing is an object that a Change can be about, without the objects that it contains.
 type thing struct {
@@ -204,7 +208,7 @@ func diffKind(kind string, from, to []thing) []Change {
 	for _, t := range from {
 		before[t.name] = t
 	}
-	var changes []Change
+	changes := make([]Change, 0, max(len(to)-len(from), 0))
 	for _, t := range to {
 		old, ok := before[t.name]
 		delete(before, t.name)
@@ -232,18 +236,22 @@ type leaf struct {
 	secret      bool
 }
 
-func leaves(prefix string, n node) []leaf {
-	var all []leaf
-	for _, p := range n.pairs {
-		path := prefix + scalar(p.key)
+// eachLeaf calls visit for the leaves of a mapping. Their paths begin with prefix.
+func eachLeaf(prefix string, n *node, visit func(leaf)) {
+	for i := range n.pairs {
+		value, path := &n.pairs[i].value, prefix+scalar(n.pairs[i].key)
 		switch {
-		case p.value.kind == mappingKind && len(p.value.pairs) > 0:
-			all = append(all, leaves(path+".", p.value)...)
-		case p.value.kind == listKind && len(p.value.items) == 0: // a pool's servers, which are objects of their own
+		case value.kind == mappingKind && len(value.pairs) > 0:
+			eachLeaf(path+".", value, visit)
+		case value.kind == listKind && len(value.items) == 0: // a pool's servers, which are objects of their own
 		default:
-			all = append(all, leaf{path, p.value.flow(), p.value.secret})
+			visit(leaf{path, value.flow(), value.secret})
 		}
 	}
+}
+
+func leaves(prefix string, n node) (all []leaf) {
+	eachLeaf(prefix, &n, func(l leaf) { all = append(all, l) })
 	return all
 }
 
@@ -259,13 +267,15 @@ func (l leaf) show() string {
 	return fmt.Sprintf("%s (%d bytes)", shorten(l.value), len(l.value))
 }
 
-func describeAll(n node) []string {
-	var all []string
-	for _, l := range leaves("", n) {
+func describeAll(n node) (all []string) {
+	eachLeaf("", &n, func(l leaf) {
 		if l.path != "name" {
+			if all == nil {
+				all = make([]string, 0, len(n.pairs))
+			}
 			all = append(all, l.path+": "+l.show())
 		}
-	}
+	})
 	return all
 }
 

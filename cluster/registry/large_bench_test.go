@@ -41,6 +41,7 @@ func BenchmarkLarge(b *testing.B) {
 			readInPieces(document, o)
 		},
 		"diff from nothing": func() { Diff(Config{}, to) },
+		"equal to nothing":  func() { to.Equal(Config{}) },
 		"parse":             func() { _, _ = Parse("large.yaml", document) },
 		"parse one change": func() {
 			_, _ = p.Parse(nil, "large.yaml", document)

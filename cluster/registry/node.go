@@ -3,10 +3,10 @@ package registry
 // node is a part of a YAML or JSON document that was read or will be written.
 type node struct {
 	kind   kind
-	text   string // of a scalar, as written; of text, its value
 	quoted bool   // of text: it cannot be taken for anything else
 	secret bool   // of text: not for Diff to show
 	span   bool   // of text: a duration
+	text   string // of a scalar, as written; of text, its value
 	at     position
 	items  []node // of a list
 	pairs  []pair // of a mapping, in order

@@ -74,9 +74,7 @@ func refused(c Config, all []Refusals) (faults Faults) {
 func (r *reader) asWritten(faults Faults) Faults {
 	for i, f := range faults {
 		whole := f.Path
-		for _, written := r.positions[f.Path]; !written && f.Path != ""; _, written = r.positions[f.Path] {
-			f.Path = parent(f.Path)
-		}
+		f.Path, _ = r.nearest(whole)
 		if rest, ok := strings.CutPrefix(whole, f.Path+"."); ok {
 			f.Message = rest + ": " + f.Message
 		}
@@ -108,12 +106,7 @@ func (r *reader) locate(faults Faults) Faults {
 		if r.unreadable(f.Path) {
 			continue
 		}
-		path := f.Path
-		at, ok := r.positions[path]
-		for !ok && path != "" {
-			path = parent(path)
-			at, ok = r.positions[path]
-		}
+		_, at := r.nearest(f.Path)
 		f.Line, f.Column = at.line, at.column
 		kept = append(kept, f)
 	}

@@ -147,9 +147,9 @@ func keyOf(s Secret) (crypto.Signer, string) {
 	return signer, ""
 }
 
-// fits reports whether a key belongs to a certificate.
-func fits(key crypto.Signer, cert *x509.Certificate) bool {
-	public, ok := cert.PublicKey.(interface{ Equal(crypto.PublicKey) bool })
+// fits reports whether a key belongs to the public key of a certificate.
+func fits(key crypto.Signer, certified crypto.PublicKey) bool {
+	public, ok := certified.(interface{ Equal(crypto.PublicKey) bool })
 	return ok && public.Equal(key.Public())
 }
 

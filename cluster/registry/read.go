@@ -9,23 +9,21 @@ import (
 	"time"
 )
 
-// reader converts nodes into values of the model, and collects the faults. It keeps the
-// position of every field by its path. The checks of the model know only paths, and their
+// reader converts nodes into values of the model, and collects the faults. It can find every
+// field in the document by its path: see find. The checks of the model know only paths, and their
 // faults get the positions from here.
 type reader struct {
-	fillIn    bool // the defaults that are stored
-	loose     bool // numbers have any notation, and may be text
-	faults    Faults
-	positions map[string]position
-	null      map[string]bool // there, but without a value
-	broken    map[string]bool // could not be read: the model's value means nothing
-	// written has a bit for each field that a record has in the document, by its index. Most fields are
-	// left out, and to look each of them up by its path would take half the time of all checks.
-	written map[string]uint64
+	fillIn  bool // the defaults that are stored
+	loose   bool // numbers have any notation, and may be text
+	faults  Faults
+	records map[string]writtenRecord
+	chosen  map[string]node // the root, and the values of keys that no record knows
+	null    map[string]bool // there, but without a value
+	broken  map[string]bool // could not be read: the model's value means nothing
 }
 
 func newReader(root node) *reader {
-	return &reader{positions: map[string]position{"": root.at}, null: map[string]bool{}, broken: map[string]bool{}, written: map[string]uint64{}}
+	return &reader{records: map[string]writtenRecord{}, chosen: map[string]node{"": root}, null: map[string]bool{}, broken: map[string]bool{}}
 }
 
 // fault adds a fault about the field at path.
@@ -53,6 +51,7 @@ func (r *reader) record(path string, n node, to reflect.Value) {
 	r.pairs(path, n, func(key string, at position, path string, value node) {
 		f := schema.byKey[key]
 		if f == nil {
+			r.chosen[path] = value
 			r.unknown(path, at, key, schema)
 			return
 		}
@@ -65,16 +64,12 @@ func (r *reader) record(path string, n node, to reflect.Value) {
 			aliased[f.key] = at
 			if key == f.alias {
 				// From here on, the value is a list with one element.
-				path = strings.TrimSuffix(path, key) + f.key
-				r.positions[path] = value.at
-				if value.kind != nullKind {
-					value = node{kind: listKind, at: value.at, items: []node{value}}
-				}
+				path, value = strings.TrimSuffix(path, key)+f.key, value.asList()
 			}
 		}
 		r.value(path, value, to.Field(f.index), f)
 	})
-	r.written[path] = written
+	r.records[path] = writtenRecord{schema, n.pairs, written}
 	if v, ok := to.Addr().Interface().(dependent); ok && r.fillIn {
 		v.fillIn(func(key string) bool { return r.missing(join(path, key)) })
 	}
@@ -110,7 +105,6 @@ func (r *reader) pairs(path string, n node, read func(key string, at position, p
 			continue
 		}
 		seen[p.key] = p.at
-		r.positions[child] = p.value.at
 		if p.value.kind == nullKind {
 			r.null[child] = true
 		}
@@ -175,7 +169,6 @@ func (r *reader) list(path string, n node, to reflect.Value, f *field) {
 	all := reflect.MakeSlice(to.Type(), len(n.items), len(n.items))
 	for i, item := range n.items {
 		child := element(path, i)
-		r.positions[child] = item.at
 		if item.kind == nullKind {
 			r.wrong(child, item, "is empty: give it a value or take it out")
 			continue
@@ -197,6 +190,7 @@ func (r *reader) mapping(path string, n node, to reflect.Value, f *field) {
 		return
 	}
 	r.pairs(path, n, func(key string, at position, path string, value node) {
+		r.chosen[path] = value
 		switch {
 		case value.kind == nullKind && (f.single || to.Type().Elem().Kind() == reflect.String):
 			r.wrong(path, value, "is empty: give it a value or take it out")
@@ -262,21 +256,6 @@ func (r *reader) scalar(path string, n node, to reflect.Value, f *field) {
 	default:
 		r.integer(path, n, to, f)
 	}
-}
-
-// missing reports whether the document has no value at path.
-func (r *reader) missing(path string) bool {
-	_, there := r.positions[path]
-	return !there || r.null[path]
-}
-
-// leftOut returns a bit for each field that the record at path certainly does not have, by its index.
-func (r *reader) leftOut(path string) uint64 {
-	written, read := r.written[path]
-	if !read || len(r.faults) > 0 { // an unknown key with a dot may look like a field of another record
-		return 0
-	}
-	return ^written
 }
 
 // unreadable reports whether the field at path, or a part that contains it, could not be read.

@@ -260,7 +260,6 @@ func (r *reader) statuses(path string, n node, to *[]int) {
 	seen := map[int]bool{}
 	for i, item := range n.items {
 		child := element(path, i)
-		r.positions[child] = item.at
 		from, until, ok := r.statusRange(child, item)
 		if !ok {
 			r.broken[path] = true

@@ -78,8 +78,8 @@ func (c *checker) sockets(p string, o Pool) {
 }
 
 // datagrams refuses unix sockets in a pool of UDP listeners.
-func (c *checker) datagrams(path string, p Pool, users []Listener) {
-	udp := slices.IndexFunc(users, func(l Listener) bool { return l.Protocol == ProtocolUDP })
+func (c *checker) datagrams(path string, p Pool, users []*Listener) {
+	udp := slices.IndexFunc(users, func(l *Listener) bool { return l.Protocol == ProtocolUDP })
 	if udp < 0 {
 		return
 	}

@@ -107,9 +107,12 @@ func (c *checker) settings(cfg Config) {
 }
 
 // has reports whether the field of that key of a struct was written, or has a
-// value, and could be read.
+// value, and could be read. record may be a pointer, which saves a copy.
 func (c *checker) has(path, key string, record any) bool {
-	v := reflect.ValueOf(record)
+	if c.doc != nil && c.doc.lacks(path, key) {
+		return false // the usual case, for which no path need be made
+	}
+	v := reflect.Indirect(reflect.ValueOf(record))
 	return c.given(join(path, key), v.Field(recordOf(v.Type()).byKey[key].index))
 }
 

@@ -1,7 +1,7 @@
 package registry
 
 import (
-	"crypto/x509"
+	"crypto"
 	"slices"
 )
 
@@ -80,13 +80,38 @@ func (c *checker) key(path string, cert Certificate) {
 		c.add(path+".key", "%s", reason)
 		return
 	}
-	chain, reason := chainOf(cert.Chain)
-	if reason != "" || fits(key, chain[0]) {
+	chain := c.chain(cert.Chain)
+	if chain.reason != "" || fits(key, chain.keys[0]) {
 		return // the fault of the chain was reported before
 	}
-	if i := slices.IndexFunc(chain, func(link *x509.Certificate) bool { return fits(key, link) }); i >= 0 {
+	if i := slices.IndexFunc(chain.keys, func(link crypto.PublicKey) bool { return fits(key, link) }); i >= 0 {
 		c.add(path+".key", "is the key of the chain's certificate %d, must be that of the first", i+1)
 		return
 	}
 	c.add(path+".key", "is not the key of the chain's first certificate")
+}
+
+// parsedChain is what the checks need of a chain. Whole certificates would take too much memory.
+type parsedChain struct {
+	keys   []crypto.PublicKey
+	reason string // why the chain is refused, or ""
+}
+
+// chain parses a chain, but only once for each text. A chain is needed for its own check and for
+// that of its key, and it takes long to verify its signatures.
+func (c *checker) chain(text string) parsedChain {
+	parsed, ok := c.chains[text]
+	if ok {
+		return parsed
+	}
+	links, reason := chainOf(text)
+	parsed.reason = reason
+	for _, link := range links {
+		parsed.keys = append(parsed.keys, link.PublicKey)
+	}
+	if c.chains == nil {
+		c.chains = map[string]parsedChain{}
+	}
+	c.chains[text] = parsed
+	return parsed
 }

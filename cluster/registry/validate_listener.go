@@ -95,13 +95,14 @@ func (c *checker) clientRate(p string, limit any, rate float64, burst int, key s
 
 // uses checks that the settings of each pool have an effect for the listeners that send to it.
 func (c *checker) uses(cfg Config) {
-	users := map[string][]Listener{}
-	for _, l := range cfg.Listeners {
+	users := make(map[string][]*Listener, len(cfg.Pools))
+	for i := range cfg.Listeners {
+		l := &cfg.Listeners[i]
 		for _, name := range l.Pools() {
 			users[name] = append(users[name], l)
 		}
-		for _, r := range l.Routes {
-			for _, name := range r.sidePools() {
+		for k := range l.Routes {
+			for _, name := range l.Routes[k].sidePools() {
 				users[name] = append(users[name], l)
 			}
 		}
@@ -114,9 +115,9 @@ func (c *checker) uses(cfg Config) {
 }
 
 // usedBy checks a pool against the listeners that send to it.
-func (c *checker) usedBy(path string, p Pool, users []Listener) {
+func (c *checker) usedBy(path string, p Pool, users []*Listener) {
 	refuse := func(at, key string, used bool, by ...Protocol) {
-		if i := slices.IndexFunc(users, func(l Listener) bool { return slices.Contains(by, l.Protocol) }); i >= 0 && used {
+		if i := slices.IndexFunc(users, func(l *Listener) bool { return slices.Contains(by, l.Protocol) }); i >= 0 && used {
 			c.add(join(at, key), "cannot be used by listener %s, which is %s: give that one a pool of its own", quote(users[i].Name), users[i].Protocol)
 		}
 	}
@@ -126,15 +127,15 @@ func (c *checker) usedBy(path string, p Pool, users []Listener) {
 		refuse(at, "http2", way.HTTP2, ProtocolUDP, ProtocolTLS, ProtocolTCP)
 		refuse(at, "tls", way.TLS != nil, ProtocolUDP, ProtocolTLS)
 		refuse(at, "send_proxy", way.SendProxy != "", ProtocolUDP)
-		if i := slices.IndexFunc(users, func(l Listener) bool { return l.Protocol.HTTP() }); i >= 0 && way.TLS != nil && c.has(at+".tls", "alpn", *way.TLS) {
+		if i := slices.IndexFunc(users, func(l *Listener) bool { return l.Protocol.HTTP() }); i >= 0 && way.TLS != nil && c.has(at+".tls", "alpn", *way.TLS) {
 			c.add(at+".tls.alpn", "is for tcp listeners, and %s is %s: http2 says whether the servers are asked for HTTP/2", quote(users[i].Name), users[i].Protocol)
 		}
 	}
 	c.datagrams(path, p, users)
-	if len(users) == 0 || slices.ContainsFunc(users, func(l Listener) bool { return l.Protocol.HTTP() }) {
+	if len(users) == 0 || slices.ContainsFunc(users, func(l *Listener) bool { return l.Protocol.HTTP() }) {
 		return
 	}
-	if slices.ContainsFunc(users, func(l Listener) bool { return !l.Protocol.known() }) {
+	if slices.ContainsFunc(users, func(l *Listener) bool { return !l.Protocol.known() }) {
 		return
 	}
 	var names []string

@@ -8,7 +8,7 @@ import (
 
 // route checks the rules for several fields of a route together.
 func (c *checker) route(p string, r Route) {
-	c.alone(p, r, "path", "path_exact", "path_regex")
+	c.alone(p, &r, "path", "path_exact", "path_regex")
 	c.anchored(p+".host_regex", r.HostRegex)
 	c.anchored(p+".path_regex", r.PathRegex)
 	for i, h := range r.Headers {
@@ -27,18 +27,18 @@ func (c *checker) route(p string, r Route) {
 	for i, q := range r.Query {
 		c.condition(element(p+".query", i), q)
 	}
-	acts := c.alone(p, r, "pool", "split", "redirect", "respond")
+	acts := c.alone(p, &r, "pool", "split", "redirect", "respond")
 	switch {
-	case c.has(p, "redirect", r):
-		c.alone(p, r, "redirect", "files")
-	case c.has(p, "respond", r):
-		c.alone(p, r, "respond", "files")
-	case !acts && !c.has(p, "files", r):
+	case c.has(p, "redirect", &r):
+		c.alone(p, &r, "redirect", "files")
+	case c.has(p, "respond", &r):
+		c.alone(p, &r, "respond", "files")
+	case !acts && !c.has(p, "files", &r):
 		c.add(p, "does nothing: give it a pool, split, redirect, respond or files")
 	}
-	forwards := c.has(p, "pool", r) || c.has(p, "split", r)
+	forwards := c.has(p, "pool", &r) || c.has(p, "split", &r)
 	if !forwards {
-		c.useless(p, r, "pool or split only", "mirror", "rewrite", "error_pages", "retry_on", "error_pools", "cache")
+		c.useless(p, &r, "pool or split only", "mirror", "rewrite", "error_pages", "retry_on", "error_pools", "cache")
 	}
 	c.auth(p+".auth", r.Auth)
 	c.cache(p+".cache", r.Cache)
@@ -49,7 +49,7 @@ func (c *checker) route(p string, r Route) {
 			c.add(p+".files.fallback", "is of no use beside a pool, which gets the requests that no file is for")
 		}
 	} else if !forwards {
-		c.useless(p, r, "pool, split or files only", "compress", "waf")
+		c.useless(p, &r, "pool, split or files only", "compress", "waf")
 	}
 	if len(r.Split) > 0 {
 		c.split(p+".split", r.Split)
@@ -80,7 +80,7 @@ func (c *checker) route(p string, r Route) {
 	}
 	c.texts(p, r)
 	if r.Variables && r.Redirect == nil && r.Respond == nil && r.Rewrite == nil {
-		c.useless(p, r, "redirect, respond or rewrite only", "variables")
+		c.useless(p, &r, "redirect, respond or rewrite only", "variables")
 	}
 }
 

@@ -261,6 +261,8 @@ func kindOfWord(word string) (kind, bool) {
 		return truthKind, true
 	case word[0] > '9' && word[0] != 'n' && word[0] != 'N' && word[0] != 'T' && word[0] != 'F', word[0] == '/':
 		return textKind, true // no number, and not null, True or False
+	case word[0] != '0' && len(word) < 10 && strings.Trim(word, "0123456789") == "":
+		return wholeKind, true
 	}
 	switch token.New(word, word, nil).Type {
 	case token.StringType:
