@@ -35,7 +35,7 @@ func EncodeCommand(c Command) ([]byte, error) {
 	var data []byte
 	var err error
 	if apply := c.ApplyConfig; apply != nil {
-		data, err = marshalAround(apply.Config, func(config registry.Config) any {
+		data, err = marshalAround([]byte{commandFormat}, apply.Config, func(config registry.Config) any {
 			own := *apply
 			own.Config, c.ApplyConfig = config, &own
 			return c
@@ -43,7 +43,6 @@ func EncodeCommand(c Command) ([]byte, error) {
 		if err != nil {
 			return nil, fmt.Errorf("encode command: %w", err)
 		}
-		data = append([]byte{commandFormat}, data...)
 	} else {
 		data, err = encode("command", c)
 	}
@@ -80,19 +79,20 @@ func DecodeResult(data []byte) (Result, error) {
 	return r, nil
 }
 
-// marshalAround does the same as json.Marshal of around(config). But json.Marshal checks and
+// marshalAround appends what json.Marshal gives for around(config) to dst. json.Marshal checks and
 // copies the JSON of the configuration again, which may have several MB. around must return a
 // value that has the configuration in a field "config", and no other one.
-func marshalAround(config registry.Config, around func(registry.Config) any) ([]byte, error) {
+func marshalAround(dst []byte, config registry.Config, around func(registry.Config) any) ([]byte, error) {
 	data, err := json.Marshal(around(registry.Config{}))
 	if err != nil {
 		return nil, err
 	}
-	return withConfig(data, config)
+	return withConfig(dst, data, config)
 }
 
-// withConfig returns JSON with a configuration in place of the first empty one.
-func withConfig(data []byte, config registry.Config) ([]byte, error) {
+// withConfig appends JSON to dst with a configuration in place of the first empty one, and then
+// some other texts.
+func withConfig(dst, data []byte, config registry.Config, after ...[]byte) ([]byte, error) {
 	none, err := registry.Config{}.MarshalJSON()
 	if err != nil {
 		return nil, err
@@ -103,7 +103,7 @@ func withConfig(data []byte, config registry.Config) ([]byte, error) {
 		return nil, errors.New("the value has no configuration")
 	}
 	at += len(key)
-	return config.JSONBetween(data[:at], data[at+len(none):])
+	return config.AppendJSON(append(dst, data[:at]...), slices.Insert(after, 0, data[at+len(none):])...)
 }
 
 func encode(what string, v any) ([]byte, error) {
@@ -126,16 +126,16 @@ func decode(what string, data []byte, to any) error {
 
 // decodeJSON reads exactly one JSON value, and refuses unknown fields.
 func decodeJSON(what string, data []byte, to any) error {
-	if !json.Valid(data) {
-		return fmt.Errorf("decode %s: not JSON: %w", what, ErrCorrupt)
-	}
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()
-	if err := d.Decode(to); err != nil {
-		return fmt.Errorf("decode %s: %w: %w", what, ErrUnknownCommand, err)
+	err := d.Decode(to)
+	if err == nil {
+		if _, end := d.Token(); errors.Is(end, io.EOF) {
+			return nil
+		}
 	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return fmt.Errorf("decode %s: more than one value: %w", what, ErrCorrupt)
+	if err == nil || !json.Valid(data) { // only now, since it reads several MB once more
+		return fmt.Errorf("decode %s: not JSON: %w", what, ErrCorrupt)
 	}
-	return nil
+	return fmt.Errorf("decode %s: %w: %w", what, ErrUnknownCommand, err)
 }

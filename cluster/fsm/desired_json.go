@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"reflect"
-	"slices"
 
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -21,8 +20,8 @@ var noServer = map[string]Server{"": {}}
 
 const noServerText = `{"":{"id":""}}`
 
-// Encode returns the JSON of a Desired between two other texts. It is the same as that of
-// json.Marshal, which takes several times as long.
+// Encode appends the JSON of a Desired to before, and then another text. It is the same JSON as
+// that of json.Marshal, which takes several times as long.
 func (e *DesiredEncoder) Encode(before []byte, d Desired, after []byte) ([]byte, error) {
 	config, servers := d.Snapshot.Config, d.Servers
 	d.Snapshot.Config = registry.Config{}
@@ -34,7 +33,7 @@ func (e *DesiredEncoder) Encode(before []byte, d Desired, after []byte) ([]byte,
 		return nil, err
 	}
 	if len(servers) == 0 {
-		return withConfig(slices.Concat(before, data, after), config)
+		return withConfig(before, data, config, after)
 	}
 	if reflect.ValueOf(servers).Pointer() != reflect.ValueOf(e.servers).Pointer() {
 		text, err := json.Marshal(servers)
@@ -44,5 +43,5 @@ func (e *DesiredEncoder) Encode(before []byte, d Desired, after []byte) ([]byte,
 		e.servers, e.text = servers, text
 	}
 	head, tail, _ := bytes.Cut(data, []byte(noServerText)) // only numbers and the empty configuration come before it
-	return withConfig(slices.Concat(before, head, e.text, tail, after), config)
+	return withConfig(before, head, config, e.text, tail, after)
 }

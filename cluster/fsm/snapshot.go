@@ -37,7 +37,7 @@ func IsNewer(err error) bool {
 
 // EncodeSnapshot writes a state.
 func EncodeSnapshot(w io.Writer, s State) error {
-	body, err := marshalAround(s.Snapshot.Config, func(c registry.Config) any {
+	body, err := marshalAround(nil, s.Snapshot.Config, func(c registry.Config) any {
 		s.Snapshot.Config = c
 		return s
 	})

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -15,11 +16,11 @@ import (
 // it were ignored, the replicas would differ.
 
 // MarshalJSON writes a configuration.
-func (c Config) MarshalJSON() ([]byte, error) { return c.JSONBetween(nil, nil) }
+func (c Config) MarshalJSON() ([]byte, error) { return c.AppendJSON(nil) }
 
-// JSONBetween returns the JSON of a configuration between two other texts. It may have several MB,
-// which are copied only once.
-func (c Config) JSONBetween(before, after []byte) ([]byte, error) {
+// AppendJSON appends the JSON of a configuration to dst, and then some other texts. All these may
+// have several MB, which are copied only once.
+func (c Config) AppendJSON(dst []byte, after ...[]byte) ([]byte, error) {
 	known := remembered.load()
 	parts, next, fresh, err := c.marshal(known)
 	if err != nil {
@@ -28,15 +29,21 @@ func (c Config) JSONBetween(before, after []byte) ([]byte, error) {
 	if fresh {
 		remembered.latest.Store(&generations{now: next, before: known.now})
 	}
-	size := len(before) + len(after)
+	size := 0
 	for _, part := range parts {
 		size += len(part)
 	}
-	b := append(make([]byte, 0, size), before...)
-	for _, part := range parts {
-		b = append(b, part...)
+	for _, text := range after {
+		size += len(text)
 	}
-	return append(b, after...), nil
+	dst = slices.Grow(dst, size)
+	for _, part := range parts {
+		dst = append(dst, part...)
+	}
+	for _, text := range after {
+		dst = append(dst, text...)
+	}
+	return dst, nil
 }
 
 // marshal writes a configuration in parts, with what is known of its objects. It returns them as a

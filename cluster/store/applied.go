@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"weak"
 
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/registry"
@@ -37,6 +38,9 @@ type Applied struct {
 	sound fs.FileInfo
 
 	encoder fsm.DesiredEncoder
+	// buffer has the memory of the last file, which may be several MB, until the next collection of
+	// garbage. So changes that follow each other share it, and it does not count as in use.
+	buffer weak.Pointer[[]byte]
 }
 
 // NewApplied returns an Applied that saves in the state directory of a node.
@@ -45,10 +49,16 @@ func NewApplied(dir string) *Applied { return &Applied{dir: dir} }
 // Save saves the configuration that this node now runs, for its next start. After a crash at any
 // moment, LoadApplied returns either this configuration or the previous one.
 func (a *Applied) Save(desired fsm.Desired) error {
-	data, err := a.encode(desired)
+	buffer := a.buffer.Value()
+	if buffer == nil {
+		buffer = new([]byte)
+		a.buffer = weak.Make(buffer)
+	}
+	data, err := a.encode(*buffer, desired)
 	if err != nil {
 		return fmt.Errorf("save the applied configuration: %w", err)
 	}
+	*buffer = data
 	name := appliedName(a.dir)
 	if !a.isSound() {
 		// A damaged file must not take the place of a good previous one.
@@ -92,14 +102,14 @@ func (a *Applied) isSound() bool {
 	return err == nil && os.SameFile(now, a.sound) && now.Size() == a.sound.Size() && now.ModTime().Equal(a.sound.ModTime())
 }
 
-// encode returns the contents of applied.json. It puts the parts together itself, since
-// encoding/json would copy and check several MB once more.
-func (a *Applied) encode(desired fsm.Desired) ([]byte, error) {
+// encode returns the contents of applied.json, in buffer if that is large enough. It puts the parts
+// together itself, since encoding/json would copy and check several MB once more.
+func (a *Applied) encode(buffer []byte, desired fsm.Desired) ([]byte, error) {
 	head := func(sum [sha256.Size]byte) []byte {
 		return fmt.Appendf(nil, `{"format":%d,"sha256":"%x","desired":`, appliedFormat, sum)
 	}
 	blank := head([sha256.Size]byte{})
-	data, err := a.encoder.Encode(blank, desired, []byte("}"))
+	data, err := a.encoder.Encode(append(buffer[:0], blank...), desired, []byte("}"))
 	if err != nil {
 		return nil, err
 	}
