@@ -21,13 +21,13 @@ type prober struct {
 	client *tls.Client // TLS configuration of checks only; nil: as the pool
 	terms  *pool.Terms // of the servers
 
-	question question
+	question question // set only for checks that are to run: see probers
 }
 
 // newProber compiles the health check of c, using the certificates in held. programs is the
 // folder of the programs that it may run. c.Check must not be nil.
 func newProber(c Pool, held *tls.Store, terms *pool.Terms, programs string) (*prober, error) {
-	b := &prober{spec: *c.Check, terms: terms, question: questionOf(c)}
+	b := &prober{spec: *c.Check, terms: terms}
 	b.spec.Programs = programs
 	task, err := check.TaskOf(b.spec)
 	if err != nil {
@@ -109,6 +109,7 @@ func (p *Proxy) probers(config Config, terms map[way]*pool.Terms) (map[way]*prob
 			if err != nil {
 				return nil, err
 			}
+			b.question = questionOf(c.with(own))
 			made[way{c.Name, own}] = b
 		}
 	}

@@ -211,6 +211,9 @@ func compileFields(fields []Field, canonical func(string) string) []field {
 // conditionKey returns the conditions of a rule, except host and path, in a
 // canonical form.
 func (r Rule) conditionKey() string {
+	if r.HostRegex == "" && r.QueryRegex == "" && len(r.Methods)+len(r.Headers)+len(r.Cookies)+len(r.Query)+len(r.Sources) == 0 {
+		return "" // most rules have none, and to format that would take half of their time
+	}
 	fields := func(list []Field, canonical func(string) string) []string {
 		var all []string
 		for _, f := range list {
