@@ -164,8 +164,9 @@ func (a *announcement) see(p *peering) {
 	}
 }
 
-// describeRouting converts a node's BGP sessions and announcements for the API.
-func describeRouting(v *View, self Config, sessions []bgp.SessionStatus) ([]*pharosv1.SessionStatus, iter.Seq[*pharosv1.Announcement]) {
+// describeRouting converts a node's BGP sessions and announcements for the API. If brief is true,
+// the announcements have no attributes, and all use one message: there may be 40,000 of them.
+func describeRouting(v *View, self Config, sessions []bgp.SessionStatus, brief bool) ([]*pharosv1.SessionStatus, iter.Seq[*pharosv1.Announcement]) {
 	var described []*pharosv1.SessionStatus
 	for _, s := range sessions {
 		described = append(described, describeSession(s, v.Config.Neighbors))
@@ -176,8 +177,17 @@ func describeRouting(v *View, self Config, sessions []bgp.SessionStatus) ([]*pha
 			neighbors[v.Config.Neighbors[i].Name] = &v.Config.Neighbors[i]
 		}
 		words := wording{reasons: perList[Reason, []*pharosv1.Reason]{}}
+		var out *pharosv1.Announcement
 		for a := range announcements(v.Config, self, v.gate, v.Handed, sessions) {
-			if !yield(a.describe(neighbors[a.neighbor], &words)) {
+			if out == nil || !brief {
+				out = new(pharosv1.Announcement)
+			}
+			out.Vip, out.Neighbor, out.Prefix = a.vip, a.neighbor, words.prefix.of(a.route.Prefix)
+			out.Announced, out.Reasons = a.announced, words.reasons.of(a.reasons, describeReasons)
+			if !brief {
+				a.describeAttributes(out, neighbors[a.neighbor], &words)
+			}
+			if !yield(out) {
 				return
 			}
 		}
@@ -229,14 +239,11 @@ func answered(gate func(vip string, a netip.Addr) Gate, statuses []holder.Status
 	return out
 }
 
-// describe converts an announcement for the API. to is its neighbor.
-func (a announcement) describe(to *registry.Neighbor, words *wording) *pharosv1.Announcement {
+// describeAttributes adds the attributes of an announcement to its message. to is its neighbor.
+func (a announcement) describeAttributes(out *pharosv1.Announcement, to *registry.Neighbor, words *wording) {
 	r := a.route
-	out := &pharosv1.Announcement{
-		Vip: a.vip, Neighbor: a.neighbor, Prefix: words.prefix.of(r.Prefix), Announced: a.announced, Reasons: words.reasons.of(a.reasons, describeReasons),
-	}
 	if !r.NextHop.IsValid() {
-		return out
+		return
 	}
 	out.NextHop, out.Med, out.LocalPreference = words.nextHop.of(r.NextHop), r.MED, r.LocalPref
 	for _, c := range r.Communities {
@@ -248,5 +255,4 @@ func (a announcement) describe(to *registry.Neighbor, words *wording) *pharosv1.
 	if to.ASN != to.LocalASN {
 		out.AsPath = slices.Repeat([]uint32{to.LocalASN}, 1+r.Prepend)
 	}
-	return out
 }

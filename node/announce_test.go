@@ -155,7 +155,7 @@ func TestAnnouncementsInTheAPIsWords(t *testing.T) {
 	c.VIPs[0].LargeCommunities = []string{"4200000001:1:2"}
 	v := &View{Config: c, Gates: map[string]Gate{"web": {Open: true}, "dns": {Reasons: []Reason{{Code: ReasonDraining, Message: "m"}}}}}
 	sessions := []bgp.SessionStatus{{Neighbor: "tor1", Established: true, State: "established", Announced: []netip.Prefix{netip.MustParsePrefix("198.51.100.1/32")}}}
-	described, all := describeRouting(v, Config{Name: "n1", Addresses: addrs("10.0.1.2")}, sessions)
+	described, all := describeRouting(v, Config{Name: "n1", Addresses: addrs("10.0.1.2")}, sessions, false)
 	got := &pharosv1.NodeRoutingResponse{Sessions: described, Announcements: slices.Collect(all)}
 	want := &pharosv1.NodeRoutingResponse{
 		Sessions: []*pharosv1.SessionStatus{{Neighbor: "tor1", Address: "10.0.1.1", Asn: 65000, State: "established", Announced: []string{"198.51.100.1/32"}}},
@@ -183,5 +183,19 @@ func TestAnnouncementsInTheAPIsWords(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, got, protocmp.Transform()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
+	}
+
+	_, all = describeRouting(v, Config{Name: "n1", Addresses: addrs("10.0.1.2")}, sessions, true)
+	left := want.GetAnnouncements()
+	for a := range all {
+		whole := left[0]
+		brief := &pharosv1.Announcement{Vip: whole.Vip, Neighbor: whole.Neighbor, Prefix: whole.Prefix, Announced: whole.Announced, Reasons: whole.Reasons}
+		if diff := cmp.Diff(brief, a, protocmp.Transform()); diff != "" {
+			t.Errorf("in brief (-want +got):\n%s", diff)
+		}
+		left = left[1:]
+	}
+	if len(left) > 0 {
+		t.Errorf("in brief, these are missing: %v", left)
 	}
 }

@@ -163,7 +163,7 @@ func (n *Node) watchEnds(ctx context.Context) error {
 	for due := true; ; {
 		view := n.reconciler.View()
 		if due || view.Revision != looked {
-			noticeEnds(n.logger, told, n.proxy.Summary().Certificates, time.Now())
+			noticeEnds(n.logger, told, n.proxy.Certificates(), time.Now())
 			due, looked = false, view.Revision
 		}
 		select {

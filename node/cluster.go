@@ -132,9 +132,9 @@ func (a nodeAPI) Status(context.Context) *pharosv1.NodeStatusResponse { return a
 
 func (a nodeAPI) Changes() <-chan struct{} { return a.n.reconciler.View().replaced }
 
-func (a nodeAPI) Routing(context.Context) ([]*pharosv1.SessionStatus, iter.Seq[*pharosv1.Announcement]) {
+func (a nodeAPI) Routing(_ context.Context, brief bool) ([]*pharosv1.SessionStatus, iter.Seq[*pharosv1.Announcement]) {
 	view := a.n.reconciler.View()
-	sessions, routed := describeRouting(view, a.n.config, a.n.speaker.Status())
+	sessions, routed := describeRouting(view, a.n.config, a.n.speaker.Status(), brief)
 	return sessions, func(yield func(*pharosv1.Announcement) bool) {
 		for one := range routed {
 			if !yield(one) {
@@ -180,7 +180,7 @@ func (n *Node) status() *pharosv1.NodeStatusResponse {
 	v := n.reconciler.View()
 	out := withARP(describe(v, n.reconciler.traffic(), n.speaker.Status()), n.holder.Status())
 	withDataplanes(out, v.Config, n.forwarding.Status())
-	out.Certificates = n.certificates(v, n.proxy.Summary().Certificates)
+	out.Certificates = n.certificates(v, n.proxy.Certificates())
 	withNames(out, v.Config, withRows(v.Desired.Rows, n.store.State().Follow, n.names.Result))
 	out.Name, out.SoftwareVersion, out.Started = n.config.Name, n.opts.Version, timestamppb.New(n.started)
 	out.CertificateEnds, out.AuthorityEnds = timestamppb.New(n.identity.NotAfter()), timestamppb.New(n.identity.AuthorityEnds())

@@ -15,7 +15,6 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api"
 	"github.com/pharos-lb/pharos/cluster/member"
 	"github.com/pharos-lb/pharos/node/holder"
-	"github.com/pharos-lb/pharos/proxy"
 )
 
 // clockTolerance is how much the members' clocks may differ before status shows a warning.
@@ -92,8 +91,7 @@ func gossipPortFree(address string) error {
 func (n *Node) meta() member.Meta {
 	v := n.reconciler.View()
 	held := n.holder.Status()
-	// The heartbeats do not need the state of the proxy, which is large if there are many servers.
-	status := withARP(describe(v, proxy.Status{}, n.speaker.Status()), held)
+	status := withARP(describeVIPs(v, n.speaker.Status()), held)
 	m := member.Meta{
 		Control: n.config.Address, Addresses: texts(n.config.Addresses),
 		Ready: ready(status), Draining: status.Draining, AppliedVersion: status.AppliedVersion, Load: loadPerCore(), Memory: n.memory,

@@ -46,10 +46,10 @@ func TestNeighborsWithEqualRoutesShareThem(t *testing.T) {
 }
 
 // describeAll returns a function that describes all announcements, and returns their number.
-func describeAll(plan *routePlan, self Config) func() int {
+func describeAll(plan *routePlan, self Config) func(brief bool) int {
 	view := &View{Config: plan.of.Snapshot.Config, Handed: &plan.all}
-	return func() (count int) {
-		_, all := describeRouting(view, self, nil)
+	return func(brief bool) (count int) {
+		_, all := describeRouting(view, self, nil, brief)
 		for range all {
 			count++
 		}
@@ -59,8 +59,11 @@ func describeAll(plan *routePlan, self Config) func() int {
 
 func TestAnAnnouncementIsDescribedWithFewAllocations(t *testing.T) {
 	describe := describeAll(manyNeighbors(t, 20))
-	if each := testing.AllocsPerRun(1, func() { describe() }) / float64(describe()); each > 3 {
+	if each := testing.AllocsPerRun(1, func() { describe(false) }) / float64(describe(false)); each > 3 {
 		t.Errorf("%.1f allocations for each, want at most 3", each)
+	}
+	if each := testing.AllocsPerRun(1, func() { describe(true) }) / float64(describe(true)); each >= 1 {
+		t.Errorf("%.1f allocations for each brief one, want less than 1", each)
 	}
 }
 
@@ -69,6 +72,6 @@ func BenchmarkRouting(b *testing.B) {
 	describe := describeAll(manyNeighbors(b, 200))
 	b.ReportAllocs()
 	for b.Loop() {
-		describe()
+		describe(true)
 	}
 }

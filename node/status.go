@@ -20,24 +20,11 @@ import (
 // describe converts the status of the node's parts for the API. It is a pure function. The
 // caller adds what concerns the process itself (name, version, warnings).
 func describe(v *View, ps proxy.Status, sessions []bgp.SessionStatus) *pharosv1.NodeStatusResponse {
-	out := &pharosv1.NodeStatusResponse{
-		AppliedVersion: v.Version,
-		Revision:       v.Revision,
-		Draining:       v.Draining,
-		Engine:         ps.Engine,
-		Connections:    int64(ps.Connections),
-		InFlight:       int64(ps.InFlight),
-		Warnings:       slices.Concat(v.Warnings, ps.Warnings),
-	}
-	if v.Failure != nil {
-		out.ApplyError = v.Failure.Error()
-	}
+	out := describeVIPs(v, sessions)
+	out.Engine, out.Connections, out.InFlight = ps.Engine, int64(ps.Connections), int64(ps.InFlight)
+	out.Warnings = slices.Concat(v.Warnings, ps.Warnings)
 	for _, s := range sessions {
 		out.Sessions = append(out.Sessions, describeSession(s, v.Config.Neighbors))
-	}
-	carriers := carriersOf(sessions)
-	for _, vip := range v.Config.VIPs {
-		out.Vips = append(out.Vips, describeVIP(vip, v.Gates[vip.Name], sessions, carriers))
 	}
 	for _, l := range ps.Listeners {
 		out.Listeners = append(out.Listeners, &pharosv1.ListenerStatus{
@@ -50,6 +37,20 @@ func describe(v *View, ps proxy.Status, sessions []bgp.SessionStatus) *pharosv1.
 		if p.Warning != "" {
 			out.Warnings = append(out.Warnings, "pool "+p.Name+": "+p.Warning)
 		}
+	}
+	return out
+}
+
+// describeVIPs returns the part of describe that says whether the node is ready: what it runs, and
+// the state of its VIPs.
+func describeVIPs(v *View, sessions []bgp.SessionStatus) *pharosv1.NodeStatusResponse {
+	out := &pharosv1.NodeStatusResponse{AppliedVersion: v.Version, Revision: v.Revision, Draining: v.Draining}
+	if v.Failure != nil {
+		out.ApplyError = v.Failure.Error()
+	}
+	carriers := carriersOf(sessions)
+	for _, vip := range v.Config.VIPs {
+		out.Vips = append(out.Vips, describeVIP(vip, v.Gates[vip.Name], sessions, carriers))
 	}
 	return out
 }

@@ -28,7 +28,8 @@ func probeTargets(c registry.Config) []probe.Target {
 		if *v.Probe.Interval == 0 {
 			continue
 		}
-		for _, l := range c.Listeners {
+		for i := range c.Listeners {
+			l := &c.Listeners[i]
 			if l.VIP != v.Name {
 				continue
 			}

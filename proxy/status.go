@@ -22,6 +22,9 @@ func (p *Proxy) Status() Status { return p.status(true) }
 // thousands of servers it takes a small part of the time.
 func (p *Proxy) Summary() Status { return p.status(false) }
 
+// Certificates returns only the certificates of Status, without a look at any server.
+func (p *Proxy) Certificates() []CertificateStatus { return p.certificates.Ends() }
+
 func (p *Proxy) status(servers bool) Status {
 	p.mu.RLock()
 	defer p.mu.RUnlock()

@@ -276,7 +276,7 @@ func (n *fakeNode) report(status *pharosv1.NodeStatusResponse) {
 	n.changed = make(chan struct{})
 }
 
-func (n *fakeNode) Routing(context.Context) ([]*pharosv1.SessionStatus, iter.Seq[*pharosv1.Announcement]) {
+func (n *fakeNode) Routing(context.Context, bool) ([]*pharosv1.SessionStatus, iter.Seq[*pharosv1.Announcement]) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.routing.GetSessions(), slices.Values(n.routing.GetAnnouncements())

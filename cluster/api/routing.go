@@ -71,7 +71,7 @@ func (s *Server) nodeRouting(ctx context.Context, member LiveMember, request *ph
 
 // NodeRouting implements pharosv1.PeerServer.
 func (s *Server) NodeRouting(ctx context.Context, request *pharosv1.RoutingRequest) (*pharosv1.NodeRoutingResponse, error) {
-	sessions, all := s.node.Routing(ctx)
+	sessions, all := s.node.Routing(ctx, request.GetBrief())
 	answer := &pharosv1.NodeRoutingResponse{Node: s.identity.Name()}
 	asked := func(want, name string) bool { return want == "" || want == name }
 	announcements := func(yield func(*pharosv1.Announcement) bool) {

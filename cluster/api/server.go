@@ -79,7 +79,9 @@ type Node interface {
 	Trial(id string) *pharosv1.NodeTrialResponse
 	// Routing returns the node's BGP sessions, and what the node announces on them. There may be
 	// 40,000 announcements, of which most callers keep little.
-	Routing(ctx context.Context) ([]*pharosv1.SessionStatus, iter.Seq[*pharosv1.Announcement])
+	// If brief is true, the announcements need no attributes, and each need be valid only until
+	// the next one comes.
+	Routing(ctx context.Context, brief bool) ([]*pharosv1.SessionStatus, iter.Seq[*pharosv1.Announcement])
 	// WaitApplied waits until the node runs the revision or a later one. If the node finds that
 	// it cannot run it, WaitApplied returns as well, and applyError gives the reason. err is
 	// the error of ctx.
