@@ -49,7 +49,7 @@ func applyViewOf(answer *pharosv1.ApplyResponse) applyView {
 }
 
 func changeViews(changes []*pharosv1.Change) []changeView {
-	views := []changeView{}
+	views := make([]changeView, 0, len(changes))
 	for _, c := range changes {
 		views = append(views, changeView{Kind: c.GetKind(), Name: c.GetName(), Action: c.GetAction(), Fields: c.GetFields()})
 	}

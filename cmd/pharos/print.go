@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -81,21 +82,21 @@ var needsQuotes = regexp.MustCompile(`[[:cntrl:]]|^[?.]|^[0-9]+(:[0-9]+)+$`)
 
 // row writes one line of a table. A text with tabs or line breaks stays in its cell.
 func row(w io.Writer, cells ...any) {
+	line := make([]byte, 0, 128)
 	for i, cell := range cells {
 		if i > 0 {
-			fmt.Fprint(w, "\t")
+			line = append(line, '\t')
 		}
-		text := fmt.Sprint(cell)
+		text, is := cell.(string)
+		if !is {
+			text = fmt.Sprint(cell)
+		}
 		if _, heading := cell.(wide); !heading {
 			text = top.Printable(strings.ReplaceAll(text, "\n", " "), "")
 		}
-		if text != "" {
-			fmt.Fprint(w, text)
-		} else {
-			fmt.Fprint(w, "-")
-		}
+		line = append(line, cmp.Or(text, "-")...)
 	}
-	fmt.Fprintln(w)
+	_, _ = w.Write(append(line, '\n'))
 }
 
 func yesNo(b bool) string {

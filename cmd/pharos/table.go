@@ -63,25 +63,25 @@ func layOut(out io.Writer, text string, all bool) error {
 }
 
 // narrow returns a table without the columns for `-o wide`, and breaks its cells so that
-// lines fit into tableWidth, if the words are short enough.
+// lines fit into tableWidth, if the words are short enough. It reuses the memory of the table.
 func narrow(table [][]string) [][]string {
 	if len(table) == 0 {
 		return nil
 	}
-	var kept [][]string
-	for _, cells := range table {
-		var some []string
+	headings := slices.Clone(table[0])
+	for r, cells := range table {
+		kept := cells[:0]
 		for i, cell := range cells {
-			if i >= len(table[0]) || !strings.HasPrefix(table[0][i], wideMark) {
-				some = append(some, cell)
+			if i >= len(headings) || !strings.HasPrefix(headings[i], wideMark) {
+				kept = append(kept, cell)
 			}
 		}
-		kept = append(kept, some)
+		table[r] = kept
 	}
-	widths := fitting(kept)
-	var lines [][]string
-	for _, cells := range kept {
-		lines = append(lines, broken(cells, widths)...)
+	widths := fitting(table)
+	lines := make([][]string, 0, len(table))
+	for _, cells := range table {
+		lines = appendBroken(lines, cells, widths)
 	}
 	return lines
 }
@@ -94,6 +94,9 @@ func fitting(table [][]string) []int {
 		for i, cell := range cells {
 			if i == len(widths) {
 				widths, words = append(widths, 0), append(words, 0)
+			}
+			if len(cell) <= words[i] {
+				continue // it cannot be longer than what the column has
 			}
 			widths[i] = max(widths[i], utf8.RuneCountInString(cell))
 			for word := range strings.FieldsSeq(cell) {
@@ -120,28 +123,30 @@ func fitting(table [][]string) []int {
 	return widths
 }
 
-// broken breaks the cells of a row between words, so that they fit into the widths.
-func broken(cells []string, widths []int) [][]string {
-	rows := [][]string{make([]string, len(cells))}
+// appendBroken appends the lines of a row to lines. It breaks the cells between words, so that they
+// fit into the widths, and changes them in doing so.
+func appendBroken(lines [][]string, cells []string, widths []int) [][]string {
+	first := len(lines)
+	lines = append(lines, cells)
 	for i, cell := range cells {
 		if utf8.RuneCountInString(cell) <= widths[i] {
-			rows[0][i] = cell
 			continue
 		}
-		at := 0
+		at := first
+		cells[i] = ""
 		for word := range strings.FieldsSeq(cell) {
-			switch line := rows[at][i]; {
+			switch line := lines[at][i]; {
 			case line == "":
-				rows[at][i] = word
+				lines[at][i] = word
 			case utf8.RuneCountInString(line)+1+utf8.RuneCountInString(word) <= widths[i]:
-				rows[at][i] = line + " " + word
+				lines[at][i] = line + " " + word
 			default:
-				if at++; at == len(rows) {
-					rows = append(rows, make([]string, len(cells)))
+				if at++; at == len(lines) {
+					lines = append(lines, make([]string, len(cells)))
 				}
-				rows[at][i] = word
+				lines[at][i] = word
 			}
 		}
 	}
-	return slices.Clip(rows)
+	return lines
 }

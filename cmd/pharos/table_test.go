@@ -113,3 +113,18 @@ func TestDefaultViewsFitInAHundredColumns(t *testing.T) {
 		t.Error("no golden has a table")
 	}
 }
+
+// BenchmarkTableOfServers measures what "pharos status" takes to print 10,000 servers.
+func BenchmarkTableOfServers(b *testing.B) {
+	b.ReportAllocs()
+	for b.Loop() {
+		var rows, out strings.Builder
+		row(&rows, "POOL/SERVER", "ADDRESS", "STATE", "WEIGHT", wide("BACKUP"), "IN FLIGHT", wide("CONNECTIONS"), "LAST CHECK")
+		for i := range 10000 {
+			row(&rows, "pool500/s5", "127.1.20.6:8080", "healthy", 1, "no", 0, i, "ok")
+		}
+		if err := layOut(&out, rows.String(), false); err != nil {
+			b.Fatal(err)
+		}
+	}
+}

@@ -152,9 +152,13 @@ func vipOf(v *pharosv1.VIPStatus) vipView {
 func reasonsOf(list []*pharosv1.Reason) []reasonView {
 	var views []reasonView
 	for _, r := range list {
-		views = append(views, reasonView{Code: r.GetCode(), Message: r.GetMessage(), Since: stamp(r.GetSince())})
+		views = append(views, reasonOf(r))
 	}
 	return views
+}
+
+func reasonOf(r *pharosv1.Reason) reasonView {
+	return reasonView{Code: r.GetCode(), Message: r.GetMessage(), Since: stamp(r.GetSince())}
 }
 
 func sessionsOf(list []*pharosv1.SessionStatus) []sessionView {
@@ -169,7 +173,7 @@ func sessionsOf(list []*pharosv1.SessionStatus) []sessionView {
 }
 
 func poolOf(p *pharosv1.PoolStatus) poolView {
-	view := poolView{Name: p.GetName(), Healthy: p.GetHealthy(), Servers: []serverView{}}
+	view := poolView{Name: p.GetName(), Healthy: p.GetHealthy(), Servers: make([]serverView, 0, len(p.GetServers()))}
 	for _, s := range p.GetServers() {
 		view.Servers = append(view.Servers, serverView{
 			ID: s.GetId(), Name: s.GetName(), Address: s.GetAddress(), Weight: s.GetWeight(), Backup: s.GetBackup(),

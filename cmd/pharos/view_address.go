@@ -79,12 +79,17 @@ func (v *vipView) take(routes vipRoutes) {
 			continue // the address has no announcements: the reasons of the VIP explain that
 		}
 		for _, r := range mine {
-			for _, reason := range reasonsOf(r.GetReasons()) {
-				if one.Announced && slices.Contains(byDesign, node.ReasonCode(reason.Code)) {
+			for _, why := range r.GetReasons() {
+				code := node.ReasonCode(why.GetCode())
+				if one.Announced && slices.Contains(byDesign, code) {
 					continue
 				}
-				if slices.Contains(ofNeighbor, node.ReasonCode(reason.Code)) {
+				reason := reasonOf(why)
+				if slices.Contains(ofNeighbor, code) {
 					reason.Message = "to " + r.GetNeighbor() + ": " + reason.Message
+				}
+				if one.Reasons == nil {
+					one.Reasons = make([]reasonView, 0, len(mine)) // usually there is one for each neighbor
 				}
 				one.Reasons = append(one.Reasons, reason)
 			}
@@ -92,7 +97,11 @@ func (v *vipView) take(routes vipRoutes) {
 		one.Reasons = distinct(one.Reasons)
 		v.AddressStatus = append(v.AddressStatus, one)
 	}
-	if v.open && !v.Announcing {
+	switch {
+	case !v.open || v.Announcing:
+	case len(v.Reasons) == 0 && len(v.AddressStatus) == 1:
+		v.Reasons = slices.Clip(v.AddressStatus[0].Reasons) // these are distinct already
+	default:
 		for _, one := range v.AddressStatus {
 			v.Reasons = append(v.Reasons, one.Reasons...)
 		}

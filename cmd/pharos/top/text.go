@@ -11,6 +11,13 @@ import (
 // Printable returns text without anything that could change the terminal: control characters and invisible ones become
 // question marks, but for those in kept. All text from elsewhere goes through it.
 func Printable(text, kept string) string {
+	at := 0
+	for at < len(text) && (text[at] >= ' ' && text[at] <= '~' || text[at] < ' ' && strings.IndexByte(kept, text[at]) >= 0) {
+		at++
+	}
+	if at == len(text) {
+		return text // the usual case, in which no character need be looked up
+	}
 	return strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) && !strings.ContainsRune(kept, r) {
 			return '?'
