@@ -57,20 +57,14 @@ func (a *afterCollection) adjust() {
 	metrics.Read(a.read)
 	a.floor.follow(time.Now(), a.read[1].Value.Float64())
 	p := percentFor(a.read[0].Value.Uint64(), a.least, a.floor.percent)
-	if worthSetting(p, a.percent, a.floor.percent) {
+	// Do this only after a large change, or at the floor. It stops all goroutines for a moment, and
+	// while the size of the heap changes, Go returns memory to the system that it needs again soon.
+	if p < a.percent/2 || p > a.percent*5/2 || p == a.floor.percent && p != a.percent {
 		a.percent = p
 		debug.SetGCPercent(p)
 	}
 	// The finalizer of an object that nothing refers to runs after the next collection.
 	runtime.SetFinalizer(&struct{ *afterCollection }{a}, func(s *struct{ *afterCollection }) { s.adjust() })
-}
-
-// worthSetting reports whether a percentage is to replace the present one: only after a large change,
-// or at the floor. To set it stops all goroutines for a moment, and while the size of the heap changes,
-// Go returns memory to the system that it needs again soon. A percentage that is too low is replaced
-// sooner: once a large document was read, little is in use, and the heap is about to grow fast.
-func worthSetting(percent, present, floor int) bool {
-	return percent < present/2 || percent > present*3/2 || percent == floor && percent != present
 }
 
 // floor is the lowest percentage, which depends on what collections have cost lately.

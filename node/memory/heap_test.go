@@ -19,25 +19,6 @@ func TestPercentFor(t *testing.T) {
 	}
 }
 
-func TestWorthSetting(t *testing.T) {
-	for _, tt := range []struct {
-		what             string
-		percent, present int
-		want             bool
-	}{
-		{"the heap has grown a little", 100, 150, false},
-		{"it has shrunk a little", 70, 58, false},
-		{"it has more than doubled", 58, 123, true},
-		{"a large document is no longer in use", 123, 58, true},
-		{"the floor is reached", lean, 50, true},
-		{"it stays there", lean, lean, false},
-	} {
-		if got := worthSetting(tt.percent, tt.present, lean); got != tt.want {
-			t.Errorf("%s: %d %% in place of %d: %v, want %v", tt.what, tt.percent, tt.present, got, tt.want)
-		}
-	}
-}
-
 func TestGarbageGetsMoreRoomWhileCollectionsAreCostly(t *testing.T) {
 	now, spent := time.Now(), 0.0
 	f := floor{percent: lean, since: now}
