@@ -195,9 +195,10 @@ func (r *run) takeKernel(ctx context.Context) {
 	var forwards, steers bool
 	look := func(context.Context) {
 		k := &r.reconciler.kernel
-		forwards = !k.waits && k.told && (k.table == nil || k.fault != nil || k.forwarding.Ready())
+		blank := r.reconciler.running == nil // a node without a configuration has nothing to load
+		forwards = blank || !k.waits && k.told && (k.table == nil || k.fault != nil || k.forwarding.Ready())
 		k.waits, k.inherited = false, !forwards
-		steers = r.reconciler.running == nil || !r.reconciler.running.Snapshot.Config.EffectiveSteering().On() || r.steering.Ready()
+		steers = blank || !r.reconciler.running.Snapshot.Config.EffectiveSteering().On() || r.steering.Ready()
 	}
 	if !await(ctx, kernelLimit, func() bool { return r.reconciler.do(ctx, look) != nil || forwards && steers }) {
 		r.logger.Warn("not all programs are loaded into the kernel yet: forwarded connections may be cut", "waited", kernelLimit)

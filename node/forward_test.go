@@ -94,6 +94,18 @@ func forwardingFor(t *testing.T) (*fakeKernel, *reconciler) {
 	return k, r
 }
 
+func TestAnUpgradeWithoutAConfigurationWaitsForNoProgram(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, reconciler := forwardingFor(t)
+		r := &run{Node: &Node{reconciler: reconciler, logger: reconciler.logger}}
+		began := time.Now()
+		r.takeKernel(t.Context())
+		if waited := time.Since(began); waited > 0 {
+			t.Errorf("it has waited for %v", waited)
+		}
+	})
+}
+
 func TestTheProxyServesUntilTheKernelForwards(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k, r := forwardingFor(t)
