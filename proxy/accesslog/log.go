@@ -11,8 +11,11 @@ import (
 
 const (
 	// bufferSize is the number of bytes that a Buffer collects before it passes them to
-	// the Log.
-	bufferSize = 32 << 10
+	// the Log. Each time, a thread has to wake up. With a quarter of this size, a small request
+	// took 4 % more CPU time.
+	bufferSize = 128 << 10
+	// firstSize is the room of a new buffer. Only those of busy listeners grow.
+	firstSize = 36 << 10
 	// waiting is how many full buffers may wait for a sink.
 	waiting = 64
 	// patience is the timeout of a write to something that nobody reads. After it, the sink
@@ -135,7 +138,7 @@ func (b *Buffer) Add(r *Record) {
 		select {
 		case b.b = <-b.log.spare:
 		default:
-			b.b = &block{text: make([]byte, 0, bufferSize+4<<10)}
+			b.b = &block{text: make([]byte, 0, firstSize)}
 		}
 	}
 	to := b.b
