@@ -196,9 +196,6 @@ func (r *ring) enter(w await) unix.Errno {
 	return errno
 }
 
-// ready is the number of available completions.
-func (r *ring) ready() uint32 { return atomic.LoadUint32(r.cqTail) - *r.cqHead }
-
 // pop removes and returns the next completion, if there is one.
 func (r *ring) pop() (cqe, bool) {
 	head := *r.cqHead
