@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -36,7 +35,9 @@ func (c Config) AppendJSON(dst []byte, after ...[]byte) ([]byte, error) {
 	for _, text := range after {
 		size += len(text)
 	}
-	dst = slices.Grow(dst, size)
+	if cap(dst)-len(dst) < size { // with the race detector, slices.Grow would allocate twice
+		dst = append(make([]byte, 0, len(dst)+size+size/64), dst...) // a buffer that is used again has room for a small change
+	}
 	for _, part := range parts {
 		dst = append(dst, part...)
 	}
