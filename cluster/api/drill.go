@@ -283,10 +283,14 @@ func (s *Server) faultOn(ctx context.Context, node string, request *pharosv1.Nod
 	member := live[i]
 	connect, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
+	reach := s.peers.ready
+	if request.GetDryRun() { // one drill may follow another at once, and a refusal would be final
+		reach = s.peers.insist
+	}
 	// If a connection was lost while packets were dropped, as in drills, this only shows at the
 	// next call. So the call is repeated once, unless it injects a fault.
 	for again := request.GetInject() == nil || request.GetDryRun(); ; again = false {
-		conn, err := s.peers.ready(connect, member.Name, member.Control)
+		conn, err := reach(connect, member.Name, member.Control)
 		if err != nil {
 			return nil, status.Error(codes.Unavailable, err.Error())
 		}

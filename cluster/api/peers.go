@@ -102,6 +102,21 @@ func (p *peers) ready(ctx context.Context, name, address string) (*grpc.ClientCo
 	}
 }
 
+// insistence is how often insist tries, which together takes up to two seconds.
+const insistence = 4
+
+// insist is like ready, but also reaches a node whose partition has just ended. An attempt that began
+// before the end has lost its SYN, which the kernel repeats only after a second, and gRPC makes no other
+// attempt meanwhile.
+func (p *peers) insist(ctx context.Context, name, address string) (conn *grpc.ClientConn, err error) {
+	for range insistence {
+		if conn, err = p.ready(ctx, name, address); err == nil {
+			break
+		}
+	}
+	return conn, err
+}
+
 func (p *peers) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -2,6 +2,8 @@ package api
 
 import (
 	"context"
+	"errors"
+	"net"
 	"testing"
 
 	"google.golang.org/grpc/connectivity"
@@ -29,5 +31,30 @@ func TestANodeIsTriedAnewForTheNextQuestion(t *testing.T) {
 	}
 	if state := conn.GetState(); state != connectivity.Ready {
 		t.Errorf("the connection is %v", state)
+	}
+}
+
+func TestWhoInsistsOutlastsAnAttemptThatFails(t *testing.T) {
+	h := newHouse(t, "n2")
+	p := newPeers(h.members["n1"].identity)
+	p.reconnect = patience
+	defer p.close()
+	address := freeport.Local(t).String()
+	deaf, err := net.Listen("tcp", address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	reached := make(chan error, 1)
+	go func() {
+		_, err := p.insist(t.Context(), "n2", address)
+		reached <- err
+	}()
+	attempt, err := deaf.Accept()
+	if err := errors.Join(err, deaf.Close()); err != nil {
+		t.Fatal(err)
+	}
+	newRelayAt(t, address, h.members["n2"].address)
+	if err := errors.Join(attempt.Close(), <-reached); err != nil {
+		t.Error(err)
 	}
 }
