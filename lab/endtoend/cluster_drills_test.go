@@ -276,6 +276,16 @@ func TestDrillsOfAClusterThatEndEarly(t *testing.T) {
 	a.passes(a.drill("drain", "--node", "n2")) // nothing is left that would refuse the next drill
 }
 
+// TestEachNodeOfAClusterGoesOnInANewProcess has a lab of its own, since the router must keep all next hops while the new
+// processes keep the machine busy.
+func TestEachNodeOfAClusterGoesOnInANewProcess(t *testing.T) {
+	tight(t)
+	a := newAnn(t, bringUp(t, "renews", "--topology", withPatientBFD(t)), "10.0.1.2")
+	a.allowed()
+	a.awaitReady()
+	a.passes(append(a.drill("rolling-upgrade", a.watched()...), "--max-failed", "0", lateIsAnswered))
+}
+
 // TestDrillsOfACluster has nodes break themselves.
 func TestDrillsOfACluster(t *testing.T) {
 	tight(t)
@@ -323,10 +333,6 @@ func TestDrillsOfACluster(t *testing.T) {
 				t.Errorf("nothing of %s in the report:\n%s", n, out)
 			}
 		}
-	})
-	t.Run("each node goes on in a new process", func(t *testing.T) {
-		a.awaitReady()
-		a.passes(append(a.drill("rolling-upgrade", a.watched()...), "--max-failed", "0", lateIsAnswered))
 	})
 	t.Run("the router ends a session", func(t *testing.T) {
 		a.awaitReady()
