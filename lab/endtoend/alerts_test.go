@@ -47,7 +47,7 @@ func TestAlertsFireInTheirDrillsOfCapacity(t *testing.T) {
 
 // TestAlertsFireInTheirDrillsByARP does the same in the lab without a router.
 func TestAlertsFireInTheirDrillsByARP(t *testing.T) {
-	patient(t)
+	tight(t)
 	s := bringUp(t, "alertsarp", "--topology", "l2")
 	s.alertsFire(s.prometheus(`"10.0.50.11:9090", "10.0.50.12:9090", "10.0.50.13:9090"`), []alerting{
 		{drill: "arp-conflict --after 5s", want: []string{"PharosVIPConflict"}},

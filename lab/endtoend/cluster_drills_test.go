@@ -220,7 +220,7 @@ func (a ann) awaitWell() {
 // TestDrillsOfAClusterByARP has the node that answers for the VIP break itself, as far as
 // clients can tell.
 func TestDrillsOfAClusterByARP(t *testing.T) {
-	patient(t)
+	tight(t)
 	s := bringUp(t, "breaksarp", "--topology", "l2")
 	a := newAnn(t, s, "10.0.50.11")
 	a.allowed()

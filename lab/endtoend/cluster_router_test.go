@@ -117,7 +117,7 @@ func (a ann) killedAtRouter(argv []string, then func(), hops ...string) {
 
 // TestDrillsOfAClustersRouter has the router break itself. No node takes part.
 func TestDrillsOfAClustersRouter(t *testing.T) {
-	patient(t)
+	tight(t)
 	s := bringUp(t, "breakstor")
 	shims := s.torByFRR()
 	a := newAnn(t, s, "10.0.1.2")

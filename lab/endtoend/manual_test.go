@@ -23,7 +23,7 @@ const (
 // A reader of the manual copies what stands there, and it works: this test does the same,
 // word for word, with a real router.
 func TestTheManualsRouters(t *testing.T) {
-	patient(t)
+	tight(t)
 	kernel := section(t, page, "## The router's kernel", "## FRR")
 	frr, bird := kernel+section(t, page, "## FRR", "## BIRD"), kernel+section(t, page, "## BIRD", "")
 	for i, tt := range []struct {
@@ -37,7 +37,7 @@ func TestTheManualsRouters(t *testing.T) {
 		{"another BIRD", "bird", bird, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			patient(t)
+			tight(t)
 			var flags []string
 			if tt.another {
 				if routerFrom() == "" {
