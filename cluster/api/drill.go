@@ -284,7 +284,7 @@ func (s *Server) faultOn(ctx context.Context, node string, request *pharosv1.Nod
 	connect, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	reach := s.peers.ready
-	if request.GetDryRun() { // one drill may follow another at once, and a refusal would be final
+	if request.GetDryRun() { // a drill may begin right after the partition of the last one has ended
 		reach = s.peers.insist
 	}
 	// If a connection was lost while packets were dropped, as in drills, this only shows at the

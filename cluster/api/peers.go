@@ -102,7 +102,7 @@ func (p *peers) ready(ctx context.Context, name, address string) (*grpc.ClientCo
 	}
 }
 
-// insistence is how often insist tries, which together takes up to two seconds.
+// insistence is the number of tries of insist. Together they take about two seconds.
 const insistence = 4
 
 // insist is like ready, but also reaches a node whose partition has just ended. An attempt that began

@@ -48,7 +48,7 @@ const (
 	busyRounds = 32
 	busyGap    = 5 * time.Millisecond
 	// A busy loop is crowded while this many connections receive data within
-	// crowdWindow. A few clients do not pay for a yield with their latency.
+	// crowdWindow. With fewer connections, a yield would only add latency.
 	crowd       = 8
 	crowdWindow = time.Millisecond
 )
