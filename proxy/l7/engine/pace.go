@@ -51,6 +51,9 @@ const (
 	// crowdWindow. With fewer connections, a yield would only add latency.
 	crowd       = 8
 	crowdWindow = time.Millisecond
+	// Splicing this many bytes is about as much work as a connection that
+	// receives a message, and counts as one.
+	splicedAsOne = 32 << 10
 )
 
 // Pace chooses how a loop waits, by how much it has had to do lately.
@@ -73,6 +76,9 @@ func (p *Pace) Seen(mark *uint32) {
 		p.active++
 	}
 }
+
+// Spliced records that n bytes were spliced.
+func (p *Pace) Spliced(n int) { p.active += n / splicedAsOne }
 
 // Next returns how the loop waits if it has to. It must be called after each
 // round, with the loop's time.

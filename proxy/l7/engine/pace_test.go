@@ -44,6 +44,22 @@ func TestALoopWaitsByHowMuchItHasHadToDo(t *testing.T) {
 	}
 }
 
+func TestALoopThatSplicesMuchIsCrowded(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	for size, want := range map[int]Wait{64 << 10: Hold, 1 << 20: Yield} {
+		var p Pace
+		var got Wait
+		for range 100 {
+			p.Spliced(size)
+			got = p.Next(p.last + time.Millisecond)
+		}
+		p.End()
+		if got != want {
+			t.Errorf("with %d bytes in each millisecond, the wait is %d, want %d", size, got, want)
+		}
+	}
+}
+
 func TestWaitingLoopsNeverKeepTheLastP(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
 	var first, second Pace

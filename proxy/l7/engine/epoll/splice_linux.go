@@ -41,6 +41,7 @@ func (c *conn) orphan() {
 func (c *conn) pump() {
 	d, read := c.to, c.readable && !c.paused
 	moved, why, errno := c.stream.Move(&c.loop.pipes, c.fd, d.fd, read)
+	c.loop.pace.Spliced(moved)
 	switch why {
 	case splice.Unsent:
 		c.orphan()

@@ -3,15 +3,21 @@
 package splice
 
 import (
+	"sync/atomic"
+
 	"golang.org/x/sys/unix"
 
 	"github.com/pharos-lb/pharos/proxy/l7/engine/socket"
 )
 
 const (
-	// pipeSize is the requested size of a pipe. The kernel may provide less
-	// (pipe(7)).
-	pipeSize = 256 << 10
+	// These are the requested sizes of pipes. The kernel may provide less. Large
+	// pipes take a fifth less CPU time for a fast stream. But all pipes of a user
+	// without privileges may have only 64 MiB together (pipe(7)), so a process has
+	// at most maxLarge of them.
+	usualSize = 256 << 10
+	largeSize = 1 << 20
+	maxLarge  = 16
 	// keptPipes is the maximum number of empty pipes that a loop keeps. Each
 	// needs two descriptors.
 	keptPipes = 16
@@ -19,10 +25,10 @@ const (
 	// keeps its pipe full, which uses kernel memory. Above this limit, data is
 	// copied instead of spliced.
 	maxFull = 64
-	// maxRounds limits how many times a pipe is filled before other connections
-	// have their turn.
-	maxRounds = 4
 )
+
+// large is the number of large pipes of all loops.
+var large atomic.Int32
 
 // Pipes has the pipes of one loop, through which data passes. The zero value is
 // ready to use.
@@ -36,8 +42,9 @@ type Pipes struct {
 }
 
 type pipe struct {
-	r, w int
-	held int // number of bytes in the pipe
+	r, w  int
+	held  int // number of bytes in the pipe
+	large bool
 }
 
 // Usable reports whether a stream may begin.
@@ -57,6 +64,21 @@ func (p *Pipes) Close() {
 func (p *pipe) close() {
 	_ = unix.Close(p.r)
 	_ = unix.Close(p.w)
+	if p.large {
+		large.Add(-1)
+	}
+}
+
+// grow makes a new pipe as large as it may be.
+func (p *pipe) grow() {
+	if large.Add(1) <= maxLarge {
+		if _, err := unix.FcntlInt(uintptr(p.w), unix.F_SETPIPE_SZ, largeSize); err == nil {
+			p.large = true
+			return
+		}
+	}
+	large.Add(-1)
+	_, _ = unix.FcntlInt(uintptr(p.w), unix.F_SETPIPE_SZ, usualSize)
 }
 
 // take returns an empty pipe, or nil.
@@ -74,9 +96,10 @@ func (p *Pipes) take() *pipe {
 	if unix.Pipe2(fds[:], unix.O_NONBLOCK|unix.O_CLOEXEC) != nil {
 		return nil
 	}
-	_, _ = unix.FcntlInt(uintptr(fds[1]), unix.F_SETPIPE_SZ, pipeSize)
+	one := &pipe{r: fds[0], w: fds[1]}
+	one.grow()
 	p.full++
-	return &pipe{r: fds[0], w: fds[1]}
+	return one
 }
 
 // give returns a pipe from take.
@@ -138,11 +161,10 @@ const (
 	Unsent                // sending to the receiver has failed
 )
 
-// Move moves data from one socket to the other until one of them has to wait. If read
-// is false, it moves only what is already in the stream. errno is set for Broken and
-// Unsent.
+// Move moves what is in the stream to the receiver. If read is true, it then moves one
+// more pipe of data from the source. errno is set for Broken and Unsent.
 func (s *Stream) Move(p *Pipes, from, to int, read bool) (moved int, why Outcome, errno unix.Errno) {
-	for rounds := 0; ; rounds++ {
+	for filled := false; ; filled = true {
 		for s.pipe != nil {
 			n, errno := p.call(s.pipe.r, to, s.pipe.held)
 			switch errno {
@@ -166,7 +188,7 @@ func (s *Stream) Move(p *Pipes, from, to int, read bool) (moved int, why Outcome
 		if s.limited && s.left == 0 {
 			return moved, Copy, 0
 		}
-		if rounds == maxRounds {
+		if filled {
 			return moved, Again, 0
 		}
 		if why, errno := s.fill(p, from); !s.Holds() {
@@ -179,12 +201,12 @@ func (s *Stream) Move(p *Pipes, from, to int, read bool) (moved int, why Outcome
 // only mean that the socket is empty, or at TCP's urgent mark. (A short count does not
 // mean this, since the pipe may have no slot for another fragment.)
 func (s *Stream) fill(p *Pipes, from int) (Outcome, unix.Errno) {
-	one, most := p.take(), pipeSize
+	one, most := p.take(), largeSize
 	if one == nil {
 		return Copy, 0
 	}
 	if s.limited {
-		most = int(min(s.left, pipeSize))
+		most = int(min(s.left, largeSize))
 	}
 	for {
 		n, errno := p.call(from, one.w, most)

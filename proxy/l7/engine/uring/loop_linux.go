@@ -178,7 +178,7 @@ func (l *Loop) await() await {
 		l.instant = false
 		return await{}
 	}
-	if how == engine.Yield && l.ring.queued() == 0 {
+	if how == engine.Yield && len(l.addresses) == 0 { // a dial must not wait for other threads
 		socket.Yield()
 	}
 	if l.inbox.Sleep() {

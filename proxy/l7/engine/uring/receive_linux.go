@@ -16,12 +16,16 @@ import (
 // from a unix socket completes only once. TCP does not say so for a reset,
 // which is missed if it arrives together with any message. A poll finds it: see
 // watch.
+//
+// A multishot receive also copies all that has arrived before the handler sees
+// the first byte, which leaves nothing to splice. So a connection that has
+// received much lately gets one buffer at a time.
 func (c *conn) receive(flags uint16) {
 	if c.dead || c.receiving || c.paused || c.handler == nil {
 		return
 	}
 	c.receiving = true
-	if endpoint.Socket(c.peer) == "" {
+	if endpoint.Socket(c.peer) == "" && c.bulky == 0 {
 		flags |= recvMultishot
 	}
 	c.loop.push(sqe{
@@ -85,6 +89,10 @@ func (c *conn) Resume() {
 	}
 }
 
+// bulkyFor is the number of short messages after which a connection that had
+// filled a buffer gets multishot receives again.
+const bulkyFor = 8
+
 // received processes a completion of the receive. res is the number of bytes in
 // data, 0 for the peer's FIN, or a negative error number. more says that the
 // receive continues.
@@ -102,6 +110,9 @@ func (c *conn) received(res int32, data []byte, more bool) {
 		}
 		if len(data) == bufferSize {
 			c.stopReceiving() // there is probably much more
+			c.bulky = bulkyFor
+		} else if c.bulky > 0 {
+			c.bulky--
 		}
 		if c.paused || len(c.stash) > 0 {
 			c.stash = append(c.stash, data...)
@@ -123,7 +134,8 @@ func (c *conn) received(res int32, data []byte, more bool) {
 	if c.dead || c.receiving {
 		return
 	}
-	c.readable = c.ending == nil
+	emptied := res > 0 && len(data) < bufferSize && c.broken == nil // probably; if not, the next receive reads the rest
+	c.readable = c.ending == nil && !emptied
 	if c.queued || c.paused {
 		return // read is called later
 	}

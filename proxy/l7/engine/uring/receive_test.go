@@ -2,6 +2,7 @@ package uring
 
 import (
 	"errors"
+	"io"
 	"net"
 	"net/netip"
 	"sync/atomic"
@@ -16,23 +17,7 @@ import (
 // wait on a silent socket, and delivers the messages itself.
 func TestAResetThatTheReceiveMissesIsNoticed(t *testing.T) {
 	allowed(t)
-	ln, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = ln.Close() }()
-	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = unix.Connect(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: ln.Addr().(*net.TCPAddr).Port})
-	if err != nil && !errors.Is(err, unix.EINPROGRESS) {
-		t.Fatal(err)
-	}
-	peer, err := ln.AcceptTCP()
-	if err != nil {
-		t.Fatal(err)
-	}
+	fd, peer := dialPair(t)
 	silent, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -64,5 +49,81 @@ func TestAResetThatTheReceiveMissesIsNoticed(t *testing.T) {
 		}
 	case <-time.After(time.Minute):
 		t.Error("waited a minute in vain for the reset")
+	}
+}
+
+// splicing is a handler that can be the source of a splice.
+type splicing struct {
+	prober
+	spliced func(n int)
+}
+
+func (s *splicing) Spliced(n int) bool { s.spliced(n); return true }
+
+// dialPair returns both ends of a TCP connection. The caller owns the descriptor.
+func dialPair(t *testing.T) (fd int, peer *net.TCPConn) {
+	t.Helper()
+	ln, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = ln.Close() }()
+	if fd, err = unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0); err != nil {
+		t.Fatal(err)
+	}
+	err = unix.Connect(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: ln.Addr().(*net.TCPAddr).Port})
+	if err != nil && !errors.Is(err, unix.EINPROGRESS) {
+		t.Fatal(err)
+	}
+	if peer, err = ln.AcceptTCP(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = peer.Close() })
+	return fd, peer
+}
+
+func TestAfterALongMessageTheNextOneCanBeSpliced(t *testing.T) {
+	allowed(t)
+	from, sender := dialPair(t)
+	to, receiver := dialPair(t)
+	go func() { _, _ = io.Copy(io.Discard, receiver) }()
+	l, err := New()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var done atomic.Bool
+	ended, copiedInAll := make(chan error, 1), make(chan int, 1)
+	go func() { ended <- l.Run(done.Load) }()
+	defer func() { done.Store(true); l.Post(func() {}); <-ended }()
+	const size = bufferSize + 8<<10
+	l.Post(func() {
+		source, sink := l.newConn(from, netip.AddrPort{}), l.newConn(to, netip.AddrPort{})
+		sink.handler = &prober{data: func([]byte) {}, closed: func(error) {}}
+		h := &splicing{prober: prober{data: func([]byte) {}, closed: func(error) {}}}
+		source.handler = h
+		source.received(bufferSize, make([]byte, bufferSize), false) // the message before
+
+		copied, left := 0, size
+		h.spliced = func(n int) {
+			if left -= n; left == 0 {
+				copiedInAll <- copied
+			}
+		}
+		h.data = func(b []byte) {
+			copied += len(b)
+			source.SpliceTo(sink, 0)
+			h.spliced(len(b))
+		}
+		if _, err := sender.Write(make([]byte, size)); err != nil {
+			t.Error(err)
+		}
+	})
+	select {
+	case n := <-copiedInAll:
+		if n > bufferSize {
+			t.Errorf("%d of %d bytes were copied, want at most one buffer", n, size)
+		}
+	case <-time.After(time.Minute):
+		t.Error("waited a minute in vain for the message")
 	}
 }

@@ -50,6 +50,7 @@ func (c *conn) pump() {
 		why = splice.Copy
 	}
 	c.woken = false
+	c.loop.pace.Spliced(moved)
 	switch why {
 	case splice.Unsent:
 		c.unsplice()
@@ -64,7 +65,14 @@ func (c *conn) pump() {
 		c.unsplice()
 		c.loop.later(c)
 	case splice.Again:
-		c.loop.later(c)
+		// A poll completes at once if there is more. Usually there is not, and
+		// asking the socket would be in vain.
+		if c.broken != nil {
+			c.loop.later(c)
+		} else {
+			c.readable = false
+			c.awaitReadable()
+		}
 	case splice.Full:
 		d.awaitWritable()
 		c.watch()

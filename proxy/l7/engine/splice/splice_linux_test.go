@@ -1,0 +1,32 @@
+package splice
+
+import (
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+func TestAProcessHasOnlyAFewLargePipes(t *testing.T) {
+	for range 2 { // the second time, after the first pipes were closed
+		var loops [2]Pipes
+		var taken []*pipe
+		sizes := map[int]int{}
+		for i := range maxLarge + 4 {
+			one := loops[i%2].take()
+			size, err := unix.FcntlInt(uintptr(one.w), unix.F_GETPIPE_SZ, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			sizes[size]++
+			taken = append(taken, one)
+		}
+		for i, one := range taken {
+			loops[i%2].give(one)
+		}
+		loops[0].Close()
+		loops[1].Close()
+		if sizes[largeSize] != maxLarge || sizes[usualSize] != 4 {
+			t.Errorf("the numbers of pipes by size are %v, want %d large ones and 4 usual ones", sizes, maxLarge)
+		}
+	}
+}
