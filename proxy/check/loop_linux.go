@@ -131,7 +131,7 @@ func (t *looped) begin() {
 	t.began = l.engine.Now()
 	l.engine.Arm(&t.timer, task.Timeout)
 	t.attempt = attempt{Plain: task.Plain, server: task.Plain.spec.Target(task.Server), step: "connect", answer: l.takeAnswer()}
-	t.conn = l.engine.DialOnce(t.attempt.server, t)
+	t.conn = l.engine.DialOnce(t.attempt.server, t, task.Plain.http != nil)
 }
 
 // leave ends the check in flight, and begins one that waits for its place.

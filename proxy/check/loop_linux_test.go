@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // loopTasks starts checks of a server on the event loop, all at the same time. report makes the
@@ -82,4 +84,37 @@ func TestResultsThatAreNewsDoNotWaitForEachOther(t *testing.T) {
 			}
 		})
 	}
+}
+
+// If the machine stands still for long, the kernel sends the ACK alone. So one check of several is enough.
+func TestTheRequestOfACheckCompletesTheHandshake(t *testing.T) {
+	const checks = 20
+	packets := make(chan uint32, checks)
+	task, err := TaskOf(filled(Spec{Kind: KindHTTP}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	task.Timeout = patience
+	task.Server = serve(t, func(c net.Conn) {
+		_, _ = c.Read(make([]byte, 1024))
+		raw, _ := c.(*net.TCPConn).SyscallConn()
+		_ = raw.Control(func(fd uintptr) {
+			if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+				select {
+				case packets <- info.Segs_in:
+				default:
+				}
+			}
+		})
+	})
+	task.Report = func(Result) Next { return Next{} }
+	r := NewRunner(0)
+	defer r.Wait()
+	defer r.Start(task).Stop()
+	for range checks {
+		if <-packets == 2 {
+			return
+		}
+	}
+	t.Errorf("in none of %d checks did the server get only the SYN and the request", checks)
 }

@@ -49,6 +49,17 @@ func Plain(address netip.AddrPort) (int, error) {
 	return fd, os.NewSyscallError("socket", err)
 }
 
+// Sending does the same as Plain, for a client that sends as soon as it is connected. The last ACK
+// of TCP's handshake then travels with that data. This saves a packet, and the server wakes once
+// instead of twice.
+func Sending(address netip.AddrPort) (int, error) {
+	fd, err := Plain(address)
+	if err == nil && endpoint.Socket(address) == "" {
+		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_QUICKACK, 0)
+	}
+	return fd, err
+}
+
 // The values that KeepAlive sets. If a peer disappears without closing the
 // connection, this is detected after silentFor, whether there is unacknowledged
 // data or not. With the kernel's defaults, it would take 15 minutes
