@@ -2,6 +2,7 @@
 package files
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"net/http"
@@ -53,20 +54,22 @@ type File struct {
 	Data      io.ReaderAt
 	Text      []byte // the whole contents, in place of Data; nil: they are not in memory
 	Close     func() // nil: nothing has to be closed
+
+	whole []http1.Field // of the response to a request without conditions; nil: not made yet
 }
 
 // conditions are the fields of a request of which the response depends.
-var conditions = [...]string{"If-Match", "If-Unmodified-Since", "If-None-Match", "If-Modified-Since", "If-Range", "Range"}
+var conditions = [...]string{"if-match", "if-unmodified-since", "if-none-match", "if-modified-since", "if-range", "range"}
 
 // asked is a request, kept until its file has been opened.
 type asked struct {
 	name      string // of the file; empty: no file can have it
 	path      string // as the client sent it
 	directory bool   // the path ends in a slash
-	again     string // the target with a slash behind the path
+	query     string // the rest of the target, with its question mark
 	head      bool
 	accept    []byte
-	fields    http.Header // the conditions
+	fields    http.Header // the conditions; nil: there are none
 }
 
 // Request implements [step.Step].
@@ -89,12 +92,18 @@ func (s *Step) Request(r step.Request) step.Result {
 			return step.Result{Refusal: notFound}
 		}
 	}
-	accept, _ := r.Header("accept-encoding")
-	q := &asked{name: name, path: string(r.Path()), head: method == http.MethodHead, accept: append([]byte(nil), accept...), fields: http.Header{}}
+	q := &asked{name: name, path: string(r.Path()), head: method == http.MethodHead}
 	q.directory = strings.HasSuffix(q.path, "/")
-	q.again = "/" + strings.TrimLeft(q.path, "/") + "/" + string(r.Target()[len(q.path):]) // two slashes would begin a host's name
+	q.query = string(r.Target()[len(q.path):])
+	if len(s.Precompressed) > 0 {
+		accept, _ := r.Header("accept-encoding")
+		q.accept = bytes.Clone(accept)
+	}
 	for _, field := range conditions {
-		if value, ok := r.Header(strings.ToLower(field)); ok {
+		if value, ok := r.Header(field); ok {
+			if q.fields == nil {
+				q.fields = http.Header{}
+			}
 			q.fields.Set(field, string(value))
 		}
 	}
@@ -123,18 +132,4 @@ func (s *Step) nameOf(sent []byte) (name string, fine bool) {
 		}
 	}
 	return name, true
-}
-
-// fields are the fields of a response in the form that steps use.
-func fields(h http.Header) []http1.Field {
-	var out []http1.Field
-	for _, name := range [...]string{"Content-Type", "Content-Encoding", "Content-Range", "Accept-Ranges", "Etag", "Last-Modified", "Vary"} {
-		if value := h.Get(name); value != "" {
-			if name == "Etag" {
-				name = "ETag"
-			}
-			out = append(out, step.Field(name, value))
-		}
-	}
-	return out
 }

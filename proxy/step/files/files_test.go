@@ -381,3 +381,20 @@ func TestAChangedFileCountsSoon(t *testing.T) {
 		want("/large.txt", "bytes)", false)
 	})
 }
+
+// The head of a file in memory is made once, and that of a request with a condition each time.
+func TestAConditionThatHoldsChangesNoField(t *testing.T) {
+	s := &Step{From: Directory(site(t, map[string]string{"a.css": "a {}"})), Precompressed: []compress.Coding{compress.Gzip}}
+	fieldsOf := func(conditions map[string]string) []http1.Field {
+		r := request{method: http.MethodGet, target: "/a.css", fields: conditions}
+		result := s.Request(r)
+		if result.Wait != nil {
+			result = result.Wait(t.Context())(r)
+		}
+		return result.Content.Fields
+	}
+	want := fieldsOf(map[string]string{"if-none-match": `"other"`})
+	if diff := cmp.Diff(want, fieldsOf(nil)); diff != "" || len(want) != 5 {
+		t.Errorf("with the condition, there are the fields %q; without it (-with +without):\n%s", want, diff)
+	}
+}

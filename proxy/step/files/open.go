@@ -3,8 +3,6 @@ package files
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"io/fs"
 	"net/http"
 	"path"
@@ -43,7 +41,7 @@ func (s *Step) answer(q *asked) func(step.Request) step.Result {
 	case errors.Is(err, errSlash):
 		return func(r step.Request) step.Result {
 			a := r.Answer(http.StatusMovedPermanently)
-			a.Add("Location", q.again)
+			a.Add("Location", "/"+strings.TrimLeft(q.path, "/")+"/"+q.query) // two slashes would begin a host's name
 			return step.Result{Answer: a}
 		}
 	case errors.Is(err, errList):
@@ -192,70 +190,6 @@ var (
 	forbidden  = &step.Reason{Word: "file-forbidden"}
 	unreadable = &step.Reason{Word: "file-unreadable", Kind: "proxy_internal_error"}
 )
-
-// recorder is the head that net/http makes.
-type recorder struct {
-	header http.Header
-	status int
-}
-
-func (r *recorder) Header() http.Header         { return r.header }
-func (r *recorder) WriteHeader(status int)      { r.status = status }
-func (r *recorder) Write(b []byte) (int, error) { return len(b), nil }
-
-// respond makes the response of a file. The conditions of the request and its range are those
-// of net/http (RFC 9110 sections 13 and 14).
-func (s *Step) respond(q *asked, f *File, name string, coding compress.Coding) step.Result {
-	to := &recorder{header: http.Header{"Content-Type": {typeOf(name)}, "Etag": {f.Tag}}}
-	if coding != 0 {
-		to.header.Set("Content-Encoding", coding.String())
-	}
-	if len(s.Precompressed) > 0 {
-		to.header.Set("Vary", "Accept-Encoding")
-	}
-	if q.head || strings.Contains(q.fields.Get("Range"), ",") {
-		q.fields.Del("Range") // for GET alone (section 14.2), and several ranges may be ignored
-	}
-	// By HEAD it makes the head alone.
-	http.ServeContent(to, &http.Request{Method: http.MethodHead, Header: q.fields}, "", f.Modified, io.NewSectionReader(nil, 0, f.Size))
-	headers := s.Headers
-	if s.FallbackHeaders != nil && name == s.Fallback {
-		headers = s.FallbackHeaders
-	}
-	c := &step.Content{Status: to.status, Fields: append(fields(to.header), headers...), Length: f.Size, Close: f.Close}
-	var from, last int64
-	switch to.status {
-	case http.StatusOK:
-	case http.StatusPartialContent:
-		if _, err := fmt.Sscanf(to.header.Get("Content-Range"), "bytes %d-%d/", &from, &last); err != nil {
-			f.close()
-			return step.Result{Refusal: step.Refusal{Status: http.StatusInternalServerError, Reason: unreadable}}
-		}
-		c.Length = last - from + 1
-	default:
-		c.Length = 0
-	}
-	if q.head || c.Length == 0 {
-		f.close()
-		c.Close = nil
-		return step.Result{Content: c}
-	}
-	if f.Text != nil {
-		c.Body = f.Text[from : from+c.Length]
-		return step.Result{Content: c}
-	}
-	c.File = io.NewSectionReader(f.Data, from, c.Length)
-	c.Body = make([]byte, min(c.Length, inMemory))
-	if _, err := c.File.ReadAt(c.Body, 0); err != nil && !errors.Is(err, io.EOF) {
-		f.close()
-		return step.Result{Refusal: refusal(err)}
-	}
-	if len(c.Body) == int(c.Length) {
-		f.close()
-		c.File, c.Close = nil, nil
-	}
-	return step.Result{Content: c}
-}
 
 func (f *File) close() {
 	if f.Close != nil {

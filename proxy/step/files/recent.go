@@ -49,7 +49,7 @@ func (s *shelf) get(at place, now time.Time) (kept, bool) {
 func (s *shelf) put(at place, k kept) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	size := func(k kept) int { return len(at.name) + len(k.file.Text) + 200 }
+	size := func(k kept) int { return len(at.name) + len(k.file.Text) + 600 } // the number stands for the entry and its fields
 	if old, ok := s.found[at]; ok {
 		s.size -= size(old)
 	}
@@ -79,6 +79,7 @@ func (s *Step) open(name string) (*File, error) {
 		if _, err := f.Data.ReadAt(own.Text, 0); err != nil && !errors.Is(err, io.EOF) {
 			return f, nil // whoever reads it will say so
 		}
+		own.whole = headOf(&own, name, 0, nil).fields()
 	}
 	f.close()
 	recent.put(place{root, name}, kept{file: own, until: now.Add(recently)})

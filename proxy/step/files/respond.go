@@ -1,0 +1,105 @@
+package files
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/step"
+	"github.com/pharos-lb/pharos/proxy/step/compress"
+)
+
+// recorder is the head that net/http makes.
+type recorder struct {
+	header http.Header
+	status int
+}
+
+func (r *recorder) Header() http.Header         { return r.header }
+func (r *recorder) WriteHeader(status int)      { r.status = status }
+func (r *recorder) Write(b []byte) (int, error) { return len(b), nil }
+
+// headOf returns the head of the response with a file. The conditions of the request and its range
+// are those of net/http (RFC 9110 sections 13 and 14).
+func headOf(f *File, name string, coding compress.Coding, conditions http.Header) *recorder {
+	to := &recorder{header: http.Header{"Content-Type": {typeOf(name)}, "Etag": {f.Tag}}}
+	if coding != 0 {
+		to.header.Set("Content-Encoding", coding.String())
+	}
+	// By HEAD it makes the head alone.
+	http.ServeContent(to, &http.Request{Method: http.MethodHead, Header: conditions}, "", f.Modified, io.NewSectionReader(nil, 0, f.Size))
+	return to
+}
+
+// fields returns the fields of the head in the form that steps use.
+func (r *recorder) fields() []http1.Field {
+	var out []http1.Field
+	for _, name := range [...]string{"Content-Type", "Content-Encoding", "Content-Range", "Accept-Ranges", "Etag", "Last-Modified"} {
+		if value := r.header.Get(name); value != "" {
+			if name == "Etag" {
+				name = "ETag"
+			}
+			out = append(out, step.Field(name, value))
+		}
+	}
+	return out
+}
+
+var varies = []http1.Field{step.Field("Vary", "Accept-Encoding")}
+
+// respond makes the response of a file.
+func (s *Step) respond(q *asked, f *File, name string, coding compress.Coding) step.Result {
+	if q.head || strings.Contains(q.fields.Get("Range"), ",") {
+		q.fields.Del("Range") // for GET alone (section 14.2), and several ranges may be ignored
+	}
+	to, own := &recorder{status: http.StatusOK}, f.whole
+	if own == nil || coding != 0 || len(q.fields) > 0 {
+		to = headOf(f, name, coding, q.fields)
+		own = to.fields()
+	}
+	var vary []http1.Field
+	if len(s.Precompressed) > 0 {
+		vary = varies
+	}
+	headers := s.Headers
+	if s.FallbackHeaders != nil && name == s.Fallback {
+		headers = s.FallbackHeaders
+	}
+	c := &step.Content{Status: to.status, Fields: slices.Concat(own, vary, headers), Length: f.Size, Close: f.Close}
+	var from, last int64
+	switch to.status {
+	case http.StatusOK:
+	case http.StatusPartialContent:
+		if _, err := fmt.Sscanf(to.header.Get("Content-Range"), "bytes %d-%d/", &from, &last); err != nil {
+			f.close()
+			return step.Result{Refusal: step.Refusal{Status: http.StatusInternalServerError, Reason: unreadable}}
+		}
+		c.Length = last - from + 1
+	default:
+		c.Length = 0
+	}
+	if q.head || c.Length == 0 {
+		f.close()
+		c.Close = nil
+		return step.Result{Content: c}
+	}
+	if f.Text != nil {
+		c.Body = f.Text[from : from+c.Length]
+		return step.Result{Content: c}
+	}
+	c.File = io.NewSectionReader(f.Data, from, c.Length)
+	c.Body = make([]byte, min(c.Length, inMemory))
+	if _, err := c.File.ReadAt(c.Body, 0); err != nil && !errors.Is(err, io.EOF) {
+		f.close()
+		return step.Result{Refusal: refusal(err)}
+	}
+	if len(c.Body) == int(c.Length) {
+		f.close()
+		c.File, c.Close = nil, nil
+	}
+	return step.Result{Content: c}
+}
