@@ -214,7 +214,7 @@ func alike(o compare.Outcome, d compare.Difference, servers map[string]string) b
 	case "Cache-Status": // says what the cache did
 		return true
 	case "Expires": // is not sent, since Cache-Control counts before it
-		return strings.Contains(o.New.Header.Get("Cache-Control"), "max-age=")
+		return strings.Contains(strings.Join(o.New.Header.Values("Cache-Control"), ","), "max-age=")
 	case "Www-Authenticate": // names the character set of the password
 		return strings.HasPrefix(d.New, d.Old)
 	case compare.FactStatus: // for a directory without an index

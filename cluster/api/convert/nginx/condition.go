@@ -64,6 +64,11 @@ func (s *site) condition(p place, d *directive.Directive) (taken []place, negate
 	return taken, negated, f, why
 }
 
+const afterRewrite = "routes have conditions on what the client asks for, and not on what it is rewritten to"
+
+// methods are those that an expression is tried on, beside the ones that it names.
+var methods = []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"}
+
 // neitherEmptyNorZero matches the values for which nginx takes a variable to be true.
 const neitherEmptyNorZero = `^(?:[^0]|0.)`
 
@@ -94,10 +99,15 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		}
 		return []place{p}, f, ""
 	}
-	if same := sameAs(p.vars.set[name]); same != "" {
+	now, changed := p.vars.set[name]
+	if _, rewritten := p.vars.set["args"]; rewritten && strings.HasPrefix(name, "arg_") {
+		now, _ = p.vars.variable(name)
+		changed = true
+	}
+	if same := sameAs(now); same != "" {
 		name = same
-	} else if _, set := p.vars.set[name]; set && slices.Contains([]string{"uri", "document_uri", "args", "query_string"}, name) {
-		return nil, uncertain, "routes have conditions on what the client asks for, and not on what it is rewritten to"
+	} else if changed && (slices.Contains([]string{"uri", "document_uri", "args", "query_string"}, name) || strings.HasPrefix(name, "arg_")) {
+		return nil, uncertain, afterRewrite
 	}
 	if operator == "=" && value == "" && (name == "ssl_protocol" || name == "ssl_cipher") {
 		return nil, never, "" // the listener speaks TLS
@@ -117,6 +127,9 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		}
 		if query == nil && partly == "" && (operator == "=" || strings.HasSuffix(value, "$") && !openEnd.MatchString(value)) {
 			partly = "nginx takes this path only without a query, and a route with any"
+		}
+		if percentEncoded.MatchString(path) {
+			partly = "routes compare the path after it is decoded: write the characters themselves"
 		}
 		value = path
 		p.query = append(p.query[:len(p.query):len(p.query)], query...)
@@ -144,7 +157,14 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 				return nil, uncertain, "write the methods one by one, as routes.methods has them"
 			}
 			words = strings.Split(strings.ToUpper(m[1]), "|")
+			for _, method := range methods {
+				if !slices.Contains(words, method) {
+					words = append(words, method)
+				}
+			}
 		}
+		// nginx refuses methods with small letters.
+		words = slices.DeleteFunc(words, func(w string) bool { return w != strings.ToUpper(w) || e != nil && !e.re.MatchString(w) })
 		if len(p.methods) > 0 {
 			words = slices.DeleteFunc(words, func(w string) bool { return !slices.Contains(p.methods, w) })
 		}
@@ -180,6 +200,9 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		}
 		if f == never {
 			return nil, never, ""
+		}
+		if part != p.region && groupText.MatchString(p.target) {
+			return nil, uncertain, "a route has one expression for the path, and the rewrite before needs its own"
 		}
 		p = p.narrow(part, e, groups)
 		if name == "request_uri" {
@@ -223,6 +246,11 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 			rest = headerName(rest)
 		}
 		field.Name = rest
+		if prefix == "arg_" {
+			if field, partly = decodedParameter(field); e == nil {
+				value = field.Value
+			}
+		}
 		if e != nil {
 			whole, _ := (&values{}).variable(name)
 			p = p.with(e.groupsOf(whole))
@@ -248,7 +276,7 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 			*list(&missing) = append(slices.Clone(known), registry.Condition{Name: rest, Absent: true})
 			taken = append(taken, missing)
 		}
-		return taken, some, ""
+		return taken, some, partly
 	}
 	return nil, uncertain, "routes have no condition on $" + name
 }

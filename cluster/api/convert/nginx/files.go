@@ -70,6 +70,7 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 	// What is looked for last has servers, or is a file or a status.
 	var then func(p place)
 	to, _, _ := strings.Cut(last, "?")
+	s.rewrittenAgain(d, to)
 	switch l := s.server.find(to); {
 	case strings.HasPrefix(last, "@"):
 		named := s.server.namedLocation(last)
@@ -101,10 +102,13 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 			s.Say(d, convert.Lost, target+" has no counterpart in a path")
 			target = to
 		}
-		then = func(p place) { s.goOn(at, l.scope, p.at(withQuery(target, false)), d) }
+		then = func(p place) { s.goOn(at, l.scope, p.at(ownQuery(target)), d) }
 	default:
 		if l.Directive != at.Directive && directoryOf(l.scope) != directoryOf(at) && (at.own("alias") == nil || !strings.HasPrefix(to, newLocationName(at.Directive).prefix)) {
 			s.Say(d, convert.Lost, to+" is in another directory: copy it into this one")
+		}
+		if login := loginOf(l.scope); l.Directive != at.Directive && (login != "" && login != loginOf(at) || deniesOthers(at, l.scope) || rewrites(l.Directive, to)) {
+			s.Say(d, convert.Lost, "the location of "+to+" has rules of its own, which a fallback does not pass: write them into this location")
 		}
 		if strings.HasSuffix(to, "/") {
 			p.index = ""
@@ -276,6 +280,9 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 			s.Say(off, convert.Lost, "files have an ETag, and clients that have the present one get 304: Cache-Control: no-store in files.headers keeps them from asking so")
 		}
 	}
+	if named := at.get("server_name_in_redirect"); named != nil && named.Arg(1) == "on" && at.value("absolute_redirect") != "off" && f.Index != "none" {
+		s.Say(named, convert.Lost, "a directory without its slash is redirected within the host that the client asks for: write a route that redirects the other hosts")
+	}
 	if a := at.get("autoindex"); a != nil && a.Arg(1) == "on" {
 		s.Say(a, convert.Converted, "the list looks otherwise")
 		f.List = true
@@ -320,6 +327,9 @@ func (s *site) indexLocation(at *scope, p place, f *registry.Files, root *direct
 	}
 	file := directory + cmp.Or(f.Index, "index.html")
 	l := s.server.find(file)
+	if l.Directive != at.Directive && (len(l.All("proxy_pass", "grpc_pass", "return")) > 0 || l.get("alias") == nil && directoryOf(l.scope) != directoryOf(at)) {
+		s.Say(cmp.Or(at.get("index"), root), convert.Lost, "if there is a file "+file+", nginx gives "+directory+" to the location of that path: write a route for "+directory)
+	}
 	fields := f.Fallback != file && len(l.All(fieldNames...)) > 0 // A fallback has them already.
 	rules := len(l.All("deny", "auth_basic", "auth_request")) > 0
 	if !fields && !rules || l.Directive == at.Directive || directoryOf(l.scope) != directoryOf(at) || l.own("proxy_pass") != nil {

@@ -63,6 +63,7 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 			s.returns(at, p.comesFrom(d), d)
 			return
 		case "rewrite":
+			p = p.withEmptyGroups()
 			if s.rewrite(at, &p, d, rest, then) {
 				return
 			}
@@ -76,6 +77,9 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 					return
 				}
 				continue
+			}
+			if triesExpression(d) {
+				p = p.withEmptyGroups()
 			}
 			taken, negated, f, why := s.condition(p, d)
 			if name := s.mapVariable(p, d.Arg(1), d.Arg(2)); f == uncertain && name != "" {
@@ -98,6 +102,8 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 				s.Say(d, convert.Converted, "the condition always holds here")
 				if !negated && len(taken) == 1 && (taken[0].region == p.region || !p.usesGroups()) {
 					p = taken[0] // It has the groups of the condition.
+				} else if !negated && triesExpression(d) {
+					p = p.withGroups(unknown)
 				}
 				s.flow(inner, p.comesFrom(d), all, then)
 				return
@@ -119,6 +125,24 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 		}
 	}
 	then(at, p)
+}
+
+// triesExpression reports whether an if has an expression, for something else than a group.
+func triesExpression(d *directive.Directive) bool {
+	i := slices.IndexFunc(d.Words, func(word string) bool { return slices.Contains([]string{"~", "~*", "!~", "!~*"}, word) })
+	return i > 0 && !groupText.MatchString(d.Words[i-1])
+}
+
+// withEmptyGroups returns a copy for after an if or a rewrite has tried an expression. nginx forgets $1 to $9 then, whether it
+// matches or not.
+func (p place) withEmptyGroups() place { return p.withGroups("") }
+
+func (p place) withGroups(value string) place {
+	all := map[string]string{}
+	for _, digit := range "123456789" {
+		all[string(digit)] = value
+	}
+	return p.with(all)
 }
 
 // usesGroups reports whether the path or a variable of a place has a group of the present expression for its paths.
@@ -183,6 +207,9 @@ func (s *site) respond(at *scope, p place, d *directive.Directive) {
 	body := d.Arg(2)
 	if text, ok := p.vars.text(body); ok {
 		body = text
+		if strings.Contains(text, "?${query}") {
+			s.Say(d, convert.Converted, emptyQueryNote)
+		}
 	} else {
 		s.Say(d, convert.Lost, text+" has no counterpart: the text stands as it is")
 		body = strings.ReplaceAll(body, "$", "$$")

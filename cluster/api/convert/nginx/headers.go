@@ -78,16 +78,31 @@ func (s *site) setHeader(p place, r *registry.Route, d *directive.Directive, low
 		return
 	}
 	if strings.Contains(text, "?${query}") {
-		note = "the question mark is there also if the request has no query"
+		note = emptyQueryNote
+	} else if strings.Contains(text, "${path}") || groupText.MatchString(text) {
+		note = asSentNote
 	}
 	s.Say(d, convert.Converted, note)
-	if text == "" {
-		if !slices.ContainsFunc(e.Remove, func(n string) bool { return strings.EqualFold(n, d.Arg(1)) }) {
+	isIt := func(name string) bool { return strings.EqualFold(name, d.Arg(1)) }
+	first, more := nameIn(e.Set, d.Arg(1)), nameIn(e.Add, d.Arg(1))
+	switch { // nginx sends a field for each directive whose value is not empty.
+	case text == "":
+		if first == "" && !slices.ContainsFunc(e.Remove, isIt) {
 			e.Remove = append(e.Remove, d.Arg(1))
 		}
-		return
+	case first == "":
+		if e.Remove = slices.DeleteFunc(e.Remove, isIt); len(e.Remove) == 0 {
+			e.Remove = nil
+		}
+		set(&e.Set, d.Arg(1), text)
+	case e.Set[first] == text:
+		s.Say(d, convert.Converted, "servers get the field once, where nginx repeats it")
+	case more == "":
+		set(&e.Add, d.Arg(1), text)
+	default:
+		e.Add[more] += ", " + text
+		s.Say(d, convert.Converted, "in one field with the value before it")
 	}
-	set(&e.Set, d.Arg(1), text)
 }
 
 // clientAddress puts the client's address in the place of a list of proxies, which only X-Forwarded-For has.

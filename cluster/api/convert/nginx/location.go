@@ -7,7 +7,6 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
-	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 // location is a location block, or the server itself, which takes what no location does.
@@ -86,6 +85,11 @@ func (s *site) locate(p place, of *location, outer []*location) {
 			at := p
 			at.region = region{exact: l.prefix}
 			s.enter(at, l)
+		}
+	}
+	for _, l := range of.inner {
+		if l.exact {
+			s.slash(p, of, l)
 		}
 	}
 	var prefixes []*location
@@ -245,12 +249,13 @@ func (e *expression) label() string {
 // slash redirects from /api to /api/ if a location of that name passes requests on, as nginx does.
 func (s *site) slash(p place, of, l *location) {
 	path := strings.TrimSuffix(l.prefix, "/")
-	passes := len(l.All("proxy_pass", "grpc_pass", "fastcgi_pass", "uwsgi_pass", "scgi_pass", "memcached_pass")) > 0
-	if path == l.prefix || path == "" || !passes || !p.region.has(path) {
+	if path == l.prefix || path == "" || !addsSlash(l) || !p.region.has(path) {
 		return
 	}
 	if slices.ContainsFunc(of.inner, func(o *location) bool { return o.prefix == path }) {
-		s.withoutSlash(p, l.prefix) // The path has a location of its own.
+		if !l.exact {
+			s.withoutSlash(p, l.prefix) // The path has a location of its own.
+		}
 		return
 	}
 	p.region, p.label, p.from = region{exact: path}, label(l)+"-slash", nil
@@ -259,11 +264,13 @@ func (s *site) slash(p place, of, l *location) {
 			s.answer(l.scope, p, 404)
 			return
 		}
-		r := p.route()
-		r.Redirect = &registry.Redirect{Path: l.prefix, Status: 301}
-		s.responseHeaders(l.scope, p, 301, func(name, value string) { set(&r.Redirect.Headers, name, value) })
-		s.add(p, r)
+		s.redirectTo(l.scope, p, l.Directive, 301, strings.ReplaceAll(l.prefix, "$", "$$"))
 	})
+}
+
+// addsSlash reports whether a location is of the kind for which nginx does that.
+func addsSlash(l *location) bool {
+	return len(l.All("proxy_pass", "grpc_pass", "fastcgi_pass", "uwsgi_pass", "scgi_pass", "memcached_pass")) > 0
 }
 
 // find returns the location of a path.

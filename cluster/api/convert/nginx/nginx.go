@@ -40,6 +40,7 @@ type converter struct {
 	answered, settable map[string]bool                            // the variables of auth_request_set and, without the $, of set
 	certificates       map[string]string                          // names, by the files
 	followed           map[*directive.Directive]bool              // each error_page that routes carry out
+	asSent             map[*directive.Directive]bool              // those that get asSentNote, unless there is more to say of them
 	overlaps           overlaps                                   // of the expressions for paths
 	loopback           map[*convert.Listener]*directive.Directive // the listen of each listener for the machine itself
 	earlier            []*convert.Pool                            // of the files before this one
@@ -62,6 +63,7 @@ func Read(draft *convert.Draft, file convert.Source) error {
 	}
 	c := &converter{Account: account, draft: draft, pathOf: p.path, certificates: map[string]string{}, followed: map[*directive.Directive]bool{}, budget: maxRoutes}
 	c.loopback, c.earlier = map[*convert.Listener]*directive.Directive{}, draft.Pools
+	c.asSent = map[*directive.Directive]bool{}
 	main := &directive.Directive{Block: all}
 	// A file of conf.d has no http block around it.
 	if len(main.All("http", "stream")) == 0 {
@@ -79,6 +81,9 @@ func Read(draft *convert.Draft, file convert.Source) error {
 		c.web(newScope(d, newScope(main, nil)))
 	}
 	c.localListeners()
+	for d := range c.asSent {
+		c.Say(d, convert.Converted, asSentNote)
+	}
 	c.Report(draft, all, c.unsaid)
 	return nil
 }

@@ -19,13 +19,31 @@ func (s *site) goOn(from, to *scope, p place, d *directive.Directive) {
 	s.depth++
 	defer func() { s.depth-- }()
 	first, second := loginOf(from), loginOf(to)
-	rules := to.list("allow", "deny")
-	denies := slices.ContainsFunc(rules, func(d *directive.Directive) bool { return d.Name() == "deny" }) && !slices.Equal(rules, from.list("allow", "deny"))
-	if second != "" && second != first && (first != "" || p.files != nil) || denies && p.files != nil {
+	if second != "" && second != first && (first != "" || p.files != nil) || deniesOthers(from, to) && p.files != nil {
 		s.Say(d, convert.Lost, "a route has one login and one list of clients for its files and its servers: write the same into both locations")
 	}
 	p.inside, p.broken = true, false
 	s.byMethods(to, p)
+}
+
+// deniesOthers reports whether a location refuses clients by other rules than the one that has led there.
+func deniesOthers(from, to *scope) bool {
+	rules := to.list("allow", "deny")
+	return slices.ContainsFunc(rules, func(d *directive.Directive) bool { return d.Name() == "deny" }) && !slices.Equal(rules, from.list("allow", "deny"))
+}
+
+// rewrittenAgain reports a try_files whose last path a rewrite of the server changes: nginx begins anew with that path.
+func (s *site) rewrittenAgain(d *directive.Directive, path string) {
+	if isPath(path) && rewrites(s.server.Directive, path) {
+		s.Say(d, convert.Lost, "nginx applies the rewrites of the server to "+path+": write the path that they lead to")
+	}
+}
+
+// rewrites reports whether a block has a rewrite for a path.
+func rewrites(block *directive.Directive, path string) bool {
+	return slices.ContainsFunc(block.All("rewrite"), func(d *directive.Directive) bool {
+		return d.Arg(2) != path && fixed(path, "~", d.Arg(1)) == every
+	})
 }
 
 // loginOf returns what tells the logins of locations apart, or "" if there is none.

@@ -64,11 +64,12 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 		// With a variable anywhere, nginx takes what is behind the host for the whole path and query.
 		t.uri = ""
 		if uri != "" {
-			p.target = withQuery(uri, false)
+			p.target = ownQuery(uri)
 		}
 		if p.target == same {
 			p.target = ""
 		}
+		s.sayOfPath(d, p.target)
 	}
 	pool := s.httpPool(at, t, d)
 	r := p.route()
@@ -85,9 +86,13 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 	}
 	s.requestHeaders(at, p, &r, d)
 	s.serversHeaders(at, p, r.Rewrite)
+	passes := at.list("proxy_pass_header")
 	for _, h := range at.list("proxy_hide_header") {
 		s.Say(h, convert.Converted, "")
-		if name := h.Arg(1); isField(name, "") && !slices.Contains(r.Rewrite.ResponseHeaders.Remove, name) {
+		passed := slices.IndexFunc(passes, func(d *directive.Directive) bool { return strings.EqualFold(d.Arg(1), h.Arg(1)) })
+		if passed >= 0 {
+			s.Say(passes[passed], convert.Converted, "")
+		} else if name := h.Arg(1); isField(name, "") && !slices.Contains(r.Rewrite.ResponseHeaders.Remove, name) {
 			r.Rewrite.ResponseHeaders.Remove = append(r.Rewrite.ResponseHeaders.Remove, name)
 		}
 	}
@@ -155,7 +160,7 @@ func (s *site) paths(at *scope, p place, r registry.Route, uri string, d *direct
 		}
 	case p.region.exact != "":
 		r.Rewrite.Path = strings.ReplaceAll(uri+strings.TrimPrefix(p.region.exact, l.prefix), "$", "$$")
-	case (p.region.all() || ends) && strings.HasSuffix(uri, "/"):
+	case (p.region.all() || ends) && strings.HasSuffix(uri, "/") && !strings.Contains(uri, "?"):
 		r.Rewrite.Path = uri
 		if r.PathRegex != "" {
 			r.Path, r.PathRegex = l.prefix, ""
@@ -169,6 +174,14 @@ func (s *site) paths(at *scope, p place, r registry.Route, uri string, d *direct
 		}
 		r.PathRegex = quoted + "(" + withoutGroups(rest) + ")"
 		r.Rewrite.Path = uri + "$1"
+	}
+	if uri != "" && p.target == "" {
+		if strings.Contains(uri, "?") {
+			r.Rewrite.Path += "?${query}" // nginx takes all of it for a path, behind which it writes the query.
+		}
+		if p.region.exact == "" {
+			s.asSent[d] = true
+		}
 	}
 	s.reverse(at, p, &r, d)
 	r.Files = p.files

@@ -2,6 +2,8 @@ package nginx
 
 import (
 	"reflect"
+	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -21,37 +23,63 @@ func (s *site) redirect(at *scope, p place, d *directive.Directive, status int, 
 		s.answer(at, p, 404)
 		return
 	}
-	to := &registry.Redirect{Status: status}
-	rest := text
-	for _, scheme := range []string{"https", "http"} {
-		after, found := strings.CutPrefix(text, scheme+"://")
-		if !found {
-			continue
-		}
-		end := len(after)
-		for _, mark := range append([]string{"/", "?", "${path}"}, p.region.pathGroups()...) {
-			if i := strings.Index(after, mark); i >= 0 {
-				end = min(end, i)
-			}
-		}
-		if end == 0 {
-			s.Say(d, convert.Converted, "for other hosts, it leads nowhere: they get 404")
-			s.answer(at, p, 404)
-			return
-		}
-		to.Scheme, rest = scheme, after[end:]
-		s.redirectHost(to, after[:end], d)
-		if rest == "" {
-			rest = "/"
-		}
+	if rewritten {
+		text = s.withQuery(p, d, text)
+	} else {
+		text = ownQuery(text)
 	}
+	s.redirectTo(at, p, d, status, text)
+}
+
+// redirectTo makes the route that leads to a text of Pharos. Without a question mark in it, the query stays.
+func (s *site) redirectTo(at *scope, p place, d *directive.Directive, status int, text string) {
+	scheme, host, rest := p.partsOf(text)
 	switch {
-	case rest == same || rest == "/"+same || rewritten && (rest == "${path}" || rest == "/${path}"):
-	default:
-		if !strings.HasPrefix(rest, "/") && !strings.HasPrefix(rest, "$") {
-			rest = "/" + rest
+	case scheme != "" && host == "":
+		s.Say(d, convert.Converted, "for other hosts, it leads nowhere: they get 404")
+		s.answer(at, p, 404)
+		return
+	case scheme == "" && beginsAsPath.MatchString(rest):
+		if off := at.get("absolute_redirect"); off != nil && off.Arg(1) == "off" {
+			if beginsWithName.MatchString(rest) {
+				s.Say(off, convert.Converted, "")
+				s.literally(at, p, d, status, text)
+				return
+			}
+			// A client could make Location begin with two slashes, which name another site.
+			s.Say(d, convert.Converted, "Location has the scheme and the host of the request, since its path begins with what the client has sent")
+		} else if host = s.ownHost(at, p); host != "" {
+			scheme, _ = p.vars.variable("scheme")
+			text = scheme + "://" + host + text
 		}
-		to.Path = withQuery(rest, rewritten)
+	case scheme == "":
+		s.literally(at, p, d, status, text)
+		return
+	}
+	if !fitsRedirect(host, rest) {
+		if scheme == "" && !beginsWithName.MatchString(rest) {
+			site, _ := p.vars.text("$scheme://$http_host")
+			text = site + text
+		}
+		s.literally(at, p, d, status, text)
+		return
+	}
+	to := &registry.Redirect{Status: status, Scheme: scheme}
+	if scheme != "" {
+		s.redirectHost(to, host, d)
+	}
+	if strings.HasPrefix(rest, "/${path}") {
+		s.Say(d, convert.Converted, "the path begins with one slash, where nginx writes two")
+		rest = rest[1:]
+	}
+	if rest == "" || rest[0] == '?' {
+		rest = "/" + rest
+	}
+	if rest != same && rest != "${path}" {
+		to.Path = rest
+	}
+	if groupText.MatchString(rest) {
+		s.asSent[d] = true
 	}
 	if to.Scheme == "" && to.Path == "" {
 		s.Say(d, convert.Lost, "it leads to where it came from")
@@ -60,29 +88,100 @@ func (s *site) redirect(at *scope, p place, d *directive.Directive, status int, 
 	}
 	r := p.route()
 	r.Redirect = to
-	s.responseHeaders(at, p, status, func(name, value string) {
-		if !strings.EqualFold(name, "Location") && !strings.EqualFold(name, "Content-Type") {
-			set(&to.Headers, name, value)
-		}
-	})
+	s.redirectHeaders(at, p, status, &to.Headers)
 	s.add(p, r)
 }
 
-// withQuery returns the path of a redirect or a rewrite as Pharos has it. A rewrite adds the query of the
-// request unless its text ends in a question mark, and a return has none but its own.
-func withQuery(path string, rewritten bool) string {
-	begin, end, found := strings.Cut(path, "?")
-	switch {
-	case rewritten && !found:
-		return path // the query stays
-	case rewritten && strings.HasSuffix(end, "?"):
-		return strings.TrimSuffix(path, "?")
-	case rewritten && end != "" && !strings.Contains(end, "${query}"):
-		return path + "&${query}"
-	case !found:
-		return begin + "?"
+// redirectHeaders adds the fields of add_header and expires to a redirect.
+func (s *site) redirectHeaders(at *scope, p place, status int, fields *map[string]string) {
+	s.responseHeaders(at, p, status, func(name, value string) {
+		if !strings.EqualFold(name, "Location") && !strings.EqualFold(name, "Content-Type") {
+			set(fields, name, value)
+		}
+	})
+}
+
+var (
+	beginsAsPath   = regexp.MustCompile(`^(?:/|\$\{path\}|\$[1-9])`)
+	beginsWithName = regexp.MustCompile(`^/(?:$|[^/\\$])`)
+	endsWithGroup  = regexp.MustCompile(`\$[1-9]$`)
+	// noPort finds what stands in a host and is neither its name nor a port that a redirect can have.
+	noPort = regexp.MustCompile(`@|:\$\{(?:query|header|cookie|host)`)
+)
+
+// partsOf takes the address of a redirect apart. Unless it begins with http:// or https://, all of it is the rest.
+func (p place) partsOf(text string) (scheme, host, rest string) {
+	scheme, after, found := strings.Cut(text, "://")
+	if !found || scheme != "http" && scheme != "https" {
+		return "", "", text
 	}
-	return path
+	end := len(after)
+	for _, mark := range append([]string{"/", "?", "#", "${path}"}, p.region.pathGroups()...) {
+		if i := strings.Index(after, mark); i >= 0 {
+			end = min(end, i)
+		}
+	}
+	return scheme, after[:end], after[end:]
+}
+
+// fitsRedirect reports whether the redirect of a route writes an address as nginx does. It has no fragment and no user,
+// and takes the slashes out of hosts and of what does not come from the path.
+func fitsRedirect(host, rest string) bool {
+	path, _, _ := strings.Cut(rest, "?")
+	return !strings.ContainsFunc(rest, func(r rune) bool { return r == '#' || r == ' ' || r > '~' }) &&
+		!fromElsewhere.MatchString(path) && !noPort.MatchString(host) && !endsWithGroup.MatchString(host)
+}
+
+// ownHost returns the host and the port that nginx puts before a path, or "" if they are those of the request.
+func (s *site) ownHost(at *scope, p place) string {
+	name, port := "${host}", ":"+strconv.Itoa(int(s.port))
+	named, portless := at.get("server_name_in_redirect"), at.get("port_in_redirect")
+	differs := false
+	if named != nil && named.Arg(1) == "on" && p.vars.serverName != "" && !strings.Contains(p.vars.serverName, "*") {
+		s.Say(named, convert.Converted, "")
+		name, differs = p.vars.serverName, true
+	}
+	if portless != nil && portless.Arg(1) == "off" && s.port != 80 && s.port != 443 {
+		s.Say(portless, convert.Converted, "")
+		port, differs = "", true
+	}
+	if !differs {
+		return ""
+	}
+	return name + port
+}
+
+// literally makes the route for an address that only a fixed response can have in Location. A field keeps the question
+// mark before an empty query, so requests with a query get a route of their own.
+func (s *site) literally(at *scope, p place, d *directive.Directive, status int, text string) {
+	answer := func(p place, location string) {
+		r := p.route()
+		r.Respond = &registry.Respond{Status: status, Headers: map[string]string{"Location": location}}
+		s.redirectHeaders(at, p, status, &r.Respond.Headers)
+		s.add(p, r)
+	}
+	if !strings.Contains(text, "?") {
+		text += "?${query}"
+	}
+	text = strings.TrimSuffix(text, "?")
+	bare := strings.TrimSuffix(strings.TrimSuffix(text, "?${query}"), "&${query}")
+	switch {
+	case !isField("Location", text) || bare == "":
+		s.Say(d, convert.Lost, "no response can have this address; until then, these requests get 404")
+		s.answer(at, p, 404)
+	case bare == text:
+		answer(p, text)
+	case p.queryRegex != "":
+		if (region{whole: p.queryRegex}).has("") {
+			s.Say(d, convert.Converted, emptyQueryNote)
+		}
+		answer(p, text)
+	default:
+		asking := p
+		asking.queryRegex = ".+"
+		answer(asking, text)
+		answer(p, bare)
+	}
 }
 
 // redirectHost sets the host of a redirect, unless it is the request's.
@@ -95,6 +194,9 @@ func (s *site) redirectHost(to *registry.Redirect, host string, d *directive.Dir
 	}
 	// A redirect without a host, and with the scheme of the request, keeps the port of the request.
 	keepsPort := s.port != 80 && s.port != 443 && s.secure == (to.Scheme == "https")
+	if port == "${port}" && !keepsPort {
+		s.Say(d, convert.Converted, "it leads to the other scheme without the port that the client has named: write redirect.port if that is wrong")
+	}
 	if name != "${host}" || keepsPort && !hasPort {
 		to.Host = name
 		if !hasVariables(name, true) {

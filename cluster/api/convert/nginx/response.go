@@ -180,10 +180,18 @@ func set(m *map[string]string, name, value string) {
 	if *m == nil {
 		*m = map[string]string{}
 	}
-	for known := range maps.Keys(*m) {
-		if strings.EqualFold(known, name) {
-			return
-		}
+	if nameIn(*m, name) != "" {
+		return
 	}
 	(*m)[name] = value
+}
+
+// nameIn returns the name of a field as a mapping spells it, or "" if it has none.
+func nameIn(fields map[string]string, name string) string {
+	for known := range maps.Keys(fields) {
+		if strings.EqualFold(known, name) {
+			return known
+		}
+	}
+	return ""
 }

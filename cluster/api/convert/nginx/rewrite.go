@@ -42,6 +42,9 @@ func (s *site) rewrite(at *scope, p *place, d *directive.Directive, rest []*dire
 	s.budget--
 	taken = taken.comesFrom(d)
 	taken.label = e.label()
+	if e.re.NumSubexp() == 0 {
+		taken = taken.withEmptyGroups()
+	}
 	flag, target := d.Arg(3), d.Arg(2)
 	if flag == "permanent" || flag == "redirect" || strings.HasPrefix(target, "http://") || strings.HasPrefix(target, "https://") || strings.HasPrefix(target, "$scheme") {
 		status := 302
@@ -51,7 +54,7 @@ func (s *site) rewrite(at *scope, p *place, d *directive.Directive, rest []*dire
 		s.withValues(at, taken, []string{target}, func(p place) { s.redirect(at, p, d, status, target, true) })
 		return f == every
 	}
-	path, ok := taken.vars.text(target)
+	path, ok := taken.vars.text(encodedPath(target))
 	if !ok {
 		s.Say(d, convert.Lost, path+" has no counterpart in a path")
 		return false
@@ -59,10 +62,8 @@ func (s *site) rewrite(at *scope, p *place, d *directive.Directive, rest []*dire
 	if !strings.HasPrefix(path, "/") && !strings.HasPrefix(path, "$") {
 		path = "/" + path
 	}
-	path = withQuery(path, true)
-	if _, query, changed := strings.Cut(p.target, "?"); changed && !strings.Contains(path, "?") {
-		path += "?" + query
-	}
+	path = s.withQuery(*p, d, path)
+	s.sayOfPath(d, path)
 	taken = taken.at(path)
 	taken.movedBy, taken.broken = d, flag == "break"
 	if flag == "last" {
@@ -164,6 +165,11 @@ func (s *site) relocate(p place) {
 	p.movedBy, p.inside = nil, true
 	now := p.rewritten()
 	if now.exact != "" {
+		if l := s.server.find(now.exact + "/"); l.prefix == now.exact+"/" && addsSlash(l) && s.server.find(now.exact).prefix != now.exact {
+			path, _, _ := strings.Cut(p.target, "?")
+			s.redirectTo(l.scope, p, d, 301, path+"/"+p.target[len(path):])
+			return
+		}
 		s.arrive(p, s.server.find(now.exact))
 		return
 	}

@@ -88,8 +88,13 @@ func (p place) with(set map[string]string) place {
 
 // narrow returns the part of a place that an expression has left; see region.and.
 func (p place) narrow(part region, e *expression, groups map[string]string) place {
-	p.region = part
 	p.vars.set = maps.Clone(p.vars.set)
+	for name, value := range p.vars.set {
+		if part != p.region && groupText.MatchString(strings.ReplaceAll(value, "$$", "")) {
+			p.vars.set[name] = unknown // A route has one expression, and this was a group of the one before.
+		}
+	}
+	p.region = part
 	maps.DeleteFunc(p.vars.set, func(name, _ string) bool { return len(name) == 1 && name >= "1" && name <= "9" }) // those of this expression count
 	p = p.with(e.names()).with(groups)
 	if re, err := regexp.Compile(part.whole); groups == nil && err == nil {

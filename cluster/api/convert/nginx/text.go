@@ -110,6 +110,13 @@ func (v *values) variable(name string) (text string, known bool) {
 	if v.settable[name] {
 		return "", true // no set has been carried out
 	}
+	if parameter, is := strings.CutPrefix(name, "arg_"); is {
+		if query, changed := v.set["args"]; changed {
+			if value, sent, known := parameterIn(query, parameter); !sent {
+				return value, known
+			}
+		}
+	}
 	if !v.secure && strings.HasPrefix(name, "ssl_") {
 		return "", true
 	}

@@ -1,0 +1,76 @@
+package nginx
+
+import (
+	"net/url"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+const emptyQueryNote = "the question mark is there also if the request has no query"
+
+// ownQuery returns the path of a return, a try_files or a proxy_pass with variables as Pharos has it. These have no
+// query but their own.
+func ownQuery(path string) string {
+	if !strings.Contains(path, "?") {
+		return path + "?"
+	}
+	return path
+}
+
+// withQuery returns the text of a rewrite as Pharos has it. A rewrite adds the query that the request has by now,
+// unless its text ends in a question mark.
+func (s *site) withQuery(p place, d *directive.Directive, path string) string {
+	_, query, changed := strings.Cut(p.target, "?")
+	if !changed {
+		query = "${query}"
+	}
+	_, own, found := strings.Cut(path, "?")
+	switch {
+	case !found && !changed:
+		return path // the query stays
+	case !found:
+		return path + "?" + query
+	case own == "":
+		return path
+	case strings.HasSuffix(own, "?"):
+		return strings.TrimSuffix(path, "?")
+	case query == "":
+		return path
+	case strings.Contains(own, query) && hasVariables(query, true):
+		s.Say(d, convert.Converted, "the query stands there once, where nginx repeats it")
+		return path
+	}
+	return path + "&" + query
+}
+
+// parameterIn returns the value of a parameter in a query that a rewrite has made. sent says that it is the one which the
+// client has sent.
+func parameterIn(query, name string) (value string, sent, known bool) {
+	for part := range strings.SplitSeq(query, "&") {
+		key, value, _ := strings.Cut(part, "=")
+		switch {
+		case part == "${query}":
+			return "", true, true
+		case strings.Contains(key, "$") || key == unknown:
+			return "", false, false
+		case strings.EqualFold(key, name):
+			return value, false, !strings.Contains(value, "${query}")
+		}
+	}
+	return "", false, true
+}
+
+// decodedParameter returns a condition on a parameter as routes have it. nginx compares what the client has sent, and a
+// route what that means. why says what is lost by that.
+func decodedParameter(c registry.Condition) (decoded registry.Condition, why string) {
+	if value, err := url.QueryUnescape(c.Value); err == nil {
+		c.Value = value
+	}
+	if percentEncoded.MatchString(c.Regex) || strings.Contains(c.Regex, `\+`) {
+		why = "routes compare parameters after they are decoded: write the characters themselves, or routes.query_regex"
+	}
+	return c, why
+}
