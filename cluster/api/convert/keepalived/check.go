@@ -26,6 +26,15 @@ type probe struct {
 	target netip.AddrPort       // where the check goes
 }
 
+// settingsOf returns the lines of a check. An SMTP_CHECK of the old kind has those of its connection in a block host.
+func settingsOf(check *directive.Directive) *directive.Directive {
+	hosts := check.All("host")
+	if check.Name() != "SMTP_CHECK" || len(hosts) != 1 {
+		return check
+	}
+	return &directive.Directive{Block: slices.Concat(check.Block, hosts[0].Block)}
+}
+
 // probes returns the checks of all servers.
 func (v *virtual) probes(d *directive.Directive) []probe {
 	var all []probe
@@ -36,17 +45,17 @@ func (v *virtual) probes(d *directive.Directive) []probe {
 		}
 		for _, s := range server.All(kinds...) {
 			a, port := named.Addr(), named.Port()
-			for _, f := range s.All("connect_ip") {
+			for _, f := range settingsOf(s).All("connect_ip") {
 				if other, err := netip.ParseAddr(f.Arg(1)); err == nil && other.Zone() == "" && !other.IsUnspecified() && !other.IsMulticast() {
 					a = other.Unmap()
 				}
 			}
-			for _, f := range s.All("connect_port") {
+			for _, f := range settingsOf(s).All("connect_port") {
 				if n, err := strconv.ParseUint(f.Arg(1), 10, 16); err == nil && n > 0 {
 					port = uint16(n)
 				}
 			}
-			if v.listener.Forward.AllPorts && hasNoPort(server) && len(s.All("connect_port")) == 0 && s.Name() != "MISC_CHECK" && s.Name() != "PING_CHECK" {
+			if v.listener.Forward.AllPorts && hasNoPort(server) && len(settingsOf(s).All("connect_port")) == 0 && s.Name() != "MISC_CHECK" && s.Name() != "PING_CHECK" {
 				v.Say(s, convert.Lost, "it names no port: write health_check.port")
 				continue
 			}
@@ -62,6 +71,9 @@ func (v *virtual) check(d *directive.Directive) {
 	all := v.probes(d)
 	if len(all) == 0 {
 		return
+	}
+	for _, p := range all {
+		v.unmatched(p)
 	}
 	chosen := all[max(0, slices.IndexFunc(all, func(p probe) bool { return p.Name() == "TCP_CHECK" }))]
 	h := v.healthCheck(d, chosen)
@@ -83,6 +95,25 @@ func (v *virtual) check(d *directive.Directive) {
 	}
 	if needsProgram(chosen.Directive) {
 		v.fetchPages(h, chosen)
+	}
+}
+
+// unmatched reports what no check of a pool can do. That holds for each server, whichever check is chosen.
+func (v *virtual) unmatched(p probe) {
+	const source = "checks come from the address and the interface that the node's routes choose: write a command that binds"
+	for _, f := range settingsOf(p.Directive).All("bindto", "bind_port", "bind_if", "fwmark") {
+		v.Say(f, convert.Lost, source)
+	}
+	for _, f := range p.All("misc_dynamic") {
+		v.Say(f, convert.Lost, "a program cannot set the weight of its server")
+	}
+	if hosts := p.All("host"); len(hosts) > 1 {
+		for _, f := range hosts {
+			v.Say(f, convert.Lost, "a check asks one address: write a command that asks all of them")
+		}
+	}
+	if slices.Contains([]string{"UDP_CHECK", "FILE_CHECK", "BFD_CHECK"}, p.Name()) {
+		v.Say(p.Directive, convert.Lost, "the nearest is a check by TCP, or with a command")
 	}
 }
 
@@ -160,7 +191,7 @@ func (v *virtual) all(d *directive.Directive, outcome convert.Outcome, note stri
 func (v *virtual) healthCheck(d *directive.Directive, p probe) *registry.HealthCheck {
 	s := p.Directive
 	h := &registry.HealthCheck{Interval: time.Minute, Rise: 1}
-	timeout, tries, pause, sni := 5.0, 2, 1.0, false
+	timeout, tries, pause, sni, named := 5.0, 2, 1.0, false, ""
 	switch s.Name() {
 	case "TCP_CHECK":
 	case "HTTP_GET", "SSL_GET":
@@ -177,11 +208,10 @@ func (v *virtual) healthCheck(d *directive.Directive, p probe) *registry.HealthC
 	case "PING_CHECK":
 		v.wrap(h, s, "ping -c 1 ${PHAROS_SERVER_ADDRESS}")
 	default:
-		v.all(s, convert.Lost, "the nearest is a check by TCP, or with a command")
-		return nil
+		return nil // see unmatched
 	}
 	v.Say(s, convert.Converted, "")
-	for _, f := range slices.Concat(d.Block, p.of.Block, s.Block) {
+	for _, f := range slices.Concat(d.Block, p.of.Block, settingsOf(s).Block) {
 		n, err := strconv.ParseFloat(f.Arg(1), 64)
 		number := err == nil && n >= 0
 		used := true
@@ -200,13 +230,12 @@ func (v *virtual) healthCheck(d *directive.Directive, p probe) *registry.HealthC
 		case name == "delay_before_retry" && number:
 			pause = n
 		case name == "connect_port", name == "connect_ip": // see aim
-			used = slices.Contains(s.Block, f)
+			used = slices.Contains(settingsOf(s).Block, f)
 		case name == "helo_name" && h.SMTP != nil:
 			h.SMTP.Hello = strings.ToLower(f.Arg(1))
 		case name == "misc_path":
 			v.command(h, f, p)
-		case name == "misc_dynamic":
-			v.Say(f, convert.Lost, "a program cannot set the weight of its server")
+		case name == "host" && h.SMTP != nil: // see settingsOf
 		case name == "name" && h.DNS != nil:
 			h.DNS.Name = strings.Trim(strings.ToLower(f.Arg(1)), ".")
 		case name == "type" && h.DNS != nil:
@@ -215,6 +244,8 @@ func (v *virtual) healthCheck(d *directive.Directive, p probe) *registry.HealthC
 			h.Host = f.Arg(1)
 		case name == "enable_sni" && h.TLS != nil && !needsProgram(s):
 			sni = !isOff(f)
+		case name == "sni_name" && h.TLS != nil && !needsProgram(s):
+			named = f.Arg(1)
 		case name == "warmup", name == "user", name == "http_protocol", name == "enable_sni" && h.TLS == nil, name == "fast_recovery":
 			v.Say(f, convert.NotNeeded, "checks do without it")
 			used = false
@@ -228,8 +259,8 @@ func (v *virtual) healthCheck(d *directive.Directive, p probe) *registry.HealthC
 	if h.HTTP != "" {
 		v.urls(h, s)
 	}
-	if sni {
-		h.TLS.ServerName, _, _ = strings.Cut(strings.ToLower(h.Host), ":")
+	if sni || named != "" {
+		h.TLS.ServerName, _, _ = strings.Cut(strings.ToLower(cmp.Or(named, h.Host)), ":")
 	}
 	h.Timeout = seconds(cmp.Or(timeout, h.Interval.Seconds()), time.Millisecond, 10*time.Second)
 	h.Fall = tries

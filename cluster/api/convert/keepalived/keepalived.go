@@ -85,6 +85,8 @@ func Read(draft *convert.Draft, file convert.Source) error {
 			c.processes[d.Arg(1)] = d
 		case "virtual_server_group":
 			c.groups[d.Arg(1)] = d
+		case "SSL":
+			c.checkCertificates(d)
 		case "real_server":
 			c.Say(d, convert.NotNeeded, "it is outside of a virtual_server, so keepalived sends nothing to it: see whether a block above ends too early")
 		case "vrrp_sync_group":
@@ -131,6 +133,15 @@ func (c *converter) otherGlobals() {
 	}
 }
 
+// checkCertificates reports the block SSL, which has the files for SSL_GET.
+func (c *converter) checkCertificates(d *directive.Directive) {
+	if len(d.All("certificate")) == 0 {
+		c.Say(d, convert.NotNeeded, "keepalived takes any certificate of a server, whatever its authority is, and so do the checks")
+	} else {
+		c.Say(d, convert.Lost, "the checks show no certificate: write a command that does, if servers ask for one")
+	}
+}
+
 // forSomeNodes reports the directives that only some nodes read, and that the document has for all.
 func (c *converter) forSomeNodes() {
 	for d, only := range c.only {
@@ -146,6 +157,12 @@ func (c *converter) unsaid(d *directive.Directive) (convert.Outcome, string) {
 		return convert.NotNeeded, reason
 	}
 	if alternative, known := notPossible()[d.Name()]; known {
+		switch {
+		case d.Opens && len(d.Block) == 0:
+			return convert.NotNeeded, "it is empty"
+		case d.Name() == "smtp_alert" && isOff(d):
+			return convert.NotNeeded, "it is off"
+		}
 		return convert.Lost, alternative
 	}
 	if strings.HasPrefix(d.Name(), "~") || strings.Contains(d.Name(), " ") {

@@ -15,6 +15,7 @@ func notNeeded() map[string]string {
 		process = "a setting of keepalived's own process"
 		vrrp    = "the nodes know one another, and speak TLS instead of VRRP"
 		arp     = "a node tells its neighbors by itself when it takes a VIP"
+		ownMAC  = "a node answers with the MAC address of its own interface, and tells its neighbors when it takes a VIP"
 		link    = "a node whose link is down answers for nothing"
 		ipvs    = "a setting of IPVS, which Pharos does not use"
 	)
@@ -26,7 +27,7 @@ func notNeeded() map[string]string {
 		"enable_script_security": "Pharos always insists on programs that only root may change",
 		"state":                  "the cluster settles which node answers",
 		"virtual_router_id":      vrrp, "authentication": vrrp, "auth_type": vrrp, "auth_pass": vrrp, "unicast_peer": vrrp, "unicast_src_ip": vrrp,
-		"mcast_src_ip": vrrp, "vrrp_version": vrrp, "version": vrrp, "vrrp_strict": vrrp, "strict_mode": vrrp, "use_vmac": vrrp, "vmac_xmit_base": vrrp, "native_ipv6": vrrp,
+		"mcast_src_ip": vrrp, "vrrp_version": vrrp, "version": vrrp, "vrrp_strict": vrrp, "strict_mode": vrrp, "vmac_xmit_base": vrrp, "native_ipv6": vrrp,
 		"vrrp_skip_check_adv_addr": vrrp, "accept": vrrp, "no_accept": vrrp, "vrrp_mcast_group4": vrrp, "vrrp_mcast_group6": vrrp, "track_src_ip": vrrp,
 		"unicast_ttl": vrrp, "check_unicast_src": vrrp, "vrrp_check_unicast_src": vrrp, "higher_prio_send_advert": vrrp, "vrrp_higher_prio_send_advert": vrrp,
 		"track_interface": link, "dont_track_primary": link, "linkbeat_use_polling": link,
@@ -36,6 +37,9 @@ func notNeeded() map[string]string {
 		"ha_suspend": "a node checks servers whether it answers or not, so that it can take over at once",
 		"alpha":      "new servers get no work before their first check has passed, where the pool says fail_open: false", "omega": "a node that stops finishes what is in flight",
 		"ops": ipvs, "persistence_granularity": ipvs, "lvs_flush": ipvs, "lvs_flush_onstop": ipvs, "lvs_timeouts": ipvs, "ip_family": ipvs, "instance": process, "use_pid_dir": process,
+		"virtualhost": "no check asks for a page", "no_virtual_ipaddress": "it only silences a warning",
+		"sorry_server_inhibit": "a backup keeps its connections when other servers are back",
+		"use_vmac":             ownMAC, "use_vmac_addr": ownMAC, "track_group": "it ties static addresses and routes to instances, and Pharos sets none of them",
 		"inhibit_on_failure": "no check takes this server out",
 		"hysteresis":         "it belongs to quorum", "weight": "a node whose check fails does not answer, whatever its priority is",
 		"max_auto_priority": process, "min_auto_priority_delay": process, "init_file": process, "json_version": process, "process_names": process, "reload_repeat": process,
@@ -51,10 +55,10 @@ func notNeeded() map[string]string {
 	for reason, names := range map[string][]string{
 		vrrp: {
 			"auth_hmac", "active_key", "anti_replay", "key", "mcast_dst_ip", "old_unicast_checksum", "v3_checksum_as_v2", "owner_ignore_adverts", "vrrp_owner_ignore_adverts", "down_timer_adverts",
-			"vrrp_down_timer_adverts", "disable_local_igmp", "unicast_fault_no_peer", "use_ipvlan", "use_vmac_addr", "vmac_addr_prefix", "vmac_prefix", "vmac_garp_intvl", "vrrp_vmac_garp_intvl",
-			"log_unknown_vrids", "skip_check_adv_addr", "timer_expired_backup", "thread_timer_expired", "kernel_rx_buf_size", "vrf", "param_match",
+			"vrrp_down_timer_adverts", "disable_local_igmp", "unicast_fault_no_peer", "use_ipvlan", "vmac_addr_prefix", "vmac_prefix", "vmac_garp_intvl", "vrrp_vmac_garp_intvl",
+			"log_unknown_vrids", "skip_check_adv_addr", "timer_expired_backup", "thread_timer_expired", "kernel_rx_buf_size", "vrf",
 		},
-		link: {"linkbeat_interfaces", "interface_up_down_delays", "track_group", "sync_group_tracking_weight", "global_tracking"},
+		link: {"linkbeat_interfaces", "interface_up_down_delays", "sync_group_tracking_weight", "global_tracking"},
 		ipvs: {"lvs_flush_on_stop", "persistence_engine", "hashed", "flag-1", "flag-2", "flag-3", "sh-fallback", "sh-port", "mh-fallback", "mh-port", "nat_mask", "lvs_method"},
 		mail: {"no_checker_emails", "no_email_faults"},
 		process: {
@@ -62,10 +66,10 @@ func notNeeded() map[string]string {
 			"checker_no_swap", "checker_priority", "checker_process_name", "checker_rlimit_rtime", "checker_rlimit_rttime", "checker_rt_priority", "vrrp_cpu_affinity",
 			"vrrp_no_swap", "vrrp_priority", "vrrp_process_name", "vrrp_rlimit_rtime", "vrrp_rlimit_rttime", "vrrp_rt_priority",
 			"child_wait_time", "config_save_dir", "data_use_instance", "dbus_no_interface_name", "dbus_service_name", "enable_dbus", "default_interface", "enable_snmp_keepalived", "enable_snmp_rfc",
-			"enable_snmp_rfcv2", "enable_snmp_rfcv3", "fifo_write_vrrp_states_on_reload", "fork_delay", "full_command", "include_check", "iproute_etc_dir", "iproute_usr_dir", "json_dump_file",
+			"enable_snmp_rfcv2", "enable_snmp_rfcv3", "fifo_write_vrrp_states_on_reload", "include_check", "iproute_etc_dir", "iproute_usr_dir", "json_dump_file",
 			"log_all_failures", "checker_log_all_failures", "namespace_with_ipsets", "net_namespace_ipvs", "notify_priority_changes", "vrrp_notify_priority_changes", "process_monitor_rcv_bufs",
 			"process_monitor_rcv_bufs_force", "process_name", "promote_secondaries", "random_seed", "reload_check_config", "reload_file", "rs_init_notifies", "set_supplementary_groups",
-			"shutdown_script_timeout", "snmp_name", "snmp_rs_stats_update_interval", "snmp_vs_stats_update_interval", "startup_script_timeout", "state_dump_file", "stats_dump_file", "terminate_delay",
+			"shutdown_script_timeout", "snmp_name", "snmp_rs_stats_update_interval", "snmp_vs_stats_update_interval", "startup_script_timeout", "state_dump_file", "stats_dump_file",
 			"tmp_config_directory", "umask", "use_symlink_paths", "vrrp_delay_after_boot", "vrrp_rx_bufs_multiplier", "vrrp_rx_bufs_policy", "lvs_process_name",
 			"nftables_counters", "nftables_ifindex", "nftables_ipvs", "nftables_ipvs_priority", "nftables_ipvs_start_fwmark", "nftables_priority", "tls_compliant",
 			"lvs_netlink_cmd_rcv_bufs", "lvs_netlink_cmd_rcv_bufs_force", "lvs_netlink_monitor_rcv_bufs", "lvs_netlink_monitor_rcv_bufs_force",
@@ -102,7 +106,7 @@ func notPossible() map[string]string {
 		"vrrp_track_file": "write a check with a command that reads the file",
 		"quorum_up":       "name a program in vip_hooks of the node file", "quorum_down": "name a program in vip_hooks of the node file",
 		"notify_deleted": states, "notify_master_rx_lower_pri": states,
-		"smtp_alert_checker": noMail, "notify_up": servers, "notify_down": servers,
+		"sni_name": "the program of the check asks by the address: give its curl --connect-to and the name", "smtp_alert_checker": noMail, "notify_up": servers, "notify_down": servers,
 	}
 }
 
@@ -112,11 +116,11 @@ var placed = []string{
 	"certificate", "checker", "connect_ip", "connect_port", "connect_timeout", "delay", "delay_before_retry", "digest", "enable_sni", "fall", "fast_recovery", "file",
 	"fwmark", "helo_name", "hoplimit", "host", "http_protocol", "idle_tx", "interface", "interfaces", "interval", "lb_algo", "lb_kind", "lthreshold", "lvs_sched",
 	"max_hops", "max_reply_length", "min_reply_length", "min_rx", "min_tx", "misc_dynamic", "misc_path", "misc_timeout", "mode", "multihop", "multiplier", "name",
-	"nb_get_retry", "neighbor_ip", "neighbour_ip", "no_virtual_ipaddress", "nopreempt", "notify", "notify_backup", "notify_fault", "notify_master",
+	"nb_get_retry", "neighbor_ip", "neighbour_ip", "nopreempt", "notify", "notify_backup", "notify_fault", "notify_master",
 	"notify_stop", "passive", "password", "path", "payload", "persistence_timeout", "preempt_delay", "protocol", "quorum", "quorum_max",
-	"real_server", "regex", "regex_max_offset", "regex_min_offset", "regex_no_match", "regex_options", "regex_stack", "require_reply", "retry", "rise", "sni_name",
-	"sorry_server", "sorry_server_inhibit", "source_ip", "status_code", "time_window", "timeout", "track_process", "track_script", "ttl", "type",
-	"url", "user", "uthreshold", "virtual_ipaddress", "virtual_ipaddress_excluded", "virtual_routes", "virtual_server", "virtualhost", "vrrp_instance", "vrrp_sync_group", "warmup",
+	"real_server", "regex", "regex_max_offset", "regex_min_offset", "regex_no_match", "regex_options", "regex_stack", "require_reply", "retry", "rise",
+	"fork_delay", "full_command", "param_match", "terminate_delay", "sorry_server", "sorry_server_lvs_method", "source_ip", "status_code", "time_window", "timeout", "track_process", "track_script", "ttl", "type",
+	"url", "user", "uthreshold", "virtual_ipaddress", "virtual_ipaddress_excluded", "virtual_routes", "virtual_server", "vrrp_instance", "vrrp_sync_group", "warmup",
 }
 
 // homes has the blocks in which keepalived knows a setting, for those that people put elsewhere. keepalived -t of

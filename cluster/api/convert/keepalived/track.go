@@ -1,6 +1,7 @@
 package keepalived
 
 import (
+	"math"
 	"net/netip"
 	"net/url"
 	"path"
@@ -16,6 +17,8 @@ import (
 )
 
 const gate = "a node answers for a VIP only while its listeners work: import the file of the load balancer as well, or write vips.check if that stays"
+
+const anyProcess = "the check takes any process of this name: write pgrep -f to look at the arguments"
 
 // balancers finds the programs whose work Pharos takes over.
 var balancers = regexp.MustCompile(`(?i)haproxy|nginx|\bha_?check|envoy|traefik|pharos|\blvs|httpd|apache([^-]|$)|varnish|caddy|openresty|tengine|stats/?(socket|\.sock)`)
@@ -108,11 +111,19 @@ func (c *converter) checkSettings(i *instance, script *directive.Directive) {
 	c.Keep(script, &i.vip.Comments, "check")
 	for _, s := range script.Block {
 		switch s.Name() {
-		case "script", "process", "interval", "timeout", "fall", "rise", "delay":
+		case "quorum", "quorum_max":
+			if s.Name() == "quorum" && s.Arg(1) == "1" {
+				c.Say(s, convert.NotNeeded, "it is the default")
+			} else {
+				c.Say(s, convert.Lost, "the check takes any number of such processes: write a program that counts them with pgrep -c")
+			}
+		case "full_command", "param_match":
+			c.Say(s, convert.Lost, anyProcess)
+		case "script", "process", "interval", "timeout", "fall", "rise", "delay", "fork_delay", "terminate_delay":
 			if s.Name() == "script" {
 				c.extraWords(s)
 			} else if s.Name() == "process" && s.Arg(2) != "" {
-				c.Say(s, convert.Lost, "the check takes any process of this name: write pgrep -f to look at the arguments")
+				c.Say(s, convert.Lost, anyProcess)
 			}
 			c.Say(s, convert.Converted, "")
 			c.Keep(s, &i.vip.Comments, "check")
@@ -348,8 +359,12 @@ func (c *converter) timing(check *registry.HealthCheck, script *directive.Direct
 	}
 	check.Interval = seconds(number("interval", 1), 50*time.Millisecond, time.Hour)
 	check.Timeout = seconds(number("timeout", number("interval", 1)), time.Millisecond, 10*time.Second)
-	check.Fall = int(min(number("fall", 1), 100))
-	check.Rise = int(min(number("rise", 1), 100))
+	// A process counts as gone, or as back, when it has been so for its delay: for as many checks after the first one.
+	after := func(name string) float64 {
+		return 1 + math.Ceil(number(name, number("delay", 0))/check.Interval.Seconds())
+	}
+	check.Fall = int(min(number("fall", after("terminate_delay")), 100))
+	check.Rise = int(min(number("rise", after("fork_delay")), 100))
 	check.Fall, check.Rise = max(check.Fall, 1), max(check.Rise, 1)
 }
 

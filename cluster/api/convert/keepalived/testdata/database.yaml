@@ -13,5 +13,5 @@ vips:
     mode: arp
     arp: {interface: ens192, nodes: [{name: db1, priority: 100}], preempt: true}
     # The check asks the service itself, at the VIP and port 3306: write check.address or check.port if it listens elsewhere.
-    check: {mysql: {}, port: 3306, interval: 1s, timeout: 1s, fall: 1, rise: 1}
+    check: {mysql: {}, port: 3306, interval: 1s, timeout: 1s, fall: 3, rise: 3}
     fail_open: false
