@@ -41,11 +41,17 @@ func (s *Sandbox) Nginx(file string, addresses ...string) (end func()) {
 	return s.start(addresses, filepath.Dir(file), "nginx", "-e", "stderr", "-p", filepath.Dir(file), "-c", file, "-g", "daemon off;")
 }
 
+// Keepalived runs the VRRP of keepalived. It returns at once, since only the caller knows which addresses to wait for.
+func (s *Sandbox) Keepalived(file string) (end func()) {
+	s.t.Helper()
+	return s.start(nil, filepath.Dir(file), "keepalived", "--dont-fork", "--log-console", "--vrrp", "--use-file", file)
+}
+
 // command returns the command that runs a load balancer: that of PHAROS_PEERS, a folder with another release, or
 // else the installed one.
 func (s *Sandbox) command(name string) []string {
 	s.t.Helper()
-	if root := os.Getenv("PHAROS_PEERS"); root != "" {
+	if root := os.Getenv("PHAROS_PEERS"); root != "" && name != "keepalived" { // which has no other release there
 		argv, err := peers.Command(root, name)
 		s.must(err)
 		return argv
