@@ -164,6 +164,9 @@ func (s *explainer) explainAt(at port, q Inquiry) Explanation {
 		return e
 	}
 	l := at.Listener
+	if q.Scheme != "http" {
+		e.Notes = append(e.Notes, takenByProtocol(l)...)
+	}
 	if name := l.Others.names()[speaksHTTP]; name != "" && q.Scheme != "https" {
 		l = s.follow(&e, l, name, "HTTP")
 	} else if name := takersOfTLS(l, func(name string) string { return name }).Find(strings.ToLower(q.Name)); name != l.Name && q.Scheme != "http" {
@@ -179,6 +182,14 @@ func (s *explainer) explainAt(at port, q Inquiry) Explanation {
 			e.Notes = append(e.Notes, fmt.Sprintf("the client has %d of %d connections", u.Open, u.Most))
 			if u.Open >= u.Most {
 				e.Refusal = "the client has as many connections as it may have: the next one is closed"
+			}
+		}
+	}
+	if o := served.Openings; o != nil {
+		if u := o.Use(o.AddressKey(q.From), clock.Now()); u.Burst > 0 {
+			e.Notes = append(e.Notes, fmt.Sprintf("the client may open %d of %d connections at once, and %g more a second", u.Left, u.Burst, u.Rate))
+			if u.Left == 0 {
+				e.Refusal = "the client opens connections faster than client_limit.connection_rate allows: the next one is closed"
 			}
 		}
 	}
@@ -208,6 +219,9 @@ func (s *explainer) explainAt(at port, q Inquiry) Explanation {
 	}
 	e.Steps = lookAtSteps(e.Request.Passed)
 	s.explainRoute(&e, served, rehearser)
+	if i := e.Request.Route; i >= 0 && e.Request.Pool != "" {
+		e.Notes = append(e.Notes, besideTargets(&served.Rules[i])...)
+	}
 	if to := s.pools[e.Request.Pool]; to != nil { // the configuration may just have changed, and the pool be a new one
 		e.Servers = to.pool.Outlook(e.Request.Key, e.Request.Bound, clock.Now())
 		e.Notes = append(e.Notes, crowdedness(to.pool)...)

@@ -1,7 +1,10 @@
 package proxy
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/proxy/l7"
@@ -22,14 +25,22 @@ type StepLook struct {
 	Note   string
 }
 
-// stepName returns what a step is called in an explanation. It returns "" for steps that have a part only in the
-// response, or in the log.
+// stepName returns what a step is called in an explanation. It returns "" for steps that only encode the
+// response, or have a part only in the log.
 func stepName(s step.Step) string {
 	switch s.(type) {
 	case *step.Challenges:
 		return "certificate authority"
 	case *sources.Filter:
 		return "allow and deny"
+	case *sources.Denied:
+		return "deny"
+	case *step.FailurePages:
+		return "failure pages"
+	case *step.ServerPages:
+		return "error pages"
+	case *step.ResponseRules:
+		return "response rules"
 	case *revoked.Lists:
 		return "revoked certificates"
 	case *step.ClientRate:
@@ -71,9 +82,7 @@ func lookAtSteps(passed []l7.Passed) (all []StepLook) {
 		case look.Step == "":
 			continue
 		default:
-			if changed := changesOf(r); changed != "" {
-				look.Does = changed
-			}
+			look.Does = cmp.Or(changesOf(r), laterOf(one.Step), look.Does)
 		}
 		if look.Step == "" {
 			look.Step = strings.ToLower(strings.TrimPrefix(fmt.Sprintf("%T", one.Step), "*"))
@@ -81,6 +90,19 @@ func lookAtSteps(passed []l7.Passed) (all []StepLook) {
 		all = append(all, look)
 	}
 	return all
+}
+
+// laterOf says what a step does that has its part in the response.
+func laterOf(s step.Step) string {
+	switch s := s.(type) {
+	case *step.FailurePages:
+		return "has the page for " + anyStatus(slices.Collect(maps.Keys(s.Pages))) + " if no server answers"
+	case *step.ServerPages:
+		return "replaces the bodies of some errors of servers"
+	case *step.ResponseRules:
+		return "may change the fields of the response"
+	}
+	return ""
 }
 
 // changesOf says what the server gets in another way. It names header fields without their values, which may be secrets.

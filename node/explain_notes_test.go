@@ -1,0 +1,89 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/pharos-lb/pharos/cluster/api"
+	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+)
+
+func inquiryAt(t *testing.T, to fmt.Stringer, url, from string) api.Inquiry {
+	t.Helper()
+	q, err := api.InquiryOf(&pharosv1.ExplainPathRequest{Url: url, To: to.String(), From: from})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return q
+}
+
+func TestTheRateOfConnectionsIsExplained(t *testing.T) {
+	e := newExplained(t)
+	_, at, ok := e.apply(t, "  - {name: web, vip: web, port: 80, protocol: http, pool: a, client_limit: {connection_rate: 0.001, connection_burst: 2}}\n")
+	if !ok {
+		t.Fatal("the configuration is refused")
+	}
+	q := inquiryAt(t, at, "http://www.example.com/", "192.0.2.7")
+	for left := 2; left >= 0; left-- {
+		said := explainPath(e.Proxy, q)
+		notes, want := strings.Join(said.GetNotes(), "\n"), fmt.Sprintf("may open %d of 2 connections", left)
+		if !strings.Contains(notes, want) || strings.Contains(said.GetRefusal(), "connection_rate") != (left == 0) {
+			t.Fatalf("with %d left: %v", left, said)
+		}
+		if left > 0 {
+			e.send(t, at, q)
+		}
+	}
+	if said := explainPath(e.Proxy, inquiryAt(t, at, "http://www.example.com/", "192.0.2.8")); said.GetRefusal() != "" {
+		t.Errorf("another client: %v", said)
+	}
+}
+
+func TestWhatDependsOnTheServersAnswerIsExplained(t *testing.T) {
+	e := newExplained(t)
+	_, at, ok := e.apply(t, `  - name: web
+    vip: web
+    port: 80
+    protocol: http
+    routes:
+      - name: all
+        pool: a
+        retry_on: [503, 502]
+        mirror: {pool: b, percent: 10}
+        error_pools: [{status: [404, 410], pool: c, path: /index.html}]
+        error_pages: [{status: [500], body: sorry}]
+        failure_pages: [{status: [502, 503, 504], body: later}]
+        rewrite: {response_rules: [{replace: [{field: Location, regex: a, with: b}]}]}
+`)
+	if !ok {
+		t.Fatal("the configuration is refused")
+	}
+	said := explainPath(e.Proxy, inquiryAt(t, at, "http://www.example.com/", "192.0.2.7"))
+	lines := said.GetNotes()
+	for _, s := range said.GetSteps() {
+		lines = append(lines, s.GetStep()+": "+s.GetDoes())
+	}
+	all := strings.Join(lines, "\n")
+	for _, want := range []string{
+		"after 502 or 503, another server is asked", "pool b gets a copy of 10 %", "in place of 404 or 410, pool c is asked for /index.html",
+		"error pages: replaces", "failure pages: has the page for 502, 503 or 504", "response rules: may change",
+	} {
+		if !strings.Contains(all, want) {
+			t.Errorf("%q is not said:\n%s", want, all)
+		}
+	}
+}
+
+func TestAListenerThatIsChosenByALPNIsExplained(t *testing.T) {
+	e := newExplained(t)
+	_, at, ok := e.apply(t, "  - {name: front, vip: web, port: 443, protocol: tls, pool: a, others: {alpn: [{protocols: [mqtt], listener: queue}]}}\n"+
+		"  - {name: queue, vip: web, port: 8883, protocol: tls, pool: c}\n")
+	if !ok {
+		t.Fatal("the configuration is refused")
+	}
+	said := explainPath(e.Proxy, inquiryAt(t, at, "https://www.example.com/", "192.0.2.7"))
+	if !strings.Contains(strings.Join(said.GetNotes(), "\n"), "offer mqtt by ALPN to listener queue") {
+		t.Errorf("%v", said)
+	}
+}

@@ -1,0 +1,56 @@
+package proxy
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/pharos-lb/pharos/proxy/site"
+)
+
+// This file has the notes on what an inquiry cannot show, since it depends on the client's handshake or the server's answer.
+
+// takenByProtocol says which clients of TLS another listener takes by what they offer.
+func takenByProtocol(l *Listener) (notes []string) {
+	for _, n := range l.Others.ALPN {
+		notes = append(notes, fmt.Sprintf("listener %s hands clients that offer %s by ALPN to listener %s: this one is taken not to",
+			l.Name, strings.Join(n.Protocols, " or "), n.Listener))
+	}
+	return notes
+}
+
+// besideTargets says who else gets a request of a route.
+func besideTargets(rule *site.Rule) (notes []string) {
+	if len(rule.RetryOn) > 0 {
+		notes = append(notes, fmt.Sprintf("after %s, another server is asked, if the request can be sent again (retry_on)", anyStatus(rule.RetryOn)))
+	}
+	statuses := map[string][]int{}
+	for status, e := range rule.ErrorPools {
+		to := e.Pool.Name() + " is asked"
+		if e.Path != "" {
+			to += " for " + e.Path
+		}
+		statuses[to] = append(statuses[to], status)
+	}
+	for _, to := range slices.Sorted(maps.Keys(statuses)) {
+		notes = append(notes, fmt.Sprintf("in place of %s, pool %s, unless the request has a body (error_pools)", anyStatus(statuses[to]), to))
+	}
+	if m := rule.Mirror; m != nil {
+		notes = append(notes, fmt.Sprintf("pool %s gets a copy of %g %% of these requests (mirror)", m.Pool.Name(), m.Percent))
+	}
+	return notes
+}
+
+// anyStatus writes statuses as in "502, 503 or 504".
+func anyStatus(statuses []int) string {
+	var words []string
+	for _, status := range slices.Sorted(slices.Values(statuses)) {
+		words = append(words, strconv.Itoa(status))
+	}
+	if last := len(words) - 1; last > 0 {
+		return strings.Join(words[:last], ", ") + " or " + words[last]
+	}
+	return strings.Join(words, "")
+}
