@@ -120,6 +120,9 @@ func (s *site) listenerPages(at *scope) {
 		}
 		if page.Status = slices.DeleteFunc(page.Status, taken); len(page.Status) > 0 {
 			s.listener.ErrorPages = append(s.listener.ErrorPages, page)
+			if d := pageFor(at, place{}, page.Status[0]); d != nil && !slices.Contains(s.server.list("error_page"), d) {
+				s.Say(d, convert.Converted, "the listener has this page for all its routes")
+			}
 		}
 	}
 	for _, d := range at.All("location") {

@@ -79,6 +79,8 @@ func (s *site) setHeader(p place, r *registry.Route, d *directive.Directive, low
 	}
 	if strings.Contains(text, "?${query}") {
 		note = emptyQueryNote
+	} else if strings.Contains(text, "&${query}") {
+		note = "the & is there also if the request has no query"
 	} else if strings.Contains(text, "${path}") || groupText.MatchString(text) {
 		note = asSentNote
 	}

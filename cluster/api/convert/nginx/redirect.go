@@ -33,6 +33,13 @@ func (s *site) redirect(at *scope, p place, d *directive.Directive, status int, 
 
 // redirectTo makes the route that leads to a text of Pharos. Without a question mark in it, the query stays.
 func (s *site) redirectTo(at *scope, p place, d *directive.Directive, status int, text string) {
+	if strings.Contains(strings.TrimSuffix(text, "${query}"), "?${query}") && p.queryRegex == "" {
+		// A route leaves the question mark before an empty query out only at the end.
+		asking := p
+		asking.queryRegex = ".+"
+		s.redirectTo(at, asking, d, status, text)
+		text = ownQuery(strings.ReplaceAll(text, "?${query}", ""))
+	}
 	scheme, host, rest := p.partsOf(text)
 	switch {
 	case scheme != "" && host == "":

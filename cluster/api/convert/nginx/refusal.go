@@ -1,12 +1,14 @@
 package nginx
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 // newStatus returns what stands behind the = of an error_page, and whether there is one.
@@ -26,15 +28,36 @@ func (s *site) pageLocation(d *directive.Directive) *scope {
 	return s.server.find(to).scope
 }
 
-// leadsOn follows the error_page for a status that the configuration itself answers with, if that is a
-// redirect, or lets another location answer. It reports whether it is so.
-func (s *site) leadsOn(at *scope, p place, status int) bool {
+// pageFor returns the error_page that applies to a status, or nil.
+func pageFor(at *scope, p place, status int) *directive.Directive {
 	pages := at.list("error_page")
 	i := slices.IndexFunc(pages, func(d *directive.Directive) bool { return slices.Contains(d.Words, strconv.Itoa(status)) })
 	if i < 0 || p.failed {
+		return nil
+	}
+	return pages[i]
+}
+
+// withPage gives a fixed response the page of its error_page, since those of the listener are for errors of the proxy alone.
+func (s *site) withPage(at *scope, p place, r *registry.Respond) {
+	d := pageFor(at, p, r.Status)
+	if d == nil {
+		return
+	}
+	if _, changes := newStatus(d); changes && s.elsewhere(d) != nil {
+		s.Say(d, convert.Lost, "what a return or a deny refuses goes to no server: lead it to a named location, or write the pool into the route")
+	} else if body, err := s.page(d.Arg(len(d.Words) - 1)); err == nil && body != "" {
+		r.Body, r.ContentType = strings.ReplaceAll(body, "$", "$$"), cmp.Or(s.pageType(d, []int{r.Status}), "text/html")
+	}
+}
+
+// leadsOn follows the error_page for a status that the configuration itself answers with, if that is a
+// redirect, or lets another location answer. It reports whether it is so.
+func (s *site) leadsOn(at *scope, p place, status int) bool {
+	d := pageFor(at, p, status)
+	if d == nil {
 		return false
 	}
-	d := pages[i]
 	to := d.Arg(len(d.Words) - 1)
 	other, changes := newStatus(d)
 	p = p.comesFrom(d)

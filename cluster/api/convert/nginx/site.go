@@ -189,6 +189,7 @@ func (s *site) answer(at *scope, p place, status int) {
 		return
 	}
 	r.Respond = &registry.Respond{Status: status, Body: pageOf(status)}
+	s.withPage(at, p, r.Respond)
 	s.responseHeaders(at, p, status, func(name, value string) {
 		if !strings.EqualFold(name, "Content-Type") {
 			set(&r.Respond.Headers, name, value)

@@ -32,6 +32,22 @@ listeners:
         path_exact: /part
         respond: {status: 302, headers: {Location: "http://${host}:${port}/${query.a}"}}
         variables: true
+      # Ask 8241: /top /top?a=1 /login /login?a=1
+      - name: top
+        path_exact: /top
+        query_regex: ".+"
+        respond: {status: 302, headers: {Location: "https://example.com${path}?${query}#top"}}
+        variables: true
+      - name: top-2
+        path_exact: /top
+        respond: {status: 302, headers: {Location: "https://example.com${path}#top"}}
+        variables: true
+      - name: login
+        path_exact: /login
+        query_regex: ".+"
+        redirect: {path: "/in?next=${path}?${query}&a=1", status: 302}
+        variables: true
+      - {name: login-2, path_exact: /login, redirect: {path: "/in?next=${path}&a=1", status: 302}, variables: true}
       - {name: user, path_exact: /user, respond: {status: 302, headers: {Location: "https://guest@example.com/"}}}
       # Ask 8241: /near/a /app?a=1 /back?to=https://example.com/a /back?to=/a/b /page?a=1 /anchor?a=1 /part?a=b/c /blog/a/b?c=1 /user
       - {name: near, path_regex: "/near/.*", respond: {status: 302, headers: {Location: other}}}
@@ -163,9 +179,13 @@ listeners:
     port: 8245
     protocol: http
     limits: {body: 1048576}
+    error_pages:
+      - {status: [503], content_type: text/plain, body: "Come back later."}
     route_order: listed
     routes:
       - {name: set, path_exact: /set, redirect: {path: "/two?", status: 302}, variables: true}
+      # Ask 8245: /closed
+      - {name: closed, path_exact: /closed, respond: {status: 503, content_type: text/plain, body: "Come back later."}}
       - name: year
         path_exact: /year
         pool: blog
