@@ -18,7 +18,6 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/keepalived"
 	"github.com/pharos-lb/pharos/lab/compare/sandbox"
-	"github.com/pharos-lb/pharos/vip/netnstest"
 )
 
 const dropping = `global_defs {
@@ -112,7 +111,12 @@ func importedHook(t *testing.T) (script string) {
 // clientOnALink returns a socket in another namespace, at the far end of the link "node". It knows the node's
 // MAC address, so that no datagram waits while a later one passes.
 func clientOnALink(t *testing.T, vips map[string]bool) *net.UDPConn {
-	ip := func(line string) { t.Helper(); netnstest.IP(t, strings.Fields(line)...) }
+	ip := func(line string) {
+		t.Helper()
+		if out, err := exec.CommandContext(t.Context(), "ip", strings.Fields(line)...).CombinedOutput(); err != nil {
+			t.Fatalf("ip %s: %v\n%s", line, err, out)
+		}
+	}
 	ip("netns add client")
 	ip("link add node address 02:00:00:00:00:01 type veth peer name client address 02:00:00:00:00:02 netns client")
 	ip("address add 192.0.2.1/24 dev node")
