@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/haproxy"
 	"github.com/pharos-lb/pharos/lab/compare/sandbox"
 )
 
@@ -63,6 +64,66 @@ func randomFile(seed uint64) (config, requests string) {
 	return b.String(), r.String()
 }
 
+// changesOfHAProxy are rules that change a part of the request, and readersOfHAProxy conditions on these parts.
+var (
+	changesOfHAProxy = []string{
+		"set-path /b/x", "set-path /a%[path]", "set-path %[path,regsub(^/a/,/)]", "set-path %[path,regsub(/a/,/b/)]", `replace-path ^/a/(.*) /b/\1`,
+		`replace-path /a(/)?(.*) /\2`, `replace-path ^/(a|b)/(.*) /\2`, `replace-path ^/b(/|$)(.*) /a/\2`, `replace-path ^/a/([a-z]+)\.png$ /b/\1`,
+		"replace-path ^/b/x$ /a/y.png", "set-path %[path,regsub(^/b,/a)]", `replace-path /b/(.*) /\1`,
+		"set-uri %[url,regsub(^/a/,/b/)]", "set-uri /b/x?q=2", "set-pathq /a%[path]", `replace-uri ^/b/(.*) /a/\1`,
+		"set-header X-A 1", "add-header X-A 2", "del-header X-A", "set-header X-B %[hdr(X-A)]-b", "set-header X-A %[url_param(q)]-q", "del-header Cookie",
+		"set-header Cookie s=2", "set-header Host b.example", "set-header X-B %[hdr(host)]", "set-header X-Forwarded-Proto https",
+		"set-header X-Forwarded-Proto http", "set-header X-Real-IP %[src]", "set-header X-Real-IP 192.0.2.99", "set-header X-Forwarded-Host %[hdr(host)]",
+	}
+	readersOfHAProxy = []string{
+		"{ path_beg /a }", "{ path_beg /a/ }", "{ path_beg /b/ }", "{ path /b/x /x }", "{ path_end .png }", "{ path_sub /b/ }", "{ path_beg -i /B/ }",
+		"{ path_beg -i /A }", "{ path -i /b/X }", "{ path_end -i /X }", "{ path_dir a }", "{ url_beg /b/x?q }", "{ url_sub q=2 }", "{ base_beg -i b.example/b }",
+		"{ path_reg ^/[ab]/x }", "{ url_param(q) 1 }", "{ url_param(q) 2 }", "{ query -m found }", "{ hdr(X-A) 1 }", "{ hdr(X-A) -m found }",
+		"{ hdr_beg(X-B) 1 b }", "{ cook(s) 1 }", "{ hdr(host) -i b.example }", "{ hdr(X-Real-IP) -m found }", "{ hdr(X-Forwarded-Proto) https }",
+		"{ var(txn.p) -m beg /a/ }", "{ var(txn.q) -m str 1 }", "METH_GET", "HTTP_CONTENT", "HTTP_URL_SLASH", "REQ_CONTENT", "LOCALHOST", "{ fc_rcvd_proxy }",
+		"HTTP_1.1", "HTTP",
+	}
+)
+
+// randomChanges returns a file whose rules read what earlier ones have changed, and requests for them. The import reports
+// many of these as not possible. Those are left out, since the question is whether it does the rest rightly.
+func randomChanges(seed uint64) (config, requests string) {
+	random := rand.New(rand.NewPCG(seed, 1)) // #nosec G404
+	pick := func(from ...string) string { return from[random.IntN(len(from))] }
+	condition := func() string {
+		return pick(" if ", " if ", " if ", " unless ") + pick(readersOfHAProxy...) + pick("", "", "", "", " "+pick(readersOfHAProxy...), " "+pick(readersOfHAProxy...), " || "+pick(readersOfHAProxy...))
+	}
+	config = "defaults\n mode http\n timeout connect 5s\n timeout client 30s\n timeout server 30s\nbackend d\n server s 192.0.2.30:80\n"
+	for i := range 4 {
+		config += fmt.Sprintf("backend b%d\n server s 192.0.2.%d:80\n", i, 20+i)
+	}
+	config += "frontend f\n bind *:80\n default_backend d\n http-request set-var(txn.p) path\n http-request set-var(txn.q) url_param(q)\n"
+	add := func(line func() string) {
+		for range 8 {
+			longer, draft := config+" "+line()+"\n", &convert.Draft{System: convert.ThisMachine{}}
+			twice := strings.Count(longer, "add-header") > 1 // A route joins the values in one field.
+			if !twice && haproxy.Read(draft, convert.Source{Name: "haproxy.cfg", Text: []byte(longer)}) == nil && !slices.ContainsFunc(draft.Entries, isLost) {
+				config = longer
+				return
+			}
+		}
+	}
+	for range 2 + random.IntN(3) {
+		add(func() string { return "http-request " + pick(changesOfHAProxy...) + pick("", condition()) })
+	}
+	for i := range 1 + random.IntN(3) {
+		add(func() string { return fmt.Sprintf("use_backend b%d%s", i, condition()) })
+	}
+	for range 80 {
+		requests += fmt.Sprintf("%s http://%s%s%s%s\n", pick("GET", "GET", "POST"), pick("a.example", "b.example"),
+			pick("/", "/x", "/a/", "/a/x", "/a/y.png", "/a/a/x", "/a/b/x", "/b", "/b/x", "/B/x", "/A/b/X", "/b/a/y.png", "/b/b/x", "/x/a/x"), pick("", "", "?q=1", "?q=2"),
+			pick("", "", " X-A: 1", " X-A: 3", " X-B: 1", " Cookie: s=1"))
+	}
+	return config, requests
+}
+
+func isLost(e convert.Entry) bool { return e.Outcome == convert.Lost }
+
 // Rules that are combined at random do the same after the conversion, unless its report names what is
 // not possible. PHAROS_SEEDS=100 tries more files.
 func TestRandomRulesOfHAProxyDoTheSame(t *testing.T) {
@@ -71,12 +132,17 @@ func TestRandomRulesOfHAProxyDoTheSame(t *testing.T) {
 	if more := os.Getenv("PHAROS_SEEDS"); more != "" {
 		_, _ = fmt.Sscan(more, &count)
 	}
-	for seed := range count {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+	for n := range 2 * count {
+		seed, kind, generate := n/2, "rules", randomFile
+		if n%2 == 1 {
+			kind, generate = "changes", randomChanges
+		}
+		t.Run(fmt.Sprint(kind, "-", seed), func(t *testing.T) {
 			t.Parallel()
-			text, requests := randomFile(seed)
+			text, requests := generate(seed)
+			t.Log(text)
 			config, entries := converted(t, convert.Source{Name: "haproxy.cfg", Text: []byte(text)})
-			if slices.ContainsFunc(entries, func(e convert.Entry) bool { return e.Outcome == convert.Lost }) {
+			if slices.ContainsFunc(entries, isLost) {
 				return // the report says so
 			}
 			s := sandbox.Enter(t)

@@ -92,8 +92,9 @@ var predefined = map[string][]string{
 	"TRUE": {"always_true"}, "FALSE": {"always_false"}, "HTTP": {"req.proto_http"}, "HTTP_CONTENT": {"hdr(content-length)", "-m", "reg", "[1-9]"},
 	"LOCALHOST": {"src", "127.0.0.0/8", "::1"}, "METH_CONNECT": {"method", "CONNECT"}, "METH_DELETE": {"method", "DELETE"},
 	"METH_GET": {"method", "GET", "HEAD"}, "METH_HEAD": {"method", "HEAD"}, "METH_OPTIONS": {"method", "OPTIONS"}, "METH_POST": {"method", "POST"},
-	"METH_PUT": {"method", "PUT"}, "METH_TRACE": {"method", "TRACE"}, "HTTP_1.1": {"always_true"}, "REQ_CONTENT": {"always_true"}, "WAIT_END": {"always_true"},
-	"HTTP_URL_SLASH": {"path_beg", "/"}, "HTTP_URL_STAR": {"path", "*"},
+	"METH_PUT": {"method", "PUT"}, "METH_TRACE": {"method", "TRACE"}, "REQ_CONTENT": {"req.len", "gt", "0"}, "WAIT_END": {"always_true"},
+	"HTTP_URL_SLASH": {"path_beg", "/"}, "HTTP_URL_STAR": {"path", "*"}, "RDP_COOKIE": {"req.rdp_cookie_cnt", "gt", "0"},
+	"HTTP_1.0": {"req.ver", "1.0"}, "HTTP_1.1": {"req.ver", "1.1"}, "HTTP_2.0": {"req.ver", "2.0"}, "HTTP_3.0": {"req.ver", "3.0"},
 }
 
 // named returns the condition of a name: one of the ACLs with that name must hold.
@@ -114,8 +115,8 @@ func (c *converter) named(s *section, name string, depth int) (*formula, error) 
 		lines = append(lines[:len(lines):len(lines)], s.defaults.acls[name]...)
 	}
 	if len(lines) == 0 {
-		if c.responding && name == "HTTP_1.1" {
-			return newAtom(atom{on: gone}), nil
+		if name == "HTTP_URL_ABS" {
+			return nil, unable("routes see the host and the path, and not whether the client has sent a whole URL")
 		}
 		if words := predefined[name]; words != nil {
 			return c.test(s, words)
@@ -165,6 +166,10 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 		return c.testEnvironment(all, words[1:])
 	case "var":
 		return c.testVariable(s, words)
+	case "fc_rcvd_proxy":
+		return c.introduced(s)
+	case "req.ver", "req_ver", "capture.req.ver", "fc_http_major":
+		return nil, unable("a route serves all versions of HTTP alike: http2 of a listener says whether clients may speak HTTP/2")
 	}
 	if f, err := c.testCertificate(words); f != nil || err != nil {
 		return f, err
@@ -218,7 +223,7 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 		return nil, err
 	}
 	if e.on == payload && found {
-		return &formula{op: always}, nil // it only waits until the client has sent something
+		return newAtom(atom{on: talks}), nil
 	}
 	switch {
 	case e.on == payload && e.behind:
@@ -292,10 +297,7 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 	case user: // http_auth_group names the groups as well
 		return newAtom(atom{on: user, name: strings.Join(append([]string{e.name}, values...), " ")}), nil
 	case length:
-		if text := strings.Join(values, " "); text == "0" || text == "eq 0" || text == "lt 1" {
-			return newAtom(atom{on: others}), nil
-		}
-		return &formula{op: always}, nil
+		return ofBytes(values)
 	case over:
 		return c.exceeds(s, e, values)
 	case down:

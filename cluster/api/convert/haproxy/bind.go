@@ -166,7 +166,14 @@ var bindWords = []string{
 	"crt", "crt-list", "ca-file", "verify", "ciphers", "ciphersuites", "alpn", "npn", "ssl-min-ver", "ssl-max-ver", "name", "interface", "maxconn", "mode",
 	"user", "group", "uid", "gid", "backlog", "process", "thread", "shards", "tcp-ut", "mss", "id", "level", "namespace", "nice", "severity-output", "curves",
 	"ecdhe", "sigalgs", "client-sigalgs", "crt-ignore-err", "ca-ignore-err", "ca-verify-file", "crl-file", "proto", "ocsp-update", "tls-ticket-keys",
-	"default-crt", "expose-fd", "idle-ping", "guid-prefix",
+	"default-crt", "expose-fd", "idle-ping", "guid-prefix", "accept-netscaler-cip", "ca-sign-file", "ca-sign-pass", "label", "nbconn", "quic-cc-algo", "quic-socket",
+}
+
+// unbindable are the words of a bind line that clients would miss, and why.
+var unbindable = [][2]string{
+	{"accept-netscaler-cip", "a listener takes the client's address from a PROXY header, and not from that of NetScaler: write accept_proxy"},
+	{"generate-certificates", "Pharos signs no certificates for the names that clients ask for: write certificates.acme"},
+	{"namespace", "listeners are in the network namespace of their node"},
 }
 
 // bindTerms sets what the words of a bind line say of a listener.
@@ -196,6 +203,11 @@ func (c *converter) bindTerms(l *convert.Listener, b bind) {
 	}
 	if name := last("interface"); name != "" && b.address == "" && !b.local {
 		c.account.Say(b.line, convert.Lost, "a listener serves all who reach its VIP, and not only those on "+name+": write allow with their networks")
+	}
+	for _, one := range unbindable {
+		if args[one[0]] != nil {
+			c.account.Say(b.line, convert.Lost, one[1])
+		}
 	}
 	if !b.tls {
 		return
@@ -252,6 +264,9 @@ func (c *converter) bindTerms(l *convert.Listener, b bind) {
 		if verify == "optional" {
 			t.ClientAuth = registry.ClientAuthOptional
 		}
+		if args["crt-ignore-err"] != nil || args["ca-ignore-err"] != nil {
+			c.account.Say(b.line, convert.Lost, "the handshake fails for a client whose certificate is not valid, where HAProxy lets it pass: renew such certificates")
+		}
 		t.ClientCA = c.authorities(authorities, &l.Comments, "tls")
 		if list := last("crl-file"); list != "" && !strings.ContainsFunc(list, unicode.IsControl) {
 			for _, base := range []string{c.authorityBase, "/etc/haproxy"} {
@@ -264,7 +279,7 @@ func (c *converter) bindTerms(l *convert.Listener, b bind) {
 		}
 	}
 	if alpn := last("alpn"); l.Protocol.HTTP() {
-		if off := false; alpn != "" && !slices.Contains(strings.Split(alpn, ","), "h2") {
+		if off := false; args["no-alpn"] != nil || alpn != "" && !slices.Contains(strings.Split(alpn, ","), "h2") {
 			l.HTTP2 = &off
 			if len(t.Ciphers) == 0 {
 				return

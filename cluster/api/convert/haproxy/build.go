@@ -72,11 +72,11 @@ func (b *builder) known(a *atom) truth {
 	switch a.on {
 	case secure:
 		holds = b.bind.tls
-	case hello, asks:
+	case asks, talks:
 		holds = true
 	case certified, mayCertify:
 		return b.knownOfCertificates(a)
-	case others:
+	case hello, others:
 	case user:
 		if b.isAdmitted(a) {
 			return yes
@@ -123,15 +123,14 @@ func (b *builder) run(rules []*rule) {
 			return
 		}
 		r := rules[i]
-		when, told := b.asSent(r.when)
-		if !told {
-			b.checkPath(r)
-		}
+		when := b.conditionOf(r)
 		b.checkFields(r)
 		b.c.checkPort(b.l, r.line, r.when)
 		v, _ := when.value(b.known)
 		if v == yes {
-			b.checkTexts(r)
+			if r = b.withEarlierValues(r); r.does.replaces != nil {
+				r = b.settled(r)
+			}
 		}
 		switch {
 		case v == no:
@@ -164,24 +163,6 @@ func (b *builder) run(rules []*rule) {
 
 func asksForTunnel(a *atom) bool {
 	return a.on == method && slices.ContainsFunc(a.texts, func(t text) bool { return t.text == "CONNECT" })
-}
-
-// checkPath reports a rule with a condition on the path behind one that has replaced it: HAProxy
-// compares the new path, and a route the one that the client has sent.
-func (b *builder) checkPath(r *rule) {
-	for _, before := range b.changes {
-		w := before.does.replaces
-		if w == nil {
-			continue
-		}
-		_, on := r.when.with(path, yes)
-		for _, a := range on {
-			if !a.early && w.concerns(a.texts) && b.have.known(a) != no {
-				b.c.account.Say(r.line, convert.Lost, "an earlier rule replaces the path, and routes compare the one that the client has sent")
-				return
-			}
-		}
-	}
 }
 
 // apart makes the routes for those requests that meet some more conditions.
@@ -263,6 +244,9 @@ func (b *builder) end(r *rule) {
 // rewritten makes the routes for requests whose path is replaced. It reports whether these are all.
 func (b *builder) rewritten(r *rule, changes *changes, w *rewriting) bool {
 	variants, all, err := w.variants(b.have.paths)
+	if err != nil && w.swaps != nil && len(b.have.paths) > 0 {
+		variants, all, err = w.swapped(b.have.paths[0], err)
+	}
 	if err != nil {
 		b.c.account.Say(w.line, convert.Lost, err.Error())
 		return false
@@ -291,9 +275,12 @@ func (b *builder) add(route registry.Route, r *rule, changes *changes, path stri
 		b.full = r.line
 		return
 	}
-	if !b.reach.Add(&route) {
+	asked := route // The order of conditions makes no difference to which requests meet them.
+	asked.Headers, asked.Cookies, asked.Query = inOrder(route.Headers), inOrder(route.Cookies), inOrder(route.Query)
+	if !b.reach.Add(&asked) {
 		return
 	}
+	route.Hosts = asked.Hosts
 	if to := r.does.servers; r.does.pool {
 		if b.leading[to] == nil {
 			b.reached = append(b.reached, to)

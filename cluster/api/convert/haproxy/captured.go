@@ -38,6 +38,9 @@ func (c *converter) captured(s *section, args []string) (string, error) {
 		if one == "" || sample != "" && !strings.EqualFold(one, sample) {
 			return "", other
 		}
+		if e, err := c.sample(f, one); err == nil && lines[slot].Words[0] == "http-request" && c.changedBefore(f, lines[slot], []string{partOf(e.on, e.name)}) {
+			return "", changedEarlier
+		}
 		sample = one
 		c.account.Say(lines[slot], convert.Converted, "rules get the whole field, however long it is")
 	}

@@ -33,15 +33,22 @@ type changes struct {
 
 // replace adds a rewriting. There can be several for different paths, or several that swap prefixes.
 func (c *changes) replace(w *rewriting) error {
-	all, swaps := followedBy(c.rewrites, w)
+	if len(c.rewrites) == 0 && !w.sure && !w.mayMatch(c.builder.have.paths) {
+		return nil // Conditions of later rules have left none of its paths.
+	}
+	if len(c.rewrites) == 0 {
+		c.rewrites = []*rewriting{w}
+		return nil
+	}
+	all, swaps := followedBy(c.rewrites, w, c.builder.have)
 	if swaps && len(all) <= maxSwaps {
 		c.rewrites = all
 		return nil
 	}
-	if swaps || slices.ContainsFunc(c.rewrites, func(o *rewriting) bool { return !w.apart(o) }) {
-		return unable("a route can replace the path once")
+	once := !swaps && !slices.ContainsFunc(c.rewrites, func(o *rewriting) bool { return !o.apart(w) })
+	if c.rewrites = append(c.rewrites, w); !once { // Paths that only one of them matches still get what they need.
+		return unable("a route can replace the path once, and there are paths that an earlier rule replaces as well: begin both regexes with ^ and a text")
 	}
-	c.rewrites = append(c.rewrites, w)
 	return nil
 }
 
@@ -91,6 +98,12 @@ func (h *header) edit(how, name, value string) error {
 	return nil
 }
 
+// forget takes back the changes of a field.
+func (h *header) forget(key string) {
+	delete(h.set, key)
+	delete(h.add, key)
+}
+
 func (h *header) made(text func(string) string) registry.HeaderEdit {
 	list := func(m map[string][2]string) map[string]string {
 		if len(m) == 0 {
@@ -101,6 +114,9 @@ func (h *header) made(text func(string) string) registry.HeaderEdit {
 			out[one[0]] = text(one[1])
 		}
 		return out
+	}
+	if len(h.remove) == 0 {
+		h.remove = nil // A later rule has set the field, and a document has no empty lists.
 	}
 	return registry.HeaderEdit{Set: list(h.set), Add: list(h.add), Remove: h.remove}
 }
@@ -165,11 +181,26 @@ func (c *converter) edit(s *section, how string, words []string, response bool) 
 			return action{}, "", err
 		}
 	}
+	return c.editSeen(how, name, value, response)
+}
+
+// editSeen is editTo for a change that later rules see. If a route need not make it, the action takes back what earlier
+// rules have done with the field.
+func (c *converter) editSeen(how, name, value string, response bool) (action, string, error) {
 	does, unneeded, err := c.editTo(how, name, value, response)
-	if !response {
-		does.edits = &edited{how, name, value}
+	if response || err != nil {
+		return does, unneeded, err
 	}
-	return does, unneeded, err
+	if key := strings.ToLower(name); unneeded != "" {
+		does.change = func(c *changes) error {
+			if key != "x-forwarded-for" { // There, the address comes behind the other values.
+				c.request.forget(key)
+			}
+			return nil
+		}
+	}
+	does.edits = &edited{how, name, value}
+	return does, unneeded, nil
 }
 
 // editTo is edit for a value that was read already. The text is why the change is not needed.
@@ -222,7 +253,8 @@ func (c *converter) editTo(how, name, value string, response bool) (action, stri
 	}
 	return action{change: func(c *changes) error {
 		if key == "x-forwarded-proto" && value == map[bool]string{true: "https", false: "http"}[c.builder.bind.tls] && !response {
-			return nil // as Pharos sends it
+			c.request.forget(key) // Pharos sends just that.
+			return nil
 		}
 		value := c.builder.withPorts(value)
 		if response {

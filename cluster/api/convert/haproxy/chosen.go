@@ -28,29 +28,91 @@ func (c *converter) useServer(s *section) []*rule {
 		rules = append(rules, &rule{line: line, when: when})
 	}
 	for i, r := range rules {
-		name := r.line.Arg(1)
-		only := *s
-		only.name, only.alone = s.name+"-"+name, true
-		shares, spared := c.sparesOf(s, name)
-		if spared && !slices.ContainsFunc(rules[i+1:], func(next *rule) bool { return next.line.Arg(1) != name && !disjoint(r.when, next.when) }) {
-			only.first, only.shares = name, shares
-			r.does = c.forward(&only).does
-			c.account.Say(r.line, convert.Converted, "its pool has the other servers as backups: drain a server in each pool")
-			continue
-		}
-		only.all, only.own = nil, slices.DeleteFunc(slices.Clone(s.own), func(d *directive.Directive) bool {
-			return d.Words[0] == "server-template" || d.Words[0] == "server" && d.Arg(1) != name
-		})
-		r.does = c.forward(&only).does
+		overlaps := slices.ContainsFunc(rules[i+1:], func(next *rule) bool { return next.line.Arg(1) != r.line.Arg(1) && !disjoint(r.when, next.when) })
+		only := c.withServer(s, r.line, overlaps)
+		r.does = c.forward(only).does
 		forward := r.does.answer
 		r.does.answer = func(b *builder, route *registry.Route) string {
-			if b.poolOf(&only).HealthCheck != nil && len(only.own) < len(s.own) {
-				c.account.Say(r.line, convert.Lost, "while this server is down, its requests fail, where HAProxy gives them to the others: add these to its pool as backups")
-			}
+			c.checkSpares(s, only, r.line, b.poolOf(only))
 			return forward(b, route)
 		}
 	}
 	return rules
+}
+
+// withServer returns the copy of a backend for the clients of a use-server. overlaps says that a later one, which HAProxy
+// tries while the server is down, holds for some of them.
+func (c *converter) withServer(s *section, line *directive.Directive, overlaps bool) *section {
+	name, only := line.Arg(1), *s
+	only.name, only.alone = s.name+"-"+name, true
+	if shares, spared := c.sparesOf(s, name); spared && !overlaps {
+		only.first, only.shares = name, shares
+		return &only
+	}
+	only.all, only.own = nil, slices.DeleteFunc(slices.Clone(s.own), func(d *directive.Directive) bool {
+		return d.Words[0] == "server-template" || d.Words[0] == "server" && d.Arg(1) != name
+	})
+	return &only
+}
+
+// checkSpares says what becomes of the clients of a use-server while its server is down. p is the pool of the copy only.
+func (c *converter) checkSpares(s, only *section, line *directive.Directive, p *convert.Pool) {
+	if only.first != "" {
+		c.account.Say(line, convert.Converted, "its pool has the other servers as backups: drain a server in each pool")
+	} else if p.HealthCheck != nil && len(only.own) < len(s.own) {
+		c.account.Say(line, convert.Lost, "while this server is down, its requests fail, where HAProxy gives them to the others: add these to its pool as backups")
+	}
+}
+
+// byServer returns the rules of use-server in a backend for bytes, for the clients that meet a condition. ok is false if
+// they ask for more than the server name.
+func (o *sorting) byServer(c *converter, s *section, among *formula) (rules []dividing, ok bool) {
+	if s == nil || s.http() {
+		return nil, true
+	}
+	for _, line := range s.own {
+		if line.Words[0] != "use-server" {
+			continue
+		}
+		words, when, err := c.opening(s, line.Args())
+		if err != nil || len(words) != 1 || s.last("server", words[0]) == nil || !o.note(when) || len(rules) == maxNames {
+			return nil, false
+		}
+		rules = append(rules, dividing{line: line, when: when})
+	}
+	for i := range rules {
+		r := &rules[i]
+		if c.forced[r.line] == nil {
+			c.forced[r.line] = c.withServer(s, r.line, slices.ContainsFunc(rules[i+1:], func(next dividing) bool {
+				return next.line.Arg(1) != r.line.Arg(1) && o.overlap(r.when, next.when)
+			}))
+		}
+		r.when, r.to, o.origins[c.forced[r.line]] = join(and, among, r.when), c.forced[r.line], s
+	}
+	return rules, true
+}
+
+// overlap reports whether a client can meet two conditions on the server name.
+func (o *sorting) overlap(f, other *formula) bool {
+	both := join(and, f, other)
+	_, atoms := both.with(sni, yes)
+	return o.holds(both, unnamed, true) || o.holds(both, "", true) || o.holds(both, "", false) || slices.ContainsFunc(atoms, func(a *atom) bool {
+		return slices.ContainsFunc(o.names[a], func(name string) bool { return o.holds(both, name, true) })
+	})
+}
+
+// checkChosen reports the use-server in the backends of a frontend for bytes that sortByName has not converted.
+func (c *converter) checkChosen(s *section) {
+	for _, to := range c.sections {
+		if to.last("use-server") == nil || to.http() || to != s && !leadsTo(s, to) {
+			continue
+		}
+		for _, line := range to.own {
+			if line.Words[0] == "use-server" {
+				c.account.Say(line, convert.Lost, "a listener for bytes chooses a server only by the server name, where TLS is passed on: write a pool with this server alone")
+			}
+		}
+	}
 }
 
 // sparesOf reports whether a server can be down, and the others of its backend can stand in for it as backups. They

@@ -20,7 +20,14 @@ type edited struct{ how, name, value string }
 
 // concerns reports whether an atom is about the field.
 func (e *edited) concerns(a *atom) bool {
-	return e != nil && !a.early && (a.on == field && strings.EqualFold(a.name, e.name) || a.on == host && strings.EqualFold(e.name, "host"))
+	return e != nil && !a.early && strings.EqualFold(partOf(a.on, a.name), e.name)
+}
+
+// repeats reports whether a rule sets Upgrade or Connection to what its condition has found there, as is usual for WebSocket.
+func (e *edited) repeats(when *formula) bool {
+	return e.how == "set" && sentAlways[strings.ToLower(e.name)] == nil && slices.ContainsFunc(when.needed(func(*atom) truth { return open }), func(a *atom) bool {
+		return e.concerns(a) && slices.ContainsFunc(a.texts, func(t text) bool { return t.holds(e.value) })
+	})
 }
 
 // afterEdits returns what the rules so far make of an atom. If they leave it to the request, it is open. sure is false
@@ -38,6 +45,8 @@ func (b *builder) afterEdits(a *atom) (v truth, sure bool) {
 		switch {
 		case e.how == "del":
 			return no, true
+		case a.on == cookie:
+			return open, false
 		case a.texts == nil:
 			return yes, true
 		case strings.Contains(e.value, "${") || hasPortMark(e.value):
@@ -56,12 +65,36 @@ func (b *builder) checkFields(r *rule) {
 	if !slices.ContainsFunc(b.changes, func(before *rule) bool { return before.does.edits != nil }) {
 		return
 	}
-	_, fields := r.when.with(field, yes)
-	_, hosts := r.when.with(host, yes)
-	for _, a := range append(fields, hosts...) {
-		if _, sure := b.afterEdits(a); !sure {
-			b.c.account.Say(r.line, convert.Lost, "an earlier rule sets the header field, and routes compare the one that the client has sent")
+	if v, _ := r.when.value(b.surely); v != open {
+		return
+	}
+	for _, on := range []subject{field, host, cookie, user} {
+		_, atoms := r.when.with(on, yes)
+		for _, a := range atoms {
+			if v, sure := b.afterEdits(a); !sure || on == user && v != open {
+				b.c.account.Say(r.line, convert.Lost, "an earlier rule sets the header field, and routes compare the one that the client has sent")
+			}
 		}
+	}
+}
+
+// surely is known, but for atoms of which the builder knows only what the client has sent.
+func (b *builder) surely(a *atom) truth {
+	if _, sure := b.afterEdits(a); !sure || a.on == user || a.on == path || partOf(a.on, a.name) == "?" {
+		return open
+	}
+	return b.known(a)
+}
+
+// checkHash reports a backend that chooses its server by a field which a rule has changed.
+func (b *builder) checkHash(s *section, p *convert.Pool) {
+	name := map[registry.Balance]string{registry.BalanceHeaderHash: p.Hash.Name, registry.BalanceCookieHash: "cookie"}[p.Balance]
+	if name == "" || len(p.Servers) == 1 && !findsServers(p) {
+		return
+	}
+	if before := b.lastChange(strings.ToLower(name)); before != nil {
+		b.c.account.Say(cmp.Or(s.last("stick"), s.last("balance"), s.head), convert.Lost,
+			fmt.Sprintf("it takes what line %d has changed, and a pool hashes what the client has sent", before.line.At.Line))
 	}
 }
 
@@ -69,7 +102,7 @@ func (b *builder) checkFields(r *rule) {
 func (c *converter) asItCame(f *formula) *formula {
 	if f.op == is {
 		a := *f.atom
-		a.early = a.early || c.changed[partOf(a.on, a.name)] // Otherwise it is the same atom, of which more is known.
+		a.early = a.early || c.changed[partOf(a.on, a.name)] != "" // Otherwise it is the same atom, of which more is known.
 		return newAtom(a)
 	}
 	out := &formula{op: f.op}
@@ -79,25 +112,64 @@ func (c *converter) asItCame(f *formula) *formula {
 	return out
 }
 
-// partOf names a part of a request that rules can change: a header field in lower case, or "/" for the path. It is
-// empty for other subjects.
+// partOf names a part of a request that rules can change: a header field in lower case, "/" for the path, or "?" for
+// the query. It is empty for other subjects.
 func partOf(on subject, name string) string {
-	return map[subject]string{field: strings.ToLower(name), host: "host", path: "/"}[on]
-}
-
-// changedBy returns the part of requests that a line changes, or "".
-func changedBy(line *directive.Directive) string {
-	how, what, _ := strings.Cut(line.Arg(1), "-")
-	switch {
-	case line.Words[0] == "reqrep" || line.Words[0] == "reqirep":
+	switch on {
+	case field:
+		return strings.ToLower(name)
+	case host, cookie:
+		return string(on)
+	case user:
+		return "authorization"
+	case path:
 		return "/"
-	case line.Words[0] != "http-request" || !slices.Contains([]string{"set", "add", "del", "replace"}, how):
-	case what == "header" || what == "value":
-		return strings.ToLower(strings.TrimSuffix(line.Arg(2), ":"))
-	case what == "path" || what == "pathq" || what == "uri":
-		return "/"
+	case query, wholeQuery:
+		return "?"
 	}
 	return ""
+}
+
+// changedBy returns the parts of requests that a line changes.
+func changedBy(line *directive.Directive) []string {
+	how, what, _ := strings.Cut(line.Arg(1), "-")
+	switch name := line.Words[0]; {
+	case name == "reqadd" || name == "reqdel" || name == "reqidel" || name == "reqrep" || name == "reqirep":
+		if key, _, _ := strings.Cut(strings.TrimPrefix(line.Arg(1), "^"), ":"); isToken(key) {
+			return []string{strings.ToLower(key)}
+		}
+		return []string{"/"}
+	case name != "http-request" || !slices.Contains([]string{"set", "add", "del", "replace"}, how):
+	case what == "header" || what == "value":
+		return []string{strings.ToLower(strings.TrimSuffix(line.Arg(2), ":"))}
+	case what == "path":
+		return []string{"/"}
+	case what == "pathq" || what == "uri":
+		return []string{"/", "?"}
+	}
+	return nil
+}
+
+// fieldsIn finds the samples that read a header field. Its group is the name.
+var fieldsIn = regexp.MustCompile(`hdr(?:_[a-z]+)?\(([^,)]+)`)
+
+// noteParts notes which parts of requests a line changes, and which header fields it reads.
+func (c *converter) noteParts(line *directive.Directive) {
+	for _, part := range changedBy(line) {
+		how := strings.Join(line.Words[:min(len(line.Words), 4)], " ")
+		c.shared[part] = c.shared[part] || c.changed[part] != "" && c.changed[part] != how
+		c.changed[part] = how
+	}
+	for _, m := range fieldsIn.FindAllStringSubmatch(textOf(line), -1) {
+		c.shared[strings.ToLower(m[1])] = true
+	}
+}
+
+// mattersToOthers reports whether the builder needs the rule of a line, although a route need not make its change: other
+// lines read the field or change it in another way, or its text takes something that a rule changes.
+func (c *converter) mattersToOthers(line *directive.Directive) bool {
+	return slices.ContainsFunc(changedBy(line), func(part string) bool { return c.shared[part] }) ||
+		slices.ContainsFunc(partsIn(line), func(part string) bool { return c.changed[part] != "" })
 }
 
 // reads returns the parts of the request that a formula is about, as rules have left them.
@@ -113,49 +185,14 @@ func (f *formula) reads() (parts []string) {
 
 // changedBefore reports whether a rule before an http-request may have changed one of some parts of the request.
 func (c *converter) changedBefore(s *section, line *directive.Directive, parts []string) bool {
-	if parts = slices.DeleteFunc(parts, func(part string) bool { return !c.changed[part] }); len(parts) == 0 {
+	if parts = slices.DeleteFunc(parts, func(part string) bool { return c.changed[part] == "" }); len(parts) == 0 {
 		return false
 	}
-	changes := func(d *directive.Directive) bool { return slices.Contains(parts, changedBy(d)) }
+	changes := func(d *directive.Directive) bool {
+		return slices.ContainsFunc(changedBy(d), func(part string) bool { return slices.Contains(parts, part) })
+	}
 	return slices.ContainsFunc(s.lines()[:slices.Index(s.lines(), line)], changes) || s.kind != "frontend" &&
 		slices.ContainsFunc(c.sections, func(f *section) bool { return leadsTo(f, s) && slices.ContainsFunc(f.lines(), changes) })
-}
-
-// sampled finds the samples in a text that read the path, or else a header field, whose name is the group.
-var sampled = regexp.MustCompile(`%\[(?:(?:path|pathq|url|base)[,\]]|(?:req\.)?f?hdr\(([^,)]+))`)
-
-// partsIn returns the parts of the request that a line puts into a text.
-func partsIn(line *directive.Directive) (parts []string) {
-	for _, m := range sampled.FindAllStringSubmatch(textOf(line), -1) {
-		parts = append(parts, cmp.Or(strings.ToLower(m[1]), "/"))
-	}
-	if strings.Contains(textOf(line), "%[base]") {
-		parts = append(parts, "host")
-	}
-	if words := line.Words[:min(len(line.Words), 3)]; slices.Contains(words, "redirect") {
-		switch {
-		case slices.Contains(words, "scheme"):
-			parts = append(parts, "host", "/")
-		case slices.Contains(words, "prefix"):
-			parts = append(parts, "/")
-		}
-	}
-	return parts
-}
-
-// checkTexts reports a rule that holds, and takes a part of the request that an earlier one has changed.
-func (b *builder) checkTexts(r *rule) {
-	if len(b.c.changed) == 0 || r.stage != onRequest || r.line.Words[0] == "use_backend" || r.does.replaces != nil {
-		return // Other checks are for these.
-	}
-	for _, part := range partsIn(r.line) {
-		for _, before := range b.changes {
-			e, w := before.does.edits, before.does.replaces
-			if before.line != r.line && (e != nil && strings.EqualFold(e.name, part) || w != nil && part == "/" && w.mayMatch(b.have.paths)) {
-				b.c.account.Say(r.line, convert.Lost, fmt.Sprintf("it takes what line %d has changed, and the variables of a route have what the client has sent", before.line.At.Line))
-			}
-		}
-	}
 }
 
 // stage says when HAProxy applies a rule. A response passes the backend first, and then the frontend.

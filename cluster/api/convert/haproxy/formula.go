@@ -51,21 +51,22 @@ const (
 	query      subject = "query"
 	wholeQuery subject = "whole query" // as the client has sent it
 
-	secure        subject = "ssl_fc"      // the client speaks TLS: known of each listener
-	port          subject = "dst_port"    // known of each listener
-	ownPort       subject = "fc_dst_port" // the same, whatever a PROXY header says
-	destination   subject = "dst"         // the address that the client has connected to: known of most listeners
-	status        subject = "status"      // of the response
-	responseField subject = "res.hdr"     // a header field of the response
-	sni           subject = "sni"         // the server name that the client asks for, where TLS is passed through
-	user          subject = "http_auth"   // the client has named a user of the list name
-	over          subject = "rate"        // the client exceeds a limit
-	down          subject = "nbsrv"       // no server of the backend name works
-	fewer         subject = "fewer"       // fewer servers of a backend work than a number; name has both
-	hello         subject = "ssl_hello"   // the client begins with TLS
-	asks          subject = "http"        // the client begins with a request of HTTP
-	gone          subject = "gone"        // a part of the request that HAProxy has no more when the response comes
-	others        subject = "other"       // the client begins with something else, or waits for the server
+	secure        subject = "ssl_fc"       // the client speaks TLS: known of each listener
+	port          subject = "dst_port"     // known of each listener
+	ownPort       subject = "fc_dst_port"  // the same, whatever a PROXY header says
+	destination   subject = "dst"          // the address that the client has connected to: known of most listeners
+	status        subject = "status"       // of the response
+	responseField subject = "res.hdr"      // a header field of the response
+	sni           subject = "sni"          // the server name that the client asks for, where TLS is passed through
+	user          subject = "http_auth"    // the client has named a user of the list name
+	over          subject = "rate"         // the client exceeds a limit
+	down          subject = "nbsrv"        // no server of the backend name works
+	fewer         subject = "fewer"        // fewer servers of a backend work than a number; name has both
+	hello         subject = "ssl_hello"    // the client begins with TLS
+	asks          subject = "http"         // the client begins with a request of HTTP
+	talks         subject = "req.len gt 0" // the client does not wait for the server
+	gone          subject = "gone"         // a part of the request that HAProxy has no more when the response comes
+	others        subject = "other"        // the client begins with something else, or waits for the server
 )
 
 // newAtom makes a formula of an atom.

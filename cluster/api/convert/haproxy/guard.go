@@ -139,7 +139,7 @@ func (c *converter) askUser(line *directive.Directive, args []string, when, rest
 }
 
 // trust makes trusted_sources of a rule that takes the client's address from a header field.
-func (c *converter) trust(l *convert.Listener, line *directive.Directive, args []string, when *formula, err error) error {
+func (c *converter) trust(s *section, l *convert.Listener, line *directive.Directive, args []string, when *formula, err error) error {
 	if err != nil {
 		return err
 	}
@@ -158,6 +158,9 @@ func (c *converter) trust(l *convert.Listener, line *directive.Directive, args [
 	}
 	if l == nil {
 		return unable("write trusted_sources at the listener")
+	}
+	if c.changedBefore(s, line, []string{name}) {
+		return changedEarlier
 	}
 	if there, asked := when.with(field, yes); !slices.ContainsFunc(asked, func(a *atom) bool { return a.texts != nil }) {
 		when = there // whether a proxy has sent the field

@@ -41,7 +41,7 @@ type converter struct {
 	used       map[*section]bool                 // that have a pool
 	spares     map[*section]*section             // whose servers are backups of a backend
 	unbound    map[*section]*section             // copies without persistence
-	forced     map[*directive.Directive]*section // copies with one server, by its line
+	forced     map[*directive.Directive]*section // copies for one server, by its line or that of a use-server
 	hosted     map[*section]map[string]*section  // copies for one host, by that
 	links      map[string]link                   // by socket
 	userlists  map[string][]string
@@ -54,7 +54,8 @@ type converter struct {
 	written   map[*directive.Directive][]string      // the same, the other way round
 	elsewhere map[string]bool                        // variables that something other than a rule changes
 	assigned  map[[2]*directive.Directive]assignment // by the head of the section and the line
-	changed   map[string]bool                        // the parts of requests that some rule changes, as partOf names them
+	changed   map[string]string                      // how some rule changes a part of requests, as partOf names it
+	shared    map[string]bool                        // the header fields that a line reads, or that lines change in different ways
 	raised    map[string]bool                        // whether something changes the counters gpc, and gpt
 
 	env      environment
@@ -79,7 +80,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) error {
 		rules: map[*section][]*rule{}, pools: map[poolKey]*convert.Pool{}, spares: map[*section]*section{}, used: map[*section]bool{}, taken: map[string]*section{}, userlists: map[string][]string{},
 		certificates: map[string]string{}, incomplete: map[string]string{}, links: map[string]link{}, unbound: map[*section]*section{},
 		forced: map[*directive.Directive]*section{}, writers: map[string][]*directive.Directive{}, elsewhere: map[string]bool{},
-		assigned: map[[2]*directive.Directive]assignment{}, changed: map[string]bool{}, raised: map[string]bool{},
+		assigned: map[[2]*directive.Directive]assignment{}, changed: map[string]string{}, shared: map[string]bool{}, raised: map[string]bool{},
 		written: map[*directive.Directive][]string{}, hosted: map[*section]map[string]*section{},
 	}
 	c.env, c.unknowns = environment{draft.System, map[string]string{}}, map[*directive.Directive]error{}

@@ -49,10 +49,10 @@ var unneeded = map[string]string{
 	"option abortonclose": byItself, "option allbackups": "no pool has several backups", "option persist": "no client stays with a server that can be down", "option tcpka": byItself, "option clitcpka": byItself, "option srvtcpka": byItself,
 	"clitcpka-cnt": byItself, "clitcpka-idle": byItself, "clitcpka-intvl": byItself, "srvtcpka-cnt": byItself, "srvtcpka-idle": byItself, "srvtcpka-intvl": byItself,
 	"option tcp-smart-accept": byItself, "option tcp-smart-connect": byItself, "option splice-auto": byItself, "option splice-request": byItself, "option splice-response": byItself,
-	"option nolinger": byItself, "option http-buffer-request": "a listener waits for bodies of a known length; wait_for_body says for which", "option http-ignore-probes": byItself, "option checkcache": byItself,
+	"option nolinger": byItself, "option http-buffer-request": "a listener waits for bodies of a known length; wait_for_body says for which", "option http-ignore-probes": byItself,
 	"option accept-invalid-http-request": "utf8_targets takes characters beyond ASCII", "option accept-invalid-http-response": byItself, "option independent-streams": byItself,
 	"option accept-unsafe-violations-in-http-request": "utf8_targets takes characters beyond ASCII", "option http-restrict-req-hdr-names": "underscores of a listener says it",
-	"option idle-close-on-response": byItself, "option disable-h2-upgrade": "http2 of a listener says it", "option http-proxy": byItself, "option transparent": "servers get the client's address by send_proxy",
+	"option idle-close-on-response": byItself, "option disable-h2-upgrade": "http2 of a listener says it", "option http-use-htx": process,
 	"timeout tarpit": "refused requests are answered at once", "timeout client-fin": byItself, "timeout server-fin": byItself, "timeout client-hs": "header of a listener's timeouts bounds it",
 	"option httpchk": "no server has a check", "http-check": "no server has a check", "tcp-check": "no server has a check", "timeout check": "no server has a check",
 	"option mysql-check": "no server has a check", "option pgsql-check": "no server has a check", "option redis-check": "no server has a check", "option smtpchk": "no server has a check",
@@ -63,7 +63,7 @@ var unneeded = map[string]string{
 	"tcp-request session": "only clients that are refused or limited matter", "tcp-response inspect-delay": byItself, "compression offload": "servers are asked by Pharos itself", "compression direction": "responses are compressed",
 	"compression algo": "compress of a listener or route has gzip", "compression type": "compress of a listener or route has types", "compression minsize-res": "compress has min_size", "balance": "the section has one server or none",
 	"id": process, "guid": process, "mode": "", "acl": "no rule uses it", "timeout": "nothing in this section waits for it", "contimeout": "nothing in this section waits for it",
-	"clitimeout": "nothing in this section waits for it", "srvtimeout": "nothing in this section waits for it", "option": "", "default-server": "no section with servers uses it",
+	"clitimeout": "nothing in this section waits for it", "srvtimeout": "nothing in this section waits for it", "option forwarded": untouched, "default-server": "no section with servers uses it",
 	"ssl-default-bind-ciphers": "no listener has TLS", "ssl-default-bind-options": "no listener has TLS", "cookie": "no server has a cookie", "http-request": "no client gets to it",
 	"http-response": "no client gets to it", "default_backend": "an earlier rule takes all clients", "use_backend": "an earlier rule takes all clients", "errorfile": "no listener uses it", "redirect": "no client gets to it",
 	"close-spread-time": process, "h1-accept-payload-with-any-method": process, "issuers-chain-path": "certificates have whole chains", "lua-prepend-path": "only Lua uses it",
@@ -84,8 +84,16 @@ var unneeded = map[string]string{
 	"retry-on": "no request of HTTP gets to it, and a connection that fails goes to another server", "redispatch": "a request goes to another server if one fails",
 	"http-error": "no listener uses it", "http-after-response": untouched, "block": untouched, "max-session-srv-conns": pooled,
 	"compression algo-res": "compress of a listener or route has gzip", "compression type-res": "compress of a listener or route has types",
+	"anonkey": process, "debug.counters": process, "profiling.memory": process, "stats-file": statistics, "no-quic": "Pharos speaks HTTP/1.1 and HTTP/2",
+	"h2-workaround-bogus-websocket-clients": process, "option spop-check": "no server has a check", "option accept-unsafe-violations-in-http-response": byItself,
 	"monitor fail": "the section has no monitor-uri", "filter cache": "cache of a route does it", "force-persist": "no client stays with a server of this section",
 }
+
+// Reasons why directives have no counterpart.
+const (
+	forwarding = "a listener leads to the servers of a pool, and not to the address that the client has connected to"
+	trailers   = "no key takes the trailers out of a message"
+)
 
 // impossible has the nearest alternative of directives that have no counterpart.
 var impossible = map[string]string{
@@ -97,6 +105,9 @@ var impossible = map[string]string{
 	"disabled": "take the listener or pool out of the document", "source": "nodes connect from their own addresses: send_proxy tells servers the client's", "tcp-response": "Pharos does not look into what servers send",
 	"stick": "write balance or persistence", "option http_proxy": "write a pool with the servers", "fcgi-app": "servers speak HTTP: put one before the application", "use-fcgi-app": "servers speak HTTP: put one before the application",
 	"ssl-f-use": "name the certificate in tls.certificates of the listener", "acme.scheduler": "certificates can come by ACME: write certificates.acme", "tcp-request content lua": "Lua has no counterpart",
+	"option transparent": forwarding, "transparent": forwarding, "crt": "name the certificate in tls.certificates of the listener",
+	"option checkcache":                 "Pharos passes on a response that sets a cookie and may be cached: response_rules of a route can give it Cache-Control",
+	"option http-drop-request-trailers": trailers, "option http-drop-response-trailers": trailers,
 	"rate-limit": "no listener lets connections wait for a rate: client_limit of a listener limits each client, and max_requests of a pool all together",
 }
 
@@ -124,6 +135,11 @@ func (c *converter) unsaid(d *directive.Directive) (convert.Outcome, string) {
 	for _, group := range []string{"tune.", "httpclient.", "harden.", "ocsp-update."} {
 		if strings.HasPrefix(words[0], group) {
 			return convert.NotNeeded, process
+		}
+	}
+	for _, group := range []string{"51degrees-", "deviceatlas-", "wurfl-"} {
+		if strings.HasPrefix(words[0], group) {
+			return convert.NotNeeded, "only rules that ask for the kind of device matter"
 		}
 	}
 	return convert.Lost, notKnown
@@ -156,11 +172,17 @@ var differences = []struct {
 	{regexp.MustCompile(`^balance (source|uri|hdr|hash)`), "the hash is another than HAProxy's, so clients can get another server once"},
 }
 
+// fromSlash finds the conditions that a URL begins with a slash.
+var fromSlash = regexp.MustCompile(`(^acl \S+|\{) url(_beg)? (-i )?/|HTTP_URL_SLASH`)
+
 // noteDifferences adds the differences to the converted lines of a section.
 func (c *converter) noteDifferences(s *section) {
 	for _, line := range s.own {
 		if outcome, said := c.account.Outcome(line); !said || outcome != convert.Converted {
 			continue
+		}
+		if fromSlash.MatchString(textOf(line)) && len(c.certificates) > 0 {
+			c.account.Say(line, convert.Converted, "it also matches clients of HTTP/2, for whom HAProxy puts the scheme and the host before the path")
 		}
 		for _, d := range differences {
 			if d.in.MatchString(textOf(line)) {

@@ -206,6 +206,13 @@ func (c *converter) tracked(s *section, lines []*directive.Directive, limit *rat
 	case e.on == cookie:
 		limit.key, limit.name = registry.ClientKeyCookie, e.name
 	}
+	switch key := map[registry.ClientKey]string{registry.ClientKeyHeader: strings.ToLower(limit.name), registry.ClientKeyCookie: "cookie"}[limit.key]; {
+	case rule == nil:
+	case c.changedBefore(s, rule, []string{key}):
+		return nil, nil, unable(fmt.Sprintf("a rule before line %d changes the field, and a limit counts by the one that the client has sent", rule.At.Line))
+	case key == "" && slices.Index(s.lines(), s.last("http-request", "set-src")) > slices.Index(s.lines(), rule):
+		return nil, nil, unable(fmt.Sprintf("line %d counts the proxy in front, since it comes before set-src, and a limit counts the clients that it names", rule.At.Line))
+	}
 	if c.tracking {
 		return nil, nil, unable("whether a client is counted cannot depend on a counter")
 	}
@@ -216,6 +223,9 @@ func (c *converter) tracked(s *section, lines []*directive.Directive, limit *rat
 	}
 	if counted.op != always && len(lines) > 1 {
 		return nil, nil, unable("several directives track clients for it: write limits for each of their routes")
+	}
+	if rule == nil || !c.changedBefore(s, rule, counted.reads()) {
+		counted = c.asItCame(counted) // The rule that refuses clients can come behind one that changes the request.
 	}
 	if name := places(words, "table")["table"]; name != "" {
 		return c.table(name), counted, nil

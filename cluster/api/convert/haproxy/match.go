@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"cmp"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -77,7 +78,7 @@ func (c conditions) and(a *atom) (out conditions, never bool, err error) {
 		}
 		c.nets, never = apart(both), len(both) == 0
 	case field, cookie, query:
-		if !slices.ContainsFunc(c.atoms, func(have *atom) bool { return have.key == a.key }) {
+		if never = c.known(a) == no; !slices.ContainsFunc(c.atoms, func(have *atom) bool { return have.key == a.key }) {
 			c.atoms = append(c.atoms[:len(c.atoms):len(c.atoms)], a)
 		}
 	case destination:
@@ -291,4 +292,11 @@ func condition(a *atom) registry.Condition {
 		out.Regex = regexOf(a.texts, "")
 	}
 	return out
+}
+
+// inOrder returns the conditions of a route sorted.
+func inOrder(all []registry.Condition) []registry.Condition {
+	return slices.SortedFunc(slices.Values(all), func(a, b registry.Condition) int {
+		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Value, b.Value), strings.Compare(a.Regex, b.Regex))
+	})
 }

@@ -29,7 +29,11 @@ const (
 func (c *converter) opening(s *section, words []string) ([]string, *formula, error) {
 	c.exact = true
 	defer func() { c.exact = false }()
-	return c.condition(s, words)
+	rest, when, err := c.condition(s, words)
+	if err == nil {
+		when, _ = when.with(talks, yes) // The bytes that it asks for say as much.
+	}
+	return rest, when, err
 }
 
 // exactly reads a test of bytes, of protocols or of whole values of a header field. It returns nil for other tests.
@@ -300,6 +304,10 @@ func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
 		}
 		secured, rest = rest, nil
 	}
+	// Where TLS and SSH have their rules, the rest is for a further protocol, and others would give that to the server of SSH.
+	needed = needed || rest != nil && !rest.http() && (likeTLS || len(served) > 0) && slices.ContainsFunc(choices, func(one choice) bool {
+		return one.to != rest && slices.ContainsFunc(one.signs, func(r registry.FirstBytesRule) bool { return len(r.Hex) > 0 && !strings.HasPrefix(r.Hex[0], "16") })
+	})
 	if !needed || count == 0 && (!unspoken || rest == nil) || count > maxSigns || secured != nil && (likeTLS || b.handed) {
 		return false
 	}

@@ -110,8 +110,5 @@ func (b *builder) asksOthers(rules []*rule, a *atom) *asking {
 
 // dependsOn reports whether the condition of a rule is about what another one changes.
 func dependsOn(later, change *rule) bool {
-	_, paths := later.when.with(path, yes)
-	_, fields := later.when.with(field, yes)
-	_, hosts := later.when.with(host, yes)
-	return change.does.replaces != nil && len(paths) > 0 || slices.ContainsFunc(append(fields, hosts...), change.does.edits.concerns)
+	return slices.ContainsFunc(later.when.reads(), func(part string) bool { return slices.Contains(changedBy(change.line), part) })
 }

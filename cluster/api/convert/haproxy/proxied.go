@@ -61,3 +61,45 @@ func (b *builder) checkPeer() {
 		}
 	}
 }
+
+// ofClient finds the client's address in a text, or as the value of a variable.
+var ofClient = regexp.MustCompile(`%\[src[,\]]|%ci\b|^http-request set-var\S+ src\b`)
+
+// checkBeforeTrust reports the rules before set-src that read the client's address, which is still that of the proxy in
+// front there. rules are those that the lines of http-request have become.
+func (c *converter) checkBeforeTrust(s *section, rules []*rule) {
+	for _, line := range s.lines() {
+		if begins(line, "http-request", "set-src") {
+			return
+		}
+		outcome, _ := c.account.Outcome(line)
+		if line.Words[0] != "http-request" || outcome != convert.Converted || onlyLogs(line.Arg(1)) {
+			continue
+		}
+		asks := slices.ContainsFunc(rules, func(r *rule) bool { return r.line == line && mentions(r.when, client) })
+		if a := c.assigned[[2]*directive.Directive{s.head, line}]; asks || ofClient.MatchString(textOf(line)) || a.when != nil && mentions(a.when, client) {
+			c.account.Say(line, convert.Lost, "before set-src, src is the proxy in front, and routes have the client that this proxy names: let a firewall say who may connect")
+		}
+	}
+}
+
+// introduced decides fc_rcvd_proxy, which is possible if it is the same for all clients of a section.
+func (c *converter) introduced(s *section) (*formula, error) {
+	found := map[bool]bool{}
+	for _, f := range c.sections {
+		if f.head != s.head && !leadsTo(f, s) {
+			continue
+		}
+		for _, line := range f.own {
+			if line.Words[0] == "bind" {
+				found[slices.Contains(line.Words, "accept-proxy")] = true
+			} else if line.Words[0] == "tcp-request" && line.Arg(2) == "expect-proxy" {
+				found[true] = true
+			}
+		}
+	}
+	if len(found) > 1 {
+		return nil, unable("no route asks whether a client has sent a PROXY header: give those who do a frontend of their own")
+	}
+	return certain(truthOf(found[true])), nil
+}

@@ -71,16 +71,16 @@ func (c *converter) replaceField(s *section, line *directive.Directive, args []s
 			return "${host." + group[1:] + "}"
 		})
 	}
-	does, unneeded, err := c.editTo("set", name, value, false)
-	if err != nil || unneeded != "" {
+	does, unneeded, err := c.editSeen("set", name, value, false)
+	if err != nil || unneeded != "" && !c.mattersToOthers(line) {
 		c.account.Say(line, convert.NotNeeded, unneeded)
 		return nil, err
 	}
 	if key != "host" {
 		c.account.Say(line, convert.Converted, "if a client sends the field twice, the server gets it once")
 	}
-	if !same {
-		does.edits = &edited{"set", name, value}
+	if same {
+		does.edits = nil
 	}
 	if set := does.change; derived {
 		does.change = func(c *changes) error {

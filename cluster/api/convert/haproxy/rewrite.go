@@ -20,25 +20,14 @@ type rewriting struct {
 	part  bool   // replaces only what the regex matches, and not the whole path
 	fold  bool   // The regex matches in upper and in lower case.
 	sure  bool   // the regex must match the path of each request, since HAProxy would look in the query next
+
+	ofSent bool   // It takes the path as the client has sent it, whatever earlier rules have made of that.
+	swaps  []swap // They do the same with the requests at this point; nil: none do. See settled.
 }
 
-// apart reports whether no path is one of both.
-func (w *rewriting) apart(other *rewriting) bool {
-	a, first := strings.CutPrefix(w.regex, "^")
-	b, second := strings.CutPrefix(other.regex, "^")
-	a, _ = literalOf(a)
-	b, _ = literalOf(b)
-	return (first || strings.HasPrefix(a, "/")) && (second || strings.HasPrefix(b, "/")) && isApart(begin, a, begin, b)
-}
-
-// concerns reports whether conditions on the path may depend on whether it was replaced.
-func (w *rewriting) concerns(all []text) bool {
-	from, _ := literalOf(strings.TrimPrefix(w.regex, "^"))
-	to, _, _ := strings.Cut(w.with, `\`)
-	return slices.ContainsFunc(all, func(t text) bool {
-		s, known := beginning(t)
-		return !known || !isApart(begin, from, begin, s) || !isApart(begin, to, begin, s)
-	})
+// rewrite returns the action of a rewriting.
+func rewrite(w *rewriting) action {
+	return action{replaces: w, change: func(c *changes) error { return c.replace(w) }}
 }
 
 // mayMatch reports whether the regex may be found in a path that meets some conditions.
@@ -92,10 +81,7 @@ func (w *rewriting) variants(have [][]text) (out []variant, all bool, err error)
 			out, all = append(out, some...), all && covers
 			continue
 		}
-		folded := t.fold && t.how == begin && strings.HasPrefix(w.regex, "^")
-		if folded {
-			t.fold = false // the regex matches in its own case alone
-		}
+		t, folded := w.inOwnCase(t)
 		v, covers, err := w.variant(t)
 		covers = covers && !folded
 		if err != nil {
@@ -107,6 +93,23 @@ func (w *rewriting) variants(have [][]text) (out []variant, all bool, err error)
 		all = all && covers
 	}
 	return out, all, nil
+}
+
+// inOwnCase returns a beginning in any case as one in the case of the regex, if that matches in no other one. Otherwise,
+// it returns the condition as it is, and false.
+func (w *rewriting) inOwnCase(t text) (text, bool) {
+	from, _ := w.beginning()
+	if !t.fold || t.how != begin {
+		return t, false
+	}
+	n := min(len(from), len(t.text))
+	if !strings.EqualFold(from[:n], t.text[:n]) {
+		return text{begin, t.text, false}, true // It matches in none.
+	}
+	if rest := t.text[n:]; strings.ToLower(rest) == strings.ToUpper(rest) {
+		return text{begin, from[:n] + rest, false}, true
+	}
+	return t, false
 }
 
 // leavesCaseOpen reports whether the regex may find more in any case than in its own, in paths that meet a condition.
@@ -167,6 +170,10 @@ func (w *rewriting) anywhere(t text) (out []variant, all, ok bool) {
 
 // variant is variants for one condition.
 func (w *rewriting) variant(t text) (v variant, all bool, err error) {
+	if t == (text{match, w.regex, false}) { // The condition says no more than the rewriting.
+		v, _, err = w.variant(text{how: begin, text: "/"})
+		return v, true, err
+	}
 	if before, ok := longer(t); ok && w.part && w.regex == "^"+before {
 		if v, all, err = w.variant(text{begin, before, false}); strings.HasSuffix(v.regex, "(.*)") {
 			v.regex = strings.TrimSuffix(v.regex, "(.*)") + "(.+)"
@@ -240,9 +247,18 @@ func (w *rewriting) constant(path string) (v variant, all bool, err error) {
 	if err != nil {
 		return v, false, unable(notRegex(text{match, w.regex, false}))
 	}
+	with, found := w.applied(r, path)
+	if !found {
+		return v, false, nil
+	}
+	return variant{exact: path, path: "/" + strings.TrimPrefix(with, "/")}, true, nil
+}
+
+// applied returns what becomes of a path in which the regex r is found.
+func (w *rewriting) applied(r *regexp.Regexp, path string) (replaced string, found bool) {
 	at := r.FindStringSubmatchIndex(path)
 	if at == nil {
-		return v, false, nil
+		return "", false
 	}
 	with := groupOf.ReplaceAllStringFunc(w.with, func(s string) string {
 		n := int(s[1] - '0')
@@ -254,7 +270,7 @@ func (w *rewriting) constant(path string) (v variant, all bool, err error) {
 	if w.part {
 		with = escape(path[:at[0]]) + with + escape(path[at[1]:])
 	}
-	return variant{exact: path, path: "/" + strings.TrimPrefix(with, "/")}, true, nil
+	return with, true
 }
 
 // path returns the new path with the groups as $1, each shift higher, between what stays.

@@ -67,7 +67,9 @@ func (c *converter) forward(s *section) *rule {
 	r := &rule{line: s.head, when: &formula{op: always}}
 	if c.hasServers(s) {
 		r.does = action{pool: true, servers: s, answer: func(b *builder, r *registry.Route) string {
-			r.Pool = b.poolOf(s).Name
+			p := b.poolOf(s)
+			b.checkHash(s, p)
+			r.Pool = p.Name
 			return s.name
 		}}
 		return r
@@ -146,6 +148,9 @@ func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule
 		}
 		*into = append(*into, rules...)
 	}
+	if l != nil && len(l.TrustedSources) > 0 {
+		c.checkBeforeTrust(s, later)
+	}
 	after := slices.Concat(old, redirects, choice)
 	for _, r := range later {
 		if r.does.allow {
@@ -220,7 +225,7 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 		}
 		return nil, unable("timeouts belong to a pool or a listener: write a route with a pool of its own")
 	case name == "set-src":
-		return nil, c.trust(l, line, args, when, err)
+		return nil, c.trust(s, l, line, args, when, err)
 	case err != nil:
 		return nil, err
 	}
@@ -240,11 +245,8 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 	switch {
 	case edit != "":
 		does, unneeded, err := c.edit(s, edit, args, false)
-		if err != nil || unneeded != "" {
+		if err != nil || unneeded != "" && (!c.mattersToOthers(line) || does.edits.repeats(when)) {
 			c.account.Say(line, convert.NotNeeded, unneeded)
-			if err == nil && (slices.ContainsFunc(partsIn(line), func(part string) bool { return c.changed[part] }) || c.readsLater(line, changedBy(line))) {
-				return one(action{edits: does.edits, change: func(*changes) error { return nil }}), nil // It is there for checkTexts.
-			}
 			return nil, err
 		}
 		return one(does), nil
@@ -267,7 +269,7 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 			return nil, err
 		}
 		when = join(and, when, matches)
-		return one(action{replaces: w, change: func(c *changes) error { return c.replace(w) }}), nil
+		return one(rewrite(w)), nil
 	case name == "lua" || strings.HasPrefix(name, "lua."):
 		return nil, unable("Lua has no counterpart: a server can do it, or the auth of a route can ask one")
 	case name == "send-spoe-group":
@@ -359,13 +361,13 @@ func (c *converter) oldRule(s *section, line *directive.Directive) ([]*rule, err
 	field, value, _ := strings.Cut(strings.Join(words, " "), ":")
 	switch name {
 	case "reqadd", "rspadd":
-		does, unneeded, err = c.editTo("add", strings.TrimSpace(field), escape(strings.TrimSpace(value)), response)
+		does, unneeded, err = c.editSeen("add", strings.TrimSpace(field), escape(strings.TrimSpace(value)), response)
 	case "reqdel", "reqidel", "rspdel", "rspidel":
 		field = strings.TrimPrefix(field, "^")
 		if !isToken(field) {
 			return nil, unable("a route takes out header fields by their whole names")
 		}
-		does, unneeded, err = c.editTo("del", field, "", response)
+		does, unneeded, err = c.editSeen("del", field, "", response)
 	case "rsprep", "rspirep":
 		var e responseEdit
 		e, err = oldReplacement(words, name == "rspirep")
@@ -382,7 +384,7 @@ func (c *converter) oldRule(s *section, line *directive.Directive) ([]*rule, err
 					return nil
 				}
 			case matchesAll(field.regex) && !groupOf.MatchString(with) && strings.EqualFold(field.name, "host"):
-				does, unneeded, err = c.editTo("set", "Host", escape(with), false)
+				does, unneeded, err = c.editSeen("set", "Host", escape(with), false)
 			default:
 				return nil, unable("a route sets header fields as a whole: write rewrite.request_headers, or rewrite.host")
 			}
@@ -392,14 +394,11 @@ func (c *converter) oldRule(s *section, line *directive.Directive) ([]*rule, err
 		if !ok {
 			return nil, unable("a route can replace the path: write rewrite")
 		}
-		w := &rewriting{line: line, regex: regex, with: escape(with)}
-		does.replaces, does.change = w, func(c *changes) error {
-			return c.replace(w)
-		}
+		does = rewrite(&rewriting{line: line, regex: regex, with: escape(with)})
 	default:
 		return nil, unable("a route has conditions on the path and on header fields: write respond with status 403")
 	}
-	if err != nil || unneeded != "" {
+	if err != nil || unneeded != "" && (response || !c.mattersToOthers(line)) {
 		c.account.Say(line, convert.NotNeeded, unneeded)
 		return nil, err
 	}

@@ -99,7 +99,7 @@ var plain = map[string]subject{
 	"path": path, "url": path, "uri": path, "pathq": path, "capture.req.uri": path, "base": base, "method": method, "capture.req.method": method, "src": client,
 	"ssl_fc": secure, "dst_port": port, "query": wholeQuery, "fc_dst_port": ownPort, "dst": destination, "ssl_fc_sni": host, "req.ssl_sni": sni, "req_ssl_sni": sni, "req.ssl_hello_type": hello, "req_ssl_hello_type": hello,
 	"req.proto_http": asks, "req_proto_http": asks, "wait_end": "always_true",
-	"req.len": length, "req_len": length, "payload": payload, "req.payload": payload, "fc_rcvd_proxy": "always_true",
+	"req.len": length, "req_len": length, "payload": payload, "req.payload": payload,
 }
 
 // named are the samples whose first argument names something.

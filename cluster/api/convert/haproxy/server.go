@@ -36,7 +36,8 @@ var without = []string{
 	"no-check-ssl", "no-agent-check", "no-backup", "no-send-proxy", "no-send-proxy-v2", "no-sslv3", "no-tlsv10", "no-tlsv11", "no-tlsv12", "no-tlsv13",
 	"no-tls-tickets", "no-ssl-reuse", "no-tfo", "no-verifyhost", "non-stick", "send-proxy", "send-proxy-v2", "send-proxy-v2-ssl", "send-proxy-v2-ssl-cn",
 	"force-sslv3", "force-tlsv10", "force-tlsv11", "force-tlsv12", "force-tlsv13", "sslv3", "tlsv10", "tlsv11", "tlsv12", "ssl", "ssl-reuse", "stick",
-	"tls-tickets", "tfo", "shard", "no-renegotiate", "renegotiate",
+	"tls-tickets", "tfo", "no-renegotiate", "renegotiate", "no-send-proxy-v2-ssl", "no-send-proxy-v2-ssl-cn", "check-reuse-pool", "no-check-reuse-pool",
+	"strict-maxconn",
 }
 
 // read adds the words of a line to the settings. lost says what of them has no counterpart.
@@ -134,9 +135,12 @@ func (o *settings) read(words []string) (lost string) {
 			o.certificate = value
 		case "send-proxy":
 			o.proxy = "v1"
-		case "send-proxy-v2", "send-proxy-v2-ssl", "send-proxy-v2-ssl-cn":
+		case "send-proxy-v2":
 			o.proxy = "v2"
-		case "no-send-proxy", "no-send-proxy-v2":
+		case "send-proxy-v2-ssl", "send-proxy-v2-ssl-cn":
+			o.proxy = "v2"
+			note("the PROXY header says nothing of the client's TLS: with HTTP, a route can send ${tls.version} or ${certificate.common_name} in a field")
+		case "no-send-proxy", "no-send-proxy-v2", "no-send-proxy-v2-ssl", "no-send-proxy-v2-ssl-cn":
 			o.proxy = ""
 		case "proto":
 			o.http2 = value == "h2"
@@ -169,7 +173,7 @@ func (o *settings) read(words []string) (lost string) {
 			if !isAnySource(value) {
 				note("source has no counterpart")
 			}
-		case "track", "socks4", "agent-check", "ws", "on-marked-up", "usesrc", "interface", "namespace", "check-proto", "check-alpn", "crl-file":
+		case "track", "socks4", "agent-check", "ws", "on-marked-up", "usesrc", "interface", "namespace", "check-proto", "check-alpn", "crl-file", "resolve-net":
 			note("%s has no counterpart", word)
 		}
 	}

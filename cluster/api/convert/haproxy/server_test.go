@@ -82,7 +82,7 @@ func TestLessUsualServersAndBinds(t *testing.T) {
 		{name: "the client as the source", rules: own + "server s 192.0.2.8:80 source 0.0.0.0 usesrc clientip", lost: "usesrc"},
 		{name: "an agent that is not asked", rules: own + "server s 192.0.2.8:80 agent-port 99"},
 		{name: "one server needs no balance", rules: own + "balance url_param id\nstick on dst\nserver s 192.0.2.8:80"},
-		{name: "a backup that keeps its clients", rules: own + "stick on dst\nserver s 192.0.2.8:80\nserver t 192.0.2.9:80 backup", lost: "write balance or persistence"},
+		{name: "a backup that keeps its clients", rules: own + "stick on dst\nserver s 192.0.2.8:80\nserver t 192.0.2.9:80 backup", lost: "also after the first one is back"},
 		{name: "each host on a server", rules: own + "stick on hdr(host)\nserver s 192.0.2.8:80\nserver t 192.0.2.9:80", has: "header_hash"},
 		{name: "a stick that says nothing", rules: own + "stick none\nserver s 192.0.2.8:80", lost: "HAProxy refuses it"},
 		{name: "short for all addresses", rules: "bind tcp@0:81", has: "port: 81"},

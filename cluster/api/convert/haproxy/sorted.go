@@ -17,12 +17,16 @@ import (
 // maxSorting bounds the work, as the product of classes and rules.
 const maxSorting = 1 << 22
 
+// unnamed is a server name that no rule has.
+const unnamed = "."
+
 // sorting is a frontend's choice by the server name.
 type sorting struct {
 	admissions []admission
 	guards     []*directive.Directive // the lines of admissions
 	rules      []dividing             // The last one holds for all clients. A backend is nil if they are closed.
 	names      map[*atom][]string
+	origins    map[*section]*section // the backends of the copies that use-server needs
 }
 
 // sortByName returns rules with plain lists of names in place of those of a frontend, and the lines of tcp-request that they
@@ -31,7 +35,7 @@ func (c *converter) sortByName(s *section, b bind) (plain []dividing, guards []*
 	if b.tls || b.handed {
 		return nil, nil
 	}
-	o := &sorting{names: map[*atom][]string{}}
+	o := &sorting{names: map[*atom][]string{}, origins: map[*section]*section{}}
 	mixed, ok := o.read(c, s)
 	classes := map[string]bool{}
 	for _, names := range o.names {
@@ -39,7 +43,6 @@ func (c *converter) sortByName(s *section, b bind) (plain []dividing, guards []*
 			classes[name] = true
 		}
 	}
-	const unnamed = "." // a server name that no rule has
 	if !ok || !mixed || len(classes) == 0 || len(classes)*(len(o.rules)+len(o.admissions)) > maxSorting {
 		return nil, nil
 	}
@@ -84,6 +87,9 @@ func (c *converter) sortByName(s *section, b bind) (plain []dividing, guards []*
 	}
 	for _, r := range o.rules {
 		c.account.Say(r.line, convert.Converted, "")
+		if from := o.origins[r.to]; from != nil {
+			c.checkSpares(from, r.to, r.line, c.pool(r.to, false, b.port))
+		}
 	}
 	for _, line := range o.guards {
 		c.account.Say(line, convert.Converted, "")
@@ -127,7 +133,15 @@ func (o *sorting) read(c *converter, s *section) (mixed, ok bool) {
 			o.rules = append(o.rules, dividing{line, r.when, r.does.to})
 		}
 	}
-	o.rules = append(o.rules, rest)
+	backends := append(o.rules, rest)
+	o.rules = nil
+	for _, r := range backends {
+		servers, ok := o.byServer(c, r.to, r.when)
+		if !ok {
+			return false, false
+		}
+		o.rules, mixed = append(append(o.rules, servers...), r), mixed || len(servers) > 0
+	}
 	guarded, ok := o.readGuards(c, s)
 	return mixed || guarded, ok
 }
@@ -174,17 +188,20 @@ func covers(wide, name string) bool {
 	return wide == name || wide[0] == '*' && strings.HasSuffix(name, wide[1:])
 }
 
-// follow returns the rule that decides on the clients of a class. name is empty for those without one.
+// holds reports whether the clients of a class meet a condition. name is empty for those without one.
+func (o *sorting) holds(f *formula, name string, secure bool) bool {
+	v, _ := f.value(func(a *atom) truth {
+		if a.on == hello {
+			return truthOf(secure)
+		}
+		return truthOf(name != "" && (a.texts == nil || slices.ContainsFunc(o.names[a], func(wide string) bool { return covers(wide, name) })))
+	})
+	return v == yes
+}
+
+// follow returns the rule that decides on the clients of a class.
 func (o *sorting) follow(name string, secure bool) dividing {
-	holds := func(f *formula) bool {
-		v, _ := f.value(func(a *atom) truth {
-			if a.on == hello {
-				return truthOf(secure)
-			}
-			return truthOf(name != "" && (a.texts == nil || slices.ContainsFunc(o.names[a], func(wide string) bool { return covers(wide, name) })))
-		})
-		return v == yes
-	}
+	holds := func(f *formula) bool { return o.holds(f, name, secure) }
 	if i := slices.IndexFunc(o.admissions, func(r admission) bool { return holds(r.when) }); i >= 0 && !o.admissions[i].accepts {
 		return dividing{line: o.guards[i]}
 	}

@@ -1,8 +1,10 @@
 package haproxy
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -47,11 +49,32 @@ func spoken(values []string, binary bool) (*formula, error) {
 	return join(or, any...), nil
 }
 
+// ofBytes makes a condition on how many bytes a client has sent at first. A small number only tells whether it has sent any.
+func ofBytes(values []string) (*formula, error) {
+	none, err := meetsNumbers(0, values)
+	if err != nil {
+		return nil, err
+	}
+	few, _ := meetsNumbers(leastSent, values) // The first call has tried the values.
+	many, _ := meetsNumbers(math.MaxInt, values)
+	switch {
+	case none && !few && !many:
+		return newAtom(atom{on: others}), nil
+	case len(values) == 0 || few && many:
+		return newAtom(atom{on: talks}), nil
+	}
+	return nil, noProtocol
+}
+
+// leastSent is a number of bytes that the first message of TLS, HTTP or SSH is not shorter than.
+const leastSent = 16
+
 // speaks returns a condition for clients that begin with one protocol: hello, asks or others.
 func speaks(when *formula, protocol subject) *formula {
 	for _, on := range []subject{hello, asks, others} {
 		when, _ = when.with(on, truthOf(on == protocol))
 	}
+	when, _ = when.with(talks, yes)
 	return when
 }
 
@@ -64,7 +87,7 @@ type dividing struct {
 
 // divides reports whether a condition depends on what a client speaks.
 func divides(when *formula) bool {
-	return mentions(when, hello, asks, others)
+	return mentions(when, hello, asks, others, talks)
 }
 
 // divide adds listeners for clients of one port who speak different protocols, where rules send them to
@@ -91,6 +114,7 @@ func (c *converter) divide(s *section, l *convert.Listener, b bind, rules []divi
 	}
 	elsewhere, at := find(others)
 	web, from := find(asks)
+	c.checkOthers(s, rules, rest, main, elsewhere)
 	stays := func(to *section) bool {
 		_, secure := c.linkOf(to, b) // it leads to a frontend that refuses all but TLS
 		return to == nil || secure || to == main && l.Protocol == registry.ProtocolTCP
@@ -121,6 +145,23 @@ func (c *converter) divide(s *section, l *convert.Listener, b bind, rules []divi
 	}
 	if o.TCP+o.HTTP != "" {
 		l.Others = &o
+	}
+}
+
+// checkOthers reports where HAProxy parts the clients that speak neither TLS nor HTTP, all of whom go to the backend
+// elsewhere here. It makes no difference to those that it gives to a server for TLS or HTTP, which cannot serve them.
+func (c *converter) checkOthers(s *section, rules []dividing, rest, main, elsewhere *section) {
+	for _, kind := range []struct{ ssh, silent bool }{{ssh: true}, {silent: true}, {}} {
+		known := func(a *atom) truth {
+			return truthOf(a.on == talks && !kind.silent || a.on == others && (a.name == "" && kind.silent || a.name != "" && kind.ssh))
+		}
+		r := dividing{line: cmp.Or(s.last("default_backend"), s.head), to: rest}
+		if i := slices.IndexFunc(rules, func(r dividing) bool { v, _ := r.when.value(known); return v == yes }); i >= 0 {
+			r = rules[i]
+		}
+		if _, linked := c.linkOf(r.to, bind{}); r.to != nil && r.to != elsewhere && r.to != main && !r.to.http() && !linked {
+			c.account.Say(r.line, convert.Lost, "others of a listener has one pool for all clients that speak neither TLS nor HTTP: write first_bytes")
+		}
 	}
 }
 

@@ -51,6 +51,9 @@ func (c *converter) stick(s *section, p *convert.Pool, http bool) {
 			c.account.Say(line, convert.Converted, "Pharos sets a cookie of its own, "+p.Persistence.Cookie+": clients that do not send it back do not stay")
 			c.account.Keep(line, &p.Comments, "persistence")
 			continue
+		case err == nil && e.on == destination && len(p.Servers) > 1:
+			c.account.Say(line, convert.Lost, "HAProxy keeps all clients on one server, also after the first one is back, and a pool returns to that: write backup for the others")
+			continue
 		case err != nil || len(e.others) > 0 || learns && e.on != client:
 			c.cannotStick(line, p)
 			continue

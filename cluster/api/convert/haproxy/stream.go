@@ -21,6 +21,7 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 	c.sources(s, l, guards...)
 	sorted := given != nil
 	if !sorted {
+		c.checkChosen(s)
 		if c.byFirstBytes(s, l, b) {
 			return
 		}

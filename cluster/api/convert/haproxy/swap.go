@@ -1,117 +1,215 @@
 package haproxy
 
 import (
+	"cmp"
 	"regexp"
+	"regexp/syntax"
 	"slices"
 	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert/derive"
 )
 
-// This file is about rules that follow one which has replaced the path. They see the new path, and routes the one that the
-// client has sent. Where a rule swaps one prefix for another, each can be told from the other.
+// This file is about rewritings that only look at the beginning of the path. Such a one is a list of swaps, and so are
+// several in a row.
 
-// swap replaces the beginning of those paths that have it.
-type swap struct{ from, to string }
+// swap replaces the paths that begin with a text. Of a list, the first one that matches applies.
+type swap struct {
+	from, to string
+	exact    bool // It is for the path that is from and no more.
+	keeps    bool // What follows from stays behind to.
+}
 
 // maxSwaps bounds the rewritings of a route, since each rule can double their number.
 const maxSwaps = 32
 
-// swap returns what a rewriting does. ok is false if that is anything else.
-func (w *rewriting) swap() (s swap, ok bool) {
-	regex, anchored := strings.CutPrefix(w.regex, "^")
-	from, rest := literalOf(regex)
-	to, keeps := strings.CutSuffix(w.with, `\1`)
-	ok = w.part && rest == "" && !keeps || !w.part && keeps && (rest == "(.*)" || rest == "(.*)$")
-	return swap{from, to}, ok && anchored && !w.fold && w.query == "" && (from == "" || from[0] == '/') && !strings.ContainsAny(from+to, `\$%?`)
+// matches returns the condition on the paths that the swap is for.
+func (s swap) matches() *formula {
+	if s.exact {
+		return pathIs(text{how: equal, text: s.from})
+	}
+	return pathIs(text{how: begin, text: s.from})
+}
+
+// pathIs returns the condition that the path meets a text.
+func pathIs(t text) *formula {
+	switch {
+	case t.how == begin && (t.text == "" || t.text == "/"):
+		return &formula{op: always}
+	case t.how == equal && t.text == "":
+		return &formula{op: never}
+	}
+	return newAtom(atom{on: path, texts: []text{t}})
+}
+
+// head is a text with which a match of a regex can begin. ended says that only .* or $ follow.
+type head struct {
+	text  string
+	ended bool
+}
+
+// headsOf returns all that a regex can match before a last .* or $. ok is false if they are no short list.
+func headsOf(r *syntax.Regexp) (all []head, ok bool) {
+	switch r.Op {
+	case syntax.OpLiteral:
+		return []head{{text: string(r.Rune)}}, r.Flags&syntax.FoldCase == 0
+	case syntax.OpEmptyMatch, syntax.OpBeginText:
+		return []head{{}}, true
+	case syntax.OpEndText:
+		return []head{{ended: true}}, true
+	case syntax.OpStar:
+		return []head{{ended: true}}, r.Sub[0].Op == syntax.OpAnyCharNotNL && r.Flags&syntax.NonGreedy == 0
+	case syntax.OpCharClass:
+		for pair := range slices.Chunk(r.Rune, 2) {
+			for letter := pair[0]; letter <= pair[1] && len(all) <= maxSwaps; letter++ {
+				all = append(all, head{text: string(letter)})
+			}
+		}
+	case syntax.OpQuest, syntax.OpCapture, syntax.OpAlternate:
+		if r.Op == syntax.OpQuest {
+			all = []head{{}}
+		}
+		for _, sub := range r.Sub {
+			some, ok := headsOf(sub)
+			if all = append(all, some...); !ok {
+				return nil, false
+			}
+		}
+	case syntax.OpConcat:
+		all = []head{{}}
+		for _, sub := range r.Sub {
+			some, ok := headsOf(sub)
+			if !ok || len(all)*len(some) > maxSwaps {
+				return nil, false
+			}
+			var longer []head
+			for _, before := range all {
+				for _, h := range some {
+					if before.ended && h.text != "" {
+						return nil, false
+					}
+					longer = append(longer, head{before.text + h.text, before.ended || h.ended})
+				}
+			}
+			all = longer
+		}
+	default:
+		return nil, false
+	}
+	return all, len(all) <= maxSwaps/2
+}
+
+// atBeginning returns what a rewriting does where its regex matches at the beginning of the path. ok is false if that
+// is no list of swaps. The regex tells paths apart by their heads alone, so it is enough to try one path for each.
+func (w *rewriting) atBeginning() (all []swap, ok bool) {
+	const rest = "\x01" // stands for whatever follows a head
+	parsed, err := syntax.Parse(w.regex, syntax.Perl)
+	if err != nil || w.fold || strings.Contains(w.with, `\0`) || strings.Contains(w.regex+w.with, rest) {
+		return nil, false
+	}
+	heads, ok := headsOf(parsed)
+	r, err := regexp.Compile(`^(?:` + w.regex + `)`)
+	if !ok || err != nil {
+		return nil, false
+	}
+	slices.SortFunc(heads, func(a, b head) int { return cmp.Or(len(b.text)-len(a.text), strings.Compare(a.text, b.text)) })
+	for _, h := range slices.CompactFunc(heads, func(a, b head) bool { return a.text == b.text }) {
+		to, found := w.applied(r, h.text+rest)
+		to, keeps := strings.CutSuffix(to, rest)
+		alone, foundAlone := w.applied(r, h.text)
+		if strings.ContainsAny(h.text+to+alone, rest+`\$%?`) || h.text != "" && h.text[0] != '/' {
+			return nil, false
+		}
+		if foundAlone && (!found || alone != to) {
+			all = append(all, swap{from: h.text, to: alone, exact: true})
+		}
+		if found {
+			all = append(all, swap{from: h.text, to: to, keeps: keeps})
+		}
+	}
+	return all, true
+}
+
+// followedBy returns the swaps that go before s, and do its work and then that of a list.
+func (s swap) followedBy(list []swap) (all []swap) {
+	for _, next := range list {
+		more, longer := strings.CutPrefix(next.from, s.to)
+		left, within := strings.CutPrefix(s.to, next.from)
+		if !next.keeps {
+			left = ""
+		}
+		switch {
+		case within && (!next.exact || !s.keeps && s.to == next.from):
+			return append(all, swap{s.from, next.to + left, s.exact, s.keeps && next.keeps})
+		case longer && s.keeps:
+			all = append(all, swap{s.from + more, next.to, next.exact, next.keeps})
+		}
+	}
+	return all
 }
 
 // followedBy returns what does the work of some rewritings, of which the first that matches applies, and then that of
-// another one. ok is false unless all are swaps.
-func followedBy(before []*rewriting, next *rewriting) (all []*rewriting, ok bool) {
-	second, ok := next.swap()
-	if !ok {
+// another one. ok is false unless all are swaps. have are the conditions that the paths meet.
+func followedBy(before []*rewriting, next *rewriting, have conditions) (all []*rewriting, ok bool) {
+	if next.swaps == nil {
 		return nil, false
 	}
-	both := func(from, to string) *rewriting {
-		return &rewriting{line: next.line, regex: "^" + regexp.QuoteMeta(from) + "(.*)", with: to + `\1`}
+	add := func(s swap, query string) {
+		if v, _ := s.matches().value(have.known); v == no {
+			return
+		}
+		w := &rewriting{line: next.line, regex: "^" + regexp.QuoteMeta(s.from) + "(.*)", with: s.to, query: query, swaps: []swap{s}}
+		if s.exact {
+			w.regex = "^" + regexp.QuoteMeta(s.from) + "$"
+		} else if s.keeps {
+			w.with += `\1`
+		}
+		all = append(all, w)
 	}
 	for _, w := range before {
-		first, ok := w.swap()
-		switch {
-		case !ok:
+		if w.swaps == nil {
 			return nil, false
-		case strings.HasPrefix(first.to, second.from):
-			all = append(all, both(first.from, second.to+first.to[len(second.from):]))
-		case strings.HasPrefix(second.from, first.to):
-			all = append(all, both(first.from+second.from[len(first.to):], second.to), w)
-		default:
+		}
+		if !slices.ContainsFunc(w.swaps, func(s swap) bool { return len(s.followedBy(next.swaps)) > 0 }) {
 			all = append(all, w)
+			continue
+		}
+		for _, s := range w.swaps {
+			both := s.followedBy(next.swaps)
+			for _, one := range both {
+				add(one, cmp.Or(next.query, w.query))
+			}
+			if !slices.ContainsFunc(both, func(one swap) bool { return one.from == s.from && one.exact == s.exact }) {
+				add(s, w.query)
+			}
 		}
 	}
 	return append(all, next), true
 }
 
-// asSent returns the condition of a rule as one on the path that the client has sent. ok is false if there is none.
-func (b *builder) asSent(when *formula) (sent *formula, ok bool) {
-	sent = when
-	for _, r := range slices.Backward(b.changes) {
-		if r.does.replaces == nil || !mentions(sent, path) {
+// swapped is variants for swaps, which can stand beside any condition on the path. It returns otherwise if the regexes
+// get too long.
+func (w *rewriting) swapped(have []text, otherwise error) (out []variant, all bool, err error) {
+	var froms []text
+	for _, s := range w.swaps {
+		to := "/" + strings.TrimPrefix(s.to, "/")
+		if s.exact {
+			if slices.ContainsFunc(have, func(t text) bool { return t.holds(s.from) }) {
+				out = append(out, variant{exact: s.from, path: to})
+			}
 			continue
 		}
-		s, ok := r.does.replaces.swap()
-		if ok {
-			sent, ok = s.before(sent)
+		parts, ok := derive.By(regexOf(have, anyByte), derive.Text{Text: s.from})
+		if !ok || len(parts) > 0 && len(s.from)+len(parts[0].Left) > maxBeside {
+			return nil, false, otherwise
 		}
-		if !ok || sent.size() > maxParts {
-			return when, false
+		if s.keeps {
+			to = (&rewriting{with: s.to + `\1`}).path(0, "")
 		}
-	}
-	return sent, true
-}
-
-// before returns the condition that a path meets before the swap, if it meets another one afterwards.
-func (s swap) before(f *formula) (*formula, bool) {
-	if f.op == is && f.atom.on == path && !f.atom.early {
-		return s.beforeTexts(f.atom.texts)
-	}
-	parts := make([]*formula, len(f.parts))
-	for i, p := range f.parts {
-		var ok bool
-		if parts[i], ok = s.before(p); !ok {
-			return nil, false
+		for _, part := range parts {
+			out = append(out, variant{regex: "(?s)" + regexp.QuoteMeta(s.from) + "(" + part.Left + ")", path: to})
 		}
+		froms = append(froms, text{how: begin, text: s.from})
 	}
-	switch f.op {
-	case not:
-		return negate(parts[0]), true
-	case and, or:
-		return join(f.op, parts...), true
-	}
-	return f, true
-}
-
-func (s swap) beforeTexts(texts []text) (*formula, bool) {
-	meets := func(t text) *formula {
-		if t.text == "" {
-			return &formula{op: map[how]op{begin: always, equal: never}[t.how]}
-		}
-		return newAtom(atom{on: path, texts: []text{t}})
-	}
-	swapped := meets(text{how: begin, text: s.from})
-	var any []*formula
-	for _, t := range texts {
-		switch {
-		case t.how > begin || t.fold:
-			return nil, false
-		case t.how == begin && strings.HasPrefix(s.to, t.text):
-			any = append(any, swapped)
-		case strings.HasPrefix(t.text, s.to):
-			any = append(any, meets(text{how: t.how, text: s.from + t.text[len(s.to):]}))
-		}
-		if isApart(t.how, t.text, begin, s.from) {
-			any = append(any, meets(t))
-		} else if !strings.HasPrefix(t.text, s.from) {
-			any = append(any, join(and, meets(t), negate(swapped)))
-		}
-	}
-	return join(or, any...), true
+	return out, follows(have, froms) == yes, nil
 }

@@ -45,11 +45,6 @@ func TestPathsWithAnEndingAreReplaced(t *testing.T) {
 	for _, regex := range []string{`/a(/)?(.*)`, `^/a(/)?(.*)`, `/(a)?(.*)`, `/a/b(/?)(.*)$`} {
 		for _, ending := range []string{"/a", "b", "a/b/a"} {
 			w := way{name: regex + " " + ending, rules: `http-request replace-path ` + regex + ` /x/\2 if { path_end ` + ending + " }", goes: map[string]string{}}
-			if regex == `/(a)?(.*)` {
-				w.lost = "beside its other conditions"
-				ways = append(ways, w)
-				continue
-			}
 			r := regexp.MustCompile(regex)
 			for _, path := range allTexts([]string{"/", "a", "b"}, 5) {
 				w.goes["h"+path] = "rest"

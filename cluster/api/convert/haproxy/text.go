@@ -341,16 +341,30 @@ func follow(first, last text) []text {
 	fold := first.fold && last.fold
 	out := []text{{whole, before + quoted(first, first.text) + ".*" + quoted(last, last.text) + after, fold}}
 	same := func(a, b string) bool { return a == b || (first.fold || last.fold) && strings.EqualFold(a, b) }
+	// within returns the regex for a text that has another one at a place. Where only one minds the case, that one counts.
+	within := func(outer, inner text, from, to int) string {
+		if outer.fold && !inner.fold {
+			return quoted(outer, outer.text[:from]) + quoted(inner, inner.text) + quoted(outer, outer.text[to:])
+		}
+		return quoted(outer, outer.text)
+	}
 	for n := 1; n <= min(len(first.text), len(last.text)); n++ {
-		if same(first.text[len(first.text)-n:], last.text[:n]) {
-			out = append(out, text{whole, before + quoted(first, first.text) + quoted(last, last.text[n:]) + after, fold})
+		if from := len(first.text) - n; same(first.text[from:], last.text[:n]) {
+			shared := text{text: last.text[:n], fold: last.fold}
+			out = append(out, text{whole, before + within(first, shared, from, len(first.text)) + quoted(last, last.text[n:]) + after, fold})
 		}
 	}
-	if last.how == contain && len(last.text) < len(first.text) {
-		for i := range len(first.text) - len(last.text) {
-			if same(first.text[i:i+len(last.text)], last.text) {
-				return []text{first}
-			}
+	outer, inner := first, last
+	if last.how != contain {
+		outer, inner = last, first
+	}
+	for i := 0; inner.how == contain && i+len(inner.text) <= len(outer.text); i++ {
+		switch to := i + len(inner.text); {
+		case !same(outer.text[i:to], inner.text):
+		case !outer.fold || inner.fold:
+			return []text{outer}
+		default:
+			out = append(out, text{whole, before + within(outer, inner, i, to) + after, false})
 		}
 	}
 	return out

@@ -42,7 +42,9 @@ func (c *converter) rewriting(s *section, line *directive.Directive, name string
 	case before == "":
 		w = c.substitution(line, expression)
 	}
-	if w == nil {
+	if w != nil {
+		w.ofSent = source == "capture.req.uri" || c.valued != nil
+	} else {
 		w, source = &rewriting{line: line, regex: "^.*$"}, "path"
 		if w.with, err = c.format(s, text); err != nil {
 			return nil, nil, err

@@ -42,9 +42,7 @@ func (c *converter) findVariables() {
 			if s.kind == "global" && strings.HasPrefix(line.Words[0], "set-var") {
 				c.elsewhere[line.Arg(1)] = true
 			}
-			if part := changedBy(line); part != "" {
-				c.changed[part] = true
-			}
+			c.noteParts(line)
 		}
 	}
 }
@@ -56,6 +54,8 @@ func isVariableAction(word string) bool {
 
 // onlyLogs reports whether an action is for the log alone, so that the variables in it do not matter.
 func onlyLogs(word string) bool { return word == "capture" || strings.HasPrefix(word, "set-log") }
+
+const changedEarlier = unable("an earlier rule changes what it reads, and routes have the request as the client has sent it")
 
 const unread = "only rules that use it matter"
 
@@ -222,7 +222,7 @@ func (c *converter) assignment(s *section, line *directive.Directive) (assignmen
 		read = append(read, partOf(e.on, e.name))
 	}
 	if c.changedBefore(s, line, read) {
-		return a, unable("an earlier rule changes what it reads, and routes have the request as the client has sent it")
+		return a, changedEarlier
 	}
 	c.account.Say(line, convert.Converted, "")
 	c.assigned[key] = a

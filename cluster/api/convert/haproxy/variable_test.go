@@ -57,9 +57,13 @@ func TestVariablesStandForWhatRulesHaveSet(t *testing.T) {
 func TestTextsDoNotTakeWhatRulesHaveChanged(t *testing.T) {
 	const host, changed = "http-request set-header Host inner\n", "has changed"
 	checkWays(t, []way{
-		{name: "a field", rules: host + "http-request set-header X-A %[hdr(host)]", lost: changed},
-		{name: "one that Pharos always sends", rules: host + "http-request set-header X-Forwarded-Host %[req.hdr(Host)]", lost: changed},
-		{name: "from one that Pharos always sends", rules: "http-request set-header X-Real-IP %[src]\nhttp-request set-header X-A %[hdr(x-real-ip)]", lost: changed},
+		{name: "a field", rules: host + "http-request set-header X-A %[hdr(host)]", has: "X-A: inner"},
+		{name: "one that Pharos always sends", rules: host + "http-request set-header X-Forwarded-Host %[req.hdr(Host)]", has: "X-Forwarded-Host: inner"},
+		{name: "from one that Pharos always sends", rules: "http-request set-header X-Real-IP %[src]\nhttp-request set-header X-A %[hdr(x-real-ip)]", has: `X-A: "${client.address}"`},
+		{name: "a field with commas", rules: "http-request set-header X-B a,b\nhttp-request set-header X-A %[hdr(x-b)]", lost: changed},
+		{name: "a field in a path", rules: host + "http-request set-path /%[hdr(host)]", lost: changed},
+		{name: "the query", rules: "http-request set-uri /x?a=1\nhttp-request set-header X-A %[url_param(a)]", lost: changed},
+		{name: "a cookie", rules: "http-request del-header Cookie\nhttp-request set-header X-A %[req.cook(a)]", lost: changed},
 		{name: "in the other order", rules: "http-request set-header X-A %[hdr(host)]\n" + host},
 		{name: "by a variable", rules: "http-request set-var(txn.h) hdr(host)\n" + host + "http-request set-header X-A %[var(txn.h)]", has: "${header.Host}"},
 		{name: "the path of a redirect", rules: "http-request replace-path ^/a/(.*) /\\1\nredirect scheme https", lost: changed},

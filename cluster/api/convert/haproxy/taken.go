@@ -1,0 +1,108 @@
+package haproxy
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+)
+
+// This file is about texts that take a part of the request which an earlier rule has changed.
+
+// sampled finds the samples in a text that read a part of the request. Its groups are set for the path, the query and a
+// cookie, and the last one is the name of a header field.
+var sampled = regexp.MustCompile(`%\[(?:(path|pathq|url|base)[,\]]|(query|url_param|urlp)\b|(?:req\.)?(?:(cook)|f?hdr\(([^,)]+)))`)
+
+// partsIn returns the parts of the request that a line puts into a text.
+func partsIn(line *directive.Directive) (parts []string) {
+	for _, m := range sampled.FindAllStringSubmatch(textOf(line), -1) {
+		for i, part := range []string{"/", "?", "cookie", strings.ToLower(m[4])} {
+			if m[i+1] != "" {
+				parts = append(parts, part)
+			}
+		}
+		if m[1] == "base" {
+			parts = append(parts, "host")
+		}
+	}
+	if words := line.Words[:min(len(line.Words), 3)]; slices.Contains(words, "redirect") {
+		switch {
+		case slices.Contains(words, "scheme"):
+			parts = append(parts, "host", "/")
+		case slices.Contains(words, "prefix"):
+			parts = append(parts, "/")
+		}
+	}
+	return parts
+}
+
+// lastChange returns the last rule so far that changes a part of the request, or nil.
+func (b *builder) lastChange(part string) *rule {
+	for _, r := range slices.Backward(b.changes) {
+		e, w := r.does.edits, r.does.replaces
+		if e != nil && strings.EqualFold(e.name, part) || w != nil && (part == "/" || part == "?" && w.query != "") && w.mayMatch(b.have.paths) {
+			return r
+		}
+	}
+	return nil
+}
+
+var (
+	// fieldVariable finds the variables for header fields, and each $$, behind which none begins.
+	fieldVariable = regexp.MustCompile(`\$\$|\$\{header\.[^}]+\}`)
+	// unchanging finds the samples that become such a variable, although no rule changes them.
+	unchanging = regexp.MustCompile(`%\[(var\(|capture\.|ssl_fc_sni)`)
+)
+
+// withEarlierValues returns a rule that holds, with the values that earlier rules have given the header fields in its
+// text. It reports the rule if that takes something else which has been changed.
+func (b *builder) withEarlierValues(r *rule) *rule {
+	if len(b.c.changed) == 0 || r.stage != onRequest || r.line.Words[0] == "use_backend" {
+		return r // The name of a backend has become conditions.
+	}
+	parts, e := partsIn(r.line), r.does.edits
+	if r.does.asks != nil && r.does.asks.users != "" {
+		parts = append(parts, partOf(user, ""))
+	}
+	plain := e != nil && (r.line.Arg(1) == "set-header" || r.line.Arg(1) == "add-header") && !unchanging.MatchString(textOf(r.line))
+	values := map[string]string{}
+	for _, part := range parts {
+		before := b.lastChange(part)
+		if before == nil || before.line == r.line || part == "/" && r.does.replaces != nil {
+			continue // For rewritings in a row, see replace.
+		}
+		// Of a value with commas, HAProxy would take the last part.
+		if set := before.does.edits; plain && set != nil && set.how == "set" && set.value != "" && !strings.Contains(set.value, ",") &&
+			part != "cookie" && (part != "host" || !strings.Contains(e.value, "${host}")) {
+			values["${header."+part+"}"] = set.value
+			continue
+		}
+		b.c.account.Say(r.line, convert.Lost, fmt.Sprintf("it takes what line %d has changed, and a route has what the client has sent", before.line.At.Line))
+	}
+	if len(values) == 0 {
+		return r
+	}
+	value := fieldVariable.ReplaceAllStringFunc(e.value, func(variable string) string {
+		if earlier, changed := values[strings.ToLower(variable)]; changed {
+			return earlier
+		}
+		return variable
+	})
+	does, _, err := b.c.editSeen(e.how, e.name, value, false)
+	if err == nil && len(value) > maxTaken {
+		err = unable("with the values of earlier rules, its text is too long")
+	}
+	if err != nil {
+		b.c.account.Say(r.line, convert.Lost, err.Error())
+		return r
+	}
+	out := *r
+	out.does = does
+	return &out
+}
+
+// maxTaken bounds such a text, whose length each rule could double.
+const maxTaken = 1000
