@@ -93,6 +93,20 @@ frontend upgrades
  use_backend one if { hdr(Connection) -i upgrade } { hdr(Upgrade) -i websocket }
  use_backend greeter if { path_reg -i ^\/a(.*) }
  default_backend two
+frontend shells
+ bind :1013
+ tcp-request inspect-delay 20s
+ tcp-request content accept if { req.len gt 2 }
+ use_backend secure if { req.ssl_hello_type 1 }
+ use_backend one if { req.payload(0,3) -m str SSH }
+ default_backend two
+listen names
+ bind :1014
+ tcp-request inspect-delay 20s
+ tcp-request content accept if { req.ssl_hello_type 1 }
+ use-server safe if { req.ssl_sni -m end .safe.example } !{ req.ssl_sni old.safe.example }
+ server safe SAFE weight 0
+ server secure SECURE
 frontend silent
  bind :1008
  tcp-request inspect-delay 50ms
@@ -203,6 +217,7 @@ func TestFirstBytesChooseAsInHAProxy(t *testing.T) {
 	text := strings.NewReplacer(
 		"ONE", namedServer(t, "one", false, nil), "TWO", namedServer(t, "two", false, nil), "GREETER", namedServer(t, "greeter", true, nil),
 		"SECURE", namedServer(t, "secure", false, &tls.Config{Certificates: lender.TLS.Certificates}),
+		"SAFE", namedServer(t, "safe", false, &tls.Config{Certificates: lender.TLS.Certificates}),
 	).Replace(openings)
 	vip, doors := bothRun(t, s, text, 1008)
 	get := func(target string) string { return "GET " + target + " HTTP/1.1\r\nHost: a.example\r\n\r\n" }
@@ -251,6 +266,12 @@ func TestFirstBytesChooseAsInHAProxy(t *testing.T) {
 		{port: 1012, says: upgrade("upgrade", "websockets"), want: "two"},
 		{port: 1012, says: upgrade("close", "websocket"), want: "two"},
 		{port: 1012, says: get("/Ab"), want: "greeter"},
+		{port: 1013, says: "SSH-2.0-a\n", want: "one"},
+		{port: 1013, says: "\x00\x0e\x38 a tunnel\n", want: "two"},
+		{port: 1013, name: "a.example", says: "\n", want: "secure"},
+		{port: 1014, name: "a.safe.example", says: "\n", want: "safe"},
+		{port: 1014, name: "old.safe.example", says: "\n", want: "secure"},
+		{port: 1014, name: "a.example", says: "\n", want: "secure"},
 		{port: 1008, want: "greeter"},
 	} {
 		for address, header := range map[string]string{

@@ -93,16 +93,18 @@ func randomChanges(seed uint64) (config, requests string) {
 	condition := func() string {
 		return pick(" if ", " if ", " if ", " unless ") + pick(readersOfHAProxy...) + pick("", "", "", "", " "+pick(readersOfHAProxy...), " "+pick(readersOfHAProxy...), " || "+pick(readersOfHAProxy...))
 	}
-	config = "defaults\n mode http\n timeout connect 5s\n timeout client 30s\n timeout server 30s\nbackend d\n server s 192.0.2.30:80\n"
+	config = "defaults\n mode http\n timeout connect 5s\n timeout client 30s\n timeout server 30s\n"
 	for i := range 4 {
 		config += fmt.Sprintf("backend b%d\n server s 192.0.2.%d:80\n", i, 20+i)
 	}
 	config += "frontend f\n bind *:80\n default_backend d\n http-request set-var(txn.p) path\n http-request set-var(txn.q) url_param(q)\n"
+	const last = "backend d\n server s 192.0.2.30:80\n"
+	behind := last // the part of the file that follows the new line
 	add := func(line func() string) {
 		for range 8 {
 			longer, draft := config+" "+line()+"\n", &convert.Draft{System: convert.ThisMachine{}}
 			twice := strings.Count(longer, "add-header") > 1 // A route joins the values in one field.
-			if !twice && haproxy.Read(draft, convert.Source{Name: "haproxy.cfg", Text: []byte(longer)}) == nil && !slices.ContainsFunc(draft.Entries, isLost) {
+			if !twice && haproxy.Read(draft, convert.Source{Name: "haproxy.cfg", Text: []byte(longer + behind)}) == nil && !slices.ContainsFunc(draft.Entries, isLost) {
 				config = longer
 				return
 			}
@@ -114,6 +116,14 @@ func randomChanges(seed uint64) (config, requests string) {
 	for i := range 1 + random.IntN(3) {
 		add(func() string { return fmt.Sprintf("use_backend b%d%s", i, condition()) })
 	}
+	config, behind = config+last, ""
+	for range random.IntN(3) {
+		add(func() string { return "http-request " + pick(changesOfHAProxy...) + pick("", condition()) })
+	}
+	add(func() string {
+		return "http-request " + pick("deny", "redirect prefix /p", "redirect scheme https", "redirect location /to%[path]?%[query]",
+			"return status 200 content-type text/plain lf-string %[hdr(X-A)]-%[path]") + " if " + pick(readersOfHAProxy...)
+	})
 	for range 80 {
 		requests += fmt.Sprintf("%s http://%s%s%s%s\n", pick("GET", "GET", "POST"), pick("a.example", "b.example"),
 			pick("/", "/x", "/a/", "/a/x", "/a/y.png", "/a/a/x", "/a/b/x", "/b", "/b/x", "/B/x", "/A/b/X", "/b/a/y.png", "/b/b/x", "/x/a/x"), pick("", "", "?q=1", "?q=2"),

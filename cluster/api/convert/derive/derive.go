@@ -195,10 +195,21 @@ func (d *deriver) joined(before, behind string) string {
 func (d *deriver) written(all []sequence) string {
 	any := &syntax.Regexp{Op: syntax.OpAlternate}
 	for _, s := range all {
-		any.Sub = append(any.Sub, &syntax.Regexp{Op: syntax.OpConcat, Sub: d.turned(s)})
+		any.Sub = append(any.Sub, copied(&syntax.Regexp{Op: syntax.OpConcat, Sub: d.turned(s)}))
 	}
 	if len(all) == 1 {
 		return any.String()
 	}
 	return "(?:" + any.String() + ")"
+}
+
+// copied returns a regex of which no two parts are the same node. String notes the flags of a part by its address, and
+// sets them wrongly for one that comes twice.
+func copied(r *syntax.Regexp) *syntax.Regexp {
+	out := *r
+	out.Sub = make([]*syntax.Regexp, len(r.Sub))
+	for i, sub := range r.Sub {
+		out.Sub[i] = copied(sub)
+	}
+	return &out
 }

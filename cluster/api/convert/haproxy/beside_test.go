@@ -32,7 +32,7 @@ func TestAJoinedRegexMatchesWhatBothConditionsDo(t *testing.T) {
 		}
 	}
 	compiled := func(all ...text) *regexp.Regexp { return regexp.MustCompile(`\A(?:` + regexOf(all, anyByte) + `)\z`) }
-	for _, pattern := range []string{`a/`, `^/a|b$`, `^/(a|ab)+$`, `[^/]{2}$`, `^(/a?)*b`, `(^|/)a(/|$)`, `A.*b`} {
+	for _, pattern := range []string{`a/`, `^/a|b$`, `^/(a|ab)+$`, `[^/]{2}$`, `^(/a?)*b`, `(^|/)a(/|$)`, `A.*b`, `/b.*(?i:/a)$`, `a/b.*(?i:a)$`} {
 		for _, plain := range []text{{begin, "/a", false}, {begin, "/ab", true}, {end, "ab", false}, {end, "/a", true}, {equal, "/aa", true}} {
 			for _, regex := range []text{{match, pattern, false}, {match, pattern, true}} {
 				joined, ok := beside(plain, regex)
