@@ -46,6 +46,7 @@ type builder struct {
 	changes []*rule
 	within  int // how many conditions deep
 	steps   int
+	grown   int            // by how much asSent has made conditions longer
 	names   map[string]int // how many routes wished for a name
 	reach   convert.Reach
 	deepest int                  // how deep they may be

@@ -32,6 +32,10 @@ func rewrite(w *rewriting) action {
 
 // mayMatch reports whether the regex may be found in a path that meets some conditions.
 func (w *rewriting) mayMatch(have [][]text) bool {
+	if w.swaps != nil {
+		v, _ := w.matches().value(conditions{paths: have}.known)
+		return v != no
+	}
 	some, _, err := w.variants(have)
 	return err != nil || len(some) > 0
 }

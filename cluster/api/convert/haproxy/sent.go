@@ -29,16 +29,36 @@ func (b *builder) conditionOf(r *rule) *formula {
 	return r.when
 }
 
+// maxGrown bounds the work for a listener, since each rewriting can double a condition.
+const maxGrown = 50_000
+
 // asSent takes a condition back through the rewritings so far.
 func (b *builder) asSent(when *formula) *formula {
+	asked := when.weight()
 	for _, r := range slices.Backward(b.changes) {
 		if w := r.does.replaces; w != nil && mentions(when, path, query, wholeQuery) {
-			if when = w.before(when); when.size() > maxParts {
+			if b.grown > maxGrown && when.weight() > asked {
+				return newAtom(atom{on: untold})
+			}
+			when = w.before(when)
+			if b.grown += max(when.weight()-asked, 0); when.weight() > maxParts+4*asked {
 				return newAtom(atom{on: untold})
 			}
 		}
 	}
 	return when
+}
+
+// weight returns how many parts and texts a formula has.
+func (f *formula) weight() int {
+	if f.op == is {
+		return max(len(f.atom.texts), 1)
+	}
+	n := 1
+	for _, p := range f.parts {
+		n += p.weight()
+	}
+	return n
 }
 
 // settled returns a rule that replaces the path together with what is known of it at this point: its swaps, or that it
