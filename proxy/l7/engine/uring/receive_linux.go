@@ -18,8 +18,9 @@ import (
 // watch.
 //
 // A multishot receive also copies all that has arrived before the handler sees
-// the first byte, which leaves nothing to splice. So a connection that has
-// received much lately gets one buffer at a time.
+// the first byte, which leaves nothing to splice. So a connection whose handler
+// has wanted to splice lately gets one buffer at a time. For others, such as those
+// whose data is encrypted, that would cost more.
 func (c *conn) receive(flags uint16) {
 	if c.dead || c.receiving || c.paused || c.handler == nil {
 		return
@@ -89,8 +90,8 @@ func (c *conn) Resume() {
 	}
 }
 
-// bulkyFor is the number of short messages after which a connection that had
-// filled a buffer gets multishot receives again.
+// bulkyFor is the number of short messages after which a connection that was to
+// be spliced gets multishot receives again.
 const bulkyFor = 8
 
 // received processes a completion of the receive. res is the number of bytes in
@@ -110,7 +111,6 @@ func (c *conn) received(res int32, data []byte, more bool) {
 		}
 		if len(data) == bufferSize {
 			c.stopReceiving() // there is probably much more
-			c.bulky = bulkyFor
 		} else if c.bulky > 0 {
 			c.bulky--
 		}

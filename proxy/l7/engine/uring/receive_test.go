@@ -82,7 +82,7 @@ func dialPair(t *testing.T) (fd int, peer *net.TCPConn) {
 	return fd, peer
 }
 
-func TestAfterALongMessageTheNextOneCanBeSpliced(t *testing.T) {
+func TestAfterASplicedMessageTheNextOneCanBeSpliced(t *testing.T) {
 	allowed(t)
 	from, sender := dialPair(t)
 	to, receiver := dialPair(t)
@@ -101,7 +101,9 @@ func TestAfterALongMessageTheNextOneCanBeSpliced(t *testing.T) {
 		sink.handler = &prober{data: func([]byte) {}, closed: func(error) {}}
 		h := &splicing{prober: prober{data: func([]byte) {}, closed: func(error) {}}}
 		source.handler = h
-		source.received(bufferSize, make([]byte, bufferSize), false) // the message before
+		source.SpliceTo(sink, 0) // the message before
+		source.unsplice()
+		source.receive(recvPollFirst)
 
 		copied, left := 0, size
 		h.spliced = func(n int) {

@@ -12,8 +12,11 @@ import (
 // has received much at a time: see received.
 func (c *conn) SpliceTo(to engine.Conn, most int64) bool {
 	d, ok := to.(*conn)
-	if !ok || d.loop != c.loop || !c.loop.pipes.Usable() ||
-		c.dead || c.eof || c.connecting || c.receiving || c.ending != nil || len(c.stash) > 0 || c.broken != nil || c.to != nil ||
+	if !ok || d.loop != c.loop || !c.loop.pipes.Usable() {
+		return false
+	}
+	c.bulky = bulkyFor
+	if c.dead || c.eof || c.connecting || c.receiving || c.ending != nil || len(c.stash) > 0 || c.broken != nil || c.to != nil ||
 		d.dead || d.closing || d.finish || d.connecting || d.broken != nil || d.from != nil || d.unsent() {
 		return false
 	}
