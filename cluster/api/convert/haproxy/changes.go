@@ -184,8 +184,8 @@ func (c *converter) edit(s *section, how string, words []string, response bool) 
 	return c.editSeen(how, name, value, response)
 }
 
-// editSeen is editTo for a change that later rules see. If a route need not make it, the action takes back what earlier
-// rules have done with the field.
+// editSeen does the same as editTo, for a change that later rules can see. If Pharos makes this change by itself, the
+// action only undoes what earlier rules have done to the field.
 func (c *converter) editSeen(how, name, value string, response bool) (action, string, error) {
 	does, unneeded, err := c.editTo(how, name, value, response)
 	if response || err != nil {

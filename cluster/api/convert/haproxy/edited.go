@@ -78,7 +78,7 @@ func (b *builder) checkFields(r *rule) {
 	}
 }
 
-// surely is known, but for atoms of which the builder knows only what the client has sent.
+// surely does the same as known, but leaves an atom open if an earlier rule may have changed what it reads.
 func (b *builder) surely(a *atom) truth {
 	if _, sure := b.afterEdits(a); !sure || a.on == user || a.on == path || partOf(a.on, a.name) == "?" {
 		return open
@@ -102,7 +102,7 @@ func (b *builder) checkHash(s *section, p *convert.Pool) {
 func (c *converter) asItCame(f *formula) *formula {
 	if f.op == is {
 		a := *f.atom
-		a.early = a.early || c.changed[partOf(a.on, a.name)] != "" // Otherwise it is the same atom, of which more is known.
+		a.early = a.early || c.changed[partOf(a.on, a.name)] != "" // If no rule changes this part, the atom reads the same value at any time.
 		return newAtom(a)
 	}
 	out := &formula{op: f.op}

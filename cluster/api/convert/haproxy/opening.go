@@ -31,7 +31,7 @@ func (c *converter) opening(s *section, words []string) ([]string, *formula, err
 	defer func() { c.exact = false }()
 	rest, when, err := c.condition(s, words)
 	if err == nil {
-		when, _ = when.with(talks, yes) // The bytes that it asks for say as much.
+		when, _ = when.with(talks, yes) // A client that matches any first bytes has sent something.
 	}
 	return rest, when, err
 }
@@ -304,7 +304,8 @@ func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
 		}
 		secured, rest = rest, nil
 	}
-	// Where TLS and SSH have their rules, the rest is for a further protocol, and others would give that to the server of SSH.
+	// If TLS and SSH have their own rules, the default backend is for a third protocol. The key "others" of a listener
+	// would send that protocol to the SSH server. A record of the TLS handshake begins with the byte 16 (hexadecimal).
 	needed = needed || rest != nil && !rest.http() && (likeTLS || len(served) > 0) && slices.ContainsFunc(choices, func(one choice) bool {
 		return one.to != rest && slices.ContainsFunc(one.signs, func(r registry.FirstBytesRule) bool { return len(r.Hex) > 0 && !strings.HasPrefix(r.Hex[0], "16") })
 	})

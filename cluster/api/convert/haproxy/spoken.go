@@ -66,7 +66,7 @@ func ofBytes(values []string) (*formula, error) {
 	return nil, noProtocol
 }
 
-// leastSent is a number of bytes that the first message of TLS, HTTP or SSH is not shorter than.
+// leastSent is a size in bytes. The first message of a TLS, HTTP or SSH client usually has at least this size.
 const leastSent = 16
 
 // speaks returns a condition for clients that begin with one protocol: hello, asks or others.
@@ -148,8 +148,8 @@ func (c *converter) divide(s *section, l *convert.Listener, b bind, rules []divi
 	}
 }
 
-// checkOthers reports where HAProxy parts the clients that speak neither TLS nor HTTP, all of whom go to the backend
-// elsewhere here. It makes no difference to those that it gives to a server for TLS or HTTP, which cannot serve them.
+// checkOthers reports a loss if HAProxy has several backends for the clients that speak neither TLS nor HTTP. Pharos
+// sends all of them to one backend, elsewhere. A backend for TLS or HTTP does not count, since it cannot serve them.
 func (c *converter) checkOthers(s *section, rules []dividing, rest, main, elsewhere *section) {
 	for _, kind := range []struct{ ssh, silent bool }{{ssh: true}, {silent: true}, {}} {
 		known := func(a *atom) truth {

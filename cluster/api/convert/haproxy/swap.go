@@ -10,8 +10,8 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/convert/derive"
 )
 
-// This file is about rewritings that only look at the beginning of the path. Such a one is a list of swaps, and so are
-// several in a row.
+// This file is about rewritings that only look at the beginning of the path. A list of swaps describes one such
+// rewriting, or several in a row.
 
 // swap replaces the paths that begin with a text. Of a list, the first one that matches applies.
 type swap struct {

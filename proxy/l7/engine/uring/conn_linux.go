@@ -35,7 +35,7 @@ type conn struct {
 	broken  error // error of a failed send; c is read to its end and then fails with this error
 	ending  error // how receiving has ended (errEOF: by a FIN); the handler was not notified yet
 	mark    uint32
-	bulky   uint8 // see bulkyFor; 0: not bulky
+	singles uint8 // number of short messages until receives are multishot again
 	sending sendState
 
 	// Operations that are active in the kernel.

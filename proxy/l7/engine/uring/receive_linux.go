@@ -19,14 +19,14 @@ import (
 //
 // A multishot receive also copies all that has arrived before the handler sees
 // the first byte, which leaves nothing to splice. So a connection whose handler
-// has wanted to splice lately gets one buffer at a time. For others, such as those
-// whose data is encrypted, that would cost more.
+// has asked to splice lately gets one buffer at a time. Other connections keep the
+// multishot receive, which costs less if the data must be copied anyway, as for TLS.
 func (c *conn) receive(flags uint16) {
 	if c.dead || c.receiving || c.paused || c.handler == nil {
 		return
 	}
 	c.receiving = true
-	if endpoint.Socket(c.peer) == "" && c.bulky == 0 {
+	if endpoint.Socket(c.peer) == "" && c.singles == 0 {
 		flags |= recvMultishot
 	}
 	c.loop.push(sqe{
@@ -90,9 +90,9 @@ func (c *conn) Resume() {
 	}
 }
 
-// bulkyFor is the number of short messages after which a connection that was to
-// be spliced gets multishot receives again.
-const bulkyFor = 8
+// singlesAfterSplice is the number of short messages after which a connection gets
+// multishot receives again, if its handler has not asked to splice meanwhile.
+const singlesAfterSplice = 8
 
 // received processes a completion of the receive. res is the number of bytes in
 // data, 0 for the peer's FIN, or a negative error number. more says that the
@@ -111,8 +111,8 @@ func (c *conn) received(res int32, data []byte, more bool) {
 		}
 		if len(data) == bufferSize {
 			c.stopReceiving() // there is probably much more
-		} else if c.bulky > 0 {
-			c.bulky--
+		} else if c.singles > 0 {
+			c.singles--
 		}
 		if c.paused || len(c.stash) > 0 {
 			c.stash = append(c.stash, data...)
