@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/netip"
 	"strconv"
+	"strings"
 
 	"github.com/pharos-lb/pharos/proxy/check"
 	"github.com/pharos-lb/pharos/proxy/policy/health"
@@ -72,7 +73,8 @@ func (b *prober) taskOf(server checkedServer) (check.Task, error) {
 	if spec.Address.IsValid() {
 		host = "" // the name is not that of this address
 	}
-	if spec.Host == "" && host != "" {
+	// Containers have names with underscores, for which Tomcat and Django answer 400.
+	if spec.Host == "" && host != "" && !strings.Contains(host, "_") {
 		spec.Host = net.JoinHostPort(host, strconv.Itoa(int(target.Port())))
 	}
 	switch {

@@ -41,6 +41,25 @@ func (a *asked) count(path string) int {
 	return a.paths[path]
 }
 
+func TestACheckAsksForTheNameOfAServerUnlessItHasAnUnderscore(t *testing.T) {
+	for name, want := range map[string]string{"app-1": "app-1:", "app_1": "127.0.0.1:"} {
+		hosts := make(chan string, 1)
+		config := oneListener(HTTP, Server{ID: "1", Name: "a", Host: name, Weight: 1, Address: webServer(t, func(_ http.ResponseWriter, r *http.Request) {
+			select {
+			case hosts <- r.Host:
+			default:
+			}
+		})})
+		config.Pools[0].Check = &check.Spec{Kind: check.KindHTTP, Path: "/"}
+		config.Pools[0].Health = health.Config{Interval: 5 * time.Millisecond, Timeout: patience}
+		start(t, config)
+		proxytest.Eventually(t, "the server is checked", func() bool { return len(hosts) > 0 })
+		if got := <-hosts; !strings.HasPrefix(got, want) {
+			t.Errorf("%s is asked for %s, want %sPORT", name, got, want)
+		}
+	}
+}
+
 func TestStatesOfServersAreCheckedAndShown(t *testing.T) {
 	var up, drains, repaired asked
 	created := time.Unix(1_700_000_000, 0)
