@@ -236,6 +236,7 @@ func (p *proof) findDoors(ctx context.Context, places []node.TrialListener) erro
 				Name: l.Name, Old: net.JoinHostPort(old.Hostname(), port), New: at[l.Name], TLS: string(l.Protocol) == "https", ProxyNew: true,
 				// A load balancer that expects the header of all expects it from this machine.
 				ProxyOld: slices.ContainsFunc(l.AcceptProxy, func(n netip.Prefix) bool { return n.Bits() == 0 }),
+				Local:    p.localClient(l),
 			}
 			chosen[l.Name] = true
 			if err := reachable(ctx, d.Old); err != nil {
@@ -263,6 +264,19 @@ func (p *proof) findDoors(ctx context.Context, places []node.TrialListener) erro
 		return errors.New("the document has no listener for HTTP at the URL of --verify")
 	}
 	return nil
+}
+
+// localClient returns the address from which programs on the nodes come to a listener that allows it. That is how a listener
+// at a loopback address is converted.
+func (p *proof) localClient(l api.Listener) netip.Addr {
+	for _, v := range p.config.VIPs {
+		for _, a := range v.Addresses {
+			if v.Name == l.VIP && slices.Contains(l.Allow, netip.PrefixFrom(a, a.BitLen())) {
+				return a
+			}
+		}
+	}
+	return netip.Addr{}
 }
 
 // listenersAt returns the listeners that take the place of the old load balancer at a URL. With a

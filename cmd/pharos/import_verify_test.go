@@ -169,6 +169,28 @@ func TestADocumentIsComparedWithTheOldLoadBalancer(t *testing.T) {
 	}
 }
 
+// Programs on the old machine come from its loopback address, and those on a node from the VIP. A WebSocket is asked
+// for as browsers do it, since HAProxy refuses less.
+func TestAListenerForLocalProgramsIsCompared(t *testing.T) {
+	t.Parallel()
+	text := strings.Replace(oldHAProxy, "  default_backend shop\n", `  default_backend shop
+frontend local
+  bind 127.0.0.1:8088
+  use_backend api if { hdr(Upgrade) -i websocket }
+  default_backend shop
+`, 1)
+	if s, _ := old(t, "haproxy", text); s == nil {
+		return
+	}
+	file := filepath.Join(t.TempDir(), "haproxy.cfg")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, code := importing(t, file, "--verify=http://127.0.0.1:8088", "--rate=10000"); code != 0 || !strings.Contains(out, " 0 differ") {
+		t.Errorf("exit code %d: %s", code, out)
+	}
+}
+
 // checkCommandLine compares a document that somebody has changed, for a program that reads JSON.
 func checkCommandLine(t *testing.T, program, document string) {
 	t.Helper()

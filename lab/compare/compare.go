@@ -286,6 +286,9 @@ func (p *pair) ask(ctx context.Context, l *line, r Request, how func() call) (An
 			}
 			if l == &p.old {
 				p.client, p.server = l.client, l.server
+				if local := p.door.Local; local.IsValid() && l.client.Addr().IsLoopback() {
+					p.client, p.server = netip.AddrPortFrom(local, l.client.Port()), netip.AddrPortFrom(local, l.server.Port())
+				}
 			}
 			if failure != "" {
 				a := Answer{Failure: failure, Client: l.client}

@@ -80,6 +80,7 @@ func all(t *testing.T, o Options, requests ...Request) []Outcome {
 
 func TestWhatClientsCanTellApart(t *testing.T) {
 	t.Parallel()
+	const deleted = "id=; Expires=Thu, 01-Jan-1970 00:00:01 GMT; path=/"
 	tests := []struct {
 		name     string
 		old, now http.HandlerFunc
@@ -100,6 +101,13 @@ func TestWhatClientsCanTellApart(t *testing.T) {
 		{"another place", answer(302, "", "Location", "/login"), answer(302, "", "Location", "https://shop.example/login"), "Location: http://shop.example/login became https://shop.example/login"},
 		{"error pages of both", answer(503, "<html><body><h1>503 Service Unavailable</h1>\nNo server is available to handle this request.\n</body></html>\n", "Content-Type", "text/html"), answer(503, "503 Service Unavailable\n", "Content-Type", "text/plain"), ""},
 		{"an error page of a server", answer(404, "<h1>Our shop has no such page</h1>"), answer(404, "404 Not Found\n"), "body: another text became an error page of the load balancer"},
+		{"an imported error page", answer(503, "<p>Back\r\nsoon", "Cache-Control", "no-cache"), answer(503, "<p>Back\nsoon", "Cache-Control", "no-store"), ""},
+		{"the last of two types", answer(200, "x", "Content-Type", "application/octet-stream", "Content-Type", "text/plain"), answer(200, "x", "Content-Type", "text/plain"), ""},
+		{"two names of a type", answer(200, "x", "Content-Type", "image/x-icon"), answer(200, "x", "Content-Type", "image/vnd.microsoft.icon"), ""},
+		{"Expires beside max-age", answer(200, "x", "Cache-Control", "max-age=60", "Expires", "0"), answer(200, "x", "Cache-Control", "max-age=60"), ""},
+		{"Expires alone", answer(200, "x", "Expires", "0"), answer(200, "x"), "Expires: 0 became nothing"},
+		{"a page deletes a cookie that is not there", answer(200, "x", "Set-Cookie", deleted), answer(200, "x"), ""},
+		{"a redirect deletes it", answer(302, "", "Set-Cookie", deleted), answer(302, ""), "Set-Cookie id: …; Path=/ became nothing"},
 		{"both hang up", hangUp, hangUp, ""},
 		{"one hangs up", hangUp, answer(403, ""), "status: the connection was closed without a response became 403"},
 	}

@@ -2,6 +2,7 @@ package compare
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"crypto/sha256"
 	"fmt"
@@ -38,6 +39,9 @@ var byNature = map[string]bool{
 // same in other words, and so does an empty one.
 var ownPage = regexp.MustCompile(`(?s)\A(?:[45]\d\d [A-Z][A-Za-z' -]{1,40}\n|<html>\s*<head><title>[45]\d\d [^<]*</title></head>.*<hr><center>(?:nginx|openresty)[^<]*</center>.*|(?:<!doctype html>)?<html><body><h1>[45]\d\d [^<]*</h1>\n.*</body></html>\s*)\z`)
 
+// sameType has older names of media types, which nginx gives to files, with those that Pharos gives them.
+var sameType = map[string]string{"image/x-icon": "image/vnd.microsoft.icon", "application/javascript": "text/javascript"}
+
 // pageFields say something about such a page.
 var pageFields = []string{"Content-Type", "Cache-Control", "Retry-After"}
 
@@ -66,12 +70,20 @@ func factsOf(r Request, a *Answer) (facts map[string]string, words map[string]bo
 		}
 	}
 	for _, c := range (&http.Response{Header: a.Header}).Cookies() {
-		facts[cookieFact+c.Name] = terms(c)
+		if !deletesNothing(r, a, c) {
+			facts[cookieFact+c.Name] = terms(c)
+		}
 	}
 	if facts["Cache-Control"] == "private" && len(a.Header["Set-Cookie"]) > 0 {
 		delete(facts, "Cache-Control") // it protects the cookie of a load balancer, and changes nothing else
 	}
 	body := plain(a)
+	if a.Status >= 400 { // An imported error page has other line ends, and Pharos forbids storing it in other words.
+		body = bytes.ReplaceAll(body, []byte("\r\n"), []byte("\n"))
+		if facts["Cache-Control"] == "no-store" {
+			facts["Cache-Control"] = "no-cache"
+		}
+	}
 	if len(body) < smallest && r.Method != http.MethodHead {
 		delete(facts, "Content-Encoding")
 	}
@@ -108,10 +120,15 @@ func normal(r Request, h http.Header, name string, values []string) string {
 	case "Etag":
 		return strings.TrimPrefix(value, "W/") // compression makes it weak
 	case "Content-Type":
-		return strings.TrimSuffix(strings.ToLower(strings.ReplaceAll(values[0], " ", "")), ";charset=utf-8")
+		// nginx sends two where add_header sets it, and browsers take the last one.
+		kind := strings.TrimSuffix(strings.ToLower(strings.ReplaceAll(values[len(values)-1], " ", "")), ";charset=utf-8")
+		return cmp.Or(sameType[kind], kind)
 	case "Www-Authenticate":
 		return strings.TrimSuffix(value, `, charset="UTF-8"`) // RFC 7617 section 2.1: it only informs
 	case "Expires":
+		if control := strings.Join(h.Values("Cache-Control"), ","); strings.Contains(control, "max-age=") || strings.Contains(control, "no-cache") {
+			return "" // Caches go by that (RFC 9111 section 5.3).
+		}
 		until, err := http.ParseTime(value)
 		now, err2 := http.ParseTime(h.Get("Date"))
 		if err == nil && err2 == nil {
@@ -154,6 +171,13 @@ func absolute(r Request, location string) string {
 		return to.RequestURI() // the load balancer has to take some name of its own
 	}
 	return to.String()
+}
+
+// deletesNothing reports whether a page deletes a cookie that the client does not have. HAProxy does that in each response of
+// a server without a value for the cookie. A redirect is different, since it is there to delete the cookie.
+func deletesNothing(r Request, a *Answer, c *http.Cookie) bool {
+	_, err := (&http.Request{Header: r.Header}).Cookie(c.Name)
+	return err != nil && a.Status/100 != 3 && c.Value == "" && c.Expires.Year() == 1970
 }
 
 // terms returns what a cookie says but for its value: that is often another one each time.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strings"
 )
@@ -20,6 +21,9 @@ type Door struct {
 	// ProxyOld and ProxyNew begin connections with a PROXY protocol header. It names this machine's
 	// address towards Old as the client, so that both know the same client.
 	ProxyOld, ProxyNew bool
+	// Local is the address from which programs on the new load balancer's machine come. It takes the place of a client at a
+	// loopback address. Invalid: nothing does.
+	Local netip.Addr
 }
 
 // Request is what both are asked.

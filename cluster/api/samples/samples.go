@@ -84,6 +84,9 @@ func with(r registry.Route, host, path string) Request {
 			request.Header.Set(c.Name, valueFor(c))
 		}
 	}
+	if request.Header.Get("Upgrade") != "" {
+		completeUpgrade(request.Header)
+	}
 	var cookies, query []string
 	for _, c := range r.Cookies {
 		if !c.Absent {
@@ -97,7 +100,9 @@ func with(r registry.Route, host, path string) Request {
 	}
 	if r.QueryRegex != "" {
 		for _, text := range Examples(r.QueryRegex, 1) {
-			query = append(query, strings.ReplaceAll(text, " ", "%20"))
+			if text != "" { // Such a route is for requests without a query.
+				query = append(query, strings.ReplaceAll(text, " ", "%20"))
+			}
 		}
 	}
 	if len(cookies) > 0 {
@@ -111,6 +116,15 @@ func with(r registry.Route, host, path string) Request {
 		request.Target += mark + strings.Join(query, "&")
 	}
 	return request
+}
+
+// completeUpgrade adds what clients send beside Upgrade. HAProxy refuses a WebSocket without a key (RFC 6455 section 4.1).
+func completeUpgrade(h http.Header) {
+	for name, value := range map[string]string{"Connection": "Upgrade", "Sec-WebSocket-Key": "cGhhcm9zIGltcG9ydCAxNg==", "Sec-WebSocket-Version": "13"} {
+		if h.Get(name) == "" {
+			h.Set(name, value)
+		}
+	}
 }
 
 func valueFor(c registry.Condition) string {
@@ -173,7 +187,9 @@ func hostsOf(r registry.Route) []string {
 	}
 	if r.HostRegex != "" && len(all) == 0 {
 		for _, h := range Examples(r.HostRegex, 3) {
-			all = append(all, strings.ToLower(h))
+			if !strings.ContainsAny(h, " \"<>\\^`{|}/?#@") { // No client can name such a host (RFC 3986 section 3.2.2).
+				all = append(all, strings.ToLower(h))
+			}
 		}
 	}
 	if len(all) == 0 {
