@@ -40,7 +40,7 @@ listeners:
           path: /user?id=$1
           host: ${node}.internal
           request_headers: {set: {X-Node: "${node}", X-Price: 5 $$}}
-          response_headers: {set: {Served-By: "${route} ${pool}/${server}"}}
+          response_headers: {set: {Served-By: "${route} ${pool}/${server} ${server.name}"}}
       - name: plain
         path: /plain
         pool: app
@@ -67,7 +67,8 @@ listeners:
 	}
 	pc := proxyConfig(c)
 	pc.Listeners[0].Addresses = []netip.AddrPort{netip.MustParseAddrPort("127.0.0.1:0")}
-	pc.Pools[0].Servers[0].Address = address
+	first := &pc.Pools[0].Servers[0]
+	first.Name, first.Address = nameAt(first.Name, first.Address), address // as if a host name had led to it
 	p := serve(t, proxy.Options{Node: "n1"}, pc)
 	client := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	for _, tt := range []struct {
@@ -77,7 +78,7 @@ listeners:
 		field    string
 		expected string
 	}{
-		{"/u/42?x=1", 200, "/user?id=42 host=n1.internal node=n1 price=5 $", "Served-By", "user app/app1"},
+		{"/u/42?x=1", 200, "/user?id=42 host=n1.internal node=n1 price=5 $", "Served-By", "user app/app1@192.0.2.1:80 app1"},
 		{"/plain", 200, "price=${node} $$", "Location", "/next"},
 		{"/shop/cart", 200, "/cart host=127.0.0.1", "Location", "/shop/next"},
 		{"/shop/broken", 500, "sorry", "Location", "/shop/next"},

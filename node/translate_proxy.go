@@ -133,7 +133,7 @@ func httpTerms(l registry.Listener) site.HTTP {
 		NoHTTP2: !*l.HTTP2, HalfClose: l.HalfClose, Trusted: l.TrustedSources, Forwarded: l.Forwarded, Via: l.Via,
 		Underscores: site.Underscores(l.Underscores), WaitForBody: site.Bodies(l.WaitForBody),
 		Limits:  http1.Limits{Fields: l.Limits.HeaderFields, Line: l.Limits.HeaderLine, Head: l.Limits.HeaderSize, UTF8: l.UTF8Targets},
-		MaxBody: l.Limits.Body, Log: *l.AccessLog,
+		MaxBody: l.Limits.Body, Log: *l.AccessLog, Unreachable: l.UnreachableStatus,
 		Header: l.Timeouts.Header, Idle: l.Timeouts.Idle, Exchange: l.Timeouts.Exchange, Tunnel: l.Timeouts.Tunnel,
 	}
 	if s := l.HSTS; s != nil {

@@ -33,6 +33,7 @@ var variables = map[registry.Variable]step.Variable{
 	registry.VariableRoute:         step.RouteName,
 	registry.VariablePool:          step.PoolName,
 	registry.VariableServer:        step.ServerName,
+	registry.VariableServerName:    step.ServerShortName,
 	registry.VariableNode:          step.NodeName,
 	registry.VariableTLSVersion:    step.TLSVersion,
 	registry.VariableTLSCipher:     step.TLSCipher,

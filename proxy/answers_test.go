@@ -153,3 +153,12 @@ func TestAListenerLimitsNewConnectionsAndNotTheirRequests(t *testing.T) {
 		}
 	})
 }
+
+func TestAListenerChoosesTheStatusForServersThatCannotBeReached(t *testing.T) {
+	c := oneListener(HTTP, Server{Name: "a", Address: deadAddress(t), Weight: 1})
+	c.Listeners[0].HTTP.Unreachable = 503
+	c.Listeners[0].HTTP.Pages = map[int]site.Page{503: {Type: "text/plain", Body: []byte("back soon")}}
+	if status, body := get(t, client(t), "http://"+listening(start(t, c))+"/"); status != 503 || body != "back soon" {
+		t.Errorf("got %d %q, want the page for 503", status, body)
+	}
+}

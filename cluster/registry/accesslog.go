@@ -118,7 +118,7 @@ func logVariables() []Variable {
 			all = append(all, v)
 		}
 	}
-	return append(append(all, VariableRouteField), variables()...)
+	return append(append(all, VariableRouteField), slices.DeleteFunc(variables(), func(v Variable) bool { return v == VariableServerName })...)
 }
 
 // ParseLogText is ParseText for texts of the access log, which have further variables.

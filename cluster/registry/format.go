@@ -78,8 +78,10 @@ func checkFormat(format, s string) string {
 		return is(notRouteHost(s))
 	case "server_name":
 		return is(notServerName(s))
-	case "authority":
+	case "authority": // Earlier builds have it in place of host_field.
 		return is(notAuthority(s))
+	case "host_field":
+		return is(notHostField(s))
 	case "path":
 		return is(notCheckPath(s))
 	case "route_path":

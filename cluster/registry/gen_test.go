@@ -263,8 +263,8 @@ func (g *generator) text(format string) string {
 		return rapid.SampledFrom([]string{"TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256"}).Draw(g.T, format)
 	case "route_host", "server_name":
 		return rapid.SampledFrom([]string{"", "*.", "x."}).Draw(g.T, "wildcard") + g.text("host") + ".example"
-	case "authority":
-		return rapid.SampledFrom([]string{g.text("host"), "a:8080", "[2001:db8::1]", "[2001:db8::1]:80", "10.0.0.1:1"}).Draw(g.T, format)
+	case "host_field":
+		return rapid.SampledFrom([]string{g.text("host"), "a:8080", "a_b", "[2001:db8::1]", "[2001:db8::1]:80", "10.0.0.1:1"}).Draw(g.T, format)
 	case "name": // the name in a condition, which has no format, since a query parameter can have any name
 		return rapid.StringMatching(patterns["token"]).Draw(g.T, format)
 	case "value":

@@ -24,8 +24,8 @@ type HealthCheck struct {
 	// path of a unix socket and the second is empty then.
 	Command []string `json:"command" max:"64"`
 
-	Method  string            `json:"method" format:"method"`  // default GET; this and the next five with HTTP only
-	Host    string            `json:"host" format:"authority"` // default: the server's address
+	Method  string            `json:"method" format:"method"`   // default GET; this and the next five with HTTP only
+	Host    string            `json:"host" format:"host_field"` // default: the server's host name, or its address if it has none or one with an underscore
 	Headers map[string]string `json:"headers" keys:"request_header" format:"header_value" max:"64"`
 	// ExpectStatus are the statuses that pass, default 200. In a document a
 	// range such as "200-299" stands for all that are in it.

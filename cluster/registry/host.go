@@ -81,7 +81,11 @@ func notServerName(s string) string {
 	return ""
 }
 
-// notAuthority says why a string cannot be the value of Host: a host or address,
+// notHostField says why a string cannot be the value of Host, or returns "". Unlike a name of the Internet, that may have
+// underscores (RFC 3986 section 3.2.2), as the names in container networks do.
+func notHostField(s string) string { return notAuthority(strings.ReplaceAll(s, "_", "x")) }
+
+// notAuthority says why a string is no host or address,
 // with or without a port (RFC 9110 7.2).
 func notAuthority(s string) string {
 	host := s

@@ -115,6 +115,9 @@ type Listener struct {
 	Compress   *Compress        `json:"compress" for:"http https"`
 	WAF        *WAF             `json:"waf" for:"http https"`
 	ErrorPages []ErrorPage      `json:"error_pages" for:"http https" max:"100"`
+	// UnreachableStatus is what clients get if no connection to a server can be made. HAProxy answers 503 then. Without it,
+	// the status is 502, or 504 after the pool's time for connecting, as in nginx.
+	UnreachableStatus int `json:"unreachable_status" for:"http https" range:"502..504"`
 	// RouteOrder says which one of several routes that match a request applies.
 	RouteOrder RouteOrder `json:"route_order" default:"specific" for:"http https" words:"specific listed"`
 	Routes     []Route    `json:"routes" for:"http https" max:"10000"`

@@ -158,7 +158,7 @@ type Rewrite struct {
 	// the route's variables allow: then it replaces the whole path and the query. One that is empty,
 	// as in /new?, takes it away.
 	Path string `json:"path" format:"redirect_path"`
-	Host string `json:"host" format:"authority"`
+	Host string `json:"host" format:"host_field"`
 	// Reverse undoes Path and Host in responses: in Location and Content-Location, and in what
 	// cookies say of their path and domain. With PathRegex, only a prefix may be replaced, as by /app/(.*) and /$1.
 	Reverse bool `json:"reverse"`

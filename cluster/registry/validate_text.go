@@ -27,7 +27,7 @@ const (
 // by their format, but here.
 func hasVariables(format string) bool {
 	switch format {
-	case "redirect_path", "host", "authority", "header_value":
+	case "redirect_path", "host", "authority", "host_field", "header_value":
 		return true
 	}
 	return false
@@ -57,7 +57,7 @@ func (c *checker) texts(p string, r Route) {
 	}
 	if w := r.Rewrite; w != nil {
 		t.path(p+".rewrite.path", w.Path)
-		t.text(p+".rewrite.host", w.Host, early, notAuthority)
+		t.text(p+".rewrite.host", w.Host, early, notHostField)
 		t.fields(p+".rewrite.request_headers.set", w.RequestHeaders.Set, toServer)
 		t.fields(p+".rewrite.request_headers.add", w.RequestHeaders.Add, toServer)
 		t.fields(p+".rewrite.response_headers.set", w.ResponseHeaders.Set, fromServer)
@@ -127,8 +127,8 @@ func (t texts) text(p, s string, at place, not func(sample string) string) {
 			t.add(p, "has ${host.%s}, but the route has no host_regex with such a group", piece.Name)
 		case piece.Variable == VariablePool && at < toServer:
 			t.add(p, "has ${pool}, which is known in request_headers, response_headers and success_headers only")
-		case piece.Variable == VariableServer && at < fromServer:
-			t.add(p, "has ${server}, which is known in response_headers and success_headers only")
+		case (piece.Variable == VariableServer || piece.Variable == VariableServerName) && at < fromServer:
+			t.add(p, "has ${%s}, which is known in response_headers and success_headers only", piece.Variable)
 		}
 	}
 	if reason := not(sample); reason != "" {

@@ -85,7 +85,7 @@ func compareWithHAProxy(t *testing.T, s *sandbox.Sandbox, file, requests string,
 			t.Errorf("%s: %v", out.Request, out.Err)
 		}
 		for _, d := range out.Differences {
-			if !isMeant(out.Request, d) {
+			if !isMeant(d) {
 				t.Errorf("%s %v (%s): %+v, route %q", out.Request, out.Request.Header, out.Request.Origin, d, out.Place.Route)
 			}
 		}
@@ -96,18 +96,14 @@ func compareWithHAProxy(t *testing.T, s *sandbox.Sandbox, file, requests string,
 }
 
 // isMeant reports whether a difference is one that the converter accepts.
-func isMeant(r compare.Request, d compare.Difference) bool {
+func isMeant(d compare.Difference) bool {
 	switch {
 	case d.Fact == "Cache-Control" && d.New == "private": // beside Pharos's cookie
 		return true
 	case d.Fact == "Www-Authenticate" && strings.HasPrefix(d.New, d.Old): // with the character set
 		return true
-	case r.Target == "/logo?" || r.Target == "/img?": // a route takes an empty query for none, and url does not
-		return true
-	case r.Header.Get("Upgrade") != "" && r.Header.Get("Connection") == "": // HAProxy refuses such a request
-		return true
 	}
-	return strings.HasPrefix(r.Target, "/haproxy-alive?") // a monitor-uri is without a query
+	return false
 }
 
 // converted converts a file of HAProxy.

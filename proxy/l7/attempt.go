@@ -84,7 +84,7 @@ func (a *attempt) next() {
 		case a.unmade == nil:
 			x.fail(503, noServer)
 		default:
-			x.fail(statusOf(a.unmade), a.unmade)
+			x.fail(statusOf(a.unmade, &x.site.HTTP), a.unmade)
 		}
 		return
 	}

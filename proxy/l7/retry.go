@@ -10,6 +10,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/l7/http2"
 	"github.com/pharos-lb/pharos/proxy/pool"
+	"github.com/pharos-lb/pharos/proxy/site"
 )
 
 // This file decides what follows when a server fails a request: whether it is sent
@@ -50,7 +51,13 @@ func failureOf(err error, open bool) reason {
 }
 
 // statusOf returns the status that the client gets for a server's failure.
-func statusOf(why reason) int {
+func statusOf(why reason, h *site.HTTP) int {
+	switch why {
+	case connectFailed, connectTimeout, tlsCertificate, tlsAlert, tlsFailed:
+		if h.Unreachable != 0 {
+			return h.Unreachable
+		}
+	}
 	switch why {
 	case connectTimeout, serverTimeout:
 		return 504
@@ -91,7 +98,7 @@ func (a *attempt) failed(u upstream, err error) {
 		a.logFailure("connecting to a server failed", err)
 		a.next() // nothing was sent
 	case x.answer.begun || u.heard() || !x.request.replayable || why == serverCancelled:
-		x.fail(statusOf(why), why)
+		x.fail(statusOf(why, &x.site.HTTP), why)
 	case u.kept() && !a.retried:
 		// A kept connection that the server closed as the request was on its
 		// way (RFC 9112 section 9.3.1): a new one tells how the server is.
@@ -104,7 +111,7 @@ func (a *attempt) failed(u upstream, err error) {
 		a.unmade = why
 		a.next()
 	default:
-		x.fail(statusOf(why), why)
+		x.fail(statusOf(why, &x.site.HTTP), why)
 	}
 	x.goOn()
 }

@@ -99,6 +99,8 @@ type HTTP struct {
 	Trusted []netip.Prefix
 	// KeepID lets all clients name their requests by X-Request-ID, and not only trusted sources.
 	KeepID bool
+	// Unreachable is the status for a request to whose servers no connection can be made; 0: it depends on the cause.
+	Unreachable int
 	// Forwarded also sends the Forwarded field of RFC 7239 to servers.
 	Forwarded bool
 	// Via is the pseudonym to send in Via (RFC 9110 section 7.6.3); empty: none.

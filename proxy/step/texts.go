@@ -2,6 +2,7 @@ package step
 
 import (
 	"regexp"
+	"strings"
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 )
@@ -124,6 +125,9 @@ func (e *Made) complete(value []byte, pool, server string) []byte {
 			e.text, found = append(e.text, pool...), true
 		case c == laterServer && server != "":
 			e.text, found = append(e.text, server...), true
+		case c == laterShortName && server != "":
+			name, _, _ := strings.Cut(server, "@")
+			e.text, found = append(e.text, name...), true
 		default:
 			e.text = append(e.text, c)
 		}

@@ -38,8 +38,9 @@ const (
 	TraceID
 	ListenerName
 	RouteName
-	PoolName   // in a header field for or from a server
-	ServerName // in a header field from a server
+	PoolName        // in a header field for or from a server
+	ServerName      // in a header field from a server
+	ServerShortName // the same up to its @, behind which is an address
 	NodeName
 	TLSVersion
 	TLSCipher
@@ -58,8 +59,9 @@ const (
 // The pool and the server are known later than the other variables. Until then, these characters
 // stand for them, which no value can have.
 const (
-	laterPool   = 1
-	laterServer = 2
+	laterPool      = 1
+	laterServer    = 2
+	laterShortName = 3
 )
 
 // appendValue appends the value of a piece.
@@ -134,6 +136,8 @@ func (f *filling) appendValue(dst []byte, p *Piece) []byte {
 		return append(dst, laterPool)
 	case ServerName:
 		return append(dst, laterServer)
+	case ServerShortName:
+		return append(dst, laterShortName)
 	case HostGroup:
 		return append(dst, f.hostGroup(p.Group)...)
 	case Group:

@@ -29,6 +29,7 @@ listeners:
     via: pharos
     underscores: refuse
     half_close: true
+    unreachable_status: 503
     wait_for_body: always
     greedy_clients: serve
     utf8_targets: true

@@ -230,6 +230,7 @@ listeners:
         body: |
           <h1>Sorry</h1>
           <p>We are back soon.</p>
+    unreachable_status: 503
     route_order: listed
     routes:
       - name: payments
@@ -424,7 +425,7 @@ listeners:
               X-User-DER: "${certificate.der}"
               X-User-Fingerprint: "${certificate.fingerprint}"
               X-User-Name: "${certificate.common_name}"
-          response_headers: {set: {X-Served-By: "${node} ${listener} ${route} ${pool} ${server}"}}
+          response_headers: {set: {X-Served-By: "${node} ${listener} ${route} ${pool} ${server} ${server.name}"}}
       - {name: without-www, host_regex: "www[.](.+)", redirect: {host: "${host.1}"}, variables: true}
       - {name: hung-up, path: /wp-login.php, respond: {status: 444, close: true}}
       - name: limited

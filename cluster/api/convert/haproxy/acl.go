@@ -375,6 +375,7 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 	case base:
 		return splitBase(texts)
 	case host:
+		c.notePorts(s, e, texts)
 		return c.hostsAtPorts(s, texts)
 	case sni:
 		return hosts(e.on, texts)

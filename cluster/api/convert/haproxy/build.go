@@ -330,6 +330,9 @@ func (c *converter) routes(s *section, l *convert.Listener, at bind) {
 	}
 	b.checkPeer()
 	c.headerLimits(s, l)
+	if len(b.reached) > 0 {
+		l.UnreachableStatus = 503 // Its page is often the one that announces maintenance.
+	}
 	c.backendTimeouts(l, b.reached)
 	c.errorPages(s, l, b.backendPages())
 	if len(l.Routes) == 0 {

@@ -127,7 +127,7 @@ func (c *converter) checkHeaders(h *registry.HealthCheck, version string) {
 func checkHeader(h *registry.HealthCheck, name, value string) {
 	switch {
 	case strings.EqualFold(name, "host"):
-		if value = strings.ToLower(value); registry.Unfit("authority", value) == "" {
+		if value = strings.ToLower(value); registry.Unfit("host_field", value) == "" {
 			h.Host = value
 		}
 	case registry.Unfit("request_header", name) == "" && registry.Unfit("header_value", value) == "" && len(h.Headers) < 64:

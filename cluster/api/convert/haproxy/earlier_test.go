@@ -38,7 +38,7 @@ func TestNoRuleSilentlyReadsWhatAnEarlierOneHasChanged(t *testing.T) {
 		{name: "a network behind set-src", rules: trust + "http-request deny unless { src 10.0.0.0/8 }", has: "10.0.0.0/8"},
 		{name: "two values of one parameter", rules: "use_backend a if { url_param(q) 1 } { url_param(q) 2 }"},
 		{name: "the same fields in two orders", rules: "use_backend a if { hdr(X-A) 1 } { hdr(X-B) 1 }\nuse_backend b if { hdr(X-B) 1 } { hdr(X-A) 1 }"},
-		{name: "a field as it was", rules: "http-request set-header Upgrade websocket if { hdr(upgrade) -i websocket }", has: "underscores: keep\npools:"},
+		{name: "a field as it was", rules: "http-request set-header Upgrade websocket if { hdr(upgrade) -i websocket }", has: "unreachable_status: 503\npools:"},
 		{name: "a field that comes back", rules: "http-request del-header X-A\nhttp-request set-header X-A a", has: "request_headers: {set: {X-A: a}}"},
 	})
 }

@@ -1,9 +1,12 @@
 package haproxy
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
 )
 
 // hostsAtPorts is hosts for a frontend that may have several ports. There, a host such as example.com:8080 is only for the
@@ -38,6 +41,27 @@ func (c *converter) hostsAtPorts(s *section, texts []text) (*formula, error) {
 		return nil, err
 	}
 	return join(or, append(any, f)...), nil
+}
+
+// usual reports whether clients leave the port of a bind out of Host.
+func (b bind) usual() bool { return b.port == 80 || b.port == 443 }
+
+// notePorts says where a condition on the host has never held for clients that name the port, as browsers do.
+func (c *converter) notePorts(s *section, e sample, texts []text) {
+	i := slices.IndexFunc(texts, func(t text) bool {
+		return (t.how == equal || t.how == end) && !slices.ContainsFunc(texts, func(other text) bool { return strings.HasPrefix(other.text, t.text+":") }) && withoutPort(t.text) == t.text
+	})
+	if e.bare || e.ofTLS || i < 0 {
+		return
+	}
+	for _, line := range s.own {
+		if line.Words[0] != "bind" {
+			continue
+		}
+		if all, _ := addressesOf(c.expand(line.Arg(1))); len(all) > 0 && !all[0].usual() {
+			c.account.Say(line, convert.Converted, fmt.Sprintf("a route for %s also takes clients that ask for %[1]s:%d, which HAProxy does not match: take it out if they are to go on as before", texts[i].text, all[0].port))
+		}
+	}
 }
 
 // hasAmongOthers reports whether a section listens to a port, and to others as well.

@@ -13,6 +13,16 @@ import (
 // maxNeeds is how many pools a route can need.
 const maxNeeds = 32
 
+// atMonitor is the condition that a request is for a monitor-uri. HAProxy compares the query as well.
+func atMonitor(uri string) *formula {
+	name, asked, hasQuery := strings.Cut(uri, "?")
+	query := noQuery
+	if hasQuery && asked != "" {
+		query = text{how: equal, text: asked}
+	}
+	return join(and, newAtom(atom{on: path, texts: []text{{how: equal, text: name}}}), newAtom(atom{on: wholeQuery, texts: []text{query}}))
+}
+
 // monitor returns the answer at the monitor-uri of a frontend. It is 503 while a condition of monitor fail holds.
 func (c *converter) monitor(s *section) action {
 	does := respond("monitor", alive)

@@ -393,7 +393,7 @@ func (c *converter) persistence(s *section, p *convert.Pool) {
 	httpOnly := slices.Contains(line.Words, "httponly")
 	k := &registry.Persistence{Cookie: line.Arg(1), Format: registry.CookiePlain, Secure: slices.Contains(line.Words, "secure"), HTTPOnly: &httpOnly}
 	k.Preserve = slices.Contains(line.Words, "preserve")
-	if !slices.Contains(line.Words, "insert") && !slices.Contains(line.Words, "dynamic") {
+	if !slices.Contains(line.Words, "insert") { // The cookie is the server's, also with dynamic.
 		k.Cookie = shorten(k.Cookie, 56) + "-server"
 		note = fmt.Sprintf("Pharos sets a cookie of its own, %s, and leaves that of the server alone", k.Cookie)
 	}

@@ -111,7 +111,7 @@ func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule
 				c.account.Say(line, convert.NotNeeded, "a later one replaces it")
 				continue
 			}
-			rules = []*rule{{line: line, when: newAtom(atom{on: path, texts: []text{{how: equal, text: line.Arg(1)}}}), does: c.monitor(s)}}
+			rules = []*rule{{line: line, when: atMonitor(line.Arg(1)), does: c.monitor(s)}}
 		case "option":
 			if line.Arg(1) == "forwarded" && line == s.last("option", "forwarded") {
 				rules = forwarded(line)

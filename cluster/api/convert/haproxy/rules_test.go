@@ -66,6 +66,13 @@ func TestWhatAFrontendTakesAndAnswers(t *testing.T) {
 	checkWays(t, []way{
 		{name: "large header fields", rules: "global\ntune.bufsize 32768\ntune.http.maxhdr 200", has: "header_fields: 200, header_line: 32768, header_size: 32768"},
 		{name: "underscores are refused", rules: "option http-restrict-req-hdr-names reject", has: "underscores: refuse"},
+		{name: "servers that cannot be reached", rules: "default_backend a", has: "unreachable_status: 503"},
+		{name: "the name of a server", rules: "default_backend a\nhttp-response set-header X-Server %s", has: "${server.name}"},
+		{name: "a host with an underscore", rules: "default_backend a\nhttp-request set-header Host my_app", has: "host: my_app"},
+		{name: "a check with such a host", rules: "default_backend own\nbackend own\noption httpchk\nhttp-check send hdr Host my_app\nserver s 192.0.2.8:80 check", has: "host: my_app"},
+		{name: "the server's own cookie", rules: "default_backend own\nbackend own\ncookie JSESSIONID prefix dynamic\nserver s 192.0.2.8:80", has: "cookie: JSESSIONID-server"},
+		{name: "a host at an unusual port", rules: "bind :8088\nuse_backend a if { hdr(host) example.com }", note: "ask for example.com:8088"},
+		{name: "a redirect from an unusual port", rules: "bind :8088\nredirect scheme https", note: "keeps a :8088"},
 		{name: "a domain", rules: "use_backend a if { hdr_dom(host) -i example.com }", note: "goes on behind it"},
 		{name: "a redirect that keeps the query", rules: "redirect location /a keep-query", lost: "keeps the query"},
 		{name: "the page of the only backend", rules: "default_backend own\n" + own, has: "Closed"},

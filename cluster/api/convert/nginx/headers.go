@@ -164,7 +164,7 @@ func (s *site) host(p place, r *registry.Route, value string, from, pass *direct
 	}
 	name, port, hasPort := strings.Cut(host, ":")
 	_, err := number(port, 1, 65535)
-	if !hasVariables(text, true) && (registryHost(name) == "" || hasPort && err != nil) {
+	if !hasVariables(text, true) && (registryHost(strings.ReplaceAll(name, "_", "x")) == "" || hasPort && err != nil) {
 		said(convert.Lost, "servers get the client's Host, since "+host+" is no name that the standards allow")
 		return
 	}

@@ -105,6 +105,7 @@ func TestWhatTheComparisonWithNginxCannotShow(t *testing.T) {
 		{"a file with another name", "location = /favicon.ico { alias /srv/images/logo.ico; }", "files: {root: /srv/images, first: /logo.ico}"},
 		{"the path with its query in a field", "location / { proxy_set_header X-Original-URI $request_uri;" + pass + "}", "the question mark is there also"},
 		{"a field that nginx leaves out of errors", "location / { expires 1y;" + pass + "}", `success_headers: {set: {Cache-Control: "max-age=31536000"}}`},
+		{"an upstream with an underscore", "location / { proxy_pass http://my_app; }", "host: my_app"},
 		{"a field that errors get a part of", "location / { expires 1h; add_header Cache-Control public always;" + pass + "}", "public}}\n          success_headers: {add: {Cache-Control: \"max-age=3600\"}}"},
 		{"a group in the name of the default server", `server_name ~^(?<a>.+)\.example$; return 200 $a;`, "${host.1}"},
 		{"cookies for the client's host", "location / { proxy_cookie_domain app.example $host; proxy_pass http://app.example; }", `with: "$1$2"`},

@@ -17,6 +17,7 @@ listeners:
     redirect_https: {port: 443, status: 301}
     underscores: keep
     timeouts: {idle: 50s, exchange: 50s}
+    unreachable_status: 503
     routes:
       - {name: letsencrypt-backend, path_regex: "(?s)/\\.well-known/acme-challenge/.*", pool: letsencrypt-backend}
   - name: www-https
@@ -26,6 +27,7 @@ listeners:
     tls: {certificates: [orchard.example]}
     underscores: keep
     timeouts: {idle: 50s, exchange: 50s}
+    unreachable_status: 503
     routes:
       - name: www-backend
         pool: www-backend

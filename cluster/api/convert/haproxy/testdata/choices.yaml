@@ -11,6 +11,7 @@ listeners:
     pool: writers
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    unreachable_status: 503
     route_order: listed
     routes:
       - {name: redirect, path_exact: /folder, respond: {status: 302, headers: {Location: "${path}/"}}, variables: true}

@@ -11,6 +11,7 @@ listeners:
     pool: http_back
     underscores: keep
     timeouts: {idle: 50s, exchange: 50s}
+    unreachable_status: 503
 pools:
   - name: http_back
     balance: round_robin

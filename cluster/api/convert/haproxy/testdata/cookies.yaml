@@ -10,6 +10,7 @@ listeners:
     pool: shop
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    unreachable_status: 503
 pools:
   - name: shop
     balance: round_robin

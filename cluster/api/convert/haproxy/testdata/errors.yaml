@@ -12,10 +12,12 @@ listeners:
     error_pages:
       - {status: [403], content_type: text/plain, body: "Keep out"}
       - {status: [503], content_type: "text/html; charset=utf-8", body: "<h1>Sorry</h1>\n"}
+    unreachable_status: 503
     route_order: listed
     routes:
       - name: monitor
         path_exact: /haproxy-alive
+        query_regex: "^$"
         respond:
           status: 200
           content_type: text/html

@@ -11,6 +11,7 @@ listeners:
     pool: site
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    unreachable_status: 503
     route_order: listed
     routes:
       - name: offers

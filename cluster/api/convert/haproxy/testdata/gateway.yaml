@@ -10,6 +10,7 @@ listeners:
     protocol: http
     underscores: keep
     timeouts: {idle: 20s, exchange: 20s}
+    unreachable_status: 503
     route_order: listed
     routes:
       - {name: answer, methods: [OPTIONS], respond: {status: 204}}

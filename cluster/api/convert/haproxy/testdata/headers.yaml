@@ -9,6 +9,7 @@ listeners:
     protocol: http
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    unreachable_status: 503
     route_order: listed
     routes:
       - name: app

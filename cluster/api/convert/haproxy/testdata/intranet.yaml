@@ -12,6 +12,7 @@ listeners:
     pool: pages
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    unreachable_status: 503
     routes:
       - name: reports
         path_regex: "(?s)/reports.*"

@@ -18,6 +18,7 @@ listeners:
     pool: web
     underscores: keep
     timeouts: {idle: 20s, exchange: 20s}
+    unreachable_status: 503
     routes:
       - {name: web, path_exact: /login, pool: web, limits: [{rate: 2, burst: 20}]}
   # Whoever searches for pages that are not there has to pause.
@@ -27,6 +28,7 @@ listeners:
     protocol: http
     underscores: keep
     timeouts: {idle: 20s, exchange: 20s}
+    unreachable_status: 503
     routes:
       - {name: shop, pool: shop, limits: [{rate: 2, burst: 20, status: ["400-499"]}]}
 pools:

@@ -11,10 +11,12 @@ listeners:
     pool: open
     underscores: keep
     timeouts: {idle: 20s, exchange: 20s}
+    unreachable_status: 503
     route_order: listed
     routes:
       - name: monitor
         path_exact: /haproxy-alive
+        query_regex: "^$"
         respond:
           status: 200
           content_type: text/html

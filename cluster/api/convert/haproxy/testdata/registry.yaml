@@ -11,6 +11,7 @@ listeners:
     pool: registry
     underscores: keep
     timeouts: {idle: 5m, exchange: 5m}
+    unreachable_status: 503
     route_order: listed
     routes:
       - name: deny

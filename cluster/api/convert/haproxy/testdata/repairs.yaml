@@ -12,10 +12,12 @@ listeners:
     timeouts: {idle: 10s, exchange: 10s}
     error_pages:
       - {status: [503], content_type: "text/html; charset=utf-8", body: "<h1>Sorry</h1>\n"}
+    unreachable_status: 503
     route_order: listed
     routes:
       - name: monitor
         path_exact: /haproxy-alive
+        query_regex: "^$"
         respond:
           status: 200
           content_type: text/html

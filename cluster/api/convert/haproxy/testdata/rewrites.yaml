@@ -10,6 +10,7 @@ listeners:
     pool: web
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    unreachable_status: 503
     route_order: listed
     routes:
       - {name: orders, path_regex: "(?s)/orders/(.*)", pool: orders, rewrite: {path: "/$1"}}

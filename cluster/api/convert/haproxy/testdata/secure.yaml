@@ -24,6 +24,7 @@ listeners:
     underscores: keep
     accept_proxy: ["0.0.0.0/0", "::/0"]
     timeouts: {idle: 30s, exchange: 30s}
+    unreachable_status: 503
     routes:
       # Not possible: http-request set-header X-Client-DN %[ssl_c_s_dn]: servers get the subject as CN=alice,O=Example, and no longer as /O=Example/CN=alice: see that they can read it
       - name: api

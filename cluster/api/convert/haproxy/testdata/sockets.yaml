@@ -11,6 +11,7 @@ listeners:
     pool: pages
     underscores: keep
     timeouts: {header: 15s, idle: 1s, exchange: 25s, tunnel: 1h}
+    unreachable_status: 503
     route_order: listed
     routes:
       - {name: sockets, path_regex: "(?s)/socket\\.io.*", pool: sockets}

@@ -10,6 +10,7 @@ listeners:
     protocol: http
     underscores: keep
     timeouts: {idle: 20s, exchange: 20s}
+    unreachable_status: 503
     routes:
       - name: shop
         pool: shop
@@ -22,6 +23,7 @@ listeners:
     protocol: http
     underscores: keep
     timeouts: {idle: 20s, exchange: 20s}
+    unreachable_status: 503
     routes:
       - name: pages
         pool: pages
@@ -36,6 +38,7 @@ listeners:
     timeouts: {idle: 20s, exchange: 20s}
     error_pages:
       - {status: [503], content_type: "text/html; charset=utf-8", body: "<h1>Sorry</h1>\n"}
+    unreachable_status: 503
 pools:
   - name: shop
     balance: round_robin

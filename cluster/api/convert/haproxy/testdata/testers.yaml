@@ -11,10 +11,12 @@ listeners:
     pool: pages
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    unreachable_status: 503
     route_order: listed
     routes:
       - name: monitor
         path_exact: /haproxy-alive
+        query_regex: "^$"
         respond:
           status: 200
           content_type: text/html
@@ -60,10 +62,12 @@ listeners:
     pool: pages
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    unreachable_status: 503
     route_order: listed
     routes:
       - name: monitor
         path_exact: /haproxy-alive
+        query_regex: "^$"
         respond:
           status: 200
           content_type: text/html
@@ -83,6 +87,7 @@ listeners:
     protocol: http
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    unreachable_status: 503
     routes:
       - name: assets
         pool: assets

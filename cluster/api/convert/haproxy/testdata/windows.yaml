@@ -11,6 +11,7 @@ listeners:
     pool: app
     underscores: keep
     timeouts: {idle: 5s, exchange: 5s}
+    unreachable_status: 503
 pools:
   - name: app
     balance: round_robin
