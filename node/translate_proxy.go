@@ -87,7 +87,7 @@ func proxyListener(l registry.Listener, addresses []netip.Addr, line logLine) pr
 		addNaming(&out, l)
 	} else {
 		out.Idle, out.Log, out.LogFormat = l.Timeouts.Idle, *l.AccessLog, line.format
-		out.FirstBytes = firstBytes(l.FirstBytes)
+		out.FirstBytes, out.ServesWithoutTLS = firstBytes(l.FirstBytes), l.WithoutTLS == registry.WithoutTLSServe
 		for _, n := range l.ServerNames {
 			out.ServerNames = append(out.ServerNames, proxy.ServerName(n))
 		}

@@ -65,6 +65,15 @@ func TestProxyConfig(t *testing.T) {
 	}
 }
 
+// With a bound, the second connection of a client would go to another server while the first one is open.
+func TestAHashHasNoBoundUnlessTheDocumentNamesOne(t *testing.T) {
+	c := sample()
+	c.Pools[0].Balance = registry.BalanceSourceHash
+	if bound := proxyConfig(c).Pools[0].Balance.HashBound; bound != 0 {
+		t.Errorf("the bound is %v, want none", bound)
+	}
+}
+
 // full is the configuration that has every key.
 func full(t *testing.T) registry.Config {
 	t.Helper()

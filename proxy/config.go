@@ -79,6 +79,8 @@ type Listener struct {
 	// ServerNames select the pool by the server name (SNI) that the client asks for.
 	// TLS only.
 	ServerNames []ServerName
+	// ServesWithoutTLS gives Pool the clients that send no ClientHello, which are refused otherwise. TLS only.
+	ServesWithoutTLS bool
 	// FirstBytes selects the pool by what the client sends first; Pool may be empty then. TCP only.
 	FirstBytes *FirstBytes
 	// Idle is the time after which a connection or flow without traffic in either

@@ -31,7 +31,7 @@ type FirstRule struct {
 
 // stream returns how the connections or flows of l are forwarded.
 func stream(l *Listener, pools map[string]*servedPool) site.Stream {
-	s := site.Stream{Idle: l.Idle, Log: l.Log, LogFormat: l.LogFormat}
+	s := site.Stream{WithoutTLS: l.ServesWithoutTLS, Idle: l.Idle, Log: l.Log, LogFormat: l.LogFormat}
 	switch {
 	case s.Idle > 0:
 	case l.Protocol == UDP:

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"net/netip"
 	"strings"
 	"sync"
@@ -153,6 +154,22 @@ func TestTLSPassthroughByServerName(t *testing.T) {
 		for _, name := range []string{"nobody.example", ""} {
 			if got, err := askFor(name); got != "c" || err != nil {
 				t.Errorf("asked for %q: %q, %v; want c", name, got, err)
+			}
+		}
+	})
+}
+
+func TestClientsWithoutTLSShareThePortOnlyIfTheListenerServesThem(t *testing.T) {
+	eachEngine(t, func(t *testing.T, options Options) {
+		for _, serves := range []bool{false, true} {
+			config := oneListener(TLS, Server{Name: "a", Address: webServer(t, func(http.ResponseWriter, *http.Request) {}), Weight: 1})
+			config.Listeners[0].ServesWithoutTLS = serves
+			res, err := client(t).Get("http://" + listening(startWith(t, options, config)) + "/")
+			if err == nil {
+				_ = res.Body.Close()
+			}
+			if (err == nil) != serves {
+				t.Errorf("serves %v: %v", serves, err)
 			}
 		}
 	})

@@ -35,7 +35,7 @@ func (g *generator) listener(name, vip string, port uint16) Listener {
 	}
 	if l.RedirectHTTPS != nil {
 		l.Pool = ""
-	} else if l.Pool == "" && len(l.Routes)+len(l.ServerNames) == 0 {
+	} else if l.Pool == "" && (len(l.Routes)+len(l.ServerNames) == 0 || l.WithoutTLS == WithoutTLSServe) {
 		l.Pool = g.plain[0]
 	}
 	if h := l.HSTS; h != nil && h.Preload {

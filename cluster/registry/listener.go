@@ -42,6 +42,9 @@ type Listener struct {
 	// closed. On tls, it may also be absent where Others take encrypted connections.
 	Pool        string       `json:"pool" ref:"pools"`
 	ServerNames []ServerName `json:"server_names" for:"tls" max:"1000"`
+	// WithoutTLS says what happens to clients that begin with another protocol, or send no whole hello for 10 s. With serve,
+	// Pool gets them, so that SSH or a VPN can share the port. Others come first.
+	WithoutTLS WithoutTLS `json:"without_tls" default:"refuse" for:"tls" words:"refuse serve"`
 	// FirstBytes chooses the pool by what a client sends first. Pool may be absent then.
 	FirstBytes *FirstBytes `json:"first_bytes" for:"tcp"`
 	// TLS is required on https. On tcp, the nodes decrypt what clients send, and encrypt it anew for
@@ -122,6 +125,15 @@ type Listener struct {
 	RouteOrder RouteOrder `json:"route_order" default:"specific" for:"http https" words:"specific listed"`
 	Routes     []Route    `json:"routes" for:"http https" max:"10000"`
 }
+
+// WithoutTLS says what a listener for TLS does with clients that do not speak it.
+type WithoutTLS string
+
+// The values of WithoutTLS.
+const (
+	WithoutTLSRefuse WithoutTLS = "refuse"
+	WithoutTLSServe  WithoutTLS = "serve"
+)
 
 // RouteOrder says which one of several routes that match a request applies.
 type RouteOrder string

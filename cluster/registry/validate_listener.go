@@ -28,6 +28,9 @@ func (c *checker) listener(p string, l Listener) {
 	if h := l.HSTS; h != nil && h.Preload && (!h.IncludeSubdomains || h.MaxAge != nil && *h.MaxAge < 365*24*time.Hour) {
 		c.add(p+".hsts.preload", "needs include_subdomains and a max_age of at least 8760h: browsers' lists refuse less")
 	}
+	if l.WithoutTLS == WithoutTLSServe && !c.has(p, "pool", l) {
+		c.add(p+".without_tls", "is serve, but the listener has no pool for these clients")
+	}
 	if l.ClientLimit != nil {
 		c.clientLimit(p+".client_limit", l.Protocol, *l.ClientLimit)
 	}

@@ -81,6 +81,13 @@ func sameServers(t *testing.T, config api.Configuration, places []node.TrialList
 			}
 			t.Logf("listener %s, name %s: %s", l.Name, name, after)
 		}
+		if l.Protocol == "tls" && !aside {
+			before := answering(was.String(), "", "plain.example", false)
+			after := answering(place.Address.String(), fmt.Sprintf("PROXY TCP4 %s %s 40000 %d\r\n", old, old, port), "plain.example", false)
+			if before != after && (pools[before] == "" || pools[before] != pools[after]) {
+				t.Errorf("listener %s, without TLS: %s became %s", l.Name, before, after)
+			}
+		}
 	}
 }
 

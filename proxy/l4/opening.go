@@ -139,7 +139,7 @@ func (r *relay) readHello() {
 	case sni.More:
 		return
 	case sni.NotTLS:
-		r.cut(noHello)
+		r.withoutHello()
 		return
 	}
 	r.name = name
@@ -151,6 +151,15 @@ func (r *relay) readHello() {
 		return
 	}
 	r.found(p)
+}
+
+// withoutHello continues with a client that speaks no TLS, or has not finished its ClientHello in time.
+func (r *relay) withoutHello() {
+	if r.site.Stream.WithoutTLS {
+		r.found(r.site.Pool)
+		return
+	}
+	r.cut(noHello)
 }
 
 // found continues after the pool is known. No more data is read from the client

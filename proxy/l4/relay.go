@@ -308,7 +308,7 @@ func (r *relay) expired() {
 	case awaitHeader:
 		r.notIntroduced(errNoHeader)
 	case awaitHello:
-		r.cut(noHello)
+		r.withoutHello()
 	case awaitFirst:
 		r.readFirst(true)
 	case waiting:

@@ -15,6 +15,8 @@ type Stream struct {
 	// Names is nil, the name is not read, and all connections go to Site.Pool.
 	// If the pool for a name is nil, the connection is refused.
 	Names *sni.Names[*pool.Pool]
+	// WithoutTLS gives Site.Pool the clients whose name cannot be read, since they send no ClientHello.
+	WithoutTLS bool
 	// First selects the pool by what the client sends first. If it is nil, nothing is awaited.
 	First *FirstBytes
 	// Idle is the time after which a connection or flow without traffic is

@@ -80,6 +80,7 @@ listeners:
     port: 8443
     protocol: tls
     pool: plain
+    without_tls: serve
     server_names:
       - {names: [a.example.com, "*.b.example.com"], pool: forwarded}
     others: {server_names: [{names: [mqtt.example.com], listener: mqtt}], alpn: [{protocols: [mqtt], listener: mqtt}], http: http, tcp: dns-tcp}

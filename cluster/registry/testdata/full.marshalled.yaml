@@ -284,6 +284,7 @@ listeners:
     pool: plain
     server_names:
       - {names: [a.example.com, "*.b.example.com"], pool: forwarded}
+    without_tls: serve
     others:
       server_names:
         - {names: [mqtt.example.com], listener: mqtt}

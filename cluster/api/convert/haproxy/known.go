@@ -57,7 +57,7 @@ var unneeded = map[string]string{
 	"option httpchk": "no server has a check", "http-check": "no server has a check", "tcp-check": "no server has a check", "timeout check": "no server has a check",
 	"option mysql-check": "no server has a check", "option pgsql-check": "no server has a check", "option redis-check": "no server has a check", "option smtpchk": "no server has a check",
 	"option ldap-check": "no server has a check", "option ssl-hello-chk": "no server has a check", "option tcp-check": "no server has a check", "option external-check": "no server has a check", "email-alert": "metrics tell of servers that fail",
-	"hash-type": "the hashes of Pharos are consistent", "hash-balance-factor": "hash.bound of a pool says it", "hash-preserve-affinity": byItself,
+	"hash-type": "the hashes of Pharos are consistent", "hash-balance-factor": "it has no effect without a hash and hash-type consistent", "hash-preserve-affinity": byItself,
 	"stick-table": "only what counts clients or keeps them on a server is converted, and nodes need no common table", "ignore-persist": "no client stays with a server of this section",
 	"tcp-request inspect-delay": byItself, "tcp-request connection": "only clients that are refused or limited matter", "tcp-request content": "only clients that are refused or limited matter",
 	"tcp-request session": "only clients that are refused or limited matter", "tcp-response inspect-delay": byItself, "compression offload": "servers are asked by Pharos itself", "compression direction": "responses are compressed",

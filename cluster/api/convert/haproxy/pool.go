@@ -359,7 +359,20 @@ func (c *converter) balance(s *section, p *convert.Pool, http bool) {
 		c.account.Say(line, outcome, note)
 		c.account.Keep(line, &p.Comments, "balance")
 	}
+	c.hashBound(s, p)
 	c.stick(s, p, http)
+}
+
+// hashBound converts hash-balance-factor, which is in percent.
+func (c *converter) hashBound(s *section, p *convert.Pool) {
+	line, kind := s.last("hash-balance-factor"), s.last("hash-type")
+	if line == nil || kind == nil || kind.Arg(1) != "consistent" || !strings.HasSuffix(string(p.Balance), "_hash") {
+		return
+	}
+	if percent, err := strconv.Atoi(line.Arg(1)); err == nil && percent > 100 {
+		p.Hash.Bound = min(float64(percent)/100, 10)
+	}
+	c.account.Say(line, convert.Converted, "")
 }
 
 // active returns how many servers are no backups.

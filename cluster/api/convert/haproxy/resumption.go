@@ -31,10 +31,13 @@ func (c *converter) keepSessions() {
 			continue
 		}
 		for _, l := range users {
+			if l.Protocol != registry.ProtocolTLS && l.Pool != "" {
+				l.WithoutTLS = registry.WithoutTLSServe
+			}
 			l.Protocol = registry.ProtocolTLS
 		}
 		r.pool.TLSSessions = tableSize(r.section)
-		c.account.Say(r.line, convert.Converted, "the listener gets the protocol tls, and takes no other clients")
+		c.account.Say(r.line, convert.Converted, "the listener gets the protocol tls, so a client that sends nothing waits 10 s for its server")
 		c.account.Keep(r.line, &r.pool.Comments, "tls_sessions")
 	}
 }

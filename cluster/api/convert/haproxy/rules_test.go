@@ -73,6 +73,7 @@ func TestWhatAFrontendTakesAndAnswers(t *testing.T) {
 		{name: "the server's own cookie", rules: "default_backend own\nbackend own\ncookie JSESSIONID prefix dynamic\nserver s 192.0.2.8:80", has: "cookie: JSESSIONID-server"},
 		{name: "a host at an unusual port", rules: "bind :8088\nuse_backend a if { hdr(host) example.com }", note: "ask for example.com:8088"},
 		{name: "a redirect from an unusual port", rules: "bind :8088\nredirect scheme https", note: "keeps a :8088"},
+		{name: "a bounded hash", rules: "default_backend own\nbackend own\nbalance uri\nhash-type consistent\nhash-balance-factor 150\nserver s 192.0.2.8:80", has: "bound: 1.5"},
 		{name: "a domain", rules: "use_backend a if { hdr_dom(host) -i example.com }", note: "goes on behind it"},
 		{name: "a redirect that keeps the query", rules: "redirect location /a keep-query", lost: "keeps the query"},
 		{name: "the page of the only backend", rules: "default_backend own\n" + own, has: "Closed"},

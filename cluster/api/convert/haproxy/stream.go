@@ -132,6 +132,18 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 	}
 	c.streamTimeouts(s, l, append(byName, rest)...)
 	c.divide(s, l, b, rules, last, rest)
+	if l.Protocol == registry.ProtocolTLS && l.Pool != "" && !slices.ContainsFunc(rules, func(r dividing) bool { return divides(r.when) }) && !demandsTLS(s) {
+		l.WithoutTLS = registry.WithoutTLSServe // This is how SSH and VPNs share port 443.
+	}
+}
+
+// demandsTLS reports whether a frontend may refuse clients for sending no hello or no server name.
+func demandsTLS(s *section) bool {
+	return slices.ContainsFunc(s.lines(), func(d *directive.Directive) bool {
+		text := textOf(d)
+		return (begins(d, "tcp-request", "content", "reject") || begins(d, "tcp-request", "content", "silent-drop")) &&
+			(len(d.Words) == 3 || strings.Contains(text, "!") || strings.Contains(text, " unless "))
+	})
 }
 
 // readChoice completes a rule from its line of use_backend. It reports whether that is possible.

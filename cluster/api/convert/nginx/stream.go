@@ -152,7 +152,7 @@ func (c *converter) serverNames(l *convert.Listener, v *server, pass *directive.
 		switch text := strings.ToLower(entry.Name()); {
 		case text == "default":
 			if entry.Arg(1) != "" {
-				l.Pool = c.streamPool(v, l, entry, entry.Arg(1))
+				l.Pool, l.WithoutTLS = c.streamPool(v, l, entry, entry.Arg(1)), registry.WithoutTLSServe
 			}
 			c.Say(entry, convert.Converted, "")
 			continue

@@ -9,6 +9,7 @@ listeners:
     port: 443
     protocol: tls
     pool: shop
+    without_tls: serve
     timeouts: {idle: 20s}
 pools:
   - name: shop

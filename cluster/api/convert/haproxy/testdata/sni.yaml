@@ -12,6 +12,7 @@ listeners:
       - {names: [mail.example.com], pool: mail}
       - {names: ["*.apps.example.com"], pool: apps}
       - {names: [intern.example.com, vpn.example.com], pool: office}
+    without_tls: serve
     timeouts: {idle: 1m}
 pools:
   - name: mail

@@ -17,6 +17,7 @@ listeners:
     server_names:
       - {names: [vpn.orchard.example], pool: vpn}
       - {names: ["*.git.orchard.example"], pool: git}
+    without_tls: serve
   - name: kube
     vip: vip-1
     port: 6443
