@@ -3,6 +3,7 @@ package node
 import (
 	"encoding/hex"
 	"maps"
+	"regexp"
 	"slices"
 
 	"github.com/pharos-lb/pharos/cluster/registry"
@@ -27,6 +28,12 @@ func firstBytes(f *registry.FirstBytes) *proxy.FirstBytes {
 		for _, name := range slices.Sorted(maps.Keys(r.Headers)) {
 			sign.Fields = append(sign.Fields, site.Field{Name: []byte(name), Value: []byte(r.Headers[name])})
 		}
+		if r.PathRegex != "" {
+			sign.PathRegex = wholly(r.PathRegex)
+		}
+		for _, name := range slices.Sorted(maps.Keys(r.HeaderRegexes)) {
+			sign.Fields = append(sign.Fields, site.Field{Name: []byte(name), Regex: wholly(r.HeaderRegexes[name])})
+		}
 		for _, digits := range r.Hex {
 			b, _ := hex.DecodeString(digits) // the registry has checked them
 			sign.Bytes = append(sign.Bytes, b)
@@ -34,4 +41,13 @@ func firstBytes(f *registry.FirstBytes) *proxy.FirstBytes {
 		out.Rules = append(out.Rules, proxy.FirstRule{Sign: sign, Pool: r.Pool})
 	}
 	return out
+}
+
+// wholly compiles a regex for whole texts. The registry has checked it, but the group around it may be one more than RE2 can
+// nest. Then nothing matches.
+func wholly(regex string) *regexp.Regexp {
+	if compiled, err := regexp.Compile(`\A(?:` + regex + `)\z`); err == nil {
+		return compiled
+	}
+	return regexp.MustCompile(`\z.`)
 }

@@ -18,8 +18,11 @@ import (
 // proxyPool converts a pool for the proxy. All defaults must be filled in.
 func proxyPool(p registry.Pool) proxy.Pool {
 	out := proxy.Pool{
-		Name:       p.Name,
-		Balance:    balance.Config{Algorithm: balance.Algorithm(p.Balance), HashName: p.Hash.Name, HashBound: p.Hash.Bound},
+		Name: p.Name,
+		Balance: balance.Config{
+			Algorithm: balance.Algorithm(p.Balance), HashName: p.Hash.Name, HashBound: p.Hash.Bound,
+			HashPart: balance.Part{NoQuery: p.Hash.IgnoreQuery, Segments: p.Hash.Segments, Length: p.Hash.Length},
+		},
 		Limits:     limits(p),
 		Health:     health.Config{MaxFails: p.MaxFails, FailTimeout: p.FailTimeout, SlowStart: *p.SlowStart},
 		FailClosed: !*p.FailOpen, AllBackups: p.AllBackups, TLSSessions: p.TLSSessions,

@@ -33,7 +33,11 @@ func proxyRoute(r registry.Route) proxy.Route {
 		out.ErrorPools = append(out.ErrorPools, proxy.ErrorPool(e))
 	}
 	for _, n := range r.Needs {
-		out.Needs = append(out.Needs, proxy.Need{Pool: n.Pool, Servers: max(n.Servers, 1)})
+		need := proxy.Need{Pool: n.Pool, Servers: max(n.Servers, 1), Below: n.Below, Spare: n.SparePool}
+		if n.Respond != nil {
+			need.Respond = respondStep(n.Respond)
+		}
+		out.Needs = append(out.Needs, need)
 	}
 	if m := r.Mirror; m != nil {
 		out.Mirror = &proxy.Mirror{Pool: m.Pool, Percent: m.Percent}

@@ -94,7 +94,7 @@ func routeSteps(r registry.Route) []step.Step {
 		steps = append(steps, out)
 	}
 	if a := r.Respond; a != nil {
-		out := &step.Respond{Status: a.Status, Type: a.ContentType, Body: []byte(a.Body), Headers: fields(a.Headers), Close: a.Close}
+		out := respondStep(a)
 		if r.Variables {
 			fixed, texts := splitFields(a.Headers, false)
 			out.Headers, out.Texts = fields(fixed), newTexts(r)
@@ -161,4 +161,9 @@ func fields(m map[string]string) []http1.Field {
 		out = append(out, step.Field(name, m[name]))
 	}
 	return out
+}
+
+// respondStep translates a response whose texts mean what they say.
+func respondStep(a *registry.Respond) *step.Respond {
+	return &step.Respond{Status: a.Status, Type: a.ContentType, Body: []byte(a.Body), Headers: fields(a.Headers), Close: a.Close}
 }

@@ -183,13 +183,17 @@ type Route struct {
 	RetryOn []int
 	// ErrorPools are asked in place of the targets, by the status that a client would get.
 	ErrorPools []ErrorPool
-	Needs      []Need // Requests are refused while one of them is not met.
+	Needs      []Need // The first one that is not met says what becomes of requests.
 }
 
 // Need is how many servers of a pool must work.
 type Need struct {
 	Pool    string
 	Servers int
+	Below   bool // It is met while fewer servers work, and not while as many do.
+	// While the need is not met, the pool Spare gets the requests, or Respond answers them. Without both, they get 503.
+	Spare   string
+	Respond *step.Respond
 }
 
 // ErrorPool is a pool that is asked for some statuses.

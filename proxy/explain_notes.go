@@ -26,6 +26,13 @@ func besideTargets(rule *site.Rule) (notes []string) {
 	if len(rule.RetryOn) > 0 {
 		notes = append(notes, fmt.Sprintf("after %s, another server is asked, if the request can be sent again (retry_on)", anyStatus(rule.RetryOn)))
 	}
+	for _, s := range rule.Spares {
+		how := "fewer than"
+		if s.Below {
+			how = "at least"
+		}
+		notes = append(notes, fmt.Sprintf("pool %s gets these requests while %s %d servers of pool %s work (needs)", s.Pool.Name(), how, s.Least, s.Needed.Name()))
+	}
 	statuses := map[string][]int{}
 	for status, e := range rule.ErrorPools {
 		to := e.Pool.Name() + " is asked"

@@ -133,8 +133,15 @@ func (d *draft) site(pools map[string]*servedPool, before *site.Site, seed *shed
 		if rule.Traffic == nil {
 			rule.Traffic = new(meter.Meter)
 		}
-		for _, n := range r.Needs {
-			rule.Steps = slices.Insert(slices.Clone(rule.Steps), behindTellers(rule.Steps), step.Step(&step.Needs{Pool: pools[n.Pool].pool, Least: n.Servers}))
+		if len(r.Needs) > 0 {
+			needs := &step.Needs{}
+			for _, n := range r.Needs {
+				needs.All = append(needs.All, step.Need{Pool: pools[n.Pool].pool, Least: n.Servers, Below: n.Below, Spared: n.Spare != "", Respond: n.Respond})
+				if n.Spare != "" {
+					rule.Spares = append(rule.Spares, site.Spare{Needed: pools[n.Pool].pool, Least: n.Servers, Below: n.Below, Pool: pools[n.Spare].pool})
+				}
+			}
+			rule.Steps = slices.Insert(slices.Clone(rule.Steps), behindTellers(rule.Steps), step.Step(needs))
 		}
 		if len(r.Limits) > 0 {
 			limit(&rule, r.Limits, before, seed)

@@ -62,6 +62,9 @@ func (c Config) Validate() error {
 			}
 			for k, n := range r.Needs {
 				sendsTo(n.Pool, "routes[%d].needs[%d].pool", j, k)
+				if n.Spare != "" {
+					sendsTo(n.Spare, "routes[%d].needs[%d].spare_pool", j, k)
+				}
 			}
 			if r.Mirror != nil {
 				sendsTo(r.Mirror.Pool, "routes[%d].mirror.pool", j)

@@ -2,6 +2,7 @@ package registry
 
 import (
 	"encoding/hex"
+	"maps"
 	"slices"
 	"time"
 )
@@ -17,21 +18,24 @@ type FirstBytes struct {
 	Rules []FirstBytesRule `json:"rules" required:"true" least:"have at least one rule" max:"100"`
 }
 
-// FirstBytesRule matches a client if one of http, paths, path_prefixes, headers, hex and alpn does.
+// FirstBytesRule matches a client if one of http, paths, path_prefixes, path_regex, headers with header_regexes, hex and alpn does.
 type FirstBytesRule struct {
 	HTTP bool `json:"http"` // any request of HTTP/1, or the preface of HTTP/2
 	// Paths are compared with the path of the first request of HTTP/1, as it was sent and without its query.
 	// Later requests of the connection go to the same server, so this keeps nobody from a path.
 	Paths        []string `json:"paths" format:"path" max:"100"`
 	PathPrefixes []string `json:"path_prefixes" format:"path" max:"100"` // likewise, with the beginning of the path
+	PathRegex    string   `json:"path_regex" format:"regexp"`            // likewise: RE2, matched against the whole path
 	// Headers match if the first request of HTTP/1 has all of these fields in its first 16 KiB, each with its value as one of
 	// those between commas. Later requests of the connection go to the same server.
-	Headers    map[string]string `json:"headers" keys:"token" format:"header_value" max:"16"`
-	IgnoreCase bool              `json:"ignore_case"`                 // of paths, path_prefixes and the values of headers
-	Hex        []string          `json:"hex" max:"100"`               // 1 to 256 bytes each, such as "0300" for RDP
-	Offset     int               `json:"offset" range:"0..4096"`      // how many bytes come before those of hex
-	ALPN       []string          `json:"alpn" format:"alpn" max:"32"` // the listener has agreed with the client on one of these from its tls.alpn, which takes no waiting
-	Pool       string            `json:"pool" required:"true" ref:"pools"`
+	Headers map[string]string `json:"headers" keys:"token" format:"header_value" max:"16"`
+	// HeaderRegexes are like headers, with RE2 that is matched against the whole value. All of both must match.
+	HeaderRegexes map[string]string `json:"header_regexes" keys:"token" format:"regexp" max:"16"`
+	IgnoreCase    bool              `json:"ignore_case"`                 // of paths, path_prefixes and the values of headers
+	Hex           []string          `json:"hex" max:"100"`               // 1 to 256 bytes each, such as "0300" for RDP
+	Offset        int               `json:"offset" range:"0..4096"`      // how many bytes come before those of hex
+	ALPN          []string          `json:"alpn" format:"alpn" max:"32"` // the listener has agreed with the client on one of these from its tls.alpn, which takes no waiting
+	Pool          string            `json:"pool" required:"true" ref:"pools"`
 }
 
 // firstBytes refuses rules that could match no client.
@@ -43,8 +47,13 @@ func (c *checker) firstBytes(p string, l Listener) {
 	for i, r := range f.Rules {
 		at := element(at+".rules", i)
 		texts := c.has(at, "paths", r) || c.has(at, "path_prefixes", r) || c.has(at, "headers", r)
-		if !texts && !c.has(at, "http", r) && !c.has(at, "hex", r) && !c.has(at, "alpn", r) {
-			c.add(at, "matches no client: write http, paths, path_prefixes, headers, hex or alpn")
+		c.anchored(at+".path_regex", r.PathRegex)
+		for _, name := range slices.Sorted(maps.Keys(r.HeaderRegexes)) {
+			c.anchored(join(at+".header_regexes", name), r.HeaderRegexes[name])
+		}
+		regexes := c.has(at, "path_regex", r) || c.has(at, "header_regexes", r)
+		if !texts && !regexes && !c.has(at, "http", r) && !c.has(at, "hex", r) && !c.has(at, "alpn", r) {
+			c.add(at, "matches no client: write http, paths, path_prefixes, path_regex, headers, header_regexes, hex or alpn")
 		}
 		if !texts {
 			c.useless(at, r, "paths, path_prefixes or headers only", "ignore_case")

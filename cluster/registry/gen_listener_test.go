@@ -53,6 +53,9 @@ func (g *generator) listener(name, vip string, port uint16) Listener {
 		for i := range f.Rules {
 			r := &f.Rules[i]
 			r.IgnoreCase = r.IgnoreCase && len(r.Paths)+len(r.PathPrefixes) > 0
+			for name := range r.HeaderRegexes {
+				r.HeaderRegexes[name] = "a.*"
+			}
 			if r.ALPN = nil; l.TLS != nil && g.bool("by protocol") {
 				r.ALPN = slices.Clone(l.TLS.ALPN)
 			}

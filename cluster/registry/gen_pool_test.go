@@ -28,11 +28,14 @@ func (g *generator) pool(plain bool) Pool {
 	}
 	if plain {
 		p.Persistence, p.HTTP2, p.TLS, p.SendProxy = nil, false, nil, ""
-		if p.Balance == BalanceURIHash || p.Balance == BalanceHeaderHash || p.Balance == BalanceCookieHash {
+		if p.Balance == BalanceURIHash || p.Balance == BalanceHeaderHash || p.Balance == BalanceCookieHash || p.Balance == BalanceQueryHash {
 			p.Balance = BalanceSourceHash
 		}
 	}
-	named := p.Balance == BalanceHeaderHash || p.Balance == BalanceCookieHash
+	if p.Balance != BalanceURIHash {
+		p.Hash = Hash{Name: p.Hash.Name, Bound: p.Hash.Bound}
+	}
+	named := p.Balance == BalanceHeaderHash || p.Balance == BalanceCookieHash || p.Balance == BalanceQueryHash
 	switch {
 	case named && p.Hash.Name == "":
 		p.Hash.Name = "X-User"

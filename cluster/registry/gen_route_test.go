@@ -128,6 +128,15 @@ func (g *generator) mendRoute(r *Route, i int) {
 		}
 		r.Respond = &d
 	}
+	for i := range r.Needs {
+		n := &r.Needs[i]
+		if n.Respond != nil {
+			n.Respond = &Respond{Status: 503, Body: n.Respond.Body}
+		}
+		if n.Respond != nil || action > 1 {
+			n.SparePool = ""
+		}
+	}
 	if action != 4 {
 		r.Files = nil
 	} else {

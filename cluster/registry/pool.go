@@ -16,6 +16,7 @@ const (
 	BalanceURIHash    Balance = "uri_hash"    // by path and query
 	BalanceHeaderHash Balance = "header_hash" // by a header field
 	BalanceCookieHash Balance = "cookie_hash" // by a cookie
+	BalanceQueryHash  Balance = "query_hash"  // by a parameter of the query
 	BalanceRandom     Balance = "random"      // the less loaded of two at random
 	BalanceLatency    Balance = "latency"     // the faster of two at random
 )
@@ -23,7 +24,7 @@ const (
 // Pool is a set of servers that do the same work.
 type Pool struct {
 	Name        string       `json:"name" required:"true" format:"name"`
-	Balance     Balance      `json:"balance" default:"round_robin" filled:"true" words:"round_robin least_conn source_hash uri_hash header_hash cookie_hash random latency"`
+	Balance     Balance      `json:"balance" default:"round_robin" filled:"true" words:"round_robin least_conn source_hash uri_hash header_hash cookie_hash query_hash random latency"`
 	Hash        Hash         `json:"hash"`
 	HealthCheck *HealthCheck `json:"health_check" null:"write {} for a TCP check with the defaults, or take it out for no check"` // absent: servers count as healthy
 
@@ -69,7 +70,13 @@ type Pool struct {
 
 // Hash says what the hash algorithms hash, and how even they are.
 type Hash struct {
-	Name string `json:"name" format:"token"` // of the header field or cookie; header_hash and cookie_hash
+	Name string `json:"name" format:"token"` // of the header field, cookie or parameter; header_hash, cookie_hash and query_hash
+	// IgnoreQuery has uri_hash take the path alone.
+	IgnoreQuery bool `json:"ignore_query"`
+	// Segments has uri_hash take only the first segments of the path, and no query: with 1, all below /albums stays together.
+	Segments int `json:"segments" range:"1..100"`
+	// Length has uri_hash take only so many bytes of the path, and no query.
+	Length int `json:"length" range:"1..65535"`
 	// Bound is how much of its fair share of what is in flight a server may
 	// have before the next one of the hash takes the rest. Absent: no bound, so that
 	// whatever has the same hash stays together.
@@ -210,7 +217,7 @@ func (r *Retry) resolve() {
 
 func (b Balance) hashes() bool {
 	switch b {
-	case BalanceSourceHash, BalanceURIHash, BalanceHeaderHash, BalanceCookieHash:
+	case BalanceSourceHash, BalanceURIHash, BalanceHeaderHash, BalanceCookieHash, BalanceQueryHash:
 		return true
 	}
 	return false

@@ -49,8 +49,8 @@ type Route struct {
 
 	Limits []RouteLimit `json:"limits" max:"8"` // what each client of the route may do at most
 
-	// Needs has the route answer 503 while one of these pools has too few servers that work. With Respond, it makes a
-	// path at which others can ask whether the site should get clients.
+	// Needs has the route answer 503 while one of these pools has too few servers that work, or do what the first such
+	// need says. With Respond, it makes a path at which others can ask whether the site should get clients.
 	Needs []Need `json:"needs" max:"32"`
 
 	// ErrorPages replace the bodies of what servers answer with these statuses.
@@ -88,6 +88,14 @@ type Condition struct {
 type Need struct {
 	Pool    string `json:"pool" required:"true" ref:"pools"`
 	Servers int    `json:"servers" default:"1" range:"1..1000"`
+	// Below turns the need round: it is met while fewer servers work. That is for a route which stands in for the pool.
+	Below bool `json:"below"`
+	// SparePool gets the route's requests while the need is not met, in place of its pool or split. Unlike backups, its
+	// servers have their own health check and balance.
+	SparePool string `json:"spare_pool" ref:"pools"`
+	// Respond is the answer while the need is not met, in place of 503: a page for maintenance, say. Its texts have no
+	// variables, and clients get it without auth.
+	Respond *Respond `json:"respond"`
 }
 
 // Share is a pool's part of a split, by weight.
@@ -141,6 +149,11 @@ func (r Route) sidePools() []string {
 	}
 	for _, e := range r.ErrorPools {
 		names = append(names, e.Pool)
+	}
+	for _, n := range r.Needs {
+		if n.SparePool != "" {
+			names = append(names, n.SparePool)
+		}
 	}
 	return names
 }

@@ -165,7 +165,7 @@ func (c *checker) usedBy(path string, p Pool, users []*Listener) {
 		c.useless(path, p, why, "persistence")
 	}
 	switch p.Balance {
-	case BalanceURIHash, BalanceHeaderHash, BalanceCookieHash:
+	case BalanceURIHash, BalanceHeaderHash, BalanceCookieHash, BalanceQueryHash:
 		c.add(path+".balance", "is %s, of use with %s", p.Balance, why)
 	}
 }

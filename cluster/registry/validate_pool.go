@@ -64,12 +64,15 @@ func (c *checker) hash(p string, o Pool) {
 	if !c.sure(p + ".balance") {
 		return
 	}
-	named := o.Balance == BalanceHeaderHash || o.Balance == BalanceCookieHash
+	named := o.Balance == BalanceHeaderHash || o.Balance == BalanceCookieHash || o.Balance == BalanceQueryHash
+	if o.Balance.hashes() && o.Balance != BalanceURIHash {
+		c.useless(p+".hash", o.Hash, "balance uri_hash only", "ignore_query", "segments", "length")
+	}
 	switch {
 	case named && !c.has(p+".hash", "name", o.Hash):
 		c.add(p+".hash.name", "is required with balance %s", o.Balance)
 	case !named && o.Balance.hashes():
-		c.useless(p+".hash", o.Hash, "balance header_hash and cookie_hash only", "name")
+		c.useless(p+".hash", o.Hash, "balance header_hash, cookie_hash and query_hash only", "name")
 	case !named:
 		c.useless(p, o, "a balance that hashes only", "hash")
 	}

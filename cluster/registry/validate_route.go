@@ -57,14 +57,14 @@ func (c *checker) route(p string, r Route) {
 	if r.Redirect != nil {
 		c.redirect(p+".redirect", r, *r.Redirect)
 	}
-	if r.Respond != nil && (r.Respond.Status == 204 || r.Respond.Status == 205 || r.Respond.Status == 304) && r.Respond.Body != "" {
-		c.add(p+".respond.body", "cannot stand beside status %d, which has none (RFC 9110 15)", r.Respond.Status)
-	}
-	if r.Respond != nil && r.Respond.Body == "" && c.sure(p+".respond.body") {
-		c.useless(p+".respond", *r.Respond, "body only", "content_type")
-	}
-	if r.Respond != nil && r.Respond.Close {
-		c.useless(p+".respond", *r.Respond, "a response only", "content_type", "body", "headers")
+	c.respond(p+".respond", r.Respond)
+	for i, n := range r.Needs {
+		at := element(p+".needs", i)
+		c.alone(at, &n, "spare_pool", "respond")
+		c.respond(at+".respond", n.Respond)
+		if !forwards {
+			c.useless(at, n, "pool or split only", "spare_pool")
+		}
 	}
 	if r.Rewrite != nil && forwards {
 		c.rewrite(p+".rewrite", r, *r.Rewrite)
@@ -82,6 +82,22 @@ func (c *checker) route(p string, r Route) {
 	c.texts(p, r)
 	if r.Variables && r.Redirect == nil && r.Respond == nil && r.Rewrite == nil {
 		c.useless(p, &r, "redirect, respond or rewrite only", "variables")
+	}
+}
+
+// respond checks a fixed response. r may be nil.
+func (c *checker) respond(p string, r *Respond) {
+	if r == nil {
+		return
+	}
+	if (r.Status == 204 || r.Status == 205 || r.Status == 304) && r.Body != "" {
+		c.add(p+".body", "cannot stand beside status %d, which has none (RFC 9110 15)", r.Status)
+	}
+	if r.Body == "" && c.sure(p+".body") {
+		c.useless(p, *r, "body only", "content_type")
+	}
+	if r.Close {
+		c.useless(p, *r, "a response only", "content_type", "body", "headers")
 	}
 }
 

@@ -192,9 +192,13 @@ func (x *exchange) forward() {
 
 // target is the pool for the request in view; nil: there is none.
 func (x *exchange) target() *pool.Pool {
-	switch r := x.rule; {
-	case r == nil:
+	r := x.rule
+	if r == nil {
 		return x.site.Pool
+	}
+	switch spare := r.Spare(); {
+	case spare != nil:
+		return spare
 	case r.Split != nil:
 		if bound := x.bond.among(x, r.Targets); bound != nil {
 			return bound

@@ -81,6 +81,10 @@ func NewRehearser(node, name string, of *site.Site) *Rehearser {
 		for _, p := range rule.Targets {
 			own.Targets = append(own.Targets, twin(p))
 		}
+		for _, s := range rule.Spares {
+			s.Pool = twin(s.Pool)
+			own.Spares = append(own.Spares, s)
+		}
 		r.at.Rules[i] = own
 	}
 	r.l = listener.New(name, r.at)

@@ -2,6 +2,7 @@ package site
 
 import (
 	"bytes"
+	"regexp"
 	"slices"
 	"time"
 
@@ -22,17 +23,21 @@ type FirstRule struct {
 
 // Sign is how a kind of client begins. One of its conditions has to match.
 type Sign struct {
-	HTTP                bool     // any request line
-	Paths, PathPrefixes [][]byte // of the request line, as it was sent
-	Fields              []Field  // the request has all of them
-	IgnoreCase          bool     // of Paths, PathPrefixes and the values of Fields
+	HTTP                bool           // any request line
+	Paths, PathPrefixes [][]byte       // of the request line, as it was sent
+	PathRegex           *regexp.Regexp // likewise; nil: none
+	Fields              []Field        // the request has all of them
+	IgnoreCase          bool           // of Paths, PathPrefixes and the values of Fields
 	Bytes               [][]byte
 	Offset              int      // of Bytes
 	Protocols           []string // one was agreed on by ALPN
 }
 
 // Field is a header field, with one of the values that it lists (RFC 9110 section 5.6.1).
-type Field struct{ Name, Value []byte }
+type Field struct {
+	Name, Value []byte
+	Regex       *regexp.Regexp // in place of Value; nil: none
+}
 
 // Find returns the pool of the first rule that matches said, or nil. sure is false if further bytes could
 // change that. last says that none will come. protocol is the one agreed on in TLS, if any.
@@ -44,7 +49,7 @@ func (f *FirstBytes) Find(protocol string, said []byte, last bool) (p *pool.Pool
 		if target != nil && r.takes(path) || slices.Contains(r.Protocols, protocol) {
 			return r.Pool, true
 		}
-		more := undecided && (r.HTTP || len(r.Paths)+len(r.PathPrefixes)+len(r.Fields) > 0)
+		more := undecided && (r.HTTP || r.PathRegex != nil || len(r.Paths)+len(r.PathPrefixes)+len(r.Fields) > 0)
 		if target != nil && len(r.Fields) > 0 {
 			found, ended := r.hasFields(said)
 			if found {
@@ -68,7 +73,8 @@ func (f *FirstBytes) Find(protocol string, said []byte, last bool) (p *pool.Pool
 
 // takes reports whether a request for a path shows the sign.
 func (s *Sign) takes(path []byte) bool {
-	return s.HTTP || slices.ContainsFunc(s.Paths, func(p []byte) bool { return s.same(path, p) }) ||
+	return s.HTTP || s.PathRegex != nil && path != nil && s.PathRegex.Match(path) ||
+		slices.ContainsFunc(s.Paths, func(p []byte) bool { return s.same(path, p) }) ||
 		slices.ContainsFunc(s.PathPrefixes, func(p []byte) bool { return s.same(path[:min(len(p), len(path))], p) })
 }
 
@@ -100,7 +106,7 @@ func (s *Sign) hasField(lines []byte, f Field) bool {
 			continue
 		}
 		for value := range bytes.SplitSeq(values, []byte(",")) {
-			if s.same(bytes.Trim(value, " \t\r\n"), f.Value) {
+			if value = bytes.Trim(value, " \t\r\n"); f.Regex == nil && s.same(value, f.Value) || f.Regex != nil && f.Regex.Match(value) {
 				return true
 			}
 		}

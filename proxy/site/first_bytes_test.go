@@ -1,6 +1,7 @@
 package site
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,7 +15,8 @@ func TestFirstBytesWaitUntilTheChoiceIsSure(t *testing.T) {
 	f := FirstBytes{Rules: []FirstRule{
 		{Sign{PathPrefixes: [][]byte{[]byte("/disk")}}, files},
 		{Sign{Bytes: [][]byte{{0x38, 1}}, Offset: 2}, tunnel},
-		{Sign{Fields: []Field{{[]byte("connection"), []byte("upgrade")}, {[]byte("Upgrade"), []byte("ssh")}}, IgnoreCase: true}, tunnel},
+		{Sign{Fields: []Field{{Name: []byte("connection"), Value: []byte("upgrade")}, {Name: []byte("Upgrade"), Value: []byte("ssh")}}, IgnoreCase: true}, tunnel},
+		{Sign{PathRegex: regexp.MustCompile(`\.iso$`), Fields: []Field{{Name: []byte("Host"), Regex: regexp.MustCompile(`^dl\.`)}}}, files},
 		{Sign{HTTP: true}, web},
 	}}
 	f.Rules = slices.Insert(f.Rules, 0, FirstRule{Sign{Protocols: []string{"h2"}}, files})
@@ -28,6 +30,8 @@ func TestFirstBytesWaitUntilTheChoiceIsSure(t *testing.T) {
 	}{
 		{"a path", "PROPFIND /disk/a HTTP/1.1\r\n", files, true},
 		{"a path in the query", "GET http://a?/disk HTTP/1.1\r\n\r\n", web, true},
+		{"a regex for the path", "GET /a.iso?b HTTP/1.1\r\n\r\n", files, true},
+		{"a regex for a field", "GET / HTTP/1.1\r\nhost: dl.example\r\n\r\n", files, true},
 		{"HTTP/2", "PRI * HTTP/2.0\r\n\r\n", web, true},
 		{"two fields", "GET / HTTP/1.1\r\nupgrade:SSH\r\nConnection: keep-alive, Upgrade \r\n\r\n", tunnel, true},
 		{"one of them in the body", "PUT / HTTP/1.1\nUpgrade: ssh\n\nConnection: upgrade\r\n\r\n", web, true},

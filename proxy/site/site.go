@@ -172,7 +172,26 @@ type Rule struct {
 
 	Targets []*pool.Pool // none, one, or as many as Split has weights
 	Split   *route.Split // nil: at most one target
+	Spares  []Spare      // the first one that is called for takes the place of Targets
 	Mirror  *Mirror
+}
+
+// Spare is a pool that gets the requests of a rule while fewer than Least servers of Needed work.
+type Spare struct {
+	Needed *pool.Pool
+	Least  int
+	Below  bool // The rule is for that time itself, and the pool gets its requests otherwise.
+	Pool   *pool.Pool
+}
+
+// Spare returns the pool that takes the place of the rule's targets now, or nil.
+func (r *Rule) Spare() *pool.Pool {
+	for _, s := range r.Spares {
+		if (s.Needed.Working() < s.Least) != s.Below {
+			return s.Pool
+		}
+	}
+	return nil
 }
 
 // Mirror sends copies of requests to another pool and discards its answers.

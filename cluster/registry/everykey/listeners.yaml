@@ -95,6 +95,7 @@ listeners:
         - {paths: [/mqtt], path_prefixes: [/ws/], ignore_case: true, pool: plain}
         - {hex: ["4d515454"], offset: 4, pool: plain}
         - {headers: {Upgrade: websocket}, alpn: [mqtt], pool: plain}
+        - {path_regex: '.*\.js', header_regexes: {Host: 'static\..*'}, pool: plain}
         - {http: true, pool: plain}
   - {name: dns-udp, vip: web, port: 53, protocol: udp, pool: plain, timeouts: {idle: 10s}, access_log: true}
   - {name: syslog, vip: web, port: 514, protocol: tcp, pool: syslog, dataplane: kernel, forward: {mode: tunnel, server_down: reset, max_opening: 5000}}

@@ -6,6 +6,13 @@
     routes:
       - {name: shop, path: /shop, pool: app, cache: {max_size: 268435456, max_object: 1048576, default_ttl: 10s, needs_validator: true, max_ttl: 5m}}
       - {name: ready, path: /ready, query_regex: "deep(&.*)?", respond: {status: 200}, needs: [{pool: app, servers: 2}]}
+      - name: cart
+        path: /cart
+        pool: app
+        needs:
+          - {pool: app, servers: 2, spare_pool: plain}
+          - {pool: plain, respond: {status: 503, content_type: text/html, body: "<p>Back soon.</p>", headers: {Retry-After: "60"}}}
+      - {name: feed, path: /feed, pool: app, needs: [{pool: plain, below: true, respond: {status: 503, close: true}}]}
       - name: moved
         path: /blog
         pool: app

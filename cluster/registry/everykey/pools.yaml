@@ -71,3 +71,8 @@ pools:
     servers: [{name: a, address: 10.0.1.41:5060}]
   - name: syslog
     servers: [{name: a, address: 10.0.1.40:514}]
+  - name: albums
+    balance: uri_hash
+    hash: {ignore_query: true, segments: 2, length: 64}
+    servers:
+      - {name: albums-1, address: 10.0.9.10:8080}

@@ -308,6 +308,7 @@ listeners:
         - {paths: [/mqtt], path_prefixes: [/ws/], ignore_case: true, pool: plain}
         - {hex: ["4d515454"], offset: 4, pool: plain}
         - {headers: {Upgrade: websocket}, alpn: [mqtt], pool: plain}
+        - {path_regex: ".*\\.js", header_regexes: {Host: "static\\..*"}, pool: plain}
         - {http: true, pool: plain}
     tls: {certificates: [www], alpn: [mqtt]}
   - name: dns-udp
@@ -454,6 +455,14 @@ listeners:
         pool: app
         cache: {max_size: 268435456, max_object: 1048576, default_ttl: 10s, needs_validator: true, max_ttl: 5m}
       - {name: ready, path: /ready, query_regex: "deep(&.*)?", respond: {status: 200}, needs: [{pool: app, servers: 2}]}
+      - name: cart
+        path: /cart
+        pool: app
+        needs:
+          - {pool: app, servers: 2, spare_pool: plain}
+          - pool: plain
+            respond: {status: 503, content_type: text/html, body: "<p>Back soon.</p>", headers: {Retry-After: "60"}}
+      - {name: feed, path: /feed, pool: app, needs: [{pool: plain, below: true, respond: {status: 503, close: true}}]}
       - name: moved
         path: /blog
         pool: app
@@ -619,6 +628,11 @@ pools:
     balance: round_robin
     servers:
       - {name: a, address: "10.0.1.40:514", weight: 1}
+  - name: albums
+    balance: uri_hash
+    hash: {ignore_query: true, segments: 2, length: 64}
+    servers:
+      - {name: albums-1, address: "10.0.9.10:8080", weight: 1}
   - name: patroni
     balance: round_robin
     health_check:

@@ -21,6 +21,7 @@ const (
 	URIHash    Algorithm = "uri_hash"    // Maglev over the path and query
 	HeaderHash Algorithm = "header_hash" // Maglev over a field's value; without the field, the client's address
 	CookieHash Algorithm = "cookie_hash" // Maglev over a cookie's value; without the cookie, the client's address
+	QueryHash  Algorithm = "query_hash"  // Maglev over a parameter's value; without the parameter, the client's address
 	RandomTwo  Algorithm = "random"      // the less loaded of two random servers
 	Latency    Algorithm = "latency"     // the faster of two random servers, by peak EWMA of latency
 )
@@ -28,8 +29,10 @@ const (
 // Config has the balancing settings of a pool.
 type Config struct {
 	Algorithm Algorithm
-	// HashName is the field or cookie to hash; HeaderHash and CookieHash only.
+	// HashName is the field, cookie or parameter to hash; HeaderHash, CookieHash and QueryHash only.
 	HashName string
+	// HashPart is what URIHash takes of the target.
+	HashPart Part
 	// HashBound limits a server's load with the hash algorithms. It is a factor,
 	// 1.01 to 10, of the server's fair share of the requests in flight on this node.
 	// Further requests go to the next server of the hash. 0 means no limit, so that
@@ -41,6 +44,13 @@ type Config struct {
 	// LatencyDecay is the time constant by which slow answers are forgotten;
 	// Latency only. 0: 10 s.
 	LatencyDecay time.Duration
+}
+
+// Part is the beginning of a target. The zero value is all of it, and any other one is without the query.
+type Part struct {
+	NoQuery  bool
+	Segments int // of the path; 0: all
+	Length   int // of the path in bytes; 0: all
 }
 
 const defaultLatencyDecay = 10 * time.Second

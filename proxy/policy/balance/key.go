@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/proxy/policy"
+	"github.com/pharos-lb/pharos/proxy/policy/route"
 )
 
 // seed makes the hashes specific to Pharos. It is not secret. If an attacker
@@ -16,12 +17,13 @@ const seed = 0x706861726f732d31
 // always returns 0.
 type Keyer struct {
 	by   Algorithm
-	name string // name of the field in lower case, or of the cookie
+	name string // name of the field in lower case, or of the cookie or parameter
+	part Part
 }
 
 // NewKeyer returns the Keyer for a pool's configuration.
 func NewKeyer(c Config) Keyer {
-	k := Keyer{by: c.Algorithm, name: c.HashName}
+	k := Keyer{by: c.Algorithm, name: c.HashName, part: c.HashPart}
 	if k.by == HeaderHash {
 		k.name = strings.ToLower(k.name)
 	}
@@ -29,12 +31,15 @@ func NewKeyer(c Config) Keyer {
 }
 
 // Key returns the key of a request for [Picker.Pick], or 0 if the algorithm
-// does not hash. If the field or cookie is missing, the key is that of the
+// does not hash. If the field, cookie or parameter is missing, the key is that of the
 // client's address. Otherwise, all such requests would go to the same server
 // and overload it. An empty value counts as present. Key does not allocate.
 func (k Keyer) Key(r policy.Request) uint64 {
 	switch k.by {
 	case URIHash:
+		if k.part != (Part{}) {
+			return hash64(seed, k.part.of(r.Path()))
+		}
 		h := hash64(seed, r.Path())
 		if q := r.Query(); len(q) > 0 {
 			h = hash64(h, q)
@@ -48,11 +53,32 @@ func (k Keyer) Key(r policy.Request) uint64 {
 		if v, ok := r.Cookie(k.name); ok {
 			return hash64(seed, v)
 		}
+	case QueryHash:
+		if v, ok := route.Parameter(r.Query(), k.name); ok {
+			return hash64(seed, v)
+		}
 	case SourceHash:
 	default:
 		return 0
 	}
 	return AddrKey(r.Client())
+}
+
+// of returns the part of a path.
+func (p Part) of(path []byte) []byte {
+	if p.Length > 0 {
+		path = path[:min(len(path), p.Length)]
+	}
+	slashes := 0
+	for i := 0; i < len(path) && p.Segments > 0; i++ {
+		if path[i] != '/' {
+			continue
+		}
+		if slashes++; slashes > p.Segments {
+			return path[:i]
+		}
+	}
+	return path
 }
 
 // AddrKey returns the key of a client's address. All hash algorithms use it for

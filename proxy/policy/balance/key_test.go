@@ -2,6 +2,7 @@ package balance
 
 import (
 	"net/netip"
+	"strings"
 	"testing"
 
 	"github.com/pharos-lb/pharos/proxy/policy"
@@ -141,6 +142,34 @@ func TestIdentityTellsServersApart(t *testing.T) {
 				t.Errorf("%q at %s has the identity of %s", name, address, other)
 			}
 			seen[id] = name + " at " + address
+		}
+	}
+}
+
+func TestKeyIsOfAPartOfTheTarget(t *testing.T) {
+	uri := func(p Part) Config { return Config{Algorithm: URIHash, HashPart: p} }
+	user := Config{Algorithm: QueryHash, HashName: "user"}
+	for _, tt := range []struct {
+		config Config
+		a, b   string
+		same   bool
+	}{
+		{uri(Part{NoQuery: true}), "/a?1", "/a?2", true},
+		{uri(Part{NoQuery: true}), "/a", "/b", false},
+		{uri(Part{Segments: 2}), "/a/b/c", "/a/b?d", true},
+		{uri(Part{Segments: 2}), "/a/b/c", "/a/bb/c", false},
+		{uri(Part{Length: 3}), "/abc", "/ab/d", true},
+		{uri(Part{Length: 3}), "/abc", "/a", false},
+		{user, "/a?x=1&user=7", "/b?user=7", true},
+		{user, "/a?user=7", "/a?user=8", false},
+		{user, "/a?superuser=7", "/b", true},
+	} {
+		key := func(target string) uint64 {
+			path, query, _ := strings.Cut(target, "?")
+			return NewKeyer(tt.config).Key(&request{path: text(path), query: text(query), client: netip.MustParseAddr("192.0.2.1")})
+		}
+		if same := key(tt.a) == key(tt.b); same != tt.same {
+			t.Errorf("%+v: %s and %s have the same key: %t", tt.config, tt.a, tt.b, same)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func NewRandom(c Config, members []Member, previous Picker, random func() uint64
 	switch c.Algorithm {
 	case LeastConn:
 		p = newLeastConn(members, random)
-	case SourceHash, URIHash, HeaderHash, CookieHash:
+	case SourceHash, URIHash, HeaderHash, CookieHash, QueryHash:
 		old, _ := previous.(*hashed)
 		p = newHashed(c.HashBound, members, old)
 	case RandomTwo:

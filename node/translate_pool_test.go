@@ -1,0 +1,23 @@
+package node
+
+import (
+	"testing"
+
+	"github.com/pharos-lb/pharos/cluster/registry"
+	"github.com/pharos-lb/pharos/proxy/policy/balance"
+)
+
+func TestAPoolHashesWhatItsDocumentSays(t *testing.T) {
+	c := registry.Config{Pools: []registry.Pool{
+		{Balance: registry.BalanceURIHash, Hash: registry.Hash{IgnoreQuery: true, Segments: 2, Length: 9}},
+		{Balance: registry.BalanceQueryHash, Hash: registry.Hash{Name: "user"}},
+	}}.Effective()
+	for i, want := range []balance.Config{
+		{Algorithm: balance.URIHash, HashPart: balance.Part{NoQuery: true, Segments: 2, Length: 9}},
+		{Algorithm: balance.QueryHash, HashName: "user"},
+	} {
+		if got := proxyPool(c.Pools[i]).Balance; got.Algorithm != want.Algorithm || got.HashName != want.HashName || got.HashPart != want.HashPart {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	}
+}
