@@ -107,6 +107,28 @@ listen names
  use-server safe if { req.ssl_sni -m end .safe.example } !{ req.ssl_sni old.safe.example }
  server safe SAFE weight 0
  server secure SECURE
+frontend parts
+ bind :1015
+ tcp-request inspect-delay 20s
+ tcp-request content accept if HTTP
+ use_backend one if { path_end -i .css .js } || { hdr_beg(host) -i static. } || { hdr(X-Kind) a b }
+ default_backend two
+frontend mapped
+ bind :1016 ssl crt /etc/haproxy/certs/orchard.example.pem
+ use_backend %[ssl_fc_sni,lower,map(names.map)]
+ default_backend two
+frontend spared
+ bind :1017
+ use_backend out if { nbsrv(out) gt 0 }
+ default_backend one
+backend out
+ server s TWO disabled
+frontend guarded
+ mode http
+ bind :1018
+ tcp-request inspect-delay 20s
+ tcp-request content reject if { path_beg /admin }
+ default_backend site
 frontend silent
  bind :1008
  tcp-request inspect-delay 50ms
@@ -177,6 +199,7 @@ func bothRun(t *testing.T, s *sandbox.Sandbox, text string, last uint16) (vip ne
 	t.Helper()
 	inFolder(t, t.TempDir())
 	write(t, "haproxy.cfg", text)
+	write(t, "names.map", "one.example one\n")
 	config, entries := converted(t, convert.Source{Name: "haproxy.cfg", Text: []byte(text)})
 	for _, e := range entries {
 		if e.Outcome == convert.Lost {
@@ -272,6 +295,15 @@ func TestFirstBytesChooseAsInHAProxy(t *testing.T) {
 		{port: 1014, name: "a.safe.example", says: "\n", want: "safe"},
 		{port: 1014, name: "old.safe.example", says: "\n", want: "secure"},
 		{port: 1014, name: "a.example", says: "\n", want: "secure"},
+		{port: 1015, says: get("/a.JS?b"), want: "one"},
+		{port: 1015, says: get("/a?b.js"), want: "two"},
+		{port: 1015, says: strings.Replace(get("/"), "a.example", "Static.example", 1), want: "one"},
+		{port: 1015, says: strings.Replace(get("/"), "Host", "X-Kind: c, b\r\nHost", 1), want: "one"},
+		{port: 1016, name: "one.example", says: "\n", want: "one"},
+		{port: 1016, name: "a.example", says: "\n", want: "two"},
+		{port: 1017, says: "\n", want: "one"},
+		{port: 1018, says: get("/admin/a")},
+		{port: 1018, says: get("/a"), want: "site"},
 		{port: 1008, want: "greeter"},
 	} {
 		for address, header := range map[string]string{

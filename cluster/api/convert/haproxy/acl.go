@@ -141,8 +141,8 @@ func (c *converter) named(s *section, name string, depth int) (*formula, error) 
 	if c.conditions[s.head] == nil {
 		c.conditions[s.head] = map[string]*formula{}
 	}
-	if !slices.ContainsFunc(lines, func(d *directive.Directive) bool { return strings.HasPrefix(d.Arg(2), "var(") }) {
-		c.conditions[s.head][key] = f // What a variable stands for depends on the rule that asks.
+	if !slices.ContainsFunc(lines, func(d *directive.Directive) bool { return strings.HasPrefix(d.Arg(2), "var(") }) && !mentions(f, chance) {
+		c.conditions[s.head][key] = f // What a variable stands for depends on the rule that asks, and each rule draws its own number.
 	}
 	return f, nil
 }
@@ -180,6 +180,17 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 	with, err := c.comparison(words[1:])
 	if err != nil {
 		return nil, err
+	}
+	switch {
+	case with.listed && len(with.values) == 0 && with.way != "found" && with.way != "bool":
+		return &formula{op: never}, nil
+	case len(all) > 1 || c.responding:
+	case all[0].name == "rand" && (with.way == "" || with.way == "int"):
+		return c.ofChance(all[0].args, with.values)
+	case all[0].name == "srv_is_up" && (with.way == "" || with.way == "bool"):
+		return c.ofServer(s, all[0].args, with.values)
+	case all[0].name == "ssl_c_s_dn":
+		return ofSubject(all[0].args, with)
 	}
 	if value, fixed := constant(all); fixed {
 		return with.decide(all[0].name, value)
@@ -301,15 +312,7 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 	case over:
 		return c.exceeds(s, e, values)
 	case down:
-		if c.monitoring {
-			return fewerThan(e.name, values)
-		}
-		if number := strings.Join(values, " "); number == "lt 1" || number == "eq 0" || number == "0" || number == "le 0" {
-			return newAtom(atom{on: down, name: e.name}), nil
-		} else if number == "gt 0" || number == "ge 1" {
-			return negate(newAtom(atom{on: down, name: e.name})), nil
-		}
-		return nil, unable("Pharos sends requests to backups if no other server works, and not below a certain number")
+		return c.ofServers(e.name, values)
 	case port, ownPort:
 		return numbers(e.on, values)
 	case client, destination:
@@ -449,6 +452,9 @@ func splitBase(texts []text) (*formula, error) {
 	for _, t := range texts {
 		name, rest, found := strings.Cut(t.text, "/")
 		switch {
+		case t.how == contain && !found && name != "" && !strings.ContainsAny(name, ":%"):
+			any = append(any, newAtom(atom{on: host, texts: []text{{contain, strings.ToLower(name), false}}}), newAtom(atom{on: path, texts: []text{t}}))
+			continue
 		case t.how != equal && t.how != begin || name == "":
 			return nil, unable("a route has conditions on the host and on the path, and not on both as one text")
 		case !found && t.how == equal:

@@ -101,7 +101,7 @@ func (c *converter) refuse(s *section, l *convert.Listener, line *directive.Dire
 			return respond(label, page).answer(b, r)
 		}
 	}
-	if name == "deny" && len(args) == 0 {
+	if name == "deny" && (len(args) == 0 || len(args) == 2 && args[1] == "403") {
 		if rules := c.askCertificate(line, when, does); rules != nil {
 			return rules, nil
 		}
@@ -148,7 +148,7 @@ func (c *converter) content(s *section, args []string, r *registry.Respond, form
 				}
 			}
 		case "errorfile":
-			page, err := c.page(value)
+			page, err := c.page(value, nil)
 			if err != nil {
 				return unable(err.Error())
 			}

@@ -52,6 +52,7 @@ type builder struct {
 	deepest int                  // how deep they may be
 	full    *directive.Directive // the line at which there were too many routes; nil: there are not
 	kept    []kept
+	held    *[]pending         // takes the routes in place of the listener; see supposing
 	reached []*section         // the backends whose servers get requests
 	leading map[*section][]int // the routes that lead to each of these
 }
@@ -75,7 +76,7 @@ func (b *builder) known(a *atom) truth {
 		holds = b.bind.tls
 	case asks, talks:
 		holds = true
-	case certified, mayCertify:
+	case certified, mayCertify, asksCertificate, certifiedAs:
 		return b.knownOfCertificates(a)
 	case hello, others:
 	case user:
@@ -143,7 +144,14 @@ func (b *builder) run(rules []*rule) {
 			b.changes = append(b.changes, r)
 			i++
 		default:
-			if a := when.inverted(b.known); a != nil {
+			a := when.inverted(b.known)
+			if circumstance := when.openAtom(b.known, true); circumstance != nil {
+				if a = when.openAtom(b.known, false); a == nil {
+					b.either(rules[i:], circumstance)
+					return
+				}
+			}
+			if a != nil {
 				b.apart(rules[i:], []*atom{a})
 				b.assumed[a.key] = false
 				denied = append(denied, a.key)
@@ -272,32 +280,63 @@ func (b *builder) rewritten(r *rule, changes *changes, w *rewriting) bool {
 
 // add adds a route that ends with a rule, unless no request can reach it.
 func (b *builder) add(route registry.Route, r *rule, changes *changes, path string) {
-	if len(b.l.Routes) >= maxRoutes {
+	if len(b.l.Routes) >= maxRoutes || b.held != nil && len(*b.held) >= maxRoutes {
 		b.full = r.line
 		return
 	}
-	asked := route // The order of conditions makes no difference to which requests meet them.
-	asked.Headers, asked.Cookies, asked.Query = inOrder(route.Headers), inOrder(route.Cookies), inOrder(route.Query)
-	if !b.reach.Add(&asked) {
+	if !b.reaches(&route) {
 		return
 	}
-	route.Hosts = asked.Hosts
-	if to := r.does.servers; r.does.pool {
-		if b.leading[to] == nil {
-			b.reached = append(b.reached, to)
-		}
-		b.leading[to] = append(b.leading[to], len(b.l.Routes))
+	p := pending{name: r.does.answer(b, &route), lines: []*directive.Directive{r.line}}
+	if r.does.pool {
+		p.servers = []*section{r.does.servers}
 	}
-	name := r.does.answer(b, &route)
 	if r.does.moves != nil {
 		moveTo(&route, path)
 	}
 	changes.apply(&route, path)
-	route.Name = b.name(name)
-	b.l.Routes = append(b.l.Routes, route)
-	b.kept = append(b.kept, kept{r.line, len(b.l.Routes) - 1})
-	for _, change := range b.changes {
-		b.kept = append(b.kept, kept{change.line, len(b.l.Routes) - 1})
+	if !changes.placed {
+		for _, change := range b.changes {
+			p.lines = append(p.lines, change.line)
+		}
+		changes.placed = true
+	}
+	p.route = route
+	b.keep(p)
+}
+
+// reaches reports whether a request can reach the next route, and takes the hosts out of it that earlier ones have.
+func (b *builder) reaches(route *registry.Route) bool {
+	sorted := *route // The order of conditions makes no difference to which requests meet them.
+	sorted.Headers, sorted.Cookies, sorted.Query = inOrder(route.Headers), inOrder(route.Cookies), inOrder(route.Query)
+	reached := b.reach.Add(&sorted)
+	route.Hosts = sorted.Hosts
+	return reached
+}
+
+// keep makes a route the next one.
+func (b *builder) keep(p pending) {
+	if b.held != nil {
+		*b.held = append(*b.held, p)
+		return
+	}
+	at := len(b.l.Routes)
+	if at >= maxRoutes {
+		b.full = p.lines[0]
+		return
+	}
+	for i, to := range p.servers {
+		if _, known := b.leading[to]; !known {
+			b.reached, b.leading[to] = append(b.reached, to), nil
+		}
+		if i == 0 {
+			b.leading[to] = append(b.leading[to], at)
+		}
+	}
+	p.route.Name = b.name(p.name)
+	b.l.Routes = append(b.l.Routes, p.route)
+	for _, line := range p.lines {
+		b.kept = append(b.kept, kept{line, at})
 	}
 }
 

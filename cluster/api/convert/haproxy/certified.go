@@ -1,6 +1,8 @@
 package haproxy
 
 import (
+	"cmp"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -14,13 +16,69 @@ import (
 const (
 	certified  subject = "ssl_c_used"      // The client has shown a certificate.
 	mayCertify subject = "verify optional" // The listener leaves that to the client.
+
+	asksCertificate subject = "verify"     // The listener asks clients for one, whether or not they may refuse.
+	certifiedAs     subject = "ssl_c_s_dn" // The part name of its subject, cn or o, is like one of texts, in which * stands for any text.
 )
+
+// ofSubject makes a condition on the common name or the organization in the client's certificate.
+func ofSubject(args []string, with comparison) (*formula, error) {
+	const other = unable("auth.certificate of a route compares the common name or the organization with texts in their own case, in which * stands for any text")
+	how, known := suffixes[cmp.Or(with.way, "str")]
+	a := atom{on: certifiedAs, name: strings.ToLower(strings.Join(args, ","))}
+	if !known || a.name != "cn" && a.name != "o" || len(with.values) == 0 {
+		return nil, other
+	}
+	for _, v := range with.values {
+		t := text{how, v, with.fold}
+		if reason := notRegex(t); reason != "" {
+			return nil, unable(reason)
+		}
+		t = plainer(t)
+		pattern := map[bool]string{true: "*"}[t.how == end || t.how == contain] + t.text + map[bool]string{true: "*"}[t.how == begin || t.how == contain]
+		if t.fold || t.how > contain || t.text == "" || strings.Contains(t.text, "*") || registry.Unfit("header_value", pattern) != "" {
+			return nil, other
+		}
+		a.texts = append(a.texts, text{text: pattern})
+	}
+	return newAtom(a), nil
+}
+
+// askSubject returns the rules for a deny that spares only the clients with certain certificates, or nil.
+func askSubject(line *directive.Directive, when *formula, deny action) []*rule {
+	shown, _ := when.with(certified, yes)
+	with, found := shown.with(certifiedAs, yes)
+	another, _ := shown.with(certifiedAs, no)
+	without, _ := when.with(certified, no)
+	without, _ = without.with(certifiedAs, no)
+	if len(found) != 1 || with.op != never || !reflect.DeepEqual(another, without) || len(found[0].texts) > 1000 {
+		return nil
+	}
+	asks := newAtom(atom{on: asksCertificate})
+	return []*rule{
+		{line: line, when: join(and, negate(asks), without), does: deny},
+		{line: line, when: join(and, asks, without), does: action{change: func(changes *changes) error {
+			to := &changes.subject.CommonNames
+			if found[0].name == "o" {
+				to = &changes.subject.Organizations
+			}
+			if *to != nil {
+				return unable("a route has one list of the names that certificates may have, which is that of an earlier rule")
+			}
+			for _, t := range found[0].texts {
+				*to = append(*to, t.text)
+			}
+			changes.certified, *to = line, distinct(*to)
+			return nil
+		}}},
+	}
+}
 
 // testCertificate reads a condition on the client's certificate. It returns nil for others.
 func (c *converter) testCertificate(words []string) (*formula, error) {
 	var holds *formula
 	switch strings.Join(words, " ") {
-	case "ssl_c_used", "ssl_c_used -m bool", "ssl_fc_has_crt", "ssl_fc_has_crt -m bool":
+	case "ssl_c_used", "ssl_c_used 1", "ssl_c_used -m bool", "ssl_fc_has_crt", "ssl_fc_has_crt -m bool":
 		holds = newAtom(atom{on: certified})
 	case "ssl_c_verify 0", "ssl_c_verify eq 0", "ssl_c_verify -m int 0":
 		holds = newAtom(atom{on: secure}) // A certificate with a fault ends the handshake.
@@ -37,14 +95,14 @@ func (c *converter) testCertificate(words []string) (*formula, error) {
 	return holds, nil
 }
 
-// knownOfCertificates returns what the listener says of both subjects.
+// knownOfCertificates returns what the listener says of these subjects.
 func (b *builder) knownOfCertificates(a *atom) truth {
 	optional := b.l.TLS != nil && b.l.TLS.ClientAuth == registry.ClientAuthOptional
 	required := b.l.TLS != nil && b.l.TLS.ClientAuth == registry.ClientAuthRequire
-	if _, denied := b.assumed[a.key]; a.on == certified && optional && !denied {
+	if _, denied := b.assumed[a.key]; !denied && (a.on == certified && optional || a.on == certifiedAs && (optional || required)) {
 		return open
 	}
-	if a.on == certified && required || a.on == mayCertify && optional {
+	if a.on == certified && required || a.on == mayCertify && optional || a.on == asksCertificate && (optional || required) {
 		return yes
 	}
 	return no
@@ -53,6 +111,9 @@ func (b *builder) knownOfCertificates(a *atom) truth {
 // askCertificate returns the rules for a deny whose condition holds only for clients without a certificate, or nil.
 // Where clients have the choice, the routes ask for one. Other listeners know the answer.
 func (c *converter) askCertificate(line *directive.Directive, when *formula, deny action) []*rule {
+	if mentions(when, certifiedAs) {
+		return askSubject(line, when, deny)
+	}
 	if with, found := when.with(certified, yes); len(found) == 0 || with.op != never {
 		return nil
 	}
@@ -74,7 +135,8 @@ func (c *changes) askForCertificate(r *registry.Route) {
 	case r.Auth != nil:
 		c.c.account.Say(c.certified, convert.Lost, "these routes ask for a password, and not for a certificate as well")
 	default:
-		r.Auth = &registry.Auth{Certificate: &registry.CertificateAuth{}}
+		subject := c.subject
+		r.Auth = &registry.Auth{Certificate: &subject}
 	}
 }
 

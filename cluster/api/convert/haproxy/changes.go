@@ -14,14 +14,17 @@ import (
 type changes struct {
 	c       *converter
 	builder *builder
+	placed  bool // A route has the comments of these rules.
 
 	request   header
 	responses []responseEdit // in their order
 	caching   caching
 	host      string
 	rewrites  []*rewriting
-	reverse   *directive.Directive // that corrects Location; nil: none does
-	certified *directive.Directive // that refuses clients without a certificate; nil: none does
+	reverse   *directive.Directive     // that corrects Location; nil: none does
+	certified *directive.Directive     // that refuses clients without a certificate; nil: none does
+	subject   registry.CertificateAuth // what their certificates must have
+	origin    string                   // that cors.lua allows; empty: none
 	titleCase bool
 	limits    []registry.RouteLimit
 	auth      *registry.Auth

@@ -39,35 +39,8 @@ func (c *converter) useBackend(s *section, line *directive.Directive, otherwise 
 		c.account.Say(line, convert.Lost, fmt.Sprintf("there is no backend %s in the file", name))
 		return nil
 	}
-	if _, dead := when.with(down, no); len(dead) > 0 {
-		c.spare(line, when, dead, to)
-		when, _ = when.with(down, no)
-		if when.op == never {
-			return nil
-		}
-	} else {
-		c.account.Say(line, convert.Converted, "")
-	}
+	c.account.Say(line, convert.Converted, "")
 	return []*rule{{line: line, when: when, does: action{to: to}}}
-}
-
-// spare makes the servers of a backend backups of another one, for which the first steps in when no
-// server works.
-func (c *converter) spare(line *directive.Directive, when *formula, dead []*atom, to *section) {
-	rest, _ := when.with(down, yes)
-	from := c.backend(dead[0].name)
-	if from == nil {
-		c.account.Say(line, convert.Lost, fmt.Sprintf("there is no backend %s in the file", dead[0].name))
-		return
-	}
-	own, _ := redirs(from)
-	spare, _ := redirs(to)
-	if rest.op != always || len(own)+len(spare) > 0 || len(dead) > 1 || !c.hasServers(to) {
-		c.account.Say(line, convert.Lost, "while no server of a pool works, its backups get the requests: write backup for them, or error_pages")
-		return
-	}
-	c.spares[from] = to
-	c.account.Say(line, convert.Converted, fmt.Sprintf("the servers of %s are backups of %s", to.name, from.name))
 }
 
 // chosen makes a rule for each backend that an expression can name: by a part of the request, or by a map.

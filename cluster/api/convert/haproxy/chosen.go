@@ -2,6 +2,7 @@ package haproxy
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
@@ -101,10 +102,16 @@ func (o *sorting) overlap(f, other *formula) bool {
 	})
 }
 
-// checkChosen reports the use-server in the backends of a frontend for bytes that sortByName has not converted.
-func (c *converter) checkChosen(s *section) {
+// checkChosen reports the use-server in the backends of a frontend for bytes that sortByName has not converted. given are
+// the frontend's rules.
+func (c *converter) checkChosen(s *section, given []dividing) {
+	mayLead := func(to *section) bool {
+		return s.last("default_backend", to.name) != nil || slices.ContainsFunc(given, func(r dividing) bool {
+			return r.to == to || r.to == nil && (r.line.Arg(1) == to.name || strings.Contains(r.line.Arg(1), "%"))
+		})
+	}
 	for _, to := range c.sections {
-		if to.last("use-server") == nil || to.http() || to != s && !leadsTo(s, to) {
+		if to.last("use-server") == nil || to.http() || to != s && !mayLead(to) {
 			continue
 		}
 		for _, line := range to.own {

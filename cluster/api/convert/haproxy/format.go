@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"encoding/base64"
 	"fmt"
 	"strings"
 
@@ -117,6 +118,11 @@ func (c *converter) value(s *section, expression string) (string, error) {
 	}
 	if value, fixed := constant(all); fixed {
 		return escape(value), nil
+	}
+	if last := len(all) - 1; last > 0 && all[last].name == "base64" && first.name == "str" {
+		if value, fixed := constant(all[:last]); fixed {
+			return base64.StdEncoding.EncodeToString([]byte(value)), nil
+		}
 	}
 	if first.name == "ssl_c_s_dn" && len(all) == 1 && len(first.args) == 1 && strings.EqualFold(first.args[0], "cn") {
 		return "${certificate.common_name}", nil

@@ -76,7 +76,7 @@ func (c *converter) serve(s *section, l *convert.Listener, b bind) bool {
 	}
 	c.bindTerms(l, b)
 	c.httpTimeouts(s, l)
-	c.sources(s, l)
+	c.sources(s, l, b)
 	l.Compress = c.compress(s)
 	l.Forwarded = s.last("option", "forwarded") != nil
 	c.routes(s, l, b)

@@ -145,7 +145,7 @@ func (c *converter) trust(s *section, l *convert.Listener, line *directive.Direc
 	}
 	name := ""
 	if len(args) == 1 {
-		_, name, _ = strings.Cut(strings.ToLower(args[0]), "hdr(")
+		_, name, _ = strings.Cut(strings.Replace(strings.ToLower(args[0]), "hdr_ip(", "hdr(", 1), "hdr(")
 		name, _, _ = strings.Cut(strings.TrimSuffix(name, ")"), ",")
 	}
 	note := "trusted_sources should have only the networks of the proxies in front"

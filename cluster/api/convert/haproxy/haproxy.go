@@ -61,6 +61,7 @@ type converter struct {
 	env      environment
 	unknowns map[*directive.Directive]error // why lines lack the value of a variable
 	webroots map[string]webroot             // by the name of the service
+	noCORS   error                          // why lua.cors has no counterpart; nil: it has one
 
 	certificateBase, authorityBase string
 	certificates                   map[string]string // names in the document, by file
@@ -105,6 +106,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) error {
 		}
 	}
 	c.findDispatches()
+	c.respell()
 	c.findWebroots()
 	c.implyHTTP()
 	c.findLinks()

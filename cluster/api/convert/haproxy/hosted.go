@@ -83,7 +83,7 @@ func (b *builder) poolOf(s *section) *convert.Pool {
 	if c.hosted[s][all[0]] == nil {
 		copied := *s
 		copied.host = all[0]
-		c.hosted[s][all[0]], c.spares[&copied], c.used[s] = &copied, c.spares[s], true
+		c.hosted[s][all[0]], c.used[s] = &copied, true
 	}
 	p := c.pool(c.hosted[s][all[0]], true, b.bind.port)
 	if line := b.namesHost(s); len(c.hosted[s]) > 1 && limitsServers(p) {

@@ -72,7 +72,7 @@ func failures(when *formula) (all []*formula) {
 	return all
 }
 
-// fewerThan makes a condition on nbsrv for monitor fail.
+// fewerThan makes a condition on nbsrv.
 func fewerThan(backend string, values []string) (*formula, error) {
 	if len(values) == 1 {
 		values = []string{"eq", values[0]}

@@ -21,8 +21,8 @@ import (
 const (
 	leading subject = "bytes"       // name has their offset, and the bytes in hexadecimal digits
 	offered subject = "alpn"        // the ClientHello offers the protocol name
-	agreed  subject = "ssl_fc_alpn" // the frontend has agreed with its client on the one protocol in texts
-	headed  subject = "first hdr"   // the first request has the field name with the one value in texts
+	agreed  subject = "ssl_fc_alpn" // the frontend has agreed with its client on one of the protocols in texts
+	headed  subject = "first hdr"   // the first request has the field name, with a value that meets one of texts
 )
 
 // opening reads a condition as condition does, but keeps the very bytes and protocols that it asks for.
@@ -36,7 +36,7 @@ func (c *converter) opening(s *section, words []string) ([]string, *formula, err
 	return rest, when, err
 }
 
-// exactly reads a test of bytes, of protocols or of whole values of a header field. It returns nil for other tests.
+// exactly reads a test of bytes, of protocols or of the values of a header field. It returns nil for other tests.
 func exactly(words []string) *formula {
 	all, values, way := calls(words[0]), words[1:], ""
 	fold := false
@@ -51,15 +51,22 @@ func exactly(words []string) *formula {
 	if len(all) > 1 || len(values) == 0 || strings.HasPrefix(values[0], "-") {
 		return nil
 	}
+	name, how, isText := all[0].name, equal, whole
+	if before, suffix, found := strings.Cut(name, "hdr_"); found && way == "" {
+		name, way = before+"hdr", suffix
+	}
+	if way != "" {
+		how, isText = suffixes[way]
+	}
 	var any []*formula
 	for _, v := range values {
 		var one *formula
-		switch name := all[0].name; {
+		switch {
 		case name == "ssl_fc_alpn" && whole:
 			one = newAtom(atom{on: agreed, texts: []text{{equal, v, fold}}})
-		case (name == "hdr" || name == "req.hdr") && whole && len(all[0].args) == 1 && registry.Unfit("token", all[0].args[0]) == "" &&
+		case (name == "hdr" || name == "req.hdr") && isText && notRegex(text{how: how, text: v}) == "" && len(all[0].args) == 1 && registry.Unfit("token", all[0].args[0]) == "" &&
 			v != "" && v == strings.TrimSpace(v) && !strings.ContainsAny(v, `,"`) && registry.Unfit("header_value", v) == "":
-			one = newAtom(atom{on: headed, name: all[0].args[0], texts: []text{{equal, v, fold}}})
+			one = newAtom(atom{on: headed, name: all[0].args[0], texts: []text{{how, v, fold}}})
 		case fold:
 		case name == "req.ssl_alpn" && whole && registry.Unfit("alpn", v) == "":
 			one = newAtom(atom{on: offered, name: v})
@@ -154,18 +161,27 @@ func signsOf(when *formula, protocols []string) (rules []registry.FirstBytesRule
 		case a.on == asks && a.name == "":
 			rules = append(rules, registry.FirstBytesRule{HTTP: true})
 		case a.on == agreed:
-			if some := slices.DeleteFunc(slices.Clone(protocols), func(p string) bool { return !a.texts[0].holds(p) }); len(some) > 0 {
+			if some := slices.DeleteFunc(slices.Clone(protocols), func(p string) bool {
+				return !slices.ContainsFunc(a.texts, func(t text) bool { return t.holds(p) })
+			}); len(some) > 0 {
 				rules = append(rules, registry.FirstBytesRule{ALPN: some})
 			}
 		case a.on == leading:
 			at, digits, _ := strings.Cut(a.name, " ")
 			offset, _ := strconv.Atoi(at) // bytesAt has written it
 			rules = append(rules, registry.FirstBytesRule{Offset: offset, Hex: []string{digits}})
+		case a.on == path && slices.ContainsFunc(a.texts, func(t text) bool { return t.how != equal && t.how != begin }):
+			for _, part := range parts(a.texts) {
+				if slices.ContainsFunc(part, func(t text) bool { return t.how < match && !simplePath.MatchString("/a"+t.text) }) {
+					return nil, false // The text was decoded, and the path of the first request is not.
+				}
+				rules = append(rules, registry.FirstBytesRule{PathRegex: regexOf(part, "")})
+			}
 		case a.on == path && len(a.texts) > 0:
 			for _, t := range a.texts {
 				r := registry.FirstBytesRule{IgnoreCase: t.fold}
 				switch {
-				case registry.Unfit("path", t.text) != "" || t.how != equal && t.how != begin:
+				case registry.Unfit("path", t.text) != "":
 					return nil, false
 				case t.how == equal:
 					r.Paths = []string{t.text}
@@ -190,16 +206,24 @@ func fieldsOf(when *formula) (r registry.FirstBytesRule, ok bool) {
 	if when.op == and {
 		parts = when.parts
 	}
-	r.Headers = map[string]string{}
-	for i, p := range parts {
+	for _, p := range parts {
 		if p.op != is || p.atom.on != headed {
 			return r, false
 		}
 		name, value := http.CanonicalHeaderKey(p.atom.name), p.atom.texts[0]
-		if r.Headers[name] != "" || i > 0 && r.IgnoreCase != value.fold {
+		to := &r.Headers
+		if len(p.atom.texts) > 1 || value.how != equal || len(r.Headers) > 0 && r.IgnoreCase != value.fold {
+			to, value.text = &r.HeaderRegexes, regexOf(p.atom.texts, "")
+		} else {
+			r.IgnoreCase = value.fold
+		}
+		if *to == nil {
+			*to = map[string]string{}
+		}
+		if (*to)[name] != "" || len(value.text) > 900 {
 			return r, false
 		}
-		r.Headers[name], r.IgnoreCase = value.text, value.fold
+		(*to)[name] = value.text
 	}
 	return r, len(parts) <= 16
 }
@@ -225,6 +249,9 @@ func exactNames(when *formula) []string {
 	return names
 }
 
+// shortWait is the time for a request that follows its connection at once. Clients that wait for the server hardly notice it.
+const shortWait = 100 * time.Millisecond
+
 // maxSigns is how many rules first_bytes can have.
 const maxSigns = 100
 
@@ -241,6 +268,7 @@ func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
 		to    *section
 		signs []registry.FirstBytesRule
 		names []string
+		races bool // It asks for the request, and no rule waits for that.
 	}
 	var choices []choice
 	var served []registry.ServerName
@@ -255,7 +283,8 @@ func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
 		if err != nil || len(words) == 0 || c.backend(words[0]) == nil {
 			return false
 		}
-		if rest, _ := when.with(agreed, no); wait == 0 && (rest.op != never || mentions(when, leading, headed, path, hello, asks, others, sni)) {
+		races := wait == 0 && mentions(when, path, headed) && when.onlyAbout(path, headed, asks)
+		if rest, _ := when.with(agreed, no); wait == 0 && !races && (rest.op != never || mentions(when, leading, headed, path, hello, asks, others, sni)) {
 			return false // only the protocol is known without waiting
 		}
 		to := c.onward(c.backend(words[0]))
@@ -287,7 +316,7 @@ func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
 		// others would have a listener read the requests for a backend that gets bytes.
 		needed = needed || mentions(when, path, headed, agreed) || mentions(when, asks) && !to.http()
 		unspoken = unspoken || mentions(when, agreed)
-		choices = append(choices, choice{line: line, to: to, signs: signs})
+		choices = append(choices, choice{line: line, to: to, signs: signs, races: races})
 	}
 	var rest *section
 	last := s.last("default_backend")
@@ -330,6 +359,10 @@ func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
 		note := ""
 		if one.to.http() && len(one.signs) > 0 {
 			note = "the first request chooses the pool for the connection, as in HAProxy, and its server gets all requests unchanged"
+		}
+		if one.races {
+			l.FirstBytes.Wait = shortWait
+			note = fmt.Sprintf("no rule waits for the request, so HAProxy finds this by chance alone: the listener waits up to %v, and the first request chooses the pool for the connection", shortWait)
 		}
 		c.account.Say(one.line, convert.Converted, note)
 		if len(one.names) > 0 {

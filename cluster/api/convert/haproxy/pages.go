@@ -31,14 +31,19 @@ func (c *converter) file(name string) (data []byte, found string, err error) {
 	return nil, name, err
 }
 
-// page reads an errorfile, which has a whole response: the status, header fields and a body.
-func (c *converter) page(name string) (*registry.ErrorPage, error) {
+// page reads an errorfile, which has a whole response: the status, header fields and a body. If the file may be a body alone,
+// line is the errorfile that says for which status.
+func (c *converter) page(name string, line *directive.Directive) (*registry.ErrorPage, error) {
 	data, _, err := c.file(name)
 	if err != nil {
 		return nil, err
 	}
 	data = bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n"))
 	page := &registry.ErrorPage{ContentType: "text/html"}
+	if line != nil && bytes.HasPrefix(bytes.TrimSpace(data), []byte("<")) {
+		c.account.Say(line, convert.Converted, "the file has no status line: HAProxy 1 sent it as it is and later ones refuse it, and here it is the body of a response with this status")
+		data = append(fmt.Appendf(nil, "HTTP/1.1 %d\n\n", statusOf(line)), data...)
+	}
 	head, body, found := bytes.Cut(data, []byte("\n\n"))
 	response, err := http.ReadResponse(bufio.NewReader(io.MultiReader(bytes.NewReader(head), strings.NewReader("\r\n\r\n"))), nil)
 	if !found || err != nil || response.StatusCode < 200 || response.StatusCode > 599 {
@@ -100,7 +105,7 @@ func (c *converter) pageLine(s *section, status int) *directive.Directive {
 // pageOf reads the page of a line. Its status is the one that clients get, which a file can choose.
 func (c *converter) pageOf(s *section, line *directive.Directive) (*registry.ErrorPage, error) {
 	if line.Words[0] == "errorfile" {
-		return c.page(line.Arg(2))
+		return c.page(line.Arg(2), line)
 	}
 	var r registry.Respond
 	err := c.content(s, line.Args(), &r, nil)

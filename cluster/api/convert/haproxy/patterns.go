@@ -1,7 +1,6 @@
 package haproxy
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 )
@@ -11,6 +10,7 @@ type comparison struct {
 	way    string // It is the word behind -m, or empty.
 	fold   bool
 	values []string // Those of files are among them.
+	listed bool     // It names a file, so that no values means that nothing matches.
 }
 
 // comparison reads the flags and the values of a condition.
@@ -40,7 +40,7 @@ func (c *converter) comparison(words []string) (with comparison, err error) {
 			if err != nil {
 				return with, unable(err.Error())
 			}
-			ofFiles = append(ofFiles, more...)
+			ofFiles, with.listed = append(ofFiles, more...), true
 		}
 		words = words[1:]
 	}
@@ -59,9 +59,6 @@ func (c *converter) patterns(name string) ([]string, error) {
 		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
 			all = append(all, line)
 		}
-	}
-	if len(all) == 0 {
-		return nil, fmt.Errorf("the file %s is empty", name)
 	}
 	return all, nil
 }

@@ -117,7 +117,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 	}
 	c.reconcile(common, all)
 	c.connections(p, common.speech(s, http), spoken)
-	if to := c.spares[cmp.Or(s.origin, s)]; to != nil {
+	if to := c.spares[cmp.Or(s.origin, s)]; to != nil && !http {
 		from := c.pool(to, http, port)
 		own, spares := p.AllServers(), from.AllServers()
 		p.AllBackups = active(own) == len(own) && active(spares) == len(spares) && (len(spares) > 1 || findsServers(from))
@@ -323,11 +323,9 @@ func (c *converter) balance(s *section, p *convert.Pool, http bool) {
 			p.Balance = registry.BalanceRandom
 		case name == "uri" && http:
 			p.Balance = registry.BalanceURIHash
-			if slices.Contains(line.Words, "len") || slices.Contains(line.Words, "depth") {
-				outcome, note = convert.Lost, "uri_hash takes the whole path and the query, so paths that begin alike do not stay together: hash a header field or a cookie"
-			} else if !slices.Contains(line.Words, "whole") {
-				note = "uri_hash takes the query as well, so requests for one path can go to several servers"
-			}
+			p.Hash = partOfURI(line.Words)
+		case name == "url_param" && http && isToken(argument) && !slices.Contains(line.Words, "check_post"):
+			p.Balance, p.Hash.Name, note = registry.BalanceQueryHash, argument, "requests without the parameter are hashed by their client's address"
 		case name == "hdr" && http && isToken(argument):
 			p.Balance, p.Hash.Name = registry.BalanceHeaderHash, argument
 			if slices.Contains(line.Words, "use_domain_only") {
@@ -335,14 +333,7 @@ func (c *converter) balance(s *section, p *convert.Pool, http bool) {
 			}
 		case name == "hash":
 			e, err := c.sample(s, argument)
-			switch {
-			case err == nil && e.on == client && len(e.others) == 0:
-				p.Balance = registry.BalanceSourceHash
-			case err == nil && e.on == field && http && len(e.others) == 0:
-				p.Balance, p.Hash.Name = registry.BalanceHeaderHash, e.name
-			case err == nil && e.on == cookie && http && len(e.others) == 0:
-				p.Balance, p.Hash.Name = registry.BalanceCookieHash, e.name
-			default:
+			if err != nil || !hashBy(p, e, http) {
 				outcome, note = convert.Lost, "the nearest are round_robin, least_conn and the hashes of balance"
 			}
 		case name == "first" && !findsServers(p) && !slices.ContainsFunc(p.Servers, func(s registry.Server) bool { return s.Backup || s.MaxRequests > 0 }):
@@ -462,6 +453,10 @@ func (c *converter) resolvers(name string) *registry.Resolvers {
 		d, err := duration(line.Arg(2))
 		switch {
 		case line.Words[0] == "nameserver":
+			if missing := c.unset(line.Arg(2)); len(missing) > 0 {
+				c.account.Say(line, convert.Lost, notSet(missing...).Error())
+				continue
+			}
 			address := strings.TrimPrefix(c.expand(line.Arg(2)), "udp@")
 			if !strings.Contains(address, ":") {
 				address += ":53"

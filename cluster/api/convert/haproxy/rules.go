@@ -85,8 +85,11 @@ func (c *converter) forward(s *section) *rule {
 // requestRules returns the rules of a frontend or backend, and then those that choose where requests
 // go. l is the listener of a frontend.
 func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule) []*rule {
-	var first, later, old, redirects []*rule
+	var rejected, first, later, old, redirects []*rule
 	for _, line := range s.lines() {
+		if r := c.rejection(s, line); r != nil && l != nil {
+			rejected = append(rejected, r)
+		}
 		if strings.HasPrefix(line.Words[0], "http-") && isVariableAction(line.Arg(1)) {
 			c.account.Say(line, convert.NotNeeded, unread) // see assignment
 			continue
@@ -158,9 +161,9 @@ func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule
 		}
 	}
 	if l == nil {
-		first = append(c.rejections(s), first...)
+		rejected = c.rejections(s)
 	}
-	return slices.Concat(first, later, after)
+	return slices.Concat(rejected, first, later, after)
 }
 
 // forwardFor adds the header field of option forwardfor, if it is none that Pharos always sends.
@@ -270,6 +273,8 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 		}
 		when = join(and, when, matches)
 		return one(rewrite(w)), nil
+	case name == "lua.cors":
+		return c.corsRequest(line, args, when)
 	case name == "lua" || strings.HasPrefix(name, "lua."):
 		return nil, unable("Lua has no counterpart: a server can do it, or the auth of a route can ask one")
 	case name == "send-spoe-group":
@@ -314,6 +319,8 @@ func (c *converter) httpResponse(s *section, line *directive.Directive) ([]*rule
 		return c.serverPage(s, line, words)
 	case err != nil:
 		return nil, err
+	case words[0] == "lua.cors":
+		return c.corsResponse(line, when)
 	case words[0] == "cache-store":
 		return c.cacheRule(line, words, when)
 	case words[0] == "replace-header":

@@ -88,7 +88,7 @@ func (c *converter) read(file convert.Source) error {
 			c.draft.Report(at, d.String(), convert.NotNeeded, "its condition does not hold here")
 			continue
 		}
-		if at, has := map[string]int{"bind": 1, "server": 2}[words[0]]; has {
+		if at, has := map[string]int{"bind": 1, "server": 2, "server-template": 3, "dispatch": 1}[words[0]]; has {
 			missing = append(missing, c.unset(d.Arg(at))...)
 		}
 		if why := unneeded[words[0]]; len(missing) > 0 && why != process && why != logs && why != statistics {

@@ -36,7 +36,7 @@ const maxGrown = 50_000
 func (b *builder) asSent(when *formula) *formula {
 	asked := when.weight()
 	for _, r := range slices.Backward(b.changes) {
-		if w := r.does.replaces; w != nil && mentions(when, path, query, wholeQuery) {
+		if w := r.does.replaces; w != nil && !w.leaves(when) && mentions(when, path, query, wholeQuery) {
 			if b.grown > maxGrown && when.weight() > asked {
 				return newAtom(atom{on: untold})
 			}
@@ -47,6 +47,23 @@ func (b *builder) asSent(when *formula) *formula {
 		}
 	}
 	return when
+}
+
+// leaves reports whether a condition plainly is about other paths than those that a rewriting takes and gives. That is most often
+// so, and far cheaper to see than what before makes of it.
+func (w *rewriting) leaves(f *formula) bool {
+	if f.op != is || f.atom.on != path || w.swaps == nil {
+		return false
+	}
+	for _, t := range f.atom.texts {
+		overlaps := func(prefix string) bool {
+			return strings.HasPrefix(prefix, t.text) || strings.HasPrefix(t.text, prefix)
+		}
+		if t.how > begin || t.fold || slices.ContainsFunc(w.swaps, func(s swap) bool { return overlaps(s.from) || overlaps(s.to) }) {
+			return false
+		}
+	}
+	return true
 }
 
 // weight returns how many parts and texts a formula has.

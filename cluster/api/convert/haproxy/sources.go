@@ -18,13 +18,13 @@ const maxExempt = 1000
 
 // sources says whom a listener serves. tcp-request accepts and rejects clients by the first rule that
 // holds. done are lines that have been converted otherwise.
-func (c *converter) sources(s *section, l *convert.Listener, done ...*directive.Directive) {
+func (c *converter) sources(s *section, l *convert.Listener, b bind, done ...*directive.Directive) {
 	rules := map[string][]admission{} // by their kind, such as connection: accept ends only those of its kind
 	c.expectProxy(s, l)
-	c.admissions(s, l, rules, done)
+	c.admissions(s, l, b, rules, done)
 	if line := s.last("default_backend"); line != nil && !l.Protocol.HTTP() && s.last("use_backend") == nil {
 		if to := c.backend(line.Arg(1)); to != nil && to.kind == "backend" && !to.http() && to.last("tcp-request", "content") != nil {
-			c.admissions(to, l, rules, nil) // All clients get there.
+			c.admissions(to, l, b, rules, nil) // All clients get there.
 		}
 	}
 	admit(l, rules)
@@ -70,21 +70,24 @@ func (c *converter) rejections(s *section) (rules []*rule) {
 		if action == "accept" {
 			left = join(and, left, negate(when))
 		} else {
-			rules = append(rules, &rule{line: line, when: join(and, left, when), does: respond("deny", registry.Respond{Status: 403, Close: true})})
+			rules = append(rules, &rule{line: line, when: join(and, left, when), does: closes()})
 		}
 	}
 	return rules
 }
 
+// closes returns the action that closes the connection of a request.
+func closes() action { return respond("deny", registry.Respond{Status: 403, Close: true}) }
+
 // admissions adds the rules of a section to those for a listener, but for the lines that are done.
-func (c *converter) admissions(s *section, l *convert.Listener, rules map[string][]admission, done []*directive.Directive) {
+func (c *converter) admissions(s *section, l *convert.Listener, b bind, rules map[string][]admission, done []*directive.Directive) {
 	accepted := map[string][]netip.Prefix{} // by kind
 	for _, line := range s.lines() {
 		if line.Words[0] != "tcp-request" || line.Arg(1) == "inspect-delay" || slices.Contains(done, line) || line == s.last("tcp-request", "connection", "expect-proxy") {
 			continue
 		}
 		kind := s.kind + " " + line.Arg(1)
-		if c.onlyWaits(s, line) {
+		if c.onlyWaits(s, line) || c.rejection(s, line) != nil {
 			c.account.Say(line, convert.Converted, "")
 			continue
 		}
@@ -102,6 +105,13 @@ func (c *converter) admissions(s *section, l *convert.Listener, rules map[string
 			continue
 		case err != nil:
 			c.account.Say(line, convert.Lost, err.Error())
+			continue
+		}
+		if !b.handed && len(l.AcceptProxy) == 0 { // A PROXY header would name another port.
+			when = when.at(b)
+		}
+		if !accepts && c.closesAnyway(s, l, when) {
+			c.account.Say(line, convert.Converted, "a listener closes connections while no server of its pool works")
 			continue
 		}
 		_, onHTTP := when.with(asks, yes)
@@ -161,12 +171,7 @@ type admission struct {
 }
 
 // onlyNetworks reports whether a condition depends on nothing but the client's address.
-func onlyNetworks(f *formula) bool {
-	if f.op == is {
-		return f.atom.on == client
-	}
-	return !slices.ContainsFunc(f.parts, func(part *formula) bool { return !onlyNetworks(part) })
-}
+func onlyNetworks(f *formula) bool { return f.onlyAbout(client) }
 
 // admit makes allow and deny of rules. In HAProxy, the first rule of each kind that holds decides, and in a listener the
 // smallest network. So a network is listed where the rules treat it otherwise than the addresses around it.

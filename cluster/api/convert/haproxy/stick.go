@@ -2,6 +2,7 @@ package haproxy
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -54,18 +55,7 @@ func (c *converter) stick(s *section, p *convert.Pool, http bool) {
 		case err == nil && e.on == destination && len(p.Servers) > 1:
 			c.account.Say(line, convert.Lost, "HAProxy keeps all clients on one server, also after the first one is back, and a pool returns to that: write backup for the others")
 			continue
-		case err != nil || len(e.others) > 0 || learns && e.on != client:
-			c.cannotStick(line, p)
-			continue
-		case e.on == client:
-			p.Balance, p.Hash.Name = registry.BalanceSourceHash, ""
-		case e.on == cookie && http:
-			p.Balance, p.Hash.Name = registry.BalanceCookieHash, e.name
-		case e.on == field && http:
-			p.Balance, p.Hash.Name = registry.BalanceHeaderHash, e.name
-		case e.on == host && http && !e.ofTLS:
-			p.Balance, p.Hash.Name = registry.BalanceHeaderHash, "Host"
-		default:
+		case err != nil || learns && e.on != client || !hashBy(p, e, http):
 			c.cannotStick(line, p)
 			continue
 		}
@@ -77,11 +67,44 @@ func (c *converter) stick(s *section, p *convert.Pool, http bool) {
 	}
 }
 
+// hashBy has a pool hash a part of requests, and reports whether it can.
+func hashBy(p *convert.Pool, e sample, http bool) bool {
+	switch {
+	case len(e.others) > 0 || e.on != client && !http:
+		return false
+	case e.on == client:
+		p.Balance, p.Hash = registry.BalanceSourceHash, registry.Hash{}
+	case e.on == cookie:
+		p.Balance, p.Hash = registry.BalanceCookieHash, registry.Hash{Name: e.name}
+	case e.on == field:
+		p.Balance, p.Hash = registry.BalanceHeaderHash, registry.Hash{Name: e.name}
+	case e.on == host && !e.ofTLS:
+		p.Balance, p.Hash = registry.BalanceHeaderHash, registry.Hash{Name: "Host"}
+	case e.on == query && isToken(e.name) && !e.fold && !e.decoded:
+		p.Balance, p.Hash = registry.BalanceQueryHash, registry.Hash{Name: e.name}
+	case e.on == path && !e.fold && !e.decoded:
+		p.Balance, p.Hash = registry.BalanceURIHash, registry.Hash{IgnoreQuery: !e.query}
+	default:
+		return false
+	}
+	return true
+}
+
+// partOfURI returns what balance uri hashes.
+func partOfURI(words []string) registry.Hash {
+	args := places(words, "len", "depth")
+	length, _ := strconv.Atoi(args["len"]) // 0 if there is none
+	depth, _ := strconv.Atoi(args["depth"])
+	h := registry.Hash{Length: min(max(length, 0), 65535), Segments: min(max(depth, 0), 100)}
+	h.IgnoreQuery = h == registry.Hash{} && !slices.Contains(words, "whole")
+	return h
+}
+
 // cannotStick reports a rule that has no counterpart.
 func (c *converter) cannotStick(line *directive.Directive, p *convert.Pool) {
 	if len(p.Servers) == 1 && !findsServers(p) {
 		c.account.Say(line, convert.NotNeeded, "the pool has one server, with which all clients stay")
 		return
 	}
-	c.account.Say(line, convert.Lost, "a client stays with its server by its address, a header field or a cookie: write balance or persistence")
+	c.account.Say(line, convert.Lost, "a client stays with its server by its address, a header field, a cookie, a parameter or the path: write balance or persistence")
 }

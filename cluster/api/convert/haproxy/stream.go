@@ -18,21 +18,20 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 	l.Protocol = registry.ProtocolTCP
 	c.bindTerms(l, b)
 	given, guards := c.sortByName(s, b)
-	c.sources(s, l, guards...)
+	c.sources(s, l, b, guards...)
 	sorted := given != nil
 	if !sorted {
-		c.checkChosen(s)
-		if c.byFirstBytes(s, l, b) {
-			return
-		}
 		for _, line := range s.lines() {
 			if line.Words[0] == "use_backend" {
-				given = append(given, dividing{line: line})
+				given = append(given, c.byMap(s, line, b)...)
 			}
+		}
+		if c.checkChosen(s, given); c.byFirstBytes(s, l, b) {
+			return
 		}
 	}
 	var rest *section
-	var rules []dividing
+	var rules, onServers []dividing
 	var byName []*section
 	var served []registry.ServerName // by pools and by other listeners
 	h := &handing{converter: c, from: s, l: l, bind: b, made: map[*section]string{}}
@@ -41,7 +40,7 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 		return linked && !b.handed
 	}
 	for _, r := range given {
-		if !sorted && (rest == nil && h.byProtocol(r.line, len(served) > 0) || !c.readChoice(s, &r)) {
+		if r.when == nil && (rest == nil && h.byProtocol(r.line, len(served) > 0) || !c.readChoice(s, &r)) {
 			continue
 		}
 		line, when, to := r.line, r.when, c.onward(r.to)
@@ -56,13 +55,16 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 			c.account.Say(line, convert.Lost, noDestination)
 			continue
 		}
+		if divides(when) && (mentions(when, path, method, field, cookie, query, wholeQuery, client) || !b.tls && mentions(when, host)) && rest == nil {
+			c.account.Say(line, convert.Lost, "others of a listener tells clients apart by their protocol alone: write first_bytes, or routes")
+		}
 		rules = append(rules, dividing{line, when, to})
 		if rest != nil {
 			continue
 		}
 		when = speaks(when, hello)
-		if _, dead := when.with(down, no); len(dead) > 0 {
-			c.spare(line, when, dead, to)
+		if mentions(when, down, fewer) {
+			onServers = append(onServers, dividing{line, when, to})
 			continue
 		}
 		if when.op == always {
@@ -75,6 +77,9 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 			continue
 		}
 		names, reason := serverNames(when, b.tls && !readsHTTP(s))
+		if reason == "" && len(onServers) > 0 {
+			c.cannotSpare(onServers, nil) // They would count for the clients of this rule, too.
+		}
 		if reason == "" && b.tls && b.handed {
 			reason = "a listener hands clients on only once: let the first frontend choose by the server name"
 		}
@@ -115,6 +120,11 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 	if rest == nil {
 		rest = last
 	}
+	if len(onServers) > 0 {
+		rest = c.spare(onServers, rest)
+	} else if line := s.last("default_backend"); c.spares[rest] != nil && line != nil {
+		c.account.Say(line, convert.Lost, "its pool has the backups that another frontend gives it: write a second pool")
+	}
 	reads := c.canRead(l, rest) && !slices.ContainsFunc(rules, func(r dividing) bool { return divides(r.when) })
 	if reads && len(served)+len(h.others.ALPN) == 0 { // all clients of this bind get there
 		c.readsFor(s, l, b, rest)
@@ -132,6 +142,33 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 	}
 	c.streamTimeouts(s, l, append(byName, rest)...)
 	c.divide(s, l, b, rules, last, rest)
+}
+
+// byMap returns the rules for a use_backend whose backend has its name from the server name of a client, where the frontend ends
+// TLS. For other lines, it returns one that readChoice has to complete.
+func (c *converter) byMap(s *section, line *directive.Directive, b bind) []dividing {
+	unread := []dividing{{line: line}}
+	if !b.tls || !strings.Contains(line.Arg(1), "%[ssl_fc_sni") {
+		return unread
+	}
+	var rest *section
+	if last := s.last("default_backend"); last != nil {
+		rest = c.backend(last.Arg(1))
+	}
+	_, when, err := c.condition(s, line.Args())
+	if err != nil || when.op != always {
+		return unread
+	}
+	rules, err := c.chosen(s, line, line.Arg(1), when, action{to: rest})
+	if err != nil || slices.ContainsFunc(rules, func(r *rule) bool { return r.does.to == nil }) {
+		return unread
+	}
+	var all []dividing
+	for _, r := range rules {
+		all = append(all, dividing{line, r.when, r.does.to})
+	}
+	// HAProxy tries no further rule, even if there is no default_backend.
+	return append(all, dividing{line, when, cmp.Or(rest, &section{kind: "listen", name: s.name + "-closed", head: s.head})})
 }
 
 // readChoice completes a rule from its line of use_backend. It reports whether that is possible.

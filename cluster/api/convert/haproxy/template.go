@@ -43,7 +43,7 @@ func (c *converter) template(s *section, p *convert.Pool, line *directive.Direct
 		found.Weight = new(int)
 	}
 	c.account.Say(line, convert.Converted, "")
-	lines := slices.DeleteFunc(slices.Clone(s.own), func(d *directive.Directive) bool { return d.Words[0] != "server" && d.Words[0] != "server-template" })
+	lines := serverLines(s)
 	if len(lines) == 1 && found.Weight == nil && !found.Backup && found.MaxRequests == 0 {
 		p.ServersFrom = &registry.ServersFrom{DNS: name, Max: found.Max}
 		c.account.Keep(line, &p.Comments, "servers_from")

@@ -33,7 +33,7 @@ type webroot struct {
 
 // findWebroots reads the Lua files, and keeps the folders of those that are the plugin.
 func (c *converter) findWebroots() {
-	c.webroots = map[string]webroot{}
+	c.webroots, c.noCORS = map[string]webroot{}, otherCORS
 	var loads []*directive.Directive
 	jail := ""
 	for _, s := range c.sections {
@@ -54,11 +54,14 @@ func (c *converter) findWebroots() {
 				err = unable(fmt.Sprintf("the plugin names the folder with the challenges: %v", err))
 				c.webroots["lua.acme-http01"] = webroot{err: err}
 				c.account.Say(line, convert.Lost, err.Error())
+			} else {
+				c.readLua(line, nil, err)
 			}
 			continue
 		}
 		service, folder, ok := readPlugin(string(data))
 		if !ok {
+			c.readLua(line, data, nil)
 			continue
 		}
 		w := webroot{folder: filepath.Join("/", jail, folder)}

@@ -28,26 +28,41 @@ listeners:
       # the shop is closed until spring
       - name: closed
         path_regex: "(?s)/closed.*"
-        respond: {status: 503, content_type: text/html, body: "<h1>Closed</h1>\n"}
+        pool: sorry
+        needs:
+          - pool: app
+            servers: 1
+            below: true
+            respond: {status: 503, content_type: text/html, body: "<h1>Closed</h1>\n"}
       - name: robots
         path_exact: /robots.txt
-        respond: {status: 200, content_type: text/plain, body: "User-agent: *\n"}
+        pool: sorry
+        needs:
+          - pool: app
+            servers: 1
+            below: true
+            respond: {status: 200, content_type: text/plain, body: "User-agent: *\n"}
       - name: deny-2
         methods: [PUT]
         headers:
           - {name: content-length, regex: ".*[1-9].*"}
-        respond: {status: 403, content_type: text/plain, body: "Keep out"}
-      - {name: app, pool: app, variables: true, rewrite: {request_headers: {add: {X-Client: "${client.address}"}}}}
+        pool: sorry
+        needs:
+          - {pool: app, servers: 1, below: true, respond: {status: 403, content_type: text/plain, body: "Keep out"}}
+      - name: app
+        pool: app
+        variables: true
+        needs:
+          - {pool: app, servers: 1, spare_pool: sorry}
+        rewrite: {request_headers: {add: {X-Client: "${client.address}"}}}
 pools:
   - name: app
     balance: round_robin
     health_check: {interval: 2s, timeout: 2s, fall: 3, rise: 2}
-    slow_start: 0s
     fail_open: false
     timeouts: {connect: 1s, response: 5s}
     servers:
       - {name: a, address: "192.0.2.91:80", weight: 1}
-      - {name: page, address: "192.0.2.92:80", weight: 1, backup: true, unchecked: true}
   - name: sorry
     balance: round_robin
     timeouts: {connect: 1s, response: 5s}

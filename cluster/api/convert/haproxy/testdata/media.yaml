@@ -30,6 +30,7 @@ pools:
       - {name: cache, address: "192.0.2.91:6081", weight: 1}
   - name: dynamic
     balance: uri_hash
+    hash: {ignore_query: true}
     timeouts: {connect: 5s, response: 30s}
     servers:
       - {name: a, address: "192.0.2.92:8080", weight: 1}

@@ -1,0 +1,14 @@
+package haproxy
+
+import "testing"
+
+func TestWhatAPoolHashes(t *testing.T) {
+	const own = "default_backend own\nbackend own\nserver s 192.0.2.8:80\nserver t 192.0.2.9:80\n"
+	checkWays(t, []way{
+		{name: "its beginning", rules: own + "balance uri len 9 depth 2", has: "hash: {segments: 2, length: 9}"},
+		{name: "a parameter", rules: own + "balance url_param user", has: "balance: query_hash\n    hash: {name: user}"},
+		{name: "one in the body", rules: own + "balance url_param user check_post", lost: "the nearest are"},
+		{name: "the host", rules: own + "balance hash req.hdr(host)", has: "hash: {name: Host}"},
+		{name: "a table comes first", rules: own + "balance uri depth 1\nstick on urlp(id)", has: "hash: {name: id}"},
+	})
+}
