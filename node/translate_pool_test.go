@@ -7,6 +7,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/policy/balance"
 )
 
+// Without a bound in the document there is none, so that a key stays with its server under any load.
 func TestAPoolHashesWhatItsDocumentSays(t *testing.T) {
 	c := registry.Config{Pools: []registry.Pool{
 		{Balance: registry.BalanceURIHash, Hash: registry.Hash{IgnoreQuery: true, Segments: 2, Length: 9}},
@@ -16,7 +17,7 @@ func TestAPoolHashesWhatItsDocumentSays(t *testing.T) {
 		{Algorithm: balance.URIHash, HashPart: balance.Part{NoQuery: true, Segments: 2, Length: 9}},
 		{Algorithm: balance.QueryHash, HashName: "user"},
 	} {
-		if got := proxyPool(c.Pools[i]).Balance; got.Algorithm != want.Algorithm || got.HashName != want.HashName || got.HashPart != want.HashPart {
+		if got := proxyPool(c.Pools[i]).Balance; got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	}

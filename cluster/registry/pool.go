@@ -190,9 +190,6 @@ type Server struct {
 }
 
 func (p *Pool) resolve() {
-	if p.Balance.hashes() {
-		orDefault(&p.Hash.Bound, 1.25)
-	}
 	if p.MaxFails > 0 {
 		orDefault(&p.FailTimeout, 10*time.Second)
 	}
