@@ -129,7 +129,8 @@ func drawRoute(t *rapid.T, i int) string {
 
 func drawListener(t *rapid.T) string {
 	text := "  - name: web\n    vip: web\n    port: 80\n    protocol: http\n" + rapid.SampledFrom([]string{"", "    pool: c\n"}).Draw(t, "pool") +
-		rapid.SampledFrom([]string{"", "    route_order: listed\n"}).Draw(t, "order") + rapid.SampledFrom([]string{"", "    deny: [203.0.113.0/24]\n    trusted_sources: [192.0.2.7/32]\n"}).Draw(t, "sources") + "    routes:\n"
+		rapid.SampledFrom([]string{"", "    route_order: listed\n"}).Draw(t, "order") + rapid.SampledFrom([]string{"", "    deny: [203.0.113.0/24]\n    trusted_sources: [192.0.2.7/32]\n"}).Draw(t, "sources") +
+		rapid.SampledFrom([]string{"", "    path_normalization: keep_slashes\n", "    path_normalization: merge_slashes\n"}).Draw(t, "paths") + "    routes:\n"
 	for i := range rapid.IntRange(1, 5).Draw(t, "routes") {
 		text += drawRoute(t, i)
 	}

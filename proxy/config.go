@@ -94,10 +94,12 @@ type Listener struct {
 	// RoutesListed says that the first route that matches a request applies, and not the most
 	// specific one.
 	RoutesListed bool
+	// Paths says how the paths of requests are read. Its guards are those of Routes. HTTP and HTTPS only.
+	Paths route.Paths
 	// Steps process each request before a route is selected. Unrouted process the
 	// requests that match no route, before they go to Pool. HTTP and HTTPS only.
 	Steps, Unrouted []step.Step
-	HTTP            site.HTTP // HTTP and HTTPS only. The proxy sets Secure
+	HTTP            site.HTTP // HTTP and HTTPS only. The proxy sets Secure and Paths
 	// Challenged has the listener answer Challenges.HTTP, before all else that it does with requests. HTTP
 	// only.
 	Challenged bool

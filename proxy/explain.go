@@ -309,20 +309,17 @@ func (s *explainer) explainRoute(e *Explanation, at *site.Site, r *l7.Rehearser)
 			e.Other++
 			continue
 		}
-		why := route.Why(rule.Match, r.View())
-		if why == "" {
-			why = "both match, and " + e.chosenName(at) + " comes first"
+		why := route.Why(rule.Match, at.HTTP.Paths, r.View())
+		switch {
+		case why != "":
+		case chosen < 0:
+			why = "it matches, but a server could take the path for that of another route"
+		default:
+			why = "both match, and " + at.Rules[chosen].Name + " comes first"
 		}
 		e.Routes = append(e.Routes, RouteLook{Name: rule.Name, Why: why})
 	}
 	if e.Route == "" && e.Request.Pool != "" {
 		e.Targets = []Share{{e.Request.Pool, 1}}
 	}
-}
-
-func (e *Explanation) chosenName(at *site.Site) string {
-	if e.Request.Route < 0 {
-		return "none" // the readings of an ambiguous path match different routes
-	}
-	return at.Rules[e.Request.Route].Name
 }

@@ -39,7 +39,7 @@ func newDraft(l Listener, held *tls.Store) (*draft, error) {
 	if d.tls, err = serverTLS(l, held); err != nil {
 		return nil, fmt.Errorf("listener %s: tls: %w", l.Name, err)
 	}
-	if len(l.Routes) == 0 {
+	if len(l.Routes) == 0 && !l.Paths.Normalization.DecodesSlashes() { // which refuses some paths without any route
 		return d, nil
 	}
 	rules := make([]route.Rule, len(l.Routes))
@@ -65,6 +65,7 @@ func newDraft(l Listener, held *tls.Store) (*draft, error) {
 	if d.table, err = compile(rules); err != nil {
 		return nil, fmt.Errorf("listener %s: %w", l.Name, err)
 	}
+	d.table = d.table.With(l.Paths)
 	return d, nil
 }
 
@@ -92,7 +93,7 @@ func (d *draft) site(pools map[string]*servedPool, before *site.Site, seed *shed
 		Table: d.table, Facts: d.facts, TLS: d.tls, HTTP: d.listener.HTTP, AcceptProxy: d.listener.AcceptProxy,
 		Steps: d.listener.Steps, Unrouted: d.listener.Unrouted,
 	}
-	s.HTTP.Secure = d.tls != nil
+	s.HTTP.Secure, s.HTTP.Paths = d.tls != nil, d.listener.Paths.Normalization
 	if c := d.listener.Clients; c != nil {
 		if s.Clients = before.Clients; s.Clients == nil || !s.Clients.Retune(*c) {
 			s.Clients = shed.NewClientLimiter(*c, seed)

@@ -117,6 +117,9 @@ func TestWhatAnOlderBuildLacks(t *testing.T) {
 	named.Pools[0].Servers[0].Address = "app.internal:8080"
 	local := config.Clone()
 	local.Pools[0].Servers[0].Address = "unix:/run/app.sock"
+	merging := config.Clone()
+	web := slices.IndexFunc(merging.Listeners, func(l registry.Listener) bool { return l.Protocol.HTTP() })
+	merging.Listeners[web].PathNormalization = registry.PathsMergeSlashes
 	weight, maintenance := 7, ServerMaintenance
 	server := ServerName(config.Pools[0].Name, config.Pools[0].Servers[0].Name)
 	for _, tt := range []struct {
@@ -127,6 +130,8 @@ func TestWhatAnOlderBuildLacks(t *testing.T) {
 		want    []string
 	}{
 		{"a key", "config.pools.slow_start", "", apply, []string{"pools[0].slow_start"}},
+		{"another reading of paths", "config.listeners.path_normalization", "", Command{ApplyConfig: &ApplyConfig{Config: merging}}, []string{fmt.Sprintf("listeners[%d].path_normalization", web)}},
+		{"the reading of paths that was always there", "config.listeners.path_normalization", "", apply, nil},
 		{"a section", "config.steering", "", apply, []string{"steering"}},
 		{"a word", "config.pools.balance", `text words:"round_robin"`, apply, []string{"pools[0].balance: header_hash"}},
 		{"a word of another place", "config.pools.balance", `text words:"header_hash round_robin"`, apply, nil},

@@ -115,6 +115,13 @@ type Listener struct {
 	Compress   *Compress        `json:"compress" for:"http https"`
 	WAF        *WAF             `json:"waf" for:"http https"`
 	ErrorPages []ErrorPage      `json:"error_pages" for:"http https" max:"100"`
+	// PathNormalization says what becomes of paths that servers read in different ways, such as //admin, /a%2Fb and /a;b. Other
+	// percent-encodings and dot segments are always resolved before routes are compared, and servers get the path as it was sent,
+	// unless the route changes it. With strict, such a path gets 400 if its readings have different routes. With the other values,
+	// one reading finds the route. The path then gets 400 only if it could get past a protection: if another reading has a route
+	// with another auth, waf or limits, with a respond from 400 on, or gets 404 since it has none. Another pool or a redirect is no protection. No value compares the bytes as they
+	// were sent, as HAProxy does, since /%61dmin would then get past a route that refuses /admin.
+	PathNormalization PathNormalization `json:"path_normalization" default:"strict" for:"http https" words:"strict keep_slashes decode_slashes merge_slashes"`
 	// RouteOrder says which one of several routes that match a request applies.
 	RouteOrder RouteOrder `json:"route_order" default:"specific" for:"http https" words:"specific listed"`
 	Routes     []Route    `json:"routes" for:"http https" max:"10000"`
@@ -127,6 +134,17 @@ type RouteOrder string
 const (
 	RouteOrderSpecific RouteOrder = "specific" // the most specific one, wherever it is in the document
 	RouteOrderListed   RouteOrder = "listed"   // the first one in the document, as HAProxy has it
+)
+
+// PathNormalization says by which reading of a path its route is found.
+type PathNormalization string
+
+// The values of PathNormalization.
+const (
+	PathsStrict        PathNormalization = "strict"         // all readings must have the same route
+	PathsKeepSlashes   PathNormalization = "keep_slashes"   // //a and /a%2Fb are other paths than /a and /a/b, as in HAProxy
+	PathsDecodeSlashes PathNormalization = "decode_slashes" // %2F is a slash, also in files and in what rewrite and redirect take of a path, which is encoded anew; /../a gets 400
+	PathsMergeSlashes  PathNormalization = "merge_slashes"  // the same, and several slashes are one, as in nginx
 )
 
 // Underscores says what happens to a header field whose name has an underscore. Servers that

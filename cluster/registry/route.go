@@ -161,6 +161,8 @@ type Rewrite struct {
 	Host string `json:"host" format:"authority"`
 	// Reverse undoes Path and Host in responses: in Location and Content-Location, and in what
 	// cookies say of their path and domain. With PathRegex, only a prefix may be replaced, as by /app/(.*) and /$1.
+	// It needs one of the two, unless the listener has another path_normalization than strict: alone, it makes a path of
+	// an address with the client's host.
 	Reverse bool `json:"reverse"`
 	// TitleCase has servers get the names of header fields as in Content-Type, also from clients
 	// that speak HTTP/2, which has them in lower case. Those of HTTP/1.1 always stay as they are.

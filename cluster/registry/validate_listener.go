@@ -38,7 +38,7 @@ func (c *checker) listener(p string, l Listener) {
 	c.certificateAuth(p, l)
 	c.waf(p+".waf", l.WAF)
 	for i, r := range l.Routes {
-		c.route(element(p+".routes", i), r)
+		c.route(element(p+".routes", i), r, l.PathNormalization)
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 )
 
 // route checks the rules for several fields of a route together.
-func (c *checker) route(p string, r Route) {
+func (c *checker) route(p string, r Route, paths PathNormalization) {
 	c.alone(p, &r, "path", "path_exact", "path_regex")
 	c.anchored(p+".host_regex", r.HostRegex)
 	c.anchored(p+".path_regex", r.PathRegex)
@@ -67,7 +67,7 @@ func (c *checker) route(p string, r Route) {
 		c.useless(p+".respond", *r.Respond, "a response only", "content_type", "body", "headers")
 	}
 	if r.Rewrite != nil && forwards {
-		c.rewrite(p+".rewrite", r, *r.Rewrite)
+		c.rewrite(p+".rewrite", r, *r.Rewrite, paths)
 	}
 	c.errorPages(p+".error_pages", r.ErrorPages)
 	c.failurePages(p+".failure_pages", r.FailurePages)
@@ -160,13 +160,15 @@ func (c *checker) redirect(p string, r Route, d Redirect) {
 	}
 }
 
-func (c *checker) rewrite(p string, r Route, w Rewrite) {
-	if w.Path == "" && w.Host == "" && !w.TitleCase && w.RequestHeaders.isZero() && w.ResponseHeaders.isZero() && w.SuccessHeaders.isZero() && len(w.ResponseRules) == 0 && w.ResponseBody == nil && c.sure(p) {
+func (c *checker) rewrite(p string, r Route, w Rewrite, paths PathNormalization) {
+	// Other listeners write a path that replaces itself, which nodes that do not know path_normalization insist on.
+	reversesAlone := w.Reverse && paths != "" && paths != PathsStrict
+	if !reversesAlone && w.Path == "" && w.Host == "" && !w.TitleCase && w.RequestHeaders.isZero() && w.ResponseHeaders.isZero() && w.SuccessHeaders.isZero() && len(w.ResponseRules) == 0 && w.ResponseBody == nil && c.sure(p) {
 		c.add(p, "rewrites nothing: give it a path, host, headers or response_body, or take it out")
 	}
 	switch _, _, replaces := ReplacedPrefix(r.PathRegex, w.Path); {
 	case !w.Reverse:
-	case w.Path == "" && w.Host == "" && c.sure(p):
+	case w.Path == "" && w.Host == "" && !reversesAlone && c.sure(p):
 		c.add(p+".reverse", "is of use with path or host only")
 	case w.Path != "" && (r.PathExact != "" || r.PathRegex != "" && !replaces):
 		c.add(p+".reverse", "is of use only where a prefix is replaced: write path for the route, or a path_regex such as /app/(.*) with a new path such as /$1")

@@ -13,28 +13,29 @@ type Variable string
 // The variables. In a header field, what comes from the request's path or query is as the client
 // sent it, percent-encoded.
 const (
-	VariableClientAddress Variable = "client.address" // 192.0.2.7; behind trusted_sources, the address that they name
-	VariableClientPort    Variable = "client.port"    // 50312; empty behind trusted_sources
-	VariableVIPAddress    Variable = "vip.address"    // 198.51.100.1: the address that the client has connected to; behind accept_proxy, the destination in the PROXY header; in a host, one of IPv6 has brackets; empty in the log of tcp, tls and udp
-	VariableVIPPort       Variable = "vip.port"       // 443: the port that the client has connected to; behind accept_proxy, that of the destination in the PROXY header; empty in the log of tcp, tls and udp
-	VariableMethod        Variable = "method"         // GET
-	VariableScheme        Variable = "scheme"         // http or https, as the client speaks with this node
-	VariableHost          Variable = "host"           // www.example.com, in lower case, without the port
-	VariablePort          Variable = "port"           // 443: the one in the request's Host, or that of the scheme
-	VariablePath          Variable = "path"           // /a%20b
-	VariableQuery         Variable = "query"          // id=42&q=x, without the question mark
-	VariableParameter     Variable = "query.NAME"     // the first parameter of that name: with ${query.id}, 42
-	VariableHeader        Variable = "header.NAME"    // the first header field of that name in the request, as in ${header.User-Agent}
-	VariableCookie        Variable = "cookie.NAME"    // the cookie of that name, as in ${cookie.session}
-	VariableRequestID     Variable = "request.id"     // 32 hexadecimal digits, new for each request; behind trusted_sources, or with request_id: keep, the X-Request-ID that came
-	VariableTraceID       Variable = "trace.id"       // 32 hexadecimal digits: the trace that the server is told by traceparent; empty: none
-	VariableListener      Variable = "listener"       // the listener's name
-	VariableRoute         Variable = "route"          // the route's name
-	VariablePool          Variable = "pool"           // the pool's name; in request_headers, response_headers and success_headers
-	VariableServer        Variable = "server"         // the name of the server that answers; in response_headers and success_headers
-	VariableNode          Variable = "node"           // the name of the node that serves the request
-	VariableTLSVersion    Variable = "tls.version"    // TLSv1.3; empty on http
-	VariableTLSCipher     Variable = "tls.cipher"     // TLS_AES_128_GCM_SHA256; empty on http
+	VariableClientAddress  Variable = "client.address"  // 192.0.2.7; behind trusted_sources, the address that they name
+	VariableClientPort     Variable = "client.port"     // 50312; empty behind trusted_sources
+	VariableVIPAddress     Variable = "vip.address"     // 198.51.100.1: the address that the client has connected to; behind accept_proxy, the destination in the PROXY header; in a host, one of IPv6 has brackets; empty in the log of tcp, tls and udp
+	VariableVIPPort        Variable = "vip.port"        // 443: the port that the client has connected to; behind accept_proxy, that of the destination in the PROXY header; empty in the log of tcp, tls and udp
+	VariableMethod         Variable = "method"          // GET
+	VariableScheme         Variable = "scheme"          // http or https, as the client speaks with this node
+	VariableHost           Variable = "host"            // www.example.com, in lower case, without the port
+	VariablePort           Variable = "port"            // 443: the one in the request's Host, or that of the scheme
+	VariablePath           Variable = "path"            // /a%20b
+	VariableNormalizedPath Variable = "path.normalized" // /a/b for /a/./b, and with path_normalization: merge_slashes also for //a%2Fb
+	VariableQuery          Variable = "query"           // id=42&q=x, without the question mark
+	VariableParameter      Variable = "query.NAME"      // the first parameter of that name: with ${query.id}, 42
+	VariableHeader         Variable = "header.NAME"     // the first header field of that name in the request, as in ${header.User-Agent}
+	VariableCookie         Variable = "cookie.NAME"     // the cookie of that name, as in ${cookie.session}
+	VariableRequestID      Variable = "request.id"      // 32 hexadecimal digits, new for each request; behind trusted_sources, or with request_id: keep, the X-Request-ID that came
+	VariableTraceID        Variable = "trace.id"        // 32 hexadecimal digits: the trace that the server is told by traceparent; empty: none
+	VariableListener       Variable = "listener"        // the listener's name
+	VariableRoute          Variable = "route"           // the route's name
+	VariablePool           Variable = "pool"            // the pool's name; in request_headers, response_headers and success_headers
+	VariableServer         Variable = "server"          // the name of the server that answers; in response_headers and success_headers
+	VariableNode           Variable = "node"            // the name of the node that serves the request
+	VariableTLSVersion     Variable = "tls.version"     // TLSv1.3; empty on http
+	VariableTLSCipher      Variable = "tls.cipher"      // TLS_AES_128_GCM_SHA256; empty on http
 
 	VariableSubject     Variable = "certificate.subject"     // of the certificate that the client has shown (client_auth): CN=alice,O=Example; empty without one
 	VariableCommonName  Variable = "certificate.common_name" // the CN of its subject: alice
@@ -53,7 +54,7 @@ const (
 // variables lists all of them, in the order above.
 func variables() []Variable {
 	return []Variable{
-		VariableClientAddress, VariableClientPort, VariableVIPAddress, VariableVIPPort, VariableMethod, VariableScheme, VariableHost, VariablePort, VariablePath, VariableQuery,
+		VariableClientAddress, VariableClientPort, VariableVIPAddress, VariableVIPPort, VariableMethod, VariableScheme, VariableHost, VariablePort, VariablePath, VariableNormalizedPath, VariableQuery,
 		VariableParameter, VariableHeader, VariableCookie, VariableRequestID, VariableTraceID, VariableListener, VariableRoute, VariablePool, VariableServer,
 		VariableNode, VariableTLSVersion, VariableTLSCipher, VariableSubject, VariableCommonName, VariableFingerprint, VariablePEM, VariableDER,
 		VariableDate, VariableMilliseconds, VariableHTTPDate, VariableHostGroup, VariableGroup,

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/step"
 )
@@ -96,6 +97,9 @@ func (v *view) Scratch() []byte {
 	v.lent++
 	return v.scratch[v.lent-1][:0]
 }
+
+// Normalization implements [step.Request].
+func (v *view) Normalization() route.Normalization { return v.x.site.HTTP.Paths }
 
 // ClientPort implements [step.Request].
 func (v *view) ClientPort() uint16 {

@@ -104,8 +104,9 @@ type HTTP struct {
 	// Via is the pseudonym to send in Via (RFC 9110 section 7.6.3); empty: none.
 	Via         string
 	Underscores Underscores
-	Limits      http1.Limits // of a request's head
-	MaxBody     int64        // maximum size of a request's body in bytes; 0: unlimited
+	Paths       route.Normalization // that of the site's Table
+	Limits      http1.Limits        // of a request's head
+	MaxBody     int64               // maximum size of a request's body in bytes; 0: unlimited
 
 	// HSTS is the value of Strict-Transport-Security (RFC 6797); empty: none.
 	HSTS []byte

@@ -66,12 +66,11 @@ func (d *Redirect) appendLocation(dst []byte, r Request) []byte {
 	if d.Texts != nil && len(d.Texts.Path) > 0 {
 		return f.appendRewritten(dst, d.Texts.Path, d.Prefix)
 	}
-	path := r.Path()
 	switch {
 	case d.Path == "":
-		dst = append(dst, path...)
+		dst = append(dst, r.Path()...)
 	case d.Prefix != "":
-		dst = appendReplaced(dst, d.Prefix, d.Path, path)
+		dst = appendReplaced(dst, d.Prefix, d.Path, r)
 	default:
 		dst = append(dst, d.Path...)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/policy/route"
 )
 
 // asked is the request of a test.
@@ -16,6 +17,7 @@ type asked struct {
 	now                time.Duration
 	headers, cookies   map[string]string
 	state              *tls.ConnectionState
+	paths              route.Normalization
 	edits              []*Made
 }
 
@@ -46,6 +48,8 @@ func (a *asked) ClientPort() uint16        { return 50312 }
 func (a *asked) ID() []byte                { return []byte("5f1d") }
 func (a *asked) Trusted() bool             { return false }
 func (a *asked) TLS() *tls.ConnectionState { return a.state }
+
+func (a *asked) Normalization() route.Normalization { return a.paths }
 
 func (a *asked) Names() Names { return Names{Node: "n1", Listener: "https", Route: "shop"} }
 

@@ -66,7 +66,7 @@ func (f *filling) appendRewritten(dst []byte, t Text, prefix string) []byte {
 	path := f.r.Path()
 	if prefix != "" {
 		with := append(f.r.Scratch(), dst[at:]...)
-		dst = appendReplaced(dst[:at], prefix, with, path)
+		dst = appendReplaced(dst[:at], prefix, with, f.r)
 	}
 	return append(dst, f.r.Target()[len(path):]...)
 }
@@ -102,7 +102,7 @@ func (w *Rewrite) appendTarget(dst []byte, r Request) []byte {
 	path := r.Path()
 	switch {
 	case w.Regex != nil:
-		read := route.Read(path)
+		read := r.Normalization().Read(path)
 		// The client's bytes must not make it anything but a path.
 		if made := read.Expand(nil, w.Regex, w.Path, w.Regex.FindSubmatchIndex(read.Text)); len(made) == 0 || made[0] != '/' {
 			dst = append(append(dst, '/'), made...)
@@ -110,18 +110,18 @@ func (w *Rewrite) appendTarget(dst []byte, r Request) []byte {
 			dst = append(dst, made...)
 		}
 	case w.Prefix != "":
-		dst = appendReplaced(dst, w.Prefix, w.Path, path)
+		dst = appendReplaced(dst, w.Prefix, w.Path, r)
 	default:
 		dst = append(dst, w.Path...)
 	}
 	return append(dst, r.Target()[len(path):]...) // the query, with its question mark
 }
 
-// appendReplaced appends path with prefix, which it begins with, segment by
+// appendReplaced appends the path of r with prefix, which it begins with, segment by
 // segment, replaced by with: /v1 by /v2, / by /app, /app by /. The rest stays as the
-// client sent it.
-func appendReplaced[T string | []byte](dst []byte, prefix string, with T, path []byte) []byte {
-	read, matched := route.Read(path), route.Read([]byte(prefix))
+// client sent it, unless the listener decodes slashes.
+func appendReplaced[T string | []byte](dst []byte, prefix string, with T, r Request) []byte {
+	read, matched := r.Normalization().Read(r.Path()), route.Read([]byte(prefix))
 	rest := read.Sent(min(len(trimSlash(matched.Text)), len(read.Text)))
 	dst = append(dst, trimSlash(with)...)
 	switch {

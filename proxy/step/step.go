@@ -20,6 +20,7 @@ import (
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/policy"
+	"github.com/pharos-lb/pharos/proxy/policy/route"
 )
 
 // Step is one feature. One value serves all requests of a listener or route, on all
@@ -36,6 +37,8 @@ type Request interface {
 	policy.Request
 	// Target is the path and the query.
 	Target() []byte
+	// Normalization says how the listener reads Path.
+	Normalization() route.Normalization
 	// Port is the port that the client named in the request; empty: it named none.
 	Port() []byte
 	// Fields are all header fields, as the client sent them.

@@ -76,7 +76,7 @@ func (f *filling) appendTarget(dst []byte, t Text) (out []byte, query bool) {
 			continue
 		}
 		f.value = f.appendValue(f.value[:0], p)
-		fromPath := p.Variable == Path || p.Variable == Group
+		fromPath := p.Variable == Path || p.Variable == NormalizedPath || p.Variable == Group
 		switch {
 		case query && p.Variable == Query:
 			dst = append(dst, f.value...)
@@ -87,7 +87,8 @@ func (f *filling) appendTarget(dst []byte, t Text) (out []byte, query bool) {
 		case query:
 			dst = appendEscaped(dst, f.value, "")
 		case p.Variable == Path: // without dot segments, which could lead out of what stands before
-			dst = append(dst, f.reading().Sent(0)...)
+			read := route.Read(f.value)
+			dst = append(dst, read.Sent(0)...)
 		case fromPath:
 			dst = append(dst, f.value...)
 		default:
@@ -150,7 +151,7 @@ func withoutFolders(value []byte) []byte {
 // reading returns the request's path as routes read it.
 func (f *filling) reading() *route.Reading {
 	if f.read.Text == nil {
-		f.read = route.Read(f.r.Path())
+		f.read = f.r.Normalization().Read(f.r.Path())
 	}
 	return &f.read
 }

@@ -30,6 +30,7 @@ const (
 	Host
 	Port
 	Path
+	NormalizedPath
 	Query
 	Parameter
 	Header
@@ -97,6 +98,8 @@ func (f *filling) appendValue(dst []byte, p *Piece) []byte {
 		return append(dst, "80"...)
 	case Path:
 		return append(dst, r.Path()...)
+	case NormalizedPath:
+		return append(dst, f.reading().Sent(0)...)
 	case Query:
 		return append(dst, r.Query()...)
 	case Parameter:

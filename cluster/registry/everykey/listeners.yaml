@@ -32,6 +32,7 @@ listeners:
     wait_for_body: always
     greedy_clients: serve
     utf8_targets: true
+    path_normalization: merge_slashes
     route_order: listed
     limits: {header_fields: 50, header_line: 4096, header_size: 8192, body: 1048576}
     accept_proxy: [10.0.0.0/8]

@@ -16,7 +16,7 @@
               X-Client: ${client.address}:${client.port}
               X-Original-To: ${vip.address}
               X-Original-Port: ${vip.port}
-              X-Request: ${request.id} ${method} ${scheme} ${path}
+              X-Request: ${request.id} ${method} ${scheme} ${path} ${path.normalized}
               X-Tenant: ${query.tenant}
               X-Session: ${cookie.session}
               X-Browser: ${header.User-Agent}

@@ -230,6 +230,7 @@ listeners:
         body: |
           <h1>Sorry</h1>
           <p>We are back soon.</p>
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - name: payments
@@ -414,7 +415,7 @@ listeners:
               X-Original-To: "${vip.address}"
               X-Price: "5 $$"
               X-Received: "${date.http} (${date.unix})"
-              X-Request: "${request.id} ${method} ${scheme} ${path}"
+              X-Request: "${request.id} ${method} ${scheme} ${path} ${path.normalized}"
               X-Request-Start: "t=${date.unix_ms}"
               X-Session: "${cookie.session}"
               X-TLS: "${tls.version} ${tls.cipher}"

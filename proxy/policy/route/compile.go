@@ -138,7 +138,7 @@ func (h *hostDraft) place(r Rule) *[]entry {
 // rulePath returns the normal form of a rule's path. Prefixes have no slash at
 // the end, so the prefix that matches every path is empty.
 func rulePath(r Rule) string {
-	path, _ := normalise(nil, []byte(r.Path), false)
+	path, _ := normalise(nil, []byte(r.Path), strict)
 	if r.PathKind != Exact {
 		return strings.TrimSuffix(string(path), "/")
 	}

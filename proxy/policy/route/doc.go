@@ -86,6 +86,14 @@
 // equal. Regexes are matched against the readings, which have a space and not
 // %20.
 //
+// # Other normalizations
+//
+// The above is [Strict]. With another [Normalization], one reading finds the rule, as in other
+// proxies. The other readings then only keep a path from getting past a [Guard]: it is refused as
+// [AmbiguousPath] if its rule hands it on, and the rule of another reading refuses it or has a
+// check that its own rule lacks. Where %2F is a slash, a path without a reading is refused whatever
+// the rules are, and so is one that leads above the root.
+//
 // # Cost
 //
 // An exact host is found by one hash look-up. If there is none, wildcards are

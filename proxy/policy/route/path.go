@@ -53,10 +53,23 @@ func dotted(rest []byte) bool {
 	return len(rest) == 0 || rest[0] == '/'
 }
 
-// normalise appends the strict or the lax reading of the path to dst, which
+// manner says what a reading does beyond the strict one.
+type manner uint8
+
+const (
+	decoding manner = 1 << iota // %2F is a slash
+	merging                     // several slashes are one
+	cutting                     // a backslash is a slash, and what follows a semicolon is no part of its segment
+	rooted                      // a path that leads above the root has no reading
+
+	strict manner = 0
+	lax           = decoding | merging | cutting
+)
+
+// normalise appends a reading of the path to dst, which
 // must be empty; see the package's comment. The reading is never longer than
 // the path. ok is false if the path has no reading.
-func normalise(dst, path []byte, lax bool) (reading []byte, ok bool) {
+func normalise(dst, path []byte, m manner) (reading []byte, ok bool) {
 	if len(path) == 0 || path[0] != '/' {
 		return dst, false
 	}
@@ -74,18 +87,20 @@ func normalise(dst, path []byte, lax bool) (reading []byte, ok bool) {
 		if c == 0 {
 			return dst, false
 		}
-		if separator := c == '/' && !encoded; separator || lax && (c == '/' || c == '\\') {
+		if separator := c == '/' && !encoded; separator || c == '/' && m&decoding != 0 || c == '\\' && m&cutting != 0 {
 			if parameter && !separator {
 				// Some servers treat it as a part of the parameter, others as
 				// its end.
 				return dst, false
 			}
-			dst = endSegment(dst, segment, lax, false)
+			if dst, ok = endSegment(dst, segment, m, false); !ok {
+				return dst, false
+			}
 			segment, parameter = len(dst), false
 			continue
 		}
 		switch {
-		case lax && c == ';':
+		case c == ';' && m&cutting != 0:
 			parameter = true
 		case parameter:
 		case encoded && c == '/':
@@ -96,24 +111,24 @@ func normalise(dst, path []byte, lax bool) (reading []byte, ok bool) {
 			dst = append(dst, c)
 		}
 	}
-	return endSegment(dst, segment, lax, true), true
+	return endSegment(dst, segment, m, true)
 }
 
 // endSegment ends the segment that begins at dst[begin], according to RFC 3986
 // section 5.2.4, and begins the next one unless it was the last.
-func endSegment(dst []byte, begin int, lax, last bool) []byte {
+func endSegment(dst []byte, begin int, m manner, last bool) (out []byte, ok bool) {
 	switch s := dst[begin:]; {
 	case len(s) == 1 && s[0] == '.':
-		return dst[:begin]
+		return dst[:begin], true
 	case len(s) == 2 && s[0] == '.' && s[1] == '.':
 		if begin == 1 {
-			return dst[:1] // the parent of the root is the root
+			return dst[:1], m&rooted == 0 // the parent of the root is the root
 		}
-		return dst[:bytes.LastIndexByte(dst[:begin-1], '/')+1]
-	case last, lax && len(s) == 0:
-		return dst
+		return dst[:bytes.LastIndexByte(dst[:begin-1], '/')+1], true
+	case last, len(s) == 0 && m&merging != 0:
+		return dst, true
 	}
-	return append(dst, '/')
+	return append(dst, '/'), true
 }
 
 // decoded decodes the percent-encoded octet at the beginning of b.

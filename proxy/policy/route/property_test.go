@@ -162,7 +162,7 @@ func FuzzNormalise(f *testing.F) {
 	f.Fuzz(func(t *testing.T, path []byte) {
 		for _, lax := range []bool{false, true} {
 			want, wantOK := referenceReading(string(path), lax)
-			got, ok := normalise(nil, path, lax)
+			got, ok := normalise(nil, path, mannerOf(lax))
 			if ok != wantOK || ok && string(got) != want {
 				t.Fatalf("normalise(%q, lax %v) = %q, %v; want %q, %v", path, lax, got, ok, want, wantOK)
 			}
@@ -175,9 +175,16 @@ func FuzzNormalise(f *testing.F) {
 			if plain(path) && string(got) != string(path) {
 				t.Fatalf("%q is said to be plain, and reads as %q", path, got)
 			}
-			if again, ok := normalise(nil, got, lax); !ok || string(again) != string(got) {
+			if again, ok := normalise(nil, got, mannerOf(lax)); !ok || string(again) != string(got) {
 				t.Fatalf("%q reads as %q, and that as %q", path, got, again)
 			}
 		}
 	})
+}
+
+func mannerOf(isLax bool) manner {
+	if isLax {
+		return lax
+	}
+	return strict
 }

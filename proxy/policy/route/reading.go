@@ -1,12 +1,16 @@
 package route
 
-import "bytes"
+import (
+	"bytes"
+	"strings"
+)
 
 // Reading has a path in the strict reading (see the package's comment) together with
 // the bytes that the client sent. Rules are compared with the reading. A part of the
 // path that is forwarded must be taken from the sent bytes, since servers may
 // distinguish a reserved character from its percent-encoding (RFC 3986 section 2.2):
 // signatures cover the encoded form, and object stores take a plus for a space.
+// Where a [Normalization] decodes slashes, the reading is encoded anew and takes the place of the sent bytes.
 type Reading struct {
 	Text []byte
 	// sent has the same characters as the client sent them. Dot segments are removed,
@@ -16,15 +20,37 @@ type Reading struct {
 
 // Read returns the Reading of a path. A path that has no reading, or is too long to
 // be normalised, is used unchanged.
-func Read(path []byte) Reading {
+func Read(path []byte) Reading { return Strict.Read(path) }
+
+// Read is like the function [Read], with the reading that rules are compared with.
+func (n Normalization) Read(path []byte) Reading {
 	if plain(path) || len(path) > maxNormal {
 		return Reading{Text: path, sent: path}
 	}
-	text, ok := normalise(nil, path, false)
-	if !ok {
+	text, ok := normalise(nil, path, n.manner())
+	switch {
+	case !ok:
 		return Reading{Text: path, sent: path}
+	case !n.DecodesSlashes():
+		return Reading{Text: text, sent: withoutDots(path)}
+	case bytes.IndexByte(path, '%') < 0:
+		return Reading{Text: text, sent: text}
 	}
-	return Reading{Text: text, sent: withoutDots(path)}
+	return Reading{Text: text, sent: encoded(text)}
+}
+
+// encoded returns a reading with those characters percent-encoded that nginx encodes in a path. Percent signs are so already.
+func encoded(text []byte) []byte {
+	const digits = "0123456789ABCDEF"
+	out := make([]byte, 0, len(text)+len(text)/2)
+	for _, c := range text {
+		if c <= ' ' || c >= 0x7f || strings.IndexByte("\"#<>?\\^`{|}", c) >= 0 {
+			out = append(out, '%', digits[c>>4], digits[c&15])
+		} else {
+			out = append(out, c)
+		}
+	}
+	return out
 }
 
 // Sent returns the bytes that the client sent for Text[from:].

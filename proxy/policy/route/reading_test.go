@@ -36,7 +36,7 @@ func TestReadingAndWhatWasSentStaySideBySide(t *testing.T) {
 			path = append(path, pieces[random.IntN(len(pieces))]...)
 		}
 		r := Read(path)
-		again, ok := normalise(nil, r.Sent(0), false)
+		again, ok := normalise(nil, r.Sent(0), strict)
 		if !ok || string(again) != string(r.Text) {
 			t.Fatalf("%s reads %s; %s, which was sent for it, reads %s", path, r.Text, r.Sent(0), again)
 		}
@@ -44,7 +44,7 @@ func TestReadingAndWhatWasSentStaySideBySide(t *testing.T) {
 			if r.Text[i-1] != '/' {
 				continue // only a rest that begins a segment can be normalised by itself
 			}
-			rest, ok := normalise(nil, append([]byte("/"), r.Sent(i)...), false)
+			rest, ok := normalise(nil, append([]byte("/"), r.Sent(i)...), strict)
 			if !ok || string(rest) != "/"+string(r.Text[i:]) {
 				t.Fatalf("%s: after %s comes %s, which reads %s, want /%s", path, r.Text[:i], r.Sent(i), rest, r.Text[i:])
 			}

@@ -38,6 +38,7 @@ func (r Reason) String() string {
 // Index 0 means none, except for labels, where it is the root.
 type Table struct {
 	listed   bool // the first rule that matches applies
+	paths    Paths
 	hosts    []host
 	labels   []label
 	nodes    []node
@@ -107,28 +108,29 @@ func (t *Table) Match(r policy.Request) int {
 // Find is like Match, and also returns the reason if the result is None.
 func (t *Table) Find(r policy.Request) (int, Reason) {
 	h := t.host(r.Host())
-	if h == 0 {
-		return None, NoRule
-	}
 	path := r.Path()
-	if !t.hosts[h].pathsUp || plain(path) || string(path) == "*" {
+	n := t.paths.Normalization
+	if !t.hosts[h].pathsUp && !n.DecodesSlashes() || plain(path) || string(path) == "*" {
 		return answer(t.find(h, path, r))
+	}
+	if n != Strict {
+		return t.findNormalised(h, path, r)
 	}
 	if len(path) > maxNormal {
 		return t.findUnread(h, r, LongPath)
 	}
 	s := scratches.Get().(*scratch)
 	defer scratches.Put(s)
-	strict, ok := normalise(s.a[:0], path, false)
+	one, ok := normalise(s.a[:0], path, strict)
 	if !ok {
 		return t.findUnread(h, r, BadPath)
 	}
-	lax, ok := normalise(s.b[:0], path, true)
+	other, ok := normalise(s.b[:0], path, lax)
 	if !ok {
 		return t.findUnread(h, r, BadPath)
 	}
-	rule := t.find(h, strict, r)
-	if !bytes.Equal(strict, lax) && t.find(h, lax, r) != rule {
+	rule := t.find(h, one, r)
+	if !bytes.Equal(one, other) && t.find(h, other, r) != rule {
 		return None, AmbiguousPath
 	}
 	return answer(rule)

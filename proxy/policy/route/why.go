@@ -11,11 +11,14 @@ import (
 
 // Why returns the first condition of a rule that a request does not meet, in words such as "the method is not GET". It
 // returns "" if the request meets all. Whether a condition holds is decided by a table of that condition alone.
-func Why(rule Rule, r policy.Request) string {
+func Why(rule Rule, n Normalization, r policy.Request) string {
 	for _, part := range parts(rule) {
 		t, err := Compile([]Rule{part.rule})
 		if err != nil {
 			return err.Error() // the whole rule would have been refused as well
+		}
+		if part.rule.Path != "" {
+			t = t.With(Paths{Normalization: n})
 		}
 		switch _, why := t.Find(r); why {
 		case Found:
@@ -30,7 +33,7 @@ func Why(rule Rule, r policy.Request) string {
 
 // OtherHost reports whether a rule is for other hosts than the request's.
 func OtherHost(rule Rule, r policy.Request) bool {
-	return len(rule.Hosts)+len(rule.HostRegex) > 0 && Why(Rule{Hosts: rule.Hosts, HostRegex: rule.HostRegex}, r) != ""
+	return len(rule.Hosts)+len(rule.HostRegex) > 0 && Why(Rule{Hosts: rule.Hosts, HostRegex: rule.HostRegex}, Strict, r) != ""
 }
 
 // part is one condition of a rule, and what is said if it does not hold.

@@ -25,7 +25,7 @@ func TestWhyARuleDoesNotMatch(t *testing.T) {
 		{Rule{Cookies: []Field{{Name: "beta"}}}, "there is no cookie beta"},
 		{Rule{Query: []Field{{Name: "q", Regex: "[a-z]"}}}, "the parameter q does not match [a-z]"},
 	} {
-		if got := Why(row.rule, r); got != row.want {
+		if got := Why(row.rule, Strict, r); got != row.want {
 			t.Errorf("%+v: %q, want %q", row.rule, got, row.want)
 		}
 	}

@@ -64,7 +64,7 @@ var conditions = [...]string{"if-match", "if-unmodified-since", "if-none-match",
 // asked is a request, kept until its file has been opened.
 type asked struct {
 	name      string // of the file; empty: no file can have it
-	path      string // as the client sent it
+	path      string // as the client sent it, or normalised if the listener decodes slashes
 	directory bool   // the path ends in a slash
 	query     string // the rest of the target, with its question mark
 	head      bool
@@ -83,7 +83,8 @@ func (s *Step) Request(r step.Request) step.Result {
 		a.Add("Allow", "GET, HEAD") // RFC 9110 section 15.5.6
 		return step.Result{Answer: a}
 	}
-	name, fine := s.nameOf(r.Path())
+	read := r.Normalization().Read(r.Path())
+	name, fine := s.nameOf(string(read.Text))
 	if !fine {
 		switch {
 		case s.Pass:
@@ -93,8 +94,11 @@ func (s *Step) Request(r step.Request) step.Result {
 		}
 	}
 	q := &asked{name: name, path: string(r.Path()), head: method == http.MethodHead}
-	q.directory = strings.HasSuffix(q.path, "/")
 	q.query = string(r.Target()[len(q.path):])
+	if r.Normalization().DecodesSlashes() {
+		q.path = string(read.Sent(0))
+	}
+	q.directory = strings.HasSuffix(q.path, "/")
 	if len(s.Precompressed) > 0 {
 		accept, _ := r.Header("accept-encoding")
 		q.accept = bytes.Clone(accept)
@@ -115,9 +119,8 @@ func (s *Step) Request(r step.Request) step.Result {
 
 var notFound = step.Refusal{Status: http.StatusNotFound, Reason: &step.Reason{Word: "no-file"}}
 
-// nameOf returns the name of the file that a path stands for.
-func (s *Step) nameOf(sent []byte) (name string, fine bool) {
-	text := string(route.Read(sent).Text)
+// nameOf returns the name of the file that the reading of a path stands for.
+func (s *Step) nameOf(text string) (name string, fine bool) {
 	text, fine = strings.CutPrefix(text, strings.TrimSuffix(string(route.Read([]byte(s.Prefix)).Text), "/"))
 	if !fine || strings.ContainsAny(text, "\x00\\") {
 		return "", false

@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/step"
 	"github.com/pharos-lb/pharos/proxy/step/compress"
 )
@@ -39,6 +40,8 @@ func (r request) Header(lower string) ([]byte, bool) {
 	v, ok := r.fields[lower]
 	return []byte(v), ok
 }
+
+func (request) Normalization() route.Normalization { return route.Strict }
 
 func (request) Answer(status int) *step.Answer {
 	a := &step.Answer{}
