@@ -19,6 +19,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/convert/converttest"
 	"github.com/pharos-lb/pharos/cluster/api/convert/nginx"
 	"github.com/pharos-lb/pharos/cluster/api/samples"
+	"github.com/pharos-lb/pharos/cluster/registry"
 	"github.com/pharos-lb/pharos/lab/compare"
 	"github.com/pharos-lb/pharos/lab/compare/sandbox"
 	"github.com/pharos-lb/pharos/node"
@@ -159,7 +160,7 @@ func write(t *testing.T, name, text string) {
 }
 
 // requestsFor returns requests for a listener. They name the host as browsers do: in lower case, and
-// with the port unless it is the usual one.
+// with the port unless it is the usual one. Some are sent again with doubled slashes.
 func requestsFor(door *compare.Door, l api.Listener) []compare.Request {
 	var all []compare.Request
 	seen := map[string]bool{}
@@ -180,6 +181,15 @@ func requestsFor(door *compare.Door, l api.Listener) []compare.Request {
 		}
 	}
 	add(slices.Values(samples.Of(l)), 1000)
+	if l.PathNormalization == registry.PathsMergeSlashes {
+		for _, r := range all[:min(len(all), 100)] {
+			path, query, asks := strings.Cut(r.Target, "?")
+			if r.Target = strings.ReplaceAll(path, "/", "//"); asks {
+				r.Target += "?" + query
+			}
+			all = append(all, r)
+		}
+	}
 	add(samples.Grid(l, samples.Words{}), 200)
 	return all
 }

@@ -32,6 +32,19 @@ func (a *Account) Say(d *Directive, outcome convert.Outcome, note string) {
 	}
 }
 
+// Also adds a note to that of a directive, and reports whether it did: only what is converted gets one.
+func (a *Account) Also(d *Directive, note string) bool {
+	was, known := a.results[d]
+	if !known || was.outcome != convert.Converted {
+		return false
+	}
+	if was.note != "" {
+		note = was.note + "; " + note
+	}
+	a.results[d] = result{was.outcome, note}
+	return true
+}
+
 func rank(o convert.Outcome) int {
 	switch o {
 	case convert.Lost:

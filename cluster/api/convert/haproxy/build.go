@@ -348,6 +348,7 @@ func (c *converter) routes(s *section, l *convert.Listener, at bind) {
 		l.RedirectHTTPS, l.Routes = &registry.RedirectHTTPS{Port: 443, Status: rest.Redirect.Status}, l.Routes[:last]
 		instead = "redirect_https"
 	}
+	c.keepSlashes(s, l)
 	for _, k := range b.kept {
 		place := fmt.Sprintf("routes[%d]", k.route)
 		if k.route == last {

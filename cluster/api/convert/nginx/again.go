@@ -58,7 +58,7 @@ func (s *site) hasHad(p place, l *location) bool {
 // before that end, and the text that the new ones have there.
 func (p place) beforeKeptEnd() (before, now string, ok bool) {
 	path, _, _ := strings.Cut(p.target, "?")
-	if now, ok = strings.CutSuffix(path, "${path}"); ok {
+	if now, ok = strings.CutSuffix(strings.ReplaceAll(path, "${path}", normalPath), normalPath); ok {
 		return "/", now + "/", true
 	}
 	re, err := regexp.Compile(p.region.whole)

@@ -37,6 +37,9 @@ func (s *site) condition(p place, d *directive.Directive) (taken []place, negate
 	name, isVariable := strings.CutPrefix(words[0], "$")
 	name = strings.Trim(name, "{}")
 	_, set := p.vars.set[name]
+	if len(words) == 3 {
+		s.sayOfComparison(d, name, words[1], words[2])
+	}
 	switch {
 	case !isVariable:
 		return nil, false, uncertain, "it is not a condition on a variable"
@@ -131,6 +134,10 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		if percentEncoded.MatchString(path) {
 			partly = "routes compare the path after it is decoded: write the characters themselves"
 		}
+		if normalisedAway.MatchString(path) {
+			partly = "routes compare the path after it is normalised, without // and dot segments: with path_normalization keep_slashes, they see //"
+		}
+		s.keepsSlashes = s.keepsSlashes || operator != "=" && anyCharacters.MatchString(path)
 		value = path
 		p.query = append(p.query[:len(p.query):len(p.query)], query...)
 	}

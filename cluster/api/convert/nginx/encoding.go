@@ -7,16 +7,25 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// nginx decodes a path and merges its slashes before anything else, and encodes it anew if it changes it. Pharos hands on
-// the bytes of the client, and no route can say otherwise. So the report says it where it matters.
+// How the paths of a listener still differ from those of nginx.
 const (
 	asSentNote    = "what comes from the client's path stays as it was sent, where nginx merges doubled slashes and decodes %2F and the like"
-	ambiguousNote = `a path with //, ;, \ or %2F gets 400 if a server could take it for that of another route`
+	encodedNote   = "characters such as a space or ? in the client's path stay percent-encoded, where nginx decodes them"
+	protectedNote = `a path with ;, \, %2F or // gets 400 if a server could take it for one that is refused, limited or has a login`
+	keptNote      = "// and %2F in a path stay, since a group of $request_uri needs them; nginx takes each for a slash when it looks for a location"
 )
 
+// normalPath is $uri: the path as nginx has normalised it.
+const normalPath = "${" + string(registry.VariableNormalizedPath) + "}"
+
 var (
+	// anyCharacters finds a group that can have any characters of a path.
+	anyCharacters = regexp.MustCompile(`\((?:[^?)]|\?P?<\w+>)[^)]*?[*+]`)
+	// normalisedAway finds in an expression or a text what no normalised path has.
+	normalisedAway = regexp.MustCompile(`/\\?/|/\]?\)?\{2|/\\?\.\\?\.\\?/`)
 	// percentEncoded finds an encoded character in a text or an expression.
 	percentEncoded = regexp.MustCompile(`%(?:[0-9A-Fa-f]{2}|[0-9]?[\[(])`)
 	// fromElsewhere finds what a client has written outside its path. In a path, Pharos keeps it from naming a folder.
@@ -31,8 +40,48 @@ func (s *site) sayOfPath(d *directive.Directive, target string) {
 		s.Say(d, convert.Lost, "a parameter, a header field or a cookie can be a part of a name, and no whole path: write a route for each value")
 	case at != nil:
 		s.Say(d, convert.Converted, "a parameter, a header field or a cookie loses its slashes in a path, so that it cannot lead to another folder")
-	case strings.Contains(target, "${path}") || groupText.MatchString(target):
-		s.asSent[d] = true
+	case hasNormalPath(target):
+		s.takesFromPath(d)
+	}
+}
+
+// hasNormalPath reports whether a text has the normalised path, or a part of it.
+func hasNormalPath(text string) bool {
+	return strings.Contains(text, normalPath) || groupText.MatchString(text)
+}
+
+// takesFromPath notes a directive that hands on a part of the normalised path. Only rewrite and the fixed
+// path of proxy_pass have nginx encode that anew.
+func (s *site) takesFromPath(d *directive.Directive) {
+	s.fromPath = append(s.fromPath, d)
+	if d.Name() != "rewrite" && strings.Contains(strings.Join(d.Words, " "), "$") {
+		s.late[d] = encodedNote
+	}
+}
+
+// normalization has the listener read paths as nginx does. The setting of the default server counts, since nginx reads
+// the path before it knows the host.
+func (s *site) normalization(socket *socket) {
+	l := s.listener
+	l.PathNormalization = registry.PathsMergeSlashes
+	if d := socket.first.get("merge_slashes"); d != nil {
+		s.Say(d, convert.Converted, "")
+		if d.Arg(1) == "off" {
+			l.PathNormalization = registry.PathsDecodeSlashes
+		}
+	}
+	var notes []string
+	if s.keepsSlashes {
+		l.PathNormalization, notes = registry.PathsKeepSlashes, []string{keptNote}
+		for _, d := range s.fromPath {
+			s.late[d] = asSentNote
+		}
+	}
+	if l.ProtectsPaths() {
+		notes = append(notes, protectedNote)
+	}
+	if len(notes) > 0 {
+		s.late[socket.listen.from] = strings.Join(notes, "; ")
 	}
 }
 

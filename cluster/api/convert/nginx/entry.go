@@ -20,6 +20,9 @@ func (s *site) compareEntry(p place, m, entry *directive.Directive) ([]place, fa
 		return []place{p}, fixed(plain(value), operator, text), ""
 	}
 	source := pieces(m.Arg(1))
+	for _, part := range source {
+		s.sayOfComparison(entry, part.variable, operator, text)
+	}
 	if len(source) > 1 && operator != "=" && groupText.MatchString(entry.Arg(1)) {
 		return nil, uncertain, noSuchMap // The parts of the expression would number their groups anew.
 	}

@@ -47,6 +47,9 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 			s.Say(d, convert.Lost, "files are looked for by the path, with endings or without, and not as "+word)
 		}
 	}
+	if index == "" && !strings.HasPrefix(last, "=") && at.value("autoindex") != "on" {
+		s.late[d] = "a directory without an index file gets " + cmp.Or(fallback, last) + ", where nginx answers 403"
+	}
 	if index == "index.html" {
 		index = ""
 	}

@@ -81,8 +81,8 @@ func (s *site) setHeader(p place, r *registry.Route, d *directive.Directive, low
 		note = emptyQueryNote
 	} else if strings.Contains(text, "&${query}") {
 		note = "the & is there also if the request has no query"
-	} else if strings.Contains(text, "${path}") || groupText.MatchString(text) {
-		note = asSentNote
+	} else if hasNormalPath(text) {
+		s.takesFromPath(d)
 	}
 	s.Say(d, convert.Converted, note)
 	isIt := func(name string) bool { return strings.EqualFold(name, d.Arg(1)) }

@@ -47,6 +47,7 @@ func (s *site) locations(of *location) {
 				continue
 			}
 			l.regex = e
+			s.remarkLineFeed(d, path)
 			of.regexes = append(of.regexes, l)
 		default:
 			l.exact, l.first, l.prefix = operator == "=", operator == "^~", path

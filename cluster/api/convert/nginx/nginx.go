@@ -33,14 +33,15 @@ type converter struct {
 	draft  *convert.Draft
 	pathOf func(string) string // makes the path of a file that the configuration names
 
-	upstreams          map[string]*directive.Directive            // of the context that is being converted
-	pools              map[string]*pool                           // by what makes them different
-	maps               map[string]*directive.Directive            // by the variable that they set
-	zones              map[string]*directive.Directive            // limit_req_zone, limit_conn_zone and proxy_cache_path
-	answered, settable map[string]bool                            // the variables of auth_request_set and, without the $, of set
-	certificates       map[string]string                          // names, by the files
-	followed           map[*directive.Directive]bool              // each error_page that routes carry out
-	asSent             map[*directive.Directive]bool              // those that get asSentNote, unless there is more to say of them
+	upstreams          map[string]*directive.Directive // of the context that is being converted
+	pools              map[string]*pool                // by what makes them different
+	maps               map[string]*directive.Directive // by the variable that they set
+	zones              map[string]*directive.Directive // limit_req_zone, limit_conn_zone and proxy_cache_path
+	answered, settable map[string]bool                 // the variables of auth_request_set and, without the $, of set
+	certificates       map[string]string               // names, by the files
+	followed           map[*directive.Directive]bool   // each error_page that routes carry out
+	late               map[*directive.Directive]string // notes that directives get behind all others, if they are converted
+	remarks            remarks
 	overlaps           overlaps                                   // of the expressions for paths
 	loopback           map[*convert.Listener]*directive.Directive // the listen of each listener for the machine itself
 	earlier            []*convert.Pool                            // of the files before this one
@@ -63,7 +64,7 @@ func Read(draft *convert.Draft, file convert.Source) error {
 	}
 	c := &converter{Account: account, draft: draft, pathOf: p.path, certificates: map[string]string{}, followed: map[*directive.Directive]bool{}, budget: maxRoutes}
 	c.loopback, c.earlier = map[*convert.Listener]*directive.Directive{}, draft.Pools
-	c.asSent = map[*directive.Directive]bool{}
+	c.late = map[*directive.Directive]string{}
 	main := &directive.Directive{Block: all}
 	// A file of conf.d has no http block around it.
 	if len(main.All("http", "stream")) == 0 {
@@ -81,9 +82,10 @@ func Read(draft *convert.Draft, file convert.Source) error {
 		c.web(newScope(d, newScope(main, nil)))
 	}
 	c.localListeners()
-	for d := range c.asSent {
-		c.Say(d, convert.Converted, asSentNote)
+	for d, note := range c.late {
+		c.Also(d, note)
 	}
+	c.sayRemarks()
 	c.Report(draft, all, c.unsaid)
 	return nil
 }

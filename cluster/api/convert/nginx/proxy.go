@@ -72,6 +72,9 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 		s.sayOfPath(d, p.target)
 	}
 	pool := s.httpPool(at, t, d)
+	if d.Name() == "proxy_pass" {
+		s.remark(d, accelNote)
+	}
 	r := p.route()
 	r.Pool = pool.Name
 	r.Rewrite = &registry.Rewrite{}
@@ -154,7 +157,9 @@ func (s *site) paths(at *scope, p place, r registry.Route, uri string, d *direct
 			s.Say(d, convert.Lost, "the rest of the rewritten path cannot be found: write it as a group of path_regex")
 		}
 		r.Rewrite.Path = uri + rest
-	case uri == "" || uri == "/" && l.prefix == "/":
+	case uri == "/" && l.prefix == "/" && p.region.exact == "" && !p.region.all():
+		r.Rewrite.Path = normalPath
+	case uri == "":
 		if ends { // the path without the slash has been redirected
 			r.Path, r.PathRegex = l.prefix, ""
 		}
@@ -180,7 +185,7 @@ func (s *site) paths(at *scope, p place, r registry.Route, uri string, d *direct
 			r.Rewrite.Path += "?${query}" // nginx takes all of it for a path, behind which it writes the query.
 		}
 		if p.region.exact == "" {
-			s.asSent[d] = true
+			s.takesFromPath(d)
 		}
 	}
 	s.reverse(at, p, &r, d)

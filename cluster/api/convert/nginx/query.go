@@ -9,7 +9,10 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-const emptyQueryNote = "the question mark is there also if the request has no query"
+const (
+	emptyQueryNote = "the question mark is there also if the request has no query"
+	parameterNote  = "the parameter is compared after it is decoded, so %61 counts as a, and + as a space"
+)
 
 // ownQuery returns the path of a return, a try_files or a proxy_pass with variables as Pharos has it. These have no
 // query but their own.

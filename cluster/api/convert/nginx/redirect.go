@@ -75,7 +75,7 @@ func (s *site) redirectTo(at *scope, p place, d *directive.Directive, status int
 	if scheme != "" {
 		s.redirectHost(to, host, d)
 	}
-	if strings.HasPrefix(rest, "/${path}") {
+	if strings.HasPrefix(rest, "/${path}") || strings.HasPrefix(rest, "/"+normalPath) {
 		s.Say(d, convert.Converted, "the path begins with one slash, where nginx writes two")
 		rest = rest[1:]
 	}
@@ -85,10 +85,10 @@ func (s *site) redirectTo(at *scope, p place, d *directive.Directive, status int
 	if rest != same && rest != "${path}" {
 		to.Path = rest
 	}
-	if groupText.MatchString(rest) {
-		s.asSent[d] = true
+	if hasNormalPath(rest) {
+		s.takesFromPath(d)
 	}
-	if to.Scheme == "" && to.Path == "" {
+	if to.Scheme == "" && (to.Path == "" || to.Path == normalPath || to.Path == normalPath+"?${query}") {
 		s.Say(d, convert.Lost, "it leads to where it came from")
 		s.answer(at, p, 404)
 		return
@@ -109,7 +109,7 @@ func (s *site) redirectHeaders(at *scope, p place, status int, fields *map[strin
 }
 
 var (
-	beginsAsPath   = regexp.MustCompile(`^(?:/|\$\{path\}|\$[1-9])`)
+	beginsAsPath   = regexp.MustCompile(`^(?:/|\$\{path[.}]|\$[1-9])`)
 	beginsWithName = regexp.MustCompile(`^/(?:$|[^/\\$])`)
 	endsWithGroup  = regexp.MustCompile(`\$[1-9]$`)
 	// noPort finds what stands in a host and is neither its name nor a port that a redirect can have.
@@ -123,7 +123,7 @@ func (p place) partsOf(text string) (scheme, host, rest string) {
 		return "", "", text
 	}
 	end := len(after)
-	for _, mark := range append([]string{"/", "?", "#", "${path}"}, p.region.pathGroups()...) {
+	for _, mark := range append([]string{"/", "?", "#", "${path}", normalPath}, p.region.pathGroups()...) {
 		if i := strings.Index(after, mark); i >= 0 {
 			end = min(end, i)
 		}

@@ -2,7 +2,6 @@ package nginx
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -63,11 +62,6 @@ func (s *site) roughly(r *registry.Route, d *directive.Directive, from, to strin
 		w.Reverse = true
 		s.Say(d, convert.Converted, "")
 	case replaces && !strings.Contains(w.Host, "$") && s.ownAddress(d, from, to):
-		if w.Path == "" && w.Host == "" { // reverse needs one of them
-			if w.Path = from; r.PathRegex != "" {
-				r.PathRegex, w.Path = regexp.QuoteMeta(from)+"(.*)", from+"$1"
-			}
-		}
 		w.Reverse = true
 		s.Say(d, convert.Converted, "servers get the client's Host; where they name it in Location, a path takes its place, which keeps the client's scheme")
 	default:

@@ -39,6 +39,7 @@ func (s *site) rewrite(at *scope, p *place, d *directive.Directive, rest []*dire
 		return false
 	}
 	s.Say(d, convert.Converted, "")
+	s.remarkLineFeed(d, d.Arg(1))
 	s.budget--
 	taken = taken.comesFrom(d)
 	taken.label = e.label()
@@ -120,6 +121,7 @@ func (p place) rewritten() region {
 		return region{exact: plain(path)}
 	}
 	groups := map[string]string{"${path}": "(?:" + withoutGroups(p.region.pattern()) + ")", "$$": `\$`}
+	groups[normalPath] = groups["${path}"]
 	var look func(*syntax.Regexp)
 	look = func(re *syntax.Regexp) {
 		if re.Op == syntax.OpCapture {

@@ -29,6 +29,9 @@ type site struct {
 	unlimited bool
 	byAddress map[*server]bool       // those with routes that tell clients apart by their addresses
 	passedOn  []*directive.Directive // each proxy_set_header that passes on what a proxy in front has said
+	fromPath  []*directive.Directive // those that hand on a part of the normalised path
+	// keepsSlashes says that a group is taken from $request_uri, which is how nginx is made to keep %2F.
+	keepsSlashes bool
 
 	server *server
 	depth  int // of rewrites that look for another location

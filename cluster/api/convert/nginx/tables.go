@@ -78,7 +78,7 @@ var notNeeded = []struct {
 	{"names of servers are looked up anew, as each node does it (pools.resolvers)", []string{"resolver*"}},
 	{"Pharos knows the types of files", []string{"types", "default_type", "charset*", "override_charset", "source_charset"}},
 	{"Pharos does it by itself", []string{
-		"server_tokens", "etag", "if_modified_since", "merge_slashes", "absolute_redirect", "port_in_redirect", "server_name_in_redirect", "msie_*", "ignore_invalid_headers", "gzip_vary",
+		"server_tokens", "etag", "if_modified_since", "absolute_redirect", "port_in_redirect", "server_name_in_redirect", "msie_*", "ignore_invalid_headers", "gzip_vary",
 		"gzip_comp_level", "gzip_proxied", "gzip_buffers", "gzip_disable", "gzip_http_version", "gzip_hash", "gzip_no_buffer", "gzip_window", "brotli_comp_level", "brotli_window", "brotli_buffers", "brotli_min_length", "postpone_gzipping", "gunzip", "gunzip_buffers", "ancient_browser*", "modern_browser*", "grpc_socket_*", "grpc_next_upstream_*",
 		"grpc_pass_header", "proxy_pass_trailers", "proxy_force_ranges", "grpc_intercept_errors", "mirror_request_body", "early_hints", "slice", "gzip", "recursive_error_pages", "real_ip_*", "disable_symlinks",
 		"proxy_ignore_client_abort", "proxy_pass_header", "proxy_pass_request_body", "proxy_next_upstream_*", "proxy_responses", "proxy_requests", "proxy_half_close",
@@ -125,7 +125,7 @@ var blocks = []string{"http", "stream", "server", "location", "upstream", "if", 
 
 // converted has the directives that are converted where they have an effect.
 var converted = []string{
-	"set", "server", "listen", "server_name", "location", "upstream", "root", "alias", "try_files", "return", "rewrite", "if", "limit_except", "break", "include", "ssl_certificate", "ssl_certificate_key", "ssl_protocols",
+	"merge_slashes", "set", "server", "listen", "server_name", "location", "upstream", "root", "alias", "try_files", "return", "rewrite", "if", "limit_except", "break", "include", "ssl_certificate", "ssl_certificate_key", "ssl_protocols",
 	"ssl_verify_client", "ssl_client_certificate", "ssl_trusted_certificate", "proxy_pass", "proxy_set_header", "proxy_hide_header", "proxy_connect_timeout", "proxy_read_timeout", "proxy_send_timeout",
 	"proxy_timeout", "proxy_next_upstream", "proxy_ssl_*", "proxy_ssl_server_name", "proxy_ssl_name", "proxy_ssl_verify", "proxy_ssl_trusted_certificate", "proxy_ssl_certificate", "proxy_ssl_certificate_key",
 	"add_header", "expires", "client_max_body_size", "client_body_timeout", "client_header_timeout", "send_timeout", "keepalive_timeout", "limit_req", "limit_conn", "limit_req_zone", "limit_conn_zone",

@@ -69,7 +69,7 @@ var direct = map[string]registry.Variable{
 	"remote_addr": registry.VariableClientAddress, "realip_remote_addr": registry.VariableClientAddress, "remote_port": registry.VariableClientPort,
 	"proxy_protocol_addr": registry.VariableClientAddress,
 	"request_method":      registry.VariableMethod, "host": registry.VariableHost, "ssl_server_name": registry.VariableHost,
-	"uri": registry.VariablePath, "document_uri": registry.VariablePath, "args": registry.VariableQuery, "query_string": registry.VariableQuery,
+	"uri": registry.VariableNormalizedPath, "document_uri": registry.VariableNormalizedPath, "args": registry.VariableQuery, "query_string": registry.VariableQuery,
 	"request_id": registry.VariableRequestID, "ssl_protocol": registry.VariableTLSVersion, "ssl_cipher": registry.VariableTLSCipher,
 	"ssl_client_s_dn": registry.VariableSubject, "ssl_client_escaped_cert": registry.VariablePEM, "hostname": registry.VariableNode,
 	"upstream_addr": registry.VariableServer,

@@ -99,9 +99,7 @@ func (c *converter) httpListener(socket *socket) {
 	s.trust(socket)
 	s.sharedHSTS()
 	s.simplify()
-	if slices.ContainsFunc(l.Routes, func(r registry.Route) bool { return r.Path+r.PathExact+r.PathRegex != "" }) {
-		c.Say(socket.listen.from, convert.Converted, ambiguousNote)
-	}
+	s.normalization(socket)
 	for _, k := range s.kept {
 		if k.route < len(l.Routes) {
 			for _, d := range k.from {

@@ -17,6 +17,7 @@ listeners:
     redirect_https: {port: 443, status: 301}
     underscores: keep
     timeouts: {idle: 50s, exchange: 50s}
+    path_normalization: keep_slashes
     routes:
       - {name: letsencrypt-backend, path_regex: "(?s)/\\.well-known/acme-challenge/.*", pool: letsencrypt-backend}
   - name: www-https

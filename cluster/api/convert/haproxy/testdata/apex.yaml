@@ -11,6 +11,7 @@ listeners:
     pool: www
     underscores: keep
     timeouts: {idle: 20s, exchange: 20s}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: redirect

@@ -42,6 +42,7 @@ listeners:
     underscores: keep
     deny: ["198.51.100.0/24"]
     timeouts: {idle: 1m, exchange: 1m}
+    path_normalization: keep_slashes
     routes:
       - {name: api, path_regex: "(?s)/api/.*", pool: api}
   # This one decrypts all, and the name chooses the servers.

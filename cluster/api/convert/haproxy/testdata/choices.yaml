@@ -11,6 +11,7 @@ listeners:
     pool: writers
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: redirect, path_exact: /folder, respond: {status: 302, headers: {Location: "${path}/"}}, variables: true}

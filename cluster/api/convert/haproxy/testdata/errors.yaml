@@ -12,6 +12,7 @@ listeners:
     error_pages:
       - {status: [403], content_type: text/plain, body: "Keep out"}
       - {status: [503], content_type: "text/html; charset=utf-8", body: "<h1>Sorry</h1>\n"}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: monitor

@@ -10,6 +10,7 @@ listeners:
     protocol: http
     underscores: keep
     timeouts: {idle: 20s, exchange: 20s}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: deny

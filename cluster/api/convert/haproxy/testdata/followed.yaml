@@ -11,6 +11,7 @@ listeners:
     pool: site
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: offers

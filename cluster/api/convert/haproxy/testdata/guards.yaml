@@ -12,6 +12,7 @@ listeners:
     deny: ["198.51.100.0/24", "203.0.113.9/32"]
     client_limit: {rate: 100, burst: 1000}
     timeouts: {idle: 30s, exchange: 30s}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: deny

@@ -9,6 +9,7 @@ listeners:
     protocol: http
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: app

@@ -10,6 +10,7 @@ listeners:
     protocol: http
     underscores: keep
     timeouts: {idle: 50s, exchange: 50s}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: tools, path_regex: "(?s)/tools/?(.*)", pool: tools, rewrite: {path: "/$1", host: tools.hosted.example}}

@@ -15,6 +15,7 @@ listeners:
     protocol: http
     underscores: keep
     timeouts: {idle: 30s, exchange: 10m}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: reports, path_regex: "(?s)/reports.*", pool: reports}
@@ -26,6 +27,7 @@ listeners:
     tls: {certificates: [orchard.example]}
     underscores: keep
     timeouts: {idle: 30s, exchange: 10m}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: reports, path_regex: "(?s)/reports.*", pool: reports}

@@ -12,6 +12,7 @@ listeners:
     pool: pages
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    path_normalization: keep_slashes
     routes:
       - name: reports
         path_regex: "(?s)/reports.*"

@@ -18,6 +18,7 @@ listeners:
     pool: web
     underscores: keep
     timeouts: {idle: 20s, exchange: 20s}
+    path_normalization: keep_slashes
     routes:
       - {name: web, path_exact: /login, pool: web, limits: [{rate: 2, burst: 20}]}
   # Whoever searches for pages that are not there has to pause.

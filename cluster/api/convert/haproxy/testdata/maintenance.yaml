@@ -11,6 +11,7 @@ listeners:
     pool: open
     underscores: keep
     timeouts: {idle: 20s, exchange: 20s}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: monitor

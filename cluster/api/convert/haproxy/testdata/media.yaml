@@ -11,6 +11,7 @@ listeners:
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     compress: {encodings: [gzip], types: [text/css, text/javascript, application/json]}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: static

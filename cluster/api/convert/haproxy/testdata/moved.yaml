@@ -11,6 +11,7 @@ listeners:
     pool: www
     underscores: keep
     timeouts: {idle: 20s, exchange: 20s}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: redirect, path_regex: "(?s)/blog(.*)", redirect: {path: "/news$1", status: 301}, variables: true}

@@ -9,6 +9,7 @@ listeners:
     protocol: http
     underscores: keep
     timeouts: {idle: 50s, exchange: 50s}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: web

@@ -13,6 +13,7 @@ listeners:
     pool: app
     underscores: keep
     timeouts: {header: 10s, idle: 10s, exchange: 1m}
+    path_normalization: keep_slashes
     routes:
       - name: static
         path_regex: "(?is)(/static|/images|/javascript|/stylesheets).*|.*(\\.jpg|\\.gif|\\.png|\\.css|\\.js)"

@@ -10,6 +10,7 @@ listeners:
     pool: web
     underscores: keep
     timeouts: {idle: 1m, exchange: 1m}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: deny

@@ -12,6 +12,7 @@ listeners:
     trusted_sources: ["198.51.100.0/24"]
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: redirect

@@ -17,6 +17,7 @@ listeners:
     redirect_https: {port: 443, status: 301}
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: redirect, hosts: [orchard.example], redirect: {scheme: https, host: www.orchard.example, status: 301}}
@@ -34,6 +35,7 @@ listeners:
     tls: {certificates: [orchard.example]}
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: redirect, hosts: [orchard.example], redirect: {scheme: https, host: www.orchard.example, status: 301}}

@@ -11,6 +11,7 @@ listeners:
     pool: registry
     underscores: keep
     timeouts: {idle: 5m, exchange: 5m}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: deny

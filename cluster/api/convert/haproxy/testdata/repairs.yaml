@@ -12,6 +12,7 @@ listeners:
     timeouts: {idle: 10s, exchange: 10s}
     error_pages:
       - {status: [503], content_type: "text/html; charset=utf-8", body: "<h1>Sorry</h1>\n"}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: monitor

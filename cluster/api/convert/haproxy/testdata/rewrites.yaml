@@ -10,6 +10,7 @@ listeners:
     pool: web
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: orders, path_regex: "(?s)/orders/(.*)", pool: orders, rewrite: {path: "/$1"}}

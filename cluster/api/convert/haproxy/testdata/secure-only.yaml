@@ -17,6 +17,7 @@ listeners:
     redirect_https: {port: 443, status: 301}
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    path_normalization: keep_slashes
     routes:
       - name: acme
         path_regex: "(?s)/\\.well-known/acme-challenge/.*"
@@ -31,6 +32,7 @@ listeners:
       ciphers: [TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256]
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: redirect, host_regex: "www\\..+", redirect: {scheme: https, host: orchard.example, status: 301}}

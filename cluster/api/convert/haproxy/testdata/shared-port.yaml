@@ -52,6 +52,7 @@ listeners:
     protocol: http
     underscores: keep
     timeouts: {idle: 1m, exchange: 1m}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: api, path_regex: "(?s)/api/.*", pool: api}

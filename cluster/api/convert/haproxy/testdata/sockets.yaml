@@ -11,6 +11,7 @@ listeners:
     pool: pages
     underscores: keep
     timeouts: {header: 15s, idle: 1s, exchange: 25s, tunnel: 1h}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: sockets, path_regex: "(?s)/socket\\.io.*", pool: sockets}

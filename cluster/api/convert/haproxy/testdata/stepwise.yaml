@@ -9,6 +9,7 @@ listeners:
     protocol: http
     underscores: keep
     timeouts: {idle: 5s, exchange: 5s}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: deny

@@ -16,6 +16,7 @@ listeners:
     pool: pages
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: deny
@@ -35,6 +36,7 @@ listeners:
     protocol: http
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: deny, path_exact: /blue, respond: {status: 403, content_type: text/plain, body: "403 Forbidden\n"}}
@@ -70,6 +72,7 @@ listeners:
     pool: pages
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: deny
@@ -105,6 +108,7 @@ listeners:
         (CERTIFICATE)
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: pages
@@ -129,6 +133,7 @@ listeners:
     tls: {certificates: [orchard.example]}
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    path_normalization: keep_slashes
     routes:
       - name: deny
         path_regex: "(?s)/staff/.*"

@@ -12,6 +12,7 @@ listeners:
     client_limit: {rate: 1000, burst: 10000}
     timeouts: {header: 10s, idle: 10s, exchange: 15m}
     compress: {encodings: [gzip], types: [text/html, text/plain]}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: keyed, headers: [{name: X-Key}], pool: keyed}

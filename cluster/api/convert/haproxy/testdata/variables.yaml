@@ -10,6 +10,7 @@ listeners:
     pool: pages
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: pages, path_exact: /assets/index, pool: pages}
@@ -28,6 +29,7 @@ listeners:
     protocol: http
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: shop
@@ -134,6 +136,7 @@ listeners:
     pool: pages
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: whole, path_regex: "(?s)(/whole/.*)", pool: whole, variables: true, rewrite: {path: "/new$1?"}}

@@ -9,6 +9,7 @@ listeners:
     port: 8241
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: app, path_exact: /app, respond: {status: 302, headers: {Location: "shop://open"}}}
@@ -36,11 +37,11 @@ listeners:
       - name: top
         path_exact: /top
         query_regex: ".+"
-        respond: {status: 302, headers: {Location: "https://example.com${path}?${query}#top"}}
+        respond: {status: 302, headers: {Location: "https://example.com${path.normalized}?${query}#top"}}
         variables: true
       - name: top-2
         path_exact: /top
-        respond: {status: 302, headers: {Location: "https://example.com${path}#top"}}
+        respond: {status: 302, headers: {Location: "https://example.com${path.normalized}#top"}}
         variables: true
       - name: login
         path_exact: /login
@@ -66,6 +67,7 @@ listeners:
     port: 8242
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       # Ask 8242: /status /status?a=1 /cart?a=1 /named/a /named /portless/a /bare/a?b=1
@@ -102,6 +104,7 @@ listeners:
     port: 8243
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       # Ask 8243: /twice?q=1 /twice /away?q=1 /dropped?q=1 /known?x=2 /guard /guard?x=2 /search?q=1 /find/a?q=1 /find/a /spaces
@@ -142,6 +145,7 @@ listeners:
     port: 8244
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: open, path_exact: /open, pool: blog, rewrite: {host: "blog:8080", reverse: true}}
@@ -181,6 +185,7 @@ listeners:
     limits: {body: 1048576}
     error_pages:
       - {status: [503], content_type: text/plain, body: "Come back later."}
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: set, path_exact: /set, redirect: {path: "/two?", status: 302}, variables: true}

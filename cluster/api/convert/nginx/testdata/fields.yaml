@@ -9,6 +9,7 @@ listeners:
     port: 8231
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     routes:
       - name: root
         pool: shop
@@ -22,6 +23,7 @@ listeners:
     port: 8232
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - name: api-slash
@@ -102,6 +104,7 @@ listeners:
     port: 8233
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: pages-slash, path_exact: /pages, redirect: {path: /pages/, status: 301}}
@@ -114,7 +117,7 @@ listeners:
         path_regex: "/pages/.*"
         pool: "192.0.2.30-8080"
         variables: true
-        rewrite: {path: "${path}?", host: "192.0.2.30:8080"}
+        rewrite: {path: "${path.normalized}?", host: "192.0.2.30:8080"}
       # Ask 8233: /assets/a.css /a.js /pages/ /pages/a
       - {name: root, path_regex: ".*\\.css", files: {root: /srv/fields, headers: {Cache-Control: "max-age=3600"}}}
       - {name: root-2, files: {root: /srv/fields}}
@@ -124,6 +127,7 @@ listeners:
     port: 8234
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     routes:
       # Ask 8234: /a /a?b=c
       - name: root
@@ -136,6 +140,7 @@ listeners:
     port: 8235
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - name: root

@@ -15,6 +15,7 @@ listeners:
     protocol: http
     trusted_sources: ["198.51.100.0/24"]
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       # Not possible: fastcgi_pass 192.0.2.82:9000: have the application, or an HTTP server before it, speak HTTP, and write a pool with it; until then, these requests get 502
@@ -37,6 +38,7 @@ listeners:
     protocol: http
     trusted_sources: ["198.51.100.0/24"]
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: php, path_regex: ".*\\.php", respond: {status: 502, body: "502 Bad Gateway\n"}}

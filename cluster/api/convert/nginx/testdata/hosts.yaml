@@ -9,6 +9,7 @@ listeners:
     port: 80
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - name: www.orchard.example-root
@@ -20,7 +21,7 @@ listeners:
         respond:
           status: 200
           content_type: text/plain
-          body: "${client.address} asks for ${host}${path}, by ${method}\n"
+          body: "${client.address} asks for ${host}${path.normalized}, by ${method}\n"
         variables: true
       - name: private.blog.orchard.example-root
         hosts: [private.blog.orchard.example]

@@ -8,6 +8,7 @@ listeners:
     port: 8084
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: copy, path_exact: /copy, respond: {status: 404, body: "404 Not Found\n"}}

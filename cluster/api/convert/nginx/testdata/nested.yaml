@@ -9,6 +9,7 @@ listeners:
     port: 8081
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: root, path_exact: /, respond: {status: 200, content_type: text/plain, body: "exact root\n"}}

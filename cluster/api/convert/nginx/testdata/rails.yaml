@@ -9,6 +9,7 @@ listeners:
     protocol: http
     limits: {body: 4294967296}
     timeouts: {idle: 5s}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - name: assets

@@ -9,6 +9,7 @@ listeners:
     port: 8221
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: wiki-slash, path_exact: /wiki, redirect: {path: /wiki/, status: 301}}

@@ -11,6 +11,7 @@ listeners:
     port: 8241
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: shop-slash, path_exact: /shop, redirect: {path: /shop/, status: 301}}
@@ -33,6 +34,7 @@ listeners:
     port: 8242
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     routes:
       # Ask 8242: /a.js /app/a
       - {name: rest, files: {root: /srv/refusals, fallback: /index.html}}
@@ -41,6 +43,7 @@ listeners:
     port: 8243
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     routes:
       # Ask 8243: /health /health?again /health?more
       - {name: health, path_exact: /health, respond: {status: 200, content_type: text/plain, body: ok}}
@@ -50,6 +53,7 @@ listeners:
     port: 8244
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     routes:
       # Ask 8244: / /a.js /assets/
       - {name: root, files: {root: /srv/refusals, index: none}}
@@ -59,6 +63,7 @@ listeners:
     port: 8245
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     routes:
       # Ask 8245: / /a.js /assets/a.css /orders/1
       - {name: root, files: {root: /srv/refusals, index: none, fallback: /missing.html}}
@@ -68,6 +73,7 @@ listeners:
     port: 8246
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: gone, path_exact: /gone, respond: {status: 410, body: "410 Gone\n"}}
@@ -89,6 +95,7 @@ listeners:
     port: 8247
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       # Ask 8247: /a /a?token= /a?token=1 /b /b?v= /b?v=1 /c?xid=55 /c?ID=5 /c?a=1 /d /d?a /e /f
@@ -126,6 +133,7 @@ listeners:
     port: 8248
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       # Ask 8248: /a /b
@@ -137,6 +145,7 @@ listeners:
     port: 8249
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       # Ask 8249: / /index.html /a.js /orders/1
@@ -151,6 +160,7 @@ listeners:
     port: 8250
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: bak-denied, path_regex: ".*\\.bak", respond: {status: 403, body: "403 Forbidden\n"}}

@@ -9,6 +9,7 @@ listeners:
     port: 8211
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: status, path_exact: /status, respond: {status: 204}}
@@ -58,6 +59,7 @@ listeners:
     port: 8212
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       # Ask 8212: /app/a/b /v1/a.css /v1/none.css /pages/a?b=c /api/a
@@ -76,7 +78,7 @@ listeners:
         pool: blog
         files: {root: /srv/rewritten, index: none}
         variables: true
-        rewrite: {path: "/page?path=${path}", host: "blog:8080"}
+        rewrite: {path: "/page?path=${path.normalized}", host: "blog:8080"}
       - {name: unnamed, path_regex: "/app/.*", files: {root: /srv/rewritten, first: /missing.html}}
       - {name: v1, path_exact: /v1, files: {root: /srv/rewritten}}
       - {name: v1-2, path: /v1/, files: {root: /srv/rewritten/assets}}
@@ -87,6 +89,7 @@ listeners:
     port: 8213
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     routes:
       # Ask 8213: / /a.js /assets/a.css /orders/1
       - {name: root, path_regex: "(/.*)", files: {root: /srv/rewritten, fallback: /index.html}}
@@ -95,6 +98,7 @@ listeners:
     port: 8214
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     routes:
       # Ask 8214: / /a.js /assets/a.css /orders/1
       - {name: root, files: {root: /srv/rewritten, fallback: /index.html}}
@@ -104,6 +108,7 @@ listeners:
     port: 8215
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: new-safe-slash, path_exact: /new/safe, redirect: {path: /new/safe/, status: 301}}

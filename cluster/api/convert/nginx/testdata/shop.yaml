@@ -20,6 +20,7 @@ listeners:
       encodings: [gzip]
       types: [text/html, text/plain, text/css, application/json, application/javascript, "image/svg+xml"]
       min_size: 20
+    path_normalization: merge_slashes
     routes:
       - {name: well-known-acme-challenge, path_regex: "/\\.well-known/acme-challenge/.*", files: {root: /srv/certbot}}
   - name: https
@@ -33,6 +34,7 @@ listeners:
       encodings: [gzip]
       types: [text/html, text/plain, text/css, application/json, application/javascript, "image/svg+xml"]
       min_size: 20
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - name: api-login

@@ -16,6 +16,7 @@ listeners:
     port: 8101
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: help, path_exact: /help, pool: accounts, variables: true, rewrite: {host: "${host}"}}
@@ -29,6 +30,7 @@ listeners:
     port: 8102
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: well-known-acme-challenge, path_regex: "/\\.well-known/acme-challenge/.*", files: {root: /srv/acme}}
@@ -38,6 +40,7 @@ listeners:
     port: 8103
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       # the office
@@ -54,6 +57,7 @@ listeners:
     port: 8104
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - name: root
@@ -67,6 +71,7 @@ listeners:
     port: 8105
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - name: root
@@ -87,6 +92,7 @@ listeners:
     port: 8106
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - name: api-slash
@@ -115,6 +121,7 @@ listeners:
     port: 8107
     protocol: http
     limits: {body: 52428800}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: root, path_exact: /static, pool: django}
@@ -130,6 +137,7 @@ listeners:
     port: 8108
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: private, path_regex: "/private/.*", files: {root: /srv/downloads}}
@@ -140,6 +148,7 @@ listeners:
     port: 8109
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     routes:
       - {name: root, files: {root: /srv/exported, not_found: /missing.html, endings: [".html"]}}
   # What the new shop does not have yet, the old one has.
@@ -148,6 +157,7 @@ listeners:
     port: 8110
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     routes:
       - {name: root, pool: new-shop, error_pools: [{status: [404, 410], pool: old-shop}]}
   - name: http-8111
@@ -155,6 +165,7 @@ listeners:
     port: 8111
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: healthz, path_exact: /healthz, respond: {status: 200, content_type: text/plain, body: ok}}
@@ -182,6 +193,7 @@ listeners:
     port: 8112
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: grafana, path_exact: /grafana, redirect: {path: "/grafana/?", status: 302}, variables: true}
@@ -197,6 +209,7 @@ listeners:
     port: 8113
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - name: well-known-denied
@@ -209,6 +222,7 @@ listeners:
     port: 8114
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - name: www.wood.example-root
@@ -221,13 +235,15 @@ listeners:
     protocol: http
     limits: {body: 1048576}
     timeouts: {exchange: 1m30s}
+    path_normalization: merge_slashes
     routes:
-      - {name: root, pool: jenkins, rewrite: {path: /, reverse: true}}
+      - {name: root, pool: jenkins, rewrite: {reverse: true}}
   - name: http-8116
     vip: vip-1
     port: 8116
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - name: root
@@ -249,6 +265,7 @@ listeners:
     port: 8117
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - name: login
@@ -264,6 +281,7 @@ listeners:
     port: 8118
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     routes:
       - {name: root, pool: rails, files: {root: /srv/maintenance, index: none, first: /system/maintenance.html}}
   - name: http-8119
@@ -271,6 +289,7 @@ listeners:
     port: 8119
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: root, methods: [GET, HEAD, POST], pool: forms}
@@ -280,6 +299,7 @@ listeners:
     port: 8120
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - name: blog-0-9
@@ -294,6 +314,7 @@ listeners:
     port: 8121
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: reports-slash, path_exact: /reports, redirect: {path: /reports/, status: 301}}
@@ -306,6 +327,7 @@ listeners:
     port: 8122
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - name: v-12-items
@@ -323,6 +345,7 @@ listeners:
     port: 8123
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: api-slash, path_exact: /api, redirect: {path: /api/, status: 301}}
@@ -335,6 +358,7 @@ listeners:
     tls: {certificates: [secure]}
     hsts: {max_age: 17520h}
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     routes:
       - {name: root, pool: origin, rewrite: {response_headers: {add: {X-Content-Type-Options: nosniff}}}}
   # An application of one page, behind a server of its own.
@@ -343,6 +367,7 @@ listeners:
     port: 8125
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     routes:
       - {name: root, pool: frontend, error_pools: [{status: [404], pool: frontend, path: /index.html}]}
   - name: http-8126
@@ -351,6 +376,7 @@ listeners:
     protocol: http
     limits: {body: 1048576}
     timeouts: {exchange: 24h, tunnel: 24h}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: socket.io-slash, path_exact: /socket.io, redirect: {path: /socket.io/, status: 301}}
@@ -360,6 +386,7 @@ listeners:
     port: 8127
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: index.html, path_exact: /index.html, files: {root: /srv/spa, headers: {Cache-Control: no-cache}}}
@@ -372,6 +399,7 @@ listeners:
     port: 8128
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     routes:
       - {name: root, pool: primary, retry_on: [502, 503]}
   # Names without www, and tenants whose names stand in their hosts.
@@ -380,6 +408,7 @@ listeners:
     port: 8131
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - name: default-root
@@ -402,6 +431,7 @@ listeners:
     port: 8132
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - name: unnamed
@@ -416,6 +446,7 @@ listeners:
     protocol: http
     limits: {body: 2147483648}
     timeouts: {exchange: 10m}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: upload, path_regex: "/upload.*", pool: uploads}
@@ -425,6 +456,7 @@ listeners:
     port: 8130
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - name: api

@@ -9,6 +9,7 @@ listeners:
     port: 80
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: static, path_regex: "/static/.*", pool: web, files: {root: /srv/site}}
@@ -25,6 +26,7 @@ listeners:
     limits: {body: 1048576}
     error_pages:
       - {status: [500, 502, 503, 504], content_type: text/plain, body: "closed for repairs\n"}
+    path_normalization: merge_slashes
     routes:
       - {name: root, pool: "192.0.2.74-8080", rewrite: {host: "192.0.2.74:8080", reverse: true}}
   - name: http-50051
@@ -33,6 +35,7 @@ listeners:
     protocol: http
     limits: {body: 1048576}
     timeouts: {exchange: 10m}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: orders.orders-slash, path_exact: /orders.Orders, redirect: {path: /orders.Orders/, status: 301}}

@@ -9,6 +9,7 @@ listeners:
     port: 8251
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       # Ask 8251: /a /a?preview=1

@@ -9,6 +9,7 @@ listeners:
     port: 8201
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - name: v2-users-me-new
@@ -35,6 +36,7 @@ listeners:
     port: 8202
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - name: health-db
@@ -45,7 +47,11 @@ listeners:
           host: "accounts:8080"
           response_rules:
             - {replace: [{field: Location, regex: "http://accounts:8080/db(.*)", with: "/health/db$1"}]}
-      - {name: root, path_regex: "/health.*", pool: blog, rewrite: {host: "blog:8080", reverse: true}}
+      - name: root
+        path_regex: "/health.*"
+        pool: blog
+        variables: true
+        rewrite: {path: "${path.normalized}", host: "blog:8080"}
       # Ask 8202: / /shop/a /health /health/db /health/db/a /healthy /status
       - {name: root-2, redirect: {scheme: https, host: www.example.com, status: 302}}
   # The path of proxy_pass replaces the prefix of the location, and nothing else.
@@ -54,6 +60,7 @@ listeners:
     port: 8203
     protocol: http
     limits: {body: 1048576}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       # Ask 8203: /media /media/a.js /media/assets/a.css /media/none

@@ -1,0 +1,25 @@
+package haproxy
+
+import (
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+const (
+	decodedNote   = "paths are compared after they are decoded and their dot segments resolved, so /%61 and /b/../a count as /a"
+	protectedNote = decodedNote + "; a path such as //admin gets 400 if a server could take it for one that is refused, limited or has a login"
+)
+
+// keepSlashes has a listener tell //a and /a%2Fb from /a and /a/b, as HAProxy does. Whoever has HAProxy merge
+// slashes does not want that, and keeps the default.
+func (c *converter) keepSlashes(s *section, l *convert.Listener) {
+	if !l.ComparesPaths() || s.last("http-request", "normalize-uri", "path-merge-slashes") != nil {
+		return
+	}
+	l.PathNormalization = registry.PathsKeepSlashes
+	note := decodedNote
+	if l.ProtectsPaths() {
+		note = protectedNote
+	}
+	c.account.Say(s.head, convert.Converted, note)
+}

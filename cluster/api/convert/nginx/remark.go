@@ -1,0 +1,65 @@
+package nginx
+
+import (
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+)
+
+// These differences hold for many directives of a server, and for few requests.
+const (
+	lineFeedNote = "in the expressions of this server, . matches a line feed (%0A) of the path, and $ does not match before one"
+	accelNote    = "clients of this server get the X-Accel- fields of responses, which nginx takes out: rewrite.response_headers can remove them"
+)
+
+// remark is a note that a server gets once.
+type remark struct {
+	server *directive.Directive
+	note   string
+}
+
+// remarks has the directives that each remark is about.
+type remarks struct {
+	order []remark
+	about map[remark][]*directive.Directive
+}
+
+// remark has the report say something once for the present server.
+func (s *site) remark(d *directive.Directive, note string) {
+	r := remark{s.server.Directive, note}
+	if s.remarks.about == nil {
+		s.remarks.about = map[remark][]*directive.Directive{}
+	}
+	if s.remarks.about[r] == nil {
+		s.remarks.order = append(s.remarks.order, r)
+	}
+	s.remarks.about[r] = append(s.remarks.about[r], d)
+}
+
+// sayRemarks gives each remark to the first of its directives that is converted.
+func (c *converter) sayRemarks() {
+	for _, r := range c.remarks.order {
+		for _, d := range c.remarks.about[r] {
+			if c.Also(d, r.note) {
+				break
+			}
+		}
+	}
+}
+
+// remarkLineFeed notes an expression for paths that a line feed can make a difference to.
+func (s *site) remarkLineFeed(d *directive.Directive, expression string) {
+	if strings.Contains(expression, "$") || strings.Contains(expression, ".*") || strings.Contains(expression, ".+") {
+		s.remark(d, lineFeedNote)
+	}
+}
+
+// sayOfComparison reports where routes compare another text with a value than nginx does.
+func (s *site) sayOfComparison(d *directive.Directive, variable, operator, value string) {
+	switch {
+	case strings.HasPrefix(variable, "arg_") && value != "":
+		s.late[d] = parameterNote
+	case (variable == "uri" || variable == "document_uri") && strings.Contains(operator, "~"):
+		s.remarkLineFeed(d, value)
+	}
+}

@@ -1,0 +1,26 @@
+package convert
+
+import (
+	"slices"
+
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// ComparesPaths reports whether a route of the listener has a condition on the path.
+func (l *Listener) ComparesPaths() bool {
+	return slices.ContainsFunc(l.Routes, func(r registry.Route) bool { return r.Path+r.PathExact+r.PathRegex != "" })
+}
+
+// ProtectsPaths reports whether the listener may answer 400 to a path that could get past a protection, as
+// path_normalization has it.
+func (l *Listener) ProtectsPaths() bool {
+	var protects, handsOn, takesAll bool
+	for _, r := range l.Routes {
+		protects = protects || r.Auth != nil || r.WAF != nil || len(r.Limits) > 0 || r.Respond != nil && (r.Respond.Status >= 400 || r.Respond.Close)
+		handsOn = handsOn || r.Pool != "" || len(r.Split) > 0 || r.Files != nil && l.PathNormalization != registry.PathsMergeSlashes
+		takesAll = takesAll || r.Path+r.PathExact+r.PathRegex+r.HostRegex+r.QueryRegex == "" &&
+			len(r.Hosts)+len(r.Methods)+len(r.Headers)+len(r.Cookies)+len(r.Query)+len(r.Sources) == 0
+	}
+	refusesRest := !takesAll && l.Pool == "" && l.RedirectHTTPS == nil
+	return l.ComparesPaths() && (handsOn || l.Pool != "") && (protects || refusesRest)
+}
