@@ -3,7 +3,9 @@ package l7
 import (
 	"bytes"
 	"net/netip"
+	"slices"
 	"strconv"
+	"unicode/utf8"
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/policy/sticky"
@@ -49,7 +51,7 @@ func appendRequestHead(dst []byte, v *view, p *passage) []byte {
 		}
 	}
 	dst = append(dst, target...)
-	if h.Limits.UTF8 {
+	if h.Limits.UTF8 && slices.ContainsFunc(target, func(c byte) bool { return c >= utf8.RuneSelf }) {
 		dst = http1.AppendTarget(dst[:at], append([]byte(nil), dst[at:]...))
 	}
 	dst = append(dst, " HTTP/1.1\r\nHost: "...)

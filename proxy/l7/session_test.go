@@ -13,9 +13,11 @@ import (
 	"github.com/pharos-lb/pharos/proxy/l7/engine/inmem"
 	"github.com/pharos-lb/pharos/proxy/listener"
 	"github.com/pharos-lb/pharos/proxy/policy/policytest"
+	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/site/sitetest"
+	"github.com/pharos-lb/pharos/proxy/step"
 	"github.com/pharos-lb/pharos/proxy/tally"
 )
 
@@ -426,10 +428,21 @@ func TestClosingListenerKeepsWhatAHeadHasPromised(t *testing.T) {
 }
 
 func TestKeepAliveRequestDoesNotAllocate(t *testing.T) {
+	t.Run("by default", func(t *testing.T) { keepAliveDoesNotAllocate(t, func(*site.Site) {}) })
+	t.Run("as the import of nginx sets it", func(t *testing.T) {
+		keepAliveDoesNotAllocate(t, func(s *site.Site) {
+			s.HTTP.Limits.UTF8, s.HTTP.Paths = true, route.MergeSlashes
+			s.Steps = []step.Step{&step.Rewrite{Prefix: "/", Path: "/v1"}}
+		})
+	})
+}
+
+func keepAliveDoesNotAllocate(t *testing.T, change func(*site.Site)) {
 	// In memory the peers allocate: what is counted is the difference that a
 	// hundred more requests make in the parts that are the session's own.
 	var nothing discard
 	r := newRig()
+	r.serve(change)
 	r.w.loop, r.w.watch = nothing, nil
 	s := r.w.accept(r.l, &nothing).(*session)
 	var up *serverConn
