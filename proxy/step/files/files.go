@@ -97,6 +97,7 @@ func (s *Step) Request(r step.Request) step.Result {
 	q.query = string(r.Target()[len(q.path):])
 	if r.Normalization().DecodesSlashes() {
 		q.path = string(read.Sent(0))
+		q.name = strings.ReplaceAll(name, "%25", "%") // no other encoding is left that this could be taken for
 	}
 	q.directory = strings.HasSuffix(q.path, "/")
 	if len(s.Precompressed) > 0 {

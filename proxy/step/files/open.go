@@ -115,7 +115,7 @@ func (s *Step) look(q *asked) (f *File, name string, err error) {
 	case err != nil:
 	case f.Directory:
 		f.close()
-		if !q.directory && !s.Pass {
+		if !q.directory && !s.Pass && (s.Index != "" || s.List) { // otherwise nothing is behind the slash either
 			return nil, "", errSlash // relative links would lead elsewhere
 		}
 		if err = fs.ErrNotExist; s.Index != "" {
