@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -19,7 +20,6 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/convert/converttest"
 	"github.com/pharos-lb/pharos/cluster/api/convert/nginx"
 	"github.com/pharos-lb/pharos/cluster/api/samples"
-	"github.com/pharos-lb/pharos/cluster/registry"
 	"github.com/pharos-lb/pharos/lab/compare"
 	"github.com/pharos-lb/pharos/lab/compare/sandbox"
 	"github.com/pharos-lb/pharos/node"
@@ -120,13 +120,20 @@ func besideNginx(t *testing.T, s *sandbox.Sandbox, name string) {
 		t.Fatal(err)
 	}
 	sameServers(t, found.Config, places)
+	comparesSent := slices.ContainsFunc(draft.Entries, func(e convert.Entry) bool { return strings.Contains(e.Note, "$request_uri is compared") })
 	var asked []compare.Request
 	for _, place := range places {
 		i := slices.IndexFunc(found.Config.Listeners, func(l api.Listener) bool { return l.Name == place.Name })
 		l := found.Config.Listeners[i]
 		if l.VIP == found.Config.VIPs[0].Name && l.Protocol.HTTP() {
 			door := &compare.Door{Name: l.Name, Old: netip.AddrPortFrom(address, l.Port).String(), New: place.Address.String(), TLS: l.Protocol == "https", ProxyNew: true}
-			asked = append(asked, requestsFor(door, l)...)
+			usual := requestsFor(door, l)
+			if comparesSent { // routes cannot tell these spellings apart, as the report says
+				usual = slices.DeleteFunc(usual, func(r compare.Request) bool { return strings.HasSuffix(r.Target, "?") })
+			} else {
+				usual = append(usual, withDoubledSlashes(usual[:min(len(usual), 100)])...)
+			}
+			asked = append(asked, usual...)
 			asked = append(asked, requestsIn(all, door, l.Port)...)
 		}
 	}
@@ -160,7 +167,7 @@ func write(t *testing.T, name, text string) {
 }
 
 // requestsFor returns requests for a listener. They name the host as browsers do: in lower case, and
-// with the port unless it is the usual one. Some are sent again with doubled slashes.
+// with the port unless it is the usual one. What is beyond ASCII is percent-encoded.
 func requestsFor(door *compare.Door, l api.Listener) []compare.Request {
 	var all []compare.Request
 	seen := map[string]bool{}
@@ -174,6 +181,7 @@ func requestsFor(door *compare.Door, l api.Listener) []compare.Request {
 			if l.Port != 80 && l.Port != 443 {
 				r.Host += ":" + strconv.Itoa(int(l.Port))
 			}
+			r.Target = beyondASCII.ReplaceAllStringFunc(r.Target, url.PathEscape)
 			all = append(all, compare.Request{Door: door, Method: r.Method, Host: r.Host, Target: r.Target, Header: r.Header})
 			if most--; most == 0 {
 				return
@@ -181,16 +189,19 @@ func requestsFor(door *compare.Door, l api.Listener) []compare.Request {
 		}
 	}
 	add(slices.Values(samples.Of(l)), 1000)
-	if l.PathNormalization == registry.PathsMergeSlashes {
-		for _, r := range all[:min(len(all), 100)] {
-			path, query, asks := strings.Cut(r.Target, "?")
-			if r.Target = strings.ReplaceAll(path, "/", "//"); asks {
-				r.Target += "?" + query
-			}
-			all = append(all, r)
-		}
-	}
 	add(samples.Grid(l, samples.Words{}), 200)
+	return all
+}
+
+var beyondASCII = regexp.MustCompile(`[^\x00-\x7f]`)
+
+// withDoubledSlashes returns the same requests with two slashes for each one in their paths.
+func withDoubledSlashes(requests []compare.Request) []compare.Request {
+	all := slices.Clone(requests)
+	for i, r := range all {
+		path, _, _ := strings.Cut(r.Target, "?")
+		all[i].Target = strings.ReplaceAll(path, "/", "//") + r.Target[len(path):]
+	}
 	return all
 }
 
@@ -264,7 +275,7 @@ func prepare(t *testing.T, folder, text string) {
 		write(t, filepath.Join(folder, name), string(packaged))
 	}
 	for _, m := range served.FindAllStringSubmatch(text, -1) {
-		for _, name := range []string{"index.html", "a.js", "assets/a.css", "missing.html", ".well-known/acme-challenge/a"} {
+		for _, name := range []string{"index.html", "a.js", "assets/a.css", "missing.html", "100%.txt", ".well-known/acme-challenge/a"} {
 			name = filepath.Join(m[1], name)
 			if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
 				t.Fatal(err)

@@ -39,6 +39,8 @@ func (s *site) condition(p place, d *directive.Directive) (taken []place, negate
 	_, set := p.vars.set[name]
 	if len(words) == 3 {
 		s.sayOfComparison(d, name, words[1], words[2])
+	} else if strings.HasPrefix(name, "arg_") {
+		s.late[d] = parameterNote
 	}
 	switch {
 	case !isVariable:
@@ -103,6 +105,9 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		return []place{p}, f, ""
 	}
 	now, changed := p.vars.set[name]
+	if operator == "=" && value == "" && now != unknown && strings.Trim(variableText.ReplaceAllString(now, ""), "0?") != "" {
+		return nil, never, "" // whatever its variables are, it has other text as well
+	}
 	if _, rewritten := p.vars.set["args"]; rewritten && strings.HasPrefix(name, "arg_") {
 		now, _ = p.vars.variable(name)
 		changed = true
@@ -119,7 +124,7 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		change(&p)
 		return []place{p}, some, ""
 	}
-	partly := ""
+	partly, fewer := "", false // fewer: it holds only for requests without a query
 	if name == "request_uri" { // which has the query
 		path, query, ok := parameters(operator, value)
 		if !ok || len(p.query)+len(query) > maxConditions {
@@ -128,8 +133,13 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		if operator != "=" && query == nil && !forPaths.MatchString(value) {
 			partly = "a route looks for it in the path, and not in the query: waf of the listener looks for attacks in both"
 		}
-		if query == nil && partly == "" && (operator == "=" || strings.HasSuffix(value, "$") && !openEnd.MatchString(value)) {
-			partly = "nginx takes this path only without a query, and a route with any"
+		if query == nil && partly == "" && endsWithPath(operator, value) {
+			switch {
+			case convert.HasAlternatives(value) && operator != "=", p.queryRegex != "" && p.queryRegex != emptyText:
+				partly = "nginx takes this path only without a query, and a route with any"
+			case p.queryRegex == "":
+				p.queryRegex, fewer = emptyText, true
+			}
 		}
 		if percentEncoded.MatchString(path) {
 			partly = "routes compare the path after it is decoded: write the characters themselves"
@@ -137,7 +147,6 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		if normalisedAway.MatchString(path) {
 			partly = "routes compare the path after it is normalised, without // and dot segments: with path_normalization keep_slashes, they see //"
 		}
-		s.keepsSlashes = s.keepsSlashes || operator != "=" && anyCharacters.MatchString(path)
 		value = path
 		p.query = append(p.query[:len(p.query):len(p.query)], query...)
 	}
@@ -202,7 +211,7 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		if f == uncertain {
 			return nil, f, "its paths and those of the location cannot be one regular expression: write a location for them"
 		}
-		if f == every && len(p.query) > 0 {
+		if f == every && (len(p.query) > 0 || fewer) {
 			f = some
 		}
 		if f == never {
@@ -214,6 +223,7 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		p = p.narrow(part, e, groups)
 		if name == "request_uri" {
 			p = p.withQueryInGroup(e)
+			p.sentGroups = e.re.NumSubexp() > 0
 		}
 		return []place{p}, f, partly
 	case "remote_addr", "binary_remote_addr", "realip_remote_addr":
@@ -294,6 +304,11 @@ var forPaths = regexp.MustCompile(`^(?:\(|\?:|\?i\))*(?:\^|\\?/)`)
 
 // openEnd finds the end of an expression that takes all that follows, and the bracket if that is a group.
 var openEnd = regexp.MustCompile(`(?:^|[^\\])\.[*+](\)?)\??\$?$`)
+
+// endsWithPath reports whether what $request_uri is compared with leaves no room for a query behind the path.
+func endsWithPath(operator, value string) bool {
+	return operator == "=" || strings.HasSuffix(value, "$") && !openEnd.MatchString(value)
+}
 
 // withQueryInGroup adds the query to the group at the end of an expression that was matched against $request_uri.
 func (p place) withQueryInGroup(e *expression) place {

@@ -2,6 +2,7 @@ package nginx
 
 import (
 	"fmt"
+	"net/url"
 	"regexp"
 	"strings"
 
@@ -14,16 +15,17 @@ import (
 const (
 	asSentNote    = "what comes from the client's path stays as it was sent, where nginx merges doubled slashes and decodes %2F and the like"
 	encodedNote   = "characters such as a space or ? in the client's path stay percent-encoded, where nginx decodes them"
+	normalNote    = "a group of $request_uri is taken from the normalised path, in which %2F is a slash"
 	protectedNote = `a path with ;, \, %2F or // gets 400 if a server could take it for one that is refused, limited or has a login`
-	keptNote      = "// and %2F in a path stay, since a group of $request_uri needs them; nginx takes each for a slash when it looks for a location"
+	keptNote      = "// and %2F in a path stay, since servers get a group of $request_uri; nginx takes each for a slash when it looks for a location"
 )
 
 // normalPath is $uri: the path as nginx has normalised it.
 const normalPath = "${" + string(registry.VariableNormalizedPath) + "}"
 
 var (
-	// anyCharacters finds a group that can have any characters of a path.
-	anyCharacters = regexp.MustCompile(`\((?:[^?)]|\?P?<\w+>)[^)]*?[*+]`)
+	// inClear finds the printable characters that a path of the document has encoded.
+	inClear = regexp.MustCompile(`[ \x{A0}-\x{FFFC}\x{10000}-\x{10FFFF}]`)
 	// normalisedAway finds in an expression or a text what no normalised path has.
 	normalisedAway = regexp.MustCompile(`/\\?/|/\]?\)?\{2|/\\?\.\\?\.\\?/`)
 	// percentEncoded finds an encoded character in a text or an expression.
@@ -33,7 +35,7 @@ var (
 )
 
 // sayOfPath reports how a path that is put together for a server differs from that of nginx.
-func (s *site) sayOfPath(d *directive.Directive, target string) {
+func (s *site) sayOfPath(p place, d *directive.Directive, target string) {
 	path, _, _ := strings.Cut(target, "?")
 	switch at := fromElsewhere.FindStringIndex(path); {
 	case at != nil && at[0] == 0:
@@ -41,7 +43,7 @@ func (s *site) sayOfPath(d *directive.Directive, target string) {
 	case at != nil:
 		s.Say(d, convert.Converted, "a parameter, a header field or a cookie loses its slashes in a path, so that it cannot lead to another folder")
 	case hasNormalPath(target):
-		s.takesFromPath(d)
+		s.takesFromPath(p, d)
 	}
 }
 
@@ -52,10 +54,18 @@ func hasNormalPath(text string) bool {
 
 // takesFromPath notes a directive that hands on a part of the normalised path. Only rewrite and the fixed
 // path of proxy_pass have nginx encode that anew.
-func (s *site) takesFromPath(d *directive.Directive) {
-	s.fromPath = append(s.fromPath, d)
-	if d.Name() != "rewrite" && strings.Contains(strings.Join(d.Words, " "), "$") {
-		s.late[d] = encodedNote
+func (s *site) takesFromPath(p place, d *directive.Directive) {
+	variables := strings.Contains(strings.Join(d.Words, " "), "$")
+	switch {
+	case p.sentGroups && variables && strings.HasSuffix(d.Name(), "_pass"):
+		s.keepsSlashes = true
+	case p.sentGroups && variables:
+		s.fromSent = append(s.fromSent, d)
+	default:
+		s.fromPath = append(s.fromPath, d)
+		if variables && d.Name() != "rewrite" {
+			s.late[d] = encodedNote
+		}
 	}
 }
 
@@ -75,6 +85,10 @@ func (s *site) normalization(socket *socket) {
 		l.PathNormalization, notes = registry.PathsKeepSlashes, []string{keptNote}
 		for _, d := range s.fromPath {
 			s.late[d] = asSentNote
+		}
+	} else {
+		for _, d := range s.fromSent {
+			s.late[d] = normalNote
 		}
 	}
 	if l.ProtectsPaths() {
@@ -97,4 +111,18 @@ func encodedPath(text string) string {
 		}
 	}
 	return b.String() + text[len(path):]
+}
+
+// encodePaths percent-encodes the spaces and the characters beyond ASCII in the paths of a route, which locations have in clear.
+func encodePaths(r *registry.Route) {
+	paths := []*string{&r.Path, &r.PathExact}
+	if r.Rewrite != nil {
+		paths = append(paths, &r.Rewrite.Path)
+	}
+	if r.Redirect != nil {
+		paths = append(paths, &r.Redirect.Path)
+	}
+	for _, path := range paths {
+		*path = inClear.ReplaceAllStringFunc(*path, url.PathEscape)
+	}
 }

@@ -34,6 +34,7 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 			files, index = true, ""
 		case found && strings.HasPrefix(rest, "/") && isField(rest[1:], ""):
 			files, index = true, rest[1:]
+			s.late[d] = "a directory without its slash is redirected to the path with it"
 		case found && strings.HasPrefix(rest, ".") && isField(rest, "") && len(p.endings) < 8:
 			files = true
 			p.endings = append(p.endings[:len(p.endings):len(p.endings)], rest)
@@ -242,6 +243,7 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 		return
 	}
 	s.Say(d, convert.Converted, "the directory has to be on all nodes")
+	s.remark(d, hiddenNote)
 	p = p.comesFrom(d)
 	f.Root = d.Arg(1)
 	if replaces { // as ^/img/(.*)$ with /srv/images/$1, which is the same as a prefix
@@ -418,6 +420,9 @@ func (s *site) alias(at *scope, p place, r *registry.Route, f *registry.Files, d
 		}
 	}
 	if !p.region.all() {
+		if !strings.HasSuffix(prefix, "/") {
+			s.late[of.Directive] = "it takes " + prefix + " and what is below it, where nginx also takes " + prefix + "x, for a name beside the directory"
+		}
 		s.withoutSlash(p, prefix)
 		r.Path, r.PathRegex = prefix, ""
 	}

@@ -67,7 +67,7 @@ func (s *site) setHeader(p place, r *registry.Route, d *directive.Directive, low
 	if s.answered[value] {
 		return // see answeredHeaders
 	}
-	value, note := clientAddress(value)
+	value, note := fieldValue(value)
 	text, ok := p.vars.text(inOneLine(value))
 	switch {
 	case !ok:
@@ -82,7 +82,7 @@ func (s *site) setHeader(p place, r *registry.Route, d *directive.Directive, low
 	} else if strings.Contains(text, "&${query}") {
 		note = "the & is there also if the request has no query"
 	} else if hasNormalPath(text) {
-		s.takesFromPath(d)
+		s.takesFromPath(p, d)
 	}
 	s.Say(d, convert.Converted, note)
 	isIt := func(name string) bool { return strings.EqualFold(name, d.Arg(1)) }
@@ -107,11 +107,14 @@ func (s *site) setHeader(p place, r *registry.Route, d *directive.Directive, low
 	}
 }
 
-// clientAddress puts the client's address in the place of a list of proxies, which only X-Forwarded-For has.
-func clientAddress(value string) (changed, note string) {
+// fieldValue puts the client's address in the place of a list of proxies, which only X-Forwarded-For has.
+// note says how the value of a field differs from that of nginx.
+func fieldValue(value string) (changed, note string) {
 	changed = strings.ReplaceAll(value, "$proxy_add_x_forwarded_for", "$remote_addr")
 	if changed != value {
 		note = "the client's address alone; X-Forwarded-For has the proxies too"
+	} else if strings.Contains(value, "$date_gmt") {
+		note = "the time is written as in the field Date, where nginx has an older form"
 	}
 	return changed, note
 }

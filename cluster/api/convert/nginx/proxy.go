@@ -69,7 +69,7 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 		if p.target == same {
 			p.target = ""
 		}
-		s.sayOfPath(d, p.target)
+		s.sayOfPath(p, d, p.target)
 	}
 	pool := s.httpPool(at, t, d)
 	if d.Name() == "proxy_pass" {
@@ -185,7 +185,7 @@ func (s *site) paths(at *scope, p place, r registry.Route, uri string, d *direct
 			r.Rewrite.Path += "?${query}" // nginx takes all of it for a path, behind which it writes the query.
 		}
 		if p.region.exact == "" {
-			s.takesFromPath(d)
+			s.takesFromPath(p, d)
 		}
 	}
 	s.reverse(at, p, &r, d)

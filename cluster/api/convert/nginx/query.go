@@ -11,7 +11,7 @@ import (
 
 const (
 	emptyQueryNote = "the question mark is there also if the request has no query"
-	parameterNote  = "the parameter is compared after it is decoded, so %61 counts as a, and + as a space"
+	parameterNote  = "the parameter is compared after it is decoded, so %61 counts as a and + as a space, and its name only in the case in which it is written"
 )
 
 // ownQuery returns the path of a return, a try_files or a proxy_pass with variables as Pharos has it. These have no

@@ -86,7 +86,7 @@ func (s *site) redirectTo(at *scope, p place, d *directive.Directive, status int
 		to.Path = rest
 	}
 	if hasNormalPath(rest) {
-		s.takesFromPath(d)
+		s.takesFromPath(p, d)
 	}
 	if to.Scheme == "" && (to.Path == "" || to.Path == normalPath || to.Path == normalPath+"?${query}") {
 		s.Say(d, convert.Lost, "it leads to where it came from")

@@ -10,7 +10,11 @@ import (
 const (
 	lineFeedNote = "in the expressions of this server, . matches a line feed (%0A) of the path, and $ does not match before one"
 	accelNote    = "clients of this server get the X-Accel- fields of responses, which nginx takes out: rewrite.response_headers can remove them"
+	hiddenNote   = "names that begin with a dot, other than .well-known, get 404 in this server unless files.hidden is set"
+	alwaysNote   = "in this server, responses that Pharos makes itself, such as 502 or 429, do not get the fields of add_header"
 )
+
+const sentNote = "$request_uri is compared after its path is normalised, and an empty query counts as none"
 
 // remark is a note that a server gets once.
 type remark struct {
@@ -54,11 +58,21 @@ func (s *site) remarkLineFeed(d *directive.Directive, expression string) {
 	}
 }
 
+// hasWildcard reports whether an expression can reach over a question mark.
+func hasWildcard(expression string) bool {
+	return !strings.HasPrefix(expression, "^") || strings.Contains(expression, ".*") || strings.Contains(expression, ".+") || strings.Contains(expression, "[^")
+}
+
 // sayOfComparison reports where routes compare another text with a value than nginx does.
 func (s *site) sayOfComparison(d *directive.Directive, variable, operator, value string) {
 	switch {
 	case strings.HasPrefix(variable, "arg_") && value != "":
 		s.late[d] = parameterNote
+	case variable == "request_uri":
+		s.late[d] = sentNote
+		if strings.Contains(operator, "~") && endsWithPath(operator, value) && hasWildcard(value) {
+			s.late[d] += "; it holds only for requests without a query, where nginx can also find the end of the expression in a query"
+		}
 	case (variable == "uri" || variable == "document_uri") && strings.Contains(operator, "~"):
 		s.remarkLineFeed(d, value)
 	}

@@ -45,7 +45,7 @@ func (s *site) addedHeaders(at *scope, p place, status int, add func(name, value
 			s.Say(d, convert.NotNeeded, "the field Cache-Status says it (RFC 9211)")
 			continue
 		}
-		value, note := clientAddress(d.Arg(2))
+		value, note := fieldValue(d.Arg(2))
 		value, ok := p.vars.text(inOneLine(value))
 		name := d.Arg(1)
 		switch lower := strings.ToLower(name); {
@@ -94,6 +94,11 @@ func (s *site) addedHeaders(at *scope, p place, status int, add func(name, value
 func (s *site) serversHeaders(at *scope, p place, w *registry.Rewrite) {
 	always := map[string]string{} // by the names in lower case
 	s.moreOfServers(at, p, &w.ResponseHeaders)
+	for _, d := range at.list("add_header") {
+		if d.Arg(3) == "always" && !strings.EqualFold(d.Arg(1), hstsField) {
+			s.remark(d, alwaysNote)
+		}
+	}
 	s.addedHeaders(at, p, 500, func(name, value string) {
 		set(&w.ResponseHeaders.Add, name, value)
 		always[strings.ToLower(name)] = value

@@ -64,7 +64,7 @@ func (s *site) rewrite(at *scope, p *place, d *directive.Directive, rest []*dire
 		path = "/" + path
 	}
 	path = s.withQuery(*p, d, path)
-	s.sayOfPath(d, path)
+	s.sayOfPath(taken, d, path)
 	taken = taken.at(path)
 	taken.movedBy, taken.broken = d, flag == "break"
 	if flag == "last" {

@@ -30,7 +30,8 @@ type site struct {
 	byAddress map[*server]bool       // those with routes that tell clients apart by their addresses
 	passedOn  []*directive.Directive // each proxy_set_header that passes on what a proxy in front has said
 	fromPath  []*directive.Directive // those that hand on a part of the normalised path
-	// keepsSlashes says that a group is taken from $request_uri, which is how nginx is made to keep %2F.
+	fromSent  []*directive.Directive // those that have a group of $request_uri
+	// keepsSlashes says that servers get a group of $request_uri, which is how nginx is made to keep %2F.
 	keepsSlashes bool
 
 	server *server
@@ -61,6 +62,7 @@ type place struct {
 	target     string               // the path that servers get, if a rewrite changed it
 	movedBy    *directive.Directive // the rewrite for whose path no location has been looked for yet
 	entered    *location            // the location of the path that the client has sent; nil: it has none yet
+	sentGroups bool                 // the groups of its expression are those of $request_uri
 	uncached   bool                 // by proxy_cache_bypass or proxy_no_cache
 	entire     bool                 // a break of the server has servers get all of the rewritten path
 	failed     bool                 // an error_page has led the request here, which happens once
@@ -97,7 +99,7 @@ func (p place) narrow(part region, e *expression, groups map[string]string) plac
 			p.vars.set[name] = unknown // A route has one expression, and this was a group of the one before.
 		}
 	}
-	p.region = part
+	p.region, p.sentGroups = part, false
 	maps.DeleteFunc(p.vars.set, func(name, _ string) bool { return len(name) == 1 && name >= "1" && name <= "9" }) // those of this expression count
 	p = p.with(e.names()).with(groups)
 	if re, err := regexp.Compile(part.whole); groups == nil && err == nil {
@@ -150,6 +152,7 @@ func (s *site) add(p place, r registry.Route) {
 	s.taken[key] = true
 	s.byAddress[s.server] = s.byAddress[s.server] || len(r.Sources) > 0
 	finish(&r)
+	encodePaths(&r)
 	r.Auth = cmp.Or(r.Auth, p.before.Auth)
 	if r.Limits == nil {
 		r.Limits = p.before.Limits

@@ -72,7 +72,7 @@ var direct = map[string]registry.Variable{
 	"uri": registry.VariableNormalizedPath, "document_uri": registry.VariableNormalizedPath, "args": registry.VariableQuery, "query_string": registry.VariableQuery,
 	"request_id": registry.VariableRequestID, "ssl_protocol": registry.VariableTLSVersion, "ssl_cipher": registry.VariableTLSCipher,
 	"ssl_client_s_dn": registry.VariableSubject, "ssl_client_escaped_cert": registry.VariablePEM, "hostname": registry.VariableNode,
-	"upstream_addr": registry.VariableServer,
+	"upstream_addr": registry.VariableServer, "date_gmt": registry.VariableHTTPDate,
 }
 
 // text returns a text of Pharos that means the same as one of nginx. In it, the character $ is $$, as in

@@ -78,6 +78,7 @@ func (c *converter) httpListener(socket *socket) {
 	l := c.draft.AddListener(name)
 	l.Port, l.Protocol, l.Bind, l.At = socket.port, registry.ProtocolHTTP, socket.bind, socket.listen.from.At
 	l.RouteOrder = registry.RouteOrderListed
+	l.UTF8Targets = true // nginx takes them, and curl sends them
 	if socket.listen.secure {
 		l.Protocol = registry.ProtocolHTTPS
 		l.TLS = c.listenerTLS(socket)

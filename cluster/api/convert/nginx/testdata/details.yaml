@@ -9,6 +9,7 @@ listeners:
     port: 8241
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -67,6 +68,7 @@ listeners:
     port: 8242
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -104,6 +106,7 @@ listeners:
     port: 8243
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -145,6 +148,7 @@ listeners:
     port: 8244
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -183,9 +187,10 @@ listeners:
     port: 8245
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     error_pages:
       - {status: [503], content_type: text/plain, body: "Come back later."}
-    path_normalization: keep_slashes
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: set, path_exact: /set, redirect: {path: "/two?", status: 302}, variables: true}

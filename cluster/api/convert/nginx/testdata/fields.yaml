@@ -9,6 +9,7 @@ listeners:
     port: 8231
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     routes:
       - name: root
@@ -23,6 +24,7 @@ listeners:
     port: 8232
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -104,6 +106,7 @@ listeners:
     port: 8233
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -127,6 +130,7 @@ listeners:
     port: 8234
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     routes:
       # Ask 8234: /a /a?b=c
@@ -140,6 +144,7 @@ listeners:
     port: 8235
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:

@@ -15,6 +15,7 @@ listeners:
     protocol: http
     trusted_sources: ["198.51.100.0/24"]
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -38,6 +39,7 @@ listeners:
     protocol: http
     trusted_sources: ["198.51.100.0/24"]
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:

@@ -9,6 +9,7 @@ listeners:
     port: 8301
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -60,6 +61,7 @@ listeners:
     port: 8302
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: decode_slashes
     route_order: listed
     routes:
@@ -74,29 +76,13 @@ listeners:
           response_rules:
             - {replace: [{field: Location, regex: "http://api:8080/v1/(.*)", with: "/api/$1"}]}
       - {name: root, pool: web, rewrite: {host: "web:8080", reverse: true}}
-  # The usual way to have nginx keep %2F.
-  - name: http-8303
-    vip: vip-1
-    port: 8303
-    protocol: http
-    limits: {body: 1048576}
-    path_normalization: keep_slashes
-    route_order: listed
-    routes:
-      - {name: api-slash, path_exact: /api, redirect: {path: /api/, status: 301}}
-      # Ask 8303: /api/a%2Fb /api/a//b?c
-      - name: api
-        path_regex: "/api/(.*)"
-        pool: "192.0.2.9-8080"
-        variables: true
-        rewrite: {path: "/v1/$1?${query}", host: "192.0.2.9:8080"}
-      - {name: root, pool: web, rewrite: {host: "web:8080", reverse: true}}
   # Servers get the normalised path only if proxy_pass has one, however short.
   - name: http-8304
     vip: vip-1
     port: 8304
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -109,10 +95,48 @@ listeners:
     port: 8305
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     routes:
       # Ask 8305: //a%2Fb /../a /100%
       - {name: root, pool: web, rewrite: {host: "web:8080", reverse: true}}
+  # Locations have spaces and other letters in clear.
+  - name: http-8303
+    vip: vip-1
+    port: 8303
+    protocol: http
+    limits: {body: 1048576}
+    utf8_targets: true
+    path_normalization: merge_slashes
+    route_order: listed
+    routes:
+      - {name: caf, path_exact: "/caf%C3%A9", respond: {status: 204}}
+      - name: my-docs-slash
+        path_exact: "/my%20docs"
+        query_regex: ".+"
+        respond: {status: 301, headers: {Location: "/my docs/?${query}"}}
+        variables: true
+      - {name: my-docs-slash-2, path_exact: "/my%20docs", respond: {status: 301, headers: {Location: "/my docs/"}}}
+      # Ask 8303: /my%20docs/a%20b /my%20docs /%C3%BCber /%c3%bcber/a /caf%C3%A9 /café /café?é /app/assets /app/assets/ /app/100%25.txt
+      - name: my-docs
+        path: "/my%20docs/"
+        pool: api
+        rewrite:
+          path: /docs/
+          host: "api:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://api:8080/docs/(.*)", with: "/my docs/$1"}]}
+      - name: ber
+        path_regex: "/\u00FCber(.*)"
+        pool: api
+        rewrite:
+          path: "/about$1"
+          host: "api:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://api:8080/about(.*)", with: "/\u00FCber$1"}]}
+      - {name: root, path_exact: /app, pool: web, rewrite: {host: "web:8080", reverse: true}}
+      - {name: app, path: /app/, files: {root: /srv/paths, index: none, fallback: /index.html}}
+      - {name: root-2, pool: web, rewrite: {host: "web:8080", reverse: true}}
 pools:
   - name: api
     servers:

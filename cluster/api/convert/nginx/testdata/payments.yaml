@@ -15,6 +15,7 @@ listeners:
     protocol: https
     tls: {certificates: [orchard.example]}
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     routes:
       - {name: v1-payments, path_regex: "/v1/payments.*", pool: payments}

@@ -8,6 +8,7 @@ listeners:
     port: 8083
     protocol: http
     limits: {body: 4294967296}
+    utf8_targets: true
     timeouts: {idle: 5s}
     path_normalization: merge_slashes
     route_order: listed

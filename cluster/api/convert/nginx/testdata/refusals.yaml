@@ -11,6 +11,7 @@ listeners:
     port: 8241
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -34,6 +35,7 @@ listeners:
     port: 8242
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     routes:
       # Ask 8242: /a.js /app/a
@@ -43,6 +45,7 @@ listeners:
     port: 8243
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     routes:
       # Ask 8243: /health /health?again /health?more
@@ -53,6 +56,7 @@ listeners:
     port: 8244
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     routes:
       # Ask 8244: / /a.js /assets/
@@ -63,6 +67,7 @@ listeners:
     port: 8245
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     routes:
       # Ask 8245: / /a.js /assets/a.css /orders/1
@@ -73,6 +78,7 @@ listeners:
     port: 8246
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -95,6 +101,7 @@ listeners:
     port: 8247
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -133,6 +140,7 @@ listeners:
     port: 8248
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -145,6 +153,7 @@ listeners:
     port: 8249
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -160,6 +169,7 @@ listeners:
     port: 8250
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:

@@ -9,6 +9,7 @@ listeners:
     port: 8211
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -59,6 +60,7 @@ listeners:
     port: 8212
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -89,6 +91,7 @@ listeners:
     port: 8213
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     routes:
       # Ask 8213: / /a.js /assets/a.css /orders/1
@@ -98,6 +101,7 @@ listeners:
     port: 8214
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     routes:
       # Ask 8214: / /a.js /assets/a.css /orders/1
@@ -108,6 +112,7 @@ listeners:
     port: 8215
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:

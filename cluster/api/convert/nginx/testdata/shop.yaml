@@ -15,6 +15,7 @@ listeners:
     protocol: http
     redirect_https: {status: 301}
     limits: {body: 20971520}
+    utf8_targets: true
     timeouts: {idle: 1m5s}
     compress:
       encodings: [gzip]
@@ -29,6 +30,7 @@ listeners:
     protocol: https
     tls: {certificates: [orchard.example]}
     limits: {body: 20971520}
+    utf8_targets: true
     timeouts: {idle: 1m5s, exchange: 24h, tunnel: 24h}
     compress:
       encodings: [gzip]

@@ -16,6 +16,7 @@ listeners:
     port: 8101
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -30,6 +31,7 @@ listeners:
     port: 8102
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -40,6 +42,7 @@ listeners:
     port: 8103
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -57,6 +60,7 @@ listeners:
     port: 8104
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -71,6 +75,7 @@ listeners:
     port: 8105
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -92,6 +97,7 @@ listeners:
     port: 8106
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -121,6 +127,7 @@ listeners:
     port: 8107
     protocol: http
     limits: {body: 52428800}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -137,6 +144,7 @@ listeners:
     port: 8108
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -148,6 +156,7 @@ listeners:
     port: 8109
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     routes:
       - {name: root, files: {root: /srv/exported, not_found: /missing.html, endings: [".html"]}}
@@ -157,6 +166,7 @@ listeners:
     port: 8110
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     routes:
       - {name: root, pool: new-shop, error_pools: [{status: [404, 410], pool: old-shop}]}
@@ -165,6 +175,7 @@ listeners:
     port: 8111
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -193,6 +204,7 @@ listeners:
     port: 8112
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -209,6 +221,7 @@ listeners:
     port: 8113
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -222,6 +235,7 @@ listeners:
     port: 8114
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -234,6 +248,7 @@ listeners:
     port: 8115
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     timeouts: {exchange: 1m30s}
     path_normalization: merge_slashes
     routes:
@@ -243,6 +258,7 @@ listeners:
     port: 8116
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -265,6 +281,7 @@ listeners:
     port: 8117
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -281,6 +298,7 @@ listeners:
     port: 8118
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     routes:
       - {name: root, pool: rails, files: {root: /srv/maintenance, index: none, first: /system/maintenance.html}}
@@ -289,6 +307,7 @@ listeners:
     port: 8119
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -299,6 +318,7 @@ listeners:
     port: 8120
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -314,6 +334,7 @@ listeners:
     port: 8121
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -327,6 +348,7 @@ listeners:
     port: 8122
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -345,6 +367,7 @@ listeners:
     port: 8123
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -358,6 +381,7 @@ listeners:
     tls: {certificates: [secure]}
     hsts: {max_age: 17520h}
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     routes:
       - {name: root, pool: origin, rewrite: {response_headers: {add: {X-Content-Type-Options: nosniff}}}}
@@ -367,6 +391,7 @@ listeners:
     port: 8125
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     routes:
       - {name: root, pool: frontend, error_pools: [{status: [404], pool: frontend, path: /index.html}]}
@@ -375,6 +400,7 @@ listeners:
     port: 8126
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     timeouts: {exchange: 24h, tunnel: 24h}
     path_normalization: merge_slashes
     route_order: listed
@@ -386,6 +412,7 @@ listeners:
     port: 8127
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -399,6 +426,7 @@ listeners:
     port: 8128
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     routes:
       - {name: root, pool: primary, retry_on: [502, 503]}
@@ -408,6 +436,7 @@ listeners:
     port: 8131
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -431,6 +460,7 @@ listeners:
     port: 8132
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -445,6 +475,7 @@ listeners:
     port: 8129
     protocol: http
     limits: {body: 2147483648}
+    utf8_targets: true
     timeouts: {exchange: 10m}
     path_normalization: merge_slashes
     route_order: listed
@@ -456,6 +487,7 @@ listeners:
     port: 8130
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:

@@ -9,6 +9,7 @@ listeners:
     port: 80
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -24,6 +25,7 @@ listeners:
     port: 8090
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     error_pages:
       - {status: [500, 502, 503, 504], content_type: text/plain, body: "closed for repairs\n"}
     path_normalization: merge_slashes
@@ -34,6 +36,7 @@ listeners:
     port: 50051
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     timeouts: {exchange: 10m}
     path_normalization: merge_slashes
     route_order: listed

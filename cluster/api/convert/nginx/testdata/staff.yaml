@@ -14,6 +14,7 @@ listeners:
     port: 8443
     protocol: https
     tls: {certificates: [orchard.example]}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:

@@ -9,6 +9,7 @@ listeners:
     port: 8085
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     routes:
       - {name: root, pool: "192.0.2.90-3000", variables: true, rewrite: {host: "${host}"}}

@@ -9,6 +9,7 @@ listeners:
     port: 8094
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:

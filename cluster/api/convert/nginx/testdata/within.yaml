@@ -9,6 +9,7 @@ listeners:
     port: 8201
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -36,6 +37,7 @@ listeners:
     port: 8202
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
@@ -60,6 +62,7 @@ listeners:
     port: 8203
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
     routes:
