@@ -25,6 +25,7 @@ func listenerPaths(l registry.Listener) route.Paths {
 	guard := func(r *registry.Route) route.Guard {
 		g := route.Guard{
 			Refuses: r.Respond != nil && (r.Respond.Status >= 400 || r.Respond.Close),
+			Moves:   r.Rewrite != nil && r.Rewrite.Path != "",
 			// Names of files have no empty segments, so they differ from the reading unless that has none either.
 			HandsOn: r.Pool != "" || len(r.Split) > 0 || r.Files != nil && p.Normalization != route.MergeSlashes,
 		}

@@ -39,6 +39,8 @@ func TestPathNormalization(t *testing.T) {
 		{"/../a", "/../a", "/../a", "400", "400"},
 		{"//staff", "400", "400", "400", "401"},
 		{"/api/..;/staff", "400", "400", "400", "400"},
+		{"/api/..;/inside", "400", "400", "400", "400"},
+		{"/api/a..b;c", "/v1/a..b;c", "/v1/a..b;c", "/v1/a..b;c", "/v1/a..b;c"},
 		{"//login", "400", "400", "400", "//login"},
 		{"/login/..;/signup", "400", "/login/..;/signup", "/login/..;/signup", "/login/..;/signup"},
 		{"/shop;a", "400", "400", "400", "400"},

@@ -119,7 +119,8 @@ type Listener struct {
 	// percent-encodings and dot segments are always resolved before routes are compared, and servers get the path as it was sent,
 	// unless the route changes it. With strict, such a path gets 400 if its readings have different routes. With the other values,
 	// one reading finds the route. The path then gets 400 only if it could get past a protection: if another reading has a route
-	// with another auth, waf or limits, with a respond from 400 on, or gets 404 since it has none. Another pool or a redirect is no protection. No value compares the bytes as they
+	// with another auth, waf or limits, with a respond from 400 on, or gets 404 since it has none. It also gets 400 if it leads out of a route with
+	// rewrite.path, as /api/..;/a does. Another pool or a redirect is no protection. No value compares the bytes as they
 	// were sent, as HAProxy does, since /%61dmin would then get past a route that refuses /admin.
 	PathNormalization PathNormalization `json:"path_normalization" default:"strict" for:"http https" words:"strict keep_slashes decode_slashes merge_slashes"`
 	// RouteOrder says which one of several routes that match a request applies.

@@ -16,7 +16,8 @@ func (l *Listener) ComparesPaths() bool {
 func (l *Listener) ProtectsPaths() bool {
 	var protects, handsOn, takesAll bool
 	for _, r := range l.Routes {
-		protects = protects || r.Auth != nil || r.WAF != nil || len(r.Limits) > 0 || r.Respond != nil && (r.Respond.Status >= 400 || r.Respond.Close)
+		protects = protects || r.Auth != nil || r.WAF != nil || len(r.Limits) > 0 || r.Respond != nil && (r.Respond.Status >= 400 || r.Respond.Close) ||
+			r.Rewrite != nil && r.Rewrite.Path != ""
 		handsOn = handsOn || r.Pool != "" || len(r.Split) > 0 || r.Files != nil && l.PathNormalization != registry.PathsMergeSlashes
 		takesAll = takesAll || r.Path+r.PathExact+r.PathRegex+r.HostRegex+r.QueryRegex == "" &&
 			len(r.Hosts)+len(r.Methods)+len(r.Headers)+len(r.Cookies)+len(r.Query)+len(r.Sources) == 0

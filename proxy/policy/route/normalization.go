@@ -40,6 +40,8 @@ type Guard struct {
 	Checks [3]int32
 	// HandsOn says that its paths get to something that may read them in another way, such as a server.
 	HandsOn bool
+	// Moves says that servers get its paths below another prefix, where the other rules say nothing of what is protected.
+	Moves bool
 }
 
 // covers reports whether a request that passes g has passed all that other asks for.
@@ -94,17 +96,23 @@ func (t *Table) findNormalised(h uint32, path []byte, r policy.Request) (int, Re
 		return t.findUnread(h, r, BadPath)
 	}
 	rule := t.find(h, own, r)
-	if t.hosts[h].pathsUp && t.getsPast(t.paths.guard(rule), h, path, own, s.b[:0], r) {
+	if t.hosts[h].pathsUp && t.getsPast(rule, h, path, own, s.b[:0], r) {
 		return None, AmbiguousPath
 	}
 	return answer(rule)
 }
 
-// getsPast reports whether a server could take a path for one whose rule asks for more than passed does. own is the
-// reading by which the rule was found, and buffer has room for another one.
-func (t *Table) getsPast(passed Guard, h uint32, path, own, buffer []byte, r policy.Request) bool {
+// getsPast reports whether a server could take a path for one whose rule asks for more than the given one does. own is the
+// reading by which that rule was found, and buffer has room for another one.
+func (t *Table) getsPast(rule int, h uint32, path, own, buffer []byte, r policy.Request) bool {
+	passed := t.paths.guard(rule)
 	if !passed.HandsOn {
 		return false
+	}
+	if passed.Moves && bytes.Contains(own, []byte("..")) { // such as /api/..;/a, which leads out of the new prefix
+		if reading, ok := normalise(buffer, own, lax); !ok || t.find(h, reading, r) != rule {
+			return true
+		}
 	}
 	guarded := func(reading []byte, ok bool) bool {
 		if !ok { // nobody can say what a server makes of it

@@ -16,7 +16,7 @@ const (
 	asSentNote    = "what comes from the client's path stays as it was sent, where nginx merges doubled slashes and decodes %2F and the like"
 	encodedNote   = "characters such as a space or ? in the client's path stay percent-encoded, where nginx decodes them"
 	normalNote    = "a group of $request_uri is taken from the normalised path, in which %2F is a slash"
-	protectedNote = `a path with ;, \, %2F or // gets 400 if a server could take it for one that is refused, limited or has a login`
+	protectedNote = `a path with ;, \, %2F or // gets 400 if a server could take it for one that is refused, limited, has a login, or is outside a rewritten prefix`
 	keptNote      = "// and %2F in a path stay, since servers get a group of $request_uri; nginx takes each for a slash when it looks for a location"
 )
 
