@@ -78,6 +78,7 @@ func (c *converter) httpListener(socket *socket) {
 	l := c.draft.AddListener(name)
 	l.Port, l.Protocol, l.Bind, l.At = socket.port, registry.ProtocolHTTP, socket.bind, socket.listen.from.At
 	l.RouteOrder = registry.RouteOrderListed
+	l.UTF8Targets = true // nginx takes them, and curl sends them
 	if socket.listen.secure {
 		l.Protocol = registry.ProtocolHTTPS
 		l.TLS = c.listenerTLS(socket)
@@ -99,9 +100,7 @@ func (c *converter) httpListener(socket *socket) {
 	s.trust(socket)
 	s.sharedHSTS()
 	s.simplify()
-	if slices.ContainsFunc(l.Routes, func(r registry.Route) bool { return r.Path+r.PathExact+r.PathRegex != "" }) {
-		c.Say(socket.listen.from, convert.Converted, ambiguousNote)
-	}
+	s.normalization(socket)
 	for _, k := range s.kept {
 		if k.route < len(l.Routes) {
 			for _, d := range k.from {

@@ -18,6 +18,7 @@ listeners:
     underscores: keep
     timeouts: {idle: 50s, exchange: 50s}
     unreachable_status: 503
+    path_normalization: keep_slashes
     routes:
       - {name: letsencrypt-backend, path_regex: "(?s)/\\.well-known/acme-challenge/.*", pool: letsencrypt-backend}
   - name: www-https

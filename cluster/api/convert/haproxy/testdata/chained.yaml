@@ -43,6 +43,7 @@ listeners:
     deny: ["198.51.100.0/24"]
     timeouts: {idle: 1m, exchange: 1m}
     unreachable_status: 503
+    path_normalization: keep_slashes
     routes:
       - {name: api, path_regex: "(?s)/api/.*", pool: api}
   # This one decrypts all, and the name chooses the servers.

@@ -12,6 +12,7 @@ listeners:
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: redirect, path_exact: /folder, respond: {status: 302, headers: {Location: "${path}/"}}, variables: true}

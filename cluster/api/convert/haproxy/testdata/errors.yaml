@@ -13,6 +13,7 @@ listeners:
       - {status: [403], content_type: text/plain, body: "Keep out"}
       - {status: [503], content_type: "text/html; charset=utf-8", body: "<h1>Sorry</h1>\n"}
     unreachable_status: 503
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: monitor

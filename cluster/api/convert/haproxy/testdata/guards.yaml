@@ -13,6 +13,7 @@ listeners:
     client_limit: {rate: 100, burst: 1000}
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: deny

@@ -11,6 +11,7 @@ listeners:
     underscores: keep
     timeouts: {idle: 50s, exchange: 50s}
     unreachable_status: 503
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: tools, path_regex: "(?s)/tools/?(.*)", pool: tools, rewrite: {path: "/$1", host: tools.hosted.example}}

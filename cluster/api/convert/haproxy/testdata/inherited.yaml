@@ -16,6 +16,7 @@ listeners:
     underscores: keep
     timeouts: {idle: 30s, exchange: 10m}
     unreachable_status: 503
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: reports, path_regex: "(?s)/reports.*", pool: reports}
@@ -28,6 +29,7 @@ listeners:
     underscores: keep
     timeouts: {idle: 30s, exchange: 10m}
     unreachable_status: 503
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: reports, path_regex: "(?s)/reports.*", pool: reports}

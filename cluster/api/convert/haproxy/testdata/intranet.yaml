@@ -13,6 +13,7 @@ listeners:
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
+    path_normalization: keep_slashes
     routes:
       - name: reports
         path_regex: "(?s)/reports.*"

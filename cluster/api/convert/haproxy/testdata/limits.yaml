@@ -19,6 +19,7 @@ listeners:
     underscores: keep
     timeouts: {idle: 20s, exchange: 20s}
     unreachable_status: 503
+    path_normalization: keep_slashes
     routes:
       - {name: web, path_exact: /login, pool: web, limits: [{rate: 2, burst: 20}]}
   # Whoever searches for pages that are not there has to pause.

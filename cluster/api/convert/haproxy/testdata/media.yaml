@@ -12,6 +12,7 @@ listeners:
     timeouts: {idle: 30s, exchange: 30s}
     compress: {encodings: [gzip], types: [text/css, text/javascript, application/json]}
     unreachable_status: 503
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: static

@@ -11,6 +11,7 @@ listeners:
     underscores: keep
     timeouts: {idle: 1m, exchange: 1m}
     unreachable_status: 503
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: deny

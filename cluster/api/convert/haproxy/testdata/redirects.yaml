@@ -18,6 +18,7 @@ listeners:
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: redirect, hosts: [orchard.example], redirect: {scheme: https, host: www.orchard.example, status: 301}}
@@ -36,6 +37,7 @@ listeners:
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: redirect, hosts: [orchard.example], redirect: {scheme: https, host: www.orchard.example, status: 301}}

@@ -18,6 +18,7 @@ listeners:
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
+    path_normalization: keep_slashes
     routes:
       - name: acme
         path_regex: "(?s)/\\.well-known/acme-challenge/.*"
@@ -33,6 +34,7 @@ listeners:
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: redirect, host_regex: "www\\..+", redirect: {scheme: https, host: orchard.example, status: 301}}

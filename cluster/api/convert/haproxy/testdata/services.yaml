@@ -10,6 +10,7 @@ listeners:
     underscores: keep
     timeouts: {idle: 50s, exchange: 50s}
     unreachable_status: 503
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: ws

@@ -53,6 +53,7 @@ listeners:
     underscores: keep
     timeouts: {idle: 1m, exchange: 1m}
     unreachable_status: 503
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: api, path_regex: "(?s)/api/.*", pool: api}

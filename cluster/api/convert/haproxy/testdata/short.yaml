@@ -11,6 +11,8 @@ listeners:
     pool: shop
     underscores: keep
     timeouts: {idle: 5s, exchange: 5s}
+    unreachable_status: 503
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: answer
@@ -84,6 +86,8 @@ listeners:
     protocol: http
     underscores: keep
     timeouts: {idle: 5s, exchange: 5s}
+    unreachable_status: 503
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: partner

@@ -12,6 +12,7 @@ listeners:
     underscores: keep
     timeouts: {header: 15s, idle: 1s, exchange: 25s, tunnel: 1h}
     unreachable_status: 503
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: sockets, path_regex: "(?s)/socket\\.io.*", pool: sockets}

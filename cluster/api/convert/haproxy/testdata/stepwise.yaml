@@ -10,6 +10,7 @@ listeners:
     underscores: keep
     timeouts: {idle: 5s, exchange: 5s}
     unreachable_status: 503
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: deny

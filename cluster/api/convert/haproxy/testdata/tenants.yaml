@@ -13,6 +13,7 @@ listeners:
     timeouts: {header: 10s, idle: 10s, exchange: 15m}
     compress: {encodings: [gzip], types: [text/html, text/plain]}
     unreachable_status: 503
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: keyed, headers: [{name: X-Key}], pool: keyed}

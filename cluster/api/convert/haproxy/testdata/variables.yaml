@@ -11,6 +11,7 @@ listeners:
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: pages, path_exact: /assets/index, pool: pages}
@@ -30,6 +31,7 @@ listeners:
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - name: shop
@@ -137,6 +139,7 @@ listeners:
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
+    path_normalization: keep_slashes
     route_order: listed
     routes:
       - {name: whole, path_regex: "(?s)(/whole/.*)", pool: whole, variables: true, rewrite: {path: "/new$1?"}}

@@ -15,11 +15,13 @@ listeners:
     protocol: http
     redirect_https: {status: 301}
     limits: {body: 20971520}
+    utf8_targets: true
     timeouts: {idle: 1m5s}
     compress:
       encodings: [gzip]
       types: [text/html, text/plain, text/css, application/json, application/javascript, "image/svg+xml"]
       min_size: 20
+    path_normalization: merge_slashes
     routes:
       - {name: well-known-acme-challenge, path_regex: "/\\.well-known/acme-challenge/.*", files: {root: /srv/certbot}}
   - name: https
@@ -28,11 +30,13 @@ listeners:
     protocol: https
     tls: {certificates: [orchard.example]}
     limits: {body: 20971520}
+    utf8_targets: true
     timeouts: {idle: 1m5s, exchange: 24h, tunnel: 24h}
     compress:
       encodings: [gzip]
       types: [text/html, text/plain, text/css, application/json, application/javascript, "image/svg+xml"]
       min_size: 20
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - name: api-login

@@ -9,6 +9,8 @@ listeners:
     port: 80
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: static, path_regex: "/static/.*", pool: web, files: {root: /srv/site}}
@@ -23,8 +25,10 @@ listeners:
     port: 8090
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     error_pages:
       - {status: [500, 502, 503, 504], content_type: text/plain, body: "closed for repairs\n"}
+    path_normalization: merge_slashes
     routes:
       - {name: root, pool: "192.0.2.74-8080", rewrite: {host: "192.0.2.74:8080", reverse: true}}
   - name: http-50051
@@ -32,7 +36,9 @@ listeners:
     port: 50051
     protocol: http
     limits: {body: 1048576}
+    utf8_targets: true
     timeouts: {exchange: 10m}
+    path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: orders.orders-slash, path_exact: /orders.Orders, redirect: {path: /orders.Orders/, status: 301}}
