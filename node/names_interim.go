@@ -28,6 +28,7 @@ type interimServer struct {
 	Weight      int            `json:"weight"`
 	Backup      bool           `json:"backup,omitempty"`
 	Unchecked   bool           `json:"unchecked,omitempty"`
+	CheckPort   uint16         `json:"check_port,omitempty"`
 	State       health.Admin   `json:"state,omitempty"`
 	Created     time.Time      `json:"created,omitzero"`
 	MaxInFlight int            `json:"max_in_flight,omitempty"`

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
@@ -65,10 +66,12 @@ func (b *prober) task(server checkedServer) (check.Task, error) {
 }
 
 func (b *prober) taskOf(server checkedServer) (check.Task, error) {
-	if b.shared != nil && server.host == "" {
+	if b.shared != nil && server.host == "" && server.port == 0 {
 		return *b.shared, nil
 	}
-	spec, elsewhere := b.spec, b.spec.Elsewhere()
+	spec := b.spec
+	spec.Port = cmp.Or(server.port, spec.Port)
+	elsewhere := spec.Elsewhere()
 	target, host := spec.Target(server.address), server.host
 	if spec.Address.IsValid() {
 		host = "" // the name is not that of this address
@@ -118,6 +121,14 @@ func (p *Proxy) probers(config Config, terms map[way]*pool.Terms) (map[way]*prob
 	return made, nil
 }
 
+// wantedCheck is a check that the configuration asks for.
+type wantedCheck struct {
+	*prober
+	server checkedServer
+}
+
+func (w wantedCheck) key() checkKey { return checkKey{w.question, w.server} }
+
 // applyChecks starts, shares and stops the checks of all servers. A check whose settings
 // did not change continues. The first runs of new checks are spread over time, across all
 // pools.
@@ -125,14 +136,14 @@ func (p *Proxy) applyChecks(config []Pool, served map[string]*servedPool, made m
 	var starts []newCheck
 	for _, c := range config {
 		s := served[c.Name]
-		wanted := make(map[*pool.Server]*prober)
+		wanted := make(map[*pool.Server]wantedCheck, len(c.Servers))
 		for i, m := range s.pool.Members() {
 			if c.Check != nil && !m.Unchecked && m.State != health.Maintenance {
-				wanted[m.Server] = made[way{c.Name, c.Servers[i].Connection}]
+				wanted[m.Server] = wantedCheck{made[way{c.Name, c.Servers[i].Connection}], checkedServer{m.Address, m.Host, c.Servers[i].CheckPort}}
 			}
 		}
 		for server, running := range s.checks {
-			if b := wanted[server]; b == nil || running.key.question != b.question {
+			if b := wanted[server]; b.prober == nil || running.key != b.key() {
 				p.leaveCheck(running, server)
 				delete(s.checks, server)
 			}
@@ -141,7 +152,7 @@ func (p *Proxy) applyChecks(config []Pool, served map[string]*servedPool, made m
 			if s.checks[server] != nil {
 				continue
 			}
-			key := checkKey{b.question, checkedServer{server.Address, server.Host}}
+			key := b.key()
 			if p.shared[key] == nil {
 				task, err := b.task(key.server)
 				if err != nil {

@@ -60,6 +60,28 @@ func TestACheckAsksForTheNameOfAServerUnlessItHasAnUnderscore(t *testing.T) {
 	}
 }
 
+func TestAServerIsCheckedAtItsOwnPort(t *testing.T) {
+	var agent asked
+	config := oneListener(HTTP,
+		Server{ID: "1", Name: "a", Address: deadAddress(t), Weight: 1, CheckPort: webServer(t, agent.ServeHTTP).Port()},
+		Server{ID: "2", Name: "b", Address: webServer(t, agent.ServeHTTP), Weight: 1, CheckPort: deadAddress(t).Port()})
+	config.Pools[0].Check = &check.Spec{Kind: check.KindHTTP, Path: "/"}
+	config.Pools[0].Health = health.Config{Interval: 5 * time.Millisecond, Timeout: patience, Fall: 1, Rise: 1}
+	p := start(t, config)
+	healthy := func(a, b bool) func() bool {
+		return func() bool {
+			st := p.Status().Pools[0]
+			return st.Checked && st.Servers[0].Healthy == a && st.Servers[1].Healthy == b
+		}
+	}
+	proxytest.Eventually(t, "the ports of the checks decide", healthy(true, false))
+	config.Pools[0].Servers[0].CheckPort, config.Pools[0].Servers[1].CheckPort = 0, 0
+	if err := p.Apply(t.Context(), filled(config)); err != nil {
+		t.Fatal(err)
+	}
+	proxytest.Eventually(t, "the ports of the servers decide", healthy(false, true))
+}
+
 func TestStatesOfServersAreCheckedAndShown(t *testing.T) {
 	var up, drains, repaired asked
 	created := time.Unix(1_700_000_000, 0)

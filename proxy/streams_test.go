@@ -159,6 +159,25 @@ func TestTLSPassthroughByServerName(t *testing.T) {
 	})
 }
 
+func TestBalanceFirstFillsOneServerAfterTheOther(t *testing.T) {
+	var servers []Server
+	for _, name := range []string{"a", "b", "c"} {
+		address := webServer(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, name) })
+		servers = append(servers, Server{Name: name, Address: address, Weight: 1, MaxInFlight: 2})
+	}
+	config := oneListener(TCP, servers...)
+	config.Pools[0].Balance.Algorithm = balance.First
+	p := start(t, config)
+	got := ""
+	for range 5 { // Each client keeps its connection.
+		_, body := get(t, client(t), "http://"+listening(p)+"/")
+		got += body
+	}
+	if got != "aabbc" {
+		t.Errorf("the servers are %s, want aabbc", got)
+	}
+}
+
 func TestClientsWithoutTLSShareThePortOnlyIfTheListenerServesThem(t *testing.T) {
 	eachEngine(t, func(t *testing.T, options Options) {
 		for _, serves := range []bool{false, true} {

@@ -24,6 +24,9 @@ func (g *generator) pool(plain bool) Pool {
 			s.Address = Endpoint(fmt.Sprintf("unix:/run/%s%d.sock", rapid.SampledFrom([]string{"", "App:80", "a %b/", "ä"}).Draw(g.T, "folder"), i))
 		}
 		s.Unchecked = s.Unchecked && p.HealthCheck != nil
+		if p.HealthCheck == nil {
+			s.CheckPort = 0
+		}
 		p.Servers = append(p.Servers, s)
 	}
 	if plain {

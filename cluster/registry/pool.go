@@ -19,12 +19,14 @@ const (
 	BalanceQueryHash  Balance = "query_hash"  // by a parameter of the query
 	BalanceRandom     Balance = "random"      // the less loaded of two at random
 	BalanceLatency    Balance = "latency"     // the faster of two at random
+	// The first server in the list that works and is below its max_requests, whatever its weight. A request tries 16 servers at most.
+	BalanceFirst Balance = "first"
 )
 
 // Pool is a set of servers that do the same work.
 type Pool struct {
 	Name        string       `json:"name" required:"true" format:"name"`
-	Balance     Balance      `json:"balance" default:"round_robin" filled:"true" words:"round_robin least_conn source_hash uri_hash header_hash cookie_hash query_hash random latency"`
+	Balance     Balance      `json:"balance" default:"round_robin" filled:"true" words:"round_robin least_conn source_hash uri_hash header_hash cookie_hash query_hash random latency first"`
 	Hash        Hash         `json:"hash"`
 	HealthCheck *HealthCheck `json:"health_check" null:"write {} for a TCP check with the defaults, or take it out for no check"` // absent: servers count as healthy
 
@@ -185,6 +187,8 @@ type Server struct {
 	Backup      bool     `json:"backup"`                                          // used only when no primary is usable; see all_backups
 	Unchecked   bool     `json:"unchecked"`                                       // the pool's health check leaves the server out, so it counts as healthy; use it for a backup that only shows an error page
 	MaxRequests int      `json:"max_requests" range:"0..10000000"`                // in flight, in place of the pool's max_requests_per_server; 0: that one
+	// CheckPort is where this server is checked, in place of health_check.port: for several instances on one machine, say.
+	CheckPort uint16 `json:"check_port" range:"1..65535"`
 	// Connection is for a server that is spoken to in another way than the pool says. Absent: as the pool says.
 	Connection *Connection `json:"connection" null:"write {} for a connection in clear and without a PROXY header, or take it out for that of the pool"`
 }

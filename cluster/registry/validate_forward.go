@@ -154,7 +154,7 @@ func (o *obstacles) pool(at string, p Pool, counted bool) {
 		o.add(way.SendProxy != "", at+".send_proxy", "takes a process that sends the header")
 	}
 	switch p.Balance {
-	case BalanceRandom, BalanceLatency:
+	case BalanceRandom, BalanceLatency, BalanceFirst:
 		o.add(true, at+".balance", "is %s, which takes a process that sees the connections", p.Balance)
 	}
 	o.add(p.MaxRequests > 0, at+".max_requests", "takes a process that counts the connections to all servers")

@@ -29,6 +29,7 @@ func (c *checker) pool(p string, o Pool) {
 			if s.Unchecked {
 				c.useless(element(p+".servers", i), s, "health_check only", "unchecked")
 			}
+			c.useless(element(p+".servers", i), s, "health_check only", "check_port")
 		}
 	}
 	c.limits(p, o)

@@ -48,7 +48,7 @@ pools:
     servers:
       - {name: node_01, address: 10.0.1.10:8080, weight: 3, max_requests: 20}
       - {name: node_02, address: "unix:/run/app.sock", weight: 0, backup: true, unchecked: true}
-      - {name: node_03, address: "app.internal:8080"}
+      - {name: node_03, address: "app.internal:8080", check_port: 8009}
       - {name: node_04, address: 10.0.1.11:8080, connection: {send_proxy: v1}}
       - {name: node_05, address: 10.0.2.10:8443, connection: {tls: {server_name: far.internal}, http2: true}}
   - name: shadow

@@ -31,6 +31,8 @@
 //     zones, other hardware or noisy neighbours. Faster servers get more
 //     requests, within the limits of their weights. Do not use it if quick
 //     answers are often errors: see [Load.Fail].
+//   - [First]: for servers that cost money while they work, or of which one is
+//     preferred. Each is filled up to its limit before the next one gets a request.
 //
 // With the hash algorithms, every node sends a key to the same server, as long
 // as that server is usable and within its bound (see Config.HashBound). When a

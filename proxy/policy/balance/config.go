@@ -24,6 +24,7 @@ const (
 	QueryHash  Algorithm = "query_hash"  // Maglev over a parameter's value; without the parameter, the client's address
 	RandomTwo  Algorithm = "random"      // the less loaded of two random servers
 	Latency    Algorithm = "latency"     // the faster of two random servers, by peak EWMA of latency
+	First      Algorithm = "first"       // the first server that has room
 )
 
 // Config has the balancing settings of a pool.

@@ -51,12 +51,16 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 	}
 	if !http {
 		c.alwaysPersists(s)
+		if !c.hasServers(s) && rejectsRest(s) {
+			c.account.Say(s.last("tcp-request", "content", "reject"), convert.Converted, "a pool without servers closes each connection")
+		}
 	}
 	defaults, checked := settings{insecure: c.trustsServers(), interval: 2 * time.Second, fall: 3, rise: 2}, false
 	var common *settings
 	var spoken speeches
 	all := map[*directive.Directive]settings{}
 	own := c.checksOwnPorts(s, port)
+	apart := !own && checksAtSeveralPorts(s)
 	for _, line := range s.lines() {
 		switch line.Words[0] {
 		case "default-server":
@@ -82,6 +86,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 			if address, _ := c.serverAddress(line.Arg(2), port); lost == "" && spoken.contradicts(p, address, w) {
 				lost = "a pool has one server at an address, which is spoken to in one way: give this one a pool of its own"
 			}
+			o.portApart = apart
 			c.addServer(p, line, o, port)
 			spoken.note(p, w)
 			if lost == "" && common != nil {
@@ -124,6 +129,9 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 		spareTemplates(p, from)
 		for _, spare := range from.Servers {
 			spare.Backup, spare.Unchecked = true, spare.Unchecked || from.HealthCheck == nil
+			if !checked {
+				spare.CheckPort = 0
+			}
 			spare.Connection = keptIn(p, from, spare.Connection)
 			if !slices.ContainsFunc(p.Servers, func(have registry.Server) bool { return have.Address == spare.Address }) {
 				spare.Name = freeName(p, spare.Name)
@@ -148,6 +156,9 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 	c.balance(s, p, http)
 	if checked {
 		c.check(s, p, *common)
+		if apart && p.HealthCheck != nil {
+			p.HealthCheck.Port = 0
+		}
 		fail := false
 		p.FailOpen = &fail
 	}
@@ -182,6 +193,27 @@ func (c *converter) checksOwnPorts(s *section, port uint16) bool {
 	return len(named) > 1
 }
 
+// checksAtSeveralPorts reports whether the servers of a section name different ports for their checks, and nothing else names one.
+func checksAtSeveralPorts(s *section) bool {
+	named, usual := map[string]bool{}, ""
+	for _, line := range s.lines() {
+		port := places(line.Args(), "port")["port"]
+		switch line.Words[0] {
+		case "default-server":
+			usual = cmp.Or(port, usual)
+		case "server":
+			named[cmp.Or(port, usual)] = true
+		case "server-template":
+			return false
+		case "tcp-check", "http-check":
+			if line.Arg(1) == "connect" && port != "" {
+				return false
+			}
+		}
+	}
+	return len(named) > 1
+}
+
 // trustsServers reports whether the certificates of servers are verified only where their lines say so.
 func (c *converter) trustsServers() bool {
 	global := c.find("global", "")
@@ -206,7 +238,7 @@ func hasPort(address string) bool {
 func differs(a, b settings) string {
 	switch {
 	case !a.check || !b.check:
-	case a.port != b.port || a.address != b.address:
+	case a.port != b.port && !a.portApart || a.address != b.address:
 		return "the servers of a pool are checked at the same port: give this one a pool of its own"
 	case a.checkSpeech() != b.checkSpeech():
 		return "where checks have TLS of their own, it is the same for all servers of a pool: give this one a pool of its own"
@@ -341,6 +373,8 @@ func (c *converter) balance(s *section, p *convert.Pool, http bool) {
 			for i := range p.Servers {
 				p.Servers[i].Backup = i > 0
 			}
+		case name == "first" && len(p.Servers) <= maxTried && !findsServers(p):
+			p.Balance = registry.BalanceFirst
 		default:
 			outcome, note = convert.Lost, "the nearest are round_robin, least_conn and the hashes of balance"
 		}
@@ -353,6 +387,9 @@ func (c *converter) balance(s *section, p *convert.Pool, http bool) {
 	c.hashBound(s, p)
 	c.stick(s, p, http)
 }
+
+// maxTried is how many servers a request tries, so that balance first gets to no further ones.
+const maxTried = 16
 
 // hashBound converts hash-balance-factor, which is in percent.
 func (c *converter) hashBound(s *section, p *convert.Pool) {

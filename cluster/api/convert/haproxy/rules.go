@@ -354,12 +354,18 @@ func (c *converter) httpResponse(s *section, line *directive.Directive) ([]*rule
 
 // oldRule reads a rule of HAProxy 1.x, which current versions refuse.
 func (c *converter) oldRule(s *section, line *directive.Directive) ([]*rule, error) {
-	words, when, err := c.condition(s, line.Args())
+	name := line.Words[0]
+	response := strings.HasPrefix(name, "rsp")
+	read := c.condition
+	if response {
+		read = func(s *section, words []string) ([]string, *formula, error) {
+			return c.responseCondition(s, line, words)
+		}
+	}
+	words, when, err := read(s, line.Args())
 	if err != nil {
 		return nil, err
 	}
-	name := line.Words[0]
-	response := strings.HasPrefix(name, "rsp")
 	if len(words) == 0 {
 		return nil, unable("the text is missing")
 	}

@@ -74,6 +74,12 @@ func TestWhatAFrontendTakesAndAnswers(t *testing.T) {
 		{name: "a host at an unusual port", rules: "bind :8088\nuse_backend a if { hdr(host) example.com }", note: "ask for example.com:8088"},
 		{name: "a redirect from an unusual port", rules: "bind :8088\nredirect scheme https", note: "keeps a :8088"},
 		{name: "a bounded hash", rules: "default_backend own\nbackend own\nbalance uri\nhash-type consistent\nhash-balance-factor 150\nserver s 192.0.2.8:80", has: "bound: 1.5"},
+		{name: "servers that are filled in turn", rules: "default_backend own\nbackend own\nbalance first\nserver s 192.0.2.8:80 maxconn 5\nserver t 192.0.2.9:80 maxconn 5", has: "balance: first"},
+		{name: "checks at several ports", rules: "default_backend own\nbackend own\nserver s 192.0.2.8:80 check port 8008\nserver t 192.0.2.8:81 check port 8009", has: "check_port: 8009"},
+		{name: "one check at another port", rules: "default_backend own\nbackend own\nserver s 192.0.2.8:80 check port 8008\nserver t 192.0.2.8:81 check", has: "health_check: {interval: 2s"},
+		{name: "an old rule on the response", rules: "acl has res.hdr_cnt(X-Frame-Options) gt 0\nrspadd X-Frame-Options:\\ DENY if !has", has: "response_rules"},
+		{name: "a backend that refuses all", rules: "frontend own\nmode tcp\nbind :443\nuse_backend vault if { req.ssl_sni a.example }\ndefault_backend none\n" +
+			"backend vault\nmode tcp\nserver s 192.0.2.8:443\nbackend none\nmode tcp\ntcp-request content reject", note: "closes each connection"},
 		{name: "a domain", rules: "use_backend a if { hdr_dom(host) -i example.com }", note: "goes on behind it"},
 		{name: "a redirect that keeps the query", rules: "redirect location /a keep-query", lost: "keeps the query"},
 		{name: "the page of the only backend", rules: "default_backend own\n" + own, has: "Closed"},

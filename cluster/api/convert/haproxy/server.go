@@ -27,6 +27,7 @@ type settings struct {
 	family                                                              registry.Family
 	checkClear, checkProxy                                              bool
 	http2                                                               bool
+	portApart                                                           bool   // The port of the check is this server's alone.
 	asked                                                               string // the sample by which TLS names the host of the request
 }
 
@@ -216,6 +217,9 @@ func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o sett
 		}
 	}
 	s := registry.Server{Address: address, Backup: o.backup, Unchecked: !o.check, MaxRequests: o.most, Weight: o.weight}
+	if o.portApart && o.check {
+		s.CheckPort = uint16(o.port)
+	}
 	if o.disabled { // The servers of one default-server share its weight, so that must stay as it is.
 		s.Weight = new(int)
 	} else if s.Weight == nil {
