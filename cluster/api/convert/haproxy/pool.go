@@ -3,7 +3,6 @@ package haproxy
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -153,6 +152,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 	c.checkRedirs(s, http)
 	c.checkPersist(s, checked)
 	c.common(s, p, *common, http)
+	c.lookUp(s, p, all, port)
 	c.balance(s, p, http)
 	if checked {
 		c.check(s, p, *common)
@@ -275,11 +275,6 @@ func (c *converter) common(s *section, p *convert.Pool, o settings, http bool) {
 	}
 	if o.observe {
 		p.Outlier = &registry.Outlier{}
-	}
-	named := findsServers(p) || slices.ContainsFunc(p.Servers, func(s registry.Server) bool { return s.Address.Host() != "" })
-	if named && (o.resolvers != "" || o.family != "") {
-		p.Resolvers = c.resolvers(o.resolvers)
-		p.Resolvers.Family = o.family
 	}
 	if d, line := c.timeout(s, "connect", "contimeout"); line != nil {
 		p.Timeouts.Connect = within(d, time.Millisecond, 10*time.Minute)
@@ -490,52 +485,3 @@ func attributes(k *registry.Persistence, words []string) (err error) {
 }
 
 func shorten(s string, most int) string { return s[:min(len(s), most)] }
-
-// resolvers returns what a section of that name says.
-func (c *converter) resolvers(name string) *registry.Resolvers {
-	r := &registry.Resolvers{}
-	s := c.find("resolvers", name)
-	if s == nil {
-		return r
-	}
-	for _, line := range s.own {
-		c.account.Say(line, convert.Converted, "")
-		d, err := duration(line.Arg(2))
-		switch {
-		case line.Words[0] == "nameserver":
-			if missing := c.unset(line.Arg(2)); len(missing) > 0 {
-				c.account.Say(line, convert.Lost, notSet(missing...).Error())
-				continue
-			}
-			address := strings.TrimPrefix(c.expand(line.Arg(2)), "udp@")
-			if !strings.Contains(address, ":") {
-				address += ":53"
-			}
-			a, err := netip.ParseAddrPort(address)
-			if name := registry.Endpoint(strings.ToLower(address)); err != nil && registry.Unfit("name_server_host", string(name)) == "" {
-				if len(r.Names) < 8 && !slices.Contains(r.Names, name) {
-					r.Names = append(r.Names, name)
-				}
-			} else if err != nil || a.Addr().IsUnspecified() {
-				c.account.Say(line, convert.Lost, fmt.Sprintf("%q is no address of a name server", address))
-			} else if len(r.Addresses) < 8 {
-				r.Addresses = append(r.Addresses, registry.EndpointAt(a))
-			}
-		case begins(line, "timeout", "retry") && err == nil, begins(line, "timeout", "resolve") && err == nil && r.Timeout == 0:
-			r.Timeout = within(d, 10*time.Millisecond, time.Minute)
-		case begins(line, "hold", "valid") && err == nil:
-			r.MaxTTL = within(d, time.Second, 24*time.Hour)
-			r.MinTTL = min(r.MaxTTL, 5*time.Second)
-		case begins(line, "hold", "timeout") && err == nil:
-			r.HoldFailed = within(d, time.Second, 8760*time.Hour)
-		case begins(line, "hold", "nx") && err == nil:
-			r.HoldMissing = within(d, time.Second, 8760*time.Hour)
-		default:
-			c.account.Say(line, convert.NotNeeded, "")
-		}
-	}
-	if len(r.Addresses)+len(r.Names) == 0 {
-		r.Timeout = 0
-	}
-	return r
-}

@@ -63,6 +63,7 @@ func TestMonitorURI(t *testing.T) {
 
 func TestWhatAFrontendTakesAndAnswers(t *testing.T) {
 	const own = "backend own\nserver s 192.0.2.8:80\nerrorfile 503 testdata/pages/closed.http"
+	const dns = "default_backend own\nresolvers dns\nnameserver n 192.0.2.53:53\nbackend own\n"
 	checkWays(t, []way{
 		{name: "large header fields", rules: "global\ntune.bufsize 32768\ntune.http.maxhdr 200", has: "header_fields: 200, header_line: 32768, header_size: 32768"},
 		{name: "underscores are refused", rules: "option http-restrict-req-hdr-names reject", has: "underscores: refuse"},
@@ -80,6 +81,8 @@ func TestWhatAFrontendTakesAndAnswers(t *testing.T) {
 		{name: "an old rule on the response", rules: "acl has res.hdr_cnt(X-Frame-Options) gt 0\nrspadd X-Frame-Options:\\ DENY if !has", has: "response_rules"},
 		{name: "a backend that refuses all", rules: "frontend own\nmode tcp\nbind :443\nuse_backend vault if { req.ssl_sni a.example }\ndefault_backend none\n" +
 			"backend vault\nmode tcp\nserver s 192.0.2.8:443\nbackend none\nmode tcp\ntcp-request content reject", note: "closes each connection"},
+		{name: "resolvers of the second server", rules: dns + "server s 192.0.2.8:80\nserver t app.internal:80 resolvers dns", has: "192.0.2.53:53"},
+		{name: "resolvers of one name", rules: dns + "server s web.internal:80\nserver t app.internal:80 resolvers dns", lost: "all names of a pool"},
 		{name: "a domain", rules: "use_backend a if { hdr_dom(host) -i example.com }", note: "goes on behind it"},
 		{name: "a redirect that keeps the query", rules: "redirect location /a keep-query", lost: "keeps the query"},
 		{name: "the page of the only backend", rules: "default_backend own\n" + own, has: "Closed"},

@@ -1,0 +1,90 @@
+package haproxy
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// lookUp sets where the host names of a pool's servers are looked up. HAProxy has that for each server, and a pool has it
+// once. all has the settings of the section's servers.
+func (c *converter) lookUp(s *section, p *convert.Pool, all map[*directive.Directive]settings, port uint16) {
+	named := slices.DeleteFunc(slices.Clone(s.lines()), func(line *directive.Directive) bool {
+		if line.Words[0] != "server" {
+			return line.Words[0] != "server-template" || !findsServers(p)
+		}
+		address, _ := c.serverAddress(line.Arg(2), port)
+		return address.Host() == ""
+	})
+	i := slices.IndexFunc(named, func(line *directive.Directive) bool { return all[line].resolvers != "" })
+	if i < 0 {
+		i = slices.IndexFunc(named, func(line *directive.Directive) bool { return all[line].family != "" })
+	}
+	if i < 0 {
+		return
+	}
+	chosen := all[named[i]]
+	p.Resolvers = c.resolvers(chosen.resolvers)
+	p.Resolvers.Family = chosen.family
+	for _, line := range named {
+		if all[line].resolvers != chosen.resolvers && len(p.Resolvers.Addresses)+len(p.Resolvers.Names) > 0 {
+			c.account.Say(line, convert.Lost, "all names of a pool are looked up at the name servers of "+chosen.resolvers+": see that these know this one, or write its address")
+		}
+	}
+}
+
+// resolvers returns what a section of that name says.
+func (c *converter) resolvers(name string) *registry.Resolvers {
+	r := &registry.Resolvers{}
+	s := c.find("resolvers", name)
+	if s == nil {
+		return r
+	}
+	c.account.Say(s.head, convert.Converted, "")
+	for _, line := range s.own {
+		c.account.Say(line, convert.Converted, "")
+		d, err := duration(line.Arg(2))
+		switch {
+		case line.Words[0] == "nameserver":
+			if missing := c.unset(line.Arg(2)); len(missing) > 0 {
+				c.account.Say(line, convert.Lost, notSet(missing...).Error())
+				continue
+			}
+			address := strings.TrimPrefix(c.expand(line.Arg(2)), "udp@")
+			if !strings.Contains(address, ":") {
+				address += ":53"
+			}
+			a, err := netip.ParseAddrPort(address)
+			if name := registry.Endpoint(strings.ToLower(address)); err != nil && registry.Unfit("name_server_host", string(name)) == "" {
+				if len(r.Names) < 8 && !slices.Contains(r.Names, name) {
+					r.Names = append(r.Names, name)
+				}
+			} else if err != nil || a.Addr().IsUnspecified() {
+				c.account.Say(line, convert.Lost, fmt.Sprintf("%q is no address of a name server", address))
+			} else if len(r.Addresses) < 8 {
+				r.Addresses = append(r.Addresses, registry.EndpointAt(a))
+			}
+		case begins(line, "timeout", "retry") && err == nil, begins(line, "timeout", "resolve") && err == nil && r.Timeout == 0:
+			r.Timeout = within(d, 10*time.Millisecond, time.Minute)
+		case begins(line, "hold", "valid") && err == nil:
+			r.MaxTTL = within(d, time.Second, 24*time.Hour)
+			r.MinTTL = min(r.MaxTTL, 5*time.Second)
+		case begins(line, "hold", "timeout") && err == nil:
+			r.HoldFailed = within(d, time.Second, 8760*time.Hour)
+		case begins(line, "hold", "nx") && err == nil:
+			r.HoldMissing = within(d, time.Second, 8760*time.Hour)
+		default:
+			c.account.Say(line, convert.NotNeeded, "")
+		}
+	}
+	if len(r.Addresses)+len(r.Names) == 0 {
+		r.Timeout = 0
+	}
+	return r
+}
