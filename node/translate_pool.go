@@ -20,7 +20,7 @@ func proxyPool(p registry.Pool) proxy.Pool {
 	out := proxy.Pool{
 		Name: p.Name,
 		Balance: balance.Config{
-			Algorithm: balance.Algorithm(p.Balance), HashName: p.Hash.Name, HashBound: p.Hash.Bound,
+			Algorithm: balance.Algorithm(p.Balance), HashName: p.Hash.Name, HashBound: p.Hash.Bound, ByMachine: p.Hash.ByMachine,
 			HashPart: balance.Part{NoQuery: p.Hash.IgnoreQuery, Segments: p.Hash.Segments, Length: p.Hash.Length},
 		},
 		Limits:     limits(p),

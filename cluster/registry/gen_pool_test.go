@@ -36,7 +36,7 @@ func (g *generator) pool(plain bool) Pool {
 		}
 	}
 	if p.Balance != BalanceURIHash {
-		p.Hash = Hash{Name: p.Hash.Name, Bound: p.Hash.Bound}
+		p.Hash = Hash{Name: p.Hash.Name, Bound: p.Hash.Bound, ByMachine: p.Hash.ByMachine}
 	}
 	named := p.Balance == BalanceHeaderHash || p.Balance == BalanceCookieHash || p.Balance == BalanceQueryHash
 	switch {

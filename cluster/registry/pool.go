@@ -73,6 +73,9 @@ type Pool struct {
 // Hash says what the hash algorithms hash, and how even they are.
 type Hash struct {
 	Name string `json:"name" format:"token"` // of the header field, cookie or parameter; header_hash, cookie_hash and query_hash
+	// ByMachine tells servers apart by their IP addresses, without names and ports. Pools with the same machines at other ports then
+	// choose the same machine for a client, as FTP needs it for its data, or a site for HTTP and HTTPS. Their weights must be the same.
+	ByMachine bool `json:"by_machine"`
 	// IgnoreQuery has uri_hash take the path alone.
 	IgnoreQuery bool `json:"ignore_query"`
 	// Segments has uri_hash take only the first segments of the path, and no query: with 1, all below /albums stays together.

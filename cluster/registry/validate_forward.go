@@ -157,6 +157,7 @@ func (o *obstacles) pool(at string, p Pool, counted bool) {
 	case BalanceRandom, BalanceLatency, BalanceFirst:
 		o.add(true, at+".balance", "is %s, which takes a process that sees the connections", p.Balance)
 	}
+	o.add(p.Hash.ByMachine, at+".hash.by_machine", "takes a process: the kernel tells servers apart by their names, so give them the same ones in each pool")
 	o.add(p.MaxRequests > 0, at+".max_requests", "takes a process that counts the connections to all servers")
 	o.add(p.Adaptive != nil, at+".adaptive", "takes a process that measures the servers")
 	o.add(p.MaxFails > 0, at+".max_fails", "takes a process that sees connections fail")

@@ -51,6 +51,31 @@ func TestSelectionTriesEveryServerOnceThenSpares(t *testing.T) {
 	}
 }
 
+func TestPoolsOfTheSameMachinesChooseTheSameOne(t *testing.T) {
+	pool := func(servers ...ServerSpec) *Pool {
+		s := spec(false, servers...)
+		s.Balance = balance.Config{Algorithm: balance.SourceHash, ByMachine: true}
+		p := New("web", quiet, func() {})
+		p.Update(filled(s))
+		return p
+	}
+	control := pool(a, b)
+	data := pool(ServerSpec{Name: "y", Address: addr("10.0.0.2:50000"), Weight: 1}, ServerSpec{Name: "x", Address: addr("10.0.0.1:50000"), Weight: 1})
+	twice := pool(a, ServerSpec{Name: "again", Address: addr("10.0.0.1:81"), Weight: 1})
+	used := map[string]bool{}
+	for i := range byte(100) {
+		key := balance.AddrKey(netip.AddrFrom4([4]byte{192, 0, 2, i}))
+		one, other, third := control.Select(key, Now()), data.Select(key, Now()), twice.Select(key, Now())
+		if first, second := one.Next().Address, other.Next().Address; first.Addr() != second.Addr() {
+			t.Fatalf("client %d gets %s and %s", i, first, second)
+		}
+		used[third.Next().Name] = true
+	}
+	if len(used) != 2 {
+		t.Errorf("of two servers on one machine, %v are used", used)
+	}
+}
+
 func TestSelectionIsBounded(t *testing.T) {
 	p := New("web", quiet, func() {})
 	var many []ServerSpec

@@ -2,6 +2,7 @@ package pool
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -184,12 +185,28 @@ func (p *Pool) build(members []Member, standings []standing, now time.Duration) 
 		m := &members[v.choice.Active[i]]
 		active[i] = balance.Member{ID: balance.Identity(m.Name, m.Address), Weight: w, Load: &m.load}
 	}
+	if p.spec.Balance.ByMachine {
+		identifyMachines(active, v.choice.Active, members)
+	}
 	v.picker = balance.New(p.spec.Balance, active, old.picker)
 	p.ramped = now
 	p.share(v)
 	p.view.Store(v)
 	p.relimit(v, now)
 	p.say(v)
+}
+
+// identifyMachines gives the active members the IDs of their machines. at has their positions among all members. Those that
+// are not active count as well, so that no ID changes when a server fails.
+func identifyMachines(active []balance.Member, at []int, all []Member) {
+	addresses := make([]netip.Addr, len(all))
+	for i, m := range all {
+		addresses[i] = m.Address.Addr()
+	}
+	ids := balance.MachineIdentities(addresses)
+	for i := range active {
+		active[i].ID = ids[at[i]]
+	}
 }
 
 // choose selects the servers for new requests, and sets the gates of servers on trial.

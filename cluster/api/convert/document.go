@@ -32,6 +32,7 @@ func (d *Draft) Document(vips []netip.Addr) ([]byte, error) {
 		return nil, ErrNoVIP
 	}
 
+	d.joinMachines()
 	var c registry.Config
 	comments := map[string][]string{"": d.Comments[""]}
 	keep := func(section string, index int, of Comments) {

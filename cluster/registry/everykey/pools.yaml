@@ -1,7 +1,7 @@
 pools:
   - name: app
     balance: header_hash
-    hash: {name: X-User, bound: 1.5}
+    hash: {name: X-User, bound: 1.5, by_machine: true}
     health_check:
       http: /healthz
       method: GET

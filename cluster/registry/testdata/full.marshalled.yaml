@@ -537,7 +537,7 @@ listeners:
 pools:
   - name: app
     balance: header_hash
-    hash: {name: X-User, bound: 1.5}
+    hash: {name: X-User, by_machine: true, bound: 1.5}
     health_check:
       http: /healthz
       method: GET

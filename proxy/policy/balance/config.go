@@ -42,6 +42,8 @@ type Config struct {
 	// to another server. A bound of at least the number of servers, if their weights
 	// are equal, never has an effect.
 	HashBound float64
+	// ByMachine asks for the IDs of [MachineIdentities].
+	ByMachine bool
 	// LatencyDecay is the time constant by which slow answers are forgotten;
 	// Latency only. 0: 10 s.
 	LatencyDecay time.Duration

@@ -100,3 +100,14 @@ func Identity(name string, address netip.AddrPort) uint64 {
 	b = append(b, name...)
 	return hash64(seed, b)
 }
+
+// MachineIdentities returns IDs for servers that depend on their IP addresses alone, so that pools of the same machines
+// make the same tables. Further servers at one address are told apart by their order.
+func MachineIdentities(addresses []netip.Addr) []uint64 {
+	ids, seen := make([]uint64, len(addresses)), make(map[netip.Addr]uint16, len(addresses))
+	for i, a := range addresses {
+		ids[i] = Identity("", netip.AddrPortFrom(a, seen[a]))
+		seen[a]++
+	}
+	return ids
+}

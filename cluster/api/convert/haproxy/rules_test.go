@@ -83,6 +83,7 @@ func TestWhatAFrontendTakesAndAnswers(t *testing.T) {
 			"backend vault\nmode tcp\nserver s 192.0.2.8:443\nbackend none\nmode tcp\ntcp-request content reject", note: "closes each connection"},
 		{name: "resolvers of the second server", rules: dns + "server s 192.0.2.8:80\nserver t app.internal:80 resolvers dns", has: "192.0.2.53:53"},
 		{name: "resolvers of one name", rules: dns + "server s web.internal:80\nserver t app.internal:80 resolvers dns", lost: "all names of a pool"},
+		{name: "the same machines at two ports", rules: "listen ftp\nmode tcp\nbind :21,:50000\nbalance source\nserver s 192.0.2.8\nserver t 192.0.2.9", has: "by_machine: true"},
 		{name: "a domain", rules: "use_backend a if { hdr_dom(host) -i example.com }", note: "goes on behind it"},
 		{name: "a redirect that keeps the query", rules: "redirect location /a keep-query", lost: "keeps the query"},
 		{name: "the page of the only backend", rules: "default_backend own\n" + own, has: "Closed"},
