@@ -53,6 +53,25 @@ func TestProbesThatSlowEachOtherDownComeToRest(t *testing.T) {
 	})
 }
 
+func TestNewTargetsAreProbedOnlyOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p processor
+		v := watch(t, p.config(), p.ask)
+		targets := manyTargets(200)
+		v.Follow(targets)
+		time.Sleep(fullEvery - beatEvery)
+		synctest.Wait()
+		for _, one := range targets {
+			if s := v.State().Targets[one.Key]; !s.Proven {
+				t.Fatalf("%v: %+v", one.Address, s)
+			}
+		}
+		if n := p.ever.Load(); n != 200 {
+			t.Errorf("%d probes, want one for each target", n)
+		}
+	})
+}
+
 func TestTargetsThatHangDoNotTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l loops

@@ -244,8 +244,8 @@ func (v *Vigil) run(ctx context.Context, r *round) {
 	a := newAsker(r.target, v.config.Door, v.config.Answers, v.config.Forward)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	var ended time.Time // end of the last probe
-	slow := false       // it had the right answer, but late
+	ended := time.Now()       // of the last probe
+	slow := v.isNew(r.target) // or it had the right answer, but late
 	for {
 		var why alarm
 		select {
