@@ -56,14 +56,41 @@ func EncodeCommand(c Command) ([]byte, error) {
 // field, the error is ErrUnknownCommand, since the command must not be carried out in part. If
 // the bytes are not a command at all, the error is ErrCorrupt.
 func DecodeCommand(data []byte) (Command, error) {
-	var c Command
-	if err := decode("command", data, &c); err != nil {
-		return Command{}, err
+	c, ok := decodeAround(data)
+	if !ok {
+		if err := decode("command", data, &c); err != nil {
+			return Command{}, err
+		}
 	}
 	if c.count() != 1 {
 		return Command{}, fmt.Errorf("decode command with %d kinds set: %w", c.count(), ErrUnknownCommand)
 	}
 	return c, nil
+}
+
+// decodeAround reads an ApplyConfig as EncodeCommand writes it: first the configuration, which may
+// have several MB, and then what is around it. It returns false for anything else.
+func decodeAround(data []byte) (Command, bool) {
+	const key = `"apply_config":{"config":`
+	at := bytes.Index(data, []byte(key)) // in a text, the quotes would be escaped
+	if at < 0 {
+		return Command{}, false
+	}
+	at += len(key)
+	config, rest, ok := registry.CutJSON(data[at:])
+	if !ok {
+		return Command{}, false
+	}
+	var c Command
+	around, err := registry.Config{}.AppendJSON(slices.Clip(data[:at]), rest)
+	if err != nil || decode("command", around, &c) != nil || c.ApplyConfig == nil {
+		return Command{}, false
+	}
+	if again, err := EncodeCommand(c); err != nil || !bytes.Equal(again, around) {
+		return Command{}, false // such as with a key that is there twice
+	}
+	c.ApplyConfig.Config = config
+	return c, true
 }
 
 // EncodeResult writes a result, for the node that forwarded the command.

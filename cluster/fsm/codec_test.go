@@ -75,6 +75,24 @@ func TestJSONAroundAConfiguration(t *testing.T) {
 	}
 }
 
+func TestAConfigurationIsReadApartFromItsCommand(t *testing.T) {
+	command := commands()["apply config"]
+	command.By = `"apply_config":{"config":{}`
+	data, err := EncodeCommand(command)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, ok := decodeAround(data)
+	if again, err := EncodeCommand(got); !ok || err != nil || !bytes.Equal(again, data) {
+		t.Errorf("got %s, %v, %v, want %s", again, ok, err, data)
+	}
+	// Of a key that is there twice, all builds must take the same.
+	twice := bytes.Replace(data, []byte(`,"base":`), []byte(`,"config":{},"base":`), 1)
+	if got, err := DecodeCommand(twice); err != nil || got.ApplyConfig.Config.HasObjects() {
+		t.Errorf("got %+v, %v, want the last configuration", got.ApplyConfig, err)
+	}
+}
+
 func TestBadLogEntries(t *testing.T) {
 	for _, test := range []struct {
 		name, data string
@@ -90,6 +108,10 @@ func TestBadLogEntries(t *testing.T) {
 		{"a kind of a newer version", "\x01{\"rotate_ca\":{}}", ErrUnknownCommand},
 		{"a field of a newer version", "\x01{\"put_member\":{\"name\":\"a\",\"zone\":\"b\"}}", ErrUnknownCommand},
 		{"a nested field of a newer version", "\x01{\"apply_config\":{\"config\":{\"pools\":[{\"health_check\":{\"grpc\":true}}]}}}", ErrUnknownCommand},
+		{"a field of a newer version behind a configuration", "\x01{\"apply_config\":{\"config\":{},\"zone\":1}}", ErrUnknownCommand},
+		{"a configuration that is cut short", "\x01{\"apply_config\":{\"config\":{\"pools\":[{\"name\":\"a", ErrCorrupt},
+		{"a key without quotes in a configuration", "\x01{\"at\":\"2026-11-22T12:00:00Z\",\"apply_config\":{\"config\":{-vips-:[]}}}", ErrCorrupt},
+		{"text behind an object of a configuration", "\x01{\"at\":\"2026-11-22T12:00:00Z\",\"apply_config\":{\"config\":{\"pools\":[{} x]}}}", ErrCorrupt},
 		{"another type", "\x01{\"put_member\":7}", ErrUnknownCommand},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -60,7 +60,11 @@ func ServerName(pool, server string) string { return pool + "/" + server }
 // serversOf returns the Server data for all servers of a configuration. Servers that existed
 // before keep theirs.
 func serversOf(c registry.Config, before map[string]Server, seed []byte, at time.Time) map[string]Server {
-	servers := map[string]Server{}
+	count := 0
+	for i := range c.Pools {
+		count += len(c.Pools[i].Servers)
+	}
+	servers := make(map[string]Server, count)
 	if len(seed) == 0 {
 		at = time.Time{} // a snapshot of that version does not have the time either
 	}

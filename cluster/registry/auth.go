@@ -3,7 +3,6 @@ package registry
 import (
 	"encoding/hex"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -87,8 +86,8 @@ func notHTTPURL(s string) string {
 
 // The hashes that htpasswd makes (crypt(5)).
 var (
-	bcryptHash = regexp.MustCompile(`^\$2[aby]\$([0-9]{2})\$[./A-Za-z0-9]{53}$`)
-	otherHash  = regexp.MustCompile(`^(\$apr1\$[./A-Za-z0-9]{1,8}\$[./A-Za-z0-9]{22}|\$5\$(rounds=([0-9]+)\$)?[./A-Za-z0-9]{1,16}\$[./A-Za-z0-9]{43}|\$6\$(rounds=([0-9]+)\$)?[./A-Za-z0-9]{1,16}\$[./A-Za-z0-9]{86})$`)
+	bcryptHash = compiledLater(`^\$2[aby]\$([0-9]{2})\$[./A-Za-z0-9]{53}$`)
+	otherHash  = compiledLater(`^(\$apr1\$[./A-Za-z0-9]{1,8}\$[./A-Za-z0-9]{22}|\$5\$(rounds=([0-9]+)\$)?[./A-Za-z0-9]{1,16}\$[./A-Za-z0-9]{43}|\$6\$(rounds=([0-9]+)\$)?[./A-Za-z0-9]{1,16}\$[./A-Za-z0-9]{86})$`)
 )
 
 // notHTPasswd says why a string is no user with a hash, or "". It does not repeat the hash.
@@ -100,13 +99,13 @@ func notHTPasswd(s string) string {
 	case strings.HasPrefix(hash, "{SHA}"):
 		return "has a hash without a salt, which is soon guessed: make another one with htpasswd -nB"
 	}
-	if m := bcryptHash.FindStringSubmatch(hash); m != nil {
+	if m := bcryptHash().FindStringSubmatch(hash); m != nil {
 		if cost, _ := strconv.Atoi(m[1]); cost < 4 || cost > 14 {
 			return "has a bcrypt cost of " + m[1] + ", must be 04 to 14: each step takes twice as long, and 14 about a second"
 		}
 		return ""
 	}
-	m := otherHash.FindStringSubmatch(hash)
+	m := otherHash().FindStringSubmatch(hash)
 	if m == nil {
 		return "has no hash that is known here: make one with htpasswd -nB"
 	}

@@ -3,14 +3,13 @@ package registry
 import (
 	"bytes"
 	"fmt"
-	"regexp"
 	"unicode/utf8"
 )
 
 // wrongBlank finds a character that looks like a space but is none, where the structure of a
 // line needs a space: at the beginning of the line, or after the colon of a key. After a colon,
 // YAML also allows tabs.
-var wrongBlank = regexp.MustCompile(`^(?: *(?:- +)*)([\t\x{a0}\x{2000}-\x{200a}\x{202f}\x{3000}])|^ *(?:- +)*[\w-]+:([\x{a0}\x{2000}-\x{200a}\x{202f}\x{3000}])`)
+var wrongBlank = compiledLater(`^(?: *(?:- +)*)([\t\x{a0}\x{2000}-\x{200a}\x{202f}\x{3000}])|^ *(?:- +)*[\w-]+:([\x{a0}\x{2000}-\x{200a}\x{202f}\x{3000}])`)
 
 // blameBlanks replaces faults by their cause if they come from such a character. People paste
 // it from web pages and word processors, and no editor shows it. YAML reads it as a letter, so
@@ -22,7 +21,7 @@ func blameBlanks(doc []byte, faults Faults) Faults {
 	lines := bytes.SplitN(plainText(doc), []byte("\n"), faults[0].Line+2)
 	for at := max(faults[0].Line-1, 1); at <= min(faults[0].Line+1, len(lines)); at++ {
 		line := lines[at-1]
-		m := wrongBlank.FindSubmatchIndex(line)
+		m := wrongBlank().FindSubmatchIndex(line)
 		if m == nil {
 			continue
 		}

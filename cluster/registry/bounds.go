@@ -17,6 +17,10 @@ const maxMarks = 2 << 20
 // tooManyMarks reports whether a document has more than maxMarks marks, and where the first one
 // too many is.
 func tooManyMarks(doc []byte) (position, bool) {
+	// Blanks are no marks, and take next to no time to count.
+	if len(doc)-bytes.Count(doc, []byte(" ")) <= maxMarks {
+		return position{}, false
+	}
 	marks := 0
 	for i, b := range doc {
 		if marks += int(isMark[b]); marks > maxMarks {

@@ -49,28 +49,26 @@ func (c *checker) record(path string, v reflect.Value) {
 	schema := recordOf(v.Type())
 	switch v.Type() {
 	case reflect.TypeFor[Listener]():
-		if l := v.Interface().(Listener); l.Protocol.known() {
-			c.protocol = l.Protocol
+		if p := Protocol(v.Field(schema.byKey["protocol"].index).String()); p.known() {
+			c.protocol = p
 		}
 		defer func() { c.protocol = "" }()
 	case reflect.TypeFor[Route]():
 		c.expands = v.Field(schema.byKey["variables"].index).Bool() // Interface would copy the route
 		defer func() { c.expands = false }()
 	}
-	var leftOut uint64
-	if c.doc != nil {
-		leftOut = c.doc.leftOut(path)
-	}
+	written, certain := c.doc.certainly(path)
 	for i := range schema.fields {
-		if f := &schema.fields[i]; f.required || leftOut&(1<<f.index) == 0 {
-			c.field(join(path, f.key), v.Field(f.index), f)
+		if f := &schema.fields[i]; f.required || !certain || written.has(f) {
+			c.field(join(path, f.key), v.Field(f.index), f, certain && written.has(f))
 		}
 	}
 }
 
-func (c *checker) field(path string, v reflect.Value, f *field) {
+// field checks one field. given is true if it is known already that the document has a value for it.
+func (c *checker) field(path string, v reflect.Value, f *field, given bool) {
 	// Without a document, a field that is required or filled in always counts as given.
-	given := c.given(path, v) || c.doc == nil && (f.required || f.filled)
+	given = given || c.given(path, v) || c.doc == nil && (f.required || f.filled)
 	switch {
 	case !given && f.required:
 		c.add(path, "is required")
@@ -137,6 +135,10 @@ func (c *checker) length(path string, n int, f *field) bool {
 
 func (c *checker) list(path string, v reflect.Value, f *field) {
 	named := nameOf(v.Type().Elem())
+	var names map[string]int
+	if named != nil || f.format == "name" {
+		names = make(map[string]int, v.Len())
+	}
 	seen := map[any]int{}
 	for i := range v.Len() {
 		at, e := element(path, i), v.Index(i)
@@ -145,9 +147,9 @@ func (c *checker) list(path string, v reflect.Value, f *field) {
 		switch {
 		case f.key == "command": // an argument may come twice
 		case named != nil:
-			c.unique(at+".name", e.Field(named.index).String(), i, seen)
+			c.unique(at, ".name", e.Field(named.index).String(), i, names)
 		case f.format == "name":
-			c.unique(at, e.String(), i, seen)
+			c.unique(at, "", e.String(), i, names)
 		case !isScalar(e.Type()) || f.typ == reflect.TypeFor[[]netip.Addr](), len(c.faults) > before:
 		default:
 			if _, twice := seen[e.Interface()]; twice {
@@ -171,12 +173,12 @@ func nameOf(t reflect.Type) *field {
 
 // unique checks that a name occurs only once in its list. It ignores invalid names, which were
 // reported before.
-func (c *checker) unique(path, name string, i int, seen map[any]int) {
+func (c *checker) unique(path, key, name string, i int, seen map[string]int) {
 	if CheckName(name) != nil {
 		return
 	}
 	if first, twice := seen[name]; twice {
-		c.add(path, "%s is the name of number %d of this list already", quote(name), first+1)
+		c.add(path+key, "%s is the name of number %d of this list already", quote(name), first+1)
 		return
 	}
 	seen[name] = i
@@ -226,8 +228,8 @@ func (c *checker) text(path, s string, f *field) {
 }
 
 func (c *checker) number(path string, v reflect.Value, f *field) {
-	if d, ok := v.Interface().(time.Duration); ok {
-		switch {
+	if v.Type() == reflect.TypeFor[time.Duration]() {
+		switch d := time.Duration(v.Int()); {
 		case f.whole && (!f.bounds.holds(float64(d)) || d%time.Second != 0):
 			c.add(path, "is %s, must be whole seconds, %s", formatDuration(d), f.bounds)
 		case !f.bounds.holds(float64(d)):

@@ -47,8 +47,11 @@ func separate(v reflect.Value) {
 		if isScalar(v.Type()) {
 			return
 		}
-		for i := range v.NumField() {
-			separate(v.Field(i))
+		fields := recordOf(v.Type()).fields
+		for i := range fields {
+			if f := &fields[i]; f.refers || f.nested {
+				separate(v.Field(f.index))
+			}
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"regexp"
 	"strings"
 )
 
@@ -86,11 +85,11 @@ func (c *checker) database(path string, s Secret) {
 }
 
 // tableName matches the name of a table as SQL has it, with its schema or without.
-var tableName = regexp.MustCompile(`^(?:(?:[\pL_][\pL\pN_$]*|"[\pL\pN_$ -]+")\.)?(?:[\pL_][\pL\pN_$]*|"[\pL\pN_$ -]+")$`)
+var tableName = compiledLater(`^(?:(?:[\pL_][\pL\pN_$]*|"[\pL\pN_$ -]+")\.)?(?:[\pL_][\pL\pN_$]*|"[\pL\pN_$ -]+")$`)
 
 // notTable says why a text is not the name of a table, or returns "".
 func notTable(s string) string {
-	if tableName.MatchString(s) {
+	if tableName().MatchString(s) {
 		return ""
 	}
 	reason := "is " + quote(s) + ", must be a table as in SQL, such as upstream_servers or inventory.upstream_servers"

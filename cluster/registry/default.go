@@ -61,7 +61,7 @@ func fillRecord(v reflect.Value, all bool, protocol Protocol) {
 	schema := recordOf(v.Type())
 	for i := range schema.fields {
 		f := &schema.fields[i]
-		if len(f.protocols) > 0 && !slices.Contains(f.protocols, string(protocol)) {
+		if !f.nested && !f.fallback.IsValid() || len(f.protocols) > 0 && !slices.Contains(f.protocols, string(protocol)) {
 			continue
 		}
 		to := v.Field(f.index)

@@ -160,11 +160,18 @@ type thing struct {
 	value any
 }
 
-func (t thing) fields() node { return describe(reflect.Indirect(reflect.ValueOf(t.value))) }
+func (t thing) record() reflect.Value { return reflect.Indirect(reflect.ValueOf(t.value)) }
 
 // things returns the objects of a configuration, by kind.
 func (c Config) things() map[string][]thing {
-	all := map[string][]thing{}
+	routes, servers := 0, 0
+	for i := range c.Listeners {
+		routes += len(c.Listeners[i].Routes)
+	}
+	for i := range c.Pools {
+		servers += len(c.Pools[i].Servers)
+	}
+	all := map[string][]thing{KindRoute: make([]thing, 0, routes), KindServer: make([]thing, 0, servers)}
 	add := func(kind, name string, v any) {
 		all[kind] = append(all[kind], thing{name, v})
 	}
@@ -209,17 +216,18 @@ func diffKind(kind string, from, to []thing) []Change {
 		before[t.name] = t
 	}
 	changes := make([]Change, 0, max(len(to)-len(from), 0))
+	var d describer
 	for _, t := range to {
 		old, ok := before[t.name]
 		delete(before, t.name)
 		if !ok {
-			changes = append(changes, Change{Kind: kind, Name: t.name, Action: ActionAdd, Fields: describeAll(t.fields())})
+			changes = append(changes, Change{Kind: kind, Name: t.name, Action: ActionAdd, Fields: describeAll(d.next(t.record()))})
 			continue
 		}
 		if reflect.DeepEqual(old.value, t.value) {
 			continue // the usual case; describing both would take 20 times their memory
 		}
-		if fields := diffFields(old.fields(), t.fields()); len(fields) > 0 {
+		if fields := diffFields(describe(old.record()), describe(t.record())); len(fields) > 0 {
 			changes = append(changes, Change{Kind: kind, Name: t.name, Action: ActionChange, Fields: fields})
 		}
 	}

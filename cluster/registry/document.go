@@ -2,8 +2,10 @@ package registry
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/bits"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -102,7 +104,13 @@ func badText(doc []byte) (Fault, bool) {
 		return Fault{Line: 1 + bytes.Count(doc[:begin], []byte("\n")), Column: 1 + utf8.RuneCount(doc[begin:at]), Message: message}, true
 	}
 	for i := 0; i < len(doc); {
-		if c := doc[i]; c >= ' ' && c <= '~' {
+		if i+8 <= len(doc) {
+			i += printableOf(binary.LittleEndian.Uint64(doc[i:]))
+		}
+		if i == len(doc) {
+			break
+		}
+		if c := doc[i]; c >= ' ' && c <= '~' || c == '\n' {
 			i++
 			continue
 		}
@@ -116,6 +124,13 @@ func badText(doc []byte) (Fault, bool) {
 		i += n
 	}
 	return Fault{}, false
+}
+
+// printableOf returns how many of eight bytes, from the lowest on, are printable ASCII.
+func printableOf(eight uint64) int {
+	const ones = 0x0101010101010101
+	// The highest bit of a byte is set if it is below ' ' or above '~'. Carries affect only higher bytes.
+	return bits.TrailingZeros64((eight|(eight-' '*ones)|(eight+ones))&(0x80*ones)) / 8
 }
 
 // joinColons corrects an error of goccy/go-yaml v1.19.2. In a flow sequence inside a flow

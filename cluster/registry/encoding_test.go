@@ -37,3 +37,19 @@ func TestAFaultIsInItsLineWhateverTheLineEnds(t *testing.T) {
 		}
 	}
 }
+
+// Text is checked eight bytes at a time.
+func TestABadByteIsFoundInEveryPlace(t *testing.T) {
+	for b := range 256 {
+		want := b >= 0x7f || b < ' ' && b != '\n' && b != '\r' && b != '\t'
+		for _, around := range []string{" ", "~"} {
+			for at := range 20 {
+				doc := []byte(strings.Repeat(around, 20))
+				doc[at] = byte(b)
+				if f, bad := badText(doc); bad != want || bad && f.Column != at+1 {
+					t.Fatalf("%q: got %v, %+v", doc, bad, f)
+				}
+			}
+		}
+	}
+}

@@ -80,7 +80,7 @@ func appendList[T any](parts []string, key string, list []T, known generations, 
 	}
 	parts = append(parts, "[")
 	name := nameOf(reflect.TypeFor[T]())
-	b := []byte(key)
+	b, d := []byte(key), new(describer)
 	for i := range list {
 		if i > 0 {
 			parts = append(parts, ",")
@@ -89,7 +89,7 @@ func appendList[T any](parts []string, key string, list []T, known generations, 
 		is := reflect.ValueOf(v).Elem().Field(name.index).String()
 		w, object := find(known, key+is, v)
 		if object == nil {
-			if b, err = appendJSON(b[:len(key)], describe(reflect.ValueOf(v).Elem())); err != nil {
+			if b, err = appendJSON(b[:len(key)], d.next(reflect.ValueOf(v).Elem())); err != nil {
 				return nil, false, err
 			}
 			own := *v // the caller may put another object into its list
@@ -111,9 +111,23 @@ func identical[T any](a, b *T) bool {
 // readKnown reads a configuration of which most objects are known. It returns false if the JSON
 // has another form than MarshalJSON writes, or if an object cannot be read.
 func readKnown(data []byte) (Config, bool) {
+	c, rest, ok := CutJSON(data)
+	return c, ok && len(rest) == 0
+}
+
+// CutJSON reads the configuration with which a text begins, and returns the rest. It saves the
+// three times that encoding/json goes through several MB before it calls UnmarshalJSON. It returns
+// false for anything unusual or wrong: then UnmarshalJSON knows more.
+func CutJSON(data []byte) (c Config, rest []byte, ok bool) {
+	s := jsonScanner{data: data}
+	c, ok = s.config()
+	s.space()
+	return c, data[s.at:], ok
+}
+
+func (s *jsonScanner) config() (Config, bool) {
 	var c Config
 	known, next, fresh := remembered.load(), newTable(0), false
-	s := jsonScanner{data: data}
 	if !s.take('{') {
 		return c, false
 	}
@@ -123,22 +137,22 @@ func readKnown(data []byte) (Config, bool) {
 			return c, false
 		}
 		name := s.value()
-		if len(name) < 2 || !s.take(':') || seen[string(name)] {
+		if len(name) < 2 || name[0] != '"' || name[len(name)-1] != '"' || !s.take(':') || seen[string(name)] {
 			return c, false
 		}
 		seen[string(name)] = true
 		ok, is := true, false
 		switch key := string(name[1 : len(name)-1]); key {
 		case "vips":
-			is, ok = readList(&s, key, &c.VIPs, func(c Config) []VIP { return c.VIPs }, known, next)
+			is, ok = readList(s, key, &c.VIPs, func(c Config) []VIP { return c.VIPs }, known, next)
 		case "neighbors":
-			is, ok = readList(&s, key, &c.Neighbors, func(c Config) []Neighbor { return c.Neighbors }, known, next)
+			is, ok = readList(s, key, &c.Neighbors, func(c Config) []Neighbor { return c.Neighbors }, known, next)
 		case "certificates":
-			is, ok = readList(&s, key, &c.Certificates, func(c Config) []Certificate { return c.Certificates }, known, next)
+			is, ok = readList(s, key, &c.Certificates, func(c Config) []Certificate { return c.Certificates }, known, next)
 		case "listeners":
-			is, ok = readList(&s, key, &c.Listeners, func(c Config) []Listener { return c.Listeners }, known, next)
+			is, ok = readList(s, key, &c.Listeners, func(c Config) []Listener { return c.Listeners }, known, next)
 		case "pools":
-			is, ok = readList(&s, key, &c.Pools, func(c Config) []Pool { return c.Pools }, known, next)
+			is, ok = readList(s, key, &c.Pools, func(c Config) []Pool { return c.Pools }, known, next)
 		default:
 			var rest Config
 			if rest, ok = readWhole(enclosed(name, s.value(), "")); ok {
@@ -166,7 +180,7 @@ func readKnown(data []byte) (Config, bool) {
 	if fresh {
 		remembered.latest.Store(&generations{now: next, before: known.now})
 	}
-	return c, s.rest() == 0
+	return c, true
 }
 
 // readList reads a list of objects. It adds them to a table, and reports whether some of them
@@ -224,7 +238,7 @@ func readWhole(data []byte) (Config, bool) {
 	return c, err == nil
 }
 
-// jsonScanner finds the ends of values in valid JSON.
+// jsonScanner finds the ends of values in JSON. It does not check the values.
 type jsonScanner struct {
 	data []byte
 	at   int
@@ -244,12 +258,6 @@ func (s *jsonScanner) take(c byte) bool {
 		return true
 	}
 	return false
-}
-
-// rest returns how much is left.
-func (s *jsonScanner) rest() int {
-	s.space()
-	return len(s.data) - s.at
 }
 
 // value returns the text of the next value. It is empty if there is none.

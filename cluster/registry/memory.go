@@ -21,11 +21,23 @@ func MemoryFor(doc []byte) uint64 {
 
 // limits estimates how many limits of clients a document has, by the keys that only those have.
 func limits(doc []byte) (all int) {
-	text := plainText(doc)
-	for _, key := range []string{"rate", "connections", "requests"} {
-		all += bytes.Count(text, []byte(" "+key+":")) + bytes.Count(text, []byte("{"+key+":")) + bytes.Count(text, []byte(`"`+key+`":`))
+	for text := plainText(doc); ; {
+		before, rest, found := bytes.Cut(text, []byte(":"))
+		if !found {
+			return all
+		}
+		text = rest
+		before, quoted := bytes.CutSuffix(before, []byte(`"`))
+		for _, key := range [...]string{"rate", "connections", "requests"} {
+			at := len(before) - len(key) - 1
+			if at < 0 || before[at+1] != key[0] || string(before[at+1:]) != key {
+				continue
+			}
+			if c := before[at]; quoted && c == '"' || !quoted && (c == ' ' || c == '{') {
+				all++
+			}
+		}
 	}
-	return all
 }
 
 // Values estimates how many values a document has: those of keys, and the elements of lists. In
@@ -34,12 +46,27 @@ func limits(doc []byte) (all int) {
 func Values(doc []byte) int {
 	all := 0
 	for line := range bytes.Lines(plainText(doc)) {
-		keys := bytes.Count(line, []byte(": ")) + bytes.Count(line, []byte(":\n"))
-		element := 0
-		if bytes.HasPrefix(bytes.TrimLeft(line, " "), []byte("- ")) {
-			element = 1
+		found := bytes.Count(line, []byte(","))
+		if found == 0 && bytes.HasPrefix(bytes.TrimLeft(line, " "), []byte("- ")) {
+			found = 1
 		}
-		all += max(keys, bytes.Count(line, []byte(",")), element)
+		if bytes.Count(line, []byte(":")) > found { // much faster than to count the keys
+			found = max(found, keysIn(line))
+		}
+		all += found
 	}
 	return all
+}
+
+// keysIn counts the colons of a line that end a key.
+func keysIn(line []byte) (keys int) {
+	for {
+		i := bytes.IndexByte(line, ':')
+		if i < 0 || i+1 == len(line) {
+			return keys
+		}
+		if line = line[i+1:]; line[0] == ' ' || line[0] == '\n' {
+			keys++
+		}
+	}
 }

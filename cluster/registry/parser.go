@@ -65,12 +65,12 @@ func (a *accepted) follow(doc []byte, is outline, open Opener, refusals []Refusa
 	}
 	next := &accepted{outline: is, config: a.config, states: a.states}
 	var changed changes
-	names := newChecker(a.config, nil, nil).known // stays the same: see replace
+	c := newChecker(a.config, nil, open) // the names stay the same: see replace
 	for i, piece := range is.pieces {
 		if was := a.outline.pieces[i]; piece.sum == was.sum && piece.key == was.key {
 			continue
 		}
-		if changed.count() == mostChanged || !next.replace(doc, piece, &checker{open: open, regexps: map[string]int{}, known: names}, &changed) {
+		if changed.count() == mostChanged || !next.replace(doc, piece, &checker{open: open, regexps: map[string]int{}, known: c.known}, &changed) {
 			return nil, false
 		}
 	}
@@ -80,7 +80,6 @@ func (a *accepted) follow(doc []byte, is outline, open Opener, refusals []Refusa
 	if changed.count() == 0 {
 		return next, true
 	}
-	c := newChecker(next.config, nil, open)
 	c.ports(next.config)
 	c.others(next.config)
 	c.registry(next.config)

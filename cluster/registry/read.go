@@ -20,10 +20,27 @@ type reader struct {
 	chosen  map[string]node // the root, and the values of keys that no record knows
 	null    map[string]bool // there, but without a value
 	broken  map[string]bool // could not be read: the model's value means nothing
+
+	asked   writtenRecord // the last result of certainly
+	askedAt string
 }
 
 func newReader(root node) *reader {
-	return &reader{records: map[string]writtenRecord{}, chosen: map[string]node{"": root}, null: map[string]bool{}, broken: map[string]bool{}}
+	return &reader{records: make(map[string]writtenRecord, root.mappings()), chosen: map[string]node{"": root}, null: map[string]bool{}, broken: map[string]bool{}}
+}
+
+// mappings counts the mappings in a node, with itself.
+func (n *node) mappings() (count int) {
+	if n.kind == mappingKind {
+		count++
+	}
+	for i := range n.items {
+		count += n.items[i].mappings()
+	}
+	for i := range n.pairs {
+		count += n.pairs[i].value.mappings()
+	}
+	return count
 }
 
 // fault adds a fault about the field at path.
@@ -47,7 +64,7 @@ func (r *reader) record(path string, n node, to reflect.Value) {
 			f.set(to.Field(f.index))
 		}
 	}
-	aliased, written := map[string]position{}, uint64(0)
+	aliased, written := map[string]position{}, writtenRecord{schema: schema, pairs: n.pairs}
 	r.pairs(path, n, func(key string, at position, path string, value node) {
 		f := schema.byKey[key]
 		if f == nil {
@@ -55,7 +72,8 @@ func (r *reader) record(path string, n node, to reflect.Value) {
 			r.unknown(path, at, key, schema)
 			return
 		}
-		written |= 1 << f.index
+		written.fields |= 1 << f.index
+		written.empty = written.empty || value.kind == nullKind
 		if f.alias != "" {
 			if _, twice := aliased[f.key]; twice {
 				r.fault(path, at, "%s and %s mean the same: write one of them", f.key, f.alias)
@@ -69,7 +87,7 @@ func (r *reader) record(path string, n node, to reflect.Value) {
 		}
 		r.value(path, value, to.Field(f.index), f)
 	})
-	r.records[path] = writtenRecord{schema, n.pairs, written}
+	r.records[path] = written
 	if v, ok := to.Addr().Interface().(dependent); ok && r.fillIn {
 		v.fillIn(func(key string) bool { return r.missing(join(path, key)) })
 	}

@@ -12,6 +12,7 @@ type writtenRecord struct {
 	// fields has a bit for each field that is written, by its index. Most fields are left out, and
 	// to look each of them up by its path would take half the time of all checks.
 	fields uint64
+	empty  bool // a key has no value
 }
 
 // find returns the part of the document at a path, if it was read. Only the records are kept by
@@ -39,7 +40,7 @@ func (w writtenRecord) value(key string) (node, bool) {
 		return node{}, false
 	}
 	f := w.schema.byKey[key]
-	if f == nil || w.fields&(1<<f.index) == 0 {
+	if f == nil || !w.has(f) {
 		return node{}, false
 	}
 	for i := range w.pairs {
@@ -77,21 +78,18 @@ func (r *reader) missing(path string) bool {
 	return !there || r.null[path]
 }
 
-// leftOut returns a bit for each field that the record at path certainly does not have, by its index.
-func (r *reader) leftOut(path string) uint64 {
-	written, read := r.records[path]
-	if !read || len(r.faults) > 0 { // an unknown key with a dot may look like a field of another record
-		return 0
+// certainly returns the record at path, if its fields alone say which ones have values. That is not so
+// if a value is empty, or after a fault: an unknown key with a dot may look like a field of another
+// record. r may be nil.
+func (r *reader) certainly(path string) (writtenRecord, bool) {
+	if r == nil || len(r.faults) > 0 {
+		return writtenRecord{}, false
 	}
-	return ^written.fields
+	if r.asked.schema == nil || path != r.askedAt { // the checks ask many times in a row for one record
+		r.asked, r.askedAt = r.records[path], path
+	}
+	return r.asked, r.asked.schema != nil && !r.asked.empty
 }
 
-// lacks reports whether the record at path certainly does not have a key.
-func (r *reader) lacks(path, key string) bool {
-	written, read := r.records[path]
-	if !read || len(r.faults) > 0 { // see leftOut
-		return false
-	}
-	f := written.schema.byKey[key]
-	return f != nil && written.fields&(1<<f.index) == 0
-}
+// has reports whether a field is written.
+func (w writtenRecord) has(f *field) bool { return w.fields&(1<<f.index) != 0 }

@@ -6,7 +6,14 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"strings"
+	"sync"
 )
+
+// compiledLater returns a function that compiles an expression when it is first needed. Otherwise
+// every command would do so at its start.
+func compiledLater(expression string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expression) })
+}
 
 // The limits for regular expressions. RE2 takes linear time, but the seven characters of
 // a{1000} make a thousand states of about 40 bytes each, and there may be ten thousand routes.

@@ -95,6 +95,9 @@ func isBlockText(s string) bool {
 
 // flow writes a node in flow style.
 func (n node) flow() string {
+	if n.kind == textKind && !n.span {
+		return scalar(n.text)
+	}
 	var line [2 * lineWidth]byte
 	return string(n.appendFlow(line[:0], math.MaxInt))
 }
@@ -170,7 +173,7 @@ func isIPv4(s string) bool {
 // doubleQuoted writes text as a double-quoted YAML scalar (YAML 1.2.2 7.3.1).
 func doubleQuoted(s string) string {
 	var b strings.Builder
-	b.Grow(len(s) + 2)
+	b.Grow(len(s) + len(s)/32 + 2) // PEM has a line break to escape in every 65 bytes
 	b.WriteByte('"')
 	for _, r := range s {
 		switch {
@@ -184,7 +187,7 @@ func doubleQuoted(s string) string {
 		case r >= utf8.RuneSelf:
 			fmt.Fprintf(&b, `\U%08X`, r)
 		default:
-			b.WriteRune(r)
+			b.WriteByte(byte(r))
 		}
 	}
 	b.WriteByte('"')

@@ -52,6 +52,7 @@ type field struct {
 	required, filled       bool
 	always, emptyOK, whole bool
 	statuses, single       bool
+	refers, nested         bool // its value refers to other memory; it contains records
 	bounds                 *bounds
 	protocols, words       []string
 	format, keys           string
@@ -109,6 +110,11 @@ func fieldOf(index int, s reflect.StructField) field {
 		format: s.Tag.Get("format"), keys: s.Tag.Get("keys"),
 		truth: s.Tag.Get("truth"), ref: s.Tag.Get("ref"), least: s.Tag.Get("least"), null: s.Tag.Get("null"),
 	}
+	inner := s.Type
+	for inner.Kind() == reflect.Pointer || inner.Kind() == reflect.Slice || inner.Kind() == reflect.Map {
+		inner, f.refers = inner.Elem(), true
+	}
+	f.nested = !isScalar(inner)
 	if text, ok := s.Tag.Lookup("range"); ok {
 		f.bounds = boundsOf(text, s.Tag.Get("off"))
 	}

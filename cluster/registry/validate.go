@@ -56,7 +56,9 @@ func check(cfg Config, doc *reader, open Opener) *checker {
 // newChecker returns a checker that knows the names of a configuration.
 func newChecker(cfg Config, doc *reader, open Opener) *checker {
 	c := &checker{doc: doc, open: open, regexps: map[string]int{}, known: map[string]map[string]int{
-		"vips": {}, "neighbors": {}, "certificates": {}, "pools": {}, "listeners": {},
+		"vips": make(map[string]int, len(cfg.VIPs)), "neighbors": make(map[string]int, len(cfg.Neighbors)),
+		"certificates": make(map[string]int, len(cfg.Certificates)),
+		"pools":        make(map[string]int, len(cfg.Pools)), "listeners": make(map[string]int, len(cfg.Listeners)),
 	}}
 	if doc != nil {
 		c.unsure = doc.unsure()
@@ -109,8 +111,10 @@ func (c *checker) settings(cfg Config) {
 // has reports whether the field of that key of a struct was written, or has a
 // value, and could be read. record may be a pointer, which saves a copy.
 func (c *checker) has(path, key string, record any) bool {
-	if c.doc != nil && c.doc.lacks(path, key) {
-		return false // the usual case, for which no path need be made
+	if written, certain := c.doc.certainly(path); certain {
+		if f := written.schema.byKey[key]; f != nil && f.key == key {
+			return written.has(f) // the usual case, for which no path need be made
+		}
 	}
 	v := reflect.Indirect(reflect.ValueOf(record))
 	return c.given(join(path, key), v.Field(recordOf(v.Type()).byKey[key].index))

@@ -6,11 +6,14 @@ import (
 	"strings"
 )
 
-// route checks the rules for several fields of a route together.
+// route checks the rules for several fields of a route together. There may be 10,000 routes, so it
+// makes no paths for parts that a route does not have.
 func (c *checker) route(p string, r Route) {
 	c.alone(p, &r, "path", "path_exact", "path_regex")
-	c.anchored(p+".host_regex", r.HostRegex)
-	c.anchored(p+".path_regex", r.PathRegex)
+	if r.HostRegex != "" || r.PathRegex != "" {
+		c.anchored(p+".host_regex", r.HostRegex)
+		c.anchored(p+".path_regex", r.PathRegex)
+	}
 	for i, h := range r.Headers {
 		at := element(p+".headers", i)
 		c.condition(at, h)
@@ -40,9 +43,11 @@ func (c *checker) route(p string, r Route) {
 	if !forwards {
 		c.useless(p, &r, "pool or split only", "mirror", "rewrite", "error_pages", "failure_pages", "retry_on", "error_pools", "cache")
 	}
-	c.auth(p+".auth", r.Auth)
-	c.cache(p+".cache", r.Cache)
-	c.waf(p+".waf", r.WAF)
+	if r.Auth != nil || r.Cache != nil || r.WAF != nil {
+		c.auth(p+".auth", r.Auth)
+		c.cache(p+".cache", r.Cache)
+		c.waf(p+".waf", r.WAF)
+	}
 	if r.Files != nil {
 		c.files(p+".files", *r.Files)
 		if forwards && r.Files.Fallback != "" && notRoutePath(r.Files.Fallback) == "" {
@@ -69,13 +74,9 @@ func (c *checker) route(p string, r Route) {
 	if r.Rewrite != nil && forwards {
 		c.rewrite(p+".rewrite", r, *r.Rewrite)
 	}
-	c.errorPages(p+".error_pages", r.ErrorPages)
-	c.failurePages(p+".failure_pages", r.FailurePages)
-	statuses := make([][]int, len(r.ErrorPools))
-	for i, e := range r.ErrorPools {
-		statuses[i] = e.Status
+	if len(r.ErrorPages)+len(r.FailurePages)+len(r.ErrorPools) > 0 {
+		c.routeErrors(p, &r)
 	}
-	c.onceEach(p+".error_pools", statuses, "pool")
 	for i, l := range r.Limits {
 		c.routeLimit(element(p+".limits", i), l)
 	}
@@ -83,6 +84,17 @@ func (c *checker) route(p string, r Route) {
 	if r.Variables && r.Redirect == nil && r.Respond == nil && r.Rewrite == nil {
 		c.useless(p, &r, "redirect, respond or rewrite only", "variables")
 	}
+}
+
+// routeErrors checks what a route does with errors.
+func (c *checker) routeErrors(p string, r *Route) {
+	c.errorPages(p+".error_pages", r.ErrorPages)
+	c.failurePages(p+".failure_pages", r.FailurePages)
+	statuses := make([][]int, len(r.ErrorPools))
+	for i, e := range r.ErrorPools {
+		statuses[i] = e.Status
+	}
+	c.onceEach(p+".error_pools", statuses, "pool")
 }
 
 // errorPages refuses a second page for a status.

@@ -13,7 +13,32 @@ import (
 
 // describe converts a struct of the model into a node. It leaves out fields that are zero,
 // since reading the node gives the same struct without them.
-func describe(v reflect.Value) node {
+func describe(v reflect.Value) node { return (*describer)(nil).record(v) }
+
+// describer describes many objects, one after the other, in the same memory. If it is nil, each node has
+// its own.
+type describer struct{ pairs []pair }
+
+// next does the same as describe. The node is valid until the next call.
+func (d *describer) next(v reflect.Value) node {
+	d.pairs = d.pairs[:0]
+	return d.record(v)
+}
+
+// room returns an empty list with room for n pairs.
+func (d *describer) room(n int) []pair {
+	if d == nil {
+		return slices.Grow([]pair(nil), n)
+	}
+	if cap(d.pairs)-len(d.pairs) < n {
+		d.pairs = make([]pair, 0, 2*cap(d.pairs)+n)
+	}
+	at := len(d.pairs)
+	d.pairs = d.pairs[:at+n]
+	return d.pairs[at : at : at+n]
+}
+
+func (d *describer) record(v reflect.Value) node {
 	n := node{kind: mappingKind}
 	schema := recordOf(v.Type())
 	var few [32]*field
@@ -23,16 +48,18 @@ func describe(v reflect.Value) node {
 			set = append(set, f)
 		}
 	}
-	n.pairs = slices.Grow(n.pairs, len(set))
+	n.pairs = d.room(len(set))
 	for _, f := range set {
-		n.pairs = append(n.pairs, pair{key: f.key, value: describeValue(v.Field(f.index), f)})
+		n.pairs = append(n.pairs, pair{key: f.key, value: d.value(v.Field(f.index), f)})
 	}
 	return n
 }
 
-func describeValue(v reflect.Value, f *field) node {
+func describeValue(v reflect.Value, f *field) node { return (*describer)(nil).value(v, f) }
+
+func (d *describer) value(v reflect.Value, f *field) node {
 	var known any // Interface copies the value, so it is asked only where the type may be one of these
-	if k := v.Kind(); k == reflect.Int64 || k == reflect.Slice || k == reflect.Struct && isScalar(v.Type()) {
+	if k := v.Kind(); k == reflect.Int64 || f.statuses || v.Type() == reflect.TypeFor[[]byte]() || k == reflect.Struct && isScalar(v.Type()) {
 		known = v.Interface()
 	}
 	switch s := known.(type) {
@@ -53,35 +80,37 @@ func describeValue(v reflect.Value, f *field) node {
 	}
 	switch v.Kind() {
 	case reflect.Pointer:
-		return describeValue(v.Elem(), f)
+		return d.value(v.Elem(), f)
 	case reflect.Slice:
 		n := node{kind: listKind}
 		if !v.IsNil() {
 			n.items = make([]node, v.Len())
 		}
 		for i := range n.items {
-			n.items[i] = describeValue(v.Index(i), f)
+			n.items[i] = d.value(v.Index(i), f)
 		}
 		return n
 	case reflect.Map:
 		if alone := v.MapIndex(reflect.ValueOf(single)); f.single && v.Len() == 1 && alone.IsValid() {
-			return describeValue(alone, f)
+			return d.value(alone, f)
 		}
 		keys := v.MapKeys()
 		slices.SortFunc(keys, func(a, b reflect.Value) int { return strings.Compare(a.String(), b.String()) })
 		n := node{kind: mappingKind}
 		for _, key := range keys {
-			n.pairs = append(n.pairs, pair{key: key.String(), value: describeValue(v.MapIndex(key), f)})
+			n.pairs = append(n.pairs, pair{key: key.String(), value: d.value(v.MapIndex(key), f)})
 		}
 		return n
 	case reflect.Struct:
-		return describe(v)
+		return d.record(v)
 	case reflect.String:
 		return node{kind: textKind, text: v.String(), secret: v.Type() == reflect.TypeFor[Secret]()}
 	case reflect.Bool:
 		return node{kind: truthKind, text: strconv.FormatBool(v.Bool())}
 	case reflect.Float64:
 		return node{kind: fractionKind, text: strconv.FormatFloat(v.Float(), 'f', -1, 64)}
+	case reflect.Int:
+		return node{kind: wholeKind, text: strconv.FormatInt(v.Int(), 10)}
 	default:
 		return node{kind: wholeKind, text: fmt.Sprint(v)}
 	}

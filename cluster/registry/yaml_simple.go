@@ -26,6 +26,7 @@ type simple struct {
 	line   int
 	column int // the index in text of what comes next
 	depth  int
+	spare  []byte // memory in which literal blocks are put together
 }
 
 // readSimple returns the same as readDocument for a mapping of known keys, or false. The document must
@@ -108,6 +109,8 @@ func (s *simple) mapping() (node, bool) {
 
 func (s *simple) list() (node, bool) {
 	n, indent := node{kind: listKind, at: s.at()}, s.column
+	var few [64]node // on the stack, so that most lists are allocated only once
+	items := few[:0]
 	for s.column == indent && s.take("- ") {
 		read := s.restOfLine
 		if end := s.wordEnd(); end < len(s.text) && s.text[end] == ':' && (end+1 == len(s.text) || s.text[end+1] == ' ') {
@@ -117,8 +120,9 @@ func (s *simple) list() (node, bool) {
 		if !ok {
 			return n, false
 		}
-		n.items = append(n.items, item)
+		items = append(items, item)
 	}
+	n.items = append(n.items, items...)
 	return n, s.column <= indent
 }
 
@@ -142,7 +146,7 @@ func (s *simple) literal(outer int) (node, bool) {
 	if s.column < len(s.text) || indent <= outer {
 		return n, false
 	}
-	var text []byte
+	text := s.spare[:0]
 	for len(s.rest) > 0 {
 		line, rest, _ := bytes.Cut(s.rest, []byte("\n"))
 		own := indentOf(line)
@@ -159,7 +163,7 @@ func (s *simple) literal(outer int) (node, bool) {
 	if strip {
 		text = text[:len(text)-1]
 	}
-	n.text = string(text)
+	n.text, s.spare = string(text), text
 	s.nextLine()
 	return n, true
 }
@@ -259,8 +263,8 @@ func kindOfWord(word string) (kind, bool) {
 		return nullKind, false
 	case word == "true" || word == "false":
 		return truthKind, true
-	case word[0] > '9' && word[0] != 'n' && word[0] != 'N' && word[0] != 'T' && word[0] != 'F', word[0] == '/':
-		return textKind, true // no number, and not null, True or False
+	case word[0] > '9' && word != "null" && word[0] != 'N' && word[0] != 'T' && word[0] != 'F', word[0] == '/':
+		return textKind, true // no number, and not Null, True or False
 	case word[0] != '0' && len(word) < 10 && strings.Trim(word, "0123456789") == "":
 		return wholeKind, true
 	}
