@@ -87,7 +87,7 @@ func (id *Identity) openWith(secrets secretKeys, purpose, sealed string) (string
 	if err != nil || len(box) < n {
 		return "", ErrSealed
 	}
-	plain, err := secrets.aead.Open(nil, box[:n], box[n:], additional("secret "+purpose, id.clusterID))
+	plain, err := secrets.aead.Open(box[n:n], box[:n], box[n:], additional("secret "+purpose, id.clusterID))
 	if err != nil {
 		return "", ErrSealed
 	}
@@ -106,27 +106,32 @@ func (id *Identity) SealConfig(c registry.Config) registry.Config {
 	return c
 }
 
-// SealLike does the same as SealConfig. During a rotation, a secret that has not changed since the
-// present configuration gets the form that it has there, with whichever key that was encrypted. So the
-// cluster can see then, too, that a document that is applied twice changes nothing.
+// SealLike does the same as SealConfig, but a secret that has not changed since the present
+// configuration gets the form that it has there, with whichever key that was encrypted. So the cluster can
+// see during a rotation, too, that a document that is applied twice changes nothing, and the two
+// configurations share their secrets in memory.
 func (id *Identity) SealLike(present, c registry.Config) registry.Config {
-	if len(id.held.Load().secrets) < 2 {
-		return id.SealConfig(c)
-	}
-	stored := map[string]string{}
+	stored := make(map[string]string, len(present.Certificates))
 	_, _ = present.MapKeys(func(purpose, sealed string) (string, error) { // never fails
 		stored[purpose] = sealed
 		return sealed, nil
 	})
-	c, _ = id.SealConfig(c).MapKeys(func(purpose, sealed string) (string, error) {
-		plain, err := id.OpenSecret(purpose, sealed)
-		if err != nil {
-			return sealed, nil // the leader refuses it
+	rotates := len(id.held.Load().secrets) > 1
+	c, _ = c.MapKeys(func(purpose, secret string) (string, error) { // never fails
+		if strings.HasPrefix(secret, registry.SealedPrefix) {
+			sealed := strings.TrimSpace(secret)
+			if !rotates {
+				return sealed, nil
+			}
+			var err error
+			if secret, err = id.OpenSecret(purpose, sealed); err != nil {
+				return sealed, nil // the leader refuses it
+			}
 		}
-		if before, err := id.OpenSecret(purpose, stored[purpose]); err == nil && before == plain {
+		if before, err := id.OpenSecret(purpose, stored[purpose]); err == nil && before == secret {
 			return stored[purpose], nil
 		}
-		return id.SealSecret(purpose, plain), nil
+		return id.SealSecret(purpose, secret), nil
 	})
 	return c
 }

@@ -105,6 +105,21 @@ func TestConfigurationsAreSealedAndOpened(t *testing.T) {
 	}
 }
 
+func TestSecretsThatHaveNotChangedAreSharedWithThePresentConfiguration(t *testing.T) {
+	_, id := create(t, "n1")
+	with := func(key registry.Secret) registry.Config {
+		return registry.Config{Certificates: []registry.Certificate{{Name: "a", Key: "the key"}, {Name: "b", Key: key}}}
+	}
+	present := id.SealConfig(with("old"))
+	got, want := id.SealLike(present, with("new")), id.SealConfig(with("new"))
+	if !got.Equal(want) {
+		t.Errorf("it differs from what SealConfig makes: %v", registry.Diff(want, got))
+	}
+	if !registry.Same(&got.Certificates[0], &present.Certificates[0]) {
+		t.Error("a certificate that has not changed is another one in memory")
+	}
+}
+
 func FuzzOpenSecret(f *testing.F) {
 	id, err := Create(f.TempDir()+"/n1", "n1")
 	if err != nil {
