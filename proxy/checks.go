@@ -120,10 +120,14 @@ func (p *Proxy) probers(config Config, terms map[way]*pool.Terms) (map[way]*prob
 // did not change continues. The first runs of new checks are spread over time, across all
 // pools.
 func (p *Proxy) applyChecks(config []Pool, served map[string]*servedPool, made map[way]*prober) {
-	var starts []newCheck
+	servers := 0
+	for i := range config {
+		servers += len(config[i].Servers)
+	}
+	starts := make([]newCheck, 0, servers)
 	for _, c := range config {
 		s := served[c.Name]
-		wanted := make(map[*pool.Server]*prober)
+		wanted := make(map[*pool.Server]*prober, len(c.Servers))
 		for i, m := range s.pool.Members() {
 			if c.Check != nil && !m.Unchecked && m.State != health.Maintenance {
 				wanted[m.Server] = made[way{c.Name, c.Servers[i].Connection}]

@@ -72,19 +72,23 @@ func (c Pool) ways() iter.Seq2[int, *Connection] {
 // terms makes the connection terms of all pools of config, using the loaded
 // certificates. Pools and servers whose settings did not change keep their present terms.
 func (p *Proxy) terms(config Config) (map[way]*pool.Terms, error) {
-	before := make(map[string]Pool, len(p.state.config.Pools))
-	for _, c := range p.state.config.Pools {
-		before[c.Name] = c
+	places := make(map[string]int, len(p.state.config.Pools))
+	for i := range p.state.config.Pools {
+		places[p.state.config.Pools[i].Name] = i
 	}
 	made := make(map[way]*pool.Terms, len(config.Pools))
 	for _, c := range config.Pools {
+		var before Pool
+		if at, ok := places[c.Name]; ok {
+			before = p.state.config.Pools[at]
+		}
 		for i, own := range c.ways() {
 			now := c.with(own)
 			t, err := p.newTerms(now)
 			if err != nil {
 				return nil, fmt.Errorf("pool %s: tls: %w", c.Name, err)
 			}
-			if old, present := p.presentTerms(before[c.Name], c, i); present != nil && sameTerms(old, now) {
+			if old, present := p.presentTerms(before, c, i); present != nil && sameTerms(old, now) {
 				t = present
 			} else if now.TLS != nil && now.TLS.InsecureSkipVerify {
 				p.log.Warn("the certificates of a pool's servers are not verified", "pool", c.Name)

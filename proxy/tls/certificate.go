@@ -5,7 +5,6 @@ import (
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
-	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -23,7 +22,7 @@ import (
 // entry is a parsed certificate, ready to be served. It is immutable.
 type entry struct {
 	name  string
-	sum   [sha256.Size]byte // hash of the Certificate that it was parsed from
+	from  Certificate // what it was parsed from
 	plain tls.Certificate
 
 	// stapled is plain with an OCSP response. It is served from stapleFrom until just
@@ -64,21 +63,10 @@ func (e *entry) at(now time.Time) *tls.Certificate {
 	return &e.plain
 }
 
-func (c Certificate) sum() (sum [sha256.Size]byte) {
-	h := sha256.New()
-	for _, part := range [][]byte{[]byte(c.Name), c.Chain, c.Key, c.OCSP} {
-		_, _ = fmt.Fprintf(h, "%d:", len(part))
-		h.Write(part)
-	}
-	for _, name := range c.Expected {
-		_, _ = fmt.Fprintf(h, "%d:%s", len(name), name)
-	}
-	for _, other := range c.Others {
-		sum := other.sum()
-		h.Write(sum[:])
-	}
-	h.Sum(sum[:0])
-	return sum
+// same reports whether two certificates give the same entry. It takes no time if they share their texts.
+func (c Certificate) same(other Certificate) bool {
+	return c.Name == other.Name && bytes.Equal(c.Chain, other.Chain) && bytes.Equal(c.Key, other.Key) && bytes.Equal(c.OCSP, other.OCSP) &&
+		slices.Equal(c.Expected, other.Expected) && slices.EqualFunc(c.Others, other.Others, Certificate.same)
 }
 
 // Check returns an error if a [Store] would refuse the certificate.
@@ -94,7 +82,7 @@ func parse(c Certificate) (*entry, error) {
 		return standIn(c)
 	}
 	var f policy.Faults
-	e := &entry{name: c.Name, sum: c.sum(), renewed: c.Renewed}
+	e := &entry{name: c.Name, from: c, renewed: c.Renewed}
 	chain, err := parseChain(c.Chain)
 	if err != nil {
 		f.Add("chain", "%v", err)
@@ -141,7 +129,7 @@ func standIn(c Certificate) (*entry, error) {
 		return nil, err
 	}
 	names, _ := servedNames(made.Leaf)
-	return &entry{name: c.Name, sum: c.sum(), plain: made, names: names, notBefore: made.Leaf.NotBefore, notAfter: made.Leaf.NotAfter, expected: c.Expected}, nil
+	return &entry{name: c.Name, from: c, plain: made, names: names, notBefore: made.Leaf.NotBefore, notAfter: made.Leaf.NotAfter, expected: c.Expected}, nil
 }
 
 func parseChain(chainPEM []byte) ([]*x509.Certificate, error) {

@@ -44,7 +44,8 @@ func NewStore(now func() time.Time) *Store {
 
 // Load replaces all certificates. If there are faults, it changes nothing and returns
 // all of them, each as a *policy.Fault with a path such as certificates[2].key.
-// Warnings are in the order of the certificates.
+// Warnings are in the order of the certificates. Load keeps what they refer to, which must
+// not be changed afterwards.
 //
 // If Load removes a certificate, listeners that use it continue to serve it until
 // their configuration is made anew with Server. It therefore does not matter whether
@@ -58,12 +59,11 @@ func (s *Store) Load(certificates []Certificate) ([]Warning, error) {
 	var f policy.Faults
 	var warnings []Warning
 	for i, c := range certificates {
-		at := fmt.Sprintf("certificates[%d]", i)
 		e := old.entries[c.Name]
-		if e == nil || e.sum != c.sum() {
+		if e == nil || !e.from.same(c) {
 			var err error
 			if e, err = parse(c); err != nil {
-				within(&f, at, c.Name, err)
+				within(&f, fmt.Sprintf("certificates[%d]", i), c.Name, err)
 				continue
 			}
 		}
@@ -125,7 +125,7 @@ type End struct {
 
 // ends returns the ends of all certificates that clients can trust, sorted by name.
 func ends(entries map[string]*entry) []End {
-	var list []End
+	list := slices.Grow([]End(nil), len(entries))
 	for _, one := range entries {
 		for _, e := range append([]*entry{one}, one.others...) {
 			if e.expected == nil {
