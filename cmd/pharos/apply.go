@@ -58,15 +58,16 @@ func changeViews(changes []*pharosv1.Change) []changeView {
 
 func changeLines(w io.Writer, changes []changeView) {
 	for _, c := range changes {
-		sign := map[string]string{"add": "+", "remove": "-"}[c.Action]
-		if sign == "" {
-			sign = "~"
-		}
-		fields := ""
-		if c.Action == "change" {
+		sign, fields := "~ ", ""
+		switch c.Action {
+		case "add":
+			sign = "+ "
+		case "remove":
+			sign = "- "
+		case "change":
 			fields = ": " + strings.Join(c.Fields, ", ")
 		}
-		fmt.Fprintf(w, "%s %s %s%s\n", sign, c.Kind, c.Name, fields)
+		_, _ = io.WriteString(w, sign+c.Kind+" "+c.Name+fields+"\n")
 	}
 }
 

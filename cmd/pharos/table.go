@@ -29,15 +29,20 @@ const tableWidth = 100
 // headings are marked, and breaks cells between words if a line would be too long.
 func layOut(out io.Writer, text string, all bool) error {
 	var aligned strings.Builder
+	aligned.Grow(len(text))
 	w := tabwriter.NewWriter(&aligned, 0, 8, 2, ' ', 0)
 	var table [][]string
 	end := func() {
+		if table == nil {
+			return
+		}
 		if !all {
 			table = narrow(table)
 		}
 		for _, cells := range table {
 			fmt.Fprintln(w, strings.ReplaceAll(strings.Join(cells, "\t"), wideMark, ""))
 		}
+		_ = w.Flush() // a strings.Builder takes everything
 		table = nil
 	}
 	// Clients, servers and routers have a say in some texts.
@@ -48,16 +53,15 @@ func layOut(out io.Writer, text string, all bool) error {
 			continue
 		}
 		end()
-		fmt.Fprintln(w, line)
+		aligned.WriteString(line)
+		aligned.WriteByte('\n')
 	}
 	end()
-	if err := w.Flush(); err != nil {
-		return err
-	}
 	// Empty cells at the end of a line leave blanks there. Remove them.
 	whole := bufio.NewWriterSize(out, 64<<10) // there may be 10,000 lines
 	for line := range strings.Lines(aligned.String()) {
-		fmt.Fprintln(whole, strings.TrimRight(line, " \n"))
+		_, _ = whole.WriteString(strings.TrimRight(line, " \n")) // Flush has the error
+		_ = whole.WriteByte('\n')
 	}
 	return whole.Flush()
 }
