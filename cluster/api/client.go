@@ -11,6 +11,10 @@ import (
 	"github.com/pharos-lb/pharos/cluster/security"
 )
 
+// answerWindow is how many bytes a node may send before it waits for the client. gRPC begins with 64 KiB, so
+// an answer about 10,000 servers would take a dozen rounds, and a busy node lets each of them wait.
+const answerWindow = 4 << 20
+
 // Client sends calls to one node. It may be used by several goroutines at once.
 type Client struct {
 	pharosv1.ControlClient // its methods return an *Error for every failure
@@ -31,7 +35,8 @@ func dialAs(identity proof, token, address string) (*Client, error) {
 	if err := security.ValidateAddress(address); err != nil {
 		return nil, err
 	}
-	conn, err := dial(identity, "", address)
+	conn, err := dial(identity, "", address, grpc.WithStaticStreamWindowSize(answerWindow), grpc.WithStaticConnWindowSize(answerWindow),
+		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(newDocumentCodec())))
 	if err != nil {
 		return nil, err
 	}

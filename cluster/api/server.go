@@ -242,6 +242,7 @@ func (s *Server) Run(ctx context.Context, listener net.Listener) error {
 	server := grpc.NewServer(
 		grpc.Creds(s.identity.ServerCredentials()),
 		grpc.MaxRecvMsgSize(maxMessage),
+		grpc.ForceServerCodecV2(newDocumentCodec()),
 		grpc.MaxConcurrentStreams(128),
 		grpc.UnaryInterceptor(s.admit),
 		grpc.StreamInterceptor(s.admitStream),
