@@ -247,7 +247,7 @@ func (n *Node) openControl(alone bool) (err error) {
 		return err
 	}
 	n.api, err = api.NewServer(api.Config{
-		Identity: n.identity, Cluster: clusterAPI{n}, Node: nodeAPI{n}, Liveness: livenessAPI{n}, Faults: faultsAPI{n}, Logger: n.logger, Dir: n.opts.Dir, Refusals: n.refusals, Memory: n.memory,
+		Identity: n.identity, Cluster: clusterAPI{n}, Node: nodeAPI{n}, Liveness: livenessAPI{n}, Faults: faultsAPI{n}, Logger: n.logger, Dir: n.opts.Dir, Refusals: n.refusals, Memory: n.memory, ExpectHeap: memory.Expect,
 	})
 	if err != nil {
 		return err

@@ -156,7 +156,8 @@ func waitTimeout(asked *durationpb.Duration) (time.Duration, error) {
 // parse parses a document and encrypts its secrets, so that none is in clear text from here on.
 // It returns gRPC statuses as errors.
 func (s *Server) parse(ctx context.Context, file string, document []byte) (registry.Config, error) {
-	if err := s.affordable(document); err != nil {
+	need := registry.MemoryFor(document)
+	if err := s.affordable(document, need); err != nil {
 		return registry.Config{}, err
 	}
 	if len(document) > alwaysRead {
@@ -166,6 +167,9 @@ func (s *Server) parse(ctx context.Context, file string, document []byte) (regis
 			defer func() { <-s.parsing }()
 		case <-ctx.Done():
 			return registry.Config{}, status.FromContextError(ctx.Err()).Err()
+		}
+		if s.expect != nil {
+			s.expect(need * heapShare / 100)
 		}
 	}
 	config, err := s.parser.Parse(s.identity.OpenSecret, file, document, s.refusals...)

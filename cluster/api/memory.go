@@ -13,11 +13,15 @@ import (
 // Such a document needs little memory compared with the node itself.
 const alwaysRead = 64 << 10
 
+// heapShare is how many percent of the memory for a document the heap of a node takes at most while
+// it runs it, with its usual garbage.
+const heapShare = 44
+
 // affordable refuses a document before it is parsed if this node or another member has too
 // little memory for it. Otherwise the kernel would kill the process. All members count, since
-// each of them runs the configuration and may have to parse the next document.
-func (s *Server) affordable(document []byte) error {
-	need := registry.MemoryFor(document)
+// each of them runs the configuration and may have to parse the next document. need is the
+// result of registry.MemoryFor.
+func (s *Server) affordable(document []byte, need uint64) error {
 	err := lacksMemory(document, need, s.identity.Name(), s.memory)
 	state := s.cluster.State()
 	for _, m := range s.liveness.Members() {

@@ -125,3 +125,25 @@ func TestAProcessReadsWhatItHasMemoryFor(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 }
+
+func TestTheHeapForALargeDocumentIsExpected(t *testing.T) {
+	h := newHouse(t)
+	n1 := h.members["n1"]
+	var told []uint64
+	s, err := NewServer(Config{
+		Identity: n1.identity, Cluster: seat{h.quorum, "n1"}, Node: n1.node, Liveness: h.gossip, Dir: t.TempDir(),
+		ExpectHeap: func(bytes uint64) { told = append(told, bytes) },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	large := []byte(strings.Repeat("# a comment\n", alwaysRead/10))
+	for _, document := range [][]byte{[]byte("pools: [{name: small}]"), large} {
+		if _, err := s.parse(t.Context(), "", document); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if len(told) != 1 || told[0] == 0 || told[0] > registry.MemoryFor(large)/2 {
+		t.Errorf("expected %v, want one size below half of %d", told, registry.MemoryFor(large))
+	}
+}

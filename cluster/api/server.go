@@ -135,7 +135,7 @@ type LiveMember struct {
 }
 
 // Config is the configuration of a Server. All fields are required, except Faults, Logger,
-// Refusals, Memory and the durations.
+// Refusals, Memory, ExpectHeap and the durations.
 type Config struct {
 	Identity *security.Identity
 	Cluster  Cluster
@@ -152,6 +152,9 @@ type Config struct {
 	// Memory is how much memory this node may use, in bytes. If it is 0, the amount is unknown,
 	// and the Server accepts documents as if there were enough.
 	Memory uint64
+	// ExpectHeap is told how many bytes the heap will have with a large document, before that is
+	// parsed. It may be nil.
+	ExpectHeap func(bytes uint64)
 	// LeaderWait is how long a write waits until there is a leader. Default 5s, since an
 	// election takes about one second.
 	LeaderWait time.Duration
@@ -189,6 +192,7 @@ type Server struct {
 	readWait time.Duration
 	made     time.Time
 	memory   uint64
+	expect   func(heap uint64) // may be nil
 	peers    *peers
 	builds   *builds
 	audits   *audit.Log
@@ -225,7 +229,7 @@ func NewServer(c Config) (*Server, error) {
 	}
 	s := &Server{
 		identity: c.Identity, cluster: c.Cluster, node: c.Node, liveness: c.Liveness, faults: c.Faults, logger: c.Logger,
-		wait: c.LeaderWait, timeout: c.PeerTimeout, readWait: c.ReadWait, made: time.Now(), memory: c.Memory, peers: newPeers(c.Identity), parsing: make(chan struct{}, 1), comparing: make(chan struct{}, 1), used: make(chan string, 16),
+		wait: c.LeaderWait, timeout: c.PeerTimeout, readWait: c.ReadWait, made: time.Now(), memory: c.Memory, expect: c.ExpectHeap, peers: newPeers(c.Identity), parsing: make(chan struct{}, 1), comparing: make(chan struct{}, 1), used: make(chan string, 16),
 		audits: audit.Open(c.Dir, c.Identity.Name(), audit.Usual, c.Logger), stopping: make(chan struct{}),
 	}
 	s.builds = newBuilds(c.Identity.Name(), buildsIn(c.Dir), c.Liveness.Members, s.askBuild, c.Logger)

@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -43,26 +45,69 @@ func Spare() {
 		read: []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/cpu/classes/gc/total:cpu-seconds"}},
 	}
 	a.adjust()
+	sparing.Store(a)
+}
+
+// sparing is what Spare has started. There is only one, as there is only one heap.
+var sparing atomic.Pointer[afterCollection]
+
+// Expect says that the heap will soon have this many bytes. While less than half of that is in use, no
+// garbage is collected below that size, but only for some seconds. Otherwise a heap that grows from nothing
+// to that of a large configuration would be searched a dozen times on its way. Expect does nothing
+// without Spare.
+func Expect(heap uint64) {
+	a := sparing.Load()
+	if a == nil {
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	metrics.Read(a.read)
+	a.expected, a.until = heap, time.Now().Add(period)
+	if p := percentUpTo(a.read[0].Value.Uint64(), heap); p > a.percent {
+		a.set(p, true)
+	}
 }
 
 // afterCollection sets Go's percentage after each collection.
 type afterCollection struct {
-	least   uint64
-	read    []metrics.Sample
-	floor   floor
-	percent int
+	least uint64
+
+	mu       sync.Mutex
+	read     []metrics.Sample
+	floor    floor
+	percent  int
+	raised   bool      // percent is for what is expected, and holds only for one collection
+	expected uint64    // see Expect
+	until    time.Time // when expected ends
+}
+
+func (a *afterCollection) set(percent int, raised bool) {
+	a.percent, a.raised = percent, raised
+	debug.SetGCPercent(percent)
+}
+
+// follow sets the percentage for a heap in which some bytes are in use.
+func (a *afterCollection) follow(now time.Time, live uint64) {
+	p := percentFor(live, a.least, a.floor.percent)
+	if up := percentUpTo(live, a.expected); up > p && now.Before(a.until) {
+		a.set(up, true)
+		return
+	}
+	// Do this only after a large change, or at the floor. It stops all goroutines for a moment, and
+	// while the size of the heap changes, Go returns memory to the system that it needs again soon.
+	if a.raised || p < a.percent/2 || p > a.percent*5/2 || p == a.floor.percent && p != a.percent {
+		a.set(p, false)
+	}
 }
 
 func (a *afterCollection) adjust() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	metrics.Read(a.read)
-	a.floor.follow(time.Now(), a.read[1].Value.Float64())
-	p := percentFor(a.read[0].Value.Uint64(), a.least, a.floor.percent)
-	// Do this only after a large change, or at the floor. It stops all goroutines for a moment, and
-	// while the size of the heap changes, Go returns memory to the system that it needs again soon.
-	if p < a.percent/2 || p > a.percent*5/2 || p == a.floor.percent && p != a.percent {
-		a.percent = p
-		debug.SetGCPercent(p)
-	}
+	now := time.Now()
+	a.floor.follow(now, a.read[1].Value.Float64())
+	a.follow(now, a.read[0].Value.Uint64())
 	// The finalizer of an object that nothing refers to runs after the next collection.
 	runtime.SetFinalizer(&struct{ *afterCollection }{a}, func(s *struct{ *afterCollection }) { s.adjust() })
 }
@@ -92,4 +137,14 @@ func (f *floor) follow(now time.Time, spent float64) {
 // least room, but between floor and 800.
 func percentFor(live, least uint64, floor int) int {
 	return max(floor, int(min(least*100/max(live, 1), 800)))
+}
+
+// percentUpTo returns the percentage with which Go collects garbage when the heap has a size. It returns 0
+// if more than half of that is in use.
+func percentUpTo(live, heap uint64) int {
+	const smallest = 4 << 20 // Go takes a smaller heap for one of this size
+	if live > heap/2 {
+		return 0
+	}
+	return int((heap - live) * 100 / max(live, smallest))
 }

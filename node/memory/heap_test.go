@@ -74,3 +74,26 @@ func TestSpareFollowsTheHeap(t *testing.T) {
 		runtime.Gosched()
 	}
 }
+
+func TestAHeapGrowsToWhatIsExpectedWithoutCollections(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(100))
+	now := time.Now()
+	a := &afterCollection{least: room, floor: floor{percent: lean}, expected: 140 << 20, until: now.Add(period)}
+	for _, step := range []struct {
+		what  string
+		after time.Duration
+		live  uint64
+		want  int
+	}{
+		{"a heap below Go's smallest", 0, 0, 3500},
+		{"on its way", 0, 28 << 20, 400},
+		{"half of it", 0, 70 << 20, 100},
+		{"more than half", 0, 72 << 20, percentFor(72<<20, room, lean)},
+		{"small again", 0, 35 << 20, 300},
+		{"it has not come", period, 35 << 20, percentFor(35<<20, room, lean)},
+	} {
+		if a.follow(now.Add(step.after), step.live); a.percent != step.want {
+			t.Errorf("%s: %d %%, want %d", step.what, a.percent, step.want)
+		}
+	}
+}
