@@ -352,7 +352,8 @@ func (r *reconciler) carryOut(ctx context.Context, desired fsm.Desired) error {
 	}
 	after := vipAddresses(snap.Config)
 	gone := func(a netip.Addr) bool { return !slices.Contains(after, a) }
-	if slices.ContainsFunc(before, gone) {
+	removes := slices.ContainsFunc(before, gone)
+	if removes {
 		stays := func(a netip.Addr) bool { return r.addresses[a].Open && !gone(a) }
 		r.answer(r.running.Snapshot.Config, stays)
 		state, err := r.announcedState(stays)
@@ -374,7 +375,7 @@ func (r *reconciler) carryOut(ctx context.Context, desired fsm.Desired) error {
 		}
 		return err
 	}
-	if !r.drained {
+	if !r.drained && (removes || len(r.vipError) > 0) {
 		r.setAddresses(after)
 	}
 	return nil

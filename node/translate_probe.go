@@ -12,11 +12,10 @@ import (
 func probeTargets(c registry.Config) []probe.Target {
 	carried := forwardedOf(c)
 	// Only VIPs and listeners matter. Copying the rest would take most of the time.
-	c = registry.Config{VIPs: c.VIPs, Listeners: slices.Clone(c.Listeners)}
+	c = registry.Config{VIPs: slices.Clone(c.VIPs), Listeners: slices.Clone(c.Listeners)}
 	for i := range c.Listeners {
 		c.Listeners[i].Routes = nil
 	}
-	c = c.Clone()
 	for i := range c.VIPs {
 		if c.VIPs[i].Probe == nil {
 			c.VIPs[i].Probe = &registry.Probe{}
@@ -43,6 +42,13 @@ func probeTargets(c registry.Config) []probe.Target {
 		}
 	}
 	return out
+}
+
+// sameTargets reports whether two configurations share all in memory that their targets depend on. Whether
+// the kernel forwards a listener depends on its pools as well.
+func sameTargets(a, b registry.Config) bool {
+	return registry.Config{VIPs: a.VIPs, Listeners: a.Listeners}.Is(registry.Config{VIPs: b.VIPs, Listeners: b.Listeners}) &&
+		!slices.ContainsFunc(b.Listeners, registry.Listener.InKernel)
 }
 
 func probeKind(p registry.Protocol) probe.Kind {

@@ -59,7 +59,9 @@ func (r *reconciler) followProbes(now time.Time) {
 		r.vitals.Follow(nil)
 		r.probed = nil
 	case r.probed != r.running: // this takes long if there are many listeners
-		r.vitals.Follow(probeTargets(r.running.Snapshot.Config))
+		if c := r.running.Snapshot.Config; r.probed == nil || !sameTargets(r.probed.Snapshot.Config, c) {
+			r.vitals.Follow(probeTargets(c))
+		}
 		r.probed = r.running
 	}
 	alone := r.frozen == thawed && !r.beside

@@ -371,3 +371,22 @@ func BenchmarkProbe(b *testing.B) {
 		})
 	}
 }
+
+func TestTargetsAreMadeAnewUnlessOnlyPoolsOfTheProxyChange(t *testing.T) {
+	was := registry.Config{VIPs: []registry.VIP{{Name: "v"}}, Listeners: []registry.Listener{{Name: "l", VIP: "v", Protocol: registry.ProtocolHTTP}}}
+	kernel := []registry.Listener{{Name: "l", VIP: "v", Protocol: registry.ProtocolTCP, Dataplane: registry.DataplaneAuto}}
+	pools := []registry.Pool{{Name: "p"}}
+	for name, test := range map[string]struct {
+		was, is registry.Config
+		same    bool
+	}{
+		"a pool":                 {was, registry.Config{VIPs: was.VIPs, Listeners: was.Listeners, Pools: pools}, true},
+		"a VIP":                  {was, registry.Config{VIPs: []registry.VIP{{Name: "w"}}, Listeners: was.Listeners}, false},
+		"a listener":             {was, registry.Config{VIPs: was.VIPs}, false},
+		"a pool of the kernel's": {registry.Config{Listeners: kernel}, registry.Config{Listeners: kernel, Pools: pools}, false},
+	} {
+		if got := sameTargets(test.was, test.is); got != test.same {
+			t.Errorf("%s has changed: got %v", name, got)
+		}
+	}
+}
