@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"reflect"
 	"runtime"
 	"slices"
 	"strconv"
@@ -31,16 +32,21 @@ func (n *Node) describeToMembers(ctx context.Context) error {
 	others := livingOthers(n.members, n.config.Name)
 	n.reconciler.others.Store(&others)
 	defer n.reconciler.others.Store(nil)
+	var known []member.Meta
 	for {
 		view := n.reconciler.View()
 		_, news := n.members.Watch()
+		// Gates depend on which other nodes are well. This node's own data is news, too, but needs no step.
+		if now := others(); !reflect.DeepEqual(now, known) {
+			known = now
+			n.reconciler.nudge()
+		}
 		if err := n.members.SetMeta(n.meta()); err != nil {
 			n.logger.Warn("could not update the data in this node's heartbeats", "error", err)
 		}
 		select {
 		case <-view.replaced:
-		case <-news: // gates depend on which other nodes are well
-			n.reconciler.nudge()
+		case <-news:
 		case <-ticker.C:
 		case <-ctx.Done():
 			return nil

@@ -444,6 +444,10 @@ func (r *reconciler) addressesWell() bool {
 func (r *reconciler) step(ctx context.Context) {
 	now := time.Now()
 	next := now.Add(stepInterval)
+	select {
+	case <-r.proxy.Changes(): // this step sees them, so they need none of their own
+	default:
+	}
 	r.followProbes(now)
 	if r.running != nil && r.frozen != silent {
 		if !r.drained && !r.stopping && r.frozen == thawed && !r.addressesWell() {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -48,6 +49,7 @@ type parts struct {
 	rewired   chan struct{}
 	answered  string
 	kernel    forwarding
+	summaries atomic.Int64
 }
 
 func newParts() *parts {
@@ -165,6 +167,7 @@ func (f fakeProxy) Apply(_ context.Context, c proxy.Config) error {
 }
 
 func (f fakeProxy) Summary() proxy.Status {
+	f.summaries.Add(1)
 	s := f.Status()
 	for i := range s.Pools {
 		s.Pools[i].Servers = nil
@@ -450,6 +453,27 @@ func TestADrainedNodeStaysDrainedOverARestart(t *testing.T) {
 		wantJournal(t, p, "listen []", "announce []")
 		if got := codes(r.View().Gates["a"]); !slices.Contains(got, ReasonDraining) {
 			t.Errorf("reasons: %v", got)
+		}
+	})
+}
+
+func TestWhatTheProxyChangedBeforeAStepCausesNoFurtherOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newParts()
+		r := reconcilerFor(t, p, false)
+		r.Offer(oneVIP(1, "a"))
+		p.take()
+		steps := func(request func(context.Context)) int64 {
+			before := p.summaries.Load()
+			if err := r.do(t.Context(), request); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			return p.summaries.Load() - before
+		}
+		usual := steps(func(context.Context) {})
+		if got := steps(func(context.Context) { p.changes <- struct{}{} }); got != usual {
+			t.Errorf("%d steps, want %d as without a change", got, usual)
 		}
 	})
 }
