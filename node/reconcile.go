@@ -352,7 +352,8 @@ func (r *reconciler) carryOut(ctx context.Context, desired fsm.Desired) error {
 	}
 	after := vipAddresses(snap.Config)
 	gone := func(a netip.Addr) bool { return !slices.Contains(after, a) }
-	if slices.ContainsFunc(before, gone) {
+	removes := slices.ContainsFunc(before, gone)
+	if removes {
 		stays := func(a netip.Addr) bool { return r.addresses[a].Open && !gone(a) }
 		r.answer(r.running.Snapshot.Config, stays)
 		state, err := r.announcedState(stays)
@@ -374,7 +375,7 @@ func (r *reconciler) carryOut(ctx context.Context, desired fsm.Desired) error {
 		}
 		return err
 	}
-	if !r.drained {
+	if !r.drained && (removes || len(r.vipError) > 0) {
 		r.setAddresses(after)
 	}
 	return nil
@@ -443,6 +444,10 @@ func (r *reconciler) addressesWell() bool {
 func (r *reconciler) step(ctx context.Context) {
 	now := time.Now()
 	next := now.Add(stepInterval)
+	select {
+	case <-r.proxy.Changes(): // this step sees them, so they need none of their own
+	default:
+	}
 	r.followProbes(now)
 	if r.running != nil && r.frozen != silent {
 		if !r.drained && !r.stopping && r.frozen == thawed && !r.addressesWell() {

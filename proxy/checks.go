@@ -133,7 +133,11 @@ func (w wantedCheck) key() checkKey { return checkKey{w.question, w.server} }
 // did not change continues. The first runs of new checks are spread over time, across all
 // pools.
 func (p *Proxy) applyChecks(config []Pool, served map[string]*servedPool, made map[way]*prober) {
-	var starts []newCheck
+	servers := 0
+	for i := range config {
+		servers += len(config[i].Servers)
+	}
+	starts := make([]newCheck, 0, servers)
 	for _, c := range config {
 		s := served[c.Name]
 		wanted := make(map[*pool.Server]wantedCheck, len(c.Servers))
