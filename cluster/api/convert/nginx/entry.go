@@ -10,6 +10,10 @@ import (
 
 const noSuchMap = "routes have no condition on this map: write its entries as conditions of routes"
 
+// maxFolded is how many entries a map can have whose paths match in any letter case. Each becomes a regex then, and a request
+// tries those one after the other.
+const maxFolded = 50
+
 // compareEntry returns the places in which the source of a map is what an entry asks for.
 func (s *site) compareEntry(p place, m, entry *directive.Directive) ([]place, fate, string) {
 	operator, text := comparison(m, entry)
@@ -27,6 +31,11 @@ func (s *site) compareEntry(p place, m, entry *directive.Directive) ([]place, fa
 		return nil, uncertain, noSuchMap // The parts of the expression would number their groups anew.
 	}
 	if operator == "=" && strings.HasSuffix(m.Arg(1), "uri") {
+		if len(source) == 1 && len(m.Block) <= maxFolded {
+			if taken, f, why := s.comparePieces(p, source, "~*", "^"+regexp.QuoteMeta(text)+"$"); f != uncertain && why == "" {
+				return taken, f, why
+			}
+		}
 		s.Say(m, convert.Converted, "its paths are conditions of routes, and count only in the case in which they are written")
 	}
 	return s.comparePieces(p, source, operator, text)

@@ -32,7 +32,11 @@ listeners:
     route_order: listed
     routes:
       # Ask 8307: /docs /docs?a /old-shop /old-shop?a /blog/1 /blog/1?a /a/index.html /a/index.html?b
-      - {name: root, path_exact: /old-shop, query_regex: "^$", redirect: {path: "/shop?", status: 301}, variables: true}
+      - name: root
+        path_regex: "(?i)/old-shop"
+        query_regex: "^$"
+        redirect: {path: "/shop?", status: 301}
+        variables: true
       - name: root-2
         path_regex: "/blog/([0-9]+)"
         query_regex: "^$"
