@@ -283,7 +283,7 @@ func (c *converter) redirectTo(s *section, line *directive.Directive, words []st
 		}
 		return one(action{answer: func(b *builder, r *registry.Route) string {
 			r.Redirect = &registry.Redirect{Scheme: scheme, Status: status}
-			if !b.bind.usual() && b.bind.tls != (scheme == "https") {
+			if !b.bind.hasUsualPort() && b.bind.tls != (scheme == "https") {
 				c.account.Say(line, convert.Converted, fmt.Sprintf("it leads to the usual port of %s, where HAProxy keeps a :%d that the client has named: write port for another one", scheme, b.bind.port))
 			}
 			if tail != "" {

@@ -43,23 +43,32 @@ func (c *converter) hostsAtPorts(s *section, texts []text) (*formula, error) {
 	return join(or, append(any, f)...), nil
 }
 
-// usual reports whether clients leave the port of a bind out of Host.
-func (b bind) usual() bool { return b.port == 80 || b.port == 443 }
+// hasUsualPort reports whether clients leave the port of a bind out of Host.
+func (b bind) hasUsualPort() bool { return b.port == 80 || b.port == 443 }
 
-// notePorts says where a condition on the host has never held for clients that name the port, as browsers do.
+// notePorts reports a host that HAProxy does not match if the client adds the port, as browsers do at unusual ports.
+// A route matches it with any port. Each section gets the note once.
 func (c *converter) notePorts(s *section, e sample, texts []text) {
-	i := slices.IndexFunc(texts, func(t text) bool {
-		return (t.how == equal || t.how == end) && !slices.ContainsFunc(texts, func(other text) bool { return strings.HasPrefix(other.text, t.text+":") }) && withoutPort(t.text) == t.text
-	})
-	if e.bare || e.ofTLS || i < 0 {
+	if e.bare || e.ofTLS || s.portsNoted {
 		return
 	}
+	withPort := map[string]bool{}
+	for _, t := range texts {
+		if name := withoutPort(t.text); name != t.text {
+			withPort[name], withPort[t.text] = true, true
+		}
+	}
+	i := slices.IndexFunc(texts, func(t text) bool { return (t.how == equal || t.how == end) && !withPort[t.text] })
+	if i < 0 {
+		return
+	}
+	s.portsNoted = true
 	for _, line := range s.own {
 		if line.Words[0] != "bind" {
 			continue
 		}
-		if all, _ := addressesOf(c.expand(line.Arg(1))); len(all) > 0 && !all[0].usual() {
-			c.account.Say(line, convert.Converted, fmt.Sprintf("a route for %s also takes clients that ask for %[1]s:%d, which HAProxy does not match: take it out if they are to go on as before", texts[i].text, all[0].port))
+		if all, _ := addressesOf(c.expand(line.Arg(1))); len(all) > 0 && !all[0].hasUsualPort() {
+			c.account.Say(line, convert.Converted, fmt.Sprintf("the route for %s also takes clients that ask for %[1]s:%d, which HAProxy did not match", texts[i].text, all[0].port))
 		}
 	}
 }

@@ -28,6 +28,8 @@ type section struct {
 	all  []*directive.Directive // see lines
 
 	whole *section // a backend as if it had clients of its own; all such listeners share its pool
+
+	portsNoted bool // notePorts has looked at its binds.
 }
 
 // kinds are the words that begin a section.
