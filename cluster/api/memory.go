@@ -13,8 +13,8 @@ import (
 // Such a document needs little memory compared with the node itself.
 const alwaysRead = 64 << 10
 
-// heapShare is how many percent of the memory for a document the heap of a node takes at most while
-// it runs it, with its usual garbage.
+// heapShare is the largest size of the heap, with its usual garbage, while a node runs a document. It is
+// in percent of registry.MemoryFor.
 const heapShare = 44
 
 // affordable refuses a document before it is parsed if this node or another member has too

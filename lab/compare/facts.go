@@ -78,7 +78,7 @@ func factsOf(r Request, a *Answer) (facts map[string]string, words map[string]bo
 		delete(facts, "Cache-Control") // it protects the cookie of a load balancer, and changes nothing else
 	}
 	body := plain(a)
-	if a.Status >= 400 { // An imported error page has other line ends, and Pharos forbids storing it in other words.
+	if a.Status >= 400 { // The import changes the line ends of error pages, and Pharos sends no-store where HAProxy sends no-cache.
 		body = bytes.ReplaceAll(body, []byte("\r\n"), []byte("\n"))
 		if facts["Cache-Control"] == "no-store" {
 			facts["Cache-Control"] = "no-cache"

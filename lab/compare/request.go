@@ -21,8 +21,8 @@ type Door struct {
 	// ProxyOld and ProxyNew begin connections with a PROXY protocol header. It names this machine's
 	// address towards Old as the client, so that both know the same client.
 	ProxyOld, ProxyNew bool
-	// Local is the address from which programs on the new load balancer's machine come. It takes the place of a client at a
-	// loopback address. Invalid: nothing does.
+	// Local is the address from which programs on the new load balancer's machine come. If it is valid, the PROXY header
+	// names it in place of a loopback address.
 	Local netip.Addr
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// joinMachines has the pools that hash the client's address, and have the same machines, choose the same one for a client. HAProxy
-// and nginx do so, since they go by a server's place in the list.
+// joinMachines sets hash.by_machine for pools that hash the client's address and have the same machines. HAProxy and nginx
+// choose the same machine in all of these pools, since they go by a server's place in the list.
 func (d *Draft) joinMachines() {
 	forwarded := map[string]bool{} // The kernel goes by the names of servers.
 	for _, l := range d.Listeners {

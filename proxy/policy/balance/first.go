@@ -2,7 +2,8 @@ package balance
 
 import "time"
 
-// first always picks the first of so many members. A request that finds it full gets the next one from [Another].
+// first always picks the first member. Its value is the number of members. A request that finds that member full gets the next
+// one from [Another].
 type first int
 
 // Pick implements [Picker].

@@ -370,7 +370,7 @@ func (c *converter) routes(s *section, l *convert.Listener, at bind) {
 	b.checkPeer()
 	c.headerLimits(s, l)
 	if len(b.reached) > 0 {
-		l.UnreachableStatus = 503 // Its page is often the one that announces maintenance.
+		l.UnreachableStatus = 503 // HAProxy answers so, and the page for 503 often announces maintenance.
 	}
 	c.backendTimeouts(l, b.reached)
 	c.errorPages(s, l, b.backendPages())
