@@ -24,10 +24,12 @@ var target = Target{
 	Kind: HTTP, Interval: 100 * time.Millisecond, Timeout: 100 * time.Millisecond, Fall: 3,
 }
 
-// watch runs a vigil on probes that the test answers, until the test ends.
+// watch runs a vigil on probes that the test answers, until the test ends. Its threads never wait for a
+// processor: the real waits of a busy machine are no share of the test's virtual time.
 func watch(t *testing.T, c Config, ask func(context.Context, *asker) error) *Vigil {
 	v := New(c)
 	v.ask = ask
+	v.waits.read = func() map[int]time.Duration { return nil }
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() { defer close(done); _ = v.Run(ctx) }()
