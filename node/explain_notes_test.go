@@ -40,6 +40,25 @@ func TestTheRateOfConnectionsIsExplained(t *testing.T) {
 	}
 }
 
+func TestABanIsAnsweredAndExplained(t *testing.T) {
+	const limit = "{rate: 0.001, burst: 1, ban: 24h, refusal_status: 403}"
+	for _, limited := range []string{"pool: a, client_limit: " + limit, "routes: [{name: all, pool: a, limits: [" + limit + "]}]"} {
+		e := newExplained(t)
+		_, at, ok := e.apply(t, "  - {name: web, vip: web, port: 80, protocol: http, "+limited+"}\n")
+		if !ok {
+			t.Fatal("the configuration is refused")
+		}
+		q := inquiryAt(t, at, "http://www.example.com/", "192.0.2.7")
+		first, second := e.send(t, at, q), e.send(t, at, q)
+		if first.StatusCode != 200 || second.StatusCode != 403 || second.Header.Get("Retry-After") != "86400" {
+			t.Errorf("%s: the client gets %d, and then %d with %v", limited, first.StatusCode, second.StatusCode, second.Header)
+		}
+		if said := explainPath(e.Proxy, q).String(); !strings.Contains(said, "is banned for another 2") || !strings.Contains(said, "refuses with 403") {
+			t.Errorf("%s: %s", limited, said)
+		}
+	}
+}
+
 func TestWhatDependsOnTheServersAnswerIsExplained(t *testing.T) {
 	e := newExplained(t)
 	_, at, ok := e.apply(t, `  - name: web

@@ -3,7 +3,9 @@ package proxy
 import (
 	"io"
 	"net/http"
+	"strconv"
 	"testing"
+	"time"
 
 	"github.com/pharos-lb/pharos/proxy/clock"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
@@ -59,6 +61,32 @@ func tell(t *testing.T, from, to *Proxy) {
 		if err := to.Talk().Hear(m, clock.Now()); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// The ban is longer than the wait for a token, so only its own message can tell the other node of it.
+func TestABanIsToldToTheOtherNodes(t *testing.T) {
+	config := oneListener(HTTP, Server{Name: "a", Address: webServer(t, named("a")), Weight: 1})
+	config.Listeners[0].Clients = &shed.ClientConfig{Rate: 0.001, Burst: 1, Ban: 7 * 24 * time.Hour}
+	first, second := startWith(t, Options{Node: "n1"}, config), startWith(t, Options{Node: "n2"}, config)
+	for _, p := range []*Proxy{first, second} {
+		p.Share(Crowd{Crowd: shed.Crowd{Nodes: 2}, Seed: [16]byte{1, 2, 3, 4, 5, 6, 7, 8, 9}})
+	}
+	wait := func(p *Proxy) time.Duration {
+		res, err := (&http.Client{Timeout: patience}).Get("http://" + listening(p) + "/")
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = res.Body.Close()
+		seconds, _ := strconv.Atoi(res.Header.Get("Retry-After")) // A request that is served has none.
+		return time.Duration(seconds) * time.Second
+	}
+	if served, banned := wait(first), wait(first); served != 0 || banned != 7*24*time.Hour {
+		t.Fatalf("the client is told to wait %s, and then %s", served, banned)
+	}
+	tell(t, first, second)
+	if got := wait(second); got < 6*24*time.Hour {
+		t.Errorf("the other node tells it to wait %s", got)
 	}
 }
 

@@ -99,7 +99,7 @@ func (d *draft) site(pools map[string]*servedPool, before *site.Site, seed *shed
 			s.Clients = shed.NewClientLimiter(*c, seed)
 		}
 		if c.Rate > 0 {
-			s.Steps = append([]step.Step{&step.ClientRate{Clients: s.Clients}}, s.Steps...)
+			s.Steps = append([]step.Step{&step.ClientRate{Clients: s.Clients, Refusal: c.Refusal}}, s.Steps...)
 		}
 	}
 	if c := d.listener.Openings; c != nil {
@@ -191,7 +191,7 @@ func limit(rule *site.Rule, limits []shed.ClientConfig, before *site.Site, seed 
 			l = shed.NewClientLimiter(c, seed)
 		}
 		rule.Limits = append(rule.Limits, l)
-		steps = append(steps, &step.RouteLimit{Clients: l, Rate: c.Rate > 0, InFlight: c.Connections > 0, Statuses: c.Statuses})
+		steps = append(steps, &step.RouteLimit{Clients: l, Rate: c.Rate > 0, InFlight: c.Connections > 0, Statuses: c.Statuses, Refusal: c.Refusal})
 	}
 	rule.Steps = slices.Insert(slices.Clone(rule.Steps), behindTellers(rule.Steps), steps...)
 }

@@ -160,6 +160,6 @@ func (g *generator) mendLimit(l *ClientLimit) {
 		l.ConnectionBurst = 0
 	}
 	if l.Rate == 0 {
-		l.Burst, l.Connections = 0, max(l.Connections, 1)
+		l.Burst, l.Ban, l.RefusalStatus, l.Connections = 0, 0, 0, max(l.Connections, 1)
 	}
 }

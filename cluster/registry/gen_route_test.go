@@ -58,7 +58,7 @@ func (g *generator) mendRoute(r *Route, i int) {
 			l.Burst = 0
 		}
 		if l.Rate == 0 {
-			l.Status = nil
+			l.Status, l.Ban = nil, 0
 		}
 	}
 	if len(r.LogFields) > 0 {

@@ -311,6 +311,12 @@ type ClientLimit struct {
 	Name  string    `json:"name" format:"token"`                 // of the header field or cookie
 	Rate  float64   `json:"rate" range:"0.001..1000000" off:"0"` // requests a second, of tcp, tls and udp: connections; 0: off
 	Burst int       `json:"burst" range:"1..10000000"`           // at one time; default: rate, rounded up
+	// Ban is how long all nodes refuse a client once it has exceeded the rate, however rarely it asks meanwhile. Without it, a client
+	// is served again as soon as the rate allows. Bans are kept in memory, which has room for 25,000 of them; further clients are only
+	// limited. All bans end when this key is removed.
+	Ban time.Duration `json:"ban" range:"1s..168h"`
+	// RefusalStatus is what clients get that exceed the rate. Default: 429.
+	RefusalStatus int `json:"refusal_status" for:"http https" range:"403..599"`
 	// Connections open at one time, by address whatever Key says. 0: off.
 	Connections int `json:"connections" range:"0..1000000"`
 	// ConnectionRate is how many connections a second a client of http or https may open, by address whatever Key

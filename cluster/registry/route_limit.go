@@ -1,10 +1,13 @@
 package registry
 
-import "math"
+import (
+	"math"
+	"time"
+)
 
 // RouteLimit bounds what one client may do on a route, on all nodes together (see ClientLimit): its
-// rate, its requests in flight, or both. More is answered by 429. All routes together may have 1000 limits, each of
-// which takes up to 1 MB of memory.
+// rate, its requests in flight, or both. Further requests are refused. All routes together may have 1000 limits, each of
+// which takes about 1 MB of memory.
 type RouteLimit struct {
 	// Key says who counts as one client. One that does not send the header field, the cookie
 	// or the token is counted by its address.
@@ -14,11 +17,15 @@ type RouteLimit struct {
 	// Burst is how many may come at one time. Default: rate, rounded up.
 	Burst int `json:"burst" range:"1..10000000"`
 	// Status makes the rate count only requests that end with one of these statuses, such as failed logins: [401, 403],
-	// or all errors of clients: ["400-499"]. A client that has used up its burst gets 429 for each request to the route, until
+	// or all errors of clients: ["400-499"]. A client that has used up its burst is refused at the route, until
 	// the rate allows it another one. Those that are in flight by then count afterwards, up to eight times the burst.
 	// What the auth of a listener refuses does not reach a route, and is not counted.
-	Status   []int `json:"status" statuses:"true"`
-	Requests int   `json:"requests" range:"0..1000000"` // in flight at one time; 0: off
+	Status []int `json:"status" statuses:"true"`
+	// Ban is how long the route refuses a client once it has exceeded the rate, as in ClientLimit. There is room for 5,000 bans.
+	Ban      time.Duration `json:"ban" range:"1s..168h"`
+	Requests int           `json:"requests" range:"0..1000000"` // in flight at one time; 0: off
+	// RefusalStatus is what clients get that exceed the limit. Default: 429.
+	RefusalStatus int `json:"refusal_status" range:"403..599"`
 	// IPv6Prefix is the length of the prefix that counts as one client, who has that many
 	// addresses to choose from.
 	IPv6Prefix int `json:"ipv6_prefix" default:"64" range:"16..128"`
@@ -41,14 +48,14 @@ func (l *RouteLimit) resolve() {
 	}
 }
 
-// maxRouteLimits bounds how many limits all routes have, since each takes up to 1 MB of a node's
+// maxRouteLimits bounds how many limits all routes have, since each takes about 1 MB of a node's
 // memory.
 const maxRouteLimits = 1000
 
 // routeLimit checks the rules for several fields of a limit together.
 func (c *checker) routeLimit(p string, l RouteLimit) {
 	if c.clients++; c.clients == maxRouteLimits+1 {
-		c.add(p, "is one more than the %d limits that all routes may have together: each takes up to 1 MB of memory", maxRouteLimits)
+		c.add(p, "is one more than the %d limits that all routes may have together: each takes about 1 MB of memory", maxRouteLimits)
 	}
 	switch byName := l.Key == RouteKeyHeader || l.Key == RouteKeyCookie; {
 	case byName && !c.has(p, "name", l):

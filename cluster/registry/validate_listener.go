@@ -80,6 +80,9 @@ func (c *checker) clientLimit(p string, protocol Protocol, l ClientLimit) {
 	case !byName && c.sure(p+".key"):
 		c.useless(p, l, "key header or cookie only", "name")
 	}
+	if l.Rate == 0 && c.sure(p+".rate") {
+		c.useless(p, l, "rate only", "refusal_status") // Connections beyond the other limits are closed without an answer.
+	}
 	most := l.Connections
 	switch {
 	case !c.sure(p + ".connection_rate"):
@@ -100,7 +103,7 @@ func (c *checker) clientLimit(p string, protocol Protocol, l ClientLimit) {
 func (c *checker) clientRate(p string, limit any, rate float64, burst int, key string, most int) {
 	c.comesBack(p+".burst", rate, burst)
 	if rate == 0 && c.sure(p+".rate") {
-		c.useless(p, limit, "rate only", "burst")
+		c.useless(p, limit, "rate only", "burst", "ban")
 		if most == 0 && c.sure(join(p, key)) {
 			c.add(p, "limits nothing: give it a rate, %s or both", key)
 		}

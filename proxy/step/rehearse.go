@@ -2,6 +2,7 @@ package step
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 )
@@ -27,18 +28,25 @@ func Rehearse(s Step, r Request) (Result, string) {
 func (c *ClientRate) Rehearse(r Request) (Result, string) {
 	key := c.Clients.Key(r)
 	note := leftOf(c.Clients.Use(key, r.Now()), true, false)
-	return (&ClientRate{Clients: c.Clients.Twin(key, r.Now())}).Request(r), note
+	twin := *c
+	twin.Clients = c.Clients.Twin(key, r.Now())
+	return twin.Request(r), note
 }
 
 // Rehearse implements [Rehearser], as that of ClientRate does.
 func (l *RouteLimit) Rehearse(r Request) (Result, string) {
 	key := l.Clients.Key(r)
 	note := leftOf(l.Clients.Use(key, r.Now()), l.Rate, l.InFlight)
-	return (&RouteLimit{Clients: l.Clients.Twin(key, r.Now()), Rate: l.Rate, InFlight: l.InFlight, Statuses: l.Statuses}).Request(r), note
+	twin := *l
+	twin.Clients = l.Clients.Twin(key, r.Now())
+	return twin.Request(r), note
 }
 
 // leftOf says how much of its limits a client has left.
 func leftOf(u shed.Use, rate, inFlight bool) string {
+	if u.Banned > 0 {
+		return fmt.Sprintf("the client has exceeded the rate, and is banned for another %s", time.Duration(shed.RetryAfter(u.Banned))*time.Second)
+	}
 	note := ""
 	if rate && u.Burst > 0 {
 		note = fmt.Sprintf("%d of %d requests left, and %g more a second", u.Left, u.Burst, u.Rate)

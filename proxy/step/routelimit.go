@@ -14,6 +14,7 @@ type RouteLimit struct {
 	Rate     bool  // there is a limit on the rate
 	InFlight bool  // and one on the requests in flight
 	Statuses []int // the rate counts only requests that end with one of these; empty: all
+	Refusal  int   // the status for requests beyond the limit; 0: 429
 }
 
 var (
@@ -30,7 +31,7 @@ func (l *RouteLimit) Request(r Request) Result {
 			allow = (*shed.ClientLimiter).Peek
 		}
 		if ok, wait := allow(l.Clients, key, r.Now()); !ok {
-			return Result{Refusal: Refusal{Status: 429, Reason: routeRate, RetryAfter: shed.RetryAfter(wait)}}
+			return overLimit(l.Refusal, routeRate, wait)
 		}
 	}
 	if !l.InFlight && !byStatus {
@@ -40,7 +41,7 @@ func (l *RouteLimit) Request(r Request) Result {
 	if l.InFlight {
 		var ok bool
 		if slot, ok = l.Clients.AcquireKey(key); !ok {
-			return Result{Refusal: Refusal{Status: 429, Reason: routeRequests}}
+			return overLimit(l.Refusal, routeRequests, 0)
 		}
 	}
 	c := counted.Get().(*countedRequest)

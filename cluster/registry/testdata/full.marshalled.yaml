@@ -217,6 +217,8 @@ listeners:
       name: X-User
       rate: 100
       burst: 200
+      ban: 1m
+      refusal_status: 403
       connections: 50
       connection_rate: 10
       connection_burst: 30
@@ -437,7 +439,7 @@ listeners:
         pool: app
         log_fields: {tls: "${tls.version}", user: "${header.X-User}"}
         limits:
-          - {key: token, rate: 10, burst: 20, status: [401, 403]}
+          - {key: token, rate: 10, burst: 20, status: [401, 403], ban: 10m, refusal_status: 503}
           - {key: header, name: X-User, requests: 5, ipv6_prefix: 56}
         error_pages:
           - {status: [500], content_type: text/html, body: "<h1>Sorry</h1>"}

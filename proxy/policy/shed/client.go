@@ -37,6 +37,8 @@ type ClientLimiter struct {
 	rates       atomic.Pointer[rates]
 	connections atomic.Pointer[connections]
 
+	bans atomic.Pointer[rates] // nil: the limit bans nobody; see ban.go
+
 	exempt atomic.Pointer[[]netip.Prefix] // nil: nobody is
 
 	limited, uncounted            atomic.Uint64
@@ -63,7 +65,7 @@ func NewClientLimiter(c ClientConfig, seed *Seed) *ClientLimiter {
 	return l
 }
 
-// Retune changes Rate, Burst, Statuses, Connections and Exempt, and keeps the counts. If c differs
+// Retune changes Rate, Burst, Statuses, Ban, Connections and Exempt, and keeps the counts. If c differs
 // in other settings, it changes nothing and returns false. The caller then needs
 // a new limiter, but must release existing connections at the old one.
 // Connections that were opened while their limit was off stay uncounted. Retune
@@ -76,6 +78,7 @@ func (l *ClientLimiter) Retune(c ClientConfig) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.config.Rate, l.config.Burst, l.config.Statuses, l.config.Connections = c.Rate, c.Burst, c.Statuses, c.Connections
+	l.config.Ban = c.Ban
 	r, t := l.rates.Load(), l.connections.Load()
 	if r == nil && c.Rate > 0 {
 		r = newRates(c.Table)
@@ -91,23 +94,27 @@ func (l *ClientLimiter) Retune(c ClientConfig) bool {
 	l.rates.Store(r)
 	l.connections.Store(t)
 	l.tune()
+	l.tuneBans()
 	return true
 }
 
 // Allow takes one token from the bucket of a client. key is the result of Key or
-// AddressKey. If there is no token, wait is the time until there is one, for use
-// with [RetryAfter].
+// AddressKey. If there is no token, or the client is banned, wait is the time until it
+// is served again, for use with [RetryAfter].
 func (l *ClientLimiter) Allow(key uint64, now time.Duration) (ok bool, wait time.Duration) {
 	r := l.rates.Load()
 	if r == nil || key == exemptKey {
 		return true, 0
 	}
+	if left := l.banned(key, now); left > 0 {
+		l.limited.Add(1)
+		return false, max(left, r.wait(key, now))
+	}
 	o, wait, news := r.take(key, now)
 	l.note(key, news)
 	switch o {
 	case exceeds:
-		l.limited.Add(1)
-		return false, wait
+		return false, l.exceeded(key, now, wait)
 	case noEntry:
 		l.uncounted.Add(1)
 	}
@@ -120,10 +127,15 @@ func (l *ClientLimiter) Peek(key uint64, now time.Duration) (ok bool, wait time.
 	if r == nil || key == exemptKey {
 		return true, 0
 	}
-	if wait = r.wait(key, now); wait > 0 {
+	wait = r.wait(key, now)
+	if left := l.banned(key, now); left > 0 {
 		l.limited.Add(1)
+		return false, max(left, wait)
 	}
-	return wait == 0, wait
+	if wait > 0 {
+		return false, l.exceeded(key, now, wait)
+	}
+	return true, 0
 }
 
 // Spend takes one token for a request that Peek has let pass. If there is none left, the client gets into debt: otherwise

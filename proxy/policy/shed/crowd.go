@@ -56,8 +56,9 @@ type News struct {
 	Spent float64 // tokens that the client has spent here since the last news; 0: it is about connections
 	Level float64 // tokens that it has used in all, as far as known here
 
-	Open  int  // requests or connections in flight here, if Spent is 0
-	Wants bool // of a server: this node could use more
+	Open int // requests or connections in flight here, if Spent is 0
+	// Wants says of a server that this node could use more. Of a client it says that it is banned, for Open milliseconds.
+	Wants bool
 }
 
 const (
@@ -81,6 +82,7 @@ type crowded struct {
 	spent     ledger // tokens that were not told yet
 	opened    ledger // keys whose number of connections may have changed
 	elsewhere ledger // connections at other nodes
+	banned    ledger // keys whose bans were not told yet
 	notable   atomic.Int64
 
 	told    map[uint64]toldOpen
@@ -164,6 +166,7 @@ func (l *ClientLimiter) Tell(now time.Duration, say func(News)) (again time.Dura
 		})
 		l.choose(n, s.spent.lost.Swap(false), now)
 	}
+	l.tellBans(s, now, say)
 	return l.tellOpen(s, now, say)
 }
 
@@ -254,6 +257,13 @@ func (l *ClientLimiter) Hear(node string, news News, now time.Duration) {
 		if r := l.rates.Load(); r != nil {
 			l.note(news.Key, r.charge(news.Key, news.Spent, news.Level, now))
 		}
+		if l.banned(news.Key, now) > 0 {
+			l.noteBan(news.Key)
+		}
+		return
+	}
+	if news.Wants {
+		l.hearBan(news, now)
 		return
 	}
 	t := l.connections.Load()

@@ -8,8 +8,8 @@
 // Each listener has a [ClientLimiter]. Call Acquire when a connection is accepted,
 // close the connection at once if it is refused, and otherwise call Release when it
 // ends. Call Allow for each request when its head has been read, before any other work.
-// If Allow refuses the request, answer with 429 and the [RetryAfter] of the returned
-// time.
+// If Allow refuses the request, answer with the limit's status and the [RetryAfter] of
+// the returned time.
 //
 // # A pool's part
 //

@@ -10,6 +10,8 @@ type Use struct {
 	Left, Burst int     // requests that it may send at once now, and at most; Burst is 0 without a limit
 	Rate        float64 // how many more it may send in each second
 	Open, Most  int     // its connections, or requests in flight, and how many it may have; Most is 0 without a limit
+	// Banned is how long its ban still lasts; 0: it has none.
+	Banned time.Duration
 }
 
 // Use returns what the client with a key has used of its limits. It changes nothing.
@@ -17,6 +19,7 @@ func (l *ClientLimiter) Use(key uint64, now time.Duration) (u Use) {
 	if key == exemptKey {
 		return u
 	}
+	u.Banned = l.banned(key, now)
 	if r := l.rates.Load(); r != nil {
 		if p := r.pace.Load(); p != nil {
 			u.Burst = int(p.depth / p.interval)
@@ -49,6 +52,9 @@ func (l *ClientLimiter) Twin(key uint64, now time.Duration) *ClientLimiter {
 		if p := r.pace.Load(); p != nil {
 			twin.rates.Store(r.twin(key, now, *p))
 		}
+	}
+	if b := l.bans.Load(); b != nil {
+		twin.bans.Store(b.twin(key, now, *b.pace.Load()))
 	}
 	if t := l.connections.Load(); t != nil {
 		own := newConnections(1)

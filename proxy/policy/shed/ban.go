@@ -1,0 +1,86 @@
+package shed
+
+import "time"
+
+// A client that exceeds a rate with ClientConfig.Ban is refused for that long, whatever it does
+// meanwhile. Its bucket cannot hold the ban as a debt: it would be empty when the ban ends, and the
+// second request would begin the next ban. So bans have a table of their own, in which the TAT of
+// an entry is the end of the ban.
+//
+// The node that bans a client tells the others. It tells them again when it hears that the client
+// spends tokens at another node, since that one has missed the message, or has started later.
+
+// banShare is for how many clients of Table there is room for one ban.
+const banShare = 4
+
+// tuneBans sets how long bans last. Bans that would last longer than that end. The caller holds l.mu.
+func (l *ClientLimiter) tuneBans() {
+	if l.config.Ban <= 0 || l.config.Rate <= 0 {
+		l.bans.Store(nil)
+		return
+	}
+	b := l.bans.Load()
+	if b == nil {
+		b = newRates(max(l.config.Table/banShare, 1))
+	}
+	long := int64(l.config.Ban)
+	b.pace.Store(&pace{interval: long, depth: long, most: long})
+	l.bans.Store(b)
+}
+
+// banned returns how long the ban of a client still lasts; 0: it has none.
+func (l *ClientLimiter) banned(key uint64, now time.Duration) time.Duration {
+	if b := l.bans.Load(); b != nil {
+		return b.wait(key, now)
+	}
+	return 0
+}
+
+// exceeded counts a refusal by the rate, and bans the client if the limit says so. wait is the time until the
+// client has a token. It returns the time until the client is served again.
+func (l *ClientLimiter) exceeded(key uint64, now, wait time.Duration) time.Duration {
+	l.limited.Add(1)
+	b := l.bans.Load()
+	if b == nil {
+		return wait
+	}
+	if o, _, _ := b.take(key, now); o == conforms {
+		l.noteBan(key)
+	}
+	return max(wait, b.wait(key, now))
+}
+
+// noteBan records that the other nodes have to be told of a ban.
+func (l *ClientLimiter) noteBan(key uint64) {
+	if s := l.shared.Load(); s != nil {
+		s.banned.add(key, 1)
+		s.bell.Ring()
+	}
+}
+
+// tellBans passes the bans that were noted to say.
+func (l *ClientLimiter) tellBans(s *crowded, now time.Duration, say func(News)) {
+	if l.bans.Load() == nil {
+		return
+	}
+	s.banned.empty(func(key uint64, _ int64) {
+		if left := l.banned(key, now).Milliseconds(); left > 0 {
+			say(News{Key: key, Open: int(left), Wants: true})
+		}
+	})
+}
+
+// hearBan takes over a ban of another node, unless the client has a longer one here.
+func (l *ClientLimiter) hearBan(news News, now time.Duration) {
+	b := l.bans.Load()
+	if b == nil {
+		return
+	}
+	p := b.pace.Load()
+	left := min(int64(news.Open)*int64(time.Millisecond), p.most)
+	for {
+		if e := b.find(news.Key, now, p); e.set == nil || e.used() >= left || e.change(news.Key, now, left, false) {
+			return
+		}
+	}
+}
