@@ -20,9 +20,10 @@ type proofView struct {
 	Agree      int   `json:"agree"`
 	Errors     int   `json:"errors,omitempty"` // those that agree since both answered by a status of 500 or more
 	Differ     int   `json:"differ"`
-	Unanswered int   `json:"unanswered"`       // the old load balancer could not be reached, or the request cannot be sent
-	Unsafe     int   `json:"unsafe"`           // not sent, since they may change something
-	Missed     int64 `json:"missed,omitempty"` // of clients, for which there was no time
+	Unanswered int   `json:"unanswered"`        // the old load balancer could not be reached, or the request cannot be sent
+	Limited    int   `json:"limited,omitempty"` // not compared, since a limit of clients has refused them on both sides
+	Unsafe     int   `json:"unsafe"`            // not sent, since they may change something
+	Missed     int64 `json:"missed,omitempty"`  // of clients, for which there was no time
 	// Differences are groups of requests that differ in the same way.
 	Differences []differenceView `json:"differences"`
 	// OtherPools are requests that another pool would get than the log of the old load balancer says,
@@ -101,6 +102,10 @@ func (p *proof) note(out compare.Outcome) {
 	v := &p.result
 	if out.Err != nil {
 		v.Unanswered++
+		return
+	}
+	if len(out.Differences) == 0 && out.New.Limited() {
+		v.Limited++
 		return
 	}
 	v.Compared++
@@ -258,6 +263,9 @@ func (v *proofView) print(w io.Writer) {
 	}
 	for _, text := range v.LeftOut {
 		fmt.Fprintf(w, "Not compared: %s.\n", text)
+	}
+	if v.Limited > 0 {
+		fmt.Fprintf(w, "Not compared: %d requests that both refused by a limit of clients. Lower --rate, or exempt this machine.\n", v.Limited)
 	}
 	if v.Unsafe > 0 {
 		fmt.Fprintf(w, "Not sent: %d requests that may change something. Add --all-methods where that is harmless.\n", v.Unsafe)

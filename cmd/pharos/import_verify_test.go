@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -234,4 +235,31 @@ func importing(t *testing.T, args ...string) (out string, code int) {
 	root.SetErr(&b)
 	code = execute(t.Context(), root)
 	return b.String(), code
+}
+
+// Both ban the comparison after five requests. That they agree from then on says nothing of their routes.
+func TestRequestsThatLimitsRefuseAreNoProof(t *testing.T) {
+	t.Parallel()
+	s := sandbox.Enter(t)
+	if s == nil {
+		return
+	}
+	text := strings.Replace(oldHAProxy, "bind *:80\n", `bind *:80
+  stick-table type ip size 1k expire 1h store gpc0,http_req_rate(1h)
+  http-request track-sc0 src
+  http-request deny if { sc0_get_gpc0 gt 0 }
+  http-request deny if { sc0_http_req_rate gt 5 } { sc0_inc_gpc0 gt 0 }
+`, 1)
+	file := filepath.Join(t.TempDir(), "haproxy.cfg")
+	s.Own(netip.MustParseAddr("192.0.2.10"))
+	s.Serve(text)
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.HAProxy(file, "192.0.2.10:80")
+	document := strings.Replace(sameDocument, "    routes:", "    client_limit: {rate: 0.001, burst: 5, ban: 1h, refusal_status: 403}\n    routes:", 1)
+	out, err := prove(t, document, nil, "--verify", "http://192.0.2.10", "--rate", "10000")
+	if err != nil || !regexp.MustCompile(`Not compared: [1-9][0-9]+ requests that both refused by a limit.*\n[1-5] requests compared: [1-5] agree, 0 differ`).MatchString(out) {
+		t.Errorf("%v:\n%s", err, out)
+	}
 }

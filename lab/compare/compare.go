@@ -245,7 +245,7 @@ func (p *pair) compare(ctx context.Context, r Request) (Outcome, error) {
 	}
 	p.alone.Lock()
 	defer p.alone.Unlock()
-	if isLimited := limited(out.Old.Status) != limited(out.New.Status); isLimited && p.futile < mostFutile {
+	if isLimited := out.New.Limited() || limited(out.Old.Status) != limited(out.New.Status); isLimited && p.futile < mostFutile {
 		sleep(ctx, p.Pause)
 		defer func() {
 			if len(out.Differences) > 0 {

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
+	"regexp"
 	"time"
 )
 
@@ -30,6 +31,12 @@ type Answer struct {
 	Certificate *x509.Certificate // that the client was shown; nil: there was no TLS
 	Client      netip.AddrPort    // who the load balancer believes the client to be
 }
+
+// byLimit finds the reasons for which Pharos refuses clients that ask too much, in the field Proxy-Status.
+var byLimit = regexp.MustCompile(`^pharos;.* details="(client-rate|route-rate|route-requests)"`)
+
+// Limited reports whether a limit of clients in Pharos has refused the request. Then the answer does not show where it would have gone.
+func (a *Answer) Limited() bool { return byLimit.MatchString(a.Header.Get("Proxy-Status")) }
 
 // UnreachableError says that no connection to a load balancer was possible.
 type UnreachableError struct {
