@@ -62,8 +62,12 @@ func headerTexts(m map[string]string) []string {
 
 // refuse reads rules that answer by themselves, ask for a password, or limit clients.
 func (c *converter) refuse(s *section, l *convert.Listener, line *directive.Directive, name string, args []string, when *formula) ([]*rule, error) {
-	if rest, limits := when.with(over, yes); len(limits) > 0 && name != "auth" && (name != "return" || places(args, "status")["status"] == "429") {
-		return c.limit(l, line, when, rest, limits, nil)
+	if rest, limits := when.with(over, yes); len(limits) > 0 && name != "auth" && (name != "return" || refusalOf(line) != 0) {
+		exempt, others := c.allowedBefore(s, line)
+		if others {
+			l = nil // Only routes can leave these requests out.
+		}
+		return c.limit(s, l, line, when, rest, limits, exempt)
 	}
 	if rest, users := when.with(user, no); len(users) > 0 {
 		return c.askUser(line, args, when, rest, users)

@@ -1,10 +1,13 @@
 package haproxy
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
+	"net/http"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/GehirnInc/crypt/sha512_crypt"
@@ -16,7 +19,7 @@ import (
 
 // limit makes a limit of a rule that refuses clients above one. rest is the condition without it. exempt
 // are networks that earlier rules have accepted.
-func (c *converter) limit(l *convert.Listener, line *directive.Directive, when, rest *formula, limits []*atom, exempt []netip.Prefix) ([]*rule, error) {
+func (c *converter) limit(s *section, l *convert.Listener, line *directive.Directive, when, rest *formula, limits []*atom, exempt []netip.Prefix) ([]*rule, error) {
 	if when.op == or && len(limits) > 1 {
 		var all []*rule
 		for _, one := range when.parts {
@@ -24,7 +27,7 @@ func (c *converter) limit(l *convert.Listener, line *directive.Directive, when, 
 			if len(own) == 0 {
 				return nil, unable("a limit refuses all clients that exceed it: write each one as a rule of its own")
 			}
-			rules, err := c.limit(l, line, one, rest, own, exempt)
+			rules, err := c.limit(s, l, line, one, rest, own, exempt)
 			if err != nil {
 				return nil, err
 			}
@@ -35,14 +38,25 @@ func (c *converter) limit(l *convert.Listener, line *directive.Directive, when, 
 	if other, _ := when.with(over, no); other.op != never || len(limits) > 1 {
 		return nil, unable("a limit refuses all clients that exceed it: write each one as a rule of its own")
 	}
-	r := limits[0].limit
+	r := new(*limits[0].limit)
+	if r.tracker != nil && precedes(s, line, r.tracker) {
+		c.account.Say(line, convert.Converted, fmt.Sprintf("HAProxy applies it before line %d tracks the client, so it limits nobody: if that is not meant, write client_limit", r.tracker.At.Line))
+		return nil, nil
+	}
 	if r.among != nil && !excludes(rest, negate(r.among)) {
 		return nil, unable("a limit refuses the requests that it counts, and no others: give the rule the condition of its track-sc")
 	}
 	if r.onlyIPv4 {
 		exempt = unique(slices.Concat(exempt, convert.Everyone()[1:]))
 	}
-	note := "clients that exceed it are answered by 429"
+	r.refusal = refusalOf(line)
+	note := fmt.Sprintf("clients that exceed it are answered by %d", cmp.Or(r.refusal, http.StatusTooManyRequests))
+	if r.refusal == http.StatusTooManyRequests {
+		r.refusal = 0
+	}
+	if hasContent(line) {
+		note += " with the listener's error page, and not with the text or the fields of this rule"
+	}
 	if r.opened && (l == nil || l.Protocol.HTTP()) {
 		if !r.byRequest || r.sessions || onConnection(line) {
 			return nil, c.limitOpenings(l, line, r, rest, exempt)
@@ -52,7 +66,14 @@ func (c *converter) limit(l *convert.Listener, line *directive.Directive, when, 
 	if l != nil && !l.Protocol.HTTP() {
 		note = "clients that exceed it are refused"
 	}
-	if rest.op == always && l != nil && r.statuses == nil && limitListener(l, r, exempt) {
+	r.ban = c.banOf(line, r, rest)
+	if all, exempt := exempting(rest, exempt); all.op == always && len(exempt) <= maxExempt && l != nil && r.statuses == nil && limitListener(l, r, exempt) {
+		if r.connections > 0 {
+			note = "connections beyond it are closed"
+		}
+		if answer := answerBefore(s, line); answer != nil {
+			note += fmt.Sprintf("; it also holds for the requests that line %d answers, so put monitors into exempt", answer.At.Line)
+		}
 		c.account.Say(line, convert.Converted, note)
 		return nil, nil
 	}
@@ -60,7 +81,7 @@ func (c *converter) limit(l *convert.Listener, line *directive.Directive, when, 
 	if r.onlyIPv4 {
 		rest = join(and, rest, newAtom(atom{on: client, nets: convert.Everyone()[:1]}))
 	}
-	limit := registry.RouteLimit{Rate: r.perSecond, Burst: r.burst, Status: r.statuses, Requests: r.connections, IPv6Prefix: r.ipv6Prefix}
+	limit := registry.RouteLimit{Rate: r.perSecond, Burst: r.burst, Status: r.statuses, Requests: r.connections, IPv6Prefix: r.ipv6Prefix, Ban: r.ban, RefusalStatus: r.refusal}
 	if r.key != registry.ClientKeyAddress {
 		limit.Key, limit.Name = registry.RouteKey(r.key), r.name
 	}
@@ -71,6 +92,29 @@ func (c *converter) limit(l *convert.Listener, line *directive.Directive, when, 
 		c.limits = append(c.limits, limit)
 		return nil
 	}}}}, nil
+}
+
+// refusalOf returns the status by which a rule refuses requests. It is 0 if the rule has none that a limit can have.
+func refusalOf(line *directive.Directive) int {
+	usual, answers := map[string]string{"deny": "403", "tarpit": "500", "return": "200"}[line.Arg(1)]
+	if line.Words[0] == "block" {
+		usual, answers = "403", true
+	}
+	args := places(line.Words, "deny_status", "status")
+	status, _ := strconv.Atoi(cmp.Or(args["deny_status"], args["status"], usual)) // What is no number is no status either.
+	if !answers || status < 403 || status > 599 {
+		return 0
+	}
+	return status
+}
+
+// hasContent reports whether a rule that answers requests gives the answer a body or header fields.
+func hasContent(line *directive.Directive) bool {
+	action := line.Words
+	if i := slices.IndexFunc(action, func(word string) bool { return word == "if" || word == "unless" }); i >= 0 {
+		action = action[:i]
+	}
+	return len(places(action, "string", "lf-string", "file", "lf-file", "errorfile", "hdr")) > 0
 }
 
 // limitOpenings makes a limit on the new connections of a listener for HTTP.
@@ -91,14 +135,6 @@ func (c *converter) limitOpenings(l *convert.Listener, line *directive.Directive
 	return nil
 }
 
-// exempting takes a condition that leaves out some networks from a limit, and adds these to the exempt ones.
-func exempting(rest *formula, exempt []netip.Prefix) (*formula, []netip.Prefix) {
-	if rest.op == not && rest.parts[0].op == is && rest.parts[0].atom.on == client {
-		return &formula{op: always}, unique(slices.Concat(exempt, rest.parts[0].atom.nets))
-	}
-	return rest, unique(exempt)
-}
-
 // limitListener makes a limit the one of a whole listener. It returns false if the listener has another one.
 func limitListener(l *convert.Listener, r *rate, exempt []netip.Prefix) bool {
 	if l.ClientLimit == nil {
@@ -111,12 +147,12 @@ func limitListener(l *convert.Listener, r *rate, exempt []netip.Prefix) bool {
 		to.Connections = r.connections
 		return true
 	case r.perSecond > 0 && to.Rate == 0:
-		to.Rate, to.Burst = r.perSecond, r.burst
+		to.Rate, to.Burst, to.Ban, to.RefusalStatus = r.perSecond, r.burst, r.ban, r.refusal
 		if r.key != registry.ClientKeyAddress {
 			to.Key, to.Name = r.key, r.name
 		}
 		return true
-	case to.Rate == r.perSecond && to.Burst == r.burst && r.perSecond > 0:
+	case to.Rate == r.perSecond && to.Burst == r.burst && to.Ban == r.ban && r.perSecond > 0:
 		return true // of another listener of this frontend
 	}
 	return false

@@ -3,6 +3,7 @@
 package haproxy
 
 import (
+	"net/netip"
 	"regexp"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -47,6 +48,10 @@ type converter struct {
 	userlists  map[string][]string
 
 	resumptions []resumption
+	bans        []*ban
+	raisers     map[*directive.Directive]*banRule       // by their lines
+	allows      map[*directive.Directive]*formula       // the conditions of http-request allow, unless they depend on variables
+	untracked   map[*directive.Directive][]netip.Prefix // the results of acceptedBefore
 
 	at        *directive.Directive                   // the rule of HTTP that is being read, or nil
 	valued    *valued                                // see withValues
@@ -83,6 +88,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) error {
 		forced: map[*directive.Directive]*section{}, writers: map[string][]*directive.Directive{}, elsewhere: map[string]bool{},
 		assigned: map[[2]*directive.Directive]assignment{}, changed: map[string]string{}, shared: map[string]bool{}, raised: map[string]bool{},
 		written: map[*directive.Directive][]string{}, hosted: map[*section]map[string]*section{},
+		raisers: map[*directive.Directive]*banRule{}, allows: map[*directive.Directive]*formula{}, untracked: map[*directive.Directive][]netip.Prefix{},
 	}
 	c.env, c.unknowns = environment{draft.System, map[string]string{}}, map[*directive.Directive]error{}
 	for _, file := range files {
@@ -107,6 +113,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) error {
 	}
 	c.findDispatches()
 	c.respell()
+	c.findBans()
 	c.findWebroots()
 	c.implyHTTP()
 	c.findLinks()
@@ -122,6 +129,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) error {
 		}
 	}
 	c.keepSessions()
+	c.settleBans()
 	c.settle()
 	c.account.Report(draft, c.heads, c.unsaid)
 	c.excuseUnreached()

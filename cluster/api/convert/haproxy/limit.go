@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
@@ -20,13 +21,17 @@ type rate struct {
 	perSecond   float64
 	burst       int
 	connections int
-	ipv6Prefix  int      // 0: as Pharos has it by default
-	among       *formula // Only these requests are counted, while the condition holds for others too; nil: it does not.
-	onlyIPv4    bool     // Other clients are not counted.
-	opened      bool     // The rate is one of connections.
-	byRequest   bool     // Only rules for requests track clients, so that conn_rate counts each request, and sess_rate nothing.
-	sessions    bool     // The rate is sess_rate.
-	statuses    []int    // the rate counts only requests that end with one of these; empty: all
+	ipv6Prefix  int                  // 0: as Pharos has it by default
+	among       *formula             // Only these requests are counted, while the condition holds for others too; nil: it does not.
+	onlyIPv4    bool                 // Other clients are not counted.
+	opened      bool                 // The rate is one of connections.
+	byRequest   bool                 // Only rules for requests track clients, so that conn_rate counts each request, and sess_rate nothing.
+	sessions    bool                 // The rate is sess_rate.
+	statuses    []int                // the rate counts only requests that end with one of these; empty: all
+	tracker     *directive.Directive // The sample has a value only behind this track-sc; nil: it always has one.
+
+	ban     time.Duration // These two come from the rule, and not from its condition.
+	refusal int           // 0: 429
 }
 
 // counters are what HAProxy counts of clients and Pharos can limit. The value says whether it is a
@@ -90,7 +95,9 @@ func (c *converter) exceeds(s *section, e sample, values []string) (*formula, er
 			number = one.args[0]
 		}
 		lines := slices.DeleteFunc(slices.Clone(s.lines()), func(d *directive.Directive) bool { return tracking(d) == nil || tracking(d)[0] != "track-sc"+number })
-		table, counted, err = c.tracked(s, lines, &limit)
+		if table, counted, err = c.tracked(s, lines, &limit); err == nil {
+			limit.tracker = slices.MinFunc(lines, func(a, b *directive.Directive) int { return phaseOf(a) - phaseOf(b) })
+		}
 	}
 	if err != nil || counted.op == never {
 		return counted, err
@@ -227,6 +234,9 @@ func (c *converter) tracked(s *section, lines []*directive.Directive, limit *rat
 	if rule == nil || !c.changedBefore(s, rule, counted.reads()) {
 		counted = c.asItCame(counted) // The rule that refuses clients can come behind one that changes the request.
 	}
+	if networks := c.acceptedBefore(s, lines[0]); len(networks) > 0 && len(lines) == 1 {
+		counted = join(and, counted, negate(newAtom(atom{on: client, nets: networks})))
+	}
 	if name := places(words, "table")["table"]; name != "" {
 		return c.table(name), counted, nil
 	}
@@ -256,8 +266,12 @@ func (c *converter) staysZero(all []call, with comparison) bool {
 // raises reports whether something may change the counters of a kind. If not, it says so of their tables.
 func (c *converter) raises(kind string) bool {
 	var tables []*directive.Directive
+	named := c.namedInRules()
 	for _, s := range c.sections {
 		for _, line := range s.own {
+			if line.Words[0] == "acl" && !named[line.Arg(1)] {
+				continue // HAProxy never evaluates it.
+			}
 			text := textOf(line)
 			if line.Words[0] == "stick-table" && strings.Contains(text, kind) {
 				tables = append(tables, line)
@@ -272,4 +286,21 @@ func (c *converter) raises(kind string) bool {
 		c.account.Say(line, convert.Converted, "nothing in the file changes "+kind+", so rules take it for 0: if you set it through HAProxy's socket to ban clients, write deny")
 	}
 	return false
+}
+
+// namedInRules has all words of the file that can be the name of an ACL in a condition.
+func (c *converter) namedInRules() map[string]bool {
+	named := map[string]bool{}
+	for _, s := range c.sections {
+		for _, line := range s.own {
+			for i, word := range line.Words {
+				if i != 1 || line.Words[0] != "acl" {
+					for _, name := range strings.FieldsFunc(word, func(r rune) bool { return strings.ContainsRune("!(),", r) }) {
+						named[name] = true
+					}
+				}
+			}
+		}
+	}
+	return named
 }

@@ -7,11 +7,12 @@ import (
 
 func TestWhatIsCounted(t *testing.T) {
 	const (
-		table  = "stick-table type ip size 1k store gpc0,gpt0,http_req_rate(10s)\n"
-		track  = "http-request track-sc0 src"
-		deny   = "\nhttp-request deny if { src_http_req_rate gt 30 }"
-		banned = "\nhttp-request deny if { sc0_get_gpc0 gt 0 }"
-		limit  = "\nhttp-request deny if { sc_http_req_rate(0) gt 30 }"
+		table   = "stick-table type ip size 1k store gpc0,gpt0,http_req_rate(10s)\n"
+		track   = "http-request track-sc0 src"
+		deny    = "\nhttp-request deny if { src_http_req_rate gt 30 }"
+		banned  = "\nhttp-request deny if { sc0_get_gpc0 gt 0 }"
+		exceeds = " if { sc_http_req_rate(0) gt 30 }"
+		limit   = "\nhttp-request deny" + exceeds
 
 		opened   = "stick-table type ip size 1k store conn_rate(3s),sess_rate(3s),conn_cur\n"
 		connects = "tcp-request connection track-sc0 src"
@@ -20,15 +21,30 @@ func TestWhatIsCounted(t *testing.T) {
 	checkWays(t, []way{
 		{name: "a counter that stays 0", rules: table + track + banned + "\ntcp-request connection reject if { src_get_gpt0 eq 1 }", goes: map[string]string{"h/": "rest"}},
 		{name: "an action raises it", rules: table + track + banned + "\nhttp-request sc-inc-gpc0(0) if { path /trap }", lost: "no condition on sc0_get_gpc0"},
-		{name: "a sample raises it", rules: table + track + banned + "\nacl flag src_inc_gpc0 gt 0", lost: "no condition on sc0_get_gpc0"},
+		{name: "a sample raises it", rules: table + track + banned + "\nacl flag src_inc_gpc0 gt 0\nhttp-request deny if { path /trap } flag", lost: "no condition on sc0_get_gpc0"},
+		{name: "no rule names that sample", rules: table + track + banned + "\nacl flag src_inc_gpc0 gt 0", goes: map[string]string{"h/": "rest"}},
+		{name: "the status of deny", rules: table + track + limit, has: "{rate: 3, burst: 30, refusal_status: 403}"},
+		{name: "the usual status", rules: table + track + "\nhttp-request deny deny_status 429" + exceeds, has: "{rate: 3, burst: 30}"},
+		{name: "an answer of its own", rules: table + track + "\nhttp-request return status 503 content-type text/plain string wait" + exceeds, has: "refusal_status: 503}", note: "not with the text"},
+		{name: "a status that asks for a password", rules: table + track + "\nhttp-request deny deny_status 401" + exceeds, has: "{rate: 3, burst: 30}", note: "answered by 429"},
+		{name: "networks are allowed before", rules: table + track + "\nhttp-request allow if { src 10.0.0.0/8 }" + limit, has: `refusal_status: 403, exempt: ["10.0.0.0/8"]}`},
+		{name: "networks are not tracked", rules: table + "tcp-request connection accept if { src 10.0.0.0/8 }\n" + connects + limit, has: `403, exempt: ["10.0.0.0/8"]}`},
+		{name: "such networks and others", rules: table + "tcp-request connection accept if { src 10.0.0.0/8 }\n" + connects + deny + " !{ src 11.0.0.0/8 }", has: `exempt: ["10.0.0.0/8", "11.0.0.0/8"]}`},
+		{name: "such networks at a route", rules: table + "tcp-request connection accept if { src 10.0.0.0/8 }\n" + connects + limit + " { path /a }", has: `sources: ["10.0.0.0/8"], pool: rest}`},
+		{name: "the limit comes before the tracking", rules: table + limit + "\n" + track, has: "keep\n    unreachable_status", note: "limits nobody"},
+		{name: "connections come before requests", rules: opened + track + reject, has: "keep\n    unreachable_status", note: "limits nobody"},
+		{name: "a monitor is answered before", rules: table + track + limit + "\nmonitor-uri /up", has: "burst: 30", note: "put monitors into exempt"},
+		{name: "networks are allowed later", rules: table + track + limit + "\nhttp-request allow if { src 10.0.0.0/8 }", has: "refusal_status: 403}"},
+		{name: "a path is allowed before", rules: table + track + "\nhttp-request allow if { path /up }" + limit, has: "path_exact: /up, pool: rest}\n      - {name: rest-2, pool: rest, limits: ["},
+		{name: "new connections of networks that are allowed", rules: opened + connects + "\nhttp-request allow if { src 10.0.0.0/8 }\nhttp-request deny if { sc0_conn_rate gt 9 }", has: "connection_burst: 9, exempt: ["},
 		{name: "a peer may raise it", rules: strings.Replace(table, "store", "peers all store", 1) + track + banned, lost: "no condition on sc0_get_gpc0"},
 		{name: "0 needs a client that is tracked", rules: table + "http-request deny if { sc0_get_gpc0 eq 0 }", lost: "no condition on sc0_get_gpc0"},
 		{name: "networks of IPv6", rules: table + track + ",ipmask(32,56)" + limit, has: "ipv6_prefix: 56"},
 		{name: "single addresses of IPv6", rules: strings.Replace(table, "ip", "ipv6", 1) + track + limit, has: "ipv6_prefix: 128"},
 		{name: "a table for IPv4 alone", rules: "bind :::80\n" + table + track + limit, has: `exempt: ["::/0"]`},
 		{name: "such a table for a route", rules: "bind [::]:80\n" + table + track + limit + " { path /a }", has: `sources: ["0.0.0.0/0"]`},
-		{name: "each request that is tracked counts as a connection", rules: opened + track + "\nhttp-request deny if { sc0_conn_rate gt 9 }", has: "{rate: 3, burst: 9}"},
-		{name: "such requests keep connections out", rules: opened + track + reject, lost: "write connection_rate"},
+		{name: "each request that is tracked counts as a connection", rules: opened + track + "\nhttp-request deny if { sc0_conn_rate gt 9 }", has: "{rate: 3, burst: 9, refusal_status: 403}"},
+		{name: "such requests keep connections out", rules: opened + track + strings.Replace(reject, "sc0_", "src_", 1), lost: "write connection_rate"},
 		{name: "such requests are no sessions", rules: opened + track + "\nhttp-request deny if { sc0_sess_rate gt 9 }", lost: "write connection_rate"},
 		{name: "new connections", rules: opened + connects + reject, has: "{connection_rate: 3, connection_burst: 9}"},
 		{name: "new and open connections", rules: opened + connects + reject + " || { src_conn_cur gt 4 }", has: "{connections: 4, connection_rate: 3, connection_burst: 9}"},

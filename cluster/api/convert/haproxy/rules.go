@@ -260,6 +260,9 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 	case name == "deny" || name == "tarpit" || name == "reject" || name == "silent-drop" || name == "return" || name == "auth":
 		return c.refuse(s, l, line, name, args, when)
 	case name == "allow":
+		if c.valued == nil {
+			c.allows[line] = when
+		}
 		return one(action{allow: true}), nil
 	case name == "set-path" || name == "set-pathq" || name == "replace-path" || name == "replace-pathq" || name == "set-uri" || name == "replace-uri":
 		w, matches, err := c.rewriting(s, line, name, args)

@@ -54,7 +54,7 @@ func (c *converter) expectProxy(s *section, l *convert.Listener) {
 	c.account.Say(line, convert.Lost, "a listener expects a PROXY header of some networks, before all other rules: write accept_proxy")
 }
 
-// rejections returns the rules by which a backend for HTTP closes the connections of some networks.
+// rejections returns the rules by which a backend for HTTP closes the connections of some networks, or limits clients.
 func (c *converter) rejections(s *section) (rules []*rule) {
 	left := &formula{op: always} // the clients that no rule has accepted
 	for _, line := range s.lines() {
@@ -63,6 +63,18 @@ func (c *converter) rejections(s *section) (rules []*rule) {
 			continue
 		}
 		_, when, err := c.condition(s, line.Args())
+		if err == nil && action == "reject" && mentions(when, over) {
+			rest, limits := when.with(over, yes)
+			limited, err := c.limit(s, nil, line, when, rest, limits, nil)
+			if err != nil {
+				c.account.Say(line, convert.Lost, err.Error())
+			}
+			for _, r := range limited {
+				r.when = join(and, left, r.when)
+			}
+			rules = append(rules, limited...)
+			continue
+		}
 		if err != nil || !onlyNetworks(when) {
 			break // Those that refuse clients from here on are reported by unsaid.
 		}
@@ -130,7 +142,7 @@ func (c *converter) admissions(s *section, l *convert.Listener, b bind, rules ma
 		if rest, limits := when.with(over, yes); len(limits) > 0 && !accepts {
 			if rest, exempt := exempting(rest, accepted[kind]); len(exempt) > maxExempt {
 				c.account.Say(line, convert.Lost, fmt.Sprintf("client_limit can exempt %d networks", maxExempt))
-			} else if routes, err := c.limit(l, line, when, rest, limits, exempt); err != nil {
+			} else if routes, err := c.limit(s, l, line, when, rest, limits, exempt); err != nil {
 				c.account.Say(line, convert.Lost, err.Error())
 			} else if len(routes) > 0 {
 				c.account.Say(line, convert.Lost, "a listener has one limit for all clients but those of some networks: write client_limit")

@@ -35,7 +35,7 @@ func TestNobodyGetsInWhomNginxRefuses(t *testing.T) {
 			name: "a password for files, and for the server that has what no file is for",
 			text: "limit_req_zone $binary_remote_addr zone=a:1m rate=5r/s; server { location / { return 404; }\n" +
 				"location /staff { auth_basic x; auth_basic_user_file a.htpasswd; limit_req zone=a; root /srv; try_files $uri @app; }\nlocation @app { proxy_pass http://192.0.2.8; } }",
-			want: []string{"files: {root: /srv, index: none}\n        limits:\n          - {rate: 5, burst: 1}", "auth: {basic: {realm: x"},
+			want: []string{"files: {root: /srv, index: none}\n        limits:\n          - {rate: 5, burst: 1, refusal_status: 503}", "auth: {basic: {realm: x"},
 		},
 		{
 			name: "a login that is missing has to be written before the document can be applied",

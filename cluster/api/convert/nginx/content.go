@@ -182,7 +182,7 @@ func (s *site) common(at *scope, p place, r *registry.Route, asks bool) {
 }
 
 // limitNote says how all limits differ from those of nginx, where the locations of a zone count together.
-const limitNote = "each route counts by itself, what is beyond it is answered by 429"
+const limitNote = "each route counts by itself"
 
 // limits converts limit_req and limit_conn.
 func (s *site) limits(at *scope, p place, r *registry.Route) {
@@ -215,7 +215,7 @@ func (s *site) limits(at *scope, p place, r *registry.Route) {
 		if delay && burst > 0 {
 			note += ", and nothing is delayed"
 		}
-		s.limit(p, d, zone, r, l, note)
+		s.limit(at, p, d, zone, r, l, note)
 	}
 	for _, d := range at.list("limit_conn") {
 		if s.dry(at, d) {
@@ -227,7 +227,7 @@ func (s *site) limits(at *scope, p place, r *registry.Route) {
 			s.Say(d, convert.Lost, "there is no limit_conn_zone of this name")
 			continue
 		}
-		s.limit(p, d, zone, r, registry.RouteLimit{Requests: n}, limitNote)
+		s.limit(at, p, d, zone, r, registry.RouteLimit{Requests: n}, limitNote)
 	}
 }
 
@@ -242,7 +242,7 @@ func (s *site) dry(at *scope, d *directive.Directive) bool {
 }
 
 // limit adds a limit with the key of its zone.
-func (s *site) limit(p place, d, zone *directive.Directive, r *registry.Route, l registry.RouteLimit, note string) {
+func (s *site) limit(at *scope, p place, d, zone *directive.Directive, r *registry.Route, l registry.RouteLimit, note string) {
 	key := strings.Trim(strings.TrimPrefix(zone.Arg(1), "$"), "{}")
 	value, mapped := p.vars.set[key]
 	if mapped {
@@ -271,7 +271,24 @@ func (s *site) limit(p place, d, zone *directive.Directive, r *registry.Route, l
 		return
 	}
 	s.Say(d, convert.Converted, note)
+	l.RefusalStatus = s.limitStatus(at.get(d.Name() + "_status"))
 	r.Limits = append(r.Limits, l)
+}
+
+// limitStatus returns the refusal_status for a limit_req_status or limit_conn_status, which may be nil.
+func (s *site) limitStatus(d *directive.Directive) int {
+	if d == nil {
+		return 503
+	}
+	status, err := number(d.Arg(1), 403, 599)
+	if err != nil || status == 444 { // With 444, nginx closes the connection.
+		s.Say(d, convert.Converted, "what is beyond a limit is answered by 429")
+		return 0
+	}
+	if s.Say(d, convert.Converted, ""); status == 429 {
+		return 0
+	}
+	return status
 }
 
 // rate reads a rate such as 10r/s or 5r/m, as requests a second.

@@ -89,7 +89,7 @@ server { location / { limit_req zone=a; proxy_pass http://192.0.2.9:80; } }`
 			t.Fatal(err)
 		}
 		document, err := draft.Document([]netip.Addr{netip.MustParseAddr("192.0.2.1")})
-		if err != nil || strings.Contains(string(document), "limits: [{rate") != limited {
+		if err != nil || strings.Contains(string(document), "{rate: 5") != limited {
 			t.Errorf("%s: %v\n%s", state, err, document)
 		}
 	}
@@ -238,4 +238,21 @@ func benchmarkRead(b *testing.B, text []byte) {
 		}
 	}
 	b.ReportMetric(float64(strings.Count(string(text), "\n")), "lines")
+}
+
+func TestALimitKeepsItsStatus(t *testing.T) {
+	for setting, want := range map[string]string{
+		"": ", refusal_status: 503}", "limit_conn_status 403;": ", refusal_status: 503}", "limit_req_status 403;": ", refusal_status: 403}",
+		"limit_req_status 429;": "}", "limit_req_status 444;": "}",
+	} {
+		text := "limit_req_zone $binary_remote_addr zone=a:1m rate=5r/s; " + setting + " server { location / { limit_req zone=a; proxy_pass http://192.0.2.9:80; } }"
+		draft := &convert.Draft{System: converttest.System{Folder: "testdata"}}
+		if err := Read(draft, convert.Source{Name: "f", Text: []byte(text)}); err != nil {
+			t.Fatal(err)
+		}
+		document, err := draft.Document([]netip.Addr{netip.MustParseAddr("192.0.2.1")})
+		if err != nil || !strings.Contains(string(document), "{rate: 5, burst: 1"+want) {
+			t.Errorf("with %q: %v\n%s", setting, err, document)
+		}
+	}
 }

@@ -31,7 +31,7 @@ listeners:
     timeouts: {idle: 20s, exchange: 20s}
     unreachable_status: 503
     routes:
-      - {name: shop, pool: shop, limits: [{rate: 2, burst: 20, status: ["400-499"]}]}
+      - {name: shop, pool: shop, limits: [{rate: 2, burst: 20, status: ["400-499"], refusal_status: 403}]}
 pools:
   - name: database
     balance: round_robin

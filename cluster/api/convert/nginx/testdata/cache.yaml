@@ -16,7 +16,7 @@ listeners:
         path_exact: /missing.html
         files: {root: /srv/errors, not_found: /missing.html}
         limits:
-          - {requests: 100}
+          - {requests: 100, refusal_status: 503}
         compress: {encodings: [gzip], types: ["*/*"], min_size: 1000}
       - name: status
         path_regex: "/status.*"
@@ -24,13 +24,19 @@ listeners:
         respond: {status: 404, body: "404 Not Found\n"}
       - {name: status-denied, path_regex: "/status.*", respond: {status: 403, body: "403 Forbidden\n"}}
       - {name: live-slash, path_exact: /live, redirect: {path: /live/, status: 301}}
-      - {name: live, path: /live/, pool: news, variables: true, limits: [{requests: 100}], rewrite: {host: "${host}"}}
+      - name: live
+        path: /live/
+        pool: news
+        variables: true
+        limits:
+          - {requests: 100, refusal_status: 503}
+        rewrite: {host: "${host}"}
       - name: text
         path_regex: "/text.*"
         pool: news
         variables: true
         limits:
-          - {requests: 100}
+          - {requests: 100, refusal_status: 503}
         rewrite:
           host: "${host}"
           response_body: {replace: [{from: "http://", to: "https://", ignore_case: true, once: true}]}
@@ -40,7 +46,7 @@ listeners:
         pool: news
         variables: true
         limits:
-          - {requests: 100}
+          - {requests: 100, refusal_status: 503}
         rewrite: {host: "${host}", response_headers: {remove: [X-Powered-By]}, success_headers: {add: {X-Cache: news}}}
         compress: {encodings: [gzip], types: ["*/*"], min_size: 1000}
         cache: {max_size: 1073741824, default_ttl: 10m}

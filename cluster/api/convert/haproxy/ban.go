@@ -1,0 +1,299 @@
+package haproxy
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+)
+
+// HAProxy bans a client in two steps: one rule raises a counter of the client in a stick table when it exceeds a rate,
+// and another one refuses all clients whose counter is above 0. In Pharos, the limit itself has a ban. So the first rule
+// is given the words of a plain limit, and the second one a condition that never holds.
+
+// mark is a counter of a stick table, such as gpc0.
+type mark struct {
+	table   *section
+	counter string
+}
+
+// ban has the rules for one mark.
+type ban struct {
+	mark
+	raisers, readers []*banRule
+}
+
+// banRule is a rule that raises a mark or reads it.
+type banRule struct {
+	section *section
+	line    *directive.Directive
+	acl     *directive.Directive // that has the mark; nil: the line has it itself
+	action  []string             // the words before if
+	limit   []string             // of a raiser: its condition without the mark
+	refuses bool                 // The action refuses the client. Otherwise it raises the mark.
+
+	ban    time.Duration // of a raiser; 0: no rule reads its mark
+	kept   bool          // A limit has got the ban.
+	narrow bool          // That limit is not for all requests of the section, or another one could not have the ban.
+}
+
+// longestBan is the limit of the key ban.
+const longestBan = 7 * 24 * time.Hour
+
+var (
+	markSample = regexp.MustCompile(`^(src|sc[0-9]?)_(get|inc)_(gpc[01]|gpt0)$`)
+	markAction = regexp.MustCompile(`^sc-(?:inc-(gpc[01])|set-(gpt0))\(([0-9])\)$`)
+)
+
+// findBans finds the rules that ban clients for exceeding a limit, and changes their words.
+func (c *converter) findBans() {
+	byMark := map[mark]*ban{}
+	for _, s := range c.sections {
+		for _, line := range s.own {
+			r, m := c.banRule(s, line)
+			if r == nil {
+				continue
+			}
+			b := byMark[m]
+			if b == nil {
+				b = &ban{mark: m}
+				byMark[m], c.bans = b, append(c.bans, b)
+			}
+			if r.limit != nil {
+				b.raisers = append(b.raisers, r)
+			} else {
+				b.readers = append(b.readers, r)
+			}
+		}
+	}
+	c.bans = slices.DeleteFunc(c.bans, func(b *ban) bool {
+		if len(b.readers) == 0 { // An action that only raises the mark has no effect then.
+			b.raisers = slices.DeleteFunc(b.raisers, func(r *banRule) bool { return !r.refuses })
+		}
+		return len(b.raisers) == 0
+	})
+	for _, b := range c.bans {
+		c.respellBan(b)
+	}
+}
+
+// banRule returns a line as a rule of a ban, or nil if it is none.
+func (c *converter) banRule(s *section, line *directive.Directive) (*banRule, mark) {
+	at, ofRequests := map[string]int{"http-request": 1, "tcp-request": 2}[line.Words[0]]
+	i := slices.Index(line.Words, "if")
+	if !ofRequests || s.kind == "defaults" || i <= at || i == len(line.Words)-1 {
+		return nil, mark{}
+	}
+	terms := line.Words[i+1:]
+	r := &banRule{section: s, line: line, action: line.Words[:i]}
+	if m := markAction.FindStringSubmatch(line.Words[at]); m != nil {
+		if r.limit = terms; !hasLimit(s, terms) || m[2] != "" && line.Arg(at+1) != "1" {
+			return nil, mark{}
+		}
+		return r.of(mark{c.tableByAddress(s, line, m[3]), m[1] + m[2]})
+	}
+	if r.refuses = slices.Contains([]string{"deny", "reject", "silent-drop", "tarpit", "return"}, line.Words[at]); !r.refuses {
+		return nil, mark{}
+	}
+	before, test, acl := lastTerm(s, terms)
+	m, verb := c.markOf(s, line, test)
+	if r.acl = acl; m.table == nil {
+		return nil, mark{}
+	}
+	switch compared := strings.Join(test[1:], " "); {
+	case verb == "get" && len(before) == 0 && (compared == "gt 0" || compared == "ge 1" || m.counter == "gpt0" && compared == "eq 1"):
+		return r, m
+	case verb == "inc" && slices.Contains([]string{"", "--", "gt 0", "ge 0", "ge 1"}, compared) && hasLimit(s, before) &&
+		!slices.ContainsFunc(before, func(word string) bool { return word == "||" || strings.EqualFold(word, "or") }) && before[len(before)-1] != "!":
+		r.limit = before
+		return r, m
+	}
+	return nil, mark{}
+}
+
+// of returns the rule with its mark, or nil if the mark has no table.
+func (r *banRule) of(m mark) (*banRule, mark) {
+	if m.table == nil {
+		return nil, m
+	}
+	return r, m
+}
+
+// lastTerm parts a condition before its last term. test has the words of that term, or of the one line of its ACL.
+func lastTerm(s *section, terms []string) (before, test []string, acl *directive.Directive) {
+	last := len(terms) - 1
+	if lines := s.acls[terms[last]]; len(lines) == 1 {
+		return terms[:last], lines[0].Words[min(2, len(lines[0].Words)):], lines[0]
+	}
+	for i := last - 1; i >= 0 && terms[last] == "}"; i-- {
+		if terms[i] == "{" {
+			return terms[:i], terms[i+1 : last], nil
+		}
+	}
+	return nil, nil, nil
+}
+
+// hasLimit reports whether a condition compares a counter that can become a limit.
+func hasLimit(s *section, terms []string) bool {
+	isCounter := func(word string) bool {
+		_, known := counters[counterOf(calls(word)[0].name)]
+		return known
+	}
+	return slices.ContainsFunc(terms, func(word string) bool {
+		return isCounter(word) || slices.ContainsFunc(s.acls[word], func(d *directive.Directive) bool { return isCounter(d.Arg(2)) })
+	})
+}
+
+// markOf returns the mark that a test reads or raises, and get or inc for which of the two it does. The mark has no table if there
+// is none, or if it does not belong to the client's address.
+func (c *converter) markOf(s *section, rule *directive.Directive, test []string) (m mark, verb string) {
+	if len(test) == 0 {
+		return m, ""
+	}
+	all := calls(test[0])
+	found := markSample.FindStringSubmatch(all[0].name)
+	if found == nil || len(all) > 1 {
+		return m, ""
+	}
+	args, number := all[0].args, strings.TrimPrefix(found[1], "sc")
+	if number == "" && len(args) > 0 {
+		number, args = args[0], args[1:]
+	}
+	if m.table = s; found[1] != "src" {
+		m.table = c.tableByAddress(s, rule, number)
+	}
+	if len(args) > 0 && m.table != nil {
+		m.table = c.table(args[0])
+	}
+	if m.counter = found[3]; m.table == nil || m.table.last("stick-table") == nil {
+		return mark{}, ""
+	}
+	return m, found[2]
+}
+
+// tableByAddress returns the table in which a section tracks the addresses of clients by the counter of a number before it applies
+// a rule, or nil.
+func (c *converter) tableByAddress(s *section, rule *directive.Directive, number string) *section {
+	for _, line := range s.lines() {
+		if words := tracking(line); words != nil && words[0] == "track-sc"+number {
+			if words[1] != "src" && !byNetwork.MatchString(words[1]) || precedes(s, rule, line) {
+				return nil
+			}
+			return c.table(cmp.Or(places(words, "table")["table"], s.name))
+		}
+	}
+	return nil
+}
+
+// respellBan makes plain limits of the raisers, and rules without an effect of the readers.
+func (c *converter) respellBan(b *ban) {
+	c.raised[b.counter[:3]] = true // The new words no longer say so to other rules.
+	long := longestBan
+	if expire, err := duration(places(b.table.last("stick-table").Words, "expire")["expire"]); err == nil && expire > 0 {
+		long = min(max(expire, time.Second), longestBan)
+	}
+	for _, r := range b.raisers {
+		action := r.action
+		switch {
+		case r.refuses:
+		case action[0] == "tcp-request":
+			action = []string{action[0], action[1], "reject"}
+		case b.readers[0].action[0] == "http-request":
+			action = b.readers[0].action
+		default:
+			action = []string{"http-request", "reject"}
+		}
+		if c.raisers[r.line] = r; len(b.readers) > 0 {
+			r.ban = long
+		}
+		r.line.Words = slices.Concat(action, []string{"if"}, r.limit)
+	}
+	for _, r := range b.readers {
+		r.line.Words = slices.Concat(r.action, []string{"if", "FALSE"})
+	}
+}
+
+// banOf returns how long a limit of a line bans clients, or 0. rest is the condition of the line without the limit.
+func (c *converter) banOf(line *directive.Directive, limit *rate, rest *formula) time.Duration {
+	r := c.raisers[line]
+	if r == nil || r.ban == 0 {
+		return 0
+	}
+	if limit.perSecond == 0 || limit.name != "" {
+		r.narrow = true
+		return 0
+	}
+	r.kept, r.narrow = true, r.narrow || !onlyNetworks(rest)
+	return r.ban
+}
+
+// settleBans says what became of the rules that refuse banned clients.
+func (c *converter) settleBans() {
+	if len(c.bans) == 0 {
+		return
+	}
+	others := c.otherRaisers()
+	for _, b := range c.bans {
+		for _, r := range slices.Concat(b.raisers, b.readers) {
+			if r.acl != nil {
+				c.account.Say(r.acl, convert.Converted, "")
+			}
+		}
+		for _, r := range b.readers {
+			switch other, short := others[b.counter], c.fallsShort(b, r.section); {
+			case other != nil:
+				c.account.Say(r.line, convert.Lost, fmt.Sprintf("a client is banned only for exceeding a rate, and not by line %d: write deny for such clients", other.At.Line))
+			case short != nil && !short.kept:
+				c.account.Say(r.line, convert.Lost, fmt.Sprintf("line %d bans nobody: only a rate of requests by address has a ban, or a rate of connections without HTTP", short.line.At.Line))
+			case short != nil:
+				c.account.Say(r.line, convert.Lost, fmt.Sprintf("the ban of line %d holds only where its limit does: write rate and ban into the listener's client_limit", short.line.At.Line))
+			default:
+				c.account.Say(r.line, convert.Converted, fmt.Sprintf("each listener or route bans clients by its own limit, for %s whether they go on asking or not; they are refused as by that limit", b.raisers[0].ban))
+			}
+		}
+	}
+}
+
+// fallsShort returns a raiser whose ban does not hold for all requests to a section, or nil. Those of other frontends do not
+// count if the section has a ban of its own: their limits count apart as well.
+func (c *converter) fallsShort(b *ban, s *section) *banRule {
+	own := slices.ContainsFunc(b.raisers, func(r *banRule) bool { return c.bansAt(s, r) })
+	for _, r := range b.raisers {
+		if elsewhere := r.section != s && r.section.kind != "backend"; !c.bansAt(s, r) && (!own || !elsewhere) {
+			return r
+		}
+	}
+	return nil
+}
+
+// bansAt reports whether the limit of a raiser bans clients from all requests to a section.
+func (c *converter) bansAt(s *section, raiser *banRule) bool {
+	if outcome, _ := c.account.Outcome(raiser.line); outcome != convert.Converted || !raiser.kept || raiser.narrow {
+		return false
+	}
+	only := s.last("default_backend")
+	return s == raiser.section || only != nil && s.last("use_backend") == nil && c.backend(only.Arg(1)) == raiser.section
+}
+
+// changesMark finds the actions that change a counter. Its group is the name of that.
+var changesMark = regexp.MustCompile(`^sc-(?:inc|set|add)-(gp[ct][01]?)`)
+
+// otherRaisers returns for the name of a counter a rule that changes it for another reason than a limit.
+func (c *converter) otherRaisers() map[string]*directive.Directive {
+	all := map[string]*directive.Directive{}
+	for _, s := range c.sections {
+		for _, line := range s.own {
+			for _, word := range line.Words[:min(3, len(line.Words))] {
+				if m := changesMark.FindStringSubmatch(word); m != nil {
+					all[m[1]] = line
+				}
+			}
+		}
+	}
+	return all
+}
