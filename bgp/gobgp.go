@@ -49,7 +49,11 @@ type hook struct {
 	stepped chan struct{}         // has room for one value; an FSM has changed since the last receive
 	order   atomic.Pointer[order] // executed at the end of the step that armed it
 	armed   bool                  // used only by the main goroutine
+	peers   atomic.Int64          // that were added, and whose goroutines have not ended yet
 }
+
+// peerEnded is what GoBGP logs on its main goroutine when the goroutines of a deleted peer have ended.
+const peerEnded = "freed fsm.h"
 
 // orderKey is the name of a policy whose deletion triggers an order. GoBGP logs
 // the deletion on its main goroutine during the step. The hook therefore knows
@@ -187,10 +191,14 @@ func (e *engine) give(o *order) {
 
 // stop ends the server and its goroutines.
 func (e *engine) stop() {
-	// StopBgp waits until GoBGP has released all peers, including those that
-	// detach has just removed. But it does so only if there is still a peer, so
-	// add one.
-	_ = e.addPeer(context.Background(), randomLoopback())             // fails only if start has failed
+	// StopBgp clears the router ID without a lock, and a peer reads it when it gets an OPEN.
+	// A half-written string could crash the process, so all peers have to end first.
+	_ = e.server.ListPeer(context.Background(), &api.ListPeerRequest{}, func(p *api.Peer) { // fails only if start has failed
+		e.detach(netip.MustParseAddr(p.GetConf().GetNeighborAddress()))
+	})
+	for e.hook.peers.Load() > 0 {
+		<-e.hook.stepped
+	}
 	_ = e.server.StopBgp(context.Background(), &api.StopBgpRequest{}) // cannot fail
 	e.give(&order{obeyed: make(chan struct{})})
 	<-e.served
@@ -295,7 +303,7 @@ func (e *engine) attach(ctx context.Context) (net.Conn, netip.Addr, error) {
 // addPeer makes a GoBGP peer that waits for an incoming connection.
 func (e *engine) addPeer(ctx context.Context, addr netip.Addr) error {
 	seconds := uint64(e.params.holdTime / time.Second)
-	return e.server.AddPeer(ctx, &api.AddPeerRequest{Peer: &api.Peer{
+	err := e.server.AddPeer(ctx, &api.AddPeerRequest{Peer: &api.Peer{
 		Conf:      &api.PeerConf{NeighborAddress: addr.String(), PeerAsn: e.params.asn, LocalAsn: e.params.localASN},
 		Transport: &api.Transport{PassiveMode: true},
 		Timers:    &api.Timers{Config: &api.TimersConfig{HoldTime: seconds, KeepaliveInterval: max(seconds/3, 1), ConnectRetry: 1}},
@@ -306,6 +314,10 @@ func (e *engine) addPeer(ctx context.Context, addr netip.Addr) error {
 		// Never use graceful restart, since the router would keep the routes of a
 		// dead node.
 	}})
+	if err == nil {
+		e.hook.peers.Add(1)
+	}
+	return err
 }
 
 // connect connects to GoBGP from addr. It first waits until the peer is ready,
@@ -378,6 +390,9 @@ func (l gobgpLogger) Debug(msg string, f gobgplog.Fields) {
 	if f["Key"] == orderKey {
 		l.hook.armed = true
 		return
+	}
+	if msg == peerEnded {
+		l.hook.peers.Add(-1)
 	}
 	l.write(slog.LevelDebug, msg, f)
 }
