@@ -59,6 +59,29 @@ func TestABanIsAnsweredAndExplained(t *testing.T) {
 	}
 }
 
+func TestRequestsWithoutTheKeyOfALimit(t *testing.T) {
+	for without, second := range map[string]int{"by_address": 429, "unlimited": 200} {
+		limit := "{key: header, name: X-Key, without_key: " + without + ", rate: 0.001, burst: 1}"
+		for _, limited := range []string{"pool: a, client_limit: " + limit, "routes: [{name: all, pool: a, limits: [" + limit + "]}]"} {
+			e := newExplained(t)
+			_, at, ok := e.apply(t, "  - {name: web, vip: web, port: 80, protocol: http, "+limited+"}\n")
+			if !ok {
+				t.Fatal("the configuration is refused")
+			}
+			plain := inquiryAt(t, at, "http://www.example.com/", "192.0.2.7")
+			keyed := plain
+			keyed.Head = []byte("GET / HTTP/1.1\r\nHost: www.example.com\r\nX-Key: a\r\n\r\n")
+			var got [4]int
+			for i, q := range []api.Inquiry{plain, plain, keyed, keyed} {
+				got[i] = e.send(t, at, q).StatusCode
+			}
+			if want := [4]int{200, second, 200, 429}; got != want {
+				t.Errorf("%s: two requests without the field and two with it get %v, want %v", limited, got, want)
+			}
+		}
+	}
+}
+
 func TestWhatDependsOnTheServersAnswerIsExplained(t *testing.T) {
 	e := newExplained(t)
 	_, at, ok := e.apply(t, `  - name: web

@@ -118,7 +118,7 @@ func clientLimits(c *registry.ClientLimit) *shed.ClientConfig {
 	}
 	return &shed.ClientConfig{
 		Key: shed.ClientKey(c.Key), Name: c.Name, Rate: c.Rate, Burst: c.Burst, Connections: c.Connections, PrefixV6: c.IPv6Prefix, Exempt: c.Exempt,
-		Ban: c.Ban, Refusal: c.RefusalStatus,
+		Ban: c.Ban, Refusal: c.RefusalStatus, OnlyNamed: c.WithoutKey == registry.WithoutKeyUnlimited,
 	}
 }
 

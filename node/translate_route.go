@@ -48,7 +48,7 @@ func proxyRoute(r registry.Route) proxy.Route {
 func routeLimit(l registry.RouteLimit) shed.ClientConfig {
 	c := shed.ClientConfig{
 		Key: shed.ClientKey(l.Key), Name: l.Name, Rate: l.Rate, Burst: l.Burst, Statuses: l.Status, Connections: l.Requests, PrefixV6: l.IPv6Prefix,
-		Ban: l.Ban, Refusal: l.RefusalStatus,
+		Ban: l.Ban, Refusal: l.RefusalStatus, OnlyNamed: l.WithoutKey == registry.WithoutKeyUnlimited,
 		Table: 20_000, // 1 MB, since there may be many routes
 	}
 	if l.Key == registry.RouteKeyToken {

@@ -148,7 +148,7 @@ func (g *generator) mendLimit(l *ClientLimit) {
 	if l.Key == ClientKeyHeader || l.Key == ClientKeyCookie {
 		l.Name, l.Rate = cmpOr(l.Name, "X-User"), max(l.Rate, 0.5)
 	} else {
-		l.Name = ""
+		l.Name, l.WithoutKey = "", ""
 	}
 	if float64(l.Burst) > l.Rate*86400 {
 		l.Burst = 1

@@ -53,6 +53,8 @@ func (g *generator) mendRoute(r *Route, i int) {
 		l.Name, l.Requests = "", max(l.Requests, 1)
 		if l.Key == RouteKeyHeader || l.Key == RouteKeyCookie {
 			l.Name = "X-User"
+		} else if l.Key != RouteKeyToken {
+			l.WithoutKey = ""
 		}
 		if l.Rate == 0 || float64(l.Burst) > l.Rate*86400 {
 			l.Burst = 0

@@ -307,10 +307,12 @@ type Limits struct {
 // at one moment, it lacks afterwards. A node that cannot reach half of the others
 // or more uses its share of the limit.
 type ClientLimit struct {
-	Key   ClientKey `json:"key" default:"address" words:"address header cookie"`
-	Name  string    `json:"name" format:"token"`                 // of the header field or cookie
-	Rate  float64   `json:"rate" range:"0.001..1000000" off:"0"` // requests a second, of tcp, tls and udp: connections; 0: off
-	Burst int       `json:"burst" range:"1..10000000"`           // at one time; default: rate, rounded up
+	Key  ClientKey `json:"key" default:"address" words:"address header cookie"`
+	Name string    `json:"name" format:"token"` // of the header field or cookie
+	// WithoutKey says what happens to a request that lacks the header field or the cookie, or has an empty one. Default: by_address.
+	WithoutKey WithoutKey `json:"without_key" words:"by_address unlimited"`
+	Rate       float64    `json:"rate" range:"0.001..1000000" off:"0"` // requests a second, of tcp, tls and udp: connections; 0: off
+	Burst      int        `json:"burst" range:"1..10000000"`           // at one time; default: rate, rounded up
 	// Ban is how long all nodes refuse a client once it has exceeded the rate, however rarely it asks meanwhile. Without it, a client
 	// is served again as soon as the rate allows. Bans are kept in memory, which has room for 25,000 of them; further clients are only
 	// limited. All bans end when this key is removed.
@@ -333,12 +335,20 @@ type ClientLimit struct {
 // ClientKey says who counts as one client.
 type ClientKey string
 
-// The keys. A client that does not send the header field or the cookie is counted by its
-// address.
+// The keys.
 const (
 	ClientKeyAddress ClientKey = "address"
 	ClientKeyHeader  ClientKey = "header"
 	ClientKeyCookie  ClientKey = "cookie"
+)
+
+// WithoutKey says how a limit counts requests that lack its key.
+type WithoutKey string
+
+// The values of WithoutKey.
+const (
+	WithoutKeyByAddress WithoutKey = "by_address"
+	WithoutKeyUnlimited WithoutKey = "unlimited" // as in HAProxy and nginx
 )
 
 // ListenerTimeouts bound how long a client is waited for.

@@ -9,11 +9,12 @@ import (
 // rate, its requests in flight, or both. Further requests are refused. All routes together may have 1000 limits, each of
 // which takes about 1 MB of memory.
 type RouteLimit struct {
-	// Key says who counts as one client. One that does not send the header field, the cookie
-	// or the token is counted by its address.
+	// Key says who counts as one client.
 	Key  RouteKey `json:"key" default:"address" words:"address header cookie token"`
-	Name string   `json:"name" format:"token"`                 // of the header field or cookie
-	Rate float64  `json:"rate" range:"0.001..1000000" off:"0"` // requests a second; 0: off
+	Name string   `json:"name" format:"token"` // of the header field or cookie
+	// WithoutKey says what happens to a request that lacks the header field, the cookie or the token, or has an empty one. Default: by_address.
+	WithoutKey WithoutKey `json:"without_key" words:"by_address unlimited"`
+	Rate       float64    `json:"rate" range:"0.001..1000000" off:"0"` // requests a second; 0: off
 	// Burst is how many may come at one time. Default: rate, rounded up.
 	Burst int `json:"burst" range:"1..10000000"`
 	// Status makes the rate count only requests that end with one of these statuses, such as failed logins: [401, 403],
@@ -62,6 +63,9 @@ func (c *checker) routeLimit(p string, l RouteLimit) {
 		c.add(p+".name", "is required with key %s", l.Key)
 	case !byName && c.sure(p+".key"):
 		c.useless(p, l, "key header or cookie only", "name")
+	}
+	if (l.Key == "" || l.Key == RouteKeyAddress) && c.sure(p+".key") {
+		c.useless(p, l, "key header, cookie or token only", "without_key")
 	}
 	if l.Rate == 0 && c.sure(p+".rate") {
 		c.useless(p, l, "rate only", "status")

@@ -78,7 +78,7 @@ func (c *checker) clientLimit(p string, protocol Protocol, l ClientLimit) {
 	case byName && l.Rate == 0 && c.sure(p+".rate"):
 		c.add(p+".key", "is of use with rate only: connections are counted by address")
 	case !byName && c.sure(p+".key"):
-		c.useless(p, l, "key header or cookie only", "name")
+		c.useless(p, l, "key header or cookie only", "name", "without_key")
 	}
 	if l.Rate == 0 && c.sure(p+".rate") {
 		c.useless(p, l, "rate only", "refusal_status") // Connections beyond the other limits are closed without an answer.

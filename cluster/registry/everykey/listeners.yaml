@@ -41,7 +41,7 @@ listeners:
     deny: [192.0.2.7/32]
     allow_files: [/etc/pharos/office.txt]
     deny_files: [/etc/pharos/blocked.txt]
-    client_limit: {key: header, name: X-User, rate: 100, burst: 200, ban: 1m, refusal_status: 403, connections: 50, connection_rate: 10, connection_burst: 30, ipv6_prefix: 56, exempt: [10.9.0.0/16]}
+    client_limit: {key: header, name: X-User, without_key: unlimited, rate: 100, burst: 200, ban: 1m, refusal_status: 403, connections: 50, connection_rate: 10, connection_burst: 30, ipv6_prefix: 56, exempt: [10.9.0.0/16]}
     timeouts: {header: 5s, idle: 30s, exchange: 2m, tunnel: 30m}
     access_log: false
     error_pages:

@@ -39,7 +39,7 @@
         path: /shop
         pool: app
         limits:
-          - {key: token, rate: 10, burst: 20, status: [401, 403], ban: 10m, refusal_status: 503}
+          - {key: token, without_key: unlimited, rate: 10, burst: 20, status: [401, 403], ban: 10m, refusal_status: 503}
           - {key: header, name: X-User, requests: 5, ipv6_prefix: 56}
         rewrite: {path: /, reverse: true, title_case: true}
         log_fields: {user: "${header.X-User}", tls: "${tls.version}"}

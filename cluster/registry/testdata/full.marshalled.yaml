@@ -215,6 +215,7 @@ listeners:
     client_limit:
       key: header
       name: X-User
+      without_key: unlimited
       rate: 100
       burst: 200
       ban: 1m
@@ -439,7 +440,7 @@ listeners:
         pool: app
         log_fields: {tls: "${tls.version}", user: "${header.X-User}"}
         limits:
-          - {key: token, rate: 10, burst: 20, status: [401, 403], ban: 10m, refusal_status: 503}
+          - {key: token, without_key: unlimited, rate: 10, burst: 20, status: [401, 403], ban: 10m, refusal_status: 503}
           - {key: header, name: X-User, requests: 5, ipv6_prefix: 56}
         error_pages:
           - {status: [500], content_type: text/html, body: "<h1>Sorry</h1>"}

@@ -27,7 +27,7 @@ func (l *ClientLimiter) isExempt(address netip.Addr) bool {
 
 // Key returns the key of the client that sent r. It is derived from the
 // configured field or cookie, or from the client's address if there is none or
-// it is empty.
+// it is empty; but see ClientConfig.OnlyNamed.
 func (l *ClientLimiter) Key(r policy.Request) uint64 {
 	var value []byte
 	switch l.config.Key {
@@ -35,6 +35,9 @@ func (l *ClientLimiter) Key(r policy.Request) uint64 {
 		value, _ = r.Header(l.name)
 	case ByCookie:
 		value, _ = r.Cookie(l.name)
+	}
+	if len(value) == 0 && l.config.OnlyNamed {
+		return exemptKey
 	}
 	if len(value) == 0 || l.exempt.Load() != nil && l.isExempt(r.Client()) {
 		return l.AddressKey(r.Client())

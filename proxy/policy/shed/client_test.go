@@ -172,6 +172,7 @@ func TestRetuneSaysWhenALimiterCannotChange(t *testing.T) {
 		{"rate", ClientConfig{Rate: 2, Burst: 9, Connections: 3, PrefixV6: 64}, true},
 		{"the usual size of the table", ClientConfig{PrefixV6: 64, Table: 100_000}, true},
 		{"key", ClientConfig{Key: ByHeader, Name: "x", PrefixV6: 64}, false},
+		{"requests without the key", ClientConfig{OnlyNamed: true, PrefixV6: 64}, false},
 		{"prefix", ClientConfig{PrefixV6: 48}, false},
 		{"table", ClientConfig{PrefixV6: 64, Table: 10}, false},
 	} {

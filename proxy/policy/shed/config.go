@@ -35,6 +35,8 @@ type Adaptive struct {
 type ClientConfig struct {
 	Key  ClientKey // how clients are distinguished
 	Name string    // name of the field or cookie, for ByHeader and ByCookie
+	// OnlyNamed says that requests without that field or cookie have no limit. Otherwise they are counted by their address.
+	OnlyNamed bool
 
 	Rate  float64 // requests (connections on tcp, tls and udp) a second; 0: off
 	Burst int     // requests that may come at once, at least 1 with Rate
@@ -66,6 +68,6 @@ type ClientKey string
 // The keys.
 const (
 	ByAddress ClientKey = "address"
-	ByHeader  ClientKey = "header" // by the client's address if the field is missing
-	ByCookie  ClientKey = "cookie" // by the client's address if the cookie is missing
+	ByHeader  ClientKey = "header"
+	ByCookie  ClientKey = "cookie"
 )

@@ -83,7 +83,7 @@ func (c *converter) limit(s *section, l *convert.Listener, line *directive.Direc
 	}
 	limit := registry.RouteLimit{Rate: r.perSecond, Burst: r.burst, Status: r.statuses, Requests: r.connections, IPv6Prefix: r.ipv6Prefix, Ban: r.ban, RefusalStatus: r.refusal}
 	if r.key != registry.ClientKeyAddress {
-		limit.Key, limit.Name = registry.RouteKey(r.key), r.name
+		limit.Key, limit.Name, limit.WithoutKey = registry.RouteKey(r.key), r.name, r.withoutKey
 	}
 	return []*rule{{line: line, when: rest, does: action{change: func(c *changes) error {
 		if len(c.limits) == 8 {
@@ -149,10 +149,10 @@ func limitListener(l *convert.Listener, r *rate, exempt []netip.Prefix) bool {
 	case r.perSecond > 0 && to.Rate == 0:
 		to.Rate, to.Burst, to.Ban, to.RefusalStatus = r.perSecond, r.burst, r.ban, r.refusal
 		if r.key != registry.ClientKeyAddress {
-			to.Key, to.Name = r.key, r.name
+			to.Key, to.Name, to.WithoutKey = r.key, r.name, r.withoutKey
 		}
 		return true
-	case to.Rate == r.perSecond && to.Burst == r.burst && to.Ban == r.ban && r.perSecond > 0:
+	case to.Rate == r.perSecond && to.Burst == r.burst && to.Ban == r.ban && to.Name == r.name && r.perSecond > 0:
 		return true // of another listener of this frontend
 	}
 	return false

@@ -18,6 +18,7 @@ import (
 type rate struct {
 	key         registry.ClientKey
 	name        string
+	withoutKey  registry.WithoutKey
 	perSecond   float64
 	burst       int
 	connections int
@@ -212,6 +213,9 @@ func (c *converter) tracked(s *section, lines []*directive.Directive, limit *rat
 		limit.key, limit.name = registry.ClientKeyHeader, e.name
 	case e.on == cookie:
 		limit.key, limit.name = registry.ClientKeyCookie, e.name
+	}
+	if limit.name != "" && len(lines) == 1 { // A second track-sc gets the requests that the first one could not track.
+		limit.withoutKey = registry.WithoutKeyUnlimited
 	}
 	switch key := map[registry.ClientKey]string{registry.ClientKeyHeader: strings.ToLower(limit.name), registry.ClientKeyCookie: "cookie"}[limit.key]; {
 	case rule == nil:

@@ -38,6 +38,12 @@ func TestNobodyGetsInWhomNginxRefuses(t *testing.T) {
 			want: []string{"files: {root: /srv, index: none}\n        limits:\n          - {rate: 5, burst: 1, refusal_status: 503}", "auth: {basic: {realm: x"},
 		},
 		{
+			name: "the first limit of each kind counts",
+			text: "limit_req_zone $binary_remote_addr zone=a:1m rate=5r/s; limit_conn_zone $cookie_s zone=c:1m; limit_req_status 429; limit_conn_status 429;\n" +
+				"server { location / { limit_req zone=a; try_files /dev/null @app; } location @app { limit_req zone=a burst=70; limit_conn c 9; proxy_pass http://192.0.2.8; } }",
+			want: []string{"- {rate: 5, burst: 1}\n          - {key: cookie, name: s, without_key: unlimited, requests: 9}\n"}, never: "burst: 71",
+		},
+		{
 			name: "a login that is missing has to be written before the document can be applied",
 			text: "server { location /a { auth_request /missing; proxy_pass http://192.0.2.9; } location /b { auth_jwt x; proxy_pass http://192.0.2.9; } }",
 			want: []string{"auth: {forward: {", "auth: {jwt: {"},

@@ -132,10 +132,20 @@ func (s *site) admitted(at *scope, p place, asks bool) place {
 		s.auth(at, &own)
 	}
 	p.before.Auth = cmp.Or(p.before.Auth, own.Auth)
-	if p.before.Limits == nil {
-		p.before.Limits = own.Limits
-	}
+	p.before.Limits = firstLimits(p.before.Limits, own.Limits)
 	return p
+}
+
+// firstLimits returns the limits for a request that passes two locations. nginx applies the limit_req of the first one that
+// has any, and likewise limit_conn.
+func firstLimits(first, second []registry.RouteLimit) []registry.RouteLimit {
+	all := slices.Clip(first)
+	for _, l := range second {
+		if len(all) < 8 && !slices.ContainsFunc(first, func(o registry.RouteLimit) bool { return (o.Rate > 0) == (l.Rate > 0) }) {
+			all = append(all, l)
+		}
+	}
+	return all
 }
 
 // serve makes the route of a location's content.
@@ -264,6 +274,9 @@ func (s *site) limit(at *scope, p place, d, zone *directive.Directive, r *regist
 	default:
 		s.Say(d, convert.Lost, "clients are counted by their address, a header field or a cookie, and not by "+zone.Arg(1))
 		return
+	}
+	if l.Name != "" {
+		l.WithoutKey = registry.WithoutKeyUnlimited
 	}
 	s.Say(zone, convert.Converted, "")
 	if l.Rate == 0 && l.Requests == 0 || len(r.Limits) == 8 {

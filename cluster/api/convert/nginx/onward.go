@@ -22,6 +22,11 @@ func (s *site) goOn(from, to *scope, p place, d *directive.Directive) {
 	if second != "" && second != first && (first != "" || p.files != nil) || deniesOthers(from, to) && p.files != nil {
 		s.Say(d, convert.Lost, "a route has one login and one list of clients for its files and its servers: write the same into both locations")
 	}
+	for _, name := range []string{"limit_req", "limit_conn"} {
+		if limit := to.get(name); limit != nil && p.files != nil && from.get(name) == nil && to.value(name+"_dry_run") != "on" {
+			s.Say(limit, convert.Lost, "the files that nginx finds before it gets here count for this limit as well: write a route without it for their paths")
+		}
+	}
 	p.inside, p.broken = true, false
 	s.byMethods(to, p)
 }

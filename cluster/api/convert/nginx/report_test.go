@@ -30,6 +30,7 @@ func TestWhatDiffersIsReported(t *testing.T) {
 		{"one of two paths without a query", "if ($request_uri ~ ^/a|^/b$) { return 302 /shop; }", "only without a query"},
 		{"a name for TLS from the request", "location / { proxy_ssl_server_name on; proxy_ssl_name $host; proxy_pass https://app; }", "asks its servers for one name"},
 		{"a hash of two cookies", "location / { proxy_pass http://a; } } upstream a { hash $cookie_a$cookie_b; server b; } server { listen 81;", "can be hashed"},
+		{"a limit for what has no file", "root /srv; location / { try_files $uri @a; } location @a { limit_req zone=a;" + pass + "} } limit_req_zone $remote_addr zone=a:1m rate=1r/s; server { listen 81;", "count for this limit as well"},
 		{"a limit by two things", "location / { limit_req zone=a;" + pass + "} } limit_req_zone $http_a$uri zone=a:1m rate=1r/s; server { listen 81;", "counted by one thing"},
 		{"redirects to a site that the request names", "location / { proxy_redirect http://192.0.2.9/ https://$http_x/;" + pass + "}", "without variables"},
 		{"a prefix for redirects, and not for cookies", "location /a/ { proxy_redirect http://$host/ /a/; proxy_pass http://b/; }", "paths of cookies as well"},

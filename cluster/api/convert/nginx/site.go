@@ -154,9 +154,7 @@ func (s *site) add(p place, r registry.Route) {
 	finish(&r)
 	encodePaths(&r)
 	r.Auth = cmp.Or(r.Auth, p.before.Auth)
-	if r.Limits == nil {
-		r.Limits = p.before.Limits
-	}
+	r.Limits = firstLimits(p.before.Limits, r.Limits)
 	if s.secure && (s.server.certificate || p.certificate) {
 		if r.Auth == nil {
 			r.Auth = &registry.Auth{Certificate: &registry.CertificateAuth{}}
