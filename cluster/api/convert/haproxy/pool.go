@@ -79,7 +79,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 				o.weight, o.backup = nil, false
 			}
 			if s.forced {
-				o.check, o.disabled, o.observe = false, false, false
+				o.check, o.disabled, o.observe = false, false, ""
 			}
 			w := o.speech(s, http)
 			if address, _ := c.serverAddress(line.Arg(2), port); lost == "" && spoken.contradicts(p, address, w) {
@@ -249,13 +249,14 @@ func differs(a, b settings) string {
 // reconcile tells of the servers that have other timings than their pool gets. What only some servers ask for, all get.
 func (c *converter) reconcile(common *settings, all map[*directive.Directive]settings) {
 	for _, o := range all {
-		common.close, common.observe = common.close || o.close, common.observe || o.observe
+		common.close, common.observe = common.close || o.close, max(common.observe, o.observe) // layer7 includes layer4
 	}
 	for line, o := range all {
 		var words []string
 		for word, same := range map[string]bool{
 			"inter": o.interval == common.interval, "fastinter": o.fast == common.fast, "downinter": o.slow == common.slow, "fall": o.fall == common.fall,
 			"rise": o.rise == common.rise, "slowstart": o.start == common.start, "on-marked-down": o.close == common.close, "observe": o.observe == common.observe,
+			"error-limit": o.errors == common.errors,
 		} {
 			if !same && o.check {
 				words = append(words, word)
@@ -273,8 +274,12 @@ func (c *converter) common(s *section, p *convert.Pool, o settings, http bool) {
 		start := max(o.start, time.Second)
 		p.SlowStart = &start
 	}
-	if o.observe {
-		p.Outlier = &registry.Outlier{}
+	if o.observe != "" {
+		errors := cmp.Or(o.errors, 10) // HAProxy's default
+		p.Outlier = &registry.Outlier{ConsecutiveErrors: errors, Consecutive5xx: errors}
+		if o.observe == "layer4" {
+			p.Outlier.Consecutive5xx = -1
+		}
 	}
 	if d, line := c.timeout(s, "connect", "contimeout"); line != nil {
 		p.Timeouts.Connect = within(d, time.Millisecond, 10*time.Minute)
@@ -286,9 +291,7 @@ func (c *converter) common(s *section, p *convert.Pool, o settings, http bool) {
 		p.Timeouts.Response = within(d, time.Millisecond, 24*time.Hour)
 	}
 	if limitsServers(p) {
-		if p.Queue = o.queue; p.Queue == 0 {
-			p.Queue = 10000 // HAProxy has no limit by default
-		}
+		p.Queue = 10000 // The queue of a backend has no limit: maxqueue only sends requests from one server to another.
 		d, line := c.timeout(s, "queue", "")
 		if line == nil {
 			d, line = c.timeout(s, "connect", "contimeout")
@@ -299,6 +302,7 @@ func (c *converter) common(s *section, p *convert.Pool, o settings, http bool) {
 	}
 	if retries := s.last("retries"); retries != nil && retries.Arg(1) == "0" {
 		p.Retry.Budget = -1
+		c.account.Say(retries, convert.Converted, "")
 	}
 }
 

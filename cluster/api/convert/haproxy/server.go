@@ -18,12 +18,12 @@ import (
 
 // settings are those of a server line, after those of default-server.
 type settings struct {
-	check, backup, disabled, secure, checkTLS, insecure, close, observe bool
+	check, backup, disabled, secure, checkTLS, insecure, close          bool
 	interval, fast, slow, start                                         time.Duration
-	fall, rise, port, most, queue                                       int
+	fall, rise, port, most, errors                                      int
 	weight                                                              *int
 	address, cookie, name, checkName, ca, certificate, proxy, resolvers string
-	redir, alpn                                                         string
+	redir, alpn, observe                                                string
 	family                                                              registry.Family
 	checkClear, checkProxy                                              bool
 	http2                                                               bool
@@ -112,8 +112,8 @@ func (o *settings) read(words []string) (lost string) {
 			number(&o.port, 1, 65535)
 		case "maxconn":
 			number(&o.most, 0, 10000000)
-		case "maxqueue":
-			number(&o.queue, 0, 1000000)
+		case "error-limit":
+			number(&o.errors, 1, 10000)
 		case "weight":
 			n := 1
 			number(&n, 0, 256)
@@ -169,13 +169,25 @@ func (o *settings) read(words []string) (lost string) {
 		case "on-marked-down":
 			o.close = value == "shutdown-sessions"
 		case "observe":
-			o.observe = value == "layer4" || value == "layer7"
+			if o.observe = value; value != "layer4" && value != "layer7" {
+				o.observe = ""
+			}
+		case "force-sslv3", "force-tlsv10", "force-tlsv11", "ssl-max-ver":
+			if value != "TLSv1.2" && value != "TLSv1.3" {
+				note("servers have to speak TLS 1.2 or 1.3")
+			}
+		case "proxy-v2-options":
+			note("the PROXY header has the addresses and the ports, and none of these options")
 		case "source":
 			if !isAnySource(value) {
 				note("source has no counterpart")
 			}
 		case "track", "socks4", "agent-check", "ws", "on-marked-up", "usesrc", "interface", "namespace", "check-proto", "check-alpn", "crl-file", "resolve-net":
 			note("%s has no counterpart", word)
+		default:
+			if strings.HasPrefix(word, "set-proxy-v2-tlv-fmt") {
+				note("the PROXY header has the addresses and the ports, and no fields of your own")
+			}
 		}
 	}
 	return lost

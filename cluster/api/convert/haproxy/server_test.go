@@ -9,6 +9,13 @@ func TestServersAndBindsMeanWhatTheyMeanToHAProxy(t *testing.T) {
 	checkWays(t, []way{
 		{name: "no cookie leads to a disabled server", rules: sticky + "\nserver t 192.0.2.9:80 cookie two disabled", has: "name: two-disabled"},
 		{name: "clients stay with a server that is down", rules: sticky + " check\noption persist", lost: "get another one"},
+		{name: "maxqueue refuses nobody", rules: own + "server s 192.0.2.8:80 maxconn 1 maxqueue 1", has: "queue: 10000"},
+		{name: "connections are observed", rules: own + "server s 192.0.2.8:80 check observe layer4", has: "outlier: {consecutive_5xx: -1, consecutive_errors: 10}"},
+		{name: "responses are observed", rules: own + "server s 192.0.2.8:80 check observe layer7 error-limit 50", has: "outlier: {consecutive_5xx: 50, consecutive_errors: 50}"},
+		{name: "a server with old TLS", rules: own + secure + " ssl-max-ver TLSv1.0", lost: "TLS 1.2 or 1.3"},
+		{name: "a server without TLS 1.3", rules: own + secure + " ssl-max-ver TLSv1.2"},
+		{name: "options of the PROXY header", rules: own + secure + " send-proxy-v2 proxy-v2-options authority", lost: "none of these options"},
+		{name: "own fields of the PROXY header", rules: own + secure + " send-proxy-v2 set-proxy-v2-tlv-fmt(0xE1) %[src]", lost: "no fields of your own"},
 		{name: "no server can be down", rules: sticky + "\noption persist"},
 		{name: "one server of two redirects", rules: own + "server s 192.0.2.8:80\nserver t 192.0.2.9:80 redir http://a.example", lost: "or for none"},
 		{name: "spares redirect", rules: "use_backend far if { nbsrv(rest) eq 0 }\nbackend far\nserver t 192.0.2.9:80 redir http://a.example", lost: "by needs"},

@@ -71,7 +71,7 @@ pools:
       down_interval: 5s
     slow_start: 1m
     fail_open: false
-    queue: 256
+    queue: 10000
     queue_timeout: 1m
     timeouts: {connect: 10s}
     servers:
@@ -81,7 +81,7 @@ pools:
   - name: ports
     balance: round_robin
     slow_start: 1m
-    queue: 256
+    queue: 10000
     queue_timeout: 1m
     timeouts: {connect: 10s}
     servers:
@@ -89,7 +89,7 @@ pools:
   - name: ports-2
     balance: round_robin
     slow_start: 1m
-    queue: 256
+    queue: 10000
     queue_timeout: 1m
     timeouts: {connect: 10s}
     servers:
@@ -97,7 +97,7 @@ pools:
   - name: ports-3
     balance: round_robin
     slow_start: 1m
-    queue: 256
+    queue: 10000
     queue_timeout: 1m
     timeouts: {connect: 10s}
     servers:
