@@ -253,7 +253,7 @@ func (c *converter) settleBans() {
 			case short != nil:
 				c.account.Say(r.line, convert.Lost, fmt.Sprintf("the ban of line %d holds only where its limit does: write rate and ban into the listener's client_limit", short.line.At.Line))
 			default:
-				c.account.Say(r.line, convert.Converted, fmt.Sprintf("each listener or route bans clients by its own limit, for %s whether they go on asking or not; they are refused as by that limit", b.raisers[0].ban))
+				c.account.Say(r.line, convert.Converted, "the limit has the ban, and refuses these clients with its own status; further requests do not extend a ban, and each listener or route has its own bans")
 			}
 		}
 	}

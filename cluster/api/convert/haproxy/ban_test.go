@@ -16,7 +16,7 @@ func TestBans(t *testing.T) {
 		behind  = "backend c\nserver s 192.0.2.4:80\ntcp-request content reject if { src_http_req_rate(web) gt 30 } { src_inc_gpc0(web) }\n"
 	)
 	checkWays(t, []way{
-		{name: "a sample raises the counter", rules: start + refuses + raises, has: banned, note: "for 10m", goes: map[string]string{"h/": "rest"}},
+		{name: "a sample raises the counter", rules: start + refuses + raises, has: banned, note: "the limit has the ban", goes: map[string]string{"h/": "rest"}},
 		{name: "an action raises it", rules: start + "http-request sc-inc-gpc0(0) if fast\nhttp-request deny deny_status 503 if { sc_get_gpc0(0) ge 1 }", has: "ban: 10m, refusal_status: 503}"},
 		{name: "an action sets a tag", rules: start + "http-request sc-set-gpt0(0) 1 if fast\ntcp-request connection reject if { sc0_get_gpt0 eq 1 }", has: "{rate: 3, burst: 30, ban: 10m}"},
 		{name: "entries do not expire", rules: strings.Replace(start, "expire 10m ", "", 1) + refuses + raises, has: "ban: 168h"},

@@ -32,6 +32,16 @@ listeners:
     unreachable_status: 503
     routes:
       - {name: shop, pool: shop, limits: [{rate: 2, burst: 20, status: ["400-499"], refusal_status: 403}]}
+  # Whoever floods the API stays out for half an hour.
+  - name: api
+    vip: vip-1
+    port: 8081
+    protocol: http
+    pool: api
+    underscores: keep
+    client_limit: {rate: 10, burst: 100, ban: 30m, refusal_status: 403, exempt: ["10.0.0.0/8"]}
+    timeouts: {idle: 20s, exchange: 20s}
+    unreachable_status: 503
 pools:
   - name: database
     balance: round_robin
@@ -48,3 +58,8 @@ pools:
     timeouts: {connect: 3s, response: 20s}
     servers:
       - {name: s, address: "192.0.2.82:80", weight: 1}
+  - name: api
+    balance: round_robin
+    timeouts: {connect: 3s, response: 20s}
+    servers:
+      - {name: a, address: "192.0.2.84:80", weight: 1}
