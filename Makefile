@@ -58,7 +58,7 @@ LAB_TESTS   := PHAROS_REQUIRE_ROOT=$(if $(CI),1,) PHAROS_BIN=$(CURDIR)/$(BIN) PH
 PEERS := $(CURDIR)/bin/peers
 BESIDE_PEERS := DoTheSame|DoWhatNginxDoes
 # How many labs are up at a time, and of how many packages the tests run at a time. A lab needs two processors: two labs
-# overloaded two slow ones, and drills failed. With the race detector, four packages there made tests run into their deadlines.
+# overloaded two slow ones, and drills failed. Three packages keep two processors busy, and more of them save no time.
 # Labs that mostly wait run two at a time even with LABS=1: see lab/endtoend/beside_test.go.
 LABS ?= $(shell [ "$$(nproc)" -ge 4 ] && echo 2 || echo 1)
 PACKAGES ?= 3
