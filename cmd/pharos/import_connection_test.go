@@ -19,14 +19,17 @@ import (
 	"github.com/pharos-lb/pharos/lab/compare/sandbox"
 )
 
+// HAProxy gives a check only the time of inter for its TLS handshake, so that has to be long. The first checks come at once.
 const unlikeServers = `
+global
+ max-spread-checks 1ms
 defaults
  timeout connect 30s
  timeout client 30s
  timeout server 30s
- timeout check 10s
+ timeout check 20s
  option httpchk GET /up
- default-server check inter 200ms fall 100
+ default-server check inter 20s
 listen web
  mode http
  bind :1001
@@ -109,16 +112,6 @@ func TestUnlikeServersAreSpokenToAsByHAProxy(t *testing.T) {
 			}
 		}))
 	}
-	// until tries again after each check, since only checks change what the load balancers do.
-	until := func(what string, done func() bool) {
-		for deadline := time.After(time.Minute); !done(); {
-			select {
-			case <-checked:
-			case <-deadline:
-				t.Fatal("waited in vain for", what)
-			}
-		}
-	}
 	vip, doors := bothRun(t, s, text, 1002)
 	for port, door := range doors {
 		for address, header := range map[string]string{
@@ -126,7 +119,7 @@ func TestUnlikeServersAreSpokenToAsByHAProxy(t *testing.T) {
 			door:                                   fmt.Sprintf("PROXY TCP4 %s %s 40000 %d\r\n", vip, vip, port),
 		} {
 			ways := map[string]bool{}
-			until("an answer of each server behind "+address, func() bool {
+			ask := func() {
 				c, err := net.Dial("tcp", address)
 				if err != nil {
 					t.Fatal(err)
@@ -141,8 +134,10 @@ func TestUnlikeServersAreSpokenToAsByHAProxy(t *testing.T) {
 				defer response.Body.Close()
 				way, _ := io.ReadAll(response.Body)
 				ways[string(way)] = true
-				return len(ways) == 5
-			})
+			}
+			for end := time.Now().Add(time.Minute); len(ways) < 5 && time.Now().Before(end); {
+				ask()
+			}
 			want := []string{"BOTH v2 tls", "NAMED tls b.example", "PLAIN", "SECURE tls a.example", "TOLD v1"}
 			if got := slices.Sorted(maps.Keys(ways)); !slices.Equal(got, want) {
 				t.Errorf("behind %s the servers say %q, want %q; HAProxy is at %s", address, got, want, vip)
@@ -150,13 +145,19 @@ func TestUnlikeServersAreSpokenToAsByHAProxy(t *testing.T) {
 		}
 	}
 	for version := range checks {
-		var got []string
-		until("a check of each server by "+version, func() bool {
+		seen := func() []string {
 			mu.Lock()
 			defer mu.Unlock()
-			got = slices.Sorted(maps.Keys(checks[version]))
-			return len(got) >= 5
-		})
+			return slices.Sorted(maps.Keys(checks[version]))
+		}
+		got := seen()
+		for deadline := time.After(time.Minute); len(got) < 5; got = seen() {
+			select {
+			case <-checked:
+			case <-deadline:
+				t.Fatalf("waited in vain for a check of each server by %s: there were %q", version, got)
+			}
+		}
 		if want := []string{"BOTH v2 tls", "NAMED tls", "PLAIN", "SECURE tls", "TOLD v1"}; !slices.Equal(got, want) {
 			t.Errorf("the checks by %s came as %q, want %q", version, got, want)
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -18,12 +19,17 @@ import (
 // patience limits the wait for a program to listen.
 const patience = 20 * time.Second
 
-// HAProxy runs haproxy with a configuration file, and returns when it accepts connections at the
+// HAProxy runs haproxy with a configuration file, and returns when it serves, and accepts connections at the
 // addresses. Relative paths in the configuration are those of its folder. The function that HAProxy
 // returns ends the program.
 func (s *Sandbox) HAProxy(file string, addresses ...string) (end func()) {
 	s.t.Helper()
-	return s.start(addresses, filepath.Dir(file), "haproxy", "-db", "-n", "500", "-f", file)
+	// HAProxy opens its ports one after the other. It answers at this socket only when it has opened them all.
+	folder, err := os.MkdirTemp("/run", "")
+	s.must(err)
+	socket, extra := filepath.Join(folder, "stats"), filepath.Join(folder, "stats.cfg")
+	s.must(os.WriteFile(extra, []byte("global\n stats socket "+socket+"\n"), 0o600))
+	return s.start(append([]string{socket}, addresses...), filepath.Dir(file), "haproxy", "-db", "-n", "500", "-f", extra, "-f", file)
 }
 
 var foreground = regexp.MustCompile(`(?m)^\s*daemon\s+(?:on|off)\s*;`)
@@ -84,15 +90,17 @@ func (s *Sandbox) start(addresses []string, folder, program string, args ...stri
 		_ = cmd.Wait() // a signal ends it
 	}()
 	end := func() { cancel(); <-ended }
-	s.t.Cleanup(end)
+	s.t.Cleanup(func() {
+		if end(); s.t.Failed() {
+			s.t.Logf("%s has written:\n%s", program, out.Bytes())
+		}
+	})
 	limit, stop := context.WithTimeout(ctx, patience)
 	defer stop()
 	for _, address := range addresses {
 		for {
-			var d net.Dialer
-			c, err := d.DialContext(limit, "tcp", address)
+			err := reach(limit, address)
 			if err == nil {
-				_ = c.Close()
 				break
 			}
 			select {
@@ -105,4 +113,27 @@ func (s *Sandbox) start(addresses []string, folder, program string, args ...stri
 		}
 	}
 	return end
+}
+
+// reach connects to an address of TCP. If the address is a path, it waits for an answer of HAProxy's stats socket there.
+func reach(ctx context.Context, address string) error {
+	network := "tcp"
+	if filepath.IsAbs(address) {
+		network = "unix"
+	}
+	var d net.Dialer
+	c, err := d.DialContext(ctx, network, address)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = c.Close() }()
+	if network == "tcp" {
+		return nil
+	}
+	deadline, _ := ctx.Deadline()
+	_ = c.SetDeadline(deadline)
+	if _, err = io.WriteString(c, "show info\n"); err == nil {
+		_, err = c.Read(make([]byte, 1))
+	}
+	return err
 }
