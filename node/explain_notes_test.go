@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -40,34 +41,36 @@ func TestTheRateOfConnectionsIsExplained(t *testing.T) {
 	}
 }
 
+// withLimit runs a test twice: with a limit at the listener, and with the same limit at a route.
+func withLimit(t *testing.T, limit string, test func(t *testing.T, e *explained, at netip.AddrPort)) {
+	for name, keys := range map[string]string{"listener": "pool: a, client_limit: " + limit, "route": "routes: [{name: all, pool: a, limits: [" + limit + "]}]"} {
+		t.Run(name, func(t *testing.T) {
+			e := newExplained(t)
+			_, at, ok := e.apply(t, "  - {name: web, vip: web, port: 80, protocol: http, "+keys+"}\n")
+			if !ok {
+				t.Fatal("the configuration is refused")
+			}
+			test(t, e, at)
+		})
+	}
+}
+
 func TestABanIsAnsweredAndExplained(t *testing.T) {
-	const limit = "{rate: 0.001, burst: 1, ban: 24h, refusal_status: 403}"
-	for _, limited := range []string{"pool: a, client_limit: " + limit, "routes: [{name: all, pool: a, limits: [" + limit + "]}]"} {
-		e := newExplained(t)
-		_, at, ok := e.apply(t, "  - {name: web, vip: web, port: 80, protocol: http, "+limited+"}\n")
-		if !ok {
-			t.Fatal("the configuration is refused")
-		}
+	withLimit(t, "{rate: 0.001, burst: 1, ban: 24h, refusal_status: 403}", func(t *testing.T, e *explained, at netip.AddrPort) {
 		q := inquiryAt(t, at, "http://www.example.com/", "192.0.2.7")
 		first, second := e.send(t, at, q), e.send(t, at, q)
 		if first.StatusCode != 200 || second.StatusCode != 403 || second.Header.Get("Retry-After") != "86400" {
-			t.Errorf("%s: the client gets %d, and then %d with %v", limited, first.StatusCode, second.StatusCode, second.Header)
+			t.Errorf("the client gets %d, and then %d with %v", first.StatusCode, second.StatusCode, second.Header)
 		}
 		if said := explainPath(e.Proxy, q).String(); !strings.Contains(said, "is banned for another 2") || !strings.Contains(said, "refuses with 403") {
-			t.Errorf("%s: %s", limited, said)
+			t.Error(said)
 		}
-	}
+	})
 }
 
 func TestRequestsWithoutTheKeyOfALimit(t *testing.T) {
 	for without, second := range map[string]int{"by_address": 429, "unlimited": 200} {
-		limit := "{key: header, name: X-Key, without_key: " + without + ", rate: 0.001, burst: 1}"
-		for _, limited := range []string{"pool: a, client_limit: " + limit, "routes: [{name: all, pool: a, limits: [" + limit + "]}]"} {
-			e := newExplained(t)
-			_, at, ok := e.apply(t, "  - {name: web, vip: web, port: 80, protocol: http, "+limited+"}\n")
-			if !ok {
-				t.Fatal("the configuration is refused")
-			}
+		withLimit(t, "{key: header, name: X-Key, without_key: "+without+", rate: 0.001, burst: 1}", func(t *testing.T, e *explained, at netip.AddrPort) {
 			plain := inquiryAt(t, at, "http://www.example.com/", "192.0.2.7")
 			keyed := plain
 			keyed.Head = []byte("GET / HTTP/1.1\r\nHost: www.example.com\r\nX-Key: a\r\n\r\n")
@@ -76,9 +79,9 @@ func TestRequestsWithoutTheKeyOfALimit(t *testing.T) {
 				got[i] = e.send(t, at, q).StatusCode
 			}
 			if want := [4]int{200, second, 200, 429}; got != want {
-				t.Errorf("%s: two requests without the field and two with it get %v, want %v", limited, got, want)
+				t.Errorf("%s: two requests without the field and two with it get %v, want %v", without, got, want)
 			}
-		}
+		})
 	}
 }
 
