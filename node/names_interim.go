@@ -21,17 +21,18 @@ type interim map[string][]interimServer
 
 // interimServer is a proxy.Server as a node stores it.
 type interimServer struct {
-	ID          string         `json:"id,omitempty"`
-	Name        string         `json:"name"`
-	Address     netip.AddrPort `json:"address"`
-	Host        string         `json:"host,omitempty"`
-	Weight      int            `json:"weight"`
-	Backup      bool           `json:"backup,omitempty"`
-	Unchecked   bool           `json:"unchecked,omitempty"`
-	CheckPort   uint16         `json:"check_port,omitempty"`
-	State       health.Admin   `json:"state,omitempty"`
-	Created     time.Time      `json:"created,omitzero"`
-	MaxInFlight int            `json:"max_in_flight,omitempty"`
+	ID           string         `json:"id,omitempty"`
+	Name         string         `json:"name"`
+	Address      netip.AddrPort `json:"address"`
+	Host         string         `json:"host,omitempty"`
+	Weight       int            `json:"weight"`
+	Backup       bool           `json:"backup,omitempty"`
+	Unchecked    bool           `json:"unchecked,omitempty"`
+	CheckPort    uint16         `json:"check_port,omitempty"`
+	CheckAddress netip.Addr     `json:"check_address,omitzero"`
+	State        health.Admin   `json:"state,omitempty"`
+	Created      time.Time      `json:"created,omitzero"`
+	MaxInFlight  int            `json:"max_in_flight,omitempty"`
 
 	Connection *proxy.Connection `json:"connection,omitempty"`
 }

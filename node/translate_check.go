@@ -43,7 +43,10 @@ func checkKind(h registry.HealthCheck) *check.Spec {
 	case h.HTTP == "":
 		return &check.Spec{Kind: check.KindTCP}
 	}
-	spec := &check.Spec{Kind: check.KindHTTP, Method: h.Method, Path: h.HTTP, Host: h.Host, Body: h.Body}
+	spec := &check.Spec{Kind: check.KindHTTP, Method: h.Method, Path: h.HTTP, Host: h.Host, Send: h.Send, Body: h.Body, NotBody: h.NotBody}
+	for _, k := range h.ExpectHeaders {
+		spec.Fields = append(spec.Fields, check.Field{Name: k.Name, Value: k.Value, Regex: k.Regex, Absent: k.Absent})
+	}
 	for _, name := range slices.Sorted(maps.Keys(h.Headers)) {
 		spec.Headers = append(spec.Headers, [2]string{name, h.Headers[name]})
 	}

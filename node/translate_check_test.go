@@ -21,6 +21,10 @@ func TestHealthChecksAreTranslated(t *testing.T) {
 		{"by which servers drain", "{http: /, drain_on: [404, 410-411]}", check.Spec{
 			Kind: check.KindHTTP, Method: "GET", Path: "/", Expect: []check.StatusRange{{From: 200, To: 200}}, Drain: []check.StatusRange{{From: 404, To: 404}, {From: 410, To: 411}},
 		}},
+		{"with a body", "{http: /, method: POST, send: a, not_body: b, expect_headers: [{name: c, regex: d}, {name: e, value: f}, {name: g, absent: true}]}", check.Spec{
+			Kind: check.KindHTTP, Method: "POST", Path: "/", Expect: []check.StatusRange{{From: 200, To: 200}}, Send: "a", NotBody: "b",
+			Fields: []check.Field{{Name: "c", Regex: "d"}, {Name: "e", Value: "f"}, {Name: "g", Absent: true}},
+		}},
 		{"of PostgreSQL", "{postgres: {}}", check.Spec{Kind: check.KindPostgres, User: "postgres"}},
 		{"of MySQL", "{mysql: {user: u}}", check.Spec{Kind: check.KindMySQL, User: "u"}},
 		{"of Redis", "{redis: {role: master}}", check.Spec{Kind: check.KindRedis, Role: "master"}},

@@ -48,7 +48,10 @@ func proxyPool(p registry.Pool) proxy.Pool {
 	servers := p.AllServers()
 	out.Servers = slices.Grow(out.Servers, len(servers))
 	for _, s := range servers {
-		server := proxy.Server{Name: s.Name, Address: s.Address.AddrPort(), Weight: *s.Weight, Backup: s.Backup, Unchecked: s.Unchecked, CheckPort: s.CheckPort, MaxInFlight: s.MaxRequests}
+		server := proxy.Server{
+			Name: s.Name, Address: s.Address.AddrPort(), Weight: *s.Weight, Backup: s.Backup, MaxInFlight: s.MaxRequests,
+			Unchecked: s.Unchecked, CheckPort: s.CheckPort, CheckAddress: s.CheckAddress,
+		}
 		if own := s.Connection; own != nil {
 			server.Connection = &proxy.Connection{TLS: poolTLS(own.TLS), HTTP2: own.HTTP2, SendProxy: string(own.SendProxy)}
 		}

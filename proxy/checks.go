@@ -66,11 +66,11 @@ func (b *prober) task(server checkedServer) (check.Task, error) {
 }
 
 func (b *prober) taskOf(server checkedServer) (check.Task, error) {
-	if b.shared != nil && server.host == "" && server.port == 0 {
+	if b.shared != nil && server.host == "" && server.port == 0 && !server.at.IsValid() {
 		return *b.shared, nil
 	}
 	spec := b.spec
-	spec.Port = cmp.Or(server.port, spec.Port)
+	spec.Port, spec.Address = cmp.Or(server.port, spec.Port), cmp.Or(server.at, spec.Address)
 	elsewhere := spec.Elsewhere()
 	target, host := spec.Target(server.address), server.host
 	if spec.Address.IsValid() {
@@ -143,7 +143,7 @@ func (p *Proxy) applyChecks(config []Pool, served map[string]*servedPool, made m
 		wanted := make(map[*pool.Server]wantedCheck, len(c.Servers))
 		for i, m := range s.pool.Members() {
 			if c.Check != nil && !m.Unchecked && m.State != health.Maintenance {
-				wanted[m.Server] = wantedCheck{made[way{c.Name, c.Servers[i].Connection}], checkedServer{m.Address, m.Host, c.Servers[i].CheckPort}}
+				wanted[m.Server] = wantedCheck{made[way{c.Name, c.Servers[i].Connection}], checkedServer{m.Address, m.Host, c.Servers[i].CheckPort, c.Servers[i].CheckAddress}}
 			}
 		}
 		for server, running := range s.checks {

@@ -82,6 +82,22 @@ func TestAServerIsCheckedAtItsOwnPort(t *testing.T) {
 	proxytest.Eventually(t, "the ports of the servers decide", healthy(false, true))
 }
 
+func TestAServerIsCheckedAtItsOwnAddress(t *testing.T) {
+	var agent asked
+	up := webServer(t, agent.ServeHTTP)
+	silent := netip.MustParseAddr("127.0.0.2") // The server listens at 127.0.0.1 alone.
+	config := oneListener(HTTP,
+		Server{ID: "1", Name: "a", Address: netip.AddrPortFrom(silent, up.Port()), Weight: 1, CheckAddress: up.Addr()},
+		Server{ID: "2", Name: "b", Address: up, Weight: 1, CheckAddress: silent})
+	config.Pools[0].Check = &check.Spec{Kind: check.KindHTTP, Path: "/"}
+	config.Pools[0].Health = health.Config{Interval: 5 * time.Millisecond, Timeout: patience, Fall: 1, Rise: 1}
+	p := start(t, config)
+	proxytest.Eventually(t, "the addresses of the checks decide", func() bool {
+		st := p.Status().Pools[0]
+		return st.Checked && st.Servers[0].Healthy && strings.HasPrefix(st.Servers[1].LastReason, "127.0.0.2:")
+	})
+}
+
 func TestStatesOfServersAreCheckedAndShown(t *testing.T) {
 	var up, drains, repaired asked
 	created := time.Unix(1_700_000_000, 0)

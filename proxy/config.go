@@ -263,17 +263,18 @@ type Pool struct {
 
 // Server is one backend; the name is unique in its pool.
 type Server struct {
-	ID          string // UUID from the configuration; may be empty
-	Name        string
-	Address     netip.AddrPort
-	Host        string // the host name that has this address; TLS and HTTP checks name it if nothing else is configured. Empty: the address
-	Weight      int    // 0 to 256; a server with weight 0 gets no new requests
-	Backup      bool
-	Unchecked   bool   // the pool's check leaves it out, and it counts as healthy
-	CheckPort   uint16 // in place of the port of the pool's check; 0: that one
-	State       health.Admin
-	Created     time.Time // zero: not known
-	MaxInFlight int       // limit of concurrent requests or connections from this node; 0: no limit
+	ID           string // UUID from the configuration; may be empty
+	Name         string
+	Address      netip.AddrPort
+	Host         string // the host name that has this address; TLS and HTTP checks name it if nothing else is configured. Empty: the address
+	Weight       int    // 0 to 256; a server with weight 0 gets no new requests
+	Backup       bool
+	Unchecked    bool       // the pool's check leaves it out, and it counts as healthy
+	CheckPort    uint16     // in place of the port of the pool's check; 0: that one
+	CheckAddress netip.Addr // the same for its address; zero: that one
+	State        health.Admin
+	Created      time.Time // zero: not known
+	MaxInFlight  int       // limit of concurrent requests or connections from this node; 0: no limit
 
 	Connection *Connection // nil: as the pool says
 }

@@ -41,7 +41,7 @@ func (p *Proxy) checkNewcomers(ctx context.Context, config []Pool, probers map[w
 			continue
 		}
 		for _, s := range p.newcomers(c) {
-			at, b := checkedServer{s.Address, s.Host, s.CheckPort}, probers[way{c.Name, s.Connection}]
+			at, b := checkedServer{s.Address, s.Host, s.CheckPort, s.CheckAddress}, probers[way{c.Name, s.Connection}]
 			if shared := p.shared[checkKey{b.question, at}]; shared != nil {
 				if last, ok := shared.result(); ok { // another pool's check already has a result
 					note(result{c.Name, s.Name, last})

@@ -29,7 +29,8 @@ type checkKey struct {
 type checkedServer struct {
 	address netip.AddrPort
 	host    string
-	port    uint16 // of its check; 0: as the pool's check says
+	port    uint16     // of its check; 0: as the pool's check says
+	at      netip.Addr // the address of its check; zero: as the pool's check says
 }
 
 // question is a hash of all settings that a pool's checks depend on, except the server.

@@ -35,6 +35,7 @@ func mendCheck(h *HealthCheck) {
 	keepOne(h.Fall+h.Rise, &h.HTTP, &h.GRPC, &h.Postgres, &h.MySQL, &h.Redis, &h.SMTP, &h.LDAP, &h.DNS, &h.Dialogue, &h.Command)
 	if h.HTTP == "" {
 		h.Method, h.Host, h.Headers, h.ExpectStatus, h.DrainOn, h.Body = "", "", nil, nil, nil, ""
+		h.Send, h.ExpectHeaders, h.NotBody = "", nil, ""
 		return
 	}
 	if len(h.ExpectStatus) == 0 {
@@ -46,5 +47,11 @@ func mendCheck(h *HealthCheck) {
 	}
 	if h.Method == "HEAD" {
 		h.Method = "GET"
+	}
+	if h.Send != "" {
+		h.Method = "POST"
+	}
+	for i, k := range h.ExpectHeaders {
+		h.ExpectHeaders[i] = Condition{Name: "X-Role", Absent: k.Absent}
 	}
 }

@@ -25,7 +25,7 @@ func (g *generator) pool(plain bool) Pool {
 		}
 		s.Unchecked = s.Unchecked && p.HealthCheck != nil
 		if p.HealthCheck == nil {
-			s.CheckPort = 0
+			s.CheckPort, s.CheckAddress = 0, netip.Addr{}
 		}
 		p.Servers = append(p.Servers, s)
 	}

@@ -24,9 +24,12 @@ type HealthCheck struct {
 	// path of a unix socket and the second is empty then.
 	Command []string `json:"command" max:"64"`
 
-	Method  string            `json:"method" format:"method"`   // default GET; this and the next five with HTTP only
+	Method  string            `json:"method" format:"method"`   // default GET; this key and those up to not_body are for HTTP only
 	Host    string            `json:"host" format:"host_field"` // default: the server's host name, or its address if it has none or one with an underscore
 	Headers map[string]string `json:"headers" keys:"request_header" format:"header_value" max:"64"`
+	// Send is the body of the request, such as a call of JSON-RPC. It needs a method such as POST. Name its
+	// Content-Type in headers.
+	Send string `json:"send" max:"4096"`
 	// ExpectStatus are the statuses that pass, default 200. In a document a
 	// range such as "200-299" stands for all that are in it.
 	ExpectStatus []int `json:"expect_status" statuses:"true" empty:"ok"`
@@ -34,8 +37,12 @@ type HealthCheck struct {
 	// disable-on-404. It keeps its sessions and connections, and gets new work again after one
 	// answer of expect_status, unless an operator drains it as well. While all servers of a pool
 	// ask for it, requests are refused.
-	DrainOn []int  `json:"drain_on" statuses:"true"`
-	Body    string `json:"body" format:"regexp"` // RE2, found somewhere in the body; absent: any body passes
+	DrainOn []int `json:"drain_on" statuses:"true"`
+	// ExpectHeaders are conditions on the header fields of the response, all of which must hold. Of several
+	// fields with a name, one is enough.
+	ExpectHeaders []Condition `json:"expect_headers" max:"16"`
+	Body          string      `json:"body" format:"regexp"`     // RE2, found somewhere in the first 64 KiB of the body; absent: any body passes
+	NotBody       string      `json:"not_body" format:"regexp"` // RE2; the check fails if it is found there
 
 	// Port is where the check goes, such as Patroni's 8008 beside PostgreSQL. What answers at
 	// another port or address counts as another service: the check uses neither the pool's

@@ -1,6 +1,9 @@
 package registry
 
-import "time"
+import (
+	"net/netip"
+	"time"
+)
 
 // Balance names a balancing algorithm.
 type Balance string
@@ -192,6 +195,8 @@ type Server struct {
 	MaxRequests int      `json:"max_requests" range:"0..10000000"`                // in flight, in place of the pool's max_requests_per_server; 0: that one
 	// CheckPort is where this server is checked, in place of health_check.port: for several instances on one machine, say.
 	CheckPort uint16 `json:"check_port" range:"1..65535"`
+	// CheckAddress is where this server is checked, in place of health_check.address: in a network for management, say.
+	CheckAddress netip.Addr `json:"check_address"`
 	// Connection is for a server that is spoken to in another way than the pool says. Absent: as the pool says.
 	Connection *Connection `json:"connection" null:"write {} for a connection in clear and without a PROXY header, or take it out for that of the pool"`
 }

@@ -25,11 +25,15 @@ func (c *checker) healthCheck(p string, h HealthCheck) {
 		c.add(p+".expect_status", "is of use with http only: a gRPC check has its own statuses")
 	}
 	if !http {
-		c.useless(p, h, "http only", "method", "host", "headers", "drain_on", "body")
+		c.useless(p, h, "http only", "method", "host", "headers", "send", "drain_on", "expect_headers", "body", "not_body")
 	}
 	if h.Method == "HEAD" {
-		c.useless(p, h, "a method whose response has a body only", "body")
+		c.useless(p, h, "a method whose response has a body only", "body", "not_body")
 	}
+	if http && (h.Method == "" || h.Method == "GET" || h.Method == "HEAD") && c.sure(p+".method") {
+		c.useless(p, h, "a method such as POST only", "send")
+	}
+	c.responseConditions(p+".expect_headers", h.ExpectHeaders)
 	if c.has(p, "address", h) {
 		if reason := notUnicast(h.Address); reason != "" {
 			c.add(p+".address", "is %s, %s", h.Address, reason)

@@ -29,7 +29,7 @@ func (c *checker) pool(p string, o Pool) {
 			if s.Unchecked {
 				c.useless(element(p+".servers", i), s, "health_check only", "unchecked")
 			}
-			c.useless(element(p+".servers", i), s, "health_check only", "check_port")
+			c.useless(element(p+".servers", i), s, "health_check only", "check_port", "check_address")
 		}
 	}
 	c.limits(p, o)
@@ -50,6 +50,9 @@ func (c *checker) servers(path string, servers []Server) {
 	owners := map[Endpoint]string{}
 	for i, s := range servers {
 		p := element(path, i)
+		if s.CheckAddress.IsValid() {
+			c.checkAddress(p, s)
+		}
 		if notServerAddress(string(s.Address)) != "" {
 			continue
 		}
@@ -58,6 +61,15 @@ func (c *checker) servers(path string, servers []Server) {
 			continue
 		}
 		owners[s.Address] = s.Name
+	}
+}
+
+func (c *checker) checkAddress(p string, s Server) {
+	if reason := notUnicast(s.CheckAddress); reason != "" {
+		c.add(p+".check_address", "is %s, %s", s.CheckAddress, reason)
+	}
+	if s.Address.Socket() != "" && s.CheckPort == 0 && c.sure(p+".check_port") {
+		c.add(p+".check_address", "needs check_port beside it: the server has a unix socket, and so no port")
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/netip"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -27,6 +28,8 @@ type httpCheck struct {
 	before, host string // the request up to the value of Host, and this value if configured
 	after        string
 	body         *regexp.Regexp // nil: any body passes
+	notBody      *regexp.Regexp // the same
+	conditions   []fieldCondition
 }
 
 // httpProbe returns a probe that sends the request on a new connection and passes
@@ -43,15 +46,23 @@ func httpProbe(s Spec) (Probe, error) {
 
 func compileHTTP(s Spec) (*httpCheck, error) {
 	h := &httpCheck{Spec: s, host: s.Host}
+	var err error
 	if s.Body != "" {
-		var err error
 		if h.body, err = regexp.Compile(s.Body); err != nil {
 			return nil, fmt.Errorf("check: body: %w", err)
 		}
 	}
+	if s.NotBody != "" {
+		if h.notBody, err = regexp.Compile(s.NotBody); err != nil {
+			return nil, fmt.Errorf("check: not_body: %w", err)
+		}
+	}
+	if h.conditions, err = compileFields(s.Fields); err != nil {
+		return nil, err
+	}
 	h.TLS = secure(s.TLS, "http/1.1")
 	h.before = h.Method + " " + h.Path + " HTTP/1.1\r\nHost: "
-	h.after = "\r\n" + h.fields() + "\r\n"
+	h.after = "\r\n" + h.fields() + "\r\n" + s.Send
 	return h, nil
 }
 
@@ -75,9 +86,8 @@ func (h *httpCheck) fields() string {
 	for _, f := range h.Headers {
 		line(f[0], f[1])
 	}
-	switch h.Method {
-	case http.MethodPost, http.MethodPut, http.MethodPatch:
-		line("Content-Length", "0") // RFC 9110 section 8.6
+	if h.Send != "" || h.Method == http.MethodPost || h.Method == http.MethodPut || h.Method == http.MethodPatch {
+		line("Content-Length", strconv.Itoa(len(h.Send))) // RFC 9110 section 8.6
 	}
 	line("Connection", "close")
 	return b.String()
@@ -145,6 +155,11 @@ func (h *httpCheck) judge(a *response) (decided bool, err error) {
 		case !among(a.head.Status, h.Expect):
 			return true, &StatusError{a.head.Status}
 		}
+		for _, k := range h.conditions {
+			if err := k.judge(a.head.Fields); err != nil {
+				return true, err
+			}
+		}
 	}
 	// The body is read even if the check has no condition on it, because a server
 	// that fails after sending the head is not healthy.
@@ -175,7 +190,13 @@ func (h *httpCheck) match(a *response) error {
 	if h.body != nil && !h.body.Match(a.text) {
 		return errBody
 	}
+	if h.notBody != nil && h.notBody.Match(a.text) {
+		return errNotBody
+	}
 	return nil
 }
 
-var errBody = &failure{"http body", "no match"}
+var (
+	errBody    = &failure{"http body", "no match"}
+	errNotBody = &failure{"http body", "not_body matches"}
+)

@@ -25,6 +25,9 @@ func TestHTTP(t *testing.T) {
 			_, _ = io.WriteString(w, "all is well")
 		case "/moved":
 			http.Redirect(w, r, "/ok", http.StatusFound)
+		case "/echo":
+			w.Header()["X-Role"] = []string{"voter", "primary"}
+			_, _ = io.Copy(w, r.Body)
 		case "/sick":
 			w.WriteHeader(503)
 		case "/short":
@@ -70,6 +73,16 @@ func TestHTTP(t *testing.T) {
 		{"no body to HEAD", Spec{Method: "HEAD", Path: "/large"}, ""},
 		{"body matches", Spec{Body: "^all .* well$"}, ""},
 		{"body does not match", Spec{Body: "sick"}, "http body: no match"},
+		{"a request with a body", Spec{Method: "POST", Path: "/echo", Send: `{"id":1}`, Body: `^\{"id":1\}$`}, ""},
+		{"a body with an unusual method", Spec{Method: "PROPFIND", Path: "/echo", Send: "ä", Body: "^ä$"}, ""},
+		{"the body lacks a bad word", Spec{NotBody: "sick"}, ""},
+		{"the body has a bad word", Spec{Body: "all", NotBody: "well"}, "http body: not_body matches"},
+		{"one of two fields has the value", Spec{Path: "/echo", Fields: []Field{{Name: "x-role", Value: "primary"}, {Name: "X-Role"}, {Name: "X-Lag", Absent: true}}}, ""},
+		{"a field has another value", Spec{Path: "/echo", Fields: []Field{{Name: "X-Role", Value: "Primary"}}}, "http field X-Role: no match"},
+		{"a regex matches the whole value", Spec{Path: "/echo", Fields: []Field{{Name: "X-Role", Regex: "none|prim.*"}}}, ""},
+		{"a regex matches only a part", Spec{Path: "/echo", Fields: []Field{{Name: "X-Role", Regex: "prim|none"}}}, "http field X-Role: no match"},
+		{"a field is missing", Spec{Fields: []Field{{Name: "X-Role"}}}, "http field X-Role: missing"},
+		{"a field must be absent", Spec{Path: "/echo", Fields: []Field{{Name: "X-Role", Absent: true}}}, "http field X-Role: not expected"},
 		{"a large body is read to its 64 KiB", Spec{Path: "/large", Body: "edge$"}, ""},
 		{"and not beyond", Spec{Path: "/large", Body: "beyond"}, "http body: no match"},
 		{"an endless head", Spec{Path: "/endless"}, "http: answer too long"},

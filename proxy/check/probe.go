@@ -24,8 +24,8 @@ import (
 type Probe func(ctx context.Context, server netip.AddrPort) error
 
 // Compile makes the probe of a spec. One probe can check any number of servers,
-// also concurrently. Compile returns an error if the regular expression for the
-// body does not compile or the kind is unknown.
+// also concurrently. Compile returns an error if a regular expression does not
+// compile or the kind is unknown.
 func Compile(s Spec) (Probe, error) {
 	probe, err := probeOf(s)
 	if err != nil {

@@ -31,9 +31,12 @@ type Spec struct {
 	Path    string
 	Host    string        // default: the server's address
 	Headers [][2]string   // name and value
+	Send    string        // the body of the request
 	Expect  []StatusRange // statuses that pass
 	Drain   []StatusRange // statuses by which a server asks for no new work; see DrainError
 	Body    string        // regular expression (RE2) that must match in the first 64 KiB; empty: any body
+	NotBody string        // one that must not match there; empty: none
+	Fields  []Field       // conditions on the header fields of the answer
 
 	Service string // gRPC only: the service to check; empty: the server as a whole
 

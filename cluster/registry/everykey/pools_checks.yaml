@@ -5,6 +5,15 @@
   - name: shop
     health_check: {http: /alive, drain_on: [404, "410-411"]}
     servers: [{name: a, address: 10.0.2.20:80}]
+  - name: chain
+    health_check:
+      http: /
+      method: POST
+      headers: {Content-Type: application/json}
+      send: '{"jsonrpc":"2.0","method":"eth_syncing","id":1}'
+      expect_headers: [{name: Content-Type, regex: application/json.*}]
+      not_body: currentBlock
+    servers: [{name: a, address: 10.0.2.21:8545, check_address: 10.0.3.21}]
   - {name: postgres, health_check: {postgres: {user: pharos}}, servers: [{name: a, address: 10.0.2.30:5432}]}
   - {name: mysql, health_check: {mysql: {user: pharos}}, servers: [{name: a, address: 10.0.2.31:3306}]}
   - {name: redis, health_check: {redis: {role: master}}, servers: [{name: a, address: 10.0.2.32:6379}]}

@@ -666,6 +666,23 @@ pools:
       rise: 5
     servers:
       - {name: a, address: "10.0.2.20:80", weight: 1}
+  - name: chain
+    balance: round_robin
+    health_check:
+      http: /
+      method: POST
+      headers: {Content-Type: application/json}
+      send: "{\"jsonrpc\":\"2.0\",\"method\":\"eth_syncing\",\"id\":1}"
+      expect_status: [200]
+      expect_headers:
+        - {name: Content-Type, regex: "application/json.*"}
+      not_body: currentBlock
+      interval: 2s
+      timeout: 2s
+      fall: 3
+      rise: 5
+    servers:
+      - {name: a, address: "10.0.2.21:8545", weight: 1, check_address: 10.0.3.21}
   - name: postgres
     balance: round_robin
     health_check: {postgres: {user: pharos}, interval: 2s, timeout: 2s, fall: 3, rise: 5}

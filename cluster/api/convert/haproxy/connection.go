@@ -56,6 +56,8 @@ func (o settings) unspeakable(w speech) string {
 	switch elsewhere := o.port > 0 || o.address != ""; {
 	case w.http2 && w.proxy != "":
 		return "clients share a connection of HTTP/2, so it has no PROXY header: this server is spoken to by HTTP/1.1"
+	case o.check && o.checkALPN != "" && !slices.Contains(strings.Split(o.checkALPN, ","), "http/1.1"):
+		return "a check speaks HTTP/1.1, or gRPC if health_check has grpc"
 	case o.check && o.checkProxy && (elsewhere || w.proxy == ""):
 		return "a check has a PROXY header if the server gets one, and the check names no port or address"
 	case o.check && o.checkClear && w.secure && !elsewhere:

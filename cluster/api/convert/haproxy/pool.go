@@ -3,6 +3,7 @@ package haproxy
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -54,12 +55,12 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 			c.account.Say(s.last("tcp-request", "content", "reject"), convert.Converted, "a pool without servers closes each connection")
 		}
 	}
-	defaults, checked := settings{insecure: c.trustsServers(), interval: 2 * time.Second, fall: 3, rise: 2}, false
+	defaults, checked := c.usualSettings(), false
 	var common *settings
 	var spoken speeches
 	all := map[*directive.Directive]settings{}
 	own := c.checksOwnPorts(s, port)
-	apart := !own && checksAtSeveralPorts(s)
+	templates := slices.ContainsFunc(s.own, func(d *directive.Directive) bool { return d.Words[0] == "server-template" })
 	for _, line := range s.lines() {
 		switch line.Words[0] {
 		case "default-server":
@@ -70,6 +71,11 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 		case "server":
 			o := defaults
 			lost := o.read(line.Words[min(3, len(line.Words)):])
+			if o.tracks != "" && !o.check {
+				if err := c.follow(s, line, &o, port); err != nil {
+					lost = cmp.Or(lost, err.Error())
+				}
+			}
 			if own && !o.secure && o.proxy == "" { // with a port, HAProxy checks without TLS and PROXY header
 				o.port = 0
 			}
@@ -82,16 +88,16 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 				o.check, o.disabled, o.observe = false, false, ""
 			}
 			w := o.speech(s, http)
-			if address, _ := c.serverAddress(line.Arg(2), port); lost == "" && spoken.contradicts(p, address, w) {
+			address, _ := c.serverAddress(line.Arg(2), port)
+			if lost == "" && spoken.contradicts(p, address, w) {
 				lost = "a pool has one server at an address, which is spoken to in one way: give this one a pool of its own"
 			}
-			o.portApart = apart
 			c.addServer(p, line, o, port)
 			spoken.note(p, w)
 			if lost == "" && common != nil {
-				lost = differs(*common, o)
+				lost = c.differs(s, *common, o, templates)
 			}
-			if lost = cmp.Or(lost, o.unnamed(s), o.unspeakable(w)); lost != "" {
+			if lost = cmp.Or(lost, o.unnamed(s), o.unspeakable(w), o.unreachable(address)); lost != "" {
 				c.account.Say(line, convert.Lost, lost)
 			}
 			if common == nil || o.check && !checked {
@@ -101,8 +107,11 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 		case "server-template":
 			o := defaults
 			lost := o.read(line.Words[min(4, len(line.Words)):])
+			if o.tracks != "" {
+				lost = cmp.Or(lost, "servers that DNS finds have the check of their own pool: write health_check")
+			}
 			if lost == "" && common != nil {
-				lost = differs(*common, o)
+				lost = c.differs(s, *common, o, templates)
 			}
 			w := o.speech(s, http)
 			if lost = cmp.Or(lost, o.unnamed(s), o.unspeakable(w)); lost != "" {
@@ -121,6 +130,14 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 	}
 	c.reconcile(common, all)
 	c.connections(p, common.speech(s, http), spoken)
+	if checked {
+		p.HealthCheck, p.FailOpen = c.check(cmp.Or(common.checkedAs, s), &p.Comments, *common), new(false)
+		var found *settings
+		if templates {
+			found = common
+		}
+		settleTargets(p.HealthCheck, p.Servers, found)
+	}
 	if to := c.spares[cmp.Or(s.origin, s)]; to != nil && !http {
 		from := c.pool(to, http, port)
 		own, spares := p.AllServers(), from.AllServers()
@@ -129,7 +146,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 		for _, spare := range from.Servers {
 			spare.Backup, spare.Unchecked = true, spare.Unchecked || from.HealthCheck == nil
 			if !checked {
-				spare.CheckPort = 0
+				spare.CheckPort, spare.CheckAddress = 0, netip.Addr{}
 			}
 			spare.Connection = keptIn(p, from, spare.Connection)
 			if !slices.ContainsFunc(p.Servers, func(have registry.Server) bool { return have.Address == spare.Address }) {
@@ -154,14 +171,6 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 	c.common(s, p, *common, http)
 	c.lookUp(s, p, all, port)
 	c.balance(s, p, http)
-	if checked {
-		c.check(s, p, *common)
-		if apart && p.HealthCheck != nil {
-			p.HealthCheck.Port = 0
-		}
-		fail := false
-		p.FailOpen = &fail
-	}
 	return p
 }
 
@@ -174,44 +183,6 @@ func (c *converter) unread(s *section) {
 			c.account.Say(line, convert.Lost, "the listener passes bytes on, and reads no HTTP: give this backend a listener of http or https")
 		}
 	}
-}
-
-// checksOwnPorts reports whether the servers of a section name different ports for their checks, but each one its own.
-func (c *converter) checksOwnPorts(s *section, port uint16) bool {
-	named := map[string]bool{}
-	for _, line := range s.own {
-		if line.Words[0] != "server" {
-			continue
-		}
-		address, _ := c.serverAddress(line.Arg(2), port)
-		checked := places(line.Words[min(3, len(line.Words)):], "port")["port"]
-		if !strings.HasSuffix(string(address), ":"+checked) {
-			return false
-		}
-		named[checked] = true
-	}
-	return len(named) > 1
-}
-
-// checksAtSeveralPorts reports whether the servers of a section name different ports for their checks, and nothing else names one.
-func checksAtSeveralPorts(s *section) bool {
-	named, usual := map[string]bool{}, ""
-	for _, line := range s.lines() {
-		port := places(line.Args(), "port")["port"]
-		switch line.Words[0] {
-		case "default-server":
-			usual = cmp.Or(port, usual)
-		case "server":
-			named[cmp.Or(port, usual)] = true
-		case "server-template":
-			return false
-		case "tcp-check", "http-check":
-			if line.Arg(1) == "connect" && port != "" {
-				return false
-			}
-		}
-	}
-	return len(named) > 1
 }
 
 // trustsServers reports whether the certificates of servers are verified only where their lines say so.
@@ -234,12 +205,14 @@ func hasPort(address string) bool {
 	return i >= 0 && err == nil && n > 0
 }
 
-// differs says what servers of one pool cannot have differently, or returns "".
-func differs(a, b settings) string {
+// differs says what servers of one pool cannot have differently, or returns "". templates says whether DNS finds some of them.
+func (c *converter) differs(s *section, a, b settings, templates bool) string {
 	switch {
 	case !a.check || !b.check:
-	case a.port != b.port && !a.portApart || a.address != b.address:
-		return "the servers of a pool are checked at the same port: give this one a pool of its own"
+	case templates && (a.port != b.port || a.address != b.address):
+		return "beside a server-template, all servers are checked at the same port and address: give this one a pool of its own"
+	case !c.checksAlike(s, a, b):
+		return "the servers of a pool are asked the same by their checks: give this one a pool of its own"
 	case a.checkSpeech() != b.checkSpeech():
 		return "where checks have TLS of their own, it is the same for all servers of a pool: give this one a pool of its own"
 	}

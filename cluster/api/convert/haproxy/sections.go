@@ -24,8 +24,9 @@ type section struct {
 	origin     *section // of which this is a copy without persistence; nil: it is none
 	implied    bool     // no mode is named, and its rules ask for HTTP
 
-	acls map[string][]*directive.Directive
-	all  []*directive.Directive // see lines
+	acls     map[string][]*directive.Directive
+	all      []*directive.Directive // see lines
+	declared map[string]declared    // see declaredIn
 
 	whole *section // a backend as if it had clients of its own; all such listeners share its pool
 

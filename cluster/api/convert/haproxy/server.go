@@ -27,8 +27,10 @@ type settings struct {
 	family                                                              registry.Family
 	checkClear, checkProxy                                              bool
 	http2                                                               bool
-	portApart                                                           bool   // The port of the check is this server's alone.
-	asked                                                               string // the sample by which TLS names the host of the request
+	tracks                                                              string // the server whose health this one has
+	checkALPN                                                           string
+	checkedAs                                                           *section // the section whose directives say what the check asks; nil: the server's own
+	asked                                                               string   // the sample by which TLS names the host of the request
 }
 
 // without are the words of a server line that have no argument.
@@ -122,6 +124,10 @@ func (o *settings) read(words []string) (lost string) {
 			o.cookie = value
 		case "redir":
 			o.redir = value
+		case "track":
+			o.tracks = value
+		case "check-alpn":
+			o.checkALPN = value
 		case "addr":
 			o.address = value
 		case "resolvers":
@@ -182,7 +188,7 @@ func (o *settings) read(words []string) (lost string) {
 			if !isAnySource(value) {
 				note("source has no counterpart")
 			}
-		case "track", "socks4", "agent-check", "ws", "on-marked-up", "usesrc", "interface", "namespace", "check-proto", "check-alpn", "crl-file", "resolve-net":
+		case "socks4", "agent-check", "ws", "on-marked-up", "usesrc", "interface", "namespace", "check-proto", "crl-file", "resolve-net":
 			note("%s has no counterpart", word)
 		default:
 			if strings.HasPrefix(word, "set-proxy-v2-tlv-fmt") {
@@ -229,8 +235,11 @@ func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o sett
 		}
 	}
 	s := registry.Server{Address: address, Backup: o.backup, Unchecked: !o.check, MaxRequests: o.most, Weight: o.weight}
-	if o.portApart && o.check {
+	if o.check { // settleTargets moves what all servers have in common to the pool.
 		s.CheckPort = uint16(o.port)
+		if a, fits := checkAddress(o.address); fits {
+			s.CheckAddress = a
+		}
 	}
 	if o.disabled { // The servers of one default-server share its weight, so that must stay as it is.
 		s.Weight = new(int)

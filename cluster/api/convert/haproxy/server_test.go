@@ -49,8 +49,10 @@ func TestServersAndBindsMeanWhatTheyMeanToHAProxy(t *testing.T) {
 }
 
 func TestChecksMeanWhatTheyMeanToHAProxy(t *testing.T) {
-	const two = "backend own\nserver s 192.0.2.8:80 check\nserver t 192.0.2.9:80 check "
-	const inherited = "defaults\nmode http\noption httpchk\nhttp-check send meth GET uri /all\nhttp-check expect status 204\n" + two + "\n"
+	const idle = "backend own\nserver s 192.0.2.8:80 check\nserver t 192.0.2.9:80 check "
+	const two = "default_backend own\n" + idle
+	const asks = two + "\noption httpchk\nhttp-check "
+	const inherited = "defaults\nmode http\noption httpchk\nhttp-check send meth GET uri /all\nhttp-check expect status 204\n" + idle + "\n"
 	checkWays(t, []way{
 		{name: "other timings", rules: two + "inter 9s fall 3 rise 7", note: "has the inter, rise of another one"},
 		{name: "one server ends its sessions", rules: two + "on-marked-down shutdown-sessions", has: "on_down: close", note: "the on-marked-down of another one"},
@@ -58,7 +60,24 @@ func TestChecksMeanWhatTheyMeanToHAProxy(t *testing.T) {
 		{name: "rules of the defaults", rules: inherited, has: "expect_status: [204]"},
 		{name: "an option of its own", rules: inherited + "option httpchk GET /own", has: `expect_status: ["200-399"]`},
 		{name: "a request of its own", rules: inherited + "http-check send meth GET uri /own", has: "http: /own"},
-		{name: "a dialogue of its own", rules: "defaults\noption tcp-check\ntcp-check connect port 1\n" + two + "\ntcp-check connect port 2", has: "port: 2"},
+		{name: "an address for one check", rules: two + "addr 192.0.2.99", has: `"192.0.2.9:80", weight: 1, check_address: 192.0.2.99}`},
+		{name: "an address for all checks", rules: "backend own\ndefault-server check addr 192.0.2.99\nserver s 192.0.2.8:80\nserver t 192.0.2.9:80", has: "{address: 192.0.2.99,"},
+		{name: "a name for a check", rules: two + "addr agent.example", lost: "not to another host name"},
+		{name: "the rule's target comes first", rules: two + "port 81\noption httpchk\nhttp-check connect addr 192.0.2.99 port 82", has: "port: 82\n      address: 192.0.2.99"},
+		{name: "a second connection", rules: two + "\noption httpchk\nhttp-check send uri /a\nhttp-check connect port 82", lost: "one connection"},
+		{name: "a server name in the rule", rules: two + "\noption httpchk\nhttp-check connect ssl sni app.example", has: "server_name: app.example"},
+		{name: "a check by HTTP/1.1", rules: two + "check-alpn http/1.1"},
+		{name: "a check by HTTP/2", rules: two + "check-alpn h2", lost: "speaks HTTP/1.1"},
+		{name: "a body", rules: asks + `send meth POST body '{"id":1}' hdr Content-Length 8`, has: `send: "{\"id\":1}"`},
+		{name: "a body behind the version", rules: two + "\n" + `option httpchk POST / HTTP/1.1\r\nAccept:\ a/b\r\n\r\n{\"id\":1}`, has: `send: "{\"id\":1}"`},
+		{name: "a body with GET", rules: asks + "send meth GET body a", lost: "such as POST"},
+		{name: "a variable in a field", rules: asks + "send hdr X-Server %[srv_name]", lost: "no variables"},
+		{name: "a percent sign in a field", rules: asks + "send hdr X-Share 5%%", has: `X-Share: "5%"}`},
+		{name: "two bad words", rules: asks + "expect ! string a.b\nhttp-check expect ! rstring c+", has: `not_body: "(?:a\\.b)|c+"`},
+		{name: "a field and a status", rules: asks + "expect fhdr name X-Role value -m beg pri\nhttp-check expect status 204", has: "expect_status: [204]"},
+		{name: "a field alone passes with any status", rules: asks + "expect ! hdr name X-Lag", has: `expect_status: ["200-599"]`},
+		{name: "a field without a value", rules: asks + "expect ! hdr name X-Role value replica", lost: "write expect_headers"},
+		{name: "a dialogue of its own", rules: "defaults\noption tcp-check\ntcp-check connect port 1\n" + idle + "\ntcp-check connect port 2", has: "port: 2"},
 	})
 }
 

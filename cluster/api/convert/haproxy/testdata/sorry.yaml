@@ -42,13 +42,13 @@ listeners:
 pools:
   - name: shop
     balance: round_robin
-    health_check: {http: /health, expect_status: ["200-399"], interval: 2s, timeout: 2s, fall: 3, rise: 2}
+    health_check: {http: /health, expect_status: ["200-399"], port: 8081, interval: 2s, timeout: 2s, fall: 3, rise: 2}
     slow_start: 0s
     fail_open: false
     all_backups: true
     timeouts: {connect: 3s, response: 20s}
     servers:
-      - {name: app, address: "192.0.2.11:8080", weight: 1, check_port: 8081}
+      - {name: app, address: "192.0.2.11:8080", weight: 1}
       # These only say that we are sorry, and have no page for checks.
       - {name: sorry1, address: "192.0.2.21:80", weight: 1, backup: true, unchecked: true}
       - {name: sorry2, address: "192.0.2.22:80", weight: 1, backup: true, unchecked: true}

@@ -1,0 +1,171 @@
+package haproxy
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// This file is about the request of a health check by HTTP.
+
+// httpCheck reads the http-check directives of a section.
+func (c *converter) httpCheck(s *section, h *registry.HealthCheck) {
+	sends, expects := 0, 0
+	for status := 200; status < 400; status++ {
+		h.ExpectStatus = append(h.ExpectStatus, status)
+	}
+	for _, line := range c.checkRules(s, "http-check", "httpchk") {
+		c.account.Say(line, convert.Converted, "")
+		switch line.Arg(1) {
+		case "expect":
+			if err := expect(h, line.Words[2:], expects == 0); err != nil {
+				c.account.Say(line, convert.Lost, err.Error())
+				continue
+			}
+			expects++
+		case "disable-on-404":
+			h.DrainOn = []int{404}
+		case "send":
+			if sends++; sends > 1 {
+				c.account.Say(line, convert.Lost, "a check has one request")
+				continue
+			}
+			if err := checkRequest(h, line.Words[2:]); err != nil {
+				c.account.Say(line, convert.Lost, err.Error())
+			}
+		case "connect":
+			if sends+expects > 0 {
+				c.account.Say(line, convert.Lost, "a check has one connection: write a program for command")
+			} else if err := checkConnect(h, line.Words[2:]); err != nil {
+				c.account.Say(line, convert.Lost, err.Error())
+			}
+		case "send-state", "comment":
+			c.account.Say(line, convert.NotNeeded, "")
+		default:
+			c.account.Say(line, convert.Lost, "a check has a request and what it expects")
+		}
+	}
+	simple := h.Body+h.NotBody+h.Send == "" && len(h.DrainOn)+len(h.ExpectHeaders) == 0 // A dialogue can stand for it.
+	if h.HTTP != "" && h.HTTP[0] != '/' && registry.Unfit("path", "/"+h.HTTP) == "" && simple {
+		asProxy(h)
+		return
+	}
+	if reason := registry.Unfit("path", h.HTTP); reason != "" {
+		c.account.Say(s.head, convert.Lost, "the path of the check "+reason)
+		h.HTTP = "/"
+	}
+	if registry.Unfit("method", h.Method) != "" && isToken(h.Method) && simple && len(h.Headers) == 0 {
+		asDialogue(h, h.Host) // It sends the method as it is written, such as get.
+		return
+	}
+	if reason := registry.Unfit("method", h.Method); reason != "" {
+		c.account.Say(s.head, convert.Lost, "the method of the check "+reason)
+		h.Method = ""
+	}
+	if h.Method == "GET" {
+		h.Method = ""
+	}
+	if h.Method == "HEAD" {
+		h.Body, h.NotBody = "", ""
+	}
+	if h.Send != "" && (h.Method == "" || h.Method == "HEAD" || len(h.Send) > 4096 || !utf8.ValidString(h.Send)) {
+		c.account.Say(s.head, convert.Lost, "the request of a check has a body only with a method such as POST, and of 4096 bytes of text at most")
+		h.Send = ""
+	}
+	if len(h.DrainOn) > 0 {
+		h.ExpectStatus = slices.DeleteFunc(h.ExpectStatus, func(status int) bool { return status == 404 })
+	}
+}
+
+// asProxy makes a dialogue of a check that asks a forward proxy, for a host or a whole URL.
+func asProxy(h *registry.HealthCheck) {
+	host := h.Host
+	if host == "" {
+		host = strings.TrimPrefix(strings.TrimPrefix(h.HTTP, "http://"), "https://")
+		host, _, _ = strings.Cut(host, "/")
+	}
+	asDialogue(h, host)
+}
+
+// asDialogue makes a dialogue of a check of HTTP. Without a host, it speaks HTTP/1.0, as HAProxy does.
+func asDialogue(h *registry.HealthCheck, host string) {
+	var statuses []string
+	for _, status := range h.ExpectStatus {
+		statuses = append(statuses, strconv.Itoa(status))
+	}
+	version := " HTTP/1.0"
+	if host != "" {
+		version = " HTTP/1.1\r\nHost: " + host
+	}
+	h.Dialogue = []registry.CheckLine{
+		{Send: h.Method + " " + h.HTTP + version + "\r\n\r\n"},
+		{Expect: `^HTTP/1\.[01] (` + strings.Join(statuses, "|") + ")"},
+	}
+	h.HTTP, h.Method, h.Host, h.Headers, h.ExpectStatus = "", "", "", nil, nil
+}
+
+// checkRequest reads the words behind http-check send.
+func checkRequest(h *registry.HealthCheck, words []string) (err error) {
+	for i := 0; i+1 < len(words); i += 2 {
+		word, value := words[i], words[i+1]
+		name := ""
+		if word == "hdr" && i+2 < len(words) {
+			name, value = value, words[i+2]
+			i++
+		}
+		if name != "" || strings.HasSuffix(word, "-lf") { // The value is a format, in which %% stands for the character.
+			if strings.Contains(strings.ReplaceAll(value, "%%", ""), "%") {
+				err = unable("the request of a check has no variables")
+				continue
+			}
+			value = strings.ReplaceAll(value, "%%", "%")
+		}
+		switch strings.TrimSuffix(word, "-lf") {
+		case "meth":
+			h.Method = value
+		case "uri":
+			h.HTTP = value
+		case "hdr":
+			err = cmp.Or(checkHeader(h, name, value), err)
+		case "body":
+			h.Send = value
+		}
+	}
+	return err
+}
+
+// behindVersion reads the fields and the body that old files write behind the version: HTTP/1.1\r\nHost: example.com.
+func behindVersion(h *registry.HealthCheck, version string) (err error) {
+	head, body, _ := strings.Cut(strings.ReplaceAll(version, `\r\n`, "\r\n"), "\r\n\r\n")
+	h.Send = strings.TrimSpace(body)
+	for i, line := range strings.Split(head, "\r\n") {
+		if name, value, found := strings.Cut(line, ":"); i > 0 && found {
+			err = cmp.Or(err, checkHeader(h, strings.TrimSpace(name), strings.TrimSpace(value)))
+		}
+	}
+	return err
+}
+
+// checkHeader adds a header field to the request of a check.
+func checkHeader(h *registry.HealthCheck, name, value string) error {
+	switch lower := strings.ToLower(name); {
+	case lower == "content-length" || lower == "transfer-encoding" || lower == "connection" || value == "":
+		// A check sets the first three by itself.
+	case lower == "host" && registry.Unfit("host_field", strings.ToLower(value)) == "":
+		h.Host = strings.ToLower(value)
+	case lower != "host" && registry.Unfit("request_header", name) == "" && registry.Unfit("header_value", value) == "" && len(h.Headers) < 64:
+		if h.Headers == nil {
+			h.Headers = map[string]string{}
+		}
+		h.Headers[name] = value
+	default:
+		return unable(fmt.Sprintf("the request of a check cannot have the field %q with this value", name))
+	}
+	return nil
+}
