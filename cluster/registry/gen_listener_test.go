@@ -145,7 +145,7 @@ func (g *generator) mendLimit(l *ClientLimit) {
 	if !g.protocol.HTTP() && l.Key != "" {
 		l.Key = ClientKeyAddress
 	}
-	if l.Key == ClientKeyHeader || l.Key == ClientKeyCookie {
+	if l.Key.named() {
 		l.Name, l.Rate = cmpOr(l.Name, "X-User"), max(l.Rate, 0.5)
 	} else {
 		l.Name, l.WithoutKey = "", ""

@@ -51,7 +51,7 @@ func (g *generator) mendRoute(r *Route, i int) {
 	for i := range r.Limits {
 		l := &r.Limits[i]
 		l.Name, l.Requests = "", max(l.Requests, 1)
-		if l.Key == RouteKeyHeader || l.Key == RouteKeyCookie {
+		if ClientKey(l.Key).named() {
 			l.Name = "X-User"
 		} else if l.Key != RouteKeyToken {
 			l.WithoutKey = ""

@@ -307,9 +307,11 @@ type Limits struct {
 // at one moment, it lacks afterwards. A node that cannot reach half of the others
 // or more uses its share of the limit.
 type ClientLimit struct {
-	Key  ClientKey `json:"key" default:"address" words:"address header cookie"`
-	Name string    `json:"name" format:"token"` // of the header field or cookie
-	// WithoutKey says what happens to a request that lacks the header field or the cookie, or has an empty one. Default: by_address.
+	// Key says who counts as one client. With header_address, it is the last address in a header field, such as the
+	// CF-Connecting-IP of a proxy in front. For X-Forwarded-For, trusted_sources is safer: other clients cannot name an address then.
+	Key  ClientKey `json:"key" default:"address" words:"address header cookie query header_address"`
+	Name string    `json:"name" format:"token"` // of the header field, cookie or parameter
+	// WithoutKey says what happens to a request that lacks the header field, the cookie or the parameter, or has an empty one. Default: by_address.
 	WithoutKey WithoutKey `json:"without_key" words:"by_address unlimited"`
 	Rate       float64    `json:"rate" range:"0.001..1000000" off:"0"` // requests a second, of tcp, tls and udp: connections; 0: off
 	Burst      int        `json:"burst" range:"1..10000000"`           // at one time; default: rate, rounded up
@@ -337,10 +339,17 @@ type ClientKey string
 
 // The keys.
 const (
-	ClientKeyAddress ClientKey = "address"
-	ClientKeyHeader  ClientKey = "header"
-	ClientKeyCookie  ClientKey = "cookie"
+	ClientKeyAddress       ClientKey = "address"
+	ClientKeyHeader        ClientKey = "header"
+	ClientKeyCookie        ClientKey = "cookie"
+	ClientKeyQuery         ClientKey = "query"
+	ClientKeyHeaderAddress ClientKey = "header_address"
 )
+
+// named reports whether a key needs a name.
+func (k ClientKey) named() bool {
+	return k == ClientKeyHeader || k == ClientKeyCookie || k == ClientKeyQuery || k == ClientKeyHeaderAddress
+}
 
 // WithoutKey says how a limit counts requests that lack its key.
 type WithoutKey string

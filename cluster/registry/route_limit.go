@@ -9,10 +9,10 @@ import (
 // rate, its requests in flight, or both. Further requests are refused. All routes together may have 1000 limits, each of
 // which takes about 1 MB of memory.
 type RouteLimit struct {
-	// Key says who counts as one client.
-	Key  RouteKey `json:"key" default:"address" words:"address header cookie token"`
-	Name string   `json:"name" format:"token"` // of the header field or cookie
-	// WithoutKey says what happens to a request that lacks the header field, the cookie or the token, or has an empty one. Default: by_address.
+	// Key says who counts as one client, as in ClientLimit. token is what the client sends in Authorization.
+	Key  RouteKey `json:"key" default:"address" words:"address header cookie token query header_address"`
+	Name string   `json:"name" format:"token"` // of the header field, cookie or parameter
+	// WithoutKey says what happens to a request that lacks the header field, the cookie, the parameter or the token, or has an empty one. Default: by_address.
 	WithoutKey WithoutKey `json:"without_key" words:"by_address unlimited"`
 	Rate       float64    `json:"rate" range:"0.001..1000000" off:"0"` // requests a second; 0: off
 	// Burst is how many may come at one time. Default: rate, rounded up.
@@ -40,6 +40,7 @@ const (
 	RouteKeyAddress RouteKey = "address"
 	RouteKeyHeader  RouteKey = "header"
 	RouteKeyCookie  RouteKey = "cookie"
+	RouteKeyQuery   RouteKey = "query"
 	RouteKeyToken   RouteKey = "token" // what the client sends in Authorization
 )
 
@@ -58,14 +59,14 @@ func (c *checker) routeLimit(p string, l RouteLimit) {
 	if c.clients++; c.clients == maxRouteLimits+1 {
 		c.add(p, "is one more than the %d limits that all routes may have together: each takes about 1 MB of memory", maxRouteLimits)
 	}
-	switch byName := l.Key == RouteKeyHeader || l.Key == RouteKeyCookie; {
+	switch byName := ClientKey(l.Key).named(); {
 	case byName && !c.has(p, "name", l):
 		c.add(p+".name", "is required with key %s", l.Key)
 	case !byName && c.sure(p+".key"):
-		c.useless(p, l, "key header or cookie only", "name")
+		c.useless(p, l, "another key than address or token only", "name")
 	}
 	if (l.Key == "" || l.Key == RouteKeyAddress) && c.sure(p+".key") {
-		c.useless(p, l, "key header, cookie or token only", "without_key")
+		c.useless(p, l, "another key than address only", "without_key")
 	}
 	if l.Rate == 0 && c.sure(p+".rate") {
 		c.useless(p, l, "rate only", "status")

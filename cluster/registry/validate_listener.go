@@ -69,7 +69,7 @@ func (c *checker) serverNames(p string, l Listener) {
 }
 
 func (c *checker) clientLimit(p string, protocol Protocol, l ClientLimit) {
-	byName := l.Key == ClientKeyHeader || l.Key == ClientKeyCookie
+	byName := l.Key.named()
 	switch {
 	case byName && protocol.known() && !protocol.HTTP():
 		c.add(p+".key", "is %s, must be address: a %s listener sees no requests", l.Key, protocol)
@@ -78,7 +78,7 @@ func (c *checker) clientLimit(p string, protocol Protocol, l ClientLimit) {
 	case byName && l.Rate == 0 && c.sure(p+".rate"):
 		c.add(p+".key", "is of use with rate only: connections are counted by address")
 	case !byName && c.sure(p+".key"):
-		c.useless(p, l, "key header or cookie only", "name", "without_key")
+		c.useless(p, l, "another key than address only", "name", "without_key")
 	}
 	if l.Rate == 0 && c.sure(p+".rate") {
 		c.useless(p, l, "rate only", "refusal_status") // Connections beyond the other limits are closed without an answer.

@@ -8,9 +8,9 @@ import (
 func TestRoutesThatAreRefused(t *testing.T) {
 	for _, tt := range []struct{ route, want string }{
 		{`host_regex: "(", pool: app`, `listeners[0].routes[0].host_regex: is "(", which is no regular expression (RE2)`},
-		{`pool: app, limits: [{key: adress, rate: 1}]`, `listeners[0].routes[0].limits[0].key: is "adress", must be address, header, cookie or token`},
+		{`pool: app, limits: [{key: adress, rate: 1}]`, `listeners[0].routes[0].limits[0].key: is "adress", must be address, header, cookie, token, query or header_address`},
 		{`pool: app, limits: [{key: header, rate: 1}]`, "listeners[0].routes[0].limits[0].name: is required with key header"},
-		{`pool: app, limits: [{name: X, rate: 1}]`, "listeners[0].routes[0].limits[0].name: is of use with key header or cookie only"},
+		{`pool: app, limits: [{name: X, rate: 1}]`, "listeners[0].routes[0].limits[0].name: is of use with another key than address or token only"},
 		{`pool: app, limits: [{key: token}]`, "listeners[0].routes[0].limits[0]: limits nothing: give it a rate, requests or both"},
 		{`pool: app, limits: [{requests: 1, burst: 3}]`, "listeners[0].routes[0].limits[0].burst: is of use with rate only"},
 		{`pool: app, limits: [{rate: 0.001, burst: 1000}]`, "listeners[0].routes[0].limits[0].burst: is 1000, which takes more than a day"},

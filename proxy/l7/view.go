@@ -276,7 +276,7 @@ func clientOf(req *http1.Request, peer netip.Addr, h *site.HTTP) netip.Addr {
 			} else {
 				rest = nil
 			}
-			a, ok := parseAddr(bytes.Trim(last, " \t"))
+			a, ok := http1.ParseAddress(bytes.Trim(last, " \t"))
 			if !ok {
 				return client
 			}
@@ -286,25 +286,4 @@ func clientOf(req *http1.Request, peer netip.Addr, h *site.HTTP) netip.Addr {
 		}
 	}
 	return client
-}
-
-// parseAddr reads an address as proxies write it: with or without a port,
-// IPv6 with or without brackets.
-func parseAddr(b []byte) (netip.Addr, bool) {
-	if len(b) == 0 || len(b) > 64 {
-		return netip.Addr{}, false
-	}
-	s := string(b)
-	if a, err := netip.ParseAddr(s); err == nil {
-		return a.Unmap().WithZone(""), true
-	}
-	if ap, err := netip.ParseAddrPort(s); err == nil {
-		return ap.Addr().Unmap().WithZone(""), true
-	}
-	if n := len(s); s[0] == '[' && s[n-1] == ']' {
-		if a, err := netip.ParseAddr(s[1 : n-1]); err == nil {
-			return a.Unmap().WithZone(""), true
-		}
-	}
-	return netip.Addr{}, false
 }

@@ -19,7 +19,7 @@ var clientRate = &Reason{Word: "client-rate", Kind: "http_request_denied"}
 
 // Request implements [Step].
 func (c *ClientRate) Request(r Request) Result {
-	if ok, wait := c.Clients.Allow(c.Clients.Key(r), r.Now()); !ok {
+	if ok, wait := c.Clients.Allow(clientKey(c.Clients, r), r.Now()); !ok {
 		return overLimit(c.Refusal, clientRate, wait)
 	}
 	return Result{}

@@ -26,7 +26,7 @@ func Rehearse(s Step, r Request) (Result, string) {
 
 // Rehearse implements [Rehearser]. It takes the token from a copy of the client's bucket.
 func (c *ClientRate) Rehearse(r Request) (Result, string) {
-	key := c.Clients.Key(r)
+	key := clientKey(c.Clients, r)
 	note := leftOf(c.Clients.Use(key, r.Now()), true, false)
 	twin := *c
 	twin.Clients = c.Clients.Twin(key, r.Now())
@@ -35,7 +35,7 @@ func (c *ClientRate) Rehearse(r Request) (Result, string) {
 
 // Rehearse implements [Rehearser], as that of ClientRate does.
 func (l *RouteLimit) Rehearse(r Request) (Result, string) {
-	key := l.Clients.Key(r)
+	key := clientKey(l.Clients, r)
 	note := leftOf(l.Clients.Use(key, r.Now()), l.Rate, l.InFlight)
 	twin := *l
 	twin.Clients = l.Clients.Twin(key, r.Now())

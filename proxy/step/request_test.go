@@ -18,6 +18,7 @@ type asked struct {
 	headers, cookies   map[string]string
 	state              *tls.ConnectionState
 	paths              route.Normalization
+	fields             []http1.Field
 	edits              []*Made
 }
 
@@ -67,7 +68,7 @@ func (a *asked) Edits() *Made {
 	a.edits = append(a.edits, &Made{})
 	return a.edits[len(a.edits)-1]
 }
-func (a *asked) Fields() []http1.Field { return nil }
+func (a *asked) Fields() []http1.Field { return a.fields }
 func (a *asked) Onward() Onward        { return Onward{} }
 
 func (a *asked) Answer(status int) *Answer {

@@ -58,7 +58,7 @@ type ClientStats struct {
 func NewClientLimiter(c ClientConfig, seed *Seed) *ClientLimiter {
 	c.Table = cmp.Or(c.Table, clientTable)
 	l := &ClientLimiter{config: c, name: c.Name, seed: seed}
-	if c.Key == ByHeader {
+	if c.Key == ByHeader || c.Key == ByHeaderAddress {
 		l.name = strings.ToLower(c.Name)
 	}
 	l.Retune(c)

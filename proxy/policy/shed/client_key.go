@@ -27,7 +27,8 @@ func (l *ClientLimiter) isExempt(address netip.Addr) bool {
 
 // Key returns the key of the client that sent r. It is derived from the
 // configured field or cookie, or from the client's address if there is none or
-// it is empty; but see ClientConfig.OnlyNamed.
+// it is empty; but see ClientConfig.OnlyNamed. For the other kinds of keys, the caller
+// reads the request itself: see [ClientLimiter.Named].
 func (l *ClientLimiter) Key(r policy.Request) uint64 {
 	var value []byte
 	switch l.config.Key {
@@ -36,15 +37,30 @@ func (l *ClientLimiter) Key(r policy.Request) uint64 {
 	case ByCookie:
 		value, _ = r.Cookie(l.name)
 	}
+	return l.ValueKey(value, r.Client())
+}
+
+// Named returns how clients are distinguished, and the name of the parameter, the cookie or, in lower case, the field.
+func (l *ClientLimiter) Named() (ClientKey, string) { return l.config.Key, l.name }
+
+// ValueKey returns the key of a client that has sent a value. An empty one counts as none.
+func (l *ClientLimiter) ValueKey(value []byte, client netip.Addr) uint64 {
 	if len(value) == 0 && l.config.OnlyNamed {
 		return exemptKey
 	}
-	if len(value) == 0 || l.exempt.Load() != nil && l.isExempt(r.Client()) {
-		return l.AddressKey(r.Client())
+	if len(value) == 0 || l.exempt.Load() != nil && l.isExempt(client) {
+		return l.AddressKey(client)
 	}
 	// The multiplication distinguishes a value from an address with the same
 	// bytes.
 	return l.seed.hash(value) * 0x9e3779b97f4a7c15
+}
+
+// NamedAddressKey returns the key of a client whose request names an address. Only the client's own address can exempt
+// it, since it may have written the other one itself.
+func (l *ClientLimiter) NamedAddressKey(named, client netip.Addr) uint64 {
+	b := l.network(named)
+	return l.ValueKey(b[:], client)
 }
 
 // AddressKey returns the key of a client's address. An IPv4 address counts as
@@ -54,11 +70,17 @@ func (l *ClientLimiter) AddressKey(address netip.Addr) uint64 {
 	if l.isExempt(address) {
 		return exemptKey
 	}
+	b := l.network(address)
+	return l.seed.hash(b[:])
+}
+
+// network returns the part of an address that tells clients apart.
+func (l *ClientLimiter) network(address netip.Addr) [16]byte {
 	b := address.As16()
 	if !address.Unmap().Is4() {
 		maskBits(&b, l.config.PrefixV6)
 	}
-	return l.seed.hash(b[:])
+	return b
 }
 
 // maskBits clears all bits of b but the first n.

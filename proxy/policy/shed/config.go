@@ -34,7 +34,7 @@ type Adaptive struct {
 // ClientConfig has the limits of one client on a listener.
 type ClientConfig struct {
 	Key  ClientKey // how clients are distinguished
-	Name string    // name of the field or cookie, for ByHeader and ByCookie
+	Name string    // name of the field, cookie or parameter, unless Key is ByAddress
 	// OnlyNamed says that requests without that field or cookie have no limit. Otherwise they are counted by their address.
 	OnlyNamed bool
 
@@ -67,7 +67,9 @@ type ClientKey string
 
 // The keys.
 const (
-	ByAddress ClientKey = "address"
-	ByHeader  ClientKey = "header"
-	ByCookie  ClientKey = "cookie"
+	ByAddress       ClientKey = "address"
+	ByHeader        ClientKey = "header"
+	ByCookie        ClientKey = "cookie"
+	ByQuery         ClientKey = "query"
+	ByHeaderAddress ClientKey = "header_address" // the last address in a field
 )

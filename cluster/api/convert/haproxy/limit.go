@@ -187,10 +187,6 @@ func (c *converter) trackedIn(table *section, limit *rate) (*formula, error) {
 	return &formula{op: never}, nil
 }
 
-// byNetwork finds the sample that counts clients of IPv4 by their address, and others by a network. Its group is the
-// length of that.
-var byNetwork = regexp.MustCompile(`^src,ipmask\((?:32|255\.255\.255\.255),(1[6-9]|[2-9][0-9]|1[01][0-9]|12[0-8])\)$`)
-
 // tracked reads the directives that track clients for a counter. It returns the section with the table, and which
 // requests are counted. It puts what a client is told by into the limit.
 func (c *converter) tracked(s *section, lines []*directive.Directive, limit *rate) (table *section, counted *formula, err error) {
@@ -204,20 +200,13 @@ func (c *converter) tracked(s *section, lines []*directive.Directive, limit *rat
 		rule = lines[0]
 	}
 	defer c.reading(rule)()
-	switch e, err := c.sample(s, words[0]); {
-	case byNetwork.MatchString(words[0]):
-		limit.ipv6Prefix, _ = strconv.Atoi(byNetwork.FindStringSubmatch(words[0])[1]) // The regex allows only numbers.
-	case err != nil || len(e.others) > 0 || e.on != client && e.on != field && e.on != cookie:
-		return nil, nil, unable(fmt.Sprintf("Pharos counts clients by their address, a header field or a cookie, and not by %s", words[0]))
-	case e.on == field:
-		limit.key, limit.name = registry.ClientKeyHeader, e.name
-	case e.on == cookie:
-		limit.key, limit.name = registry.ClientKeyCookie, e.name
+	if err := c.countsBy(s, words[0], limit); err != nil {
+		return nil, nil, err
 	}
 	if limit.name != "" && len(lines) == 1 { // A second track-sc gets the requests that the first one could not track.
 		limit.withoutKey = registry.WithoutKeyUnlimited
 	}
-	switch key := map[registry.ClientKey]string{registry.ClientKeyHeader: strings.ToLower(limit.name), registry.ClientKeyCookie: "cookie"}[limit.key]; {
+	switch key := limit.part(); {
 	case rule == nil:
 	case c.changedBefore(s, rule, []string{key}):
 		return nil, nil, unable(fmt.Sprintf("a rule before line %d changes the field, and a limit counts by the one that the client has sent", rule.At.Line))

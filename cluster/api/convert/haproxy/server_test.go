@@ -86,6 +86,7 @@ func TestClientsStayWithTheirServers(t *testing.T) {
 	checkWays(t, []way{
 		{name: "a cookie that servers set", rules: own + "stick on req.cook(SID)\nstick store-response res.cook(SID)", has: "cookie: SID-server"},
 		{name: "a field that servers set", rules: own + "stick on req.hdr(Sid)\nstick store-response res.hdr(Sid)", lost: "write balance or persistence"},
+		{name: "a forwarded address", rules: own + "stick on hdr_ip(X-Forwarded-For)", has: "name: X-Forwarded-For", note: "not of its last address"},
 		{name: "a part of a field", rules: own + "stick on req.hdr(Sid),field(1,.)", lost: "write balance or persistence"},
 		{name: "two rules", rules: own + "stick on req.hdr(Sid)\nstick on src", has: "header_hash", lost: "one hash"},
 		{name: "a rule with a condition", rules: own + "stick on src if { path /a }", note: "whatever the condition says"},

@@ -37,6 +37,9 @@ func (c *converter) stick(s *section, p *convert.Pool, http bool) {
 		}
 		e, err := c.sample(s, words["on"]+words["match"])
 		note := "by a hash, which needs no table"
+		if name := fieldWithAddress(words["on"] + words["match"]); name != "" {
+			e, err, note = sample{on: field, name: name}, nil, "by a hash of the whole field, and not of its last address"
+		}
 		switch {
 		case words["on"]+words["match"] == "":
 			c.account.Say(line, convert.Lost, "HAProxy refuses it, too, since stick needs on, match or store: take it out if no client has to stay with its server")

@@ -44,6 +44,11 @@ func TestNobodyGetsInWhomNginxRefuses(t *testing.T) {
 			want: []string{"- {rate: 5, burst: 1}\n          - {key: cookie, name: s, without_key: unlimited, requests: 9}\n"}, never: "burst: 71",
 		},
 		{
+			name: "a limit for each value of a parameter",
+			text: "limit_req_zone $arg_token zone=a:1m rate=5r/s; server { location / { limit_req zone=a; proxy_pass http://192.0.2.8; } }",
+			want: []string{"{key: query, name: token, without_key: unlimited, rate: 5,"},
+		},
+		{
 			name: "a login that is missing has to be written before the document can be applied",
 			text: "server { location /a { auth_request /missing; proxy_pass http://192.0.2.9; } location /b { auth_jwt x; proxy_pass http://192.0.2.9; } }",
 			want: []string{"auth: {forward: {", "auth: {jwt: {"},

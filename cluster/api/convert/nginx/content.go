@@ -271,8 +271,10 @@ func (s *site) limit(at *scope, p place, d, zone *directive.Directive, r *regist
 		l.Key, l.Name = registry.RouteKeyHeader, headerName(strings.TrimPrefix(key, "http_"))
 	case strings.HasPrefix(key, "cookie_"):
 		l.Key, l.Name = registry.RouteKeyCookie, strings.TrimPrefix(key, "cookie_")
+	case strings.HasPrefix(key, "arg_"):
+		l.Key, l.Name = registry.RouteKeyQuery, strings.TrimPrefix(key, "arg_")
 	default:
-		s.Say(d, convert.Lost, "clients are counted by their address, a header field or a cookie, and not by "+zone.Arg(1))
+		s.Say(d, convert.Lost, "clients are counted by their address, a header field, a cookie or a parameter, and not by "+zone.Arg(1))
 		return
 	}
 	if l.Name != "" {
