@@ -39,6 +39,9 @@ func proxyPool(p registry.Pool) proxy.Pool {
 		out.Health.Fall, out.Health.Rise, out.Health.Timeout = h.Fall, h.Rise, h.Timeout
 		out.Health.Interval, out.Health.FastInterval, out.Health.DownInterval = h.Interval, h.FastInterval, h.DownInterval
 	}
+	if a := p.Agent; a != nil {
+		out.Agent = new(proxy.Agent(*a))
+	}
 	if s := p.Persistence; s != nil {
 		out.Persistence = &sticky.Config{
 			Name: s.Cookie, Format: sticky.Format(s.Format), Preserve: s.Preserve, MaxIdle: s.MaxIdle, MaxLife: s.MaxLife,

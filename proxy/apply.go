@@ -353,6 +353,7 @@ type servedPool struct {
 	pool   *pool.Pool
 	stop   context.CancelFunc // ends pool.Run
 	checks map[*pool.Server]*sharedCheck
+	agents map[*pool.Server]*askedAgent
 	drains drains
 }
 
@@ -383,6 +384,7 @@ func (p *Proxy) applyPools(config []Pool, made parts) map[string]*servedPool {
 		}
 		s.pool.SetTerms(made.terms[way{pool: c.Name}])
 		s.update(spec)
+		p.applyAgents(c, s)
 		s.pool.SetJar(made.jars[c.Name])
 		s.pool.KeepTLSSessions(c.TLSSessions, p.talk.Bell())
 		served[c.Name] = s
@@ -411,5 +413,6 @@ func (p *Proxy) retire(s *servedPool) {
 		p.leaveCheck(running, server)
 		delete(s.checks, server)
 	}
+	p.applyAgents(Pool{}, s)
 	s.stop()
 }

@@ -231,6 +231,7 @@ type Pool struct {
 	// CheckTLS is a separate TLS configuration for checks. If it is nil, checks use
 	// TLS as requests do.
 	CheckTLS *tls.ClientConfig
+	Agent    *Agent // nil: servers have none
 	Health   health.Config
 	// FailClosed makes the pool refuse requests while no server is healthy. Otherwise
 	// the pool then tries all servers except those that are draining or under
@@ -351,7 +352,7 @@ type ServerStatus struct {
 	Name            string
 	Address         netip.AddrPort
 	Weight          int
-	EffectiveWeight float64 // Weight times the slow-start factor; 0 while the server gets no new requests
+	EffectiveWeight float64 // Weight times the factors of the slow start and the agent; 0 while the server gets no new requests
 	Backup          bool
 	State           string    // HEALTHY, UNHEALTHY, DRAINING or MAINTENANCE
 	Healthy         bool      // according to checks and requests, regardless of the operator's setting

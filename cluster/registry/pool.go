@@ -32,6 +32,7 @@ type Pool struct {
 	Balance     Balance      `json:"balance" default:"round_robin" filled:"true" words:"round_robin least_conn source_hash uri_hash header_hash cookie_hash query_hash random latency first"`
 	Hash        Hash         `json:"hash"`
 	HealthCheck *HealthCheck `json:"health_check" null:"write {} for a TCP check with the defaults, or take it out for no check"` // absent: servers count as healthy
+	Agent       *Agent       `json:"agent"`                                                                                       // absent: servers have none
 
 	// MaxFails failed requests within FailTimeout keep a server from work for
 	// FailTimeout, as nginx defines both. 0: off.

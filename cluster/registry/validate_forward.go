@@ -160,6 +160,7 @@ func (o *obstacles) pool(at string, p Pool, counted bool) {
 	o.add(p.Hash.ByMachine, at+".hash.by_machine", "takes a process: the kernel tells servers apart by their names, so give them the same ones in each pool")
 	o.add(p.MaxRequests > 0, at+".max_requests", "takes a process that counts the connections to all servers")
 	o.add(p.Adaptive != nil, at+".adaptive", "takes a process that measures the servers")
+	o.add(p.Agent != nil, at+".agent", "takes a process: the kernel has only the weights and limits of the configuration")
 	o.add(p.MaxFails > 0, at+".max_fails", "takes a process that sees connections fail")
 	o.add(p.Outlier != nil, at+".outlier", "takes a process that sees connections fail")
 	o.add(!counted && p.MaxRequestsPerServer > 0, at+".max_requests_per_server", uncounted)

@@ -106,14 +106,14 @@ func (c *checker) limits(p string, o Pool) {
 		}
 		return
 	}
-	limited := o.MaxRequests > 0 || o.MaxRequestsPerServer > 0 || o.Adaptive != nil
+	limited := o.MaxRequests > 0 || o.MaxRequestsPerServer > 0 || o.Adaptive != nil || o.Agent != nil
 	for _, s := range o.Servers {
 		limited = limited || s.MaxRequests > 0
 	}
 	for _, d := range o.ServersByDNS {
 		limited = limited || d.MaxRequests > 0
 	}
-	if !limited && c.sure(p+".max_requests") && c.sure(p+".max_requests_per_server") && c.sure(p+".adaptive") && c.sure(p+".servers") {
+	if !limited && c.sure(p+".max_requests") && c.sure(p+".max_requests_per_server") && c.sure(p+".adaptive") && c.sure(p+".agent") && c.sure(p+".servers") {
 		c.add(p+".queue", "is of use with a limit only: max_requests, max_requests_per_server, adaptive or a server's max_requests")
 	}
 }

@@ -31,7 +31,7 @@ type Spec struct {
 	Path    string
 	Host    string        // default: the server's address
 	Headers [][2]string   // name and value
-	Send    string        // the body of the request
+	Send    string        // the body of the request; also what an agent gets
 	Expect  []StatusRange // statuses that pass
 	Drain   []StatusRange // statuses by which a server asks for no new work; see DrainError
 	Body    string        // regular expression (RE2) that must match in the first 64 KiB; empty: any body

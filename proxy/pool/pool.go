@@ -72,9 +72,10 @@ type Pool struct {
 	log     *slog.Logger
 	changed func() // called after every change of a server's health
 
-	view atomic.Pointer[view] // never nil
-	wake chan struct{}        // wakes Run to evaluate new observations
-	news atomic.Bool          // Run must call changed even if the view does not change
+	view    atomic.Pointer[view] // never nil
+	wake    chan struct{}        // wakes Run to evaluate new observations
+	news    atomic.Bool          // Run must call changed even if the view does not change
+	advised atomic.Bool          // an agent has said something new since the last view
 
 	limits   limits
 	together together
@@ -190,13 +191,7 @@ func (p *Pool) Update(spec Spec) {
 			}
 		}
 		server.configure(&spec, s)
-		limit := s.MaxInFlight
-		if limit == 0 {
-			limit = spec.Limits.ServerMaxInFlight
-		}
-		members = append(members, Member{
-			Server: server, Weight: s.Weight, Backup: s.Backup, Unchecked: s.Unchecked, State: s.State, Created: s.Created, MaxInFlight: limit,
-		})
+		members = append(members, Member{Server: server, Weight: s.Weight, Backup: s.Backup, Unchecked: s.Unchecked, State: s.State, Created: s.Created})
 	}
 	for _, gone := range known {
 		gone.retire()

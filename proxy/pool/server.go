@@ -61,6 +61,7 @@ type Server struct {
 	machine    health.Machine
 	lastCheck  time.Time
 	lastReason string
+	advice     health.Advice
 	passive    health.Passive
 	ejector    health.Ejector
 	why        string // why failed requests took the server out; empty if they did not
@@ -94,7 +95,7 @@ func newServer(s ServerSpec) *Server {
 
 // Health is a snapshot of a server's observed health.
 type Health struct {
-	Healthy  bool         // according to both checks and requests
+	Healthy  bool         // according to checks, requests and the agent
 	State    health.State // according to the checks alone
 	Checked  bool         // at least one check has ended, or the server has no checks
 	Failures int          // failed checks in a row
@@ -110,7 +111,7 @@ func (s *Server) Health() Health {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h := Health{
-		Healthy:   (!s.checked || s.machine.State() == health.Healthy) && !s.passive.Out() && !s.ejector.Out(),
+		Healthy:   (!s.checked || s.machine.State() == health.Healthy) && !s.passive.Out() && !s.ejector.Out() && s.advice.Out() == "",
 		State:     s.machine.State(),
 		Checked:   !s.checked || s.machine.Checked(),
 		Failures:  s.machine.Failures(),
@@ -118,6 +119,8 @@ func (s *Server) Health() Health {
 		Reason:    s.lastReason,
 	}
 	switch {
+	case s.advice.Out() != "":
+		h.Reason = s.advice.Out()
 	case s.why != "":
 		h.Reason = s.why
 	case !h.Checked:
@@ -164,7 +167,7 @@ func (s *Server) stand(c *health.Config, now time.Duration) (st standing, next t
 	s.forget(c) // an outcome may have been recorded under the previous configuration
 	state := s.machine.State()
 	switch {
-	case s.checked && state == health.Unhealthy:
+	case s.checked && state == health.Unhealthy, s.advice.Out() != "":
 		return down, never
 	case s.ejector.Out():
 		return down, s.ejector.Until()

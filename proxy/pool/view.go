@@ -22,11 +22,12 @@ type Member struct {
 	Created     time.Time
 	MaxInFlight int
 
-	// Effective is the present weight: Weight times the slow-start factor, or 0 while the
+	// Effective is the present weight: Weight times the factors of the slow start and the agent, or 0 while the
 	// server gets no new requests.
 	Effective float64
 
-	persisted bool // the server serves the sessions that are bound to it
+	persisted bool          // the server serves the sessions that are bound to it
+	heeded    health.Advice // what its agent had said when the view was made
 }
 
 // view is an immutable snapshot of the pool's servers and their state.
@@ -98,9 +99,10 @@ func (p *Pool) eject(members []Member, now time.Duration) {
 func (p *Pool) step(now time.Duration) (next time.Duration) {
 	p.mu.Lock()
 	old := p.view.Load()
+	advised := p.advised.Swap(false) // before the servers are read, so that no advice is missed
 	standings, next := p.assess(old.members, now)
 	next = min(next, p.watchLimit(now))
-	changed := !slices.Equal(standings, old.standings)
+	changed := advised || !slices.Equal(standings, old.standings)
 	if changed || p.rampDue(old, now) {
 		p.build(slices.Clone(old.members), standings, now)
 	} else {
@@ -157,6 +159,7 @@ func (p *Pool) build(members []Member, standings []standing, now time.Duration) 
 		limits:  p.spec.Limits,
 		keyer:   balance.NewKeyer(p.spec.Balance),
 	}
+	p.heed(members)
 	v.choice = p.choose(members, standings)
 	factors := p.ramps(v, now)
 	weights := make([]int, len(v.choice.Active))
@@ -174,14 +177,15 @@ func (p *Pool) build(members []Member, standings []standing, now time.Duration) 
 	for i, a := range v.choice.Active {
 		m := &members[a]
 		weights[i] = m.Weight
+		v.ramping = v.ramping || factors[i] < 1
+		factors[i] *= m.heeded.Factor(m.Weight)
 		m.Effective = float64(m.Weight) * factors[i]
 		m.persisted = true
 		m.aside.Store(false)
 		m.mark = m.Connections.Load()
-		v.ramping = v.ramping || factors[i] < 1
 	}
 	active := make([]balance.Member, len(v.choice.Active))
-	for i, w := range health.Weights(weights, factors) {
+	for i, w := range health.Weights(weights, leveled(factors)) {
 		m := &members[v.choice.Active[i]]
 		active[i] = balance.Member{ID: balance.Identity(m.Name, m.Address), Weight: w, Load: &m.load}
 	}

@@ -664,6 +664,7 @@ pools:
       timeout: 2s
       fall: 3
       rise: 5
+    agent: {port: 9999, interval: 5s, send: "shop\n"}
     servers:
       - {name: a, address: "10.0.2.20:80", weight: 1}
   - name: chain

@@ -85,7 +85,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 				o.weight, o.backup = nil, false
 			}
 			if s.forced {
-				o.check, o.disabled, o.observe = false, false, ""
+				o.check, o.disabled, o.asksAgent, o.observe = false, false, false, ""
 			}
 			w := o.speech(s, http)
 			address, _ := c.serverAddress(line.Arg(2), port)
@@ -129,6 +129,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 		common = &defaults
 	}
 	c.reconcile(common, all)
+	c.agents(s, p, all)
 	c.connections(p, common.speech(s, http), spoken)
 	if checked {
 		p.HealthCheck, p.FailOpen = c.check(cmp.Or(common.checkedAs, s), &p.Comments, *common), new(false)
@@ -263,7 +264,7 @@ func (c *converter) common(s *section, p *convert.Pool, o settings, http bool) {
 	if d, line := serverTimeout(s); line != nil && http {
 		p.Timeouts.Response = within(d, time.Millisecond, 24*time.Hour)
 	}
-	if limitsServers(p) {
+	if limitsServers(p) || p.Agent != nil { // An agent can set a limit.
 		p.Queue = 10000 // The queue of a backend has no limit: maxqueue only sends requests from one server to another.
 		d, line := c.timeout(s, "queue", "")
 		if line == nil {

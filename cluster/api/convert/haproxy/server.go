@@ -28,6 +28,10 @@ type settings struct {
 	checkClear, checkProxy                                              bool
 	http2                                                               bool
 	tracks                                                              string // the server whose health this one has
+	asksAgent                                                           bool
+	agentPort                                                           int
+	agentInterval                                                       time.Duration
+	agentAddress, agentSend                                             string
 	checkALPN                                                           string
 	checkedAs                                                           *section // the section whose directives say what the check asks; nil: the server's own
 	asked                                                               string   // the sample by which TLS names the host of the request
@@ -124,6 +128,16 @@ func (o *settings) read(words []string) (lost string) {
 			o.cookie = value
 		case "redir":
 			o.redir = value
+		case "agent-check", "no-agent-check":
+			o.asksAgent = word == "agent-check"
+		case "agent-port":
+			number(&o.agentPort, 0, 65535)
+		case "agent-inter":
+			lasts(&o.agentInterval)
+		case "agent-addr":
+			o.agentAddress = value
+		case "agent-send":
+			o.agentSend = value
 		case "track":
 			o.tracks = value
 		case "check-alpn":
@@ -188,7 +202,7 @@ func (o *settings) read(words []string) (lost string) {
 			if !isAnySource(value) {
 				note("source has no counterpart")
 			}
-		case "socks4", "agent-check", "ws", "on-marked-up", "usesrc", "interface", "namespace", "check-proto", "crl-file", "resolve-net":
+		case "socks4", "ws", "on-marked-up", "usesrc", "interface", "namespace", "check-proto", "crl-file", "resolve-net":
 			note("%s has no counterpart", word)
 		default:
 			if strings.HasPrefix(word, "set-proxy-v2-tlv-fmt") {

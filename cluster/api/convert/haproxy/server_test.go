@@ -100,6 +100,7 @@ func TestClientsStayWithTheirServers(t *testing.T) {
 }
 
 func TestLessUsualServersAndBinds(t *testing.T) {
+	const agent = "server s 192.0.2.8:80 agent-check agent-port 99"
 	const own = "default_backend own\nbackend own\n"
 	checkWays(t, []way{
 		{name: "the port 0 is the client's", rules: own + "server s 192.0.2.8:0\nserver t tcp@192.0.2.9:", has: `"192.0.2.9:80"`},
@@ -107,6 +108,10 @@ func TestLessUsualServersAndBinds(t *testing.T) {
 		{name: "dispatch beside a balance", rules: own + "balance source\ndispatch 192.0.2.8:81", lost: "write the address as a server"},
 		{name: "any source", rules: own + "source 0.0.0.0\nserver s 192.0.2.8:80 source 0.0.0.0:0"},
 		{name: "the client as the source", rules: own + "server s 192.0.2.8:80 source 0.0.0.0 usesrc clientip", lost: "usesrc"},
+		{name: "an agent", rules: own + agent + ` agent-inter 5s agent-send "web\n"`, has: `agent: {port: 99, interval: 5s, send: "web\n"}`},
+		{name: "one server has an agent", rules: own + agent + "\nserver t 192.0.2.9:80", has: "fail_open: false", note: "where nothing listens"},
+		{name: "agents at two ports", rules: own + agent + "\nserver t 192.0.2.9:80 agent-check agent-port 98", lost: "have one port"},
+		{name: "an agent on another machine", rules: own + agent + " agent-addr 192.0.2.99", lost: "write check_address"},
 		{name: "an agent that is not asked", rules: own + "server s 192.0.2.8:80 agent-port 99"},
 		{name: "one server needs no balance", rules: own + "balance url_param id\nstick on dst\nserver s 192.0.2.8:80"},
 		{name: "a backup that keeps its clients", rules: own + "stick on dst\nserver s 192.0.2.8:80\nserver t 192.0.2.9:80 backup", lost: "also after the first one is back"},

@@ -1,0 +1,109 @@
+package health
+
+import (
+	"strconv"
+	"strings"
+)
+
+// Advice is what the agent of a server has said so far. The zero value changes nothing.
+type Advice struct {
+	Admin Admin  // set by drain and maint, and cleared by ready
+	Down  string // the word by which the agent has taken the server out, with its description; empty: it has not
+
+	// At most one of these is above 0. Weightless stands for a weight of 0 in either.
+	Percent    int // of the configured weight
+	Weight     int // in place of the configured weight
+	Weightless bool
+
+	MaxInFlight int // in place of the configured limit; 0: that one
+}
+
+// These bound what an agent can say.
+const (
+	maxWeight      = 256
+	maxLimit       = 10_000_000
+	maxDescription = 100
+)
+
+// With returns the advice after a line of the agent. The words are those of HAProxy's agent-check. What the line
+// does not name stays as it is, and unknown words are ignored.
+func (a Advice) With(line string) Advice {
+	line, description, _ := strings.Cut(line, "#")
+	for _, word := range strings.FieldsFunc(strings.ToLower(line), func(r rune) bool { return r == ' ' || r == '\t' || r == ',' }) {
+		switch word {
+		case "ready":
+			a.Admin = InService
+		case "drain":
+			a.Admin = Draining
+		case "maint":
+			a.Admin = Maintenance
+		case "up":
+			a.Down = ""
+		case "down", "fail", "stopped":
+			a.Down = word + described(description)
+		default:
+			a.takeNumber(word)
+		}
+	}
+	return a
+}
+
+// takeNumber reads a word such as 75%, weight:3 or maxconn:30.
+func (a *Advice) takeNumber(word string) {
+	word, isLimit := strings.CutPrefix(word, "maxconn:")
+	word, isWeight := strings.CutPrefix(word, "weight:")
+	word, isPercent := strings.CutSuffix(word, "%")
+	if isPercent {
+		word, _, _ = strings.Cut(word, ".") // HAProxy ignores the fraction, too.
+	}
+	n, err := strconv.ParseUint(word, 10, 31)
+	switch {
+	case err != nil:
+	case isLimit:
+		a.MaxInFlight = min(int(n), maxLimit)
+	case isPercent:
+		a.Percent, a.Weight, a.Weightless = int(n), 0, n == 0
+	case isWeight:
+		a.Percent, a.Weight, a.Weightless = 0, int(n), n == 0
+	}
+}
+
+// described returns a description as the end of a reason. It goes into logs and terminals, so it is short and has only
+// printable ASCII.
+func described(description string) string {
+	description = strings.TrimSpace(strings.Map(func(r rune) rune {
+		if r < ' ' || r > '~' {
+			return -1
+		}
+		return r
+	}, description))
+	if description == "" {
+		return ""
+	}
+	return " (" + description[:min(len(description), maxDescription)] + ")"
+}
+
+// Out returns why the server may get no requests at all, not even those of its sessions. It is empty if it may.
+func (a Advice) Out() string {
+	switch {
+	case a.Admin == Maintenance:
+		return "the agent says maint"
+	case a.Down != "":
+		return "the agent says " + a.Down
+	}
+	return ""
+}
+
+// Drains reports whether the server is to get only the requests of its sessions.
+func (a Advice) Drains() bool { return a.Admin == Draining || a.Weightless }
+
+// Factor returns by how much the advice multiplies a configured weight, which is above 0. The product is at most 256.
+func (a Advice) Factor(weight int) float64 {
+	factor := 1.0
+	if a.Percent > 0 {
+		factor = float64(a.Percent) / 100
+	} else if a.Weight > 0 {
+		factor = float64(a.Weight) / float64(weight)
+	}
+	return min(factor, maxWeight/float64(weight))
+}
