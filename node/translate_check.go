@@ -13,6 +13,7 @@ import (
 func checkSpec(h registry.HealthCheck) *check.Spec {
 	spec := checkKind(h)
 	spec.Port, spec.Address, spec.CutOnDown = h.Port, h.Address, h.OnDown == registry.OnDownClose
+	spec.CutBackups = h.OnFailback == registry.OnDownClose
 	return spec
 }
 

@@ -18,6 +18,7 @@ func TestHealthChecksAreTranslated(t *testing.T) {
 	}{
 		{"of another port", "{port: 8008, address: 10.0.0.9}", check.Spec{Kind: check.KindTCP, Port: 8008, Address: netip.MustParseAddr("10.0.0.9")}},
 		{"that ends connections", "{on_down: close}", check.Spec{Kind: check.KindTCP, CutOnDown: true}},
+		{"that ends those to backups", "{on_failback: close}", check.Spec{Kind: check.KindTCP, CutBackups: true}},
 		{"by which servers drain", "{http: /, drain_on: [404, 410-411]}", check.Spec{
 			Kind: check.KindHTTP, Method: "GET", Path: "/", Expect: []check.StatusRange{{From: 200, To: 200}}, Drain: []check.StatusRange{{From: 404, To: 404}, {From: 410, To: 411}},
 		}},

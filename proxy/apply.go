@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"unsafe"
 
 	"github.com/pharos-lb/pharos/proxy/listener"
@@ -355,6 +356,8 @@ type servedPool struct {
 	checks map[*pool.Server]*sharedCheck
 	agents map[*pool.Server]*askedAgent
 	drains drains
+
+	cutsBackups atomic.Bool // see cutBackups
 }
 
 // applyPools updates, creates and retires pools, and returns the pools of the new
@@ -383,6 +386,7 @@ func (p *Proxy) applyPools(config []Pool, made parts) map[string]*servedPool {
 			})
 		}
 		s.pool.SetTerms(made.terms[way{pool: c.Name}])
+		s.cutsBackups.Store(c.Check != nil && c.Check.CutBackups)
 		s.update(spec)
 		p.applyAgents(c, s)
 		s.pool.SetJar(made.jars[c.Name])
@@ -400,7 +404,11 @@ func (p *Proxy) applyPools(config []Pool, made parts) map[string]*servedPool {
 
 func (p *Proxy) newPool(name string) *servedPool {
 	ctx, stop := context.WithCancel(context.Background())
-	s := &servedPool{pool: pool.New(name, p.log, p.changed), stop: stop, checks: make(map[*pool.Server]*sharedCheck)}
+	s := &servedPool{stop: stop, checks: make(map[*pool.Server]*sharedCheck)}
+	s.pool = pool.New(name, p.log, func() {
+		p.cutBackups(s)
+		p.changed()
+	})
 	s.pool.Introduce(p.opts.Node, p.talk.Bell())
 	p.group.Go(func() { s.pool.Run(ctx) })
 	return s

@@ -70,8 +70,9 @@ type sharedCheck struct {
 	last    check.Result
 	known   bool // last is a result
 
-	unmade func(netip.AddrPort, check.Result) // logs a check that could not be made
-	cut    func(*pool.Server)                 // ends the connections to a server; nil: they stay when it is down
+	unmade     func(netip.AddrPort, check.Result) // logs a check that could not be made
+	cut        func(*pool.Server)                 // ends the connections to a server; nil: they stay when it is down
+	cutBackups func(*servedPool)                  // is called after each result
 }
 
 // checkMember is a server that gets the results of a check, with its pool.
@@ -88,7 +89,7 @@ type newCheck struct {
 }
 
 func (p *Proxy) newSharedCheck(key checkKey, asks check.Task, of Pool) newCheck {
-	c := &sharedCheck{key: key, interval: of.Health.Interval, unmade: p.unmade}
+	c := &sharedCheck{key: key, interval: of.Health.Interval, unmade: p.unmade, cutBackups: p.cutBackups}
 	if of.Check.CutOnDown {
 		c.cut = p.cut
 	}
@@ -168,6 +169,7 @@ func (c *sharedCheck) report(r check.Result) check.Next {
 			// a pool that fails open sends clients to servers that are down on purpose.
 			c.cut(server)
 		}
+		c.cutBackups(p)
 		if first || wait < next.Wait {
 			next.Wait = wait
 		}

@@ -112,7 +112,7 @@ type VIP struct {
 	MinHealthy int `json:"min_healthy" range:"0..10000"`
 	// Check is for a VIP of another service on the nodes, such as a database or another proxy. Each
 	// node checks its own, and does not announce the VIP while that fails. The VIP needs no listener.
-	// The keys are those of a pool's health_check, without drain_on and on_down. The port has to be
+	// The keys are those of a pool's health_check, without drain_on, on_down and on_failback. The port has to be
 	// there, except with command, and the address is the VIP's by default. If the check fails on all
 	// nodes, fail_open decides: set that to false where the VIP may only be at a node that passes, such
 	// as the primary of a database.

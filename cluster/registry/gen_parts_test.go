@@ -32,7 +32,7 @@ func (g *generator) vip() VIP {
 	if g.bool("is for another service") {
 		h := drawRecord[HealthCheck](g)
 		mendCheck(&h)
-		h.DrainOn, h.OnDown, h.Port = nil, "", 5432
+		h.DrainOn, h.OnDown, h.OnFailback, h.Port = nil, "", "", 5432
 		v.Check = &h
 	} else {
 		v.WithoutListener = g.bool("is for none")

@@ -64,9 +64,12 @@ type HealthCheck struct {
 	// close they are ended, so that clients connect anew, to the present primary of a database for
 	// example. Where the kernel forwards, the listener's server_down says it.
 	OnDown OnDown `json:"on_down" default:"keep" words:"keep close"`
+	// OnFailback is what becomes of the connections to backups when a primary server has the work again. With close
+	// they are ended, so that clients do not go on writing to two databases. Default: keep.
+	OnFailback OnDown `json:"on_failback" words:"keep close"`
 }
 
-// OnDown says what becomes of the connections to a server that is down.
+// OnDown says what becomes of the connections to a server that is down, or to a backup that is no longer needed.
 type OnDown string
 
 // The values of OnDown.

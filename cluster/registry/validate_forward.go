@@ -161,6 +161,7 @@ func (o *obstacles) pool(at string, p Pool, counted bool) {
 	o.add(p.MaxRequests > 0, at+".max_requests", "takes a process that counts the connections to all servers")
 	o.add(p.Adaptive != nil, at+".adaptive", "takes a process that measures the servers")
 	o.add(p.Agent != nil, at+".agent", "takes a process: the kernel has only the weights and limits of the configuration")
+	o.add(p.HealthCheck != nil && p.HealthCheck.OnFailback == OnDownClose, at+".health_check.on_failback", "takes a process that ends the connections")
 	o.add(p.MaxFails > 0, at+".max_fails", "takes a process that sees connections fail")
 	o.add(p.Outlier != nil, at+".outlier", "takes a process that sees connections fail")
 	o.add(!counted && p.MaxRequestsPerServer > 0, at+".max_requests_per_server", uncounted)

@@ -41,7 +41,7 @@ func (c *checker) service(p string, v VIP) {
 	if h.Port == 0 && len(h.Command) == 0 && c.sure(at+".port") {
 		c.add(at, "has no port: write the one at which the service listens")
 	}
-	c.useless(at, h, "the servers of a pool only", "drain_on")
+	c.useless(at, h, "the servers of a pool only", "drain_on", "on_failback")
 	if h.OnDown == OnDownClose {
 		c.add(at+".on_down", "is close, which is of use with the servers of a pool only")
 	}

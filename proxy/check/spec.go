@@ -21,6 +21,8 @@ type Spec struct {
 
 	// CutOnDown ends the connections to a server that the check has found down.
 	CutOnDown bool
+	// CutBackups ends the connections to backups while a primary server has the work.
+	CutBackups bool
 
 	// Greeting is sent first, before TLS begins. It may be a PROXY header, for
 	// example.

@@ -1,5 +1,5 @@
   - name: patroni
-    health_check: {http: /primary, port: 8008, address: 10.0.2.1, on_down: close}
+    health_check: {http: /primary, port: 8008, address: 10.0.2.1, on_down: close, on_failback: close}
     fail_open: false
     servers: [{name: a, address: 10.0.2.10:5432}]
   - name: shop

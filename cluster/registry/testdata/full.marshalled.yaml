@@ -651,6 +651,7 @@ pools:
       fall: 3
       rise: 5
       on_down: close
+      on_failback: close
     fail_open: false
     servers:
       - {name: a, address: "10.0.2.10:5432", weight: 1}

@@ -31,6 +31,9 @@ func (c *converter) check(s *section, comments *convert.Comments, o settings) *r
 	if o.close {
 		h.OnDown = registry.OnDownClose
 	}
+	if o.closeBackups {
+		h.OnFailback = registry.OnDownClose
+	}
 	if own := o.checkSpeech(); own.secure {
 		h.TLS = &registry.CheckTLS{ServerName: own.name, InsecureSkipVerify: own.insecure}
 	}

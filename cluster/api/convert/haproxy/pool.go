@@ -224,6 +224,7 @@ func (c *converter) differs(s *section, a, b settings, templates bool) string {
 func (c *converter) reconcile(common *settings, all map[*directive.Directive]settings) {
 	for _, o := range all {
 		common.close, common.observe = common.close || o.close, max(common.observe, o.observe) // layer7 includes layer4
+		common.closeBackups = common.closeBackups || o.closeBackups
 	}
 	for line, o := range all {
 		var words []string

@@ -28,6 +28,7 @@ type settings struct {
 	checkClear, checkProxy                                              bool
 	http2                                                               bool
 	tracks                                                              string // the server whose health this one has
+	closeBackups                                                        bool
 	asksAgent                                                           bool
 	agentPort                                                           int
 	agentInterval                                                       time.Duration
@@ -188,6 +189,8 @@ func (o *settings) read(words []string) (lost string) {
 			}
 		case "on-marked-down":
 			o.close = value == "shutdown-sessions"
+		case "on-marked-up":
+			o.closeBackups = value == "shutdown-backup-sessions"
 		case "observe":
 			if o.observe = value; value != "layer4" && value != "layer7" {
 				o.observe = ""
@@ -202,7 +205,7 @@ func (o *settings) read(words []string) (lost string) {
 			if !isAnySource(value) {
 				note("source has no counterpart")
 			}
-		case "socks4", "ws", "on-marked-up", "usesrc", "interface", "namespace", "check-proto", "crl-file", "resolve-net":
+		case "socks4", "ws", "usesrc", "interface", "namespace", "check-proto", "crl-file", "resolve-net":
 			note("%s has no counterpart", word)
 		default:
 			if strings.HasPrefix(word, "set-proxy-v2-tlv-fmt") {

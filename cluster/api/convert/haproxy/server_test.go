@@ -56,6 +56,7 @@ func TestChecksMeanWhatTheyMeanToHAProxy(t *testing.T) {
 	checkWays(t, []way{
 		{name: "other timings", rules: two + "inter 9s fall 3 rise 7", note: "has the inter, rise of another one"},
 		{name: "one server ends its sessions", rules: two + "on-marked-down shutdown-sessions", has: "on_down: close", note: "the on-marked-down of another one"},
+		{name: "backups lose their sessions", rules: two + "on-marked-up shutdown-backup-sessions\nserver u 192.0.2.7:80 backup", has: "on_failback: close"},
 		{name: "a long timeout", rules: two + "\ntimeout check 30s", note: "10s at most"},
 		{name: "rules of the defaults", rules: inherited, has: "expect_status: [204]"},
 		{name: "an option of its own", rules: inherited + "option httpchk GET /own", has: `expect_status: ["200-399"]`},
