@@ -189,6 +189,8 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 		return c.ofChance(all[0].args, with.values)
 	case all[0].name == "srv_is_up" && (with.way == "" || with.way == "bool"):
 		return c.ofServer(s, all[0].args, with.values)
+	case all[0].name == "req.body_size" && (with.way == "" || with.way == "int"):
+		return ofBodySize(with.values)
 	case all[0].name == "ssl_c_s_dn":
 		return ofSubject(all[0].args, with)
 	}

@@ -239,12 +239,18 @@ func (c *converter) users(listAndGroups string) ([]string, error) {
 		}
 	}
 	seen := map[string]bool{}
+	var unknown error // why a user's name or password is not known
 	for _, line := range s.own {
 		if line.Words[0] == "group" {
 			continue
 		}
 		own := strings.Split(places(line.Words, "groups")["groups"], ",")
 		if len(groups) > 0 && !slices.Contains(members, line.Arg(1)) && !slices.ContainsFunc(own, func(g string) bool { return slices.Contains(groups, g) }) {
+			continue
+		}
+		if err := c.unknowns[line]; err != nil {
+			unknown = err
+			c.account.Say(line, convert.Lost, err.Error())
 			continue
 		}
 		args := places(line.Words, "password", "insecure-password")
@@ -262,7 +268,7 @@ func (c *converter) users(listAndGroups string) ([]string, error) {
 		list = append(list, who+":"+hash)
 	}
 	if len(list) == 0 {
-		return nil, unable(fmt.Sprintf("the userlist %s has no user with a usable hash", name))
+		return nil, cmp.Or[error](unknown, unable(fmt.Sprintf("the userlist %s has no user with a usable hash", name)))
 	}
 	c.userlists[listAndGroups] = list
 	return list, nil

@@ -38,6 +38,7 @@ func TestLessUsualSpellings(t *testing.T) {
 		{name: "a capture that cuts values", rules: "capture request header Origin len 8\nhttp-response set-header X-A %[capture.req.hdr(0)]", lost: "no counterpart"},
 		{name: "a capture of some requests", rules: "http-request capture req.hdr(Origin) len 64 if METH_GET\nhttp-response set-header X-A 1 if { capture.req.hdr(0) -m found }", lost: "all requests"},
 		{name: "a port that only accepts", rules: "listen alive\nmode tcp\nbind :60001", has: "protocol: tcp\n    pool: alive"},
+		{name: "a variable for a password", rules: "http-request auth unless { http_auth(u) }\nuserlist u\nuser a insecure-password \"${A_PASSWORD}\"", lost: "A_PASSWORD is not set"},
 		{name: "a variable without quotes", rules: "bind :$OTHER_PORT", lost: "the environment variable OTHER_PORT is not set"},
 	})
 }

@@ -94,7 +94,9 @@ func (c *converter) read(file convert.Source) error {
 		if at, has := map[string]int{"bind": 1, "server": 2, "server-template": 3, "dispatch": 1}[words[0]]; has {
 			missing = append(missing, c.unset(d.Arg(at))...)
 		}
-		if why := unneeded[words[0]]; len(missing) > 0 && why != process && why != logs && why != statistics {
+		if why := unneeded[words[0]]; len(missing) > 0 && words[0] == "user" {
+			c.unknowns[d] = notSet(missing...) // It is a loss only if a rule asks for this user.
+		} else if len(missing) > 0 && why != process && why != logs && why != statistics {
 			c.unknowns[d] = notSet(missing...)
 			c.account.Say(d, convert.Lost, c.unknowns[d].Error())
 		}

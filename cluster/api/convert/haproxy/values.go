@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -62,6 +63,27 @@ func above(e sample, values []string) (*formula, error) {
 		}
 	}
 	return newAtom(atom{on: field, name: e.name, texts: []text{{how: whole, text: "0*(" + strings.Join(any, "|") + ")"}}}), nil
+}
+
+// bufferSize is how much of a request HAProxy holds by default.
+const bufferSize = 16384
+
+// ofBodySize makes a condition such as req.body_size gt 1048576. It is one on Content-Length. Of a body in chunks, HAProxy
+// counts only what is in its buffer, so the two mean the same for sizes from there on.
+func ofBodySize(values []string) (*formula, error) {
+	const other = unable("a route sees only the Content-Length of a request, so it compares sizes from 16384 on: limits.body of a listener bounds any body")
+	if len(values) != 2 {
+		return nil, other
+	}
+	if n, err := strconv.ParseUint(values[1], 10, 40); err != nil || n < bufferSize {
+		return nil, other
+	}
+	opposite, below := map[string]string{"lt": "ge", "le": "gt"}[values[0]]
+	f, err := above(sample{on: field, name: "content-length"}, []string{cmp.Or(opposite, values[0]), values[1]})
+	if err == nil && below {
+		f = negate(f) // It holds for requests without a body, too.
+	}
+	return f, err
 }
 
 // backslashed finds what has a meaning of its own in a regex, whatever the case of its letter is.

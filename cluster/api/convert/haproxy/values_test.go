@@ -25,6 +25,11 @@ func TestConditionsMeanWhatTheyMeanToHAProxy(t *testing.T) {
 				"h/ Content-Length: 1960": "403", "h/ Content-Length: 2000": "403", "h/ Content-Length: 10000": "403",
 			},
 		},
+		{
+			name: "a large body", rules: "http-request deny deny_status 413 if { req.body_size gt 20000 }\nuse_backend a if { req.body_size lt 17000 }",
+			goes: map[string]string{"h/ Content-Length: 20001": "413", "h/ Content-Length: 17000": "rest", "h/ Content-Length: 16999": "a", "h/": "a"},
+		},
+		{name: "a small body, which may come in chunks", rules: "http-request deny if { req.body_size gt 100 }", lost: "from 16384 on"},
 		{name: "eq is no value", rules: "use_backend a if { hdr_val(X-N) eq 1 }", goes: map[string]string{"h/ X-N: 1": "a", "h/ X-N: eq": "rest"}},
 		{name: "no field has such a name", rules: "use_backend a if { hdr(h:80) -m found }\nuse_backend b unless { hdr(h:80) x }", goes: map[string]string{"h/": "b"}},
 		{name: "no server name without TLS", rules: "use_backend a if { ssl_fc_sni h.example }", goes: map[string]string{"h.example/": "rest"}},
