@@ -31,7 +31,11 @@ func TestFailoversBesideOthers(t *testing.T) {
 		return out.Bytes()
 	}
 	contenders := []string{"frr-bgp", "pharos-arp", "keepalived-100ms"}
+	priority, _ := os.ReadFile("/proc/self/autogroup") // A kernel may lack it.
 	document := bench("--contender", strings.Join(contenders, ","), "--fault", "kill", "--rounds", "1", "-o", "json")
+	if after, _ := os.ReadFile("/proc/self/autogroup"); !bytes.Equal(after, priority) {
+		t.Errorf("the priority of the caller's session has changed from %s to %s", priority, after)
+	}
 	report, err := failover.Read(bytes.NewReader(document))
 	if err != nil {
 		t.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/pharos-lb/pharos/lab/fault"
 	"github.com/pharos-lb/pharos/lab/netns"
@@ -16,6 +17,19 @@ func runAhead(pids ...int) {
 	for _, pid := range pids {
 		_ = os.WriteFile(fmt.Sprintf("/proc/%d/autogroup", pid), []byte("-20"), 0)
 	}
+}
+
+// sessionAhead calls runAhead for this process. That holds for its whole session, such as the user's terminal, so the
+// caller must call restore. Otherwise all that the user starts there later would run before the machine's services.
+func sessionAhead() (restore func()) {
+	const own = "/proc/self/autogroup"
+	text, _ := os.ReadFile(own)
+	_, before, found := strings.Cut(string(text), " nice ")
+	if !found {
+		return func() {}
+	}
+	runAhead(os.Getpid())
+	return func() { _ = os.WriteFile(own, []byte(strings.TrimSpace(before)), 0) }
 }
 
 // allAhead calls runAhead for all processes on some machines of a lab.

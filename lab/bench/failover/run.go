@@ -63,7 +63,7 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 			return nil, err
 		}
 	}
-	runAhead(os.Getpid())
+	defer sessionAhead()()
 	r := newReport(o.Earlier)
 	begun, load := time.Now(), loadAverage()
 	err := o.run(ctx, r)
