@@ -115,7 +115,7 @@ func questionsOf(c registry.Config) []resolve.Question {
 	var all []resolve.Question
 	for _, p := range c.Pools {
 		for _, s := range p.AllServers() {
-			all = append(all, questionsFor(p, s)...)
+			all = append(append(all, questionsFor(p, s)...), checkQuestions(p, s)...)
 		}
 	}
 	return all
@@ -158,6 +158,25 @@ func questionsFor(p registry.Pool, s registry.Server) []resolve.Question {
 	return []resolve.Question{q4, q6}
 }
 
+// checkQuestions returns what must be asked for the host that checks of a server go to.
+func checkQuestions(p registry.Pool, s registry.Server) []resolve.Question {
+	if s.CheckHost == "" || s.Unchecked {
+		return nil
+	}
+	return questionsFor(p, registry.Server{Address: registry.Endpoint(s.CheckHost + ":1")}) // Any port will do.
+}
+
+// firstAddress returns the lowest address among the first answers that have one. So it does not change when a name server
+// rotates its records.
+func firstAddress(questions []resolve.Question, find func(resolve.Question) resolve.Result) netip.Addr {
+	for _, q := range questions {
+		if records := find(q).Records; len(records) > 0 {
+			return slices.MinFunc(records, func(a, b resolve.Record) int { return a.Address.Compare(b.Address) }).Address
+		}
+	}
+	return netip.Addr{}
+}
+
 // nameServers returns name servers with their ports, as package resolve takes them.
 func nameServers(addresses, names []registry.Endpoint) string {
 	const port = 53
@@ -181,12 +200,18 @@ func nameServers(addresses, names []registry.Endpoint) string {
 func located(pc proxy.Config, c registry.Config, find func(resolve.Question) resolve.Result) proxy.Config {
 	pc.Pools = slices.Clone(pc.Pools)
 	for i, p := range pc.Pools {
-		if !slices.ContainsFunc(p.Servers, func(s proxy.Server) bool { return !s.Address.IsValid() }) {
+		if !slices.ContainsFunc(p.Servers, func(s proxy.Server) bool { return !s.Address.IsValid() }) &&
+			!slices.ContainsFunc(c.Pools[i].Servers, func(s registry.Server) bool { return s.CheckHost != "" }) {
 			continue
 		}
 		pc.Pools[i].Servers = nil
 		configured := c.Pools[i].AllServers()
 		for j, s := range p.Servers {
+			if questions := checkQuestions(c.Pools[i], configured[j]); len(questions) > 0 {
+				if s.CheckAddress = firstAddress(questions, find); !s.CheckAddress.IsValid() {
+					continue // Its own address would be checked instead, where another service may answer.
+				}
+			}
 			if s.Address.IsValid() {
 				pc.Pools[i].Servers = append(pc.Pools[i].Servers, s)
 			} else {

@@ -36,6 +36,9 @@ func byName(p registry.Pool, addresses []*pharosv1.ServerStatus, find func(resol
 	var all []*pharosv1.ServerStatus
 	for _, s := range p.AllServers() {
 		questions := questionsFor(p, s)
+		if check := checkQuestions(p, s); len(check) > 0 && !firstAddress(check, find).IsValid() && len(at[s.Name]) == 0 {
+			questions = check // The server is out for want of this name.
+		}
 		if len(questions) == 0 {
 			all = append(all, at[s.Name]...)
 			continue

@@ -70,6 +70,26 @@ func TestEachAddressOfANameIsAServer(t *testing.T) {
 	}
 }
 
+func TestAServerIsCheckedAtTheAddressOfAName(t *testing.T) {
+	c := parsed(t, `pools:
+  - name: db
+    health_check: {http: /primary, port: 8008}
+    servers: [{name: a, address: "10.0.0.1:6432", check_host: patroni1}, {name: b, address: "10.0.0.2:6432", check_host: patroni2}]`)
+	names := book{"patroni1": {"2001:db8::1", "10.0.1.9", "10.0.1.1"}}
+	if got := len(questionsOf(c)); got != 4 {
+		t.Errorf("there are %d questions for two names and two families", got)
+	}
+	want := []proxy.Server{{Name: "a", Address: netip.MustParseAddrPort("10.0.0.1:6432"), Weight: 1, CheckAddress: netip.MustParseAddr("10.0.1.1")}}
+	if d := cmp.Diff(want, located(proxyConfig(c), c, names.find).Pools[0].Servers, equateAddrs); d != "" {
+		t.Errorf("(-want +got):\n%s", d)
+	}
+	status := &pharosv1.NodeStatusResponse{Pools: []*pharosv1.PoolStatus{{Name: "db", Servers: []*pharosv1.ServerStatus{{Name: "a", State: "HEALTHY"}}}}}
+	all := withNames(status, c, names.find).Pools[0].Servers
+	if len(all) != 2 || all[0].State != "HEALTHY" || all[1].State != "UNHEALTHY" || all[1].LastReason != "no address is known for patroni2" {
+		t.Errorf("the status is %v", all)
+	}
+}
+
 func TestTheKernelGetsTheAddressesOfNames(t *testing.T) {
 	c := parsed(t, namedDocument)
 	names := book{"mx.internal": {"10.0.0.1", "10.0.0.2"}}

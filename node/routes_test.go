@@ -40,7 +40,7 @@ listeners:
           path: /user?id=$1
           host: ${node}.internal
           request_headers: {set: {X-Node: "${node}", X-Price: 5 $$}}
-          response_headers: {set: {Served-By: "${route} ${pool}/${server} ${server.name}"}}
+          response_headers: {set: {Served-By: "${route} ${pool}/${server} ${server.name} ${server.address}"}}
       - name: plain
         path: /plain
         pool: app
@@ -78,7 +78,7 @@ listeners:
 		field    string
 		expected string
 	}{
-		{"/u/42?x=1", 200, "/user?id=42 host=n1.internal node=n1 price=5 $", "Served-By", "user app/app1@192.0.2.1:80 app1"},
+		{"/u/42?x=1", 200, "/user?id=42 host=n1.internal node=n1 price=5 $", "Served-By", "user app/app1@192.0.2.1:80 app1 127.0.0.1"},
 		{"/plain", 200, "price=${node} $$", "Location", "/next"},
 		{"/shop/cart", 200, "/cart host=127.0.0.1", "Location", "/shop/next"},
 		{"/shop/broken", 500, "sorry", "Location", "/shop/next"},

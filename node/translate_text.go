@@ -35,6 +35,8 @@ var variables = map[registry.Variable]step.Variable{
 	registry.VariablePool:           step.PoolName,
 	registry.VariableServer:         step.ServerName,
 	registry.VariableServerName:     step.ServerShortName,
+	registry.VariableServerAddress:  step.ServerAddress,
+	registry.VariableServerPort:     step.ServerPort,
 	registry.VariableNode:           step.NodeName,
 	registry.VariableTLSVersion:     step.TLSVersion,
 	registry.VariableTLSCipher:      step.TLSCipher,

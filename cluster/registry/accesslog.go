@@ -118,7 +118,10 @@ func logVariables() []Variable {
 			all = append(all, v)
 		}
 	}
-	return append(append(all, VariableRouteField), slices.DeleteFunc(variables(), func(v Variable) bool { return v == VariableServerName })...)
+	ofHeaders := func(v Variable) bool {
+		return v == VariableServerName || v == VariableServerAddress || v == VariableServerPort
+	}
+	return append(append(all, VariableRouteField), slices.DeleteFunc(variables(), ofHeaders)...)
 }
 
 // ParseLogText is ParseText for texts of the access log, which have further variables.

@@ -108,7 +108,7 @@ func (f ServersFrom) where() Endpoint {
 
 // resolved reports whether the number of the pool's servers is known to nodes only.
 func (p Pool) resolved() bool {
-	return p.ServersFrom != nil || len(p.ServersByDNS) > 0 || slices.ContainsFunc(p.Servers, func(s Server) bool { return s.Address.Host() != "" })
+	return p.ServersFrom != nil || len(p.ServersByDNS) > 0 || slices.ContainsFunc(p.Servers, func(s Server) bool { return s.Address.Host() != "" || s.CheckHost != "" })
 }
 
 // discovery checks where a pool's servers are from.

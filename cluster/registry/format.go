@@ -49,6 +49,8 @@ func checkFormat(format, s string) string {
 		return notServerAddress(s)
 	case "endpoint": // from before servers could have a unix socket
 		return notEndpoint(s)
+	case "server_host":
+		return is(notServerHost(s))
 	case "name_server":
 		return notNameServer(s)
 	case "name_server_host":

@@ -25,7 +25,9 @@ func (g *generator) pool(plain bool) Pool {
 		}
 		s.Unchecked = s.Unchecked && p.HealthCheck != nil
 		if p.HealthCheck == nil {
-			s.CheckPort, s.CheckAddress = 0, netip.Addr{}
+			s.CheckPort, s.CheckAddress, s.CheckHost = 0, netip.Addr{}, ""
+		} else if s.CheckAddress.IsValid() {
+			s.CheckHost = ""
 		}
 		p.Servers = append(p.Servers, s)
 	}

@@ -255,7 +255,7 @@ func (g *generator) text(format string) string {
 		return g.text("host") + "@" + g.text("host")
 	case "https_url":
 		return "https" + strings.TrimPrefix(strings.TrimPrefix(g.text("http_url"), "https"), "http")
-	case "acme_domain":
+	case "acme_domain", "server_host":
 		return g.text("host") + ".example"
 	case "certificates":
 		return rapid.SampledFrom(testCertificates()).Draw(g.T, format).Chain

@@ -198,6 +198,9 @@ type Server struct {
 	CheckPort uint16 `json:"check_port" range:"1..65535"`
 	// CheckAddress is where this server is checked, in place of health_check.address: in a network for management, say.
 	CheckAddress netip.Addr `json:"check_address"`
+	// CheckHost is the same as a host name, such as that of the Patroni behind a PgBouncer. It is looked up as the names of servers
+	// are, and the check goes to its first address. While it has none, the server gets no work.
+	CheckHost string `json:"check_host" format:"server_host"`
 	// Connection is for a server that is spoken to in another way than the pool says. Absent: as the pool says.
 	Connection *Connection `json:"connection" null:"write {} for a connection in clear and without a PROXY header, or take it out for that of the pool"`
 }

@@ -29,7 +29,7 @@ func (c *checker) pool(p string, o Pool) {
 			if s.Unchecked {
 				c.useless(element(p+".servers", i), s, "health_check only", "unchecked")
 			}
-			c.useless(element(p+".servers", i), s, "health_check only", "check_port", "check_address")
+			c.useless(element(p+".servers", i), s, "health_check only", "check_port", "check_address", "check_host")
 		}
 	}
 	c.limits(p, o)
@@ -50,7 +50,7 @@ func (c *checker) servers(path string, servers []Server) {
 	owners := map[Endpoint]string{}
 	for i, s := range servers {
 		p := element(path, i)
-		if s.CheckAddress.IsValid() {
+		if s.CheckAddress.IsValid() || s.CheckHost != "" {
 			c.checkAddress(p, s)
 		}
 		if notServerAddress(string(s.Address)) != "" {
@@ -65,11 +65,12 @@ func (c *checker) servers(path string, servers []Server) {
 }
 
 func (c *checker) checkAddress(p string, s Server) {
-	if reason := notUnicast(s.CheckAddress); reason != "" {
+	c.alone(p, s, "check_address", "check_host")
+	if reason := notUnicast(s.CheckAddress); reason != "" && s.CheckAddress.IsValid() {
 		c.add(p+".check_address", "is %s, %s", s.CheckAddress, reason)
 	}
 	if s.Address.Socket() != "" && s.CheckPort == 0 && c.sure(p+".check_port") {
-		c.add(p+".check_address", "needs check_port beside it: the server has a unix socket, and so no port")
+		c.add(p+".check_port", "is required for a check at another machine: the server has a unix socket, and so no port")
 	}
 }
 

@@ -127,7 +127,7 @@ func (t texts) text(p, s string, at place, not func(sample string) string) {
 			t.add(p, "has ${host.%s}, but the route has no host_regex with such a group", piece.Name)
 		case piece.Variable == VariablePool && at < toServer:
 			t.add(p, "has ${pool}, which is known in request_headers, response_headers and success_headers only")
-		case (piece.Variable == VariableServer || piece.Variable == VariableServerName) && at < fromServer:
+		case strings.HasPrefix(string(piece.Variable), string(VariableServer)) && at < fromServer:
 			t.add(p, "has ${%s}, which is known in response_headers and success_headers only", piece.Variable)
 		}
 	}

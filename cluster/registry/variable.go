@@ -34,6 +34,8 @@ const (
 	VariablePool           Variable = "pool"            // the pool's name; in request_headers, response_headers and success_headers
 	VariableServer         Variable = "server"          // the name of the server that answers; in response_headers and success_headers; with @ and the address if it was found by a host name: app@10.0.1.10:8080
 	VariableServerName     Variable = "server.name"     // the same without the address: app; not in the access log
+	VariableServerAddress  Variable = "server.address"  // its IP address; a dash for a unix socket; not in the access log
+	VariableServerPort     Variable = "server.port"     // its port, likewise
 	VariableNode           Variable = "node"            // the name of the node that serves the request
 	VariableTLSVersion     Variable = "tls.version"     // TLSv1.3; empty on http
 	VariableTLSCipher      Variable = "tls.cipher"      // TLS_AES_128_GCM_SHA256; empty on http
@@ -56,7 +58,7 @@ const (
 func variables() []Variable {
 	return []Variable{
 		VariableClientAddress, VariableClientPort, VariableVIPAddress, VariableVIPPort, VariableMethod, VariableScheme, VariableHost, VariablePort, VariablePath, VariableNormalizedPath, VariableQuery,
-		VariableParameter, VariableHeader, VariableCookie, VariableRequestID, VariableTraceID, VariableListener, VariableRoute, VariablePool, VariableServer, VariableServerName,
+		VariableParameter, VariableHeader, VariableCookie, VariableRequestID, VariableTraceID, VariableListener, VariableRoute, VariablePool, VariableServer, VariableServerName, VariableServerAddress, VariableServerPort,
 		VariableNode, VariableTLSVersion, VariableTLSCipher, VariableSubject, VariableCommonName, VariableFingerprint, VariablePEM, VariableDER,
 		VariableDate, VariableMilliseconds, VariableHTTPDate, VariableHostGroup, VariableGroup,
 	}

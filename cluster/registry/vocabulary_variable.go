@@ -22,7 +22,7 @@ func variablesTerm() Term {
 func (v Vocabulary) unknownVariables() []Variable {
 	term, listed := v[variablesRoot]
 	if !listed {
-		return []Variable{VariableVIPAddress, VariableVIPPort, VariableCommonName, VariableDER, VariableDate, VariableMilliseconds, VariableHTTPDate, VariableServerName, VariableNormalizedPath} // no build without the term has these
+		return []Variable{VariableVIPAddress, VariableVIPPort, VariableCommonName, VariableDER, VariableDate, VariableMilliseconds, VariableHTTPDate, VariableServerName, VariableServerAddress, VariableServerPort, VariableNormalizedPath} // no build without the term has these
 	}
 	known := strings.Fields(term.Tag("words"))
 	return slices.DeleteFunc(variables(), func(one Variable) bool { return slices.Contains(known, string(one)) })

@@ -161,7 +161,7 @@ func (a *answer) fieldsOut(res *http1.Response) []http1.Field {
 	if x.passing != nil {
 		edits, recoded = x.passing.responseEdits, x.passing.recoded
 		if x.attempt.server != nil {
-			x.passing.complete(x.admission.pool.Name(), x.attempt.server.Name)
+			x.passing.complete(x.admission.pool.Name(), x.attempt.server.Name, x.attempt.server.Address)
 		}
 	}
 	dated := false

@@ -1,6 +1,7 @@
 package l7
 
 import (
+	"net/netip"
 	"os"
 	"strconv"
 	"sync"
@@ -44,7 +45,7 @@ func (x *exchange) serve(c *step.Content) {
 	u := &content{x: x, c: c}
 	x.attempt.up = u
 	if x.passing != nil {
-		x.passing.complete("", "-") // there is no server
+		x.passing.complete("", "-", netip.AddrPort{}) // there is no server
 	}
 	if c.Cached {
 		x.l.Cached.Add(1)

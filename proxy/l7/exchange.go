@@ -168,7 +168,7 @@ func (x *exchange) forward() {
 		x.bond.read(x, target)
 	}
 	if x.passing != nil {
-		x.passing.complete(target.Name(), "")
+		x.passing.complete(target.Name(), "", netip.AddrPort{})
 	}
 	req := x.w.view.req
 	p := passage{http: &x.site.HTTP, steps: x.passing, jar: x.bond.jar, peer: x.peer.Addr(), client: x.request.client, chunked: x.request.chunked}

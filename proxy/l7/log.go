@@ -72,11 +72,12 @@ func (x *exchange) record(why reason) {
 	if x.admission.pool != nil {
 		r.Pool = x.admission.pool.Name()
 	}
+	var serverAt netip.AddrPort
 	if x.attempt.server != nil {
-		r.Server = x.attempt.server.Name
+		r.Server, serverAt = x.attempt.server.Name, x.attempt.server.Address
 	}
 	if x.passing != nil && x.passing.log != nil {
-		x.passing.log.Complete(r.Pool, cmp.Or(r.Server, "-"))
+		x.passing.log.Complete(r.Pool, cmp.Or(r.Server, "-"), serverAt)
 		r.Fields = x.passing.log.Set
 	}
 	if x.attempt.sent > 0 {

@@ -3,6 +3,7 @@ package l7
 import (
 	"bytes"
 	"context"
+	"net/netip"
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/step"
@@ -247,9 +248,9 @@ func (p *passing) end(o step.Outcome) {
 }
 
 // complete fills in the names that steps did not know; an empty server is not known yet.
-func (p *passing) complete(pool, server string) {
+func (p *passing) complete(pool, server string, at netip.AddrPort) {
 	for _, e := range p.made[:p.lent] {
-		e.Complete(pool, server)
+		e.Complete(pool, server, at)
 	}
 }
 

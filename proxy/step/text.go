@@ -33,7 +33,7 @@ func (f *filling) appendField(dst []byte, t Text) []byte {
 		p := &t[i]
 		at := len(dst)
 		dst = f.appendValue(dst, p)
-		if p.Variable == Literal || p.Variable == PoolName || p.Variable == ServerName || p.Variable == ServerShortName {
+		if p.Variable == Literal || p.Variable >= PoolName && p.Variable <= ServerPort {
 			continue
 		}
 		for ; at < len(dst); at++ {

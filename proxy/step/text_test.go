@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"net/netip"
 	"net/url"
 	"regexp"
 	"strings"
@@ -87,14 +88,14 @@ func TestAnEmptyVariableLeavesTheFieldOut(t *testing.T) {
 func TestNamesThatAreKnownLater(t *testing.T) {
 	w := &Rewrite{
 		ResponseHeaders: Edits{Add: []http1.Field{Field("A", "1")}},
-		Texts:           &Texts{ResponseHeaders: []FieldText{{Name: "X", Value: Text{{Variable: PoolName}, literal("/"), {Variable: ServerName}}, Add: true}}},
+		Texts:           &Texts{ResponseHeaders: []FieldText{{Name: "X", Value: Text{{Variable: PoolName}, literal("/"), {Variable: ServerName}, literal(" "), {Variable: ServerAddress}, literal(" "), {Variable: ServerPort}}, Add: true}}},
 	}
 	r := &asked{target: "/"}
 	w.Request(r)
 	e := r.edits[0]
-	e.Complete("app", "")
-	e.Complete("app", "app1")
-	if len(e.Add) != 2 || string(e.Add[0].Value) != "app/app1" || string(e.Add[1].Value) != "1" {
+	e.Complete("app", "", netip.AddrPort{})
+	e.Complete("app", "app1", netip.MustParseAddrPort("[2001:db8::1]:8080"))
+	if len(e.Add) != 2 || string(e.Add[0].Value) != "app/app1 2001:db8::1 8080" || string(e.Add[1].Value) != "1" {
 		t.Errorf("edits: %q", e.Add)
 	}
 	e.Reset()
@@ -176,7 +177,7 @@ func TestClientsCannotBreakOut(t *testing.T) {
 		text := of(rapid.SampledFrom([]Variable{Parameter, Header, Cookie, Subject}).Draw(t, "variable"))
 		text[0].Text = map[Variable]string{Parameter: "f", Header: "h", Cookie: "c"}[text[0].Variable]
 		edits := setting(text).Request(r).RequestEdits
-		r.edits[0].Complete("pool", "server")
+		r.edits[0].Complete("pool", "server", netip.AddrPort{})
 		for _, f := range edits.Set {
 			if i := strings.IndexFunc(string(f.Value), func(c rune) bool { return c < ' ' && c != '\t' || c == 0x7f }); i >= 0 {
 				t.Fatalf("the field is %q", f.Value)

@@ -1,9 +1,12 @@
 package step
 
 import (
+	"net/netip"
 	"regexp"
+	"strconv"
 	"strings"
 
+	"github.com/pharos-lb/pharos/proxy/endpoint"
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 )
 
@@ -104,20 +107,20 @@ func (e *Made) Join(other *Made) {
 }
 
 // Complete fills in the names of the pool and the server, which were not known when a step made
-// the edits. If the server is not known yet, it is empty.
-func (e *Made) Complete(pool, server string) {
+// the edits. If the server is not known yet, it is empty. at is its address, or zero if it has none.
+func (e *Made) Complete(pool, server string, at netip.AddrPort) {
 	if !e.later {
 		return
 	}
 	e.later = server == ""
 	for _, fields := range [...][]http1.Field{e.Set, e.Add} {
 		for i := range fields {
-			fields[i].Value = e.complete(fields[i].Value, pool, server)
+			fields[i].Value = e.complete(fields[i].Value, pool, server, at)
 		}
 	}
 }
 
-func (e *Made) complete(value []byte, pool, server string) []byte {
+func (e *Made) complete(value []byte, pool, server string, address netip.AddrPort) []byte {
 	at, found := len(e.text), false
 	for _, c := range value {
 		switch {
@@ -128,6 +131,8 @@ func (e *Made) complete(value []byte, pool, server string) []byte {
 		case c == laterShortName && server != "":
 			name, _, _ := strings.Cut(server, "@")
 			e.text, found = append(e.text, name...), true
+		case (c == laterAddress || c == laterPort) && server != "":
+			e.text, found = appendPart(e.text, address, c == laterPort), true
 		default:
 			e.text = append(e.text, c)
 		}
@@ -137,6 +142,17 @@ func (e *Made) complete(value []byte, pool, server string) []byte {
 		return value
 	}
 	return e.text[at:len(e.text):len(e.text)]
+}
+
+// appendPart appends the IP address or the port of a server. A server without one, such as a unix socket, gets a dash.
+func appendPart(dst []byte, at netip.AddrPort, port bool) []byte {
+	switch {
+	case !at.IsValid() || endpoint.Socket(at) != "":
+		return append(dst, '-')
+	case port:
+		return strconv.AppendUint(dst, uint64(at.Port()), 10)
+	}
+	return at.Addr().AppendTo(dst)
 }
 
 // Reset makes e empty, and keeps its memory, unless that is large.

@@ -42,6 +42,8 @@ const (
 	PoolName        // in a header field for or from a server
 	ServerName      // in a header field from a server
 	ServerShortName // the same up to its @, behind which is an address
+	ServerAddress
+	ServerPort
 	NodeName
 	TLSVersion
 	TLSCipher
@@ -63,6 +65,8 @@ const (
 	laterPool      = 1
 	laterServer    = 2
 	laterShortName = 3
+	laterAddress   = 4
+	laterPort      = 5
 )
 
 // appendValue appends the value of a piece.
@@ -141,6 +145,10 @@ func (f *filling) appendValue(dst []byte, p *Piece) []byte {
 		return append(dst, laterServer)
 	case ServerShortName:
 		return append(dst, laterShortName)
+	case ServerAddress:
+		return append(dst, laterAddress)
+	case ServerPort:
+		return append(dst, laterPort)
 	case HostGroup:
 		return append(dst, f.hostGroup(p.Group)...)
 	case Group:

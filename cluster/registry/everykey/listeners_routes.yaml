@@ -31,7 +31,7 @@
               X-Price: 5 $$
           response_headers:
             set:
-              X-Served-By: ${node} ${listener} ${route} ${pool} ${server} ${server.name}
+              X-Served-By: ${node} ${listener} ${route} ${pool} ${server} ${server.name} ${server.address} ${server.port}
       - {name: without-www, host_regex: "www[.](.+)", variables: true, redirect: {host: "${host.1}"}}
       - {name: hung-up, path: /wp-login.php, respond: {status: 444, close: true}}
       - name: limited

@@ -431,7 +431,9 @@ listeners:
               X-User-DER: "${certificate.der}"
               X-User-Fingerprint: "${certificate.fingerprint}"
               X-User-Name: "${certificate.common_name}"
-          response_headers: {set: {X-Served-By: "${node} ${listener} ${route} ${pool} ${server} ${server.name}"}}
+          response_headers:
+            set:
+              X-Served-By: "${node} ${listener} ${route} ${pool} ${server} ${server.name} ${server.address} ${server.port}"
       - {name: without-www, host_regex: "www[.](.+)", redirect: {host: "${host.1}"}, variables: true}
       - {name: hung-up, path: /wp-login.php, respond: {status: 444, close: true}}
       - name: limited
@@ -685,6 +687,7 @@ pools:
       rise: 5
     servers:
       - {name: a, address: "10.0.2.21:8545", weight: 1, check_address: 10.0.3.21}
+      - {name: b, address: "10.0.2.22:8545", weight: 1, check_host: monitor.internal}
   - name: postgres
     balance: round_robin
     health_check: {postgres: {user: pharos}, interval: 2s, timeout: 2s, fall: 3, rise: 5}

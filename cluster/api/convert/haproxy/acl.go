@@ -197,8 +197,15 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 	if value, fixed := constant(all); fixed {
 		return with.decide(all[0].name, value)
 	}
+	if value, isEntry, err := c.mapEntry(all); err != nil {
+		return nil, err
+	} else if isEntry && value == "" {
+		return &formula{op: never}, nil
+	} else if isEntry {
+		return with.decide(all[0].name, value)
+	}
 	if name := all[0].name; (name == "req.ssl_ver" || name == "req_ssl_ver") && len(all) == 1 &&
-		(with.way == "found" || slices.Contains([]string{"gt 0", "ge 3", "ge 3.0"}, strings.Join(with.values, " "))) {
+		(with.way == "found" || takesEachHello.MatchString(strings.Join(with.values, " "))) {
 		return newAtom(atom{on: hello}), nil
 	}
 	if c.staysZero(all, with) {

@@ -209,7 +209,7 @@ func (c *converter) editSeen(how, name, value string, response bool) (action, st
 // editTo is edit for a value that was read already. The text is why the change is not needed.
 func (c *converter) editTo(how, name, value string, response bool) (action, string, error) {
 	key := strings.ToLower(name)
-	if !response && (strings.Contains(value, "${server.name}") || key == "host" && strings.Contains(value, "${pool}")) {
+	if !response && (strings.Contains(value, "${server.") || key == "host" && strings.Contains(value, "${pool}")) {
 		return action{}, "", unable("header fields of a request are set before its server is chosen: write the name itself")
 	}
 	switch key {

@@ -152,7 +152,7 @@ func checkConnect(h *registry.HealthCheck, words []string) (err error) {
 	if a, fits := checkAddress(args["addr"]); fits {
 		h.Address = a
 	} else if args["addr"] != "" {
-		err = noCheckAddress
+		err = unable("the address of a check is an IP address: write check_host at the servers for a name")
 	}
 	if slices.Contains(words, "ssl") {
 		h.TLS = &registry.CheckTLS{InsecureSkipVerify: true}
@@ -162,8 +162,6 @@ func checkConnect(h *registry.HealthCheck, words []string) (err error) {
 	}
 	return err
 }
-
-const noCheckAddress = unable("a check goes to its server or to an IP address, and not to another host name: write check_address")
 
 // checkAddress reads an address to which a check can go.
 func checkAddress(text string) (a netip.Addr, fits bool) {

@@ -95,19 +95,35 @@ func asProxy(h *registry.HealthCheck) {
 
 // asDialogue makes a dialogue of a check of HTTP. Without a host, it speaks HTTP/1.0, as HAProxy does.
 func asDialogue(h *registry.HealthCheck, host string) {
-	var statuses []string
-	for _, status := range h.ExpectStatus {
-		statuses = append(statuses, strconv.Itoa(status))
-	}
 	version := " HTTP/1.0"
 	if host != "" {
 		version = " HTTP/1.1\r\nHost: " + host
 	}
 	h.Dialogue = []registry.CheckLine{
 		{Send: h.Method + " " + h.HTTP + version + "\r\n\r\n"},
-		{Expect: `^HTTP/1\.[01] (` + strings.Join(statuses, "|") + ")"},
+		{Expect: `^HTTP/1\.[01] (` + regexOfStatuses(h.ExpectStatus) + ")"},
 	}
 	h.HTTP, h.Method, h.Host, h.Headers, h.ExpectStatus = "", "", "", nil, nil
+}
+
+// regexOfStatuses returns a regex for sorted statuses. It names each ten once, so that it fits into a document even for
+// hundreds of them.
+func regexOfStatuses(statuses []int) string {
+	var ways []string
+	for i := 0; i < len(statuses); {
+		ten, ones := statuses[i]/10, ""
+		for ; i < len(statuses) && statuses[i]/10 == ten; i++ {
+			ones += strconv.Itoa(statuses[i] % 10)
+		}
+		switch {
+		case len(ones) == 10:
+			ones = `\d`
+		case len(ones) > 1:
+			ones = "[" + ones + "]"
+		}
+		ways = append(ways, strconv.Itoa(ten)+ones)
+	}
+	return strings.Join(ways, "|")
 }
 
 // checkRequest reads the words behind http-check send.

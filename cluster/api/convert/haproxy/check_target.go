@@ -99,9 +99,6 @@ func (c *converter) follow(s *section, line *directive.Directive, o *settings, p
 			return unable("a check has a PROXY header or a unix socket only if its own server has: give this server a check")
 		}
 	}
-	if _, fits := checkAddress(made.address); made.address != "" && !fits {
-		return noCheckAddress
-	}
 	*o = made
 	c.account.Say(line, convert.Converted, "it gets the same check as the server that it tracks, but a drain of that one does not pass on to it")
 	return nil
@@ -113,11 +110,12 @@ func (c *converter) checksAlike(s *section, a, b settings) bool {
 	return !a.check || !b.check || from == other || reflect.DeepEqual(c.check(from, new(convert.Comments), a), c.check(other, new(convert.Comments), a))
 }
 
-// unreachable says why the check of a server cannot go where it went, or returns "".
-func (o settings) unreachable(server registry.Endpoint) string {
-	host, _ := server.Split()
-	if _, fits := checkAddress(o.address); o.check && !fits && o.address != "" && !strings.EqualFold(o.address, host) {
-		return noCheckAddress.Error()
+func isCheckHost(name string) bool { return registry.Unfit("server_host", strings.ToLower(name)) == "" }
+
+// unreachable says why the check of a server cannot go where it went, or returns "". named says whether it can go to a host name.
+func (o settings) unreachable(named bool) string {
+	if _, fits := checkAddress(o.address); o.check && !fits && o.address != "" && !(named && isCheckHost(o.address)) {
+		return fmt.Sprintf("the check of this server cannot go to %q: write an IP address", o.address)
 	}
 	return ""
 }
@@ -138,6 +136,11 @@ func settleTargets(h *registry.HealthCheck, servers []registry.Server, found *se
 			h.Address = cmp.Or(h.Address, address)
 		}
 		h.Port = cmp.Or(h.Port, uint16(found.port))
+	}
+	if h.Address.IsValid() {
+		for i := range servers {
+			servers[i].CheckHost = ""
+		}
 	}
 	share(&h.Port, ports, found == nil)
 	share(&h.Address, addresses, found == nil)

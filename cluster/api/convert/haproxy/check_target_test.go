@@ -14,7 +14,7 @@ func TestAServerThatTracksAnotherGetsItsCheck(t *testing.T) {
 		{name: "TLS only for clients", rules: own + "server s 192.0.2.8:81 ssl verify none track agents/s", has: "port: 81, interval: 7s"},
 		{name: "TLS only for the check", rules: "backend agents\nserver s 192.0.2.8:443 ssl verify none check\nlisten own\nbind :81\nserver s 192.0.2.8:80 track agents/s", has: "port: 443, tls: {insecure_skip_verify: true}"},
 		{name: "the same name", rules: named + "server s s.example:80 track agents/s", has: "{port: 81,"},
-		{name: "another name", rules: named + "server s t.example:80 track agents/s", lost: "not to another host name"},
+		{name: "another name", rules: named + "server s t.example:80 track agents/s", has: "check_host: s.example}"},
 		{name: "two kinds of checks", rules: own + "server s 192.0.2.8:80 track agents/s\nserver t 192.0.2.9:80 check", lost: "asked the same"},
 		{name: "a circle", rules: own + "server u 192.0.2.7:80 track v\nserver v 192.0.2.6:80 track u", lost: "has a check"},
 		{name: "no such server", rules: own + "server u 192.0.2.7:80 track none/u", lost: "not in the file"},

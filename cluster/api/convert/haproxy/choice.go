@@ -52,6 +52,12 @@ func (c *converter) chosen(s *section, line *directive.Directive, name string, w
 		return nil, unable("a route has one pool: write a route for each value")
 	}
 	after := rest[end+1:]
+	if value, isEntry, err := c.mapEntry(calls(rest[1:end])); isEntry {
+		if to := c.backend(before + value + after); to != nil && err == nil {
+			return []*rule{{line: line, when: when, does: action{to: to}}}, nil
+		}
+		return nil, err
+	}
 	e, err := c.sample(s, rest[1:end])
 	if err != nil {
 		return nil, err

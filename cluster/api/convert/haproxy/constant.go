@@ -25,6 +25,29 @@ func constant(all []call) (value string, ok bool) {
 	return value, err == nil
 }
 
+// mapEntry returns the value of an expression such as str(active),map(colours.map,blue), by which people switch between
+// deployments. isEntry is false for other expressions. The value is empty if the map has none, and there is no default.
+func (c *converter) mapEntry(all []call) (value string, isEntry bool, err error) {
+	last := all[len(all)-1]
+	if len(all) < 2 || last.name != "map" && last.name != "map_str" || len(last.args) == 0 {
+		return "", false, nil
+	}
+	key, fixed := constant(all[:len(all)-1])
+	if !fixed {
+		return "", false, nil
+	}
+	lines, err := c.patterns(last.args[0])
+	if err != nil {
+		return "", true, unable(err.Error())
+	}
+	for _, line := range lines {
+		if rest, found := strings.CutPrefix(line, key); found && strings.Fields(line)[0] == key {
+			return strings.TrimSpace(rest), true, nil
+		}
+	}
+	return strings.Join(last.args[1:], ","), true, nil
+}
+
 // inOtherCase applies the converters lower and upper to a value.
 func inOtherCase(value string, converters []call) (string, error) {
 	for _, one := range converters {

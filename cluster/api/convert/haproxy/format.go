@@ -21,13 +21,14 @@ var variables = map[string]string{
 	"unique-id": "${request.id}", "uuid": "${request.id}", "hostname": "${node}", "ssl_fc_protocol": "${tls.version}", "ssl_fc_cipher": "${tls.cipher}",
 	"srv_name": "${server.name}", "be_name": "${pool}", "fe_name": "${listener}", "dst_port": portMark, "fc_dst_port": ownPortMark,
 	"dst": "${vip.address}", "fc_src": "${client.address}", "fc_src_port": "${client.port}", "date": "${date.unix}",
+	"bc_dst": "${server.address}", "bc_dst_port": "${server.port}",
 }
 
 // short are HAProxy's log variables that stand for a variable of Pharos.
 var short = map[string]string{
 	"ci": "${client.address}", "cp": "${client.port}", "HM": "${method}", "HP": "${path}", "ID": "${request.id}", "H": "${node}", "s": "${server.name}",
 	"b": "${pool}", "f": "${listener}", "ft": "${listener}", "fi": "${vip.address}", "fp": portMark, "sslv": "${tls.version}", "sslc": "${tls.cipher}",
-	"Ts": "${date.unix}",
+	"Ts": "${date.unix}", "si": "${server.address}", "sp": "${server.port}",
 }
 
 // sentAlways has the header fields that servers get from Pharos in any case, with their values.

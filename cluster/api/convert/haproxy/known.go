@@ -170,6 +170,8 @@ var differences = []struct {
 	{"%", regexp.MustCompile(`-header .*(%\[url\]|%HU)`), "it is the path with the query, also for clients of HTTP/2, for whom HAProxy puts the scheme and the host before it"},
 	{"%[date", regexp.MustCompile(`^http-(after-)?response .*%\[date`), "it is the time of the request, and not that of the response"},
 	{"bind", regexp.MustCompile(`^(bind|ssl-default-bind-options) .*(ssl-min-ver (SSL|TLSv1\.[01])|force-tlsv1[01])`), "clients need TLS 1.2 at least"},
+	{"),map", regexp.MustCompile(`str\([^)]*\),map(_str)?\(`), "it has the value that the map has now: to switch later, change the pool of the route"},
+	{"replace-value", regexp.MustCompile(`^http-response replace-value `), "it takes the address as a whole, also if that has a comma"},
 	{"strict-sni", regexp.MustCompile(`^bind .* strict-sni`), "a client that asks for another name gets the first certificate, where HAProxy ends the handshake"},
 	{"balance", regexp.MustCompile(`^balance (source|uri|hdr|hash)`), "the hash is another than HAProxy's, so clients can get another server once"},
 }

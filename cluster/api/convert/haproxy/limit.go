@@ -221,6 +221,9 @@ func (c *converter) tracked(s *section, lines []*directive.Directive, limit *rat
 	if words, counted, err = c.plainCondition(s, words); err != nil {
 		return nil, nil, err
 	}
+	if fallsBackToAddress(lines) {
+		counted = &formula{op: always}
+	}
 	if counted.op != always && len(lines) > 1 {
 		return nil, nil, unable("several directives track clients for it: write limits for each of their routes")
 	}

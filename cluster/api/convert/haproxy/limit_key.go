@@ -3,9 +3,11 @@ package haproxy
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
@@ -45,6 +47,19 @@ func (c *converter) countsBy(s *section, expression string, limit *rate) error {
 		return noKey(expression)
 	}
 	return nil
+}
+
+// fallsBackToAddress reports whether two rules track a sample where requests have it, and the address of all other clients.
+// A limit does that by default.
+func fallsBackToAddress(lines []*directive.Directive) bool {
+	if len(lines) != 2 {
+		return false
+	}
+	first, second := tracking(lines[0]), tracking(lines[1])
+	found := "{ " + first[1] + " -m found }"
+	table, isFound := strings.CutSuffix(strings.Join(first[2:], " "), "if "+found)
+	rest, sameTable := strings.CutPrefix(strings.Join(second[2:], " ")+" ", table)
+	return isFound && sameTable && second[1] == "src" && slices.Contains([]string{"", "if !" + found, "unless " + found}, strings.TrimSpace(rest))
 }
 
 func noKey(expression string) error {

@@ -10,6 +10,7 @@ func TestWhatIsCounted(t *testing.T) {
 		table   = "stick-table type ip size 1k store gpc0,gpt0,http_req_rate(10s)\n"
 		track   = "http-request track-sc0 src"
 		deny    = "\nhttp-request deny if { src_http_req_rate gt 30 }"
+		byField = "http-request track-sc0 hdr(k) if { hdr(k) -m found }\n"
 		banned  = "\nhttp-request deny if { sc0_get_gpc0 gt 0 }"
 		exceeds = " if { sc_http_req_rate(0) gt 30 }"
 		limit   = "\nhttp-request deny" + exceeds
@@ -27,6 +28,8 @@ func TestWhatIsCounted(t *testing.T) {
 		{name: "the last forwarded address", rules: table + "http-request track-sc0 req.hdr_ip(X-Forwarded-For,-1)" + limit, has: "key: header_address\n      name: X-Forwarded-For"},
 		{name: "the last forwarded value", rules: table + "http-request track-sc0 hdr(x-forwarded-for)" + limit, has: "key: header_address"},
 		{name: "the first forwarded address", rules: table + "http-request track-sc0 hdr_ip(x-forwarded-for,1)" + limit, lost: "and not by hdr_ip"},
+		{name: "a field, or else the address", rules: table + byField + track + " if !{ hdr(k) -m found }" + limit, has: "client_limit: {key: header, name: k, rate: 3"},
+		{name: "a field, or else some addresses", rules: table + byField + track + " if { path /a }" + limit, lost: "several directives"},
 		{name: "a parameter", rules: table + "http-request track-sc0 url_param(token)" + limit, has: "key: query, name: token"},
 		{name: "the usual status", rules: table + track + "\nhttp-request deny deny_status 429" + exceeds, has: "{rate: 3, burst: 30}"},
 		{name: "an answer of its own", rules: table + track + "\nhttp-request return status 503 content-type text/plain string wait" + exceeds, has: "refusal_status: 503}", note: "not with the text"},

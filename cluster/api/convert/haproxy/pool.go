@@ -97,7 +97,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 			if lost == "" && common != nil {
 				lost = c.differs(s, *common, o, templates)
 			}
-			if lost = cmp.Or(lost, o.unnamed(s), o.unspeakable(w), o.unreachable(address)); lost != "" {
+			if lost = cmp.Or(lost, o.unnamed(s), o.unspeakable(w), o.unreachable(true)); lost != "" {
 				c.account.Say(line, convert.Lost, lost)
 			}
 			if common == nil || o.check && !checked {
@@ -114,7 +114,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 				lost = c.differs(s, *common, o, templates)
 			}
 			w := o.speech(s, http)
-			if lost = cmp.Or(lost, o.unnamed(s), o.unspeakable(w)); lost != "" {
+			if lost = cmp.Or(lost, o.unnamed(s), o.unspeakable(w), o.unreachable(false)); lost != "" {
 				c.account.Say(line, convert.Lost, lost)
 			}
 			c.template(s, p, line, o)
@@ -147,7 +147,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 		for _, spare := range from.Servers {
 			spare.Backup, spare.Unchecked = true, spare.Unchecked || from.HealthCheck == nil
 			if !checked {
-				spare.CheckPort, spare.CheckAddress = 0, netip.Addr{}
+				spare.CheckPort, spare.CheckAddress, spare.CheckHost = 0, netip.Addr{}, ""
 			}
 			spare.Connection = keptIn(p, from, spare.Connection)
 			if !slices.ContainsFunc(p.Servers, func(have registry.Server) bool { return have.Address == spare.Address }) {

@@ -20,7 +20,7 @@ func (c *converter) lookUp(s *section, p *convert.Pool, all map[*directive.Direc
 			return line.Words[0] != "server-template" || !findsServers(p)
 		}
 		address, _ := c.serverAddress(line.Arg(2), port)
-		return address.Host() == ""
+		return address.Host() == "" && !isCheckHost(all[line].address)
 	})
 	i := slices.IndexFunc(named, func(line *directive.Directive) bool { return all[line].resolvers != "" })
 	if i < 0 {

@@ -47,6 +47,8 @@ func (c *converter) responded(words []string) (*formula, error) {
 	}
 	there := newAtom(atom{on: responseField, name: strings.ToLower(m[3])})
 	switch number := strings.Join(values, " "); {
+	case way == "cnt" && there.atom.name == "content-length" && (number == "gt 1" || number == "ge 2"):
+		return &formula{op: never}, nil // Pharos refuses a response with different lengths, and passes equal ones on as one.
 	case way == "found", way == "cnt" && (number == "gt 0" || number == "ge 1"):
 		return there, nil
 	case way == "cnt" && (number == "0" || number == "eq 0" || number == "lt 1"):

@@ -326,7 +326,7 @@ func (c *converter) httpResponse(s *section, line *directive.Directive) ([]*rule
 		return c.corsResponse(line, when)
 	case words[0] == "cache-store":
 		return c.cacheRule(line, words, when)
-	case words[0] == "replace-header":
+	case words[0] == "replace-header", words[0] == "replace-value" && strings.EqualFold(line.Arg(2), "location"):
 		e, err := c.replacement(s, words[1:])
 		if err == nil {
 			return forResponses(line, when, replacing(e))

@@ -123,6 +123,7 @@ func (o *settings) read(words []string) (lost string) {
 			number(&o.errors, 1, 10000)
 		case "weight":
 			n := 1
+			value, _, _ = strings.Cut(value, ".") // HAProxy reads the digits at the beginning.
 			number(&n, 0, 256)
 			o.weight = &n
 		case "cookie":
@@ -256,6 +257,8 @@ func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o sett
 		s.CheckPort = uint16(o.port)
 		if a, fits := checkAddress(o.address); fits {
 			s.CheckAddress = a
+		} else if host, _ := address.Split(); isCheckHost(o.address) && !strings.EqualFold(o.address, host) {
+			s.CheckHost = strings.ToLower(o.address)
 		}
 	}
 	if o.disabled { // The servers of one default-server share its weight, so that must stay as it is.

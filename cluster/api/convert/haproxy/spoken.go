@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -17,6 +18,10 @@ import (
 
 // noProtocol is why other conditions on the bytes of a client have no counterpart.
 const noProtocol = unable("only a tcp listener tells clients apart by their first bytes, where tcp-request waits for them and all rules are on whole bytes: write first_bytes, or give these clients a port of their own")
+
+// takesEachHello finds the conditions on req.ssl_ver that hold for all versions of TLS, from 3.1 to 3.3. TLS 1.3 names no
+// higher one there (RFC 8446 section 5.1).
+var takesEachHello = regexp.MustCompile(`^(gt [0-2](\.0)?|ge ([0-3](\.0)?|3\.1)|([0-3](\.0)?|3\.1):(3\.[3-9]|[4-9](\.\d)?)?)$`)
 
 // spoken makes a condition on the first bytes of a client one on its protocol.
 func spoken(values []string, binary bool) (*formula, error) {

@@ -41,6 +41,10 @@ func (c *converter) rewriting(s *section, line *directive.Directive, name string
 		w = &rewriting{line: line, regex: "^(.*)$", with: escape(before) + `\1`}
 	case before == "":
 		w = c.substitution(line, expression)
+	default:
+		if m := withoutPrefix.FindStringSubmatch(expression); m != nil {
+			w = &rewriting{line: line, regex: "^(?:" + m[1] + ")?(.*)$", with: escape(before) + `\1`}
+		}
 	}
 	if w != nil {
 		w.ofSent = source == "capture.req.uri" || c.valued != nil
@@ -68,6 +72,9 @@ func (c *converter) rewriting(s *section, line *directive.Directive, name string
 	}
 	return w, matches, err
 }
+
+// withoutPrefix finds the expressions that take a prefix off the path. Its group is that prefix.
+var withoutPrefix = regexp.MustCompile(`^path,regsub\(\^(/[\w/-]+),\)$`)
 
 // substitution reads an expression such as path,regsub(^/old,/new). It returns nil for others.
 func (c *converter) substitution(line *directive.Directive, expression string) *rewriting {
