@@ -357,7 +357,7 @@ type servedPool struct {
 	agents map[*pool.Server]*askedAgent
 	drains drains
 
-	cutsBackups atomic.Bool // see cutBackups
+	toldOfCut atomic.Bool // cutBackups has logged the present failback
 }
 
 // applyPools updates, creates and retires pools, and returns the pools of the new
@@ -375,6 +375,7 @@ func (p *Proxy) applyPools(config []Pool, made parts) map[string]*servedPool {
 			delete(p.opts.Learned, c.Name) // a later pool with this name must not use these values
 		}
 		spec := pool.Spec{Checked: c.Check != nil, Health: c.Health, FailOpen: !c.FailClosed, AllBackups: c.AllBackups, Balance: c.Balance, Limits: c.Limits, First: made.first[c.Name]}
+		spec.CutBackups = c.Check != nil && c.Check.CutBackups
 		spec.Servers = make([]pool.ServerSpec, 0, len(c.Servers))
 		for _, server := range c.Servers {
 			// Each server gets its terms, also if they are the pool's. Otherwise one whose TLS moves from
@@ -386,7 +387,6 @@ func (p *Proxy) applyPools(config []Pool, made parts) map[string]*servedPool {
 			})
 		}
 		s.pool.SetTerms(made.terms[way{pool: c.Name}])
-		s.cutsBackups.Store(c.Check != nil && c.Check.CutBackups)
 		s.update(spec)
 		p.applyAgents(c, s)
 		s.pool.SetJar(made.jars[c.Name])

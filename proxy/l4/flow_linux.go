@@ -217,14 +217,14 @@ func (p *packets) elsewhere(f *flow, kind pool.OutcomeKind) bool {
 }
 
 // fit checks f's server, at most once in lookEvery, and assigns f to another one if the
-// server is not healthy. Without this check, a client that keeps sending would stay with a
-// dead server for ever if there are no ICMP errors. fit returns false if f has ended.
+// server is not healthy, or is a backup that has to give way. Without this check, a client that keeps
+// sending would stay with a dead server for ever if there are no ICMP errors. fit returns false if f has ended.
 func (p *packets) fit(f *flow) bool {
 	if p.clock-f.looked < p.d.lookEvery {
 		return true
 	}
 	f.looked = p.clock
-	if t := f.pool.Tier(); t != balance.Primary && t != balance.Backup || f.pick.server.Health().Healthy {
+	if t := f.pool.Tier(); t != balance.Primary && t != balance.Backup || f.pick.server.Health().Healthy && !f.pool.Displaced(f.pick.server) {
 		return true // or no better server is available
 	}
 	return p.elsewhere(f, pool.Cancelled)

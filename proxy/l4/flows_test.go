@@ -39,6 +39,26 @@ func TestUDPRefusalsTakeAServerOut(t *testing.T) {
 
 // The flow of a client that keeps sending must leave a server that checks have
 // found dead, even if no ICMP error reports it.
+func TestUDPFlowLeavesABackupOnDemand(t *testing.T) {
+	one, _ := proxytest.UDP(t, "127.0.0.1:0", "1")
+	two, _ := proxytest.UDP(t, "127.0.0.1:0", "2")
+	b := newUDPBench(t, "127.0.0.1:0", patience, DefaultFlows, one, two)
+	b.d.lookEvery = 0
+	c := b.client("127.0.0.1")
+	for _, step := range []struct {
+		weight int // of the primary
+		cut    bool
+		want   string
+	}{{0, true, "2x"}, {1, false, "2x"}, {1, true, "1x"}} {
+		b.l.Site().Pool.Update(pool.Spec{CutBackups: step.cut, Servers: []pool.ServerSpec{
+			{Name: "1", Address: one, Weight: step.weight}, {Name: "2", Address: two, Weight: 1, Backup: true},
+		}})
+		if got := exchange(t, c, "x"); got != step.want {
+			t.Errorf("%+v: the answer is %q", step, got)
+		}
+	}
+}
+
 func TestUDPFlowLeavesAServerThatChecksFoundDead(t *testing.T) {
 	one, _ := proxytest.UDP(t, "127.0.0.1:0", "1")
 	two, _ := proxytest.UDP(t, "127.0.0.1:0", "2")

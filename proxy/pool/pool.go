@@ -35,6 +35,7 @@ type Spec struct {
 	Health     health.Config
 	FailOpen   bool // if no server is usable, try all of them instead of refusing requests
 	AllBackups bool // all usable backups share the work, and not only the first
+	CutBackups bool // connections to backups end while a primary server has the work
 	Balance    balance.Config
 	Limits     shed.Config
 	Servers    []ServerSpec

@@ -32,17 +32,18 @@ type Member struct {
 
 // view is an immutable snapshot of the pool's servers and their state.
 type view struct {
-	members   []Member
-	names     map[string]int // indexes of members
-	standings []standing
-	checked   bool
-	health    health.Config
-	passive   bool        // outcomes of requests affect health
-	limits    shed.Config // with its defaults
-	choice    balance.Choice
-	picker    balance.Picker // over choice.Active; nil: there is none
-	keyer     balance.Keyer
-	ramping   bool // a server in choice.Active is in its slow start
+	members    []Member
+	names      map[string]int // indexes of members
+	standings  []standing
+	checked    bool
+	cutBackups bool
+	health     health.Config
+	passive    bool        // outcomes of requests affect health
+	limits     shed.Config // with its defaults
+	choice     balance.Choice
+	picker     balance.Picker // over choice.Active; nil: there is none
+	keyer      balance.Keyer
+	ramping    bool // a server in choice.Active is in its slow start
 }
 
 // rampEvery is the minimum time between two updates of the slow-start factors.
@@ -153,7 +154,7 @@ func (p *Pool) build(members []Member, standings []standing, now time.Duration) 
 	v := &view{
 		members: members, standings: standings,
 		names:   make(map[string]int, len(members)),
-		checked: p.spec.Checked,
+		checked: p.spec.Checked, cutBackups: p.spec.CutBackups,
 		health:  p.spec.Health,
 		passive: p.spec.Health.MaxFails > 0 || p.spec.Health.Outlier != nil,
 		limits:  p.spec.Limits,
