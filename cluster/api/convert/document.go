@@ -82,7 +82,7 @@ func (d *Draft) Document(vips []netip.Addr) ([]byte, error) {
 		}
 	}
 	for i, p := range d.Pools {
-		if recovers := p.HealthCheck != nil || p.MaxFails > 0; recovers && p.SlowStart == nil && (len(p.Servers) > 1 || p.ServersFrom != nil || len(p.ServersByDNS) > 0) {
+		if recovers := p.HealthCheck != nil || p.Agent != nil || p.MaxFails > 0; recovers && p.SlowStart == nil && (len(p.Servers) > 1 || p.ServersFrom != nil || len(p.ServersByDNS) > 0) {
 			p.SlowStart = new(time.Duration) // the old load balancer gives a server that is back its whole share at once
 		}
 		c.Pools = append(c.Pools, p.Pool)

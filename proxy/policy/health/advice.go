@@ -48,14 +48,12 @@ func (a Advice) With(line string) Advice {
 	return a
 }
 
-// takeNumber reads a word such as 75%, weight:3 or maxconn:30.
+// takeNumber reads a word such as 75%, weight:3 or maxconn:30. As in HAProxy, a number alone or with a fraction
+// is ignored.
 func (a *Advice) takeNumber(word string) {
 	word, isLimit := strings.CutPrefix(word, "maxconn:")
 	word, isWeight := strings.CutPrefix(word, "weight:")
 	word, isPercent := strings.CutSuffix(word, "%")
-	if isPercent {
-		word, _, _ = strings.Cut(word, ".") // HAProxy ignores the fraction, too.
-	}
 	n, err := strconv.ParseUint(word, 10, 31)
 	switch {
 	case err != nil:

@@ -14,7 +14,8 @@ func TestWhatAnAgentSays(t *testing.T) {
 		want  Advice
 	}{
 		{"a share of the weight", []string{"75%"}, Advice{Percent: 75}},
-		{"a fraction", []string{"75.9%"}, Advice{Percent: 75}},
+		{"a fraction", []string{"50%", "75.9%"}, Advice{Percent: 50}},
+		{"a number alone", []string{"50"}, Advice{}},
 		{"no weight", []string{"75%", "0%"}, Advice{Weightless: true}},
 		{"a weight", []string{"0%", "weight:3"}, Advice{Weight: 3}},
 		{"a share with its name", []string{"weight:3", "weight:50%"}, Advice{Percent: 50}},
@@ -23,7 +24,7 @@ func TestWhatAnAgentSays(t *testing.T) {
 		{"up does not end a drain", []string{"drain stopped", "up"}, Advice{Admin: Draining}},
 		{"ready does not end a failure", []string{"maint fail", "ready"}, Advice{Down: "fail"}},
 		{"a description has no words", []string{"down#disk\x1b is 99% full, drain "}, Advice{Down: "down (disk is 99% full, drain)"}},
-		{"other texts", []string{"HTTP/1.1 400 Bad Request", "75 -5% x% % maxconn: maxconn:-1 99999999999%"}, Advice{}},
+		{"other texts", []string{"HTTP/1.1 400 Bad Request", "257 -5% x% % maxconn: maxconn:-1 99999999999%"}, Advice{}},
 	} {
 		var got Advice
 		for _, line := range tt.lines {

@@ -113,7 +113,7 @@ func TestLessUsualServersAndBinds(t *testing.T) {
 		{name: "any source", rules: own + "source 0.0.0.0\nserver s 192.0.2.8:80 source 0.0.0.0:0"},
 		{name: "the client as the source", rules: own + "server s 192.0.2.8:80 source 0.0.0.0 usesrc clientip", lost: "usesrc"},
 		{name: "an agent", rules: own + agent + ` agent-inter 5s agent-send "web\n"`, has: `agent: {port: 99, interval: 5s, send: "web\n"}`},
-		{name: "one server has an agent", rules: own + agent + "\nserver t 192.0.2.9:80", has: "fail_open: false", note: "where nothing listens"},
+		{name: "one server has an agent", rules: own + agent + "\nserver t 192.0.2.9:80", has: "slow_start: 0s\n    fail_open: false", note: "where nothing listens"},
 		{name: "agents at two ports", rules: own + agent + "\nserver t 192.0.2.9:80 agent-check agent-port 98", lost: "have one port"},
 		{name: "an agent on another machine", rules: own + agent + " agent-addr 192.0.2.99", lost: "write check_address"},
 		{name: "an agent that is not asked", rules: own + "server s 192.0.2.8:80 agent-port 99"},
