@@ -256,7 +256,7 @@ type Pool struct {
 	// (WebSocket) always use HTTP/1.1. For HTTP listeners only.
 	HTTP2 bool
 	// SendProxy is the version of the PROXY header that begins each connection to a
-	// server: "v1", "v2", or empty for no header. With a header, a server connection
+	// server: "v1", "v2", "v2_tls", or empty for no header. With a header, a server connection
 	// carries only the requests of one client connection. Not with HTTP2.
 	SendProxy string
 	Timeouts  PoolTimeouts

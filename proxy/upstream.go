@@ -13,8 +13,9 @@ import (
 
 // The values of Pool.SendProxy.
 const (
-	ProxyV1 = "v1"
-	ProxyV2 = "v2"
+	ProxyV1    = "v1"
+	ProxyV2    = "v2"
+	ProxyV2TLS = "v2_tls" // with what is known of the client's TLS
 )
 
 // PoolTimeouts limit how long the proxy waits for a server. All are above 0.
@@ -121,8 +122,8 @@ func (p *Proxy) newTerms(c Pool) (*pool.Terms, error) {
 	switch c.SendProxy {
 	case ProxyV1:
 		t.SendProxy = 1
-	case ProxyV2:
-		t.SendProxy = 2
+	case ProxyV2, ProxyV2TLS:
+		t.SendProxy, t.TellsTLS = 2, c.SendProxy == ProxyV2TLS
 	}
 	if c.TLS == nil {
 		return &t, nil

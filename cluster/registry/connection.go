@@ -9,9 +9,9 @@ import (
 // three keys of the pool, so {} means in clear, by HTTP/1.1 and without a PROXY header. Health checks follow it
 // as they follow the pool's keys.
 type Connection struct {
-	TLS       *PoolTLS    `json:"tls" described:"later"`    // absent: in clear
-	HTTP2     bool        `json:"http2"`                    // as that of a pool
-	SendProxy ProxyHeader `json:"send_proxy" words:"v1 v2"` // absent: no header
+	TLS       *PoolTLS    `json:"tls" described:"later"`           // absent: in clear
+	HTTP2     bool        `json:"http2"`                           // as that of a pool
+	SendProxy ProxyHeader `json:"send_proxy" words:"v1 v2 v2_tls"` // absent: no header
 }
 
 // ConnectionTo returns how one of AllServers is spoken to.

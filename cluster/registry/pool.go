@@ -59,12 +59,14 @@ type Pool struct {
 	// TLSSessions brings a client that resumes a session by its ID to the server that has the session, through
 	// any node. It is how many sessions each node remembers at least, in up to 80 bytes each. It is for listeners with the
 	// protocol tls, and for servers of TLSv1.2 that give out no tickets: TLSv1.3 has no such IDs. 0: off.
-	TLSSessions int          `json:"tls_sessions" range:"0..10000000"`
-	TLS         *PoolTLS     `json:"tls"`   // absent: in clear
-	HTTP2       bool         `json:"http2"` // by ALPN with TLS, by prior knowledge without (RFC 9113 3.3)
-	SendProxy   ProxyHeader  `json:"send_proxy" words:"v1 v2"`
-	Timeouts    PoolTimeouts `json:"timeouts"`
-	Servers     []Server     `json:"servers" always:"true" empty:"ok"`
+	TLSSessions int      `json:"tls_sessions" range:"0..10000000"`
+	TLS         *PoolTLS `json:"tls"`   // absent: in clear
+	HTTP2       bool     `json:"http2"` // by ALPN with TLS, by prior knowledge without (RFC 9113 3.3)
+	// SendProxy begins each connection to a server with a PROXY header of this version. v2_tls also tells of the TLS that the
+	// listener has ended: its version, the server name, ALPN, and the common name of the client's certificate.
+	SendProxy ProxyHeader  `json:"send_proxy" words:"v1 v2 v2_tls"`
+	Timeouts  PoolTimeouts `json:"timeouts"`
+	Servers   []Server     `json:"servers" always:"true" empty:"ok"`
 	// ServersFrom adds servers that each node finds by itself. For commands, all of them
 	// are one server with the name discovered: an operator drains them together.
 	ServersFrom *ServersFrom `json:"servers_from" null:"say where the servers are from: {dns: _http._tcp.app.internal}"`

@@ -32,7 +32,7 @@ func (r *relay) dial(s *pool.Server, t *pool.Terms) engine.Conn {
 	w := r.crew
 	var header []byte
 	if t.SendProxy > 0 {
-		header = r.header(t.SendProxy)
+		header = r.header(t)
 	}
 	if t.TLS == nil {
 		c := w.loop.Dial(s.Address, &r.server)
@@ -49,14 +49,17 @@ func (r *relay) dial(s *pool.Server, t *pool.Terms) engine.Conn {
 }
 
 // header returns the PROXY header with the client's address.
-func (r *relay) header(version int) []byte {
+func (r *relay) header(t *pool.Terms) []byte {
 	if !r.target.IsValid() {
 		r.target = unmapped(engine.LocalOf(r.client.conn))
 	}
-	if version == 1 {
+	if t.SendProxy == 1 {
 		return proxyproto.AppendV1(nil, r.source, r.target)
 	}
 	var extra proxyproto.Extra
+	if t.TellsTLS {
+		extra = proxyproto.OfTLS(r.client.conn)
+	}
 	if r.name != "" {
 		extra.Authority = []byte(r.name)
 	}

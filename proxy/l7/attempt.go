@@ -222,7 +222,11 @@ func (a *attempt) proxyHeader() []byte {
 	if a.terms.SendProxy == 1 {
 		return proxyproto.AppendV1(nil, from, to)
 	}
-	header, err := proxyproto.AppendV2(nil, proxyproto.Header{Source: from, Destination: to}, proxyproto.Extra{})
+	var extra proxyproto.Extra
+	if a.terms.TellsTLS {
+		extra = proxyproto.OfTLS(x.front)
+	}
+	header, err := proxyproto.AppendV2(nil, proxyproto.Header{Source: from, Destination: to}, extra)
 	if err != nil {
 		x.w.log.Error("a PROXY header cannot be made", "listener", x.l.Name, "error", err)
 	}

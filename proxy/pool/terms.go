@@ -16,6 +16,8 @@ type Terms struct {
 	// SendProxy is the version of the PROXY header that each connection begins
 	// with, 1 or 2; 0: none.
 	SendProxy int
+	// TellsTLS has a header of version 2 describe the client's TLS.
+	TellsTLS bool
 
 	Connect  time.Duration // limit for connecting to one server, including the TLS handshake; above 0
 	Response time.Duration // limit without traffic while waiting for the response's head; above 0

@@ -97,6 +97,8 @@ func parse2(b []byte, maxLength int) (Header, int, error) {
 type Extra struct {
 	Authority []byte // the host name that the client asked for, for example by SNI
 	UniqueID  []byte // of the connection, at most 128 bytes
+	ALPN      []byte // the protocol that was agreed on with the client
+	SSL       []byte // the value of that TLV: see OfTLS
 	Checksum  bool   // CRC32C over the header
 }
 
@@ -109,9 +111,12 @@ func AppendV2(dst []byte, h Header, e Extra) ([]byte, error) {
 	if len(e.UniqueID) > maxUniqueID {
 		return dst, ErrTLV
 	}
-	// The addresses have 36 bytes, and each of the three TLVs has 3 bytes
-	// before its value.
-	if 36+3*tlvHead+len(e.Authority)+len(e.UniqueID)+checksumSize > 65535 {
+	// The addresses have 36 bytes, and each TLV has 3 bytes before its value.
+	size := 36 + 3*tlvHead + len(e.Authority) + len(e.UniqueID) + checksumSize
+	if len(e.ALPN)+len(e.SSL) > 0 {
+		size += 2*tlvHead + len(e.ALPN) + len(e.SSL)
+	}
+	if size > 65535 {
 		return dst, ErrTooLong
 	}
 	begin := len(dst)
@@ -142,6 +147,12 @@ func AppendV2(dst []byte, h Header, e Extra) ([]byte, error) {
 	}
 	if len(e.UniqueID) > 0 {
 		dst = appendTLV(dst, UniqueID, e.UniqueID)
+	}
+	if len(e.ALPN) > 0 {
+		dst = appendTLV(dst, ALPN, e.ALPN)
+	}
+	if len(e.SSL) > 0 {
+		dst = appendTLV(dst, SSL, e.SSL)
 	}
 	if e.Checksum {
 		dst = appendTLV(dst, CRC32C, zeros[:])

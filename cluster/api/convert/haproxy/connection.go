@@ -22,6 +22,9 @@ type speech struct {
 // speech returns how a server of a section is spoken to.
 func (o settings) speech(s *section, http bool) speech {
 	w := speech{proxy: o.proxy, http2: http && (o.http2 || o.secure && strings.HasPrefix(o.alpn, "h2"))}
+	if o.tellsTLS && o.proxy == "v2" {
+		w.proxy = "v2_tls"
+	}
 	if !o.secure {
 		return w
 	}

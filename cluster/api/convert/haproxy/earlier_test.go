@@ -105,7 +105,6 @@ func TestKeywordsGetTheirVerdict(t *testing.T) {
 		{name: "an option with a mistake", rules: "option forwardedfor", lost: "it is not known"},
 		{name: "the client's destination", rules: own + "option transparent", lost: "the address that the client has connected to"},
 		{name: "checkcache", rules: own + "option checkcache", lost: "sets a cookie"},
-		{name: "TLS in the PROXY header", rules: own + "server s 192.0.2.9:80 send-proxy-v2-ssl", lost: "nothing of the client's TLS"},
 		{name: "NetScaler", rules: "bind :81 accept-netscaler-cip 1", lost: "NetScaler"},
 		{name: "certificates that are not valid", rules: "bind :443 ssl crt a.pem ca-file a.pem verify optional crt-ignore-err all", lost: "not valid"},
 		{name: "no ALPN", rules: "bind :443 ssl crt a.pem no-alpn", has: "http2: false"},

@@ -28,6 +28,7 @@ type settings struct {
 	checkClear, checkProxy                                              bool
 	http2                                                               bool
 	tracks                                                              string // the server whose health this one has
+	tellsTLS                                                            bool   // proxy-v2-options
 	closeBackups                                                        bool
 	asksAgent                                                           bool
 	agentPort                                                           int
@@ -161,8 +162,7 @@ func (o *settings) read(words []string) (lost string) {
 		case "send-proxy-v2":
 			o.proxy = "v2"
 		case "send-proxy-v2-ssl", "send-proxy-v2-ssl-cn":
-			o.proxy = "v2"
-			note("the PROXY header says nothing of the client's TLS: with HTTP, a route can send ${tls.version} or ${certificate.common_name} in a field")
+			o.proxy = "v2_tls"
 		case "no-send-proxy", "no-send-proxy-v2", "no-send-proxy-v2-ssl", "no-send-proxy-v2-ssl-cn":
 			o.proxy = ""
 		case "proto":
@@ -201,7 +201,10 @@ func (o *settings) read(words []string) (lost string) {
 				note("servers have to speak TLS 1.2 or 1.3")
 			}
 		case "proxy-v2-options":
-			note("the PROXY header has the addresses and the ports, and none of these options")
+			o.tellsTLS = true
+			if slices.ContainsFunc(strings.Split(value, ","), func(one string) bool { return one != "ssl" && one != "cert-cn" && one != "authority" }) {
+				note("of these options, the PROXY header can have ssl, cert-cn and authority")
+			}
 		case "source":
 			if !isAnySource(value) {
 				note("source has no counterpart")
