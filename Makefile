@@ -57,10 +57,9 @@ LAB_TESTS   := PHAROS_REQUIRE_ROOT=$(if $(CI),1,) PHAROS_BIN=$(CURDIR)/$(BIN) PH
 # The newest HAProxy and nginx that Debian has, which `make bench` measures beside, and tests compare imported files with.
 PEERS := $(CURDIR)/bin/peers
 BESIDE_PEERS := DoTheSame|DoWhatNginxDoes
-# How many labs are up at a time, and of how many packages the tests run at a time. A lab needs two processors: two labs
-# overloaded two slow ones, and drills failed. Three packages keep two processors busy, and more of them save no time.
-# Labs that mostly wait run two at a time even with LABS=1: see lab/endtoend/beside_test.go.
-LABS ?= $(shell [ "$$(nproc)" -ge 4 ] && echo 2 || echo 1)
+# The most labs that are up at a time. Without it, the tests measure how many fit: see lab/endtoend/beside_test.go.
+LABS ?=
+# Of how many packages the tests run at a time. Three keep two processors busy, and more of them save no time.
 PACKAGES ?= 3
 
 # What to try in a lab that is up.
@@ -106,7 +105,7 @@ test: deps-lab deps-test deps-failover build ## all tests: unit, integration wit
 	@$(MAKE) --no-print-directory -j 2 $(ROUTER_FROM) $(PEERS) test-packages # other releases are downloaded meanwhile
 	PHAROS_PEERS=$(PEERS) PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(TESTS) -run '$(BESIDE_PEERS)' ./cmd/pharos
 	@$(MAKE) --no-print-directory test-norace
-	PHAROS_LABS=$(LABS) $(LAB_TESTS) -parallel $(if $(filter 1,$(LABS)),2,$(LABS)) -timeout 60m ./lab/endtoend
+	PHAROS_LABS=$(LABS) $(LAB_TESTS) -parallel 100 -timeout 60m ./lab/endtoend
 
 test-packages: bin/tofu
 	@echo "tests of packages, with the race detector"

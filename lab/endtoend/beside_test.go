@@ -1,23 +1,123 @@
 package endtoend
 
 import (
+	"cmp"
+	"fmt"
 	"os"
+	"runtime"
+	"slices"
 	"strconv"
+	"strings"
+	"sync"
 	"testing"
+	"time"
 )
 
-// Each test with a lab says which of two kinds it is, or runs alone on any machine. "go test" first runs the tests that
-// are not parallel, one by one, and then the others. So on a small machine, a patient lab has only patient ones beside it.
+// Most labs wait most of the time, so several run side by side. How many fit depends on the machine: two labs have
+// overloaded two slow processors, and three take half of two fast ones. So the tests measure what a lab takes here.
+//
+// A test with a lab says which of two kinds it is. If it says nothing, it runs alone, before the others. That is for
+// labs that keep the processors busy.
 
-// tight is for a lab that is judged by fractions of a second, or that keeps the processors busy. Two of them overload
-// two processors, so it runs beside others only if PHAROS_LABS says that the machine has room for several.
-func tight(t *testing.T) {
-	if labs, _ := strconv.Atoi(os.Getenv("PHAROS_LABS")); labs > 1 {
-		t.Parallel()
+// tight is for a lab that is judged by fractions of a second. It runs beside others only while the processors have room.
+func tight(t *testing.T) { awaitTurn(t, false) }
+
+// patient is for a lab that may run beside another patient one even if the processors have no room. It must take well
+// below one processor, and must pass if its processes stand still for a second. If its router has to keep the nodes,
+// it therefore needs withPatientBFD.
+func patient(t *testing.T) { awaitTurn(t, true) }
+
+// longest are the tests that take more than a minute. They begin first, so that none of them runs alone at the end.
+var longest = []string{"TestDrillsOfACluster", "TestDrillMatrix", "TestDocker", "TestAlertsFireInTheirDrills", "TestAlertsFireInTheirDrillsOfCapacity", "TestSystemd"}
+
+// lookEvery is how often the load is read, and a lab may begin. A lab that has just begun shows in the next reading.
+const lookEvery = 2 * time.Second
+
+// turn is the place of a test in the queue.
+type turn struct {
+	patient, long bool
+	begins        chan struct{}
+}
+
+// queue has the labs that wait, and knows those that run.
+var queue struct {
+	sync.Mutex
+	once    sync.Once
+	room    room
+	waiting []turn
+}
+
+// awaitTurn returns when the test may bring up its lab. The turn ends with the test.
+func awaitTurn(t *testing.T, patient bool) {
+	t.Helper()
+	needLab(t)
+	t.Parallel()
+	queue.once.Do(func() {
+		most, _ := strconv.Atoi(os.Getenv("PHAROS_LABS"))
+		queue.room = room{processors: runtime.GOMAXPROCS(0), most: most}
+		go giveTurns() // It ends with the process.
+	})
+	top, _, _ := strings.Cut(t.Name(), "/")
+	mine, asked := turn{patient: patient, long: slices.Contains(longest, top), begins: make(chan struct{})}, time.Now()
+	queue.Lock()
+	queue.waiting = append(queue.waiting, mine)
+	beginNext(false)
+	queue.Unlock()
+	<-mine.begins
+	t.Attr("waited", time.Since(asked).String()) // The progress report subtracts it.
+	t.Cleanup(func() {
+		queue.Lock()
+		defer queue.Unlock()
+		queue.room.leave(patient)
+		beginNext(false)
+	})
+}
+
+// giveTurns reads the load, and lets a lab begin if there is room for it.
+func giveTurns() {
+	before, at := busyTime(), time.Now()
+	for now := range time.Tick(lookEvery) {
+		busy := busyTime()
+		queue.Lock()
+		queue.room.note(busy-before, now.Sub(at))
+		beginNext(true)
+		queue.Unlock()
+		before, at = busy, now
 	}
 }
 
-// patient is for a lab that mostly waits, and runs beside another one even on two processors. It must take well below one
-// processor, and must pass if its processes stand still for a second. If its router has to keep the nodes, it therefore
-// needs withPatientBFD.
-func patient(t *testing.T) { t.Parallel() }
+// beginNext lets one lab begin, if one fits. Without a new reading of the load, it only keeps the machine from being empty.
+func beginNext(measured bool) {
+	if !measured && queue.room.running > 0 {
+		return
+	}
+	// Patient labs come last, since a small machine can run them in pairs only if no others are left.
+	rank := func(w turn) int {
+		switch {
+		case w.long && (!w.patient || queue.room.fit() > 1):
+			return 0
+		case !w.patient:
+			return 1
+		}
+		return 2
+	}
+	slices.SortStableFunc(queue.waiting, func(a, b turn) int { return cmp.Compare(rank(a), rank(b)) })
+	if len(queue.waiting) > 0 && queue.room.enter(queue.waiting[0].patient) {
+		close(queue.waiting[0].begins)
+		queue.waiting = queue.waiting[1:]
+	}
+}
+
+// busyTime returns how long the machine's processors have worked, or were taken by its host. Work with a low priority
+// does not count, since it gives way. The columns are described in proc_stat(5).
+func busyTime() time.Duration {
+	text, err := os.ReadFile("/proc/stat")
+	var user, nice, system, idle, iowait, irq, softirq, steal int64
+	if err == nil {
+		_, err = fmt.Sscanf(string(text), "cpu %d %d %d %d %d %d %d %d", &user, &nice, &system, &idle, &iowait, &irq, &softirq, &steal)
+	}
+	if err != nil {
+		panic(fmt.Errorf("read the load from /proc/stat: %w", err))
+	}
+	return time.Duration(user+system+irq+softirq+steal) * 10 * time.Millisecond
+}

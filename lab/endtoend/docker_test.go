@@ -22,15 +22,6 @@ import (
 // test's own, from images that are made here.
 func TestDocker(t *testing.T) {
 	tight(t)
-	if os.Geteuid() != 0 {
-		if os.Getenv("PHAROS_REQUIRE_ROOT") == "1" {
-			t.Fatal("these tests need root, and PHAROS_REQUIRE_ROOT=1 says that they must run")
-		}
-		t.Skip("needs root")
-	}
-	if testing.Short() {
-		t.Skip("long: whole labs")
-	}
 	dir, err := os.MkdirTemp("", "docker") // short: a socket's path is at most 107 long
 	if err != nil {
 		t.Fatal(err)

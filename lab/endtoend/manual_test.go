@@ -23,7 +23,7 @@ const (
 // A reader of the manual copies what stands there, and it works: this test does the same,
 // word for word, with a real router.
 func TestTheManualsRouters(t *testing.T) {
-	tight(t)
+	t.Parallel()
 	kernel := section(t, page, "## The router's kernel", "## FRR")
 	frr, bird := kernel+section(t, page, "## FRR", "## BIRD"), kernel+section(t, page, "## BIRD", "")
 	for i, tt := range []struct {

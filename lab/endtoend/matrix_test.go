@@ -117,7 +117,7 @@ var switched = []drillRow{
 // TestDrillMatrix and the tests whose names begin with it run every drill that there is, and say what was refused.
 // "make test-drills" runs them one at a time, and the drills that matter most several times.
 func TestDrillMatrix(t *testing.T) {
-	tight(t)
+	t.Parallel()
 	t.Run("nodes", func(t *testing.T) {
 		tight(t)
 		s := bringUp(t, "nodes", "--disk", "128")

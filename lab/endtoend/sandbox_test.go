@@ -47,7 +47,6 @@ func sandboxed(t *testing.T, test func()) {
 		return
 	}
 	tight(t)
-	needLab(t)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 type event struct {
 	Action, Package, Test, Output string
 	Elapsed                       float64
+	Key, Value                    string // of an attribute
 }
 
 func (e event) name() string { return e.Package + " " + e.Test }
@@ -30,6 +31,7 @@ type progress struct {
 	counts  map[string]int // tests by how they went
 	wrote   map[string]*strings.Builder
 	said    reasons
+	waited  map[string]time.Duration // how long a test has waited for its turn, by its attribute "waited"
 	failed  []event
 	skipped []event
 }
@@ -37,7 +39,7 @@ type progress struct {
 func newProgress(w io.Writer, now func() time.Time, units []string) *progress {
 	return &progress{
 		w: w, now: now, began: now(), units: units,
-		counts: map[string]int{}, wrote: map[string]*strings.Builder{}, said: newReasons(),
+		counts: map[string]int{}, wrote: map[string]*strings.Builder{}, said: newReasons(), waited: map[string]time.Duration{},
 	}
 }
 
@@ -72,7 +74,12 @@ func (p *progress) add(e event) {
 		}
 		out.WriteString(e.Output)
 		p.said.add(e.name(), e.Output)
+	case "attr":
+		if e.Key == "waited" {
+			p.waited[e.name()], _ = time.ParseDuration(e.Value) // Another text counts as no wait.
+		}
 	case "pass", "skip", "fail":
+		e.Elapsed = max(0, e.Elapsed-p.waited[e.name()].Seconds())
 		p.ended(e)
 		delete(p.wrote, e.name())
 	}

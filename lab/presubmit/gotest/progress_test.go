@@ -85,3 +85,16 @@ func TestATestThatHangsIsShown(t *testing.T) {
 		t.Errorf("the output is\n%s", got)
 	}
 }
+
+func TestTheWaitForATurnIsNoPartOfATestsTime(t *testing.T) {
+	const events = `{"Action":"attr","Package":"lab","Test":"TestLab","Key":"waited","Value":"1m30s"}
+{"Action":"pass","Package":"lab","Test":"TestLab","Elapsed":100}
+`
+	var out strings.Builder
+	if err := newProgress(&out, time.Now, []string{"TestLab"}).read(strings.NewReader(events)); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(out.String(), "pass TestLab (10.0s)") {
+		t.Errorf("the output is\n%s", &out)
+	}
+}
