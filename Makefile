@@ -9,6 +9,9 @@ BIN        := bin/pharos
 LAB        ?= anycast
 ROOMS      := cmd node bgp vip proxy cluster lab
 
+# Go compiles each package once for each set of flags. So all that needs no race detector has the flags of the binary.
+PLAIN := CGO_ENABLED=0 GOFLAGS='$(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath'
+
 # Tools, by exact version. They are built on first use and cached by Go.
 GOFUMPT     := $(GO) run mvdan.cc/gofumpt@v0.12.0
 STATICCHECK := $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
@@ -18,12 +21,19 @@ PROTOC_GEN_GO_GRPC := google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.2
 
 # Runs tests, and shows how far they are. `make check` vets them, and without what debuggers read they are linked sooner.
 TESTS := $(GO) run ./lab/presubmit/gotest -vet=off -ldflags=-w
+PLAIN_TESTS := CGO_ENABLED=0 $(TESTS) -trimpath
 # The race detector allocates itself: these run without it.
 ALLOCATES := Allocat|CostNothing|HasMemoryFor
 # These only compute, and run without it as well.
 COMPUTES := $(shell grep ^Test lab/presubmit/norace.txt | paste -s -d '|')
 # By default, each process with the race detector sleeps for a second before it ends.
 RACE := GORACE='atexit_sleep_ms=0 suppressions=$(CURDIR)/lab/presubmit/races.txt'
+RACE_TESTS = PHAROS_TOFU=$(CURDIR)/bin/tofu RAPID_SEED=1 $(RACE) PHAROS_REQUIRE_ROOT=$(if $(CI),1,) \
+	$(TESTS) -race -p $(PACKAGES) -timeout 15m -skip '^($(COMPUTES))$$'
+# The tests of these packages pass however slowly they run, so they run beside the labs.
+UNHURRIED := cluster/api/convert cluster/fsm cluster/registry lab/report proxy/l7/http1 proxy/l7/http2 proxy/policy proxy/step proxy/xdp
+# More targets that `make test` runs beside the labs.
+MEANWHILE ?=
 # Where `make package` writes, and what must pass before `make release`.
 PACKAGE_DIR ?= $(CURDIR)/bin/packages
 CHECKS ?= check test test-package-systems
@@ -53,7 +63,7 @@ TEST_PACKAGES := $(DOCKER_PACKAGES) mmdebstrap e2fsprogs iptables gcc libc6-dev 
 
 # The routers of the next release of Debian, which tests run beside the installed ones.
 ROUTER_FROM := $(CURDIR)/bin/router-trixie
-LAB_TESTS   := PHAROS_REQUIRE_ROOT=$(if $(CI),1,) PHAROS_BIN=$(CURDIR)/$(BIN) PHAROS_ROUTER_FROM=$(ROUTER_FROM) $(TESTS)
+LAB_TESTS   := PHAROS_REQUIRE_ROOT=$(if $(CI),1,) PHAROS_BIN=$(CURDIR)/$(BIN) PHAROS_ROUTER_FROM=$(ROUTER_FROM) $(PLAIN_TESTS)
 # The newest HAProxy and nginx that Debian has, which `make bench` measures beside, and tests compare imported files with.
 PEERS := $(CURDIR)/bin/peers
 BESIDE_PEERS := DoTheSame|DoWhatNginxDoes
@@ -75,7 +85,7 @@ printf '%s\n' '' 'The lab stays up. Try:' \
 	'  make lab-down'
 endef
 
-.PHONY: help build lab lab-down images unit test test-packages test-norace test-drills test-kernels package release test-package-systems bench bench-failover bench-idle bench-l4 check fmt generate drift deps-lab deps-test deps-generate deps-bench deps-failover deps-kernels
+.PHONY: help build lab lab-down images unit test test-packages test-unhurried test-norace test-peers test-labs test-drills test-kernels package release test-package-systems bench bench-failover bench-idle bench-l4 check lint fmt generate drift deps-lab deps-test deps-generate deps-bench deps-failover deps-kernels
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -101,20 +111,31 @@ images: deps-lab build ## the container images that the lab's topologies name
 unit: ## tests that need neither root nor a network
 	$(GO) test -short ./...
 
-test: deps-lab deps-test deps-failover build ## all tests: unit, integration with the race detector, the lab with the real FRR
-	@$(MAKE) --no-print-directory -j 2 $(ROUTER_FROM) $(PEERS) test-packages # other releases are downloaded meanwhile
-	PHAROS_PEERS=$(PEERS) PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(TESTS) -run '$(BESIDE_PEERS)' ./cmd/pharos
-	@$(MAKE) --no-print-directory test-norace
-	PHAROS_LABS=$(LABS) $(LAB_TESTS) -parallel 100 -timeout 60m ./lab/endtoend
+test: deps-lab deps-test deps-failover deps-bench build ## all tests: unit, integration with the race detector, the lab with the real FRR
+	@$(MAKE) --no-print-directory -j 2 $(ROUTER_FROM) test-packages # another release is downloaded meanwhile
+	@lab/presubmit/meanwhile.sh '$(MAKE) --no-print-directory test-labs' \
+		'$(MAKE) --no-print-directory $(MEANWHILE) test-norace test-unhurried $(PEERS)'
+	@$(MAKE) --no-print-directory test-peers
 
 test-packages: bin/tofu
 	@echo "tests of packages, with the race detector"
-	@PHAROS_TOFU=$(CURDIR)/bin/tofu RAPID_SEED=1 $(RACE) PHAROS_REQUIRE_ROOT=$(if $(CI),1,) \
-		$(TESTS) -race -p $(PACKAGES) -timeout 15m -skip '^($(COMPUTES))$$' $$($(GO) list ./... | grep -v /lab/endtoend)
+	@$(RACE_TESTS) $$($(GO) list ./... | grep -v -e /lab/endtoend $(UNHURRIED:%=-e /%))
+
+test-unhurried:
+	@echo "tests of the other packages, with the race detector"
+	@$(RACE_TESTS) $(UNHURRIED:%=./%/...)
+
+test-labs:
+	@echo "tests with labs"
+	@PHAROS_LABS=$(LABS) $(LAB_TESTS) -parallel 100 -timeout 60m ./lab/endtoend
+
+test-peers: $(PEERS)
+	@echo "imported files, beside the newest HAProxy and nginx"
+	@PHAROS_PEERS=$(PEERS) PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(PLAIN_TESTS) -run '$(BESIDE_PEERS)' ./cmd/pharos
 
 test-norace:
 	@echo "tests of packages, without the race detector"
-	@RAPID_SEED=1 PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(TESTS) -run '$(ALLOCATES)|^($(COMPUTES))$$' \
+	@RAPID_SEED=1 PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(PLAIN_TESTS) -run '$(ALLOCATES)|^($(COMPUTES))$$' \
 		$$(grep -rlE '^func (Test.*($(ALLOCATES))|($(COMPUTES))\()' --include=*_test.go $(ROOMS) | xargs -n 1 dirname | sort -u | sed 's,^,./,')
 
 $(ROUTER_FROM): | deps-test
@@ -166,11 +187,12 @@ bench-idle: deps-lab deps-failover build ## an idle node's CPU beside HAProxy, k
 bench-l4: deps-lab deps-failover build ## a forwarded connection's cost beside nftables and HAProxy; root; CHECK=1 as above
 	@$(BIN) lab bench-l4 $(if $(CHECK),--check,)
 
-check: deps-test ## format, vet, lint and generated-code drift
+check: lint drift ## format, vet, lint and generated-code drift
+
+lint:
 	@out=$$($(GOFUMPT) -l $(ROOMS)); [ -z "$$out" ] || { echo "not gofumpt-formatted (run \`make fmt\`):"; echo "$$out"; exit 1; }
-	$(GO) vet ./...
-	$(STATICCHECK) ./...
-	@$(MAKE) --no-print-directory drift
+	$(PLAIN) $(GO) vet ./...
+	$(PLAIN) $(STATICCHECK) ./...
 
 fmt: ## format the code
 	$(GOFUMPT) -w $(ROOMS)
@@ -181,10 +203,10 @@ generate: deps-generate ## regenerate what is made from pharos.proto, proxy/xdp/
 	PATH=$$tools:$$PATH protoc --go_out=. --go_opt=module=github.com/pharos-lb/pharos \
 		--go-grpc_out=. --go-grpc_opt=module=github.com/pharos-lb/pharos cluster/api/pharosv1/pharos.proto
 	@set -o pipefail; document=$$(mktemp); trap 'rm -f "$$document"' EXIT; \
-	protoc --include_imports --include_source_info --descriptor_set_out=/dev/stdout cluster/api/pharosv1/pharos.proto | $(GO) run ./cluster/api/rest/openapi >"$$document"; \
+	protoc --include_imports --include_source_info --descriptor_set_out=/dev/stdout cluster/api/pharosv1/pharos.proto | $(PLAIN) $(GO) run ./cluster/api/rest/openapi >"$$document"; \
 	cat "$$document" >cluster/api/rest/openapi.json
-	$(GO) run ./lab/presubmit/reference cluster/registry cluster/registry/everykey cluster/registry/CONFIGURATION.md
-	$(GO) run ./lab/presubmit/reference node node/testdata/example/pharos.yaml cmd/pharos/docs/node-file.md
+	$(PLAIN) $(GO) run ./lab/presubmit/reference cluster/registry cluster/registry/everykey cluster/registry/CONFIGURATION.md
+	$(PLAIN) $(GO) run ./lab/presubmit/reference node node/testdata/example/pharos.yaml cmd/pharos/docs/node-file.md
 	$(GO) generate ./proxy/xdp/...
 
 drift: generate ## fail when what is generated, or go.mod, is not what its source says

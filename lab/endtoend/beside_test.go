@@ -1,9 +1,11 @@
 package endtoend
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strconv"
@@ -11,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // Most labs wait most of the time, so several run side by side. How many fit depends on the machine: two labs have
@@ -75,14 +79,15 @@ func awaitTurn(t *testing.T, patient bool) {
 
 // giveTurns reads the load, and lets a lab begin if there is room for it.
 func giveTurns() {
-	before, at := busyTime(), time.Now()
+	before, aside, at := busyTime(), timeOfLowPriority(), time.Now()
 	for now := range time.Tick(lookEvery) {
-		busy := busyTime()
+		busy, low := busyTime(), timeOfLowPriority()
 		queue.Lock()
-		queue.room.note(busy-before, now.Sub(at))
+		// Work with a low priority does not count, since it gives way. Its sum falls when it ends.
+		queue.room.note(max(0, busy-before-max(0, low-aside)), now.Sub(at))
 		beginNext(true)
 		queue.Unlock()
-		before, at = busy, now
+		before, aside, at = busy, low, now
 	}
 }
 
@@ -108,8 +113,11 @@ func beginNext(measured bool) {
 	}
 }
 
-// busyTime returns how long the machine's processors have worked, or were taken by its host. Work with a low priority
-// does not count, since it gives way. The columns are described in proc_stat(5).
+// tick is the unit of the times in /proc.
+const tick = 10 * time.Millisecond
+
+// busyTime returns how long the machine's processors have worked, or were taken by its host. The columns are described
+// in proc_stat(5).
 func busyTime() time.Duration {
 	text, err := os.ReadFile("/proc/stat")
 	var user, nice, system, idle, iowait, irq, softirq, steal int64
@@ -119,5 +127,22 @@ func busyTime() time.Duration {
 	if err != nil {
 		panic(fmt.Errorf("read the load from /proc/stat: %w", err))
 	}
-	return time.Duration(user+system+irq+softirq+steal) * 10 * time.Millisecond
+	return time.Duration(user+nice+system+irq+softirq+steal) * tick
+}
+
+// timeOfLowPriority returns how long the processes that lab/presubmit/meanwhile.sh runs have worked, with their children
+// that have ended. The column "nice" of /proc/stat would leave out their time in the kernel.
+func timeOfLowPriority() (sum time.Duration) {
+	own, _ := unix.Getpriority(unix.PRIO_PROCESS, 0) // The system call returns 20 minus the nice value.
+	files, _ := filepath.Glob("/proc/[0-9]*/stat")
+	for _, file := range files {
+		text, _ := os.ReadFile(file) // The process may have ended.
+		// proc_pid_stat(5) counts from 1, and the third field follows the name.
+		fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
+		field := func(n int) int { v, _ := strconv.Atoi(fields[n-3]); return v }
+		if len(fields) > 19-3 && field(19) >= 20-own+10 {
+			sum += time.Duration(field(14)+field(15)+field(16)+field(17)) * tick
+		}
+	}
+	return sum
 }

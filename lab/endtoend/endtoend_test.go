@@ -107,11 +107,12 @@ func build(t *testing.T, race bool) string {
 		return bin
 	}
 	bin := filepath.Join(t.TempDir(), "pharos")
-	args := []string{"build", "-o", bin}
+	flag, cgo := "-trimpath", "0"
 	if race {
-		args = append(args, "-race")
+		flag, cgo = "-race", "1"
 	}
-	cmd := exec.Command("go", append(args, "github.com/pharos-lb/pharos/cmd/pharos")...)
+	cmd := exec.Command("go", "build", flag, "-o", bin, "github.com/pharos-lb/pharos/cmd/pharos")
+	cmd.Env = append(os.Environ(), "CGO_ENABLED="+cgo)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("build the binary: %v\n%s", err, out)
 	}

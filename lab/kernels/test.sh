@@ -79,7 +79,7 @@ install_program "$dir/root" "$(command -v ip)"
 while read -r package pattern; do
 	[ -n "$package" ] || continue
 	name=$(tr / - <<<"${package#./}")
-	CGO_ENABLED=0 "${GO:-go}" test -c -ldflags='-s -w' -o "$dir/root/tests/$name" "$package"
+	CGO_ENABLED=0 "${GO:-go}" test -c -trimpath -vet=off -ldflags='-s -w' -o "$dir/root/tests/$name" "$package"
 	echo "$pattern" >"$dir/root/tests/$name.pattern"
 done <<<"$tests"
 

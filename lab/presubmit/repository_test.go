@@ -61,8 +61,8 @@ func TestRepositoryReadme(t *testing.T) {
 func helpOfProgram(t *testing.T, root string) Help {
 	t.Helper()
 	binary := filepath.Join(t.TempDir(), "pharos")
-	build := exec.CommandContext(t.Context(), "go", "build", "-o", binary, "./cmd/pharos")
-	build.Dir = root
+	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", binary, "./cmd/pharos")
+	build.Dir, build.Env = root, append(os.Environ(), "CGO_ENABLED=0") // As in "make build", so that Go's cache has all of it.
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build pharos: %v\n%s", err, out)
 	}

@@ -1,0 +1,25 @@
+#!/usr/bin/env bash
+# meanwhile.sh FIRST SECOND: runs the command FIRST, and meanwhile the command SECOND with a low priority. It fails if
+# one of them fails. Labs wait half of the time, and `make test` gives that time to work that only computes.
+set -uo pipefail
+first=${1:?usage: meanwhile.sh FIRST SECOND} second=${2:?usage: meanwhile.sh FIRST SECOND}
+log=$(mktemp)
+trap 'rm -f "$log"' EXIT
+
+# The kernel may share the processors by session (autogroup, sched(7)). A nice value then counts only within a session,
+# so SECOND gets its own, with a low priority as well. At 10 it still gets a tenth of a busy processor, and never stands
+# still. lab/endtoend/beside_test.go knows it by that value.
+setsid nice -n 10 bash -o pipefail -c '{ echo 10 >/proc/self/autogroup; } 2>/dev/null
+	bash -c "$0" 2>&1 | tee "$1" | sed -u "s/^/meanwhile: /"' "$second" "$log" </dev/null &
+behind=$!
+# The terminal's signals do not reach another session.
+trap 'kill -- -$behind 2>/dev/null; exit 130' INT TERM HUP
+
+bash -c "$first"
+result=$?
+if ! wait $behind; then
+	printf '\n%s\n' "This has failed meanwhile: $second"
+	tail -n 100 "$log"
+	result=1
+fi
+exit $result
