@@ -69,8 +69,8 @@ PEERS := $(CURDIR)/bin/peers
 BESIDE_PEERS := DoTheSame|DoWhatNginxDoes
 # The most labs that are up at a time. Without it, the tests measure how many fit: see lab/endtoend/beside_test.go.
 LABS ?=
-# Of how many packages the tests run at a time. Three keep two processors busy, and more of them save no time.
-PACKAGES ?= 3
+# Of how many packages the tests run at a time. Several mostly wait, so three leave two processors idle for a quarter of the time.
+PACKAGES ?= 4
 
 # What to try in a lab that is up.
 NAMED := $(if $(filter anycast,$(LAB)),,--name $(LAB) )
@@ -187,7 +187,8 @@ bench-idle: deps-lab deps-failover build ## an idle node's CPU beside HAProxy, k
 bench-l4: deps-lab deps-failover build ## a forwarded connection's cost beside nftables and HAProxy; root; CHECK=1 as above
 	@$(BIN) lab bench-l4 $(if $(CHECK),--check,)
 
-check: lint drift ## format, vet, lint and generated-code drift
+check: lint ## format, vet, lint and generated-code drift
+	@$(MAKE) --no-print-directory drift
 
 lint:
 	@out=$$($(GOFUMPT) -l $(ROOMS)); [ -z "$$out" ] || { echo "not gofumpt-formatted (run \`make fmt\`):"; echo "$$out"; exit 1; }
