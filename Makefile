@@ -9,7 +9,7 @@ BIN        := bin/pharos
 LAB        ?= anycast
 ROOMS      := cmd node bgp vip proxy cluster lab
 
-# Go compiles each package once for each set of flags. So all that needs no race detector has the flags of the binary.
+# Go compiles each package once for each set of flags. So builds without the race detector use the flags of the binary.
 PLAIN := CGO_ENABLED=0 GOFLAGS='$(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath'
 
 # Tools, by exact version. They are built on first use and cached by Go.
@@ -30,9 +30,9 @@ COMPUTES := $(shell grep ^Test lab/presubmit/norace.txt | paste -s -d '|')
 RACE := GORACE='atexit_sleep_ms=0 suppressions=$(CURDIR)/lab/presubmit/races.txt'
 RACE_TESTS = PHAROS_TOFU=$(CURDIR)/bin/tofu RAPID_SEED=1 $(RACE) PHAROS_REQUIRE_ROOT=$(if $(CI),1,) \
 	$(TESTS) -race -p $(PACKAGES) -timeout 15m -skip '^($(COMPUTES))$$'
-# The tests of these packages pass however slowly they run, so they run beside the labs.
+# The tests of these packages run beside the labs with a low priority, so they must also pass when they run slowly.
 UNHURRIED := cluster/api/convert cluster/fsm cluster/registry lab/report proxy/l7/http1 proxy/l7/http2 proxy/policy proxy/step proxy/xdp
-# More targets that `make test` runs beside the labs.
+# `make test` also runs these targets beside the labs.
 MEANWHILE ?=
 # Where `make package` writes, and what must pass before `make release`.
 PACKAGE_DIR ?= $(CURDIR)/bin/packages
@@ -69,7 +69,7 @@ PEERS := $(CURDIR)/bin/peers
 BESIDE_PEERS := DoTheSame|DoWhatNginxDoes
 # The most labs that are up at a time. Without it, the tests measure how many fit: see lab/endtoend/beside_test.go.
 LABS ?=
-# Of how many packages the tests run at a time. Several mostly wait, so three leave two processors idle for a quarter of the time.
+# The tests of this many packages run at a time. The tests of some packages mostly wait, so two processors have room for four.
 PACKAGES ?= 4
 
 # What to try in a lab that is up.

@@ -83,7 +83,8 @@ func giveTurns() {
 	for now := range time.Tick(lookEvery) {
 		busy, low := busyTime(), timeOfLowPriority()
 		queue.Lock()
-		// Work with a low priority does not count, since it gives way. Its sum falls when it ends.
+		// Work with a low priority does not count, since it gives way. When that work ends, its processes
+		// leave the sum, and the difference is negative.
 		queue.room.note(max(0, busy-before-max(0, low-aside)), now.Sub(at))
 		beginNext(true)
 		queue.Unlock()
@@ -137,7 +138,7 @@ func timeOfLowPriority() (sum time.Duration) {
 	files, _ := filepath.Glob("/proc/[0-9]*/stat")
 	for _, file := range files {
 		text, _ := os.ReadFile(file) // The process may have ended.
-		// proc_pid_stat(5) counts from 1, and the third field follows the name.
+		// proc_pid_stat(5) numbers the fields from 1. Field 3 follows the name, 14 to 17 are times, and 19 is the nice value.
 		fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
 		field := func(n int) int { v, _ := strconv.Atoi(fields[n-3]); return v }
 		if len(fields) > 19-3 && field(19) >= 20-own+10 {

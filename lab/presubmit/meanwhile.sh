@@ -7,8 +7,8 @@ log=$(mktemp)
 trap 'rm -f "$log"' EXIT
 
 # The kernel may share the processors by session (autogroup, sched(7)). A nice value then counts only within a session,
-# so SECOND gets its own, with a low priority as well. At 10 it still gets a tenth of a busy processor, and never stands
-# still. lab/endtoend/beside_test.go knows it by that value.
+# so SECOND gets a session of its own, which has a low priority too. With the nice value 10, it still gets about a tenth
+# of a processor beside one busy process. lab/endtoend/beside_test.go recognizes its processes by that value.
 setsid nice -n 10 bash -o pipefail -c '{ echo 10 >/proc/self/autogroup; } 2>/dev/null
 	bash -c "$0" 2>&1 | tee "$1" | sed -u "s/^/meanwhile: /"' "$second" "$log" </dev/null &
 behind=$!

@@ -62,7 +62,7 @@ func helpOfProgram(t *testing.T, root string) Help {
 	t.Helper()
 	binary := filepath.Join(t.TempDir(), "pharos")
 	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", binary, "./cmd/pharos")
-	build.Dir, build.Env = root, append(os.Environ(), "CGO_ENABLED=0") // As in "make build", so that Go's cache has all of it.
+	build.Dir, build.Env = root, append(os.Environ(), "CGO_ENABLED=0") // "make build" has compiled the packages with these flags.
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build pharos: %v\n%s", err, out)
 	}
