@@ -152,7 +152,7 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 	if len(words) == 0 {
 		return nil, unable("the condition is empty")
 	}
-	if c.responding && ofRequest.MatchString(words[0]) {
+	if c.responding && ofRequest().MatchString(words[0]) {
 		return newAtom(atom{on: gone}), nil
 	}
 	if c.responding {
@@ -205,7 +205,7 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 		return with.decide(all[0].name, value)
 	}
 	if name := all[0].name; (name == "req.ssl_ver" || name == "req_ssl_ver") && len(all) == 1 &&
-		(with.way == "found" || takesEachHello.MatchString(strings.Join(with.values, " "))) {
+		(with.way == "found" || takesEachHello().MatchString(strings.Join(with.values, " "))) {
 		return newAtom(atom{on: hello}), nil
 	}
 	if c.staysZero(all, with) {

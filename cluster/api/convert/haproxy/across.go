@@ -1,9 +1,10 @@
 package haproxy
 
 import (
-	"regexp"
 	"regexp/syntax"
 	"slices"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
 )
 
 // This file is about a url_reg that can match the question mark of a URL, as each dot can. Such a match is one at the
@@ -62,7 +63,7 @@ func parted(r *syntax.Regexp) (all []halves, ok bool) {
 }
 
 // flagged finds the parts of a written regex that need no flags here, since routes give paths the flag s.
-var flagged = regexp.MustCompile(`\(\?(?:s|-m):(\.[*+?]?|\$)\)`)
+var flagged = convert.Pattern(`\(\?(?:s|-m):(\.[*+?]?|\$)\)`)
 
 // written returns the regex of some parts without those with an anchor. ok is false if nothing is left.
 func written(parts []*syntax.Regexp, anchor syntax.Op) (regex string, ok bool) {
@@ -75,7 +76,7 @@ func written(parts []*syntax.Regexp, anchor syntax.Op) (regex string, ok bool) {
 		case part.Op == syntax.OpAlternate:
 			regex += "(?:" + part.String() + ")"
 		default:
-			regex += flagged.ReplaceAllString(part.String(), "$1")
+			regex += flagged().ReplaceAllString(part.String(), "$1")
 		}
 	}
 	return regex, true

@@ -350,7 +350,7 @@ func moved(to string) (registry.Redirect, bool) {
 		return registry.Redirect{}, false
 	}
 	d := registry.Redirect{Scheme: u.Scheme, Host: strings.ToLower(u.Hostname())}
-	if d.Scheme != "" && d.Scheme != "http" && d.Scheme != "https" || d.Host != "" && !simpleHost.MatchString(d.Host) {
+	if d.Scheme != "" && d.Scheme != "http" && d.Scheme != "https" || d.Host != "" && !simpleHost().MatchString(d.Host) {
 		return registry.Redirect{}, false
 	}
 	if n, err := strconv.ParseUint(u.Port(), 10, 16); err == nil {

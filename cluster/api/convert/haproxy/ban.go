@@ -3,7 +3,6 @@ package haproxy
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -46,8 +45,8 @@ type banRule struct {
 const longestBan = 7 * 24 * time.Hour
 
 var (
-	markSample = regexp.MustCompile(`^(src|sc[0-9]?)_(get|inc)_(gpc[01]|gpt0)$`)
-	markAction = regexp.MustCompile(`^sc-(?:inc-(gpc[01])|set-(gpt0))\(([0-9])\)$`)
+	markSample = convert.Pattern(`^(src|sc[0-9]?)_(get|inc)_(gpc[01]|gpt0)$`)
+	markAction = convert.Pattern(`^sc-(?:inc-(gpc[01])|set-(gpt0))\(([0-9])\)$`)
 )
 
 // findBans finds the rules that ban clients for exceeding a limit, and changes their words.
@@ -91,7 +90,7 @@ func (c *converter) banRule(s *section, line *directive.Directive) (*banRule, ma
 	}
 	terms := line.Words[i+1:]
 	r := &banRule{section: s, line: line, action: line.Words[:i]}
-	if m := markAction.FindStringSubmatch(line.Words[at]); m != nil {
+	if m := markAction().FindStringSubmatch(line.Words[at]); m != nil {
 		if r.limit = terms; !hasLimit(s, terms) || m[2] != "" && line.Arg(at+1) != "1" {
 			return nil, mark{}
 		}
@@ -156,7 +155,7 @@ func (c *converter) markOf(s *section, rule *directive.Directive, test []string)
 		return m, ""
 	}
 	all := calls(test[0])
-	found := markSample.FindStringSubmatch(all[0].name)
+	found := markSample().FindStringSubmatch(all[0].name)
 	if found == nil || len(all) > 1 {
 		return m, ""
 	}
@@ -181,7 +180,7 @@ func (c *converter) markOf(s *section, rule *directive.Directive, test []string)
 func (c *converter) tableByAddress(s *section, rule *directive.Directive, number string) *section {
 	for _, line := range s.lines() {
 		if words := tracking(line); words != nil && words[0] == "track-sc"+number {
-			if words[1] != "src" && !byNetwork.MatchString(words[1]) || precedes(s, rule, line) {
+			if words[1] != "src" && !byNetwork().MatchString(words[1]) || precedes(s, rule, line) {
 				return nil
 			}
 			return c.table(cmp.Or(places(words, "table")["table"], s.name))
@@ -281,7 +280,7 @@ func (c *converter) bansAt(s *section, raiser *banRule) bool {
 }
 
 // changesMark finds the actions that change a counter. Its group is the name of that.
-var changesMark = regexp.MustCompile(`^sc-(?:inc|set|add)-(gp[ct][01]?)`)
+var changesMark = convert.Pattern(`^sc-(?:inc|set|add)-(gp[ct][01]?)`)
 
 // otherRaisers returns for the name of a counter a rule that changes it for another reason than a limit.
 func (c *converter) otherRaisers() map[string]*directive.Directive {
@@ -289,7 +288,7 @@ func (c *converter) otherRaisers() map[string]*directive.Directive {
 	for _, s := range c.sections {
 		for _, line := range s.own {
 			for _, word := range line.Words[:min(3, len(line.Words))] {
-				if m := changesMark.FindStringSubmatch(word); m != nil {
+				if m := changesMark().FindStringSubmatch(word); m != nil {
 					all[m[1]] = line
 				}
 			}

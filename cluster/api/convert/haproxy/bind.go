@@ -142,7 +142,7 @@ func addressesOf(s string) (all []bind, reason string) {
 
 // isHostName reports whether a text is the name of a host, and no address with a mistake.
 func isHostName(s string) bool {
-	return simpleHost.MatchString(strings.ToLower(s)) && s[0] != '*' && unicode.IsLetter(rune(s[strings.LastIndexByte(s, '.')+1]))
+	return simpleHost().MatchString(strings.ToLower(s)) && s[0] != '*' && unicode.IsLetter(rune(s[strings.LastIndexByte(s, '.')+1]))
 }
 
 // leadsTo reports whether a server of the file is at a port of the load balancer's own machine.

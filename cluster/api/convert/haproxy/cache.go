@@ -2,7 +2,6 @@ package haproxy
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -106,7 +105,7 @@ func cacheHit() *formula {
 	return newAtom(atom{on: responseField, name: "cache-status", texts: []text{{how: begin, text: "pharos; hit"}}})
 }
 
-var byCacheHit = regexp.MustCompile(`^%\[res\.cache_hit,iif\(([\w-]+),([\w-]+)\)\]$`)
+var byCacheHit = convert.Pattern(`^%\[res\.cache_hit,iif\(([\w-]+),([\w-]+)\)\]$`)
 
 // hitOrMiss returns the rules of a header field whose value is like %[res.cache_hit,iif(HIT,MISS)]. values has the
 // two texts.

@@ -1,10 +1,10 @@
 package haproxy
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 )
 
@@ -13,9 +13,9 @@ import (
 
 var (
 	// ofTarget finds the samples for the path with the query, which has a question mark only if there is a query.
-	ofTarget = regexp.MustCompile(`%\[(?:url|pathq|capture\.req\.uri)\]|%HU`)
+	ofTarget = convert.Pattern(`%\[(?:url|pathq|capture\.req\.uri)\]|%HU`)
 	// ofSecure finds those that say whether the client speaks TLS. Its groups are the two values, if it names them.
-	ofSecure = regexp.MustCompile(`%\[ssl_fc(?:,iif\(([\w.-]+),([\w.-]+)\))?\]`)
+	ofSecure = convert.Pattern(`%\[ssl_fc(?:,iif\(([\w.-]+),([\w.-]+)\))?\]`)
 )
 
 // caseIn returns the first such sample of a rule, and what stands for it where a condition holds and where it does not.
@@ -26,10 +26,10 @@ func caseIn(line *directive.Directive, words []string) (sample string, when *for
 	if !redirects && (line.Words[0] != "http-request" || !slices.Contains([]string{"set-header", "add-header", "return"}, line.Arg(1))) {
 		return "", nil, "", ""
 	}
-	if at := ofTarget.FindStringIndex(all); at != nil && (!redirects || strings.Contains(all[:at[0]], "?")) {
+	if at := ofTarget().FindStringIndex(all); at != nil && (!redirects || strings.Contains(all[:at[0]], "?")) {
 		return all[at[0]:at[1]], newAtom(atom{on: wholeQuery, texts: []text{anyQuery}}), "%[path]?%[query]", "%[path]"
 	}
-	for _, m := range ofSecure.FindAllStringSubmatch(all, -1) {
+	for _, m := range ofSecure().FindAllStringSubmatch(all, -1) {
 		if m[1] == "" {
 			m[1], m[2] = "1", "0"
 		}

@@ -88,7 +88,7 @@ func (c *converter) checkKind(s *section, line *directive.Directive, h *registry
 		h.Redis = &registry.RedisCheck{}
 	case "smtpchk":
 		h.SMTP = &registry.SMTPCheck{}
-		if name := strings.ToLower(line.Arg(3)); simpleHost.MatchString(name) {
+		if name := strings.ToLower(line.Arg(3)); simpleHost().MatchString(name) {
 			h.SMTP.Hello = name
 		}
 	case "ldap-check":
@@ -156,7 +156,7 @@ func checkConnect(h *registry.HealthCheck, words []string) (err error) {
 	}
 	if slices.Contains(words, "ssl") {
 		h.TLS = &registry.CheckTLS{InsecureSkipVerify: true}
-		if name := strings.ToLower(args["sni"]); simpleHost.MatchString(name) {
+		if name := strings.ToLower(args["sni"]); simpleHost().MatchString(name) {
 			h.TLS.ServerName = name
 		}
 	}

@@ -3,7 +3,6 @@ package haproxy
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -151,7 +150,7 @@ func changedBy(line *directive.Directive) []string {
 }
 
 // fieldsIn finds the samples that read a header field. Its group is the name.
-var fieldsIn = regexp.MustCompile(`hdr(?:_[a-z]+)?\(([^,)]+)`)
+var fieldsIn = convert.Pattern(`hdr(?:_[a-z]+)?\(([^,)]+)`)
 
 // noteParts notes which parts of requests a line changes, and which header fields it reads.
 func (c *converter) noteParts(line *directive.Directive) {
@@ -160,7 +159,7 @@ func (c *converter) noteParts(line *directive.Directive) {
 		c.shared[part] = c.shared[part] || c.changed[part] != "" && c.changed[part] != how
 		c.changed[part] = how
 	}
-	for _, m := range fieldsIn.FindAllStringSubmatch(textOf(line), -1) {
+	for _, m := range fieldsIn().FindAllStringSubmatch(textOf(line), -1) {
 		c.shared[strings.ToLower(m[1])] = true
 	}
 }

@@ -19,7 +19,7 @@ func (w *rewriting) ending(t text) (out []variant, all, ok bool) {
 	slash, found := strings.CutSuffix(strings.TrimSuffix(rest, "$"), "(.*)")
 	last := `\` + strconv.Itoa(1+strings.Count(slash, "("))
 	if t.how != end || t.fold || w.part || literal == "" || !found || convert.HasAlternatives(regex) ||
-		!slices.Contains([]string{"", "/?", "[/]?", "(/)?", "(/?)"}, slash) || groupOf.MatchString(strings.ReplaceAll(w.with, last, "")) {
+		!slices.Contains([]string{"", "/?", "[/]?", "(/)?", "(/?)"}, slash) || groupOf().MatchString(strings.ReplaceAll(w.with, last, "")) {
 		return nil, false, false
 	}
 	before, ends := "(?s).*?", regexp.QuoteMeta(t.text)

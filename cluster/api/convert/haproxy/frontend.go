@@ -2,7 +2,6 @@ package haproxy
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -127,7 +126,7 @@ func (c *converter) upgrades(s *section) bool {
 }
 
 // asksHTTP finds conditions on what only a request of HTTP has.
-var asksHTTP = regexp.MustCompile(`^(req\.|capture\.req\.)?(f?hdr|cook|path|pathq|url|urlp|url_param|uri|base|method)(_[a-z]+)?(\(|,|$)`)
+var asksHTTP = convert.Pattern(`^(req\.|capture\.req\.)?(f?hdr|cook|path|pathq|url|urlp|url_param|uri|base|method)(_[a-z]+)?(\(|,|$)`)
 
 // implyHTTP finds frontends without a mode whose rules ask for HTTP. HAProxy reads bytes there, and holds
 // the rules against what a client happens to have sent by then.
@@ -140,11 +139,11 @@ func (c *converter) implyHTTP() {
 		for _, line := range s.own {
 			switch line.Words[0] {
 			case "acl":
-				s.implied = s.implied || asksHTTP.MatchString(line.Arg(2))
+				s.implied = s.implied || asksHTTP().MatchString(line.Arg(2))
 			case "redirect":
 				s.implied = true
 			case "use_backend", "default_backend":
-				s.implied = s.implied || slices.ContainsFunc(line.Words[1:], func(word string) bool { return asksHTTP.MatchString(word) && strings.Contains(word, "_") })
+				s.implied = s.implied || slices.ContainsFunc(line.Words[1:], func(word string) bool { return asksHTTP().MatchString(word) && strings.Contains(word, "_") })
 				if backend := c.backend(line.Arg(1)); backend != nil {
 					to = append(to, backend)
 				}

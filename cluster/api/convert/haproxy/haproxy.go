@@ -4,7 +4,6 @@ package haproxy
 
 import (
 	"net/netip"
-	"regexp"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
@@ -15,9 +14,9 @@ func Format() convert.Format {
 	return convert.Format{Name: "haproxy", Recognises: recognises, Read: Read, ReadAll: ReadAll}
 }
 
-var headOf = regexp.MustCompile(`(?m)^\s*(global|defaults(\s+[\w.:-]+)*|(frontend|backend|listen)\s+[^\s{;]+[^{;\n]*?)\s*(#.*)?\r?$`)
+var headOf = convert.Pattern(`(?m)^\s*(global|defaults(\s+[\w.:-]+)*|(frontend|backend|listen)\s+[^\s{;]+[^{;\n]*?)\s*(#.*)?\r?$`)
 
-func recognises(text []byte) bool { return headOf.Match(text) }
+func recognises(text []byte) bool { return headOf().Match(text) }
 
 // converter converts the files of one HAProxy.
 type converter struct {

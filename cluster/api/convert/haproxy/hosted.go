@@ -1,7 +1,6 @@
 package haproxy
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
@@ -16,7 +15,7 @@ import (
 const maxHosted = 16
 
 // ofHost finds the samples for the host. Its group is empty unless that is the name in the client's handshake.
-var ofHost = regexp.MustCompile(`^(?:(?:req\.)?f?hdr\((?i:host)\)|(ssl_fc_sni))(?:,lower|,host_only|,field\(1,:\))*$`)
+var ofHost = convert.Pattern(`^(?:(?:req\.)?f?hdr\((?i:host)\)|(ssl_fc_sni))(?:,lower|,host_only|,field\(1,:\))*$`)
 
 // unnamed says why a server cannot get the server name that it got, or returns "".
 func (o settings) unnamed(s *section) string {
@@ -33,7 +32,7 @@ func (b *builder) namesHost(s *section) (found *directive.Directive) {
 		if name == "" || strings.HasPrefix(name, "str(") || !strings.Contains(line.Words[0], "server") {
 			continue
 		}
-		if m := ofHost.FindStringSubmatch(name); m == nil || m[1] != "" && !b.bind.tls {
+		if m := ofHost().FindStringSubmatch(name); m == nil || m[1] != "" && !b.bind.tls {
 			return nil
 		}
 		found = line

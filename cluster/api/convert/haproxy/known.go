@@ -156,28 +156,28 @@ var wholly = map[string]string{
 // differences are small ones that converted lines have, by what is in their text.
 var differences = []struct {
 	word string // It is in each match, and much faster to look for.
-	in   *regexp.Regexp
+	in   func() *regexp.Regexp
 	note string
 }{
-	{"dom", regexp.MustCompile(`(?i)hdr(_dom\(host\)|\(host\)( -i)? -m dom) [^}]*\.`), "for the name and those below it: a host that goes on behind it, as with .net at its end, does not match"},
+	{"dom", convert.Pattern(`(?i)hdr(_dom\(host\)|\(host\)( -i)? -m dom) [^}]*\.`), "for the name and those below it: a host that goes on behind it, as with .net at its end, does not match"},
 	{
-		"hdr", regexp.MustCompile(`(?i)(^acl \S+|\{) (req\.)?f?hdr((_str|_end|_reg)?\(host\)(,lower)? |_(beg|sub)\(host\) [^-])`),
+		"hdr", convert.Pattern(`(?i)(^acl \S+|\{) (req\.)?f?hdr((_str|_end|_reg)?\(host\)(,lower)? |_(beg|sub)\(host\) [^-])`),
 		"a route compares the host in any case and without its port, so a host such as Example.com:80 matches where example.com does",
 	},
-	{"base_sub", regexp.MustCompile(`base_sub [^-]`), "a route compares the host in any case"},
-	{"len", regexp.MustCompile(`hdr_len\(|hdr\([^)]*\) -m len`), "a route counts characters, and not bytes, and it also parts the values at a comma between quotes"},
-	{"ip", regexp.MustCompile(`(^acl \S+|\{) (req\.)?f?hdr(_ip\(|\([^)]*\) -m ip)`), "a regex stands for the networks, which also takes a number above 255 where any number may stand"},
-	{"%", regexp.MustCompile(`-header .*(%\[url\]|%HU)`), "it is the path with the query, also for clients of HTTP/2, for whom HAProxy puts the scheme and the host before it"},
-	{"%[date", regexp.MustCompile(`^http-(after-)?response .*%\[date`), "it is the time of the request, and not that of the response"},
-	{"bind", regexp.MustCompile(`^(bind|ssl-default-bind-options) .*(ssl-min-ver (SSL|TLSv1\.[01])|force-tlsv1[01])`), "clients need TLS 1.2 at least"},
-	{"),map", regexp.MustCompile(`str\([^)]*\),map(_str)?\(`), "it has the value that the map has now: to switch later, change the pool of the route"},
-	{"replace-value", regexp.MustCompile(`^http-response replace-value `), "it takes the address as a whole, also if that has a comma"},
-	{"strict-sni", regexp.MustCompile(`^bind .* strict-sni`), "a client that asks for another name gets the first certificate, where HAProxy ends the handshake"},
-	{"balance", regexp.MustCompile(`^balance (source|uri|hdr|hash)`), "the hash is another than HAProxy's, so clients can get another server once"},
+	{"base_sub", convert.Pattern(`base_sub [^-]`), "a route compares the host in any case"},
+	{"len", convert.Pattern(`hdr_len\(|hdr\([^)]*\) -m len`), "a route counts characters, and not bytes, and it also parts the values at a comma between quotes"},
+	{"ip", convert.Pattern(`(^acl \S+|\{) (req\.)?f?hdr(_ip\(|\([^)]*\) -m ip)`), "a regex stands for the networks, which also takes a number above 255 where any number may stand"},
+	{"%", convert.Pattern(`-header .*(%\[url\]|%HU)`), "it is the path with the query, also for clients of HTTP/2, for whom HAProxy puts the scheme and the host before it"},
+	{"%[date", convert.Pattern(`^http-(after-)?response .*%\[date`), "it is the time of the request, and not that of the response"},
+	{"bind", convert.Pattern(`^(bind|ssl-default-bind-options) .*(ssl-min-ver (SSL|TLSv1\.[01])|force-tlsv1[01])`), "clients need TLS 1.2 at least"},
+	{"),map", convert.Pattern(`str\([^)]*\),map(_str)?\(`), "it has the value that the map has now: to switch later, change the pool of the route"},
+	{"replace-value", convert.Pattern(`^http-response replace-value `), "it takes the address as a whole, also if that has a comma"},
+	{"strict-sni", convert.Pattern(`^bind .* strict-sni`), "a client that asks for another name gets the first certificate, where HAProxy ends the handshake"},
+	{"balance", convert.Pattern(`^balance (source|uri|hdr|hash)`), "the hash is another than HAProxy's, so clients can get another server once"},
 }
 
 // fromSlash finds the conditions that a URL begins with a slash.
-var fromSlash = regexp.MustCompile(`(^acl \S+|\{) url(_beg)? (-i )?/|HTTP_URL_SLASH`)
+var fromSlash = convert.Pattern(`(^acl \S+|\{) url(_beg)? (-i )?/|HTTP_URL_SLASH`)
 
 // noteDifferences adds the differences to the converted lines of a section.
 func (c *converter) noteDifferences(s *section) {
@@ -186,11 +186,11 @@ func (c *converter) noteDifferences(s *section) {
 			continue
 		}
 		text := textOf(line)
-		if len(c.certificates) > 0 && fromSlash.MatchString(text) {
+		if len(c.certificates) > 0 && fromSlash().MatchString(text) {
 			c.account.Say(line, convert.Converted, "it also matches clients of HTTP/2, for whom HAProxy puts the scheme and the host before the path")
 		}
 		for _, d := range differences {
-			if strings.Contains(text, d.word) && d.in.MatchString(text) {
+			if strings.Contains(text, d.word) && d.in().MatchString(text) {
 				c.account.Say(line, convert.Converted, d.note)
 			}
 		}

@@ -50,11 +50,11 @@ func countedStatuses(counter string) (all []int) {
 	return all
 }
 
-var counterName = regexp.MustCompile(`^(sc[0-9]?|src)_([a-z_]+)$`)
+var counterName = convert.Pattern(`^(sc[0-9]?|src)_([a-z_]+)$`)
 
 // counterOf returns the counter that a sample such as sc0_http_req_rate reads, or "".
 func counterOf(name string) string {
-	if m := counterName.FindStringSubmatch(name); m != nil {
+	if m := counterName().FindStringSubmatch(name); m != nil {
 		return m[2]
 	}
 	return ""
@@ -131,12 +131,12 @@ func (c *converter) exceeds(s *section, e sample, values []string) (*formula, er
 }
 
 // ofIPv6 finds the lines by which clients can have addresses of IPv6.
-var ofIPv6 = regexp.MustCompile(`^bind (\S*(ipv6@|:[0-9a-fA-F]*:)|.* accept-proxy)|^http-request set-src |^tcp-request connection expect-proxy `)
+var ofIPv6 = convert.Pattern(`^bind (\S*(ipv6@|:[0-9a-fA-F]*:)|.* accept-proxy)|^http-request set-src |^tcp-request connection expect-proxy `)
 
 // meetsIPv6 reports whether HAProxy can have clients of IPv6.
 func (c *converter) meetsIPv6() bool {
 	return slices.ContainsFunc(c.sections, func(s *section) bool {
-		return slices.ContainsFunc(s.own, func(d *directive.Directive) bool { return ofIPv6.MatchString(textOf(d)) })
+		return slices.ContainsFunc(s.own, func(d *directive.Directive) bool { return ofIPv6().MatchString(textOf(d)) })
 	})
 }
 
@@ -241,13 +241,13 @@ func (c *converter) tracked(s *section, lines []*directive.Directive, limit *rat
 
 var (
 	// ofOwnCounter finds the samples that read a general purpose counter or tag. One of its groups is gpc or gpt.
-	ofOwnCounter = regexp.MustCompile(`^(?:sc[0-9]?|src)_(?:get_(gp[ct])[01]?|(gpc)[01]?_rate)$`)
-	raises       = regexp.MustCompile(`(?:inc|set|add)[-_](gp[ct])`)
+	ofOwnCounter = convert.Pattern(`^(?:sc[0-9]?|src)_(?:get_(gp[ct])[01]?|(gpc)[01]?_rate)$`)
+	raises       = convert.Pattern(`(?:inc|set|add)[-_](gp[ct])`)
 )
 
 // staysZero reports whether a condition never holds, since it is on a counter that nothing in the file changes.
 func (c *converter) staysZero(all []call, with comparison) bool {
-	m := ofOwnCounter.FindStringSubmatch(all[0].name)
+	m := ofOwnCounter().FindStringSubmatch(all[0].name)
 	if m == nil || len(all) > 1 {
 		return false
 	}
@@ -273,7 +273,7 @@ func (c *converter) raises(kind string) bool {
 				tables = append(tables, line)
 			}
 			if s.kind == "peers" || line.Words[0] == "stick-table" && slices.Contains(line.Words, "peers") ||
-				slices.ContainsFunc(raises.FindAllStringSubmatch(text, -1), func(m []string) bool { return m[1] == kind }) {
+				slices.ContainsFunc(raises().FindAllStringSubmatch(text, -1), func(m []string) bool { return m[1] == kind }) {
 				return true
 			}
 		}

@@ -2,11 +2,11 @@ package haproxy
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -15,14 +15,14 @@ import (
 
 // byNetwork finds the sample that counts clients of IPv4 by their address, and others by a network. Its group is the
 // length of that.
-var byNetwork = regexp.MustCompile(`^src,ipmask\((?:32|255\.255\.255\.255),(1[6-9]|[2-9][0-9]|1[01][0-9]|12[0-8])\)$`)
+var byNetwork = convert.Pattern(`^src,ipmask\((?:32|255\.255\.255\.255),(1[6-9]|[2-9][0-9]|1[01][0-9]|12[0-8])\)$`)
 
 // lastAddress finds the samples that take the last address of a header field. One of its groups is the field's name.
-var lastAddress = regexp.MustCompile(`^(?:req\.)?(?:hdr_ip\(([\w-]+)|hdr\(((?i)x-forwarded-for))(?:, ?-1)?\)$`)
+var lastAddress = convert.Pattern(`^(?:req\.)?(?:hdr_ip\(([\w-]+)|hdr\(((?i)x-forwarded-for))(?:, ?-1)?\)$`)
 
 // fieldWithAddress returns the name of the field whose last address an expression takes, or "".
 func fieldWithAddress(expression string) string {
-	if m := lastAddress.FindStringSubmatch(expression); m != nil {
+	if m := lastAddress().FindStringSubmatch(expression); m != nil {
 		return m[1] + m[2]
 	}
 	return ""
@@ -31,8 +31,8 @@ func fieldWithAddress(expression string) string {
 // countsBy gives a limit the key that the expression of a track-sc names.
 func (c *converter) countsBy(s *section, expression string, limit *rate) error {
 	switch e, err := c.sample(s, expression); {
-	case byNetwork.MatchString(expression):
-		limit.ipv6Prefix, _ = strconv.Atoi(byNetwork.FindStringSubmatch(expression)[1]) // The regex allows only numbers.
+	case byNetwork().MatchString(expression):
+		limit.ipv6Prefix, _ = strconv.Atoi(byNetwork().FindStringSubmatch(expression)[1]) // The regex allows only numbers.
 	case fieldWithAddress(expression) != "":
 		limit.key, limit.name = registry.ClientKeyHeaderAddress, fieldWithAddress(expression)
 	case err != nil || len(e.others) > 0:

@@ -20,19 +20,19 @@ var corsLibrary = "b516102fbaa79deeca909a4c5a60c7aff7298619976052ba290d4affb3bd2
 
 // fingerprint returns a hash of some code, to which lines with comments and the kind of blanks make no difference.
 func fingerprint(code []byte) string {
-	return fmt.Sprintf("%x", sha256.Sum256([]byte(strings.Join(strings.Fields(luaComment.ReplaceAllString(string(code), "")), " "))))
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(strings.Join(strings.Fields(luaComment().ReplaceAllString(string(code), "")), " "))))
 }
 
 var (
-	callsLua = regexp.MustCompile(`(^|[\s\[,(])lua\.`)
+	callsLua = convert.Pattern(`(^|[\s\[,(])lua\.`)
 	// actsAlone finds the means by which code can have an effect although no rule calls it.
-	actsAlone = regexp.MustCompile(`\b(register_(init|task|cli)|event_sub|(set|del)_map|(add|del)_acl|require|dofile|load|loadfile|os\.execute|io\.popen|Map)\b`)
+	actsAlone = convert.Pattern(`\b(register_(init|task|cli)|event_sub|(set|del)_map|(add|del)_acl|require|dofile|load|loadfile|os\.execute|io\.popen|Map)\b`)
 )
 
 // readLua takes up a file of Lua that is not the plugin for ACME. err is why it cannot be read.
 func (c *converter) readLua(line *directive.Directive, code []byte, err error) {
 	called := slices.ContainsFunc(c.sections, func(s *section) bool {
-		return slices.ContainsFunc(s.own, func(d *directive.Directive) bool { return callsLua.MatchString(textOf(d)) })
+		return slices.ContainsFunc(s.own, func(d *directive.Directive) bool { return callsLua().MatchString(textOf(d)) })
 	})
 	switch {
 	case err != nil && !called:
@@ -41,7 +41,7 @@ func (c *converter) readLua(line *directive.Directive, code []byte, err error) {
 		c.noCORS = unable(fmt.Sprintf("what lua.cors does depends on its release: %v", err))
 		c.account.Say(line, convert.Lost, c.noCORS.Error())
 	case err != nil:
-	case !called && !actsAlone.MatchString(luaComment.ReplaceAllString(string(code), "")):
+	case !called && !actsAlone().MatchString(luaComment().ReplaceAllString(string(code), "")):
 		c.account.Say(line, convert.NotNeeded, "no rule calls it, and it does nothing by itself")
 	case fingerprint(code) == corsLibrary:
 		c.noCORS = nil
@@ -52,10 +52,10 @@ func (c *converter) readLua(line *directive.Directive, code []byte, err error) {
 const otherCORS = unable("of lua.cors, only the unchanged cors.lua of HAProxy Technologies from February 2022 on is converted: write routes with a condition on Origin")
 
 // plainOrigin finds the origins that have no character with a meaning in a pattern of Lua, but for the * of any port.
-var plainOrigin = regexp.MustCompile(`^([\w.:/-]*[\w./-])(:\*)?$`)
+var plainOrigin = convert.Pattern(`^([\w.:/-]*[\w./-])(:\*)?$`)
 
 // hasScheme finds the origins that the library compares as they are. It puts // before the others.
-var hasScheme = regexp.MustCompile(`^([A-Za-z]+://|//|\.)`)
+var hasScheme = convert.Pattern(`^([A-Za-z]+://|//|\.)`)
 
 // allowedOrigins returns the condition on the requests whose origin is in a list, and what they get in Access-Control-Allow-Origin.
 func allowedOrigins(list string) (when *formula, value string, err error) {
@@ -68,12 +68,12 @@ func allowedOrigins(list string) (when *formula, value string, err error) {
 		if one = strings.Join(strings.Fields(one), ""); one == "" {
 			continue
 		}
-		m := plainOrigin.FindStringSubmatch(one)
+		m := plainOrigin().FindStringSubmatch(one)
 		if m == nil {
 			return nil, "", unable(fmt.Sprintf("%q is a pattern of Lua: write a route with a regex for Origin", one))
 		}
 		ending := regexp.QuoteMeta(m[1])
-		if !hasScheme.MatchString(one) {
+		if !hasScheme().MatchString(one) {
 			ending = "//" + ending
 		}
 		if m[2] != "" {

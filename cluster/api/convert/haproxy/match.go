@@ -3,10 +3,10 @@ package haproxy
 import (
 	"cmp"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
@@ -230,8 +230,8 @@ func parts(all []text) [][]text {
 }
 
 var (
-	simplePath = regexp.MustCompile(`^(/[A-Za-z0-9_~!$&'()*+,=:@-][A-Za-z0-9._~!$&'()*+,=:@-]*)*/?$`)
-	simpleHost = regexp.MustCompile(`^(\*\.)?([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?)(\.[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?)*$`)
+	simplePath = convert.Pattern(`^(/[A-Za-z0-9_~!$&'()*+,=:@-][A-Za-z0-9._~!$&'()*+,=:@-]*)*/?$`)
+	simpleHost = convert.Pattern(`^(\*\.)?([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?)(\.[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?)*$`)
 )
 
 // hostRegex returns conditions on a host as a regex. No host ends with a dot, as the texts do that it
@@ -246,7 +246,7 @@ func hostRegex(all []text) string {
 
 // setPath gives a route a condition on the path, in the form that is the easiest to read.
 func setPath(r *registry.Route, all []text) {
-	plain := !slices.ContainsFunc(all, func(t text) bool { return t.fold || !simplePath.MatchString(t.text) })
+	plain := !slices.ContainsFunc(all, func(t text) bool { return t.fold || !simplePath().MatchString(t.text) })
 	switch {
 	case plain && len(all) == 1 && all[0].how == equal:
 		r.PathExact = all[0].text
@@ -271,7 +271,7 @@ func names(all []text) []string {
 		case t.how != equal:
 			return nil
 		}
-		if t.fold || len(name) > 253 || !simpleHost.MatchString(name) {
+		if t.fold || len(name) > 253 || !simpleHost().MatchString(name) {
 			return nil
 		}
 		if !slices.Contains(out, name) {

@@ -25,7 +25,7 @@ func namesOf(t text) (names []string, exact bool) {
 		if t.fold {
 			name = strings.ToLower(name)
 		}
-		if _, err := netip.ParseAddr(name); err == nil || !ended || !simpleHost.MatchString(name) {
+		if _, err := netip.ParseAddr(name); err == nil || !ended || !simpleHost().MatchString(name) {
 			return nil, false
 		}
 		names = append(names, name)

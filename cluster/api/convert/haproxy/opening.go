@@ -172,7 +172,7 @@ func signsOf(when *formula, protocols []string) (rules []registry.FirstBytesRule
 			rules = append(rules, registry.FirstBytesRule{Offset: offset, Hex: []string{digits}})
 		case a.on == path && slices.ContainsFunc(a.texts, func(t text) bool { return t.how != equal && t.how != begin }):
 			for _, part := range parts(a.texts) {
-				if slices.ContainsFunc(part, func(t text) bool { return t.how < match && !simplePath.MatchString("/a"+t.text) }) {
+				if slices.ContainsFunc(part, func(t text) bool { return t.how < match && !simplePath().MatchString("/a"+t.text) }) {
 					return nil, false // The text was decoded, and the path of the first request is not.
 				}
 				rules = append(rules, registry.FirstBytesRule{PathRegex: regexOf(part, "")})

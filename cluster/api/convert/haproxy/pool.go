@@ -200,7 +200,7 @@ func hasPort(address string) bool {
 	if strings.HasPrefix(address, "/") || strings.HasPrefix(address, "unix@") {
 		return true
 	}
-	address = behindPort.ReplaceAllString(address, "$1")
+	address = behindPort().ReplaceAllString(address, "$1")
 	i := strings.LastIndexByte(address, ':')
 	n, err := strconv.ParseUint(address[i+1:], 10, 16)
 	return i >= 0 && err == nil && n > 0
@@ -303,7 +303,7 @@ func serverTimeout(s *section) (timeout time.Duration, from *directive.Directive
 // givenHost returns the host that a section gives all requests, or "".
 func givenHost(s *section) string {
 	for _, line := range s.lines() {
-		if name := strings.ToLower(line.Arg(3)); begins(line, "http-request", "set-header") && len(line.Words) == 4 && strings.EqualFold(line.Arg(2), "host") && simpleHost.MatchString(name) {
+		if name := strings.ToLower(line.Arg(3)); begins(line, "http-request", "set-header") && len(line.Words) == 4 && strings.EqualFold(line.Arg(2), "host") && simpleHost().MatchString(name) {
 			return name
 		}
 	}

@@ -2,7 +2,6 @@ package haproxy
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -44,7 +43,7 @@ func (c *converter) checkPort(l *convert.Listener, line *directive.Directive, wh
 	}
 }
 
-var ofPeer = regexp.MustCompile(`\bfc_src(_port)?\b`)
+var ofPeer = convert.Pattern(`\bfc_src(_port)?\b`)
 
 // checkPeer reports the rules of a listener's routes that ask for the address of the proxy in front.
 func (b *builder) checkPeer() {
@@ -52,9 +51,9 @@ func (b *builder) checkPeer() {
 		return
 	}
 	for _, k := range b.kept {
-		asks := slices.ContainsFunc(k.line.Words, ofPeer.MatchString)
-		for _, m := range inText.FindAllStringSubmatch(textOf(k.line), -1) {
-			asks = asks || slices.ContainsFunc(b.c.writers[arguments(m[1])[0]], func(d *directive.Directive) bool { return ofPeer.MatchString(textOf(d)) })
+		asks := slices.ContainsFunc(k.line.Words, ofPeer().MatchString)
+		for _, m := range inText().FindAllStringSubmatch(textOf(k.line), -1) {
+			asks = asks || slices.ContainsFunc(b.c.writers[arguments(m[1])[0]], func(d *directive.Directive) bool { return ofPeer().MatchString(textOf(d)) })
 		}
 		if asks {
 			b.c.account.Say(k.line, convert.Lost, "fc_src is the proxy in front, and the variables of a route have the client that this proxy names")
@@ -63,7 +62,7 @@ func (b *builder) checkPeer() {
 }
 
 // ofClient finds the client's address in a text, or as the value of a variable.
-var ofClient = regexp.MustCompile(`%\[src[,\]]|%ci\b|^http-request set-var\S+ src\b`)
+var ofClient = convert.Pattern(`%\[src[,\]]|%ci\b|^http-request set-var\S+ src\b`)
 
 // checkBeforeTrust reports the rules before set-src that read the client's address, which is still that of the proxy in
 // front there. rules are those that the lines of http-request have become.
@@ -77,7 +76,7 @@ func (c *converter) checkBeforeTrust(s *section, rules []*rule) {
 			continue
 		}
 		asks := slices.ContainsFunc(rules, func(r *rule) bool { return r.line == line && mentions(r.when, client) })
-		if a := c.assigned[[2]*directive.Directive{s.head, line}]; asks || ofClient.MatchString(textOf(line)) || a.when != nil && mentions(a.when, client) {
+		if a := c.assigned[[2]*directive.Directive{s.head, line}]; asks || ofClient().MatchString(textOf(line)) || a.when != nil && mentions(a.when, client) {
 			c.account.Say(line, convert.Lost, "before set-src, src is the proxy in front, and routes have the client that this proxy names: let a firewall say who may connect")
 		}
 	}

@@ -12,7 +12,7 @@ import (
 // This file is about http-request replace-header, which gives a field a new value if a regex is found in the old one.
 
 // beforePort finds the regexes whose first group is a host without its port.
-var beforePort = regexp.MustCompile(`^\^?(\(\[\^:\][+*]\)|\((\[\^:\]|\.)[+*]\):(\.[+*]|(\\d|\[0-9\])[+*])\$?|\(\[\^:\][+*]\)(:|\.\*\$?|\(:(\.\*|(\\d|\[0-9\])\+)\)\?\$?))$`)
+var beforePort = convert.Pattern(`^\^?(\(\[\^:\][+*]\)|\((\[\^:\]|\.)[+*]\):(\.[+*]|(\\d|\[0-9\])[+*])\$?|\(\[\^:\][+*]\)(:|\.\*\$?|\(:(\.\*|(\\d|\[0-9\])\+)\)\?\$?))$`)
 
 // replaceField reads the name, the regex and the text of such a rule.
 func (c *converter) replaceField(s *section, line *directive.Directive, args []string, when *formula) ([]*rule, error) {
@@ -37,16 +37,16 @@ func (c *converter) replaceField(s *section, line *directive.Directive, args []s
 	if key == "host" {
 		found.on, found.name, found.texts[0] = host, "", plainer(found.texts[0])
 	}
-	holds, derived, same := newAtom(found), groupOf.MatchString(value), false
+	holds, derived, same := newAtom(found), groupOf().MatchString(value), false
 	var groups *text
 	switch {
-	case key == "host" && value == `\1` && beforePort.MatchString(regex):
+	case key == "host" && value == `\1` && beforePort().MatchString(regex):
 		holds, value, same = &formula{op: always}, "${host}", true // Routes compare hosts without their ports anyway.
 	case matchesAll(regex) && (!derived || strings.Count(regex, "(") == 1 && !strings.Contains(regex, "()")):
 		if holds = newAtom(atom{on: field, name: name}); key == "host" {
 			holds = &formula{op: always}
 		}
-		value = groupOf.ReplaceAllStringFunc(value, func(group string) string {
+		value = groupOf().ReplaceAllStringFunc(value, func(group string) string {
 			if group[1] > '1' {
 				return ""
 			}
@@ -64,7 +64,7 @@ func (c *converter) replaceField(s *section, line *directive.Directive, args []s
 		}
 		holds = newAtom(atom{on: host, texts: []text{*groups}})
 		most := regexp.MustCompile(regex).NumSubexp() // notRegex has tried it
-		value = groupOf.ReplaceAllStringFunc(value, func(group string) string {
+		value = groupOf().ReplaceAllStringFunc(value, func(group string) string {
 			if int(group[1]-'0') > most {
 				return ""
 			}

@@ -2,11 +2,11 @@ package haproxy
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
@@ -14,7 +14,7 @@ import (
 
 // ofResponse finds the samples that read a header field of the response. Its groups are the sample, the way to compare,
 // the field's name, and the converter lower.
-var ofResponse = regexp.MustCompile(`^(res\.hdr|res\.fhdr|shdr)(?:_(beg|end|sub|reg|cnt))?\(([^,()]+)\)(,lower)?$`)
+var ofResponse = convert.Pattern(`^(res\.hdr|res\.fhdr|shdr)(?:_(beg|end|sub|reg|cnt))?\(([^,()]+)\)(,lower)?$`)
 
 // responded reads a condition on the response. It returns nil if the words are about something else.
 func (c *converter) responded(words []string) (*formula, error) {
@@ -24,7 +24,7 @@ func (c *converter) responded(words []string) (*formula, error) {
 	case "srv_id -m found":
 		return negate(cacheHit()), nil
 	}
-	m := ofResponse.FindStringSubmatch(words[0])
+	m := ofResponse().FindStringSubmatch(words[0])
 	if m == nil && words[0] != "status" {
 		return nil, nil
 	}

@@ -1,15 +1,13 @@
 package haproxy
 
 import (
-	"regexp"
-
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 )
 
 // ofRequest finds the samples that read the request itself, or a variable that ends with it. HAProxy keeps the method,
 // the connection, capture.req.uri and other variables for the response.
-var ofRequest = regexp.MustCompile(`^((req\.)?(f?hdr|cook|path|pathq|url|urlp|base|query|http_auth|proto_http|ver)(_[a-z]+)*(\(|,|$)|req_(proto_http|ver)$|var\(req\.[^,)]*\))`)
+var ofRequest = convert.Pattern(`^((req\.)?(f?hdr|cook|path|pathq|url|urlp|base|query|http_auth|proto_http|ver)(_[a-z]+)*(\(|,|$)|req_(proto_http|ver)$|var\(req\.[^,)]*\))`)
 
 // responseCondition is condition for a rule of http-response or http-after-response. By then, HAProxy has sent the request
 // on: it warns that what asks for the request "will never match", and its negation always holds.

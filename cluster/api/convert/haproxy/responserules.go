@@ -85,7 +85,7 @@ func (c *converter) replacement(s *section, args []string) (responseEdit, error)
 }
 
 // wholeLine finds a regex whose first group is the whole line of one header field.
-var wholeLine = regexp.MustCompile(`^\^?\(([\w-]+): ?\.\*\)\$?$`)
+var wholeLine = convert.Pattern(`^\^?\(([\w-]+): ?\.\*\)\$?$`)
 
 // oldReplacement reads the regex and the text of a rsprep, which are about whole lines such as "Location: /a".
 func oldReplacement(args []string, fold bool) (responseEdit, error) {
@@ -93,7 +93,7 @@ func oldReplacement(args []string, fold bool) (responseEdit, error) {
 	if len(args) != 2 {
 		return responseEdit{}, other
 	}
-	if m := wholeLine.FindStringSubmatch(args[0]); m != nil && strings.HasPrefix(args[1], `\1`) && !strings.Contains(args[1][2:], `\`) {
+	if m := wholeLine().FindStringSubmatch(args[0]); m != nil && strings.HasPrefix(args[1], `\1`) && !strings.Contains(args[1][2:], `\`) {
 		return replaced(m[1], "(.*)", escape(args[1]), 0)
 	}
 	f, ok := fieldLine(args[0], args[1])
@@ -108,15 +108,15 @@ func oldReplacement(args []string, fold bool) (responseEdit, error) {
 }
 
 // ownValue finds a value that is the field's own one, with one part replaced.
-var ownValue = regexp.MustCompile(`^%\[(res\.f?hdr\([^,()]+\),regsub\(.*\))\]$`)
+var ownValue = convert.Pattern(`^%\[(res\.f?hdr\([^,()]+\),regsub\(.*\))\]$`)
 
 // substituted reads a set-header such as Location %[res.hdr(Location),regsub(:8080/,/)]. ok is false for others, and
 // if the rule also holds for responses without the field, to which HAProxy adds an empty one.
 func substituted(args []string, when *formula) (e responseEdit, ok bool) {
-	if len(args) != 2 || !ownValue.MatchString(args[1]) {
+	if len(args) != 2 || !ownValue().MatchString(args[1]) {
 		return e, false
 	}
-	all := calls(ownValue.FindStringSubmatch(args[1])[1])
+	all := calls(ownValue().FindStringSubmatch(args[1])[1])
 	without, _ := when.value(func(a *atom) truth {
 		if a.on == responseField && strings.EqualFold(a.name, args[0]) {
 			return no
@@ -135,7 +135,7 @@ func substituted(args []string, when *formula) (e responseEdit, ok bool) {
 	return e, err == nil
 }
 
-var backReference = regexp.MustCompile(`\\.?`)
+var backReference = convert.Pattern(`\\.?`)
 
 // replaced returns the change of a field's value. with is a text with variables, and with groups such as \1, which are
 // shift further on in regex.
@@ -149,7 +149,7 @@ func replaced(name, regex, with string, shift int) (responseEdit, error) {
 	case hasVariables(with):
 		return responseEdit{}, noVariables
 	}
-	with = backReference.ReplaceAllStringFunc(with, func(s string) string {
+	with = backReference().ReplaceAllStringFunc(with, func(s string) string {
 		if len(s) < 2 || s[1] < '1' || int(s[1]-'0')+2*shift > compiled.NumSubexp() || int(s[1]-'0')+shift > 9 {
 			err = unable(fmt.Sprintf("%s is no group of the regex", s))
 			return s

@@ -48,8 +48,8 @@ func (v variant) set(r *registry.Route) {
 }
 
 var (
-	groupOf = regexp.MustCompile(`\\([0-9])`)
-	flagsOf = regexp.MustCompile(`^\(\?[is]+\)`)
+	groupOf = convert.Pattern(`\\([0-9])`)
+	flagsOf = convert.Pattern(`^\(\?[is]+\)`)
 )
 
 // variants returns what routes need for the rewriting, given the conditions on the path that they
@@ -62,7 +62,7 @@ func (w *rewriting) variants(have [][]text) (out []variant, all bool, err error)
 	if err != nil {
 		return nil, false, unable(notRegex(text{match, w.regex, false}))
 	}
-	w.with = groupOf.ReplaceAllStringFunc(w.with, func(s string) string {
+	w.with = groupOf().ReplaceAllStringFunc(w.with, func(s string) string {
 		if int(s[1]-'0') > r.NumSubexp() {
 			return "" // as HAProxy does with groups that the regex does not have
 		}
@@ -199,7 +199,7 @@ func (w *rewriting) variant(t text) (v variant, all bool, err error) {
 		return w.constant(t.text)
 	case whole && t != text{begin, "/", false}:
 		inner := regexOf([]text{t}, anyByte)
-		flags := flagsOf.FindString(inner)
+		flags := flagsOf().FindString(inner)
 		inner = inner[len(flags):]
 		return variant{regex: flags + "(" + inner + ")", path: w.path(0, "")}, true, nil
 	case t.how == begin && anchored && isApart(begin, literal, begin, t.text) && !t.fold:
@@ -264,7 +264,7 @@ func (w *rewriting) applied(r *regexp.Regexp, path string) (replaced string, fou
 	if at == nil {
 		return "", false
 	}
-	with := groupOf.ReplaceAllStringFunc(w.with, func(s string) string {
+	with := groupOf().ReplaceAllStringFunc(w.with, func(s string) string {
 		n := int(s[1] - '0')
 		if 2*n+1 >= len(at) || at[2*n] < 0 {
 			return ""
@@ -279,7 +279,7 @@ func (w *rewriting) applied(r *regexp.Regexp, path string) (replaced string, fou
 
 // path returns the new path with the groups as $1, each shift higher, between what stays.
 func (w *rewriting) path(shift int, tail string) string {
-	with := groupOf.ReplaceAllStringFunc(w.with, func(s string) string { return "$" + strconv.Itoa(int(s[1]-'0')+shift) })
+	with := groupOf().ReplaceAllStringFunc(w.with, func(s string) string { return "$" + strconv.Itoa(int(s[1]-'0')+shift) })
 	if shift > 0 {
 		with = "$1" + with
 	}
@@ -342,7 +342,7 @@ func requestLine(regex, with string) (path, replaced string, ok bool) {
 			continue
 		}
 		replaced = strings.TrimPrefix(strings.TrimPrefix(replaced, `\`), " ")
-		down := groupOf.ReplaceAllStringFunc(replaced, func(s string) string { return `\` + strconv.Itoa(int(s[1]-'0')-1) })
+		down := groupOf().ReplaceAllStringFunc(replaced, func(s string) string { return `\` + strconv.Itoa(int(s[1]-'0')-1) })
 		return "^" + rest, down, true
 	}
 	return "", "", false

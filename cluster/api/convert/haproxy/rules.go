@@ -241,7 +241,7 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 		case edit == "del" && setsHost(s):
 			c.account.Say(line, convert.NotNeeded, "another rule sets the host")
 			return nil, nil
-		case (name == "replace-header" || name == "replace-value") && len(args) == 3 && matchesAll(args[1]) && !groupOf.MatchString(args[2]):
+		case (name == "replace-header" || name == "replace-value") && len(args) == 3 && matchesAll(args[1]) && !groupOf().MatchString(args[2]):
 			edit, args = "set", []string{args[0], args[2]}
 		}
 	}
@@ -338,7 +338,7 @@ func (c *converter) httpResponse(s *section, line *directive.Directive) ([]*rule
 	case edit == "":
 		return nil, unable(words[0] + " has no counterpart for responses")
 	}
-	if m := byCacheHit.FindStringSubmatch(words[len(words)-1]); m != nil && len(words) == 3 && edit != "del" {
+	if m := byCacheHit().FindStringSubmatch(words[len(words)-1]); m != nil && len(words) == 3 && edit != "del" {
 		return c.hitOrMiss(line, when, edit, words[1], m[1:])
 	}
 	if e, ok := substituted(words[1:], when); ok && edit == "set" {
@@ -399,7 +399,7 @@ func (c *converter) oldRule(s *section, line *directive.Directive) ([]*rule, err
 					c.titleCase = true
 					return nil
 				}
-			case matchesAll(field.regex) && !groupOf.MatchString(with) && strings.EqualFold(field.name, "host"):
+			case matchesAll(field.regex) && !groupOf().MatchString(with) && strings.EqualFold(field.name, "host"):
 				does, unneeded, err = c.editSeen("set", "Host", escape(with), false)
 			default:
 				return nil, unable("a route sets header fields as a whole: write rewrite.request_headers, or rewrite.host")

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
 )
 
 // sample is what HAProxy takes of a request to compare it, such as path_beg or req.hdr(host),lower.
@@ -189,7 +191,7 @@ func (c *converter) sample(s *section, expression string) (sample, error) {
 }
 
 // anyPort finds the regexes for the port of a host.
-var anyPort = regexp.MustCompile(`^:(\[0-9\]|\\d|\.)[+*]\$?$`)
+var anyPort = convert.Pattern(`^:(\[0-9\]|\\d|\.)[+*]\$?$`)
 
 // take applies converters that make no difference to Pharos, or only to the case.
 func (e *sample) take(converters []call) error {
@@ -200,7 +202,7 @@ func (e *sample) take(converters []call) error {
 		case one.name == "url_dec" && (e.on == path || e.on == query):
 			e.decoded = true
 		case e.on == host && (one.name == "host_only" || (one.name == "field" || one.name == "word") && slices.Equal(one.args, []string{"1", ":"})),
-			e.on == host && one.name == "regsub" && len(one.args) == 2 && one.args[1] == "" && anyPort.MatchString(one.args[0]):
+			e.on == host && one.name == "regsub" && len(one.args) == 2 && one.args[1] == "" && anyPort().MatchString(one.args[0]):
 			e.bare = true
 		default:
 			e.others = converters[i:]

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/netip"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -178,7 +177,7 @@ func (o *settings) read(words []string) (lost string) {
 			name = strings.ToLower(strings.Trim(name, `()"'`))
 			switch {
 			case word != "sni", literal:
-				if !simpleHost.MatchString(name) {
+				if !simpleHost().MatchString(name) {
 					note("%q is no host name", value)
 				} else if word == "check-sni" {
 					o.checkName = name
@@ -309,7 +308,7 @@ func freeName(p *convert.Pool, base string) string {
 }
 
 // behindPort finds a path behind a port, as in app:8080/orders. HAProxy 2 reads the digits, and ignores the rest.
-var behindPort = regexp.MustCompile(`(:[0-9]+)/[^:]*$`)
+var behindPort = convert.Pattern(`(:[0-9]+)/[^:]*$`)
 
 // serverAddress reads an address such as 192.0.2.1:80, app:80, [2001:db8::1]:80 or ipv4@192.0.2.1.
 func (c *converter) serverAddress(s string, port uint16) (address registry.Endpoint, reason string) {
@@ -326,7 +325,7 @@ func (c *converter) serverAddress(s string, port uint16) (address registry.Endpo
 		}
 		return registry.Endpoint("unix:" + s), ""
 	}
-	s = behindPort.ReplaceAllString(s, "$1")
+	s = behindPort().ReplaceAllString(s, "$1")
 	if host, _, _ := strings.Cut(s, ":"); host != "" && (s == host+":" || s == host+":0") {
 		s = host
 	}

@@ -11,16 +11,16 @@ import (
 )
 
 // shorterHost is the request's host without what a regex finds at its beginning, which nearly always is www.
-var shorterHost = regexp.MustCompile(`%\[(?:req\.)?hdr\((?i:host)\)(?:,lower)?,regsub\("?\^([A-Za-z0-9-]+)\\{1,2}\."?,"?"?(?:,[gi]*)?\)(?:,lower)?\]`)
+var shorterHost = convert.Pattern(`%\[(?:req\.)?hdr\((?i:host)\)(?:,lower)?,regsub\("?\^([A-Za-z0-9-]+)\\{1,2}\."?,"?"?(?:,[gi]*)?\)(?:,lower)?\]`)
 
 // withoutHostPrefix looks in the words of a redirect for a host that is made shorter. It returns what is left out,
 // and the words with the whole host in that place.
 func withoutHostPrefix(words []string) (prefix string, rest []string) {
 	for _, w := range words {
-		if m := shorterHost.FindStringSubmatch(w); m != nil {
+		if m := shorterHost().FindStringSubmatch(w); m != nil {
 			prefix = strings.ToLower(m[1]) + "."
 		}
-		rest = append(rest, shorterHost.ReplaceAllLiteralString(w, "%[hdr(host)]"))
+		rest = append(rest, shorterHost().ReplaceAllLiteralString(w, "%[hdr(host)]"))
 	}
 	return prefix, rest
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -21,7 +20,7 @@ const noProtocol = unable("only a tcp listener tells clients apart by their firs
 
 // takesEachHello finds the conditions on req.ssl_ver that hold for all versions of TLS, from 3.1 to 3.3. TLS 1.3 names no
 // higher one there (RFC 8446 section 5.1).
-var takesEachHello = regexp.MustCompile(`^(gt [0-2](\.0)?|ge ([0-3](\.0)?|3\.1)|([0-3](\.0)?|3\.1):(3\.[3-9]|[4-9](\.\d)?)?)$`)
+var takesEachHello = convert.Pattern(`^(gt [0-2](\.0)?|ge ([0-3](\.0)?|3\.1)|([0-3](\.0)?|3\.1):(3\.[3-9]|[4-9](\.\d)?)?)$`)
 
 // spoken makes a condition on the first bytes of a client one on its protocol.
 func spoken(values []string, binary bool) (*formula, error) {

@@ -218,7 +218,7 @@ func truthOf(b bool) truth {
 // readsHTTP reports whether a section has a condition on a request. One on its host is none on the server name.
 func readsHTTP(s *section) bool {
 	return slices.ContainsFunc(s.lines(), func(d *directive.Directive) bool {
-		return slices.ContainsFunc(d.Words, func(word string) bool { return strings.Contains(word, "(") && asksHTTP.MatchString(word) })
+		return slices.ContainsFunc(d.Words, func(word string) bool { return strings.Contains(word, "(") && asksHTTP().MatchString(word) })
 	})
 }
 
@@ -256,7 +256,7 @@ func serverNames(when *formula, ended bool) (names []string, reason string) {
 		case t.how != equal:
 			return nil, other
 		}
-		if _, err := netip.ParseAddr(name); err == nil || !simpleHost.MatchString(name) {
+		if _, err := netip.ParseAddr(name); err == nil || !simpleHost().MatchString(name) {
 			return nil, other
 		}
 		names = append(names, name)

@@ -2,7 +2,6 @@ package haproxy
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -14,11 +13,11 @@ import (
 
 // sampled finds the samples in a text that read a part of the request. Its groups are set for the path, the query and a
 // cookie, and the last one is the name of a header field.
-var sampled = regexp.MustCompile(`%\[(?:(path|pathq|url|base)[,\]]|(query|url_param|urlp)\b|(?:req\.)?(?:(cook)|f?hdr\(([^,)]+)))`)
+var sampled = convert.Pattern(`%\[(?:(path|pathq|url|base)[,\]]|(query|url_param|urlp)\b|(?:req\.)?(?:(cook)|f?hdr\(([^,)]+)))`)
 
 // partsIn returns the parts of the request that a line puts into a text.
 func partsIn(line *directive.Directive) (parts []string) {
-	for _, m := range sampled.FindAllStringSubmatch(textOf(line), -1) {
+	for _, m := range sampled().FindAllStringSubmatch(textOf(line), -1) {
 		for i, part := range []string{"/", "?", "cookie", strings.ToLower(m[4])} {
 			if m[i+1] != "" {
 				parts = append(parts, part)
@@ -52,9 +51,9 @@ func (b *builder) lastChange(part string) *rule {
 
 var (
 	// fieldVariable finds the variables for header fields, and each $$, behind which none begins.
-	fieldVariable = regexp.MustCompile(`\$\$|\$\{header\.[^}]+\}`)
+	fieldVariable = convert.Pattern(`\$\$|\$\{header\.[^}]+\}`)
 	// unchanging finds the samples that become such a variable, although no rule changes them.
-	unchanging = regexp.MustCompile(`%\[(var\(|capture\.|ssl_fc_sni)`)
+	unchanging = convert.Pattern(`%\[(var\(|capture\.|ssl_fc_sni)`)
 )
 
 // withEarlierValues returns a rule that holds, with the values that earlier rules have given the header fields in its
@@ -67,7 +66,7 @@ func (b *builder) withEarlierValues(r *rule) *rule {
 	if r.does.asks != nil && r.does.asks.users != "" {
 		parts = append(parts, partOf(user, ""))
 	}
-	plain := e != nil && (r.line.Arg(1) == "set-header" || r.line.Arg(1) == "add-header") && !unchanging.MatchString(textOf(r.line))
+	plain := e != nil && (r.line.Arg(1) == "set-header" || r.line.Arg(1) == "add-header") && !unchanging().MatchString(textOf(r.line))
 	values := map[string]string{}
 	for _, part := range parts {
 		before := b.lastChange(part)
@@ -85,7 +84,7 @@ func (b *builder) withEarlierValues(r *rule) *rule {
 	if len(values) == 0 {
 		return r
 	}
-	value := fieldVariable.ReplaceAllStringFunc(e.value, func(variable string) string {
+	value := fieldVariable().ReplaceAllStringFunc(e.value, func(variable string) string {
 		if earlier, changed := values[strings.ToLower(variable)]; changed {
 			return earlier
 		}

@@ -64,7 +64,7 @@ func (c *converter) templateName(line *directive.Directive) (name registry.Endpo
 		if name, reason = c.serverAddress(text, 0); name.AddrPort().IsValid() {
 			reason = "it needs a name: write the address as a server"
 		}
-	} else if strings.Count(text, ".") < 2 || !simpleHost.MatchString(strings.TrimSuffix(strings.ReplaceAll(text, "_", "a"), ".")) {
+	} else if strings.Count(text, ".") < 2 || !simpleHost().MatchString(strings.TrimSuffix(strings.ReplaceAll(text, "_", "a"), ".")) {
 		reason = "it needs the name of SRV records, such as _http._tcp.example.com"
 	}
 	if unfit := registry.Unfit("dns_source", string(name)); reason == "" && unfit != "" {

@@ -1,7 +1,6 @@
 package haproxy
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
@@ -23,7 +22,7 @@ func (c *converter) checkDisabled(s *section) {
 }
 
 // ofBackend finds the names of backends in samples such as nbsrv(app), and in the track of a server.
-var ofBackend = regexp.MustCompile(`(?:\(| track )([^\s(),/]+)`)
+var ofBackend = convert.Pattern(`(?:\(| track )([^\s(),/]+)`)
 
 // unreached returns the backends that nothing in the files leads to or asks about. It returns none where
 // the files cannot tell: if they have no listener, and so are a part of something, or if names are made at run time.
@@ -43,7 +42,7 @@ func (c *converter) unreached() []*section {
 				}
 				named[line.Arg(1)] = true
 			}
-			for _, m := range ofBackend.FindAllStringSubmatch(textOf(line), -1) {
+			for _, m := range ofBackend().FindAllStringSubmatch(textOf(line), -1) {
 				named[m[1]] = true
 			}
 		}

@@ -2,7 +2,6 @@ package haproxy
 
 import (
 	"fmt"
-	"regexp"
 	"regexp/syntax"
 	"strings"
 
@@ -42,7 +41,7 @@ func (c *converter) rewriting(s *section, line *directive.Directive, name string
 	case before == "":
 		w = c.substitution(line, expression)
 	default:
-		if m := withoutPrefix.FindStringSubmatch(expression); m != nil {
+		if m := withoutPrefix().FindStringSubmatch(expression); m != nil {
 			w = &rewriting{line: line, regex: "^(?:" + m[1] + ")?(.*)$", with: escape(before) + `\1`}
 		}
 	}
@@ -74,7 +73,7 @@ func (c *converter) rewriting(s *section, line *directive.Directive, name string
 }
 
 // withoutPrefix finds the expressions that take a prefix off the path. Its group is that prefix.
-var withoutPrefix = regexp.MustCompile(`^path,regsub\(\^(/[\w/-]+),\)$`)
+var withoutPrefix = convert.Pattern(`^path,regsub\(\^(/[\w/-]+),\)$`)
 
 // substitution reads an expression such as path,regsub(^/old,/new). It returns nil for others.
 func (c *converter) substitution(line *directive.Directive, expression string) *rewriting {
@@ -101,12 +100,12 @@ func (c *converter) isPath(name string) bool {
 }
 
 // origin finds what HAProxy's manual puts before a regex for the scheme and host of a URI. It matches nothing in a path.
-var origin = regexp.MustCompile(`^\^?\(\[\^\\?/:\]\*:\\?/\\?/\[\^\\?/\]\*\)\?`)
+var origin = convert.Pattern(`^\^?\(\[\^\\?/:\]\*:\\?/\\?/\[\^\\?/\]\*\)\?`)
 
 // inURI makes of a rewriting whose regex is for the path with the query one for the path. It returns what the query of
 // a request must be like for the regex to match.
 func (c *converter) inURI(w *rewriting) (*formula, error) {
-	parsed, err := syntax.Parse(origin.ReplaceAllString(w.regex, "^()"), syntax.Perl)
+	parsed, err := syntax.Parse(origin().ReplaceAllString(w.regex, "^()"), syntax.Perl)
 	if err != nil {
 		return nil, unable(notRegex(text{how: match, text: w.regex}))
 	}

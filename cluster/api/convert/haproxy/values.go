@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
 )
 
 // This file is about values that HAProxy does not compare as the text that the client has sent.
@@ -87,7 +89,7 @@ func ofBodySize(values []string) (*formula, error) {
 }
 
 // backslashed finds what has a meaning of its own in a regex, whatever the case of its letter is.
-var backslashed = regexp.MustCompile(`\\.`)
+var backslashed = convert.Pattern(`\\.`)
 
 // inCase returns the values that a sample can have after the converter lower or upper, since the others never match.
 func inCase(e sample, values []string) ([]string, error) {
@@ -97,7 +99,7 @@ func inCase(e sample, values []string) ([]string, error) {
 	}
 	left := slices.DeleteFunc(slices.Clone(values), func(v string) bool {
 		if e.how == match {
-			v = backslashed.ReplaceAllString(v, "")
+			v = backslashed().ReplaceAllString(v, "")
 		}
 		return change(v) != v
 	})

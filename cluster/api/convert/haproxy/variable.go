@@ -3,7 +3,6 @@ package haproxy
 import (
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -27,14 +26,14 @@ const (
 )
 
 // writes finds the actions and converters that change a variable. Its group is the name.
-var writes = regexp.MustCompile(`(?:^|,)(?:set-var|set-var-fmt|unset-var|do-resolve)\(([^,)]+)`)
+var writes = convert.Pattern(`(?:^|,)(?:set-var|set-var-fmt|unset-var|do-resolve)\(([^,)]+)`)
 
 // findVariables notes which lines change which variables. Such a line is needed only if a rule reads what it sets.
 func (c *converter) findVariables() {
 	for _, s := range c.sections {
 		for _, line := range s.own {
 			for _, word := range line.Words {
-				for _, m := range writes.FindAllStringSubmatch(word, -1) {
+				for _, m := range writes().FindAllStringSubmatch(word, -1) {
 					c.writers[m[1]], c.written[line] = append(c.writers[m[1]], line), append(c.written[line], m[1])
 					c.elsewhere[m[1]] = c.elsewhere[m[1]] || s.kind == "global" || line.Words[0] == "acl"
 				}
@@ -287,13 +286,13 @@ type valued struct {
 }
 
 // inText finds a variable in a text. Its groups are the arguments of var, and the converters.
-var inText = regexp.MustCompile(`%\[var\(([^()]*)\)((?:[^\[\]]|\[[^\[\]]*\])*)\]`)
+var inText = convert.Pattern(`%\[var\(([^()]*)\)((?:[^\[\]]|\[[^\[\]]*\])*)\]`)
 
 // withValues calls read once for each of the values that the variables in the texts of a line can have. Meanwhile,
 // condition gives the line for that value.
 func (c *converter) withValues(s *section, line *directive.Directive, read func() ([]*rule, error)) (rules []*rule, err error) {
 	defer c.reading(line)()
-	if sample, _, _, _ := caseIn(line, line.Args()); sample == "" && !slices.ContainsFunc(line.Words, inText.MatchString) || onlyLogs(line.Arg(1)) {
+	if sample, _, _, _ := caseIn(line, line.Args()); sample == "" && !slices.ContainsFunc(line.Words, inText().MatchString) || onlyLogs(line.Arg(1)) {
 		return read()
 	}
 	c.responding = c.responds()
@@ -305,7 +304,7 @@ func (c *converter) withValues(s *section, line *directive.Directive, read func(
 	for len(all) > 0 {
 		v := all[0]
 		all = all[1:]
-		m := inText.FindStringSubmatch(strings.Join(v.words, "\n"))
+		m := inText().FindStringSubmatch(strings.Join(v.words, "\n"))
 		if sample, holds, with, without := caseIn(line, v.words); m == nil && sample != "" && len(all) < maxAssignments {
 			all = append(all, valued{join(and, v.when, holds), replaceAll(v.words, sample, with)}, valued{join(and, v.when, negate(holds)), replaceAll(v.words, sample, without)})
 			continue

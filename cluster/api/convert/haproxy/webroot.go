@@ -3,7 +3,6 @@ package haproxy
 import (
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -17,12 +16,12 @@ import (
 const challenges = "/.well-known/acme-challenge/"
 
 var (
-	luaComment = regexp.MustCompile(`(?m)^\s*--.*$`)
-	luaHook    = regexp.MustCompile(`core\.register_\w+`)
+	luaComment = convert.Pattern(`(?m)^\s*--.*$`)
+	luaHook    = convert.Pattern(`core\.register_\w+`)
 	// These three are the parts of the plugin that say what it serves.
-	pluginService = regexp.MustCompile(`core\.register_service\(\s*"([^"]+)"\s*,\s*"http"\s*,\s*acme\.http01\s*\)`)
-	pluginRoot    = regexp.MustCompile(`(?m)\["non_chroot_webroot"\]\s*=\s*"([^"\\]*)"\s*[,}]?\s*$`)
-	pluginPath    = regexp.MustCompile(`acme\.conf\.non_chroot_webroot\s*\.\.\s*"/\.well-known/acme-challenge/"\s*\.\.\s*token`)
+	pluginService = convert.Pattern(`core\.register_service\(\s*"([^"]+)"\s*,\s*"http"\s*,\s*acme\.http01\s*\)`)
+	pluginRoot    = convert.Pattern(`(?m)\["non_chroot_webroot"\]\s*=\s*"([^"\\]*)"\s*[,}]?\s*$`)
+	pluginPath    = convert.Pattern(`acme\.conf\.non_chroot_webroot\s*\.\.\s*"/\.well-known/acme-challenge/"\s*\.\.\s*token`)
 )
 
 // webroot is the folder that a plugin serves, or why that is not known.
@@ -76,10 +75,10 @@ func (c *converter) findWebroots() {
 // readPlugin returns the name of the plugin's service and its folder. ok is false for other code, and for a plugin that
 // somebody has given more to do.
 func readPlugin(code string) (service, folder string, ok bool) {
-	code = luaComment.ReplaceAllString(code, "")
-	name, root := pluginService.FindStringSubmatch(code), pluginRoot.FindStringSubmatch(code)
-	hooks := len(luaHook.FindAllString(code, -1)) - strings.Count(code, "core.register_init(acme.startup)")
-	if name == nil || root == nil || hooks != 1 || !pluginPath.MatchString(code) || strings.Count(code, "non_chroot_webroot") != 2 {
+	code = luaComment().ReplaceAllString(code, "")
+	name, root := pluginService().FindStringSubmatch(code), pluginRoot().FindStringSubmatch(code)
+	hooks := len(luaHook().FindAllString(code, -1)) - strings.Count(code, "core.register_init(acme.startup)")
+	if name == nil || root == nil || hooks != 1 || !pluginPath().MatchString(code) || strings.Count(code, "non_chroot_webroot") != 2 {
 		return "", "", false
 	}
 	return name[1], root[1], true

@@ -1,7 +1,6 @@
 package keepalived
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
@@ -43,7 +42,7 @@ func (c *converter) notify(vip *convert.VIP, of, s *directive.Directive) {
 		c.Say(s, convert.NotNeeded, "it names no program")
 		return
 	}
-	if text, _ := c.textOf(command); steers.MatchString(text) {
+	if text, _ := c.textOf(command); steers().MatchString(text) {
 		c.Say(s, convert.Lost, "it acts on keepalived or IPVS, which means nothing to Pharos: take that out of it")
 	}
 	command = oneCommand(command)
@@ -138,11 +137,11 @@ func endOfHook(lines []string) int {
 	return end
 }
 
-var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+var plainWord = convert.Pattern(`^[\w@%+=:,./-]+$`)
 
 // shellWord returns a text as one word of a shell.
 func shellWord(text string) string {
-	if plainWord.MatchString(text) {
+	if plainWord().MatchString(text) {
 		return text
 	}
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"

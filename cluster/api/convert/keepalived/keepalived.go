@@ -5,7 +5,6 @@ package keepalived
 import (
 	"bytes"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -18,10 +17,10 @@ func Format() convert.Format {
 	return convert.Format{Name: "keepalived", Recognises: recognises, Read: Read, Last: true}
 }
 
-var begins = regexp.MustCompile(`(?m)^\s*(vrrp_instance|vrrp_sync_group|vrrp_script|virtual_server|virtual_server_group|global_defs|vrrp_track_process)\b[^;]*\s*\{?\s*([#!].*)?\r?$`)
+var begins = convert.Pattern(`(?m)^\s*(vrrp_instance|vrrp_sync_group|vrrp_script|virtual_server|virtual_server_group|global_defs|vrrp_track_process)\b[^;]*\s*\{?\s*([#!].*)?\r?$`)
 
 func recognises(text []byte) bool {
-	return begins.Match(text) || bytes.Contains(text, []byte("/keepalived/"))
+	return begins().Match(text) || bytes.Contains(text, []byte("/keepalived/"))
 }
 
 // converter converts one file, with those that it includes.

@@ -2,17 +2,17 @@ package keepalived
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-var md5Sum = regexp.MustCompile(`^[0-9a-fA-F]{32}$`)
+var md5Sum = convert.Pattern(`^[0-9a-fA-F]{32}$`)
 
 // needsProgram reports whether an HTTP check asks for what only a program can do: for several pages, or for the sum of
 // one. A check with a regex gets no program, since grep reads expressions otherwise.
@@ -21,7 +21,7 @@ func needsProgram(s *directive.Directive) bool {
 	needs := len(urls) > 1
 	for _, u := range urls {
 		sums := u.All("digest")
-		if len(u.All("regex")) > 0 || slices.ContainsFunc(sums, func(f *directive.Directive) bool { return !md5Sum.MatchString(f.Arg(1)) }) {
+		if len(u.All("regex")) > 0 || slices.ContainsFunc(sums, func(f *directive.Directive) bool { return !md5Sum().MatchString(f.Arg(1)) }) {
 			return false
 		}
 		needs = needs || len(sums) > 0

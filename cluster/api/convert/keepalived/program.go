@@ -1,7 +1,6 @@
 package keepalived
 
 import (
-	"regexp"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -12,9 +11,9 @@ import (
 const ofShell = "|&;<>`$("
 
 // steers finds the commands that act on keepalived or IPVS. They would do nothing to Pharos. A folder of that name is none.
-var steers = regexp.MustCompile(`(?m)^[^#\n]*(\bipvsadm\b|\b(p?kill|killall|systemctl|service|pidof|pgrep|grep)\b.*\bkeepalived(\.service|\.pid)?([^\w./-]|$)|init\.d/keepalived)`)
+var steers = convert.Pattern(`(?m)^[^#\n]*(\bipvsadm\b|\b(p?kill|killall|systemctl|service|pidof|pgrep|grep)\b.*\bkeepalived(\.service|\.pid)?([^\w./-]|$)|init\.d/keepalived)`)
 
-var remarks = regexp.MustCompile(`(?m)(^|\s)#.*`)
+var remarks = convert.Pattern(`(?m)(^|\s)#.*`)
 
 // textOf returns a command and the scripts that it names, without their comments. read says that all of them are here.
 func (c *converter) textOf(command string) (text string, read bool) {
@@ -23,7 +22,7 @@ func (c *converter) textOf(command string) (text string, read bool) {
 		if strings.HasPrefix(word, "/") && !strings.HasPrefix(word, "/dev/") {
 			script, err := c.draft.ReadFile(word)
 			if read = read && err == nil; len(script) < 1<<20 && !strings.ContainsRune(string(script), 0) {
-				text += "\n" + remarks.ReplaceAllString(string(script), "")
+				text += "\n" + remarks().ReplaceAllString(string(script), "")
 			}
 		}
 	}

@@ -8,25 +8,26 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 var (
-	plainTarget = regexp.MustCompile(`^[\w./?=&-]*$`)
+	plainTarget = convert.Pattern(`^[\w./?=&-]*$`)
 	// ofOutput finds the words that only say what becomes of a program's output, or how long it waits.
-	ofOutput = regexp.MustCompile(`^([12&]?>(&[12]|/dev/null)?|/dev/null|-|[0-9.]+|--(silent|show-error|quiet|output|max-time|connect-timeout|timeout(=[0-9]+)?))$`)
+	ofOutput = convert.Pattern(`^([12&]?>(&[12]|/dev/null)?|/dev/null|-|[0-9.]+|--(silent|show-error|quiet|output|max-time|connect-timeout|timeout(=[0-9]+)?))$`)
 	// harmless has the other options of each program that a check of Pharos can stand for.
-	harmless = map[string]*regexp.Regexp{
-		"curl": regexp.MustCompile(`^(-[sSkf]*[om]?[0-9]*|--fail|--insecure)$`),
-		"wget": regexp.MustCompile(`^(-q?[OT]?-?[0-9]*|--no-check-certificate)$`),
+	harmless = map[string]func() *regexp.Regexp{
+		"curl": convert.Pattern(`^(-[sSkf]*[om]?[0-9]*|--fail|--insecure)$`),
+		"wget": convert.Pattern(`^(-q?[OT]?-?[0-9]*|--no-check-certificate)$`),
 	}
 )
 
 var (
-	dnsName = regexp.MustCompile(`^([a-z0-9-]+\.)+[a-z][a-z0-9-]*\.?$`)
-	dnsType = regexp.MustCompile(`^(?:-(?:type|query|q)=)?(a|aaaa|cname|mx|ns|ptr|soa|srv|txt)$`)
+	dnsName = convert.Pattern(`^([a-z0-9-]+\.)+[a-z][a-z0-9-]*\.?$`)
+	dnsType = convert.Pattern(`^(?:-(?:type|query|q)=)?(a|aaaa|cname|mx|ns|ptr|soa|srv|txt)$`)
 	// ofWaiting finds the options of dig and nslookup that do not change the question.
-	ofWaiting = regexp.MustCompile(`^(\+short|[+-](time|timeout|tries|retry)=[0-9]+)$`)
+	ofWaiting = convert.Pattern(`^(\+short|[+-](time|timeout|tries|retry)=[0-9]+)$`)
 )
 
 // questionOf returns the check that does what dig, host or nslookup does with these arguments. It is nil for another
@@ -41,14 +42,14 @@ func questionOf(program string, args []string, server netip.AddrPort) *registry.
 	}
 	for _, word := range args {
 		word = strings.ToLower(word)
-		switch m := dnsType.FindStringSubmatch(word); {
+		switch m := dnsType().FindStringSubmatch(word); {
 		case strings.TrimPrefix(word, "@") == server.Addr().String():
 			asked = true
 		case m != nil:
 			check.Type = strings.ToUpper(m[1])
-		case dnsName.MatchString(word) && check.Name == "":
+		case dnsName().MatchString(word) && check.Name == "":
 			check.Name = strings.TrimSuffix(word, ".")
-		case !ofWaiting.MatchString(word):
+		case !ofWaiting().MatchString(word):
 			return nil
 		}
 	}
@@ -63,7 +64,7 @@ func questionOf(program string, args []string, server netip.AddrPort) *registry.
 func requestOf(program string, args []string) *registry.HealthCheck {
 	var h *registry.HealthCheck
 	for _, word := range args {
-		if ofOutput.MatchString(word) || harmless[program].MatchString(word) {
+		if ofOutput().MatchString(word) || harmless[program]().MatchString(word) {
 			continue
 		}
 		u, err := url.Parse(word)
@@ -71,7 +72,7 @@ func requestOf(program string, args []string) *registry.HealthCheck {
 			return nil
 		}
 		port, err := strconv.ParseUint(u.Port(), 10, 16)
-		if err != nil || port == 0 || !plainTarget.MatchString(u.RequestURI()) {
+		if err != nil || port == 0 || !plainTarget().MatchString(u.RequestURI()) {
 			return nil
 		}
 		h = &registry.HealthCheck{HTTP: u.RequestURI(), Port: uint16(port), Address: netip.AddrFrom4([4]byte{127, 0, 0, 1})}

@@ -1,7 +1,6 @@
 package keepalived
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,28 +13,28 @@ import (
 // Many scripts stop keepalived where they mean that their machine is to give the VIP up. The expressions here are
 // for whole lines of a shell, with single spaces and without comments.
 var (
-	stops = regexp.MustCompile(`^(sudo )?(\S*/)?(` +
+	stops = convert.Pattern(`^(sudo )?(\S*/)?(` +
 		`systemctl (stop|kill) keepalived(\.service)?|service keepalived stop|init\.d/keepalived stop|` +
 		`(pkill|killall)( -(9|15|TERM|KILL))? keepalived|` +
 		"kill( -(9|15|TERM|KILL))? (\\$\\(|`)(pidof keepalived|cat \\S*/keepalived\\.pid)[)`]" +
 		`)( ?[12&]?>>? ?(&[12]|[\w./-]+))* ?;?$`)
-	idles = regexp.MustCompile(`^(sleep [0-9]+|exit 0)?;?$`)
+	idles = convert.Pattern(`^(sleep [0-9]+|exit 0)?;?$`)
 	// tells finds a line that only writes a message.
-	tells     = regexp.MustCompile(`^(echo|logger)( ([^|;&]|>&[12])*)?;?$`)
-	opensPart = regexp.MustCompile(`(^|[; ])then$|^else$`)
-	endsPart  = regexp.MustCompile(`^(fi;?|else|elif .*)$`)
-	exits     = regexp.MustCompile(`^exit( [0-9]+)?;?$`)
+	tells     = convert.Pattern(`^(echo|logger)( ([^|;&]|>&[12])*)?;?$`)
+	opensPart = convert.Pattern(`(^|[; ])then$|^else$`)
+	endsPart  = convert.Pattern(`^(fi;?|else|elif .*)$`)
+	exits     = convert.Pattern(`^exit( [0-9]+)?;?$`)
 	// mayFail finds what can end a script with another status than 0 before its last line.
-	mayFail = regexp.MustCompile(`\b(exit|exec)\b|\bset -[a-z]*e|errexit`)
+	mayFail = convert.Pattern(`\b(exit|exec)\b|\bset -[a-z]*e|errexit`)
 	// ofShells finds the first line of a script for a shell, without options.
-	ofShells = regexp.MustCompile(`^#! ?\S*/(env )?(ba|da)?sh\s*$`)
+	ofShells = convert.Pattern(`^#! ?\S*/(env )?(ba|da)?sh\s*$`)
 )
 
 // linesOf returns the lines of a script as these expressions need them.
 func linesOf(script string) []string {
 	var lines []string
 	for line := range strings.Lines(script) {
-		lines = append(lines, strings.Join(strings.Fields(remarks.ReplaceAllString(line, "")), " "))
+		lines = append(lines, strings.Join(strings.Fields(remarks().ReplaceAllString(line, "")), " "))
 	}
 	return lines
 }
@@ -51,8 +50,8 @@ func (c *converter) stopsKeepalived(command string) bool {
 		text = string(script)
 	}
 	lines := linesOf(text)
-	return slices.ContainsFunc(lines, stops.MatchString) &&
-		!slices.ContainsFunc(lines, func(line string) bool { return !stops.MatchString(line) && !idles.MatchString(line) })
+	return slices.ContainsFunc(lines, stops().MatchString) &&
+		!slices.ContainsFunc(lines, func(line string) bool { return !stops().MatchString(line) && !idles().MatchString(line) })
 }
 
 // resigning converts a check whose script stops keepalived, and reports whether that is possible. The check runs the
@@ -66,7 +65,7 @@ func (c *converter) resigning(i *instance, line, script *directive.Directive, co
 	}
 	text, err := c.draft.ReadFile(words[0])
 	first, _, _ := strings.Cut(string(text), "\n")
-	if err != nil || strings.HasPrefix(first, "#!") && !ofShells.MatchString(first) {
+	if err != nil || strings.HasPrefix(first, "#!") && !ofShells().MatchString(first) {
 		return false
 	}
 	check := &registry.HealthCheck{Command: append([]string{i.script()}, words[1:min(len(words), 64)]...)}
@@ -109,11 +108,11 @@ const resigned = "a node whose check fails gives the VIP up; unlike a stopped ke
 // that once, and a check would run it again and again.
 func stopEdits(lines []string) (edits string) {
 	harmless := func(line string) bool {
-		return stops.MatchString(line) || idles.MatchString(line) || tells.MatchString(line) || exits.MatchString(line)
+		return stops().MatchString(line) || idles().MatchString(line) || tells().MatchString(line) || exits().MatchString(line)
 	}
 	for n, line := range lines {
-		if !stops.MatchString(line) {
-			if steers.MatchString(line) && !tells.MatchString(line) || strings.Contains(line, "<<") {
+		if !stops().MatchString(line) {
+			if steers().MatchString(line) && !tells().MatchString(line) || strings.Contains(line, "<<") {
 				return ""
 			}
 			continue
@@ -125,7 +124,7 @@ func stopEdits(lines []string) (edits string) {
 		for behind < len(lines) && harmless(lines[behind]) {
 			behind++
 		}
-		if before < 0 || !opensPart.MatchString(lines[before]) || behind == len(lines) || !endsPart.MatchString(lines[behind]) {
+		if before < 0 || !opensPart().MatchString(lines[before]) || behind == len(lines) || !endsPart().MatchString(lines[behind]) {
 			return ""
 		}
 		edits += " -e '" + strconv.Itoa(n+1) + "ckill $$'" // exit would end only a subshell
@@ -137,20 +136,20 @@ func stopEdits(lines []string) (edits string) {
 func onlyStops(lines []string) bool {
 	last, stopped := "", false
 	passes := func() bool {
-		return stopped || last == "exit 0" || tells.MatchString(last) || strings.TrimSuffix(last, ";") == "fi"
+		return stopped || last == "exit 0" || tells().MatchString(last) || strings.TrimSuffix(last, ";") == "fi"
 	}
 	for _, line := range lines {
 		switch {
 		case line == "":
 			continue
-		case endsPart.MatchString(line):
+		case endsPart().MatchString(line):
 			if !passes() {
 				return false
 			}
 			stopped = false
-		case stops.MatchString(line):
+		case stops().MatchString(line):
 			stopped = true
-		case !stopped && line != "exit 0" && mayFail.MatchString(line):
+		case !stopped && line != "exit 0" && mayFail().MatchString(line):
 			return false
 		}
 		last = line

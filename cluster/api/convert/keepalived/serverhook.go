@@ -63,7 +63,7 @@ func (v *virtual) judgeHook(d, server, s *directive.Directive, command string) (
 	}
 	text, read := v.textOf(command)
 	switch {
-	case steers.MatchString(text):
+	case steers().MatchString(text):
 		return convert.Lost, "it acts on keepalived or IPVS, which means nothing to Pharos; " + instead
 	case !read && s.Name() == "notify_down" && len(d.All("real_server", "sorry_server")) == 1:
 		return convert.Lost, "that of a single server mostly stops keepalived: import where it can be read; " + instead

@@ -21,7 +21,7 @@ const gate = "a node answers for a VIP only while its listeners work: import the
 const anyProcess = "the check takes any process of this name: write pgrep -f to look at the arguments"
 
 // balancers finds the programs whose work Pharos takes over.
-var balancers = regexp.MustCompile(`(?i)haproxy|nginx|\bha_?check|envoy|traefik|pharos|\blvs|httpd|apache([^-]|$)|varnish|caddy|openresty|tengine|stats/?(socket|\.sock)`)
+var balancers = convert.Pattern(`(?i)haproxy|nginx|\bha_?check|envoy|traefik|pharos|\blvs|httpd|apache([^-]|$)|varnish|caddy|openresty|tengine|stats/?(socket|\.sock)`)
 
 // tracked converts the track_script and track_process of a vrrp_instance or a group.
 func (c *converter) tracked(i *instance, d *directive.Directive) {
@@ -81,7 +81,7 @@ func (c *converter) track(i *instance, line, script *directive.Directive) {
 		return
 	}
 	text, read := c.textOf(command)
-	if steers.MatchString(text) {
+	if steers().MatchString(text) {
 		if c.resigning(i, line, script, command) {
 			c.checkSettings(i, script)
 			return
@@ -246,10 +246,10 @@ func (c *converter) setAside(script *directive.Directive, why string) {
 // looksAfterBalancer reports whether a check is of the load balancer that Pharos replaces. A program is
 // judged by its text, if it can be read.
 func (c *converter) looksAfterBalancer(script *directive.Directive, command string) bool {
-	if text, _ := c.textOf(command); balancers.MatchString(text) || balancers.MatchString(script.Arg(1)) {
+	if text, _ := c.textOf(command); balancers().MatchString(text) || balancers().MatchString(script.Arg(1)) {
 		return true
 	}
-	if m := devTCP.FindStringSubmatch(command); m != nil && (m[1] == "80" || m[1] == "443") {
+	if m := devTCP().FindStringSubmatch(command); m != nil && (m[1] == "80" || m[1] == "443") {
 		return true
 	}
 	for word := range strings.FieldsSeq(command) {
@@ -261,7 +261,7 @@ func (c *converter) looksAfterBalancer(script *directive.Directive, command stri
 }
 
 // devTCP finds the port of a connection that a shell makes to its own machine.
-var devTCP = regexp.MustCompile(`/dev/tcp/(?:localhost|127\.[0-9.]+)/([0-9]{1,5})\b`)
+var devTCP = convert.Pattern(`/dev/tcp/(?:localhost|127\.[0-9.]+)/([0-9]{1,5})\b`)
 
 // sentence makes a sentence of a note.
 func sentence(note string) string { return strings.ToUpper(note[:1]) + note[1:] + "." }
@@ -273,21 +273,21 @@ func isLocal(host string) bool {
 
 // services are programs whose protocol Pharos can check by itself.
 var services = []struct {
-	name  *regexp.Regexp
+	name  func() *regexp.Regexp
 	check registry.HealthCheck
 }{
-	{regexp.MustCompile(`^(mysqld?|mariadbd?|mysqld_safe)$`), registry.HealthCheck{MySQL: &registry.MySQLCheck{}, Port: 3306}},
-	{regexp.MustCompile(`^(postgres|postgresql|postmaster)$`), registry.HealthCheck{Postgres: &registry.PostgresCheck{}, Port: 5432}},
-	{regexp.MustCompile(`^(redis|redis-server|valkey-server)$`), registry.HealthCheck{Redis: &registry.RedisCheck{}, Port: 6379}},
-	{regexp.MustCompile(`^(named|bind9|unbound|dnsmasq|pihole-FTL|knotd|coredns|pdns_server|pdns)$`), registry.HealthCheck{DNS: &registry.DNSCheck{}, Port: 53}},
-	{regexp.MustCompile(`^slapd$`), registry.HealthCheck{LDAP: &registry.LDAPCheck{}, Port: 389}},
+	{convert.Pattern(`^(mysqld?|mariadbd?|mysqld_safe)$`), registry.HealthCheck{MySQL: &registry.MySQLCheck{}, Port: 3306}},
+	{convert.Pattern(`^(postgres|postgresql|postmaster)$`), registry.HealthCheck{Postgres: &registry.PostgresCheck{}, Port: 5432}},
+	{convert.Pattern(`^(redis|redis-server|valkey-server)$`), registry.HealthCheck{Redis: &registry.RedisCheck{}, Port: 6379}},
+	{convert.Pattern(`^(named|bind9|unbound|dnsmasq|pihole-FTL|knotd|coredns|pdns_server|pdns)$`), registry.HealthCheck{DNS: &registry.DNSCheck{}, Port: 53}},
+	{convert.Pattern(`^slapd$`), registry.HealthCheck{LDAP: &registry.LDAPCheck{}, Port: 389}},
 }
 
 var (
 	// probing finds the beginning of a killall or a pkill that sends no signal.
-	probing = regexp.MustCompile(`^\S+ (-q )?(-0|-s 0|--signal[ =]0) (-q )?`)
+	probing = convert.Pattern(`^\S+ (-q )?(-0|-s 0|--signal[ =]0) (-q )?`)
 	// byUDP finds the option of nc for UDP.
-	byUDP = regexp.MustCompile(` (-[a-z0-9]*u|--udp)`)
+	byUDP = convert.Pattern(` (-[a-z0-9]*u|--udp)`)
 )
 
 // checkOf returns the check that does what a command does. The note is what the user has to do. script
@@ -298,7 +298,7 @@ func checkOf(kind, line, script string) (check *registry.HealthCheck, note strin
 	program := path.Base(command[0])
 	if kind == "vrrp_track_process" || slices.Contains([]string{"killall", "pidof", "pgrep", "systemctl", "service"}, program) {
 		for _, s := range services {
-			if s.name.MatchString(path.Base(last)) {
+			if s.name().MatchString(path.Base(last)) {
 				*check = s.check
 				return check, "the check asks the service itself, at the VIP and port " + strconv.Itoa(int(check.Port)) + ": write check.address or check.port if it listens elsewhere"
 			}
@@ -315,18 +315,18 @@ func checkOf(kind, line, script string) (check *registry.HealthCheck, note strin
 		}
 	case "killall", "pkill":
 		// Checks run as nobody, who may look for the processes of others but may not signal them.
-		if m := probing.FindStringIndex(line); m != nil {
+		if m := probing().FindStringIndex(line); m != nil {
 			finder := map[string]string{"killall": "pidof -x ", "pkill": "pgrep "}[program]
 			return checkOf(kind, finder+line[m[1]:], script)
 		}
 	case "nc", "ncat", "netcat":
 		port, err := strconv.ParseUint(last, 10, 16)
-		if err == nil && port > 0 && len(command) > 2 && isLocal(command[len(command)-2]) && !byUDP.MatchString(line) && !strings.ContainsAny(line, ofShell) {
+		if err == nil && port > 0 && len(command) > 2 && isLocal(command[len(command)-2]) && !byUDP().MatchString(line) && !strings.ContainsAny(line, ofShell) {
 			check.Port, check.Address = uint16(port), netip.AddrFrom4([4]byte{127, 0, 0, 1})
 			return check, ""
 		}
 	}
-	if m := devTCP.FindStringSubmatch(line); m != nil && strings.Count(line, "/dev/tcp/") == 1 {
+	if m := devTCP().FindStringSubmatch(line); m != nil && strings.Count(line, "/dev/tcp/") == 1 {
 		if port, err := strconv.ParseUint(m[1], 10, 16); err == nil && port > 0 {
 			check.Port, check.Address = uint16(port), netip.AddrFrom4([4]byte{127, 0, 0, 1})
 			return check, ""

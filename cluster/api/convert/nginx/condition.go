@@ -89,7 +89,7 @@ func isSent(name string) bool {
 }
 
 // literals finds the texts that an expression such as ^(GET|HEAD)$ matches.
-var literals = regexp.MustCompile(`^\^?\(?(?:\?:)?([A-Za-z0-9_.|-]+)\)?\$?$`)
+var literals = convert.Pattern(`^\^?\(?(?:\?:)?([A-Za-z0-9_.|-]+)\)?\$?$`)
 
 // compare returns the part of a place in which a variable has a value, or matches an expression.
 func (s *site) compare(p place, name, operator, value string) ([]place, fate, string) {
@@ -105,7 +105,7 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		return []place{p}, f, ""
 	}
 	now, changed := p.vars.set[name]
-	if operator == "=" && value == "" && now != unknown && strings.Trim(variableText.ReplaceAllString(now, ""), "0?") != "" {
+	if operator == "=" && value == "" && now != unknown && strings.Trim(variableText().ReplaceAllString(now, ""), "0?") != "" {
 		return nil, never, "" // whatever its variables are, it has other text as well
 	}
 	if _, rewritten := p.vars.set["args"]; rewritten && strings.HasPrefix(name, "arg_") {
@@ -130,7 +130,7 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		if !ok || len(p.query)+len(query) > maxConditions {
 			return nil, uncertain, "write the parameters as routes.query"
 		}
-		if operator != "=" && query == nil && !forPaths.MatchString(value) {
+		if operator != "=" && query == nil && !forPaths().MatchString(value) {
 			partly = "a route looks for it in the path, and not in the query: waf of the listener looks for attacks in both"
 		}
 		if query == nil && partly == "" && endsWithPath(operator, value) {
@@ -141,10 +141,10 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 				p.queryRegex, fewer = emptyText, true
 			}
 		}
-		if percentEncoded.MatchString(path) {
+		if percentEncoded().MatchString(path) {
 			partly = "routes compare the path after it is decoded: write the characters themselves"
 		}
-		if normalisedAway.MatchString(path) {
+		if normalisedAway().MatchString(path) {
 			partly = "routes compare the path after it is normalised, without // and dot segments: with path_normalization keep_slashes, they see //"
 		}
 		value = path
@@ -168,7 +168,7 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 	case "request_method":
 		words := []string{value}
 		if e != nil {
-			m := literals.FindStringSubmatch(value)
+			m := literals().FindStringSubmatch(value)
 			if m == nil {
 				return nil, uncertain, "write the methods one by one, as routes.methods has them"
 			}
@@ -217,7 +217,7 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		if f == never {
 			return nil, never, ""
 		}
-		if part != p.region && groupText.MatchString(p.target) {
+		if part != p.region && groupText().MatchString(p.target) {
 			return nil, uncertain, "a route has one expression for the path, and the rewrite before needs its own"
 		}
 		p = p.narrow(part, e, groups)
@@ -300,20 +300,20 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 
 // forPaths finds the beginning of an expression that is about the path. Others, such as (\.\./|<script), are also
 // meant to be found in the query.
-var forPaths = regexp.MustCompile(`^(?:\(|\?:|\?i\))*(?:\^|\\?/)`)
+var forPaths = convert.Pattern(`^(?:\(|\?:|\?i\))*(?:\^|\\?/)`)
 
 // openEnd finds the end of an expression that takes all that follows, and the bracket if that is a group.
-var openEnd = regexp.MustCompile(`(?:^|[^\\])\.[*+](\)?)\??\$?$`)
+var openEnd = convert.Pattern(`(?:^|[^\\])\.[*+](\)?)\??\$?$`)
 
 // endsWithPath reports whether what $request_uri is compared with leaves no room for a query behind the path.
 func endsWithPath(operator, value string) bool {
-	return operator == "=" || strings.HasSuffix(value, "$") && !openEnd.MatchString(value)
+	return operator == "=" || strings.HasSuffix(value, "$") && !openEnd().MatchString(value)
 }
 
 // withQueryInGroup adds the query to the group at the end of an expression that was matched against $request_uri.
 func (p place) withQueryInGroup(e *expression) place {
 	n := e.lastGroup()
-	if m := openEnd.FindStringSubmatch(e.text); m == nil || m[1] == "" || n == 0 {
+	if m := openEnd().FindStringSubmatch(e.text); m == nil || m[1] == "" || n == 0 {
 		return p
 	}
 	text, known := p.vars.variable(strconv.Itoa(n))
@@ -340,7 +340,7 @@ func sameAs(text string) string {
 }
 
 // literalQuery finds the parameters at the end of an expression for a path with its query, such as ^/a\.php\?id=5$.
-var literalQuery = regexp.MustCompile(`^([^?]*)\\\?((?:[A-Za-z0-9_=&%-]|\\[.-])+)\$?$`)
+var literalQuery = convert.Pattern(`^([^?]*)\\\?((?:[A-Za-z0-9_=&%-]|\\[.-])+)\$?$`)
 
 // parameters takes apart what a path with its query is compared with: the path, and conditions on the parameters. ok is
 // false if an expression asks for others.
@@ -352,7 +352,7 @@ func parameters(operator, value string) (path string, query []registry.Condition
 		if !strings.Contains(value, `\?`) && !strings.Contains(value, `[?`) {
 			return value, nil, true
 		}
-		m := literalQuery.FindStringSubmatch(value)
+		m := literalQuery().FindStringSubmatch(value)
 		if m == nil {
 			return "", nil, false
 		}

@@ -3,7 +3,6 @@ package nginx
 import (
 	"fmt"
 	"net/url"
-	"regexp"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -25,19 +24,19 @@ const normalPath = "${" + string(registry.VariableNormalizedPath) + "}"
 
 var (
 	// inClear finds the printable characters that a path of the document has encoded.
-	inClear = regexp.MustCompile(`[ \x{A0}-\x{FFFC}\x{10000}-\x{10FFFF}]`)
+	inClear = convert.Pattern(`[ \x{A0}-\x{FFFC}\x{10000}-\x{10FFFF}]`)
 	// normalisedAway finds in an expression or a text what no normalised path has.
-	normalisedAway = regexp.MustCompile(`/\\?/|/\]?\)?\{2|/\\?\.\\?\.\\?/`)
+	normalisedAway = convert.Pattern(`/\\?/|/\]?\)?\{2|/\\?\.\\?\.\\?/`)
 	// percentEncoded finds an encoded character in a text or an expression.
-	percentEncoded = regexp.MustCompile(`%(?:[0-9A-Fa-f]{2}|[0-9]?[\[(])`)
+	percentEncoded = convert.Pattern(`%(?:[0-9A-Fa-f]{2}|[0-9]?[\[(])`)
 	// fromElsewhere finds what a client has written outside its path. In a path, Pharos keeps it from naming a folder.
-	fromElsewhere = regexp.MustCompile(`\$\{(?:query|header|cookie)[.}]`)
+	fromElsewhere = convert.Pattern(`\$\{(?:query|header|cookie)[.}]`)
 )
 
 // sayOfPath reports how a path that is put together for a server differs from that of nginx.
 func (s *site) sayOfPath(p place, d *directive.Directive, target string) {
 	path, _, _ := strings.Cut(target, "?")
-	switch at := fromElsewhere.FindStringIndex(path); {
+	switch at := fromElsewhere().FindStringIndex(path); {
 	case at != nil && at[0] == 0:
 		s.Say(d, convert.Lost, "a parameter, a header field or a cookie can be a part of a name, and no whole path: write a route for each value")
 	case at != nil:
@@ -49,7 +48,7 @@ func (s *site) sayOfPath(p place, d *directive.Directive, target string) {
 
 // hasNormalPath reports whether a text has the normalised path, or a part of it.
 func hasNormalPath(text string) bool {
-	return strings.Contains(text, normalPath) || groupText.MatchString(text)
+	return strings.Contains(text, normalPath) || groupText().MatchString(text)
 }
 
 // takesFromPath notes a directive that hands on a part of the normalised path. Only rewrite and the fixed
@@ -123,6 +122,6 @@ func encodePaths(r *registry.Route) {
 		paths = append(paths, &r.Redirect.Path)
 	}
 	for _, path := range paths {
-		*path = inClear.ReplaceAllStringFunc(*path, url.PathEscape)
+		*path = inClear().ReplaceAllStringFunc(*path, url.PathEscape)
 	}
 }

@@ -27,7 +27,7 @@ func (s *site) compareEntry(p place, m, entry *directive.Directive) ([]place, fa
 	for _, part := range source {
 		s.sayOfComparison(entry, part.variable, operator, text)
 	}
-	if len(source) > 1 && operator != "=" && groupText.MatchString(entry.Arg(1)) {
+	if len(source) > 1 && operator != "=" && groupText().MatchString(entry.Arg(1)) {
 		return nil, uncertain, noSuchMap // The parts of the expression would number their groups anew.
 	}
 	if operator == "=" && strings.HasSuffix(m.Arg(1), "uri") {

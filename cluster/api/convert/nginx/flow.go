@@ -130,7 +130,7 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 // triesExpression reports whether an if has an expression, for something else than a group.
 func triesExpression(d *directive.Directive) bool {
 	i := slices.IndexFunc(d.Words, func(word string) bool { return slices.Contains([]string{"~", "~*", "!~", "!~*"}, word) })
-	return i > 0 && !groupText.MatchString(d.Words[i-1])
+	return i > 0 && !groupText().MatchString(d.Words[i-1])
 }
 
 // withEmptyGroups returns a copy for after an if or a rewrite has tried an expression. nginx forgets $1 to $9 then, whether it
@@ -147,7 +147,7 @@ func (p place) withGroups(value string) place {
 
 // usesGroups reports whether the path or a variable of a place has a group of the present expression for its paths.
 func (p place) usesGroups() bool {
-	return groupText.MatchString(p.target) || slices.ContainsFunc(slices.Collect(maps.Values(p.vars.set)), groupText.MatchString)
+	return groupText().MatchString(p.target) || slices.ContainsFunc(slices.Collect(maps.Values(p.vars.set)), groupText().MatchString)
 }
 
 // leadsToServers reports whether the proxy_pass of a location has a variable.

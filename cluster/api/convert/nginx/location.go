@@ -51,7 +51,7 @@ func (s *site) locations(of *location) {
 			of.regexes = append(of.regexes, l)
 		default:
 			l.exact, l.first, l.prefix = operator == "=", operator == "^~", path
-			if !isPath(inClear.ReplaceAllString(path, "x")) {
+			if !isPath(inClear().ReplaceAllString(path, "x")) {
 				s.Say(d, convert.Lost, "no request has this path")
 				continue
 			}

@@ -12,13 +12,13 @@ import (
 
 // lookahead finds what RE2 does not have, in the form in which people use it: some texts must not follow, and
 // anything else may, as in /\.(?!well-known).* for hidden files, or in ^/((?!api|static).*)$.
-var lookahead = []*regexp.Regexp{
-	regexp.MustCompile(`^(.*)\(\?!(.+)\)(\.[*+])(\)?)\$?$`),
-	regexp.MustCompile(`^(.*)\(\?!(.+)\)()()$`),
+var lookahead = []func() *regexp.Regexp{
+	convert.Pattern(`^(.*)\(\?!(.+)\)(\.[*+])(\)?)\$?$`),
+	convert.Pattern(`^(.*)\(\?!(.+)\)()()$`),
 }
 
 // groupBehind finds a group behind a look ahead, which may as well stand around it.
-var groupBehind = regexp.MustCompile(`(\(\?!.+\))\((\.[*+])\)(\$?)$`)
+var groupBehind = convert.Pattern(`(\(\?!.+\))\((\.[*+])\)(\$?)$`)
 
 // withoutLookahead writes such an expression without a look ahead: a character differs from the texts, or the
 // path ends before.
@@ -27,7 +27,7 @@ func withoutLookahead(text string, fold bool) string {
 		return text
 	}
 	for _, form := range lookahead {
-		m := form.FindStringSubmatch(groupBehind.ReplaceAllString(text, "($1$2)$3"))
+		m := form().FindStringSubmatch(groupBehind().ReplaceAllString(text, "($1$2)$3"))
 		if m == nil || convert.HasAlternatives(text) {
 			continue
 		}

@@ -10,7 +10,6 @@ package nginx
 import (
 	"bytes"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -23,9 +22,9 @@ func Format() convert.Format {
 }
 
 // begins finds a block, or a directive that stands outside of all blocks.
-var begins = regexp.MustCompile(`(?:^|[;{}\s])(?:(?:http|server|events|stream|upstream\s+\S+|location\s+[^;{}]+)\s*\{|(?:include|worker_processes|user|load_module|proxy_pass)\s+[^;{}]+;)`)
+var begins = convert.Pattern(`(?:^|[;{}\s])(?:(?:http|server|events|stream|upstream\s+\S+|location\s+[^;{}]+)\s*\{|(?:include|worker_processes|user|load_module|proxy_pass)\s+[^;{}]+;)`)
 
-func recognises(text []byte) bool { return bytes.ContainsRune(text, ';') && begins.Match(text) }
+func recognises(text []byte) bool { return bytes.ContainsRune(text, ';') && begins().Match(text) }
 
 // converter converts one file, with those that it includes.
 type converter struct {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -115,14 +114,14 @@ func (p *parser) block(l *lexer, of *directive.Directive, depth int) ([]*directi
 
 // inEnvironment finds a name that no variable of nginx has. Templates for containers have such names, and
 // get their values from the environment before nginx reads them.
-var inEnvironment = regexp.MustCompile(`\$\{?([A-Z][A-Z0-9_]*)\}?`)
+var inEnvironment = convert.Pattern(`\$\{?([A-Z][A-Z0-9_]*)\}?`)
 
 // environment puts the values of environment variables into a word.
 func (p *parser) environment(word string) string {
 	if !strings.Contains(word, "$") {
 		return word
 	}
-	return inEnvironment.ReplaceAllStringFunc(word, func(found string) string {
+	return inEnvironment().ReplaceAllStringFunc(word, func(found string) string {
 		if value, set := p.draft.System.LookupEnv(strings.Trim(found, "${}")); set && len(value) <= maxText {
 			return value
 		}

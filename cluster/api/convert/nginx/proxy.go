@@ -35,7 +35,7 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 		return
 	}
 	text, ok := p.vars.text(url)
-	if name := inEnvironment.FindStringSubmatch(url); !ok && name != nil {
+	if name := inEnvironment().FindStringSubmatch(url); !ok && name != nil {
 		s.Say(d, convert.Lost, "set the environment variable "+name[1]+", as for nginx; until then, these requests get 502")
 		s.answer(at, p, 502)
 		return

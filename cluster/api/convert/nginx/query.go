@@ -72,7 +72,7 @@ func decodedParameter(c registry.Condition) (decoded registry.Condition, why str
 	if value, err := url.QueryUnescape(c.Value); err == nil {
 		c.Value = value
 	}
-	if percentEncoded.MatchString(c.Regex) || strings.Contains(c.Regex, `\+`) {
+	if percentEncoded().MatchString(c.Regex) || strings.Contains(c.Regex, `\+`) {
 		why = "routes compare parameters after they are decoded: write the characters themselves, or routes.query_regex"
 	}
 	return c, why

@@ -2,7 +2,6 @@ package nginx
 
 import (
 	"reflect"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -46,9 +45,9 @@ func (s *site) redirectTo(at *scope, p place, d *directive.Directive, status int
 		s.Say(d, convert.Converted, "for other hosts, it leads nowhere: they get 404")
 		s.answer(at, p, 404)
 		return
-	case scheme == "" && beginsAsPath.MatchString(rest):
+	case scheme == "" && beginsAsPath().MatchString(rest):
 		if off := at.get("absolute_redirect"); off != nil && off.Arg(1) == "off" {
-			if beginsWithName.MatchString(rest) {
+			if beginsWithName().MatchString(rest) {
 				s.Say(off, convert.Converted, "")
 				s.literally(at, p, d, status, text)
 				return
@@ -64,7 +63,7 @@ func (s *site) redirectTo(at *scope, p place, d *directive.Directive, status int
 		return
 	}
 	if !fitsRedirect(host, rest) {
-		if scheme == "" && !beginsWithName.MatchString(rest) {
+		if scheme == "" && !beginsWithName().MatchString(rest) {
 			site, _ := p.vars.text("$scheme://$http_host")
 			text = site + text
 		}
@@ -109,11 +108,11 @@ func (s *site) redirectHeaders(at *scope, p place, status int, fields *map[strin
 }
 
 var (
-	beginsAsPath   = regexp.MustCompile(`^(?:/|\$\{path[.}]|\$[1-9])`)
-	beginsWithName = regexp.MustCompile(`^/(?:$|[^/\\$])`)
-	endsWithGroup  = regexp.MustCompile(`\$[1-9]$`)
+	beginsAsPath   = convert.Pattern(`^(?:/|\$\{path[.}]|\$[1-9])`)
+	beginsWithName = convert.Pattern(`^/(?:$|[^/\\$])`)
+	endsWithGroup  = convert.Pattern(`\$[1-9]$`)
 	// noPort finds what stands in a host and is neither its name nor a port that a redirect can have.
-	noPort = regexp.MustCompile(`@|:\$\{(?:query|header|cookie|host)`)
+	noPort = convert.Pattern(`@|:\$\{(?:query|header|cookie|host)`)
 )
 
 // partsOf takes the address of a redirect apart. Unless it begins with http:// or https://, all of it is the rest.
@@ -136,7 +135,7 @@ func (p place) partsOf(text string) (scheme, host, rest string) {
 func fitsRedirect(host, rest string) bool {
 	path, _, _ := strings.Cut(rest, "?")
 	return !strings.ContainsFunc(rest, func(r rune) bool { return r == '#' || r == ' ' || r > '~' }) &&
-		!fromElsewhere.MatchString(path) && !noPort.MatchString(host) && !endsWithGroup.MatchString(host)
+		!fromElsewhere().MatchString(path) && !noPort().MatchString(host) && !endsWithGroup().MatchString(host)
 }
 
 // ownHost returns the host and the port that nginx puts before a path, or "" if they are those of the request.

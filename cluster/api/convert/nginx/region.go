@@ -346,12 +346,12 @@ func (g region) grouped(known *overlaps, e *expression) (part region, groups map
 }
 
 // ending finds expressions for the endings of files that begin with any text, such as ^(.+)\.js$.
-var ending = regexp.MustCompile(`^\^?(\(?)\.[*+](\)?)(\\\..*)$`)
+var ending = convert.Pattern(`^\^?(\(?)\.[*+](\)?)(\\\..*)$`)
 
 // behindPrefix returns the paths of a prefix in which an expression is found. It may begin within the prefix,
 // as /api/(.*) does in /api, or behind it.
 func (g region) behindPrefix(known *overlaps, e *expression) (part region, groups map[string]string, f fate) {
-	if m := ending.FindStringSubmatch(e.text); m != nil && !convert.HasAlternatives(e.text) && !strings.Contains(g.prefix, ".") {
+	if m := ending().FindStringSubmatch(e.text); m != nil && !convert.HasAlternatives(e.text) && !strings.Contains(g.prefix, ".") {
 		flags := ""
 		if e.fold {
 			flags = "(?i)"

@@ -55,12 +55,12 @@ func (p place) fixedText(word string) (string, bool) {
 func literal(text string) string { return strings.ReplaceAll(text, "$", "$$") }
 
 // ownOrigin finds the beginning of an address that has the host which the client has asked for.
-var ownOrigin = regexp.MustCompile(`^(\$scheme|https?)://(\$http_host|\$host:\$server_port|\$host)/`)
+var ownOrigin = convert.Pattern(`^(\$scheme|https?)://(\$http_host|\$host:\$server_port|\$host)/`)
 
 // newLocation returns the replacement of Location for the two texts of a proxy_redirect.
 func (p place) newLocation(old, now string) (replacement, bool) {
 	one := replacement{FieldReplacement: registry.FieldReplacement{Field: "Location"}}
-	if m := ownOrigin.FindStringSubmatch(now); m != nil {
+	if m := ownOrigin().FindStringSubmatch(now); m != nil {
 		usual := p.vars.port == 80 && !p.vars.secure || p.vars.port == 443 && p.vars.secure
 		if (m[1] == "$scheme" || (m[1] == "https") == p.vars.secure) && (m[2] != "$host" || usual) {
 			now = now[len(m[0])-1:] // a path means the same

@@ -2,7 +2,6 @@ package nginx
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -152,13 +151,13 @@ func (s *site) expires(at *scope, p place, status int) (value string) {
 }
 
 // folds finds where a value goes on in the next line.
-var folds = regexp.MustCompile(`[ \t]*\r?\n[ \t]+`)
+var folds = convert.Pattern(`[ \t]*\r?\n[ \t]+`)
 
 // inOneLine returns the value of a field as its recipient reads it: folded lines are one, and blanks around it do
 // not count (RFC 9112 sections 5.1 and 5.2).
 func inOneLine(value string) string {
 	if strings.Contains(value, "\n") {
-		value = folds.ReplaceAllString(value, " ")
+		value = folds().ReplaceAllString(value, " ")
 	}
 	return strings.Trim(value, " \t")
 }

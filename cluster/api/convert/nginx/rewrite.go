@@ -135,7 +135,7 @@ func (p place) rewritten() region {
 		look(tree)
 	}
 	whole, end := "", 0
-	for _, m := range variableText.FindAllStringIndex(path, -1) {
+	for _, m := range variableText().FindAllStringIndex(path, -1) {
 		whole += regexp.QuoteMeta(path[end:m[0]]) + cmp.Or(groups[path[m[0]:m[1]]], ".*")
 		end = m[1]
 	}
@@ -229,7 +229,7 @@ func (s *site) takesFrom(other, found *location, now region, p place) bool {
 // sampleOf returns one of the paths that a text with variables stands for.
 func sampleOf(target string) string {
 	path, _, _ := strings.Cut(target, "?")
-	return "/" + strings.TrimLeft(variableText.ReplaceAllString(path, "x"), "/")
+	return "/" + strings.TrimLeft(variableText().ReplaceAllString(path, "x"), "/")
 }
 
 // arrive has rewritten requests enter a location.

@@ -97,7 +97,7 @@ func parseListen(d *directive.Directive) (l listen, last uint16, why string) {
 	if strings.HasPrefix(where, "unix:") {
 		return l, 0, "a listener has an address: only programs of the same machine reach a unix socket"
 	}
-	if name := inEnvironment.FindStringSubmatch(where); name != nil {
+	if name := inEnvironment().FindStringSubmatch(where); name != nil {
 		return l, 0, "set the environment variable " + name[1] + ", as for nginx"
 	}
 	host, port := where, ""
@@ -169,7 +169,7 @@ func (c *converter) serverName(v *server, d *directive.Directive, name, asWritte
 		c.Say(d, convert.Lost, "write the name of the machine")
 		return
 	}
-	if variable := inEnvironment.FindStringSubmatch(asWritten); variable != nil {
+	if variable := inEnvironment().FindStringSubmatch(asWritten); variable != nil {
 		c.Say(d, convert.Lost, "set the environment variable "+variable[1]+", as for nginx")
 		return
 	}

@@ -95,7 +95,7 @@ func (p place) with(set map[string]string) place {
 func (p place) narrow(part region, e *expression, groups map[string]string) place {
 	p.vars.set = maps.Clone(p.vars.set)
 	for name, value := range p.vars.set {
-		if part != p.region && groupText.MatchString(strings.ReplaceAll(value, "$$", "")) {
+		if part != p.region && groupText().MatchString(strings.ReplaceAll(value, "$$", "")) {
 			p.vars.set[name] = unknown // A route has one expression, and this was a group of the one before.
 		}
 	}

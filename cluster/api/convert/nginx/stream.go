@@ -3,7 +3,6 @@ package nginx
 import (
 	"fmt"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -197,10 +196,10 @@ func (c *converter) serverNames(l *convert.Listener, v *server, pass *directive.
 }
 
 // wildcards finds expressions that mean the same as a name with a wildcard.
-var wildcards = regexp.MustCompile(`^\^?(?:\(\?:)?(?:\.\+|\.\*|\(\.\+\)|\(\.\*\))\\\.((?:[a-z0-9-]+\\\.)*[a-z0-9-]+)\$$`)
+var wildcards = convert.Pattern(`^\^?(?:\(\?:)?(?:\.\+|\.\*|\(\.\+\)|\(\.\*\))\\\.((?:[a-z0-9-]+\\\.)*[a-z0-9-]+)\$$`)
 
 func wildcardOf(expression string) string {
-	m := wildcards.FindStringSubmatch(expression)
+	m := wildcards().FindStringSubmatch(expression)
 	if m == nil || strings.Contains(expression, "(") {
 		return ""
 	}

@@ -3,11 +3,11 @@ package nginx
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
@@ -174,14 +174,14 @@ func (v *values) variable(name string) (text string, known bool) {
 }
 
 var (
-	groupText    = regexp.MustCompile(`\$\{?([1-9])\}?`)
-	variableText = regexp.MustCompile(`(\$\$)|\$\{([^}]*)\}|\$[1-9]`)
+	groupText    = convert.Pattern(`\$\{?([1-9])\}?`)
+	variableText = convert.Pattern(`(\$\$)|\$\{([^}]*)\}|\$[1-9]`)
 )
 
 // hasVariables reports whether a text of Pharos needs variables: true. With groups, the path of a
 // rewrite does not.
 func hasVariables(text string, groupsToo bool) bool {
-	for _, m := range variableText.FindAllStringSubmatch(text, -1) {
+	for _, m := range variableText().FindAllStringSubmatch(text, -1) {
 		isGroup := m[1] == "" && (m[2] == "" || len(m[2]) == 1)
 		if m[1] == "" && (!isGroup || groupsToo) {
 			return true
@@ -238,7 +238,7 @@ func finish(r *registry.Route) {
 		*t = plain(*t)
 	}
 	for _, t := range paths {
-		*t = groupText.ReplaceAllString(strings.ReplaceAll(*t, "$$", "%24"), "$$$1")
+		*t = groupText().ReplaceAllString(strings.ReplaceAll(*t, "$$", "%24"), "$$$1")
 	}
 	for _, f := range fields {
 		for name, value := range f {
