@@ -13,6 +13,8 @@ import (
 	"github.com/cilium/ebpf/rlimit"
 	"golang.org/x/sys/unix"
 
+	"github.com/pharos-lb/pharos/proxy/xdp/kerneltypes"
+
 	"github.com/pharos-lb/pharos/proxy/xdp/filter"
 )
 
@@ -52,7 +54,7 @@ func load() (*program, error) {
 		return nil, err
 	}
 	spec.Maps["counts"].MaxEntries = uint32(cpus)
-	if p.blind = spec.LoadAndAssign(&p.objects, nil); p.blind != nil {
+	if p.blind = spec.LoadAndAssign(&p.objects, &ebpf.CollectionOptions{Cache: kerneltypes.Cache()}); p.blind != nil {
 		err = p.loadBlind(spec)
 	}
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/cilium/ebpf/rlimit"
 
 	"github.com/pharos-lb/pharos/proxy/xdp/filter"
+	"github.com/pharos-lb/pharos/proxy/xdp/kerneltypes"
 	"github.com/pharos-lb/pharos/proxy/xdp/trial"
 )
 
@@ -99,7 +100,7 @@ func loadWith(before map[string]*ebpf.Map, maxFlows int) (*program, error) {
 		}
 	}
 	p := &program{cells: cells, owner: rand.Uint32(), inherited: before != nil, row: row}
-	if err := spec.LoadAndAssign(&p.objects, &ebpf.CollectionOptions{MapReplacements: before}); err != nil {
+	if err := spec.LoadAndAssign(&p.objects, &ebpf.CollectionOptions{MapReplacements: before, Cache: kerneltypes.Cache()}); err != nil {
 		return nil, err
 	}
 	if p.id, err = idOf(p.objects.Forward); err == nil {
