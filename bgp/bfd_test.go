@@ -43,7 +43,7 @@ func (r *router) bfd(address string) bfdPeer {
 	var out bfdPeer
 	for _, what := range []string{"show bfd peers json", "show bfd peers counters json"} {
 		var peers []json.RawMessage
-		_ = json.Unmarshal(r.vtysh(what), &peers)
+		_ = json.Unmarshal(r.ask("bfdd", what), &peers)
 		for _, p := range peers {
 			var named bfdPeer
 			if json.Unmarshal(p, &named) == nil && named.Peer == address {

@@ -1,12 +1,14 @@
 package bgp
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"os"
 	"os/exec"
 	"os/user"
@@ -274,12 +276,25 @@ func (r *router) kill(name string) {
 	_ = os.Remove(filepath.Join(r.dir, name+".pid"))
 }
 
-func (r *router) vtysh(command string) []byte {
-	out, err := r.inside("vtysh", "--vty_socket", r.dir, "-c", command).Output()
+// ask returns what a daemon answers to a command. It returns nil if the daemon is not up yet or has ended, and the
+// caller asks again. Tests ask often, so ask uses the daemon's socket: to start vtysh takes 40 ms of CPU time.
+func (r *router) ask(daemon, command string) []byte {
+	c, err := net.Dial("unix", filepath.Join(r.dir, daemon+".vty"))
 	if err != nil {
-		return nil // bgpd is not up yet or has ended, and the caller asks again
+		return nil
 	}
-	return out
+	defer c.Close()
+	_ = c.SetDeadline(time.Now().Add(10 * time.Second))
+	in, answer := bufio.NewReader(c), []byte(nil)
+	for _, line := range []string{"enable", command} {
+		// A zero byte ends a command. Three zero bytes and a status end an answer.
+		_, _ = io.WriteString(c, line+"\x00")
+		if answer, err = in.ReadBytes(0); err != nil {
+			return nil
+		}
+		_, _ = in.Discard(3)
+	}
+	return answer[:len(answer)-1]
 }
 
 // path is a part of what FRR reports about a route.
@@ -311,7 +326,7 @@ func (r *router) paths(family, prefix string) []path {
 	var answer struct {
 		Paths []path `json:"paths"`
 	}
-	if json.Unmarshal(r.vtysh(fmt.Sprintf("show bgp %s unicast %s json", family, prefix)), &answer) != nil {
+	if json.Unmarshal(r.ask("bgpd", fmt.Sprintf("show bgp %s unicast %s json", family, prefix)), &answer) != nil {
 		return nil
 	}
 	return answer.Paths
@@ -330,7 +345,7 @@ type peerState struct {
 
 func (r *router) peer(address string) peerState {
 	var answer map[string]peerState
-	_ = json.Unmarshal(r.vtysh("show bgp neighbors "+address+" json"), &answer)
+	_ = json.Unmarshal(r.ask("bgpd", "show bgp neighbors "+address+" json"), &answer)
 	return answer[address]
 }
 

@@ -43,7 +43,7 @@ func TestFRRSeesOnlyToCustomer(t *testing.T) {
 				OTC uint32 `json:"otc"`
 			} `json:"paths"`
 		}
-		_ = json.Unmarshal(r.vtysh("show bgp ipv4 unicast "+vip4+" json"), &answer)
+		_ = json.Unmarshal(r.ask("bgpd", "show bgp ipv4 unicast "+vip4+" json"), &answer)
 		return len(answer.Paths) == 1 && answer.Paths[0].OTC == 65010
 	})
 }
