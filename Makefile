@@ -20,7 +20,8 @@ PROTOC_GEN_GO      := google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12
 PROTOC_GEN_GO_GRPC := google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.2
 
 # Runs tests, and shows how far they are. `make check` vets them, and without what debuggers read they are linked sooner.
-TESTS := $(GO) run ./lab/presubmit/gotest -vet=off -ldflags=-w
+# Go's cache of results does not notice a change of the kernel or of FRR, and it takes half a minute to keep it.
+TESTS := $(GO) run ./lab/presubmit/gotest -count 1 -vet=off -ldflags=-w
 PLAIN_TESTS := CGO_ENABLED=0 $(TESTS) -trimpath
 # The race detector allocates itself: these run without it.
 ALLOCATES := Allocat|CostNothing|HasMemoryFor
@@ -31,7 +32,10 @@ RACE := GORACE='atexit_sleep_ms=0 suppressions=$(CURDIR)/lab/presubmit/races.txt
 RACE_TESTS = PHAROS_TOFU=$(CURDIR)/bin/tofu RAPID_SEED=1 $(RACE) PHAROS_REQUIRE_ROOT=$(if $(CI),1,) \
 	$(TESTS) -race -p $(PACKAGES) -timeout 15m -skip '^($(COMPUTES))$$'
 # The tests of these packages run beside the labs with a low priority, so they must also pass when they run slowly.
-UNHURRIED := cluster/api/convert cluster/fsm cluster/registry lab/report proxy/l7/http1 proxy/l7/http2 proxy/policy proxy/step proxy/xdp
+UNHURRIED := cluster/api/convert cluster/audit cluster/canary cluster/fsm cluster/registry lab/deploy/packaging lab/drill/oracle \
+	lab/drill/schedule lab/presubmit lab/report node/metrics proxy/l7/http1 proxy/l7/http2 proxy/policy proxy/step proxy/xdp
+# The tests of these packages take longest. They begin first, so that none of them runs alone at the end.
+LONGEST := bgp node proxy cmd/pharos cluster/api
 # `make test` also runs these targets beside the labs.
 MEANWHILE ?=
 # Where `make package` writes, and what must pass before `make release`.
@@ -69,8 +73,8 @@ PEERS := $(CURDIR)/bin/peers
 BESIDE_PEERS := DoTheSame|DoWhatNginxDoes
 # The most labs that are up at a time. Without it, the tests measure how many fit: see lab/endtoend/beside_test.go.
 LABS ?=
-# The tests of this many packages run at a time. The tests of some packages mostly wait, so two processors have room for four.
-PACKAGES ?= 4
+# The tests of this many packages run at a time. The tests of some packages mostly wait, so two processors have room for five.
+PACKAGES ?= 5
 
 # What to try in a lab that is up.
 NAMED := $(if $(filter anycast,$(LAB)),,--name $(LAB) )
@@ -114,12 +118,11 @@ unit: ## tests that need neither root nor a network
 test: deps-lab deps-test deps-failover deps-bench build ## all tests: unit, integration with the race detector, the lab with the real FRR
 	@$(MAKE) --no-print-directory -j 2 $(ROUTER_FROM) test-packages # another release is downloaded meanwhile
 	@lab/presubmit/meanwhile.sh '$(MAKE) --no-print-directory test-labs' \
-		'$(MAKE) --no-print-directory $(MEANWHILE) test-norace test-unhurried $(PEERS)'
-	@$(MAKE) --no-print-directory test-peers
+		'$(MAKE) --no-print-directory $(MEANWHILE) test-norace test-unhurried test-peers'
 
 test-packages: bin/tofu
 	@echo "tests of packages, with the race detector"
-	@$(RACE_TESTS) $$($(GO) list ./... | grep -v -e /lab/endtoend $(UNHURRIED:%=-e /%))
+	@$(RACE_TESTS) $(LONGEST:%=./%) $$($(GO) list ./... | grep -v -e /lab/endtoend $(UNHURRIED:%=-e /%))
 
 test-unhurried:
 	@echo "tests of the other packages, with the race detector"
@@ -142,7 +145,7 @@ $(ROUTER_FROM): | deps-test
 	@lab/images/debian-root.sh trixie $@
 
 test-drills: deps-lab deps-test build ## run every drill alone on this machine, and those that matter most REPEAT=5 times
-	PHAROS_DRILL_REPEAT=$(REPEAT) $(LAB_TESTS) -count 1 -parallel 1 -timeout 30m -run TestDrillMatrix ./lab/endtoend
+	PHAROS_DRILL_REPEAT=$(REPEAT) $(LAB_TESTS) -parallel 1 -timeout 30m -run TestDrillMatrix ./lab/endtoend
 
 test-kernels: deps-kernels ## run the packet tests on the kernels that Debian 12 has, in virtual machines without KVM
 	@GO="$(GO)" lab/kernels/test.sh bin/kernels
@@ -169,8 +172,8 @@ bin/debian-%: | deps-test
 	@VARIANT=apt lab/images/debian-root.sh $* $(CURDIR)/$@ systemd iproute2 nftables procps rpm
 
 test-package-systems: deps-lab deps-test build bin/debian-bookworm bin/debian-trixie ## install, upgrade and remove the package on Debian 12 and 13, and make it twice; root
-	for system in bookworm trixie; do PHAROS_SYSTEM=$(CURDIR)/bin/debian-$$system $(LAB_TESTS) -count 1 -timeout 20m -run TestSystemd ./lab/endtoend; done
-	PHAROS_LONG=1 $(TESTS) -count 1 -timeout 40m ./lab/deploy/packaging
+	for system in bookworm trixie; do PHAROS_SYSTEM=$(CURDIR)/bin/debian-$$system $(LAB_TESTS) -timeout 20m -run TestSystemd ./lab/endtoend; done
+	PHAROS_LONG=1 $(TESTS) -timeout 40m ./lab/deploy/packaging
 
 $(PEERS): | deps-bench
 	@lab/images/debian-root.sh unstable $@ haproxy nginx-light libnginx-mod-stream

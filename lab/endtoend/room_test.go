@@ -6,7 +6,7 @@ import (
 )
 
 // fullAt is the share of the processors that labs may take on average. The rest is for their busy moments.
-const fullAt = 0.7
+const fullAt = 0.75
 
 // room decides how many labs run side by side. Other work on the machine counts as work of the labs, so a busy machine
 // runs them one at a time.
@@ -74,7 +74,7 @@ func TestLabsRunSideBySideWhileThereIsRoom(t *testing.T) {
 		{name: "patient labs on slow processors", room: room{processors: 2}, each: 0.8, patient: true, want: 2},
 		{name: "a busy machine", room: room{processors: 2}, each: 0.4, other: 1, want: 1},
 		{name: "labs that take next to nothing", room: room{processors: 2}, each: 0.01, want: 4},
-		{name: "many processors", room: room{processors: 8}, each: 0.5, want: 11},
+		{name: "many processors", room: room{processors: 8}, each: 0.55, want: 10},
 		{name: "a limit", room: room{processors: 8, most: 2}, each: 0.5, want: 2},
 		{name: "a limit for patient labs", room: room{processors: 8, most: 1}, each: 0.5, patient: true, want: 1},
 	} {
