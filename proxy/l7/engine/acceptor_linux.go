@@ -41,8 +41,8 @@ func (a *Acceptor) Start() {
 	}
 }
 
-// Stop ends accepting. After it returns, no loop accepts any more. Waiting
-// connections stay in the socket's queue. Stop must not be called on a loop.
+// Stop ends accepting. A loop may still accept the connections that wait. After Stop
+// returns, new connections stay in the socket's queue. Stop must not be called on a loop.
 func (a *Acceptor) Stop() {
 	a.stopped.Store(true)
 	done := make(chan struct{}, len(a.loops))

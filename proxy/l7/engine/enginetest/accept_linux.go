@@ -18,13 +18,14 @@ import (
 )
 
 var acceptTests = map[string]func(*testing.T, Engine){
-	"connections are spread":                testAcceptSpread,
-	"stopping loses nobody":                 testAcceptStop,
-	"what waits stays in the queue":         testAcceptQueue,
-	"stopped as soon as started":            testAcceptStopAtOnce,
-	"goes on after a lack of descriptors":   testAcceptNoDescriptor,
-	"the peer's address is the client's":    testAcceptPeer,
-	"the loop's end ends accepting as well": testAcceptEnd,
+	"connections are spread":                       testAcceptSpread,
+	"stopping loses nobody":                        testAcceptStop,
+	"a loop that stops leaves no client unnoticed": testAcceptStopWhenWoken,
+	"what waits stays in the queue":                testAcceptQueue,
+	"stopped as soon as started":                   testAcceptStopAtOnce,
+	"goes on after a lack of descriptors":          testAcceptNoDescriptor,
+	"the peer's address is the client's":           testAcceptPeer,
+	"the loop's end ends accepting as well":        testAcceptEnd,
 }
 
 // echoes returns a function that makes handlers. They send back received data,
@@ -135,6 +136,35 @@ func testAcceptStop(t *testing.T, e Engine) {
 	a.Stop()
 	for _, l := range loops {
 		eventually(t, "all connections are closed", func() bool { return l.Load() == 0 })
+	}
+}
+
+// testAcceptStopWhenWoken stops a loop just after a client has come. The kernel wakes only one of the loops for a
+// client, and no second client comes that would wake the other one. The test tries both loops, since the kernel chooses.
+func testAcceptStopWhenWoken(t *testing.T, e Engine) {
+	for stopping := range 2 {
+		loops := []*loop{e.start(t), e.start(t)}
+		ln, addr := listen(t)
+		fd := descriptor(t, ln)
+		var stops [2]func(func())
+		accepted, stopped := make(chan int, 1), make(chan bool, 2)
+		for i, l := range loops {
+			l.do(func() { stops[i] = l.Accept(fd, func(fd int, _ netip.AddrPort) { accepted <- fd }, noFailure(t)) })
+			l.settle()
+		}
+		loops[stopping].do(func() {
+			if c, err := dialPeer(addr); err != nil {
+				t.Error(err)
+			} else {
+				t.Cleanup(func() { _ = c.Close() })
+			}
+			stops[stopping](func() { stopped <- true })
+		})
+		_ = unix.Close(wait(t, "the client's connection", accepted))
+		loops[1-stopping].do(func() { stops[1-stopping](func() { stopped <- true }) })
+		wait(t, "the first loop's stop", stopped)
+		wait(t, "the second loop's stop", stopped)
+		_ = unix.Close(fd)
 	}
 }
 

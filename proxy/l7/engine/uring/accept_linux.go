@@ -99,8 +99,29 @@ func (a *acceptor) over() {
 		return
 	}
 	a.gone = true
+	if !a.loop.ending {
+		a.acceptWaiting()
+	}
 	a.loop.release(a.slot)
 	if a.stopped != nil {
 		a.stopped()
+	}
+}
+
+// mostWaiting limits acceptWaiting, so that it also ends while clients keep coming. Those clients wake the other loops.
+const mostWaiting = 1024
+
+// acceptWaiting accepts the connections that are in the socket's queue. The kernel wakes only one accept operation for
+// a connection. If that operation is cancelled before it runs, no other loop or process learns of the connection, and
+// it would wait until the next client comes.
+func (a *acceptor) acceptWaiting() {
+	for range mostWaiting {
+		switch fd, peer, err := unix.Accept4(a.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC); err {
+		case nil:
+			a.accepted(fd, socket.AddrPort(peer))
+		case unix.EINTR, unix.ECONNABORTED, unix.EPERM:
+		default:
+			return
+		}
 	}
 }
