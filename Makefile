@@ -35,7 +35,7 @@ RACE_TESTS = PHAROS_TOFU=$(CURDIR)/bin/tofu RAPID_SEED=1 $(RACE) PHAROS_REQUIRE_
 UNHURRIED := cluster/api/convert cluster/audit cluster/canary cluster/fsm cluster/registry lab/deploy/packaging lab/drill/oracle \
 	lab/drill/schedule lab/presubmit lab/report node/metrics proxy/l7/http1 proxy/l7/http2 proxy/policy proxy/step proxy/xdp
 # The tests of these packages take longest. They begin first, so that none of them runs alone at the end.
-LONGEST := bgp node proxy cmd/pharos cluster/api
+LONGEST := bgp node proxy cmd/pharos cluster/api proxy/l7/engine/epoll proxy/l7/engine/uring
 # `make test` also runs these targets beside the labs.
 MEANWHILE ?=
 # Where `make package` writes, and what must pass before `make release`.

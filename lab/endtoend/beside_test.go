@@ -31,8 +31,11 @@ func tight(t *testing.T) { awaitTurn(t, false) }
 // it therefore needs withPatientBFD.
 func patient(t *testing.T) { awaitTurn(t, true) }
 
-// longest are the tests that take more than a minute. They begin first, so that none of them runs alone at the end.
-var longest = []string{"TestDrillsOfACluster", "TestDrillMatrix", "TestDocker", "TestAlertsFireInTheirDrills", "TestAlertsFireInTheirDrillsOfCapacity", "TestSystemd"}
+// longest are the tests that take about a minute or more. They begin first, so that none of them runs alone at the end.
+var longest = []string{
+	"TestDrillsOfACluster", "TestDrillMatrix", "TestDocker", "TestAlertsFireInTheirDrills", "TestAlertsFireInTheirDrillsOfCapacity",
+	"TestSystemd", "TestDrillsOfAClusterThatEndEarly",
+}
 
 // lookEvery is how often the load is read, and a lab may begin. A lab that has just begun shows in the next reading.
 const lookEvery = 2 * time.Second
