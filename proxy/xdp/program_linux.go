@@ -13,9 +13,8 @@ import (
 	"github.com/cilium/ebpf/rlimit"
 	"golang.org/x/sys/unix"
 
-	"github.com/pharos-lb/pharos/proxy/xdp/kerneltypes"
-
 	"github.com/pharos-lb/pharos/proxy/xdp/filter"
+	"github.com/pharos-lb/pharos/proxy/xdp/kerneltypes"
 )
 
 // ErrUnsupported means that the kernel or the process does not support steering. The

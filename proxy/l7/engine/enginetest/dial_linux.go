@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pharos-lb/pharos/proxy/l7/engine"
+	"github.com/pharos-lb/pharos/proxy/l7/engine/socket"
 )
 
 var dialTests = map[string]func(*testing.T, Engine){
@@ -19,6 +20,7 @@ var dialTests = map[string]func(*testing.T, Engine){
 	"what was sent before it opened": testSendBeforeOpen,
 	"cancelled at once":              testDialCancelled,
 	"hangs, and is given up":         testDialHangs,
+	"gets keep-alives":               testDialKeepAlive,
 	"without a descriptor":           testDialNoDescriptor,
 }
 
@@ -53,6 +55,45 @@ func testRefused(t *testing.T, e Engine) {
 		c.Conn.Abort()
 	})
 	l.empty()
+}
+
+// testDialKeepAlive dials three times. The second connection ends at once, and a socket that is not the loop's takes its
+// descriptor. The third one is dialled after the first has got its keep-alives.
+func testDialKeepAlive(t *testing.T, e Engine) {
+	l := e.start(t)
+	ln, addr := listen(t)
+	open := func() (*check, int) {
+		c, fd := newCheck(t), -1
+		l.do(func() { c.Conn = l.Dial(addr, c) })
+		accept(t, ln)
+		wait(t, "the connection to open", c.opened)
+		l.do(func() { fd, _ = c.Conn.(socket.Dialled).Descriptor() })
+		return c, fd
+	}
+	keepsAlive := func(fd int) (on bool) {
+		l.do(func() {
+			probes, _ := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_KEEPALIVE)
+			timeout, _ := unix.GetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT)
+			on = probes == 1 && timeout > 0
+		})
+		return on
+	}
+	_, first := open()
+	short, _ := open()
+	l.do(short.Conn.Close)
+	eventually(t, "the short connection has ended", func() bool { return l.Load() == 1 })
+	l.do(func() {}) // io_uring closes the descriptor in the next round.
+	other, err := socket.Plain(addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Close(other)
+	eventually(t, "the first connection has keep-alives", func() bool { return keepsAlive(first) })
+	_, later := open()
+	eventually(t, "a later connection has keep-alives", func() bool { return keepsAlive(later) })
+	if keepsAlive(other) {
+		t.Error("a socket that is not the loop's has got the keep-alives of a connection that had ended")
+	}
 }
 
 func testOpened(t *testing.T, e Engine) {

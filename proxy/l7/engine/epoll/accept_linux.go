@@ -2,7 +2,6 @@ package epoll
 
 import (
 	"net/netip"
-	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -70,17 +69,7 @@ func (a *acceptor) pause(err error) {
 
 // ready accepts waiting connections.
 func (a *acceptor) ready() {
-	for range maxAccepts {
-		fd, sa, err := unix.Accept4(a.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
-		switch err {
-		case nil:
-			a.accepted(fd, socket.AddrPort(sa))
-		case unix.EAGAIN:
-			return
-		case unix.EINTR, unix.ECONNABORTED, unix.EPERM:
-		default:
-			a.pause(os.NewSyscallError("accept", err))
-			return
-		}
+	if err := socket.AcceptWaiting(a.fd, maxAccepts, a.accepted); err != nil {
+		a.pause(err)
 	}
 }

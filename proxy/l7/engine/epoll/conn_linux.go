@@ -67,6 +67,9 @@ func (c *conn) Duplicate() (int, error) {
 	return socket.Duplicate(c.fd)
 }
 
+// Descriptor implements [socket.Dialled].
+func (c *conn) Descriptor() (fd int, open bool) { return c.fd, !c.dead }
+
 func (c *conn) Pause() { c.paused = true }
 
 func (c *conn) Resume() {

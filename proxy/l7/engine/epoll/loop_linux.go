@@ -42,7 +42,8 @@ type Loop struct {
 	again  engine.Again[*conn] // connections with more data to read
 	failed engine.Failures
 
-	pipes splice.Pipes
+	pipes      splice.Pipes
+	keepAlives socket.KeepAlives
 
 	pace engine.Pace
 	load atomic.Int64 // connections of the loop
@@ -258,7 +259,11 @@ const connEvents = unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLPR
 
 // Dial implements [engine.Loop].
 func (l *Loop) Dial(address netip.AddrPort, h engine.Handler) engine.Conn {
-	return l.dial(address, h, socket.New)
+	c := l.dial(address, h, socket.New)
+	if endpoint.Socket(address) == "" {
+		l.keepAlives.Add(l, c)
+	}
+	return c
 }
 
 // DialOnce does the same as Dial, for a connection that sends at most one small message and lasts
@@ -271,7 +276,7 @@ func (l *Loop) DialOnce(address netip.AddrPort, h engine.Handler, sends bool) en
 	return l.dial(address, h, socket.Plain)
 }
 
-func (l *Loop) dial(address netip.AddrPort, h engine.Handler, open func(netip.AddrPort) (int, error)) engine.Conn {
+func (l *Loop) dial(address netip.AddrPort, h engine.Handler, open func(netip.AddrPort) (int, error)) *conn {
 	c := &conn{loop: l, handler: h, peer: address, connecting: true}
 	l.load.Add(1)
 	fd, err := open(address)

@@ -24,18 +24,17 @@ func Again(tries *uint8) time.Duration {
 }
 
 // New returns a socket for address's family. It is non-blocking and close-on-exec. A
-// TCP socket has Nagle's algorithm turned off and keep-alives turned on.
+// TCP socket has Nagle's algorithm turned off. It has no keep-alives yet: see [KeepAlives].
 func New(address netip.AddrPort) (int, error) {
 	fd, err := Plain(address)
 	if err == nil && endpoint.Socket(address) == "" {
 		NoDelay(fd)
-		KeepAlive(fd)
 	}
 	return fd, err
 }
 
-// Plain does the same as New, but keeps the kernel's defaults for TCP. This saves several system
-// calls.
+// Plain does the same as New, but keeps the kernel's defaults for TCP. This saves a system
+// call.
 func Plain(address netip.AddrPort) (int, error) {
 	if endpoint.Socket(address) != "" {
 		fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
@@ -58,27 +57,6 @@ func Sending(address netip.AddrPort) (int, error) {
 		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_QUICKACK, 0)
 	}
 	return fd, err
-}
-
-// The values that KeepAlive sets. If a peer disappears without closing the
-// connection, this is detected after silentFor, whether there is unacknowledged
-// data or not. With the kernel's defaults, it would take 15 minutes
-// (tcp_retries2) or 2 hours. A connection is also closed if the peer's receive
-// window stays closed for this time (tcp(7), TCP_USER_TIMEOUT).
-const (
-	probeAfter = 60 // seconds without anything from the peer
-	probeEvery = 15 // seconds
-	silentFor  = 5 * time.Minute
-)
-
-// KeepAlive makes the kernel detect that a connection's peer has disappeared.
-// If it is called for a listening socket, accepted connections inherit the
-// settings, which saves the system calls for each of them.
-func KeepAlive(fd int) {
-	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1)
-	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, probeAfter)
-	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, probeEvery)
-	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(silentFor/time.Millisecond))
 }
 
 // NoDelay turns Nagle's algorithm off, since the proxy sends complete messages.
@@ -147,10 +125,15 @@ func address(call uintptr, fd int) netip.AddrPort {
 	if _, _, errno := unix.RawSyscall(call, uintptr(fd), uintptr(unsafe.Pointer(&six)), uintptr(unsafe.Pointer(&size))); errno != 0 {
 		return netip.AddrPort{}
 	}
+	return fromRaw(&six)
+}
+
+// fromRaw converts an address that the kernel has written. It returns the zero value for a unix socket.
+func fromRaw(six *unix.RawSockaddrInet6) netip.AddrPort {
 	port := binary.BigEndian.Uint16((*[2]byte)(unsafe.Pointer(&six.Port))[:]) // at the same position in both families
 	switch six.Family {
 	case unix.AF_INET:
-		return netip.AddrPortFrom(netip.AddrFrom4((*unix.RawSockaddrInet4)(unsafe.Pointer(&six)).Addr), port)
+		return netip.AddrPortFrom(netip.AddrFrom4((*unix.RawSockaddrInet4)(unsafe.Pointer(six)).Addr), port)
 	case unix.AF_INET6:
 		return netip.AddrPortFrom(netip.AddrFrom16(six.Addr), port)
 	}
@@ -160,6 +143,28 @@ func address(call uintptr, fd int) netip.AddrPort {
 // The following functions use raw system calls without notifying Go's scheduler, since
 // they never block. This saves more than a microsecond for each call on slow
 // machines.
+
+// AcceptWaiting passes the connections in a listening socket's queue to accepted, but not more than most. They are
+// non-blocking and close-on-exec. It returns only errors that do not concern a single client, such as a lack of
+// descriptors.
+func AcceptWaiting(listener, most int, accepted func(fd int, peer netip.AddrPort)) error {
+	for range most {
+		var peer unix.RawSockaddrInet6
+		size := uint32(unix.SizeofSockaddrInet6)
+		fd, _, errno := unix.RawSyscall6(unix.SYS_ACCEPT4, uintptr(listener), uintptr(unsafe.Pointer(&peer)), uintptr(unsafe.Pointer(&size)),
+			unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0, 0)
+		switch errno {
+		case 0:
+			accepted(int(fd), fromRaw(&peer))
+		case unix.EAGAIN:
+			return nil
+		case unix.EINTR, unix.ECONNABORTED, unix.EPERM:
+		default:
+			return os.NewSyscallError("accept", errno)
+		}
+	}
+	return nil
+}
 
 // Send sends as much of b as the kernel accepts. b must not be empty.
 func Send(fd int, b []byte) (int, unix.Errno) { return send(fd, b, 0) }

@@ -30,6 +30,10 @@ type acceptor struct {
 // queue meanwhile.
 const acceptPause = 100 * time.Millisecond
 
+// mostWaiting is the most connections that a loop accepts when it stops, so that it also stops while clients keep
+// coming. Those clients wake the other loops.
+const mostWaiting = 1024
+
 // Accept implements [engine.Driver].
 func (l *Loop) Accept(fd int, accepted func(fd int, peer netip.AddrPort), failed func(error)) (stop func(stopped func())) {
 	a := &acceptor{loop: l, fd: fd, accepted: accepted, failed: failed}
@@ -100,28 +104,12 @@ func (a *acceptor) over() {
 	}
 	a.gone = true
 	if !a.loop.ending {
-		a.acceptWaiting()
+		// The kernel wakes only one accept operation for a connection. If that operation was cancelled before it
+		// ran, no other loop or process learns of the connection, and it would wait until the next client comes.
+		_ = socket.AcceptWaiting(a.fd, mostWaiting, a.accepted) // After an error, the rest stays in the queue.
 	}
 	a.loop.release(a.slot)
 	if a.stopped != nil {
 		a.stopped()
-	}
-}
-
-// mostWaiting limits acceptWaiting, so that it also ends while clients keep coming. Those clients wake the other loops.
-const mostWaiting = 1024
-
-// acceptWaiting accepts the connections that are in the socket's queue. The kernel wakes only one accept operation for
-// a connection. If that operation is cancelled before it runs, no other loop or process learns of the connection, and
-// it would wait until the next client comes.
-func (a *acceptor) acceptWaiting() {
-	for range mostWaiting {
-		switch fd, peer, err := unix.Accept4(a.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC); err {
-		case nil:
-			a.accepted(fd, socket.AddrPort(peer))
-		case unix.EINTR, unix.ECONNABORTED, unix.EPERM:
-		default:
-			return
-		}
 	}
 }

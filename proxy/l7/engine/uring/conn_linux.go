@@ -93,6 +93,9 @@ func (c *conn) Local() netip.AddrPort {
 	return socket.Local(c.fd)
 }
 
+// Descriptor implements [socket.Dialled].
+func (c *conn) Descriptor() (fd int, open bool) { return c.fd, !c.dead }
+
 // Duplicate implements [engine.Socket].
 func (c *conn) Duplicate() (int, error) {
 	if c.dead || c.connecting || c.fd < 0 || c.unsent() {

@@ -57,6 +57,8 @@ type Loop struct {
 	spares  engine.Spares
 	pipes   splice.Pipes
 
+	keepAlives socket.KeepAlives
+
 	slots     []slot
 	free      []int
 	sends     sends
@@ -449,6 +451,7 @@ func (l *Loop) Dial(address netip.AddrPort, h engine.Handler) engine.Conn {
 		c.dialSocket()
 		return c
 	}
+	l.keepAlives.Add(l, c)
 	a := newRawAddress(address)
 	l.addresses = append(l.addresses, a)
 	l.push(sqe{opcode: opConnect, fd: int32(fd), addr: uint64(uintptr(unsafe.Pointer(&a.mem))), off: uint64(a.size), userData: l.data(kindConnect, c.slot)})
