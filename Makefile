@@ -27,15 +27,18 @@ PLAIN_TESTS := CGO_ENABLED=0 $(TESTS) -trimpath
 ALLOCATES := Allocat|CostNothing|HasMemoryFor
 # These only compute, and run without it as well.
 COMPUTES := $(shell grep ^Test lab/presubmit/norace.txt | paste -s -d '|')
+# $(call having,REGEX) gives the packages that have a test whose name matches.
+having = $$(grep -rlE '^func ($(1))\(' --include=*_test.go $(ROOMS) | xargs -n 1 dirname | sort -u | sed 's,^,./,')
 # By default, each process with the race detector sleeps for a second before it ends.
 RACE := GORACE='atexit_sleep_ms=0 suppressions=$(CURDIR)/lab/presubmit/races.txt'
 RACE_TESTS = PHAROS_TOFU=$(CURDIR)/bin/tofu RAPID_SEED=1 $(RACE) PHAROS_REQUIRE_ROOT=$(if $(CI),1,) \
-	$(TESTS) -race -p $(PACKAGES) -timeout 15m -skip '^($(COMPUTES))$$'
+	$(TESTS) -race -p $(PACKAGES) -timeout 15m
 # The tests of these packages run beside the labs with a low priority, so they must also pass when they run slowly.
 UNHURRIED := cluster/api/convert cluster/audit cluster/canary cluster/fsm cluster/registry lab/deploy/packaging lab/drill/oracle \
 	lab/drill/schedule lab/presubmit lab/report node/metrics proxy/l7/http1 proxy/l7/http2 proxy/policy proxy/step proxy/xdp
 # The tests of these packages take longest. They begin first, so that none of them runs alone at the end.
-LONGEST := bgp node proxy cmd/pharos cluster/api proxy/l7/engine/epoll proxy/l7/engine/uring
+LONGEST := bgp node proxy cmd/pharos cluster/api bgp/bfd proxy/l7/engine/epoll proxy/l7/engine/uring node/database lab/drill \
+	proxy/l4 cluster/store node/acme proxy/check
 # `make test` also runs these targets beside the labs.
 MEANWHILE ?=
 # Where `make package` writes, and what must pass before `make release`.
@@ -43,6 +46,9 @@ PACKAGE_DIR ?= $(CURDIR)/bin/packages
 CHECKS ?= check test test-package-systems
 # How often `make test-drills` runs the drills that matter most.
 REPEAT ?= 5
+# How often `make test-under-load` runs all tests, and for how many percent of the time other work wants all processors.
+RUNS ?= 10
+BUSY ?= 10
 
 # OpenTofu runs the manual's example for Terraform.
 TOFU_VERSION := 1.11.5
@@ -89,7 +95,7 @@ printf '%s\n' '' 'The lab stays up. Try:' \
 	'  make lab-down'
 endef
 
-.PHONY: help build lab lab-down images unit test test-packages test-unhurried test-norace test-peers test-labs test-drills test-kernels package release test-package-systems bench bench-failover bench-idle bench-l4 check lint fmt generate drift deps-lab deps-test deps-generate deps-bench deps-failover deps-kernels
+.PHONY: help build lab lab-down images unit test test-packages test-unhurried test-norace test-peers test-labs test-drills test-under-load test-kernels package release test-package-systems bench bench-failover bench-idle bench-l4 check lint fmt generate drift deps-lab deps-test deps-generate deps-bench deps-failover deps-kernels
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -122,11 +128,13 @@ test: deps-lab deps-test deps-failover deps-bench build ## all tests: unit, inte
 
 test-packages: bin/tofu
 	@echo "tests of packages, with the race detector"
-	@$(RACE_TESTS) $(LONGEST:%=./%) $$($(GO) list ./... | grep -v -e /lab/endtoend $(UNHURRIED:%=-e /%))
+	@$(RACE_TESTS) -skip '$(BESIDE_PEERS)|^($(COMPUTES))$$' $(LONGEST:%=./%) $$($(GO) list ./... | grep -v -e /lab/endtoend $(UNHURRIED:%=-e /%))
 
 test-unhurried:
 	@echo "tests of the other packages, with the race detector"
-	@$(RACE_TESTS) $(UNHURRIED:%=./%/...)
+	@$(RACE_TESTS) -skip '^($(COMPUTES))$$' $(UNHURRIED:%=./%/...)
+	@echo "imported files, beside the installed HAProxy and nginx"
+	@$(RACE_TESTS) -run '$(BESIDE_PEERS)' $(call having,Test.*($(BESIDE_PEERS)).*)
 
 test-labs:
 	@echo "tests with labs"
@@ -139,13 +147,16 @@ test-peers: $(PEERS)
 test-norace:
 	@echo "tests of packages, without the race detector"
 	@RAPID_SEED=1 PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(PLAIN_TESTS) -run '$(ALLOCATES)|^($(COMPUTES))$$' \
-		$$(grep -rlE '^func (Test.*($(ALLOCATES))|($(COMPUTES))\()' --include=*_test.go $(ROOMS) | xargs -n 1 dirname | sort -u | sed 's,^,./,')
+		$(call having,Test.*($(ALLOCATES)).*|$(COMPUTES))
 
 $(ROUTER_FROM): | deps-test
 	@lab/images/debian-root.sh trixie $@
 
 test-drills: deps-lab deps-test build ## run every drill alone on this machine, and those that matter most REPEAT=5 times
 	PHAROS_DRILL_REPEAT=$(REPEAT) $(LAB_TESTS) -parallel 1 -timeout 30m -run TestDrillMatrix ./lab/endtoend
+
+test-under-load: ## run all tests RUNS=10 times while other work takes the processors, to find tests that fail by chance
+	@lab/presubmit/underload.sh '$(RUNS)' '$(BUSY)' '$(MAKE) --no-print-directory test'
 
 test-kernels: deps-kernels ## run the packet tests on the kernels that Debian 12 has, in virtual machines without KVM
 	@GO="$(GO)" lab/kernels/test.sh bin/kernels

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -34,7 +35,7 @@ func patient(t *testing.T) { awaitTurn(t, true) }
 // longest are the tests that take about a minute or more. They begin first, so that none of them runs alone at the end.
 var longest = []string{
 	"TestDrillsOfACluster", "TestDrillMatrix", "TestDocker", "TestAlertsFireInTheirDrills", "TestAlertsFireInTheirDrillsOfCapacity",
-	"TestSystemd", "TestDrillsOfAClusterThatEndEarly",
+	"TestSystemd", "TestDrillsOfAClusterThatEndEarly", "TestDrillMatrixOfMachines", "TestDrillMatrixOfControl",
 }
 
 // lookEvery is how often the load is read, and a lab may begin. A lab that has just begun shows in the next reading.
@@ -141,12 +142,42 @@ func timeOfLowPriority() (sum time.Duration) {
 	files, _ := filepath.Glob("/proc/[0-9]*/stat")
 	for _, file := range files {
 		text, _ := os.ReadFile(file) // The process may have ended.
-		// proc_pid_stat(5) numbers the fields from 1. Field 3 follows the name, 14 to 17 are times, and 19 is the nice value.
-		fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
-		field := func(n int) int { v, _ := strconv.Atoi(fields[n-3]); return v }
-		if len(fields) > 19-3 && field(19) >= 20-own+10 {
-			sum += time.Duration(field(14)+field(15)+field(16)+field(17)) * tick
+		if nice, worked := niceAndTime(text); nice >= 20-own+10 {
+			sum += worked
 		}
 	}
 	return sum
+}
+
+// niceAndTime reads the file "stat" of a process. The time includes that of its children that have ended.
+func niceAndTime(stat []byte) (nice int, worked time.Duration) {
+	// proc_pid_stat(5) numbers the fields from 1. Field 3 follows the name, 14 to 17 are times, and 19 is the nice value.
+	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+	if len(fields) <= 19-3 {
+		return 0, 0
+	}
+	field := func(n int) int { v, _ := strconv.Atoi(fields[n-3]); return v }
+	return field(19), time.Duration(field(14)+field(15)+field(16)+field(17)) * tick
+}
+
+func TestTheWorkOfAProcessIsRead(t *testing.T) {
+	// The name has a bracket and a space. The process waits for one child that works, and then reads its own file.
+	const script = `printf 'a) b' >/proc/$$/comm; (for ((i = 0; i < 50000; i++)); do :; done); read -r stat </proc/$$/stat; echo "$stat"`
+	cmd := exec.CommandContext(t.Context(), "nice", "-n", "3", "bash", "-c", script)
+	stat, err := cmd.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	own, _ := unix.Getpriority(unix.PRIO_PROCESS, 0)
+	nice, worked := niceAndTime(stat)
+	if want := min(20-own+3, 19); nice != want {
+		t.Errorf("the nice value is %d, want %d: %s", nice, want, stat)
+	}
+	// The kernel rounds each of the four times down, and the process works a little longer after it has read them.
+	if whole := cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(); worked == 0 || worked > whole {
+		t.Errorf("the process has worked for %v, want nearly %v: %s", worked, whole, stat)
+	}
+	if _, worked := niceAndTime(nil); worked != 0 {
+		t.Errorf("a process that has ended has worked for %v", worked)
+	}
 }

@@ -74,7 +74,7 @@ func TestLabsRunSideBySideWhileThereIsRoom(t *testing.T) {
 		{name: "patient labs on slow processors", room: room{processors: 2}, each: 0.8, patient: true, want: 2},
 		{name: "a busy machine", room: room{processors: 2}, each: 0.4, other: 1, want: 1},
 		{name: "labs that take next to nothing", room: room{processors: 2}, each: 0.01, want: 4},
-		{name: "many processors", room: room{processors: 8}, each: 0.55, want: 10},
+		{name: "many processors", room: room{processors: 8}, each: 0.5, want: 12},
 		{name: "a limit", room: room{processors: 8, most: 2}, each: 0.5, want: 2},
 		{name: "a limit for patient labs", room: room{processors: 8, most: 1}, each: 0.5, patient: true, want: 1},
 	} {
