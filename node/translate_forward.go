@@ -94,11 +94,18 @@ func absentNodes(self string, voters []store.Voter, live []member.Member) []neti
 	return out
 }
 
+// forwardFlows returns how many flows the kernel can forward at a time. The node file does not store the default.
+func (c Config) forwardFlows() int {
+	c = Config{ForwardFlows: c.ForwardFlows}
+	registry.FillInAll(&c)
+	return c.ForwardFlows
+}
+
 // forwardTable returns the table by which the kernel of this node forwards. ending means that
 // the kernel takes no new flows, and goes on with the existing ones.
 func forwardTable(listeners []forwarded, pools []proxy.PoolStatus, self Config, s surroundings, ending bool) *forward.Table {
 	t := &forward.Table{
-		MaxFlows: self.ForwardFlows, Native: self.ForwardNative, Interfaces: forwardInterfaces(listeners, pools, self, s.interfaces), NoPorts: s.noPorts,
+		MaxFlows: self.forwardFlows(), Native: self.ForwardNative, Interfaces: forwardInterfaces(listeners, pools, self, s.interfaces), NoPorts: s.noPorts,
 		Members: s.members, SteeringPort: s.steeringPort, FlowIdle: s.flowIdle, Unrest: s.unrest,
 	}
 	if s.lastPort > 0 {

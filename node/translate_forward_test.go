@@ -90,6 +90,7 @@ func TestForwardTable(t *testing.T) {
 			{Address: netip.MustParseAddr("2001:db8:5::2"), FirstPort: 1024, LastPort: 9999},
 		},
 		Interfaces: []string{"eth0", "eth1"}, Members: addrs("10.0.2.2"), SteeringPort: 7479,
+		MaxFlows: 262144, // The node file has no forward_flows.
 	}
 	if diff := cmp.Diff(want, got, equateAddrs); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

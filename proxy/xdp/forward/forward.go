@@ -20,13 +20,8 @@ const (
 	MaxMembers  = 256 // two addresses for each node that takes part in steering
 )
 
-// Defaults.
-const (
-	// DefaultMaxFlows is the maximum number of concurrent flows. They need 80 MiB.
-	DefaultMaxFlows = 1 << 18
-	// DefaultTunnelPort is the UDP port of the servers in ModeTunnel.
-	DefaultTunnelPort = 7480
-)
+// DefaultTunnelPort is the UDP port of the servers in ModeTunnel.
+const DefaultTunnelPort = 7480
 
 // Protocol is the transport protocol of a service.
 type Protocol uint8
@@ -107,9 +102,8 @@ type Table struct {
 	// FlowIdle is 0 if there are no other nodes or steering is off.
 	FlowIdle time.Duration
 	Unrest   uint64
-	// MaxFlows is the maximum number of concurrent flows; 0 means DefaultMaxFlows. It cannot
-	// be changed without losing all flows, neither by this process nor by one that replaces
-	// it.
+	// MaxFlows is the maximum number of concurrent flows. It cannot be changed without
+	// losing all flows, neither by this process nor by one that replaces it.
 	MaxFlows int
 	// TunnelPort is the servers' UDP port in ModeTunnel. 0: DefaultTunnelPort.
 	TunnelPort uint16

@@ -45,9 +45,6 @@ func (t Table) normal() Table {
 	for i := range t.Members {
 		t.Members[i] = t.Members[i].Unmap()
 	}
-	if t.MaxFlows == 0 {
-		t.MaxFlows = DefaultMaxFlows
-	}
 	if t.TunnelPort == 0 {
 		t.TunnelPort = DefaultTunnelPort
 	}
