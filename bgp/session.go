@@ -260,7 +260,7 @@ func (s *session) observe(l *link, f func(*observer)) {
 	if up {
 		s.log.Info("BGP session established")
 		if lacking != "" { // Status tells whether another session has these routes
-			s.log.Info("router does not take all routes by this session", "reason", lacking)
+			s.log.Info("the router does not accept all routes on this session", "reason", lacking)
 		}
 	}
 	if moved {

@@ -49,7 +49,7 @@ func (s AccessLogSyslog) check() (faults registry.Faults) {
 		switch {
 		case f.path == "":
 		case err == nil && network != "tls":
-			add(f.key, "is of use with a server that begins with tls:// only")
+			add(f.key, "works with a server that begins with tls:// only")
 		case !filepath.IsAbs(f.path):
 			add(f.key, "is %q, must be an absolute path, such as /etc/pharos/logs.pem", f.path)
 		}

@@ -70,10 +70,10 @@ func (n *Node) followRequest() {
 		_, err = RenewStore(n.opts.Dir)
 	}
 	if err != nil {
-		n.logger.Error("could not replace the log, as an operator has asked", "error", err)
+		n.logger.Error("an operator asked to replace the raft log, but that failed", "error", err)
 		return
 	}
-	n.logger.Warn("the log was replaced, as an operator has asked", "alone", string(what) == anewAlone)
+	n.logger.Warn("the raft log was replaced at an operator's request", "alone", string(what) == anewAlone)
 }
 
 // ErrRuns means that a node runs, and that its log works.

@@ -36,7 +36,7 @@ func (r *reconciler) own(d fsm.Desired, now time.Time) fsm.Desired {
 		}
 	}
 	if r.trial.over(now) {
-		r.logger.Warn("the time of a trial is over, going back to the configuration before", "version", d.Snapshot.Version, "by", t.By)
+		r.logger.Warn("the trial has timed out, so the node returns to the previous configuration", "version", d.Snapshot.Version, "by", t.By)
 		r.trial.here, r.trial.until = false, time.Time{}
 	}
 	if r.trial.here {

@@ -138,7 +138,7 @@ func describeOrder(one *pharosv1.CertificateStatus, c registry.Config, a registr
 	case waits != "":
 		one.Trouble = "it is ordered once clients can reach it: " + waits
 	case have.Chain == "":
-		one.Trouble = "the first one is being ordered, and clients get one until then that they do not trust"
+		one.Trouble = "the first one is being ordered, and until then clients get a certificate that they do not trust"
 	}
 }
 
@@ -181,7 +181,7 @@ func noticeEnds(logger *slog.Logger, told map[string]time.Time, all []proxy.Cert
 	for _, one := range ending(all, now) {
 		if now.Sub(told[one.Name]) >= endRepeat {
 			told[one.Name] = now
-			logger.Warn("a certificate ends soon", "certificate", one.Name, "names", one.Names, "ends", one.NotAfter)
+			logger.Warn("a certificate expires soon", "certificate", one.Name, "names", one.Names, "ends", one.NotAfter)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func TestTheLogTellsOfCertificatesThatEnd(t *testing.T) {
 		noticeEnds(logger, told, all, end.Add(-row.before))
 		var names []string
 		for line := range strings.Lines(log.String()) {
-			if !strings.Contains(line, `level=WARN msg="a certificate ends soon"`) || !strings.Contains(line, "ends=2027-01-15T00:00:00.000Z") {
+			if !strings.Contains(line, `level=WARN msg="a certificate expires soon"`) || !strings.Contains(line, "ends=2027-01-15T00:00:00.000Z") {
 				t.Errorf("the line is %s", line)
 			}
 			_, rest, _ := strings.Cut(line, "certificate=")

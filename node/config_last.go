@@ -31,5 +31,5 @@ func withLastConfig(dir string, err error) error {
 	if _, missing := os.Stat(lastConfig(dir)); missing != nil {
 		return err
 	}
-	return fmt.Errorf("%w; or run \"cp %s %s\" to have the node file back with which this node started last", err, lastConfig(dir), filepath.Join(dir, configFile))
+	return fmt.Errorf("%w; or run \"cp %s %s\" to restore the node file with which this node last started", err, lastConfig(dir), filepath.Join(dir, configFile))
 }

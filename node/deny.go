@@ -165,7 +165,7 @@ func (d *denier) follow(desired fsm.Desired, now time.Time) {
 	}
 	text := strings.ReplaceAll(err.Error(), "\n", "; ")
 	if before == nil || *before != text {
-		d.logger.Warn("the kernel does not drop all packets of denied clients, the proxy refuses them", "reason", text)
+		d.logger.Warn("the kernel cannot drop all packets of denied clients, so the proxy refuses their connections", "reason", text)
 	}
 	d.trouble.Store(&text)
 }

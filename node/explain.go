@@ -101,7 +101,7 @@ func explainPath(p *proxy.Proxy, q api.Inquiry) *pharosv1.PathExplanation {
 	case r.Bound != nil:
 		out.Session = r.Bound.Name
 	case r.Unusable:
-		out.Notes = append(out.Notes, "the client's session cookie is of no use: it gets a new one")
+		out.Notes = append(out.Notes, "the client's session cookie is not valid, so it gets a new one")
 	}
 	return out
 }

@@ -94,7 +94,7 @@ func (k keeper) turn(ctx context.Context) error {
 		switch {
 		case errors.Is(err, fsm.ErrConflict): // another leader has already changed the keys
 		case err != nil:
-			return fmt.Errorf("put the %s keys: %w", put.Kind, err)
+			return fmt.Errorf("store the %s keys: %w", put.Kind, err)
 		default:
 			k.logger.Info("shared keys changed", "kind", string(put.Kind), "newest", put.Keys[len(put.Keys)-1].ID, "keys", len(put.Keys))
 		}

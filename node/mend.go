@@ -44,7 +44,7 @@ func (n *Node) openStore() (err error) {
 // plane within a second, and commands fail meanwhile. So it names them only afterwards.
 func (n *Node) failureWarning(failure error) string {
 	if errors.As(failure, new(*store.LeftBehindError)) && !n.store.Unopened() {
-		return "this node serves traffic, and is closing its log because it is no member any more: ask again in a moment for what to do"
+		return "this node serves traffic, and is closing its log because it is no longer a member: ask again in a moment to see what to do"
 	}
 	return "this node serves traffic, but takes no part in the cluster: " + failure.Error()
 }

@@ -59,7 +59,7 @@ func obey(t *testing.T, text, word string) string {
 func small(t *testing.T) string {
 	dir := t.TempDir()
 	if err := syscall.Mount("pharos-test", dir, "tmpfs", 0, "size=64m"); errors.Is(err, syscall.EPERM) && os.Getenv("PHAROS_REQUIRE_ROOT") == "" {
-		t.Skip("to mount a file system takes root")
+		t.Skip("only root can mount a file system")
 	} else if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +94,7 @@ func awaitWord(t *testing.T, dir, what string, ok func(leader, warnings string) 
 			return warnings
 		}
 	}
-	t.Fatalf("waited in vain for %s: %s", what, warnings)
+	t.Fatalf("timed out waiting for %s: %s", what, warnings)
 	return ""
 }
 

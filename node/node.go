@@ -170,7 +170,7 @@ func (n *Node) loadIdentity() (*security.Identity, error) {
 	}
 	damage := security.Reissue(dir, n.config.Name)
 	if damage == nil {
-		n.logger.Warn("the node's certificate or key was damaged, and has been made anew", "error", err)
+		n.logger.Warn("the node's certificate or key was damaged, and was created again", "error", err)
 		return security.Load(dir)
 	}
 	if security.UseSpare(dir) != nil {
@@ -421,7 +421,7 @@ func (n *Node) register(ctx context.Context) error {
 		}
 		// An old member was refused by a node that knows no leader. That node may have an
 		// outdated state, so try again. Or the cluster has begun anew without this node.
-		text := fmt.Sprintf("another member refuses this node: %v. If the cluster was begun anew without it, run \"pharos token create\" there, and \"pharos recover ADDRESS --token TOKEN\" here", err)
+		text := fmt.Sprintf("another member refuses this node: %v. If the cluster was rebuilt without it, run \"pharos token create\" there, and \"pharos recover ADDRESS --token TOKEN\" here", err)
 		n.refusal.Store(&text)
 	}
 }

@@ -255,10 +255,10 @@ func (k *registryKeeper) tell(ctx context.Context, found *fsm.FollowRows) error 
 func (k *registryKeeper) log(found *fsm.FollowRows) {
 	for source, rows := range found.Sources {
 		if !rows.Forget {
-			k.logger.Info("servers follow the registry's database", "source", source, "set", len(rows.Change.Set), "gone", len(rows.Change.Gone))
+			k.logger.Info("the servers were updated from the registry's database", "source", source, "set", len(rows.Change.Set), "gone", len(rows.Change.Gone))
 		}
 	}
 	if f := found.Follow; f != nil && f.Failure != "" {
-		k.logger.Warn("the registry's database cannot be used; what is known stays in use", "last", f.Read, "error", f.Failure)
+		k.logger.Warn("the registry's database cannot be used, so the last known servers stay in use", "last", f.Read, "error", f.Failure)
 	}
 }

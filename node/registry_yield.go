@@ -63,7 +63,7 @@ func (k *registryKeeper) failed(ctx context.Context, err error) {
 	if k.tell(ctx, &fsm.FollowRows{Follow: &follow}) != nil {
 		return
 	}
-	k.logger.Warn("this node cannot reach the registry's database: another one becomes the leader and tries", "next", next, "error", err)
+	k.logger.Warn("this node cannot reach the registry's database: it hands the leadership to another node", "next", next, "error", err)
 	if err := k.cluster.Yield(ctx, next); err != nil && ctx.Err() == nil {
 		k.logger.Warn("the other node did not become the leader", "next", next, "error", err)
 	}

@@ -45,7 +45,7 @@ func (n *Node) followRotation(ctx context.Context) error {
 			cancel()
 			if err != nil {
 				if err.Error() != failure && ctx.Err() == nil {
-					n.logger.Warn("this node's part in a rotation has to wait", "secret", string(r.Secret), "step", int(r.Step), "error", err)
+					n.logger.Warn("this node cannot take its next step in a key rotation yet", "secret", string(r.Secret), "step", int(r.Step), "error", err)
 				}
 				did, failure, again = fsm.Rotation{}, err.Error(), time.After(rotationRetry)
 			}
@@ -103,6 +103,6 @@ func (n *Node) rotate(ctx context.Context, r fsm.Rotation) error {
 	if err := n.takeGossipKeys(); err != nil {
 		return err
 	}
-	n.logger.Info("this node has done its part in a rotation", "secret", string(r.Secret), "step", int(r.Step))
+	n.logger.Info("this node has completed a step of a key rotation", "secret", string(r.Secret), "step", int(r.Step))
 	return nil
 }

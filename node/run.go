@@ -209,7 +209,7 @@ func (r *run) startTasks(p *part, tasks []task) {
 			case errors.Is(err, store.ErrStuck):
 				n.logger.Error("a part of the control plane did not stop in time", "part", t.name, "error", err)
 			case err != nil && p.ctx.Err() == nil:
-				n.logger.Error("a part of the control plane stopped, serving goes on", "part", t.name, "error", err)
+				n.logger.Error("a part of the control plane stopped, but traffic is still served", "part", t.name, "error", err)
 				n.noteFailure(t.name, err)
 			}
 		})
@@ -228,7 +228,7 @@ func (r *run) restartControl() {
 	}
 	r.handed = nil
 	if err != nil {
-		r.logger.Error("the control plane could not be started again, serving goes on", "error", err)
+		r.logger.Error("the control plane could not be restarted, but traffic is still served", "error", err)
 		r.noteFailure("the control plane", err)
 		return
 	}
@@ -244,7 +244,7 @@ func (r *run) restartBGP(sessions []bgp.Established) {
 	})
 	// The reconciler's step after that has given the new speaker its state.
 	if err := errors.Join(err, r.speaker.Adopt(sessions)); err != nil {
-		r.logger.Error("upgrade: could not keep the BGP sessions, they are opened anew", "error", err)
+		r.logger.Error("upgrade: could not keep the BGP sessions, so they are opened again", "error", err)
 	}
 	r.bgpPart = newPart(r.base)
 	r.startBGP()

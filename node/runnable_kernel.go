@@ -25,7 +25,7 @@ func kernelRefusals(c registry.Config) (faults registry.Faults) {
 		if err := room.take(forwardedListener(full, l)); err != nil {
 			faults = append(faults, registry.Fault{
 				Path:    fmt.Sprintf("listeners[%d].dataplane", i),
-				Message: fmt.Sprintf("is kernel, which is too much with the listeners before it: %v. Use dataplane auto or user for some of them", err),
+				Message: fmt.Sprintf("is kernel, but the kernel has no room for it after the earlier listeners: %v. Use dataplane auto or user for some of them", err),
 			})
 			break // the same is true of all listeners after this one
 		}

@@ -64,7 +64,7 @@ pools: [{name: app, servers: [{name: s, address: "10.0.0.9:80"}]}]
 		{"a server's certificate as an authority", pool(fmt.Sprintf("tls: {ca: %q}", leaf)), "6:27: pools[0].tls.ca: certificate 1 (sealed.invalid) is not that of an authority: write the certificate of the authority that issued it"},
 		{"the same for one server", pool(fmt.Sprintf("servers: [{name: a, address: 'a.example:1', connection: {tls: {ca: %q}}}]", leaf)), "6:84: pools[0].servers[0].connection.tls.ca: certificate 1"},
 		{"the same for servers by DNS", pool(fmt.Sprintf("servers_by_dns: [{name: a, dns: 'a.example:1', connection: {tls: {ca: %q}}}]", leaf)), "6:87: pools[0].servers_by_dns[0].connection.tls.ca: certificate 1"},
-		{"an authority for nothing", pool(fmt.Sprintf("tls: {insecure_skip_verify: true, ca: %q}", leaf)), "6:55: pools[0].tls.ca: is of no use with insecure_skip_verify"},
+		{"an authority for nothing", pool(fmt.Sprintf("tls: {insecure_skip_verify: true, ca: %q}", leaf)), "6:55: pools[0].tls.ca: has no effect with insecure_skip_verify"},
 
 		{"two values for a header", routes(`{name: r, headers: [{name: X-A, value: "1"}, {name: x-a, value: "2"}], pool: app}`), "4:116: listeners[0].routes[0].headers[1]: contradicts [0], and both must match: write alternatives as a regex, or as another rule"},
 		{"two values for a parameter", routes(`{name: r, query: [{name: a, value: "1"}, {name: a, value: "2"}], pool: app}`), "4:112: listeners[0].routes[0].query[1]: contradicts [0]"},
@@ -83,14 +83,14 @@ pools: [{name: app, servers: [{name: s, address: "10.0.0.9:80"}]}]
 		{"a next hop of another node that no router can send to", neighbors("n2: [127.0.0.1]"), "2:107: neighbors[0].next_hops.n2: the next hop 127.0.0.1 is not an address that a router can send to: give the node another one"},
 		{"a next hop that is the VIP", neighbors("n1: [10.0.0.2], n2: [198.51.100.1]"), "2:123: neighbors[0].next_hops.n2: the next hop 198.51.100.1 is the address that is announced: give the node, or the VIP, another one"},
 
-		{"more listeners than the kernel has room for", kernel(257, 1), "263:75: listeners[256].dataplane: is kernel, which is too much with the listeners before it: addresses of listeners that the kernel forwards: there are 257, and the kernel program has room for 256. Use"},
-		{"more servers than the kernel has room for", kernel(9, 500), "514:73: listeners[8].dataplane: is kernel, which is too much with the listeners before it: servers of all these addresses together: there are 4500, and the kernel program has room for 4096. Use"},
+		{"more listeners than the kernel has room for", kernel(257, 1), "263:75: listeners[256].dataplane: is kernel, but the kernel has no room for it after the earlier listeners: addresses of listeners that the kernel forwards: there are 257, and the kernel program has room for 256. Use"},
+		{"more servers than the kernel has room for", kernel(9, 500), "514:73: listeners[8].dataplane: is kernel, but the kernel has no room for it after the earlier listeners: servers of all these addresses together: there are 4500, and the kernel program has room for 4096. Use"},
 		{"more VIPs than can be steered", manyVIPs.String(), "4098:28: vips[4096].addresses: the VIPs have more than 4096 addresses, for which steering has no room: use fewer, or turn steering off"},
 		{"a time that BFD would round", router("bfd: {interval: 50.0005ms}", "port: 80, protocol: tcp"), "2:103: neighbors[0].bfd.interval: 50.0005ms is not a whole number of microseconds"},
 		{"a port for BFD", router("bfd: {}", "port: 3784, protocol: udp"), `3:50: listeners[0].port: is 3784, on which the nodes receive the BFD packets of neighbor "tor": use another port`},
 		{"a port for routers that connect", router("passive: true", "port: 179, protocol: tcp"), `3:50: listeners[0].port: is 179, on which the nodes wait for neighbor "tor", which is passive, at every address: use another port`},
 
-		{"a database that psql would refuse", "registry: {mode: mirror, postgres: \"postgres://ann:geheim@db:port/a\"}", "1:36: registry.postgres: is no text that psql takes: invalid port"},
+		{"a database that psql would refuse", "registry: {mode: mirror, postgres: \"postgres://ann:geheim@db:port/a\"}", "1:36: registry.postgres: is not a valid PostgreSQL connection string: invalid port"},
 		{"a file of the database without its path", "registry: {mode: mirror, postgres: \"file:database\"}", "1:36: registry.postgres: must be file: with the whole path of a file, such as file:/etc/pharos/database"},
 
 		{"a path that cannot be decoded", pool("health_check: {http: /a%zz}"), `6:38: pools[0].health_check.http: is "/a%zz", has a % without two hexadecimal digits: write %25 for the character`},

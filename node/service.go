@@ -103,7 +103,7 @@ func (s *services) start(key serviceKey, h registry.HealthCheck) *service {
 // note records a result. The caller holds mu.
 func (s *services) note(key serviceKey, is *service, r check.Result) {
 	if r.Unmade && !is.unmade {
-		s.logger.Warn("this node cannot make the check of a VIP, and the last result stays", "vip", key.vip, "address", key.address, "reason", r.Reason)
+		s.logger.Warn("this node cannot run the check of a VIP, so the last result stays in effect", "vip", key.vip, "address", key.address, "reason", r.Reason)
 	}
 	if is.unmade = r.Unmade; r.Unmade {
 		return
@@ -114,7 +114,7 @@ func (s *services) note(key serviceKey, is *service, r check.Result) {
 	if !is.machine.Observe(r.OK) {
 		return
 	}
-	s.logger.Info("the check of a VIP has another result", "vip", key.vip, "address", key.address, "state", is.machine.State().String(), "reason", r.Reason)
+	s.logger.Info("the result of a VIP's check has changed", "vip", key.vip, "address", key.address, "state", is.machine.State().String(), "reason", r.Reason)
 	select {
 	case s.changed <- struct{}{}:
 	default:

@@ -86,7 +86,7 @@ func (n *Node) askStanding(ctx context.Context) *store.LeftBehindError {
 			address := cmp.Or(n.locate(v.Name), v.Address)
 			parting, err := n.api.LeftBehind(ctx, v.Name, address)
 			if err != nil {
-				n.logger.Debug("a member does not say whether the cluster has gone on without this node", "member", v.Name, "error", err)
+				n.logger.Debug("could not ask a member whether this node still belongs to the cluster", "member", v.Name, "error", err)
 			}
 			if parting == nil {
 				answers <- nil

@@ -82,7 +82,7 @@ func (r *run) takeOver(ctx context.Context) (err error) {
 	r.awaitState(ctx, m.Revision)
 	r.takeKernel(ctx)
 	if err := old.Send(handover.Message{Kind: handover.Leading}); err != nil {
-		r.logger.Warn("upgrade: the old process has ended, the BGP sessions are opened anew", "error", err)
+		r.logger.Warn("upgrade: the old process has ended, so the BGP sessions are opened again", "error", err)
 	}
 	m, fds, err = expect(ctx, old, handover.Sessions)
 	switch {

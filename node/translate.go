@@ -192,7 +192,7 @@ func parseCommunities(lists ...[]string) ([]uint32, error) {
 	for _, s := range slices.Concat(lists...) {
 		c, ok := registry.ParseCommunity(s)
 		if !ok {
-			return nil, fmt.Errorf("%q is no community", s)
+			return nil, fmt.Errorf("%q is not a BGP community", s)
 		}
 		if !slices.Contains(out, c) {
 			out = append(out, c)
@@ -207,7 +207,7 @@ func parseLargeCommunities(lists ...[]string) ([]bgp.LargeCommunity, error) {
 	for _, s := range slices.Concat(lists...) {
 		parts, ok := registry.ParseLargeCommunity(s)
 		if !ok {
-			return nil, fmt.Errorf("%q is no large community", s)
+			return nil, fmt.Errorf("%q is not a large BGP community", s)
 		}
 		if c := (bgp.LargeCommunity{ASN: parts[0], Function: parts[1], Value: parts[2]}); !slices.Contains(out, c) {
 			out = append(out, c)

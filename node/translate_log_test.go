@@ -63,7 +63,7 @@ func TestTheAccessLogKnowsEachVariable(t *testing.T) {
 	if err == nil {
 		t.Fatal("an unknown variable is taken")
 	}
-	_, known, _ := strings.Cut(err.Error(), "known are ")
+	_, known, _ := strings.Cut(err.Error(), "the known ones are ")
 	names := strings.Split(strings.TrimSuffix(known, " and 1 to 9"), ", ")
 	if len(names) < 40 || slices.Contains(names, "") {
 		t.Fatalf("the variables are %v", names)

@@ -142,7 +142,7 @@ func (r *run) upgrade(ctx context.Context, request handover.Request) handover.An
 		r.denier.reclaim()
 	}
 	memory.Keep()
-	r.logger.Error("upgrade failed, the old process goes on", "reason", string(handover.CodeOf(err)), "error", err)
+	r.logger.Error("the upgrade failed, and the old process keeps running", "reason", string(handover.CodeOf(err)), "error", err)
 	return answerOf(err)
 }
 

@@ -162,7 +162,7 @@ func (p *Proxy) applyChecks(config []Pool, served map[string]*servedPool, made m
 				if err != nil {
 					// This should not happen, since the check compiled before. The
 					// server's health would stay unknown.
-					p.log.Error("check cannot be made", "pool", c.Name, "server", server.Name, "error", err)
+					p.log.Error("a health check cannot run", "pool", c.Name, "server", server.Name, "error", err)
 					continue
 				}
 				fresh := p.newSharedCheck(key, task, c)

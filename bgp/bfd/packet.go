@@ -89,12 +89,12 @@ const (
 
 // Why a packet is dropped (RFC 5880 6.8.6).
 var (
-	errShort         = errors.New("it is shorter than its length says, or than a control packet")
+	errShort         = errors.New("it is shorter than its length field says, or too short for a control packet")
 	errVersion       = errors.New("its version is not 1")
 	errDetectMult    = errors.New("its detect multiplier is 0")
 	errMultipoint    = errors.New("its multipoint bit is set")
-	errMyDiscr       = errors.New("it has no discriminator of its sender")
-	errYourDiscr     = errors.New("it has no discriminator of ours in a state that needs one")
+	errMyDiscr       = errors.New("its field My Discriminator is 0")
+	errYourDiscr     = errors.New("its field Your Discriminator is 0, which its state does not allow")
 	errAuthenticated = errors.New("it is authenticated, and the session is not")
 )
 

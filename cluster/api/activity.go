@@ -45,7 +45,7 @@ func (s *Server) Activity(ctx context.Context, request *pharosv1.ActivityRequest
 	ask := func(names []string, history bool) (*pharosv1.ActivityResponse, error) {
 		narrow := &pharosv1.ActivityRequest{Node: request.GetNode(), Kind: request.GetKind(), Names: names, Last: request.GetLast(), History: history}
 		sums := activitySums{cluster: cmp.Or(request.GetKind(), "cluster") == "cluster", all: map[string]*activitySum{}}
-		missing, err := askNodes(ctx, s, narrow, s.NodeActivity, pharosv1.PeerClient.NodeActivity, "which does not remember what it did: upgrade it", sums.add)
+		missing, err := askNodes(ctx, s, narrow, s.NodeActivity, pharosv1.PeerClient.NodeActivity, "which does not record its activity: upgrade it", sums.add)
 		if err != nil {
 			return nil, err
 		}
@@ -90,9 +90,9 @@ func checkActivity(r *pharosv1.ActivityRequest) (by func(*pharosv1.ActivityFigur
 	case r.GetKind() != "" && !slices.Contains(activityKinds, r.GetKind()):
 		err = status.Errorf(codes.InvalidArgument, "the kind %q is unknown: it must be %s or server", r.GetKind(), strings.Join(activityKinds[:len(activityKinds)-1], ", "))
 	case cmp.Or(r.GetKind(), "cluster") == "cluster" && (len(r.GetNames()) > 0 || r.GetContains() != ""):
-		err = status.Error(codes.InvalidArgument, "names need the kind of these things: node, listener, route, pool or server")
+		err = status.Error(codes.InvalidArgument, "names need a kind: node, listener, route, pool or server")
 	case by == nil:
-		err = status.Errorf(codes.InvalidArgument, "things cannot be sorted by %q: it must be requests, errors, refusals, connections, bytes, latency or name", r.GetBy())
+		err = status.Errorf(codes.InvalidArgument, "the list cannot be sorted by %q: it must be requests, errors, refusals, connections, bytes, latency or name", r.GetBy())
 	case last < 0 || last > oldestActivity:
 		err = status.Errorf(codes.InvalidArgument, "last is %s: it must be 1h at most, since nodes remember no more", last)
 	case r.GetLimit() > mostActivities:

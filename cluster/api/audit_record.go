@@ -262,7 +262,7 @@ func (s *Server) AuditTrouble() string {
 	if reason == "" {
 		return ""
 	}
-	return "the newest records of the audit log are only in memory: " + reason + ": mend the disk, or free some space; they are then written by themselves"
+	return "the newest records of the audit log are only in memory: " + reason + ": repair the disk or free some space, and the node then writes them"
 }
 
 // LeaveRecord records an event that a command of this machine has caused in a data directory,

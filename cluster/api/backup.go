@@ -146,7 +146,7 @@ func ReadBackup(from io.Reader) (*Backup, error) {
 		}
 	}
 	if err := json.Unmarshal(found[backupManifest], &about); err != nil {
-		return nil, fmt.Errorf("the file is no backup of pharos: %s: %w", backupManifest, err)
+		return nil, fmt.Errorf("the file is not a backup of pharos: %s: %w", backupManifest, err)
 	}
 	if about.Format != backupFormat {
 		return nil, fmt.Errorf("the backup has format %d, and this version of pharos reads format %d: use a newer version", about.Format, backupFormat)

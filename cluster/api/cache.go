@@ -89,7 +89,7 @@ func checkPurge(r *pharosv1.PurgeCacheRequest, c registry.Config) error {
 	case r.GetRoute() != "" && r.GetListener() == "":
 		return status.Error(codes.InvalidArgument, "a route needs its listener")
 	case narrow == r.GetEverything():
-		return status.Error(codes.InvalidArgument, "name a listener, route, host, path or tag whose responses go, or everything, but not both")
+		return status.Error(codes.InvalidArgument, "name a listener, route, host, path or tag to purge, or purge everything, but not both")
 	case r.GetPath() != "" && r.GetPath()[0] != '/' && r.GetPath()[0] != '*':
 		return status.Errorf(codes.InvalidArgument, "the path %q is invalid: it must begin with / or *", r.GetPath())
 	case strings.ContainsAny(r.GetHost(), "/ "):

@@ -159,7 +159,7 @@ func clientNetworks(texts []string) ([]netip.Prefix, error) {
 		}
 		if p.Addr().Is4In6() {
 			if p.Bits() < 96 {
-				return nil, status.Errorf(codes.InvalidArgument, "%s has all of IPv4 as IPv6: write IPv4 networks", text)
+				return nil, status.Errorf(codes.InvalidArgument, "%s contains all IPv4-mapped IPv6 addresses: write IPv4 networks", text)
 			}
 			p = netip.PrefixFrom(p.Addr().Unmap(), p.Bits()-96)
 		}
@@ -219,9 +219,9 @@ func deniable(p netip.Prefix, spared []spare) error {
 	a := p.Addr()
 	switch {
 	case p.Bits() == 0:
-		return status.Errorf(codes.InvalidArgument, "%s is every client: to serve nobody, drain the nodes or remove the listener", p)
+		return status.Errorf(codes.InvalidArgument, "%s contains every client: to serve nobody, drain the nodes or remove the listener", p)
 	case a.IsLoopback(), a.IsMulticast(), a.IsUnspecified():
-		return status.Errorf(codes.InvalidArgument, "%s is no address of a client: \"pharos top clients\" shows who causes the load", clientText(p))
+		return status.Errorf(codes.InvalidArgument, "%s is not the address of a client: \"pharos top clients\" shows who causes the load", clientText(p))
 	}
 	for _, s := range spared {
 		switch {

@@ -45,7 +45,7 @@ func TestWhoCanBeDenied(t *testing.T) {
 		{name: "everybody of IPv6", who: "::/0", force: true, code: codes.InvalidArgument, words: "every client"},
 		{name: "all of IPv4 as IPv6", who: "::ffff:0:0/90", code: codes.InvalidArgument, words: "write IPv4 networks"},
 		{name: "a name", who: "example.com", code: codes.InvalidArgument, words: `"example.com" is not a client`},
-		{name: "this machine", who: "127.0.0.1", force: true, code: codes.InvalidArgument, words: "no address of a client"},
+		{name: "this machine", who: "127.0.0.1", force: true, code: codes.InvalidArgument, words: "not the address of a client"},
 		{name: "a node", who: "10.0.2.2", force: true, code: codes.FailedPrecondition, words: "10.0.2.2 is the address of node n2"},
 		{name: "another address of a node", who: "2001:db8:2::2", code: codes.FailedPrecondition, words: "an address of node n2"},
 		{name: "a network with a node", who: "10.0.2.0/24", code: codes.FailedPrecondition, words: "10.0.2.0/24 has 10.0.2.2, the address of node n2"},

@@ -112,7 +112,7 @@ func hostAndPort(authority string) (host string, port uint16, err error) {
 	if inner, bracketed := strings.CutPrefix(host, "["); bracketed {
 		a, err := netip.ParseAddr(strings.TrimSuffix(inner, "]"))
 		if err != nil || !a.Is6() || !strings.HasSuffix(inner, "]") {
-			return "", 0, fmt.Errorf("has the host %s, which is no IPv6 address", host)
+			return "", 0, fmt.Errorf("has the host %s, which is not an IPv6 address", host)
 		}
 		return host, port, nil
 	}
@@ -122,12 +122,12 @@ func hostAndPort(authority string) (host string, port uint16, err error) {
 	if slices.ContainsFunc([]byte(host), func(c byte) bool { return c >= 0x80 }) {
 		ascii, err := idna.Lookup.ToASCII(host)
 		if err != nil {
-			return "", 0, fmt.Errorf("has the host %s, which is no name: %w", host, err)
+			return "", 0, fmt.Errorf("has the host %s, which is not a valid name: %w", host, err)
 		}
 		host = ascii
 	}
 	if strings.ContainsFunc(host, func(c rune) bool { return c <= ' ' || c == 0x7f || strings.ContainsRune("\"<>\\^`{|}", c) }) {
-		return "", 0, fmt.Errorf("has the host %q, which is no name", host)
+		return "", 0, fmt.Errorf("has the host %q, which is not a valid name", host)
 	}
 	return host, port, nil
 }
@@ -141,7 +141,7 @@ func clientAddress(text string) (netip.Addr, error) {
 		if ap, portErr := netip.ParseAddrPort(text); portErr == nil {
 			return ap.Addr().Unmap(), nil // which port does not matter
 		}
-		return a, fmt.Errorf("the client %q is no IP address: write it as in 192.0.2.7", text)
+		return a, fmt.Errorf("the client %q is not an IP address: write it as in 192.0.2.7", text)
 	}
 	return a.Unmap().WithZone(""), nil
 }
@@ -163,7 +163,7 @@ func connectedTo(text, host string, port uint16, scheme string) (netip.AddrPort,
 	}
 	to, err := netip.ParseAddrPort(text)
 	if err != nil || to.Port() == 0 {
-		return to, fmt.Errorf("%q is no address of a VIP: write it as in 198.51.100.1:443", text)
+		return to, fmt.Errorf("%q is not the address of a VIP: write it as in 198.51.100.1:443", text)
 	}
 	return to, nil
 }
@@ -181,7 +181,7 @@ func headOf(r *pharosv1.ExplainPathRequest, host, target, user string) ([]byte, 
 		method = http.MethodGet
 	}
 	if strings.ContainsFunc(method, func(c rune) bool { return c <= ' ' || c >= 0x7f }) {
-		return nil, fmt.Errorf("%q is no method: GET and POST are examples", method)
+		return nil, fmt.Errorf("%q is not an HTTP method, such as GET or POST", method)
 	}
 	var fields strings.Builder
 	authorized := false
@@ -190,7 +190,7 @@ func headOf(r *pharosv1.ExplainPathRequest, host, target, user string) ([]byte, 
 		name, value = strings.TrimSpace(name), strings.TrimSpace(value)
 		switch {
 		case !found || name == "":
-			return nil, fmt.Errorf("%q is no header field: write it as in \"Cookie: beta=1\"", line)
+			return nil, fmt.Errorf("%q is not a header field: write it as in \"Cookie: beta=1\"", line)
 		case strings.ContainsAny(line, "\r\n\x00"):
 			return nil, fmt.Errorf("the header field %q has a line break in it: give each field by itself", name)
 		case strings.EqualFold(name, "host"):

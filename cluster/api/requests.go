@@ -76,7 +76,7 @@ func (s *Server) NodeRequests(ctx context.Context, request *pharosv1.NodeRequest
 	case s.comparing <- struct{}{}:
 		defer func() { <-s.comparing }()
 	case <-ctx.Done():
-		return nil, status.Error(codes.ResourceExhausted, "the node compares its requests for somebody else: try again in a few seconds")
+		return nil, status.Error(codes.ResourceExhausted, "the node is busy with another comparison of requests: try again in a few seconds")
 	}
 	var config registry.Config
 	if err := json.Unmarshal(request.GetConfigJson(), &config); err != nil {

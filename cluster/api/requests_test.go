@@ -50,14 +50,14 @@ func TestARequestIsUnderstoodAsPeopleTypeIt(t *testing.T) {
 		{&pharosv1.ExplainPathRequest{Url: "/v1/x"}, "has no host"},
 		{&pharosv1.ExplainPathRequest{Url: "ftp://a/"}, "must be http or https"},
 		{&pharosv1.ExplainPathRequest{Url: "a:99999/"}, "must be 1 to 65535"},
-		{&pharosv1.ExplainPathRequest{Url: "http://[::1/"}, "no IPv6 address"},
-		{&pharosv1.ExplainPathRequest{Url: "http://a b/"}, "no name"},
-		{&pharosv1.ExplainPathRequest{Url: "http://a\r\nx:1/"}, "no name"},
-		{&pharosv1.ExplainPathRequest{Url: "a", Method: "GET /"}, "no method"},
-		{&pharosv1.ExplainPathRequest{Url: "a", Headers: []string{"beta=1"}}, "no header field"},
+		{&pharosv1.ExplainPathRequest{Url: "http://[::1/"}, "not an IPv6 address"},
+		{&pharosv1.ExplainPathRequest{Url: "http://a b/"}, "not a valid name"},
+		{&pharosv1.ExplainPathRequest{Url: "http://a\r\nx:1/"}, "not a valid name"},
+		{&pharosv1.ExplainPathRequest{Url: "a", Method: "GET /"}, "not an HTTP method"},
+		{&pharosv1.ExplainPathRequest{Url: "a", Headers: []string{"beta=1"}}, "not a header field"},
 		{&pharosv1.ExplainPathRequest{Url: "a", Headers: []string{"a: b\r\nc: d"}}, "line break"},
-		{&pharosv1.ExplainPathRequest{Url: "a", From: "office"}, "no IP address"},
-		{&pharosv1.ExplainPathRequest{Url: "a", To: "web:443"}, "no address of a VIP"},
+		{&pharosv1.ExplainPathRequest{Url: "a", From: "office"}, "not an IP address"},
+		{&pharosv1.ExplainPathRequest{Url: "a", To: "web:443"}, "not the address of a VIP"},
 	} {
 		if _, err := InquiryOf(row.r); status.Code(err) != codes.InvalidArgument || !strings.Contains(err.Error(), row.want) {
 			t.Errorf("%v: %v, want %q", row.r, err, row.want)

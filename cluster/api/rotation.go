@@ -36,7 +36,7 @@ func (s *Server) Rotate(ctx context.Context, request *pharosv1.RotateRequest) (r
 	}
 	defer func() { s.audit(ctx, "rotate", err, "secret", secret, "grace", grace) }()
 	if grace != 0 && secret != fsm.Authority {
-		return nil, status.Errorf(codes.InvalidArgument, "nobody but the members uses the %s, so it needs no grace", secret)
+		return nil, status.Errorf(codes.InvalidArgument, "only the members use the %s, so it needs no grace period", secret)
 	}
 	var begin *fsm.BeginRotation
 	if again {

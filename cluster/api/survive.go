@@ -16,7 +16,7 @@ func (s *Server) survive(method string, request any, err *error) {
 	if cause == nil {
 		return
 	}
-	s.logger.Error("a call of the control API has failed by a fault in pharos; the node goes on", "call", method, "cause", cause, "stack", string(debug.Stack()))
+	s.logger.Error("a bug in pharos has ended a call of the control API, and the node keeps running", "call", method, "cause", cause, "stack", string(debug.Stack()))
 	reason := fmt.Sprintf("a fault in pharos has ended the call, and the log of %s describes it: please report it", s.identity.Name())
 	if _, changing := changeOf(method, request); changing {
 		*err = uncertain(errors.New(reason))

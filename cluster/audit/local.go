@@ -93,7 +93,7 @@ func (l *Log) collect(path string) {
 		err = json.Unmarshal(data, &r)
 	}
 	if err != nil {
-		l.logger.Warn("an event of this machine cannot be read", "file", path, "error", err)
+		l.logger.Warn("an audit event that was recorded on this machine cannot be read", "file", path, "error", err)
 		return
 	}
 	l.append(r)
@@ -105,7 +105,7 @@ func (l *Log) collect(path string) {
 func (l *Log) discard(paths []string) {
 	for _, path := range paths {
 		if err := os.Remove(path); err != nil {
-			l.logger.Warn("an event of this machine is recorded, but its file cannot be deleted", "file", path, "error", err)
+			l.logger.Warn("an audit event was added to the log, but its temporary file cannot be deleted", "file", path, "error", err)
 		}
 	}
 }

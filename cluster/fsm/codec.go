@@ -47,7 +47,7 @@ func EncodeCommand(c Command) ([]byte, error) {
 		data, err = encode("command", c)
 	}
 	if err == nil && len(data) > MaxCommand {
-		return nil, fmt.Errorf("%w: %d bytes, at most %d are taken", ErrTooLarge, len(data), MaxCommand)
+		return nil, fmt.Errorf("%w: %d bytes, at most %d are allowed", ErrTooLarge, len(data), MaxCommand)
 	}
 	return data, err
 }

@@ -97,7 +97,7 @@ type AcceptRows struct {
 }
 
 // ErrRowsChanged is the refusal of an AcceptRows for a change that does not wait (any more).
-var ErrRowsChanged = fmt.Errorf("no such change of servers waits")
+var ErrRowsChanged = fmt.Errorf("this change of servers is not waiting to be accepted")
 
 // Apply returns the rows after a change. It does not change m.
 func (c RowChange) Apply(m map[string]Row) map[string]Row {

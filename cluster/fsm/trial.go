@@ -77,7 +77,7 @@ type EndTrial struct {
 // The refusals that concern trials.
 var (
 	ErrTrialRuns = errors.New("another configuration is on trial, and nothing can be changed until that has ended")
-	ErrTrialOver = errors.New("no such trial runs")
+	ErrTrialOver = errors.New("this trial is not running")
 )
 
 // Waits says what ends the trial, for the one who has to wait for it.

@@ -52,7 +52,7 @@ func (m *Machine) HandOver(now time.Duration) []byte {
 func (m *Machine) Adopt(handed []byte, now time.Duration) error {
 	var in handedOver
 	if err := json.Unmarshal(handed, &in); err != nil {
-		return fmt.Errorf("read the voices that were handed over: %w", err)
+		return fmt.Errorf("read the state of the leases that the previous process handed over: %w", err)
 	}
 	for resource, h := range in.Voices {
 		v := m.voiceOf(resource)

@@ -125,7 +125,7 @@ func (n *node) await(tb testing.TB, what string, ok func([]Member) bool) {
 		select {
 		case <-changed:
 		case <-deadline:
-			tb.Fatalf("%s waited in vain for %s: %+v", n.cfg.Name, what, ms)
+			tb.Fatalf("%s timed out waiting for %s: %+v", n.cfg.Name, what, ms)
 		}
 	}
 }

@@ -104,7 +104,7 @@ func (m Meta) encode() ([]byte, error) {
 	var err error
 	field := func(tag byte, value []byte) {
 		if len(value) > math.MaxUint8 {
-			err = fmt.Errorf("%w: %q has %d bytes, at most %d go", ErrMetaTooLong, value, len(value), math.MaxUint8)
+			err = fmt.Errorf("%w: %q has %d bytes, at most %d fit", ErrMetaTooLong, value, len(value), math.MaxUint8)
 			return
 		}
 		b = append(append(b, tag, byte(len(value))), value...)
@@ -160,7 +160,7 @@ func (m Meta) encode() ([]byte, error) {
 		}
 	}
 	if err == nil && len(b) > memberlist.MetaMaxSize {
-		err = fmt.Errorf("%w: %d bytes, at most %d go", ErrMetaTooLong, len(b), memberlist.MetaMaxSize)
+		err = fmt.Errorf("%w: %d bytes, at most %d fit", ErrMetaTooLong, len(b), memberlist.MetaMaxSize)
 	}
 	return b, err
 }
@@ -201,7 +201,7 @@ func decodeMeta(b []byte) (Meta, error) {
 		case tagApplied:
 			v, n := binary.Uvarint(value)
 			if n <= 0 || n != len(value) {
-				return Meta{}, fmt.Errorf("%w: the applied version is no number", ErrMetaFormat)
+				return Meta{}, fmt.Errorf("%w: the applied version is not a number", ErrMetaFormat)
 			}
 			m.AppliedVersion = v
 		case tagLoad:
@@ -217,7 +217,7 @@ func decodeMeta(b []byte) (Meta, error) {
 		case tagMemory:
 			mib, n := binary.Uvarint(value)
 			if n <= 0 || n != len(value) || mib > math.MaxUint64>>20 {
-				return Meta{}, fmt.Errorf("%w: the memory is no number", ErrMetaFormat)
+				return Meta{}, fmt.Errorf("%w: the memory size is not a number", ErrMetaFormat)
 			}
 			m.Memory = mib << 20
 		case tagUnwell:

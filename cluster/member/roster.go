@@ -126,7 +126,7 @@ func (r *roster) NotifyUpdate(n *memberlist.Node) {
 // NotifyConflict implements memberlist.ConflictDelegate. It is called when two nodes have the
 // same name.
 func (r *roster) NotifyConflict(existing, other *memberlist.Node) {
-	r.logger.Error("two nodes have the same name, and the first keeps it: give the other its own",
+	r.logger.Error("two nodes have the same name, and the first keeps it: give the second one another name",
 		"member", existing.Name, "first", existing.Address(), "second", other.Address())
 }
 

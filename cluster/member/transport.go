@@ -117,7 +117,7 @@ func (t *transport) accept() {
 func (t *transport) FinalAdvertiseAddr(address string, port int) (net.IP, int, error) {
 	ip := net.ParseIP(address)
 	if ip == nil {
-		return nil, 0, fmt.Errorf("%q is no IP address", address)
+		return nil, 0, fmt.Errorf("%q is not an IP address", address)
 	}
 	if ip4 := ip.To4(); ip4 != nil {
 		ip = ip4

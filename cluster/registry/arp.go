@@ -75,7 +75,7 @@ func (c *checker) draws(path string, v VIP) {
 	case ModeBGP:
 		c.useless(path, v, "mode arp only", "arp")
 	case ModeARP:
-		c.useless(path, v, "mode bgp only: in mode arp no router is told anything", "neighbors", "communities", "large_communities", "med", "as_path_prepend", "local_preference")
+		c.useless(path, v, "mode bgp only: mode arp does not talk to routers", "neighbors", "communities", "large_communities", "med", "as_path_prepend", "local_preference")
 	}
 	if v.Mode != ModeARP || v.ARP == nil {
 		return

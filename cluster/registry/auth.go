@@ -97,7 +97,7 @@ func notHTPasswd(s string) string {
 	case !found || name == "" || len(name) > 255 || notHeaderValue(name) != "":
 		return "must be a name and a hash, as htpasswd -nB writes them"
 	case strings.HasPrefix(hash, "{SHA}"):
-		return "has a hash without a salt, which is soon guessed: make another one with htpasswd -nB"
+		return "has a hash without a salt, which is easy to crack: make another one with htpasswd -nB"
 	}
 	if m := bcryptHash().FindStringSubmatch(hash); m != nil {
 		if cost, _ := strconv.Atoi(m[1]); cost < 4 || cost > 14 {
@@ -122,7 +122,7 @@ func (c *checker) auth(p string, a *Auth) {
 	}
 	off := a.Enabled != nil && !*a.Enabled
 	if !c.alone(p, *a, "basic", "jwt", "forward", "certificate") && !off && c.sure(p+".enabled") {
-		c.add(p, "asks nobody: give it basic, jwt, forward or certificate")
+		c.add(p, "checks nothing: give it basic, jwt, forward or certificate")
 	}
 	if a.Basic != nil {
 		seen := map[string]int{}
@@ -144,7 +144,7 @@ func (c *checker) certificateAuth(p string, l Listener) {
 	}
 	refuse := func(p string, a *Auth) {
 		if a != nil && a.Certificate != nil {
-			c.add(p+".auth.certificate", "needs tls.client_auth optional or require of the listener: else no client shows a certificate")
+			c.add(p+".auth.certificate", "needs tls.client_auth optional or require of the listener: otherwise no client shows a certificate")
 		}
 	}
 	refuse(p, l.Auth)

@@ -74,7 +74,7 @@ func (c *checker) field(path string, v reflect.Value, f *field, given bool) {
 		c.add(path, "is required")
 	case !given: // the default is valid
 	case !c.of(f):
-		c.add(path, "is of use with %s only, the protocol is %s", anyOf(f.protocols), c.protocol)
+		c.add(path, "works with %s only, the protocol is %s", anyOf(f.protocols), c.protocol)
 	default:
 		c.value(path, v, f)
 	}

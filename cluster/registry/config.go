@@ -159,10 +159,10 @@ type Neighbor struct {
 	LargeCommunities []string `json:"large_communities" format:"large_community" max:"64" empty:"ok"` // as those of a VIP
 	MED              *uint32  `json:"med" range:"0..4294967295"`                                      // absent: none is sent
 	// ASPathPrepend is how many times LocalASN is added to the path beyond the
-	// one that eBGP adds. It is of use towards another AS only.
+	// one that eBGP adds. It works towards another AS only.
 	ASPathPrepend int `json:"as_path_prepend" range:"0..16"`
 	// LocalPreference is what routers of our own AS choose the path by, the
-	// highest first (RFC 4271 5.1.5). It is of use where asn is local_asn only.
+	// highest first (RFC 4271 5.1.5). It works only where asn is local_asn.
 	// Absent: 100.
 	LocalPreference *uint32 `json:"local_preference" range:"0..4294967295"`
 	// NextHops overrides, by node name, the addresses that the node announces
@@ -189,7 +189,7 @@ type Neighbor struct {
 	Source map[string]netip.Addr `json:"source" single:"ok"`
 	// LocalRole is what our AS is to the router's (RFC 9234): rs is a route server.
 	// Some routers ask for it. Theirs has to be the other one of customer and
-	// provider, or of rs and rs-client, or peer as well. It is of use towards
+	// provider, or of rs and rs-client, or peer as well. It works towards
 	// another AS only. Absent: the router is told none.
 	LocalRole Role `json:"local_role" words:"customer provider peer rs rs-client"`
 	// BFD finds a router that cannot be reached within a fraction of a second

@@ -110,7 +110,7 @@ type Listener struct {
 	// Dataplane is who carries the traffic to the servers. What the kernel cannot do
 	// is refused with kernel, and has auto stay with user.
 	Dataplane  Dataplane        `json:"dataplane" default:"user" for:"tcp udp" words:"user kernel auto"`
-	Forward    Forward          `json:"forward" for:"tcp udp"` // of use with dataplane kernel or auto
+	Forward    Forward          `json:"forward" for:"tcp udp"` // works with dataplane kernel or auto
 	Timeouts   ListenerTimeouts `json:"timeouts"`
 	AccessLog  *bool            `json:"access_log"` // default true on http and https, false on others
 	Tracing    *Traced          `json:"tracing" for:"http https"`

@@ -55,7 +55,7 @@ func (c *checker) groups(s string) (int, error) {
 	}
 	tree, err := syntax.Parse(s, syntax.Perl)
 	if err != nil {
-		return 0, fmt.Errorf("which is no regular expression (RE2): %s", reason(err))
+		return 0, fmt.Errorf("which is not a regular expression (RE2): %s", reason(err))
 	}
 	n := states(tree)
 	if n > maxStates {
@@ -66,7 +66,7 @@ func (c *checker) groups(s string) (int, error) {
 	}
 	r, err := regexp.Compile(s)
 	if err != nil {
-		return 0, fmt.Errorf("which is no regular expression (RE2): %s", reason(err))
+		return 0, fmt.Errorf("which is not a regular expression (RE2): %s", reason(err))
 	}
 	c.regexps[s] = r.NumSubexp()
 	return r.NumSubexp(), nil

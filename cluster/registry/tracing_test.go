@@ -19,7 +19,7 @@ func TestFaultsOfTracing(t *testing.T) {
 		{"no scheme", document("", "", "tracing: {otlp: 'collector:4317'}"), "must be an address such as http://10.0.0.5:4318 or grpc://10.0.0.5:4317"},
 		{"a path with gRPC", document("", "", "tracing: {otlp: 'grpc://a/v1/traces'}"), "must have no path with gRPC"},
 		{"a password in the address", document("", "", "tracing: {otlp: 'http://ann:geheim@a'}"), "must have no password: write that in headers"},
-		{"authorities without TLS", document("", "", "tracing: {otlp: 'http://a', ca: x}"), "tracing.ca: is of use with https:// and grpcs:// only"},
+		{"authorities without TLS", document("", "", "tracing: {otlp: 'http://a', ca: x}"), "tracing.ca: works with https:// and grpcs:// only"},
 		{"a header with two lines", document("", "", "tracing: {otlp: 'http://a', headers: {Key: \"geheim\\nb\"}}"), "tracing.headers.Key: is not a value that a header field can have"},
 	} {
 		_, err := Parse("f", []byte(tt.document))

@@ -124,7 +124,7 @@ func (c *checker) has(path, key string, record any) bool {
 func (c *checker) useless(path string, record any, why string, keys ...string) {
 	for _, key := range keys {
 		if c.has(path, key, record) {
-			c.add(join(path, key), "is of use with %s", why)
+			c.add(join(path, key), "works with %s", why)
 		}
 	}
 }

@@ -20,9 +20,9 @@ func (c *checker) healthCheck(p string, h HealthCheck) {
 	case http && len(h.ExpectStatus) == 0:
 		c.add(p+".expect_status", "is empty, must have at least one status")
 	case !http && len(h.ExpectStatus) > 0 && h.GRPC == nil:
-		c.add(p+".expect_status", "is of use with http only: a TCP check sees no status")
+		c.add(p+".expect_status", "works with http only: a TCP check sees no status")
 	case !http && len(h.ExpectStatus) > 0:
-		c.add(p+".expect_status", "is of use with http only: a gRPC check has its own statuses")
+		c.add(p+".expect_status", "works with http only: a gRPC check has its own statuses")
 	}
 	if !http {
 		c.useless(p, h, "http only", "method", "host", "headers", "send", "drain_on", "expect_headers", "body", "not_body")

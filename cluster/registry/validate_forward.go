@@ -32,7 +32,7 @@ func (c *checker) forwarding(cfg Config) {
 		// The indexes of c.known do not fit where cfg is only the part that has changed.
 		j := slices.IndexFunc(cfg.Pools, func(p Pool) bool { return p.Name == l.Pool })
 		if j >= 0 && cfg.Pools[j].Balance != BalanceLeastConn && c.sure(element("pools", j)+".balance") {
-			c.add(path+".forward.count_flows", "is of use with balance least_conn only, which pool %s does not have", quote(l.Pool))
+			c.add(path+".forward.count_flows", "works with balance least_conn only, which pool %s does not have", quote(l.Pool))
 		}
 	}
 }
@@ -76,18 +76,18 @@ func (c Config) Unforwardable(listener string) []string {
 func (c Config) obstacles(i int) Faults {
 	l, at := c.Listeners[i], element("listeners", i)
 	var all obstacles
-	all.add(l.Others != nil, at+".others", "takes a process that reads what clients say first")
-	all.add(l.FirstBytes != nil, at+".first_bytes", "takes a process that reads what clients say first")
-	all.add(l.TLS != nil, at+".tls", "takes a process that decrypts")
+	all.add(l.Others != nil, at+".others", "needs a process that reads what clients say first")
+	all.add(l.FirstBytes != nil, at+".first_bytes", "needs a process that reads what clients say first")
+	all.add(l.TLS != nil, at+".tls", "needs a process that decrypts")
 	for _, list := range []struct {
 		key  string
 		used bool
 	}{{"allow", len(l.Allow) > 0}, {"deny", len(l.Deny) > 0}, {"allow_files", len(l.AllowFiles) > 0}, {"deny_files", len(l.DenyFiles) > 0}} {
-		all.add(list.used, at+"."+list.key, "takes a process that looks at each client")
+		all.add(list.used, at+"."+list.key, "needs a process that looks at each client")
 	}
-	all.add(len(l.AcceptProxy) > 0, at+".accept_proxy", "takes a process that reads the header")
-	all.add(l.AccessLog != nil && *l.AccessLog, at+".access_log", "takes a process that sees the connections")
-	all.add(l.ClientLimit != nil, at+".client_limit", "takes a process that counts each client's connections")
+	all.add(len(l.AcceptProxy) > 0, at+".accept_proxy", "needs a process that reads the header")
+	all.add(l.AccessLog != nil && *l.AccessLog, at+".access_log", "needs a process that sees the connections")
+	all.add(l.ClientLimit != nil, at+".client_limit", "needs a process that counts each client's connections")
 	j := slices.IndexFunc(c.Pools, func(p Pool) bool { return p.Name == l.Pool })
 	if j < 0 {
 		return all.Faults
@@ -101,7 +101,7 @@ func (c Config) obstacles(i int) Faults {
 	}
 	direct := l.Forward.Mode == ForwardDSR || l.Forward.Mode == ForwardTunnel
 	all.add(p.Balance == BalanceLeastConn && !l.Forward.CountFlows, element("pools", j)+".balance",
-		"is least_conn, which takes a process that sees the connections, or forward.count_flows")
+		"is least_conn, which needs a process that sees the connections, or forward.count_flows")
 	all.pool(element("pools", j), p, shared == 1 && !direct)
 	if direct {
 		for k, s := range p.Servers {
@@ -148,25 +148,25 @@ func (o *obstacles) add(found bool, path, format string, args ...any) {
 // limits in the modes in which all nodes must choose the same server for a flow, since the
 // nodes would choose different ones.
 func (o *obstacles) pool(at string, p Pool, counted bool) {
-	const uncounted = "is held to by the kernel in mode nat only, and where no other listener uses the pool"
+	const uncounted = "is enforced by the kernel in mode nat only, and where no other listener uses the pool"
 	for at, way := range p.connections(at) {
-		o.add(way.TLS != nil, at+".tls", "takes a process that encrypts")
-		o.add(way.SendProxy != "", at+".send_proxy", "takes a process that sends the header")
+		o.add(way.TLS != nil, at+".tls", "needs a process that encrypts")
+		o.add(way.SendProxy != "", at+".send_proxy", "needs a process that sends the header")
 	}
 	switch p.Balance {
 	case BalanceRandom, BalanceLatency, BalanceFirst:
-		o.add(true, at+".balance", "is %s, which takes a process that sees the connections", p.Balance)
+		o.add(true, at+".balance", "is %s, which needs a process that sees the connections", p.Balance)
 	}
-	o.add(p.Hash.ByMachine, at+".hash.by_machine", "takes a process: the kernel tells servers apart by their names, so give them the same ones in each pool")
-	o.add(p.MaxRequests > 0, at+".max_requests", "takes a process that counts the connections to all servers")
-	o.add(p.Adaptive != nil, at+".adaptive", "takes a process that measures the servers")
-	o.add(p.Agent != nil, at+".agent", "takes a process: the kernel has only the weights and limits of the configuration")
-	o.add(p.HealthCheck != nil && p.HealthCheck.OnFailback == OnDownClose, at+".health_check.on_failback", "takes a process that ends the connections")
-	o.add(p.MaxFails > 0, at+".max_fails", "takes a process that sees connections fail")
-	o.add(p.Outlier != nil, at+".outlier", "takes a process that sees connections fail")
+	o.add(p.Hash.ByMachine, at+".hash.by_machine", "needs a process: the kernel tells servers apart by their names, so give them the same ones in each pool")
+	o.add(p.MaxRequests > 0, at+".max_requests", "needs a process that counts the connections to all servers")
+	o.add(p.Adaptive != nil, at+".adaptive", "needs a process that measures the servers")
+	o.add(p.Agent != nil, at+".agent", "needs a process: the kernel has only the weights and limits of the configuration")
+	o.add(p.HealthCheck != nil && p.HealthCheck.OnFailback == OnDownClose, at+".health_check.on_failback", "needs a process that ends the connections")
+	o.add(p.MaxFails > 0, at+".max_fails", "needs a process that sees connections fail")
+	o.add(p.Outlier != nil, at+".outlier", "needs a process that sees connections fail")
 	o.add(!counted && p.MaxRequestsPerServer > 0, at+".max_requests_per_server", uncounted)
 	for k, s := range p.Servers {
 		o.add(!counted && s.MaxRequests > 0, element(at+".servers", k)+".max_requests", uncounted)
-		o.add(s.Address.Socket() != "", element(at+".servers", k)+".address", "is a unix socket, which takes a process that connects to it")
+		o.add(s.Address.Socket() != "", element(at+".servers", k)+".address", "is a unix socket, which needs a process that connects to it")
 	}
 }

@@ -76,7 +76,7 @@ func (c *checker) clientLimit(p string, protocol Protocol, l ClientLimit) {
 	case byName && !c.has(p, "name", l):
 		c.add(p+".name", "is required with key %s", l.Key)
 	case byName && l.Rate == 0 && c.sure(p+".rate"):
-		c.add(p+".key", "is of use with rate only: connections are counted by address")
+		c.add(p+".key", "works with rate only: connections are counted by address")
 	case !byName && c.sure(p+".key"):
 		c.useless(p, l, "another key than address only", "name", "without_key")
 	}
@@ -90,7 +90,7 @@ func (c *checker) clientLimit(p string, protocol Protocol, l ClientLimit) {
 	case l.ConnectionRate == 0:
 		c.useless(p, l, "connection_rate only", "connection_burst")
 	case protocol.known() && !protocol.HTTP():
-		c.add(p+".connection_rate", "is of use with http and https only: write rate, which counts the connections of a %s listener", protocol)
+		c.add(p+".connection_rate", "works with http and https only: write rate, which counts the connections of a %s listener", protocol)
 		most = 1
 	default:
 		c.comesBack(p+".connection_burst", l.ConnectionRate, l.ConnectionBurst)
@@ -172,6 +172,6 @@ func (c *checker) usedBy(path string, p Pool, users []*Listener) {
 	}
 	switch p.Balance {
 	case BalanceURIHash, BalanceHeaderHash, BalanceCookieHash, BalanceQueryHash:
-		c.add(path+".balance", "is %s, of use with %s", p.Balance, why)
+		c.add(path+".balance", "is %s, which works with %s", p.Balance, why)
 	}
 }

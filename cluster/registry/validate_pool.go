@@ -115,7 +115,7 @@ func (c *checker) limits(p string, o Pool) {
 		limited = limited || d.MaxRequests > 0
 	}
 	if !limited && c.sure(p+".max_requests") && c.sure(p+".max_requests_per_server") && c.sure(p+".adaptive") && c.sure(p+".agent") && c.sure(p+".servers") {
-		c.add(p+".queue", "is of use with a limit only: max_requests, max_requests_per_server, adaptive or a server's max_requests")
+		c.add(p+".queue", "works with a limit only: max_requests, max_requests_per_server, adaptive or a server's max_requests")
 	}
 }
 
@@ -133,7 +133,7 @@ func (c *checker) persistence(p string, s Persistence) {
 		c.add(p+".max_idle", "is %s, above max_life, which is %s", formatDuration(s.MaxIdle), formatDuration(s.MaxLife))
 	}
 	if s.SameSite == SameSiteNone && !s.Secure && c.sure(p+".secure") {
-		c.add(p+".same_site", "is none, which needs secure: true: browsers drop the cookie else")
+		c.add(p+".same_site", "is none, which needs secure: true: otherwise browsers drop the cookie")
 	}
 	// Browsers drop a cookie with one of these prefixes if it lacks certain attributes (RFC
 	// 6265bis 4.1.3).

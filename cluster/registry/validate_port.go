@@ -74,7 +74,7 @@ func (c *checker) others(cfg Config) {
 			to := cfg.Listeners[at]
 			switch {
 			case at == i:
-				c.add(path+"."+by.key, "is this listener itself: its clients stay without that")
+				c.add(path+"."+by.key, "is this listener itself: its clients stay on it anyway")
 			case !by.fits(to):
 				c.add(path+"."+by.key, "is %s, which has protocol %s: it must be a listener of %s", quote(to.Name), to.Protocol, by.what)
 			case to.Dataplane == DataplaneKernel:

@@ -51,7 +51,7 @@ func (c *checker) route(p string, r Route, paths PathNormalization) {
 	if r.Files != nil {
 		c.files(p+".files", *r.Files)
 		if forwards && r.Files.Fallback != "" && notRoutePath(r.Files.Fallback) == "" {
-			c.add(p+".files.fallback", "is of no use beside a pool, which gets the requests that no file is for")
+			c.add(p+".files.fallback", "has no effect beside a pool, which gets the requests that no file is for")
 		}
 	} else if !forwards {
 		c.useless(p, &r, "pool, split or files only", "compress", "waf")
@@ -168,13 +168,13 @@ func (c *checker) split(p string, shares []Share) {
 		seen[s.Pool] = true
 	}
 	if sum == 0 && c.sure(p) {
-		c.add(p, "gives every pool the weight 0: one must be above")
+		c.add(p, "gives every pool the weight 0: at least one must be higher")
 	}
 }
 
 func (c *checker) redirect(p string, r Route, d Redirect) {
 	if !c.has(p, "scheme", d) && !c.has(p, "host", d) && !c.has(p, "port", d) && !c.has(p, "path", d) {
-		c.add(p, "leads to where it came from: give it a scheme, host, port or path")
+		c.add(p, "redirects to the same URL: give it a scheme, host, port or path")
 	}
 	for name := range d.Headers {
 		if strings.EqualFold(name, "Location") {
@@ -184,9 +184,9 @@ func (c *checker) redirect(p string, r Route, d Redirect) {
 	switch {
 	case !d.Prefix:
 	case d.Path == "" && c.sure(p+".path"):
-		c.add(p+".prefix", "is of use with path only")
+		c.add(p+".prefix", "works with path only")
 	case r.PathExact != "" || r.PathRegex != "":
-		c.add(p+".prefix", "is of use with the route's path only, which is a prefix")
+		c.add(p+".prefix", "works with the route's path only, which is a prefix")
 	}
 }
 
@@ -199,9 +199,9 @@ func (c *checker) rewrite(p string, r Route, w Rewrite, paths PathNormalization)
 	switch _, _, replaces := ReplacedPrefix(r.PathRegex, w.Path); {
 	case !w.Reverse:
 	case w.Path == "" && w.Host == "" && !reversesAlone && c.sure(p):
-		c.add(p+".reverse", "is of use with path or host only")
+		c.add(p+".reverse", "works with path or host only")
 	case w.Path != "" && (r.PathExact != "" || r.PathRegex != "" && !replaces):
-		c.add(p+".reverse", "is of use only where a prefix is replaced: write path for the route, or a path_regex such as /app/(.*) with a new path such as /$1")
+		c.add(p+".reverse", "works only where a prefix is replaced: write path for the route, or a path_regex such as /app/(.*) with a new path such as /$1")
 	case r.Variables && (strings.Contains(w.Host, "$") || strings.Contains(w.Path, "$") && !replaces):
 		c.add(p+".reverse", "cannot undo a path or host with variables")
 	}

@@ -43,7 +43,7 @@ func (c *checker) service(p string, v VIP) {
 	}
 	c.useless(at, h, "the servers of a pool only", "drain_on", "on_failback")
 	if h.OnDown == OnDownClose {
-		c.add(at+".on_down", "is close, which is of use with the servers of a pool only")
+		c.add(at+".on_down", "is close, which works with the servers of a pool only")
 	}
 }
 
@@ -85,13 +85,13 @@ func (c *checker) neighbors(neighbors []Neighbor) {
 			continue
 		}
 		if b.ASN == b.LocalASN && b.LocalRole != "" {
-			c.add(p+".local_role", "is of use towards another AS only (RFC 9234)")
+			c.add(p+".local_role", "works towards another AS only (RFC 9234)")
 		}
 		switch within := b.ASN == b.LocalASN; {
 		case within && b.ASPathPrepend > 0:
-			c.add(p+".as_path_prepend", "is of use towards another AS only: a router of AS %d would take the path for a loop (RFC 4271 9.1.2)", b.ASN)
+			c.add(p+".as_path_prepend", "works towards another AS only: a router of AS %d would take the path for a loop (RFC 4271 9.1.2)", b.ASN)
 		case !within && c.has(p, "local_preference", b):
-			c.add(p+".local_preference", "is of use within one AS only: it may not be sent from AS %d to AS %d (RFC 4271 5.1.5)", b.LocalASN, b.ASN)
+			c.add(p+".local_preference", "works within one AS only: it may not be sent from AS %d to AS %d (RFC 4271 5.1.5)", b.LocalASN, b.ASN)
 		}
 	}
 }
@@ -123,9 +123,9 @@ func (c *checker) announcers(cfg Config) {
 			c.add(p+".nodes", "none of them speaks with any of the VIP's neighbors: it would never be announced")
 		case sessions == 0:
 		case !within && v.LocalPreference != nil:
-			c.add(p+".local_preference", "is of use within one AS only, and no neighbor that the VIP is announced to is of ours")
+			c.add(p+".local_preference", "works within one AS only, and no neighbor that the VIP is announced to is in the local AS")
 		case !between && v.ASPathPrepend != nil:
-			c.add(p+".as_path_prepend", "is of use towards another AS only, and every neighbor that the VIP is announced to is of ours")
+			c.add(p+".as_path_prepend", "works towards another AS only, and every neighbor that the VIP is announced to is in the local AS")
 		}
 	}
 }
@@ -134,7 +134,7 @@ func (c *checker) announcers(cfg Config) {
 func (c *checker) transport(p string, b Neighbor) {
 	c.password(p+".password", b)
 	if b.TTLSecurity > 0 && b.Multihop > 0 {
-		c.add(p+".multihop", "is of no use with ttl_security, which sends a TTL of 255 (RFC 5082)")
+		c.add(p+".multihop", "has no effect with ttl_security, which sends a TTL of 255 (RFC 5082)")
 	}
 }
 
@@ -213,7 +213,7 @@ func (c *checker) nextHops(path string, hops map[string][]netip.Addr, nodes map[
 			case reason != "":
 				c.add(at, "is %s, %s", a, reason)
 			case a.Is4() && v4, a.Is6() && v6:
-				c.add(at, "%s is a second next hop of its family: one of each is announced", a)
+				c.add(at, "%s is a second next hop of its address family: only one of each family is announced", a)
 			}
 			v4, v6 = v4 || a.Is4(), v6 || a.Is6()
 		}
@@ -223,7 +223,7 @@ func (c *checker) nextHops(path string, hops map[string][]netip.Addr, nodes map[
 func (c *checker) asn(path string, asn uint32) {
 	switch asn {
 	case 23456:
-		c.add(path, "is 23456, which stands for a four-octet ASN and is nobody's own (RFC 6793)")
+		c.add(path, "is 23456, which stands for a four-octet ASN and cannot be used as a real one (RFC 6793)")
 	case 65535:
 		c.add(path, "is %d, which is reserved (RFC 7300)", asn)
 	}

@@ -137,7 +137,7 @@ func variableNamed(name string, known []Variable) (Piece, error) {
 			return Piece{Variable: v}, nil
 		case !named || family != prefix || argument == "":
 		case v != VariableParameter && notToken(argument) != "":
-			return Piece{}, fmt.Errorf("has ${%s}, but %s is no name: %s", shorten(name), quote(argument), notToken(argument))
+			return Piece{}, fmt.Errorf("has ${%s}, but %s is not a valid name: %s", shorten(name), quote(argument), notToken(argument))
 		case v == VariableHeader:
 			return Piece{Variable: v, Name: strings.ToLower(argument)}, nil
 		default:
@@ -154,5 +154,5 @@ func variableNamed(name string, known []Variable) (Piece, error) {
 	if near := nearest(string(lower), names); near != "" {
 		did = " did you mean ${" + near + "}?"
 	}
-	return Piece{}, fmt.Errorf("has ${%s}, which is no variable;%s known are %s and 1 to 9", shorten(name), did, strings.Join(names, ", "))
+	return Piece{}, fmt.Errorf("has ${%s}, which is not a variable;%s the known ones are %s and 1 to 9", shorten(name), did, strings.Join(names, ", "))
 }

@@ -75,8 +75,8 @@ func TestTextsAreWhatTheyWere(t *testing.T) {
 func TestTextsThatAreRefused(t *testing.T) {
 	const known = "client.address, client.port, vip.address, vip.port, method"
 	for _, tt := range []struct{ route, want string }{
-		{`path: /a, pool: app, variables: true, rewrite: {host: "${hots}"}`, "4:124: listeners[0].routes[0].rewrite.host: has ${hots}, which is no variable; did you mean ${host}? known are " + known},
-		{`path: /a, pool: app, variables: true, rewrite: {host: "${nothing.such}"}`, "4:124: listeners[0].routes[0].rewrite.host: has ${nothing.such}, which is no variable; known are " + known},
+		{`path: /a, pool: app, variables: true, rewrite: {host: "${hots}"}`, "4:124: listeners[0].routes[0].rewrite.host: has ${hots}, which is not a variable; did you mean ${host}? the known ones are " + known},
+		{`path: /a, pool: app, variables: true, rewrite: {host: "${nothing.such}"}`, "4:124: listeners[0].routes[0].rewrite.host: has ${nothing.such}, which is not a variable; the known ones are " + known},
 		{`path: /a, pool: app, variables: true, rewrite: {host: "a$"}`, "4:124: listeners[0].routes[0].rewrite.host: has a $ that begins no variable: write ${NAME} for one, $$ for the character"},
 		{`path: /a, pool: app, variables: true, rewrite: {host: "${host"}`, "4:124: listeners[0].routes[0].rewrite.host: has a ${ without a }: write $$ for the character $"},
 		{`host_regex: "www[.](.+)", redirect: {host: "${host.2}"}, variables: true`, "4:113: listeners[0].routes[0].redirect.host: has ${host.2}, but the route has no host_regex with such a group"},
@@ -89,8 +89,8 @@ func TestTextsThatAreRefused(t *testing.T) {
 		{`path: /a, variables: true, respond: {status: 200, headers: {X-A: "${pool}"}}`, "4:135: listeners[0].routes[0].respond.headers.X-A: has ${pool}, which is known in request_headers, response_headers and success_headers only"},
 		{`path: /a, variables: true, respond: {status: 200, body: "5 $"}`, "4:126: listeners[0].routes[0].respond.body: has a $ that begins no variable: write ${NAME} for one, $$ for the character"},
 		{`path: /a, variables: true, redirect: {path: "/b?c", prefix: true}`, "4:114: listeners[0].routes[0].redirect.path: must not have a ? with prefix: the rest of the path would follow it"},
-		{`path: /a, pool: app, variables: true`, "4:102: listeners[0].routes[0].variables: is of use with redirect, respond or rewrite only"},
-		{`path: /a, pool: app, variables: true, rewrite: {response_headers: {add: {X-A: "${header.a b}"}}}`, `4:148: listeners[0].routes[0].rewrite.response_headers.add.X-A: has ${header.a b}, but "a b" is no name: ' ' must not be in it (RFC 9110 5.6.2)`},
+		{`path: /a, pool: app, variables: true`, "4:102: listeners[0].routes[0].variables: works with redirect, respond or rewrite only"},
+		{`path: /a, pool: app, variables: true, rewrite: {response_headers: {add: {X-A: "${header.a b}"}}}`, `4:148: listeners[0].routes[0].rewrite.response_headers.add.X-A: has ${header.a b}, but "a b" is not a valid name: ' ' must not be in it (RFC 9110 5.6.2)`},
 	} {
 		document := "vips: [{name: web, addresses: [198.51.100.1]}]\npools: [{name: app, servers: [{name: a, address: 10.0.0.1:80}]}]\nlisteners:\n  - {name: a, vip: web, port: 80, protocol: http, routes: [{name: r, " + tt.route + "}]}\n"
 		_, err := Parse("f", []byte(document))

@@ -170,7 +170,7 @@ func ParseVocabulary(lines []string) (Vocabulary, error) {
 	for _, line := range lines {
 		path, term, ok := strings.Cut(line, " ")
 		if !ok || path == "" {
-			return nil, fmt.Errorf("read what a build understands: %s is no path with a type", quote(line))
+			return nil, fmt.Errorf("read what a build understands: %s is not a path with a type", quote(line))
 		}
 		v[path] = Term(term)
 	}

@@ -135,7 +135,7 @@ func (m *Mux) Run(ctx context.Context) error {
 			}
 			// The process may be out of file descriptors, for example. Existing connections
 			// continue, and the port accepts new ones as soon as it can.
-			m.logger.Warn("control port cannot accept", "error", err, "retry_in", backoff)
+			m.logger.Warn("the control port cannot accept connections", "error", err, "retry_in", backoff)
 			select {
 			case <-time.After(backoff):
 			case <-ctx.Done():
@@ -181,7 +181,7 @@ func (m *Mux) handshake(ctx context.Context, accepted net.Conn) {
 		return
 	}
 	if !q.put(ctx, conn) {
-		m.logger.Info("control connection dropped", "remote", raw.RemoteAddr().String(), "protocol", state.NegotiatedProtocol, "error", "nobody takes this protocol's connections")
+		m.logger.Info("control connection dropped", "remote", raw.RemoteAddr().String(), "protocol", state.NegotiatedProtocol, "error", "this node does not serve the connection's protocol now")
 		_ = raw.Close()
 	}
 }

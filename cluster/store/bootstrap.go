@@ -49,10 +49,10 @@ func Bootstrap(ctx context.Context, cfg Config, cmds ...fsm.Command) (err error)
 		return errors.Join(fmt.Errorf("make a cluster in %s: %w", cfg.Dir, err), os.RemoveAll(fresh))
 	}
 	if err := os.RemoveAll(raftDir(cfg.Dir)); err != nil {
-		return fmt.Errorf("make way for the cluster: %w", err)
+		return fmt.Errorf("remove the old directory of the store: %w", err)
 	}
 	if err := errors.Join(os.Rename(fresh, raftDir(cfg.Dir)), syncDir(cfg.Dir)); err != nil {
-		return fmt.Errorf("put the cluster in its place: %w", err)
+		return fmt.Errorf("move the new store into place: %w", err)
 	}
 	return nil
 }
@@ -84,7 +84,7 @@ func build(ctx context.Context, cfg Config, dir string, cmds []fsm.Command) erro
 
 func submitAll(ctx context.Context, s *Store, cmds []fsm.Command) error {
 	if _, _, err := s.WaitLeader(ctx); err != nil {
-		return fmt.Errorf("wait to lead: %w", err)
+		return fmt.Errorf("wait to become the leader: %w", err)
 	}
 	if err := s.Barrier(ctx); err != nil {
 		return err

@@ -159,7 +159,7 @@ func await(tb testing.TB, n *node, what string, ok func(fsm.State) bool) {
 		select {
 		case <-changed:
 		case <-deadline:
-			tb.Fatalf("%s: waited in vain for %s; it has %d members", n.cfg.Name, what, len(s.Members))
+			tb.Fatalf("%s: timed out waiting for %s; it has %d members", n.cfg.Name, what, len(s.Members))
 		}
 	}
 }
@@ -184,7 +184,7 @@ func leaderOf(tb testing.TB, nodes ...*node) *node {
 		}
 		time.Sleep(5 * time.Millisecond) // polls, since any node may become the leader
 	}
-	tb.Fatal("waited in vain for a leader")
+	tb.Fatal("timed out waiting for a leader")
 	return nil
 }
 
@@ -229,5 +229,5 @@ func awaitVotes(tb testing.TB, n *node, want int) {
 		}
 		time.Sleep(5 * time.Millisecond) // polls, since raft does not report this
 	}
-	tb.Fatalf("%s waited in vain for %d votes: %+v", n.cfg.Name, want, n.Voters())
+	tb.Fatalf("%s timed out waiting for %d votes: %+v", n.cfg.Name, want, n.Voters())
 }

@@ -33,7 +33,7 @@ type LeftBehindError struct {
 func (e *LeftBehindError) SharedVersion() uint64 { return e.Shared }
 
 func (e *LeftBehindError) Error() string {
-	text := fmt.Sprintf("the cluster has gone on without this node, according to %s: the node was removed, or the cluster was begun anew while the node was away. ", e.Member)
+	text := fmt.Sprintf("the cluster has gone on without this node, according to %s: the node was removed, or the cluster was rebuilt while the node was away. ", e.Member)
 	if e.Strange {
 		text += fmt.Sprintf("The cluster has also replaced its authority, so it is unknown whether it has the last changes that were made here. To compare them later, save the output of \"pharos get -o yaml --dir %s\" now. ", e.Dir)
 	}

@@ -53,7 +53,7 @@ func (s *Store) keepState() {
 		return s.raft.Snapshot().Error() // returns at the latest when raft ends
 	})
 	if err != nil {
-		s.cfg.Logger.Info("no snapshot was written at the stop", "error", err)
+		s.cfg.Logger.Info("no snapshot was written when the node stopped", "error", err)
 	}
 }
 

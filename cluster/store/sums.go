@@ -50,7 +50,7 @@ func (s summedSink) Close() error {
 		err = writeFile(sumFile(path), fmt.Appendf(nil, "%x\n", sha256.Sum256(data)))
 	}
 	if err != nil { // the snapshot is of use without it
-		s.store.logger.Warn("a snapshot has no checksum of its description", "snapshot", path, "error", err)
+		s.store.logger.Warn("a snapshot has no checksum for its metadata", "snapshot", path, "error", err)
 	}
 	return nil
 }

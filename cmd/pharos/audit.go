@@ -111,7 +111,7 @@ enough.`,
 	flags.StringVar(&f.by, "by", "", "only events of this operator or node")
 	flags.StringVar(&f.node, "node", "", "only events on this node")
 	flags.StringSliceVar(&f.actions, "action", nil, "only these actions, such as apply,drain,login")
-	flags.StringVar(&f.outcome, "outcome", "", "only events that ended so: done, refused or uncertain")
+	flags.StringVar(&f.outcome, "outcome", "", "only events with this outcome: done, refused or uncertain")
 	flags.IntVar(&f.last, "last", f.last, "how many events to show, without --since")
 	flags.BoolVar(&f.follow, "follow", false, "go on, and show new events as they happen")
 	return cmd

@@ -40,7 +40,7 @@ func (l *lock) passphrase(cmd *cobra.Command, fresh bool) (string, error) {
 	}
 	terminal, ok := cmd.InOrStdin().(*os.File)
 	if !ok || !term.IsTerminal(int(terminal.Fd())) {
-		return "", errors.New("there is nobody to ask for the passphrase: use --passphrase-file")
+		return "", errors.New("there is no terminal to ask for the passphrase: use --passphrase-file")
 	}
 	ask := func(prompt string) (string, error) {
 		fmt.Fprint(cmd.ErrOrStderr(), prompt)
@@ -138,7 +138,7 @@ func newBackupCommand(o *options) *cobra.Command {
 	var verify, yes bool
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
-		Short: "Write all that the cluster needs to begin again elsewhere",
+		Short: "Write an encrypted backup from which the cluster can be restored",
 		Long: `Write the configuration with its history, what operators have set for servers, and the
 cluster's certificate authority and keys into one encrypted file. Run it on a node: it needs that
 node's keys. The file is in the format of age, so that "age -d" opens it, too. If the file
@@ -146,7 +146,7 @@ exists, the command asks before it replaces it. Scripts add --yes.
 
 With --verify, a node is made from the file in a temporary folder, and removed again.
 
-What is a node's own is not in it: its node file, and its access log.`,
+The backup does not contain the node file or the access log.`,
 		Example: `  pharos backup cluster.age
   pharos backup cluster.age --passphrase-file /root/passphrase --yes
   pharos backup cluster.age --recipient age1...
@@ -229,7 +229,7 @@ func newRestoreCommand(o *options) *cobra.Command {
 	var l lock
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
-		Short: "Begin a cluster again from a backup, with this machine as its first node",
+		Short: "Restore a cluster from a backup, with this machine as its first node",
 		Long: `Make the first node of a cluster from a backup, for the case that all nodes are lost. The
 configuration, its history and the certificates are those of the backup. Names and addresses of
 the machines may be other ones; the configuration names nodes in some places, such as the nodes

@@ -138,7 +138,7 @@ func TestADamagedBackupIsNotVerified(t *testing.T) {
 		{"a bit changed in the header", flipped(whole, 0), "that the file is a backup"},
 		{"a bit changed in the middle", flipped(whole, len(whole)/2), "cannot be restored"},
 		{"a bit changed at the end", flipped(whole, len(whole)-1), "cannot be restored"},
-		{"without the manifest", with("backup.json", nil), "no backup of pharos"},
+		{"without the manifest", with("backup.json", nil), "not a backup of pharos"},
 		{"of a later format", with("backup.json", []byte(`{"format": 1000}`)), "use a newer version"},
 		{"without the state", with("state.gz", nil), "read the state"},
 		{"with half of the state", with("state.gz", state[:len(state)/2]), "read the state"},

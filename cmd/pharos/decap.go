@@ -52,10 +52,10 @@ ends that, and so does the next run.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringSliceVar(&nodes, "from", nil, "addresses of the nodes, which alone may send")
+	flags.StringSliceVar(&nodes, "from", nil, "addresses of the nodes; packets from others are dropped")
 	flags.StringSliceVar(&vips, "vip", nil, "addresses of the VIPs that packets may be for")
-	flags.StringSliceVar(&interfaces, "interface", nil, "those that the packets come by (default: all that have an address)")
-	flags.BoolVar(&cleanUp, "clean-up", false, "end what a run that was killed has left in the kernel")
+	flags.StringSliceVar(&interfaces, "interface", nil, "the interfaces on which the packets arrive (default: all that have an address)")
+	flags.BoolVar(&cleanUp, "clean-up", false, "remove what a killed run has left in the kernel")
 	return cmd
 }
 

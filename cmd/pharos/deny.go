@@ -23,9 +23,9 @@ func newDenyCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "deny [CLIENT...]",
 		Short: "Keep clients away from all VIPs for a time, or list those that are",
-		Long: `Have all nodes drop what these clients send to VIPs, in the kernel. A client is an
+		Long: `Make all nodes drop what these clients send to VIPs, in the kernel. A client is an
 address or a network. Their connections end at once, and so does the denial when its
-time is over. Without a client, list who is denied, by whom, why, and how long still.
+time is over. Without a client, list who is denied, by whom, why, and for how long.
 
 Addresses of nodes, routers and VIPs cannot be denied, nor a network that has one of
 them. A client behind another proxy sends packets with that proxy's address. If the

@@ -50,7 +50,7 @@ func newDrillCommand(o *options) *cobra.Command {
 what the clients and the router saw.
 
 Exit codes: 0 the run is valid and every limit holds; 1 a limit is broken; 2 wrong
-usage; 3 the run is invalid or did not end, and shows nothing.`,
+usage; 3 the run is invalid or did not end, and proves nothing.`,
 		Args: drillArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}

@@ -39,7 +39,7 @@ func newDrillAbortCommand(o *options) *cobra.Command {
 		Use:   "abort",
 		Short: "Stop the drill that runs on a cluster, and undo what it broke",
 		Long: `End the drill that runs on the cluster of --address, or of this machine's node,
-whoever started it. What the drill broke is mended at once wherever it can be
+whoever started it. What the drill broke is repaired at once wherever it can be
 reached, and by itself after the drill's time elsewhere. A listener and a pool that
 the drill added to the configuration are removed.`,
 		Args: drillArgs(cobra.NoArgs),

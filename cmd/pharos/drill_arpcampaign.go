@@ -22,10 +22,10 @@ func newDrillARPCampaignCommand() *cobra.Command {
 		Use:   "arp-campaign",
 		Short: "Break a cluster in ARP mode many times, and see that no VIP ever has two holders",
 		Long: fmt.Sprintf(`Break the lab's nodes and the switch between them at random. Each fault lasts up to
-1.8 s, and is then mended. Meanwhile, a sniffer at the switch asks all nodes who has
+1.8 s, and is then repaired. Meanwhile, a sniffer at the switch asks all nodes who has
 the VIPs, and the VIPs are held strictly (takeover: strict).
 
-The verdict rests on what the sniffer heard alone: no VIP has two holders at one time,
+The verdict uses only what the sniffer saw: no VIP has two holders at one time,
 and each has one soon after each repair (--settle).
 
 The kinds of fault:
@@ -88,7 +88,7 @@ The kinds of fault:
 	}
 	f := cmd.Flags()
 	f.StringVar(&lab, "lab", "l2", "the lab to break")
-	f.Uint64Var(&options.Seed, "seed", 0, "what the faults are drawn from (default a random one, which is printed)")
+	f.Uint64Var(&options.Seed, "seed", 0, "the seed of the random faults (default a random one, which is printed)")
 	f.IntVar(&options.Faults, "faults", options.Faults, "how many")
 	f.StringSliceVar(&kinds, "kind", campaignKinds(), "kinds of fault to draw from")
 	f.DurationVar(&options.Interval, "interval", options.Interval, "time between two questions for an address at each node")

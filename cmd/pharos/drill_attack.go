@@ -20,7 +20,7 @@ func newDrillAttackCommand() *cobra.Command {
 	var kind, target string
 	cmd := &cobra.Command{
 		Use:    "attack",
-		Short:  "Be clients that want too much (used by drills)",
+		Short:  "Act as clients that overload the cluster (used by drills)",
 		Hidden: true,
 		Args:   drillArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -17,7 +17,7 @@ type drillCare struct{ lost, healthy int }
 func (c *drillCare) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.IntVar(&c.lost, "max-lost", -1, "end the fault at once when clients have lost more requests (negative: no limit)")
-	flags.IntVar(&c.healthy, "min-healthy", 0, "with --cluster: begin only with so many healthy nodes and without a rollout, and end the fault when others fall ill")
+	flags.IntVar(&c.healthy, "min-healthy", 0, "with --cluster: begin only if this many nodes are healthy and no rollout is running, and end the fault when other nodes become unhealthy")
 }
 
 func (c *drillCare) options() (drill.Care, error) {

@@ -28,8 +28,8 @@ type drillCluster struct {
 func (c *drillCluster) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.IntVar(&c.keep, "keep", 1, "refuse to leave fewer nodes than this announcing a VIP")
-	flags.BoolVar(&c.force, "force", false, "override the guards that can be; with --cluster the nodes' logs say so")
-	flags.BoolVar(&c.dryRun, "dry-run", false, "say what would be done, and what the guards say to it; change nothing")
+	flags.BoolVar(&c.force, "force", false, "override the guards that allow it; with --cluster, the nodes log this")
+	flags.BoolVar(&c.dryRun, "dry-run", false, "show what the drill would do and whether the guards allow it; change nothing")
 }
 
 // clusterSite returns the site for a real cluster, which the drill controls by its API.

@@ -11,7 +11,7 @@ import (
 func newDrillRejoinCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:    "rejoin DIR",
-		Short:  "Have the node in DIR join its cluster again, after a drill that had it leave",
+		Short:  "Join the node in DIR to its cluster again, after a drill has removed it",
 		Hidden: true,
 		Args:   drillArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {

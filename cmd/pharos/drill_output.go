@@ -24,7 +24,7 @@ type drillOutput struct {
 
 func (o *drillOutput) register(cmd *cobra.Command) {
 	cmd.Flags().StringVarP(&o.format, "output", "o", "table", "table, json, html, or svg: a picture of the worst run")
-	cmd.Flags().StringVar(&o.file, "out", "", "file to write the report to (default standard output; of html a new file, whose name is printed)")
+	cmd.Flags().StringVar(&o.file, "out", "", "file to write the report to (default standard output; for html a new file, whose name is printed)")
 }
 
 // check returns an error if the report could not be written. It runs before the drill breaks

@@ -28,7 +28,7 @@ func (l *drillLimits) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.DurationVar(&l.gap, "max-gap", 0, "limit of the longest gap (default the drill's; negative: none)")
 	flags.IntVar(&l.failed, "max-failed", 0, "limit of failed new connections (default the drill's; negative: none)")
-	flags.IntVar(&l.returnFailed, "max-return-failed", 0, "limit of those while the node comes back (default the drill's; negative: none)")
+	flags.IntVar(&l.returnFailed, "max-return-failed", 0, "limit of failed new connections while the node comes back (default the drill's; negative: none)")
 	flags.IntVar(&l.cut, "max-cut", 0, "limit of established connections that the router's re-hash cut (default none)")
 	flags.DurationVar(&l.slow, "max-slow", 0, "how long answers may take in a flood, unless twice the usual time is more (default 100ms; negative: no limit), and in cascade (1s at least)")
 	flags.Float64Var(&l.deviation, "max-deviation", 0, "limit of a node's share from even, in percent, before and after (default none)")
@@ -160,10 +160,10 @@ func newDrillRunCommand() *cobra.Command {
 	f.DurationVar(&flags.options.After, "after", flags.options.After, "how long to watch after the recovery")
 	f.DurationVar(&flags.options.Leave, "leave-deadline", flags.options.Leave, "how long to wait for the router to drop the node, or for the VIP to leave it")
 	f.DurationVar(&flags.options.Return, "return-deadline", flags.options.Return, "how long to wait for the router to take the node back, or for the node to have the VIP again")
-	f.DurationVar(&flags.options.Hold, "hold", flags.options.Hold, "how long a fault stays that need not move anything")
+	f.DurationVar(&flags.options.Hold, "hold", flags.options.Hold, "how long a fault lasts if it need not move any traffic")
 	f.DurationVar(&flags.options.Hold, "duration", flags.options.Hold, "the same as --hold")
-	f.StringVar(&flags.options.Split, "split", "", "of a partition: the groups, such as 'n1|n2,n3' (default the node, and the others)")
-	f.BoolVar(&flags.options.OneWay, "one-way", false, "of a partition: the first group does not hear the others, but is heard")
+	f.StringVar(&flags.options.Split, "split", "", "for a partition: the groups, such as 'n1|n2,n3' (default the node, and the others)")
+	f.BoolVar(&flags.options.OneWay, "one-way", false, "for a partition: the first group can send to the others, but receives nothing from them")
 	f.DurationVar(&flags.drainDeadline, "drain-deadline", 5*time.Second, "deadline of a drain, after which what is open is cut (lab)")
 	return cmd
 }

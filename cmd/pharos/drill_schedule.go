@@ -144,7 +144,7 @@ func newDrillScheduleListCommand(o *options) *cobra.Command {
 	}
 }
 
-const nobodyServes = `Nobody carries the schedule out: run "pharos drill schedule serve" on this machine, as a service ("pharos docs drills" has one for systemd).`
+const nobodyServes = `No process runs the schedule: run "pharos drill schedule serve" on this machine, as a service ("pharos docs drills" has one for systemd).`
 
 func newDrillScheduleRemoveCommand(o *options) *cobra.Command {
 	return &cobra.Command{

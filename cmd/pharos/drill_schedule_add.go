@@ -43,7 +43,7 @@ func newDrillScheduleAddCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add NAME --drill DRILL --weekly \"Tue 03:00\" --cluster ADDRESS",
 		Short: "Add a drill to the schedule",
-		Long: `Have a drill run each week. It takes the flags of "pharos drill run", too.
+		Long: `Run a drill each week. It takes the flags of "pharos drill run", too.
 
 If a guard refuses the drill, it is tried again every five minutes until the window
 is over. Then it is skipped, and the report says why.`,
@@ -110,7 +110,7 @@ is over. Then it is skipped, and the report says why.`,
 		case "max-lost":
 			own.Usage, own.DefValue = "end the fault at once when clients have lost more requests (negative: no limit)", strconv.Itoa(scheduledLost)
 		case "min-healthy":
-			own.Usage, own.DefValue = "with --cluster: begin only with so many healthy nodes and without a rollout", strconv.Itoa(scheduledHealthy)
+			own.Usage, own.DefValue = "with --cluster: begin only if this many nodes are healthy and no rollout is running", strconv.Itoa(scheduledHealthy)
 		}
 		f.AddFlag(&own)
 	})

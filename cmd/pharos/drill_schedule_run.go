@@ -55,7 +55,7 @@ func newDrillScheduleRunCommand(o *options) *cobra.Command {
 func newDrillScheduleServeCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "serve",
-		Short: "Carry the schedule out, until the process is ended",
+		Short: "Run the drills of the schedule at their times, until the process is stopped",
 		Long: `Run each drill of the schedule at its time. Changes of the schedule are noticed
 within a minute. If this process is ended while a drill runs, it reverts what is
 broken first. Times at which it did not run are reported as missed.`,
@@ -68,7 +68,7 @@ broken first. Times at which it did not run are reported as missed.`,
 			if err != nil {
 				return err
 			}
-			logger.Info("the schedule of drills is carried out", "drills", len(drills), "folder", o.dir)
+			logger.Info("the schedule of drills is running", "drills", len(drills), "folder", o.dir)
 			return o.keeper(io.Discard, logger).Serve(ctx)
 		},
 	}

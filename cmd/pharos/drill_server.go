@@ -22,7 +22,7 @@ func newDrillServerCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:    "server",
-		Short:  "Be a server of a known capacity (used by drills)",
+		Short:  "Act as a server of a known capacity (used by drills)",
 		Hidden: true,
 		Args:   drillArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -46,10 +46,10 @@ func newDrillServerCommand() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&name, "name", "server", "who to say that it is")
+	f.StringVar(&name, "name", "server", "the name that the server answers with")
 	f.StringVar(&c.HTTP, "listen", "", "ADDRESS:PORT to serve HTTP on")
 	f.IntVar(&c.Capacity.AtATime, "at-a-time", 0, "requests that it works on at a time (0: any number)")
-	f.DurationVar(&c.Capacity.Each, "each", 0, "what each of them takes")
+	f.DurationVar(&c.Capacity.Each, "each", 0, "how long each request takes")
 	return cmd
 }
 

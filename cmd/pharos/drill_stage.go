@@ -21,7 +21,7 @@ func newDrillStageCommand(o *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:    "stage",
-		Short:  "Have the cluster serve a drill's own servers (used by drills)",
+		Short:  "Add a drill's own servers to the cluster (used by drills)",
 		Hidden: true,
 		Args:   drillArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {

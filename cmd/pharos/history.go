@@ -147,7 +147,7 @@ present one. "pharos get --version" has the whole configuration of a version.`,
 func versionOf(cmd *cobra.Command, text string) (uint64, error) {
 	version, err := strconv.ParseUint(strings.TrimPrefix(text, "v"), 10, 64)
 	if err != nil {
-		return 0, usage(cmd, "%q is no version: it must be a number, such as those of \"pharos history\"", text)
+		return 0, usage(cmd, "%q is not a version: it must be a number, such as those of \"pharos history\"", text)
 	}
 	return version, nil
 }

@@ -155,7 +155,7 @@ func TestUnlikeServersAreSpokenToAsByHAProxy(t *testing.T) {
 			select {
 			case <-checked:
 			case <-deadline:
-				t.Fatalf("waited in vain for a check of each server by %s: there were %q", version, got)
+				t.Fatalf("timed out waiting for a check of each server by %s: there were %q", version, got)
 			}
 		}
 		if want := []string{"BOTH v2 tls", "NAMED tls", "PLAIN", "SECURE tls", "TOLD v1"}; !slices.Equal(got, want) {

@@ -88,11 +88,11 @@ func oldURL(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil:
-		return nil, errors.New("it is no URL")
+		return nil, errors.New("it is not a URL")
 	case u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "":
-		return nil, errors.New("it must be such as http://192.0.2.10 or https://lb.example:8443")
+		return nil, errors.New("it must look like http://192.0.2.10 or https://lb.example:8443")
 	case u.Path != "" && u.Path != "/" || u.RawQuery != "" || u.User != nil || u.Fragment != "":
-		return nil, errors.New("it must have nothing behind the host and the port")
+		return nil, errors.New("it must have nothing after the host and the port")
 	}
 	return u, nil
 }

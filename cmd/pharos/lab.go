@@ -56,7 +56,7 @@ kernel gives users their own namespaces.`,
 		newLabStatusCommand(&name),
 		newLabStartCommand(&name),
 		newLabMemberCommand(&name, "remove", "Take a node that has ended out of the lab's cluster, and its data from its disk", deploy.Remove),
-		newLabMemberCommand(&name, "join", "Have a node that was taken out of the lab's cluster join it anew, and run", deploy.Join),
+		newLabMemberCommand(&name, "join", "Join a node that was removed from the lab's cluster to it again, and start it", deploy.Join),
 		newLabExecCommand(&name),
 		newLabShellCommand(&name),
 		newLabArpwatchCommand(),
@@ -347,7 +347,7 @@ func newLabBackendCommand() *cobra.Command {
 	var c backend.Config
 	cmd := &cobra.Command{
 		Use:    "backend",
-		Short:  "Be a server of a pool, for tests: answer who answers, and to whom",
+		Short:  "Act as a server of a pool for tests, which answers with its name and the client's address",
 		Args:   labArguments(0, 0, "no arguments"),
 		Hidden: true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -365,7 +365,7 @@ func newLabBackendCommand() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&c.HTTP, "listen", "", "host:port for HTTP; none if empty")
 	cmd.Flags().StringVar(&c.TCP, "tcp", "", "host:port for TCP echo; none if empty")
-	cmd.Flags().String("name", "backend", "who to say that it is")
+	cmd.Flags().String("name", "backend", "the name that the server answers with")
 	return cmd
 }
 
@@ -399,6 +399,6 @@ func newLabHoldCommand() *cobra.Command {
 			return userns.Reap(ctx)
 		},
 	}
-	cmd.Flags().BoolVar(&namespace, "namespace", false, "set a new user namespace up for labs first")
+	cmd.Flags().BoolVar(&namespace, "namespace", false, "first set up a new user namespace for labs")
 	return cmd
 }

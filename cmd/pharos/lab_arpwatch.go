@@ -28,7 +28,7 @@ func newLabArpwatchCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "arpwatch --port INTERFACE --address VIP",
-		Short: "Ask a segment all the time who has an address, and record who says so",
+		Short: "Keep asking a network segment who has an address, and record the answers",
 		Long: `Arpwatch asks by ARP and neighbor discovery who has an address, again and again. It
 writes each answer and each announcement as a line of JSON, with the time at which the
 kernel received it. It asks as the machine that it runs on. At the ports of a switch, it

@@ -51,7 +51,7 @@ haproxy, nginx-light, libnginx-mod-stream, wrk and nghttp2-client.`,
 			}
 			pattern, err := regexp.Compile(cases)
 			if err != nil {
-				return fmt.Errorf("--case %s is no regular expression: %w", cases, err)
+				return fmt.Errorf("--case %s is not a regular expression: %w", cases, err)
 			}
 			if output != "table" && output != "json" {
 				return fmt.Errorf("-o %s: must be table or json", output)

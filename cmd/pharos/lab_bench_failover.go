@@ -25,7 +25,7 @@ func newLabBenchFailoverCommand(name *string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bench-failover",
 		Short: "Measure failovers of Pharos beside keepalived, FRR's BGP and DNS round robin",
-		Long: fmt.Sprintf(`Bench-failover breaks one node of a lab, and mends it, while a client makes a new
+		Long: fmt.Sprintf(`Bench-failover breaks one node of a lab, and repairs it, while a client makes a new
 connection every 2 ms. It does so to Pharos, to keepalived and to FRR's BGP
 without BFD in turns, the latter two with HAProxy, and prints what the client saw
 and the ratios. Each turn has a lab of its own, which takes 15 to 30 s. It needs
@@ -92,7 +92,7 @@ The faults: %s.`, strings.Join(allContenders, "\n  "), strings.Join(allFaults, "
 	flags.StringSliceVar(&faults, "fault", nil, "what to break (default all)")
 	flags.IntVar(&o.Rounds, "rounds", 3, "turns of each contender with each fault")
 	flags.StringArrayVar(&earlier, "add", nil, "file with the JSON of an earlier run, whose turns count as well")
-	flags.DurationVar(&o.MaxLate, "max-late", oracle.DefaultMaxLate, "how late the client may send before a turn shows nothing")
+	flags.DurationVar(&o.MaxLate, "max-late", oracle.DefaultMaxLate, "how late the client may send before a turn is invalid")
 	flags.BoolVar(&check, "check", false, "exit with an error if a figure falls short of the goal")
 	flags.StringVarP(&output, "output", "o", "table", "table or json")
 	return cmd

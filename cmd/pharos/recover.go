@@ -33,7 +33,7 @@ func newRecoverCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recover [MEMBER]",
 		Short: "Bring this machine's node back into the cluster after its log was damaged",
-		Long: `Have this machine's node take part in its cluster again, with a new log. It keeps
+		Long: `Make this machine's node take part in its cluster again, with a new log. It keeps
 its name, certificate and configuration. If it runs, it serves on, and takes the
 new log up by itself.
 
@@ -47,7 +47,7 @@ what it will do, and asks first, unless --yes is given. Changes are
 lost that this node had not heard of. If its log is damaged, join tokens may be
 lost too, and which operators were revoked. Use it on the member that has the
 newest configuration ("pharos status"). Each other one has to be taken in again
-before it is of use: run "pharos recover MEMBER --token TOKEN" there, with a token
+before it works again: run "pharos recover MEMBER --token TOKEN" there, with a token
 from "pharos token create" here.`,
 		Example: "  pharos recover\n  pharos recover 10.0.1.2\n  pharos recover --alone",
 		Args:    arguments(0, 1, "the address of a member, or nothing"),
@@ -87,7 +87,7 @@ from "pharos token create" here.`,
 	}
 	cmd.Flags().BoolVar(&alone, "alone", false, "begin the cluster anew with this node alone: changes that only others had are lost")
 	cmd.Flags().BoolVar(&yes, "yes", false, "with --alone, do not ask")
-	cmd.Flags().StringVar(&token, "token", "", "a join token, for a node that is no member any more")
+	cmd.Flags().StringVar(&token, "token", "", "a join token, for a node that is no longer a member")
 	return cmd
 }
 
@@ -346,7 +346,7 @@ func (r *recovery) confirm(lost string) error {
 		return nil
 	}
 	return confirm(r.cmd, fmt.Sprintf("%s will be the only member of its cluster, which takes changes again, and goes on serving.\n"+
-		"Removed will be: %s. Changes are lost that only they have. One that comes back is refused until it joins again.\n", r.config.Name, lost))
+		"These members will be removed: %s. Changes that only they have are lost. A member that comes back is refused until it joins again.\n", r.config.Name, lost))
 }
 
 // own asks the node that runs here for its status. A node restarts its control plane just after it has named this

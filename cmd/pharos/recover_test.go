@@ -65,7 +65,7 @@ func (l *live) await(t *testing.T, what string, ok func(statusView) bool) status
 			return view
 		}
 	}
-	t.Fatalf("waited in vain for %s: %+v", what, view)
+	t.Fatalf("timed out waiting for %s: %+v", what, view)
 	return view
 }
 

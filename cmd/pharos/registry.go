@@ -18,7 +18,7 @@ import (
 func newRegistryCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "registry",
-		Short: "Show how the table of servers in PostgreSQL is followed, and accept changes there",
+		Short: "Show the state of the table of servers in PostgreSQL, and accept its changes",
 	}
 	group(cmd)
 	cmd.AddCommand(newRegistryShowCommand(o), newRegistryAcceptCommand(o))
@@ -28,7 +28,7 @@ func newRegistryCommand(o *options) *cobra.Command {
 func newRegistryShowCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show",
-		Short: "Show the pools whose servers are in the table, how old that is, and what waits",
+		Short: "Show the pools whose servers come from the table, when it was read, and pending changes",
 		Args:  arguments(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return o.ask(cmd, 0, func(ctx context.Context, client *api.Client) error {
@@ -47,7 +47,7 @@ func newRegistryAcceptCommand(o *options) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "accept POOL",
-		Short: "Accept that many servers of a pool go, since their rows are gone",
+		Short: "Accept the removal of many servers from a pool, whose rows were deleted",
 		Long: `Accept a change of the table that removes more of a pool's servers than
 registry.max_removal, or that comes from a restored backup. It waits until then,
 and the servers stay as they were.
@@ -143,7 +143,7 @@ func (v *registryView) waiting(pool string) (*registryChangeView, error) {
 		return nil, fmt.Errorf("no pool %q has its servers in the registry: \"pharos registry show\" lists those that do", pool)
 	}
 	if v.Pools[i].Waiting == nil {
-		return nil, fmt.Errorf("nothing waits for an operator in pool %s: it follows the table", pool)
+		return nil, fmt.Errorf("no change is pending in pool %s: it follows the table", pool)
 	}
 	return v.Pools[i].Waiting, nil
 }
@@ -154,9 +154,9 @@ func (v *registryView) sentence(led bool) string {
 	what := map[string]string{"source": "servers follow the database", "mirror": "the database has the health of servers"}[v.Mode]
 	switch {
 	case !led && v.Read == nil:
-		return "nobody asks the database, since the cluster has no leader"
+		return "no node reads the database, since the cluster has no leader"
 	case !led:
-		return fmt.Sprintf("as of %s: nobody asks the database, since the cluster has no leader", clock(v.Read))
+		return fmt.Sprintf("as of %s: no node reads the database, since the cluster has no leader", clock(v.Read))
 	case v.Failure != "" && v.Read == nil:
 		return "the database was never reached"
 	case v.Failure != "":

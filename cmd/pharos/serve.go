@@ -173,7 +173,7 @@ func (s *serving) obey(signals chan os.Signal) {
 		if asked.IsZero() {
 			asked = time.Now()
 		} else if time.Since(asked) >= secondSignal {
-			s.logger.Warn("told to stop a second time: connections are cut")
+			s.logger.Warn("a second signal to stop has arrived, so connections are cut")
 			os.Exit(exitFailed)
 		}
 	}
@@ -192,7 +192,7 @@ func (s *serving) stayWithParent() {
 // those connections end.
 func (s *serving) endWithNode() {
 	<-s.process.Orphaned()
-	s.logger.Warn("the process that took over has ended: this one ends its connections, for the node to be started again")
+	s.logger.Warn("the process that took over has ended: this one closes its connections, so that the node can be restarted")
 	s.cancel()
 }
 

@@ -54,9 +54,9 @@ server. NO_COLOR in the environment switches colors off.`
 	flags := cmd.Flags()
 	flags.StringVar(&choice.view, "view", top.Nodes, "what to show: "+strings.Join(top.ViewNames(), ", "))
 	flags.StringVar(&choice.by, "by", "", "sort by name, requests, errors, refusals, connections, bytes or latency (default: latency for routes, name for nodes, else requests)")
-	flags.StringVar(&choice.filter, "filter", "", "show only things with this text in their names")
+	flags.StringVar(&choice.filter, "filter", "", "show only entries with this text in their names")
 	flags.StringVar(&choice.node, "node", "", "show what this node does alone")
-	flags.Uint32Var(&choice.limit, "limit", 20, "how many things a table has")
+	flags.Uint32Var(&choice.limit, "limit", 20, "the most entries in a table")
 	_ = cmd.RegisterFlagCompletionFunc("view", cobra.FixedCompletions(top.ViewNames(), cobra.ShellCompDirectiveNoFileComp)) // the flag exists
 }
 

@@ -34,7 +34,7 @@ func newWAFReportCommand(o *options) *cobra.Command {
 path, how many requests there were, and the last one as an example. With mode
 detect, they have passed; with block, they were refused.
 
-Where a rule is wrong, its line below the table belongs into exclude, in the waf of
+Where a rule is wrong, its line below the table belongs in exclude, in the waf of
 the listener or route.
 
 With the ID that a client was shown, only that request is shown. A node remembers

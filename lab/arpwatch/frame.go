@@ -91,7 +91,7 @@ const (
 // filled in between interfaces of the same machine. The error wraps ErrNotNeighbor.
 func Parse(frame []byte) (Message, error) {
 	if len(frame) < etherLength {
-		return Message{}, fmt.Errorf("%w: %d bytes are no Ethernet frame", ErrNotNeighbor, len(frame))
+		return Message{}, fmt.Errorf("%w: %d bytes are too few for an Ethernet frame", ErrNotNeighbor, len(frame))
 	}
 	to, from, rest := MAC(frame[0:6]), MAC(frame[6:12]), frame[etherLength:]
 	switch binary.BigEndian.Uint16(frame[12:]) {
@@ -129,7 +129,7 @@ func parseARP(to MAC, p []byte) (Message, error) {
 		return Message{}, fmt.Errorf("%w: ARP operation %d", ErrNotNeighbor, operation)
 	}
 	if !m.Claimed.IsValid() && !m.Asked.IsValid() {
-		return Message{}, fmt.Errorf("%w: an ARP packet that says nothing", ErrNotNeighbor)
+		return Message{}, fmt.Errorf("%w: an ARP packet without a usable address", ErrNotNeighbor)
 	}
 	return m, nil
 }

@@ -163,7 +163,7 @@ func (w *watch) hear(p *port) error {
 		case errors.Is(err, os.ErrClosed):
 			return nil
 		case err != nil:
-			return fmt.Errorf("hear on %s: %w", p.name, err)
+			return fmt.Errorf("listen on %s: %w", p.name, err)
 		}
 		m, err := Parse(frame)
 		if err != nil {

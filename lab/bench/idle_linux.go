@@ -101,7 +101,7 @@ func (p *Process) memory() (int64, error) {
 		}
 	}
 	if sum == 0 {
-		return 0, errors.New("the kernel tells nothing of the processes' memory")
+		return 0, errors.New("the kernel does not report the processes' memory")
 	}
 	return sum, nil
 }

@@ -268,7 +268,7 @@ func (p *Process) peak() (int64, error) {
 		}
 	}
 	if sum == 0 {
-		return 0, errors.New("the kernel tells nothing of the process's memory")
+		return 0, errors.New("the kernel does not report the process's memory")
 	}
 	return sum, nil
 }

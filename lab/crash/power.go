@@ -20,7 +20,7 @@ func PowerLosses(t *testing.T, points int, work Work, check Check) {
 	}
 	d := disk{image: filepath.Join(t.TempDir(), "disk"), root: t.TempDir()}
 	if os.Geteuid() != 0 && os.Getenv("PHAROS_REQUIRE_ROOT") == "" {
-		t.Skip("to mount a file system takes root")
+		t.Skip("only root can mount a file system")
 	}
 	must := func(name string, args ...string) {
 		t.Helper()

@@ -10,11 +10,11 @@ import (
 func arpConflict() Scenario {
 	return Scenario{
 		Name:    "arp-conflict",
-		Summary: "another machine on the nodes' segment has the VIP, too, and says so",
-		Story: `Gives the VIP to a server on the nodes' own segment as well, which announces it and answers for it, as a machine does
-that was given an address that is taken. Clients that believe it find nobody there. It means nothing where a router
-has the VIP's routes. On a real cluster the other machine is one that a node makes up beside itself, by a link of its own
-hardware address (macvlan).`,
+		Summary: "another machine on the nodes' segment has the VIP too, and announces it",
+		Story: `Gives the VIP also to a server on the nodes' segment, as if somebody had configured a duplicate address. That server
+announces the VIP and answers for it, and clients that believe it find no service there. The drill does not apply to a
+VIP that is announced by BGP. On a real cluster, a node simulates the other machine by a macvlan link with its own
+hardware address.`,
 		Kind: Rogue, Inject: "rogue", Revert: "rogue gone", Free: true,
 		Segment: OnSegment{
 			Story: `the node that has the VIP hears the other machine, and announces the VIP again.

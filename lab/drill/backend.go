@@ -31,9 +31,10 @@ func backendKill() Scenario {
 	return Scenario{
 		Name:    "backend-kill",
 		Summary: "SIGKILL of one server behind the nodes, and its start",
-		Story: `Kills a server's process with SIGKILL, while new connections go to the VIP; --node names the server. Requests that it
-had taken, and those that find nobody there, are sent to another server. Then it is started again. On a real cluster
-nothing happens to the server: all nodes find it dead, since their own kernels refuse them.
+		Story: `Kills a server's process with SIGKILL, while new connections go to the VIP; --node names the server. Its open
+requests, and new ones that it no longer accepts, are sent to another server. Then it is started again. On a real
+cluster nothing happens to the server: each node's own kernel refuses the connections to it, so all nodes find it
+dead.
 
 Judged: no new connection fails, the router keeps every next hop, and the server gets new connections again.`,
 		Servers: true, Stays: true, Alike: true, Kind: ServerKill, Inject: "kill", Revert: "start",
@@ -46,8 +47,8 @@ func backendFlap() Scenario {
 	s := backendKill()
 	s.Name = "backend-flap"
 	s.Summary = "one server behind the nodes killed and started, again and again"
-	s.Story = `Kills a server's process and starts it again, each second anew: dead for 0.6 s, alive for 0.4 s. That is too short for
-health checks to settle on anything. --node names the server.
+	s.Story = `Kills a server's process and starts it again, once a second: it is dead for 0.6 s, alive for 0.4 s. That is too short
+for the health checks to reach a stable result. --node names the server.
 
 Judged: no new connection fails, the router keeps every next hop, and the server gets new connections again.`
 	s.Kind, s.Inject, s.Revert, s.Demands = ServerFlap, "flap", "start", serversOut(true)
@@ -66,9 +67,9 @@ func backendSlow() Scenario {
 	return Scenario{
 		Name:    "backend-slow",
 		Summary: "one server behind the nodes stands still for most of the time",
-		Story: `Has a server's process stand still (SIGSTOP) for 190 of every 200 ms: it answers everything, a tenth of a second late. --node
-names the server. On a real cluster nothing happens to the server: what it answers to the nodes passes each node's own
-machine, and is held there for as long.
+		Story: `Stops a server's process (SIGSTOP) for 190 of every 200 ms: it answers everything, a tenth of a second late. --node names
+the server. On a real cluster nothing happens to the server: each node's own machine delays the server's answers by that
+time.
 
 Judged: no new connection fails, the router keeps every next hop, and half of all connections are answered within
 50 ms: what is sent to the other servers does not wait for the slow one.`,
@@ -85,12 +86,12 @@ func backendErrors() Scenario {
 	return Scenario{
 		Name:    "backend-errors",
 		Summary: "one server behind the nodes answers everything with status 500",
-		Story: `Has a server answer everything with status 500, its health check as well; --node names the server. A node passes on what
-it is answered, until its checks have failed three times in a row. On a real cluster nothing happens to the server: each
+		Story: `Makes a server answer everything with status 500, also its health check; --node names the server. A node passes these
+answers on, until its checks have failed three times in a row. On a real cluster nothing happens to the server: each
 node's own machine answers in its place. Servers that speak TLS are refused.
 
 Judged: nothing fails any more once the checks have had their time, which is 2.5 s after the fault at the lab's interval of
-half a second; nothing fails once the server is well; and the router keeps every next hop.`,
+half a second; nothing fails once the server is healthy; and the router keeps every next hop.`,
 		Servers: true, Stays: true, Alike: true, Kind: ServerErrors, Inject: "errors", Revert: "well", Plan: checked,
 		Demands: func(p Plan) []oracle.Demand {
 			return []oracle.Demand{oracle.FoundWithin{Limit: p.Found}, oracle.WholeWithin{}, oracle.ServersOut{Names: p.broken()}}
@@ -104,14 +105,14 @@ func cascade() Scenario {
 	s := backendKill()
 	s.Name = "cascade"
 	s.Summary = "two of five servers killed at 70 % load, so that the others have too much"
-	s.Story = `Brings up a service of its own on port 8070 of the VIP, with five servers (d1 to d5) that can do so much and no more: three
-requests at a time each, for as long as it takes that the drill's connections are 70 % of what all can do. The pool has
+	s.Story = `Brings up a service of its own on port 8070 of the VIP, with five servers (d1 to d5) of a fixed capacity. Each takes three
+requests at a time, and is so slow that the drill's connections use 70 % of the pool's capacity. The pool has
 max_requests_per_server and a queue. Then kills two servers, half a second apart (--node names the first), so that the
 others would need 117 %; and starts them again. Everything is as it was afterwards.
 
 On a real cluster the servers run on the machine that the drill is run from, which nodes must be able to reach at the TCP
-ports 8090 to 8094. The listener and the pool for them, both called drill, are taken out of the configuration at the end, and also if the
-drill is killed; if its whole machine dies, by "pharos drill abort".
+ports 8090 to 8094. The listener and the pool for them, both called drill, are taken out of the configuration at the end, and
+also if the drill is killed. If its whole machine dies, remove them by "pharos drill abort".
 
 Judged: from 1.5 s after the loss on, at least 70 % are served (86 % could be), the others refused with status 503, and
 nobody waits for more than a second: servers that are given more than they can do serve nobody in time. Nothing fails
@@ -142,7 +143,7 @@ func allDown() Scenario {
 would make it worse. Then the servers are started again.
 
 Judged: every new connection is answered, if only with a refusal; the router keeps every next hop; and nothing fails any
-more one second after the servers' start: they are tried before health checks have found them well.`
+more one second after the servers' start: they are tried before the health checks have found them healthy.`
 	s.Plan = func(_ context.Context, site Site, kind Kind, node string, _ Options) (Plan, error) {
 		return several(kind, node, s.turned(site, node)), nil
 	}

@@ -6,7 +6,7 @@ func bfdCut() Scenario {
 		Name:    "bfd-cut",
 		Summary: "BFD packets of one node lost, and let through again",
 		Story: `Drops the BFD packets from and to the node, and nothing else. Both ends find the other one silent: the router drops the
-next hop, the node its session. Then the node makes the session anew, and is found silent by the hold time alone. At last the
+next hop, the node its session. Then the node opens the BGP session again, which only the hold time now protects. At last the
 packets pass again, and nothing changes. A router that waits for BFD takes the node back only then.
 
 Judged: no new connection fails, since the node serves what still comes to it; the node comes back, and stays when BFD

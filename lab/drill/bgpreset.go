@@ -5,7 +5,7 @@ func bgpReset() Scenario {
 	return Scenario{
 		Name:    "bgp-reset",
 		Summary: "one node's BGP session cleared at the router",
-		Story: `Clears the node's BGP session at the router. The router drops the next hop, the node makes the session anew by
+		Story: `Clears the node's BGP session at the router. The router drops the next hop, the node opens the session again by
 itself, and announces again.
 
 Judged: no new connection fails, since the node serves what still comes to it. Connections that were established, and

@@ -58,7 +58,7 @@ func (r *run) condition(ctx context.Context) ([]Guard, error) {
 	enough := Guard{Code: guardMinHealthy, Message: fmt.Sprintf("%d nodes are healthy", len(healthy))}
 	if len(healthy) < least {
 		enough.Message = fmt.Sprintf("%d nodes are healthy (%s), and %d are asked for", len(healthy), strings.Join(healthy, ", "), least)
-		enough.Refuses, enough.Remedy = true, "mend the others (\"pharos status\" says what is wrong), or ask for fewer by --min-healthy"
+		enough.Refuses, enough.Remedy = true, "repair the others (\"pharos status\" says what is wrong), or ask for fewer by --min-healthy"
 	}
 	quiet := Guard{Code: guardRollout, Message: "nothing is being rolled out"}
 	if rollout != "" {

@@ -15,9 +15,9 @@ func certificateExpired() Scenario {
 	return Scenario{
 		Name:    "certificate-expired",
 		Summary: "one node's certificate for the cluster ends, and cannot be renewed",
-		Story: `Gives the node a certificate that is valid for a second, keeps it from being renewed, and ends the connections that it
-has with the other nodes once it has ended: no node takes a new one, either way. Its own traffic goes on. Then nothing
-stands in the way any more, and the node renews its certificate by itself.` + controlJudged + `;
+		Story: `Gives the node a certificate that is valid for a second, keeps it from being renewed, and closes its connections to
+the other nodes once it has expired. No new one succeeds, in either direction. Its own traffic goes on. Then the drill
+allows renewals again, and the node renews its certificate by itself.` + controlJudged + `;
 "pharos status" says on the node that its certificate has ended; the others accept a change of the configuration
 meanwhile, and the node itself one after it.`,
 		Kind: Certificate, Inject: "certificate ends", Revert: "renewal possible", Stays: true,

@@ -71,7 +71,7 @@ const changeLimit = 30 * time.Second
 // caller sets op.changed: the next leader may still carry out a change that was refused when
 // there was no leader.
 func (op *operator) refused(ctx context.Context, node string) oracle.Check {
-	return check("a change on "+node+" is refused for want of a majority", func() error {
+	return check("a change on "+node+" is refused, since there is no majority", func() error {
 		switch err := op.apply(ctx, node, op.variants[0]); {
 		case err == nil:
 			return errors.New("it was accepted")

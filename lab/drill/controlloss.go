@@ -15,13 +15,13 @@ Judged: no connection fails or is cut, the router keeps every next hop, during t
 const (
 	keepsIt = `the node that has the VIP keeps it.
 
-Judged: no connection fails or is cut, and the VIP stays where it is for as long as the fault does. Where all had
-lost the majority, another node may have it first for a moment once there is one again. The same is tried.`
+Judged: no connection fails or is cut, and the VIP stays where it is for as long as the fault does. Where all had lost
+the majority, another node may hold it for a moment once there is a majority again. The drill makes the same checks as above.`
 	losesIt = `where the others have a majority, one of them takes the VIP when the lease of a node that is cut off ends. The
-clients still reach that node, but it must not answer for the VIP. A node that has not the VIP moves nothing.
+clients still reach that node, but it must not answer for the VIP. If that node does not have the VIP, nothing moves.
 
 Judged: a gap of 400 ms at most (the lease is 250 ms) where the VIP moves, no failure once the fault is over, and
-none at all where it need not move; the same is tried.`
+none at all where it need not move. The drill makes the same checks as above.`
 )
 
 // limitsOfACut returns the limits for a VIP that leaves a node because the node is cut off.
@@ -34,15 +34,15 @@ func leaderKill() Scenario {
 	s := nodeKill()
 	s.Name = "leader-kill"
 	s.Summary = "SIGKILL of the Raft leader's process, and its start"
-	s.Story = `Kills the process of the node that leads the cluster, as node-kill does of any: the others elect a new leader,
-and serve meanwhile. With --node it is that one.
+	s.Story = `Kills the process of the node that leads the cluster, as node-kill does with any node. The others elect a new leader,
+and serve meanwhile. --node chooses another node.
 
 Judged: as node-kill (a gap of 120 ms at most, no failure while the node comes back), and that another node accepts a
 change of the configuration.`
 	s.Plan, s.Picks, s.Meanwhile = leading, true, acceptedByOthers
 	s.Limits = oracle.Limits{MaxGap: limit(120 * time.Millisecond), MaxReturnFailed: limit(0)}
-	s.Segment.Story = `as node-kill where the leader has the VIP, a gap of 150 ms at most; else nothing moves, and nothing fails. The
-same is tried.`
+	s.Segment.Story = `as node-kill where the leader has the VIP, a gap of 150 ms at most; otherwise nothing moves, and nothing fails. The
+drill makes the same checks as above.`
 	return s
 }
 
@@ -53,7 +53,7 @@ func leaderCut() Scenario {
 		Summary: "the Raft leader's control ports cut off, its traffic let through",
 		Story: `Drops all packets of the control and gossip ports (7443, 7946) of the node that leads the cluster, or of --node. The
 others take it for dead, and elect a new leader. Its own traffic goes on.` + controlJudged + `; the
-others accept a change of the configuration, the node alone refuses one for want of a majority; and it accepts one
+others accept a change of the configuration, the isolated node refuses one, since it has no majority; and it accepts one
 after the fault.`,
 		Kind: ControlLoss, Plan: leading, Picks: true, Inject: "control cut", Revert: "control back", Stays: true,
 		Meanwhile: refusedOnVictim, Afterwards: acceptedAgain, Limits: nothingFails(),
@@ -66,9 +66,9 @@ func quorumLoss() Scenario {
 	return Scenario{
 		Name:    "quorum-loss",
 		Summary: "control ports of most nodes cut off, so that no majority is left",
-		Story: `Drops all packets of the control and gossip ports (7443, 7946) of the node and of as many others as leave no
-majority: of three nodes, two.` + controlJudged + `;
-every node refuses a change of the configuration, for want of a majority; and one is accepted after the fault.`,
+		Story: `Drops all packets of the control and gossip ports (7443, 7946) of so many nodes that no majority is left: two of
+three, for example.` + controlJudged + `;
+every node refuses a change of the configuration, since there is no majority; and one is accepted after the fault.`,
 		LosesQuorum: true,
 		Kind:        ControlLoss, Plan: most, Inject: "control cut", Revert: "control back", Stays: true,
 		Meanwhile: refusedOnAll, Afterwards: acceptedAgain, Limits: nothingFails(),
@@ -82,7 +82,7 @@ func controlCut() Scenario {
 	s.Name = "control-cut"
 	s.Summary = "control ports of all nodes cut off"
 	s.Story = `Drops all packets of the control and gossip ports (7443, 7946) of all nodes: each is alone.` + controlJudged + `;
-every node refuses a change of the configuration, for want of a majority; and one is accepted after the fault.`
+every node refuses a change of the configuration, since there is no majority; and one is accepted after the fault.`
 	s.Plan = all
 	return s
 }

@@ -4,8 +4,8 @@ package drill
 func diskFull() Scenario {
 	return Scenario{
 		Name:    "disk-full",
-		Summary: "no room on the disk of one node's data, and some made again",
-		Story: `Fills the disk of the node's data. Since other nodes are well, the node withdraws from the VIP, and says why. Once the
+		Summary: "the disk of one node's data is filled, and then freed",
+		Story: `Fills the disk of the node's data. Since other nodes are healthy, the node withdraws from the VIP, and says why. Once the
 router has settled, there is room again, and the node comes back after its hold-down. In the lab the nodes need
 disks of their own: "pharos lab up --disk 128".
 
@@ -23,9 +23,9 @@ Judged: no new connection fails, neither when the node leaves nor while it comes
 func diskFullEverywhere() Scenario {
 	s := diskFull()
 	s.Name = "disk-full-everywhere"
-	s.Summary = "no room on the disks of all nodes: they must serve all the same"
-	s.Story = `Fills the disks of all nodes' data at once. Since nobody else is well, each node keeps the VIP, and says in spite of
-what. In the lab the nodes need disks of their own: "pharos lab up --disk 128".` + controlJudged + `;
+	s.Summary = "the disks of all nodes are filled, and they must still serve"
+	s.Story = `Fills the disks of all nodes' data at once. Since no other node is healthy, each node keeps the VIP, and reports its
+problem. In the lab the nodes need disks of their own: "pharos lab up --disk 128".` + controlJudged + `;
 and after it a change of the configuration is accepted.`
 	s.Plan, s.Stays, s.LosesQuorum = all, true, true
 	s.Segment.Story = "the node that has the VIP keeps it.\n\nJudged: no connection fails or is cut, and the VIP stays where it is."

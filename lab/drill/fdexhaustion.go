@@ -6,8 +6,9 @@ func descriptorsExhausted() Scenario {
 		Name:    "fd-exhaustion",
 		Summary: "one node's process may open hardly any more file descriptors",
 		Story: `Opens 700 connections to the node's metrics and leaves them, and lowers the limit of its process to 40 file descriptors more
-than it has open; what it closes from then on is gone as well. Since other nodes are well, the node withdraws from the VIP before it can accept nothing more, and says why. Once the router has settled, the
-limit is as it was, and the node comes back after its hold-down.
+than it has open; it cannot reuse those that it closes. Since other nodes are healthy, the node withdraws from the VIP before
+it runs out of them, and says why. Once the router has settled, the limit is as it was, and the node comes back after its
+hold-down.
 
 Judged: no new connection fails, neither when the node leaves nor while it comes back.`,
 		Kind: Descriptors, Inject: "descriptors used up", Revert: "descriptors free",

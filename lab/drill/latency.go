@@ -11,8 +11,7 @@ func latency() Scenario {
 	return Scenario{
 		Name:    "latency",
 		Summary: "packets of one node leave 20 ms later",
-		Story: `Delays each packet that the node sends by 20 ms. It needs netem in the machine's kernel, and is refused where that has
-none.
+		Story: `Delays each packet that the node sends by 20 ms. The drill is refused if the machine's kernel has no netem.
 
 Judged: no new connection fails or is cut, the router keeps every next hop, and half of all connections are answered
 within 50 ms.`,

@@ -5,8 +5,8 @@ func leave() Scenario {
 	return Scenario{
 		Name:    "leave",
 		Aliases: []string{"join"},
-		Summary: "one node leaves the cluster for good, and joins it anew with an empty disk",
-		Story: `Ends the node's process in order, removes the node from the cluster, and its data from its disk. The others go on
+		Summary: "one node leaves the cluster for good, and joins it again with an empty disk",
+		Story: `Stops the node's process gracefully, removes the node from the cluster, and its data from its disk. The others go on
 without it, and count one vote less. Then it joins as a new node does: with a token, and nothing else but its name.
 
 Judged: no new connection fails, neither when the node leaves nor when it joins, none is cut on other nodes, and it
@@ -17,7 +17,7 @@ node itself one after it has joined.`,
 		Segment: OnSegment{
 			Story: `the node that has the VIP gives it to another one before it ends, and has it again once it has joined.
 
-Judged: no new connection fails. The same is tried.`,
+Judged: no new connection fails. The drill makes the same checks as above.`,
 			Limits: limitsOfAPlannedChange(),
 		},
 	}

@@ -33,10 +33,10 @@ func linkDownRouter() Scenario {
 	s := linkDown()
 	s.Name = "link-down-router"
 	s.Summary = "the router's interface to one node set down, and up again"
-	s.Story = `Sets the router's interface to the node down: its kernel drops the next hop at once. Once the router has settled,
-the interface is set up again, with its addresses. On a real cluster --router says how to run a command there, as root;
-it is refused where the interface leads to anything but the node, and the router sets it up by itself should the drill
-fall silent.
+	s.Story = `Sets the router's interface to the node down: its kernel drops the next hop at once. Once the router has settled, the
+interface is set up again, with its addresses. On a real cluster --router says how to run a command there, as root; it
+is refused where the interface leads to anything but the node, and the router sets it up by itself if it no longer
+hears from the drill.
 
 Judged: the longest gap that a client saw (at most 120 ms), and that no new connection fails while the node comes
 back. The connections that the node carried are lost with it.`

@@ -22,11 +22,11 @@ are those that the router's re-hash cut at that moment, unless another node is k
 		Kind: Kill, Inject: "kill", Revert: "start", Abrupt: true,
 		Limits: oracle.Limits{MaxGap: limit(120 * time.Millisecond), MaxReturnFailed: limit(0)},
 		Segment: OnSegment{
-			Story: `the node that has the VIP is killed. Its kernel closes the sessions that its lease hangs on, and another node
+			Story: `the node that has the VIP is killed. Its kernel closes the sessions that its lease depends on, and another node
 takes the VIP; started again, the node has it again.
 
-Judged: a gap of 150 ms at most, and no failure while the node comes back. The death of a node that has not the VIP
-(--node) moves nothing, and nothing fails.`,
+Judged: a gap of 150 ms at most, and no failure while the node comes back. If the killed node (--node) does not have
+the VIP, nothing moves, and nothing fails.`,
 			Limits: oracle.Limits{MaxGap: limit(150 * time.Millisecond), MaxReturnFailed: limit(0)},
 		},
 	}

@@ -10,8 +10,8 @@ func nodeRestart() Scenario {
 		Story: `Ends the node's process with SIGTERM, waits for its end, and starts it again once the router has settled.
 
 Judged: no new connection fails, neither when the node leaves (--max-failed) nor while it comes back
-(--max-return-failed), and the node carries new connections again: it must draw traffic only when it can
-serve, but it must draw some.`,
+(--max-return-failed), and the node carries new connections again: it must attract traffic again, but only when it can
+serve.`,
 		Kind: Restart, Inject: "stop", Revert: "start",
 		Limits: oracle.Limits{MaxFailed: limit(0), MaxReturnFailed: limit(0)},
 		Segment: OnSegment{

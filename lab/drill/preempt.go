@@ -39,7 +39,7 @@ func (l *SegmentLab) Settle(ctx context.Context) (func(context.Context) error, e
 	}
 	after, err := heldby.Change(before, l.target.Addr(), yaml.MapSlice{{Key: "preempt", Value: true}, {Key: "preempt_delay", Value: preemptDelay.String()}})
 	if err != nil {
-		return nil, fmt.Errorf("have VIP %s go back soon to where it belongs: %w", l.target.Addr(), err)
+		return nil, fmt.Errorf("make VIP %s return soon to its preferred node: %w", l.target.Addr(), err)
 	}
 	kept, changed := filepath.Join(l.lab.Dir(), "drill-before.yaml"), filepath.Join(l.lab.Dir(), "drill.yaml")
 	if err := errors.Join(os.WriteFile(kept, before, 0o600), os.WriteFile(changed, after, 0o600)); err != nil {

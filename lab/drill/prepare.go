@@ -17,7 +17,7 @@ func (r *run) refuse() error {
 		return err
 	}
 	if !r.scenario.Splits && (r.options.Split != "" || r.options.OneWay) {
-		return fmt.Errorf("%w: %s knows no split", ErrNoFault, r.scenario.Name)
+		return fmt.Errorf("%w: %s does not take --split", ErrNoFault, r.scenario.Name)
 	}
 	if r.scenario.Splits {
 		if _, err := parseSplit(r.options.Split, node, r.site.Nodes()); err != nil {
@@ -70,7 +70,7 @@ func (r *run) prepare(ctx context.Context) error {
 	}
 	if alone != "" {
 		if r.scenario.Segment.Story == "" {
-			return fmt.Errorf("%w: %s means nothing where one node answers for the VIP", ErrNoFault, r.scenario.Name)
+			return fmt.Errorf("%w: %s does not apply to a VIP in mode arp", ErrNoFault, r.scenario.Name)
 		}
 		r.scenario, r.history.Anonymous = r.scenario.onSegment(r.plan, r.site.Nodes(), alone), true
 	}

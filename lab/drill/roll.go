@@ -37,7 +37,7 @@ Judged: no new connection fails.`,
 func rollingUpgrade() Scenario {
 	return Scenario{
 		Name:    "rolling-upgrade",
-		Summary: "every node goes on in a new process, one after the other",
+		Summary: "every node is upgraded to a new process, one after the other",
 		Story: `Runs "pharos upgrade" on each node in turn: a new process of the same binary takes over the sockets, the VIPs and the
 BGP sessions, and the old one ends with its last connection.
 

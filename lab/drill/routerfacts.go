@@ -143,7 +143,7 @@ func (f routerFacts) usable() error {
 	case f.uid != "0":
 		return notThere("--router does not run commands as root there: try 'ssh tor1 sudo', or 'ssh root@tor1'")
 	case len(f.routes) == 0:
-		return notThere("the router does not tell what hangs on it: \"ip -N -j route get fibmatch ADDRESS\" prints nothing there, as with an old iproute2")
+		return notThere("the router does not report its routes: \"ip -N -j route get fibmatch ADDRESS\" prints nothing there, as with an old iproute2")
 	}
 	return nil
 }

@@ -259,7 +259,7 @@ func (r *run) begins() error {
 	has := slices.Contains(hops, r.node)
 	if _, segment := r.site.(Segment); segment {
 		if !has {
-			return fmt.Errorf("VIP %s was at %s, and is now at %q: want one that keeps its place", r.site.Target().Addr(), r.node, strings.Join(hops, ", "))
+			return fmt.Errorf("VIP %s was at %s, and is now at %q: it must stay on one node before the drill", r.site.Target().Addr(), r.node, strings.Join(hops, ", "))
 		}
 		return nil
 	}
@@ -327,7 +327,7 @@ func (r *run) awaitWhole(ctx context.Context, hops []string) error {
 	if _, segment := r.site.(Segment); segment || slices.Equal(r.router.hops(), hops) {
 		return nil
 	}
-	r.say("the router has %s, and is awaited to have %s", strings.Join(r.router.hops(), ", "), strings.Join(hops, ", "))
+	r.say("the router has %s, and the drill waits until it has %s", strings.Join(r.router.hops(), ", "), strings.Join(hops, ", "))
 	return r.awaitAll(ctx, hops)
 }
 

@@ -86,7 +86,7 @@ func TestRunLeavesAWholeSite(t *testing.T) {
 			s.route("n1", "n3")
 			s.say("a line that is logged, since nobody understands it, once the one before was read")
 			<-logged
-		case "the router has n1, n3, and is awaited to have n1, n2, n3":
+		case "the router has n1, n3, and the drill waits until it has n1, n2, n3":
 			s.route("n1", "n2", "n3")
 		}
 	})

@@ -14,7 +14,7 @@ func silentLoss() Scenario {
 		Name:    "silent-loss",
 		Aliases: []string{"node-blackhole"},
 		Summary: "all packets of one node lost, both ways, and let through again",
-		Story: `Drops every packet from and to the node, without a word to anybody, while new connections go to the VIP. The
+		Story: `Drops every packet from and to the node, without any notice, while new connections go to the VIP. The
 router's BFD finds the node silent, and drops the next hop. Once the router has settled, packets pass again, and
 the node must come back without a failure.
 

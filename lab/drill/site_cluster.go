@@ -330,7 +330,7 @@ func (s *Cluster) Leader(ctx context.Context) (string, error) {
 			return m.GetName(), nil
 		}
 	}
-	return "", errors.New("find the leader: nobody leads")
+	return "", errors.New("find the leader: the cluster has none")
 }
 
 // AwaitReady implements Remote.

@@ -63,7 +63,7 @@ func (s *Cluster) Faults(p Plan) (fault.Injector, error) {
 func (s *Cluster) refuse(part Part) error {
 	if _, ok := crowds[part.Kind]; ok {
 		if inLabs(part.Kind) && s.crew == nil {
-			return fmt.Errorf("%w: %s: it takes place in a lab only: run it with --lab", ErrNoFault, part.Kind)
+			return fmt.Errorf("%w: %s: it runs only in a lab: run it with --lab", ErrNoFault, part.Kind)
 		}
 		return nil
 	}
@@ -78,7 +78,7 @@ func (s *Cluster) refuse(part Part) error {
 		return s.refuseAtRouter(part.Kind)
 	case Rogue:
 		if !s.arp {
-			return fmt.Errorf("%w: %s: a router has the VIP's routes, and asks nobody where it is", ErrNoFault, part.Kind)
+			return fmt.Errorf("%w: %s: the VIP is announced by BGP, so nobody asks for it by ARP", ErrNoFault, part.Kind)
 		}
 	}
 	return nil

@@ -126,7 +126,7 @@ func (s *Cluster) Begin(ctx context.Context, scenario Scenario, p Plan) (context
 		<-renewed
 		err := within(ctx, leaderLimit, func(ctx context.Context) error { return s.endDrill(ctx, answer.GetId()) })
 		if err != nil {
-			return fmt.Errorf("tell the cluster that the drill is over: %w: it takes it for over %v after the last word of it", err, r.GetFor().AsDuration())
+			return fmt.Errorf("tell the cluster that the drill is over: %w: the cluster ends the drill %v after its last message", err, r.GetFor().AsDuration())
 		}
 		return nil
 	}, nil

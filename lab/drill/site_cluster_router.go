@@ -47,7 +47,7 @@ func (s *Cluster) atRouter(p Part) (fault.Injector, error) {
 	f := &routerFault{site: s, dir: "/run/pharos-drill." + rand.Text()[:12]}
 	if p.Kind == RouterStop {
 		f.script, err = found.restart()
-		f.does = "would end all routing daemons of the router, and with them what it knows of others than this cluster; what they were told and did not write to their files is lost"
+		f.does = "would end all routing daemons of the router, which also removes its routes to other networks; their unsaved configuration is lost"
 		f.silences = found.reachedByDaemons(s.names)
 	} else {
 		var device string
@@ -92,7 +92,7 @@ func (s *Cluster) routerGuard() []Guard {
 	if f == nil {
 		return nil
 	}
-	return []Guard{{Code: "router", Message: fmt.Sprintf("%s; it mends that by itself %v after the last word of the drill", f.does, deadMan)}}
+	return []Guard{{Code: "router", Message: fmt.Sprintf("%s; it repairs that by itself %v after the drill's last message", f.does, deadMan)}}
 }
 
 // routerFault is a fault that the router injects into itself. Before it breaks anything, a
@@ -138,7 +138,7 @@ word)
 	touch "$d/word" || exit
 	tries=100
 	while [ -e "$d/word" ]; do
-		[ $tries -gt 0 ] || { echo "the timer that would mend the router has ended" >&2; exit 1; }
+		[ $tries -gt 0 ] || { echo "the timer that would repair the router has ended" >&2; exit 1; }
 		sleep 0.1
 		tries=$((tries-1))
 	done ;;
@@ -185,7 +185,7 @@ func (f *routerFault) Inject(ctx context.Context) (fault.Moment, error) {
 		func(ctx context.Context) *exec.Cmd { return f.run(ctx, "word") },
 	} {
 		if m, err := (&fault.Command{InjectWith: cmd}).Inject(ctx); err != nil {
-			return m, fmt.Errorf("see to it that the router mends itself: %w", err)
+			return m, fmt.Errorf("start the timer that repairs the router: %w", err)
 		}
 	}
 	f.renew(ctx)
@@ -219,7 +219,7 @@ func (f *routerFault) Revert(ctx context.Context) (fault.Moment, error) {
 		return f.say(ctx, fmt.Sprintf("[ ! -d %s ] || exec sh %[1]s/run mend\n", f.dir))
 	}}).Revert(ctx)
 	if err != nil {
-		err = fmt.Errorf("%w: the router mends itself %v after the last word that reached it, or by \"sh %s/run mend\" there", err, deadMan, f.dir)
+		err = fmt.Errorf("%w: the router repairs itself %v after the last message that reached it, or by \"sh %s/run mend\" there", err, deadMan, f.dir)
 	}
 	return m, err
 }
@@ -234,7 +234,7 @@ func (s *Cluster) surveyRouter(ctx context.Context) (routerFacts, error) {
 		if errors.As(err, &exit) {
 			err = fmt.Errorf("%w: %s", err, bytes.TrimSpace(exit.Stderr))
 		}
-		return routerFacts{}, fmt.Errorf("ask the router what hangs on it: %s: %w", strings.Join(cmd.Args, " "), err)
+		return routerFacts{}, fmt.Errorf("ask the router for its routes and neighbors: %s: %w", strings.Join(cmd.Args, " "), err)
 	}
 	return parseRouterFacts(s.target.Addr(), out)
 }

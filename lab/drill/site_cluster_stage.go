@@ -218,7 +218,7 @@ func passes(err error) bool {
 // awaitReached waits until all nodes find the servers of a stage healthy.
 func (s *Cluster) awaitReached(ctx context.Context, servers []stageServer) error {
 	return within(ctx, reachLimit, func(ctx context.Context) error {
-		last := errors.New("nobody says whether the nodes reach the drill's servers")
+		last := errors.New("it is unknown whether the nodes reach the drill's servers")
 		for {
 			err := s.ask(ctx, "", func(ctx context.Context, c *api.Client) error {
 				answer, err := c.ListServers(ctx, &pharosv1.ListServersRequest{Pool: stageName})

@@ -34,7 +34,7 @@ func (l *Lab) Fault(kind Kind, node string, from ...string) (fault.Injector, err
 	case kind == RouterStop:
 		return l.routerStop(), nil
 	case kind == Rogue:
-		return nil, fmt.Errorf("%w: %s: %s has a router, which is told where the VIP is, and asks nobody", ErrNoFault, kind, l.Name())
+		return nil, fmt.Errorf("%w: %s: %s announces the VIP by BGP, so nobody asks for it by ARP", ErrNoFault, kind, l.Name())
 	case kind == SessionReset && slices.Contains(l.nodes, node):
 		return l.sessionReset(node), nil
 	}

@@ -27,7 +27,7 @@ Judged: no connection of the usual probes fails or is cut, and the router keeps 
 
 func burst() Scenario {
 	return crowd("burst", "200 more clients that connect at the same moment, twice a second",
-		`Has 200 clients connect at the same moment, ask for a page and be answered, again and again, twice a second.`, Burst)
+		`Makes 200 clients connect at the same moment and ask for a page, twice a second.`, Burst)
 }
 
 // flood returns a drill with traffic that is meant to take the place of others.
@@ -45,48 +45,48 @@ func flood(name, summary, story string, kind Kind) Scenario {
 func slowLoris() Scenario {
 	return flood("slow-loris", "1000 clients that send their requests byte by byte, and never end them",
 		`Opens 1000 connections that begin a request and go on with it by a byte twice a second, so that it never ends: each
-takes a place for as long as it is let.`, Loris)
+holds its connection for as long as the node allows.`, Loris)
 }
 
 func slowBodies() Scenario {
 	return flood("slow-bodies", "1000 clients that send a body byte by byte",
-		`Has 1000 clients begin to send a body of 64 MiB, and go on with a byte twice a second.`, Uploads)
+		`Makes 1000 clients begin to send a body of 64 MiB, and go on with a byte twice a second.`, Uploads)
 }
 
 func slowReaders() Scenario {
 	return flood("slow-readers", "50 clients that ask for large responses, and do not take them",
-		`Has 50 clients ask for 64 MiB each, and take a byte of it twice a second. With more of them, the one kernel that all
+		`Makes 50 clients ask for 64 MiB each, and take a byte of it twice a second. With more of them, the one kernel that all
 machines of a lab share runs short of memory for TCP, and ends everybody's connections late.`, Readers)
 }
 
 func connectionFlood() Scenario {
 	return flood("connection-flood", "3000 connections opened at once, and left silent",
-		`Opens 3000 connections as fast as they are taken, and says nothing on them; one that is closed is opened again.`, Flood)
+		`Opens 3000 connections as fast as they are taken, and sends nothing on them; one that is closed is opened again.`, Flood)
 }
 
 func synFlood() Scenario {
-	return flood("syn-flood", "10,000 connections a second that are begun, and never come about",
-		`Begins 10,000 connections a second in the name of addresses that nobody has, so that the nodes wait for the end
-of each handshake. It takes place in a lab only.`, Syns)
+	return flood("syn-flood", "10,000 connection attempts a second that never finish the handshake",
+		`Begins 10,000 connections a second from spoofed addresses that nobody has, so that the nodes wait for the end
+of each handshake. It runs only in a lab.`, Syns)
 }
 
 func http2Resets() Scenario {
-	return flood("http2-resets", "clients that ask by HTTP/2, and take each request back at once",
-		`Has 5 clients ask by HTTP/2 without a pause, and reset each stream at once: the work for a request is done, and counts
-against no limit of streams. A client that is sent away comes back within half a second.
-It takes place in a lab only.`, Resets)
+	return flood("http2-resets", "clients that send HTTP/2 requests, and cancel each one at once",
+		`Makes 5 clients send HTTP/2 requests without a pause, and reset each stream at once: the work for a request is done,
+and counts against no limit of streams. A client that is sent away comes back within half a second. It runs only in a
+lab.`, Resets)
 }
 
 func greedyClient() Scenario {
-	return flood("greedy-client", "one client that asks without a pause, by 100 connections",
-		`Has one client send a request as soon as it has the answer to the one before, by 100 connections at once.
+	return flood("greedy-client", "one client that sends requests without a pause, on 100 connections",
+		`Makes one client send each request as soon as it has the previous answer, on 100 connections at once.
 The client uses a second address of the machine, in the same network as the first. Without one, the nodes take it and
 the probes for one client.`, Greedy)
 }
 
 func largeBodies() Scenario {
 	return crowd("large-bodies", "clients that send and fetch bodies of 16 MiB without a pause",
-		`Has four clients send bodies of 16 MiB, and fetch such, one after the other without a pause.`, Bodies)
+		`Makes four clients upload and download bodies of 16 MiB, one after the other without a pause.`, Bodies)
 }
 
 // crowds has the number of clients for each kind.

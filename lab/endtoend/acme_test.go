@@ -110,7 +110,7 @@ listeners:
 	}
 	// The node that leads now need not be the one that did it: a pause of the machine leads to another election.
 	survivors := slices.Delete([]string{"n1", "n2", "n3"}, dead, dead+1)
-	if !strings.Contains(s.log(survivors[0])+s.log(survivors[1]), "going on with an order") {
+	if !strings.Contains(s.log(survivors[0])+s.log(survivors[1]), "resuming a certificate order") {
 		t.Error("the new leader did not go on with the order of the old one")
 	}
 

@@ -226,7 +226,7 @@ func TestDrillsOfAClusterByARP(t *testing.T) {
 	a.allowed()
 	a.awaitWell()
 	s.refused("client", a.drill("drain", "--router", "env"), "no router has a route to it")
-	s.refused("client", a.drill("bfd-cut"), "means nothing where one node answers")
+	s.refused("client", a.drill("bfd-cut"), "does not apply to a VIP in mode arp")
 	for _, drill := range []string{"drain", "node-kill", "silent-loss", "link-down", "arp-conflict", "leave"} {
 		t.Run(drill, func(t *testing.T) {
 			s.t = t
@@ -352,7 +352,7 @@ func TestDrillsOfACluster(t *testing.T) {
 	})
 	a.awaitReady()
 	s.refused("client", a.drill("clock-jump"), "its clock is that of the whole machine")
-	s.refused("client", a.drill("arp-conflict"), "a router has the VIP's routes")
+	s.refused("client", a.drill("arp-conflict"), "the VIP is announced by BGP")
 	for _, drill := range []string{"leave", "packet-loss", "gossip-cut", "cpu-starve", "fd-exhaustion", "burst", "slow-loris", "connection-flood", "large-bodies"} {
 		t.Run(drill, func(t *testing.T) {
 			s.t = t

@@ -67,7 +67,7 @@ var ofMachines = []drillRow{
 	{name: "packet-loss"},
 	{name: "latency", refused: "delays no packets"},
 	{name: "clock-jump", refused: "has this machine's clock"},
-	{name: "arp-conflict", refused: "has a router"},
+	{name: "arp-conflict", refused: "announces the VIP by BGP"},
 	{name: "leave"},
 	{name: "rolling-restart"},
 	{name: "rolling-upgrade"},

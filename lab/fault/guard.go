@@ -35,7 +35,7 @@ func (g *Guarded) Inject(ctx context.Context) (Moment, error) {
 			g.guard, err = startGuard(mend, g.Limit)
 		}
 		if err != nil {
-			return Moment{}, fmt.Errorf("see to it that the fault cannot outlive this program: %w", err)
+			return Moment{}, fmt.Errorf("make sure that the fault ends with this program: %w", err)
 		}
 	}
 	return g.Injector.Inject(ctx)

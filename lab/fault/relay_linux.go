@@ -148,7 +148,7 @@ func (r *Relay) door(server netip.AddrPort) door {
 		ReadHeaderTimeout: relayLeave / 4, // Shutdown also waits for connections without a request
 		Protocols:         &http.Protocols{},
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			http.Error(w, "a drill has this server fail", http.StatusInternalServerError)
+			http.Error(w, "a drill makes this server fail", http.StatusInternalServerError)
 		}),
 	}
 	s.Protocols.SetHTTP1(true)

@@ -136,7 +136,7 @@ func TestThePageSaysWhatTheTableSays(t *testing.T) {
 		}},
 		{"failed", document(killed(130*milli, "n2")), []string{"FAILED", "the longest gap is 130ms, more than 120ms", "NO"}},
 		{"invalid", document(invalid()), []string{"INVALID", "Why it shows nothing", "n3 never left the router's next hops", "fault_not_seen"}},
-		{"checked", document(checked()), []string{"a change on n3 is refused for want of a majority: NO: it was accepted", "The router has the same clock."}},
+		{"checked", document(checked()), []string{"a change on n3 is refused, since there is no majority: NO: it was accepted", "The router has the same clock."}},
 		{"several", document(killed(80*milli, "n1"), killed(130*milli, "n2"), killed(70*milli, "n1")), []string{
 			"3 runs of node-kill: 1 of them failed; at worst 13 new connections failed in a run (median 8), and the longest gap was 130.0 ms (median 80.0 ms).",
 			"2 of 3", "<details open><summary>Run 2: ", "<details><summary>Run 1: ", "limit 120.0 ms",

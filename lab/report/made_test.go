@@ -104,7 +104,7 @@ func checked() drill.Result {
 	h.Steps[0].Effect, h.Steps[1].Effect, h.Steps[0].Name = oracle.Stays, oracle.Stays, "control cut"
 	h.Checks = []oracle.Check{
 		{What: "a change on n1 is accepted", At: began.Add(madeFault + 700*milli)},
-		{What: "a change on n3 is refused for want of a majority", At: began.Add(madeFault + 800*milli), Wrong: "it was accepted"},
+		{What: "a change on n3 is refused, since there is no majority", At: began.Add(madeFault + 800*milli), Wrong: "it was accepted"},
 	}
 	r.Scenario, r.Faults[0], r.Clock = "leader-cut", drill.Part{Kind: drill.ControlLoss, Node: "n2", From: []string{"n1", "n3"}}, drill.Clock{Shared: true}
 	r.Verdict = oracle.Judge(h, r.Verdict.Limits)

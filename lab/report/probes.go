@@ -157,7 +157,7 @@ func (p Probes) check() error {
 		}
 	}
 	if i := strings.IndexFunc(p.Outcome, func(r rune) bool { return !strings.ContainsRune(".rRuUxXcCtTwWnNK?", r) }); i >= 0 {
-		errs = append(errs, fmt.Errorf("probes.outcome: %q at %d is no outcome", p.Outcome[i], i))
+		errs = append(errs, fmt.Errorf("probes.outcome: %q at %d is not an outcome", p.Outcome[i], i))
 	}
 	return errors.Join(errs...)
 }

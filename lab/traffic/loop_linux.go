@@ -270,7 +270,7 @@ func (l *loop) expire(now int64) {
 			if p.Sent+int64(l.config.Timeout) > now {
 				return
 			}
-			l.finish(p, record.TimedOut, fmt.Sprintf("nothing whole within %v", l.config.Timeout))
+			l.finish(p, record.TimedOut, fmt.Sprintf("no complete answer within %v", l.config.Timeout))
 		}
 		l.queue[0] = nil
 		l.queue = l.queue[1:]

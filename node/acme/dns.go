@@ -60,7 +60,7 @@ func (j *job) withdraw(ctx context.Context, all []record) {
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(cleanupHurry, cancel) })()
 	for _, r := range all {
 		if err := j.change(within, actionCleanup, r); err != nil {
-			j.Logger.Warn("a record for the authority is left in the DNS", "record", r.name, "error", err)
+			j.Logger.Warn("could not remove the DNS record of an ACME challenge", "record", r.name, "error", err)
 		}
 	}
 }

@@ -284,13 +284,13 @@ func (i *Issuer) attend(ctx context.Context, name string) (recorded bool) {
 	j := &job{Issuer: i, name: name, config: state.Snapshot.Config, have: state.ACME[name]}
 	cert := find(state.Snapshot.Config, name)
 	if cert == nil {
-		j.report(ctx, "could not remove what is left of a certificate", j.put(ctx, nil))
+		j.report(ctx, "could not remove the data of a certificate that is no longer configured", j.put(ctx, nil))
 		return true // no authority is asked for that
 	}
 	j.sealed = *cert.ACME
 	opened, err := registry.Config{Certificates: []registry.Certificate{*cert}}.MapKeys(i.Secrets.OpenSecret)
 	if err != nil {
-		j.report(ctx, "could not open the secrets for an authority", err)
+		j.report(ctx, "could not decrypt the secrets for the certificate authority", err)
 		return false
 	}
 	j.acme = opened.Certificates[0].ACME.Effective()
@@ -311,7 +311,7 @@ func (i *Issuer) attend(ctx context.Context, name string) (recorded bool) {
 	}
 	var lost *stateError
 	if errors.As(err, &lost) {
-		j.report(ctx, "the cluster did not take a change of an order", err)
+		j.report(ctx, "the cluster refused an update of a certificate order", err)
 		return false
 	}
 	next := j.have
@@ -325,7 +325,7 @@ func (i *Issuer) attend(ctx context.Context, name string) (recorded bool) {
 	}
 	i.Logger.Error("a certificate could not be ordered", "certificate", name, "domains", j.acme.Domains, "error", next.Failure.Error, "next", next.Failure.Next)
 	err = j.put(ctx, &next)
-	j.report(ctx, "could not store why an order has failed", err)
+	j.report(ctx, "could not store why a certificate order has failed", err)
 	return err == nil
 }
 

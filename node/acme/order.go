@@ -20,7 +20,7 @@ import (
 )
 
 // errOrderOver means that the authority has given an order up, so the next try begins with another one.
-var errOrderOver = errors.New("the authority has given the order up")
+var errOrderOver = errors.New("the authority has marked the order as invalid")
 
 // oldestOrder is how long an order is kept about which the authority is too busy or too broken to say anything.
 const oldestOrder = 24 * time.Hour
@@ -87,7 +87,7 @@ func (a *authority) processed(ctx context.Context, order rfc8555.Order) (_ rfc85
 			return order, ctx.Err()
 		}
 		if order, err = a.GetOrder(ctx, a.account, order); err != nil {
-			return order, fmt.Errorf("look after the order: %w", err)
+			return order, fmt.Errorf("check the status of the order: %w", err)
 		}
 	}
 	return order, nil
@@ -167,7 +167,7 @@ func (j *job) resume(ctx context.Context) (rfc8555.Order, crypto.Signer, error) 
 	case order.Status == rfc8555.StatusInvalid:
 		return rfc8555.Order{}, nil, nil
 	}
-	j.Logger.Info("going on with an order", "certificate", j.name, "begun", o.Begun)
+	j.Logger.Info("resuming a certificate order", "certificate", j.name, "begun", o.Begun)
 	order.Location = o.URL
 	return order, key, nil
 }
@@ -213,7 +213,7 @@ func (j *job) authorize(ctx context.Context, order rfc8555.Order) error {
 	for _, url := range order.Authorizations {
 		one, err := j.auth.GetAuthorization(ctx, j.auth.account, url)
 		if err != nil {
-			return fmt.Errorf("see how the authority checks the domains: %w", err)
+			return fmt.Errorf("read the authority's challenges for the domains: %w", err)
 		}
 		if one.Status == rfc8555.StatusValid {
 			continue // from an earlier order
@@ -239,7 +239,7 @@ func (j *job) authorize(ctx context.Context, order rfc8555.Order) error {
 		late := j.Spread(limited, revision)
 		cancel()
 		if len(late) > 0 {
-			j.Logger.Warn("some nodes cannot answer the authority", "certificate", j.name, "nodes", late)
+			j.Logger.Warn("some nodes cannot answer the challenge of the certificate authority", "certificate", j.name, "nodes", late)
 		}
 	} else if len(chosen) > 0 {
 		records := recordsOf(chosen)
@@ -306,7 +306,7 @@ func (j *job) askWhen(ctx context.Context, client *authority) {
 		return
 	}
 	if err == nil && !hasWindow(info) {
-		err = errors.New("its answer has no window that ends after it begins")
+		err = errors.New("its answer has no valid renewal window")
 	}
 	if err != nil {
 		after := askFailed
@@ -327,7 +327,7 @@ func (j *job) askWhen(ctx context.Context, client *authority) {
 	if info.ExplanationURL != "" {
 		j.Logger.Info("the authority explains when to renew a certificate", "certificate", j.name, "at", info.SelectedTime, "explanation", info.ExplanationURL)
 	}
-	j.report(ctx, "could not store when a certificate is renewed", j.put(ctx, &next))
+	j.report(ctx, "could not store the renewal time of a certificate", j.put(ctx, &next))
 }
 
 // hasWindow reports whether an answer can be used. One that cannot counts as none (RFC 9773 4.2).

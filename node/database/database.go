@@ -39,13 +39,13 @@ func parse(text string) (*pgx.ConnConfig, error) {
 	if path, named := strings.CutPrefix(text, filePrefix); named {
 		content, err := os.ReadFile(path)
 		if err != nil {
-			return nil, fmt.Errorf("read where the database is: %w", err)
+			return nil, fmt.Errorf("read the address of the database: %w", err)
 		}
 		text = strings.TrimSpace(strings.TrimPrefix(string(content), "\uFEFF"))
 	}
 	c, err := pgx.ParseConfig(text)
 	if err != nil {
-		return nil, errors.New("it is no text that psql takes: " + withoutText(err))
+		return nil, errors.New("it is not a valid PostgreSQL connection string: " + withoutText(err))
 	}
 	if c.ConnectTimeout == 0 || c.ConnectTimeout > connectLimit {
 		c.ConnectTimeout = connectLimit
@@ -87,7 +87,7 @@ func Fault(text string) string {
 	if _, err := pgx.ParseConfig(text); err != nil {
 		// What it names may be on the nodes only, such as a service or a certificate.
 		if reason := withoutText(err); !strings.Contains(reason, "no such file") && !strings.Contains(reason, "service") {
-			return "is no text that psql takes: " + reason
+			return "is not a valid PostgreSQL connection string: " + reason
 		}
 	}
 	return ""

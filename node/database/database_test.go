@@ -19,7 +19,7 @@ func TestErrorsHaveNoPartOfThePassword(t *testing.T) {
 			t.Errorf("%s: the error has a part of the password: %s", text, reason)
 		}
 	}
-	if got, want := Fault("host=db password=my hunter2 dbname=x"), `is no text that psql takes: failed to parse as keyword/value (missing "=" after "..." in connection info string)`; got != want {
+	if got, want := Fault("host=db password=my hunter2 dbname=x"), `is not a valid PostgreSQL connection string: failed to parse as keyword/value (missing "=" after "..." in connection info string)`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

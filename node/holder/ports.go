@@ -75,7 +75,7 @@ func (h *Holder) wire(now time.Time) {
 	failed := make(map[portKey]string)
 	for key, addresses := range watched {
 		if err := h.listen(key, chosen[key], addresses); err != nil {
-			h.logger.Warn("VIPs cannot be answered for on an interface", "interface", key.name, "error", err)
+			h.logger.Warn("cannot answer ARP or NDP for VIPs on an interface", "interface", key.name, "error", err)
 			failed[key], h.retryAt = err.Error(), now.Add(retry)
 		}
 	}

@@ -70,7 +70,7 @@ func (c Config) program() (string, error) {
 	}
 	for _, p := range []string{filepath.Dir(c.Command), found} {
 		if open := programs.OpenTo(p); open != "" {
-			return "", fmt.Errorf("%s was not run, since %s can be changed by others than root: run chown root and chmod go-w on it", c.Command, open)
+			return "", fmt.Errorf("%s was not run, since %s can be changed by users other than root: run chown root and chmod go-w on it", c.Command, open)
 		}
 	}
 	return found, nil

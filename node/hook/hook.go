@@ -240,7 +240,7 @@ func (h *Hooks) tell(w way, l *line, e Event) bool {
 }
 
 // errUnfinished means that hooks still ran at the end.
-var errUnfinished = errors.New("the hooks did not end in time, and were ended")
+var errUnfinished = errors.New("the hooks did not finish in time, and were killed")
 
 // Close waits until all events are told, or ends the hooks that run when the time is over. Events
 // that come later are not told.

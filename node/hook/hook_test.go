@@ -110,7 +110,7 @@ func TestAFailureIsLoggedInPlainWords(t *testing.T) {
 		{"fails", "echo no route; exit 3", nil, "hook: exit status 3: no route"},
 		{"hangs", "sleep 600", func(c *Config) { c.Timeout = 50 * time.Millisecond }, "hook: timeout"},
 		{"is missing", "", func(c *Config) { c.Command += "x" }, "hookx on this node"},
-		{"is open to others", "", func(c *Config) { _ = os.Chmod(c.Command, 0o777) }, "can be changed by others than root"},
+		{"is open to others", "", func(c *Config) { _ = os.Chmod(c.Command, 0o777) }, "can be changed by users other than root"},
 		{"has an unknown user", "", func(c *Config) { c.User = "nobody-of-that-name" }, "there is no user"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -32,7 +32,7 @@ func ask(ctx context.Context, config *dns.ClientConfig, name string, q Question)
 				case dns.RcodeSuccess:
 					return read(response, name, q.Type)
 				case dns.RcodeNameError:
-					return Answer{Missing: true, Err: fmt.Errorf("%s does not exist, says %s", name, server)}
+					return Answer{Missing: true, Err: fmt.Errorf("%s does not exist, according to %s", name, server)}
 				}
 				err = fmt.Errorf("it answered %s", dns.RcodeToString[response.Rcode])
 			}

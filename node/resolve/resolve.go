@@ -230,7 +230,7 @@ func (r *Resolver) learn(q Question, a Answer) {
 	case after.Failure != "" && before.Failure == "":
 		r.config.Logger.Warn("the addresses of servers could not be found", "name", q.Name, "type", q.Type, "reason", after.Failure, "kept", len(after.Records))
 	case !slices.Equal(before.Records, after.Records):
-		r.config.Logger.Info("servers have other addresses", "name", q.Name, "type", q.Type, "before", texts(before.Records), "now", texts(after.Records))
+		r.config.Logger.Info("the addresses of servers have changed", "name", q.Name, "type", q.Type, "before", texts(before.Records), "now", texts(after.Records))
 	}
 	if changed {
 		poke(r.changes)

@@ -31,7 +31,7 @@ const (
 const largestDisk = 10e9
 
 // errNoSpace is the reason for dropping lines when the disk is too full.
-var errNoSpace = errors.New("the disk is nearly full, and the access log leaves 10 % of it free, 1 GB at most: make room there, or name a file on another disk as access_log in the node file")
+var errNoSpace = errors.New("the disk is nearly full, and the access log does not use the last 10 % of it (1 GB at most): make room there, or name a file on another disk as access_log in the node file")
 
 // spaceOf returns the free share of f's disk in thousandths. If the share is unknown, it returns 1000.
 func spaceOf(f *os.File) uint64 {

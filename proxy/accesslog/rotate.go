@@ -43,7 +43,7 @@ type archive struct {
 }
 
 // errOthersRotate says that another program rotates the file.
-var errOthersRotate = errors.New("others rotate it")
+var errOthersRotate = errors.New("another program rotates it")
 
 // oldFile is a file that was moved away by a node.
 type oldFile struct {
@@ -121,7 +121,7 @@ func (l *file) rotate(now time.Time) error {
 	inherit(l.file, ours)
 	l.old.prune()
 	if tooLarge {
-		return fmt.Errorf("the old access log has %d MB, more than all are to take: it is kept as %s, remove it when nobody needs it", ours.Size()/1e6, name)
+		return fmt.Errorf("the old access log has %d MB, more than access_log_total_mb allows: it is kept as %s, so remove it when you no longer need it", ours.Size()/1e6, name)
 	}
 	return nil
 }

@@ -77,7 +77,7 @@ func findProgram(folder, name string) (string, error) {
 	}
 	for _, p := range []string{folder, real, found} {
 		if open := programs.OpenTo(p); open != "" {
-			return "", fmt.Errorf("%s can be changed by others than root: run chown root and chmod go-w on it", open)
+			return "", fmt.Errorf("%s can be changed by users other than root: run chown root and chmod go-w on it", open)
 		}
 	}
 	return found, nil

@@ -61,7 +61,7 @@ func TestCommands(t *testing.T) {
 		{[]string{"terrible"}, "command: exit status 1: [31mred  " + strings.Repeat("0", programs.MaxLine-len("\x1b[31mred\x00 "))},
 		{[]string{"gone"}, "command: there is no " + dir + "/gone on this node"},
 		{[]string{"text"}, "command: the program cannot be run: permission denied"},
-		{[]string{"open"}, "command: " + dir + "/open can be changed by others than root: run chown root and chmod go-w on it"},
+		{[]string{"open"}, "command: " + dir + "/open can be changed by users other than root: run chown root and chmod go-w on it"},
 		{[]string{"../up"}, `command: "../up" is not the name of a program in ` + dir},
 		{[]string{".."}, `command: ".." is not the name of a program in ` + dir},
 	} {

@@ -19,7 +19,7 @@ const (
 )
 
 // errFormat means that no version of this package has written these bytes.
-var errFormat = errors.New("unreadable news of limits")
+var errFormat = errors.New("a message with the counts of client limits cannot be read")
 
 // writer puts news into as few messages as possible.
 type writer struct {

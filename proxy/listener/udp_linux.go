@@ -40,7 +40,7 @@ func checkUDP(address netip.AddrPort, fd int) error {
 	// Zones are not compared, because they only have a meaning on this machine.
 	want := netip.AddrPortFrom(address.Addr().Unmap().WithZone(""), address.Port())
 	if got := socket.AddrPort(bound); kind != unix.SOCK_DGRAM || got != want {
-		return fmt.Errorf("the socket that was passed for %v is no UDP socket, or bound to %v", address, got)
+		return fmt.Errorf("the socket that was passed for %v is not a UDP socket, or is bound to %v", address, got)
 	}
 	return nil
 }

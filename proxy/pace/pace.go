@@ -195,9 +195,9 @@ func (p *Pacer) adjust(c *Client, length, now time.Duration) {
 	}
 	switch {
 	case now-c.helped >= uselessAfter:
-		p.spare(c, "the other clients are not served sooner for it")
+		p.spare(c, "pacing it does not help the other clients")
 	case now-c.eager >= modestAfter:
-		p.release(c, "it sends less than it may")
+		p.release(c, "it sends less than its pace allows")
 	}
 }
 

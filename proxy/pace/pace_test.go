@@ -240,7 +240,7 @@ func TestPacingEndsIfItDoesNotHelp(t *testing.T) {
 		if r := w.during(2 * time.Second); r.paced > 0 {
 			t.Errorf("%d more requests were paced", r.paced)
 		}
-		w.logged(t, "not served sooner", 1)
+		w.logged(t, "does not help the other clients", 1)
 	})
 }
 

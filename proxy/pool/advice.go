@@ -19,7 +19,7 @@ func (p *Pool) Advise(s *Server, advice health.Advice) {
 	}
 	// Weights and descriptions may change with each answer, so they are not logged.
 	if (advice.Out() == "") != (before.Out() == "") || advice.Drains() != before.Drains() {
-		p.log.Info("agent changed the state of its server", "server", s.Name, "address", endpoint.String(s.Address), "draining", advice.Drains(), "out", advice.Out())
+		p.log.Info("an agent has changed the state of its server", "server", s.Name, "address", endpoint.String(s.Address), "draining", advice.Drains(), "out", advice.Out())
 	}
 	p.advised.Store(true)
 	p.poke()

@@ -37,7 +37,7 @@ func (k *Keeper) readFile(path, copied string, use func(io.Reader) error) error 
 	if info, err := os.Stat(path); err != nil {
 		return err // names the file
 	} else if !info.Mode().IsRegular() {
-		return fail(errors.New("is no file"))
+		return fail(errors.New("is not a regular file"))
 	}
 	file, err := os.Open(path)
 	if err != nil {

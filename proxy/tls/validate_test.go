@@ -51,7 +51,7 @@ func TestClientConfigFaults(t *testing.T) {
 	}{
 		{"nothing", ClientConfig{}, nil},
 		{"authorities", ClientConfig{ServerName: "a.example", CA: ca.pem(), ALPN: []string{"http/1.1"}}, nil},
-		{"verified and not", ClientConfig{InsecureSkipVerify: true, CA: ca.pem()}, []string{"ca: is of no use"}},
+		{"verified and not", ClientConfig{InsecureSkipVerify: true, CA: ca.pem()}, []string{"ca: has no effect"}},
 		{"a leaf", ClientConfig{CA: leaf}, []string{"ca: certificate 1 (CN=leaf) is not that of an authority"}},
 		{"a certificate that is not there", ClientConfig{Certificate: "own"}, []string{`certificate: there is no certificate "own"`}},
 	} {

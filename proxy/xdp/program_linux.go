@@ -175,7 +175,7 @@ func (p *program) setSets(t Table) error {
 		members[n.Address.Unmap()] = uint32(i)
 	}
 	if err := p.objects.Endings.Put(uint32(0), &endings); err != nil {
-		return fmt.Errorf("write how the VIPs end: %w", err)
+		return fmt.Errorf("write the table of the VIPs' last bits: %w", err)
 	}
 	return errors.Join(follow(p.objects.Members, p.members, members), follow(p.objects.Vips, p.vips, vips))
 }
@@ -214,7 +214,7 @@ func (p *program) counts() (Counts, error) {
 	for processor := range p.objects.Counts.MaxEntries() {
 		var each steerCounts
 		if err := p.objects.Counts.Lookup(processor, &each); err != nil {
-			return Counts{}, fmt.Errorf("read what the program has counted: %w", err)
+			return Counts{}, fmt.Errorf("read the program's counters: %w", err)
 		}
 		for i, n := range each.Of {
 			sums[i] += n

@@ -93,9 +93,9 @@ func (r reach) judge() reach {
 		r.bigLost = 0 // big probes could not be answered either
 		r.why = fmt.Sprintf("it has answered none of the last %d probes: it is down, does not steer, or UDP to the tunnel's port is not let through", r.lost)
 	case r.unseen:
-		r.why = "its answers come by an interface that this node's program is not on"
+		r.why = "its answers arrive on an interface where this node does not steer"
 	case r.bigLost > 0 && r.bigLost >= bigFall:
-		r.why = "small probes come back, and those of the interface's MTU do not: give the route to it the MTU of the way"
+		r.why = "small probes come back, but full-size ones do not: set the MTU of the path on the route to that node"
 	case r.lost > 0 || !r.answered:
 		return r // in doubt
 	default:

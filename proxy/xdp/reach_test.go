@@ -23,7 +23,7 @@ func TestReach(t *testing.T) {
 		{"six small ones lost in a row", "aalllllll", false, true, "none of the last 6 probes"},
 		{"never answered", "lllllllll", false, true, "none of the last"},
 		{"back with the next answer", "lllllllllllla", true, true, ""},
-		{"an answer that our program does not see", "au", false, true, "interface that this node's program is not on"},
+		{"an answer that our program does not see", "au", false, true, "interface where this node does not steer"},
 		{"one big one lost is in doubt", "ala", true, true, ""},
 		{"big ones lost, small ones not", "alaaaaaaala", false, true, "MTU"},
 		{"big ones come back", "alaaaaaaalaaaaaaaa", true, true, ""},

@@ -50,7 +50,7 @@ func (r *runner) adopt(t *Table) {
 	}
 	if err := r.carryOut(*t); err != nil {
 		if r.reason == nil || r.reason.Error() != err.Error() {
-			r.logger.Warn("packets are not steered between the nodes: connections are cut when a router spreads flows anew", "reason", err)
+			r.logger.Warn("packets are not steered between the nodes: connections are cut when a router moves flows to other nodes", "reason", err)
 		}
 		r.end()
 		r.reason, r.tried = err, time.Now()

@@ -143,7 +143,7 @@ func (s *Steering) Status() Status {
 		case !n.Alive:
 			status.Why = "it is down, or heartbeats do not reach this node"
 		case !status.Works && status.Why == "":
-			status.Why = "its answer to the first probes is awaited"
+			status.Why = "it has not answered the first probes yet"
 		}
 		out.Nodes = append(out.Nodes, status)
 	}

@@ -67,7 +67,7 @@ func (p *program) carry(t Table, frame []byte) error {
 		at = o.DataOut
 	}
 	if !bytes.Equal(at, frame) {
-		return fmt.Errorf("it comes out changed: % x", at)
+		return fmt.Errorf("the packet has changed: % x", at)
 	}
 	return nil
 }

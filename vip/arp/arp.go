@@ -96,7 +96,7 @@ func (l *Link) Run(ctx context.Context) error {
 		if err != nil {
 			// The packet is malformed, or the link is down temporarily. Continue
 			// after a short pause.
-			l.cfg.Logger.Debug("ARP packet not read", "interface", l.cfg.Interface, "error", err)
+			l.cfg.Logger.Debug("could not read an ARP packet", "interface", l.cfg.Interface, "error", err)
 			select {
 			case <-time.After(time.Millisecond):
 			case <-ctx.Done():
@@ -122,7 +122,7 @@ func (l *Link) take(p *arp.Packet) {
 	case asks, probes:
 		l.cfg.WhileHeld(a, func() {
 			if err := l.client.Reply(p, l.self, a); err != nil {
-				l.cfg.Logger.Warn("ARP reply not sent", "interface", l.cfg.Interface, "address", a, "error", err)
+				l.cfg.Logger.Warn("could not send an ARP reply", "interface", l.cfg.Interface, "address", a, "error", err)
 			}
 		})
 	}

@@ -31,7 +31,7 @@ func TestACacheReadsTheListOnlyAfterAChange(t *testing.T) {
 			select {
 			case <-look:
 			case <-limit:
-				t.Fatalf("waited in vain for %s", what)
+				t.Fatalf("timed out waiting for %s", what)
 			}
 		}
 	}

@@ -170,7 +170,7 @@ func (l *Link) Run(ctx context.Context) error {
 		}
 		if err != nil {
 			// The link is down temporarily. Continue after a short pause.
-			l.cfg.Logger.Debug("neighbor discovery message not read", "interface", l.cfg.Interface, "error", err)
+			l.cfg.Logger.Debug("could not read a neighbor discovery message", "interface", l.cfg.Interface, "error", err)
 			select {
 			case <-time.After(time.Millisecond):
 			case <-ctx.Done():
@@ -179,7 +179,7 @@ func (l *Link) Run(ctx context.Context) error {
 		}
 		m, err := parse(buffer[:n])
 		if err != nil {
-			l.cfg.Logger.Debug("neighbor discovery message not read", "interface", l.cfg.Interface, "error", err)
+			l.cfg.Logger.Debug("could not read a neighbor discovery message", "interface", l.cfg.Interface, "error", err)
 			continue
 		}
 		// Ignore frames for other machines, which switches sometimes flood.
@@ -205,7 +205,7 @@ func (l *Link) take(m received) {
 	case asks, probes:
 		l.cfg.WhileHeld(a, func() {
 			if err := l.advertise(a, from, other); err != nil {
-				l.cfg.Logger.Warn("neighbor advertisement not sent", "interface", l.cfg.Interface, "address", a, "error", err)
+				l.cfg.Logger.Warn("could not send a neighbor advertisement", "interface", l.cfg.Interface, "address", a, "error", err)
 			}
 		})
 	}

@@ -10,7 +10,7 @@ import { ago, clock, list, span } from "./words.js";
 const drills = [
   { name: "backend-errors", kind: "server-errors", of: "server", text: "The server answers everything with status 500, also its checks." },
   { name: "backend-kill", kind: "server-kill", of: "server", text: "The server refuses all connections." },
-  { name: "backend-flap", kind: "server-flap", of: "server", text: "The server refuses connections, and accepts them again, each second anew." },
+  { name: "backend-flap", kind: "server-flap", of: "server", text: "The server refuses connections, and accepts them again, once a second." },
   { name: "backend-slow", kind: "server-slow", of: "server", text: "The server answers a tenth of a second late." },
   { name: "node-kill", kind: "kill", of: "node", text: "The node's process is killed, and started again afterwards. Connections that it has are cut." },
   { name: "node-restart", kind: "restart", of: "node", text: "The node's process is stopped in good order, and started again." },
@@ -54,7 +54,7 @@ function running(app, faults, known) {
     h("p", null, mark("part", `${faults.drill} runs, by ${faults.by}, until ${clock(faults.expires)} at the latest.`), " ",
       app.may("admin") && h("button", {
         onclick: () => question({
-          title: `End the drill ${faults.drill}?`, button: "End it", text: h("p", null, "What is broken is mended at once."),
+          title: `End the drill ${faults.drill}?`, button: "End it", text: h("p", null, "What is broken is repaired at once."),
           act: async () => { await write("/v1/drills:end"); app.refresh(); },
         }),
       }, "End it now")),

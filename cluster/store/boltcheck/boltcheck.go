@@ -113,7 +113,7 @@ func metaAt(r io.ReaderAt, off int64) (meta, error) {
 	_, _ = sum.Write(p[:56]) // a hash never fails
 	switch {
 	case le.Uint32(p) != magic:
-		return meta{}, errors.New("this is no bolt file")
+		return meta{}, errors.New("this is not a bolt file")
 	case le.Uint32(p[4:]) != version:
 		return meta{}, fmt.Errorf("bolt format %d is unknown", le.Uint32(p[4:]))
 	case sum.Sum64() != le.Uint64(p[56:]):
@@ -216,7 +216,7 @@ func (c *checker) element(kind uint32, where, bucket string, depth int, key, val
 	switch kind {
 	case 0:
 		if bucket == "" {
-			return fmt.Errorf("%s: %q is no bucket", where, key) // bbolt would return a nil bucket
+			return fmt.Errorf("%s: %q is not a bucket", where, key) // bbolt would return a nil bucket
 		}
 		if c.visit == nil {
 			return nil
@@ -265,7 +265,7 @@ func (c *checker) freelist() error {
 		count, ids = le.Uint64(ids), ids[8:]
 	}
 	if count > uint64(len(ids)/8) {
-		return fmt.Errorf("the list of free pages has no room for its %d", count)
+		return fmt.Errorf("the list of free pages has no room for its %d entries", count)
 	}
 	for i := range count {
 		free := le.Uint64(ids[i*8:])

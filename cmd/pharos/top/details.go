@@ -15,7 +15,7 @@ func (m *Model) details() []string {
 		return append(lines, "the nodes are being asked")
 	}
 	if len(m.answer.Things) == 0 {
-		return append(lines, "it has done nothing of late, or is gone")
+		return append(lines, "it has had no traffic recently, or was removed")
 	}
 	thing := m.answer.Things[0]
 	each := []*pharosv1.Activity{thing}

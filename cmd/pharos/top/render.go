@@ -190,9 +190,9 @@ func (m *Model) footer() string {
 
 const help = `1 to 6, tab     another view
 up, down        choose a line; also page up, page down, home and end
-enter           the details of the thing in this line; esc goes back
+enter           the details of the entry in this line; esc goes back
 s, S            sort by the next column, or by the one before; * marks it
-/               show only things with a text in their names; esc shows all
+/               filter the entries by a text in their names; esc shows all
 q               quit
 
 REQ/S    HTTP requests, connections and UDP flows that have ended, a second

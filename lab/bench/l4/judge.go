@@ -128,7 +128,7 @@ func (r Result) forwarding() (faults []string) {
 	}
 	switch {
 	case r.Programs == nil:
-		faults = append(faults, r.Contender+": no program was seen at work")
+		faults = append(faults, r.Contender+": no BPF program ran")
 	case r.Programs.Cycles > maxForwarding:
 		faults = append(faults, fmt.Sprintf("%s: its programs take %.0f cycles for a connection, and the goal is at most %d", r.Contender, r.Programs.Cycles, maxForwarding))
 	}
@@ -140,7 +140,7 @@ func (r Result) forwarding() (faults []string) {
 func (r Result) steering() []string {
 	switch {
 	case r.Programs == nil:
-		return []string{r.Contender + ": no program was seen at work"}
+		return []string{r.Contender + ": no BPF program ran"}
 	case r.Programs.Packet > maxSteering:
 		return []string{fmt.Sprintf("%s: steering takes %v for a packet, and the goal is at most %v", r.Contender, r.Programs.Packet, maxSteering)}
 	}

@@ -86,7 +86,7 @@ func TestJudge(t *testing.T) {
 				}
 				return all
 			},
-			faults: []string{"pharos-nat: no program was seen at work", "pharos-dsr: no program was seen at work", "pharos-user: no program was seen at work"},
+			faults: []string{"pharos-nat: no BPF program ran", "pharos-dsr: no BPF program ran", "pharos-user: no BPF program ran"},
 		},
 		{
 			name: "a connection of Pharos failed", turns: func(all []turn) []turn { return append(all, turn{contender: pharosNAT, failure: "reset"}) },

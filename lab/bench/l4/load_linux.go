@@ -57,7 +57,7 @@ func (l *load) run(ctx context.Context, n int) (time.Duration, error) {
 		signals.Val[i] = ^uint64(0)
 	}
 	if err := unix.PthreadSigmask(unix.SIG_SETMASK, &signals, nil); err != nil {
-		return 0, fmt.Errorf("keep signals off: %w", err)
+		return 0, fmt.Errorf("block signals: %w", err)
 	}
 	began := time.Now()
 	for done := 0; done < n; done += inFlight {

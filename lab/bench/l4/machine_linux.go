@@ -60,7 +60,7 @@ func (m *machine) do(f func() error) error {
 			return fmt.Errorf("keep to processor %d: %w", m.cpu, err)
 		}
 		if err := unix.Setpriority(unix.PRIO_PROCESS, 0, -20); err != nil {
-			return fmt.Errorf("run ahead of other work: %w", err)
+			return fmt.Errorf("raise the priority: %w", err)
 		}
 		return f()
 	})

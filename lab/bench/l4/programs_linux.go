@@ -60,7 +60,7 @@ func (m *machine) spend(do func() error) (s spent, err error) {
 	}
 	measured, err := ebpf.EnableStats(unix.BPF_STATS_RUN_TIME)
 	if err != nil {
-		return s, fmt.Errorf("have the kernel measure programs: %w", err)
+		return s, fmt.Errorf("turn on the kernel's statistics of BPF programs: %w", err)
 	}
 	defer func() { err = errors.Join(err, measured.Close()) }()
 	before, err := sum(programs)
@@ -78,7 +78,7 @@ func sum(programs []*ebpf.Program) (s spent, err error) {
 	for _, p := range programs {
 		stats, err := p.Stats()
 		if err != nil {
-			return s, fmt.Errorf("read what a program has taken: %w", err)
+			return s, fmt.Errorf("read the run time of a program: %w", err)
 		}
 		s.time += stats.Runtime
 		s.runs += stats.RunCount

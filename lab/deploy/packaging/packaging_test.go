@@ -81,8 +81,8 @@ func TestReleasesThatAreRefused(t *testing.T) {
 		want          string
 	}{
 		{"no version", "", nil, "make release VERSION=v1.2.3"},
-		{"one without v", "1.2.3", nil, "is no version"},
-		{"one with a leading zero", "v1.02.3", nil, "is no version"},
+		{"one without v", "1.2.3", nil, "is not a version"},
+		{"one with a leading zero", "v1.02.3", nil, "is not a version"},
 		{"the last one", "v0.4.0", nil, "does not follow v0.4.0"},
 		{"an earlier one", "v0.3.9", nil, "does not follow v0.4.0"},
 		{"a candidate of the last one", "v0.4.0-rc.2", nil, "does not follow v0.4.0"},

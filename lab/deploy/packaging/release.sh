@@ -13,7 +13,7 @@ refuse() { echo "nothing was changed: $*" >&2; exit 1; }
 
 number='(0|[1-9][0-9]*)' word='(0|[1-9][0-9]*|[0-9]*[A-Za-z-][0-9A-Za-z-]*)'
 [[ $version =~ ^v$number\.$number\.$number(-$word(\.$word)*)?$ ]] ||
-	refuse "\"$version\" is no version: it must be as v1.2.3 or v1.2.3-rc.1 (semver.org): make release VERSION=v1.2.3"
+	refuse "\"$version\" is not a version: it must be as v1.2.3 or v1.2.3-rc.1 (semver.org): make release VERSION=v1.2.3"
 major=${version%%.*}
 [[ $major == v[01] ]] || grep -q "^module .*/$major\$" go.mod || refuse "\"go install\" would not take $version: the module's path in go.mod must end with /$major"
 [ -z "$(git status --porcelain)" ] || refuse "there are changes that are not committed: git status shows them"

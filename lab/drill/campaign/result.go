@@ -116,7 +116,7 @@ func (r Result) Table(w io.Writer) error {
 	for _, round := range r.Rounds {
 		for _, v := range round.VIPs {
 			if v.Unsettled {
-				fmt.Fprintf(w, "%s had not one holder within %v of the repair of: %s\n", v.Address, r.Settle, round.What)
+				fmt.Fprintf(w, "%s did not have exactly one holder within %v of the repair of: %s\n", v.Address, r.Settle, round.What)
 			}
 		}
 	}

@@ -96,7 +96,7 @@ func (c *campaign) run(ctx context.Context, rounds []Round) error {
 		return err
 	}
 	if missing := c.unsettled(begun); len(missing) > 0 {
-		return fmt.Errorf("%v had not one holder each within %v, before anything was broken", missing, firstSettle)
+		return fmt.Errorf("%v did not each have exactly one holder within %v, before anything was broken", missing, firstSettle)
 	}
 	for i, r := range rounds {
 		if err := c.play(ctx, i, len(rounds), r); err != nil {

@@ -278,7 +278,7 @@ func TestACampaignFindsAVIPWithoutAHolder(t *testing.T) {
 	}
 	var table bytes.Buffer
 	_ = r.Table(&table)
-	if !strings.Contains(table.String(), "FAILED  2 faults of fake, seed ") || !strings.Contains(table.String(), "10.0.50.100 had not one holder within 1s of the repair of: kill") {
+	if !strings.Contains(table.String(), "FAILED  2 faults of fake, seed ") || !strings.Contains(table.String(), "10.0.50.100 did not have exactly one holder within 1s of the repair of: kill") {
 		t.Errorf("the report does not say so:\n%s", table.String())
 	}
 }

@@ -55,7 +55,7 @@ func keysAreWords(v any) error {
 	case yaml.MapSlice:
 		for _, item := range v {
 			if _, ok := item.Key.(string); !ok {
-				return fmt.Errorf("the key %v is no word", item.Key)
+				return fmt.Errorf("the key %v is not a string", item.Key)
 			}
 			if err := keysAreWords(item.Value); err != nil {
 				return err

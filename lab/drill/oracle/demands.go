@@ -57,7 +57,7 @@ func (Refusals) judge(j *judge, f span) (string, time.Duration, string, *Reason)
 		}
 	}
 	if refused+silent == 0 {
-		return "", 0, "", &Reason{Code: FaultNotSeen, Message: "no new connection failed, though nobody was there to serve any"}
+		return "", 0, "", &Reason{Code: FaultNotSeen, Message: "no new connection failed, although no server was running"}
 	}
 	wrong := ""
 	if silent > 0 {
@@ -210,5 +210,5 @@ func (Claimed) judge(j *judge, f span) (string, time.Duration, string, *Reason) 
 			}
 		}
 	}
-	return "", 0, "", &Reason{Code: FaultNotSeen, Message: "the client never took anybody else for the VIP's owner"}
+	return "", 0, "", &Reason{Code: FaultNotSeen, Message: "the client never saw another machine as the VIP's owner"}
 }

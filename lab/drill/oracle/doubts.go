@@ -98,5 +98,5 @@ func ClockStep(by time.Duration) Reason {
 // NotMet returns the reason for a run whose fault has affected nothing, for example no
 // packet.
 func NotMet(step string) Reason {
-	return Reason{Code: FaultNotSeen, Message: "nothing met the fault after " + step + ": it shows in no counter"}
+	return Reason{Code: FaultNotSeen, Message: "no traffic was affected by the fault after " + step + ": it shows in no counter"}
 }

@@ -39,7 +39,7 @@ func (j *judge) moved(s Step, at time.Duration, hops []string) string {
 	to := strings.Join(hops, ", ")
 	switch {
 	case j.h.Segment && to == "":
-		return fmt.Sprintf("after %s, at %v, the client knew nobody who has the VIP", s.Name, round(at))
+		return fmt.Sprintf("after %s, at %v, the client did not know which machine has the VIP", s.Name, round(at))
 	case j.h.Segment:
 		return fmt.Sprintf("after %s, at %v, the VIP moved to %s", s.Name, round(at), to)
 	case to == "":

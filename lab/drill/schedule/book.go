@@ -193,7 +193,7 @@ func (b *Book) replace(data []byte) error {
 }
 
 // ErrServed means that another process carries out the schedule.
-var ErrServed = errors.New("another process carries out this schedule already")
+var ErrServed = errors.New("another process runs this schedule already")
 
 // lock locks a file in the folder. If wait is false and another process has the lock, the error is ErrServed.
 func (b *Book) lock(name string, wait bool) (unlock func(), err error) {

@@ -73,7 +73,7 @@ func (k *Keeper) Serve(ctx context.Context) error {
 		drills, err := k.Book.Drills()
 		if err != nil && err.Error() != trouble {
 			trouble = err.Error()
-			k.Logger.Error("the schedule cannot be carried out", "error", err)
+			k.Logger.Error("the schedule of drills cannot run", "error", err)
 		}
 		for _, d := range drills {
 			if at := k.settle(ctx, d, again); at.Before(next) {
@@ -97,7 +97,7 @@ func (k *Keeper) settle(ctx context.Context, d Drill, again map[string]time.Time
 	}
 	due, err := d.Next()
 	if err != nil {
-		k.Logger.Error("a drill cannot be carried out", "schedule", d.Name, "error", err)
+		k.Logger.Error("a scheduled drill cannot run", "schedule", d.Name, "error", err)
 		return time.Now().Add(lookEvery)
 	}
 	now := time.Now()
@@ -144,9 +144,9 @@ func missed(d Drill, due, now time.Time) Report {
 		due = next
 		count++
 	}
-	reason := "Nobody carried out the schedule on this machine at that time."
+	reason := "No process ran the schedule on this machine at that time."
 	if count > 1 {
-		reason = fmt.Sprintf("Nobody carried out the schedule on this machine at that time, and %d times before it, since %s.", count-1, first.Format(time.RFC3339))
+		reason = fmt.Sprintf("No process ran the schedule on this machine at that time, and %d times before it, since %s.", count-1, first.Format(time.RFC3339))
 	}
 	return Report{Schema: 1, Schedule: d.Name, Drill: d.Drill, Outcome: Missed, Reason: reason, Due: &due, Ended: now}
 }
@@ -187,7 +187,7 @@ func (k *Keeper) note(name string, change func(*Drill)) error {
 		return drills, nil
 	})
 	if err != nil {
-		k.Logger.Error("the state of a drill cannot be noted", "schedule", name, "error", err)
+		k.Logger.Error("the state of a drill cannot be saved", "schedule", name, "error", err)
 	}
 	return err
 }
@@ -204,11 +204,11 @@ func (k *Keeper) tell(ctx context.Context, d Drill, r Report) {
 			break
 		}
 		if try == tellTries {
-			k.Logger.Error("the webhook of a drill could not be told", "schedule", d.Name, "tries", try, "error", err)
+			k.Logger.Error("the report of a drill could not be sent to its webhook", "schedule", d.Name, "tries", try, "error", err)
 			outcome = err.Error()
 			break
 		}
-		k.Logger.Warn("the webhook of a drill was not told yet", "schedule", d.Name, "error", err)
+		k.Logger.Warn("the report of a drill has not reached its webhook yet", "schedule", d.Name, "error", err)
 		wait := time.NewTimer(pause + rand.N(pause/4))
 		select {
 		case <-wait.C:

@@ -21,7 +21,7 @@ func ParseWeekly(text, zone string) (Weekly, error) {
 	w := Weekly{}
 	where, err := time.LoadLocation(zone)
 	if err != nil || zone == "" || zone == "Local" {
-		return w, fmt.Errorf("%q is no time zone that this machine knows: use a name such as UTC or Europe/Berlin, and install the package tzdata if that is missing here", zone)
+		return w, fmt.Errorf("%q is not a time zone that this machine knows: use a name such as UTC or Europe/Berlin, and install the package tzdata if that is missing here", zone)
 	}
 	w.Zone = where
 	wrong := fmt.Errorf("%q: must be a day of the week and a time, such as \"Tue 03:00\"", text)

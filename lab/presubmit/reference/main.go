@@ -89,7 +89,7 @@ func Make(folder string, document []byte) ([]byte, error) {
 	m.names = m.renamer(all)
 	var out bytes.Buffer
 	out.WriteString(about + `
-Unknown keys, and keys that are of no use where they stand, are refused. Durations are such as 300ms, 5s or 12h. An empty
+Unknown keys, and keys that have no effect where they stand, are refused. Durations are such as 300ms, 5s or 12h. An empty
 default means that nothing is done, or asked for. Made from the source by ` + "`make generate`" + `.
 `)
 	for _, name := range all {

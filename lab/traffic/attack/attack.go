@@ -59,7 +59,7 @@ func (c Config) Validate() error {
 		errs = append(errs, fmt.Errorf("kind: %q is none of %v", c.Kind, slices.Sorted(maps.Keys(kinds))))
 	}
 	if (c.Kind == Syns || c.Kind == Resets) && !netns.Inside() {
-		errs = append(errs, fmt.Errorf("kind: %s takes place in the network of a lab only", c.Kind))
+		errs = append(errs, fmt.Errorf("kind: %s runs only in the network of a lab", c.Kind))
 	}
 	if !c.Target.IsValid() || c.Target.Port() == 0 {
 		errs = append(errs, errors.New("target: it must be an address and a port"))

@@ -95,7 +95,7 @@ func (p *Prober) AwaitRun(ctx context.Context, since time.Time, length int, matc
 				return fmt.Errorf("the probes ended before %s", r.wanted())
 			}
 		case <-ctx.Done():
-			return fmt.Errorf("waited in vain for %s (%s): %w", r.wanted(), last, context.Cause(ctx))
+			return fmt.Errorf("timed out waiting for %s (%s): %w", r.wanted(), last, context.Cause(ctx))
 		}
 	}
 }

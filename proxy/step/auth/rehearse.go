@@ -17,12 +17,12 @@ func (b *Basic) Rehearse(r step.Request) (step.Result, string) {
 	if !ok {
 		return step.Result{Refusal: b.refused}, ""
 	}
-	return identified(name, b.header), "the name and the password were not checked: taken as right"
+	return identified(name, b.header), "the name and the password were not checked, and are assumed to be right"
 }
 
 // Rehearse implements [step.Rehearser]. It does not ask the other server, and lets the request pass.
 func (f *Forward) Rehearse(step.Request) (step.Result, string) {
-	return step.Result{}, f.URL + " decides, and was not asked: taken as a yes"
+	return step.Result{}, f.URL + " decides, but was not asked, so it is assumed to agree"
 }
 
 // Rehearse implements [step.Rehearser]. It uses the keys that are here, and fetches none.
@@ -36,12 +36,12 @@ func (j *JWT) Rehearse(r step.Request) (step.Result, string) {
 		result = result.Wait(context.Background())(r)
 	}
 	if result.Refusal.Reason == unanswered {
-		return step.Result{}, "the issuer's keys are not here yet, and were not fetched: the token is taken as good"
+		return step.Result{}, "the issuer's keys are not here yet, and were not fetched: the token is assumed to be valid"
 	}
 	return result, ""
 }
 
 // offline is for those who must not ask anybody.
 var offline = &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
-	return nil, errors.New("a rehearsal asks no other server")
+	return nil, errors.New("no other server is asked when a request is only explained")
 }}

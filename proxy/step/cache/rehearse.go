@@ -22,7 +22,7 @@ func (s *Step) Rehearse(r step.Request) (step.Result, string) {
 	case result.Refusal.Status != 0:
 		return result, ""
 	case string(r.Method()) != "GET" && string(r.Method()) != "HEAD":
-		return step.Result{}, "it has no part in this method"
+		return step.Result{}, "it does not store responses to this method"
 	}
 	return step.Result{RequestEdits: result.RequestEdits}, "it does not have the response"
 }

@@ -80,13 +80,13 @@ func (s *statement) check(next *statement) error {
 		return fmt.Errorf("%s cannot stand here: %s", strings.Fields(s.text)[0], instead)
 	}
 	if !allowed[word] {
-		return fmt.Errorf("%s is no directive that rules can use, such as SecRule and SecAction", strings.Fields(s.text)[0])
+		return fmt.Errorf("%s is not a directive that rules can use, such as SecRule and SecAction", strings.Fields(s.text)[0])
 	}
 	if m := outside.FindStringSubmatch(s.text); m != nil {
 		return fmt.Errorf("the operator @%s needs files or other servers, which rules cannot use: put the values into the rule, or into a SecDataset", m[1])
 	}
 	if word == "secrule" && chained.MatchString(s.text) && (next == nil || next.word() != "secrule") {
-		return errors.New("the action chain needs a SecRule behind it")
+		return errors.New("the action chain needs a SecRule after it")
 	}
 	return nil
 }

@@ -125,14 +125,14 @@ func TestACertificateNeverGetsTheKeyOfAnother(t *testing.T) {
 		if got := part.Pairs()[0].Chain; string(got) != string(first) || changes != 0 {
 			t.Errorf("a certificate is in use whose key is not there, after %d changes", changes)
 		}
-		if warnings := strings.Join(keeper.Warnings(), "; "); !strings.Contains(warnings, "are no pair") {
+		if warnings := strings.Join(keeper.Warnings(), "; "); !strings.Contains(warnings, "do not belong together") {
 			t.Errorf("the warnings are %q", warnings)
 		}
 		again := New(source, copies, func() {})
 		if err := keeper.Load(again); err != nil || string(again.Pairs()[0].Chain) != string(first) {
 			t.Errorf("a new process does not go on with the old pair: %v", err)
 		}
-		if err := keeper.Load(New(source, nil, func() {})); err == nil || !strings.Contains(err.Error(), "are no pair") {
+		if err := keeper.Load(New(source, nil, func() {})); err == nil || !strings.Contains(err.Error(), "do not belong together") {
 			t.Errorf("a node that never had a good pair: %v", err)
 		}
 

@@ -88,7 +88,7 @@ func readFile(path string) ([]byte, error) {
 	case err != nil:
 		return nil, err // names the file
 	case !info.Mode().IsRegular():
-		return nil, fmt.Errorf("%s is no file", path)
+		return nil, fmt.Errorf("%s is not a regular file", path)
 	case info.Size() > maxFile:
 		return nil, fmt.Errorf("%s has more than %d bytes", path, maxFile)
 	}
@@ -111,7 +111,7 @@ func (p place) read() (Pair, error) {
 		return Pair{}, fmt.Errorf("%s has no private key", p.key)
 	}
 	if _, err := cryptotls.X509KeyPair(chain, key); err != nil {
-		return Pair{}, fmt.Errorf("%s and %s are no pair: %s", p.chain, p.key, strings.TrimPrefix(err.Error(), "tls: "))
+		return Pair{}, fmt.Errorf("%s and %s do not belong together: %s", p.chain, p.key, strings.TrimPrefix(err.Error(), "tls: "))
 	}
 	// Package crypto/tls looks only at the first certificate. One that the proxy refuses later would
 	// have it refuse every change of the configuration.

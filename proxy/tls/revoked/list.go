@@ -116,13 +116,13 @@ func parse(der []byte, authorities []*x509.Certificate) (*list, int, error) {
 
 // authorityOf returns the number of the authority that has signed a list.
 func authorityOf(crl *x509.RevocationList, authorities []*x509.Certificate) (int, error) {
-	problem := fmt.Errorf("is that of %s, which is no authority of client_ca", crl.Issuer)
+	problem := fmt.Errorf("was issued by %s, which is not an authority in client_ca", crl.Issuer)
 	for i, a := range authorities {
 		if !bytes.Equal(a.RawSubject, crl.RawIssuer) {
 			continue
 		}
 		if a.KeyUsage != 0 && a.KeyUsage&x509.KeyUsageCRLSign == 0 {
-			problem = fmt.Errorf("is that of %s, whose certificate does not allow it to sign revocation lists (key usage cRLSign)", crl.Issuer)
+			problem = fmt.Errorf("was issued by %s, whose certificate does not allow it to sign revocation lists (key usage cRLSign)", crl.Issuer)
 			continue
 		}
 		if err := crl.CheckSignatureFrom(a); err != nil {

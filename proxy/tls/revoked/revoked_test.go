@@ -171,7 +171,7 @@ func TestListsThatAreRefused(t *testing.T) {
 		{"a certificate", ca.pem(), `has a PEM block "CERTIFICATE"`},
 		{"broken PEM", []byte("-----BEGIN X509 CRL-----\nMII"), "has PEM that cannot be read"},
 		{"broken DER", inPEM(ca.revokes(t, nil)[:50]), "list 1 cannot be read"},
-		{"of another authority", inPEM(ca.revokes(t, nil), other.revokes(t, nil)), "list 2 is that of CN=other, which is no authority of client_ca"},
+		{"of another authority", inPEM(ca.revokes(t, nil), other.revokes(t, nil)), "list 2 was issued by CN=other, which is not an authority in client_ca"},
 		{"of a namesake", inPEM(namesake.revokes(t, nil)), "list 1 has no valid signature of CN=ca"},
 		{"by one who must not sign it", inPEM((&authority{&able, unable.key}).revokes(t, nil)), "does not allow it to sign revocation lists"},
 		{"a delta", inPEM(ca.revokes(t, extension(deltaID))), "a delta CRL"},

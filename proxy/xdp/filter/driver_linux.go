@@ -28,7 +28,7 @@ func (d Driver) Attach(device string, program int) error {
 		return fmt.Errorf("interface %s: %w", device, err)
 	}
 	if _, err := ebpf.ProgramGetNextID(0); errors.Is(err, os.ErrPermission) {
-		return errors.New("it takes CAP_SYS_ADMIN: without it, the next process could not take over")
+		return errors.New("it needs CAP_SYS_ADMIN: without it, the next process could not take over")
 	}
 	if _, err := d.owned(link); err != nil {
 		return err
@@ -64,7 +64,7 @@ func (d Driver) owned(link netlink.Link) (id int, err error) {
 			return int(x.ProgId), nil
 		}
 	}
-	return 0, fmt.Errorf("interface %s has another's XDP program (%d), and room for one", link.Attrs().Name, x.ProgId)
+	return 0, fmt.Errorf("interface %s already has the XDP program %d of other software, and can have only one", link.Attrs().Name, x.ProgId)
 }
 
 // Detach removes the program with this id from an interface. It does not remove other programs.
@@ -120,20 +120,20 @@ func sends(link netlink.Link) error {
 		return nil // before Linux 6.3, only attaching the program shows what a driver supports
 	}
 	if err != nil {
-		return fmt.Errorf("the kernel does not tell whether its peer takes frames of XDP (Linux 6.3 or later does): %w", err)
+		return fmt.Errorf("the kernel does not tell whether its peer accepts XDP frames (Linux 6.3 or later does): %w", err)
 	}
 	request := nl.NewNetlinkRequest(int(family.ID), unix.NLM_F_ACK)
 	request.AddData(genericHeader{netdevGet, 1})
 	request.AddData(nl.NewRtAttr(netdevIfindex, nl.Uint32Attr(uint32(link.Attrs().Index))))
 	answers, err := request.Execute(unix.NETLINK_GENERIC, 0)
 	if err != nil {
-		return fmt.Errorf("ask what its driver does: %w", err)
+		return fmt.Errorf("ask for the features of its driver: %w", err)
 	}
 	var features uint64
 	for _, answer := range answers {
 		attributes, err := nl.ParseRouteAttr(answer[nl.SizeofGenlmsg:])
 		if err != nil {
-			return fmt.Errorf("ask what its driver does: %w", err)
+			return fmt.Errorf("ask for the features of its driver: %w", err)
 		}
 		for _, a := range attributes {
 			if a.Attr.Type == netdevFeatures && len(a.Value) == 8 {
@@ -145,7 +145,7 @@ func sends(link netlink.Link) error {
 	case features&featureBasic == 0:
 		return errors.New("its driver has no native XDP")
 	case link.Type() == "veth" && features&featureXmit == 0:
-		return errors.New("its peer takes no frames of XDP: have it do GRO (ethtool -K PEER gro on)")
+		return errors.New("its peer accepts no XDP frames: turn on GRO there (ethtool -K PEER gro on)")
 	}
 	return nil
 }

@@ -183,7 +183,7 @@ func (d *Decapsulation) Counts() (DecapsulationCounts, error) {
 	for i := range sums {
 		var each []uint64
 		if err := d.objects.Verdicts.Lookup(uint32(i), &each); err != nil {
-			return DecapsulationCounts{}, fmt.Errorf("read what the program has counted: %w", err)
+			return DecapsulationCounts{}, fmt.Errorf("read the program's counters: %w", err)
 		}
 		for _, n := range each {
 			sums[i] += n

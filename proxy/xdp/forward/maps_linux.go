@@ -141,7 +141,7 @@ func (p *program) recall() (ledger, map[serverKey]forwardServer, error) {
 	for at := range uint32(MaxServers) {
 		var s forwardServer
 		if err := p.objects.Servers.Lookup(at*p.row, &s); err != nil {
-			return l, nil, fmt.Errorf("read the servers of the process before: %w", err)
+			return l, nil, fmt.Errorf("read the servers of the previous process: %w", err)
 		}
 		if s.Used == 0 {
 			continue
@@ -159,7 +159,7 @@ func (p *program) open() (map[uint32]forwardService, error) {
 	for at := range uint32(MaxServices) {
 		var s forwardService
 		if err := p.objects.Services.Lookup(at, &s); err != nil {
-			return nil, fmt.Errorf("read the services of the process before: %w", err)
+			return nil, fmt.Errorf("read the services of the previous process: %w", err)
 		}
 		if s.Endpoint != (forwardEndpoint{}) {
 			out[at] = s
@@ -202,7 +202,7 @@ func (p *program) setSettings(t Table) error {
 // timeout of such flows.
 func (p *program) setMoves(until, idle time.Duration) error {
 	if err := p.objects.Moves.Put(uint32(0), &forwardMoves{Until: uint64(until), Idle: uint64(idle)}); err != nil {
-		return fmt.Errorf("write when flows were moved: %w", err)
+		return fmt.Errorf("write the time at which flows were moved: %w", err)
 	}
 	return nil
 }
@@ -214,7 +214,7 @@ func (p *program) setAllUp(on bool) error {
 		value = 1
 	}
 	if err := p.objects.AllUp.Put(uint32(0), value); err != nil {
-		return fmt.Errorf("write what the drivers leave to the ingress: %w", err)
+		return fmt.Errorf("write the map all_up: %w", err)
 	}
 	return nil
 }
@@ -262,7 +262,7 @@ func (p *program) traffic(server uint32) iter.Seq[uint32] {
 func (p *program) active(server uint32) (uint32, error) {
 	var u forwardUsage
 	if err := p.objects.Usages.Lookup(server, &u); err != nil {
-		return 0, fmt.Errorf("read what a server has: %w", err)
+		return 0, fmt.Errorf("read the flow counts of a server: %w", err)
 	}
 	return u.Active, nil
 }

@@ -237,7 +237,7 @@ func TestDriversThatCannot(t *testing.T) {
 	s.serve("s1")
 	s.serve("s2")
 	f, stop := s.forward("n1", s.native(ModeNAT))
-	if status := f.Status(); len(status.Native) > 0 || !strings.Contains(status.WhyNative, "eth0: its peer takes no frames of XDP") {
+	if status := f.Status(); len(status.Native) > 0 || !strings.Contains(status.WhyNative, "eth0: its peer accepts no XDP frames") {
 		t.Errorf("native on %v: %s", status.Native, status.WhyNative)
 	}
 	s.mustWork(s.held(1), "by the ingress")
@@ -273,7 +273,7 @@ func TestDriversThatCannot(t *testing.T) {
 	})
 	before := attached()
 	f, stop = s.forward("n1", s.native(ModeNAT))
-	if status := f.Status(); len(status.Native) > 0 || !strings.Contains(status.WhyNative, "another's XDP program") {
+	if status := f.Status(); len(status.Native) > 0 || !strings.Contains(status.WhyNative, "of other software") {
 		t.Errorf("native on %v: %s", status.Native, status.WhyNative)
 	}
 	s.mustWork(s.held(1), "beside another's program")

@@ -125,7 +125,7 @@ func planServer(s Service, server Server, wayTo func(netip.Addr) (way, error)) p
 	}
 	v4 := s.Address.Addr().Is4()
 	if s.Mode != ModeTunnel && server.Address.Addr().Is4() != v4 {
-		return refuse(ReasonFamily, "%s is no address of %s, as the service's", server.Address.Addr(), family(v4))
+		return refuse(ReasonFamily, "%s is not an address of %s, which the service uses", server.Address.Addr(), family(v4))
 	}
 	w, err := wayTo(server.Address.Addr())
 	if err != nil {

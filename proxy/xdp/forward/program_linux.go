@@ -168,7 +168,7 @@ func inherit(interfaces []string) (map[string]*ebpf.Map, error) {
 		maps, err := mapsOf(old)
 		_ = old.Close()
 		if err != nil {
-			return nil, refusal{ReasonKernel, fmt.Errorf("take over the flows of the process before: %w", err)}
+			return nil, refusal{ReasonKernel, fmt.Errorf("take over the flows of the previous process: %w", err)}
 		}
 		var s forwardSettings
 		if m := maps["settings"]; m == nil || m.Lookup(uint32(0), &s) != nil || s.Layout != layout { // another version's

@@ -112,7 +112,7 @@ func (p *program) counts(server uint32) (Counts, error) {
 	for at := range p.traffic(server) {
 		var t forwardTraffic
 		if err := p.objects.Servers.Lookup(at, &t); err != nil {
-			return Counts{}, fmt.Errorf("read what the program has counted: %w", err)
+			return Counts{}, fmt.Errorf("read the program's counters: %w", err)
 		}
 		out = out.plus(Counts{Flows: t.Flows, Packets: t.Packets, Bytes: t.Bytes, Answers: t.Answers, AnswerBytes: t.AnswerBytes})
 	}
@@ -122,7 +122,7 @@ func (p *program) counts(server uint32) (Counts, error) {
 func (p *program) refused(service uint32) (Refused, error) {
 	var each []forwardRefused
 	if err := p.objects.Refusals.Lookup(service, &each); err != nil {
-		return Refused{}, fmt.Errorf("read what the program has refused: %w", err)
+		return Refused{}, fmt.Errorf("read the program's counters of refused flows: %w", err)
 	}
 	var out Refused
 	for _, r := range each {

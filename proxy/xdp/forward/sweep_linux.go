@@ -33,7 +33,7 @@ const sweepPart = 16
 func (s *sweeper) sweep(p *program) error {
 	var hand uint32
 	if err := p.objects.Hand.Lookup(uint32(0), &hand); err != nil {
-		return fmt.Errorf("read where new flows are given places: %w", err)
+		return fmt.Errorf("read the position for new flows in the flow table: %w", err)
 	}
 	s.hands = append(s.hands, hand%p.cells)
 	for _, ago := range []int{soonAfter, longAfter} {
@@ -67,7 +67,7 @@ func (p *program) sweep(from, count uint32) error {
 			return err
 		}
 		if result != 0 {
-			return fmt.Errorf("the program says %d", result)
+			return fmt.Errorf("the program returned %d", result)
 		}
 	}
 	return nil

@@ -72,9 +72,9 @@ func comesOut(p *ebpf.Program, want uint32, frame, packet []byte) error {
 	case err != nil:
 		return fmt.Errorf("run the program: %w", err)
 	case action != want:
-		return fmt.Errorf("the kernel does not take it out: action %d", int32(action))
+		return fmt.Errorf("the kernel does not decapsulate it: action %d", int32(action))
 	case !bytes.Equal(o.DataOut, packet):
-		return fmt.Errorf("it comes out changed: % x", o.DataOut)
+		return fmt.Errorf("the packet has changed: % x", o.DataOut)
 	}
 	return nil
 }

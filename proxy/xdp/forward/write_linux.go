@@ -46,7 +46,7 @@ func (w *writer) write(p plan) error {
 		_, known := w.ledger.services.at[s.key()]
 		at, ok := w.ledger.services.place(s.key())
 		if !ok {
-			return fmt.Errorf("service %s at %s: services that have left still have flows, and take all of the %d places", s.Name, s.Address, MaxServices)
+			return fmt.Errorf("service %s at %s: removed services still have flows, and use all %d slots", s.Name, s.Address, MaxServices)
 		}
 		if !known {
 			if err := w.clearRefused(at); err != nil {
@@ -87,7 +87,7 @@ func (w *writer) writeServers(s plannedService, service uint32, wanted map[serve
 		_, known := w.servers[key]
 		at, ok := w.ledger.servers.place(key)
 		if !ok {
-			return fmt.Errorf("server %s of %s: servers that have left still have flows, and take all of the %d places", server.Name, s.Name, MaxServers)
+			return fmt.Errorf("server %s of %s: removed servers still have flows, and use all %d slots", server.Name, s.Name, MaxServers)
 		}
 		if !known {
 			if err := w.clear(at); err != nil {
@@ -195,7 +195,7 @@ func (w *writer) shut(endpoints map[forwardEndpoint]uint32) error {
 		}
 		entry.Endpoint = forwardEndpoint{}
 		if err := w.program.objects.Services.Put(at, &entry); err != nil {
-			return fmt.Errorf("have a service that has left take no new flows: %w", err)
+			return fmt.Errorf("stop new flows to a removed service: %w", err)
 		}
 		delete(w.open, at)
 	}
@@ -245,11 +245,11 @@ func (w *writer) writeList(at uint32, shares []share) error {
 // clear resets the counts of a server's index.
 func (w *writer) clear(server uint32) error {
 	if err := w.program.objects.Usages.Put(server, &forwardUsage{}); err != nil {
-		return fmt.Errorf("clear what a server has: %w", err)
+		return fmt.Errorf("clear the flow counts of a server: %w", err)
 	}
 	for at := range w.program.traffic(server) {
 		if err := w.program.objects.Servers.Put(at, &forwardTraffic{}); err != nil {
-			return fmt.Errorf("clear what was counted: %w", err)
+			return fmt.Errorf("clear the counters: %w", err)
 		}
 	}
 	return nil
@@ -262,7 +262,7 @@ func (w *writer) clearRefused(at uint32) error {
 		return err
 	}
 	if err := w.program.objects.Refusals.Put(at, make([]forwardRefused, cpus)); err != nil {
-		return fmt.Errorf("clear what was counted: %w", err)
+		return fmt.Errorf("clear the counters: %w", err)
 	}
 	return nil
 }

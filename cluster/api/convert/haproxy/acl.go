@@ -502,7 +502,7 @@ func network(s string) (netip.Prefix, error) {
 	address, length, found := strings.Cut(s, "/")
 	a, err := netip.ParseAddr(address)
 	if err != nil {
-		return netip.Prefix{}, unable(fmt.Sprintf("%q is no network", s))
+		return netip.Prefix{}, unable(fmt.Sprintf("%q is not a network", s))
 	}
 	bits := a.BitLen()
 	if mask, err := netip.ParseAddr(length); found && err == nil && mask.Is4() {
@@ -514,12 +514,12 @@ func network(s string) (netip.Prefix, error) {
 		}
 	} else if found {
 		if bits, err = strconv.Atoi(length); err != nil {
-			return netip.Prefix{}, unable(fmt.Sprintf("%q is no network", s))
+			return netip.Prefix{}, unable(fmt.Sprintf("%q is not a network", s))
 		}
 	}
 	p, err := a.WithZone("").Prefix(bits)
 	if err != nil || a.Is4In6() {
-		return netip.Prefix{}, unable(fmt.Sprintf("%q is no network", s))
+		return netip.Prefix{}, unable(fmt.Sprintf("%q is not a network", s))
 	}
 	return p, nil
 }

@@ -126,7 +126,7 @@ func (c *converter) content(s *section, args []string, r *registry.Respond, form
 		case "deny_status", "status", "code":
 			status, err := strconv.Atoi(value)
 			if err != nil || status < 200 || status > 599 {
-				return unable(fmt.Sprintf("%q is no status of a response", value))
+				return unable(fmt.Sprintf("%q is not a status of a response", value))
 			}
 			r.Status = status
 		case "content-type":
@@ -270,7 +270,7 @@ func (c *converter) redirectTo(s *section, line *directive.Directive, words []st
 	status := 302
 	if code := args["code"]; code != "" {
 		if status, err = strconv.Atoi(code); err != nil || !slices.Contains([]int{301, 302, 303, 307, 308}, status) {
-			return nil, unable(fmt.Sprintf("%q is no status of a redirect", code))
+			return nil, unable(fmt.Sprintf("%q is not a status of a redirect", code))
 		}
 	}
 	if slices.Contains(words, "keep-query") {

@@ -123,7 +123,7 @@ func addressesOf(s string) (all []bind, reason string) {
 	} else if named = err != nil && isHostName(address); named {
 		address = ""
 	} else if address != "" && err != nil {
-		return nil, fmt.Sprintf("%q is no address: add --vip and convert again with * in its place", address)
+		return nil, fmt.Sprintf("%q is not an address: add --vip and convert again with * in its place", address)
 	}
 	from, to, ranged := strings.Cut(s[i+1:], "-")
 	first, err := strconv.Atoi(from)
@@ -132,7 +132,7 @@ func addressesOf(s string) (all []bind, reason string) {
 		last, err = strconv.Atoi(to)
 	}
 	if err != nil || first < 1 || last < first || last > 65535 || last-first >= maxPorts {
-		return nil, fmt.Sprintf("%q is no port", s[i+1:])
+		return nil, fmt.Sprintf("%q is not a port", s[i+1:])
 	}
 	for n := first; n <= last; n++ {
 		all = append(all, bind{address: address, port: uint16(n), local: local, named: named})

@@ -160,7 +160,7 @@ func (b *builder) run(rules []*rule) {
 			for _, part := range when.alternatives() {
 				if needed := part.needed(b.known); len(needed) > 0 {
 					if r.does.to != nil && slices.ContainsFunc(needed, asksForTunnel) {
-						b.c.account.Say(r.line, convert.Lost, "Pharos refuses CONNECT, since it is no forward proxy: give those clients a listener of tcp")
+						b.c.account.Say(r.line, convert.Lost, "Pharos refuses CONNECT, since it is not a forward proxy: give those clients a listener of tcp")
 					}
 					b.apart(rules[i:], needed)
 				}

@@ -72,7 +72,7 @@ func (c *changes) cache() *registry.Cache {
 		}
 		n, err := strconv.ParseUint(line.Arg(1), 10, 32)
 		if err != nil {
-			c.c.account.Say(line, convert.Lost, fmt.Sprintf("%q is no number", line.Arg(1)))
+			c.c.account.Say(line, convert.Lost, fmt.Sprintf("%q is not a number", line.Arg(1)))
 			return otherwise
 		}
 		c.c.account.Say(line, convert.Converted, "")

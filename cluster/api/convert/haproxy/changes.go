@@ -172,7 +172,7 @@ func (c *converter) edit(s *section, how string, words []string, response bool) 
 	}
 	name := strings.TrimSuffix(words[0], ":")
 	if !isToken(name) {
-		return action{}, "", unable(fmt.Sprintf("%q is no name of a header field", name))
+		return action{}, "", unable(fmt.Sprintf("%q is not the name of a header field", name))
 	}
 	if how == "del" && len(words) > 2 && words[1] == "-m" && words[2] != "str" {
 		return action{}, "", unable("a route takes out header fields by their whole names")

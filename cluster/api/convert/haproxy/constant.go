@@ -106,7 +106,7 @@ func meetsNumbers(number int, values []string) (bool, error) {
 		}
 		n, err := strconv.Atoi(v)
 		if err != nil {
-			return false, unable(fmt.Sprintf("%q is no number", v))
+			return false, unable(fmt.Sprintf("%q is not a number", v))
 		}
 		holds = holds || map[string]bool{"eq": number == n, "ge": number >= n, "gt": number > n, "le": number <= n, "lt": number < n}[how]
 	}

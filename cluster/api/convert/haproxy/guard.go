@@ -162,7 +162,7 @@ func limitListener(l *convert.Listener, r *rate, exempt []netip.Prefix) bool {
 // users.
 func (c *converter) askUser(line *directive.Directive, args []string, when, rest *formula, users []*atom) ([]*rule, error) {
 	if known, _ := when.with(user, yes); len(users) != 1 || known.op != never {
-		return nil, unable("auth asks all for a password who are not named by one userlist")
+		return nil, unable("auth asks every client for a password, and checks it against one userlist")
 	}
 	if refused := places(args, "deny_status")["deny_status"]; refused != "" && refused != "401" {
 		c.account.Say(line, convert.Converted, "those without a password are answered by 401, so that browsers ask for one")

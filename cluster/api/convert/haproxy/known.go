@@ -165,7 +165,7 @@ var differences = []struct {
 		"a route compares the host in any case and without its port, so a host such as Example.com:80 matches where example.com does",
 	},
 	{"base_sub", convert.Pattern(`base_sub [^-]`), "a route compares the host in any case"},
-	{"len", convert.Pattern(`hdr_len\(|hdr\([^)]*\) -m len`), "a route counts characters, and not bytes, and it also parts the values at a comma between quotes"},
+	{"len", convert.Pattern(`hdr_len\(|hdr\([^)]*\) -m len`), "a route counts characters, and not bytes, and it also splits the values at a comma between quotes"},
 	{"ip", convert.Pattern(`(^acl \S+|\{) (req\.)?f?hdr(_ip\(|\([^)]*\) -m ip)`), "a regex stands for the networks, which also takes a number above 255 where any number may stand"},
 	{"%", convert.Pattern(`-header .*(%\[url\]|%HU)`), "it is the path with the query, also for clients of HTTP/2, for whom HAProxy puts the scheme and the host before it"},
 	{"%[date", convert.Pattern(`^http-(after-)?response .*%\[date`), "it is the time of the request, and not that of the response"},
@@ -173,7 +173,7 @@ var differences = []struct {
 	{"),map", convert.Pattern(`str\([^)]*\),map(_str)?\(`), "it has the value that the map has now: to switch later, change the pool of the route"},
 	{"replace-value", convert.Pattern(`^http-response replace-value `), "it takes the address as a whole, also if that has a comma"},
 	{"strict-sni", convert.Pattern(`^bind .* strict-sni`), "a client that asks for another name gets the first certificate, where HAProxy ends the handshake"},
-	{"balance", convert.Pattern(`^balance (source|uri|hdr|hash)`), "the hash is another than HAProxy's, so clients can get another server once"},
+	{"balance", convert.Pattern(`^balance (source|uri|hdr|hash)`), "the hash differs from HAProxy's, so clients can get another server once"},
 }
 
 // fromSlash finds the conditions that a URL begins with a slash.

@@ -76,7 +76,7 @@ func (c *converter) exceeds(s *section, e sample, values []string) (*formula, er
 	}
 	most, err := strconv.Atoi(values[1])
 	if err != nil || most < 1 {
-		return nil, unable(fmt.Sprintf("%q is no limit", values[1]))
+		return nil, unable(fmt.Sprintf("%q is not a limit", values[1]))
 	}
 	limit := rate{key: registry.ClientKeyAddress, statuses: countedStatuses(counter), opened: counter == "conn_rate" || counter == "sess_rate", sessions: counter == "sess_rate"}
 	var table *section
@@ -124,7 +124,7 @@ func (c *converter) exceeds(s *section, e sample, values []string) (*formula, er
 	}
 	window, err := duration(period[1])
 	if err != nil || window <= 0 {
-		return nil, unable(fmt.Sprintf("%q is no time", period[1]))
+		return nil, unable(fmt.Sprintf("%q is not a time", period[1]))
 	}
 	limit.perSecond, limit.burst = min(max(float64(most)/window.Seconds(), 0.001), 1e6), most
 	return join(and, counted, newAtom(atom{on: over, limit: &limit})), nil

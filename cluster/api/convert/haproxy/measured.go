@@ -40,7 +40,7 @@ func ofLength(e sample, values []string) (*formula, error) {
 	const any = -1
 	bounds, known := map[string][2]int{"eq": {n, n}, "ge": {n, any}, "gt": {n + 1, any}, "le": {0, n}, "lt": {0, n - 1}}[values[0]]
 	if !known {
-		return nil, unable(fmt.Sprintf("%q is no comparison", values[0]))
+		return nil, unable(fmt.Sprintf("%q is not a comparison", values[0]))
 	}
 	if values[0] == "lt" && n == 0 {
 		return &formula{op: never}, nil

@@ -32,7 +32,7 @@ func (c *converter) comparison(words []string) (with comparison, err error) {
 		case flag != "-m" && flag != "-f" && flag != "-u":
 			return with, unable("a condition has no flag " + flag)
 		case len(words) == 0:
-			return with, unable(flag + " needs a word behind it")
+			return with, unable(flag + " needs a word after it")
 		case flag == "-m":
 			with.way = words[0]
 		case flag == "-f":

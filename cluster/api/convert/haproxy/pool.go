@@ -401,7 +401,7 @@ func (c *converter) persistence(s *section, p *convert.Pool) {
 		return
 	}
 	if !isToken(line.Arg(1)) || len(line.Arg(1)) > 64 {
-		c.account.Say(line, convert.Lost, fmt.Sprintf("%q is no name of a cookie", line.Arg(1)))
+		c.account.Say(line, convert.Lost, fmt.Sprintf("%q is not the name of a cookie", line.Arg(1)))
 		return
 	}
 	note := ""

@@ -66,7 +66,7 @@ func (c *converter) resolvers(name string) *registry.Resolvers {
 					r.Names = append(r.Names, name)
 				}
 			} else if err != nil || a.Addr().IsUnspecified() {
-				c.account.Say(line, convert.Lost, fmt.Sprintf("%q is no address of a name server", address))
+				c.account.Say(line, convert.Lost, fmt.Sprintf("%q is not the address of a name server", address))
 			} else if len(r.Addresses) < 8 {
 				r.Addresses = append(r.Addresses, registry.EndpointAt(a))
 			}

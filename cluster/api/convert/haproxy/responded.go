@@ -43,7 +43,7 @@ func (c *converter) responded(words []string) (*formula, error) {
 		return numbers(status, values)
 	}
 	if !isToken(m[3]) || len(m[3]) > 256 {
-		return nil, unable(fmt.Sprintf("%q is no name of a header field", m[3]))
+		return nil, unable(fmt.Sprintf("%q is not the name of a header field", m[3]))
 	}
 	there := newAtom(atom{on: responseField, name: strings.ToLower(m[3])})
 	switch number := strings.Join(values, " "); {
@@ -115,7 +115,7 @@ func numbers(on subject, values []string) (*formula, error) {
 		low, err1 := strconv.Atoi(from)
 		high, err2 := strconv.Atoi(to)
 		if err1 != nil || err2 != nil {
-			return nil, unable(fmt.Sprintf("%q is no number", v))
+			return nil, unable(fmt.Sprintf("%q is not a number", v))
 		}
 		switch how {
 		case "ge":

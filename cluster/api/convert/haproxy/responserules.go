@@ -151,7 +151,7 @@ func replaced(name, regex, with string, shift int) (responseEdit, error) {
 	}
 	with = backReference().ReplaceAllStringFunc(with, func(s string) string {
 		if len(s) < 2 || s[1] < '1' || int(s[1]-'0')+2*shift > compiled.NumSubexp() || int(s[1]-'0')+shift > 9 {
-			err = unable(fmt.Sprintf("%s is no group of the regex", s))
+			err = unable(fmt.Sprintf("%s is not a group of the regex", s))
 			return s
 		}
 		return fmt.Sprintf("$%d", int(s[1]-'0')+shift)

@@ -17,7 +17,7 @@ func TestConditionsOnResponses(t *testing.T) {
 		{name: "a variable beside the rules", rules: "http-response set-header X-B %[src]\n" + set + "if { status 200 }", has: `X-B: "${client.address}"`},
 		{name: "a field of the response as a value", rules: "http-response set-header X-A %[hdr(Origin)]", lost: "a field of the response"},
 		{name: "a change that meets the next case", rules: "http-response add-header X-A 1 if { res.hdr(X-A) 1 } || { res.hdr(X-B) 1 }", lost: "write a rule for each"},
-		{name: "a group that is not there", rules: `http-response replace-header X-A (.*) \2`, lost: "no group"},
+		{name: "a group that is not there", rules: `http-response replace-header X-A (.*) \2`, lost: "not a group"},
 		{name: "a value for responses without the field", rules: "http-response set-header Location %[res.hdr(Location),regsub(a,b)]", lost: "no counterpart"},
 		{name: "a value by HAProxy 1.x", rules: `rspirep ^Location:\ http://(.*) Location:\ https://\1`, has: `{field: Location, regex: "(?i)http://(.*)", with: "https://$1"}`},
 		{name: "a whole line", rules: `rsprep ^(Set-Cookie:.*) \1;\ Secure`, has: `{field: Set-Cookie, regex: "(.*)", with: "$1; Secure"}`},

@@ -178,7 +178,7 @@ func (c *converter) sample(s *section, expression string) (sample, error) {
 		case e.on == field && strings.EqualFold(e.name, "host"):
 			e.on, e.name = host, ""
 		case (e.on == field || e.on == cookie || e.on == count) && !isToken(e.name):
-			return e, unable(fmt.Sprintf("%q is no name of a header field", e.name))
+			return e, unable(fmt.Sprintf("%q is not the name of a header field", e.name))
 		}
 	default:
 		return e, unable(fmt.Sprintf("a route has no condition on %s", first.name))

@@ -67,7 +67,7 @@ func (o *settings) read(words []string) (lost string) {
 		number := func(to *int, low, high int) {
 			n, err := strconv.Atoi(value)
 			if err != nil {
-				note("%q is no number", value)
+				note("%q is not a number", value)
 				return
 			}
 			*to = min(max(n, low), high)
@@ -168,7 +168,7 @@ func (o *settings) read(words []string) (lost string) {
 			o.http2 = value == "h2"
 		case "alpn":
 			if all := strings.Split(value, ","); len(all) > 32 || slices.ContainsFunc(all, func(one string) bool { return registry.Unfit("alpn", one) != "" }) {
-				note("%q is no list of protocols", value)
+				note("%q is not a list of protocols", value)
 			} else {
 				o.alpn = value
 			}
@@ -178,7 +178,7 @@ func (o *settings) read(words []string) (lost string) {
 			switch {
 			case word != "sni", literal:
 				if !simpleHost().MatchString(name) {
-					note("%q is no host name", value)
+					note("%q is not a host name", value)
 				} else if word == "check-sni" {
 					o.checkName = name
 				} else {
@@ -321,7 +321,7 @@ func (c *converter) serverAddress(s string, port uint16) (address registry.Endpo
 	}
 	if strings.HasPrefix(s, "/") {
 		if len(s) > 100 || filepath.Clean(s) != s || s == "/" || strings.ContainsFunc(s, unicode.IsControl) {
-			return "", fmt.Sprintf("%q is no path of a unix socket", s)
+			return "", fmt.Sprintf("%q is not the path of a unix socket", s)
 		}
 		return registry.Endpoint("unix:" + s), ""
 	}
@@ -352,7 +352,7 @@ func (c *converter) serverAddress(s string, port uint16) (address registry.Endpo
 	}
 	if a, err := netip.ParseAddr(host); err == nil {
 		if a.IsUnspecified() || a.IsMulticast() || a.Zone() != "" || a.Is4In6() {
-			return "", fmt.Sprintf("%s is no address of a server", a)
+			return "", fmt.Sprintf("%s is not the address of a server", a)
 		}
 		return registry.EndpointAt(netip.AddrPortFrom(a, uint16(n))), ""
 	}

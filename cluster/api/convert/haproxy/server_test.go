@@ -47,7 +47,7 @@ func TestServersAndBindsMeanWhatTheyMeanToHAProxy(t *testing.T) {
 		{name: "the version of a bind", rules: "bind :443 ssl crt a.pem ssl-min-ver TLSv1.2\nglobal\nssl-default-bind-options ssl-min-ver TLSv1.3", has: "tls: {certificates: [a]}"},
 		{name: "an old version", rules: "bind :443 ssl crt a.pem ssl-min-ver TLSv1.0", note: "TLS 1.2 at least"},
 		{name: "a bind with a name", rules: "bind lb.example:81", has: "port: 81"},
-		{name: "an address with a mistake", rules: "bind 192.0.2.300:81", lost: "is no address"},
+		{name: "an address with a mistake", rules: "bind 192.0.2.300:81", lost: "is not an address"},
 	})
 }
 

@@ -29,7 +29,7 @@ func spoken(values []string, binary bool) (*formula, error) {
 		if binary {
 			bytes, err := hex.DecodeString(v)
 			if err != nil {
-				return nil, unable(fmt.Sprintf("%q are no bytes", v))
+				return nil, unable(fmt.Sprintf("%q is not a sequence of bytes", v))
 			}
 			v = string(bytes)
 		}

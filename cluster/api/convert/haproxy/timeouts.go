@@ -30,7 +30,7 @@ func (c *converter) timeout(s *section, name, old string) (time.Duration, *direc
 	case d > 0:
 		c.account.Say(line, convert.Converted, "")
 	case name == "client" || name == "server" || name == "connect":
-		c.account.Say(line, convert.Converted, "0 is no limit, and the document has the longest time that it can have")
+		c.account.Say(line, convert.Converted, "0 means no limit, and the document has the longest time that it can have")
 		return longest, line
 	default:
 		c.account.Say(line, convert.NotNeeded, "0 is the same as none")

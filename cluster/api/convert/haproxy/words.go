@@ -44,7 +44,7 @@ func split(line string, system convert.System) (words []string, length int, miss
 		case c == '\\' && quote != '\'':
 			octet, length, ok := escaped(line[i:], quote)
 			if !ok {
-				return nil, 0, nil, &problem{i, `\x must have two hexadecimal digits behind it`}
+				return nil, 0, nil, &problem{i, `\x must have two hexadecimal digits after it`}
 			}
 			word.WriteByte(octet)
 			i, begun = i+length-1, true

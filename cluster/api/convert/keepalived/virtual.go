@@ -183,7 +183,7 @@ func (v *virtual) forwarding(d *directive.Directive) {
 		v.paths[s.Name()] = "forward.mode"
 		mode, known := modes[s.Arg(1)]
 		if !known {
-			v.Say(s, convert.NotNeeded, "keepalived knows NAT, DR and TUN only in capitals, and ignores this: write forward.mode if you meant another one than it has used")
+			v.Say(s, convert.NotNeeded, "keepalived knows NAT, DR and TUN only in capitals, and ignores this: write forward.mode if you meant a different mode than the one it has used")
 			v.Say(d, convert.Converted, nat)
 			continue
 		}

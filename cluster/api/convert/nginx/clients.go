@@ -99,7 +99,7 @@ func (s *site) trust(socket *socket) {
 			s.Say(d, convert.Lost, "write the proxies in front as trusted_sources: rules on addresses then apply to the clients that they name")
 			continue
 		}
-		s.Say(d, convert.Converted, "it is believed of proxies in private networks: trusted_sources of the listener names them")
+		s.Say(d, convert.Converted, "it is trusted if it comes from proxies in private networks: trusted_sources of the listener names them")
 		l.TrustedSources = union(l.TrustedSources, private())
 	}
 }

@@ -393,7 +393,7 @@ func (s *site) auth(at *scope, r *registry.Route) {
 	for _, d := range at.list("auth_request_set") {
 		name, fromAnswer := strings.CutPrefix(d.Arg(2), "$upstream_http_")
 		if !fromAnswer {
-			s.Say(d, convert.NotNeeded, "only fields of the answer are of use")
+			s.Say(d, convert.NotNeeded, "only header fields of the answer can be used")
 			continue
 		}
 		used := ""
@@ -459,7 +459,7 @@ func (s *site) users(file *directive.Directive) []string {
 		hash, _, _ = strings.Cut(hash, ":")
 		seen[user] = true
 		if !slices.ContainsFunc([]string{"$2", "$apr1$", "$5$", "$6$"}, func(p string) bool { return strings.HasPrefix(hash, p) }) {
-			s.Say(file, convert.Lost, "the password of "+user+" is kept in a way that is soon guessed: make it anew with htpasswd -nB")
+			s.Say(file, convert.Lost, "the password of "+user+" is kept as a hash that is easy to crack: create it again with htpasswd -nB")
 			continue
 		}
 		users = append(users, user+":"+hash)

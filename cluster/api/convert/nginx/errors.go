@@ -246,7 +246,7 @@ func (s *site) page(to string) (body string, why error) {
 	case err != nil:
 		return "", fmt.Errorf("%s cannot be read: %w: write its text as error_pages.body", name, err)
 	case len(text) > 65536 || !utf8.Valid(text):
-		return "", fmt.Errorf("%s is no text of up to 64 KiB", name)
+		return "", fmt.Errorf("%s is not a text of up to 64 KiB", name)
 	}
 	return string(text), nil
 }

@@ -289,7 +289,7 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 		s.Say(named, convert.Lost, "a directory without its slash is redirected within the host that the client asks for: write a route that redirects the other hosts")
 	}
 	if a := at.get("autoindex"); a != nil && a.Arg(1) == "on" {
-		s.Say(a, convert.Converted, "the list looks otherwise")
+		s.Say(a, convert.Converted, "the list looks different")
 		f.List = true
 	}
 	if d == root {
@@ -375,7 +375,7 @@ func (s *site) index(f *registry.Files, d *directive.Directive) {
 		s.Say(d, convert.Converted, note)
 		return
 	}
-	s.Say(d, convert.Lost, "files are answered with as they are")
+	s.Say(d, convert.Lost, "files are sent unchanged")
 }
 
 // alias finds the directory for a location whose path the names of files do not have. It reports whether

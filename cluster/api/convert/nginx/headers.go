@@ -54,7 +54,7 @@ func (s *site) setHeader(p place, r *registry.Route, d *directive.Directive, low
 	}
 	if value == "$http_"+strings.ReplaceAll(lower, "-", "_") {
 		if len(s.server.list("set_real_ip_from")) > 0 && !s.server.believesProxyHeader() {
-			s.Say(d, convert.NotNeeded, "it is believed if it comes from trusted_sources")
+			s.Say(d, convert.NotNeeded, "it is trusted if it comes from trusted_sources")
 			return
 		}
 		if strings.HasPrefix(lower, "x-forwarded-") || lower == "x-real-ip" {
@@ -168,7 +168,7 @@ func (s *site) host(p place, r *registry.Route, value string, from, pass *direct
 	name, port, hasPort := strings.Cut(host, ":")
 	_, err := number(port, 1, 65535)
 	if !hasVariables(text, true) && (registryHost(strings.ReplaceAll(name, "_", "x")) == "" || hasPort && err != nil) {
-		said(convert.Lost, "servers get the client's Host, since "+host+" is no name that the standards allow")
+		said(convert.Lost, "servers get the client's Host, since "+host+" is not a name that the standards allow")
 		return
 	}
 	if hasVariables(text, true) {

@@ -11,7 +11,7 @@ import (
 // goOn follows the requests that try_files or error_page lead from one location to another, whose rules apply as well.
 func (s *site) goOn(from, to *scope, p place, d *directive.Directive) {
 	if s.depth >= maxRelocations {
-		s.Say(d, convert.Lost, "it goes round in circles")
+		s.Say(d, convert.Lost, "it leads to a loop")
 		p.failed = true
 		s.answer(from, p, 500)
 		return

@@ -88,7 +88,7 @@ func (s *site) redirectTo(at *scope, p place, d *directive.Directive, status int
 		s.takesFromPath(p, d)
 	}
 	if to.Scheme == "" && (to.Path == "" || to.Path == normalPath || to.Path == normalPath+"?${query}") {
-		s.Say(d, convert.Lost, "it leads to where it came from")
+		s.Say(d, convert.Lost, "it redirects to the same URL")
 		s.answer(at, p, 404)
 		return
 	}

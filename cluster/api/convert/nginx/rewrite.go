@@ -159,7 +159,7 @@ func (p place) replacedPrefix() (from, to string, ok bool) {
 func (s *site) relocate(p place) {
 	d := p.movedBy
 	if s.depth >= maxRelocations {
-		s.Say(d, convert.Lost, "it goes round in circles")
+		s.Say(d, convert.Lost, "it leads to a loop")
 		return
 	}
 	s.depth++

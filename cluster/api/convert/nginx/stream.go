@@ -139,7 +139,7 @@ func (c *converter) streamPool(v *server, l *convert.Listener, d *directive.Dire
 func (c *converter) serverNames(l *convert.Listener, v *server, pass *directive.Directive) {
 	m := c.maps[pass.Arg(1)]
 	if m == nil || m.Arg(1) != "$ssl_preread_server_name" || l.Protocol != registry.ProtocolTLS {
-		c.Say(pass, convert.Lost, "connections can be parted by the name that TLS clients ask for (server_names), or by their protocol (others)")
+		c.Say(pass, convert.Lost, "connections can be told apart by the name that TLS clients ask for (server_names), or by their protocol (others)")
 		return
 	}
 	c.Say(m, convert.Converted, "")

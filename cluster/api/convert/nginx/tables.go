@@ -23,7 +23,7 @@ func (c *converter) unsaid(d *directive.Directive) (convert.Outcome, string) {
 		return convert.NotNeeded, "it is the default"
 	}
 	if d.Arg(1) == "0" && strings.HasSuffix(name, "_rate") && notPossible[name] != "" {
-		return convert.NotNeeded, "0 is no limit"
+		return convert.NotNeeded, "0 means no limit"
 	}
 	if d.Arg(1) == "off" && notPossible[name] != "" {
 		return convert.NotNeeded, "it is off"
@@ -75,7 +75,7 @@ var notNeeded = []struct {
 	{"clients that ask for another name get a certificate that does not fit, and refuse it", []string{"ssl_reject_handshake"}},
 	{"browsers do without; certificates.ocsp can have the response of an authority", []string{"ssl_stapling", "ssl_stapling_verify", "ssl_stapling_responder"}},
 	{"HTTP/2 is offered anyway", []string{"http2", "http3*", "http2_push*"}},
-	{"names of servers are looked up anew, as each node does it (pools.resolvers)", []string{"resolver*"}},
+	{"each node looks up the names of servers again by itself (pools.resolvers)", []string{"resolver*"}},
 	{"Pharos knows the types of files", []string{"types", "default_type", "charset*", "override_charset", "source_charset"}},
 	{"Pharos does it by itself", []string{
 		"server_tokens", "etag", "if_modified_since", "absolute_redirect", "port_in_redirect", "server_name_in_redirect", "msie_*", "ignore_invalid_headers", "gzip_vary",
@@ -98,7 +98,7 @@ const forCookies = "write rewrite.response_rules that replace Set-Cookie"
 var notPossible = map[string]string{
 	"userid": "persistence.cookie of a pool has a cookie of its own; have a server set others", "xslt_stylesheet": "have a server do it", "proxy_limit_rate": "nothing slows a response down",
 	"geoip_city": "have the server look the address up", "geoip_org": "have the server look the address up", "valid_referers": "write a condition on the header field Referer",
-	"tunnel_pass": "Pharos is no forward proxy", "grpc_bind": "servers see the address of the node",
+	"tunnel_pass": "Pharos is not a forward proxy", "grpc_bind": "servers see the address of the node",
 	"mail":            "write a listener of tcp for each port of the mail servers",
 	"add_before_body": "have the server write it", "add_after_body": "have the server write it", "ssi": "have the server put the parts together", "image_filter": "have a server do it",
 	"ssl_stapling_file":          "add it as certificates.ocsp",

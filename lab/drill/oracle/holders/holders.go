@@ -65,7 +65,7 @@ func (v Violation) String() string {
 	if v.Code == TwoHolders {
 		return text + ": the two had it at one time"
 	}
-	return text + ", and never announced to have taken it over"
+	return text + ", and never announced that it had taken it over"
 }
 
 // Judge returns all violations in the claims, by address and time. The claims may be in any

@@ -12,7 +12,7 @@ import (
 
 var (
 	errCancelled = errors.New("handshake was cancelled")
-	errGaveWay   = errors.New("handshake gave way to others")
+	errGaveWay   = errors.New("handshake was dropped to make room for newer ones")
 )
 
 const (
