@@ -21,8 +21,9 @@ PROTOC_GEN_GO_GRPC := google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.2
 
 # Runs tests, and shows how far they are. `make check` vets them, and without what debuggers read they are linked sooner.
 # Go's cache of results does not notice a change of the kernel or of FRR, and it takes half a minute to keep it.
-TESTS := $(GO) run ./lab/presubmit/gotest -count 1 -vet=off -ldflags=-w
-PLAIN_TESTS := CGO_ENABLED=0 $(TESTS) -trimpath
+# With -trimpath, Go's build cache also serves a clone in another folder.
+TESTS := $(GO) run ./lab/presubmit/gotest -count 1 -vet=off -ldflags=-w -trimpath
+PLAIN_TESTS := CGO_ENABLED=0 $(TESTS)
 # The race detector allocates itself: these run without it.
 ALLOCATES := Allocat|CostNothing|HasMemoryFor
 # These only compute, and run without it as well.

@@ -107,11 +107,12 @@ func build(t *testing.T, race bool) string {
 		return bin
 	}
 	bin := filepath.Join(t.TempDir(), "pharos")
-	flag, cgo := "-trimpath", "0"
+	cgo := "0"
 	if race {
-		flag, cgo = "-race", "1"
+		cgo = "1"
 	}
-	cmd := exec.Command("go", "build", flag, "-o", bin, "github.com/pharos-lb/pharos/cmd/pharos")
+	// `make test` has compiled the packages with these flags.
+	cmd := exec.Command("go", "build", "-trimpath", fmt.Sprint("-race=", race), "-ldflags=-w", "-o", bin, "github.com/pharos-lb/pharos/cmd/pharos")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED="+cgo)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("build the binary: %v\n%s", err, out)

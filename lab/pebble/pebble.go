@@ -78,7 +78,7 @@ func Start(t testing.TB, c Config) *Authority {
 	t.Helper()
 	dir := t.TempDir()
 	binary := filepath.Join(dir, "pebble")
-	if out, err := exec.Command("go", "build", "-o", binary, "github.com/letsencrypt/pebble/v2/cmd/pebble").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-trimpath", "-ldflags=-w", "-o", binary, "github.com/letsencrypt/pebble/v2/cmd/pebble").CombinedOutput(); err != nil {
 		t.Fatalf("build pebble: %v\n%s", err, out)
 	}
 	a := &Authority{Directory: fmt.Sprintf("https://%s/dir", net.JoinHostPort(c.Address, fmt.Sprint(c.Port))), config: c}
