@@ -127,9 +127,10 @@ test: deps-lab deps-test deps-failover deps-bench build ## all tests: unit, inte
 	@lab/presubmit/meanwhile.sh '$(MAKE) --no-print-directory test-labs' \
 		'$(MAKE) --no-print-directory $(MEANWHILE) test-norace test-unhurried test-peers'
 
+# A pattern of -skip or -run stands in brackets. Otherwise Go splits it at each |, and compiles the parts again for each test.
 test-packages: bin/tofu
 	@echo "tests of packages, with the race detector"
-	@$(RACE_TESTS) -skip '$(BESIDE_PEERS)|^($(COMPUTES))$$' $(LONGEST:%=./%) $$($(GO) list ./... | grep -v -e /lab/endtoend $(UNHURRIED:%=-e /%))
+	@$(RACE_TESTS) -skip '($(BESIDE_PEERS)|^($(COMPUTES))$$)' $(LONGEST:%=./%) $$($(GO) list ./... | grep -v -e /lab/endtoend $(UNHURRIED:%=-e /%))
 
 test-unhurried:
 	@echo "tests of the other packages, with the race detector"
@@ -147,7 +148,7 @@ test-peers: $(PEERS)
 
 test-norace:
 	@echo "tests of packages, without the race detector"
-	@RAPID_SEED=1 PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(PLAIN_TESTS) -run '$(ALLOCATES)|^($(COMPUTES))$$' \
+	@RAPID_SEED=1 PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(PLAIN_TESTS) -run '($(ALLOCATES)|^($(COMPUTES))$$)' \
 		$(call having,Test.*($(ALLOCATES)).*|$(COMPUTES))
 
 $(ROUTER_FROM): | deps-test
