@@ -20,7 +20,7 @@ import (
 )
 
 // errOrderOver means that the authority has given an order up, so the next try begins with another one.
-var errOrderOver = errors.New("the authority has marked the order as invalid")
+var errOrderOver = errors.New("the order cannot be completed at the authority")
 
 // oldestOrder is how long an order is kept about which the authority is too busy or too broken to say anything.
 const oldestOrder = 24 * time.Hour
