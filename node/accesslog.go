@@ -49,13 +49,13 @@ func (s AccessLogSyslog) check() (faults registry.Faults) {
 		switch {
 		case f.path == "":
 		case err == nil && network != "tls":
-			add(f.key, "works with a server that begins with tls:// only")
+			add(f.key, "can only be used with a server that begins with tls://")
 		case !filepath.IsAbs(f.path):
 			add(f.key, "is %q, must be an absolute path, such as /etc/pharos/logs.pem", f.path)
 		}
 	}
 	if (s.Certificate == "") != (s.Key == "") {
-		add(".certificate", "and key belong together: write both, or none")
+		add(".certificate", "and key must be set together: set both or neither")
 	}
 	return faults
 }

@@ -28,7 +28,7 @@ func advise(dir string, err error) error {
 		if _, missing := os.Stat(reserveName(dir)); missing != nil {
 			return fmt.Errorf("%w: free some space: %s", err, find)
 		}
-		return fmt.Errorf("%w: run \"rm %s\", a file that the node keeps for this case, and then free some space: %s", err, reserveName(dir), find)
+		return fmt.Errorf("%w: run \"rm %s\" to release the node's reserved disk space, and then free some space: %s", err, reserveName(dir), find)
 	}
 	return err
 }

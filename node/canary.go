@@ -44,7 +44,7 @@ func (r *reconciler) own(d fsm.Desired, now time.Time) fsm.Desired {
 		if err == nil {
 			return tried
 		}
-		r.logger.Error("a configuration cannot be tried", "error", err)
+		r.logger.Error("could not build the trial configuration", "error", err)
 	}
 	d.Trial = nil
 	return d

@@ -25,7 +25,7 @@ func authorityWarning(ends, now time.Time) string {
 	if now.Before(ends.Add(-authorityNotice)) {
 		return ""
 	}
-	return fmt.Sprintf("the certificate of the cluster's authority expires at %s, and those of the nodes with it: run \"pharos ca rotate\" before", ends.UTC().Format(time.RFC3339))
+	return fmt.Sprintf("the cluster's CA certificate expires at %s, and the node certificates expire with it: run \"pharos ca rotate\" before then", ends.UTC().Format(time.RFC3339))
 }
 
 // keepCertificate renews the certificate by which the other members identify this node.
@@ -34,7 +34,7 @@ func authorityWarning(ends, now time.Time) string {
 func (n *Node) keepCertificate(ctx context.Context) error {
 	for {
 		if err := security.KeepSpare(n.opts.Dir); err != nil {
-			n.logger.Warn("no copy of the cluster's keys could be kept", "error", err)
+			n.logger.Warn("could not save a backup copy of the cluster's keys", "error", err)
 		}
 		renewed, until, err := security.RenewIfDue(n.opts.Dir, time.Now())
 		if err != nil {
@@ -64,7 +64,7 @@ func (n *Node) keepCertificate(ctx context.Context) error {
 		case <-n.identity.Replaced(): // another process may have renewed it: check again
 			timer.Stop()
 			if err := n.takeGossipKeys(); err != nil { // "pharos recover" may have replaced them, too
-				n.logger.Error("the heartbeats cannot use the new keys", "error", err)
+				n.logger.Error("could not install the new gossip keys", "error", err)
 			}
 		case <-timer.C:
 		}

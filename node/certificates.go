@@ -60,7 +60,7 @@ func (n *Node) newIssuer() *acme.Issuer {
 // unserved says why clients cannot reach any of these VIPs, or returns "".
 func (n *Node) unserved(vips []string) string {
 	if len(vips) == 0 {
-		return "no listener has the certificate"
+		return "no listener uses the certificate"
 	}
 	view := n.reconciler.View()
 	others := livingOthers(n.members, n.config.Name)()
@@ -134,11 +134,11 @@ func describeOrder(one *pharosv1.CertificateStatus, c registry.Config, a registr
 	}
 	switch f := have.Failure; {
 	case f != nil && acme.Counts(f, a):
-		one.Trouble = fmt.Sprintf("%s; the next order is at %s, or with \"pharos certificate renew %s\"", f.Error, f.Next.UTC().Format(time.RFC3339), one.Name)
+		one.Trouble = fmt.Sprintf("%s; the next attempt is at %s; to retry now, run \"pharos certificate renew %s\"", f.Error, f.Next.UTC().Format(time.RFC3339), one.Name)
 	case waits != "":
-		one.Trouble = "it is ordered once clients can reach it: " + waits
+		one.Trouble = "it will be ordered once clients can reach it: " + waits
 	case have.Chain == "":
-		one.Trouble = "the first one is being ordered, and until then clients get a certificate that they do not trust"
+		one.Trouble = "the first certificate is being ordered; until it is issued, clients get a certificate that they do not trust"
 	}
 }
 

@@ -187,7 +187,7 @@ func (n *Node) status() *pharosv1.NodeStatusResponse {
 	leader, _ := n.store.Leader()
 	out.HasLeader = leader != ""
 	if !out.HasLeader && n.store.Failure() == nil {
-		out.Warnings = append(out.Warnings, "the cluster has no leader, so its configuration cannot be changed, while traffic is still served: a majority of the members must be up and reach each other")
+		out.Warnings = append(out.Warnings, "the cluster has no leader, so its configuration cannot be changed, but traffic is still served: a majority of the members must be up and reach each other")
 	}
 	if refusal := n.refusal.Load(); refusal != nil && !out.HasLeader {
 		out.Warnings = append(out.Warnings, *refusal)

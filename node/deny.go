@@ -176,7 +176,7 @@ func (d *denier) drop(vips []netip.Addr, denials []deny.Denial, now time.Time) e
 		d.end()
 		if !d.cleaned {
 			if err := d.clean(); err != nil {
-				d.logger.Warn("could not remove the program of an earlier run from an interface", "program", "deny", "error", err)
+				d.logger.Warn("could not remove the eBPF program of an earlier run from an interface", "program", "deny", "error", err)
 			}
 		}
 		d.cleaned = true
@@ -219,7 +219,7 @@ func (d *denier) end() {
 	d.before += d.kernel.Dropped()
 	d.dropped.Store(d.before)
 	if err := d.kernel.Close(); err != nil {
-		d.logger.Warn("could not remove the program that drops packets of denied clients", "error", err)
+		d.logger.Warn("could not remove the eBPF program that drops packets of denied clients", "error", err)
 	}
 	d.kernel = nil
 }

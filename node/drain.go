@@ -68,7 +68,7 @@ func (r *reconciler) Drain(ctx context.Context, stop bool) (DrainResult, error) 
 		r.setAddresses(nil)
 	})
 	result.Took = time.Since(start)
-	r.logger.Info("drained", "in_flight", result.InFlight, "lingered", result.Lingered, "shut", result.Shut, "converged", result.Converged,
+	r.logger.Info("node drained", "in_flight", result.InFlight, "lingered", result.Lingered, "shut", result.Shut, "converged", result.Converged,
 		"took", result.Took, "finished", result.Report.Finished, "cut", result.Report.Cut)
 	return result, err
 }
@@ -167,7 +167,7 @@ func (r *reconciler) Undrain(ctx context.Context) error {
 // drained after a restart.
 func (r *reconciler) keepDraining() {
 	if err := r.saveDraining(r.draining); err != nil {
-		r.logger.Error("drain state could not be kept on disk: a restart would forget it", "draining", r.draining, "error", err)
+		r.logger.Error("could not save the drain state to disk: it will be lost on restart", "draining", r.draining, "error", err)
 	}
 }
 

@@ -27,7 +27,7 @@ func openKeys(d fsm.Desired, kind fsm.KeyKind, s secrets) ([][32]byte, error) {
 	for _, k := range d.Keys[kind].Keys {
 		plain, err := s.OpenSecret(fsm.KeyPurpose(kind, k.ID), k.Sealed)
 		if err != nil {
-			return nil, fmt.Errorf("open the %s key %s: %w", kind, k.ID, err)
+			return nil, fmt.Errorf("decrypt the %s key %s: %w", kind, k.ID, err)
 		}
 		if len(plain) != 32 {
 			return nil, fmt.Errorf("the %s key %s has %d bytes, not 32", kind, k.ID, len(plain))

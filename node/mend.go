@@ -35,7 +35,7 @@ func (n *Node) openStore() (err error) {
 		return err
 	}
 	err = advise(n.opts.Dir, err)
-	n.logger.Error("the node serves, but takes no part in the cluster", "error", err)
+	n.logger.Error("the node serves traffic, but takes no part in the cluster", "error", err)
 	n.known, n.store = true, store.Failed(n.storeConfig(), err)
 	return nil
 }

@@ -40,6 +40,6 @@ func loadNames(dir string, logger *slog.Logger) (known []resolve.Known) {
 // saveNames replaces the file as a whole. Without known addresses there is none.
 func saveNames(dir string, known []resolve.Known, logger *slog.Logger) {
 	if err := replaceJSON(filepath.Join(dir, namesFile), known, len(known) == 0); err != nil {
-		logger.Warn("the addresses of host names could not be saved, so a restart without a resolver would not know them", "error", err)
+		logger.Warn("could not save the resolved addresses of host names: after a restart, they are unknown until a resolver answers", "error", err)
 	}
 }

@@ -96,7 +96,7 @@ func loadInterim(dir string, logger *slog.Logger) (i interim) {
 		err = json.Unmarshal(b, &i)
 	}
 	if err != nil {
-		logger.Warn("the former servers of pools cannot be read, so these pools must wait for their database", "file", filepath.Join(dir, interimFile), "error", err)
+		logger.Warn("the previous servers of pools cannot be read, so these pools must wait for their database", "file", filepath.Join(dir, interimFile), "error", err)
 		return nil
 	}
 	return i
@@ -105,6 +105,6 @@ func loadInterim(dir string, logger *slog.Logger) (i interim) {
 // saveInterim replaces the file as a whole. Without interim servers there is none.
 func saveInterim(dir string, i interim, logger *slog.Logger) {
 	if err := replaceJSON(filepath.Join(dir, interimFile), i, len(i) == 0); err != nil {
-		logger.Warn("the former servers of pools could not be saved, so a restart without their database would not know them", "error", err)
+		logger.Warn("could not save the previous servers of pools: after a restart, these pools must wait for their database", "error", err)
 	}
 }

@@ -132,11 +132,11 @@ func New(opts Options) (_ *Node, err error) {
 		return nil, err
 	}
 	if n.identity.Name() != n.config.Name {
-		return nil, fmt.Errorf("the certificate in %s is of node %q, but the node file names %q: a node cannot be renamed: give the node file its old name, or join the node again under the new one",
+		return nil, fmt.Errorf("the certificate in %s belongs to node %q, but the node file names %q: a node cannot be renamed: give the node file its old name, or join the node again under the new one",
 			security.Path(opts.Dir), n.identity.Name(), n.config.Name)
 	}
 	if err := keepConfig(opts.Dir); err != nil {
-		n.logger.Warn("no copy of the node file could be kept", "error", err)
+		n.logger.Warn("could not save a backup copy of the node file", "error", err)
 	}
 	if err = n.newDataPlane(); err != nil {
 		return nil, err
@@ -176,7 +176,7 @@ func (n *Node) loadIdentity() (*security.Identity, error) {
 	if security.UseSpare(dir) != nil {
 		return nil, damage
 	}
-	n.logger.Warn("a file of the cluster's keys was damaged, and the node uses its copy", "error", damage)
+	n.logger.Warn("a cluster key file was damaged, so the node uses the backup copy", "error", damage)
 	if identity, err = security.Load(dir); err == nil {
 		return identity, nil
 	}
@@ -274,7 +274,7 @@ func (n *Node) newDataPlane() (err error) {
 	n.access, err = openAccessLog(n.opts.Dir, n.config)
 	if errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.EIO) || errors.Is(err, syscall.ENOSPC) {
 		// The disk fails or is full. The node can serve traffic without an access log.
-		n.logger.Error("requests are not logged", "error", err)
+		n.logger.Error("could not open the access log, so requests are not logged", "error", err)
 		n.noteFailure("the access log", err)
 	} else if err != nil {
 		return err
@@ -360,7 +360,7 @@ func (n *Node) locate(name string) string {
 func (n *Node) noteFailure(part string, err error) {
 	n.failuresMu.Lock()
 	defer n.failuresMu.Unlock()
-	n.failures = append(n.failures, fmt.Sprintf("%s has stopped until the node is restarted, while traffic is still served: %v", part, err))
+	n.failures = append(n.failures, fmt.Sprintf("%s has stopped until the node is restarted, but traffic is still served: %v", part, err))
 }
 
 // serveLastApplied applies the last configuration from disk, so that a restarted node serves
@@ -368,7 +368,7 @@ func (n *Node) noteFailure(part string, err error) {
 func (n *Node) serveLastApplied() {
 	desired, ok, err := store.LoadApplied(n.opts.Dir)
 	if err != nil {
-		n.logger.Error("the last applied configuration cannot be read, waiting for the cluster's", "error", err)
+		n.logger.Error("the last applied configuration cannot be read, waiting for the configuration from the cluster", "error", err)
 	}
 	if ok {
 		n.logger.Info("serving the last applied configuration", "version", desired.Snapshot.Version)

@@ -66,7 +66,7 @@ func (r *reconciler) moveGates(status proxy.Status, now time.Time) {
 	next := r.group(vips, alone, s, now)
 	for _, v := range vips {
 		if was, is := r.gates[v.Name], next.vips[v.Name]; is.Open != was.Open || was.Since.IsZero() || !slices.Equal(reasonCodes(is.Overruled), reasonCodes(was.Overruled)) {
-			r.logger.Info("gate moved", "vip", v.Name, "open", is.Open, "reasons", reasonCodes(is.Reasons), "overruled", reasonCodes(is.Overruled))
+			r.logger.Info("readiness to announce the VIP changed", "vip", v.Name, "open", is.Open, "reasons", reasonCodes(is.Reasons), "overruled", reasonCodes(is.Overruled))
 		}
 	}
 	r.alone, r.gates, r.addresses = alone, next.vips, next.addresses

@@ -29,7 +29,7 @@ type secrets interface {
 func translate(d fsm.Desired, s secrets) (proxy.Config, error) {
 	opened, err := s.OpenConfig(d.Snapshot.Config)
 	if err != nil {
-		return proxy.Config{}, fmt.Errorf("open the secrets: %w", err)
+		return proxy.Config{}, fmt.Errorf("decrypt the secrets: %w", err)
 	}
 	if opened, err = withOrdered(opened, d.ACME, s); err != nil {
 		return proxy.Config{}, err
@@ -48,7 +48,7 @@ func translate(d fsm.Desired, s secrets) (proxy.Config, error) {
 func openedState(c registry.Config, s secrets, self Config, open func(vip string) bool) (bgp.State, error) {
 	opened, err := c.MapPasswords(s.OpenSecret)
 	if err != nil {
-		return bgp.State{}, fmt.Errorf("open the passwords: %w", err)
+		return bgp.State{}, fmt.Errorf("decrypt the passwords: %w", err)
 	}
 	return bgpState(opened, self, open)
 }

@@ -73,7 +73,7 @@ func TestAnUpgradeDuringAStopIsRefusedAtOnce(t *testing.T) {
 	var n *Node
 	refused := make(chan handover.Answer, 1)
 	watch := watchLog{slog.NewTextHandler(t.Output(), nil), func(message string) {
-		if message == "drained" { // in the middle of the stop, which waits for this line
+		if message == "node drained" { // in the middle of the stop, which waits for this line
 			refused <- n.Upgrade(handover.Request{})
 		}
 	}}

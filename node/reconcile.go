@@ -285,7 +285,7 @@ func (r *reconciler) try(ctx context.Context, desired fsm.Desired) {
 	if err := r.carryOut(ctx, desired); err != nil {
 		first := r.failed == nil || r.failed.Revision != desired.Revision
 		if first || r.failure.Error() != err.Error() {
-			r.logger.Error("configuration could not be applied, the old one stays", "version", version, "revision", desired.Revision, "error", err)
+			r.logger.Error("configuration could not be applied, the old one stays in effect", "version", version, "revision", desired.Revision, "error", err)
 		}
 		r.failed, r.failure, r.retryAt = &desired, err, time.Now().Add(retryInterval)
 		r.lastBGP = nil
@@ -318,7 +318,7 @@ func (r *reconciler) keep() {
 	before := r.unsaved
 	r.unsaved = r.save(r.agreed(*r.unkept))
 	if r.unsaved != nil {
-		r.logger.Error("configuration runs but could not be kept on disk", "version", r.unkept.Snapshot.Version, "error", r.unsaved)
+		r.logger.Error("the configuration is running, but could not be saved to disk", "version", r.unkept.Snapshot.Version, "error", r.unsaved)
 	}
 	r.unkept = nil
 	if before != nil || r.unsaved != nil {
@@ -524,7 +524,7 @@ func (r *reconciler) handOver(ctx context.Context, state bgp.State) {
 	}
 	if err != nil {
 		if r.bgpError == nil || r.bgpError.Error() != err.Error() {
-			r.logger.Error("announcements could not be changed", "error", err)
+			r.logger.Error("could not update the BGP announcements", "error", err)
 		}
 		r.bgpError, r.lastBGP = err, nil
 		return

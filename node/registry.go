@@ -247,7 +247,7 @@ func (k *registryKeeper) tell(ctx context.Context, found *fsm.FollowRows) error 
 		k.log(found)
 	case ctx.Err() != nil, errors.As(err, &notLeader), errors.Is(err, store.ErrNoLeader), errors.Is(err, fsm.ErrConflict): // the next leader or attempt does it
 	default:
-		k.logger.Error("the rows of the registry's database could not be given to the cluster", "error", err)
+		k.logger.Error("could not store the rows of the registry's database in the cluster", "error", err)
 	}
 	return err
 }

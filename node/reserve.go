@@ -29,7 +29,7 @@ func (n *Node) keepReserve(ctx context.Context) error {
 	defer tick.Stop()
 	for {
 		if err := makeReserve(n.opts.Dir); err != nil {
-			n.logger.Debug("no space could be reserved for the case of a full disk", "error", err) // not each file system can do it
+			n.logger.Debug("could not reserve emergency disk space", "error", err) // not each file system can do it
 		}
 		select {
 		case <-tick.C:

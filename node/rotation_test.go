@@ -352,7 +352,7 @@ func TestANodeJoinsDuringARotation(t *testing.T) {
 	})
 	c.await(t, "a warning that names the node", func() bool {
 		answer, err := c.client(t, "n1").Status(t.Context(), &pharosv1.StatusRequest{})
-		return err == nil && strings.Contains(strings.Join(answer.GetNode().GetWarnings(), "\n"), `"pharos gossip-key rotate" has not ended, and waits for n3; no heartbeats arrive from n3: start n3`)
+		return err == nil && strings.Contains(strings.Join(answer.GetNode().GetWarnings(), "\n"), `"pharos gossip-key rotate" has not finished, and is waiting for n3; no heartbeats arrive from n3: start n3`)
 	})
 	var token string
 	c.ask(t, "n1", func(ctx context.Context, client *api.Client) error {

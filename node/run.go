@@ -78,7 +78,7 @@ func (n *Node) Run(ctx context.Context) error {
 	r.startHooks()
 	r.serveRequests()
 	n.api.Started(n.opts.Version, n.predecessor() != nil)
-	n.logger.Info("node runs", "address", n.config.Address, "version", n.opts.Version)
+	n.logger.Info("node started", "address", n.config.Address, "version", n.opts.Version)
 	for {
 		select {
 		case order := <-n.upgrades:
@@ -174,7 +174,7 @@ func (n *Node) controlTasks() []task {
 		{"learned limits", n.keepLimits},
 		{"shared limits", n.shareLimits},
 		{"certificate", n.keepCertificate},
-		{"certificates that end", n.watchEnds},
+		{"certificate expiry", n.watchEnds},
 		{"certificates from authorities", n.newIssuer().Run},
 		{"rotation of secrets", n.followRotation},
 		{"mending", n.awaitMended},

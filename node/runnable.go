@@ -97,7 +97,7 @@ var standIn = sync.OnceValues(func() (chain, key []byte) {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})
 })
 
-// registryRefusals checks where the registry's database is.
+// registryRefusals checks the connection string of the registry's database.
 func registryRefusals(c registry.Config) registry.Faults {
 	if c.Registry == nil || strings.HasPrefix(string(c.Registry.Postgres), registry.SealedPrefix) {
 		return nil

@@ -37,10 +37,10 @@ func portTaken(c registry.Config, l registry.Listener, known []Config) string {
 		n := &c.Neighbors[i]
 		switch {
 		case watched && n.BFD != nil && meets(n.Address):
-			return fmt.Sprintf("on which the nodes receive the BFD packets of neighbor %q", n.Name)
+			return fmt.Sprintf("which the nodes use to receive BFD packets from neighbor %q", n.Name)
 		case !datagrams && n.Passive && n.Port == l.Port && meets(n.Address):
 			if slices.ContainsFunc(n.Nodes, func(node string) bool { return !n.SourceOf(node).IsValid() }) {
-				return fmt.Sprintf("on which the nodes wait for neighbor %q, which is passive, at every address", n.Name)
+				return fmt.Sprintf("on which the nodes listen at all addresses for the passive neighbor %q", n.Name)
 			}
 		}
 	}
@@ -48,7 +48,7 @@ func portTaken(c registry.Config, l registry.Listener, known []Config) string {
 		at, err := netip.ParseAddrPort(node.Metrics)
 		everywhere := err == nil && at.Port() == l.Port && !datagrams && at.Addr().IsUnspecified()
 		if everywhere && (at.Addr().Is6() || meets(at.Addr())) {
-			return fmt.Sprintf("on which node %s answers for its metrics at every address (metrics in the node file is %s)", node.Name, node.Metrics)
+			return fmt.Sprintf("on which node %s serves its metrics at all addresses (metrics in the node file is %s)", node.Name, node.Metrics)
 		}
 	}
 	return ""

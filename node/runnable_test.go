@@ -87,11 +87,11 @@ pools: [{name: app, servers: [{name: s, address: "10.0.0.9:80"}]}]
 		{"more servers than the kernel has room for", kernel(9, 500), "514:73: listeners[8].dataplane: is kernel, but the kernel has no room for it after the earlier listeners: servers of all these addresses together: there are 4500, and the kernel program has room for 4096. Use"},
 		{"more VIPs than can be steered", manyVIPs.String(), "4098:28: vips[4096].addresses: the VIPs have more than 4096 addresses, for which steering has no room: use fewer, or turn steering off"},
 		{"a time that BFD would round", router("bfd: {interval: 50.0005ms}", "port: 80, protocol: tcp"), "2:103: neighbors[0].bfd.interval: 50.0005ms is not a whole number of microseconds"},
-		{"a port for BFD", router("bfd: {}", "port: 3784, protocol: udp"), `3:50: listeners[0].port: is 3784, on which the nodes receive the BFD packets of neighbor "tor": use another port`},
-		{"a port for routers that connect", router("passive: true", "port: 179, protocol: tcp"), `3:50: listeners[0].port: is 179, on which the nodes wait for neighbor "tor", which is passive, at every address: use another port`},
+		{"a port for BFD", router("bfd: {}", "port: 3784, protocol: udp"), `3:50: listeners[0].port: is 3784, which the nodes use to receive BFD packets from neighbor "tor": use another port`},
+		{"a port for routers that connect", router("passive: true", "port: 179, protocol: tcp"), `3:50: listeners[0].port: is 179, on which the nodes listen at all addresses for the passive neighbor "tor": use another port`},
 
 		{"a database that psql would refuse", "registry: {mode: mirror, postgres: \"postgres://ann:geheim@db:port/a\"}", "1:36: registry.postgres: is not a valid PostgreSQL connection string: invalid port"},
-		{"a file of the database without its path", "registry: {mode: mirror, postgres: \"file:database\"}", "1:36: registry.postgres: must be file: with the whole path of a file, such as file:/etc/pharos/database"},
+		{"a file of the database without its path", "registry: {mode: mirror, postgres: \"file:database\"}", "1:36: registry.postgres: must be file: followed by an absolute path, such as file:/etc/pharos/database"},
 
 		{"a path that cannot be decoded", pool("health_check: {http: /a%zz}"), `6:38: pools[0].health_check.http: is "/a%zz", has a % without two hexadecimal digits: write %25 for the character`},
 		{"HTTP/2 for connections", document("protocol: http}\n  - {name: b, vip: web, port: 81, pool: app, protocol: tcp", "http2: true"), `7:24: pools[0].http2: cannot be used by listener "b", which is tcp: give that listener its own pool`},

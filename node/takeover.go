@@ -269,7 +269,7 @@ func (r *run) awaitState(ctx context.Context, revision uint64) {
 		return leader != "" && len(state.Members) > 0 && state.Revision >= revision && r.store.Replayed()
 	}
 	if !await(ctx, stateLimit, known) {
-		r.logger.Warn("upgrade: the cluster has no leader, going on without one", "waited", stateLimit)
+		r.logger.Warn("upgrade: the cluster has no leader, continuing without one", "waited", stateLimit)
 	}
 }
 

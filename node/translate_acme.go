@@ -13,7 +13,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/tls"
 )
 
-// httpPort is where authorities ask by HTTP (RFC 8555 8.3).
+// httpPort is the port on which certificate authorities validate HTTP-01 challenges (RFC 8555 8.3).
 const httpPort = 80
 
 // withOrdered returns a configuration in which certificates with acme have the chain and the key that an
@@ -31,7 +31,7 @@ func withOrdered(c registry.Config, have map[string]fsm.ACMECertificate, s secre
 		}
 		key, err := s.OpenSecret(registry.KeyPurpose(cert.Name), issued.Key)
 		if err != nil {
-			return c, fmt.Errorf("open the key of certificate %s: %w", cert.Name, err)
+			return c, fmt.Errorf("decrypt the key of certificate %s: %w", cert.Name, err)
 		}
 		cert.Chain, cert.Key = issued.Chain, registry.Secret(key)
 	}
@@ -45,8 +45,9 @@ func sameIssued(was, is map[string]fsm.ACMECertificate) func(*registry.Certifica
 	}
 }
 
-// answerAuthorities adds what authorities get when they check domains. They ask port 80 of a domain's VIP. If
-// no listener is there, one opens for as long as an order needs it.
+// answerAuthorities adds the responses to ACME challenges. Certificate authorities request them on
+// port 80 of a domain's VIP. If that port has no listener, a temporary one is open while an order
+// needs it.
 func answerAuthorities(pc *proxy.Config, c registry.Config, have map[string]fsm.ACMECertificate) {
 	pc.Challenges = proxy.Challenges{}
 	byHTTP, open := false, map[string]bool{}

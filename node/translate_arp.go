@@ -10,8 +10,8 @@ import (
 )
 
 // arpVIPs returns the VIPs in mode arp that this node may hold. members are the names of the
-// members that vote on leases. open reports whether an address is served here. The VIPs of a group
-// are one VIP for the holder, so that one decision is about all of them.
+// members that vote on leases. open reports whether an address is served here. The holder treats
+// the VIPs of a group as one VIP, so that they always move together.
 func arpVIPs(c registry.Config, self Config, members []string, open func(netip.Addr) bool, leaving bool) []holder.VIP {
 	var out []holder.VIP
 	for _, v := range c.VIPs {

@@ -12,8 +12,8 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step/auth"
 )
 
-// addAuth puts the steps that ask who the user is before all others of out, which was made of l.
-// What a route says of that replaces what its listener says.
+// addAuth inserts the authentication steps before all other steps of out, the translation of l. A
+// route's auth settings override those of its listener.
 func addAuth(out *proxy.Listener, l registry.Listener) {
 	general := authSteps(l.Auth, l.Auth)
 	if l.Pool != "" {
@@ -28,8 +28,8 @@ func addAuth(out *proxy.Listener, l registry.Listener) {
 	}
 }
 
-// authSteps returns the step that asks who the user is. If a route of a listener that asks lets
-// everybody pass, the header with which the listener names users is taken out.
+// authSteps returns the authentication step. If a route disables its listener's authentication, the
+// step removes the listener's user header from requests.
 func authSteps(a, listener *registry.Auth) []step.Step {
 	switch {
 	case a == nil:

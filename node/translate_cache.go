@@ -11,8 +11,8 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step/cache"
 )
 
-// addCaches gives out, which was made of l, the steps that answer from memory. They come behind
-// all others, so that these take part in what the cache answers, as they do in a server's response.
+// addCaches adds the cache steps to out, the translation of l. They come last, so that the other
+// steps process a cached response just as they process a server's response.
 func addCaches(out *proxy.Listener, l registry.Listener) {
 	for i, r := range l.Routes {
 		if r.Cache == nil {
@@ -30,8 +30,8 @@ func addCaches(out *proxy.Listener, l registry.Listener) {
 	}
 }
 
-// shelf names a route as it is now. Once it is changed, it may lead to another pool or rewrite
-// requests in another way, so what was stored before is not used.
+// shelf returns the cache namespace for the current settings of a route. A changed route may use
+// another pool or rewrite requests differently, so it must not use responses cached earlier.
 func shelf(listener string, r registry.Route) string {
 	text, err := json.Marshal(r)
 	if err != nil {

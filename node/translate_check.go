@@ -9,7 +9,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/tls"
 )
 
-// checkSpec converts where a health check goes, its request and the expected answer.
+// checkSpec converts the target, the request and the expected response of a health check.
 func checkSpec(h registry.HealthCheck) *check.Spec {
 	spec := checkKind(h)
 	spec.Port, spec.Address, spec.CutOnDown = h.Port, h.Address, h.OnDown == registry.OnDownClose

@@ -10,14 +10,14 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step/compress"
 )
 
-// addCompression gives out, which was made of l, the steps that compress responses. What a route
-// says of compression replaces what its listener says. Since they come behind all others that
-// change a response, they compress what the client gets; only files come later, as no step
-// behind those sees the request.
+// addCompression adds the compression steps to out, the translation of l. A route's compression
+// settings override those of its listener. The steps follow all others that change a response, so
+// they compress its final form. Only the files step comes later, because no step after it sees the
+// request.
 func addCompression(out *proxy.Listener, l registry.Listener) {
 	general := compression(l.Compress)
 	for _, s := range general {
-		// Pages for errors are needed before a route is found, too.
+		// Error pages are also needed before a route is matched.
 		if answers := s.(*compress.Step).Answers(ownTexts(out)...); answers != nil {
 			out.Steps = slices.Concat(out.Steps, []step.Step{answers})
 			for _, pages := range failurePages(out) {
@@ -43,7 +43,7 @@ func addCompression(out *proxy.Listener, l registry.Listener) {
 	}
 }
 
-// ownTexts returns the texts of the configuration that a listener answers with.
+// ownTexts returns the configured response bodies of a listener: error pages and fixed responses.
 func ownTexts(l *proxy.Listener) (all [][]byte) {
 	for _, page := range l.HTTP.Pages {
 		all = append(all, page.Body)
@@ -63,7 +63,7 @@ func ownTexts(l *proxy.Listener) (all [][]byte) {
 	return all
 }
 
-// failurePages returns the steps by which the routes of a listener have pages of their own.
+// failurePages returns the steps that serve the per-route error pages of a listener.
 func failurePages(l *proxy.Listener) (all []*step.FailurePages) {
 	for _, r := range l.Routes {
 		for _, s := range r.Steps {
@@ -75,7 +75,7 @@ func failurePages(l *proxy.Listener) (all []*step.FailurePages) {
 	return all
 }
 
-// withPages tells the step that compresses responses which pages take the place of servers' own.
+// withPages tells the compression step which error pages replace the servers' responses.
 func withPages(steps []step.Step, pages []registry.ErrorPage) []step.Step {
 	if len(steps) == 0 || len(pages) == 0 {
 		return steps

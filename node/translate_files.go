@@ -9,7 +9,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step/files"
 )
 
-// filesStep returns the step that answers with files.
+// filesStep returns the step that serves static files.
 func filesStep(r registry.Route, f registry.Files) *files.Step {
 	s := &files.Step{
 		Prefix: r.Path, Index: f.Index, Endings: f.Endings, Fallback: fileName(f.Fallback), NotFound: fileName(f.NotFound), First: fileName(f.First),

@@ -43,8 +43,8 @@ func firstBytes(f *registry.FirstBytes) *proxy.FirstBytes {
 	return out
 }
 
-// wholly compiles a regex for whole texts. The registry has checked it, but the group around it may be one more than RE2 can
-// nest. Then nothing matches.
+// wholly compiles a regex that must match the whole text. The registry has validated the regex, but
+// the added group may exceed RE2's nesting limit. In that case the result matches nothing.
 func wholly(regex string) *regexp.Regexp {
 	if compiled, err := regexp.Compile(`\A(?:` + regex + `)\z`); err == nil {
 		return compiled

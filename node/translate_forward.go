@@ -49,7 +49,7 @@ func forwardedOf(c registry.Config) []forwarded {
 	return out
 }
 
-// forwardedListener returns a listener with what else the kernel needs. full has all defaults
+// forwardedListener returns a listener with its VIP addresses and its pool. full has all defaults
 // filled in.
 func forwardedListener(full registry.Config, l registry.Listener) forwarded {
 	f := forwarded{Listener: l, addresses: vipOf(full, l.VIP).Addresses}
@@ -74,8 +74,8 @@ type surroundings struct {
 	steeringPort uint16
 	flowIdle     time.Duration // as in xdp.Table, while steering is on
 	unrest       uint64
-	// absent are the addresses of the nodes that drain or do not run. They have no VIPs, so a
-	// server there can pass its checks and still takes nothing by DSR.
+	// absent are the addresses of the nodes that are draining or down. They have no VIPs, so a server
+	// on such a node can pass its health checks but cannot accept DSR traffic.
 	absent []netip.Addr
 }
 
@@ -101,8 +101,8 @@ func (c Config) forwardFlows() int {
 	return c.ForwardFlows
 }
 
-// forwardTable returns the table by which the kernel of this node forwards. ending means that
-// the kernel takes no new flows, and goes on with the existing ones.
+// forwardTable returns the forwarding table for this node's kernel. If ending is true, the kernel
+// accepts no new flows but keeps forwarding the existing ones.
 func forwardTable(listeners []forwarded, pools []proxy.PoolStatus, self Config, s surroundings, ending bool) *forward.Table {
 	t := &forward.Table{
 		MaxFlows: self.forwardFlows(), Native: self.ForwardNative, Interfaces: forwardInterfaces(listeners, pools, self, s.interfaces), NoPorts: s.noPorts,

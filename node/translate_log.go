@@ -9,8 +9,9 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
-// logLine is how the access log is written. It needs noted, which are parts of each request that are
-// not known any more at its end. The zero value is for JSON with the usual fields.
+// logLine is the format of an access log line. noted lists the request values that must be saved
+// early, because they are no longer available when the request ends. The zero value means JSON with
+// the default fields.
 type logLine struct {
 	format *accesslog.Format
 	noted  step.Text
@@ -39,7 +40,7 @@ func lineOf(a *registry.AccessLog) (line logLine) {
 	return line
 }
 
-// logValue returns what the log calls a field. The configuration was validated with its name.
+// logValue returns the access log value for a field name, which has already been validated.
 func logValue(name string) accesslog.Value {
 	v, known := accesslog.Named(name)
 	if !known {
@@ -48,19 +49,19 @@ func logValue(name string) accesslog.Value {
 	return v
 }
 
-// atTheEnd has the variables of routes that the access log knows of each request, connection and flow, by another
-// name than its own or in another form.
+// atTheEnd maps route variables to values that the access log already has for every request,
+// connection and flow, but under a different name or in a different form.
 var atTheEnd = map[registry.Variable]accesslog.Value{
 	registry.VariableClientAddress: accesslog.ClientAddress,
 	registry.VariableClientPort:    accesslog.ClientPort,
 	registry.VariableNode:          accesslog.Node,
 }
 
-// pieces takes a text of the access log apart.
+// pieces splits an access log template into literal text and variables.
 func (l *logLine) pieces(text string) (out []accesslog.Piece) {
 	pieces, err := registry.ParseLogText(text)
 	if err != nil {
-		panic(err) // the configuration was validated with it
+		panic(err) // the template has already been validated
 	}
 	for _, p := range pieces {
 		own, isOwn := accesslog.Named(string(p.Variable))

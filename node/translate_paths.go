@@ -8,7 +8,8 @@ import (
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 )
 
-// listenerPaths returns how a listener reads paths, and what no other spelling of a path may get past.
+// listenerPaths returns a listener's path normalization, and the checks that a client must not be
+// able to bypass by spelling a path differently.
 func listenerPaths(l registry.Listener) route.Paths {
 	var p route.Paths
 	switch l.PathNormalization {
@@ -26,7 +27,8 @@ func listenerPaths(l registry.Listener) route.Paths {
 		g := route.Guard{
 			Refuses: r.Respond != nil && (r.Respond.Status >= 400 || r.Respond.Close),
 			Moves:   r.Rewrite != nil && r.Rewrite.Path != "",
-			// Names of files have no empty segments, so they differ from the reading unless that has none either.
+			// File names have no empty segments, so they can differ from the normalized path unless slashes are
+			// merged.
 			HandsOn: r.Pool != "" || len(r.Split) > 0 || r.Files != nil && p.Normalization != route.MergeSlashes,
 		}
 		if a := cmp.Or(r.Auth, l.Auth); a != nil && *a.Enabled {
@@ -52,7 +54,8 @@ func listenerPaths(l registry.Listener) route.Paths {
 	return p
 }
 
-// checkNumbers gives parts of a listener numbers from 1 on, and equal parts the same one.
+// checkNumbers numbers the auth, WAF and limit settings of a listener, starting at 1. Equal
+// settings get the same number.
 type checkNumbers struct {
 	byPointer map[any]int32 // all routes may share the listener's long list of users
 	byContent map[string]int32

@@ -62,7 +62,7 @@ func proxyPool(p registry.Pool) proxy.Pool {
 			server.Address = endpoint.OfSocket(path)
 		}
 		if !server.Address.IsValid() {
-			// The reconciler replaces this server by those that it finds.
+			// The reconciler replaces this placeholder with the servers that it discovers.
 			host, port := s.Address.Split()
 			server.Address = netip.AddrPortFrom(netip.Addr{}, port)
 			if port > 0 {

@@ -44,8 +44,9 @@ func probeTargets(c registry.Config) []probe.Target {
 	return out
 }
 
-// sameTargets reports whether two configurations share all in memory that their targets depend on. Whether
-// the kernel forwards a listener depends on its pools as well.
+// sameTargets reports whether two configurations share the same VIPs and listeners in memory, and
+// thus have the same probe targets. It returns false if a listener asks for kernel forwarding,
+// because that also depends on the pools.
 func sameTargets(a, b registry.Config) bool {
 	return registry.Config{VIPs: a.VIPs, Listeners: a.Listeners}.Is(registry.Config{VIPs: b.VIPs, Listeners: b.Listeners}) &&
 		!slices.ContainsFunc(b.Listeners, registry.Listener.InKernel)

@@ -48,7 +48,7 @@ func proxyConfig(c registry.Config) proxy.Config {
 	return out
 }
 
-// certificateFiles returns where the nodes have certificates in files, by the certificates' names.
+// certificateFiles returns the paths of the file-based certificates, by certificate name.
 func certificateFiles(c registry.Config) (all map[string]pairs.Source) {
 	for _, cert := range c.Certificates {
 		if cert.Files == nil {

@@ -9,7 +9,8 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
-// responseRules returns the step for the response_rules of a route. The configuration was validated with their regexes.
+// responseRules returns the step for the response_rules of a route. Their regexes have already been
+// validated.
 func responseRules(all []registry.ResponseRule) *step.ResponseRules {
 	out := &step.ResponseRules{}
 	for _, r := range all {
@@ -26,7 +27,7 @@ func responseRules(all []registry.ResponseRule) *step.ResponseRules {
 	return out
 }
 
-// groupOrDollar also matches $$, so that a digit behind it is not taken for a group.
+// groupOrDollar also matches $$, so that a digit after it is not read as a group reference.
 var groupOrDollar = regexp.MustCompile(`\$[$1-9]`)
 
 func fieldTests(all []registry.Condition) []step.FieldTest {

@@ -133,7 +133,7 @@ func rewrite(r registry.Route, w registry.Rewrite) *step.Rewrite {
 	switch {
 	case w.Path == "" || r.PathExact != "":
 	case r.PathRegex != "":
-		// The configuration was validated with this expression.
+		// This expression has already been validated.
 		out.Regex = regexp.MustCompile(route.Whole(r.PathRegex))
 		out.Path = groupName.ReplaceAllString(w.Path, "$${$1}")
 	default:
@@ -154,7 +154,7 @@ func edits(e registry.HeaderEdit) step.Edits {
 	return step.Edits{Set: fields(e.Set), Add: fields(e.Add), Remove: e.Remove}
 }
 
-// fields gives header fields in the order of their names.
+// fields returns header fields sorted by name.
 func fields(m map[string]string) []http1.Field {
 	var out []http1.Field
 	for _, name := range slices.SortedFunc(maps.Keys(m), strings.Compare) {
@@ -163,7 +163,7 @@ func fields(m map[string]string) []http1.Field {
 	return out
 }
 
-// respondStep translates a response whose texts mean what they say.
+// respondStep translates a fixed response whose texts are literal, without variables.
 func respondStep(a *registry.Respond) *step.Respond {
 	return &step.Respond{Status: a.Status, Type: a.ContentType, Body: []byte(a.Body), Headers: fields(a.Headers), Close: a.Close}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
-// variables has what the proxy calls the variables of the configuration.
+// variables maps the configuration's variables to those of the proxy.
 var variables = map[registry.Variable]step.Variable{
 	"":                              step.Literal,
 	registry.VariableClientAddress:  step.ClientAddress,
@@ -52,7 +52,7 @@ var variables = map[registry.Variable]step.Variable{
 	registry.VariableGroup:          step.Group,
 }
 
-// text takes a text with variables apart. The configuration was validated with it.
+// text splits a template into literal text and variables. It has already been validated.
 func text(s string) step.Text {
 	pieces, err := registry.ParseText(s)
 	if err != nil {
@@ -78,7 +78,7 @@ func pieceOf(p registry.Piece) step.Piece {
 	return piece
 }
 
-// newTexts returns the texts with variables of a route, without any text yet.
+// newTexts returns an empty set of templates for a route, with its path and host regexes.
 func newTexts(r registry.Route) *step.Texts {
 	t := &step.Texts{}
 	if r.PathRegex != "" {

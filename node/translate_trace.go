@@ -11,8 +11,8 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step/trace"
 )
 
-// addNaming gives out, which was made of l, the step that names requests. It comes before all others of the
-// listener, so that whatever answers says the name.
+// addNaming adds the request ID step to out, the translation of l. It is the listener's first step,
+// so that every response carries the ID, whichever step produces it.
 func addNaming(out *proxy.Listener, l registry.Listener) {
 	if l.RequestID == "" {
 		return
@@ -21,8 +21,8 @@ func addNaming(out *proxy.Listener, l registry.Listener) {
 	out.Steps = slices.Concat([]step.Step{step.Identify{}}, out.Steps)
 }
 
-// addTracing gives out, which was made of l, the steps that trace requests. They come before all others of a
-// route, so that the spans have what those do. What a route says of traces replaces what its listener says.
+// addTracing adds the tracing steps to out, the translation of l. They come first in each route, so
+// that the spans cover the other steps. A route's tracing settings override those of its listener.
 func addTracing(out *proxy.Listener, l registry.Listener, t *registry.Tracing) {
 	if t == nil || !l.Protocol.HTTP() {
 		return

@@ -10,8 +10,8 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step/waf"
 )
 
-// addFirewalls gives out, which was made of l, the steps that look for attacks. What a route says of that replaces what
-// its listener says. They come behind what costs less: authentication and limits.
+// addFirewalls adds the WAF steps to out, the translation of l. A route's WAF settings override
+// those of its listener. The steps run after authentication and limits, which are cheaper.
 func addFirewalls(out *proxy.Listener, l registry.Listener) {
 	general := firewall(l.WAF, "waf")
 	if l.Pool != "" {
@@ -29,7 +29,8 @@ func addFirewalls(out *proxy.Listener, l registry.Listener) {
 	}
 }
 
-// firewall returns the step that looks for attacks, if there is one. field is where the configuration of the proxy has it.
+// firewall returns the WAF step, if the WAF is enabled. field is its path in the proxy's
+// configuration.
 func firewall(w *registry.WAF, field string) []step.Step {
 	if w == nil || !*w.Enabled {
 		return nil

@@ -86,7 +86,7 @@ func (r *run) serveRequests() {
 		return
 	}
 	if err := r.opts.Process.Serving(); err != nil {
-		r.logger.Warn("could not tell the service manager that the node serves", "error", err)
+		r.logger.Warn("could not notify the service manager that the node is ready", "error", err)
 	}
 	if !r.heard {
 		r.hearRequests()
@@ -130,7 +130,7 @@ func (r *run) upgrade(ctx context.Context, request handover.Request) handover.An
 		if version, err = r.succeed(ctx, child, request.StartTimeout); err == nil {
 			_ = child.Close()
 			if err := r.opts.Process.HandedOver(child); err != nil {
-				r.logger.Error("could not tell the service manager about the new process", "error", err)
+				r.logger.Error("could not notify the service manager of the new process", "error", err)
 			}
 			answer := handover.Answer{Version: version, Pid: child.Pid, Took: time.Since(start)}
 			r.logger.Info("upgrade: the new process has taken over", "pid", child.Pid, "version", version, "took", answer.Took)
@@ -313,10 +313,10 @@ func (r *run) retire(ctx context.Context) {
 	r.endAll()
 	r.closeHooks()
 	if report.Cut > 0 {
-		r.logger.Warn("upgrade: the old process ends, and cuts the connections that are left", "cut", report.Cut, "finished", report.Finished)
+		r.logger.Warn("upgrade: the old process is exiting, and closes its remaining connections", "cut", report.Cut, "finished", report.Finished)
 		return
 	}
-	r.logger.Info("upgrade: the old process ends, all its connections have finished", "finished", report.Finished)
+	r.logger.Info("upgrade: the old process is exiting, all its connections have finished", "finished", report.Finished)
 }
 
 // sessionsOf decodes the BGP sessions that giveSessions has sent.

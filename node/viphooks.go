@@ -188,7 +188,7 @@ func (w *vipWatch) step(now []hook.Event, at time.Time) (news []hook.Event) {
 	for vip, was := range w.told {
 		if _, there := next[vip]; !there && was.State != "" {
 			was.At = at
-			news = append(news, stoppedVIP(was, "the configuration does not have the VIP on this node any more"))
+			news = append(news, stoppedVIP(was, "the VIP is no longer configured on this node"))
 		}
 	}
 	w.told = next

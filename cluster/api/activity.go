@@ -90,17 +90,17 @@ func checkActivity(r *pharosv1.ActivityRequest) (by func(*pharosv1.ActivityFigur
 	case r.GetKind() != "" && !slices.Contains(activityKinds, r.GetKind()):
 		err = status.Errorf(codes.InvalidArgument, "the kind %q is unknown: it must be %s or server", r.GetKind(), strings.Join(activityKinds[:len(activityKinds)-1], ", "))
 	case cmp.Or(r.GetKind(), "cluster") == "cluster" && (len(r.GetNames()) > 0 || r.GetContains() != ""):
-		err = status.Error(codes.InvalidArgument, "names need a kind: node, listener, route, pool or server")
+		err = status.Error(codes.InvalidArgument, "filtering by name requires a kind: node, listener, route, pool or server")
 	case by == nil:
 		err = status.Errorf(codes.InvalidArgument, "the list cannot be sorted by %q: it must be requests, errors, refusals, connections, bytes, latency or name", r.GetBy())
 	case last < 0 || last > oldestActivity:
-		err = status.Errorf(codes.InvalidArgument, "last is %s: it must be 1h at most, since nodes remember no more", last)
+		err = status.Errorf(codes.InvalidArgument, "last is %s: it must be 1h at most, because nodes keep only one hour of activity", last)
 	case r.GetLimit() > mostActivities:
 		err = status.Errorf(codes.InvalidArgument, "the limit is %d: it must be %d at most", r.GetLimit(), mostActivities)
 	case r.GetLimit() > mostHistories && r.GetHistory():
 		err = status.Errorf(codes.InvalidArgument, "the limit is %d: with history, it must be %d at most", r.GetLimit(), mostHistories)
 	case len(r.GetNames()) > mostActivities:
-		err = status.Errorf(codes.InvalidArgument, "there are %d names: %d are allowed", len(r.GetNames()), mostActivities)
+		err = status.Errorf(codes.InvalidArgument, "the request has %d names: at most %d are allowed", len(r.GetNames()), mostActivities)
 	}
 	return by, err
 }

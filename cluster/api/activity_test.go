@@ -92,7 +92,7 @@ func TestAnActivityThatCannotBeToldIsRefused(t *testing.T) {
 		"must be 1h at most":       {Last: durationpb.New(2 * time.Hour)},
 		"must be 1000 at most":     {Limit: 1001},
 		"must be 100 at most":      {Limit: 101, History: true},
-		"need a kind":              {Names: []string{"web"}},
+		"requires a kind":          {Names: []string{"web"}},
 		`did you mean "web"?`:      {Kind: "listener", Names: []string{"wep"}},
 		`did you mean "app"?`:      {Kind: "server", Names: []string{"apq/b1"}},
 		"there is no node \"n9\"":  {Node: "n9"},

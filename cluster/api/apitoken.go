@@ -95,7 +95,7 @@ func (s *Server) callerWith(token security.APIToken, now time.Time) (security.Ca
 	case tokenRevoked:
 		return security.Caller{}, fmt.Errorf("the token %s was revoked at %s: %s", known.Name, known.Revoked.Format(time.RFC3339), remedy)
 	case tokenExpired:
-		return security.Caller{}, fmt.Errorf("the token %s has expired at %s: %s", known.Name, known.Expires.Format(time.RFC3339), remedy)
+		return security.Caller{}, fmt.Errorf("the token %s expired at %s: %s", known.Name, known.Expires.Format(time.RFC3339), remedy)
 	}
 	role, err := security.ParseRole(known.Role)
 	if err != nil {

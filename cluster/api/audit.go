@@ -61,7 +61,7 @@ func (s *Server) auditQuery(r *pharosv1.AuditLogRequest) (audit.Query, error) {
 		q.Limit = defaultRecords
 	}
 	if q.Limit < 0 || q.Limit > maxRecords {
-		return q, status.Errorf(codes.InvalidArgument, "the limit %d is invalid: it must be 1 to %d, and \"after\" gets the next records", q.Limit, maxRecords)
+		return q, status.Errorf(codes.InvalidArgument, "the limit %d is invalid: it must be 1 to %d; use \"after\" to get the next records", q.Limit, maxRecords)
 	}
 	if outcomes := []string{"", audit.Done, audit.Refused, audit.Uncertain}; !slices.Contains(outcomes, q.Outcome) {
 		return q, status.Errorf(codes.InvalidArgument, "the outcome %q is unknown: it must be %s, %s or %s", q.Outcome, audit.Done, audit.Refused, audit.Uncertain)

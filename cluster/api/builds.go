@@ -50,7 +50,7 @@ func newBuilds(self string, file buildsFile, live func() []LiveMember, ask func(
 	var err error
 	if b.buildsKnown, err = file.load(); err != nil {
 		// Until the members have answered, this node may refuse a change that they could read.
-		logger.Warn("could not load what the members' versions can read, asking them again", "error", err)
+		logger.Warn("could not load the list of features that the members support, asking them again", "error", err)
 	}
 	return b
 }
@@ -111,7 +111,7 @@ func (b *builds) save() {
 		return !slices.Contains(slices.Collect(maps.Values(b.ran)), build)
 	})
 	if err := b.file.save(b.buildsKnown); err != nil {
-		b.logger.Warn("could not save what the members' versions can read", "error", err)
+		b.logger.Warn("could not save the list of features that the members support", "error", err)
 	}
 }
 

@@ -87,7 +87,7 @@ func checkPurge(r *pharosv1.PurgeCacheRequest, c registry.Config) error {
 	narrow := r.GetListener() != "" || r.GetHost() != "" || r.GetPath() != "" || len(r.GetTags()) > 0
 	switch {
 	case r.GetRoute() != "" && r.GetListener() == "":
-		return status.Error(codes.InvalidArgument, "a route needs its listener")
+		return status.Error(codes.InvalidArgument, "to purge a route, also name its listener")
 	case narrow == r.GetEverything():
 		return status.Error(codes.InvalidArgument, "name a listener, route, host, path or tag to purge, or purge everything, but not both")
 	case r.GetPath() != "" && r.GetPath()[0] != '/' && r.GetPath()[0] != '*':
@@ -95,9 +95,9 @@ func checkPurge(r *pharosv1.PurgeCacheRequest, c registry.Config) error {
 	case strings.ContainsAny(r.GetHost(), "/ "):
 		return status.Errorf(codes.InvalidArgument, "the host %q is invalid: it must be a name such as shop.example.com", r.GetHost())
 	case slices.ContainsFunc(r.GetTags(), func(tag string) bool { return strings.TrimSpace(tag) != tag || tag == "" }):
-		return status.Error(codes.InvalidArgument, "a tag is empty, or has a blank at one end: no response has such a tag")
+		return status.Error(codes.InvalidArgument, "a tag is empty, or begins or ends with whitespace: no response has such a tag")
 	case len(r.GetTags()) > maxTags:
-		return status.Errorf(codes.InvalidArgument, "a purge can have %d tags, and has %d", maxTags, len(r.GetTags()))
+		return status.Errorf(codes.InvalidArgument, "a purge can have at most %d tags, but this one has %d", maxTags, len(r.GetTags()))
 	}
 	if err := known("listener", r.GetListener(), namesOf(c.Listeners, func(l registry.Listener) string { return l.Name })); err != nil {
 		return err

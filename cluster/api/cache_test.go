@@ -66,13 +66,13 @@ func TestAPurgeSaysWhatItMeans(t *testing.T) {
 		{&pharosv1.PurgeCacheRequest{Tags: []string{"my tag", "a,b"}}, ""},
 		{&pharosv1.PurgeCacheRequest{}, "everything"},
 		{&pharosv1.PurgeCacheRequest{Everything: true, Path: "/"}, "not both"},
-		{&pharosv1.PurgeCacheRequest{Route: "shop"}, "needs its listener"},
+		{&pharosv1.PurgeCacheRequest{Route: "shop"}, "also name its listener"},
 		{&pharosv1.PurgeCacheRequest{Listener: "wep"}, `did you mean "web"?`},
 		{&pharosv1.PurgeCacheRequest{Listener: "web", Route: "shpo"}, `did you mean "shop"?`},
 		{&pharosv1.PurgeCacheRequest{Path: "shop"}, "must begin with /"},
 		{&pharosv1.PurgeCacheRequest{Host: "https://shop"}, "must be a name"},
-		{&pharosv1.PurgeCacheRequest{Tags: []string{" a"}}, "blank"},
-		{&pharosv1.PurgeCacheRequest{Tags: strings.Fields(strings.Repeat("a ", maxTags+1))}, "can have 100"},
+		{&pharosv1.PurgeCacheRequest{Tags: []string{" a"}}, "whitespace"},
+		{&pharosv1.PurgeCacheRequest{Tags: strings.Fields(strings.Repeat("a ", maxTags+1))}, "can have at most 100"},
 	} {
 		_, err := n1.PurgeCache(t.Context(), tt.request)
 		if err == nil != (tt.refusal == "") || err != nil && !strings.Contains(err.Error(), tt.refusal) {

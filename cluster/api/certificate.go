@@ -23,7 +23,7 @@ func (s *Server) ListCertificates(ctx context.Context, _ *pharosv1.ListCertifica
 func (s *Server) RenewCertificate(ctx context.Context, request *pharosv1.RenewCertificateRequest) (_ *pharosv1.RenewCertificateResponse, err error) {
 	defer func() { s.audit(ctx, "renew_certificate", err, "name", request.GetName()) }()
 	if request.GetName() == "" {
-		return nil, status.Error(codes.InvalidArgument, "say which certificate: its name is missing")
+		return nil, status.Error(codes.InvalidArgument, "the name of the certificate is missing")
 	}
 	for {
 		state := s.cluster.State()
@@ -33,7 +33,7 @@ func (s *Server) RenewCertificate(ctx context.Context, request *pharosv1.RenewCe
 		}
 		at := slices.IndexFunc(all, func(c registry.Certificate) bool { return c.Name == request.GetName() })
 		if at < 0 || all[at].ACME == nil {
-			return nil, status.Errorf(codes.FailedPrecondition, "the cluster does not order certificate %s, since it has no acme: apply a document with the new one", request.GetName())
+			return nil, status.Errorf(codes.FailedPrecondition, "the cluster cannot renew certificate %s, because it has no acme section: apply a document with the new certificate", request.GetName())
 		}
 		next := state.ACME[request.GetName()]
 		next.Asked, next.Failure = time.Now(), nil

@@ -53,7 +53,7 @@ var writes = map[string]change{
 	pharosv1.Control_RenewCertificate_FullMethodName: {look: `"pharos certificate list" shows whether it is ordered`, again: always},
 	pharosv1.Control_Deny_FullMethodName:             {look: `"pharos deny" shows whether it was made`, again: always},
 	pharosv1.Control_Allow_FullMethodName:            {look: `"pharos deny" shows whether it was made`},
-	pharosv1.Control_AcceptRemoval_FullMethodName:    {look: `"pharos registry show" shows whether the change still waits`},
+	pharosv1.Control_AcceptRemoval_FullMethodName:    {look: `"pharos registry show" shows whether the change is still pending`},
 	pharosv1.Control_PurgeCache_FullMethodName:       {look: "run the command again, which is safe"},
 	pharosv1.Control_BeginDrill_FullMethodName:       {look: "a drill ends by itself once its command no longer runs"},
 	pharosv1.Control_EndDrill_FullMethodName:         {look: `"pharos drill abort" ends it in any case`, again: always},

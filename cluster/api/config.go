@@ -45,7 +45,7 @@ func (c *Client) ConfigOf(ctx context.Context, version *uint64) (registry.Snapsh
 	}
 	snapshot := registry.Snapshot{Version: answer.GetVersion()}
 	if err := json.Unmarshal(answer.GetConfigJson(), &snapshot.Config); err != nil {
-		return registry.Snapshot{}, fmt.Errorf("read the configuration that the node at %s gave: %w", c.address, err)
+		return registry.Snapshot{}, fmt.Errorf("read the configuration from the node at %s: %w", c.address, err)
 	}
 	return snapshot, nil
 }
@@ -77,7 +77,7 @@ func (c *Client) DocumentOf(ctx context.Context, version *uint64) ([]byte, error
 	}
 	var config registry.Config // from a node of the first release
 	if err := json.Unmarshal(answer.GetConfigJson(), &config); err != nil {
-		return nil, fmt.Errorf("read the configuration that the node at %s gave: %w", c.address, err)
+		return nil, fmt.Errorf("read the configuration from the node at %s: %w", c.address, err)
 	}
 	return config.Excerpt(), nil
 }

@@ -37,7 +37,7 @@ func (s *Server) Deny(ctx context.Context, request *pharosv1.DenyRequest) (respo
 		life = request.GetLifetime().AsDuration()
 	}
 	if life < time.Second || life > fsm.MaxDenial {
-		return nil, status.Errorf(codes.InvalidArgument, "clients cannot be denied for %v: it must be 1s to 365d; for ever, use deny of a listener", life)
+		return nil, status.Errorf(codes.InvalidArgument, "clients cannot be denied for %v: the duration must be 1s to 365d; to deny them permanently, use the deny setting of a listener", life)
 	}
 	networks, err := clientNetworks(request.GetClients())
 	if err != nil {
@@ -47,7 +47,7 @@ func (s *Server) Deny(ctx context.Context, request *pharosv1.DenyRequest) (respo
 	if !request.GetForce() {
 		for _, own := range []string{request.GetOperator(), addressOf(ctx)} {
 			if a, err := netip.ParseAddr(own); err == nil {
-				spared = append(spared, spare{a.Unmap().WithZone(""), "the address from which you work", "use --force if you mean it"})
+				spared = append(spared, spare{a.Unmap().WithZone(""), "your own address", "use --force to deny it anyway"})
 			}
 		}
 	}
@@ -95,7 +95,7 @@ func (s *Server) Allow(ctx context.Context, request *pharosv1.AllowRequest) (res
 				return nil, status.Errorf(codes.NotFound, "%s is denied as a part of %s: allow that network, and deny the rest of it again", clientText(p), around)
 			}
 		}
-		return nil, status.Errorf(codes.NotFound, "%s is not denied: \"pharos deny\" lists what is", clientText(p))
+		return nil, status.Errorf(codes.NotFound, "%s is not denied: \"pharos deny\" lists the denied clients", clientText(p))
 	}
 	if err := s.denied(ctx, fsm.Command{By: caller(ctx), Allow: &fsm.Allow{Networks: textsOf(networks)}}); err != nil {
 		return nil, err
@@ -144,7 +144,7 @@ func clientNetworks(texts []string) ([]netip.Prefix, error) {
 	case len(texts) == 0:
 		return nil, status.Error(codes.InvalidArgument, "the address or network of a client is missing")
 	case len(texts) > fsm.MaxDenied:
-		return nil, status.Errorf(codes.InvalidArgument, "the request names %d clients, and %d can be denied: name larger networks, or use deny_files of a listener", len(texts), fsm.MaxDenied)
+		return nil, status.Errorf(codes.InvalidArgument, "the request names %d clients, but at most %d can be denied: name larger networks, or use deny_files of a listener", len(texts), fsm.MaxDenied)
 	}
 	var all []netip.Prefix
 	known := map[netip.Prefix]bool{}
@@ -229,7 +229,7 @@ func deniable(p netip.Prefix, spared []spare) error {
 		case p.IsSingleIP():
 			return status.Errorf(codes.FailedPrecondition, "%s is %s: %s", s.address, s.what, s.remedy)
 		default:
-			return status.Errorf(codes.FailedPrecondition, "%s has %s, %s: %s", p, s.address, s.what, s.remedy)
+			return status.Errorf(codes.FailedPrecondition, "%s contains %s, %s: %s", p, s.address, s.what, s.remedy)
 		}
 	}
 	return nil

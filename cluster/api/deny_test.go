@@ -48,10 +48,10 @@ func TestWhoCanBeDenied(t *testing.T) {
 		{name: "this machine", who: "127.0.0.1", force: true, code: codes.InvalidArgument, words: "not the address of a client"},
 		{name: "a node", who: "10.0.2.2", force: true, code: codes.FailedPrecondition, words: "10.0.2.2 is the address of node n2"},
 		{name: "another address of a node", who: "2001:db8:2::2", code: codes.FailedPrecondition, words: "an address of node n2"},
-		{name: "a network with a node", who: "10.0.2.0/24", code: codes.FailedPrecondition, words: "10.0.2.0/24 has 10.0.2.2, the address of node n2"},
+		{name: "a network with a node", who: "10.0.2.0/24", code: codes.FailedPrecondition, words: "10.0.2.0/24 contains 10.0.2.2, the address of node n2"},
 		{name: "a router", who: "10.0.9.1", code: codes.FailedPrecondition, words: "router tor1"},
 		{name: "a VIP", who: "198.51.100.1", code: codes.FailedPrecondition, words: "VIP web"},
-		{name: "the operator", who: "192.0.2.0/28", code: codes.FailedPrecondition, words: "192.0.2.9, the address from which you work: use --force"},
+		{name: "the operator", who: "192.0.2.0/28", code: codes.FailedPrecondition, words: "192.0.2.9, your own address: use --force"},
 		{name: "the operator by force", who: "192.0.2.0/28", force: true, want: "192.0.2.0/28"},
 		{name: "for ever", who: "192.0.2.7", life: 9000 * time.Hour, code: codes.InvalidArgument, words: "1s to 365d"},
 		{name: "nobody", code: codes.InvalidArgument, words: "missing"},
@@ -83,7 +83,7 @@ func TestWhoCanBeDenied(t *testing.T) {
 	}
 	before := h.submitted()
 	_, err := client.Deny(t.Context(), &pharosv1.DenyRequest{Clients: make([]string, fsm.MaxDenied+1)})
-	failed(t, err, codes.InvalidArgument, "names 10001 clients, and 10000 can be denied")
+	failed(t, err, codes.InvalidArgument, "names 10001 clients, but at most 10000 can be denied")
 	if h.submitted() != before {
 		t.Error("a request that can only be refused has come into the log")
 	}

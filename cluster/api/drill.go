@@ -86,7 +86,7 @@ func (s *Server) look(ctx context.Context, request *pharosv1.BeginDrillRequest) 
 	found := site{members: s.members(), refusals: map[string]string{}}
 	found.leader, _ = s.cluster.Leader()
 	if d := s.cluster.State().DrillAt(time.Now()); d != nil {
-		found.running = oneDrill(fmt.Sprintf("another drill is running: %s of %s, until %s at the latest", d.Name, d.By, d.Expires.Format("15:04:05 MST")))
+		found.running = oneDrill(fmt.Sprintf("another drill is running: %s, started by %s, until %s at the latest", d.Name, d.By, d.Expires.Format("15:04:05 MST")))
 	}
 	var asked sync.WaitGroup
 	asked.Go(func() { found.statuses, _ = s.askAll(ctx, s.live()) })

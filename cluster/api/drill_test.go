@@ -105,7 +105,7 @@ func TestADrillOnAnyNode(t *testing.T) {
 	}
 
 	again, err := h.operator(t, "n1").BeginDrill(t.Context(), request)
-	if g := again.GetGuards(); err != nil || again.GetId() != "" || !g[len(g)-1].GetRefuses() || !strings.Contains(g[len(g)-1].GetMessage(), "drain of operator ann") {
+	if g := again.GetGuards(); err != nil || again.GetId() != "" || !g[len(g)-1].GetRefuses() || !strings.Contains(g[len(g)-1].GetMessage(), "drain, started by operator ann") {
 		t.Errorf("a second drill: %v, %v", again, err)
 	}
 

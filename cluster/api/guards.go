@@ -67,7 +67,7 @@ func (s site) allowed(r *pharosv1.BeginDrillRequest) *pharosv1.Guard {
 func (s site) healthy() *pharosv1.Guard {
 	var ill []string
 	if s.leader == "" {
-		ill = append(ill, "nobody leads")
+		ill = append(ill, "there is no leader")
 	}
 	for _, m := range s.members {
 		switch {

@@ -92,7 +92,7 @@ func TestGuards(t *testing.T) {
 			site:   func(s *site) { s.members[2].Alive = false },
 			refuse: []string{GuardHealthy, GuardQuorum}, says: "n3 is dead",
 		},
-		{name: "nobody leads", request: drillOf(FaultDrain, "n2"), site: func(s *site) { s.leader = "" }, refuse: []string{GuardHealthy}, says: "nobody leads"},
+		{name: "nobody leads", request: drillOf(FaultDrain, "n2"), site: func(s *site) { s.leader = "" }, refuse: []string{GuardHealthy}, says: "there is no leader"},
 		{
 			name: "a fault is left", request: drillOf(FaultKill, "n2"),
 			site: func(s *site) {

@@ -185,7 +185,7 @@ func TestNobodyUndoesTheWorkOfOthersUnawares(t *testing.T) {
 	request.Comment = "faster"
 	mustApply(t, bob, request)
 	_, err = ann.Apply(t.Context(), mine("weight: 1", "weight: 3"))
-	failed(t, err, codes.FailedPrecondition, "made from version 1", "version 2, by n1", `"faster"`, "change server web/b1", "--force")
+	failed(t, err, codes.FailedPrecondition, "based on version 1", "version 2, by n1", `"faster"`, "change server web/b1", "--force")
 
 	// Bob's other change is about something that Ann leaves as it is now.
 	request = mine("weight: 1", "weight: 7", "mode: bgp", "mode: bgp\n    med: 5")

@@ -187,7 +187,7 @@ func TestRefusalsOverHTTPHaveCauseAndRemedy(t *testing.T) {
 		{guest, 401, "Authorization: Bearer", "GET", "/v1/status", ""},
 		{guest, 404, "there is no path", "GET", "/v2/status", ""},
 		{ann, 404, "there is no path", "POST", "/pharos.v1.Peer/Submit", "{}"},
-		{ann, 405, "has no method DELETE", "DELETE", "/v1/config", ""},
+		{ann, 405, "does not support the method DELETE", "DELETE", "/v1/config", ""},
 		{ann, 403, `needs the role \"admin\"`, "PUT", "/v1/config", document},
 		{ann, 400, "no field colour: the fields are pool, node", "GET", "/v1/servers?colour=red", ""},
 		{ann, 400, "wait must be true or false", "POST", "/v1/servers/web/b1:drain", `{"wait": "yes"}`},

@@ -192,7 +192,7 @@ func headOf(r *pharosv1.ExplainPathRequest, host, target, user string) ([]byte, 
 		case !found || name == "":
 			return nil, fmt.Errorf("%q is not a header field: write it as in \"Cookie: beta=1\"", line)
 		case strings.ContainsAny(line, "\r\n\x00"):
-			return nil, fmt.Errorf("the header field %q has a line break in it: give each field by itself", name)
+			return nil, fmt.Errorf("the header field %q has a line break in it: give each field separately", name)
 		case strings.EqualFold(name, "host"):
 			host = value
 			continue

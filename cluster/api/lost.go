@@ -54,8 +54,8 @@ func undoes(state fsm.State, from uint64, command fsm.Command) error {
 		return nil
 	}
 	if from < state.Oldest() {
-		return status.Errorf(codes.FailedPrecondition, "the document was made from version %d, and the history no longer says what has changed since: "+
-			"get the present version, %d, and make your change there; or add --force to replace it", from, state.Snapshot.Version)
+		return status.Errorf(codes.FailedPrecondition, "the document is based on version %d, and the history no longer shows what has changed since: "+
+			"get the current version, %d, and make your change there; or add --force to replace it", from, state.Snapshot.Version)
 	}
 	touched := map[string]bool{}
 	for _, c := range registry.Diff(state.Snapshot.Config, state.Renewed(command.ApplyConfig.Config)) {
@@ -82,8 +82,8 @@ func undoes(state fsm.State, from uint64, command fsm.Command) error {
 	if len(lost) == 0 {
 		return nil
 	}
-	return status.Errorf(codes.FailedPrecondition, "the document was made from version %d, and would undo what was changed since:\n  %s\nnothing was changed: "+
-		"get the present version, %d, and make your change there; or add --force to replace it", from, strings.Join(lost, "\n  "), state.Snapshot.Version)
+	return status.Errorf(codes.FailedPrecondition, "the document is based on version %d, and would undo what was changed since:\n  %s\nnothing was changed: "+
+		"get the current version, %d, and make your change there; or add --force to replace it", from, strings.Join(lost, "\n  "), state.Snapshot.Version)
 }
 
 func commented(comment string) string {

@@ -222,8 +222,8 @@ func TestOperatingServersIsAudited(t *testing.T) {
 	h.members["n1"].stop()
 	log := h.members["n1"].log
 	for _, want := range []string{
-		"level=INFO msg=write action=operate_servers by=n1 servers=[web/b1]", "state=DRAINING",
-		`level=WARN msg="write refused" action=operate_servers by=n1 servers=[web/zz]`, "weight=3", fsm.ErrServerUnknown.Error(),
+		`level=INFO msg="change accepted" action=operate_servers by=n1 servers=[web/b1]`, "state=DRAINING",
+		`level=WARN msg="change refused" action=operate_servers by=n1 servers=[web/zz]`, "weight=3", fsm.ErrServerUnknown.Error(),
 	} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("the log does not say %q:\n%s", want, log.String())

@@ -26,7 +26,7 @@ func historyPage(request *pharosv1.HistoryRequest) error {
 	}
 	revision, err := strconv.ParseUint(request.GetPageToken(), 10, 64)
 	if err != nil || revision == 0 {
-		return status.Errorf(codes.InvalidArgument, "there is no page %q: use the next_page_token of the page before", request.GetPageToken())
+		return status.Errorf(codes.InvalidArgument, "there is no page %q: use the next_page_token of the previous page", request.GetPageToken())
 	}
 	request.BeforeRevision = revision
 	return nil
@@ -40,7 +40,7 @@ func routingPage(all *pharosv1.RoutingResponse, request *pharosv1.RoutingRequest
 	case size == 0 && last == "":
 		return all, nil
 	case request.GetBrief():
-		return nil, status.Error(codes.InvalidArgument, "a brief answer has no pages: leave out page_size and page_token, or brief")
+		return nil, status.Error(codes.InvalidArgument, "brief cannot be combined with page_size or page_token")
 	}
 	if err := pageSize(request.GetPageSize()); err != nil {
 		return nil, err

@@ -20,7 +20,7 @@ func (s *Server) GetRegistry(context.Context, *pharosv1.GetRegistryRequest) (*ph
 	if all := registryStatus(state); all != nil {
 		return all, nil
 	}
-	return nil, status.Error(codes.NotFound, "the configuration has no registry: \"pharos apply\" one with registry: {mode: source, postgres: ...}")
+	return nil, status.Error(codes.NotFound, "the configuration has no registry: add registry: {mode: source, postgres: ...} to it, and run \"pharos apply\"")
 }
 
 // registryStatus says how the cluster follows the registry's database, or returns nil if there is none.
@@ -79,7 +79,7 @@ func (s *Server) AcceptRemoval(ctx context.Context, request *pharosv1.AcceptRemo
 	}
 	i := slices.IndexFunc(pools, func(p registry.Pool) bool { return p.Name == request.GetPool() })
 	if i < 0 || pools[i].Source() == "" {
-		return nil, status.Errorf(codes.InvalidArgument, "the servers of pool %q are not from the registry: name one that has servers_from.rows", request.GetPool())
+		return nil, status.Errorf(codes.InvalidArgument, "the servers of pool %q are not from the registry: name a pool that has servers_from.rows", request.GetPool())
 	}
 	result, err := s.submit(ctx, fsm.Command{By: caller(ctx), AcceptRows: &fsm.AcceptRows{Source: pools[i].Source(), ID: request.GetId()}})
 	if err != nil {

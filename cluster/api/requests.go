@@ -52,7 +52,7 @@ func (s *Server) CompareRequests(ctx context.Context, request *pharosv1.CompareR
 	}
 	response := &pharosv1.CompareRequestsResponse{}
 	response.Unasked, err = askNodes(ctx, s, &pharosv1.NodeRequestsRequest{Node: request.GetNode(), ConfigJson: part}, s.NodeRequests, pharosv1.PeerClient.NodeRequests,
-		"which does not remember requests: upgrade it", func(_ string, answer *pharosv1.NodeRequestsResponse) {
+		"which does not record recent requests: upgrade it", func(_ string, answer *pharosv1.NodeRequestsResponse) {
 			response.Moves = append(response.Moves, answer.GetMoves()...)
 			response.Requests += answer.GetRequests()
 		})

@@ -87,17 +87,17 @@ func (s *Server) withoutOperators(ctx context.Context) error {
 		return nil
 	}
 	slices.Sort(names)
-	return status.Errorf(codes.FailedPrecondition, "the certificates and tokens of these operators end with the old authority: %s; nothing was changed: say with --grace how long they have to get new ones, for example --grace 168h", strings.Join(names, ", "))
+	return status.Errorf(codes.FailedPrecondition, "the certificates and tokens of these operators become invalid when the old CA is retired: %s; nothing was changed: use --grace to give them time to get new ones, for example --grace 168h", strings.Join(names, ", "))
 }
 
 // mayRotate returns an error if a rotation runs, or if a member could not take part in one.
 func (s *Server) mayRotate(state fsm.State) error {
 	if runs := state.Rotation; runs != nil {
-		return status.Errorf(codes.FailedPrecondition, "the rotation of another secret is not finished: run \"pharos %s rotate\", which goes on with it and says what it waits for; nothing was changed", runs.Secret)
+		return status.Errorf(codes.FailedPrecondition, "the rotation of another secret is not finished: run \"pharos %s rotate\", which resumes it and shows what it is waiting for; nothing was changed", runs.Secret)
 	}
 	if down := s.down(state); len(down) > 0 {
 		names := strings.Join(down, ", ")
-		return status.Errorf(codes.FailedPrecondition, "every member has to take part, and no heartbeats arrive from %s; nothing was changed: start %s, or, if it is gone for good, use \"pharos member remove\"", names, names)
+		return status.Errorf(codes.FailedPrecondition, "every member must take part in a rotation, but no heartbeats arrive from %s; nothing was changed: start %s, or, if it is gone for good, use \"pharos member remove\"", names, names)
 	}
 	return nil
 }
@@ -140,11 +140,11 @@ func (s *Server) rotating() []string {
 	}
 	waits := state.Rotation.Waits(state.Members)
 	slices.SortFunc(waits, compareNames)
-	text := fmt.Sprintf("\"pharos %s rotate\" has not ended", state.Rotation.Secret)
+	text := fmt.Sprintf("\"pharos %s rotate\" has not finished", state.Rotation.Secret)
 	if len(waits) > 0 {
-		text += ", and waits for " + strings.Join(waits, ", ")
+		text += ", and is waiting for " + strings.Join(waits, ", ")
 	} else if until := state.Rotation.Until; state.Rotation.Step == fsm.StepLearn && !until.IsZero() {
-		text += ": the new one takes over at " + until.Format(time.RFC3339)
+		text += ": the new secret takes effect at " + until.Format(time.RFC3339)
 	}
 	if down := s.down(state); len(down) > 0 {
 		names := strings.Join(down, ", ")

@@ -442,8 +442,8 @@ func caller(ctx context.Context) string {
 func (s *Server) audit(ctx context.Context, action string, err error, attrs ...any) {
 	attrs = append([]any{"action", action, "by", caller(ctx)}, attrs...)
 	if err != nil {
-		s.logger.Warn("write refused", append(attrs, "error", status.Convert(err).Message())...)
+		s.logger.Warn("change refused", append(attrs, "error", status.Convert(err).Message())...)
 		return
 	}
-	s.logger.Info("write", attrs...)
+	s.logger.Info("change accepted", attrs...)
 }

@@ -16,8 +16,8 @@ func (s *Server) survive(method string, request any, err *error) {
 	if cause == nil {
 		return
 	}
-	s.logger.Error("a bug in pharos has ended a call of the control API, and the node keeps running", "call", method, "cause", cause, "stack", string(debug.Stack()))
-	reason := fmt.Sprintf("a fault in pharos has ended the call, and the log of %s describes it: please report it", s.identity.Name())
+	s.logger.Error("a control API call failed because of a bug in pharos; the node keeps running", "call", method, "cause", cause, "stack", string(debug.Stack()))
+	reason := fmt.Sprintf("the call failed because of a bug in pharos, and the log of %s has the details: please report it", s.identity.Name())
 	if _, changing := changeOf(method, request); changing {
 		*err = uncertain(errors.New(reason))
 		return

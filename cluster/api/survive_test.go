@@ -21,7 +21,7 @@ func TestANodeSurvivesAFaultInACall(t *testing.T) {
 	_, status := ann.Status(t.Context(), &pharosv1.StatusRequest{})
 	_, servers := ann.ListServers(t.Context(), &pharosv1.ListServersRequest{}) // asks the nodes in goroutines
 	for _, err := range []error{status, servers} {
-		if err == nil || !strings.Contains(err.Error(), "the log of n1 describes it") || errors.Is(err, ErrUncertain) {
+		if err == nil || !strings.Contains(err.Error(), "the log of n1 has the details") || errors.Is(err, ErrUncertain) {
 			t.Errorf("a fault while something is read: %v", err)
 		}
 	}

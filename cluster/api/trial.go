@@ -25,10 +25,10 @@ func (s *Server) BeginTrial(ctx context.Context, request *pharosv1.BeginTrialReq
 	}
 	last := request.GetFor().AsDuration()
 	if last < time.Second || last > fsm.MaxTrial {
-		return nil, status.Errorf(codes.InvalidArgument, "the trial's time %v is invalid: it must be at least 1s and at most %v", last, fsm.MaxTrial)
+		return nil, status.Errorf(codes.InvalidArgument, "the trial's duration %v is invalid: it must be at least 1s and at most %v", last, fsm.MaxTrial)
 	}
 	if request.GetNode() != "" && !request.GetCanary() {
-		return nil, status.Error(codes.InvalidArgument, "a node can be named only for a canary: without one, all nodes run the configuration")
+		return nil, status.Error(codes.InvalidArgument, "a node can be named only for a canary trial: in other trials, all nodes run the configuration")
 	}
 	timeout, err := waitTimeout(request.GetWaitTimeout())
 	if err != nil {

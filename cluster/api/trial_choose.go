@@ -54,7 +54,7 @@ func (s *Server) chooseCanary(ctx context.Context, asked string) (string, error)
 		return "", status.Errorf(codes.FailedPrecondition, "%s cannot be the canary: the node is down or unreachable: no heartbeats arrive from it", asked)
 	}
 	if len(able) == 0 {
-		return "", status.Errorf(codes.FailedPrecondition, "no node can be the canary without harm (%s): name one with --canary-node, or use --confirm", strings.Join(refusals, "; "))
+		return "", status.Errorf(codes.FailedPrecondition, "no node can safely be the canary (%s): name one with --canary-node, or use --confirm", strings.Join(refusals, "; "))
 	}
 	return slices.MinFunc(able, func(a, b string) int { return rank[a] - rank[b] }), nil
 }
@@ -75,7 +75,7 @@ func unfit(m LiveMember, answers map[string]*pharosv1.NodeStatusResponse, named 
 	case own.GetDraining():
 		return "it is drained, so it would get no requests"
 	case own.GetApplyError() != "":
-		return "it does not run the present configuration: " + own.GetApplyError()
+		return "it does not run the current configuration: " + own.GetApplyError()
 	case named:
 		return ""
 	}

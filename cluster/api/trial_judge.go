@@ -119,7 +119,7 @@ func (s *Server) judgeTrials(ctx context.Context) {
 func (s *Server) lookAt(ctx context.Context, j *judging, t fsm.Trial) *fsm.EndTrial {
 	ran := j.spent + time.Since(j.since)
 	if !time.Now().Before(t.Expires) {
-		return &fsm.EndTrial{Reason: "its time is over"} // there was no leader, and the nodes have gone back
+		return &fsm.EndTrial{Reason: "the trial timed out"} // there was no leader, and the nodes have gone back
 	}
 	if t.Canary == "" {
 		if ran < t.For {

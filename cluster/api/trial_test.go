@@ -57,7 +57,7 @@ func TestACanaryThatDoesWorseGoesBack(t *testing.T) {
 	if on == "n1" || len(answer.GetNodes()) != 1 || answer.GetNodes()[0].GetNode() != on || answer.GetTrial().GetVersion() != 2 || len(answer.GetChanges()) != 1 {
 		t.Fatalf("it began with %v", answer)
 	}
-	if _, err := n1.Apply(t.Context(), apply(weighted(7))); codeOf(err) != codes.FailedPrecondition || !strings.Contains(err.Error(), "n3 tries it on "+on) || !strings.Contains(err.Error(), "pharos trial abort") {
+	if _, err := n1.Apply(t.Context(), apply(weighted(7))); codeOf(err) != codes.FailedPrecondition || !strings.Contains(err.Error(), "n3 is testing it on "+on) || !strings.Contains(err.Error(), "pharos trial abort") {
 		t.Errorf("a change meanwhile: %v", err)
 	}
 	if _, err := n1.OperateServers(t.Context(), &pharosv1.OperateServersRequest{Servers: []string{"web/b1"}, State: StateDraining}); err != nil {
@@ -125,7 +125,7 @@ func TestAChangeThatWaitsToBeConfirmed(t *testing.T) {
 	if answer := begin(t, n2, try(weighted(5), time.Hour)); len(answer.GetNodes()) != 2 || !answer.GetNodes()[1].GetApplied() {
 		t.Errorf("it runs on %v", answer.GetNodes())
 	}
-	if _, err := n2.BeginTrial(t.Context(), try(weighted(6), time.Hour)); err == nil || !strings.Contains(err.Error(), "n2 tries it on all nodes") {
+	if _, err := n2.BeginTrial(t.Context(), try(weighted(6), time.Hour)); err == nil || !strings.Contains(err.Error(), "n2 is testing it on all nodes") {
 		t.Errorf("a second one: %v", err)
 	}
 	answer, err := n2.EndTrial(t.Context(), &pharosv1.EndTrialRequest{Keep: true})

@@ -27,7 +27,7 @@ func trialView(state fsm.State) *pharosv1.Trial {
 			Began: timestamppb.New(t.Began), Ends: timestamppb.New(t.Began.Add(t.For)), For: durationpb.New(t.For),
 		}
 		if state.TrialAt(time.Now()) == nil { // there was no leader to write it down
-			view.State, view.Reason = TrialTakenBack, "its time is over"
+			view.State, view.Reason = TrialTakenBack, "the trial timed out"
 		}
 		return view
 	}

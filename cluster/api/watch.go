@@ -224,7 +224,7 @@ func (s *Server) Watch(request *pharosv1.WatchRequest, stream grpc.ServerStreami
 	}
 	state := s.cluster.State()
 	if after := request.AfterRevision; after != nil && !reaches(state, *after) {
-		return status.Errorf(codes.OutOfRange, "the history does not reach back to revision %d: read the present state, and watch without after_revision", *after)
+		return status.Errorf(codes.OutOfRange, "the history does not reach back to revision %d: read the current state, and watch without after_revision", *after)
 	}
 	w := s.join()
 	defer s.leave(w)
@@ -263,7 +263,7 @@ func (s *Server) Watch(request *pharosv1.WatchRequest, stream grpc.ServerStreami
 		case <-w.slow:
 			return status.Error(codes.ResourceExhausted, "the caller reads events too slowly: watch again with after_revision")
 		case <-s.stopping:
-			return status.Errorf(codes.Unavailable, "%s stops: watch another node", s.identity.Name())
+			return status.Errorf(codes.Unavailable, "%s is stopping: watch another node", s.identity.Name())
 		case <-stream.Context().Done():
 			return status.FromContextError(stream.Context().Err()).Err()
 		}
@@ -289,7 +289,7 @@ func (s *Server) stillAdmitted(ctx context.Context) error {
 		lost = from.Name != s.identity.Name() && !Admitted(state, from.Name)
 	}
 	if lost {
-		return status.Errorf(codes.Unauthenticated, "%s has lost its access", from)
+		return status.Errorf(codes.Unauthenticated, "%s is no longer authorized", from)
 	}
 	return nil
 }

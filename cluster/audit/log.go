@@ -346,7 +346,7 @@ func (l *Log) Extend(node string, lines []byte) error {
 	j := l.journals[node]
 	if j == nil {
 		if len(l.journals) >= maxJournals {
-			return fmt.Errorf("there are audit records of %d nodes already: delete the folders of nodes that are long gone in %s, and restart this node", len(l.journals), filepath.Join(l.dir, journalsName))
+			return fmt.Errorf("there are audit records of %d nodes already: delete the folders of nodes that no longer exist in %s, and restart this node", len(l.journals), filepath.Join(l.dir, journalsName))
 		}
 		j = &journal{dir: filepath.Join(l.dir, journalsName, node)}
 		l.journals[node] = j
@@ -355,13 +355,13 @@ func (l *Log) Extend(node string, lines []byte) error {
 	for line := range bytes.Lines(lines) {
 		id, err := check(bytes.TrimSuffix(line, []byte("\n")))
 		if err != nil {
-			return fmt.Errorf("take over audit records of %s: %w", node, err)
+			return fmt.Errorf("copy the audit records of %s: %w", node, err)
 		}
 		if id <= j.last {
 			continue
 		}
 		if !j.add(entry{id, bytes.Clone(line)}) {
-			return fmt.Errorf("too many audit records of %s wait for the disk", node)
+			return fmt.Errorf("too many audit records of %s are waiting to be written to disk", node)
 		}
 		added = true
 	}

@@ -159,7 +159,7 @@ func (c *cursor) match(line []byte) *Record {
 		return nil
 	}
 	if _, err := check(line); err != nil {
-		c.damage = fmt.Errorf("some records in %s are damaged and left out", c.dir)
+		c.damage = fmt.Errorf("some records in %s are damaged and were skipped", c.dir)
 		return nil
 	}
 	for _, needle := range c.needles {

@@ -74,7 +74,7 @@ type PutACME struct {
 func (s State) putACME(c PutACME) (State, error) {
 	present, known := s.ACME[c.Name]
 	if c.Base != present.Version {
-		return s, fmt.Errorf("%w: certificate %s is of version %d, not %d", ErrConflict, c.Name, present.Version, c.Base)
+		return s, fmt.Errorf("%w: certificate %s has version %d, not %d", ErrConflict, c.Name, present.Version, c.Base)
 	}
 	if c.Certificate == nil {
 		if !known {
@@ -94,7 +94,7 @@ func (s State) putACME(c PutACME) (State, error) {
 		case !strings.HasPrefix(*secret.sealed, registry.SealedPrefix):
 			return s, invalid("the key of certificate %s is not sealed", c.Name)
 		case s.Rotation != nil && s.Rotation.Secret == ClusterKey && s.Rotation.Step == StepForget:
-			return s, fmt.Errorf("%w: the cluster's secrets are encrypted with another key at this moment", ErrConflict)
+			return s, fmt.Errorf("%w: the cluster's secrets are being re-encrypted with a new key", ErrConflict)
 		}
 	}
 	s.ACME = with(s.ACME, c.Name, next)

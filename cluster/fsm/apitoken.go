@@ -102,7 +102,7 @@ func (s State) createAPIToken(t APIToken, by string, at time.Time) (State, error
 	case taken && old.ended().After(at):
 		return s, ErrNameTaken
 	case len(kept) >= MaxAPITokens:
-		return s, invalid("there are %d API tokens already: revoke those that nobody needs", len(kept))
+		return s, invalid("there are %d API tokens already: revoke those that are no longer needed", len(kept))
 	}
 	s.APITokens = with(kept, t.Name, APIToken{
 		ID: t.ID, Name: t.Name, Hash: bytes.Clone(t.Hash), Role: t.Role, Comment: t.Comment, By: by, Created: at, Expires: normal(t.Expires),

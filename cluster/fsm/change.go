@@ -50,7 +50,7 @@ func size(c registry.Config) int {
 
 func (s State) changeConfig(c ChangeConfig, at time.Time) (State, error) {
 	if c.Of != s.Snapshot.Version {
-		return s, fmt.Errorf("%w: the change is of version %d, and the current version is %d", ErrConflict, c.Of, s.Snapshot.Version)
+		return s, fmt.Errorf("%w: the change is based on version %d, and the current version is %d", ErrConflict, c.Of, s.Snapshot.Version)
 	}
 	config, err := s.Snapshot.Config.Patched(c.Patch)
 	if err != nil {

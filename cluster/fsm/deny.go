@@ -51,7 +51,7 @@ func (s State) expireDenied(at time.Time) State {
 
 func (s State) deny(c Deny, by string, at time.Time) (State, error) {
 	if c.For <= 0 || c.For > MaxDenial {
-		return s, invalid("clients cannot be denied for %v: it must be more than 0 and at most %v", c.For, MaxDenial)
+		return s, invalid("clients cannot be denied for %v: the duration must be more than 0 and at most %v", c.For, MaxDenial)
 	}
 	denied := make(map[string]Denial, len(s.Denied)+len(c.Networks))
 	maps.Copy(denied, s.Denied)
@@ -62,7 +62,7 @@ func (s State) deny(c Deny, by string, at time.Time) (State, error) {
 		denied[network] = Denial{By: by, Why: c.Why, Since: at, Until: at.Add(c.For)}
 	}
 	if len(denied) > MaxDenied {
-		return s, invalid("%d networks would be denied, and %d can be: deny larger networks, or use deny_files of a listener", len(denied), MaxDenied)
+		return s, invalid("%d networks would be denied, but the limit is %d: deny larger networks, or use deny_files of a listener", len(denied), MaxDenied)
 	}
 	s.Denied = denied
 	s.Revision++

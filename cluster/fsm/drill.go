@@ -52,9 +52,9 @@ func (s State) beginDrill(c BeginDrill, by string, at time.Time) (State, error) 
 	case running == nil && c.Renew:
 		return s, ErrDrillOver
 	case running != nil && running.ID != c.ID && c.Renew:
-		return s, fmt.Errorf("%w: %s of %s is running now", ErrDrillOver, running.Name, running.By)
+		return s, fmt.Errorf("%w: %s, started by %s, is running now", ErrDrillOver, running.Name, running.By)
 	case running != nil && running.ID != c.ID:
-		return s, fmt.Errorf("%w: %s of %s, until %s at the latest", ErrDrillRuns, running.Name, running.By, running.Expires.Format(time.RFC3339))
+		return s, fmt.Errorf("%w: %s, started by %s, until %s at the latest", ErrDrillRuns, running.Name, running.By, running.Expires.Format(time.RFC3339))
 	case running != nil:
 		next.Name, next.By, next.Began = running.Name, running.By, running.Began
 	}

@@ -19,12 +19,12 @@ func TestDrills(t *testing.T) {
 		detail string
 		runs   string // id of the drill that runs at the time of the command; empty if none does
 	}{
-		{name: "another one waits for it", then: begin(time.Second, "bob", "b", false), err: ErrDrillRuns, detail: "node-kill of ann, until 2026-11-22T12:00:30Z", runs: "a"},
+		{name: "another one waits for it", then: begin(time.Second, "bob", "b", false), err: ErrDrillRuns, detail: "node-kill, started by ann, until 2026-11-22T12:00:30Z", runs: "a"},
 		{name: "asked for twice it is the same", then: begin(time.Second, "ann", "a", false), runs: "a"},
 		{name: "it is kept for longer", then: begin(29*time.Second, "ann", "a", true), runs: "a"},
 		{name: "it is free from the very moment that it expires", then: begin(30*time.Second, "bob", "b", false), runs: "b"},
 		{name: "one that has expired is not kept", then: begin(30*time.Second, "ann", "a", true), err: ErrDrillOver},
-		{name: "one that another took the place of is not kept", then: begin(time.Second, "bob", "b", true), err: ErrDrillOver, detail: "node-kill of ann", runs: "a"},
+		{name: "one that another took the place of is not kept", then: begin(time.Second, "bob", "b", true), err: ErrDrillOver, detail: "node-kill, started by ann", runs: "a"},
 		{name: "it is ended", then: Command{At: noon, EndDrill: &EndDrill{ID: "a"}}},
 		{name: "whichever runs is ended", then: Command{At: noon, EndDrill: &EndDrill{}}},
 		{name: "who was late ends no other's", then: Command{At: noon, EndDrill: &EndDrill{ID: "b"}}, runs: "a"},

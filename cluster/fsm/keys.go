@@ -50,13 +50,13 @@ func (s State) putKeys(c PutKeys) (State, error) {
 	present := s.Keys[c.Kind]
 	switch {
 	case !takes("command.put_keys.kind", string(c.Kind)):
-		return s, invalid("keys of the unknown kind %q", c.Kind)
+		return s, invalid("the key kind %q is unknown", c.Kind)
 	case len(c.Keys) == 0 || len(c.Keys) > maxKeys:
 		return s, invalid("%d %s keys: 1 to %d are allowed", len(c.Keys), c.Kind, maxKeys)
 	case s.Rotation != nil && s.Rotation.Secret == ClusterKey && s.Rotation.Step == StepForget:
-		return s, fmt.Errorf("%w: the %s keys are encrypted with another key at this moment", ErrConflict, c.Kind)
+		return s, fmt.Errorf("%w: the %s keys are being re-encrypted with a new cluster key", ErrConflict, c.Kind)
 	case c.Base != present.Version:
-		return s, fmt.Errorf("%w: the %s keys are of version %d, not %d", ErrConflict, c.Kind, present.Version, c.Base)
+		return s, fmt.Errorf("%w: the %s keys have version %d, not %d", ErrConflict, c.Kind, present.Version, c.Base)
 	}
 	set := KeySet{Version: present.Version + 1}
 	for _, k := range c.Keys {

@@ -32,7 +32,7 @@ func (s State) EachSecret(do func(purpose, sealed string) error) error {
 func (s State) reseal(c Reseal) (State, error) {
 	for _, sealed := range c.Secrets {
 		if !strings.HasPrefix(sealed, registry.SealedPrefix) {
-			return s, invalid("a secret that is not sealed")
+			return s, invalid("a secret is not sealed")
 		}
 	}
 	changed := false

@@ -78,7 +78,7 @@ func (s State) beginRotation(c BeginRotation, by string, at time.Time) (State, e
 	}
 	switch {
 	case c.Grace < 0 || c.Grace > MaxGrace:
-		return s, invalid("a rotation with %v until the new secret is used: it must be at most %v", c.Grace, MaxGrace)
+		return s, invalid("the rotation's grace period %v is invalid: it must be 0s to %v", c.Grace, MaxGrace)
 	case s.Rotation != nil && s.Rotation.ID == c.ID && s.Rotation.Step > StepLearn:
 		return s, nil
 	case s.Rotation != nil && s.Rotation.ID == c.ID:
@@ -89,9 +89,9 @@ func (s State) beginRotation(c BeginRotation, by string, at time.Time) (State, e
 	case s.Rotation != nil:
 		return s, fmt.Errorf("%w: %s", ErrRotationRuns, s.Rotation.Secret)
 	case c.ID == "" || !strings.HasPrefix(c.Sealed, registry.SealedPrefix):
-		return s, invalid("a rotation without an id or a sealed secret")
+		return s, invalid("a rotation needs an id and a sealed secret")
 	case !takes("command.begin_rotation.secret", string(c.Secret)):
-		return s, invalid("a rotation of the unknown secret %q", c.Secret)
+		return s, invalid("cannot rotate the unknown secret %q", c.Secret)
 	}
 	s.Rotation = &Rotation{ID: c.ID, Secret: c.Secret, Sealed: c.Sealed, Begun: at, By: by, Step: StepLearn, Until: until}
 	return s, nil
@@ -99,7 +99,7 @@ func (s State) beginRotation(c BeginRotation, by string, at time.Time) (State, e
 
 func (s State) stepRotation(c StepRotation, at time.Time) (State, error) {
 	if c.Step < StepLearn || c.Step > StepForget {
-		return s, invalid("step %d of a rotation", c.Step)
+		return s, invalid("a rotation has no step %d", c.Step)
 	}
 	if _, ok := s.Members[c.Node]; !ok {
 		return s, ErrMemberUnknown

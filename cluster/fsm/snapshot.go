@@ -95,7 +95,7 @@ func DecodeSnapshot(r io.Reader) (State, error) {
 	}
 	length := binary.BigEndian.Uint64(head[12:])
 	if length > maxSnapshot {
-		return State{}, fmt.Errorf("read snapshot: a length of %d bytes: %w", length, ErrCorrupt)
+		return State{}, fmt.Errorf("read snapshot: the length of %d bytes is invalid: %w", length, ErrCorrupt)
 	}
 	// ReadAll allocates memory only for what it reads, so a damaged length in the header does
 	// no harm.
@@ -104,7 +104,7 @@ func DecodeSnapshot(r io.Reader) (State, error) {
 		return State{}, fmt.Errorf("read snapshot: %w", err)
 	}
 	if uint64(len(body)) != length {
-		return State{}, fmt.Errorf("read snapshot: not the %d bytes that its header says: %w", length, ErrCorrupt)
+		return State{}, fmt.Errorf("read snapshot: its size is not the %d bytes given in its header: %w", length, ErrCorrupt)
 	}
 	if string(checksum(head[:headerSize], body)) != string(head[headerSize:]) {
 		return State{}, fmt.Errorf("read snapshot: the checksum is wrong: %w", ErrCorrupt)
@@ -128,7 +128,7 @@ func FromSnapshot(s registry.Snapshot) Desired {
 func readFull(r io.Reader, into []byte, what string) error {
 	_, err := io.ReadFull(r, into)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("read snapshot: the %s is cut short: %w", what, ErrCorrupt)
+		return fmt.Errorf("read snapshot: the %s is truncated: %w", what, ErrCorrupt)
 	}
 	if err != nil {
 		return fmt.Errorf("read snapshot %s: %w", what, err)

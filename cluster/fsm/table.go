@@ -115,7 +115,7 @@ func (s State) followRows(c FollowRows, at time.Time) (State, error) {
 	for source, found := range c.Sources {
 		was := rows[source]
 		if was.Version != found.Of {
-			return s, fmt.Errorf("%w: the rows of %s have version %d, and the change is of %d", ErrConflict, source, was.Version, found.Of)
+			return s, fmt.Errorf("%w: the rows of %s have version %d, and the change is based on version %d", ErrConflict, source, was.Version, found.Of)
 		}
 		if found.Forget {
 			delete(rows, source)

@@ -86,7 +86,7 @@ func (t Trial) Waits() string {
 	if t.Canary != "" {
 		where = t.Canary
 	}
-	return fmt.Sprintf("%s tries it on %s until %s at the latest: \"pharos confirm\" keeps it, and \"pharos trial abort\" takes it back", t.By, where, t.Expires.Format(time.RFC3339))
+	return fmt.Sprintf("%s is testing it on %s until %s at the latest: \"pharos confirm\" keeps it, and \"pharos trial abort\" rolls it back", t.By, where, t.Expires.Format(time.RFC3339))
 }
 
 // TrialAt returns the trial that runs at the given time, or nil if there is none.
@@ -122,7 +122,7 @@ func (s State) beginTrial(c BeginTrial, by string, at time.Time) (State, error) 
 	case c.For < time.Second || c.For > MaxTrial:
 		return s, invalid("the trial's duration %v is invalid: it must be at least 1s and at most %v", c.For, MaxTrial)
 	case c.Of != s.Snapshot.Version:
-		return s, fmt.Errorf("%w: the change is of version %d, and the current version is %d", ErrConflict, c.Of, s.Snapshot.Version)
+		return s, fmt.Errorf("%w: the change is based on version %d, and the current version is %d", ErrConflict, c.Of, s.Snapshot.Version)
 	}
 	trial := Trial{ID: c.ID, By: by, From: c.From, Comment: c.Comment, Canary: c.Canary, For: c.For, Began: at, Expires: at.Add(c.For), Patch: c.Patch, Seed: slices.Clone(c.Seed)}
 	if c.Canary != "" {

@@ -286,7 +286,7 @@ func (m *Membership) seek(ctx context.Context, list *memberlist.Memberlist) {
 				break
 			}
 			if _, err := list.Join([]string{seed}); err != nil {
-				m.cfg.Logger.Debug("a known member does not answer the request to join the heartbeats", "seed", seed, "error", err)
+				m.cfg.Logger.Debug("could not join the gossip network through a known member", "seed", seed, "error", err)
 			}
 		}
 		select {

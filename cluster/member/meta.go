@@ -183,7 +183,7 @@ func decodeMeta(b []byte) (Meta, error) {
 	var m Meta
 	for b = b[1:]; len(b) > 0; {
 		if len(b) < 2 || len(b) < 2+int(b[1]) {
-			return Meta{}, fmt.Errorf("%w: it is cut short", ErrMetaFormat)
+			return Meta{}, fmt.Errorf("%w: it is truncated", ErrMetaFormat)
 		}
 		tag, value := b[0], b[2:2+int(b[1])]
 		b = b[2+len(value):]

@@ -48,7 +48,7 @@ func (a *authority) end(now time.Time) ([]byte, error) {
 		NotAfter:     a.cert.NotAfter,
 	}, a.cert, a.cert.PublicKey, a.key)
 	if err != nil {
-		return nil, fmt.Errorf("sign the end of the old CA: %w", err)
+		return nil, fmt.Errorf("sign the retirement notice of the old CA: %w", err)
 	}
 	return der, nil
 }
@@ -70,7 +70,7 @@ func endOf(cert *x509.Certificate) string {
 func readEnds(dir string) (ends []*x509.Certificate, err error) {
 	rest, err := os.ReadFile(filepath.Join(Path(dir), caEndedFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("read the notices of former authorities: %w", err)
+		return nil, fmt.Errorf("read the retirement notices of earlier CAs: %w", err)
 	}
 	for {
 		var block *pem.Block
@@ -142,7 +142,7 @@ func (id *Identity) Ended(ctx context.Context, address string) (at time.Time, er
 	}}
 	conn, err := dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
-		return at, fmt.Errorf("ask %s whether the authority of this node's certificate has ended: %w", address, err)
+		return at, fmt.Errorf("ask %s whether the CA of this node's certificate was retired: %w", address, err)
 	}
 	_ = conn.Close()
 	for _, cert := range shown {

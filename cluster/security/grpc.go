@@ -38,7 +38,7 @@ func (t timely) ClientHandshake(ctx context.Context, authority string, raw net.C
 	conn, info, err := credentials.NewTLS(t.id.ClientTLS(t.peer, ProtoGRPC)).ClientHandshake(ctx, authority, raw)
 	var unknown x509.UnknownAuthorityError
 	if t.id.dir == "" && errors.As(err, &unknown) {
-		err = fmt.Errorf("the certificate of operator %s is of another cluster, or of an authority that the cluster has replaced: create another one on a node with pharos operator create: %w", t.id.name, err)
+		err = fmt.Errorf("the certificate of operator %s was issued by another cluster, or by a CA that the cluster has replaced: create another one on a node with pharos operator create: %w", t.id.name, err)
 	}
 	return conn, info, err
 }

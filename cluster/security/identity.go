@@ -174,7 +174,7 @@ func (id *Identity) reload(seen *held) error {
 func validAt(now time.Time, dir, name string, cert *x509.Certificate) error {
 	path := filepath.Join(Path(dir), name)
 	if now.After(cert.NotAfter) {
-		return fmt.Errorf("%s: the certificate ended at %s, and it is %s now: %w: check this machine's clock; a node renews its certificate by itself, and its log says why if it cannot", path, cert.NotAfter.Format(time.RFC3339), now.Format(time.RFC3339), ErrExpired)
+		return fmt.Errorf("%s: the certificate expired at %s, and it is %s now: %w: check this machine's clock; a node renews its certificate by itself, and its log says why if it cannot", path, cert.NotAfter.Format(time.RFC3339), now.Format(time.RFC3339), ErrExpired)
 	}
 	if now.Before(cert.NotBefore) {
 		return fmt.Errorf("%s: the certificate is valid from %s, and it is %s now: %w: set this machine's clock", path, cert.NotBefore.Format(time.RFC3339), now.Format(time.RFC3339), ErrExpired)

@@ -189,7 +189,7 @@ func parseOperator(data []byte) (*Operator, error) {
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	if now := time.Now(); now.After(cert.Leaf.NotAfter) {
-		return nil, fmt.Errorf("the certificate ended at %s: %w", cert.Leaf.NotAfter.Format(time.RFC3339), ErrExpired)
+		return nil, fmt.Errorf("the certificate expired at %s: %w", cert.Leaf.NotAfter.Format(time.RFC3339), ErrExpired)
 	}
 	id := &Identity{name: caller.Name, clusterID: clusterID}
 	id.held.Store(holds)

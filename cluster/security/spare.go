@@ -59,7 +59,7 @@ func UseSpare(dir string) error {
 	// The copy is tried in a directory of its own, so that a damaged one does no harm.
 	trial, err := os.MkdirTemp(dir, ".security-*")
 	if err != nil {
-		return fmt.Errorf("try a copy of the cluster's files: %w", err)
+		return fmt.Errorf("verify a copy of the cluster's files: %w", err)
 	}
 	defer func() { _ = os.RemoveAll(trial) }()
 	if _, err := Adopt(trial, "spare", files); err != nil {

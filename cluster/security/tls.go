@@ -123,7 +123,7 @@ func (id *Identity) DialLease(ctx context.Context, node, address string) (net.Co
 // done.
 func PeerName(cs tls.ConnectionState) (string, error) {
 	if len(cs.PeerCertificates) == 0 {
-		return "", errors.New("the peer showed no certificate")
+		return "", errors.New("the peer presented no certificate")
 	}
 	_, name, err := memberOf(cs.PeerCertificates[0])
 	return name, err

@@ -44,7 +44,7 @@ func check(dir string, cfg Config) (checked, error) {
 		return c, err
 	}
 	if marked && m.Name != cfg.Name {
-		return c, fmt.Errorf("the store in %s is that of node %q, not of %q: %w", dir, m.Name, cfg.Name, errOthers)
+		return c, fmt.Errorf("the store in %s belongs to node %q, not to %q: %w", dir, m.Name, cfg.Name, errOthers)
 	}
 	if err := c.readLog(dir, marked); err != nil {
 		return c, err
@@ -58,7 +58,7 @@ func check(dir string, cfg Config) (checked, error) {
 			continue
 		}
 		if len(damaged) > 0 && i <= c.lost {
-			return c, corrupt(damaged[0].path, fmt.Sprintf("%s, and the log lacks entry %d, which would be needed without it", damaged[0].reason, i))
+			return c, corrupt(damaged[0].path, fmt.Sprintf("%s, and the log lacks entry %d, which is needed to recover without this snapshot", damaged[0].reason, i))
 		}
 		return c, corrupt(logFile(dir), fmt.Sprintf("entry %d is missing, though entry %d is there", i, c.last))
 	}
@@ -67,7 +67,7 @@ func check(dir string, cfg Config) (checked, error) {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(aside), 0o700), os.RemoveAll(aside), os.Rename(d.path, aside)); err != nil {
 			return c, fmt.Errorf("move a damaged snapshot aside: %w", err)
 		}
-		cfg.Logger.Warn("a snapshot is damaged: using the one before it, and the log", "snapshot", aside, "reason", d.reason)
+		cfg.Logger.Warn("a snapshot is damaged: restoring from the previous snapshot and the log", "snapshot", aside, "reason", d.reason)
 	}
 	return c, nil
 }

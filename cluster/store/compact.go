@@ -19,7 +19,7 @@ func (s *Store) compact(ctx context.Context, logs raft.LogStore) {
 		select {
 		case <-s.machine.heavy:
 			if err := s.shorten(logs); err != nil && ctx.Err() == nil {
-				s.cfg.Logger.Info("the raft log has grown large, and was not shortened", "error", err)
+				s.cfg.Logger.Info("the raft log has grown large, and could not be compacted", "error", err)
 			}
 		case <-ctx.Done():
 			return

@@ -16,7 +16,7 @@ type doubt struct {
 	raise chan struct{} // receives a value when a new doubt has come up
 }
 
-var errDoubt = errors.New("this node does not know yet whether the cluster has gone on without it")
+var errDoubt = errors.New("this node does not know yet whether it is still a member of the cluster")
 
 func newDoubt(from bool) *doubt {
 	d := &doubt{raise: make(chan struct{}, 1)}

@@ -30,7 +30,7 @@ type NotLeaderError struct {
 }
 
 func (e *NotLeaderError) Error() string {
-	return fmt.Sprintf("not the leader: %s at %s is", e.LeaderName, e.LeaderAddress)
+	return fmt.Sprintf("not the leader: the leader is %s at %s", e.LeaderName, e.LeaderAddress)
 }
 
 // CorruptError says that a file of the store is damaged, and how to repair the store.

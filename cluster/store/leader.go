@@ -81,7 +81,7 @@ func (s *Store) leaderChanged(o raft.LeaderObservation) {
 		s.cfg.Logger.Warn("no leader is known")
 		return
 	}
-	s.cfg.Logger.Info("leader", "name", string(o.LeaderID), "address", string(o.LeaderAddr))
+	s.cfg.Logger.Info("the leader changed", "name", string(o.LeaderID), "address", string(o.LeaderAddr))
 }
 
 // paceHeartbeats sets how often this node sends heartbeats if it leads. Raft sends them at

@@ -33,12 +33,12 @@ type LeftBehindError struct {
 func (e *LeftBehindError) SharedVersion() uint64 { return e.Shared }
 
 func (e *LeftBehindError) Error() string {
-	text := fmt.Sprintf("the cluster has gone on without this node, according to %s: the node was removed, or the cluster was rebuilt while the node was away. ", e.Member)
+	text := fmt.Sprintf("this node no longer belongs to the cluster, according to %s: the node was removed, or the cluster was rebuilt while the node was away. ", e.Member)
 	if e.Strange {
-		text += fmt.Sprintf("The cluster has also replaced its authority, so it is unknown whether it has the last changes that were made here. To compare them later, save the output of \"pharos get -o yaml --dir %s\" now. ", e.Dir)
+		text += fmt.Sprintf("The cluster has also replaced its CA, so it is unknown whether it has the last changes that were made here. To compare them later, save the output of \"pharos get -o yaml --dir %s\" now. ", e.Dir)
 	}
 	if e.Only != "" {
-		text += fmt.Sprintf("The cluster lacks what was changed here: %s. To keep it, save the output of \"pharos get -o yaml --dir %s\" now, and apply it later. ", e.Only, e.Dir)
+		text += fmt.Sprintf("The cluster lacks these changes that were made on this node: %s. To keep them, save the output of \"pharos get -o yaml --dir %s\" now, and apply it later. ", e.Only, e.Dir)
 	}
 	return text + fmt.Sprintf("To join again, run \"pharos token create\" on %s, and here \"pharos recover %s --token TOKEN --dir %s\"", e.Member, e.Address, e.Dir)
 }
@@ -74,7 +74,7 @@ func (s *Store) LeaveBehind(left *LeftBehindError) error {
 		err = writeFile(leftFile(raftDir(s.cfg.Dir)), data)
 	}
 	if err != nil {
-		return fmt.Errorf("note that the cluster has gone on without this node: %w", err)
+		return fmt.Errorf("record that this node no longer belongs to the cluster: %w", err)
 	}
 	return nil
 }

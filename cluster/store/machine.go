@@ -90,7 +90,7 @@ func (m *machine) grow(bytes int) {
 // stays as it is.
 func (m *machine) stop(at *OutdatedError) {
 	m.outdated.Store(at)
-	m.logger.Error("upgrade this node: a newer build wrote what this one cannot read", "entry", at.Index, "serving_version", m.load().state.Snapshot.Version, "error", at.Err)
+	m.logger.Error("upgrade this node: a newer build wrote data that this build cannot read", "entry", at.Index, "serving_version", m.load().state.Snapshot.Version, "error", at.Err)
 }
 
 // StoreConfiguration is called at each change of the members. It publishes a new view, since

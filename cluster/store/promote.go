@@ -52,7 +52,7 @@ func (s *Store) promoteReady(ctx context.Context, trans raft.Transport) (again b
 			s.cfg.Logger.Warn("a new node cannot be made a voter yet", "member", string(server.ID), "error", err)
 			continue
 		}
-		s.cfg.Logger.Info("the new node has a vote now", "member", string(server.ID))
+		s.cfg.Logger.Info("the new node is now a voter", "member", string(server.ID))
 	}
 	return again
 }

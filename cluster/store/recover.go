@@ -155,7 +155,7 @@ func (s *Store) begin(state fsm.State, term uint64) error {
 func salvage(cfg Config) (state fsm.State, whole bool, err error) {
 	applied, found, appliedErr := LoadApplied(cfg.Dir)
 	if found && appliedErr != nil {
-		cfg.Logger.Warn("the newest configuration that the node ran cannot be read, and the one before it can", "error", appliedErr)
+		cfg.Logger.Warn("the last applied configuration cannot be read, but the previous one is intact", "error", appliedErr)
 	}
 	if newer := new(newerError); errors.As(appliedErr, &newer) {
 		return state, false, appliedErr

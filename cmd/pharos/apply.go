@@ -168,33 +168,32 @@ func newApplyCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply -f FILE",
 		Short: "Apply a configuration document to the cluster",
-		Long: `Check a configuration document, and replicate it to all nodes. A document with
-faults is refused as a whole: each fault is printed with its line, column and
-field, and nothing changes.
+		Long: `Check a configuration document, and replicate it to all nodes. A document with errors is
+rejected as a whole: each error is printed with its line, column and field, and nothing changes.
 
-The document is the whole configuration: what is not in it is removed. The VIPs
-and listeners that are removed are named first. A document without any object,
-such as the output of a command that failed, is refused, unless --allow-empty is
-given.
+The document is the whole configuration: anything that it does not contain is removed. The
+output lists removed VIPs and listeners first. A document without any object, such as the output
+of a command that failed, is refused, unless --allow-empty is given.
 
-With --wait, the command returns when every live node runs the new version. It
-fails if one cannot: the version stays the cluster's, and that node goes on with
-the version before.
+With --wait, the command returns when every live node runs the new version. It fails if a node
+cannot apply it: the cluster keeps the new version, and that node keeps running the previous
+one.
 
-The document of "pharos get -o yaml" names its version in the first line. If somebody else has
-changed the same objects since then, apply says who and what, and changes nothing; --force
-replaces them. Of other documents, the last one wins, unless --if-version is given.
+The output of "pharos get -o yaml" has its version in the first line. If someone else has
+changed the same objects since that version, apply shows who changed what, and changes nothing;
+--force overwrites their changes. For documents without a version, the last apply wins, unless
+--if-version is given.
 
-With --canary 5m, one node tries the document for five minutes while the others stay as they are.
-As soon as that node certainly has more errors, slower answers or fewer healthy servers than the
-others, it goes back. Otherwise, all nodes follow. Errors are answers with a status of 5xx, requests
-that no route takes, and connections that fail; traffic that the kernel forwards is not counted. The
-command waits for the end, and fails if the change was taken back; with --wait=false, it returns at
-once.
+With --canary 5m, one node tries the document for five minutes while the others stay as they
+are. The change is rolled back as soon as that node has significantly more errors, slower
+responses or fewer healthy servers than the others. Otherwise, all nodes apply it. Errors are
+5xx responses, requests that match no route, and connections that fail; traffic that the kernel
+forwards is not counted. The command waits until the trial ends, and fails if the change was
+rolled back; with --wait=false, it returns at once.
 
-With --confirm 2m, all nodes run the document, and go back after two minutes unless "pharos confirm"
-is run. This is for changes that may lock you out: the nodes need neither you nor each other to go
-back. Until then, "pharos get" shows the version before.`,
+With --confirm 2m, all nodes run the document, and roll it back after two minutes unless you run
+"pharos confirm". Use this for changes that may lock you out: each node rolls back on its own,
+even if it is cut off. During the trial, "pharos get" shows the previous version.`,
 		Example: "  pharos apply -f cluster.yaml --wait\n  pharos apply -f cluster.yaml --canary 5m\n  pharos apply -f cluster.yaml --confirm 2m",
 		Args:    arguments(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -216,8 +215,8 @@ back. Until then, "pharos get" shows the version before.`,
 	}
 	from.add(cmd)
 	flags.addLong(cmd)
-	cmd.Flags().Uint64Var(&base, "if-version", 0, "refuse if the cluster's version is not this one any more")
-	cmd.Flags().BoolVar(&force, "force", false, "also undo what others have changed since the version that the document names")
+	cmd.Flags().Uint64Var(&base, "if-version", 0, "apply only if the cluster's configuration is still at this version")
+	cmd.Flags().BoolVar(&force, "force", false, "overwrite changes that others have made since the document's version")
 	return cmd
 }
 
@@ -267,18 +266,18 @@ func newDiffCommand(o *options) *cobra.Command {
 	var exitCode, requests bool
 	cmd := &cobra.Command{
 		Use:   "diff -f FILE | VERSION [VERSION]",
-		Short: "Show what apply would change, or what versions have changed",
-		Long: `Check a configuration document, and compare it with the configuration that the
-asked node has; or compare an earlier version with another one, or with the present one.
-Nothing changes. The exit code is 0 whether there are differences
-or not; with --exit-code it is 1 if there are. An operator with the role view may
-do this too, but is not told whether a password differs.
+		Short: "Show what apply would change, or the differences between versions",
+		Long: `Check a configuration document, and compare it with the configuration on the queried
+node. Or compare an earlier version with another version, or with the current one.
+Nothing changes. The exit code is 0 whether there are differences or not; with
+--exit-code it is 1 if there are. An operator with the role view may do this too, but is
+not told whether a password differs.
 
-With --requests, it shows which requests of the last hour the document or the version
-would send elsewhere: to another route's pool, to another path, or to an answer of the
-nodes. Each node remembers some thousand distinct requests, without the values of their
-header fields and cookies, so the figures of rare ones are estimates. Nothing is sent to
-a server.`,
+With --requests, it shows which requests from the last hour the document or version
+would route differently: to another route's pool, to another path, or to a direct
+response from the node. Each node records a few thousand distinct requests, without
+header and cookie values, so the counts of rare requests are estimates. Nothing is sent
+to a server.`,
 		Example: "  pharos diff -f cluster.yaml\n  pharos diff 41\n  pharos diff 41 43\n  pharos diff --requests cluster.yaml",
 		Args:    arguments(0, 2, "one or two VERSIONs, or none and -f FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -318,7 +317,7 @@ a server.`,
 	}
 	from.add(cmd)
 	cmd.Flags().BoolVar(&exitCode, "exit-code", false, "exit with 1 if there are differences")
-	cmd.Flags().BoolVar(&requests, "requests", false, "show which requests of the last hour would go elsewhere; the FILE may stand without -f")
+	cmd.Flags().BoolVar(&requests, "requests", false, "show which requests from the last hour would be routed differently; -f before FILE is optional")
 	return cmd
 }
 

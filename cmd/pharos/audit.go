@@ -86,11 +86,12 @@ func newAuditCommand(o *options) *cobra.Command {
 		Use:   "audit",
 		Short: "Show who did what on all nodes: changes, refusals, drains, drills and logins",
 		Long: `Show the latest events of all nodes, the newest last. Each node records what it was asked to
-do, by whom, from where, and what came of it. The others keep copies, so that nothing is lost
-with a node, and any of them can be asked, also without a majority.
+do, by whom, from where, and the outcome. The other nodes keep copies, so the records survive
+the loss of a node. You can query any node, even without a quorum.
 
-Reading is not recorded, but the first call of a certificate from an address is: the action
-"login". When somebody is refused again and again, the refusals of an hour become one record.
+Read-only calls are not recorded, but the first use of a certificate from an address is
+recorded as the action "login". Repeated refusals of the same caller are merged into one
+record per hour.
 
 With -o json, each event is one line, for a SIEM or jq. A certificate with the role view is
 enough.`,
@@ -113,7 +114,7 @@ enough.`,
 	flags.StringSliceVar(&f.actions, "action", nil, "only these actions, such as apply,drain,login")
 	flags.StringVar(&f.outcome, "outcome", "", "only events with this outcome: done, refused or uncertain")
 	flags.IntVar(&f.last, "last", f.last, "how many events to show, without --since")
-	flags.BoolVar(&f.follow, "follow", false, "go on, and show new events as they happen")
+	flags.BoolVar(&f.follow, "follow", false, "keep running, and show new events as they happen")
 	return cmd
 }
 

@@ -52,7 +52,7 @@ func (l *lock) passphrase(cmd *cobra.Command, fresh bool) (string, error) {
 	if err != nil || !fresh {
 		return typed, err
 	}
-	if again, err := ask("The same again: "); err != nil || again != typed {
+	if again, err := ask("Repeat the passphrase: "); err != nil || again != typed {
 		return "", errors.Join(errors.New("the two passphrases differ"), err)
 	}
 	return notEmpty(typed)
@@ -94,7 +94,7 @@ func (l *lock) open(cmd *cobra.Command, name string) (*api.Backup, error) {
 	defer file.Close()
 	var identities []agefile.Identity
 	if l.key != "" && l.passphraseFile != "" {
-		return nil, usage(cmd, "--identity cannot be used with --passphrase-file: a backup has one of them")
+		return nil, usage(cmd, "--identity cannot be used with --passphrase-file: a backup is encrypted with either a key or a passphrase")
 	}
 	if l.key != "" {
 		key, err := os.ReadFile(l.key)
@@ -139,12 +139,13 @@ func newBackupCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Write an encrypted backup from which the cluster can be restored",
-		Long: `Write the configuration with its history, what operators have set for servers, and the
-cluster's certificate authority and keys into one encrypted file. Run it on a node: it needs that
-node's keys. The file is in the format of age, so that "age -d" opens it, too. If the file
+		Long: `Write the configuration with its history, the server states and weights set by operators, and
+the cluster's certificate authority and keys into one encrypted file. Run it on a node: it needs
+that node's keys. The file is in age format, so "age -d" can also decrypt it. If the file
 exists, the command asks before it replaces it. Scripts add --yes.
 
-With --verify, a node is made from the file in a temporary folder, and removed again.
+With --verify, the command restores the file into a temporary directory as a test, and then
+deletes that directory.
 
 The backup does not contain the node file or the access log.`,
 		Example: `  pharos backup cluster.age
@@ -190,13 +191,13 @@ The backup does not contain the node file or the access log.`,
 			}
 			view := backupView{args[0], backup.Cluster, backup.Version, backup.Made}
 			return o.show(cmd, view, func(w io.Writer) {
-				fmt.Fprintf(w, "%s has version %d of cluster %s. Keep it, and its passphrase or key, away from the nodes.\n", view.File, view.Version, view.Cluster)
+				fmt.Fprintf(w, "%s contains version %d of cluster %s. Store the file and its passphrase or key outside the cluster.\n", view.File, view.Version, view.Cluster)
 			})
 		},
 	}
 	encrypt.add(cmd, "recipient", "encrypt for this age recipient (age1...) in place of a passphrase")
 	cmd.Flags().BoolVar(&yes, "yes", false, "replace the file without asking")
-	cmd.Flags().BoolVar(&verify, "verify", false, "prove that the file can be restored, and change nothing")
+	cmd.Flags().BoolVar(&verify, "verify", false, "check that the file can be restored, and change nothing")
 	cmd.Flags().StringVar(&decrypt.key, "identity", "", "with --verify: a file with the age identity that opens the backup")
 	return cmd
 }
@@ -220,7 +221,7 @@ func (o *options) verifyBackup(cmd *cobra.Command, name string, l lock) error {
 	}
 	view := backupView{name, backup.Cluster, backup.Version, backup.Made}
 	return o.show(cmd, view, func(w io.Writer) {
-		fmt.Fprintf(w, "%s can be restored: it has version %d of cluster %s, of %s.\n", view.File, view.Version, view.Cluster, clock(&view.Made))
+		fmt.Fprintf(w, "%s can be restored: it has version %d of cluster %s, backed up at %s.\n", view.File, view.Version, view.Cluster, clock(&view.Made))
 	})
 }
 
@@ -230,13 +231,13 @@ func newRestoreCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Restore a cluster from a backup, with this machine as its first node",
-		Long: `Make the first node of a cluster from a backup, for the case that all nodes are lost. The
-configuration, its history and the certificates are those of the backup. Names and addresses of
-the machines may be other ones; the configuration names nodes in some places, such as the nodes
+		Long: `Create the first node of a cluster from a backup, after all nodes were lost. The configuration,
+its history and the certificates come from the backup. The new machines may have different names
+and addresses, but the configuration refers to nodes by name in some places, such as the nodes
 of a neighbor.
 
-Do this only when the old nodes are gone: a node of theirs that returns takes this cluster for its
-own. Then join the other nodes, with tokens from "pharos token create".`,
+Do this only when the old nodes are gone: an old node that comes back would treat the restored
+cluster as its own. Then join the other nodes, with tokens from "pharos token create".`,
 		Example: "  pharos restore cluster.age --name n1 --address 10.0.9.2",
 		Args:    arguments(1, 1, "a FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -12,10 +12,10 @@ import (
 func newAuthorityCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ca",
-		Short: "Print the certificate by which clients of the HTTP API know the cluster",
-		Long: `Print the certificate of the cluster's authority, from the files of this machine's node or
-operator, or with a token from the node that --address names. Clients of the HTTP API, such
-as curl, need it to know that a node of the cluster answers. It is not secret.`,
+		Short: "Print the cluster's CA certificate, for clients of the HTTP API",
+		Long: `Print the cluster's CA certificate. It is read from the node or operator files on this
+machine or, with a token, fetched from the node at --address. Clients of the HTTP API, such
+as curl, need it to verify the nodes' certificates. It is not secret.`,
 		Example: "  pharos ca > ca.pem\n  curl --cacert ca.pem https://10.0.0.1:7443/v1/openapi.json",
 		Args:    arguments(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -14,9 +14,8 @@ import (
 func newCacheCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cache",
-		Short: "Show what the caches of routes have, and remove stored responses",
-		Long: `Show what the caches of routes have in the memory of the nodes, and remove stored
-responses from it.`,
+		Short: "Show cache usage, and purge cached responses",
+		Long:  `Show the usage of the routes' in-memory caches, and purge cached responses.`,
 	}
 	group(cmd)
 	cmd.AddCommand(newCacheListCommand(o), newCachePurgeCommand(o))
@@ -27,10 +26,10 @@ func newCacheListCommand(o *options) *cobra.Command {
 	var node string
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "Show what the cache of each route has, and how many requests it answers",
-		Long: `Show for each route with a cache how many responses all nodes have stored, what
-memory these take, and how many requests got them, of all that could have since
-the nodes' processes started. With --node, only that node counts.`,
+		Short: "Show the size and hit ratio of each route's cache",
+		Long: `For each route with a cache, show the number of cached responses on all nodes, their
+memory use, and the hit ratio since the nodes' processes started. With --node, show
+only that node.`,
 		Example: "  pharos cache list\n  pharos cache list --node n2 -o json",
 		Args:    arguments(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -44,7 +43,7 @@ the nodes' processes started. With --node, only that node counts.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&node, "node", "", "show the caches of this node alone")
+	cmd.Flags().StringVar(&node, "node", "", "show only the caches of this node")
 	return cmd
 }
 
@@ -53,16 +52,16 @@ func newCachePurgeCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "purge [LISTENER[/ROUTE]]",
 		Short: "Remove stored responses from the caches of all nodes",
-		Long: `Remove stored responses from the caches of all nodes: those of a listener or route,
-of a host, of a path, or with a tag. Together, these remove only what all of them
-name. --all alone removes everything.
+		Long: `Remove stored responses from the caches of all nodes, selected by listener, route,
+host, path or tag. If you combine filters, a response must match all of them. --all
+alone removes everything.
 
-A path is what clients ask for. A * in it stands for any text, and without a
-question mark it stands for all queries. A tag is one that the server has given
-the response in its field Cache-Tag or Surrogate-Key.
+The path is the one that clients request. In it, * matches any text, and a path
+without "?" matches any query string. Tags come from the Cache-Tag or Surrogate-Key
+header of the server's response.
 
-A response that a server was asked for before the purge is not stored after it. If
-a node cannot be asked, it is named, and the exit code is 1.`,
+Responses that are still being fetched during the purge are not cached. If a node
+cannot be reached, the command reports it and exits with code 1.`,
 		Example: "  pharos cache purge --path '/shop/*'\n  pharos cache purge web/shop --host shop.example.com\n  pharos cache purge --tag product-17 --tag product-18\n  pharos cache purge --all",
 		Args:    arguments(0, 1, "a LISTENER or LISTENER/ROUTE, or nothing"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -75,9 +74,9 @@ a node cannot be asked, it is named, and the exit code is 1.`,
 			narrow := len(args) > 0 || request.GetHost() != "" || request.GetPath() != "" || len(request.GetTags()) > 0
 			switch {
 			case narrow && request.GetEverything():
-				return usage(cmd, "--all cannot be used with anything that narrows the purge")
+				return usage(cmd, "--all cannot be used with a listener, a route, --host, --path or --tag")
 			case !narrow && !request.GetEverything():
-				return usage(cmd, "say which responses to remove, or remove everything with --all")
+				return usage(cmd, "select responses by listener, route, --host, --path or --tag, or remove everything with --all")
 			}
 			return o.ask(cmd, 0, func(ctx context.Context, client *api.Client) error {
 				answer, err := client.PurgeCache(ctx, &request)
@@ -89,16 +88,16 @@ a node cannot be asked, it is named, and the exit code is 1.`,
 					return err
 				}
 				if len(view.Unasked) > 0 {
-					return errors.New("not all nodes were asked: repeat the command when they can be reached; a node that restarts begins with an empty cache")
+					return errors.New("the purge did not reach some nodes: repeat the command when they can be reached; a node that restarts begins with an empty cache")
 				}
 				return nil
 			})
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&request.Path, "path", "", "remove what clients get at this path, such as '/shop/*'")
-	flags.StringVar(&request.Host, "host", "", "remove what clients get from this host, such as '*.example.com'")
-	flags.StringArrayVar(&request.Tags, "tag", nil, "remove responses with this tag; repeat it for those with any of several")
+	flags.StringVar(&request.Path, "path", "", "remove responses for this path, such as '/shop/*'")
+	flags.StringVar(&request.Host, "host", "", "remove responses for this host, such as '*.example.com'")
+	flags.StringArrayVar(&request.Tags, "tag", nil, "remove responses with this tag; repeat it to match any of several tags")
 	flags.BoolVar(&request.Everything, "all", false, "remove everything")
 	return cmd
 }

@@ -15,9 +15,9 @@ import (
 func newCertificateCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "certificate",
-		Short: "Show when the certificates of listeners end, and order new ones",
-		Long: `Show when the certificates that listeners show to clients end, and order new ones
-from their authority.`,
+		Short: "Show when the listeners' certificates expire, and order new ones",
+		Long: `Show when the listeners' TLS certificates expire, and order new ones from their
+certificate authority.`,
 	}
 	group(cmd)
 	cmd.AddCommand(newCertificateListCommand(o), newCertificateRenewCommand(o))
@@ -27,10 +27,9 @@ from their authority.`,
 func newCertificateListCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "Show when each certificate ends, and when the cluster renews it",
-		Long: `Show for each certificate of the configuration when it ends. For those that the
-cluster orders from an authority (acme), show when the next one is ordered, and
-what was wrong with the last order.`,
+		Short: "Show when each certificate expires, and when the cluster renews it",
+		Long: `Show when each configured certificate expires. For ACME certificates, also show the
+time of the next renewal and, if the last order failed, the reason.`,
 		Example: "  pharos certificate list\n  pharos certificate list -o json",
 		Args:    arguments(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -50,10 +49,10 @@ func newCertificateRenewCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "renew NAME",
 		Short: "Order a new certificate from its authority now",
-		Long: `Order a new certificate from its authority now, also if an order has just failed.
-The command does not wait for it: "pharos certificate list" shows what becomes of
-it. Authorities limit how many certificates they issue for a domain, so there is
-no need to renew what the cluster renews in time.`,
+		Long: `Order a new certificate from its authority now, even if an order has just failed.
+The command does not wait: "pharos certificate list" shows the result. The cluster
+renews certificates automatically, and authorities limit how many they issue per
+domain, so use this only when needed.`,
 		Example: "  pharos certificate renew api",
 		Args:    arguments(1, 1, "the NAME of a certificate"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -66,7 +65,7 @@ no need to renew what the cluster renews in time.`,
 					Ordered bool   `json:"ordered"`
 				}{args[0], true}
 				return o.show(cmd, view, func(w io.Writer) {
-					_, _ = fmt.Fprintf(w, "certificate %s is being ordered: \"pharos certificate list\" shows when it is there\n", args[0])
+					_, _ = fmt.Fprintf(w, "certificate %s is being ordered: \"pharos certificate list\" shows when it has been issued\n", args[0])
 				})
 			})
 		},

@@ -15,7 +15,7 @@ func certificates() []*pharosv1.CertificateStatus {
 	ends := timestamppb.New(dawn.AsTime().Add(90 * 24 * time.Hour))
 	return []*pharosv1.CertificateStatus{
 		{Name: "api", Source: "acme", Names: []string{"api.example.com"}, Ends: ends, Renews: timestamppb.New(dawn.AsTime().Add(60 * 24 * time.Hour))},
-		{Name: "new", Source: "acme", Names: []string{"new.example.com"}, Trouble: "the authority says: no such name (dns); the next order is at 2026-11-24T09:00:00Z, or with \"pharos certificate renew new\""},
+		{Name: "new", Source: "acme", Names: []string{"new.example.com"}, Trouble: "the authority says: no such name (dns); the next attempt is at 2026-11-24T09:00:00Z; to retry now, run \"pharos certificate renew new\""},
 		{Name: "own", Source: "document", Names: []string{"a.example.com", "*.b.example.com"}, Ends: ends},
 	}
 }
@@ -26,7 +26,7 @@ func (c *control) ListCertificates(context.Context, *pharosv1.ListCertificatesRe
 
 func (c *control) RenewCertificate(_ context.Context, r *pharosv1.RenewCertificateRequest) (*pharosv1.RenewCertificateResponse, error) {
 	if r.GetName() == "own" {
-		return nil, status.Error(codes.FailedPrecondition, "the cluster does not order certificate own, since it has no acme: apply a document with the new one")
+		return nil, status.Error(codes.FailedPrecondition, "the cluster cannot renew certificate own, because it has no acme section: apply a document with the new certificate")
 	}
 	return &pharosv1.RenewCertificateResponse{}, nil
 }

@@ -36,9 +36,9 @@ func newCheckCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check -f FILE",
 		Short: "Check a configuration document without a cluster",
-		Long: `Check a configuration document as apply does, but without a node, for an editor
-or a pipeline. Each fault is printed with its line, column and field, and the
-exit code is 1 if there is any.
+		Long: `Check a configuration document as apply does, but without a node, for an editor or a
+pipeline. Each error is printed with its line, column and field, and the exit code
+is 1 if there is any.
 
 Only the cluster can open secrets that it has sealed ("sealed:v1:..."), such as
 those in the output of "pharos get -o yaml". Use apply --dry-run to check them.`,

@@ -22,13 +22,13 @@ func newDecapCommand() *cobra.Command {
 kernel then unpacks the clients' packets that the nodes send in the tunnel, until
 this command gets SIGTERM or SIGINT.
 
-The server needs the VIPs on its interface lo, and answers clients itself, from
-the VIP: its routes must lead to them. The tunnel is UDP, port 7480; packets that
-do not come from a node are dropped. The command needs the capabilities
+The server needs the VIPs on its interface lo, and needs routes to the clients,
+because it replies to them directly from the VIP. The tunnel is UDP, port 7480;
+packets that do not come from a node are dropped. The command needs the capabilities
 CAP_NET_ADMIN and CAP_BPF, and Linux 6.1 (Debian 12) or later.
 
-If the command is killed, the kernel goes on unpacking. "pharos decap --clean-up"
-ends that, and so does the next run.`,
+If the command is killed, the kernel keeps unpacking packets until you run
+"pharos decap --clean-up" or start the command again.`,
 		Example: "  ip address add 198.51.100.1/32 dev lo\n  pharos decap --from 10.0.1.2,10.0.2.2,10.0.3.2 --vip 198.51.100.1",
 		Args:    arguments(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -53,7 +53,7 @@ ends that, and so does the next run.`,
 	}
 	flags := cmd.Flags()
 	flags.StringSliceVar(&nodes, "from", nil, "addresses of the nodes; packets from others are dropped")
-	flags.StringSliceVar(&vips, "vip", nil, "addresses of the VIPs that packets may be for")
+	flags.StringSliceVar(&vips, "vip", nil, "VIP addresses to accept packets for")
 	flags.StringSliceVar(&interfaces, "interface", nil, "the interfaces on which the packets arrive (default: all that have an address)")
 	flags.BoolVar(&cleanUp, "clean-up", false, "remove what a killed run has left in the kernel")
 	return cmd

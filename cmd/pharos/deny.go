@@ -22,19 +22,19 @@ func newDenyCommand(o *options) *cobra.Command {
 	life := lifetime(time.Hour)
 	cmd := &cobra.Command{
 		Use:   "deny [CLIENT...]",
-		Short: "Keep clients away from all VIPs for a time, or list those that are",
-		Long: `Make all nodes drop what these clients send to VIPs, in the kernel. A client is an
-address or a network. Their connections end at once, and so does the denial when its
-time is over. Without a client, list who is denied, by whom, why, and for how long.
+		Short: "Block clients from all VIPs for a time, or list blocked clients",
+		Long: `Make all nodes drop packets from these clients to VIPs, in the kernel. A client is an
+address or a network. Their connections are cut immediately, and the block expires
+after --for. Without a client, list who is denied, by whom, why, and for how long.
 
-Addresses of nodes, routers and VIPs cannot be denied, nor a network that has one of
-them. A client behind another proxy sends packets with that proxy's address. If the
-listener trusts the proxy, the client's HTTP requests get status 403, and connections
-with the PROXY protocol are reset. Otherwise it is served.
+Addresses of nodes, routers and VIPs cannot be denied, nor can a network that
+contains one of them. A client behind another proxy sends packets with that proxy's
+address. If the listener trusts the proxy, the client's HTTP requests get status 403,
+and connections with the PROXY protocol are reset. Otherwise it is served.
 
 A node that cannot drop packets in the kernel refuses the connections instead, and
-"pharos status" says so. "pharos allow" ends a denial early. Both commands wait up
-to 3s until all nodes have carried the change out.`,
+"pharos status" says so. "pharos allow" removes a block early. Both commands wait up
+to 3s until all nodes have applied the change.`,
 		Example: "  pharos deny 192.0.2.7 --for 1h -m \"floods the shop\"\n  pharos deny 198.51.100.0/24 2001:db8:7::/64 --for 7d\n  pharos deny",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 || len(args) == 1 && args[0] == "list" {
@@ -54,25 +54,25 @@ to 3s until all nodes have carried the change out.`,
 				view := denialsOf(answer.GetDenials())
 				return o.show(cmd, view, func(w io.Writer) {
 					for _, d := range view.Denials {
-						fmt.Fprintf(w, "All nodes drop what %s sends to VIPs until %s.\n", d.name(), clock(d.Until))
+						fmt.Fprintf(w, "All nodes drop packets from %s to VIPs until %s.\n", d.name(), clock(d.Until))
 					}
 				})
 			})
 		},
 	}
 	flags := cmd.Flags()
-	flags.Var(&life, "for", "how long, such as 30m, 12h or 7d, at most 365d")
-	flags.BoolVar(&request.Force, "force", false, "deny even the address from which you work")
+	flags.Var(&life, "for", "how long to block the clients, such as 30m, 12h or 7d, at most 365d")
+	flags.BoolVar(&request.Force, "force", false, "block the clients even if they include your own address")
 	addComment(cmd, &request.Comment)
-	flags.Lookup("comment").Usage = "why, for the list and \"pharos audit\""
+	flags.Lookup("comment").Usage = "reason for the block, shown in the list and in \"pharos audit\""
 	return cmd
 }
 
 func newAllowCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:     "allow CLIENT...",
-		Short:   "Serve clients again that \"pharos deny\" keeps away",
-		Long:    `Serve clients again that "pharos deny" keeps away. Name them as "pharos deny" lists them.`,
+		Short:   "Unblock clients that were blocked with \"pharos deny\"",
+		Long:    `Unblock clients that were blocked with "pharos deny". Name them as "pharos deny" lists them.`,
 		Example: "  pharos allow 192.0.2.7",
 		Args:    arguments(1, math.MaxInt, "the address or network of a CLIENT"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -157,7 +157,7 @@ func operatorAddress() string {
 // suggestDeny names the command that keeps the loudest client away.
 func suggestDeny(w io.Writer, clients []topClientView) {
 	if len(clients) > 0 {
-		fmt.Fprintf(w, "\n\"pharos deny %s --for 1h\" keeps the first one away.\n", clients[0].Client)
+		fmt.Fprintf(w, "\n\"pharos deny %s --for 1h\" blocks the first client in this list.\n", clients[0].Client)
 	}
 }
 

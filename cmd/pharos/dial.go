@@ -63,7 +63,7 @@ func (o *options) token() (string, error) {
 	}
 	text, err := os.ReadFile(o.tokens)
 	if err == nil && len(bytes.TrimSpace(text)) == 0 {
-		err = fmt.Errorf("%s is empty: write a token into it that \"pharos token create --role\" has printed", o.tokens)
+		err = fmt.Errorf("%s is empty: it must contain a token from \"pharos token create --role\"", o.tokens)
 	}
 	return string(text), err
 }

@@ -109,13 +109,13 @@ func (v movedRequestsView) table(w io.Writer) {
 		row(w, m.Requests, which, now, then)
 	}
 	if unsure {
-		fmt.Fprintln(w, "Perhaps: it depends on a header field or a cookie that no route has looked at yet.")
+		fmt.Fprintln(w, "Perhaps: the result depends on a header or cookie that no route has checked so far.")
 	}
 	switch {
 	case v.Requests == 0:
 		fmt.Fprintln(w, "The nodes have had no requests in the last hour.")
 	case moved == 0:
-		fmt.Fprintf(w, "None of the last hour's %d requests would certainly go elsewhere.\n", v.Requests)
+		fmt.Fprintf(w, "None of the last hour's %d requests are known to be affected.\n", v.Requests)
 	default:
 		fmt.Fprintf(w, "%d of the last hour's %d requests would go elsewhere.\n", moved, v.Requests)
 	}

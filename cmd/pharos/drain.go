@@ -56,7 +56,7 @@ func newDrainCommand(o *options) *cobra.Command {
 	var deadline time.Duration
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
-		Short: "Take a node out of service without cutting what is in flight",
+		Short: "Take a node out of service and let in-flight requests finish",
 		Long: `Take a node out of service in these steps:
 
 1. Ask HTTP clients to close their connections, and let requests finish.
@@ -65,8 +65,8 @@ func newDrainCommand(o *options) *cobra.Command {
 3. Withdraw the VIPs, and close the listeners.
 
 The command returns when that is done. Connections that are still open at the
-deadline are cut, and counted. The node stays drained, also after a restart,
-until "pharos undrain".`,
+deadline are cut, and counted. The node stays drained, even after a restart, until
+"pharos undrain".`,
 		Args: arguments(1, 1, "the NODE's name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if deadline < 0 {
@@ -89,7 +89,7 @@ until "pharos undrain".`,
 			})
 		},
 	}
-	cmd.Flags().DurationVar(&deadline, "deadline", 30*time.Second, "how long what is in flight may take, at most 24h")
+	cmd.Flags().DurationVar(&deadline, "deadline", 30*time.Second, "how long to wait for in-flight requests and connections, at most 24h")
 	return cmd
 }
 

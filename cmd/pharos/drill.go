@@ -46,11 +46,11 @@ func newDrillCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drill",
 		Short: "Run failover drills: break the cluster on purpose and see what clients lose",
-		Long: `Break the cluster on purpose while new connections go to its VIP, and judge by
-what the clients and the router saw.
+		Long: `Inject a fault into the cluster while sending new connections to its VIP, and
+evaluate what the clients and the router observed.
 
-Exit codes: 0 the run is valid and every limit holds; 1 a limit is broken; 2 wrong
-usage; 3 the run is invalid or did not end, and proves nothing.`,
+Exit codes: 0 the run is valid and within all limits; 1 a limit was exceeded; 2
+wrong usage; 3 the run is invalid or did not finish, and proves nothing.`,
 		Args: drillArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -140,20 +140,20 @@ type drillFlags struct {
 func (f *drillFlags) register(cmd *cobra.Command) {
 	f.options = drill.DefaultOptions()
 	flags := cmd.Flags()
-	flags.StringVar(&f.lab, "lab", "anycast", "the lab to drill")
+	flags.StringVar(&f.lab, "lab", "anycast", "the lab to run the drill in")
 	flags.StringVar(&f.vip, "vip", "", "address of the VIP to probe (default the lab's first)")
 	flags.Uint16Var(&f.port, "port", 80, "port of the HTTP listener to probe")
 	flags.StringVar(&f.target, "target", "", "instead of a lab: probe http://ADDRESS[:PORT][/PATH] from this machine")
-	flags.StringVar(&f.cluster.address, "cluster", "", "instead of a lab: the cluster of the node at this control address, HOST or HOST:PORT, whose nodes break themselves")
-	flags.StringVar(&f.router, "router", "", "with --cluster or --target: what to put before a command to run it on the router, such as 'ssh tor1'")
+	flags.StringVar(&f.cluster.address, "cluster", "", "instead of a lab: use the cluster at this control address, HOST or HOST:PORT; its nodes inject the faults themselves")
+	flags.StringVar(&f.router, "router", "", "with --cluster or --target: prefix for running commands on the router, such as 'ssh tor1'")
 	flags.StringVar(&f.inject, "inject", "", "with --target: shell command that injects the fault ($PHAROS_DRILL_NODE is the node)")
-	flags.StringVar(&f.revert, "revert", "", "with --target: shell command that reverts it, and does no harm where nothing is broken")
+	flags.StringVar(&f.revert, "revert", "", "with --target: shell command that reverts the fault; it must be safe to run when there is no fault")
 	flags.StringArrayVar(&f.peers, "peer", nil, "with --target: ADDRESS=NODE, for each address of a node that the router and backends see")
-	flags.StringVar(&f.nodeHeader, "node-header", "", "header of the answers that names the carrying node")
+	flags.StringVar(&f.nodeHeader, "node-header", "", "response header that names the node that handled the request")
 	flags.DurationVar(&f.options.Interval, "interval", f.options.Interval, "time between two new connections")
-	flags.Var(rate{&f.options.Interval}, "rate", "new connections a second, in place of --interval")
+	flags.Var(rate{&f.options.Interval}, "rate", "new connections per second, instead of --interval")
 	flags.DurationVar(&f.options.Timeout, "probe-timeout", f.options.Timeout, "time after which a connection counts as timed out")
-	flags.DurationVar(&f.maxLate, "max-late", oracle.DefaultMaxLate, "how late the prober may send before a run is invalid")
+	flags.DurationVar(&f.maxLate, "max-late", oracle.DefaultMaxLate, "maximum delay in sending a probe; a longer delay makes the run invalid")
 	f.output.register(cmd)
 }
 
@@ -221,7 +221,7 @@ func (f *drillFlags) site(ctx context.Context) (drill.Site, error) {
 	}
 	for flag, value := range map[string]string{"router": f.router, "inject": f.inject, "revert": f.revert, "peer": strings.Join(f.peers, ",")} {
 		if value != "" {
-			return nil, fmt.Errorf("--%s can only be used with --target: for a lab it is known already", flag)
+			return nil, fmt.Errorf("--%s can only be used with --target: a lab sets it automatically", flag)
 		}
 	}
 	c := drill.LabConfig{Binary: binary, Port: f.port, DrainDeadline: f.drainDeadline, Keep: f.cluster.keep, Force: f.cluster.force}

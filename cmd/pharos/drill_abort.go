@@ -38,10 +38,10 @@ func newDrillAbortCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "abort",
 		Short: "Stop the drill that runs on a cluster, and undo what it broke",
-		Long: `End the drill that runs on the cluster of --address, or of this machine's node,
-whoever started it. What the drill broke is repaired at once wherever it can be
-reached, and by itself after the drill's time elsewhere. A listener and a pool that
-the drill added to the configuration are removed.`,
+		Long: `Stop the running drill, no matter who started it, on the cluster at --address or on
+this machine's cluster. Faults are reverted immediately on reachable nodes.
+Unreachable nodes revert their own faults when the drill times out. A listener and a
+pool that the drill added to the configuration are removed.`,
 		Args: drillArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var (
@@ -123,7 +123,7 @@ func (v *abortView) direct(cmd *cobra.Command, o *options, members []*pharosv1.M
 func (v *abortView) table(w io.Writer) {
 	switch {
 	case v.Drill != "":
-		fmt.Fprintf(w, "The drill %s of %s is ended.\n", v.Drill, v.By)
+		fmt.Fprintf(w, "The drill %s, started by %s, was stopped.\n", v.Drill, v.By)
 	default:
 		fmt.Fprintln(w, "No drill was running.")
 	}
@@ -131,9 +131,9 @@ func (v *abortView) table(w io.Writer) {
 		fmt.Fprintf(w, "Reverted the faults of %s.\n", strings.Join(v.Mended, ", "))
 	}
 	if v.Service {
-		fmt.Fprintln(w, "Taken out of the configuration: the drill's own listener and pool.")
+		fmt.Fprintln(w, "Removed the drill's listener and pool from the configuration.")
 	}
 	for _, f := range v.Alone {
-		fmt.Fprintf(w, "%s could not be reached (%s): if it has a fault, it reverts that by itself when the drill's time is over.\n", f.Node, f.Reason)
+		fmt.Fprintf(w, "%s could not be reached (%s): it reverts any injected fault by itself when the drill times out.\n", f.Node, f.Reason)
 	}
 }

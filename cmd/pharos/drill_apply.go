@@ -26,9 +26,9 @@ func newDrillApplyLatencyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply-latency",
 		Short: "Measure how long 'pharos apply --wait' takes for a change of one server",
-		Long: `Change the weight of one server many times, each time by 'pharos apply --wait' on
-a node of the lab, and restore the configuration. The time of the whole command
-counts, with the start of its process.`,
+		Long: `Change the weight of one server many times, each time by 'pharos apply --wait' on a
+node of the lab, and restore the configuration. The measured time covers the whole
+command, including process startup.`,
 		Args: drillArgs(cobra.NoArgs),
 		RunE: flags.where(func(cmd *cobra.Command, _ []string) error {
 			usage := func(err error) error { return &drillError{code: drillUsage, err: err} }
@@ -81,7 +81,7 @@ func printApplyLatency(cmd *cobra.Command, output string, l drill.ApplyLatency) 
 			"p50_ms": ms(l.P50), "p99_ms": ms(l.P99), "max_ms": ms(l.Max), "cli_start_p50_ms": ms(l.Startup),
 		})
 	}
-	_, err := fmt.Fprintf(cmd.OutOrStdout(), "apply --wait of a one-server change, %d times: p50 %.1f ms, p99 %.1f ms, max %.1f ms (of which %.1f ms are the start of the CLI)\n",
+	_, err := fmt.Fprintf(cmd.OutOrStdout(), "apply --wait of a one-server change, %d times: p50 %.1f ms, p99 %.1f ms, max %.1f ms (including %.1f ms of CLI startup)\n",
 		l.Changes, ms(l.P50), ms(l.P99), ms(l.Max), ms(l.Startup))
 	return err
 }

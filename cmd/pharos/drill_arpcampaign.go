@@ -20,7 +20,7 @@ func newDrillARPCampaignCommand() *cobra.Command {
 	var kinds []string
 	cmd := &cobra.Command{
 		Use:   "arp-campaign",
-		Short: "Break a cluster in ARP mode many times, and see that no VIP ever has two holders",
+		Short: "Inject random faults in ARP mode, and check that no VIP ever has two holders",
 		Long: fmt.Sprintf(`Break the lab's nodes and the switch between them at random. Each fault lasts up to
 1.8 s, and is then repaired. Meanwhile, a sniffer at the switch asks all nodes who has
 the VIPs, and the VIPs are held strictly (takeover: strict).
@@ -89,10 +89,10 @@ The kinds of fault:
 	f := cmd.Flags()
 	f.StringVar(&lab, "lab", "l2", "the lab to break")
 	f.Uint64Var(&options.Seed, "seed", 0, "the seed of the random faults (default a random one, which is printed)")
-	f.IntVar(&options.Faults, "faults", options.Faults, "how many")
+	f.IntVar(&options.Faults, "faults", options.Faults, "number of faults to inject")
 	f.StringSliceVar(&kinds, "kind", campaignKinds(), "kinds of fault to draw from")
-	f.DurationVar(&options.Interval, "interval", options.Interval, "time between two questions for an address at each node")
-	f.DurationVar(&options.Settle, "settle", options.Settle, "limit of the time from a repair until each VIP has one holder")
+	f.DurationVar(&options.Interval, "interval", options.Interval, "time between ARP or neighbor discovery requests for an address, per node")
+	f.DurationVar(&options.Settle, "settle", options.Settle, "maximum time from a repair until each VIP has one holder")
 	f.StringVarP(&output, "output", "o", "table", "table or json")
 	return cmd
 }

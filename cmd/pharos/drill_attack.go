@@ -48,7 +48,7 @@ func newDrillAttackCommand() *cobra.Command {
 	f.StringVar(&kind, "kind", "", "what the clients do, such as burst")
 	f.StringVar(&target, "target", "", "ADDRESS:PORT to connect to")
 	f.IntVar(&config.Connections, "connections", 100, "connections open at once")
-	f.DurationVar(&config.Duration, "duration", time.Minute, "how long at most")
+	f.DurationVar(&config.Duration, "duration", time.Minute, "maximum duration")
 	f.Int64Var(&config.BodyBytes, "body", 16<<20, "bytes of each body")
 	return cmd
 }

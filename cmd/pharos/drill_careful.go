@@ -16,7 +16,7 @@ type drillCare struct{ lost, healthy int }
 
 func (c *drillCare) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.IntVar(&c.lost, "max-lost", -1, "end the fault at once when clients have lost more requests (negative: no limit)")
+	flags.IntVar(&c.lost, "max-lost", -1, "revert the fault as soon as more than this many requests are lost (negative: no limit)")
 	flags.IntVar(&c.healthy, "min-healthy", 0, "with --cluster: begin only if this many nodes are healthy and no rollout is running, and end the fault when other nodes become unhealthy")
 }
 

@@ -14,7 +14,7 @@ func newDrillCertificateCommand(o *options) *cobra.Command {
 	var life time.Duration
 	cmd := &cobra.Command{
 		Use:    "certificate",
-		Short:  "Write a certificate for this machine's node that ends soon (used by drills)",
+		Short:  "Write a short-lived certificate for this machine's node (used by drills)",
 		Hidden: true,
 		Args:   drillArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {

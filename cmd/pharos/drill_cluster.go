@@ -28,7 +28,7 @@ type drillCluster struct {
 func (c *drillCluster) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.IntVar(&c.keep, "keep", 1, "refuse to leave fewer nodes than this announcing a VIP")
-	flags.BoolVar(&c.force, "force", false, "override the guards that allow it; with --cluster, the nodes log this")
+	flags.BoolVar(&c.force, "force", false, "skip the safety checks (guards) that can be overridden; with --cluster, the nodes log this")
 	flags.BoolVar(&c.dryRun, "dry-run", false, "show what the drill would do and whether the guards allow it; change nothing")
 }
 

@@ -24,7 +24,7 @@ const historyOff = "off"
 
 func (h *drillHistory) register(cmd *cobra.Command) {
 	h.asked = true
-	cmd.Flags().StringVar(&h.dir, "history", "", "folder to keep the report in, or off (default ~/.local/state/pharos/drills, or that of $XDG_STATE_HOME)")
+	cmd.Flags().StringVar(&h.dir, "history", "", "folder to keep the report in, or off (default ~/.local/state/pharos/drills, or under $XDG_STATE_HOME)")
 }
 
 // check finds the folder before the drill breaks anything. A folder that was named must be
@@ -63,7 +63,7 @@ func (h *drillHistory) keep(d report.Document, stderr io.Writer) report.Document
 	case err != nil:
 		fmt.Fprintf(stderr, "the report was kept as %s, but %v\n", kept.ID, err)
 	default:
-		fmt.Fprintf(stderr, "kept: pharos drill show %s -o html\n", kept.ID)
+		fmt.Fprintf(stderr, "report saved: pharos drill show %s -o html\n", kept.ID)
 	}
 	return kept
 }
@@ -90,7 +90,7 @@ func newDrillHistoryCommand() *cobra.Command {
 		Use:   "history",
 		Short: "List past runs of drills",
 		Long: fmt.Sprintf(`List the drills that were run, the newest first. The last %d are kept. Files that
-cannot be read are skipped, and named.`, history.Keep),
+cannot be read are reported and skipped.`, history.Keep),
 		Args: drillArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			usage := func(err error) error { return &drillError{code: drillUsage, err: err} }

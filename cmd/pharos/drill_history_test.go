@@ -118,8 +118,8 @@ func TestDrillsAreKeptWhereTheyAreAskedFor(t *testing.T) {
 		folder  string // empty: nothing is kept
 		says    string
 	}{
-		{"in the user's own", drillHistory{asked: true}, state, "", filepath.Join(state, "pharos", "drills"), "kept: pharos drill show "},
-		{"where it is said", drillHistory{asked: true, dir: given}, state, "", given, "kept: pharos drill show "},
+		{"in the user's own", drillHistory{asked: true}, state, "", filepath.Join(state, "pharos", "drills"), "report saved: pharos drill show "},
+		{"where it is said", drillHistory{asked: true, dir: given}, state, "", given, "report saved: pharos drill show "},
 		{"nowhere", drillHistory{asked: true, dir: "off"}, state, "", "", ""},
 		{"by a command that keeps nothing", drillHistory{}, state, "", "", ""},
 		{"without a home", drillHistory{asked: true}, "", "", "", "the report was not kept: "},

@@ -27,7 +27,7 @@ func newDrillRejoinCommand() *cobra.Command {
 func newDrillHoldCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:    "hold ORDER",
-		Short:  "Hold a fault of this node until its time is over (used by nodes)",
+		Short:  "Keep a fault active on this node until it times out (used by nodes)",
 		Hidden: true,
 		Args:   drillArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {

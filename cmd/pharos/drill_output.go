@@ -81,7 +81,7 @@ func (o *drillOutput) one(stdout io.Writer, r written) error {
 		write = r.html
 	case "svg":
 		if write = r.svg; write == nil {
-			return errors.New("--output svg: a comparison has no picture of its own: ask for html")
+			return errors.New("--output svg: this format is not available for a comparison: use html")
 		}
 	}
 	if o.file == "-" || o.file == "" && o.format != "html" {

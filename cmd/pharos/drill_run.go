@@ -26,12 +26,12 @@ type drillLimits struct {
 
 func (l *drillLimits) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.DurationVar(&l.gap, "max-gap", 0, "limit of the longest gap (default the drill's; negative: none)")
-	flags.IntVar(&l.failed, "max-failed", 0, "limit of failed new connections (default the drill's; negative: none)")
-	flags.IntVar(&l.returnFailed, "max-return-failed", 0, "limit of failed new connections while the node comes back (default the drill's; negative: none)")
-	flags.IntVar(&l.cut, "max-cut", 0, "limit of established connections that the router's re-hash cut (default none)")
-	flags.DurationVar(&l.slow, "max-slow", 0, "how long answers may take in a flood, unless twice the usual time is more (default 100ms; negative: no limit), and in cascade (1s at least)")
-	flags.Float64Var(&l.deviation, "max-deviation", 0, "limit of a node's share from even, in percent, before and after (default none)")
+	flags.DurationVar(&l.gap, "max-gap", 0, "longest allowed gap in service (default: set by the drill; negative: no limit)")
+	flags.IntVar(&l.failed, "max-failed", 0, "maximum number of failed new connections (default: set by the drill; negative: no limit)")
+	flags.IntVar(&l.returnFailed, "max-return-failed", 0, "maximum number of failed new connections while the node comes back (default: set by the drill; negative: no limit)")
+	flags.IntVar(&l.cut, "max-cut", 0, "maximum number of established connections cut by the router's rehash (default: no limit)")
+	flags.DurationVar(&l.slow, "max-slow", 0, "maximum response time: flood drills allow at least twice the usual time (default 10ms; negative: no limit), and cascade at least 1s")
+	flags.Float64Var(&l.deviation, "max-deviation", 0, "maximum deviation of a node's traffic from an even share, in percent, before and after the fault (default: no limit)")
 }
 
 // over returns the default limits of a drill, with those changed for which a flag was given.
@@ -151,20 +151,20 @@ func newDrillRunCommand() *cobra.Command {
 	flags.history.register(cmd)
 	flags.cluster.register(cmd)
 	f := cmd.Flags()
-	f.StringVar(&flags.options.Node, "node", "", "the node to break, or any (default the middle one, with --repeat each in turn; without a router the one that has the VIP; or the one that the drill is about)")
-	f.IntVar(&repeat, "repeat", 1, "how often to run it")
-	f.IntVar(&held, "held", 0, "connections to hold open with requests in flight, beside the probes")
+	f.StringVar(&flags.options.Node, "node", "", "the node to break, or \"any\" for a random one (default: the node that the drill requires; without a router, the VIP holder; otherwise the middle node, or each in turn with --repeat)")
+	f.IntVar(&repeat, "repeat", 1, "number of runs")
+	f.IntVar(&held, "held", 0, "connections to hold open with requests in flight, in addition to the probes")
 	f.StringVar(&heldPath, "held-path", "/slow?ms=200", "path of the requests on held connections")
 	f.DurationVar(&flags.options.Before, "before", flags.options.Before, "how long to watch before the fault")
 	f.DurationVar(&flags.options.Settle, "settle", flags.options.Settle, "how long to watch once the router has converged, or the VIP has moved")
 	f.DurationVar(&flags.options.After, "after", flags.options.After, "how long to watch after the recovery")
 	f.DurationVar(&flags.options.Leave, "leave-deadline", flags.options.Leave, "how long to wait for the router to drop the node, or for the VIP to leave it")
 	f.DurationVar(&flags.options.Return, "return-deadline", flags.options.Return, "how long to wait for the router to take the node back, or for the node to have the VIP again")
-	f.DurationVar(&flags.options.Hold, "hold", flags.options.Hold, "how long a fault lasts if it need not move any traffic")
+	f.DurationVar(&flags.options.Hold, "hold", flags.options.Hold, "how long a fault lasts in drills that expect no failover")
 	f.DurationVar(&flags.options.Hold, "duration", flags.options.Hold, "the same as --hold")
-	f.StringVar(&flags.options.Split, "split", "", "for a partition: the groups, such as 'n1|n2,n3' (default the node, and the others)")
+	f.StringVar(&flags.options.Split, "split", "", "for a partition: the groups, such as 'n1|n2,n3' (default: the chosen node is cut off from all others)")
 	f.BoolVar(&flags.options.OneWay, "one-way", false, "for a partition: the first group can send to the others, but receives nothing from them")
-	f.DurationVar(&flags.drainDeadline, "drain-deadline", 5*time.Second, "deadline of a drain, after which what is open is cut (lab)")
+	f.DurationVar(&flags.drainDeadline, "drain-deadline", 5*time.Second, "in a lab: how long a drain waits before it closes open connections")
 	return cmd
 }
 
@@ -199,6 +199,6 @@ func newDrillSpreadCommand() *cobra.Command {
 	}
 	flags.register(cmd)
 	cmd.Flags().IntVar(&connections, "connections", 10000, "new connections to make")
-	cmd.Flags().Float64Var(&deviation, "max-deviation", 20, "limit of a node's share from even, in percent (negative: none)")
+	cmd.Flags().Float64Var(&deviation, "max-deviation", 20, "maximum deviation of a node's traffic from an even share, in percent (negative: none)")
 	return cmd
 }

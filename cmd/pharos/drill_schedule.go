@@ -20,12 +20,13 @@ import (
 func newDrillScheduleCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "schedule",
-		Short: "Run drills each week, and tell a webhook what became of them",
-		Long: `Run chosen drills each week from this machine, which is one where clients are, and
-not a node. "pharos drill schedule serve" carries the schedule out.
+		Short: "Run drills each week, and send the results to a webhook",
+		Long: `Run chosen drills each week from this machine, which should be on the client side
+and not a node. "pharos drill schedule serve" runs the schedule.
 
 A drill begins only if enough nodes are healthy, none is drained, nothing is being
-rolled out and no other drill runs. It ends at once if clients lose too much.`,
+rolled out and no other drill runs. It stops immediately if too many requests are
+lost.`,
 		Args: drillArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -92,7 +93,7 @@ func (v scheduledView) last() (when, outcome string) {
 		outcome += ", slower than before"
 	}
 	if v.Untold != "" {
-		outcome += ", webhook not told"
+		outcome += ", webhook failed"
 	}
 	return v.Last.Ended.Format("2006-01-02 15:04 MST"), outcome
 }
@@ -100,7 +101,7 @@ func (v scheduledView) last() (when, outcome string) {
 func newDrillScheduleListCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List the drills of the schedule, and what became of them",
+		Short: "List the scheduled drills and their last results",
 		Args:  drillArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			drills, err := o.book().Drills()
@@ -144,12 +145,12 @@ func newDrillScheduleListCommand(o *options) *cobra.Command {
 	}
 }
 
-const nobodyServes = `No process runs the schedule: run "pharos drill schedule serve" on this machine, as a service ("pharos docs drills" has one for systemd).`
+const nobodyServes = `No process runs the schedule: run "pharos drill schedule serve" on this machine, as a service ("pharos docs drills" has a systemd unit).`
 
 func newDrillScheduleRemoveCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "remove NAME",
-		Short: "Take a drill out of the schedule",
+		Short: "Remove a drill from the schedule",
 		Args:  drillArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := o.book().Change(func(drills []schedule.Drill) ([]schedule.Drill, error) {

@@ -23,7 +23,7 @@ import (
 func newDrillScheduleRunCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "run NAME",
-		Short: "Run a drill of the schedule now, with its guards and its webhook",
+		Short: "Run a scheduled drill now, with its guards and its webhook",
 		Args:  drillArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			drills, err := o.book().Drills()
@@ -55,10 +55,10 @@ func newDrillScheduleRunCommand(o *options) *cobra.Command {
 func newDrillScheduleServeCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "serve",
-		Short: "Run the drills of the schedule at their times, until the process is stopped",
+		Short: "Run the scheduled drills on time, until the process is stopped",
 		Long: `Run each drill of the schedule at its time. Changes of the schedule are noticed
-within a minute. If this process is ended while a drill runs, it reverts what is
-broken first. Times at which it did not run are reported as missed.`,
+within a minute. If this process is stopped during a drill, it first reverts the
+faults. Drills that were due while it was not running are reported as missed.`,
 		Args: drillArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, cancel := drillContext(cmd)
@@ -68,7 +68,7 @@ broken first. Times at which it did not run are reported as missed.`,
 			if err != nil {
 				return err
 			}
-			logger.Info("the schedule of drills is running", "drills", len(drills), "folder", o.dir)
+			logger.Info("drill scheduler started", "drills", len(drills), "folder", o.dir)
 			return o.keeper(io.Discard, logger).Serve(ctx)
 		},
 	}

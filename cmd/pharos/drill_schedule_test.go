@@ -47,7 +47,7 @@ func TestBadSchedulesSayWhatIsWrong(t *testing.T) {
 	}{
 		{[]string{"add", "x"}, "--drill and --weekly are required"},
 		{[]string{"add", "a b", "--drill", "node-kill"}, `"a b" cannot be a name`},
-		{with("--drill", "earthquake"), "there are node-kill, drain"},
+		{with("--drill", "earthquake"), "the drills are node-kill, drain"},
 		{with("--weekly", "noon"), `such as "Tue 03:00"`},
 		{with("--zone", "Berlin"), "Europe/Berlin"},
 		{with("--window", "10s"), "must be 1m to 24h"},

@@ -48,7 +48,7 @@ func newDrillServerCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&name, "name", "server", "the name that the server answers with")
 	f.StringVar(&c.HTTP, "listen", "", "ADDRESS:PORT to serve HTTP on")
-	f.IntVar(&c.Capacity.AtATime, "at-a-time", 0, "requests that it works on at a time (0: any number)")
+	f.IntVar(&c.Capacity.AtATime, "at-a-time", 0, "maximum number of concurrent requests (0: no limit)")
 	f.DurationVar(&c.Capacity.Each, "each", 0, "how long each request takes")
 	return cmd
 }

@@ -57,9 +57,9 @@ func newDrillStageCommand(o *options) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringArrayVar(&nodes, "node", nil, "control address of a node to ask, HOST:PORT; of several, any will do (default this machine's node)")
-	f.StringVar(&vip, "vip", "", "address of the VIP to serve them on")
+	f.StringArrayVar(&nodes, "node", nil, "control address of a node to ask, HOST:PORT; if repeated, any one of them is used (default this machine's node)")
+	f.StringVar(&vip, "vip", "", "address of the VIP for the drill's listener")
 	f.StringSliceVar(&on, "on", nil, "addresses of the machines that the servers run on")
-	f.BoolVar(&remove, "remove", false, "take it out again")
+	f.BoolVar(&remove, "remove", false, "remove the drill's listener and pool")
 	return cmd
 }

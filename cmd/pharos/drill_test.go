@@ -69,7 +69,7 @@ func TestBadDrillCommandLinesSayWhatIsWrong(t *testing.T) {
 		args []string
 		says string
 	}{
-		{"unknown drill", []string{"run", "earthquake"}, "there are node-kill, drain, node-restart, listener-hang"},
+		{"unknown drill", []string{"run", "earthquake"}, "the drills are node-kill, drain, node-restart, listener-hang"},
 		{"no drill", []string{"run"}, "accepts 1 arg(s)"},
 		{"unknown to describe", []string{"describe", "earthquake"}, "no such drill"},
 		{"no such lab", []string{"run", "node-kill", "--lab", "no-such-lab"}, "pharos lab up"},

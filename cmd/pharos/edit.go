@@ -23,12 +23,12 @@ func newEditCommand(o *options) *cobra.Command {
 		Use:   "edit",
 		Short: "Change the configuration in an editor",
 		Long: `Open the configuration in the editor that VISUAL or EDITOR names, and apply it after it was
-saved. If it has faults, or if somebody else has changed the same objects meanwhile, the
-command shows this and offers to go on with the text. A text that was not applied stays in a
-file, which the command names.
+saved. If it has errors, or if someone else has changed the same objects in the meantime,
+the command reports this and offers to reopen the editor. If your edits are not applied,
+they are kept in a file, and its path is printed.
 
 --canary and --confirm try the change first, as they do for "pharos apply".`,
-		Example: "  EDITOR=nano pharos edit -m \"a server more\"",
+		Example: "  EDITOR=nano pharos edit -m \"add a server\"",
 		Args:    arguments(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := flags.check(cmd); err != nil {

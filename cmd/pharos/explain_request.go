@@ -17,15 +17,15 @@ func newExplainRequestCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "request [METHOD] URL",
 		Short: "Explain what each node would do with a request",
-		Long: `Explain what each node would do with a request now: which listener and which route
-take it, and why the other routes do not; what limits, users, firewall, cache and
-rewrites do; what the server would get, and which server that is.
+		Long: `Explain what each node would do with a request now: which listener and route match
+it, and why the other routes do not; how limits, authentication, the firewall, the
+cache and rewrites affect it; and which server would receive what request.
 
 The nodes answer with the code that serves real requests. Nothing is sent to a
 server, and nothing is counted in a limit, a metric or a log.
 
-Write the request as for curl. Without a scheme and a port, it comes to port 443 if
-a listener has that, and otherwise to port 80.`,
+Write the request as for curl. Without a scheme and a port, it goes to port 443 if a
+listener uses that port, and otherwise to port 80.`,
 		Example: "  pharos explain request https://api.example.com/v1/users/7 --from 192.0.2.7\n" +
 			"  pharos explain request POST api.example.com/v1/users -H 'Cookie: beta=1' --to 198.51.100.1:443",
 		Args: arguments(1, 2, "a URL, with or without a METHOD before it"),
@@ -53,9 +53,9 @@ a listener has that, and otherwise to port 80.`,
 	flags := cmd.Flags()
 	flags.StringVarP(&request.Method, "request", "X", "", "the method (default GET)")
 	flags.StringArrayVarP(&request.Headers, "header", "H", nil, "a header field, such as 'Cookie: beta=1'; may be given several times")
-	flags.StringVar(&request.From, "from", "", "the client's address (default 192.0.2.1, which nobody has)")
-	flags.StringVar(&request.To, "to", "", "the VIP's address that the client connects to, with or without a port (default: any that has the port)")
-	flags.StringVar(&request.Node, "node", "", "ask this node alone")
+	flags.StringVar(&request.From, "from", "", "the client's address (default 192.0.2.1, an address reserved for documentation)")
+	flags.StringVar(&request.To, "to", "", "the VIP's address that the client connects to, with or without a port (default: any VIP with a listener on the port)")
+	flags.StringVar(&request.Node, "node", "", "ask only this node")
 	return cmd
 }
 

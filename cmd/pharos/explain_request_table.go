@@ -42,7 +42,7 @@ func (v requestPathView) table(w io.Writer) {
 				return !slices.EqualFunc(of(groups[0].lines), of(g.lines), sameKeys)
 			}
 			lines = slices.DeleteFunc(slices.Clone(lines), func(l pathLine) bool { return !differs(l.title) })
-			fmt.Fprintf(w, "%s, in another way:\n", strings.Join(g.nodes, ", "))
+			fmt.Fprintf(w, "Differences on %s:\n", strings.Join(g.nodes, ", "))
 			for _, l := range groups[0].lines {
 				if !slices.ContainsFunc(g.lines, func(o pathLine) bool { return o.title == l.title }) && !slices.ContainsFunc(lines, func(o pathLine) bool { return o.title == l.title }) {
 					lines = append(lines, pathLine{title: l.title, text: "-"})
@@ -93,7 +93,7 @@ func (n *nodePathView) lines() (all []pathLine) {
 		add("listener", fmt.Sprintf("%s (%s, %s)", n.Listener, n.Protocol, n.Address))
 	}
 	if len(n.Beside) > 0 {
-		add("", "the same port: "+strings.Join(n.Beside, ", ")+"; --to chooses")
+		add("", "other listeners on this port: "+strings.Join(n.Beside, ", ")+"; select one with --to")
 	}
 	if n.Client != "" {
 		add("client", n.Client)
@@ -146,7 +146,7 @@ func (n *nodePathView) routeLines(add func(title, text string)) {
 	for _, r := range n.Routes {
 		switch {
 		case r.Taken:
-			add("route", r.Route+": takes it")
+			add("route", r.Route+": selected")
 		default:
 			add("route", r.Route+": no, "+r.Reason)
 		}
@@ -155,7 +155,7 @@ func (n *nodePathView) routeLines(add func(title, text string)) {
 		add("route", fmt.Sprintf("%d more are for other hosts, or too many to list", n.OtherRoutes))
 	}
 	if n.Route == "" && len(n.Routes)+int(n.OtherRoutes) > 0 {
-		add("route", "none takes it")
+		add("route", "no route matches")
 	}
 }
 
@@ -179,7 +179,7 @@ func (n *nodePathView) serverLines() (all []pathLine) {
 		case s.Share > 0:
 			text += fmt.Sprintf(": %.0f %%", 100*s.Share)
 		case s.Reason == "":
-			text += ": not this time"
+			text += ": not selected for this request"
 		}
 		if s.Reason != "" {
 			text += ": it " + s.Reason

@@ -15,7 +15,7 @@ import (
 )
 
 func newExportCommand(o *options) *cobra.Command {
-	cmd := &cobra.Command{Use: "export", Short: "Write the servers in another form"}
+	cmd := &cobra.Command{Use: "export", Short: "Export the servers in another format"}
 	group(cmd)
 	cmd.AddCommand(newExportSQLCommand(o))
 	return cmd
@@ -26,12 +26,14 @@ func newExportSQLCommand(o *options) *cobra.Command {
 	var trigger bool
 	cmd := &cobra.Command{
 		Use:   "sql",
-		Short: "Write the table of servers for PostgreSQL, with its rows",
-		Long: `Write the table of servers for PostgreSQL, with a row for each server and its health.
-"registry" in the configuration can follow the table then. Rows and a table that are
-there already stay as they are. A host name gives a row for each of its addresses.
+		Short: "Print SQL that creates and fills a PostgreSQL table of the servers",
+		Long: `Print SQL that creates a PostgreSQL table with a row for each server and its health.
+The "registry" section of the configuration can then use this table. An existing
+table and existing rows are left unchanged. A host name gives a row for each of its
+addresses.
 
-For a table that you have, --trigger writes only what makes it tell of its changes.`,
+For an existing table, --trigger prints only the trigger that notifies Pharos of
+changes.`,
 		Example: "  pharos export sql | psql inventory\n  pharos export sql --trigger --table inventory.servers | psql inventory",
 		Args:    arguments(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -56,7 +58,7 @@ For a table that you have, --trigger writes only what makes it tell of its chang
 				}
 				rows, without := rowsOf(all)
 				for _, name := range without {
-					fmt.Fprintf(cmd.ErrOrStderr(), "%s has no row, since no address of it is known\n", name)
+					fmt.Fprintf(cmd.ErrOrStderr(), "%s was not exported: it has no known address\n", name)
 				}
 				return database.WriteTable(cmd.OutOrStdout(), table, rows)
 			})

@@ -24,13 +24,13 @@ func newGetCommand(o *options) *cobra.Command {
 ` + strings.Join(kinds[:7], ", ") + `,
 ` + strings.Join(kinds[7:], ", ") + `. The name of a route is
 LISTENER/ROUTE, that of a server POOL/SERVER. The whole configuration with -o yaml
-is a document that apply takes. With --version, it is the one that an earlier version had.
+is a document for "pharos apply". --version shows an earlier version.
 
-A node that cannot reach a majority of the members shows the configuration that it
-knew last. It says so on standard error, and as "stale" in -o json.
+A node that cannot reach a majority of the members shows its last known configuration. It
+says so on standard error, and as "stale" in -o json.
 
-Neighbors are shown with the BGP session that each node has with them; -o yaml has
-the configuration alone.
+Neighbors are shown with the BGP session that each node has with them; -o yaml shows only
+the configuration.
 
 "get announcements [VIP]" shows each address of each VIP, from each node to each
 neighbor that names the node: the attributes if it is announced, or the reason if
@@ -61,7 +61,7 @@ the certificate of that name.`,
 			var of *uint64
 			if cmd.Flags().Changed("version") {
 				if of = &version; slices.Contains([]string{announcementKind, bfdKind, neighborKind}, kind) && o.output != formatYAML {
-					return usage(cmd, "--version shows configurations, and %s has what the nodes do now", args[0])
+					return usage(cmd, "--version cannot be used with %s, which shows the current state of the nodes", args[0])
 				}
 			}
 			return o.ask(cmd, 0, func(ctx context.Context, client *api.Client) error {

@@ -47,9 +47,9 @@ func newHistoryCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "history",
 		Short: "Show who changed the configuration, when and why",
-		Long: `Show the latest changes of the configuration, the newest first, and what operators have
-set for servers. "history show" has all details of a version, "diff" compares two of them,
-and "rollback" brings one back.
+		Long: `Show the latest changes of the configuration, the newest first, and the server states and
+weights set by operators. "history show" has all details of a version, "diff" compares two
+of them, and "rollback" restores one.
 
 The section "history" of the configuration says how many changes are kept.`,
 		Example: "  pharos history\n  pharos history show 41\n  pharos diff 41 43\n  pharos rollback 41 --wait",
@@ -109,8 +109,8 @@ func newHistoryShowCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show VERSION",
 		Short: "Show what a version changed",
-		Long: `Show what a version changed, who made it, and what operators set for servers while it was the
-present one. "pharos get --version" has the whole configuration of a version.`,
+		Long: `Show what a version changed, who made it, and which server states and weights operators set
+while it was current. "pharos get --version" has the whole configuration of a version.`,
 		Args: arguments(1, 1, "a VERSION"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			version, err := versionOf(cmd, args[0])
@@ -123,7 +123,7 @@ present one. "pharos get --version" has the whole configuration of a version.`,
 					return err
 				}
 				if len(answer.GetRecords()) == 0 {
-					return fmt.Errorf("the history says nothing of version %d: it has the versions after %d, up to %d", version, answer.GetOldestVersion(), answer.GetVersion())
+					return fmt.Errorf("the history has no record of version %d: it covers the versions after %d, up to %d", version, answer.GetOldestVersion(), answer.GetVersion())
 				}
 				view := historyViewOf(answer)
 				return o.show(cmd, view, func(w io.Writer) {
@@ -147,7 +147,7 @@ present one. "pharos get --version" has the whole configuration of a version.`,
 func versionOf(cmd *cobra.Command, text string) (uint64, error) {
 	version, err := strconv.ParseUint(strings.TrimPrefix(text, "v"), 10, 64)
 	if err != nil {
-		return 0, usage(cmd, "%q is not a version: it must be a number, such as those of \"pharos history\"", text)
+		return 0, usage(cmd, "%q is not a version: it must be a number, as shown by \"pharos history\"", text)
 	}
 	return version, nil
 }
@@ -156,11 +156,11 @@ func newRollbackCommand(o *options) *cobra.Command {
 	var flags changing
 	cmd := &cobra.Command{
 		Use:   "rollback VERSION",
-		Short: "Bring an earlier configuration back",
-		Long: `Apply the configuration that an earlier version had. It becomes a new version, so that
-nothing of the history is lost, and a rollback can be rolled back. What operators have set
-for servers stays as it is. --canary and --confirm try it first, as they do for "pharos apply".`,
-		Example: "  pharos rollback 41 --dry-run\n  pharos rollback 41 -m \"errors since the change of today\" --wait",
+		Short: "Restore an earlier configuration",
+		Long: `Apply the configuration that an earlier version had. It becomes a new version, so that no
+history is lost, and a rollback can be rolled back. Server states and weights set by operators
+do not change. --canary and --confirm try it first, as they do for "pharos apply".`,
+		Example: "  pharos rollback 41 --dry-run\n  pharos rollback 41 -m \"errors since today's change\" --wait",
 		Args:    arguments(1, 1, "a VERSION"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := flags.check(cmd); err != nil {

@@ -24,7 +24,7 @@ func (f *nodeFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.name, "name", "", "the node's name, unique in the cluster (default: this machine's name)")
 	// In these commands, --address is the address of the new node, not that of a node to ask.
 	cmd.Flags().StringVar(&f.address, "address", "", "where other nodes reach this one, IP or IP:PORT (default: this machine's address, if it has only one; port 7443)")
-	cmd.Flags().StringSliceVar(&f.own, "node-address", nil, "an address of this node towards the routers, the BGP next hop; once for each family (default: --address, and its interface's one address of the other family)")
+	cmd.Flags().StringSliceVar(&f.own, "node-address", nil, "this node's address towards the routers (the BGP next hop), one per IP family (default: --address, plus its interface's address of the other family if there is only one)")
 }
 
 func (f *nodeFlags) config(cmd *cobra.Command, home nodeHome) (node.Config, error) {
@@ -61,12 +61,13 @@ func newInitCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "init",
 		Short: "Create a new cluster with this machine as its first node",
-		Long: `Create a new cluster in the data directory: its certificate authority, the
-certificate and node file of this node, the first state, and a token with which one
-more node can join. The command to join with is printed. If the directory has a
-node already, nothing changes; if a step fails, nothing is left behind.
+		Long: `Create a new cluster in the data directory: its certificate authority, the certificate
+and node file of this node, the initial state, and a token with which one more node can
+join. The command to join with is printed. If the directory has a node already, nothing
+changes; if a step fails, nothing is left behind.
 
-A service that waits for the node, as after the installation of the package, starts it.`,
+If the pharos service is already waiting, as it is after the package is installed, it
+starts the node automatically.`,
 		Example: `  pharos init
   pharos init --name n1 --address 10.0.1.2`,
 		Args: arguments(0, 0, ""),

@@ -91,7 +91,9 @@ func snapshot(t *testing.T, dir string) string {
 func TestInitThatFailsLeavesNothing(t *testing.T) {
 	full := errors.New("no space left on device")
 	failing := homeWith(func(context.Context, string, api.Founded) error { return full })
-	failing.machineName = func() (string, error) { return "", errors.New(`this machine is called "localhost"`) }
+	failing.machineName = func() (string, error) {
+		return "", errors.New(`the host name "localhost" cannot be used as a node name`)
+	}
 	failing.machineAddress = func() (netip.Addr, error) { return netip.Addr{}, errors.New("this machine has several addresses") }
 	unwritable := nodeFiles()
 	unwritable.write = func(string, node.Config) error { return full }
@@ -103,7 +105,7 @@ func TestInitThatFailsLeavesNothing(t *testing.T) {
 	}{
 		"first state":       {failing, []string{"--name", "n1", "--address", "127.0.0.1"}, exitFailed, full.Error()},
 		"node file":         {unwritable, []string{"--name", "n1", "--address", "127.0.0.1"}, exitFailed, full.Error()},
-		"no name":           {failing, []string{"--address", "127.0.0.1"}, exitUsage, "--name is required: this machine is called"},
+		"no name":           {failing, []string{"--address", "127.0.0.1"}, exitUsage, "--name is required: the host name \"localhost\" cannot be used"},
 		"no address":        {failing, []string{"--name", "n1"}, exitUsage, "--address is required: this machine has several addresses"},
 		"bad name":          {failing, []string{"--name", "N1", "--address", "127.0.0.1"}, exitFailed, "name"},
 		"bad address":       {failing, []string{"--name", "n1", "--address", "0.0.0.0"}, exitFailed, "address"},

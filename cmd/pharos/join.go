@@ -32,12 +32,13 @@ func newJoinCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "join MEMBER",
 		Short: "Join this machine to a cluster, as a new node",
-		Long: `Join the cluster of the member at the address MEMBER (HOST or HOST:PORT), with a
-token from "pharos init" or "pharos token create". The token names the cluster's
-certificate authority, so that a server of another cluster learns nothing. If a
-step fails, nothing is left behind.
+		Long: `Join the cluster of the member at the address MEMBER (HOST or HOST:PORT), with a token
+from "pharos init" or "pharos token create". The token identifies the cluster's
+certificate authority, so no secret is sent to a server of another cluster. If a step
+fails, nothing is left behind.
 
-A service that waits for the node, as after the installation of the package, starts it.`,
+If the pharos service is already waiting, as it is after the package is installed, it
+starts the node automatically.`,
 		Example: "  pharos join 10.0.1.2:7443 --token TOKEN --name n2 --address 10.0.2.2",
 		Args:    arguments(1, 1, "the address of a member"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -36,10 +36,10 @@ func newLabCommand() *cobra.Command {
 	lab := &cobra.Command{
 		Use:   "lab",
 		Short: "Run a whole cluster with its router, backends and a client on this machine",
-		Long: `A lab is a topology brought up with network namespaces on this machine: three
-nodes of Pharos, an FRR router that spreads flows over them by ECMP, three
-backends and a client. It needs no container engine, and no root where the
-kernel gives users their own namespaces.`,
+		Long: `A lab is a topology brought up with network namespaces on this machine: three nodes
+of Pharos, an FRR router that spreads flows over them by ECMP, three backends and a
+client. It needs no container engine, and no root if the kernel allows unprivileged
+user namespaces.`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
@@ -49,14 +49,14 @@ kernel gives users their own namespaces.`,
 		},
 	}
 	var name string
-	lab.PersistentFlags().StringVar(&name, "name", defaultLab, "the lab, where several run side by side")
+	lab.PersistentFlags().StringVar(&name, "name", defaultLab, "name of the lab, if several are running")
 	lab.AddCommand(
 		newLabUpCommand(&name),
 		newLabDownCommand(&name),
 		newLabStatusCommand(&name),
 		newLabStartCommand(&name),
-		newLabMemberCommand(&name, "remove", "Take a node that has ended out of the lab's cluster, and its data from its disk", deploy.Remove),
-		newLabMemberCommand(&name, "join", "Join a node that was removed from the lab's cluster to it again, and start it", deploy.Join),
+		newLabMemberCommand(&name, "remove", "Remove a stopped node from the lab's cluster, and delete its data", deploy.Remove),
+		newLabMemberCommand(&name, "join", "Rejoin a removed node to the lab's cluster, and start it", deploy.Join),
 		newLabExecCommand(&name),
 		newLabShellCommand(&name),
 		newLabArpwatchCommand(),
@@ -82,8 +82,8 @@ func newLabUpCommand(name *string) *cobra.Command {
 	cmd.Flags().StringVar(&topology, "topology", topo.DefaultName, "containerlab topology file, or one that is built in: "+strings.Join(topo.Names(), ", "))
 	cmd.Flags().StringVar(&driver, "driver", string(driverNetns), "what runs the machines: netns (network namespaces), docker, or containerlab (containers; run \"make images\" first)")
 	cmd.Flags().BoolVar(&bare, "bare", false, "only machines, router and backends: deploy no cluster")
-	cmd.Flags().Uint64Var(&disk, "disk", 0, "give each node a disk of its own for its data, in memory, of so many MiB (default: this machine's disk)")
-	cmd.Flags().StringVar(&routerFrom, "router-from", "", "run the router's FRR or BIRD from this folder, which another release of it was unpacked into (default: what this machine has)")
+	cmd.Flags().Uint64Var(&disk, "disk", 0, "give each node its own in-memory data disk of this size in MiB (default: this machine's disk)")
+	cmd.Flags().StringVar(&routerFrom, "router-from", "", "run the router's FRR or BIRD from a release unpacked in this directory (default: the installed version)")
 	run := func(cmd *cobra.Command, _ []string) error {
 		if limit := uint64(1 << 20); disk > limit {
 			return labUsage(cmd, "--disk %d: must be at most %d", disk, limit)
@@ -114,7 +114,7 @@ func newLabUpCommand(name *string) *cobra.Command {
 				// The user has interrupted the command, so nothing should stay.
 				return errors.Join(err, takeLabDown(context.WithoutCancel(ctx), *name))
 			}
-			return fmt.Errorf("%w\nthe lab stays up for a look (%s): `pharos lab down%s` removes it", err, l.LogFile(l.NodesOf(topo.RoleNode)[0].Name, "main"), nameFlag(*name))
+			return fmt.Errorf("%w\nthe lab stays up for debugging (%s): `pharos lab down%s` removes it", err, l.LogFile(l.NodesOf(topo.RoleNode)[0].Name, "main"), nameFlag(*name))
 		}
 		progress(fmt.Sprintf("lab %s is up: cluster of %d nodes deployed", *name, len(l.NodesOf(topo.RoleNode))))
 		return nil
@@ -179,7 +179,7 @@ func newLabDownCommand(name *string) *cobra.Command {
 func newLabStartCommand(name *string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "start NODE",
-		Short: "Start a node's process again, if it does not run",
+		Short: "Restart a node's process if it is not running",
 		Args:  labArguments(1, 1, "NODE"),
 	}
 	cmd.RunE = inLabNamespace(false, func(cmd *cobra.Command, args []string) error {
@@ -189,7 +189,7 @@ func newLabStartCommand(name *string) *cobra.Command {
 		}
 		err = l.Start(cmd.Context(), args[0])
 		if errors.Is(err, netns.ErrRunning) {
-			fmt.Fprintf(cmd.OutOrStdout(), "%s runs already\n", args[0])
+			fmt.Fprintf(cmd.OutOrStdout(), "%s is already running\n", args[0])
 			return nil
 		}
 		return err
@@ -387,7 +387,7 @@ func newLabHoldCommand() *cobra.Command {
 	var namespace bool
 	cmd := &cobra.Command{
 		Use:    "hold",
-		Short:  "Do nothing but keep a container, or with --namespace a user's labs, alive",
+		Short:  "Keep a container alive, or with --namespace a user's labs",
 		Args:   labArguments(0, 0, "no arguments"),
 		Hidden: true,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -29,10 +29,10 @@ func newLabArpwatchCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "arpwatch --port INTERFACE --address VIP",
 		Short: "Keep asking a network segment who has an address, and record the answers",
-		Long: `Arpwatch asks by ARP and neighbor discovery who has an address, again and again. It
-writes each answer and each announcement as a line of JSON, with the time at which the
-kernel received it. It asks as the machine that it runs on. At the ports of a switch, it
-asks as --self-mac with --self-ipv4 and --self-ipv6, which nobody else may have.`,
+		Long: `Arpwatch repeatedly sends ARP and neighbor discovery requests for an address. It writes
+each answer and each announcement as a line of JSON, with the time at which the kernel
+received it. By default, it sends from this machine's addresses. On switch ports, it
+sends from --self-mac, --self-ipv4 and --self-ipv6, which no other host may use.`,
 		Example: "  pharos lab exec client -- pharos lab arpwatch --port eth1 --address 10.0.50.100",
 		Args:    labArguments(0, 0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -63,13 +63,13 @@ asks as --self-mac with --self-ipv4 and --self-ipv6, which nobody else may have.
 		},
 	}
 	f := cmd.Flags()
-	f.StringArrayVar(&config.Ports, "port", nil, "interface to ask at; several of a switch, each by itself")
+	f.StringArrayVar(&config.Ports, "port", nil, "interface to send requests on; repeat it to probe several switch ports separately")
 	f.StringArrayVar(&addresses, "address", nil, "address to ask for; may be given several times")
-	f.DurationVar(&config.Interval, "interval", 5*time.Millisecond, "time between two questions for an address at a port")
-	f.StringVar(&mac, "self-mac", "", "hardware address to ask from (default the interface's, as the machine itself)")
-	f.StringVar(&ipv4, "self-ipv4", "", "with --self-mac: IPv4 address to ask from")
-	f.StringVar(&ipv6, "self-ipv6", "", "with --self-mac: IPv6 address to ask from")
-	f.BoolVar(&stop, "stop-with-stdin", false, "end when the standard input does")
+	f.DurationVar(&config.Interval, "interval", 5*time.Millisecond, "time between requests for an address, per port")
+	f.StringVar(&mac, "self-mac", "", "source MAC address (default: the interface's own)")
+	f.StringVar(&ipv4, "self-ipv4", "", "with --self-mac: source IPv4 address")
+	f.StringVar(&ipv6, "self-ipv6", "", "with --self-mac: source IPv6 address")
+	f.BoolVar(&stop, "stop-with-stdin", false, "exit when standard input is closed")
 	return cmd
 }
 

@@ -34,12 +34,12 @@ func newLabBenchCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "bench",
-		Short: "Measure Pharos beside HAProxy and nginx",
-		Long: `Bench gives Pharos, HAProxy and nginx the same load in turns, in a network of
-its own on this machine, and prints what CPU time each takes for a unit of work:
-the median of its turns, the range in which half of them are, and the ratio of
-Pharos to it. The goals count against the better of the two. It needs Debian's
-haproxy, nginx-light, libnginx-mod-stream, wrk and nghttp2-client.`,
+		Short: "Benchmark Pharos against HAProxy and nginx",
+		Long: `Bench gives Pharos, HAProxy and nginx the same load in turn, in an isolated network
+on this machine. It prints the CPU time that each uses per unit of work: the median,
+the interquartile range, and the ratio of Pharos to that proxy. Goals are checked
+against the better of HAProxy and nginx. It needs Debian's haproxy, nginx-light,
+libnginx-mod-stream, wrk and nghttp2-client.`,
 		Example: "  pharos lab bench\n  pharos lab bench --case '^http-small' --rounds 5 --check\n  pharos lab bench --beside ./pharos-before",
 		Args:    labArguments(0, 0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -107,14 +107,14 @@ haproxy, nginx-light, libnginx-mod-stream, wrk and nghttp2-client.`,
 		},
 	}
 	cmd.Flags().StringVar(&cases, "case", "", "regular expression of the cases to run (default all)")
-	cmd.Flags().IntVar(&rounds, "rounds", 9, "turns of each proxy in each case; the median counts")
-	cmd.Flags().DurationVar(&duration, "duration", time.Second, "length of a turn, whole seconds")
+	cmd.Flags().IntVar(&rounds, "rounds", 9, "rounds per proxy and case; the median is reported")
+	cmd.Flags().DurationVar(&duration, "duration", time.Second, "duration of a round, in whole seconds")
 	cmd.Flags().BoolVar(&check, "check", false, "exit with an error if a result misses its goal")
 	cmd.Flags().BoolVar(&list, "list", false, "list the cases")
 	cmd.Flags().StringVarP(&output, "output", "o", "table", "table or json")
-	cmd.Flags().StringVar(&engine, "engine", "", "engine of Pharos: auto, epoll or io_uring (default its own)")
-	cmd.Flags().StringVar(&beside, "beside", "", "another build of Pharos to measure in place of HAProxy and nginx; the ratio is to it")
-	cmd.Flags().StringVar(&peers, "peers", "", "run HAProxy and nginx from this folder, which another release of them was unpacked into (default: what this machine has)")
+	cmd.Flags().StringVar(&engine, "engine", "", "engine of Pharos: auto, epoll or io_uring (default: Pharos chooses)")
+	cmd.Flags().StringVar(&beside, "beside", "", "another build of Pharos to compare against, instead of HAProxy and nginx")
+	cmd.Flags().StringVar(&peers, "peers", "", "run HAProxy and nginx from releases unpacked in this directory (default: the installed versions)")
 	cmd.Flags().BoolVar(&inside, "inside", false, "run in the namespaces that this process is in")
 	_ = cmd.Flags().MarkHidden("inside")
 	return cmd

@@ -24,17 +24,16 @@ func newLabBenchFailoverCommand(name *string) *cobra.Command {
 	allContenders, allFaults := failover.Names()
 	cmd := &cobra.Command{
 		Use:   "bench-failover",
-		Short: "Measure failovers of Pharos beside keepalived, FRR's BGP and DNS round robin",
+		Short: "Compare Pharos failover with keepalived, FRR's BGP and DNS round robin",
 		Long: fmt.Sprintf(`Bench-failover breaks one node of a lab, and repairs it, while a client makes a new
-connection every 2 ms. It does so to Pharos, to keepalived and to FRR's BGP
-without BFD in turns, the latter two with HAProxy, and prints what the client saw
-and the ratios. Each turn has a lab of its own, which takes 15 to 30 s. It needs
-Debian's keepalived, haproxy and frr.
+connection every 2 ms. It tests Pharos, keepalived and FRR's BGP without BFD in turn,
+the latter two with HAProxy, and prints what the client saw and the ratios. Each round
+uses a new lab, and takes 15 to 30 s. It needs Debian's keepalived, haproxy and frr.
 
 With dns-round-robin, a name has the addresses of two servers, with a TTL of 60 s, and
-an operator's health check removes the dead one after 30 s. A client every 100 ms asks a
-resolver (Unbound) and takes the first address. A turn takes up to 3 minutes, and needs
-Debian's knot and unbound.
+an operator's health check removes the dead one after 30 s. Every 100 ms, a client
+queries a resolver (Unbound) and takes the first address. A round takes up to 3 minutes,
+and needs Debian's knot and unbound.
 
 The contenders:
   %s
@@ -88,11 +87,11 @@ The faults: %s.`, strings.Join(allContenders, "\n  "), strings.Join(allFaults, "
 		return nil
 	})
 	flags := cmd.Flags()
-	flags.StringSliceVar(&contenders, "contender", nil, "those to measure (default all)")
-	flags.StringSliceVar(&faults, "fault", nil, "what to break (default all)")
-	flags.IntVar(&o.Rounds, "rounds", 3, "turns of each contender with each fault")
-	flags.StringArrayVar(&earlier, "add", nil, "file with the JSON of an earlier run, whose turns count as well")
-	flags.DurationVar(&o.MaxLate, "max-late", oracle.DefaultMaxLate, "how late the client may send before a turn is invalid")
+	flags.StringSliceVar(&contenders, "contender", nil, "contenders to measure (default all)")
+	flags.StringSliceVar(&faults, "fault", nil, "faults to inject (default all)")
+	flags.IntVar(&o.Rounds, "rounds", 3, "rounds per contender and fault")
+	flags.StringArrayVar(&earlier, "add", nil, "JSON report of an earlier run to include in the results")
+	flags.DurationVar(&o.MaxLate, "max-late", oracle.DefaultMaxLate, "maximum delay in sending a probe; a longer delay makes the round invalid")
 	flags.BoolVar(&check, "check", false, "exit with an error if a figure falls short of the goal")
 	flags.StringVarP(&output, "output", "o", "table", "table or json")
 	return cmd

@@ -18,7 +18,7 @@ func newLabBenchIdleCommand(name *string) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "bench-idle",
-		Short: "Measure what an idle node costs, beside HAProxy, keepalived and BIRD",
+		Short: "Compare the CPU use of an idle node with HAProxy, keepalived and BIRD",
 		Long: `Bench-idle brings up two labs without traffic. Pharos runs in one. In the other,
 HAProxy checks the same servers, keepalived exchanges heartbeats, and BIRD
 announces the same VIPs with BFD. It prints the CPU time of a node's processes,
@@ -50,7 +50,7 @@ with one VIP and with 200. It needs Debian's haproxy, keepalived and bird2.`,
 		return showBench(cmd.OutOrStdout(), report, output, check && len(report.Faults) > 0)
 	})
 	flags := cmd.Flags()
-	flags.IntVar(&o.Rounds, "rounds", 9, "turns of a second each; the median counts")
+	flags.IntVar(&o.Rounds, "rounds", 9, "number of one-second rounds; the median is reported")
 	flags.BoolVar(&check, "check", false, "exit with an error if a figure falls short of the goal")
 	flags.StringVarP(&output, "output", "o", "table", "table or json")
 	return cmd

@@ -21,14 +21,13 @@ func newLabBenchL4Command() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "bench-l4",
-		Short: "Measure what forwarding a short connection costs, beside nftables and HAProxy",
+		Short: "Compare the cost of forwarding short connections with nftables and HAProxy",
 		Long: `Bench-l4 makes short TCP connections through Pharos (in the kernel by NAT and by
-DSR, and in user space), through nftables (DNAT and masquerade) and through
-HAProxy (mode tcp) in turns, in a network of its own on one processor of this
-machine. It prints what a connection costs the whole machine, beyond one that
-goes to the server by the same way without a load balancer, and the ratios, and
-what the BPF programs of Pharos take of the processor. It needs root, and
-Debian's haproxy, nftables and iproute2.`,
+DSR, and in user space), through nftables (DNAT and masquerade) and through HAProxy
+(mode tcp) in turn, in an isolated network on one CPU of this machine. It prints the
+extra cost per connection for the whole machine, compared with the same path without
+a load balancer. It also prints the ratios, and the CPU use of Pharos's BPF
+programs. It needs root, and Debian's haproxy, nftables and iproute2.`,
 		Example: "  pharos lab bench-l4\n  pharos lab bench-l4 --rounds 30 --check",
 		Args:    labArguments(0, 0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -66,8 +65,8 @@ Debian's haproxy, nftables and iproute2.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.IntVar(&o.Rounds, "rounds", l4.DefaultRounds, "turns of each; the median counts")
-	flags.IntVar(&o.Connections, "connections", l4.DefaultConnections, "connections of a turn")
+	flags.IntVar(&o.Rounds, "rounds", l4.DefaultRounds, "rounds per contender; the median is reported")
+	flags.IntVar(&o.Connections, "connections", l4.DefaultConnections, "connections per round")
 	flags.BoolVar(&check, "check", false, "exit with an error if a figure falls short of the goal")
 	flags.StringVarP(&output, "output", "o", "table", "table or json")
 	flags.BoolVar(&inside, "inside", false, "run in the namespaces that this process is in")

@@ -72,7 +72,7 @@ func becomeLabCommand(ctx context.Context, lab, node string, argv []string) erro
 		for _, n := range l.Nodes() {
 			names = append(names, n.Name)
 		}
-		return fmt.Errorf("%w: it has %s", cmd.Err, strings.Join(names, ", "))
+		return fmt.Errorf("%w: the lab has %s", cmd.Err, strings.Join(names, ", "))
 	}
 	return fmt.Errorf("run %s: %w", cmd.Path, syscall.Exec(cmd.Path, cmd.Args, cmd.Environ()))
 }

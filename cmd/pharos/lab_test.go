@@ -47,18 +47,18 @@ func TestLabRefusals(t *testing.T) {
 	}{
 		{"an unknown subcommand", []string{"upp"}, 2, `there is no command "lab upp"`},
 		{"an argument too many", []string{"up", "now"}, 2, `"lab up" takes no arguments`},
-		{"a name that is a path", []string{"up", "--name", "../x"}, 1, `"../x" is not a lab's name`},
+		{"a name that is a path", []string{"up", "--name", "../x"}, 1, `"../x" is not a valid lab name`},
 		{"a topology that is not there", []string{"up", "--topology", "/gone.clab.yml"}, 1, "/gone.clab.yml"},
 		{"a topology with a fault", []string{"up", "--topology", broken}, 1, `broken.clab.yml:4:8: topology.nodes.a: kind "srl"`},
 		{"a driver that is not there", []string{"up", "--driver", "podman"}, 2, `--driver "podman": must be netns, docker or containerlab`},
-		{"a disk too small for containers", []string{"up", "--driver", "docker", "--disk", "63"}, 1, "must be 67108864 at least"},
+		{"a disk too small for containers", []string{"up", "--driver", "docker", "--disk", "63"}, 1, "the minimum is 67108864"},
 		{"the status of no lab", []string{"status", "--name", "no-such-lab"}, 1, "lab no-such-lab: the lab is not up: start it with `pharos lab up`"},
 		{"an unknown output", []string{"status", "-o", "xml"}, 2, `-o "xml": must be table or json`},
 		{"exec without a command", []string{"exec", "n1"}, 2, `"lab exec" takes NODE and a COMMAND`},
 		{"exec with nothing after the dashes", []string{"exec", "n1", "--"}, 2, "there is no command to run after --"},
 		{"exec in no lab", []string{"exec", "--name", "no-such-lab", "n1", "--", "true"}, 1, "is not up"},
 		{"a shell nowhere", []string{"shell"}, 2, `"lab shell" takes a NODE`},
-		{"a backend without addresses", []string{"backend", "--name", "b1"}, 1, "no address to listen on"},
+		{"a backend without addresses", []string{"backend", "--name", "b1"}, 1, "listen address is required"},
 		{"a backend on no address", []string{"backend", "--listen", "nonsense"}, 1, "backend backend: listen for http"},
 	}
 	for _, tt := range tests {

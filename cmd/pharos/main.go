@@ -58,8 +58,8 @@ func newRootOn(node nodeHome) *cobra.Command {
 		Long: `Pharos balances load over your servers from three or more equal nodes that share
 a virtual IP (VIP) and announce it to your routers by BGP.
 
-Commands that ask a node use the identity in the data directory of the node on
-this machine. Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 4 not known
+Commands that contact a node use the credentials in the data directory of the node
+on this machine. Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 4 not known
 whether the change was made.`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -78,7 +78,7 @@ whether the change was made.`,
 	flags.StringVar(&o.dir, "dir", dir, "data directory of this machine's node (environment: PHAROS_DIR)")
 	flags.Lookup("dir").DefValue = defaultDir // help must not depend on the environment
 	flags.StringVar(&o.address, "address", "", "control address of the node to ask, HOST or HOST:PORT (default: this machine's node)")
-	flags.StringVar(&o.tokens, "token-file", "", "file with a token for the API, in place of the identity in --dir (environment: PHAROS_TOKEN has the token itself)")
+	flags.StringVar(&o.tokens, "token-file", "", "file with an API token to use instead of the credentials in --dir (or put the token in PHAROS_TOKEN)")
 	flags.StringVarP(&o.output, "output", "o", formatTable, "table, wide (with every column), json or yaml")
 	flags.DurationVar(&o.timeout, "timeout", 30*time.Second, "how long to wait for an answer")
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {

@@ -93,7 +93,7 @@ func newMemberCommand(o *options) *cobra.Command {
 func newMemberListCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List the members, with their state as the asked node sees it",
+		Short: "List the members, with their state as the queried node sees it",
 		Args:  arguments(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return o.ask(cmd, 0, func(ctx context.Context, client *api.Client) error {
@@ -114,9 +114,9 @@ func newMemberListCommand(o *options) *cobra.Command {
 func newMemberRemoveCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "remove NAME",
-		Short: "Remove a node from the cluster for good",
+		Short: "Remove a node from the cluster permanently",
 		Long: `Remove a node from the cluster: it loses its vote, and the other nodes refuse its
-certificate. The node itself is not stopped, and its traffic goes on. So drain and
+certificate. The node itself is not stopped, and keeps serving traffic. Drain and
 stop it first, unless it is dead.`,
 		Args: arguments(1, 1, "the NAME of a member"),
 		RunE: func(cmd *cobra.Command, args []string) error {

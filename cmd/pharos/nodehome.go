@@ -53,7 +53,7 @@ func machineName() (string, error) {
 	}
 	name, _, _ := strings.Cut(strings.ToLower(host), ".")
 	if name == "" || name == "localhost" {
-		return "", fmt.Errorf("this machine is called %q", host)
+		return "", fmt.Errorf("the host name %q cannot be used as a node name", host)
 	}
 	return name, nil
 }

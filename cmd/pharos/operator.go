@@ -45,7 +45,7 @@ func newOperatorCreateCommand(o *options) *cobra.Command {
 		Short: "Create a certificate that lets a person manage the cluster from any machine",
 		Long: `Create a certificate and key for a person, signed on this node with the cluster's CA.
 Put the file into the --dir of the machine where they work, under the name
-` + api.OperatorFile + `, and name a node there by --address. The certificate is valid until its
+` + api.OperatorFile + `, and select a node there with --address. The certificate is valid until its
 --ttl ends or "pharos operator revoke" revokes it. Its --role says what it allows:
 
 ` + roleHelp,
@@ -107,8 +107,9 @@ func newOperatorListCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List the operators and their certificates",
-		Long: `List the valid certificates that were made on the nodes, or used with them. One
-that the first release of Pharos made is listed once it was used.`,
+		Long: `List the valid certificates that were made on the nodes, or used with them.
+Certificates created by the first release of Pharos are listed only after their
+first use.`,
 		Args: arguments(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return o.ask(cmd, 0, func(ctx context.Context, client *api.Client) error {
@@ -142,9 +143,9 @@ func newOperatorRevokeCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "revoke NAME",
 		Short: "Revoke all certificates of an operator",
-		Long: `Revoke the certificates that an operator has now. Each node refuses them as soon as
-it hears of it; a node that is cut off from the cluster does not hear. Certificates
-that are made later are valid.
+		Long: `Revoke all current certificates of an operator. Each node rejects them as soon as it
+receives the revocation; a node that is cut off from the cluster still accepts them.
+Certificates that are made later are valid.
 
 A name that "pharos operator list" does not have is refused, unless --force is
 given: certificates that the first release made are not listed before their first
@@ -164,6 +165,6 @@ use.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "also if no certificate of that name is known")
+	cmd.Flags().BoolVar(&force, "force", false, "revoke even if no certificate with this name is known")
 	return cmd
 }

@@ -33,22 +33,24 @@ func newRecoverCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recover [MEMBER]",
 		Short: "Bring this machine's node back into the cluster after its log was damaged",
-		Long: `Make this machine's node take part in its cluster again, with a new log. It keeps
-its name, certificate and configuration. If it runs, it serves on, and takes the
-new log up by itself.
+		Long: `Rejoin this machine's node to its cluster, with a new Raft log. The node keeps its
+name, certificate and configuration. If it is running, it keeps serving traffic, and
+switches to the new log automatically.
 
-A node that has forgotten what it voted for must not vote. So another member, the
-one at the address MEMBER or any that this node knows, removes the node from the
-cluster first, and then takes it in again. That needs a majority without it.
+A node that has lost its voting record must not vote. So another member first
+removes the node from the cluster, and then adds it again. The command uses the
+member at the address MEMBER, or any member that this node knows. The other members
+must have a quorum without this node.
 
-With --alone, the cluster begins anew, with this node as its only member. That is
-for a cluster of one, and for one whose majority is lost for good. The command says
-what it will do, and asks first, unless --yes is given. Changes are
-lost that this node had not heard of. If its log is damaged, join tokens may be
-lost too, and which operators were revoked. Use it on the member that has the
-newest configuration ("pharos status"). Each other one has to be taken in again
-before it works again: run "pharos recover MEMBER --token TOKEN" there, with a token
-from "pharos token create" here.`,
+With --alone, the cluster is re-created with this node as its only member. Use this
+for a single-node cluster, or when a majority of the members is permanently lost.
+The command shows what it will do and asks for confirmation, unless --yes is given.
+Changes that this node had not received are lost. If its log is damaged, join tokens
+and operator revocations may also be lost.
+
+Run --alone on the member with the newest configuration (see "pharos status"). Every
+other member must then rejoin: run "pharos token create" on this node, and
+"pharos recover MEMBER --token TOKEN" on that member.`,
 		Example: "  pharos recover\n  pharos recover 10.0.1.2\n  pharos recover --alone",
 		Args:    arguments(0, 1, "the address of a member, or nothing"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -79,14 +81,14 @@ from "pharos token create" here.`,
 			}
 			how := "rejoined through " + view.From
 			if alone {
-				how = "the cluster began anew with this node alone"
+				how = "re-created the cluster with this node as its only member"
 			}
 			o.noteEvent(cmd, "recover", how)
 			return o.show(cmd, view, view.tell)
 		},
 	}
-	cmd.Flags().BoolVar(&alone, "alone", false, "begin the cluster anew with this node alone: changes that only others had are lost")
-	cmd.Flags().BoolVar(&yes, "yes", false, "with --alone, do not ask")
+	cmd.Flags().BoolVar(&alone, "alone", false, "re-create the cluster with this node as its only member; changes that it has not received are lost")
+	cmd.Flags().BoolVar(&yes, "yes", false, "with --alone, do not ask for confirmation")
 	cmd.Flags().StringVar(&token, "token", "", "a join token, for a node that is no longer a member")
 	return cmd
 }
@@ -214,7 +216,7 @@ func (r *recovery) rejoinAt(address string) error {
 				return r.unfinished(address, err)
 			}
 			if answer := new(api.Error); errors.As(err, &answer) && answer.Code == codes.Unavailable && !answer.Unreached {
-				return fmt.Errorf("%w; if the majority of the members is lost for good or damaged, run \"pharos recover --dir %s --alone\"", err, r.o.dir)
+				return fmt.Errorf("%w; if the majority of the members is permanently lost or damaged, run \"pharos recover --dir %s --alone\"", err, r.o.dir)
 			}
 			if err != nil {
 				return err
@@ -281,7 +283,7 @@ func (r *recovery) voteless(ctx context.Context, client *api.Client) (bool, erro
 // unfinished adds the next steps to an error after which this node may no longer be a
 // member.
 func (r *recovery) unfinished(address string, err error) error {
-	return fmt.Errorf("%s may no longer be a member: %w: to continue, run \"pharos token create\" on a member, and here \"pharos recover %s --token TOKEN\"", r.config.Name, err, address)
+	return fmt.Errorf("%s may no longer be a member: %w: to continue, run \"pharos token create\" on a member, then run \"pharos recover %s --token TOKEN\" on this machine", r.config.Name, err, address)
 }
 
 func isDenied(err error) bool {
@@ -345,7 +347,7 @@ func (r *recovery) confirm(lost string) error {
 	if r.yes {
 		return nil
 	}
-	return confirm(r.cmd, fmt.Sprintf("%s will be the only member of its cluster, which takes changes again, and goes on serving.\n"+
+	return confirm(r.cmd, fmt.Sprintf("%s will be the only member of its cluster. It will keep serving traffic, and accept changes again.\n"+
 		"These members will be removed: %s. Changes that only they have are lost. A member that comes back is refused until it joins again.\n", r.config.Name, lost))
 }
 
@@ -380,5 +382,5 @@ func (r *recovery) aloneWhileServing(view *recoverView) error {
 		view.Version, view.Aside = status.GetVersion(), aside
 		return nil
 	}
-	return fmt.Errorf("%s does not lead a cluster of its own after %v: its log says why", r.config.Name, aloneFor)
+	return fmt.Errorf("%s has not become the leader of the re-created cluster after %v: see its log messages for the cause", r.config.Name, aloneFor)
 }

@@ -271,7 +271,7 @@ func TestTheLastOfThreeGoesOnAlone(t *testing.T) {
 	nodes[1].start(t)
 	for _, l := range nodes[:2] {
 		said := lost(l.await(t, "a word to the lost node", func(v statusView) bool { return lost(v) != "" }))
-		if !strings.Contains(said, "gone on without this node") || strings.Contains(said, "lacks") {
+		if !strings.Contains(said, "this node no longer belongs to the cluster") || strings.Contains(said, "lacks") {
 			t.Errorf("it says %s", said)
 		}
 		l.must(t, "", withToken(t, told, "\npharos ", "\n", last)...)
@@ -296,7 +296,7 @@ func TestLostNodesReturnAfterRotations(t *testing.T) {
 	nodes[1].start(t)
 	for _, l := range nodes[:2] {
 		v := l.await(t, "a word to the lost node, or a leader of the old cluster", func(v statusView) bool { return lost(v) != "" || v.Leader != "" })
-		if said := lost(v); !strings.Contains(said, "gone on without this node") || !strings.Contains(said, "replaced its authority") {
+		if said := lost(v); !strings.Contains(said, "this node no longer belongs to the cluster") || !strings.Contains(said, "replaced its CA") {
 			t.Fatalf("the lost nodes have elected %q, and it says %q", v.Leader, said)
 		}
 		if kept := obey(t, printed(t, lost(v), 3)[0]); !strings.Contains(kept, "192.0.2.1:1") {
@@ -341,7 +341,7 @@ func TestTheOldMajorityGivesWay(t *testing.T) {
 		stdout, _, _ := pharos(t, nodeFiles(), "", "get", "-o", "yaml", "--dir", nodes[0].dir)
 		return strings.Contains(stdout, "192.0.2.1:2")
 	})
-	if _, stderr, code := pharos(t, nodeFiles(), kept, "apply", "-f", "-", "--dir", nodes[0].dir); code == 0 || !strings.Contains(stderr, "made from version 1") || !strings.Contains(stderr, "by n3") {
+	if _, stderr, code := pharos(t, nodeFiles(), kept, "apply", "-f", "-", "--dir", nodes[0].dir); code == 0 || !strings.Contains(stderr, "based on version 1") || !strings.Contains(stderr, "by n3") {
 		t.Errorf("what the cluster has changed since would be undone: %s", stderr)
 	}
 }
@@ -384,7 +384,7 @@ func TestOneOfTwoIsDamaged(t *testing.T) {
 	whole.must(t, "y\n", printed(t, next, 1)[0]...) // it runs, and serves on
 	whole.await(t, "a cluster of one", voters(1))
 	next = refused(printed(t, said, 2)[0])
-	damaged.must(t, "", withToken(t, next, "here \"pharos ", "\"", whole)...)
+	damaged.must(t, "", withToken(t, next, "then run \"pharos ", "\"", whole)...)
 	damaged.await(t, "a cluster of two", func(v statusView) bool { return voters(2)(v) && v.AppliedVersion == 1 })
 }
 

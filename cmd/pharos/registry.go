@@ -49,10 +49,11 @@ func newRegistryAcceptCommand(o *options) *cobra.Command {
 		Use:   "accept POOL",
 		Short: "Accept the removal of many servers from a pool, whose rows were deleted",
 		Long: `Accept a change of the table that removes more of a pool's servers than
-registry.max_removal, or that comes from a restored backup. It waits until then,
-and the servers stay as they were.
+registry.max_removal, or that comes from a restored backup. Until you accept it, the
+change stays pending and the pool is unchanged.
 
-The command shows what goes and what comes, and asks first, unless --yes is given.`,
+The command shows which servers are removed, added or changed, and asks for
+confirmation, unless --yes is given.`,
 		Example: "  pharos registry accept payments",
 		Args:    arguments(1, 1, "the POOL's name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -89,7 +90,7 @@ The command shows what goes and what comes, and asks first, unless --yes is give
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	return cmd
 }
 
@@ -151,7 +152,7 @@ func (v *registryView) waiting(pool string) (*registryChangeView, error) {
 // sentence says in one line how the database is followed. led says whether the cluster has a leader, which
 // alone speaks with the database.
 func (v *registryView) sentence(led bool) string {
-	what := map[string]string{"source": "servers follow the database", "mirror": "the database has the health of servers"}[v.Mode]
+	what := map[string]string{"source": "servers follow the database", "mirror": "server health is written to the database"}[v.Mode]
 	switch {
 	case !led && v.Read == nil:
 		return "no node reads the database, since the cluster has no leader"
@@ -162,7 +163,7 @@ func (v *registryView) sentence(led bool) string {
 	case v.Failure != "":
 		return fmt.Sprintf("as of %s, %s ago", clock(v.Read), time.Since(*v.Read).Round(time.Second))
 	case v.Read == nil:
-		return what + ": not yet"
+		return what + ": waiting for the first sync"
 	}
 	return what
 }
@@ -173,15 +174,15 @@ func (v *registryView) warnings() (all []string) {
 		return nil
 	}
 	if v.Failure != "" {
-		then := "the servers from there stay as they are"
+		then := "the pools keep their last known servers"
 		if v.Mode == "mirror" {
-			then = "what it misses is written later"
+			then = "missed updates will be written later"
 		}
 		all = append(all, fmt.Sprintf("%s; %s", v.Failure, then))
 	}
 	for _, p := range v.Pools {
 		if w := p.Waiting; w != nil && len(w.Removed) == 0 { // nothing else makes such a change wait
-			all = append(all, fmt.Sprintf("pool %s stays as it was at %s: its table in the registry's database was restored or made anew, and has other rows; \"pharos registry accept %s\" shows and takes them", p.Name, clock(w.Since), p.Name))
+			all = append(all, fmt.Sprintf("pool %s stays as it was at %s: its table in the registry's database was restored or re-created, and has different rows; \"pharos registry accept %s\" shows and applies the changes", p.Name, clock(w.Since), p.Name))
 		} else if w != nil {
 			all = append(all, fmt.Sprintf("pool %s stays as it was at %s: %d of its %d servers are gone from the registry's database; \"pharos registry accept %s\" shows and removes them", p.Name, clock(w.Since), len(w.Removed), p.Servers, p.Name))
 		}
@@ -219,7 +220,7 @@ func (v *registryView) table(w io.Writer) {
 
 // explain lists what a change does.
 func (c *registryChangeView) explain(w io.Writer, pool string) {
-	fmt.Fprintf(w, "Since %s, these changes of pool %s wait:\n", clock(c.Since), pool)
+	fmt.Fprintf(w, "Since %s, these changes to pool %s have been pending:\n", clock(c.Since), pool)
 	for _, part := range []struct {
 		what      string
 		addresses []string

@@ -8,7 +8,7 @@ import (
 func TestTheStatusSaysWhyAPoolWaits(t *testing.T) {
 	for want, change := range map[string]registryChangeView{
 		"2 of its 3 servers are gone": {Removed: []string{"10.0.0.1:80", "10.0.0.2:80"}},
-		"was restored or made anew":   {Added: []string{"10.0.0.4:80"}},
+		"was restored or re-created":  {Added: []string{"10.0.0.4:80"}},
 	} {
 		v := registryView{Pools: []registryPoolView{{Name: "web", Servers: 3, Waiting: &change}}}
 		if got := v.warnings(); len(got) != 1 || !strings.Contains(got[0], want) || !strings.Contains(got[0], "pharos registry accept web") {

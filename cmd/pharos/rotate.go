@@ -27,7 +27,7 @@ type rotationView struct {
 const rotationEvery = 200 * time.Millisecond
 
 // rotationSteps says what a member has done after each step of a rotation.
-var rotationSteps = [...]string{1: "knows the new one", 2: "uses the new one", 3: "has deleted the old one"}
+var rotationSteps = [...]string{1: "has received the new key", 2: "uses the new key", 3: "has deleted the old key"}
 
 // rotation is the state of one run of a command that replaces a secret.
 type rotation struct {
@@ -44,10 +44,11 @@ func newRotateCommand(r *rotation, short, long string) *cobra.Command {
 		Use: "rotate", Short: short,
 		Long: long + `
 
-Traffic, heartbeats and changes go on meanwhile. All members have to take part, so
-the command is refused while one of them is down or runs an older build. If it is
-interrupted, the members go on without it: "pharos status" has a warning until they
-have finished, and the same command shows their progress again.`,
+Traffic, heartbeats and configuration changes continue during the rotation. All
+members have to take part, so the command is refused while one of them is down or
+runs an older build. If the command is interrupted, the rotation continues:
+"pharos status" shows a warning until it has finished. Run the command again to see
+the progress.`,
 		Args: arguments(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if r.wait <= 0 {
@@ -137,13 +138,13 @@ func unfinishedRotation(answer *pharosv1.RotateResponse, waited time.Duration) e
 			down = append(down, m.GetName())
 		}
 	}
-	text := fmt.Sprintf("the rotation is not finished after %v, and goes on by itself", waited)
+	text := fmt.Sprintf("the rotation is not finished after %v, and continues in the background", waited)
 	if len(down) > 0 {
 		names := strings.Join(down, ", ")
-		text += fmt.Sprintf("; it waits for %s, from which no heartbeats arrive: start %s, or, if it is gone for good, use \"pharos member remove\"", names, names)
+		text += fmt.Sprintf("; it waits for %s, from which no heartbeats arrive: start %s, or, if it is permanently lost, use \"pharos member remove\"", names, names)
 	}
 	if len(late) > 0 {
-		text += fmt.Sprintf("; it waits for %s: the log there says why", strings.Join(late, ", "))
+		text += fmt.Sprintf("; it waits for %s: see the log there for the cause", strings.Join(late, ", "))
 	}
-	return errors.New(text + "; \"pharos status\" has a warning until the end")
+	return errors.New(text + "; \"pharos status\" shows a warning until the rotation has finished")
 }

@@ -18,7 +18,7 @@ func TestRotateCommands(t *testing.T) {
 		if err := json.Unmarshal([]byte(stdout), &view); err != nil || code != 0 || view.Rotated != secret || !slices.Equal(view.Members, []string{"n1", "n2"}) {
 			t.Errorf("%s: exit code %d, %s%s", secret, code, stdout, stderr)
 		}
-		for _, line := range []string{"n1 knows the new one\n", "n2 uses the new one\n", "n1 has deleted the old one\n"} {
+		for _, line := range []string{"n1 has received the new key\n", "n2 uses the new key\n", "n1 has deleted the old key\n"} {
 			if strings.Count(stderr, line) != 1 {
 				t.Errorf("%s does not say once %q: %s", secret, line, stderr)
 			}
@@ -45,7 +45,7 @@ func testGrace(t *testing.T, n1 *live) {
 	}
 	ann := t.TempDir()
 	n1.must(t, "", "operator", "create", "ann", "--out", filepath.Join(ann, "operator.pem"))
-	if _, stderr, code := rotate(); code != exitFailed || !strings.Contains(stderr, "these operators end with the old authority: ann;") || !strings.Contains(stderr, "--grace 168h") {
+	if _, stderr, code := rotate(); code != exitFailed || !strings.Contains(stderr, "these operators become invalid when the old CA is retired: ann;") || !strings.Contains(stderr, "--grace 168h") {
 		t.Fatalf("without --grace: exit code %d, %s", code, stderr)
 	}
 	if stdout, stderr, code := rotate("--grace", "10h"); code != 0 || !strings.Contains(stdout, "All members trust the new authority") {
@@ -72,7 +72,7 @@ func testGrace(t *testing.T, n1 *live) {
 	if left := time.Until(*list.Certificates[0].Until); left > 10*time.Hour || time.Until(*list.Certificates[1].Until) < 24*time.Hour {
 		t.Errorf("the certificate of ann ends in %v, and the list is %+v", left, list)
 	}
-	if stdout, stderr, code := rotate("--grace", "0s"); code != 0 || !strings.Contains(stdout, "trust no other") {
+	if stdout, stderr, code := rotate("--grace", "0s"); code != 0 || !strings.Contains(stdout, "trust only that CA") {
 		t.Fatalf("the grace ended: exit code %d, %s%s", code, stdout, stderr)
 	}
 	if stderr, code := as(ann); code != exitFailed || !strings.Contains(stderr, "create another one on a node with pharos operator create") {

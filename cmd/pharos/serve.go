@@ -32,20 +32,21 @@ func newServeCommand(dir *string) *cobra.Command {
 		Short: "Run this machine's node",
 		Long: `Run the node that "pharos init" or "pharos join" made, in the foreground.
 
-As a service (systemd), it waits until "pharos init" or "pharos join" has made the node
-and this machine has its address, which it may get late; "systemctl status" says what is
-awaited. Anywhere else it fails at once with the reason, unless --wait is given.
+As a systemd service, it waits until "pharos init" or "pharos join" has created the node
+and the node's address is assigned to this machine; "systemctl status" shows what it is
+waiting for. Outside systemd, it fails immediately if either is missing, unless --wait
+is given.
 
-SIGTERM or SIGINT withdraws the VIPs, lets what is in flight finish for up to
-the node file's drain_timeout, and stops. A second one, a second later or more,
-stops at once.
+SIGTERM or SIGINT withdraws the VIPs, lets in-flight requests and connections finish for
+up to the node file's drain_timeout, and stops. A second signal, at least one second
+later, stops the node immediately.
 
-SIGUSR2 has a new process take over, as "pharos upgrade" does: it starts this
-binary again, as it is by then, with the same arguments. Under systemd, with
-Type=notify, the new process becomes the main one. Anywhere else the first
-process stays, as their parent: it passes signals on, ends with the last one
-and with its exit code, and the others end if it is killed. So its process id
-stands for the node, also in a container.`,
+SIGUSR2 hands the node over to a new process, as "pharos upgrade" does: it starts the
+binary that is now on disk, with the same arguments. Under systemd with Type=notify, the
+new process becomes the main process. Elsewhere, the first process remains as the
+parent: it forwards signals, and exits when the last process does, with the same exit
+code. If the parent is killed, the others exit. So its process ID always identifies the
+node, even in a container.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			process, err := handover.This()
@@ -91,7 +92,7 @@ stands for the node, also in a container.`,
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait for \"pharos init\" or \"pharos join\" to make the node, and for this machine to have its address, as a container should (default for a service of systemd)")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait for \"pharos init\" or \"pharos join\" to create the node, and for its address to be assigned; recommended in containers (default under systemd)")
 	cmd.Flags().StringVar(&level, "log-level", "info", "log messages of this level and above: debug, info, warn or error")
 	cmd.Flags().StringVar(&format, "log-format", "text", "text or json")
 	return cmd
@@ -131,7 +132,7 @@ func (s *serving) awaitNode(ctx context.Context, dir string, signals <-chan os.S
 
 func (s *serving) tellManager(missing string) {
 	if err := s.process.Waits(missing); err != nil {
-		s.logger.Warn("could not tell the service manager what the node waits for", "error", err)
+		s.logger.Warn("could not send the node's waiting status to the service manager", "error", err)
 	}
 }
 
@@ -173,7 +174,7 @@ func (s *serving) obey(signals chan os.Signal) {
 		if asked.IsZero() {
 			asked = time.Now()
 		} else if time.Since(asked) >= secondSignal {
-			s.logger.Warn("a second signal to stop has arrived, so connections are cut")
+			s.logger.Warn("received a second stop signal: exiting immediately and closing all connections")
 			os.Exit(exitFailed)
 		}
 	}
@@ -183,7 +184,7 @@ func (s *serving) obey(signals chan os.Signal) {
 // node by the parent's process id.
 func (s *serving) stayWithParent() {
 	s.process.StayWithParent()
-	s.logger.Error("the main process of the node has ended, so this one ends, too")
+	s.logger.Error("exiting because the node's main process has exited")
 	os.Exit(exitFailed)
 }
 
@@ -192,7 +193,7 @@ func (s *serving) stayWithParent() {
 // those connections end.
 func (s *serving) endWithNode() {
 	<-s.process.Orphaned()
-	s.logger.Warn("the process that took over has ended: this one closes its connections, so that the node can be restarted")
+	s.logger.Warn("the new process has exited: closing the old process's connections so that the node can be restarted")
 	s.cancel()
 }
 

@@ -23,26 +23,27 @@ func newServerCommand(o *options) *cobra.Command {
 		Use:   "server",
 		Short: "List servers, take them out of service, and bring them back",
 		Long: `List the servers of all pools, take them out of service and back, or change their
-weights, on all nodes at once. Such a change holds until the next one, or until the
-server leaves the configuration: it outlives restarts, and applying a document does
-not undo it.
+weights, on all nodes at once. Such a change lasts until you change it again or
+remove the server from the configuration. It survives restarts, and applying a
+document does not undo it.
 
 "add" and "remove" change the configuration itself.`,
 	}
 	group(cmd)
 	cmd.AddCommand(
 		newServerListCommand(o),
-		newServerStateCommand(o, "drain", api.StateDraining, "Give servers no new work; what is in flight ends",
-			`Give servers no new work. What is in flight ends, and clients that persistence
-keeps on them still come. Health checks go on.
+		newServerStateCommand(o, "drain", api.StateDraining, "Stop sending new traffic to servers, and let in-flight requests finish",
+			`Stop sending new traffic to servers. In-flight requests and connections can finish,
+and clients with session persistence still reach their server. Health checks
+continue.
 
 With --idle it also waits until nothing is in flight to them, and fails if that
-is not so in time; the servers stay drained.`),
+takes longer than --timeout; the servers stay drained.`),
 		newServerStateCommand(o, "maintenance", api.StateMaintenance, "Take servers out of service at once",
-			`Give servers nothing at all, not even clients that persistence keeps on them, and
-do not check them. What is in flight ends.`),
+			`Stop sending new traffic to servers, even from clients with session persistence, and
+stop their health checks. In-flight requests can finish.`),
 		newServerStateCommand(o, "ready", api.StateReady, "Put servers back into service",
-			"Put servers back into service: they take work once they are healthy."),
+			"Put servers back into service: they receive traffic once they are healthy."),
 		newServerWeightCommand(o),
 		newServerAddCommand(o),
 		newServerRemoveCommand(o),
@@ -55,10 +56,10 @@ func newServerListCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "Show each server and its state on the nodes",
-		Long: `Show each server of the configuration, with what operators set and its state on the
-live nodes. Where the nodes differ, the state that most of them see is shown, such
-as 2/3 HEALTHY, with the details of the node that saw the most failures. In flight
-is the sum of all nodes. With --node, only what that node sees is shown.`,
+		Long: `Show each server of the configuration, with its operator overrides and its state on
+the live nodes. Where the nodes differ, the state that most of them see is shown,
+such as 2/3 HEALTHY, with the details of the node that saw the most failures. In
+flight is the sum of all nodes. With --node, only what that node sees is shown.`,
 		Example: "  pharos server list --pool app\n  pharos server list --node n2 -o json",
 		Args:    arguments(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -105,7 +106,7 @@ func newServerStateCommand(o *options, verb, state, short, long string) *cobra.C
 	}
 	flags.add(cmd)
 	if state == api.StateDraining {
-		cmd.Flags().BoolVar(&idle, "idle", false, "wait, also until the servers have no request or connection left")
+		cmd.Flags().BoolVar(&idle, "idle", false, "like --wait, but also wait until the servers have no request or connection left")
 	}
 	return cmd
 }
@@ -116,7 +117,7 @@ func newServerWeightCommand(o *options) *cobra.Command {
 		Use:   "weight POOL/SERVER WEIGHT|reset",
 		Short: "Override the configured weight of a server",
 		Long: fmt.Sprintf(`Give a server a weight, 0 to %d, in place of the configured one. With 0 it gets no
-new work. "reset" goes back to the configured weight.`, api.MaxWeight),
+new traffic. "reset" goes back to the configured weight.`, api.MaxWeight),
 		Example: "  pharos server weight app/b1 10 --wait\n  pharos server weight app/b1 reset",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 2 {

@@ -19,8 +19,9 @@ func newSetCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set PATH VALUE",
 		Short: "Change one value of the configuration",
-		Long: `Change one value of the configuration, and leave everything else as it is. The path has the
-keys and the names that lead to the value. An element that a list does not have yet is added.
+		Long: `Change one value of the configuration, and leave everything else as it is. PATH lists the
+keys and object names that lead to the value, separated by dots. If a named list element does
+not exist, it is added.
 
 A value is written as in a document: text needs no quotes, and a list has commas.
 
@@ -28,7 +29,7 @@ A value is written as in a document: text needs no quotes, and a list has commas
 		Example: `  pharos set pools.app.balance least_conn
   pharos set pools.app.servers.app1.weight 5 --wait
   pharos set vips.web.addresses 192.0.2.1,192.0.2.2
-  pharos set pools.app.servers.app4 '{address: "10.0.0.4:8080"}' -m "more power"`,
+  pharos set pools.app.servers.app4 '{address: "10.0.0.4:8080"}' -m "add capacity"`,
 		Args:              arguments(2, 2, "a PATH and a VALUE"),
 		ValidArgsFunction: o.completePath,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -43,8 +44,8 @@ func newUnsetCommand(o *options) *cobra.Command {
 	var flags changing
 	cmd := &cobra.Command{
 		Use:   "unset PATH",
-		Short: "Take a value or an object out of the configuration",
-		Long: `Take a value out of the configuration, so that its default holds, or remove an
+		Short: "Remove a value or an object from the configuration",
+		Long: `Remove a value from the configuration, so that its default applies, or remove an
 object. See "pharos set".`,
 		Example:           "  pharos unset pools.app.max_requests\n  pharos unset listeners.http.routes.old",
 		Args:              arguments(1, 1, "a PATH"),
@@ -64,7 +65,7 @@ func newServerAddCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "add POOL/SERVER ADDRESS",
 		Short:   "Add a server to a pool",
-		Long:    `Add a server to a pool of the configuration. It gets work once it is healthy.`,
+		Long:    `Add a server to a pool of the configuration. It receives traffic once it is healthy.`,
 		Example: "  pharos server add app/app4 10.0.0.4:8080 --weight 3",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 2 {
@@ -82,7 +83,7 @@ func newServerAddCommand(o *options) *cobra.Command {
 		},
 	}
 	flags.add(cmd)
-	cmd.Flags().IntVar(&weight, "weight", weight, "share of the work")
+	cmd.Flags().IntVar(&weight, "weight", weight, "the server's relative share of the traffic")
 	cmd.Flags().BoolVar(&backup, "backup", false, "use the server only while all others are down")
 	return cmd
 }
@@ -108,8 +109,8 @@ func newServerRemoveCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove POOL/SERVER",
 		Short: "Remove a server from a pool",
-		Long: `Remove a server from a pool of the configuration. What is in flight to it ends. To let it finish
-before, use "pharos server drain --idle".`,
+		Long: `Remove a server from a pool of the configuration. To make sure that its requests and connections
+have finished, run "pharos server drain --idle" first.`,
 		Example: "  pharos server remove app/app4 --wait",
 		Args:    serverNames(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

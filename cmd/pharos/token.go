@@ -76,7 +76,7 @@ With --role, create a token for the API instead. A program sends it in the heade
 	flags.DurationVar(&ttl, "ttl", time.Hour, "how long the token of a new node is valid, 1s to 24h")
 	flags.StringVar(&request.Role, "role", "", "create a token for the API with this role: view, operate or admin")
 	flags.Var(&life, "for", "with --role: how long the token is valid, such as 12h or 90d, at most 365d")
-	flags.StringVar(&request.Name, "name", "", "with --role: the token's name (default: one is made up)")
+	flags.StringVar(&request.Name, "name", "", "with --role: the token's name (default: a generated name)")
 	addComment(cmd, &request.Comment)
 	flags.Lookup("comment").Usage = "with --role: what the token is for"
 	return cmd
@@ -143,8 +143,8 @@ func newTokenListCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List the tokens for the API",
-		Long: `List the tokens for the API, also those that were revoked or have expired in the last 30
-days. The time of the last use is right within an hour.`,
+		Long: `List the tokens for the API, including those that were revoked or have expired in the
+last 30 days. The time of the last use is accurate to within an hour.`,
 		Args: arguments(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return o.ask(cmd, 0, func(ctx context.Context, client *api.Client) error {
@@ -173,8 +173,8 @@ func newTokenRevokeCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "revoke NAME",
 		Short: "Revoke a token for the API",
-		Long: `Revoke a token for the API. Each node refuses it as soon as it hears of it; a node that is
-cut off from the cluster does not hear.`,
+		Long: `Revoke a token for the API. Each node rejects it as soon as it receives the revocation; a
+node that is cut off from the cluster still accepts it.`,
 		Args: arguments(1, 1, "the token's NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return o.ask(cmd, 0, func(ctx context.Context, client *api.Client) error {

@@ -25,13 +25,13 @@ func newTopClientsCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "clients",
 		Short: "Show the clients with the most requests, connections, bytes or refusals",
-		Long: `Show the clients that have caused the most load in the last 10 to 20 seconds, on
-all nodes together, in figures per second. A client is an IPv4 address, or a /64
-of IPv6. Requests and bytes count when a request or connection has ended. Refused
-are those that the nodes have answered with a status of 4xx themselves, for
-example because of a limit, and connections that were not let in.
+		Long: `Show the clients that have caused the most load in the last 10 to 20 seconds, on all
+nodes together, as rates per second. A client is an IPv4 address, or a /64 of IPv6.
+Requests and bytes count when a request or connection has ended. Refusals are
+rejected connections, and requests that the nodes themselves answered with a 4xx
+status, for example because of a limit.
 
-Each node keeps the thousand clients that do the most.`,
+Each node tracks its thousand busiest clients.`,
 		Example: "  pharos top clients\n  pharos top clients --by bytes --limit 5\n  pharos top clients --node n2 -o json",
 		Args:    arguments(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -46,7 +46,7 @@ Each node keeps the thousand clients that do the most.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&request.Node, "node", "", "show the clients of this node alone")
+	flags.StringVar(&request.Node, "node", "", "show only the clients of this node")
 	flags.StringVar(&request.By, "by", "requests", "sort by requests, connections, bytes or refusals")
 	flags.Uint32Var(&request.Limit, "limit", 20, "how many clients to show")
 	return cmd

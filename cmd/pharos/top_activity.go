@@ -26,13 +26,13 @@ type topChoice struct {
 func (o *options) showTop(cmd *cobra.Command) {
 	var choice topChoice
 	subcommand := cmd.RunE
-	cmd.Short = "Show what the nodes, pools, servers, routes and clients do now"
-	cmd.Long = `Show what the nodes, listeners, pools, servers, routes and clients do now: requests,
+	cmd.Short = "Show live traffic by node, pool, server, route and client"
+	cmd.Long = `Show live traffic by node, listener, pool, server, route and client: requests,
 errors, bytes and latencies, on all nodes together. On a terminal, this is a live
 view, and ? lists its keys. Otherwise, or with -o, it is one table, or JSON.
 
-Figures are per second, and those of the last 10 to 20 seconds. An error is a
-response with a status of 5xx, or a connection that failed by a fault of a node or a
+Figures are per second, averaged over the last 10 to 20 seconds. An error is a
+response with a status of 5xx, or a connection that failed because of a node or a
 server. NO_COLOR in the environment switches colors off.`
 	cmd.Example = "  pharos top\n  pharos top --view routes\n  pharos top --view servers --by errors --filter shop/ -o json"
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -55,8 +55,8 @@ server. NO_COLOR in the environment switches colors off.`
 	flags.StringVar(&choice.view, "view", top.Nodes, "what to show: "+strings.Join(top.ViewNames(), ", "))
 	flags.StringVar(&choice.by, "by", "", "sort by name, requests, errors, refusals, connections, bytes or latency (default: latency for routes, name for nodes, else requests)")
 	flags.StringVar(&choice.filter, "filter", "", "show only entries with this text in their names")
-	flags.StringVar(&choice.node, "node", "", "show what this node does alone")
-	flags.Uint32Var(&choice.limit, "limit", 20, "the most entries in a table")
+	flags.StringVar(&choice.node, "node", "", "show only the traffic of this node")
+	flags.Uint32Var(&choice.limit, "limit", 20, "maximum number of entries in a table")
 	_ = cmd.RegisterFlagCompletionFunc("view", cobra.FixedCompletions(top.ViewNames(), cobra.ShellCompDirectiveNoFileComp)) // the flag exists
 }
 
@@ -172,7 +172,7 @@ func (v activitiesView) table(w io.Writer) {
 		row(w, a.Name, figure(a.Requests), figure(a.Errors), figure(a.Refusals), figure(a.Connections), a.Open, size(int64(a.BytesIn)), size(int64(a.BytesOut)), took(a.MedianMS), took(a.P95MS), took(a.P99MS))
 	}
 	if shown := len(v.Activities); int(v.All) > shown {
-		fmt.Fprintf(w, "these are %d of %d: --limit shows more\n", shown, v.All)
+		fmt.Fprintf(w, "showing %d of %d: raise --limit to see more\n", shown, v.All)
 	}
 	uncounted(w, v.Unasked)
 }

@@ -84,13 +84,13 @@ func (t *trialView) sentence() string {
 	case api.TrialRunning:
 		next := "Then it is kept, unless " + t.Canary + " does worse than the others"
 		if t.Canary == "" {
-			next = `Then it is taken back, unless "pharos confirm" keeps it`
+			next = `Then it is rolled back, unless "pharos confirm" keeps it`
 		}
-		return fmt.Sprintf("Version %d of %s is on trial on %s until %s. %s", t.Version, t.By, where, clock(t.Ends), next)
+		return fmt.Sprintf("Version %d by %s is on trial on %s until %s. %s", t.Version, t.By, where, clock(t.Ends), next)
 	case api.TrialKept:
-		return fmt.Sprintf("Version %d of %s was kept after its trial on %s: %s", t.Version, t.By, where, t.Reason)
+		return fmt.Sprintf("Version %d by %s was kept after its trial on %s: %s", t.Version, t.By, where, t.Reason)
 	default:
-		return fmt.Sprintf("The change of %s was taken back after its trial on %s: %s", t.By, where, t.Reason)
+		return fmt.Sprintf("The change by %s was rolled back after its trial on %s: %s", t.By, where, t.Reason)
 	}
 }
 
@@ -129,10 +129,10 @@ func (m measureView) row(w io.Writer, what, on string) {
 func newTrialCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "trial",
-		Short: "Show the configuration that is on trial, or what became of the last one",
+		Short: "Show the configuration that is on trial, or the result of the last trial",
 		Long: `Show the configuration that "pharos apply --canary" or "--confirm" has put on trial: what
-it changes, who has begun it and when it ends. Of a canary, it also shows how the requests
-fared on that node and on the others. After the end, it shows the outcome, until the
+it changes, who started it and when it ends. For a canary, it also compares the traffic on
+that node with the other nodes. After the end, it shows the outcome, until the
 configuration changes again.`,
 		Args: arguments(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -150,7 +150,7 @@ configuration changes again.`,
 	}
 	cmd.AddCommand(&cobra.Command{
 		Use:   "abort",
-		Short: "Take back the configuration that is on trial",
+		Short: "Roll back the configuration that is on trial",
 		Args:  arguments(0, 0, ""),
 		RunE:  o.endTrial(false),
 	})
@@ -171,8 +171,8 @@ func newConfirmCommand(o *options) *cobra.Command {
 		Use:   "confirm",
 		Short: "Keep the configuration that is on trial",
 		Long: `Keep the configuration that "pharos apply --confirm" has put on trial. Without this, the
-cluster goes back to the version before when the time is over. A canary is kept at once, on
-all nodes, and is judged no further.`,
+cluster rolls back to the previous version when the trial ends. During a canary trial, this
+command ends the evaluation and applies the change to all nodes immediately.`,
 		Args: arguments(0, 0, ""),
 		RunE: o.endTrial(true),
 	}

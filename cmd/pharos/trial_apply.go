@@ -30,9 +30,9 @@ type trialFlags struct {
 }
 
 func (f *trialFlags) add(cmd *cobra.Command) {
-	cmd.Flags().DurationVar(&f.canary, "canary", 0, "try it on one node for this time, and go back if that node does worse than the others")
-	cmd.Flags().StringVar(&f.node, "canary-node", "", "the node for --canary (default: one that is not the only one to serve a VIP)")
-	cmd.Flags().DurationVar(&f.confirm, "confirm", 0, "go back after this time, unless \"pharos confirm\" is run")
+	cmd.Flags().DurationVar(&f.canary, "canary", 0, "try the change on one node for this long, and roll back if that node does worse than the others")
+	cmd.Flags().StringVar(&f.node, "canary-node", "", "the node for --canary (default: a node whose VIPs are also served by other nodes)")
+	cmd.Flags().DurationVar(&f.confirm, "confirm", 0, "roll back after this time, unless \"pharos confirm\" is run")
 }
 
 // asked reports whether the configuration is to be tried, and checks the flags.
@@ -40,11 +40,11 @@ func (f *trialFlags) asked(cmd *cobra.Command) (bool, error) {
 	canary, confirm := cmd.Flags().Changed("canary"), cmd.Flags().Changed("confirm")
 	switch {
 	case canary && confirm:
-		return false, usage(cmd, "--canary and --confirm cannot be used together: a canary is judged by the cluster")
+		return false, usage(cmd, "--canary and --confirm cannot be used together: the cluster keeps or rolls back a canary automatically")
 	case f.node != "" && !canary:
-		return false, usage(cmd, "--canary-node needs --canary with a time")
+		return false, usage(cmd, "--canary-node needs --canary with a duration")
 	case canary && f.canary < time.Second, confirm && f.confirm < time.Second:
-		return false, usage(cmd, "--canary and --confirm need a time of at least 1s")
+		return false, usage(cmd, "--canary and --confirm need a duration of at least 1s")
 	}
 	return canary || confirm, nil
 }
@@ -77,7 +77,7 @@ func (f *trialFlags) try(ctx context.Context, o *options, cmd *cobra.Command, cl
 		return err
 	}
 	if view.Trial.State == api.TrialTakenBack {
-		return fmt.Errorf("the change was taken back, and the nodes run version %d", view.Version)
+		return fmt.Errorf("the change was rolled back, and the nodes run version %d", view.Version)
 	}
 	return view.untried()
 }
@@ -86,7 +86,7 @@ func (f *trialFlags) try(ctx context.Context, o *options, cmd *cobra.Command, cl
 func (v applyView) untried() error {
 	for _, n := range v.Nodes {
 		if !n.Applied {
-			return fmt.Errorf("%s cannot run the configuration: %s: \"pharos trial abort\" takes it back at once", n.Node, n.Reason)
+			return fmt.Errorf("%s cannot run the configuration: %s: \"pharos trial abort\" rolls it back immediately", n.Node, n.Reason)
 		}
 	}
 	return nil
@@ -96,7 +96,7 @@ func triedTable(w io.Writer, view applyView) {
 	if view.DryRun {
 		applyTable(w, view)
 		if view.Trial.Canary != "" {
-			fmt.Fprintf(w, "%s would try it.\n", view.Trial.Canary)
+			fmt.Fprintf(w, "%s would be the canary.\n", view.Trial.Canary)
 		}
 		return
 	}
@@ -119,7 +119,7 @@ func (f *trialFlags) await(ctx context.Context, cmd *cobra.Command, client *api.
 		var unreached *api.Error
 		switch {
 		case ctx.Err() != nil:
-			return nil, fmt.Errorf("%w: the trial goes on, and the cluster decides: \"pharos trial\" shows what became of it", api.ErrUncertain)
+			return nil, fmt.Errorf("%w: the trial continues, and the cluster will keep or roll back the change: \"pharos trial\" shows the result", api.ErrUncertain)
 		case errors.As(err, &unreached) && unreached.Unreached: // the node may restart
 		case err != nil:
 			return nil, err

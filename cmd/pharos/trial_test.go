@@ -58,7 +58,7 @@ func (c *control) EndTrial(_ context.Context, r *pharosv1.EndTrialRequest) (*pha
 
 func TestStatusAndHistoryShowATrial(t *testing.T) {
 	trial := &pharosv1.Trial{State: api.TrialRunning, Version: 8, By: "operator ann", Ends: dawn}
-	const want = `Version 8 of operator ann is on trial on all nodes until 2026-11-22 05:04:03Z. Then it is taken back, unless "pharos confirm" keeps it`
+	const want = `Version 8 by operator ann is on trial on all nodes until 2026-11-22 05:04:03Z. Then it is rolled back, unless "pharos confirm" keeps it`
 	var status, history strings.Builder
 	statusViewOf(&pharosv1.StatusResponse{Trial: trial}).table(&status)
 	historyTable(&history, historyViewOf(&pharosv1.HistoryResponse{Trial: trial}))
@@ -78,7 +78,7 @@ func TestAnInterruptedCanaryGoesOn(t *testing.T) {
 	root.SetErr(&errs)
 	root.SetIn(strings.NewReader("new\n"))
 	root.SetArgs([]string{"apply", "--dir", dir, "-f", "-", "--canary", "5m"})
-	if code := execute(ctx, root); code != exitUncertain || !strings.Contains(errs.String(), "the trial goes on") {
+	if code := execute(ctx, root); code != exitUncertain || !strings.Contains(errs.String(), "the trial continues") {
 		t.Errorf("exit code %d\n%s", code, errs.String())
 	}
 }

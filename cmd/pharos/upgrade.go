@@ -36,12 +36,12 @@ node file was changed.
 
 The running process starts the new one with its own arguments, and hands it the
 listening sockets and the BGP sessions. No connection is refused, and the routers
-see no change. The old process ends with the last connection that it accepted, or
-after upgrade_timeout of the node file. If the new process cannot start, or is not
-ready in time, it is ended, and the old one carries on: the command then says why,
+see no change. The old process exits when its last connection closes, or after
+upgrade_timeout of the node file. If the new process cannot start, or is not ready
+in time, it is stopped, and the old one keeps running: the command then says why,
 with exit code 1.
 
-SIGUSR2 does the same, and the outcome is in the log alone.`,
+SIGUSR2 does the same, but reports the outcome only in the log.`,
 		Args: arguments(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.address != "" {

@@ -30,12 +30,12 @@ func newWAFReportCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "report [ID]",
 		Short: "Show which requests were blocked, or would have been, and how to let them pass",
-		Long: `Show which rules have taken requests for attacks, on all nodes: for each rule and
-path, how many requests there were, and the last one as an example. With mode
-detect, they have passed; with block, they were refused.
+		Long: `Show which rules have flagged requests as attacks, on all nodes: for each rule and
+path, how many requests there were, and the last one as an example. In mode detect,
+these requests were allowed; in mode block, they were refused.
 
-Where a rule is wrong, its line below the table belongs in exclude, in the waf of
-the listener or route.
+To fix a false positive, copy the rule's line from below the table into waf.exclude
+of the listener or route.
 
 With the ID that a client was shown, only that request is shown. A node remembers
 the last 1000 requests, and forgets them when it restarts.`,
@@ -52,13 +52,13 @@ the last 1000 requests, and forgets them when it restarts.`,
 				}
 				view := wafReportOf(answer)
 				if request.GetId() != "" && len(view.Findings) == 0 {
-					return fmt.Errorf("no node remembers the request %s: it was not refused, or too long ago; the access log has it with its time", request.GetId())
+					return fmt.Errorf("no node has a record of the request %s: it was not blocked, or it is too old; look for it in the access log", request.GetId())
 				}
 				return o.show(cmd, view, view.table)
 			})
 		},
 	}
-	cmd.Flags().StringVar(&request.Node, "node", "", "show what this node has found alone")
+	cmd.Flags().StringVar(&request.Node, "node", "", "show only the findings of this node")
 	return cmd
 }
 
@@ -129,7 +129,7 @@ func (v wafReportView) table(w io.Writer) {
 	if !slices.ContainsFunc(v.Findings, func(f *wafFindingView) bool { return f.Exclusion != "" }) {
 		return
 	}
-	fmt.Fprintln(w, "\nIf a rule is wrong, add its line to the waf:\n\nexclude:")
+	fmt.Fprintln(w, "\nTo fix a false positive, add its line to the waf section of the listener or route:\n\nexclude:")
 	for _, f := range v.Findings {
 		if f.Exclusion != "" {
 			fmt.Fprintf(w, "  - %s  # %s\n", f.Exclusion, f.Message)

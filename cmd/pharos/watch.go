@@ -38,11 +38,11 @@ func newWatchCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "watch",
 		Short: "Show each change as it happens",
-		Long: `Show each change as it happens, until you press Ctrl-C: a new version of the configuration,
-an operation on servers, and when a server, a member or a VIP gets another state, as the asked
-node sees it. With -o json, each line is a JSON object.
+		Long: `Show each change as it happens, until you press Ctrl-C: a new version of the configuration, an
+operation on servers, or a state change of a server, member or VIP, as the queried node sees it.
+With -o json, each line is a JSON object.
 
-If the connection is lost, the command connects again and goes on after the last revision that it
+If the connection is lost, the command reconnects and resumes after the last revision that it
 has shown. --after does the same for a later run.`,
 		Example: "  pharos watch\n  pharos watch --kind server -o json\n  pharos watch --after 41",
 		Args:    arguments(0, 0, ""),

@@ -19,7 +19,7 @@ func mayReplace(cmd *cobra.Command, name string, yes bool) error {
 	case err != nil:
 		return err
 	case !info.Mode().IsRegular(): // writeWhole would put a file in the place of a device or a link, such as /dev/stdout
-		return fmt.Errorf("%s is not an ordinary file, so nothing was written: name another one", name)
+		return fmt.Errorf("%s is not a regular file, so nothing was written: name another one", name)
 	case yes:
 		return nil
 	}

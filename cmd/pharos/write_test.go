@@ -20,7 +20,7 @@ func replacesOnlyIfAllowed(t *testing.T, command func(file string) []string) {
 		{name: "the answer is no", answer: "n\n", refusal: "exists, and will be replaced"},
 		{name: "the answer is yes", answer: "y\n"},
 		{name: "a script says yes", flag: "--yes"},
-		{name: "it is a link", flag: "--yes", link: true, refusal: "not an ordinary file"},
+		{name: "it is a link", flag: "--yes", link: true, refusal: "not a regular file"},
 	} {
 		file := filepath.Join(t.TempDir(), "file")
 		if err := os.WriteFile(file, []byte(precious), 0o600); err != nil {

@@ -21,7 +21,7 @@ func (m MAC) MarshalText() ([]byte, error) { return []byte(m.String()), nil }
 func (m *MAC) UnmarshalText(text []byte) error {
 	a, err := net.ParseMAC(string(text))
 	if err != nil || len(a) != len(m) {
-		return fmt.Errorf("%q is not a hardware address of Ethernet", text)
+		return fmt.Errorf("%q is not an Ethernet MAC address", text)
 	}
 	copy(m[:], a)
 	return nil
@@ -62,7 +62,7 @@ const (
 
 // Errors about a frame that is not a complete ARP packet, neighbor solicitation or
 // advertisement wrap ErrNotNeighbor.
-var ErrNotNeighbor = errors.New("not a message of ARP or neighbor discovery")
+var ErrNotNeighbor = errors.New("not an ARP or neighbor discovery message")
 
 // Message is the content of one frame of ARP or neighbor discovery.
 type Message struct {
@@ -106,7 +106,7 @@ func Parse(frame []byte) (Message, error) {
 // parseARP reads an ARP packet for IPv4 on Ethernet (RFC 826).
 func parseARP(to MAC, p []byte) (Message, error) {
 	if len(p) < arpLength || binary.BigEndian.Uint16(p) != 1 || binary.BigEndian.Uint16(p[2:]) != 0x0800 || p[4] != 6 || p[5] != 4 {
-		return Message{}, fmt.Errorf("%w: an ARP packet that is short, or not for IPv4 on Ethernet", ErrNotNeighbor)
+		return Message{}, fmt.Errorf("%w: the ARP packet is truncated or is not for IPv4 over Ethernet", ErrNotNeighbor)
 	}
 	sender, target := netip.AddrFrom4([4]byte(p[14:18])), netip.AddrFrom4([4]byte(p[24:28]))
 	m := Message{MAC: MAC(p[8:14])}
@@ -137,11 +137,11 @@ func parseARP(to MAC, p []byte) (Message, error) {
 // parseNDP reads a neighbor solicitation or advertisement (RFC 4861).
 func parseNDP(from MAC, p []byte) (Message, error) {
 	if len(p) < ipv6Length+ndpLength || p[0]>>4 != 6 || p[6] != icmpv6 || p[7] != ndpHopLimit {
-		return Message{}, fmt.Errorf("%w: no ICMPv6 message of this link", ErrNotNeighbor)
+		return Message{}, fmt.Errorf("%w: not an ICMPv6 message from the local link", ErrNotNeighbor)
 	}
 	source, body := netip.AddrFrom16([16]byte(p[8:24])), p[ipv6Length:]
 	if length := int(binary.BigEndian.Uint16(p[4:])); length < ndpLength || length > len(body) {
-		return Message{}, fmt.Errorf("%w: a length of %d in %d bytes", ErrNotNeighbor, length, len(body))
+		return Message{}, fmt.Errorf("%w: invalid payload length %d for %d bytes of payload", ErrNotNeighbor, length, len(body))
 	} else {
 		body = body[:length]
 	}

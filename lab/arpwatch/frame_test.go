@@ -71,15 +71,15 @@ func TestParseRefuses(t *testing.T) {
 	tests := []struct{ name, frame, want string }{
 		{"nothing", "", "too few for an Ethernet frame"},
 		{"IPv4", "02000000000a 02000000000b 0800" + strings.Repeat("00", 40), "another protocol"},
-		{"a short ARP packet", reply4[:len(reply4)-2], "short"},
-		{"ARP of another network", strings.Replace(reply4, "00010800", "00060800", 1), "not for IPv4 on Ethernet"},
-		{"ARP for another protocol", strings.Replace(reply4, "00010800", "000186dd", 1), "not for IPv4 on Ethernet"},
+		{"a short ARP packet", reply4[:len(reply4)-2], "truncated"},
+		{"ARP of another network", strings.Replace(reply4, "00010800", "00060800", 1), "not for IPv4 over Ethernet"},
+		{"ARP for another protocol", strings.Replace(reply4, "00010800", "000186dd", 1), "not for IPv4 over Ethernet"},
 		{"RARP's operations", strings.Replace(reply4, "06040002", "06040004", 1), "ARP operation 4"},
 		{"a reply of nobody", strings.Replace(reply4, "0a003264", "00000000", 1), "without a usable address"},
-		{"RFC 4861 section 7.1: a hop limit of another link", strings.Replace(head6, "3aff", "3afe", 1) + "88000000 60000000" + vip6 + "0201 02000000000c", "no ICMPv6 message of this link"},
-		{"UDP", strings.Replace(head6, "3aff", "11ff", 1) + "88000000 60000000" + vip6 + "0201 02000000000c", "no ICMPv6 message of this link"},
-		{"a short advertisement", head6 + "88000000 60000000" + vip6[:30], "no ICMPv6 message"},
-		{"a length beyond the frame", strings.Replace(head6, "00203aff", "00213aff", 1) + "88000000 60000000" + vip6 + "0201 02000000000c", "a length of 33 in 32 bytes"},
+		{"RFC 4861 section 7.1: a hop limit of another link", strings.Replace(head6, "3aff", "3afe", 1) + "88000000 60000000" + vip6 + "0201 02000000000c", "not an ICMPv6 message from the local link"},
+		{"UDP", strings.Replace(head6, "3aff", "11ff", 1) + "88000000 60000000" + vip6 + "0201 02000000000c", "not an ICMPv6 message from the local link"},
+		{"a short advertisement", head6 + "88000000 60000000" + vip6[:30], "not an ICMPv6 message"},
+		{"a length beyond the frame", strings.Replace(head6, "00203aff", "00213aff", 1) + "88000000 60000000" + vip6 + "0201 02000000000c", "payload length 33 for 32 bytes"},
 		{"a router advertisement", head6 + "86000000 60000000" + vip6 + "0201 02000000000c", "ICMPv6 type 134"},
 	}
 	for _, tt := range tests {

@@ -45,7 +45,7 @@ func openPort(name string, c Config) (*port, error) {
 	p := &port{name: name, frame: make([]byte, 512), control: make([]byte, unix.CmsgSpace(16))}
 	for _, a := range c.Addresses {
 		if !self.of(a).IsValid() {
-			return nil, fmt.Errorf("it has no address that can ask for %s", a)
+			return nil, fmt.Errorf("the interface has no source address for requests for %s", a)
 		}
 		p.questions = append(p.questions, Question(*self, a))
 	}
@@ -76,13 +76,13 @@ func (p *port) configure(fd, index int) error {
 	// Ignore frames that this process or the switch sends through the port, since they do not
 	// come from the machine there.
 	if err := unix.SetsockoptInt(fd, unix.SOL_PACKET, unix.PACKET_IGNORE_OUTGOING, 1); err != nil {
-		return fmt.Errorf("leave out what goes out: %w", err)
+		return fmt.Errorf("ignore outgoing frames: %w", err)
 	}
 	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1); err != nil {
-		return fmt.Errorf("ask for time stamps: %w", err)
+		return fmt.Errorf("enable timestamps: %w", err)
 	}
 	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, receiveBuffer); err != nil {
-		return fmt.Errorf("ask for a receive buffer of %d bytes: %w", receiveBuffer, err)
+		return fmt.Errorf("set the receive buffer to %d bytes: %w", receiveBuffer, err)
 	}
 	all := binary.BigEndian.Uint16(binary.NativeEndian.AppendUint16(nil, unix.ETH_P_ALL)) // in network byte order
 	if err := unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: all, Ifindex: index}); err != nil {

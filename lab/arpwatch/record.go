@@ -47,7 +47,7 @@ type End struct {
 }
 
 // errEnded is the error for a record without an End.
-var errEnded = errors.New("the record is cut off before its end")
+var errEnded = errors.New("the record is truncated")
 
 // Append appends a line with its line break.
 func Append(to []byte, l Line) ([]byte, error) {

@@ -50,7 +50,7 @@ func (c Config) Validate() error {
 		fault("self: it needs exactly one port, not %d", len(c.Ports))
 	}
 	if c.Interval < MinInterval || c.Interval > MaxInterval {
-		fault("interval: %v is not within %v to %v", c.Interval, MinInterval, MaxInterval)
+		fault("interval: %v is not between %v and %v", c.Interval, MinInterval, MaxInterval)
 	}
 	if len(c.Addresses) == 0 {
 		fault("addresses: at least one is required")
@@ -64,7 +64,7 @@ func (c Config) Validate() error {
 			continue
 		}
 		if own := c.Self.of(a); !own.IsValid() || own.Is4() != a.Is4() || slices.Contains(c.Addresses, own) {
-			fault("self: %s cannot be used to ask for %s", own, a)
+			fault("self: %s cannot be the source address of requests for %s", own, a)
 		}
 	}
 	return errors.Join(errs...)

@@ -215,15 +215,15 @@ func TestWatchFails(t *testing.T) {
 	}{
 		{"no such port", func(c *Config) { c.Ports = []string{"nowhere"} }, "watch nowhere"},
 		{"a port that is no Ethernet interface", func(c *Config) { c.Ports, c.Self = []string{"lo"}, nil }, "not an Ethernet interface"},
-		{"a host without an address", func(c *Config) { c.Self = nil }, "no address that can ask for 10.9.0.1"},
+		{"a host without an address", func(c *Config) { c.Self = nil }, "no source address for requests for 10.9.0.1"},
 		{"no port", func(c *Config) { c.Ports = nil }, "ports: at least one"},
 		{"a host at two ports", func(c *Config) { c.Ports, c.Self = []string{"port", "host"}, nil }, "self: it needs exactly one port, not 2"},
-		{"an interval of nothing", func(c *Config) { c.Interval = 0 }, "interval: 0s is not within 1ms to 1s"},
+		{"an interval of nothing", func(c *Config) { c.Interval = 0 }, "interval: 0s is not between 1ms and 1s"},
 		{"nothing to ask for", func(c *Config) { c.Addresses = nil }, "addresses: at least one"},
 		{"an address twice", func(c *Config) { c.Addresses = append(c.Addresses, answers4) }, "addresses[1]: 10.9.0.1"},
 		{"an address of nobody", func(c *Config) { c.Addresses = []netip.Addr{netip.MustParseAddr("224.0.0.1")} }, "addresses[0]: 224.0.0.1"},
-		{"to ask for oneself", func(c *Config) { c.Addresses = []netip.Addr{observer.IPv4} }, "self: 10.9.0.98 cannot be used to ask for 10.9.0.98"},
-		{"to ask from no address", func(c *Config) { c.Self = &Identity{IPv4: observer.IPv4}; c.Addresses = []netip.Addr{answers6} }, "self: invalid IP cannot be used to ask for 2001:db8:9::1"},
+		{"to ask for oneself", func(c *Config) { c.Addresses = []netip.Addr{observer.IPv4} }, "self: 10.9.0.98 cannot be the source address of requests for 10.9.0.98"},
+		{"to ask from no address", func(c *Config) { c.Self = &Identity{IPv4: observer.IPv4}; c.Addresses = []netip.Addr{answers6} }, "self: invalid IP cannot be the source address of requests for 2001:db8:9::1"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			ownNetwork(t) // a test of its own has a thread of its own

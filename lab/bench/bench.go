@@ -113,7 +113,7 @@ func Run(ctx context.Context, o Options) ([]Outcome, error) {
 		all = append(all, out)
 	}
 	if len(all) == 0 {
-		return nil, errors.New("no case has this name: `pharos lab bench --list` shows all")
+		return nil, errors.New("unknown benchmark case: `pharos lab bench --list` lists the cases")
 	}
 	return all, nil
 }
@@ -167,7 +167,7 @@ func (b *box) setRate(ctx context.Context, c benchCase) error {
 	if !c.half {
 		return nil
 	}
-	b.o.Progress(c.name + ": the rate that HAProxy is saturated by")
+	b.o.Progress(c.name + ": measuring the rate that saturates HAProxy")
 	s, err := b.turn(ctx, c, proxy{name: "haproxy", start: startHAProxy})
 	if err != nil {
 		return err

@@ -39,7 +39,7 @@ func Enter(ctx context.Context, program string, args []string) (int, error) {
 // Settle prepares the namespaces that Enter has created.
 func Settle() error {
 	if os.Getpid() != 1 {
-		return errors.New("the benchmark runs in namespaces of its own: see Enter")
+		return errors.New("the benchmark must run in its own namespaces: call Enter first")
 	}
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("make mounts private: %w", err)

@@ -70,11 +70,11 @@ func parseH2load(out string) (Sample, error) {
 	var s Sample
 	took, count := h2loadTook.FindStringSubmatch(out), h2loadCount.FindStringSubmatch(out)
 	if took == nil || count == nil {
-		return s, fmt.Errorf("h2load printed %q", out)
+		return s, fmt.Errorf("unexpected output from h2load: %q", out)
 	}
 	var err error
 	if s.Took, err = time.ParseDuration(took[1]); err != nil {
-		return s, fmt.Errorf("h2load printed %q", out)
+		return s, fmt.Errorf("unexpected output from h2load: %q", out)
 	}
 	s.Units, _ = strconv.Atoi(count[1])
 	for _, text := range count[2:] {
@@ -98,7 +98,7 @@ func percentiles(log []byte) (p50, p99 time.Duration, err error) {
 		}
 		n, err := strconv.Atoi(string(f[2]))
 		if err != nil {
-			return 0, 0, fmt.Errorf("h2load logged %q", line)
+			return 0, 0, fmt.Errorf("unexpected line in the h2load log: %q", line)
 		}
 		all = append(all, n)
 	}

@@ -78,7 +78,7 @@ func parseWrk(out string, closes bool) (Sample, error) {
 	var s Sample
 	m := wrkTotal.FindStringSubmatch(out)
 	if m == nil {
-		return s, fmt.Errorf("wrk printed %q", out)
+		return s, fmt.Errorf("unexpected output from wrk: %q", out)
 	}
 	s.Units, _ = strconv.Atoi(m[1])
 	s.Took, _ = time.ParseDuration(m[2])

@@ -10,7 +10,7 @@ import (
 // Print writes the outcomes as a table, and below it the goals that Pharos has missed.
 func Print(out io.Writer, all []Outcome) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
-	_, _ = fmt.Fprintln(w, "CASE\tPROXY\tCPU\tHALF OF THE TURNS\tPHAROS TO IT\tGOAL\tRATE\tP50\tP99\tMEMORY\tFAILED")
+	_, _ = fmt.Fprintln(w, "CASE\tPROXY\tCPU\tQUARTILES\tPHAROS/PROXY\tGOAL\tRATE\tP50\tP99\tMEMORY\tFAILED")
 	for _, o := range all {
 		for _, r := range o.Results {
 			goal := ""

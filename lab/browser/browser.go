@@ -26,9 +26,9 @@ func Start(t testing.TB, publicKey []byte, hosts map[string]string, limit time.D
 	path, err := exec.LookPath(program)
 	switch {
 	case err != nil && os.Getenv("PHAROS_REQUIRE_ROOT") == "1":
-		t.Fatalf("there is no %s: install Debian's package of that name", program)
+		t.Fatalf("%s is not installed: install the Debian package of that name", program)
 	case err != nil:
-		t.Skipf("there is no %s: install Debian's package of that name", program)
+		t.Skipf("%s is not installed: install the Debian package of that name", program)
 	}
 	rules := "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
 	for name, address := range hosts {

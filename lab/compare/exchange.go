@@ -98,7 +98,7 @@ func (l *line) open(ctx context.Context, c call) (failure string, err error) {
 		// Both are judged by what they show, and not trusted.
 		secure := tls.Client(conn, &tls.Config{ServerName: c.serverName, InsecureSkipVerify: true, NextProtos: []string{"http/1.1"}}) // #nosec G402
 		if err := secure.HandshakeContext(ctx); err != nil {
-			return "TLS was refused", nil
+			return "the TLS handshake failed", nil
 		}
 		l.conn, l.leaf = secure, secure.ConnectionState().PeerCertificates[0]
 	}
@@ -123,9 +123,9 @@ func (l *line) ask(ctx context.Context, r Request, limit time.Duration) (a Answe
 	fail := func(err error, begun bool) (Answer, bool) {
 		a.Failure = "the connection was closed without a response"
 		if errors.Is(err, os.ErrDeadlineExceeded) {
-			a.Failure = "there was no response in time"
+			a.Failure = "the response timed out"
 		} else if begun {
-			a.Failure = "the response was broken off"
+			a.Failure = "the response was incomplete"
 		}
 		return a, reused && !begun && !errors.Is(err, os.ErrDeadlineExceeded)
 	}

@@ -44,7 +44,7 @@ func PowerLosses(t *testing.T, points int, work Work, check Check) {
 		_ = writers.Kill()
 	}, func() {
 		if err := <-cut; err != nil {
-			t.Fatalf("the power cannot be cut: %v", err)
+			t.Fatalf("cannot simulate a power failure: %v", err)
 		}
 		unmount()
 		// A namespace that another program has made meanwhile can keep the old file system alive, and the

@@ -107,7 +107,7 @@ func (d *deployment) init(ctx context.Context) error {
 	if err := d.awaitMembers(ctx, 1); err != nil {
 		return err
 	}
-	d.progress("cluster made on " + first.Name)
+	d.progress("cluster created on " + first.Name)
 	return nil
 }
 

@@ -163,7 +163,7 @@ func TestClusterIsDeployedAsAnOperatorWould(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"cluster made on n1", "n2 joined", "n3 joined", "configuration applied", "tor1 spreads 2 VIP addresses over 3 nodes"}
+	want := []string{"cluster created on n1", "n2 joined", "n3 joined", "configuration applied", "tor1 spreads 2 VIP addresses over 3 nodes"}
 	if !slices.Equal(steps, want) {
 		t.Errorf("steps %q, want %q", steps, want)
 	}

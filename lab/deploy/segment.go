@@ -17,7 +17,7 @@ import (
 func ClientNeighbor(ctx context.Context, lab Lab, vip netip.Addr) (string, error) {
 	clients := lab.NodesOf(topo.RoleClient)
 	if len(clients) != 1 {
-		return "", fmt.Errorf("lab %s has no router, so it needs one client, and it has %d", lab.Name(), len(clients))
+		return "", fmt.Errorf("lab %s has no router, so it needs exactly one client, but it has %d", lab.Name(), len(clients))
 	}
 	own, _, err := lab.Cable(clients[0].Name)
 	if err != nil {
@@ -96,6 +96,6 @@ func (d *deployment) held(ctx context.Context) error {
 			return fmt.Errorf("wait for a node to answer for VIP %s: %w (`pharos explain vip` on a node says why it does not)", vip, err)
 		}
 	}
-	d.progress(fmt.Sprintf("%d VIP addresses answered for", len(d.lab.VIPs())))
+	d.progress(fmt.Sprintf("nodes answer for %d VIP addresses", len(d.lab.VIPs())))
 	return nil
 }

@@ -61,7 +61,7 @@ func labDir(name string) string { return filepath.Join(stateRoot, name) }
 func Open(name string) (*Lab, error) {
 	l, err := read(name)
 	if err == nil && !l.state.Up {
-		return nil, fmt.Errorf("lab %s was never completed: %w", name, netns.ErrNotUp)
+		return nil, fmt.Errorf("the setup of lab %s did not finish: %w", name, netns.ErrNotUp)
 	}
 	return l, err
 }

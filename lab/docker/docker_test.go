@@ -119,9 +119,9 @@ func TestWhatIsMissingIsNamed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	wants("no docker", "docker.io")
+	wants("docker is not installed", "docker.io")
 	program("docker", "exit 1")
-	wants("no containerlab", "https://containerlab.dev/install/")
+	wants("containerlab is not installed", "https://containerlab.dev/install/")
 	program("containerlab", "exit 0")
 	wants("image frr:lab", "make images")
 	program("docker", "exit 0")

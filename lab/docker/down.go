@@ -49,7 +49,7 @@ func Down(ctx context.Context, name string) error {
 			continue
 		}
 		if _, err := output(exec.CommandContext(ctx, "ip", "netns", "delete", l.namespace(n.Name))); err != nil {
-			return fmt.Errorf("forget the network namespace of %s: %w", n.Name, err)
+			return fmt.Errorf("remove the name of the network namespace of %s: %w", n.Name, err)
 		}
 	}
 	for _, dir := range l.hostDirs() {

@@ -35,7 +35,7 @@ func (l *Lab) Start(ctx context.Context, machine string) error {
 		return err
 	}
 	if err := l.moveLinks(ctx, n, pid); err != nil {
-		return fmt.Errorf("give %s its links back: %w", machine, err)
+		return fmt.Errorf("restore the links of %s: %w", machine, err)
 	}
 	if len(n.Exec) > 0 {
 		if _, err := output(l.Command(ctx, machine, "sh", "-c", execScript(n.Exec))); err != nil {

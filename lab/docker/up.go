@@ -66,11 +66,11 @@ func Up(ctx context.Context, c Config) (*Lab, error) {
 
 func (l *Lab) checkTools(ctx context.Context) error {
 	if _, err := exec.LookPath("docker"); err != nil {
-		return &MissingError{"there is no docker", "apt-get install docker.io, or use --driver netns, which needs no containers"}
+		return &MissingError{"docker is not installed", "apt-get install docker.io, or use --driver netns, which needs no containers"}
 	}
 	if l.state.Driver == Containerlab {
 		if _, err := exec.LookPath("containerlab"); err != nil {
-			return &MissingError{"there is no containerlab", "install it as https://containerlab.dev/install/ says, or use --driver docker, which brings the same file up by itself"}
+			return &MissingError{"containerlab is not installed", "install it (see https://containerlab.dev/install/), or use --driver docker, which runs the same topology without containerlab"}
 		}
 	}
 	seen := map[string]bool{}
@@ -132,7 +132,7 @@ func (l *Lab) build(ctx context.Context, c Config) error {
 	if _, err := output(l.docker(ctx, start...)); err != nil {
 		return fmt.Errorf("start the containers of lab %s: %w", l.Name(), err)
 	}
-	c.Progress(fmt.Sprintf("%d containers", len(start)-1))
+	c.Progress(fmt.Sprintf("%d containers started", len(start)-1))
 	if err := l.nameNamespaces(ctx); err != nil {
 		return err
 	}
@@ -155,7 +155,7 @@ func (l *Lab) build(ctx context.Context, c Config) error {
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	c.Progress("addresses and routes")
+	c.Progress("addresses and routes configured")
 	return nil
 }
 

@@ -35,7 +35,7 @@ var ErrNoServer = errors.New("the cluster's configuration has no pool with a ser
 // Then it restores the configuration.
 func MeasureApply(ctx context.Context, control Control, changes int) (l ApplyLatency, err error) {
 	if changes < 1 || changes > 100_000 {
-		return l, fmt.Errorf("changes: %d is not within 1 to 100000", changes)
+		return l, fmt.Errorf("changes: %d is not between 1 and 100000", changes)
 	}
 	original, err := configuration(control(ctx, "get", "-o", "yaml"))
 	if err != nil {
@@ -49,7 +49,7 @@ func MeasureApply(ctx context.Context, control Control, changes int) (l ApplyLat
 		clean, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreTimeout)
 		defer cancel()
 		if undo := apply(clean, control, original); undo != nil {
-			err = errors.Join(err, fmt.Errorf("the configuration was NOT put back: %w", undo))
+			err = errors.Join(err, fmt.Errorf("the configuration was NOT restored: %w", undo))
 		}
 	}()
 	var took, startup []time.Duration
@@ -63,7 +63,7 @@ func MeasureApply(ctx context.Context, control Control, changes int) (l ApplyLat
 	for range min(changes, 20) {
 		start := time.Now()
 		if _, err := output(control(ctx, "version")); err != nil {
-			return l, fmt.Errorf("measure the start of the CLI: %w", err)
+			return l, fmt.Errorf("measure the CLI's startup time: %w", err)
 		}
 		startup = append(startup, time.Since(start))
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // alike is the story of a drill that does the same where one node has the VIP.
-const alike = "the same, and the VIP stays where it is."
+const alike = "the drill is the same, and the VIP must not move."
 
 const (
 	// busy is the time by which a busy machine may delay a health check.
@@ -30,11 +30,10 @@ type Checked interface {
 func backendKill() Scenario {
 	return Scenario{
 		Name:    "backend-kill",
-		Summary: "SIGKILL of one server behind the nodes, and its start",
-		Story: `Kills a server's process with SIGKILL, while new connections go to the VIP; --node names the server. Its open
-requests, and new ones that it no longer accepts, are sent to another server. Then it is started again. On a real
-cluster nothing happens to the server: each node's own kernel refuses the connections to it, so all nodes find it
-dead.
+		Summary: "one backend server is killed (SIGKILL) and restarted",
+		Story: `Kills a server's process with SIGKILL while new connections go to the VIP, and then restarts it. --node selects the
+server. Its open requests, and new ones that it no longer accepts, are sent to another server. On a real cluster the
+server is not touched: each node's kernel rejects connections to it, so all nodes see it as down.
 
 Judged: no new connection fails, the router keeps every next hop, and the server gets new connections again.`,
 		Servers: true, Stays: true, Alike: true, Kind: ServerKill, Inject: "kill", Revert: "start",
@@ -46,9 +45,9 @@ Judged: no new connection fails, the router keeps every next hop, and the server
 func backendFlap() Scenario {
 	s := backendKill()
 	s.Name = "backend-flap"
-	s.Summary = "one server behind the nodes killed and started, again and again"
-	s.Story = `Kills a server's process and starts it again, once a second: it is dead for 0.6 s, alive for 0.4 s. That is too short
-for the health checks to reach a stable result. --node names the server.
+	s.Summary = "one backend server is killed and restarted repeatedly"
+	s.Story = `Kills and restarts a server's process once a second: it is down for 0.6 s and up for 0.4 s. That is too short for the
+health checks to reach a stable result. --node selects the server.
 
 Judged: no new connection fails, the router keeps every next hop, and the server gets new connections again.`
 	s.Kind, s.Inject, s.Revert, s.Demands = ServerFlap, "flap", "start", serversOut(true)
@@ -66,13 +65,12 @@ func serversOut(flap bool) func(Plan) []oracle.Demand {
 func backendSlow() Scenario {
 	return Scenario{
 		Name:    "backend-slow",
-		Summary: "one server behind the nodes stands still for most of the time",
-		Story: `Stops a server's process (SIGSTOP) for 190 of every 200 ms: it answers everything, a tenth of a second late. --node names
-the server. On a real cluster nothing happens to the server: each node's own machine delays the server's answers by that
-time.
+		Summary: "one backend server responds slowly",
+		Story: `Pauses a server's process (SIGSTOP) for 190 of every 200 ms, so it answers every request about 100 ms late. --node
+selects the server. On a real cluster the server is not touched: each node delays the server's responses by that time.
 
 Judged: no new connection fails, the router keeps every next hop, and half of all connections are answered within
-50 ms: what is sent to the other servers does not wait for the slow one.`,
+50 ms, which shows that the slow server does not delay requests to the others.`,
 		Servers: true, Stays: true, Alike: true, Kind: ServerSlow, Inject: "slow", Revert: "fast",
 		Demands: func(p Plan) []oracle.Demand {
 			return []oracle.Demand{oracle.ServerSlow{Name: p.broken()[0], By: 40 * time.Millisecond}, oracle.HalfWithin{Limit: 50 * time.Millisecond}}
@@ -85,13 +83,13 @@ Judged: no new connection fails, the router keeps every next hop, and half of al
 func backendErrors() Scenario {
 	return Scenario{
 		Name:    "backend-errors",
-		Summary: "one server behind the nodes answers everything with status 500",
-		Story: `Makes a server answer everything with status 500, also its health check; --node names the server. A node passes these
-answers on, until its checks have failed three times in a row. On a real cluster nothing happens to the server: each
-node's own machine answers in its place. Servers that speak TLS are refused.
+		Summary: "one backend server answers every request with status 500",
+		Story: `Makes a server answer every request, including health checks, with status 500. --node selects the server. A node
+forwards these responses until its health check has failed three times in a row. On a real cluster the server is not
+touched: each node answers in its place. The drill is refused for servers that use TLS.
 
-Judged: nothing fails any more once the checks have had their time, which is 2.5 s after the fault at the lab's interval of
-half a second; nothing fails once the server is healthy; and the router keeps every next hop.`,
+Judged: no connection fails once the health checks have had time to detect the fault (2.5 s at the lab's interval of
+500 ms), none fails after the server recovers, and the router keeps every next hop.`,
 		Servers: true, Stays: true, Alike: true, Kind: ServerErrors, Inject: "errors", Revert: "well", Plan: checked,
 		Demands: func(p Plan) []oracle.Demand {
 			return []oracle.Demand{oracle.FoundWithin{Limit: p.Found}, oracle.WholeWithin{}, oracle.ServersOut{Names: p.broken()}}
@@ -104,19 +102,20 @@ half a second; nothing fails once the server is healthy; and the router keeps ev
 func cascade() Scenario {
 	s := backendKill()
 	s.Name = "cascade"
-	s.Summary = "two of five servers killed at 70 % load, so that the others have too much"
-	s.Story = `Brings up a service of its own on port 8070 of the VIP, with five servers (d1 to d5) of a fixed capacity. Each takes three
+	s.Summary = "two of five servers are killed at 70 % load, which overloads the others"
+	s.Story = `Starts a temporary service on port 8070 of the VIP, with five servers (d1 to d5) of fixed capacity. Each handles three
 requests at a time, and is so slow that the drill's connections use 70 % of the pool's capacity. The pool has
-max_requests_per_server and a queue. Then kills two servers, half a second apart (--node names the first), so that the
-others would need 117 %; and starts them again. Everything is as it was afterwards.
+max_requests_per_server and a queue. The drill kills two servers half a second apart (--node selects the first), which
+raises the load on the others to 117 %, and then restarts them. It undoes all its changes at the end.
 
-On a real cluster the servers run on the machine that the drill is run from, which nodes must be able to reach at the TCP
-ports 8090 to 8094. The listener and the pool for them, both called drill, are taken out of the configuration at the end, and
-also if the drill is killed. If its whole machine dies, remove them by "pharos drill abort".
+On a real cluster the servers run on the machine that runs the drill. The nodes must be able to reach it on TCP ports
+8090 to 8094. The temporary listener and pool, both named drill, are removed from the configuration at the end, even
+if the drill is killed. If that whole machine fails, remove them with "pharos drill abort".
 
-Judged: from 1.5 s after the loss on, at least 70 % are served (86 % could be), the others refused with status 503, and
-nobody waits for more than a second: servers that are given more than they can do serve nobody in time. Nothing fails
-any more 2 s after the servers' start, both get connections again, and the router keeps every next hop.`
+Judged: starting 1.5 s after the loss, at least 70 % of requests are served (the maximum is 86 %), the rest are
+refused with status 503, and no client waits more than a second. Without load shedding, the servers would answer no
+request in time. Failures stop within 2 s after the servers restart, both get connections again, and the router keeps
+every next hop.`
 	s.Staged, s.Picks = true, true
 	s.Plan = func(_ context.Context, site Site, kind Kind, node string, _ Options) (Plan, error) {
 		p := several(kind, node, s.turned(site, node)[:2])
@@ -138,12 +137,12 @@ any more 2 s after the servers' start, both get connections again, and the route
 func allDown() Scenario {
 	s := backendKill()
 	s.Name = "all-down"
-	s.Summary = "all servers behind the nodes killed, and started again"
-	s.Story = `Kills all servers at the same time. Nobody can serve anything then; but nodes that withdraw, or leave clients waiting,
-would make it worse. Then the servers are started again.
+	s.Summary = "all backend servers are killed and restarted"
+	s.Story = `Kills all servers at the same time, and then restarts them. No request can be served in between, but the nodes must
+not make the outage worse by withdrawing the VIP or leaving clients waiting.
 
-Judged: every new connection is answered, if only with a refusal; the router keeps every next hop; and nothing fails any
-more one second after the servers' start: they are tried before the health checks have found them healthy.`
+Judged: every new connection is answered, at least with a refusal, and the router keeps every next hop. Failures stop
+within one second after the servers restart, because the nodes try them before the health checks pass.`
 	s.Plan = func(_ context.Context, site Site, kind Kind, node string, _ Options) (Plan, error) {
 		return several(kind, node, s.turned(site, node)), nil
 	}

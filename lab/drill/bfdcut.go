@@ -4,14 +4,15 @@ package drill
 func bfdCut() Scenario {
 	return Scenario{
 		Name:    "bfd-cut",
-		Summary: "BFD packets of one node lost, and let through again",
-		Story: `Drops the BFD packets from and to the node, and nothing else. Both ends find the other one silent: the router drops the
-next hop, the node its session. Then the node opens the BGP session again, which only the hold time now protects. At last the
-packets pass again, and nothing changes. A router that waits for BFD takes the node back only then.
+		Summary: "one node's BFD packets are dropped for a while",
+		Story: `Drops only the BFD packets to and from the node. BFD times out at both ends: the router removes the next hop, and the
+node closes its BGP session. The node then reopens the session, which is now protected only by the hold timer. Finally
+the drill lets the packets through again, which must change nothing. A router that waits for BFD restores the next hop
+only at that point.
 
-Judged: no new connection fails, since the node serves what still comes to it; the node comes back, and stays when BFD
-does. Connections that were established, and that the router's re-hash took to another node, are counted as cut;
---max-cut limits them.`,
+Judged: no new connection fails, because the node serves the traffic that still reaches it. The node becomes a next
+hop again and remains one when BFD recovers. Established connections that the router's re-hash moves to another node
+count as cut; --max-cut limits them.`,
 		Kind: BFDLoss, Inject: "BFD lost", Revert: "BFD back", Passing: true,
 		Limits: limitsOfAPlannedChange(),
 	}

@@ -4,12 +4,12 @@ package drill
 func bgpReset() Scenario {
 	return Scenario{
 		Name:    "bgp-reset",
-		Summary: "one node's BGP session cleared at the router",
-		Story: `Clears the node's BGP session at the router. The router drops the next hop, the node opens the session again by
-itself, and announces again.
+		Summary: "one node's BGP session is cleared on the router",
+		Story: `Clears the node's BGP session on the router. The router removes the next hop. The node reopens the session
+automatically and announces its routes again.
 
-Judged: no new connection fails, since the node serves what still comes to it. Connections that were established, and
-that the router's re-hash took to another node, are counted as cut; --max-cut limits them.`,
+Judged: no new connection fails, because the node serves the traffic that still reaches it. Established connections
+that the router's re-hash moves to another node count as cut; --max-cut limits them.`,
 		Kind: SessionReset, Inject: "session reset", Passing: true,
 		Limits: limitsOfAPlannedChange(),
 	}

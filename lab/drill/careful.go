@@ -45,24 +45,24 @@ func (r *run) condition(ctx context.Context) ([]Guard, error) {
 	}
 	site, ok := r.site.(Attended)
 	if !ok {
-		return []Guard{{Code: guardMinHealthy, Message: "only a real cluster says which of its nodes are healthy", Refuses: true, Remedy: "name it by --cluster, or leave out --min-healthy"}}, nil
+		return []Guard{{Code: guardMinHealthy, Message: "node health is available only on a real cluster", Refuses: true, Remedy: "use --cluster, or omit --min-healthy"}}, nil
 	}
 	healthy, err := site.Healthy(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("see which nodes are healthy: %w", err)
+		return nil, fmt.Errorf("check which nodes are healthy: %w", err)
 	}
 	rollout, err := site.Rollout(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("see whether something is being rolled out: %w", err)
+		return nil, fmt.Errorf("check for a rollout in progress: %w", err)
 	}
 	enough := Guard{Code: guardMinHealthy, Message: fmt.Sprintf("%d nodes are healthy", len(healthy))}
 	if len(healthy) < least {
-		enough.Message = fmt.Sprintf("%d nodes are healthy (%s), and %d are asked for", len(healthy), strings.Join(healthy, ", "), least)
-		enough.Refuses, enough.Remedy = true, "repair the others (\"pharos status\" says what is wrong), or ask for fewer by --min-healthy"
+		enough.Message = fmt.Sprintf("%d nodes are healthy (%s), but %d are required", len(healthy), strings.Join(healthy, ", "), least)
+		enough.Refuses, enough.Remedy = true, "repair the others (\"pharos status\" shows what is wrong), or lower --min-healthy"
 	}
 	quiet := Guard{Code: guardRollout, Message: "nothing is being rolled out"}
 	if rollout != "" {
-		quiet = Guard{Code: guardRollout, Message: rollout, Refuses: true, Remedy: "wait for its end"}
+		quiet = Guard{Code: guardRollout, Message: rollout, Refuses: true, Remedy: "wait for it to finish"}
 	}
 	return []Guard{enough, quiet}, nil
 }
@@ -105,7 +105,7 @@ func (r *run) attend(ctx context.Context) (attended context.Context, end func())
 			if lost <= *most {
 				return nil
 			}
-			return &excess{oracle.Check{What: mostLost(*most), At: time.Now(), Wrong: fmt.Sprintf("%d were lost already, so the fault was reverted early", lost)}}
+			return &excess{oracle.Check{What: mostLost(*most), At: time.Now(), Wrong: fmt.Sprintf("%d requests were already lost, so the fault was reverted early", lost)}}
 		})
 	}
 	site, known := r.site.(Attended)
@@ -141,7 +141,7 @@ func (r *run) ill(ctx context.Context, site Attended) func() *excess {
 		}
 		return &excess{oracle.Check{
 			What: fmt.Sprintf("%d nodes stay healthy beside the broken one", least), At: time.Now(),
-			Wrong: fmt.Sprintf("only %d did (%s), so the fault was reverted early", len(healthy), strings.Join(healthy, ", ")),
+			Wrong: fmt.Sprintf("only %d stayed healthy (%s), so the fault was reverted early", len(healthy), strings.Join(healthy, ", ")),
 		}}
 	}
 }

@@ -44,8 +44,8 @@ func TestADrillThatNobodyWatchesBeginsOnlyOnAQuietCluster(t *testing.T) {
 		rollout string
 		says    string
 	}{
-		{"too few nodes", all[:2], "", "2 nodes are healthy (n1, n2), and 3 are asked for"},
-		{"an upgrade", all, "an upgrade has not ended", "an upgrade has not ended: wait for its end"},
+		{"too few nodes", all[:2], "", "2 nodes are healthy (n1, n2), but 3 are required"},
+		{"an upgrade", all, "an upgrade is not complete", "an upgrade is not complete: wait for it to finish"},
 	} {
 		s := &attendedSite{fakeSite: newFakeSite(t), healthy: test.healthy, rollout: test.rollout}
 		o := quick()
@@ -117,7 +117,7 @@ func TestTheFaultEndsWhenAnotherNodeFallsIll(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if said := broke(result.Verdict); s.fault.reverted != 1 || len(said) != 1 || !strings.Contains(said[0], "only 1 did (n1)") {
+	if said := broke(result.Verdict); s.fault.reverted != 1 || len(said) != 1 || !strings.Contains(said[0], "only 1 stayed healthy (n1)") {
 		t.Errorf("reverted %d times, broken %v", s.fault.reverted, result.Verdict.Broken)
 	}
 }

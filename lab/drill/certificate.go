@@ -14,12 +14,12 @@ import (
 func certificateExpired() Scenario {
 	return Scenario{
 		Name:    "certificate-expired",
-		Summary: "one node's certificate for the cluster ends, and cannot be renewed",
-		Story: `Gives the node a certificate that is valid for a second, keeps it from being renewed, and closes its connections to
-the other nodes once it has expired. No new one succeeds, in either direction. Its own traffic goes on. Then the drill
-allows renewals again, and the node renews its certificate by itself.` + controlJudged + `;
-"pharos status" says on the node that its certificate has ended; the others accept a change of the configuration
-meanwhile, and the node itself one after it.`,
+		Summary: "one node's cluster certificate expires and cannot be renewed",
+		Story: `Gives the node a certificate that is valid for one second, blocks its renewal, and closes the node's connections to
+the other nodes once it has expired. New connections between them fail in both directions. The node keeps serving
+clients. Then the drill allows renewal again, and the node renews its certificate automatically.` + controlJudged + `.
+"pharos status" on the node reports that its certificate has expired. The other nodes accept a configuration change
+during the fault, and the node accepts one afterwards.`,
 		Kind: Certificate, Inject: "certificate ends", Revert: "renewal possible", Stays: true,
 		Meanwhile: untrusted, Afterwards: acceptedAgain, Limits: nothingFails(),
 		Segment: OnSegment{Story: losesIt, Limits: limitsOfACut()},
@@ -29,7 +29,7 @@ meanwhile, and the node itself one after it.`,
 // untrusted checks that the victim reports its expired certificate, and that the other nodes
 // accept a change without it.
 func untrusted(ctx context.Context, op *operator, p Plan) []oracle.Check {
-	told := check("\"pharos status\" says on "+p.Node+" that its certificate has ended", func() error {
+	told := check("\"pharos status\" says on "+p.Node+" that its certificate has expired", func() error {
 		out, err := op.control.Control(ctx, p.Node, "status").CombinedOutput()
 		return saysEnded(string(out), err)
 	})
@@ -41,8 +41,8 @@ func untrusted(ctx context.Context, op *operator, p Plan) []oracle.Check {
 func saysEnded(out string, err error) error {
 	switch {
 	case err == nil:
-		return errors.New("it says that all is well")
-	case !strings.Contains(out, "the certificate ended at"):
+		return errors.New("the command reports no problem")
+	case !strings.Contains(out, "the certificate expired at") && !strings.Contains(out, "the certificate ended at"): // Older nodes say "ended".
 		return fmt.Errorf("it says: %s", strings.TrimSpace(out))
 	}
 	return nil

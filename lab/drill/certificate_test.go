@@ -12,7 +12,7 @@ func TestSaysEnded(t *testing.T) {
 		err       error
 		ok        bool
 	}{
-		{"it does", "pharos: /x/node.crt: the certificate ended at 2026-12-18T05:15:32Z and it is later", failed, true},
+		{"it does", "pharos: /x/node.crt: the certificate expired at 2026-12-18T05:15:32Z and it is later", failed, true},
 		{"all is well", "node  n1", nil, false},
 		{"something else", "pharos: nobody answers", failed, false},
 	} {

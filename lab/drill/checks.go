@@ -76,7 +76,7 @@ func (op *operator) refused(ctx context.Context, node string) oracle.Check {
 		case err == nil:
 			return errors.New("it was accepted")
 		case !strings.Contains(err.Error(), "majority"):
-			return fmt.Errorf("the refusal does not say so: %w", err)
+			return fmt.Errorf("the error does not mention the missing majority: %w", err)
 		}
 		return nil
 	})
@@ -188,9 +188,9 @@ func says(text []byte, address, code string, announcing bool) error {
 			codes = append(codes, r.Code)
 		}
 		if !slices.Contains(codes, code) || v.Announcing != announcing {
-			return fmt.Errorf("it says of VIP %s: announcing %v, reasons [%s]", v.Name, v.Announcing, strings.Join(codes, ", "))
+			return fmt.Errorf("the node reports for VIP %s: announcing %v, reasons [%s]", v.Name, v.Announcing, strings.Join(codes, ", "))
 		}
 		return nil
 	}
-	return fmt.Errorf("it has no VIP with %s", address)
+	return fmt.Errorf("the node has no VIP with address %s", address)
 }

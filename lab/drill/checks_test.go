@@ -69,7 +69,7 @@ func TestChecksFindWhatIsWrong(t *testing.T) {
 	if err := os.WriteFile(down, []byte("EOF\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := wrong(refusedOnAll(t.Context(), op, plan)); len(got) != 3 || !strings.Contains(got[0], "does not say so") {
+	if got := wrong(refusedOnAll(t.Context(), op, plan)); len(got) != 3 || !strings.Contains(got[0], "does not mention the missing majority") {
 		t.Errorf("without a reason: %q", got)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

@@ -58,7 +58,7 @@ func (c *Commands) OneClock() bool { return false }
 // Fault implements Site. The operator's commands inject every kind of fault.
 func (c *Commands) Fault(kind Kind, node string, from ...string) (fault.Injector, error) {
 	if c.Breaks == "" || c.Mends == "" {
-		return nil, fmt.Errorf("%w: %s of %s: say how by --inject and --revert", ErrNoFault, kind, node)
+		return nil, fmt.Errorf("%w: %s of %s: specify the commands with --inject and --revert", ErrNoFault, kind, node)
 	}
 	shell := func(script string) func(context.Context) *exec.Cmd {
 		return func(ctx context.Context) *exec.Cmd {

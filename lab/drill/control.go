@@ -39,7 +39,7 @@ func leader(ctx context.Context, site Site) (name string, err error) {
 	}
 	control, err := controlOf(site)
 	if err != nil {
-		return "", fmt.Errorf("find the leader: %w: name a node by --node", err)
+		return "", fmt.Errorf("find the leader: %w: select a node with --node", err)
 	}
 	err = within(ctx, leaderLimit, func(ctx context.Context) error {
 		for turn := 0; ; turn++ {
@@ -72,7 +72,7 @@ func leaderOf(list []byte) (string, error) {
 			return m.Name, nil
 		}
 	}
-	return "", errors.New("nobody leads")
+	return "", errors.New("the cluster has no leader")
 }
 
 // check calls try, and returns the result as an oracle.Check.

@@ -8,20 +8,20 @@ import (
 
 const controlJudged = `
 
-Judged: no connection fails or is cut, the router keeps every next hop, during the fault and after it`
+Judged: no connection fails or is cut, and the router keeps every next hop, both during and after the fault`
 
 // keepsIt and losesIt describe how faults of the control plane are judged where one node has
 // the VIP.
 const (
-	keepsIt = `the node that has the VIP keeps it.
+	keepsIt = `the node that holds the VIP keeps it.
 
-Judged: no connection fails or is cut, and the VIP stays where it is for as long as the fault does. Where all had lost
-the majority, another node may hold it for a moment once there is a majority again. The drill makes the same checks as above.`
-	losesIt = `where the others have a majority, one of them takes the VIP when the lease of a node that is cut off ends. The
-clients still reach that node, but it must not answer for the VIP. If that node does not have the VIP, nothing moves.
+Judged: no connection fails or is cut, and the VIP does not move during the fault. If all nodes lost the majority,
+another node may hold the VIP briefly when the majority is restored. The drill makes the same checks as above.`
+	losesIt = `if the other nodes have a majority, one of them takes over the VIP when the isolated node's lease expires. Clients can
+still reach the isolated node, but it must not answer for the VIP. If it does not hold the VIP, the VIP does not move.
 
-Judged: a gap of 400 ms at most (the lease is 250 ms) where the VIP moves, no failure once the fault is over, and
-none at all where it need not move. The drill makes the same checks as above.`
+Judged: if the VIP moves, the longest gap is at most 400 ms (the lease is 250 ms), and no connection fails after the
+fault. Otherwise no connection fails at all. The drill makes the same checks as above.`
 )
 
 // limitsOfACut returns the limits for a VIP that leaves a node because the node is cut off.
@@ -33,16 +33,16 @@ func limitsOfACut() oracle.Limits {
 func leaderKill() Scenario {
 	s := nodeKill()
 	s.Name = "leader-kill"
-	s.Summary = "SIGKILL of the Raft leader's process, and its start"
-	s.Story = `Kills the process of the node that leads the cluster, as node-kill does with any node. The others elect a new leader,
-and serve meanwhile. --node chooses another node.
+	s.Summary = "the Raft leader's process is killed (SIGKILL) and restarted"
+	s.Story = `Kills the process of the cluster's leader, in the same way as node-kill. The other nodes keep serving and elect a new
+leader. --node selects another node.
 
-Judged: as node-kill (a gap of 120 ms at most, no failure while the node comes back), and that another node accepts a
-change of the configuration.`
+Judged: the longest gap is at most 120 ms, no new connection fails while the node recovers, and another node accepts a
+configuration change.`
 	s.Plan, s.Picks, s.Meanwhile = leading, true, acceptedByOthers
 	s.Limits = oracle.Limits{MaxGap: limit(120 * time.Millisecond), MaxReturnFailed: limit(0)}
-	s.Segment.Story = `as node-kill where the leader has the VIP, a gap of 150 ms at most; otherwise nothing moves, and nothing fails. The
-drill makes the same checks as above.`
+	s.Segment.Story = `if the leader holds the VIP, the longest gap is at most 150 ms, as for node-kill. Otherwise the VIP does not move, and
+no connection fails. The drill makes the same checks as above.`
 	return s
 }
 
@@ -50,11 +50,11 @@ drill makes the same checks as above.`
 func leaderCut() Scenario {
 	return Scenario{
 		Name:    "leader-cut",
-		Summary: "the Raft leader's control ports cut off, its traffic let through",
-		Story: `Drops all packets of the control and gossip ports (7443, 7946) of the node that leads the cluster, or of --node. The
-others take it for dead, and elect a new leader. Its own traffic goes on.` + controlJudged + `; the
-others accept a change of the configuration, the isolated node refuses one, since it has no majority; and it accepts one
-after the fault.`,
+		Summary: "the Raft leader's control ports are blocked, but client traffic is not",
+		Story: `Drops all packets on the control and gossip ports (7443, 7946) of the leader, or of the node given by --node. The
+other nodes consider it dead and elect a new leader. It keeps serving clients.` + controlJudged + `.
+The other nodes accept a configuration change. The isolated node refuses one because it has no majority, and accepts
+one after the fault.`,
 		Kind: ControlLoss, Plan: leading, Picks: true, Inject: "control cut", Revert: "control back", Stays: true,
 		Meanwhile: refusedOnVictim, Afterwards: acceptedAgain, Limits: nothingFails(),
 		Segment: OnSegment{Story: losesIt, Limits: limitsOfACut()},
@@ -65,10 +65,10 @@ after the fault.`,
 func quorumLoss() Scenario {
 	return Scenario{
 		Name:    "quorum-loss",
-		Summary: "control ports of most nodes cut off, so that no majority is left",
-		Story: `Drops all packets of the control and gossip ports (7443, 7946) of so many nodes that no majority is left: two of
-three, for example.` + controlJudged + `;
-every node refuses a change of the configuration, since there is no majority; and one is accepted after the fault.`,
+		Summary: "the control ports of most nodes are blocked, so the cluster loses its majority",
+		Story: `Drops all packets on the control and gossip ports (7443, 7946) of enough nodes that no majority is left, for example
+two of three.` + controlJudged + `.
+Every node refuses a configuration change because there is no majority. A change is accepted after the fault.`,
 		LosesQuorum: true,
 		Kind:        ControlLoss, Plan: most, Inject: "control cut", Revert: "control back", Stays: true,
 		Meanwhile: refusedOnAll, Afterwards: acceptedAgain, Limits: nothingFails(),
@@ -80,9 +80,9 @@ every node refuses a change of the configuration, since there is no majority; an
 func controlCut() Scenario {
 	s := quorumLoss()
 	s.Name = "control-cut"
-	s.Summary = "control ports of all nodes cut off"
-	s.Story = `Drops all packets of the control and gossip ports (7443, 7946) of all nodes: each is alone.` + controlJudged + `;
-every node refuses a change of the configuration, since there is no majority; and one is accepted after the fault.`
+	s.Summary = "the control ports of all nodes are blocked"
+	s.Story = `Drops all packets on the control and gossip ports (7443, 7946) of all nodes, so every node is isolated.` + controlJudged + `.
+Every node refuses a configuration change because there is no majority. A change is accepted after the fault.`
 	s.Plan = all
 	return s
 }
@@ -91,10 +91,10 @@ every node refuses a change of the configuration, since there is no majority; an
 func partition() Scenario {
 	return Scenario{
 		Name:    "partition",
-		Summary: "groups of nodes cut off from each other on the control ports",
-		Story: `Drops the packets of the control and gossip ports (7443, 7946) between groups of nodes: the node and the others, or
-as --split says ("n1|n2,n3"). With --one-way the first group does not hear the others, but is heard.` + controlJudged + `;
-and the node accepts a change of the configuration after it.`,
+		Summary: "the control ports are blocked between groups of nodes",
+		Story: `Drops the packets on the control and gossip ports (7443, 7946) between one node and the others, or between the groups
+given by --split ("n1|n2,n3"). With --one-way, the first group can send to the others but receives nothing from them.` + controlJudged + `.
+The node accepts a configuration change after the fault.`,
 		Kind: ControlLoss, Plan: split, Splits: true, Inject: "partition", Revert: "heal", Stays: true,
 		Afterwards: acceptedAgain, Limits: nothingFails(),
 		Segment: OnSegment{Story: losesIt, Limits: limitsOfACut()},

@@ -11,12 +11,11 @@ func cpuStarve() Scenario {
 	return Scenario{
 		Name:    "cpu-starve",
 		Summary: "one node's process gets a tenth of its CPU time",
-		Story: `Stops the node's process for 18 of every 20 ms, as on a machine where others take the CPU. What it does takes longer
-then, but it does everything. A node that takes longer than 100 ms to answer itself, three times in a row, leaves the
-VIP to faster nodes.
+		Story: `Pauses the node's process for 18 of every 20 ms to simulate CPU contention. The node keeps working, but more slowly. A
+node that takes more than 100 ms to answer its own probe three times in a row leaves the VIP to faster nodes.
 
 Judged: no new connection fails, and half of all connections are answered within 50 ms. Whether the node keeps the VIP
-depends on what else its machine does, and is not judged.`,
+depends on the other load on its machine, and is not judged.`,
 		Kind: Starve, Inject: "starve", Revert: "feed", Free: true,
 		Demands: func(Plan) []oracle.Demand { return []oracle.Demand{oracle.HalfWithin{Limit: 50 * time.Millisecond}} },
 		Limits:  nothingFails(), Segment: OnSegment{Story: "the same."},

@@ -6,17 +6,16 @@ import "github.com/pharos-lb/pharos/lab/drill/oracle"
 func drain() Scenario {
 	return Scenario{
 		Name:    "drain",
-		Summary: "planned drain of one node, and its return",
-		Story: `Drains the node by "pharos drain": it withdraws its routes, the router moves new connections to the other
-nodes, and what is in flight finishes. Then "pharos undrain" brings it back.
+		Summary: "one node is drained and then returned to service",
+		Story: `Drains the node with "pharos drain": it withdraws its routes, the router sends new connections to the other nodes, and
+requests in flight finish. Then "pharos undrain" returns it to service.
 
-Judged: no new connection fails. Connections that were established, and that the router's re-hash took to
-another node, are counted as cut, apart from the failed ones, and only where the router's record proves it;
---max-cut limits them.`,
+Judged: no new connection fails. Established connections that the router's re-hash moves to another node count as cut
+instead of failed, but only if the recorded route changes prove it; --max-cut limits them.`,
 		Kind: Drain, Inject: "drain", Revert: "undrain",
 		Limits: oracle.Limits{MaxFailed: limit(0), MaxReturnFailed: limit(0)},
 		Segment: OnSegment{
-			Story: `the node that has the VIP gives it to another one, and has it again once it is back.
+			Story: `the node that holds the VIP hands it over to another node, and takes it back after the drain.
 
 Judged: no new connection fails.`,
 			Limits: limitsOfAPlannedChange(),

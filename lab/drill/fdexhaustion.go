@@ -4,17 +4,17 @@ package drill
 func descriptorsExhausted() Scenario {
 	return Scenario{
 		Name:    "fd-exhaustion",
-		Summary: "one node's process may open hardly any more file descriptors",
-		Story: `Opens 700 connections to the node's metrics and leaves them, and lowers the limit of its process to 40 file descriptors more
-than it has open; it cannot reuse those that it closes. Since other nodes are healthy, the node withdraws from the VIP before
-it runs out of them, and says why. Once the router has settled, the limit is as it was, and the node comes back after its
-hold-down.
+		Summary: "one node's process nearly runs out of file descriptors",
+		Story: `Opens 700 idle connections to the node's metrics port, and lowers the process's limit to 40 more file descriptors than
+it has open. It cannot reuse the ones that it closes. Because other nodes are healthy, the node withdraws the VIP
+before it runs out of descriptors, and reports the reason. After the router has converged, the drill restores the
+limit, and the node returns after its hold-down.
 
-Judged: no new connection fails, neither when the node leaves nor while it comes back.`,
+Judged: no new connection fails while the node withdraws or recovers.`,
 		Kind: Descriptors, Inject: "descriptors used up", Revert: "descriptors free",
 		Meanwhile: saysWhy("descriptors_exhausted", false), Limits: limitsOfAPlannedChange(),
 		Segment: OnSegment{
-			Story:  "the node that has the VIP gives it to another one.\n\nJudged: no new connection fails, neither way.",
+			Story:  "the node that holds the VIP hands it over to another node.\n\nJudged: no new connection fails when the VIP moves away or back.",
 			Limits: limitsOfAPlannedChange(),
 		},
 	}

@@ -4,10 +4,10 @@ package drill
 func gossipCut() Scenario {
 	return Scenario{
 		Name:    "gossip-cut",
-		Summary: "gossip port of one node cut off, its control port and traffic let through",
-		Story: `Drops all packets of the node's gossip port (7946): the others hear no heartbeat of it, and take it for dead, though it
-serves, has its vote, and is told of every change.` + controlJudged + `;
-and the node accepts a change of the configuration while it lasts, and after it.`,
+		Summary: "one node's gossip port is blocked, but its control port and client traffic are not",
+		Story: `Drops all packets on the node's gossip port (7946). The other nodes receive no heartbeats from it and consider it
+dead, although it still serves clients, votes, and receives every change.` + controlJudged + `.
+The node accepts a configuration change both during and after the fault.`,
 		Kind: GossipLoss, Inject: "gossip cut", Revert: "gossip back", Stays: true, Alike: true,
 		Meanwhile: acceptedAgain, Afterwards: acceptedAgain, Limits: nothingFails(), Segment: OnSegment{Story: alike},
 	}

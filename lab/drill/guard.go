@@ -8,7 +8,7 @@ import (
 )
 
 // ErrGuarded means that a guard does not allow a drill now.
-var ErrGuarded = errors.New("refused, and nothing was broken")
+var ErrGuarded = errors.New("refused, and no fault was injected")
 
 // Guarded is a Site with guards, which may refuse a drill before it breaks anything.
 type Guarded interface {

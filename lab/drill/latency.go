@@ -10,7 +10,7 @@ import (
 func latency() Scenario {
 	return Scenario{
 		Name:    "latency",
-		Summary: "packets of one node leave 20 ms later",
+		Summary: "one node's outgoing packets are delayed by 20 ms",
 		Story: `Delays each packet that the node sends by 20 ms. The drill is refused if the machine's kernel has no netem.
 
 Judged: no new connection fails or is cut, the router keeps every next hop, and half of all connections are answered

@@ -5,17 +5,17 @@ func leave() Scenario {
 	return Scenario{
 		Name:    "leave",
 		Aliases: []string{"join"},
-		Summary: "one node leaves the cluster for good, and joins it again with an empty disk",
-		Story: `Stops the node's process gracefully, removes the node from the cluster, and its data from its disk. The others go on
-without it, and count one vote less. Then it joins as a new node does: with a token, and nothing else but its name.
+		Summary: "one node is removed from the cluster and rejoins with an empty disk",
+		Story: `Stops the node's process gracefully, removes the node from the cluster, and removes its data. The cluster continues
+with one vote fewer. Then the node joins as a new node, with only a token and its name.
 
-Judged: no new connection fails, neither when the node leaves nor when it joins, none is cut on other nodes, and it
-carries new connections in the end. The others accept a change of the configuration while it is gone, and the
-node itself one after it has joined.`,
+Judged: no new connection fails while the node leaves or joins, no connection on other nodes is cut, and the node
+carries new connections at the end. The other nodes accept a configuration change while it is gone, and the node
+accepts one after it has joined.`,
 		Kind: Leave, Inject: "leave", Revert: "join", Limits: nothingFails(),
 		Meanwhile: acceptedByOthers, Afterwards: acceptedAgain,
 		Segment: OnSegment{
-			Story: `the node that has the VIP gives it to another one before it ends, and has it again once it has joined.
+			Story: `the node that holds the VIP hands it over before it stops, and takes it back after it has joined.
 
 Judged: no new connection fails. The drill makes the same checks as above.`,
 			Limits: limitsOfAPlannedChange(),

@@ -10,19 +10,19 @@ import (
 func linkDown() Scenario {
 	return Scenario{
 		Name:    "link-down",
-		Summary: "one node's interface set down, and up again",
-		Story: `Sets the node's interface down. The other end loses its carrier, so that the router knows at once. Once the router
-has settled, the interface is set up again, with its addresses and routes.
+		Summary: "one node's interface goes down and comes back up",
+		Story: `Sets the node's interface down. The other end loses its carrier, so the router detects the failure immediately. After
+the router has converged, the drill brings the interface up and restores its addresses and routes.
 
-Judged: the longest gap that a client saw (at most 120 ms), and that no new connection fails while the node comes
-back. The connections that the node carried are lost with it.`,
+Judged: the longest gap is at most 120 ms, and no new connection fails while the node recovers. The connections that
+the node carried are lost.`,
 		Kind: LinkDown, Inject: "link down", Revert: "link up", Abrupt: true,
 		Limits: oracle.Limits{MaxGap: limit(120 * time.Millisecond), MaxReturnFailed: limit(0)},
 		Segment: OnSegment{
-			Story: `the node that has the VIP loses its link. It falls silent at once, its lease ends, and another node takes the
-VIP.
+			Story: `the node that holds the VIP loses its link. It stops answering immediately, its lease expires, and another node takes
+over the VIP.
 
-Judged: a gap of 400 ms at most (the lease is 250 ms), and no failure while the node comes back.`,
+Judged: the longest gap is at most 400 ms (the lease is 250 ms), and no new connection fails while the node recovers.`,
 			Limits: oracle.Limits{MaxGap: limit(400 * time.Millisecond), MaxReturnFailed: limit(0)},
 		},
 	}
@@ -32,17 +32,17 @@ Judged: a gap of 400 ms at most (the lease is 250 ms), and no failure while the 
 func linkDownRouter() Scenario {
 	s := linkDown()
 	s.Name = "link-down-router"
-	s.Summary = "the router's interface to one node set down, and up again"
-	s.Story = `Sets the router's interface to the node down: its kernel drops the next hop at once. Once the router has settled, the
-interface is set up again, with its addresses. On a real cluster --router says how to run a command there, as root; it
-is refused where the interface leads to anything but the node, and the router sets it up by itself if it no longer
-hears from the drill.
+	s.Summary = "the router's interface to one node goes down and comes back up"
+	s.Story = `Sets the router's interface to the node down, so the router's kernel removes the next hop immediately. After the
+router has converged, the drill brings the interface up and restores its addresses. On a real cluster, --router
+specifies how to run a command on the router as root. The drill is refused if the interface also connects other
+machines. The router brings the interface up automatically if it loses contact with the drill.
 
-Judged: the longest gap that a client saw (at most 120 ms), and that no new connection fails while the node comes
-back. The connections that the node carried are lost with it.`
+Judged: the longest gap is at most 120 ms, and no new connection fails while the node recovers. The connections that
+the node carried are lost.`
 	s.Kind = FarLinkDown
-	s.Segment.Story = `the switch's port to the node that has the VIP is set down: the node loses its carrier, as with link-down.
+	s.Segment.Story = `the switch port of the node that holds the VIP is set down. The node loses its carrier, as with link-down.
 
-Judged: a gap of 400 ms at most (the lease is 250 ms), and no failure while the node comes back.`
+Judged: the longest gap is at most 400 ms (the lease is 250 ms), and no new connection fails while the node recovers.`
 	return s
 }

@@ -12,20 +12,20 @@ import (
 func listenerHang() Scenario {
 	return Scenario{
 		Name:    "listener-hang",
-		Summary: "event loops of one node stand still, its process lives on",
-		Story: `Stops the threads of the node's process that serve connections, as a debugger does. The process lives on, its
-BGP session stays, and its kernel goes on taking connections that nobody serves. The node's own probe must find
-out, and the node withdraw. Once the router has settled, the threads go on, and the node must come back without
-a failure.
+		Summary: "one node's event loops hang while its process keeps running",
+		Story: `Pauses the threads that serve the node's connections, as a debugger does. The process keeps running, its BGP session
+stays up, and its kernel still accepts connections, which are not served. The node must detect this with its own probe
+and withdraw the VIP. After the router has converged, the drill resumes the threads.
 
-Judged: the longest gap that a client saw (at most three probe intervals of 100 ms and 120 ms), and that no new
-connection fails while the node comes back.`,
+Judged: the longest gap is at most three probe intervals of 100 ms plus 120 ms, and no new connection fails while the
+node recovers.`,
 		Kind: Hang, Inject: "hang", Revert: "go on", Abrupt: true,
 		Limits: oracle.Limits{MaxGap: limit(420 * time.Millisecond), MaxReturnFailed: limit(0)},
 		Segment: OnSegment{
-			Story: `the node that has the VIP finds out by its own probe, and gives the VIP to another one.
+			Story: `the node that holds the VIP detects the hang with its own probe, and hands the VIP over to another node.
 
-Judged: a gap of three probe intervals and 120 ms at most, and no failure while the node comes back.`,
+Judged: the longest gap is at most three probe intervals plus 120 ms, and no new connection fails while the node
+recovers.`,
 			Limits: oracle.Limits{MaxGap: limit(420 * time.Millisecond), MaxReturnFailed: limit(0)},
 		},
 	}

@@ -10,14 +10,14 @@ import (
 func memoryPressure() Scenario {
 	return Scenario{
 		Name:    "memory-pressure",
-		Summary: "other processes take all memory that one node has left, again and again",
-		Story: `Puts the node's process into a control group whose limit is twice its present memory plus 64 MiB. Other processes in that
-group take all free memory, again and again. Each time, the kernel has to kill one of them, and the node has to wait for
-memory meanwhile. This is refused where the kernel has no memory controller for control groups.
+		Summary: "other processes repeatedly use up one node's free memory",
+		Story: `Puts the node's process into a control group whose limit is twice its current memory use plus 64 MiB. Other processes
+in that group repeatedly use up all free memory. Each time, the node waits for memory until the kernel has killed one
+of them. The drill is refused if the kernel has no cgroup memory controller.
 
-Judged: a gap of 1 s at most, since the node stands still while it waits; half of all connections are answered within 50 ms;
-and nothing fails once there is memory again. Whether the node keeps the VIP depends on how long it waits, and is not judged.
-Should the kernel end the node's process all the same, it is started again at the end.`,
+Judged: the longest gap is at most 1 s (the node stalls while it waits), half of all connections are answered within
+50 ms, and no connection fails after the memory is freed. Whether the node keeps the VIP depends on how long it waits,
+and is not judged. If the kernel kills the node's process anyway, the drill restarts it at the end.`,
 		Kind: Memory, Inject: "memory taken", Revert: "memory back", Free: true,
 		Demands: func(Plan) []oracle.Demand {
 			return []oracle.Demand{oracle.HalfWithin{Limit: 50 * time.Millisecond}, oracle.WholeWithin{}}
@@ -30,12 +30,12 @@ Should the kernel end the node's process all the same, it is started again at th
 func oomKill() Scenario {
 	s := nodeKill()
 	s.Name = "oom-kill"
-	s.Summary = "one node's machine out of memory, so that the kernel ends the node's process; and its start"
-	s.Story = `Takes all memory that the node has left, as memory-pressure does, and makes the kernel choose the node's process when
-it has to kill one. Once the router has settled, there is memory again, and the process is started.
+	s.Summary = "one node's process is killed by the OOM killer and restarted"
+	s.Story = `Uses up the node's free memory, as memory-pressure does, and makes the kernel's OOM killer choose the node's process.
+After the router has converged, the drill frees the memory and restarts the process.
 
-Judged: as node-kill, a gap of 120 ms at most, and no failure while the node comes back.`
+Judged: the longest gap is at most 120 ms, and no new connection fails while the node recovers, as for node-kill.`
 	s.Kind, s.Inject = OutOfMemory, "out of memory"
-	s.Segment.Story = "as node-kill, a gap of 150 ms at most."
+	s.Segment.Story = "the longest gap is at most 150 ms, as for node-kill."
 	return s
 }

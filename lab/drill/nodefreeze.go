@@ -11,20 +11,20 @@ import (
 func nodeFreeze() Scenario {
 	return Scenario{
 		Name:    "node-freeze",
-		Summary: "every process of one node stopped (SIGSTOP), and continued",
-		Story: `Stops every process of the node, while its kernel goes on taking connections that nobody serves. The router's BFD
-finds the node silent, and drops the next hop. Once the router has settled, the processes go on, with what they
-knew before: such a node must not attract traffic before it has checked that it is healthy.
+		Summary: "all processes of one node are paused (SIGSTOP) and resumed",
+		Story: `Pauses every process of the node. Its kernel still accepts connections, which are not served. The router's BFD session
+times out, and the router removes the next hop. After the router has converged, the processes resume with stale state.
+The node must not attract traffic until it has checked that it is healthy.
 
-Judged: the longest gap that a client saw (at most what the router's BFD takes to find out, and 100 ms for its table:
-250 ms at 50 ms x 3), and that no new connection fails while the node comes back.`,
+Judged: the longest gap is at most the router's BFD detection time plus 100 ms to update its routes (250 ms with BFD
+at 50 ms x 3), and no new connection fails while the node recovers.`,
 		Kind: Freeze, Inject: "freeze", Revert: "thaw", Abrupt: true,
 		Limits: oracle.Limits{MaxGap: limit(250 * time.Millisecond), MaxReturnFailed: limit(0)}, BeyondDetection: converges,
 		Segment: OnSegment{
-			Story: `the processes of the node that has the VIP stand still. Its lease ends, and another node takes the VIP; when the node
-continues, it must not answer for the VIP before it knows that it has it again.
+			Story: `the processes of the node that holds the VIP are paused. Its lease expires, and another node takes over the VIP. When
+the node resumes, it must not answer for the VIP until it knows that it holds the VIP again.
 
-Judged: a gap of 400 ms at most (the lease is 250 ms), and no failure while the node comes back.`,
+Judged: the longest gap is at most 400 ms (the lease is 250 ms), and no new connection fails while the node recovers.`,
 			Limits: oracle.Limits{MaxGap: limit(400 * time.Millisecond), MaxReturnFailed: limit(0)},
 		},
 	}

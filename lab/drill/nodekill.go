@@ -11,22 +11,22 @@ import (
 func nodeKill() Scenario {
 	return Scenario{
 		Name:    "node-kill",
-		Summary: "SIGKILL of one node's process, and its start",
-		Story: `Kills the node's process with SIGKILL, without warning, while new connections go to the VIP. Its kernel
-closes the BGP session, the router drops the next hop, and the other nodes carry everything. Once the router
-has settled, the process is started again, and must come back without a failure.
+		Summary: "one node's process is killed (SIGKILL) and restarted",
+		Story: `Kills the node's process with SIGKILL while new connections go to the VIP. Its kernel closes the BGP session, the
+router removes the next hop, and the other nodes carry all traffic. After the router has converged, the drill restarts
+the process.
 
-Judged: the longest gap that a client saw (at most 120 ms), and that no new connection fails while the node
-comes back. The connections that the killed node carried are lost with it; those are counted as failed, and so
-are those that the router's re-hash cut at that moment, unless another node is known to have carried them.`,
+Judged: the longest gap is at most 120 ms, and no new connection fails while the node recovers. The connections that
+the killed node carried are lost and count as failed. Connections that the router's re-hash cuts at that moment also
+count as failed, unless another node is known to have carried them.`,
 		Kind: Kill, Inject: "kill", Revert: "start", Abrupt: true,
 		Limits: oracle.Limits{MaxGap: limit(120 * time.Millisecond), MaxReturnFailed: limit(0)},
 		Segment: OnSegment{
-			Story: `the node that has the VIP is killed. Its kernel closes the sessions that its lease depends on, and another node
-takes the VIP; started again, the node has it again.
+			Story: `the node that holds the VIP is killed. Its kernel closes the sessions that its lease depends on, and another node
+takes over the VIP. After the restart, the node takes the VIP back.
 
-Judged: a gap of 150 ms at most, and no failure while the node comes back. If the killed node (--node) does not have
-the VIP, nothing moves, and nothing fails.`,
+Judged: the longest gap is at most 150 ms, and no new connection fails while the node recovers. If the killed node
+(--node) does not hold the VIP, the VIP does not move, and no connection fails.`,
 			Limits: oracle.Limits{MaxGap: limit(150 * time.Millisecond), MaxReturnFailed: limit(0)},
 		},
 	}

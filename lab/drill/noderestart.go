@@ -6,18 +6,17 @@ import "github.com/pharos-lb/pharos/lab/drill/oracle"
 func nodeRestart() Scenario {
 	return Scenario{
 		Name:    "node-restart",
-		Summary: "orderly stop (SIGTERM) of one node's process, and its start",
-		Story: `Ends the node's process with SIGTERM, waits for its end, and starts it again once the router has settled.
+		Summary: "one node's process is stopped gracefully (SIGTERM) and restarted",
+		Story: `Stops the node's process with SIGTERM, waits for it to exit, and restarts it after the router has converged.
 
-Judged: no new connection fails, neither when the node leaves (--max-failed) nor while it comes back
-(--max-return-failed), and the node carries new connections again: it must attract traffic again, but only when it can
-serve.`,
+Judged: no new connection fails while the node stops (--max-failed) or recovers (--max-return-failed), and the node
+carries new connections again. It must attract traffic only when it is ready to serve.`,
 		Kind: Restart, Inject: "stop", Revert: "start",
 		Limits: oracle.Limits{MaxFailed: limit(0), MaxReturnFailed: limit(0)},
 		Segment: OnSegment{
-			Story: `the node that has the VIP gives it to another one before it ends, and has it again once it is back.
+			Story: `the node that holds the VIP hands it over before it stops, and takes it back after the restart.
 
-Judged: no new connection fails, neither way.`,
+Judged: no new connection fails when the VIP moves away or back.`,
 			Limits: limitsOfAPlannedChange(),
 		},
 	}

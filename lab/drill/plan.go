@@ -140,7 +140,7 @@ func parseSplit(text, node string, nodes []string) ([][]string, error) {
 	if text == "" {
 		others := slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return n == node })
 		if len(others) == 0 {
-			return nil, fmt.Errorf("%w: a split needs two nodes at least", ErrNoNode)
+			return nil, fmt.Errorf("%w: a split needs at least two nodes", ErrNoNode)
 		}
 		return [][]string{{node}, others}, nil
 	}
@@ -152,9 +152,9 @@ func parseSplit(text, node string, nodes []string) ([][]string, error) {
 			name = strings.TrimSpace(name)
 			switch {
 			case !slices.Contains(nodes, name):
-				return nil, fmt.Errorf("--split %q: %w: %q: there are %s", text, ErrNoNode, name, strings.Join(nodes, ", "))
+				return nil, fmt.Errorf("--split %q: %w: %q: the nodes are %s", text, ErrNoNode, name, strings.Join(nodes, ", "))
 			case seen[name]:
-				return nil, fmt.Errorf("--split %q: %s is there twice", text, name)
+				return nil, fmt.Errorf("--split %q: %s is listed twice", text, name)
 			}
 			seen[name] = true
 			group = append(group, name)
@@ -162,7 +162,7 @@ func parseSplit(text, node string, nodes []string) ([][]string, error) {
 		groups = append(groups, group)
 	}
 	if len(groups) < 2 || len(seen) != len(nodes) {
-		return nil, fmt.Errorf("--split %q: want each of %s in one of two groups at least, such as %q", text, strings.Join(nodes, ", "), "n1|n2,n3")
+		return nil, fmt.Errorf("--split %q: divide all of %s into at least two groups, such as %q", text, strings.Join(nodes, ", "), "n1|n2,n3")
 	}
 	return groups, nil
 }
@@ -187,7 +187,7 @@ func (p Plan) each(prepare func(kind Kind, node string, from ...string) (fault.I
 	}
 	switch len(out) {
 	case 0:
-		return nil, errors.New("the plan breaks nothing")
+		return nil, errors.New("the plan contains no fault")
 	case 1:
 		return out[0], nil
 	}

@@ -39,11 +39,11 @@ func (l *SegmentLab) Settle(ctx context.Context) (func(context.Context) error, e
 	}
 	after, err := heldby.Change(before, l.target.Addr(), yaml.MapSlice{{Key: "preempt", Value: true}, {Key: "preempt_delay", Value: preemptDelay.String()}})
 	if err != nil {
-		return nil, fmt.Errorf("make VIP %s return soon to its preferred node: %w", l.target.Addr(), err)
+		return nil, fmt.Errorf("shorten the preemption delay of VIP %s: %w", l.target.Addr(), err)
 	}
 	kept, changed := filepath.Join(l.lab.Dir(), "drill-before.yaml"), filepath.Join(l.lab.Dir(), "drill.yaml")
 	if err := errors.Join(os.WriteFile(kept, before, 0o600), os.WriteFile(changed, after, 0o600)); err != nil {
-		return nil, fmt.Errorf("keep the cluster's configuration: %w", err)
+		return nil, fmt.Errorf("save the cluster's configuration: %w", err)
 	}
 	apply := func(file string) func(context.Context) *exec.Cmd {
 		return func(ctx context.Context) *exec.Cmd {
@@ -63,7 +63,7 @@ func (l *SegmentLab) Settle(ctx context.Context) (func(context.Context) error, e
 		clean, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.RevertTimeout)
 		defer cancel()
 		if undo := restore(clean); undo != nil {
-			err = errors.Join(err, fmt.Errorf("the configuration was NOT put back: %w", undo))
+			err = errors.Join(err, fmt.Errorf("the configuration was NOT restored: %w", undo))
 		}
 		return nil, err
 	}

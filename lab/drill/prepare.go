@@ -155,7 +155,7 @@ func chooseNode(site Site, node string) (string, error) { return choose(site, si
 func choose(site Site, nodes []string, node string) (string, error) {
 	switch {
 	case node == "" && len(nodes) == 0:
-		return "", fmt.Errorf("%w: name the one to break by --node", ErrNoNode)
+		return "", fmt.Errorf("%w: select the target node with --node", ErrNoNode)
 	case node == "":
 		return nodes[len(nodes)/2], nil
 	case len(nodes) > 0 && !slices.Contains(nodes, node):

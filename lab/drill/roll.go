@@ -15,16 +15,16 @@ import (
 func rollingRestart() Scenario {
 	return Scenario{
 		Name:    "rolling-restart",
-		Summary: "orderly stop (SIGTERM) and start of every node's process, one after the other",
-		Story: `Restarts the process of each node in turn, as an operator does it: the next one only when the router has taken back the
-one before.
+		Summary: "every node is stopped gracefully (SIGTERM) and restarted, one at a time",
+		Story: `Restarts the process of each node in turn, as an operator would. The drill waits until the router uses a node as a
+next hop again before it restarts the next one.
 
-Judged: no new connection fails and none is cut, from the first stop to the last start, and each node carries new
-connections again after its own.`,
+Judged: no new connection fails or is cut between the first stop and the last start, and each node carries new
+connections again after its restart.`,
 		Kind: Restart, Plan: all, Picks: true, Rolls: true, Inject: "stop", Revert: "start", Limits: nothingFails(),
 		Segment: OnSegment{
-			Story: `the next one only when the VIP is back where it belongs. It leaves the node that has it for the time of that
-node's restart, and no other.
+			Story: `the drill waits until the VIP is back on its preferred node before it restarts the next one. The VIP moves only while
+the node that holds it restarts.
 
 Judged: no new connection fails.`,
 			Limits: nothingFails(),
@@ -38,8 +38,8 @@ func rollingUpgrade() Scenario {
 	return Scenario{
 		Name:    "rolling-upgrade",
 		Summary: "every node is upgraded to a new process, one after the other",
-		Story: `Runs "pharos upgrade" on each node in turn: a new process of the same binary takes over the sockets, the VIPs and the
-BGP sessions, and the old one ends with its last connection.
+		Story: `Runs "pharos upgrade" on each node in turn. A new process of the same binary takes over the sockets, the VIPs and the
+BGP sessions. The old process exits when its last connection closes.
 
 Judged: no new connection fails or is cut, and the router keeps every next hop.`,
 		Kind: Upgrade, Plan: all, Picks: true, Rolls: true, Inject: "upgrade", Stays: true, Alike: true,
@@ -131,7 +131,7 @@ func (r *run) awaitAll(ctx context.Context, want []string) error {
 	if len(want) == 0 {
 		r.say("the router has no next hop left")
 	} else {
-		r.say("the router has %s again", strings.Join(want, ", "))
+		r.say("the router has the next hops %s again", strings.Join(want, ", "))
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ func TestRollingGoesThroughAllNodes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"traffic runs: a new connection every 2ms"}
+	want := []string{"traffic started: a new connection every 2ms"}
 	for _, n := range s.Nodes() {
 		want = append(want, "stop "+n, "the router dropped "+n, "start "+n, "the router took "+n+" back")
 	}

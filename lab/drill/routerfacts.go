@@ -121,7 +121,7 @@ func parseRouterFacts(vip netip.Addr, out []byte) (f routerFacts, err error) {
 			}
 		}
 		if err != nil {
-			return f, fmt.Errorf("what the router said of its %s: %w", what, err)
+			return f, fmt.Errorf("parse the router's %s output: %w", what, err)
 		}
 	}
 	// If the variable of ssh was passed on from another machine, it says nothing about this
@@ -141,9 +141,9 @@ func notThere(format string, args ...any) error {
 func (f routerFacts) usable() error {
 	switch {
 	case f.uid != "0":
-		return notThere("--router does not run commands as root there: try 'ssh tor1 sudo', or 'ssh root@tor1'")
+		return notThere("--router must run commands as root on the router: try 'ssh tor1 sudo' or 'ssh root@tor1'")
 	case len(f.routes) == 0:
-		return notThere("the router does not report its routes: \"ip -N -j route get fibmatch ADDRESS\" prints nothing there, as with an old iproute2")
+		return notThere("the router does not report its routes: \"ip -N -j route get fibmatch ADDRESS\" prints nothing there; its iproute2 may be too old")
 	}
 	return nil
 }
@@ -156,7 +156,7 @@ func (f routerFacts) linkTo(node string, names map[string]string) (string, error
 	}
 	at := slices.IndexFunc(f.hops, func(h fib.NextHop) bool { return names[h.Gateway.WithZone("").String()] == node })
 	if at < 0 {
-		return "", notThere("the router has no next hop of %s, so no interface of it is known to lead there", node)
+		return "", notThere("the router has no next hop for %s, so the drill cannot find the interface to that node", node)
 	}
 	gateway, device := f.hops[at].Gateway.WithZone("").String(), f.hops[at].Device
 	var others []string
@@ -166,10 +166,10 @@ func (f routerFacts) linkTo(node string, names map[string]string) (string, error
 		}
 	}
 	if len(others) > 0 {
-		return "", notThere("%s of the router leads to %s as well, by a switch, and would cut all off: link-down has the node itself do it", device, strings.Join(others, ", "))
+		return "", notThere("router interface %s also leads to %s through a switch, so setting it down would disconnect them too: use the link-down drill instead", device, strings.Join(others, ", "))
 	}
 	if f.client.IsValid() && (f.client.Zone() == device || f.routes[f.client.String()].by(device)) {
-		return "", notThere("--router's own way to the router is by %s: run the drill from elsewhere, or name another address of the router", device)
+		return "", notThere("the --router connection itself uses interface %s: run the drill from another machine, or use another address of the router", device)
 	}
 	var hardware string
 	for _, n := range f.neighbors {
@@ -183,7 +183,7 @@ func (f routerFacts) linkTo(node string, names map[string]string) (string, error
 		}
 	}
 	if len(others) > 0 {
-		return "", notThere("%s of the router leads to other machines as well: %s; if they are there no more, forget them by \"ip neigh flush dev %s\" there", device, strings.Join(others, ", "), device)
+		return "", notThere("router interface %s also leads to other machines: %s; if they no longer exist, run \"ip neigh flush dev %s\" on the router", device, strings.Join(others, ", "), device)
 	}
 	return device, nil
 }
@@ -196,11 +196,11 @@ func (f routerFacts) restart() (fault.Script, error) {
 	case err != nil:
 		return fault.Script{}, err
 	case f.daemons.Break == "":
-		return fault.Script{}, notThere("FRR runs there neither by systemd nor by its own frrinit.sh: nothing that a drill knows would start it again as it was")
+		return fault.Script{}, notThere("FRR on the router was not started by systemd or frrinit.sh, so the drill cannot restart it")
 	case len(f.dependent) > 0:
-		return fault.Script{}, notThere("with FRR, systemd would end %s there, and not start it again", strings.Join(f.dependent, ", "))
+		return fault.Script{}, notThere("systemd on the router would stop %s together with FRR, and would not restart it", strings.Join(f.dependent, ", "))
 	case f.client.IsValid() && way.ofDaemon():
-		return fault.Script{}, notThere("the router answers --router by a route that its daemons made, which ends with them: name an address of it that is on a network of its own")
+		return fault.Script{}, notThere("the --router connection depends on a route that is removed when the routing daemons stop: connect to the router from a directly attached network")
 	}
 	return f.daemons, nil
 }

@@ -30,18 +30,18 @@ func TestWhatARouterMayBreak(t *testing.T) {
 	}{
 		{name: "as it should be"},
 		{name: "not root", said: []string{"uid 0", "uid 1000"}, link: "as root", restart: "as root"},
-		{name: "an old iproute2", said: []string{"route ", "none "}, link: "old iproute2", restart: "old iproute2"},
-		{name: "two nodes by one switch", said: []string{`10.0.3.0/24","dev":"eth3`, `10.0.3.0/24","dev":"eth2`}, link: "leads to n3 as well"},
-		{name: "another machine beside the node", said: []string{`"fe80::2","dev":"eth2","lladdr":"02::2"`, `"10.0.2.8","dev":"eth2","lladdr":"02::8"`}, link: "other machines as well: 10.0.2.8"},
-		{name: "ssh comes by the node's interface", said: []string{`"192.0.2.254","dev":"eth0"`, `"10.0.2.2","dev":"eth2"`}, link: "own way"},
-		{name: "ssh comes by a link-local address there", said: []string{"ssh 192.0.2.7", "ssh fe80::7%eth2"}, link: "own way"},
+		{name: "an old iproute2", said: []string{"route ", "none "}, link: "iproute2 may be too old", restart: "iproute2 may be too old"},
+		{name: "two nodes by one switch", said: []string{`10.0.3.0/24","dev":"eth3`, `10.0.3.0/24","dev":"eth2`}, link: "also leads to n3"},
+		{name: "another machine beside the node", said: []string{`"fe80::2","dev":"eth2","lladdr":"02::2"`, `"10.0.2.8","dev":"eth2","lladdr":"02::8"`}, link: "also leads to other machines: 10.0.2.8"},
+		{name: "ssh comes by the node's interface", said: []string{`"192.0.2.254","dev":"eth0"`, `"10.0.2.2","dev":"eth2"`}, link: "connection itself uses"},
+		{name: "ssh comes by a link-local address there", said: []string{"ssh 192.0.2.7", "ssh fe80::7%eth2"}, link: "connection itself uses"},
 		{
 			name: "ssh led to another machine, which asks here by other means",
 			said: []string{`"192.0.2.254","dev":"eth0"`, `"10.0.2.2","dev":"eth2"`, `"type":"2",`, ""},
 		},
-		{name: "ssh comes by a route of the daemons", said: []string{`"dev":"eth0","flags"`, `"dev":"eth0","protocol":"186","flags"`}, restart: "ends with them"},
-		{name: "a node that is no next hop", said: []string{`"gateway":"10.0.2.2"`, `"gateway":"10.0.9.2"`}, link: "no next hop of n2"},
-		{name: "daemons of which nothing is known", said: []string{"systemd frr", ""}, restart: "neither by systemd"},
+		{name: "ssh comes by a route of the daemons", said: []string{`"dev":"eth0","flags"`, `"dev":"eth0","protocol":"186","flags"`}, restart: "removed when the routing daemons stop"},
+		{name: "a node that is no next hop", said: []string{`"gateway":"10.0.2.2"`, `"gateway":"10.0.9.2"`}, link: "no next hop for n2"},
+		{name: "daemons of which nothing is known", said: []string{"systemd frr", ""}, restart: "not started by systemd"},
 		{name: "another service that needs FRR", said: []string{"systemd frr", "systemd frr\ndependent vpn.service"}, restart: "vpn.service"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -78,7 +78,7 @@ func (o Options) Validate() error {
 		{"hold", o.Hold, 100 * time.Millisecond, time.Hour},
 	} {
 		if f.value < f.min || f.value > f.max {
-			errs = append(errs, fmt.Errorf("%s: %v is not within %v to %v", f.name, f.value, f.min, f.max))
+			errs = append(errs, fmt.Errorf("%s: %v is not between %v and %v", f.name, f.value, f.min, f.max))
 		}
 	}
 	return errors.Join(errs...)
@@ -132,7 +132,7 @@ func Run(ctx context.Context, site Site, s Scenario, o Options, log *slog.Logger
 			clean, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.RevertTimeout)
 			defer cancel()
 			if e := restore(clean); e != nil {
-				err = errors.Join(err, fmt.Errorf("the configuration was NOT put back: %w", e))
+				err = errors.Join(err, fmt.Errorf("the configuration was NOT restored: %w", e))
 			}
 		}()
 	}
@@ -161,7 +161,7 @@ func Run(ctx context.Context, site Site, s Scenario, o Options, log *slog.Logger
 		result.Verdict = oracle.Judge(history, r.limits)
 	}
 	if undo := r.restore(ctx); undo != nil {
-		err = errors.Join(err, fmt.Errorf("the configuration was NOT put back: %w", undo))
+		err = errors.Join(err, fmt.Errorf("the configuration was NOT restored: %w", undo))
 	}
 	if err != nil {
 		return Result{}, fmt.Errorf("drill %s of %s: %w", s.Name, r.plan.name(), err)
@@ -217,13 +217,13 @@ func (r *run) observe(ctx context.Context, injector fault.Injector) (oracle.Hist
 	defer func() { <-probes.Done() }()
 	defer cancel()
 	if err := within(ctx, firstAnswer, probes.AwaitFirst); err != nil {
-		return oracle.History{}, fmt.Errorf("ask %s from where clients are: %w", r.site.Target(), err)
+		return oracle.History{}, fmt.Errorf("probe %s from the client side: %w", r.site.Target(), err)
 	}
 	r.probes = probes
-	r.say("traffic runs: a new connection every %v", r.options.Interval)
+	r.say("traffic started: a new connection every %v", r.options.Interval)
 	r.history.Victim, r.history.Nodes = r.node, r.site.NodeNames()
 	if _, r.history.Segment = r.site.(Segment); r.history.Segment && r.scenario.Stays {
-		r.say("%s has the VIP, and is to keep it", r.node)
+		r.say("%s has the VIP and must keep it", r.node)
 	}
 	if r.scenario.Rolls {
 		err = r.rollAttended(ctx)
@@ -264,7 +264,7 @@ func (r *run) begins() error {
 		return nil
 	}
 	if !has || len(hops) < 2 {
-		return fmt.Errorf("the router has %d next hops for %s (%s): want %s among two at least", len(hops), r.site.Target().Addr(), strings.Join(hops, ", "), r.node)
+		return fmt.Errorf("the router has %d next hops for %s (%s): the drill needs at least two, including %s", len(hops), r.site.Target().Addr(), strings.Join(hops, ", "), r.node)
 	}
 	return nil
 }
@@ -327,7 +327,7 @@ func (r *run) awaitWhole(ctx context.Context, hops []string) error {
 	if _, segment := r.site.(Segment); segment || slices.Equal(r.router.hops(), hops) {
 		return nil
 	}
-	r.say("the router has %s, and the drill waits until it has %s", strings.Join(r.router.hops(), ", "), strings.Join(hops, ", "))
+	r.say("the router's next hops are %s; waiting until they are %s", strings.Join(r.router.hops(), ", "), strings.Join(hops, ", "))
 	return r.awaitAll(ctx, hops)
 }
 
@@ -382,7 +382,7 @@ func (r *run) waitsForRevert(ctx context.Context) bool {
 	var late *lateError
 	err := within(ctx, selfReturn, func(ctx context.Context) error { return r.router.await(ctx, r.node, true) })
 	if r.staysOut = errors.As(err, &late); r.staysOut {
-		r.say("%s stays out while the fault lasts", r.node)
+		r.say("%s does not return as a next hop during the fault", r.node)
 	}
 	return r.staysOut
 }
@@ -422,9 +422,9 @@ func (r *run) check(ctx context.Context, checks Checks) {
 	for _, c := range checks(ctx, r.operator, r.plan) {
 		r.history.Checks = append(r.history.Checks, c)
 		if c.Wrong == "" {
-			r.say("as it should be: %s", c.What)
+			r.say("check passed: %s", c.What)
 		} else {
-			r.say("NOT as it should be: %s: %s", c.What, c.Wrong)
+			r.say("check FAILED: %s: %s", c.What, c.Wrong)
 		}
 	}
 }
@@ -450,7 +450,7 @@ func (r *run) probeArgs() []string {
 // lateError means that something did not happen in time.
 type lateError struct{ limit time.Duration }
 
-func (e *lateError) Error() string { return fmt.Sprintf("not within %v", e.limit) }
+func (e *lateError) Error() string { return fmt.Sprintf("timed out after %v", e.limit) }
 
 // within calls wait with a time limit. If the limit passes, the cause of the context is a
 // *lateError.

@@ -53,7 +53,7 @@ func TestRunMeasuresTheOutage(t *testing.T) {
 	if !v.Back || !v.Windows[1].Observed || v.Windows[1].Converged < s.fault.detects {
 		t.Errorf("back %v; converged %v after %v, want at least %v", v.Back, v.Windows[1].Observed, v.Windows[1].Converged, s.fault.detects)
 	}
-	want := []string{"traffic runs: a new connection every 2ms", "kill n2", "the router dropped n2", "start n2", "the router took n2 back"}
+	want := []string{"traffic started: a new connection every 2ms", "kill n2", "the router dropped n2", "start n2", "the router took n2 back"}
 	if diff := cmp.Diff(want, told); diff != "" {
 		t.Errorf("told (-want +got):\n%s", diff)
 	}
@@ -86,11 +86,11 @@ func TestRunLeavesAWholeSite(t *testing.T) {
 			s.route("n1", "n3")
 			s.say("a line that is logged, since nobody understands it, once the one before was read")
 			<-logged
-		case "the router has n1, n3, and the drill waits until it has n1, n2, n3":
+		case "the router's next hops are n1, n3; waiting until they are n1, n2, n3":
 			s.route("n1", "n2", "n3")
 		}
 	})
-	if want := "the router has n1, n2, n3 again"; err != nil || told[len(told)-1] != want {
+	if want := "the router has the next hops n1, n2, n3 again"; err != nil || told[len(told)-1] != want {
 		t.Errorf("err = %v; told %q, want %q at the end", err, told, want)
 	}
 }
@@ -128,7 +128,7 @@ func TestRunDoubtsARouterRecordThatMissedSomething(t *testing.T) {
 	}
 	cancel()
 	wait()
-	if _, doubts := router.finish(t.Context()); len(doubts) != 1 || !strings.Contains(doubts[0].Message, "watch of the router's routes ended") {
+	if _, doubts := router.finish(t.Context()); len(doubts) != 1 || !strings.Contains(doubts[0].Message, "monitoring of the router's routes stopped") {
 		t.Errorf("doubts after the monitor ended: %v", doubts)
 	}
 }
@@ -160,13 +160,13 @@ func TestRunThatCannotEndLeavesNothingBroken(t *testing.T) {
 		injected int
 	}{
 		{name: "unknown node", options: func(o *Options) { o.Node = "n9" }, is: ErrNoNode, says: "fake has n1, n2, n3"},
-		{name: "bad options", options: func(o *Options) { o.Interval = 0 }, says: "interval: 0s is not within"},
-		{name: "the node is away already", hops: []string{"n1", "n3"}, says: "want n2 among two at least"},
-		{name: "the node is the only one", hops: []string{"n2"}, says: "want n2 among two at least"},
+		{name: "bad options", options: func(o *Options) { o.Interval = 0 }, says: "interval: 0s is not between"},
+		{name: "the node is away already", hops: []string{"n1", "n3"}, says: "needs at least two, including n2"},
+		{name: "the node is the only one", hops: []string{"n2"}, says: "needs at least two, including n2"},
 		{name: "the prober cannot run", site: func(s *fakeSite) Site { return brokenProber{s} }, says: "no such container"},
 		{name: "the router cannot be asked", site: func(s *fakeSite) Site { return brokenRouter{s} }, says: "connection refused"},
 		{name: "inject fails", fault: func(f *fakeFault) { f.injectErr = errInject }, is: errInject, injected: 1},
-		{name: "the router never drops the node", options: func(o *Options) { o.Leave = time.Second }, fault: func(f *fakeFault) { f.neverDrops = true }, says: "waited for the router to drop n2 (it has n1, n2, n3): not within 1s", injected: 1},
+		{name: "the router never drops the node", options: func(o *Options) { o.Leave = time.Second }, fault: func(f *fakeFault) { f.neverDrops = true }, says: "waited for the router to drop n2 (it has n1, n2, n3): timed out after 1s", injected: 1},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			fake := newFakeSite(t)

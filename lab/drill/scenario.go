@@ -93,7 +93,7 @@ func Find(name string) (Scenario, error) {
 		}
 		names = append(names, s.Name)
 	}
-	return Scenario{}, fmt.Errorf("%q: %w: there are %s", name, ErrNoScenario, strings.Join(names, ", "))
+	return Scenario{}, fmt.Errorf("%q: %w: the drills are %s", name, ErrNoScenario, strings.Join(names, ", "))
 }
 
 func limit[T any](v T) *T { return &v }

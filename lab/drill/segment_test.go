@@ -126,7 +126,7 @@ func TestTheVIPLeavesAndComesBack(t *testing.T) {
 	if !v.Passed() || !v.Back || v.Failed == 0 || !result.Segment || result.Node != "n2" || result.Victim != "n2" {
 		t.Errorf("%+v: invalid %v, broken %v, back %v, %d failed", result.Node, v.Invalid, v.Broken, v.Back, v.Failed)
 	}
-	want := []string{"traffic runs: a new connection every 2ms", "kill n2", "the VIP left n2", "start n2", "n2 has the VIP again"}
+	want := []string{"traffic started: a new connection every 2ms", "kill n2", "the VIP left n2", "start n2", "n2 has the VIP again"}
 	if diff := cmp.Diff(want, told); diff != "" {
 		t.Errorf("told (-want +got):\n%s", diff)
 	}
@@ -147,7 +147,7 @@ func TestTheDeathOfANodeWithoutTheVIPMovesNothing(t *testing.T) {
 	if v := result.Verdict; !v.Passed() || v.Failed != 0 || result.Node != "n3" || result.Victim != "n2" {
 		t.Errorf("%s: invalid %v, broken %v, %d failed", result.Node, v.Invalid, v.Broken, v.Failed)
 	}
-	want := []string{"traffic runs: a new connection every 2ms", "n2 has the VIP, and is to keep it", "kill n3", "start n3"}
+	want := []string{"traffic started: a new connection every 2ms", "n2 has the VIP and must keep it", "kill n3", "start n3"}
 	if diff := cmp.Diff(want, told); diff != "" {
 		t.Errorf("told (-want +got):\n%s", diff)
 	}
@@ -166,7 +166,7 @@ func TestARunOnASegmentThatCannotBe(t *testing.T) {
 		{name: "an unknown node, before anything is changed", plant: func(*fakeSegment) {}, node: "n9", is: ErrNoNode},
 		{name: "the VIP moves meanwhile", plant: func(s *fakeSegment) { s.found = "n1" }, says: `was at n1, and is now at "n2"`},
 		{name: "it never leaves", plant: func(s *fakeSegment) { s.fault.neverDrops = true }, says: "waited for the VIP to leave n2 (n2 has it)"},
-		{name: "the configuration is not put back", plant: func(s *fakeSegment) { s.restoreErr = errors.New("no majority") }, says: "the configuration was NOT put back: no majority"},
+		{name: "the configuration is not put back", plant: func(s *fakeSegment) { s.restoreErr = errors.New("no majority") }, says: "the configuration was NOT restored: no majority"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := newFakeSegment(t)
@@ -196,8 +196,8 @@ func TestALenientRunGoesOn(t *testing.T) {
 		says  string
 	}{
 		{"both in time", func(*fakeSegment) {}, []oracle.Effect{oracle.Leaves, oracle.NoEffect}, "n2 has the VIP again"},
-		{"it never leaves", func(s *fakeSegment) { s.fault.neverDrops = true }, []oracle.Effect{oracle.NoEffect, oracle.NoEffect}, "waited for the VIP to leave n2 (n2 has it): not within 1s"},
-		{"it never comes back", func(s *fakeSegment) { s.first = "n3" }, []oracle.Effect{oracle.Leaves, oracle.NoEffect}, "waited for n2 to have the VIP again (n3 has it): not within 1s"},
+		{"it never leaves", func(s *fakeSegment) { s.fault.neverDrops = true }, []oracle.Effect{oracle.NoEffect, oracle.NoEffect}, "waited for the VIP to leave n2 (n2 has it): timed out after 1s"},
+		{"it never comes back", func(s *fakeSegment) { s.first = "n3" }, []oracle.Effect{oracle.Leaves, oracle.NoEffect}, "waited for n2 to have the VIP again (n3 has it): timed out after 1s"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := newFakeSegment(t)
@@ -239,8 +239,8 @@ func TestCouldHave(t *testing.T) {
 		{"another does", vip(`"announcing": true, "arp": {"code": "held-by-other", "message": "held by n1"}`), ""},
 		{"without a majority", vip(`"announcing": true, "arp": {"code": "last-resort", "message": "a majority is out of reach"}`), "a majority is out of reach"},
 		{"its gate is closed", vip(`"announcing": false, "reasons": [{"code": "hold_down", "message": "was lost 3s ago"}], "arp": {"code": "gate-closed", "message": "the gate is closed"}`), "was lost 3s ago"},
-		{"of mode bgp", vip(`"announcing": true`), "not of mode arp"},
-		{"of another configuration", `{"vips": []}`, "no VIP with 10.0.50.100"},
+		{"of mode bgp", vip(`"announcing": true`), "not in mode arp"},
+		{"of another configuration", `{"vips": []}`, "no VIP with address 10.0.50.100"},
 		{"no status", `EOF`, "read the status"},
 	} {
 		err := couldHave([]byte(tt.in), address)

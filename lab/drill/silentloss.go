@@ -13,19 +13,18 @@ func silentLoss() Scenario {
 	return Scenario{
 		Name:    "silent-loss",
 		Aliases: []string{"node-blackhole"},
-		Summary: "all packets of one node lost, both ways, and let through again",
-		Story: `Drops every packet from and to the node, without any notice, while new connections go to the VIP. The
-router's BFD finds the node silent, and drops the next hop. Once the router has settled, packets pass again, and
-the node must come back without a failure.
+		Summary: "all packets to and from one node are dropped for a while",
+		Story: `Silently drops every packet to and from the node while new connections go to the VIP. The router's BFD session times
+out, and the router removes the next hop. After the router has converged, the drill lets packets through again.
 
-Judged: the longest gap that a client saw (at most what the router's BFD takes to find out, and 100 ms for its table:
-250 ms at 50 ms x 3), and that no new connection fails while the node comes back.`,
+Judged: the longest gap is at most the router's BFD detection time plus 100 ms to update its routes (250 ms with BFD
+at 50 ms x 3), and no new connection fails while the node recovers.`,
 		Kind: Silence, Inject: "silence", Revert: "hear", Abrupt: true,
 		Limits: oracle.Limits{MaxGap: limit(250 * time.Millisecond), MaxReturnFailed: limit(0)}, BeyondDetection: converges,
 		Segment: OnSegment{
-			Story: `nobody hears the node that has the VIP any more. Its lease ends, and another node takes the VIP.
+			Story: `the node that holds the VIP becomes unreachable. Its lease expires, and another node takes over the VIP.
 
-Judged: a gap of 400 ms at most (the lease is 250 ms), and no failure while the node comes back.`,
+Judged: the longest gap is at most 400 ms (the lease is 250 ms), and no new connection fails while the node recovers.`,
 			Limits: oracle.Limits{MaxGap: limit(400 * time.Millisecond), MaxReturnFailed: limit(0)},
 		},
 	}

@@ -79,7 +79,7 @@ var (
 	ErrNoNode     = errors.New("no such node")
 	ErrNoScenario = errors.New("no such drill")
 	ErrNoFault    = errors.New("this fault cannot be injected here")
-	ErrNoControl  = errors.New("the product's CLI cannot be run")
+	ErrNoControl  = errors.New("the drill cannot run pharos commands")
 )
 
 // Site is a cluster with its router and the machine of its clients.

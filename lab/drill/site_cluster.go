@@ -180,7 +180,7 @@ func onThisMachine(vip netip.Addr) error {
 	}
 	for _, a := range addrs {
 		if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr() == vip {
-			return fmt.Errorf("this machine has the VIP %s itself, as nodes do: run drills where clients are, with an operator's certificate (\"pharos operator create NAME\" on a node makes one)", vip)
+			return fmt.Errorf("this machine has the VIP %s as a local address, like a node: run drills from a client machine, with an operator certificate (create one with \"pharos operator create NAME\" on a node)", vip)
 		}
 	}
 	return nil
@@ -283,7 +283,7 @@ func (s *Cluster) Found(server string) (time.Duration, error) {
 	pool, _, _ := strings.Cut(server, "/")
 	c := s.checks[pool]
 	if c == nil || c.HTTP == "" {
-		return 0, fmt.Errorf("%w: nobody would find that %s answers wrongly: pool %s has no health check by HTTP", ErrNoFault, server, pool)
+		return 0, fmt.Errorf("%w: the nodes would not detect the error responses of %s: pool %s has no HTTP health check", ErrNoFault, server, pool)
 	}
 	again := cmp.Or(c.FastInterval, c.Interval)
 	return c.Interval + time.Duration(c.Fall-1)*again + busy, nil

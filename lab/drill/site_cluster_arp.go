@@ -32,7 +32,7 @@ func (s *Cluster) Holder(ctx context.Context) (holder string, err error) {
 			}
 			holder = holderOf(answer.GetNode(), s.target.Addr())
 			if holder == "" {
-				return fmt.Errorf("nobody answers for VIP %s, as far as %s knows", s.target.Addr(), answer.GetNode().GetName())
+				return fmt.Errorf("no node answers for VIP %s, according to %s", s.target.Addr(), answer.GetNode().GetName())
 			}
 			return nil
 		})
@@ -55,4 +55,4 @@ func holderOf(node *pharosv1.NodeStatusResponse, vip netip.Addr) string {
 
 // errNoRoute means that the user has named a router for a VIP in mode arp, to which no router
 // has a route.
-var errNoRoute = errors.New("--router: a node answers for this VIP by ARP, and no router has a route to it: leave it out")
+var errNoRoute = errors.New("--router does not apply to this VIP, because it is announced by ARP: omit the flag")

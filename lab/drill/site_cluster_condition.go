@@ -67,5 +67,5 @@ func (s *Cluster) upgrade(ctx context.Context) string {
 		all = append(all, fmt.Sprintf("%s on %s", build, strings.Join(nodes, ", ")))
 	}
 	slices.Sort(all)
-	return "an upgrade has not ended: there are " + strings.Join(all, " and ")
+	return "an upgrade is not complete: the cluster runs " + strings.Join(all, " and ")
 }

@@ -70,7 +70,7 @@ func (s *Cluster) refuse(part Part) error {
 	server := slices.Contains(s.servers, part.Node)
 	for _, n := range append([]string{part.Node}, part.From...) {
 		if !server && part.Kind != RouterStop && !slices.Contains(s.nodes, n) {
-			return fmt.Errorf("%w: %q: there are %s", ErrNoNode, n, strings.Join(slices.Concat(s.nodes, s.servers), ", "))
+			return fmt.Errorf("%w: %q: the nodes and servers are %s", ErrNoNode, n, strings.Join(slices.Concat(s.nodes, s.servers), ", "))
 		}
 	}
 	switch part.Kind {
@@ -78,7 +78,7 @@ func (s *Cluster) refuse(part Part) error {
 		return s.refuseAtRouter(part.Kind)
 	case Rogue:
 		if !s.arp {
-			return fmt.Errorf("%w: %s: the VIP is announced by BGP, so nobody asks for it by ARP", ErrNoFault, part.Kind)
+			return fmt.Errorf("%w: %s: the VIP is announced by BGP, and this fault needs a VIP in mode arp", ErrNoFault, part.Kind)
 		}
 	}
 	return nil
@@ -227,7 +227,7 @@ func (f *remoteFault) broken(ctx context.Context, ask func(context.Context) (ans
 
 // errNothingBroken means that a node knows of no fault. So there was none: the faults are
 // held by a process of their own, and remain known for minutes after their end.
-var errNothingBroken = errors.New("knows of no fault")
+var errNothingBroken = errors.New("has no record of a fault")
 
 // status asks the node for the state of the fault.
 func (f *remoteFault) status(ctx context.Context, c *api.Client) (*pharosv1.FaultStatus, error) {
@@ -279,7 +279,7 @@ func (f *remoteFault) Revert(ctx context.Context) (fault.Moment, error) {
 	} else if err := pause(ctx, time.Until(f.until)); err != nil {
 		return fault.Moment{}, err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, fault.RevertTimeout, fmt.Errorf("not within %v", fault.RevertTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, fault.RevertTimeout, fmt.Errorf("timed out after %v", fault.RevertTimeout))
 	defer cancel()
 	var last error
 	for {
@@ -295,7 +295,7 @@ func (f *remoteFault) Revert(ctx context.Context) (fault.Moment, error) {
 			last = errors.New(status.GetError())
 		}
 		if err := pause(ctx, faultPoll); err != nil {
-			return fault.Moment{}, fmt.Errorf("wait for the end of %s of %s, which comes by itself: %w (%w)", f.fault.GetKind(), f.fault.GetNode(), err, last)
+			return fault.Moment{}, fmt.Errorf("wait for %s of %s to be reverted automatically: %w (%w)", f.fault.GetKind(), f.fault.GetNode(), err, last)
 		}
 	}
 }

@@ -25,9 +25,9 @@ func doneByRouter(k Kind) bool { return k == SessionReset || k == FarLinkDown ||
 func (s *Cluster) refuseAtRouter(k Kind) error {
 	switch {
 	case s.arp:
-		return fmt.Errorf("%w: %s is done by a router, and none has a part in a VIP that a node answers for by ARP", ErrNoFault, k)
+		return fmt.Errorf("%w: %s is injected on a router, but a VIP in mode arp uses no router", ErrNoFault, k)
 	case !s.Watched():
-		return fmt.Errorf("%w: %s is done by the router: say how to run a command there by --router", ErrNoFault, k)
+		return fmt.Errorf("%w: %s is injected on the router: use --router to specify how to run a command there", ErrNoFault, k)
 	}
 	return nil
 }
@@ -47,12 +47,12 @@ func (s *Cluster) atRouter(p Part) (fault.Injector, error) {
 	f := &routerFault{site: s, dir: "/run/pharos-drill." + rand.Text()[:12]}
 	if p.Kind == RouterStop {
 		f.script, err = found.restart()
-		f.does = "would end all routing daemons of the router, which also removes its routes to other networks; their unsaved configuration is lost"
+		f.does = "would stop all routing daemons on the router, which also removes its routes to other networks and discards any unsaved configuration"
 		f.silences = found.reachedByDaemons(s.names)
 	} else {
 		var device string
 		if device, err = found.linkTo(p.Node, s.names); err == nil {
-			f.does = fmt.Sprintf("would set %s of the router down, which leads to %s alone", device, p.Node)
+			f.does = fmt.Sprintf("would shut down router interface %s, which leads only to %s", device, p.Node)
 			f.script, err = (&fault.Link{Device: device, Run: s.Sender}).Script(ctx)
 		}
 	}
@@ -92,7 +92,7 @@ func (s *Cluster) routerGuard() []Guard {
 	if f == nil {
 		return nil
 	}
-	return []Guard{{Code: "router", Message: fmt.Sprintf("%s; it repairs that by itself %v after the drill's last message", f.does, deadMan)}}
+	return []Guard{{Code: "router", Message: fmt.Sprintf("%s; the router reverts this automatically %v after the drill's last message", f.does, deadMan)}}
 }
 
 // routerFault is a fault that the router injects into itself. Before it breaks anything, a
@@ -113,7 +113,7 @@ type routerFault struct {
 // processes may run it at the same time. If the fault is injected after it was reverted, the
 // process that has injected it also reverts it. All output goes to files, since the daemons
 // that it starts keep the output open.
-const routerFile = `# A drill of Pharos breaks this machine on purpose. "sh DIR/run mend" mends it; a timer does when the drill says no more.
+const routerFile = `# A Pharos drill injects a fault on this machine. "sh DIR/run mend" reverts it. A timer does so if contact with the drill is lost.
 d=DIR
 breaks() {
 BREAK
@@ -144,7 +144,7 @@ word)
 	done ;;
 break)
 	breaks >"$d/break" 2>&1 </dev/null || { cat "$d/break" >&2; exit 1; }
-	[ -d "$d" ] && [ ! -e "$d/over" ] || { mends; echo "the fault was to be over before it began" >&2; exit 1; } ;;
+	[ -d "$d" ] && [ ! -e "$d/over" ] || { mends; echo "the fault was cancelled before its injection finished" >&2; exit 1; } ;;
 mend) mend ;;
 esac
 `
@@ -219,7 +219,7 @@ func (f *routerFault) Revert(ctx context.Context) (fault.Moment, error) {
 		return f.say(ctx, fmt.Sprintf("[ ! -d %s ] || exec sh %[1]s/run mend\n", f.dir))
 	}}).Revert(ctx)
 	if err != nil {
-		err = fmt.Errorf("%w: the router repairs itself %v after the last message that reached it, or by \"sh %s/run mend\" there", err, deadMan, f.dir)
+		err = fmt.Errorf("%w: the router reverts the fault automatically %v after the last message that it received; to revert it now, run \"sh %s/run mend\" on the router", err, deadMan, f.dir)
 	}
 	return m, err
 }

@@ -69,7 +69,7 @@ func (s *Cluster) Stage(ctx context.Context, interval time.Duration) (Stage, err
 	}
 	return Stage{
 		Site: &staged, Comes: fault.InTurn{Faults: fault.Several{staged.crew.all(), service}}, Stands: s.stageStands,
-		Words: fmt.Sprintf("run servers %s to %s on this machine, at %s to %d, and have the cluster serve them on %s until it is over, by a listener and a pool that are called %s",
+		Words: fmt.Sprintf("run servers %s to %s on this machine, at %s to %d, and have the cluster serve them on %s during the drill, through a listener and a pool named %s",
 			servers[0].name, servers[len(servers)-1].name, servers[0].address, servers[len(servers)-1].address.Port(), staged.target, stageName),
 	}, nil
 }
@@ -158,14 +158,14 @@ func (s *Cluster) stageStands(ctx context.Context) error {
 	return s.ask(ctx, "", func(ctx context.Context, c *api.Client) error {
 		now, err := c.Config(ctx)
 		if err == nil && !slices.ContainsFunc(now.Config.Listeners, isStageListener) {
-			err = fmt.Errorf("another change of the configuration, up to version %d, has taken out the drill's listener %s: run it again", now.Version, stageName)
+			err = fmt.Errorf("another configuration change (version %d or earlier) removed the drill's listener %s: run the drill again", now.Version, stageName)
 		}
 		return err
 	})
 }
 
 // errElsewhere means that a node does not run a change yet.
-var errElsewhere = errors.New("the change is made, but does not run everywhere")
+var errElsewhere = errors.New("the change is committed, but not all nodes have applied it")
 
 // change replaces the configuration by the result of with. It tries until ctx ends, and
 // always starts from the latest version. It applies the result even if nothing has changed,

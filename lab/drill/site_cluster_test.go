@@ -101,7 +101,7 @@ func TestFaultsOfACluster(t *testing.T) {
 		}
 	}
 	s.arp = true
-	if _, err := s.Fault(FarLinkDown, "n1"); !errors.Is(err, ErrNoFault) || !strings.Contains(err.Error(), "by ARP") {
+	if _, err := s.Fault(FarLinkDown, "n1"); !errors.Is(err, ErrNoFault) || !strings.Contains(err.Error(), "mode arp") {
 		t.Errorf("a router that has no part in the VIP: %v", err)
 	}
 }

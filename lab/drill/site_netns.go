@@ -92,7 +92,7 @@ func NewLab(ctx context.Context, lab Breakable, c LabConfig) (Site, error) {
 		}
 	}
 	if m.client == "" || len(m.nodes) == 0 {
-		return nil, fmt.Errorf("lab %s: a drill needs a client and nodes, its topology has client %q, nodes %q", lab.Name(), m.client, m.nodes)
+		return nil, fmt.Errorf("lab %s: a drill needs a client and nodes, but the topology has client %q and nodes %q", lab.Name(), m.client, m.nodes)
 	}
 	if m.router == "" {
 		return newSegmentLab(ctx, m)

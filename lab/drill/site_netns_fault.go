@@ -34,7 +34,7 @@ func (l *Lab) Fault(kind Kind, node string, from ...string) (fault.Injector, err
 	case kind == RouterStop:
 		return l.routerStop(), nil
 	case kind == Rogue:
-		return nil, fmt.Errorf("%w: %s: %s announces the VIP by BGP, so nobody asks for it by ARP", ErrNoFault, kind, l.Name())
+		return nil, fmt.Errorf("%w: %s: %s announces the VIP by BGP, and this fault needs a VIP in mode arp", ErrNoFault, kind, l.Name())
 	case kind == SessionReset && slices.Contains(l.nodes, node):
 		return l.sessionReset(node), nil
 	}
@@ -86,11 +86,11 @@ func (l *machines) fault(kind Kind, node string, from ...string) (fault.Injector
 		return fault.ExpiredCertificate(l.lab.Binary(), l.lab.NodeDir(node), controlLoss.TCP[0]).Injector(l.shell(node)), nil
 	case Latency:
 		if out, err := l.shell(node)(context.Background(), fault.DelayCheck).CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("%w: %s: this machine's kernel delays no packets: tc: %s", ErrNoFault, kind, bytes.TrimSpace(out))
+			return nil, fmt.Errorf("%w: %s: this machine's kernel cannot delay packets: tc: %s", ErrNoFault, kind, bytes.TrimSpace(out))
 		}
 		return fault.Delay(fault.DelayedBy).Injector(l.shell(node)), nil
 	case ClockJump:
-		return nil, fmt.Errorf("%w: %s: %s has this machine's clock, which a drill must not set, and Linux gives a namespace no clock of its own for the time of day", ErrNoFault, kind, node)
+		return nil, fmt.Errorf("%w: %s: %s shares this machine's clock, which a drill must not set (Linux namespaces have no separate wall clock)", ErrNoFault, kind, node)
 	case ControlLoss, ControlDeaf, GossipLoss:
 		loss := controlLoss
 		if kind == GossipLoss {
@@ -212,7 +212,7 @@ func (l *machines) addresses(node string) (out []netip.Addr) {
 func (l *Lab) Detection(ctx context.Context, node string) (time.Duration, error) {
 	out, err := output(l.Sender(ctx, "vtysh", "-c", "show bfd peers json"))
 	if err != nil {
-		return 0, fmt.Errorf("ask the router how fast it finds out: %w", err)
+		return 0, fmt.Errorf("read the router's BFD detection time: %w", err)
 	}
 	var addresses []string
 	for _, a := range l.addresses(node) {
@@ -237,5 +237,5 @@ func detectionOf(peers []byte, addresses []string) (time.Duration, error) {
 			return time.Duration(p.RemoteMult*max(p.Receive, p.RemoteSend)) * time.Millisecond, nil
 		}
 	}
-	return 0, fmt.Errorf("the router has no BFD session that is up with %s (of %s)", strings.Join(addresses, ", "), strconv.Itoa(len(all)))
+	return 0, fmt.Errorf("the router has no BFD session that is up with %s (sessions in total: %s)", strings.Join(addresses, ", "), strconv.Itoa(len(all)))
 }

@@ -44,15 +44,15 @@ func (l *machines) Begin(ctx context.Context, s Scenario, p Plan) (context.Conte
 func (l *machines) lockDrill() (*os.File, Guard, error) {
 	f, err := os.OpenFile(filepath.Join(l.lab.Dir(), "drill.lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return nil, Guard{}, fmt.Errorf("see whether another drill runs: %w", err)
+		return nil, Guard{}, fmt.Errorf("check whether another drill is running: %w", err)
 	}
 	switch err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); {
 	case err == nil:
-		return f, Guard{Code: "one_drill", Message: "no other drill runs"}, nil
+		return f, Guard{Code: "one_drill", Message: "no other drill is running"}, nil
 	case errors.Is(err, syscall.EWOULDBLOCK):
-		return nil, Guard{Code: "one_drill", Message: "another drill runs in this lab", Refuses: true, Remedy: "wait for its end"}, f.Close()
+		return nil, Guard{Code: "one_drill", Message: "another drill is running in this lab", Refuses: true, Remedy: "wait for it to finish"}, f.Close()
 	default:
-		return nil, Guard{}, errors.Join(fmt.Errorf("see whether another drill runs: %w", err), f.Close())
+		return nil, Guard{}, errors.Join(fmt.Errorf("check whether another drill is running: %w", err), f.Close())
 	}
 }
 
@@ -65,16 +65,16 @@ func planGuards(s Scenario, p Plan, nodes []string, keep int, force bool) []Guar
 	majority := Guard{Code: "quorum", Message: "a majority is left"}
 	switch {
 	case s.LosesQuorum:
-		majority.Message = "the drill is meant to take the majority"
+		majority.Message = "the drill removes the majority on purpose"
 	case !p.leavesMajority(nodes):
-		majority = Guard{Code: "quorum", Message: "no majority would be left", Refuses: true, Remedy: "break fewer nodes, or override it by --force"}
+		majority = Guard{Code: "quorum", Message: "no majority would be left", Refuses: true, Remedy: "target fewer nodes, or override this guard with --force"}
 	}
-	left := Guard{Code: "keep", Message: "the drill is meant to take no node from the VIPs"}
+	left := Guard{Code: "keep", Message: "the drill should not make any node withdraw the VIPs"}
 	if !s.Stays {
 		n := len(nodes) - p.without(nodes, Drain, Hang, Kill, OutOfMemory, Restart, Freeze, Silence, LinkDown, FarLinkDown)
 		left.Message = fmt.Sprintf("%d node(s) are left", n)
 		if left.Refuses = n < keep; left.Refuses {
-			left.Remedy = "break fewer nodes, ask for fewer by --keep, or override it by --force"
+			left.Remedy = "target fewer nodes, lower --keep, or override this guard with --force"
 		}
 	}
 	guards := []Guard{majority, left}

@@ -62,6 +62,6 @@ func (l *machines) stage(interval time.Duration) (*machines, Stage, error) {
 	}
 	return &m, Stage{
 		Comes: fault.InTurn{Faults: fault.Several{m.crew.all(), service}},
-		Words: fmt.Sprintf("run servers %s, and have the cluster serve them on %s until it is over", strings.Join(m.servers, ", "), m.target),
+		Words: fmt.Sprintf("run servers %s, and have the cluster serve them on %s during the drill", strings.Join(m.servers, ", "), m.target),
 	}, nil
 }

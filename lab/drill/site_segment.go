@@ -49,7 +49,7 @@ func (l *SegmentLab) Fault(kind Kind, node string, from ...string) (fault.Inject
 		return l.rogue(), nil
 	}
 	if kind == SessionReset || kind == BFDLoss || kind == RouterStop {
-		return nil, fmt.Errorf("%w: %s: %s has no router, and so no session with one", ErrNoFault, kind, l.Name())
+		return nil, fmt.Errorf("%w: %s: %s has no router, so it has no BGP or BFD session", ErrNoFault, kind, l.Name())
 	}
 	return l.machines.fault(kind, node, from...)
 }
@@ -61,9 +61,9 @@ func (l *SegmentLab) Holder(ctx context.Context) (string, error) {
 	case err != nil:
 		return "", err
 	case mac == "":
-		return "", fmt.Errorf("nobody answers for VIP %s (`pharos explain vip` on a node says why)", l.target.Addr())
+		return "", fmt.Errorf("no node answers for VIP %s (`pharos explain vip` on a node says why)", l.target.Addr())
 	case l.names[mac] == "":
-		return "", fmt.Errorf("VIP %s is answered for by %s, which is none of %s", l.target.Addr(), mac, strings.Join(l.nodes, ", "))
+		return "", fmt.Errorf("VIP %s resolves to %s, which does not belong to any of the nodes %s", l.target.Addr(), mac, strings.Join(l.nodes, ", "))
 	}
 	return l.names[mac], nil
 }
@@ -97,7 +97,7 @@ func (l *SegmentLab) awaitSettled(ctx context.Context) error {
 		}
 	})
 	if err != nil {
-		return fmt.Errorf("wait for VIP %s to be where it belongs, and for all nodes to be able to take it: %w", l.target.Addr(), err)
+		return fmt.Errorf("wait until VIP %s is on its preferred node and all nodes can take it over: %w", l.target.Addr(), err)
 	}
 	return nil
 }
@@ -136,13 +136,13 @@ func couldHave(text []byte, address string) error {
 		case !slices.Contains(v.Addresses, address):
 			continue
 		case v.ARP == nil:
-			return fmt.Errorf("VIP %s is not of mode arp", v.Name)
+			return fmt.Errorf("VIP %s is not in mode arp", v.Name)
 		case !v.Announcing && len(v.Reasons) > 0:
-			return fmt.Errorf("it cannot have VIP %s: %s", v.Name, v.Reasons[0].Message)
+			return fmt.Errorf("the node cannot hold VIP %s: %s", v.Name, v.Reasons[0].Message)
 		case !v.Announcing || v.ARP.Code != "lease" && v.ARP.Code != "held-by-other":
-			return fmt.Errorf("it says of VIP %s: %s", v.Name, v.ARP.Message)
+			return fmt.Errorf("the node reports for VIP %s: %s", v.Name, v.ARP.Message)
 		}
 		return nil
 	}
-	return fmt.Errorf("it has no VIP with %s", address)
+	return fmt.Errorf("the node has no VIP with address %s", address)
 }

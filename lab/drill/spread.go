@@ -17,10 +17,10 @@ func Spread(ctx context.Context, site Site, connections int, o Options, log *slo
 		return Result{}, err
 	}
 	if connections < 1 || connections > 10_000_000 {
-		return Result{}, fmt.Errorf("connections: %d is not within 1 to 10000000", connections)
+		return Result{}, fmt.Errorf("connections: %d is not between 1 and 10000000", connections)
 	}
 	if _, ok := site.(Segment); ok {
-		return Result{}, fmt.Errorf("%w: %s has no router: one node has the VIP, and there is nothing to spread over", ErrNoFault, site.Name())
+		return Result{}, fmt.Errorf("%w: %s has no router: one node has the VIP, so traffic is not spread over the nodes", ErrNoFault, site.Name())
 	}
 	result := Result{Scenario: "spread", Site: site.Name(), Target: site.Target().String(), Started: time.Now()}
 	history, clock, err := observeSpread(ctx, site, connections, o, log)

@@ -61,7 +61,7 @@ func (s Scenario) staged(ctx context.Context, site Site, o Options) (Stage, erro
 	}
 	stager, ok := site.(Stager)
 	if !ok {
-		return Stage{}, fmt.Errorf("%w: %s needs servers whose capacity is known, and commands of your own bring up none: use --cluster, or a lab", ErrNoFault, s.Name)
+		return Stage{}, fmt.Errorf("%w: %s needs servers with a known capacity, which it cannot start with custom commands: use --cluster, or a lab", ErrNoFault, s.Name)
 	}
 	return stager.Stage(ctx, o.Interval)
 }
@@ -130,7 +130,7 @@ func (c crew) all() (all fault.Several) {
 func (c crew) fault(kind Kind, server string, _ ...string) (fault.Injector, error) {
 	b, ok := c[server]
 	if !ok || kind != ServerKill {
-		return nil, fmt.Errorf("%w: %s of %s, in a drill with servers of its own", ErrNoFault, kind, server)
+		return nil, fmt.Errorf("%w: %s of %s is not supported in a drill that starts its own servers", ErrNoFault, kind, server)
 	}
 	return &fault.Process{
 		Name: "server " + server, Signal: unix.SIGKILL, Pid: b.Pid,

@@ -16,27 +16,27 @@ const stageName = "drill"
 
 // roomForStage returns an error if a stage cannot be added to a configuration.
 func roomForStage(c api.Configuration, address netip.Addr) error {
-	const left = `if an earlier drill has left it, "pharos drill abort" takes it out`
+	const left = `if it is left over from an earlier drill, remove it with "pharos drill abort"`
 	i := slices.IndexFunc(c.VIPs, func(v api.VIP) bool { return slices.Contains(v.Addresses, address) })
 	if i < 0 {
-		return fmt.Errorf("the configuration has no VIP with %s", address)
+		return fmt.Errorf("the configuration has no VIP with address %s", address)
 	}
 	vip := c.VIPs[i]
 	for _, l := range c.Listeners {
 		switch {
 		case l.Name == stageName:
-			return fmt.Errorf("%w: the configuration has a listener %s already, and the drill needs the name: %s", ErrNoFault, l.Name, left)
+			return fmt.Errorf("%w: the configuration already has a listener named %s, and the drill needs that name: %s", ErrNoFault, l.Name, left)
 		case l.VIP == vip.Name && l.Port == stagePort:
-			return fmt.Errorf("%w: listener %s has port %d of VIP %s already, and the drill needs it: choose another VIP by --vip", ErrNoFault, l.Name, stagePort, vip.Name)
+			return fmt.Errorf("%w: listener %s already uses port %d of VIP %s, which the drill needs: choose another VIP with --vip", ErrNoFault, l.Name, stagePort, vip.Name)
 		}
 	}
 	if slices.ContainsFunc(c.Pools, func(p api.Pool) bool { return p.Name == stageName }) {
-		return fmt.Errorf("%w: the configuration has a pool %s already, and the drill needs the name: %s", ErrNoFault, stageName, left)
+		return fmt.Errorf("%w: the configuration already has a pool named %s, and the drill needs that name: %s", ErrNoFault, stageName, left)
 	}
 	if vip.MinHealthy > 0 {
 		// min_healthy applies to each pool of the VIP. So all nodes would withdraw the VIP
 		// when the drill kills servers.
-		return fmt.Errorf("%w: VIP %s has min_healthy: %d, and nodes would withdraw it for the servers that the drill kills: choose another VIP by --vip", ErrNoFault, vip.Name, vip.MinHealthy)
+		return fmt.Errorf("%w: VIP %s has min_healthy: %d, so the nodes would withdraw it when the drill kills servers: choose another VIP with --vip", ErrNoFault, vip.Name, vip.MinHealthy)
 	}
 	return nil
 }
@@ -101,7 +101,7 @@ func isStageListener(l api.Listener) bool {
 // healthy.
 func unreached(found []*pharosv1.Server, servers []stageServer) error {
 	var nodes, addresses []string
-	why := "they have not checked yet"
+	why := "no health check result yet"
 	for _, s := range servers {
 		i := slices.IndexFunc(found, func(f *pharosv1.Server) bool { return f.GetPool() == stageName && f.GetName() == s.name })
 		if i < 0 {
@@ -128,7 +128,7 @@ func unreached(found []*pharosv1.Server, servers []stageServer) error {
 		return nil
 	}
 	slices.Sort(nodes)
-	return fmt.Errorf("%s cannot reach the drill's servers (%s): let nodes connect, by TCP, to %s", strings.Join(nodes, ", "), why, strings.Join(addresses, ", "))
+	return fmt.Errorf("%s cannot reach the drill's servers (%s): allow TCP connections from the nodes to %s", strings.Join(nodes, ", "), why, strings.Join(addresses, ", "))
 }
 
 // allReady returns an error if a node does not run the newest configuration, or does not
@@ -136,7 +136,7 @@ func unreached(found []*pharosv1.Server, servers []stageServer) error {
 func allReady(members []*pharosv1.Member) error {
 	for _, m := range members {
 		if !m.GetAlive() || !m.GetReady() || m.GetAppliedVersion() != members[0].GetAppliedVersion() {
-			return fmt.Errorf("%s does not serve all that it should yet", m.GetName())
+			return fmt.Errorf("%s is not ready or has not applied the same configuration version yet", m.GetName())
 		}
 	}
 	return nil

@@ -65,11 +65,11 @@ func TestAStageComesAndGoes(t *testing.T) {
 
 func TestRoomForStage(t *testing.T) {
 	for says, change := range map[string]func(*api.Configuration){
-		"no VIP with":             func(c *api.Configuration) { c.VIPs = c.VIPs[:1] },
-		"a listener drill":        func(c *api.Configuration) { c.Listeners[1].Name = "drill" },
-		"a pool drill":            func(c *api.Configuration) { c.Pools[0].Name = "drill" },
-		"has port 8070 of VIP":    func(c *api.Configuration) { c.Listeners[0].Port = 8070 },
-		"has min_healthy: 1, and": func(c *api.Configuration) { c.VIPs[1].MinHealthy = 1 },
+		"no VIP with":                   func(c *api.Configuration) { c.VIPs = c.VIPs[:1] },
+		"a listener named drill":        func(c *api.Configuration) { c.Listeners[1].Name = "drill" },
+		"a pool named drill":            func(c *api.Configuration) { c.Pools[0].Name = "drill" },
+		"already uses port 8070 of VIP": func(c *api.Configuration) { c.Listeners[0].Port = 8070 },
+		"has min_healthy: 1, so":        func(c *api.Configuration) { c.VIPs[1].MinHealthy = 1 },
 	} {
 		c := usualConfig()
 		change(&c)
@@ -107,15 +107,15 @@ func TestUnreached(t *testing.T) {
 				return well
 			}
 			return &pharosv1.ServerStatus{LastReason: "connect: timeout", LastCheck: timestamppb.Now()}
-		}, "n2 cannot reach the drill's servers (connect: timeout): let nodes connect, by TCP, to 10.0.9.2:8090, 10.0.9.2:8091"},
+		}, "n2 cannot reach the drill's servers (connect: timeout): allow TCP connections from the nodes to 10.0.9.2:8090, 10.0.9.2:8091"},
 		{"one port is closed", func(server, _ string) *pharosv1.ServerStatus {
 			if server == "d2" {
 				return &pharosv1.ServerStatus{}
 			}
 			return well
-		}, "n1, n2 cannot reach the drill's servers (they have not checked yet): let nodes connect, by TCP, to 10.0.9.2:8091"},
-		{"nobody has checked", func(string, string) *pharosv1.ServerStatus { return &pharosv1.ServerStatus{Healthy: true} }, "not checked yet"},
-		{"a node does not know them", func(string, string) *pharosv1.ServerStatus { return nil }, "not checked yet"},
+		}, "n1, n2 cannot reach the drill's servers (no health check result yet): allow TCP connections from the nodes to 10.0.9.2:8091"},
+		{"nobody has checked", func(string, string) *pharosv1.ServerStatus { return &pharosv1.ServerStatus{Healthy: true} }, "no health check result yet"},
+		{"a node does not know them", func(string, string) *pharosv1.ServerStatus { return nil }, "no health check result yet"},
 	} {
 		err := unreached(find(tc.of), oneHost)
 		if tc.says == "" && err != nil || tc.says != "" && (err == nil || !strings.Contains(err.Error(), tc.says)) {

@@ -17,7 +17,7 @@ func crowd(name, summary, story string, kind Kind) Scenario {
 		Name: name, Summary: summary,
 		Story: story + `
 
-Judged: no connection of the usual probes fails or is cut, and the router keeps every next hop.`,
+Judged: no probe connection fails or is cut, and the router keeps every next hop.`,
 		Kind: kind, Picks: true, Plan: besides("the crowd"), Inject: "begins", Revert: "ends", Stays: true, Alike: true,
 		Limits: nothingFails(), Segment: OnSegment{Story: alike},
 		// If the same machine runs the clients, it has little time left for the probes.
@@ -26,15 +26,16 @@ Judged: no connection of the usual probes fails or is cut, and the router keeps 
 }
 
 func burst() Scenario {
-	return crowd("burst", "200 more clients that connect at the same moment, twice a second",
+	return crowd("burst", "200 extra clients connect at the same moment, twice a second",
 		`Makes 200 clients connect at the same moment and ask for a page, twice a second.`, Burst)
 }
 
 // flood returns a drill with traffic that is meant to take the place of others.
 func flood(name, summary, story string, kind Kind) Scenario {
 	s := crowd(name, summary, story, kind)
-	s.Story += ` Of the others, 95 % are answered within twice the usual time; less than
-10 ms is never too late, since the machine of a lab has to be client and server at once.`
+	s.Story += `
+95 % of the probes are answered within twice the usual time. Up to 10 ms always passes, because in a lab one machine
+is both client and server.`
 	s.Demands = func(Plan) []oracle.Demand {
 		return []oracle.Demand{oracle.AsUsual{Percent: 95, Times: 2}}
 	}
@@ -43,49 +44,49 @@ func flood(name, summary, story string, kind Kind) Scenario {
 }
 
 func slowLoris() Scenario {
-	return flood("slow-loris", "1000 clients that send their requests byte by byte, and never end them",
-		`Opens 1000 connections that begin a request and go on with it by a byte twice a second, so that it never ends: each
-holds its connection for as long as the node allows.`, Loris)
+	return flood("slow-loris", "1000 clients send their requests byte by byte and never finish them",
+		`Opens 1000 connections that start a request and send one more byte twice a second, so the request never finishes. Each
+connection stays open for as long as the node allows.`, Loris)
 }
 
 func slowBodies() Scenario {
-	return flood("slow-bodies", "1000 clients that send a body byte by byte",
-		`Makes 1000 clients begin to send a body of 64 MiB, and go on with a byte twice a second.`, Uploads)
+	return flood("slow-bodies", "1000 clients send a request body byte by byte",
+		`Makes 1000 clients start a 64 MiB upload and send one byte twice a second.`, Uploads)
 }
 
 func slowReaders() Scenario {
-	return flood("slow-readers", "50 clients that ask for large responses, and do not take them",
-		`Makes 50 clients ask for 64 MiB each, and take a byte of it twice a second. With more of them, the one kernel that all
-machines of a lab share runs short of memory for TCP, and ends everybody's connections late.`, Readers)
+	return flood("slow-readers", "50 clients request large responses and read them very slowly",
+		`Makes 50 clients request 64 MiB each and read one byte twice a second. With more clients, the kernel that all machines
+of a lab share would run short of TCP memory and delay all connections.`, Readers)
 }
 
 func connectionFlood() Scenario {
-	return flood("connection-flood", "3000 connections opened at once, and left silent",
-		`Opens 3000 connections as fast as they are taken, and sends nothing on them; one that is closed is opened again.`, Flood)
+	return flood("connection-flood", "3000 connections are opened at once and left idle",
+		`Opens 3000 connections as fast as they are accepted, and sends nothing on them. Closed connections are reopened.`, Flood)
 }
 
 func synFlood() Scenario {
 	return flood("syn-flood", "10,000 connection attempts a second that never finish the handshake",
-		`Begins 10,000 connections a second from spoofed addresses that nobody has, so that the nodes wait for the end
-of each handshake. It runs only in a lab.`, Syns)
+		`Sends 10,000 SYN packets a second from unused, spoofed addresses, so the handshakes never finish. This drill runs only
+in a lab.`, Syns)
 }
 
 func http2Resets() Scenario {
-	return flood("http2-resets", "clients that send HTTP/2 requests, and cancel each one at once",
-		`Makes 5 clients send HTTP/2 requests without a pause, and reset each stream at once: the work for a request is done,
-and counts against no limit of streams. A client that is sent away comes back within half a second. It runs only in a
-lab.`, Resets)
+	return flood("http2-resets", "clients send HTTP/2 requests and cancel each one immediately",
+		`Makes 5 clients send HTTP/2 requests continuously and reset each stream immediately. Each request causes work, but
+does not count against the limit on concurrent streams. A disconnected client reconnects within half a second. This
+drill runs only in a lab.`, Resets)
 }
 
 func greedyClient() Scenario {
-	return flood("greedy-client", "one client that sends requests without a pause, on 100 connections",
-		`Makes one client send each request as soon as it has the previous answer, on 100 connections at once.
-The client uses a second address of the machine, in the same network as the first. Without one, the nodes take it and
-the probes for one client.`, Greedy)
+	return flood("greedy-client", "one client sends requests continuously on 100 connections",
+		`Makes one client send requests back to back on 100 connections. The client uses a second address of the machine, in
+the same network as the first. If there is no second address, the nodes treat this client and the probes as one
+client.`, Greedy)
 }
 
 func largeBodies() Scenario {
-	return crowd("large-bodies", "clients that send and fetch bodies of 16 MiB without a pause",
+	return crowd("large-bodies", "clients upload and download 16 MiB bodies continuously",
 		`Makes four clients upload and download bodies of 16 MiB, one after the other without a pause.`, Bodies)
 }
 

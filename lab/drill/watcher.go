@@ -119,7 +119,7 @@ func (w *watcher) start(ctx context.Context) (wait func(), err error) {
 		err := cmd.Wait()
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.err = fmt.Errorf("the watch of %s ended: %s: %w: %s", w.table.what(), strings.Join(cmd.Args, " "), errors.Join(err, lines.Err()), bytes.TrimSpace(stderr.Bytes()))
+		w.err = fmt.Errorf("monitoring of %s stopped: %s: %w: %s", w.table.what(), strings.Join(cmd.Args, " "), errors.Join(err, lines.Err()), bytes.TrimSpace(stderr.Bytes()))
 		w.wake()
 	}()
 	return func() { <-done }, nil
@@ -133,7 +133,7 @@ func (w *watcher) take(line string) {
 	if err != nil {
 		// Lines of other kinds do not matter. If this was a change, the comparison at the end
 		// finds it.
-		w.log.Debug("a line of the monitor was not understood", "line", line, "err", err)
+		w.log.Debug("could not parse a line of monitor output", "line", line, "err", err)
 		return
 	}
 	if changed {
@@ -249,7 +249,7 @@ func (w *watcher) finish(ctx context.Context) ([]oracle.NextHops, []oracle.Reaso
 	case w.err != nil:
 		return w.changes, doubt(w.err.Error())
 	case !slices.Equal(there, w.nodes()):
-		return w.changes, doubt(fmt.Sprintf("%s are now of %v, their record leads to %v: a change went unrecorded", w.table.what(), there, w.nodes()))
+		return w.changes, doubt(fmt.Sprintf("%s now point to %v, but the recorded changes result in %v: a change was not recorded", w.table.what(), there, w.nodes()))
 	}
 	return w.changes, nil
 }

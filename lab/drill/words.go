@@ -20,7 +20,7 @@ func (w wording) left(node string) string {
 		return "the VIP left " + node
 	}
 	if w.unwatched {
-		return "no router is watched: what " + node + " carries is not known"
+		return "no router is monitored, so it is unknown whether " + node + " carries traffic"
 	}
 	return fmt.Sprintf("the router dropped %s", node)
 }
@@ -31,7 +31,7 @@ func (w wording) back(node string) string {
 		return node + " has the VIP again"
 	}
 	if w.unwatched {
-		return node + " says that it serves again"
+		return node + " reports that it is serving again"
 	}
 	return fmt.Sprintf("the router took %s back", node)
 }

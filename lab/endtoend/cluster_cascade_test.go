@@ -72,7 +72,7 @@ func TestDrillWithServersOfItsOwn(t *testing.T) {
 			d := a.begin(t, cascade, "the drill's listener", a.isServed)
 			staged = a.config()
 			s.must("n2", "pharos", "apply", "-f", s.write("heavier.yaml", heavier(staged)))
-			s.refused("client", cascade, "a listener drill already", "pharos drill abort")
+			s.refused("client", cascade, "already has a listener named drill", "pharos drill abort")
 			ended := <-d.ended
 			if err := a.isGone(heavier(before)); err != nil {
 				t.Error(err)
@@ -98,7 +98,7 @@ func TestDrillWithServersOfItsOwn(t *testing.T) {
 	t.Run("an abort takes out what a dead machine has left", func(t *testing.T) {
 		s.t = t
 		s.must("n1", "pharos", "apply", "-f", s.write("staged.yaml", staged))
-		if out := s.must("client", a.command("--address", a.node, "drill", "abort")...); !strings.Contains(out, "Taken out of the configuration") {
+		if out := s.must("client", a.command("--address", a.node, "drill", "abort")...); !strings.Contains(out, "Removed the drill's listener and pool") {
 			t.Error(out)
 		}
 		if err := a.isGone(before); err != nil {
@@ -108,7 +108,7 @@ func TestDrillWithServersOfItsOwn(t *testing.T) {
 	t.Run("a firewall between a node and the servers", func(t *testing.T) {
 		s.t = t
 		s.must("client", "nft", "add table inet wall; add chain inet wall in { type filter hook input priority 0; }; add rule inet wall in ip saddr 10.0.2.2 tcp dport 8090-8094 drop")
-		a.refusedWhenWell(cascade, "n2 cannot reach the drill's servers", "by TCP, to 10.0.31.2:8090, ", "10.0.31.2:8094")
+		a.refusedWhenWell(cascade, "n2 cannot reach the drill's servers", "TCP connections from the nodes to 10.0.31.2:8090, ", "10.0.31.2:8094")
 		if err := a.isGone(before); err != nil {
 			t.Error(err)
 		}

@@ -225,7 +225,7 @@ func TestDrillsOfAClusterByARP(t *testing.T) {
 	a := newAnn(t, s, "10.0.50.11")
 	a.allowed()
 	a.awaitWell()
-	s.refused("client", a.drill("drain", "--router", "env"), "no router has a route to it")
+	s.refused("client", a.drill("drain", "--router", "env"), "--router does not apply to this VIP")
 	s.refused("client", a.drill("bfd-cut"), "does not apply to a VIP in mode arp")
 	for _, drill := range []string{"drain", "node-kill", "silent-loss", "link-down", "arp-conflict", "leave"} {
 		t.Run(drill, func(t *testing.T) {
@@ -246,7 +246,7 @@ func TestDrillsOfAClusterThatEndEarly(t *testing.T) {
 	t.Run("a node ends its fault though whoever ran the drill is killed", func(t *testing.T) {
 		a.awaitReady()
 		a.killed(t, "n3", a.drill("partition", append(a.watched(), "--node", "n3", "--hold", "1m")...), func() {
-			s.refused("client", a.drill("drain", "--node", "n2"), "one_drill", "partition of operator ann", "pharos drill abort")
+			s.refused("client", a.drill("drain", "--node", "n2"), "one_drill", "partition, started by operator ann", "pharos drill abort")
 		})
 		a.awaitMended("n3")
 		s.must("client", a.command("--address", "10.0.1.2", "drill", "abort")...)
@@ -255,7 +255,7 @@ func TestDrillsOfAClusterThatEndEarly(t *testing.T) {
 		a.awaitReady()
 		d := a.begin(t, a.drill("partition", append(a.watched(), "--node", "n3", "--hold", "1m")...), "the fault of n3", a.faulty("n3"))
 		out := s.must("client", a.command("--address", "10.0.1.2", "drill", "abort")...)
-		if !strings.Contains(out, "partition of operator ann is ended") || a.silenced("n3") {
+		if !strings.Contains(out, "partition, started by operator ann, was stopped") || a.silenced("n3") {
 			t.Errorf("n3 drops packets: %v\n%s", a.silenced("n3"), out)
 		}
 		if err := <-d.ended; err == nil || !strings.Contains(d.said.String(), "the drill was aborted") {
@@ -301,7 +301,7 @@ func TestDrillsOfACluster(t *testing.T) {
 	s.refused("client", viewer.drill("drain", "--node", "n2"), "operator ann has the role", "--role admin")
 	s.refused("client", a.drill("partition", "--split", "n1|n2|n3"), "quorum", "1 of 3 voters", "--force")
 	a.refusedWhenWell(a.drill("drain", "--node", "n2", "--keep", "3"), "keep", "2 of web", "--force")
-	s.refused("client", a.drill("disk-full", "--node", "n2"), "n2", "on a disk that others use")
+	s.refused("client", a.drill("disk-full", "--node", "n2"), "n2", "on a shared disk")
 
 	t.Run("an operator finds and drains a failing server in the browser", func(t *testing.T) {
 		a.awaitReady()
@@ -351,7 +351,7 @@ func TestDrillsOfACluster(t *testing.T) {
 		}
 	})
 	a.awaitReady()
-	s.refused("client", a.drill("clock-jump"), "its clock is that of the whole machine")
+	s.refused("client", a.drill("clock-jump"), "shares the host's clock")
 	s.refused("client", a.drill("arp-conflict"), "the VIP is announced by BGP")
 	for _, drill := range []string{"leave", "packet-loss", "gossip-cut", "cpu-starve", "fd-exhaustion", "burst", "slow-loris", "connection-flood", "large-bodies"} {
 		t.Run(drill, func(t *testing.T) {

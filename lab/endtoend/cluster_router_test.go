@@ -130,10 +130,10 @@ func TestDrillsOfAClustersRouter(t *testing.T) {
 	}
 	a.awaitReady()
 
-	s.refused("client", drill("link-down-router", "--router", "env FROM=10.0.2.2 "+way.script), "own way", "eth2")
+	s.refused("client", drill("link-down-router", "--router", "env FROM=10.0.2.2 "+way.script), "connection itself uses", "eth2")
 	s.refused("client", drill("router-restart"), "keep", "0 of web", "--keep")
 	out := a.passes(drill("link-down-router", "--node", "n2", "--dry-run"))
-	if !strings.Contains(out, "set eth2 of the router down, which leads to n2 alone") || len(s.nextHops()) != 3 {
+	if !strings.Contains(out, "shut down router interface eth2, which leads only to n2") || len(s.nextHops()) != 3 {
 		t.Errorf("a dry run says:\n%s", out)
 	}
 

@@ -75,7 +75,7 @@ func TestADeniedClientGetsNothing(t *testing.T) {
 	defer func() { _ = held.Close() }()
 
 	s.refused("n1", []string{"pharos", "deny", "10.0.2.2"}, "the address of node n2")
-	s.refused("n1", []string{"pharos", "deny", "10.0.1.0/24", "--force"}, "10.0.1.0/24 has")
+	s.refused("n1", []string{"pharos", "deny", "10.0.1.0/24", "--force"}, "10.0.1.0/24 contains")
 	s.must("n1", "pharos", "deny", deniedClient, "--for", "1h", "-m", "floods the shop")
 	if _, err := io.ReadAll(held); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("the connection that it had does not end: %v", err)

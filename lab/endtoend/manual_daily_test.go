@@ -65,7 +65,7 @@ func (r *reader) observes() {
 	r.look("n1", "pharos top", "n1", "n2", "n3")
 	r.look("n1", "pharos top --view routes", "api")
 	r.look("n1", "pharos top --view servers", "shop/next")
-	r.enter("n1", "pharos explain request 'http", "api: takes it", "192.0.2.7")
+	r.enter("n1", "pharos explain request 'http", "api: selected", "192.0.2.7")
 	r.put("new.yaml", strings.Replace(first, "path: /v1,", "path: /v2,", 1))
 	r.look("n1", "pharos diff --requests new.yaml", "GET api.example.com/v1/users", "would go elsewhere")
 

@@ -214,7 +214,7 @@ func (m *machine) upgradesPackage(a ann) {
 
 	for _, try := range [][]string{{"--install", deb(brokenVersion)}, {"--configure", "pharos"}} {
 		r := m.dpkg(try...)
-		for _, want := range []string{"exit status 3", "The version before serves on", "dpkg --configure pharos"} {
+		for _, want := range []string{"exit status 3", "The previous version is still serving", "dpkg --configure pharos"} {
 			if r.code == 0 || !strings.Contains(r.stderr, want) {
 				m.t.Errorf("dpkg %v: exit code %d, and no %q in\n%s", try, r.code, want, r.stderr)
 			}

@@ -156,12 +156,12 @@ func (s *site) upgradesThatFail(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		started := strings.Count(s.log("n2"), "node runs")
+		started := strings.Count(s.log("n2"), "node started")
 		if err := syscall.Kill(pid, syscall.SIGUSR2); err != nil {
 			t.Fatal(err)
 		}
 		s.await("another process that runs n2", func() error {
-			if n := strings.Count(s.log("n2"), "node runs"); n != started+1 {
+			if n := strings.Count(s.log("n2"), "node started"); n != started+1 {
 				return fmt.Errorf("%d have begun to, %d before", n, started)
 			}
 			return nil

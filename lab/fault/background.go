@@ -58,7 +58,7 @@ func (b *Background) Inject(ctx context.Context) (Moment, error) {
 	case <-late.C:
 		err = fmt.Errorf("%s: no traffic was affected within %v", strings.Join(b.cmd.Args, " "), firstSign)
 	case <-b.done:
-		err = fmt.Errorf("%s: it ended at once: %s", strings.Join(b.cmd.Args, " "), lastLine(b.stderr.String()))
+		err = fmt.Errorf("%s: the command exited immediately: %s", strings.Join(b.cmd.Args, " "), lastLine(b.stderr.String()))
 	case <-ctx.Done():
 		err = context.Cause(ctx)
 	}
@@ -92,14 +92,14 @@ func (b *Background) Revert(ctx context.Context) (Moment, error) {
 	select {
 	case <-b.done:
 	case <-ctx.Done():
-		return m, errors.Join(fmt.Errorf("wait for the end of %s: %w", strings.Join(b.cmd.Args, " "), context.Cause(ctx)), b.cmd.Process.Kill())
+		return m, errors.Join(fmt.Errorf("wait for %s to exit: %w", strings.Join(b.cmd.Args, " "), context.Cause(ctx)), b.cmd.Process.Kill())
 	}
 	b.cmd, m.Done = nil, time.Now()
 	return m, nil
 }
 
 // ErrEnded means that the command of a Background does not run.
-var ErrEnded = errors.New("it is not running")
+var ErrEnded = errors.New("the command is not running")
 
 // Pid returns the process id of the command. The error is ErrEnded if the command does not
 // run.

@@ -35,7 +35,7 @@ func OwnClock() error {
 	if err == nil && own == first && os.Getpid() != 1 && !inContainer() {
 		return nil
 	}
-	return errors.New("the node runs in a container or a namespace, and its clock is that of the whole machine")
+	return errors.New("the node runs in a container or a namespace and shares the host's clock")
 }
 
 // inContainer reports whether this process is in a container, by files that systemd, Docker

@@ -74,7 +74,7 @@ func (d *Descriptors) remember() error {
 		err = unix.Prlimit(pid, unix.RLIMIT_NOFILE, nil, &d.before)
 	}
 	if err != nil {
-		return fmt.Errorf("read how many descriptors %s may have: %w", d.Name, err)
+		return fmt.Errorf("read the file descriptor limit of %s: %w", d.Name, err)
 	}
 	d.pid = pid
 	return nil
@@ -142,7 +142,7 @@ func (d *Descriptors) set(limit unix.Rlimit) (Moment, error) {
 	err := unix.Prlimit(d.pid, unix.RLIMIT_NOFILE, &limit, nil)
 	m.Done = time.Now()
 	if err != nil && err != unix.ESRCH {
-		err = fmt.Errorf("let %s have %d descriptors: %w", d.Name, limit.Cur, err)
+		err = fmt.Errorf("set the file descriptor limit of %s to %d: %w", d.Name, limit.Cur, err)
 	}
 	return m, err
 }

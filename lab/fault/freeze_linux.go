@@ -31,7 +31,7 @@ func (f *Freeze) Inject(ctx context.Context) (Moment, error) {
 	for more := true; more; {
 		pids, err := f.Pids()
 		if err == nil && len(pids) == 0 {
-			err = errors.New("it has none")
+			err = errors.New("no process is running")
 		}
 		if err != nil {
 			return m, fmt.Errorf("find the processes of %s: %w", f.Name, err)
@@ -53,7 +53,7 @@ func (f *Freeze) Inject(ctx context.Context) (Moment, error) {
 	for pid := range stopped {
 		for !standsStill(pid) {
 			if ctx.Err() != nil {
-				return m, fmt.Errorf("wait until process %d of %s stands still: %w", pid, f.Name, context.Cause(ctx))
+				return m, fmt.Errorf("wait for process %d of %s to stop: %w", pid, f.Name, context.Cause(ctx))
 			}
 			time.Sleep(100 * time.Microsecond)
 		}
@@ -72,7 +72,7 @@ func (f *Freeze) Revert(context.Context) (Moment, error) {
 	var errs []error
 	for _, pid := range pids {
 		if err := unix.Kill(pid, unix.SIGCONT); err != nil && err != unix.ESRCH {
-			errs = append(errs, fmt.Errorf("let process %d of %s go on: %w", pid, f.Name, err))
+			errs = append(errs, fmt.Errorf("resume process %d of %s: %w", pid, f.Name, err))
 		}
 	}
 	m.Done = time.Now()

@@ -35,7 +35,7 @@ func (g *Guarded) Inject(ctx context.Context) (Moment, error) {
 			g.guard, err = startGuard(mend, g.Limit)
 		}
 		if err != nil {
-			return Moment{}, fmt.Errorf("make sure that the fault ends with this program: %w", err)
+			return Moment{}, fmt.Errorf("start the watchdog that reverts the fault if this program exits: %w", err)
 		}
 	}
 	return g.Injector.Inject(ctx)
@@ -48,7 +48,7 @@ func (g *Guarded) Revert(ctx context.Context) (Moment, error) {
 		return m, err
 	}
 	if err := g.guard.dismiss(); err != nil {
-		return m, fmt.Errorf("dismiss the guard of the fault: %w", err)
+		return m, fmt.Errorf("stop the fault's watchdog: %w", err)
 	}
 	g.guard = nil
 	return m, nil

@@ -75,7 +75,7 @@ func (h *Hang) Revert(context.Context) (Moment, error) {
 	h.release = nil
 	m.Done = time.Now()
 	if err != nil {
-		return m, fmt.Errorf("let the event loops of %s go on: %w", h.Name, err)
+		return m, fmt.Errorf("resume the event loops of %s: %w", h.Name, err)
 	}
 	return m, nil
 }
@@ -96,7 +96,7 @@ func hold(threads []int) (held []int, err error) {
 				continue
 			}
 			if err != nil {
-				return held, fmt.Errorf("thread %d: wait until it stands still: %w", tid, err)
+				return held, fmt.Errorf("thread %d: wait for it to stop: %w", tid, err)
 			}
 			break
 		}
@@ -115,7 +115,7 @@ func letGo(held []int) (errs []error) {
 }
 
 // errNoLoops means that no thread of a process waits for connections.
-var errNoLoops = errors.New("no thread waits by io_uring or by an epoll instance of the program's own")
+var errNoLoops = errors.New("no thread is waiting on io_uring or on an event loop's epoll instance")
 
 // waiters returns the threads of a Go process that wait for connections by io_uring, or by an
 // epoll instance. It ignores the first epoll instance, which belongs to Go's runtime.

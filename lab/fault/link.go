@@ -73,7 +73,7 @@ func (l *Link) ask(ctx context.Context, args ...string) (string, error) {
 	cmd.WaitDelay = waitDelay
 	out, err := cmd.Output()
 	if err != nil {
-		return "", fmt.Errorf("note how link %s is: %s: %w", l.Device, strings.Join(cmd.Args, " "), err)
+		return "", fmt.Errorf("save the state of link %s: %s: %w", l.Device, strings.Join(cmd.Args, " "), err)
 	}
 	return string(out), nil
 }

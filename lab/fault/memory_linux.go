@@ -42,7 +42,7 @@ func OutOfMemory(pid int, taken bool) (Script, error) {
 	}
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
-		return Script{}, fmt.Errorf("find how much memory process %d has: %w", pid, err)
+		return Script{}, fmt.Errorf("read the memory use of process %d: %w", pid, err)
 	}
 	return g.script(pid, resident(string(status))+memoryRoom, taken), nil
 }
@@ -67,7 +67,7 @@ func findMemoryGroup(mounts, groups string) (memoryGroup, error) {
 		if slices.Contains(strings.Split(fields[1], ","), "memory") {
 			dir := groupDir(mounts, "cgroup", "memory", fields[2])
 			if dir == "" {
-				return memoryGroup{}, fmt.Errorf("%w: its control groups of memory are not mounted", ErrNoMemoryControl)
+				return memoryGroup{}, fmt.Errorf("%w: the memory cgroup hierarchy is not mounted", ErrNoMemoryControl)
 			}
 			return memoryGroup{home: dir, parent: dir}, nil
 		}
@@ -112,7 +112,7 @@ func (g memoryGroup) usable() error {
 			return fmt.Errorf("%w: %w", ErrNoMemoryControl, err)
 		}
 		if !slices.Contains(strings.Fields(string(given)), "memory") {
-			return fmt.Errorf("%w: cgroup.subtree_control of %s does not have it", ErrNoMemoryControl, g.parent)
+			return fmt.Errorf("%w: it is not enabled in cgroup.subtree_control of %s", ErrNoMemoryControl, g.parent)
 		}
 	}
 	if err := unix.Access(g.parent, unix.W_OK); err != nil {

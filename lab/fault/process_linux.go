@@ -45,7 +45,7 @@ func (p *Process) Inject(ctx context.Context) (Moment, error) {
 	}
 	if p.Await {
 		if err := awaitEnd(ctx, fd); err != nil {
-			return m, fmt.Errorf("wait for the end of %s, process %d, after %s: %w", p.Name, pid, unix.SignalName(p.Signal), err)
+			return m, fmt.Errorf("wait for %s, process %d, to exit after %s: %w", p.Name, pid, unix.SignalName(p.Signal), err)
 		}
 	}
 	m.Done = time.Now()

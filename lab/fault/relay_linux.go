@@ -73,7 +73,7 @@ func (r *Relay) Inject(ctx context.Context) (Moment, error) {
 		}
 		listener, err := net.Listen("tcp", net.JoinHostPort(here, "0"))
 		if err != nil {
-			return Moment{}, errors.Join(fmt.Errorf("stand in for server %s: %w", server, err), r.leave(ctx))
+			return Moment{}, errors.Join(fmt.Errorf("start a relay for server %s: %w", server, err), r.leave(ctx))
 		}
 		d := r.door(server)
 		r.doors = append(r.doors, d)

@@ -48,7 +48,7 @@ func Local(tb testing.TB) netip.AddrPort {
 func On(tb testing.TB, host netip.Addr) netip.AddrPort {
 	tb.Helper()
 	if lock == nil {
-		tb.Fatalf("%d processes have ports for tests already", blocks)
+		tb.Fatalf("all test port ranges are in use by %d other processes", blocks)
 	}
 	mu.Lock()
 	defer mu.Unlock()

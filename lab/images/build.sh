@@ -49,10 +49,10 @@ router)
 		docker cp "$here/frr-start" "$container:/usr/local/bin/frr-start"
 		docker commit --change 'ENTRYPOINT ["/usr/local/bin/frr-start"]' --change 'CMD []' "$container" frr:lab >/dev/null
 		docker rm "$container" >/dev/null
-		echo "made image frr:lab of $2"
+		echo "made image frr:lab from $2"
 		exit
 	fi
-	[ -x /usr/lib/frr/zebra ] || { echo "FRR is not installed here: apt-get install frr, or name an image of it" >&2; exit 1; }
+	[ -x /usr/lib/frr/zebra ] || { echo "FRR is not installed here: apt-get install frr, or specify an FRR image" >&2; exit 1; }
 	add sh cat ls sleep env nice mkdir chown chmod renice ip ss vtysh
 	# vtysh asks PAM who may use it: in this container, whoever can start it.
 	permit=$(find /lib /usr/lib -name pam_permit.so | head -n 1)

@@ -12,7 +12,7 @@ suite=${1:?$usage} dir=${2:?$usage}
 shift 2
 if [ $# = 0 ]; then set -- frr libpam-modules bird3; fi
 if [ -d "$dir/usr" ]; then exit; fi
-command -v mmdebstrap >/dev/null || { echo "there is no mmdebstrap: apt-get install mmdebstrap" >&2; exit 1; }
+command -v mmdebstrap >/dev/null || { echo "mmdebstrap is not installed: apt-get install mmdebstrap" >&2; exit 1; }
 # The archive that this machine itself installs from.
 mirror=$(apt-get indextargets --format '$(SITE)' 'Created-By: Packages' | grep -m 1 '/debian/*$') || mirror=http://deb.debian.org/debian
 trap 'rm -rf "$dir.new" "$dir.log"' EXIT

@@ -6,7 +6,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 dir=$(realpath -m "${1:?usage: test.sh DIR}")
-[ "$(uname -m)" = x86_64 ] || { echo "these kernels are for x86-64, and so is what runs in them" >&2; exit 1; }
+[ "$(uname -m)" = x86_64 ] || { echo "the kernel tests require an x86-64 machine" >&2; exit 1; }
 
 # Package, and which of its tests. Those that make a network, or load a program anew each time, are few:
 # emulation is slow.

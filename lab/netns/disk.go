@@ -18,7 +18,7 @@ const MinDisk = 64 << 20
 // there is no separate disk.
 func CheckDisk(size uint64) error {
 	if size > 0 && size < MinDisk {
-		return fmt.Errorf("a node's disk of %d bytes: must be %d at least", size, MinDisk)
+		return fmt.Errorf("a node's disk of %d bytes is too small: the minimum is %d", size, MinDisk)
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ func remove(ctx context.Context, name string) error {
 		return os.RemoveAll(labDir(name))
 	}
 	if err != nil {
-		return fmt.Errorf("remove lab %s: %w: remove %s by hand, and its namespaces (`ip netns`)", name, err, labDir(name))
+		return fmt.Errorf("remove lab %s: %w: manually remove %s and the lab's namespaces (see `ip netns`)", name, err, labDir(name))
 	}
 	if err := killStarting(s); err != nil {
 		return fmt.Errorf("remove lab %s: %w", name, err)
@@ -173,7 +173,7 @@ func killAll(ctx context.Context, s *state) error {
 			}
 		}
 		if len(pids) > 0 {
-			return fmt.Errorf("processes %v do not end", pids)
+			return fmt.Errorf("processes %v did not exit", pids)
 		}
 		return nil
 	})

@@ -19,8 +19,8 @@ import (
 // These errors are for callers to check.
 var (
 	ErrNotUp   = errors.New("the lab is not up: start it with `pharos lab up`")
-	ErrIsUp    = errors.New("the lab is up already: `pharos lab down` first, or choose another --name")
-	ErrBusy    = errors.New("another `pharos lab up` or `down` of this name is running: wait for it to end")
+	ErrIsUp    = errors.New("the lab is already up: run `pharos lab down` first, or choose another --name")
+	ErrBusy    = errors.New("another `pharos lab up` or `down` is running for this lab: wait for it to finish")
 	ErrRunning = errors.New("the process is running already")
 	ErrStopped = errors.New("the process is not running")
 	ErrNoNode  = errors.New("no such node in the lab")
@@ -46,7 +46,7 @@ func Open(name string) (*Lab, error) {
 		return nil, fmt.Errorf("open lab %s: %w", name, err)
 	}
 	if s.Phase != phaseUp {
-		return nil, fmt.Errorf("lab %s was never completed: %w", name, ErrNotUp)
+		return nil, fmt.Errorf("the setup of lab %s did not finish: %w", name, ErrNotUp)
 	}
 	return load(s)
 }

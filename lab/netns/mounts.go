@@ -26,7 +26,7 @@ func planMounts(binds []topo.Bind, sources, dir string) ([]mount, error) {
 			return nil, fmt.Errorf("bind to %s: there is no folder %s on this machine", b.Target, parent)
 		}
 		if strings.Count(parent, "/") < 2 {
-			return nil, fmt.Errorf("bind to %s: there is no such file on this machine, and to put another folder over %s would hide the system's own", b.Target, parent)
+			return nil, fmt.Errorf("bind to %s: the file does not exist on this machine, and mounting a folder over %s would hide system files", b.Target, parent)
 		}
 		over = append(over, parent)
 	}

@@ -73,7 +73,7 @@ func TestPlanMounts(t *testing.T) {
 			"",
 		},
 		{"a folder that is not there", []topo.Bind{{Source: "a", Target: filepath.Join(host, "no", "file")}}, nil, "there is no folder"},
-		{"a new file in a folder of the system", []topo.Bind{{Source: "a", Target: "/etc/no-such-file"}}, nil, "would hide the system's own"},
+		{"a new file in a folder of the system", []topo.Bind{{Source: "a", Target: "/etc/no-such-file"}}, nil, "would hide system files"},
 		{"a source that is not there", []topo.Bind{{Source: "c", Target: there}}, nil, "no such file"},
 	}
 	for _, tt := range tests {
@@ -137,10 +137,10 @@ func TestProgramsOf(t *testing.T) {
 
 func TestNamesThatAreNoNamesOfLabs(t *testing.T) {
 	for _, name := range []string{"", "..", "a/b", "A", "-a", "a-", strings.Repeat("a", 33), "a b"} {
-		if _, err := Open(name); err == nil || !strings.Contains(err.Error(), "is not a lab's name") {
+		if _, err := Open(name); err == nil || !strings.Contains(err.Error(), "is not a valid lab name") {
 			t.Errorf("open %q: %v", name, err)
 		}
-		if err := Down(t.Context(), name); err == nil || !strings.Contains(err.Error(), "is not a lab's name") {
+		if err := Down(t.Context(), name); err == nil || !strings.Contains(err.Error(), "is not a valid lab name") {
 			t.Errorf("down %q: %v", name, err)
 		}
 	}
@@ -185,5 +185,5 @@ func TestARouterFromAFolderHasToBeThere(t *testing.T) {
 	if err := required("anycast"); err != nil {
 		t.Error(err)
 	}
-	refused("l2", "topology l2 has none")
+	refused("l2", "topology l2 has no router")
 }

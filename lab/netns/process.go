@@ -123,7 +123,7 @@ func (l *Lab) spawn(ctx context.Context, node string, p program) error {
 	}
 	started, err := procfs.StartTime(pid)
 	if err != nil {
-		return fail(fmt.Errorf("it ended at once; its last output: %s", l.LastWords(node, p.name)))
+		return fail(fmt.Errorf("the process exited immediately; its last output: %s", l.LastWords(node, p.name)))
 	}
 	file := filepath.Join(l.Dir(), "pids", node+"."+p.name)
 	if err := os.WriteFile(file, fmt.Appendf(nil, "%d %d\n", pid, started), 0o644); err != nil {
@@ -145,7 +145,7 @@ func (l *Lab) awaitInside(ctx context.Context, node string, pid int) error {
 	return poll(ctx, func() error {
 		got, err := identify(fmt.Sprintf("/proc/%d/ns/net", pid))
 		if err != nil {
-			return permanent{errors.New("it ended at once")}
+			return permanent{errors.New("the process exited immediately")}
 		}
 		if got != want {
 			return errors.New("it has not entered its network namespace")
@@ -213,7 +213,7 @@ func programsOf(n topo.Node, from string) ([]program, error) {
 	case "bird":
 		return birdPrograms(n)
 	default:
-		return nil, fmt.Errorf("node %s: image %q: only images named pharos, frr and bird are known without a container engine", n.Name, n.Image)
+		return nil, fmt.Errorf("node %s: image %q: only images named pharos, frr and bird are supported without a container engine", n.Name, n.Image)
 	}
 }
 

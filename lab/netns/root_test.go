@@ -337,7 +337,7 @@ func TestAFailedUpLeavesNothing(t *testing.T) {
 	needRoot(t)
 	tests := []struct{ name, old, new, want string }{
 		{"an exec line that fails", "ip route add default via 10.0.2.1", "ip route add default via 192.0.2.1", `exec "ip route add default via 192.0.2.1"`},
-		{"a sysctl that is not the namespace's own", "net.core.txrehash: 0", "kernel.panic: 0", "sysctl kernel.panic: a network namespace has only those"},
+		{"a sysctl that is not the namespace's own", "net.core.txrehash: 0", "kernel.panic: 0", "sysctl kernel.panic: only net.* settings can be set"},
 		{"a sysctl that is not there", "net.core.txrehash: 0", "net.core.no_such_thing: 0", "net/core/no_such_thing: cannot be set"},
 		{"a broken router configuration", "bgpd.conf:/etc/frr/bgpd.conf", "cluster.yaml:/etc/frr/nosuchd.conf", "nosuchd"},
 		{"an unknown image", "image: frr:lab", "image: other/thing:1", `image "other/thing:1"`},

@@ -62,7 +62,7 @@ func requirementsOf(t *topo.Topology, from string) ([]requirement, error) {
 		}
 	}
 	if from != "" && routers == 0 {
-		return nil, fmt.Errorf("run the router from %s: topology %s has none", from, t.Name)
+		return nil, fmt.Errorf("run the router from %s: topology %s has no router", from, t.Name)
 	}
 	return required, nil
 }

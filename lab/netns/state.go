@@ -77,7 +77,7 @@ var labName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$`)
 // name.
 func checkName(name string) error {
 	if !labName.MatchString(name) {
-		return fmt.Errorf("%q is not a lab's name: use a-z, 0-9 and -, at most 32", name)
+		return fmt.Errorf("%q is not a valid lab name: use at most 32 characters from a-z, 0-9 and -", name)
 	}
 	return nil
 }
@@ -122,7 +122,7 @@ func (s *state) write() error {
 // lock, it returns ErrBusy.
 func lock(name string) (unlock func(), err error) {
 	if err := os.MkdirAll(stateRoot, 0o755); err != nil {
-		return nil, fmt.Errorf("make the folder of the labs' state: %w", err)
+		return nil, fmt.Errorf("create the lab state folder: %w", err)
 	}
 	file := labDir(name) + ".lock"
 	for {

@@ -31,5 +31,5 @@ func (l *Lab) SwitchPort(node string) (topo.Endpoint, error) {
 			}
 		}
 	}
-	return topo.Endpoint{}, fmt.Errorf("lab %s: %s is on no switch: %w", l.state.Name, node, ErrNoNode)
+	return topo.Endpoint{}, fmt.Errorf("lab %s: %s is not connected to a switch: %w", l.state.Name, node, ErrNoNode)
 }

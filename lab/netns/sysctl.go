@@ -24,7 +24,7 @@ func setSysctls(ctx context.Context, netnsPath string, sysctls map[string]string
 	// The keys are sorted, so that "all" and "default" come before names such as eth1.
 	for _, key := range slices.Sorted(maps.Keys(sysctls)) {
 		if !strings.HasPrefix(key, "net.") {
-			return fmt.Errorf("sysctl %s: a network namespace has only those that begin with net", key)
+			return fmt.Errorf("sysctl %s: only net.* settings can be set in a network namespace", key)
 		}
 		file := filepath.Join("/proc/sys", filepath.FromSlash(strings.ReplaceAll(key, ".", "/")))
 		args = append(args, file, sysctls[key])

@@ -73,7 +73,7 @@ func Up(ctx context.Context, c Config) (*Lab, error) {
 	if err != nil {
 		// Do this even if ctx has ended, so that no incomplete lab stays.
 		if e := remove(context.WithoutCancel(ctx), c.Name); e != nil {
-			err = errors.Join(err, fmt.Errorf("and not everything that was created could be removed: %w", e))
+			err = errors.Join(err, fmt.Errorf("the cleanup also failed: %w", e))
 		}
 		return nil, err
 	}
@@ -118,7 +118,7 @@ func prepare(c Config) (*Lab, error) {
 	for _, n := range c.Bundle.Topology.Nodes {
 		s.Namespaces[n.Name] = namespaceName(c.Name, n.Name)
 		if _, err := os.Lstat(filepath.Join(netnsRoot, s.Namespaces[n.Name])); err == nil {
-			return nil, fmt.Errorf("bring up lab %s: a network namespace %s is there already, and no lab has a record of it: remove it with `ip netns delete %s`",
+			return nil, fmt.Errorf("bring up lab %s: network namespace %s already exists and belongs to no lab: remove it with `ip netns delete %s`",
 				c.Name, s.Namespaces[n.Name], s.Namespaces[n.Name])
 		}
 	}
@@ -178,7 +178,7 @@ func (l *Lab) build(ctx context.Context, progress func(string)) error {
 	if err := l.makeNetwork(ctx); err != nil {
 		return err
 	}
-	progress(fmt.Sprintf("%d machines and %d links", len(l.topology.Nodes), len(l.topology.Links)))
+	progress(fmt.Sprintf("%d machines and %d links created", len(l.topology.Nodes), len(l.topology.Links)))
 	group, gctx := errgroup.WithContext(ctx)
 	for _, n := range l.topology.Nodes {
 		group.Go(func() error { return l.configure(gctx, n) })
@@ -186,7 +186,7 @@ func (l *Lab) build(ctx context.Context, progress func(string)) error {
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	progress("addresses and routes")
+	progress("addresses and routes configured")
 	group, gctx = errgroup.WithContext(ctx)
 	for _, n := range l.topology.Nodes {
 		programs, err := programsOf(n, l.state.RouterFrom)
@@ -213,7 +213,7 @@ func (l *Lab) build(ctx context.Context, progress func(string)) error {
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	progress("router and backends")
+	progress("router and backends started")
 	l.state.Phase = phaseUp
 	if err := l.state.write(); err != nil {
 		return fmt.Errorf("write the state of lab %s: %w", l.state.Name, err)

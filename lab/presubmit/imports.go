@@ -62,11 +62,11 @@ func Imports(root string) (Report, error) {
 			}
 			isPure := slices.ContainsFunc(pureFolders, func(f string) bool { return within(s.dir(), f) })
 			if isPure && !s.test && slices.Contains(forbidden, imported) {
-				r.fault("%s: imports %s, and this package decides without doing I/O", s.path, imported)
+				r.fault("%s: imports %s, but this package must not do I/O", s.path, imported)
 			}
 			if isPure && !s.test && imported == "net" {
 				for _, name := range socketsOf(s) {
-					r.fault("%s: uses net.%s, and this package decides without doing I/O", s.path, name)
+					r.fault("%s: uses net.%s, but this package must not do I/O", s.path, name)
 				}
 			}
 			if strings.HasPrefix(imported, "github.com/osrg/gobgp/") && s.path != "bgp/gobgp.go" && !s.test {

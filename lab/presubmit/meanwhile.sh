@@ -18,7 +18,7 @@ trap 'kill -- -$behind 2>/dev/null; exit 130' INT TERM HUP
 bash -c "$first"
 result=$?
 if ! wait $behind; then
-	printf '\n%s\n' "This has failed meanwhile: $second"
+	printf '\n%s\n' "The background command failed: $second"
 	tail -n 100 "$log"
 	result=1
 fi

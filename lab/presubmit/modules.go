@@ -48,7 +48,7 @@ func Modules(root string) (Report, error) {
 		r.fault("go.mod: the module is %q, want %q", mod.Module.Path, module)
 	}
 	for _, replaced := range mod.Replace {
-		r.fault("go.mod: replaces %s: a clone elsewhere must build the same", replaced.Old.Path)
+		r.fault("go.mod: replaces %s: remove the replace directive, so that every clone builds the same code", replaced.Old.Path)
 	}
 	versions := map[string]string{}
 	for _, required := range mod.Require {
@@ -60,7 +60,7 @@ func Modules(root string) (Report, error) {
 	}
 	for name, want := range pinned() {
 		if got := versions[name]; got != want {
-			r.fault("go.mod: %s is at %q, and is pinned at %s", name, strings.TrimSpace(got), want)
+			r.fault("go.mod: %s is at %q, but is pinned at %s", name, strings.TrimSpace(got), want)
 		}
 	}
 	return r, nil

@@ -37,7 +37,7 @@ type Report struct {
 // Err is nil if the rule looked at something and found no fault.
 func (r Report) Err() error {
 	if r.Checked == 0 {
-		return errors.New("the rule found nothing to look at")
+		return errors.New("the rule found nothing to check")
 	}
 	if len(r.Faults) > 0 {
 		slices.Sort(r.Faults)
@@ -149,7 +149,7 @@ func FileLengths(root string) (Report, error) {
 		}
 		r.Checked++
 		if lines := bytes.Count(s.data, []byte("\n")); lines > maxLines {
-			r.fault("%s: %d lines, at most %d: one concern a file", s.path, lines, maxLines)
+			r.fault("%s: %d lines exceed the limit of %d: split it by concern", s.path, lines, maxLines)
 		}
 	}
 	return r, nil
@@ -184,7 +184,7 @@ func Layout(root string) (Report, error) {
 			allowed = topFolders
 		}
 		if !slices.Contains(allowed, name) {
-			r.fault("%s: does not belong at the top: only %s", name, strings.Join(allowed, ", "))
+			r.fault("%s: does not belong in the repository root, which may contain only %s", name, strings.Join(allowed, ", "))
 		}
 	}
 	required := []string{"go.mod", "go.sum", "CHANGELOG.md", "LICENSE"}

@@ -119,7 +119,7 @@ func TestEachRuleCanFail(t *testing.T) {
 		{"lab imports what only begins like the API", imports, "lab/x/y.go", goFile("x", module+"/cluster/apis"), "imports cluster/apis"},
 		{"cmd imports proxy", imports, "cmd/pharos/x.go", goFile("main", module+"/proxy"), "cmd/pharos/x.go: imports proxy"},
 		{"node imports lab", imports, "node/x.go", goFile("node", module+"/lab/topo"), "node/x.go: imports lab/topo"},
-		{"a pure package opens sockets", imports, "proxy/policy/balance/x.go", "// Package balance.\npackage balance\n\nimport \"net\"\n\nvar _, _ = net.Dial(\"tcp\", net.JoinHostPort(\"a\", \"1\"))\n", "uses net.Dial, and this package decides without doing I/O"},
+		{"a pure package opens sockets", imports, "proxy/policy/balance/x.go", "// Package balance.\npackage balance\n\nimport \"net\"\n\nvar _, _ = net.Dial(\"tcp\", net.JoinHostPort(\"a\", \"1\"))\n", "uses net.Dial, but this package must not do I/O"},
 		{"a pure package splits an address", imports, "proxy/policy/balance/x.go", "// Package balance.\npackage balance\n\nimport \"net\"\n\nvar _, _, _ = net.SplitHostPort(\"a:1\")\n", ""},
 		{"a pure package logs", imports, "cluster/fsm/x.go", goFile("fsm", "log/slog"), "cluster/fsm/x.go: imports log/slog"},
 		{"a second file imports GoBGP", imports, "bgp/other.go", goFile("bgp", "github.com/osrg/gobgp/v3/api"), "only bgp/gobgp.go may"},
@@ -131,8 +131,8 @@ func TestEachRuleCanFail(t *testing.T) {
 		{"a chapter that is not there", "citations", "vip/x.go", "// Package vip: see a.md, \"The\n// way\".\npackage vip\n", `vip/x.go: cites a.md, "The way", which is not there`},
 		{"a link to no page", "citations", "README.md", "[b](cmd/pharos/docs/b.md)\n", "README.md: links to cmd/pharos/docs/b.md, which is not there"},
 		{"a link to no heading", "citations", "README.md", "[b](cmd/pharos/docs/a.md#way)\n", "links to cmd/pharos/docs/a.md#way"},
-		{"another folder at the top", "layout", "docs/x.md", "x", "docs: does not belong at the top"},
-		{"another file at the top", "layout", "TODO.md", "x", "TODO.md: does not belong at the top"},
+		{"another folder at the top", "layout", "docs/x.md", "x", "docs: does not belong in the repository root"},
+		{"another file at the top", "layout", "TODO.md", "x", "TODO.md: does not belong in the repository root"},
 		{"an empty changelog", "layout", "CHANGELOG.md", "", "CHANGELOG.md: is missing or empty"},
 		{"an empty README beside a program", "layout", "README.md", "", "README.md: is missing or empty"},
 		{"a replaced module", "modules", "go.mod", good()["go.mod"] + "\nreplace github.com/hashicorp/raft => ../raft\n", "go.mod: replaces github.com/hashicorp/raft"},
@@ -148,7 +148,7 @@ func TestEachRuleCanFail(t *testing.T) {
 		{"a flag of another command", "readme", "README.md", "```sh\npharos lab up --wait\n```\n", "pharos lab up has no flag --wait"},
 		{"a command inside a command", "readme", "README.md", "```sh\npharos lab exec n1 -- pharos explain\n```\n", `pharos has no command "explain"`},
 		{"a file for the output of a command with subcommands", "readme", "README.md", "```sh\npharos lab > x\n```\n", ""},
-		{"no snippet at all", "readme", "README.md", "# Pharos\n\nmake build\n", "found nothing to look at"},
+		{"no snippet at all", "readme", "README.md", "# Pharos\n\nmake build\n", "found nothing to check"},
 	}
 	all := rules()
 	all["readme"] = func(root string) (Report, error) { return Readme(root, fakeHelp) }

@@ -41,7 +41,7 @@ func TestTheScriptsOfMakeTestReportEachFailure(t *testing.T) {
 	}{
 		{"both pass", "meanwhile.sh", []string{"true", "echo done"}, 0, "meanwhile: done"},
 		{"the first fails", "meanwhile.sh", []string{"exit 3", "echo done"}, 3, "meanwhile: done"},
-		{"the second fails", "meanwhile.sh", []string{"true", "echo why; exit 3"}, 1, "This has failed meanwhile: echo why; exit 3\nwhy"},
+		{"the second fails", "meanwhile.sh", []string{"true", "echo why; exit 3"}, 1, "The background command failed: echo why; exit 3\nwhy"},
 		{"the second has a low priority", "meanwhile.sh", []string{"true", "nice"}, 0, fmt.Sprint("meanwhile: ", min(20-priority+10, 19))},
 		{
 			"both run at the same time", "meanwhile.sh",

@@ -65,16 +65,16 @@ func differences(a, b Document) (notes []string) {
 	x, y := a.first(), b.first()
 	differ := func(what, of, other string) {
 		if of != other {
-			notes = append(notes, fmt.Sprintf("%s: %s, and %s", what, or(of, "none"), or(other, "none")))
+			notes = append(notes, fmt.Sprintf("%s: %s vs. %s", what, or(of, "none"), or(other, "none")))
 		}
 	}
 	differ("drill", x.Drill, y.Drill)
 	differ("broken", a.Entry().Node, b.Entry().Node)
 	differ("site", x.Site, y.Site)
 	differ("target", x.Target, y.Target)
-	differ("a new connection every", span(x.Prober.IntervalMS), span(y.Prober.IntervalMS))
+	differ("probe interval", span(x.Prober.IntervalMS), span(y.Prober.IntervalMS))
 	differ("limits", x.Limits.String(), y.Limits.String())
-	differ("runs that show something", fmt.Sprint(summarize(a.Runs).Valid), fmt.Sprint(summarize(b.Runs).Valid))
+	differ("valid runs", fmt.Sprint(summarize(a.Runs).Valid), fmt.Sprint(summarize(b.Runs).Valid))
 	return notes
 }
 
@@ -101,7 +101,7 @@ func (c Comparison) sentence() string {
 		return text + ": there is nothing to compare."
 	}
 	gap, failed := c.Figures[0], c.Figures[1]
-	return fmt.Sprintf("%s. Of A and B the longest gap was %s and %s, and %g and %g new connections failed at the worst.", text, span(gap.A.Worst), span(gap.B.Worst), failed.A.Worst, failed.B.Worst)
+	return fmt.Sprintf("%s. The longest gap was %s in A and %s in B. At worst, %g new connections failed in A and %g in B.", text, span(gap.A.Worst), span(gap.B.Worst), failed.A.Worst, failed.B.Worst)
 }
 
 // JSON writes the comparison.

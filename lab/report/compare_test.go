@@ -20,9 +20,9 @@ func TestComparisons(t *testing.T) {
 		b    Document
 		says string
 	}{
-		{"compare-once", document(killed(20*milli, "n2")), "A passed, B passed. Of A and B the longest gap was 80.0 ms and 20.0 ms, and 8 and 2 new connections failed at the worst."},
-		{"compare-repeat", document(killed(80*milli, "n1"), killed(130*milli, "n2"), invalid()), "A passed, B has invalid runs. Of A and B the longest gap was 80.0 ms and 130.0 ms, and 8 and 13 new connections failed at the worst."},
-		{"compare-failed", document(killed(130*milli, "n2")), "A passed, B failed. Of A and B the longest gap was 80.0 ms and 130.0 ms, and 8 and 13 new connections failed at the worst."},
+		{"compare-once", document(killed(20*milli, "n2")), "A passed, B passed. The longest gap was 80.0 ms in A and 20.0 ms in B. At worst, 8 new connections failed in A and 2 in B."},
+		{"compare-repeat", document(killed(80*milli, "n1"), killed(130*milli, "n2"), invalid()), "A passed, B has invalid runs. The longest gap was 80.0 ms in A and 130.0 ms in B. At worst, 8 new connections failed in A and 13 in B."},
+		{"compare-failed", document(killed(130*milli, "n2")), "A passed, B failed. The longest gap was 80.0 ms in A and 130.0 ms in B. At worst, 8 new connections failed in A and 13 in B."},
 		{"compare-invalid", document(invalid()), "A passed, B is invalid: there is nothing to compare."},
 		{"compare-none", document(), "A passed, B is invalid: there is nothing to compare."},
 	} {
@@ -61,9 +61,9 @@ func TestWhatMakesDrillsHardToCompareIsSaid(t *testing.T) {
 	other.Scenario, other.Site, other.Target = "silent-loss", "lab other", "[2001:db8:100::1]:80"
 	other.Verdict.Interval, other.Verdict.Limits.MaxGap = 2*milli, nil
 	want := []string{
-		"drill: node-kill, and silent-loss", "broken: n2, and n3", "site: lab anycast, and lab other",
-		"target: 198.51.100.1:80, and [2001:db8:100::1]:80", "a new connection every: 10.0 ms, and 2.00 ms",
-		"limits: at most: gap 120.0 ms, failed on return 0, and at most: failed on return 0", "runs that show something: 1, and 2",
+		"drill: node-kill vs. silent-loss", "broken: n2 vs. n3", "site: lab anycast vs. lab other",
+		"target: 198.51.100.1:80 vs. [2001:db8:100::1]:80", "probe interval: 10.0 ms vs. 2.00 ms",
+		"limits: at most: gap 120.0 ms, failed on return 0 vs. at most: failed on return 0", "valid runs: 1 vs. 2",
 	}
 	if diff := cmp.Diff(want, Compare(a, document(other, other)).Notes); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

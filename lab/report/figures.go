@@ -17,7 +17,7 @@ func (s Summary) list(r Run) []figure {
 		{"failed", "failed", "connections", s.Failed},
 		{"failed_return", "failed on return", "connections", s.Return},
 		{"cut", r.CutBy(), "connections", s.Cut},
-		{"broken_alive", "broke, node alive", "connections", s.Alive},
+		{"broken_alive", "broken on a live node", "connections", s.Alive},
 		{"p50_during_ms", "p50 of new connections, during", "ms", s.P50},
 		{"p99_during_ms", "p99 of new connections, during", "ms", s.P99},
 		{"p999_during_ms", "p99.9 of new connections, during", "ms", s.P999},

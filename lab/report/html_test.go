@@ -132,10 +132,10 @@ func TestThePageSaysWhatTheTableSays(t *testing.T) {
 		{"passed", document(killed(80*milli, "n2")), []string{
 			"PASSED", "node-kill of n2 passed: 8 of 600 new connections failed, and the longest gap was 80.0 ms.",
 			"run by ada on jump1", "pharos v0.1.0", "1nq8k2f", "allowed 120.0 ms", "first connection carried by n2 again",
-			"The clock of the router was +1.5 ms off, known to 0.40 ms",
+			"The clock of the router was +1.5 ms off, measured to within 0.40 ms",
 		}},
 		{"failed", document(killed(130*milli, "n2")), []string{"FAILED", "the longest gap is 130ms, more than 120ms", "NO"}},
-		{"invalid", document(invalid()), []string{"INVALID", "Why it shows nothing", "n3 never left the router's next hops", "fault_not_seen"}},
+		{"invalid", document(invalid()), []string{"INVALID", "Why the run is invalid", "n3 never left the router's next hops", "fault_not_seen"}},
 		{"checked", document(checked()), []string{"a change on n3 is refused, since there is no majority: NO: it was accepted", "The router has the same clock."}},
 		{"several", document(killed(80*milli, "n1"), killed(130*milli, "n2"), killed(70*milli, "n1")), []string{
 			"3 runs of node-kill: 1 of them failed; at worst 13 new connections failed in a run (median 8), and the longest gap was 130.0 ms (median 80.0 ms).",

@@ -9,7 +9,7 @@ import (
 )
 
 // Errors about text that is not a Document of a known version wrap ErrDocument.
-var ErrDocument = errors.New("not a drill's report")
+var ErrDocument = errors.New("not a drill report")
 
 // JSON writes the document.
 func (d Document) JSON(w io.Writer) error { return writeJSON(w, d) }
@@ -33,7 +33,7 @@ func Parse(text []byte) (Document, error) {
 		return Document{}, fmt.Errorf("%w: %w", ErrDocument, err)
 	}
 	if d.Schema != Schema {
-		return Document{}, fmt.Errorf("%w: its schema is %d, this program reads %d", ErrDocument, d.Schema, Schema)
+		return Document{}, fmt.Errorf("%w: its schema is %d, but this version reads schema %d", ErrDocument, d.Schema, Schema)
 	}
 	if len(d.Runs) > 1 && d.Summary == nil {
 		return Document{}, fmt.Errorf("%w: it has %d runs and no summary", ErrDocument, len(d.Runs))

@@ -54,11 +54,11 @@ func TestParseRefuses(t *testing.T) {
 	}
 	for _, tc := range []struct{ name, old, new, says string }{
 		{"no JSON", "{", "", "invalid character"},
-		{"a newer schema", `"schema": 1`, `"schema": 2`, "its schema is 2, this program reads 1"},
+		{"a newer schema", `"schema": 1`, `"schema": 2`, "its schema is 2, but this version reads schema 1"},
 		{"no schema", `"schema"`, `"scheme"`, "its schema is 0"},
 		{"columns of different lengths", `"late_us": [40,`, `"late_us": [`, "runs[0]: probes.late_us: 599 values for 600 probes"},
-		{"an index of no name", `"nodes": ["","n1","n2","n3"]`, `"nodes": ["","n1"]`, "probes.node: 2 is the index of no name"},
-		{"a negative index", `"node": [1,`, `"node": [-1,`, "probes.node: -1 is the index of no name"},
+		{"an index of no name", `"nodes": ["","n1","n2","n3"]`, `"nodes": ["","n1"]`, "probes.node: name index 2 is out of range"},
+		{"a negative index", `"node": [1,`, `"node": [-1,`, "probes.node: name index -1 is out of range"},
 		{"an unknown outcome", `"outcome": ".`, `"outcome": "z`, `probes.outcome: 'z' at 0`},
 		{"not every time", `"late_us"`, `"due_us": [1,2], "late_us"`, "probes.due_us: 2 values for 600 probes"},
 	} {

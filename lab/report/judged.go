@@ -38,7 +38,7 @@ func (r Run) judge() []Judged {
 				found = max(found, w.DeviationPercent)
 			}
 		}
-		number(oracle.Uneven, "a node's share from even", "percent", *l, found)
+		number(oracle.Uneven, "a node's deviation from an even share", "percent", *l, found)
 	}
 	// The following rules have no number as their limit.
 	due := func(effect oracle.Effect, code oracle.Code, what string) {

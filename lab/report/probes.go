@@ -151,7 +151,7 @@ func (p Probes) check() error {
 		length(c.name, len(c.of))
 		for _, i := range c.of {
 			if i < 0 || int(i) >= len(c.names) {
-				errs = append(errs, fmt.Errorf("probes.%s: %d is the index of no name", c.name, i))
+				errs = append(errs, fmt.Errorf("probes.%s: name index %d is out of range", c.name, i))
 				break
 			}
 		}

@@ -77,7 +77,7 @@ func (r Run) table(out *strings.Builder) {
 	}
 	fmt.Fprintf(t, "longest gap\t%s%s\n", span(r.LongestGapMS), of(len(r.Outages), "outage"))
 	if b := r.BrokenAlive; b != (BrokenAlive{}) {
-		fmt.Fprintf(t, "broke, node alive\t%d new connections, %d held ones", b.Probes, b.Held)
+		fmt.Fprintf(t, "broken on a live node\t%d new connections, %d held ones", b.Probes, b.Held)
 		if b.Unknown > 0 {
 			fmt.Fprintf(t, "; %d more broke, and it is unknown which node carried them", b.Unknown)
 		}

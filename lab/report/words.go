@@ -26,7 +26,7 @@ func (r Run) CutBy() string { return r.either("cut by the re-hash", "cut by the 
 
 // Saw says whose records the verdict is based on.
 func (r Run) Saw() string {
-	return r.either("the clients and the router saw", "the clients saw, and where their own machine sent to")
+	return r.either("the clients and the router saw", "the clients and their neighbor table saw")
 }
 
 // keeper returns the title of the timeline's lanes.

@@ -31,7 +31,7 @@ func addBinds(file, text string, binds map[string]Bind) (string, error) {
 	return edit(file, text, func(tree *ast.File) error {
 		for _, node := range slices.Sorted(maps.Keys(binds)) {
 			if err := addBind(tree, node, binds[node]); err != nil {
-				return &Error{File: file, Path: "topology.nodes." + node, Message: fmt.Sprintf("cannot be given a bind: %v", err)}
+				return &Error{File: file, Path: "topology.nodes." + node, Message: fmt.Sprintf("cannot add a bind mount: %v", err)}
 			}
 		}
 		return nil

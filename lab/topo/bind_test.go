@@ -100,7 +100,7 @@ func TestAddBinds(t *testing.T) {
 			}
 		})
 	}
-	if _, err := addBinds("t.yml", before+"a: none"+after, bind); err == nil || !strings.Contains(err.Error(), "t.yml: topology.nodes.a: cannot be given a bind") {
+	if _, err := addBinds("t.yml", before+"a: none"+after, bind); err == nil || !strings.Contains(err.Error(), "t.yml: topology.nodes.a: cannot add a bind mount") {
 		t.Errorf("error %v for a node that is none", err)
 	}
 }

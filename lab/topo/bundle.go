@@ -149,7 +149,7 @@ func (b *Bundle) CopyTo(dir string) error {
 				continue
 			}
 			if !fs.ValidPath(bind.Source) {
-				return &Error{File: b.label, Path: "topology.nodes." + node.Name, Message: fmt.Sprintf("bind source %s leaves the topology's folder", bind.Source)}
+				return &Error{File: b.label, Path: "topology.nodes." + node.Name, Message: fmt.Sprintf("bind source %s is outside the topology's folder", bind.Source)}
 			}
 			names[bind.Source] = true
 		}

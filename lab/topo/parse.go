@@ -139,7 +139,7 @@ func (p *parsing) fault(at, format string, args ...any) {
 func (p *parsing) topology(doc *document) *Topology {
 	t := &Topology{Name: doc.Name}
 	if !namePattern.MatchString(doc.Name) {
-		p.fault("$.name", "%q is not a lab's name: use a-z, 0-9 and -, at most 32", doc.Name)
+		p.fault("$.name", "%q is not a valid lab name: use at most 32 characters from a-z, 0-9 and -", doc.Name)
 	}
 	if len(doc.Topology.Nodes) == 0 {
 		p.fault("$.topology", "there are no nodes")
@@ -148,7 +148,7 @@ func (p *parsing) topology(doc *document) *Topology {
 		name, ok := item.Key.(string)
 		at := "$.topology.nodes." + quotePath(fmt.Sprint(item.Key))
 		if !ok || !namePattern.MatchString(name) {
-			p.fault(at, "%q is not a node's name: use a-z, 0-9 and -, at most 32", fmt.Sprint(item.Key))
+			p.fault(at, "%q is not a valid node name: use at most 32 characters from a-z, 0-9 and -", fmt.Sprint(item.Key))
 			continue
 		}
 		var def definition
@@ -227,12 +227,12 @@ func (p *parsing) node(name, at string, def definition) Node {
 	switch n.Kind {
 	case KindLinux:
 		if n.Role == RoleSwitch {
-			p.fault(at, "label %s is %q: only kind %s can be one", RoleLabel, n.Role, KindBridge)
+			p.fault(at, "label %s is %q: this role requires kind %s", RoleLabel, n.Role, KindBridge)
 		}
 	case KindBridge:
 		p.bridge(at, n.Role, def)
 	default:
-		p.fault(at, "kind %q: only %s and %s are known here", n.Kind, KindLinux, KindBridge)
+		p.fault(at, "kind %q: only %s and %s are supported", n.Kind, KindLinux, KindBridge)
 	}
 	switch n.Role {
 	case RoleRouter, RoleNode, RoleBackend, RoleClient, RoleSwitch:
@@ -291,7 +291,7 @@ func (p *parsing) bridge(at string, role Role, def definition) {
 		{"env", len(def.Env) > 0},
 	} {
 		if word.given {
-			p.fault(at, "a bridge has no %s: nothing runs on it", word.key)
+			p.fault(at, "a bridge cannot have %s, because nothing runs on it", word.key)
 		}
 	}
 }
@@ -319,7 +319,7 @@ func parseBind(text string) (Bind, error) {
 
 func (p *parsing) link(t *Topology, at string, def linkDefinition, used map[Endpoint]bool) (Link, bool) {
 	if len(def.Endpoints) != 2 {
-		p.fault(at, "a link has two endpoints, this one has %d", len(def.Endpoints))
+		p.fault(at, "a link must have two endpoints, but this one has %d", len(def.Endpoints))
 		return Link{}, false
 	}
 	link, good := Link{MTU: def.MTU}, true
@@ -327,7 +327,7 @@ func (p *parsing) link(t *Topology, at string, def linkDefinition, used map[Endp
 		link.MTU = DefaultMTU
 	}
 	if link.MTU < 1280 || link.MTU > 65535 {
-		p.fault(at+".mtu", "%d is not from 1280 (IPv6's least) to 65535", link.MTU)
+		p.fault(at+".mtu", "%d is not between 1280 (the IPv6 minimum) and 65535", link.MTU)
 		good = false
 	}
 	for i, end := range []*Endpoint{&link.A, &link.B} {
@@ -341,7 +341,7 @@ func (p *parsing) link(t *Topology, at string, def linkDefinition, used map[Endp
 		case !known:
 			p.fault(where, "there is no node %q", node)
 		case used[*end]:
-			p.fault(where, "%s is the end of another link already", text)
+			p.fault(where, "%s is already an endpoint of another link", text)
 		default:
 			used[*end] = true
 			continue

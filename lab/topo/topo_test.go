@@ -178,19 +178,19 @@ func TestParseRefuses(t *testing.T) {
 		{"an unknown key of a node", "image: x, labels: {pharos.role: client}", "imgae: x, labels: {pharos.role: client}", "t.yml:5:"},
 		{"a wrong type", "binds: [", "binds: 5, x: [", "t.yml:4:"},
 		{"YAML that ends early", "links:", "links: [", "t.yml:"},
-		{"a name with a slash", "name: t\n", "name: ../t\n", "is not a lab's name"},
+		{"a name with a slash", "name: t\n", "name: ../t\n", "is not a valid lab name"},
 		{"another kind", "a: {kind: linux", "a: {kind: srl", `t.yml:4:8: topology.nodes.a: kind "srl"`},
 		{"no role", "pharos.role: client", "role: client", "it must be router, node, backend, client or switch"},
-		{"a machine as a switch", "pharos.role: client", "pharos.role: switch", "only kind bridge can be one"},
+		{"a machine as a switch", "pharos.role: client", "pharos.role: switch", "this role requires kind bridge"},
 		{"a bridge as a client", "b: {kind: linux, image: x, labels: {pharos.role: client}, cmd: \"run --name 'a b'\"}", "b: {kind: bridge, labels: {pharos.role: client}}", "a bridge must be a switch"},
-		{"a bridge with an image", "b: {kind: linux, image: x, labels: {pharos.role: client}, cmd: \"run --name 'a b'\"}", "b: {kind: bridge, image: x, labels: {pharos.role: switch}}", "a bridge has no image"},
-		{"a bridge that runs something", "b: {kind: linux, image: x, labels: {pharos.role: client}", "b: {kind: bridge, labels: {pharos.role: switch}", "t.yml:5:8: topology.nodes.b: a bridge has no cmd"},
+		{"a bridge with an image", "b: {kind: linux, image: x, labels: {pharos.role: client}, cmd: \"run --name 'a b'\"}", "b: {kind: bridge, image: x, labels: {pharos.role: switch}}", "a bridge cannot have image"},
+		{"a bridge that runs something", "b: {kind: linux, image: x, labels: {pharos.role: client}", "b: {kind: bridge, labels: {pharos.role: switch}", "t.yml:5:8: topology.nodes.b: a bridge cannot have cmd"},
 		{"all privileges", "image: x, labels: {pharos.role: client}", "image: x, privileged: true, labels: {pharos.role: client}", "list the capabilities in cap-add"},
 		{"a link to nowhere", `"b:eth1"]`, `"c:eth1"]`, `t.yml:7:29: topology.links[0].endpoints[1]: there is no node "c"`},
 		{"a link with one end", `"a:eth1", "b:eth1"`, `"a:eth1"`, "this one has 1"},
-		{"both ends the same", `"b:eth1"]`, `"a:eth1"]`, "is the end of another link already"},
+		{"both ends the same", `"b:eth1"]`, `"a:eth1"]`, "is already an endpoint of another link"},
 		{"an interface name too long", `"b:eth1"]`, `"b:eth0123456789abcdef"]`, "is not NODE:INTERFACE"},
-		{"an MTU below IPv6's", `"b:eth1"]`, "\"b:eth1\"]\n      mtu: 600", "600 is not from 1280"},
+		{"an MTU below IPv6's", `"b:eth1"]`, "\"b:eth1\"]\n      mtu: 600", "600 is not between 1280"},
 		{"an open quote", "'a b'", "'a b", "a quote is not closed"},
 		{"a relative bind target", ":/etc/x/f.conf:ro", ":etc/x", "the target must be an absolute path"},
 		{"an unknown bind option", "f.conf:ro", "f.conf:shared", `option "shared"`},
@@ -265,7 +265,7 @@ func TestCopyToRefusesToLeaveTheFolder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := bundle.CopyTo(t.TempDir()); err == nil || !strings.Contains(err.Error(), "leaves the topology's folder") {
+	if err := bundle.CopyTo(t.TempDir()); err == nil || !strings.Contains(err.Error(), "is outside the topology's folder") {
 		t.Errorf("error %v, want a refusal", err)
 	}
 }

@@ -68,7 +68,7 @@ func expand(file, text string, value lookup) (string, error) {
 		rest = rest[len(before):]
 		word, after, closed := strings.Cut(strings.TrimPrefix(after, "{"), "}")
 		if rest == "$" || !strings.HasPrefix(rest, "${") || !closed {
-			return fail("a $ that is not of ${NAME} or ${NAME:=DEFAULT}")
+			return fail("a $ must be part of ${NAME} or ${NAME:=DEFAULT}")
 		}
 		name, fallback, hasFallback := strings.Cut(word, ":=")
 		if !isVariable(name) {
@@ -79,7 +79,7 @@ func expand(file, text string, value lookup) (string, error) {
 		case hasFallback && got == "":
 			got = fallback
 		case !known:
-			return fail("the environment has no %s", name)
+			return fail("environment variable %s is not set", name)
 		}
 		b.WriteString(got)
 		rest = after

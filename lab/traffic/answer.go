@@ -16,7 +16,7 @@ const maxAnswer = 64 << 10
 
 var (
 	errMalformed = errors.New("malformed answer")
-	errTruncated = errors.New("the stream ended inside the answer")
+	errTruncated = errors.New("the connection closed before the answer was complete")
 )
 
 // answer has the parts of an HTTP/1.1 response that a probe uses.
@@ -131,7 +131,7 @@ func unchunk(in []byte) (body []byte, size int, done bool, err error) {
 			return nil, 0, false, nil
 		}
 		if after[n] != '\r' || after[n+1] != '\n' {
-			return nil, 0, false, fmt.Errorf("%w: a chunk without its end", errMalformed)
+			return nil, 0, false, fmt.Errorf("%w: a chunk is not terminated", errMalformed)
 		}
 		body = append(body, after[:n]...)
 		rest = after[n+2:]

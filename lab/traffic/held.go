@@ -47,19 +47,19 @@ func (h HeldConfig) validate(bad func(field, format string, args ...any)) {
 		checkText(bad, "path", h.Path, "host", "")
 	case HeldEcho:
 		if !h.Target.IsValid() {
-			bad("target", "want an address and a port for echo")
+			bad("target", "echo requires an address and a port")
 		}
 	default:
-		bad("protocol", "%q: want http or echo", h.Protocol)
+		bad("protocol", "%q: must be http or echo", h.Protocol)
 	}
 	if h.Count < 1 || h.Count > 4096 {
-		bad("count", "%d is not within 1 to 4096", h.Count)
+		bad("count", "%d is not between 1 and 4096", h.Count)
 	}
 	if h.Every < 0 || h.Every > time.Minute {
-		bad("every", "%v is not within 0 to 1m", h.Every)
+		bad("every", "%v is not between 0 and 1m", h.Every)
 	}
 	if h.Timeout < time.Millisecond || h.Timeout > time.Minute {
-		bad("timeout", "%v is not within 1ms to 1m", h.Timeout)
+		bad("timeout", "%v is not between 1ms and 1m", h.Timeout)
 	}
 }
 
@@ -220,7 +220,7 @@ func (h *heldConn) exchangeEcho(conn net.Conn, in *bufio.Reader, life *record.He
 		return false, fmt.Errorf("read the echo: %w", err)
 	}
 	if got != want {
-		return false, fmt.Errorf("%w: echo %q of %q", errMalformed, clip(got), want)
+		return false, fmt.Errorf("%w: received the echo %q after sending %q", errMalformed, clip(got), want)
 	}
 	return false, nil
 }

@@ -56,11 +56,11 @@ func newLoop(c Config, clk clock, emit func(record.Line)) (*loop, error) {
 	}
 	if err := unix.Pipe2(l.wake[:], unix.O_CLOEXEC|unix.O_NONBLOCK); err != nil {
 		_ = unix.Close(l.epoll)
-		return nil, fmt.Errorf("create a pipe to stop the probes by: %w", err)
+		return nil, fmt.Errorf("create the prober's stop pipe: %w", err)
 	}
 	if err := unix.EpollCtl(l.epoll, unix.EPOLL_CTL_ADD, l.wake[0], &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(l.wake[0])}); err != nil {
 		l.close()
-		return nil, fmt.Errorf("watch the pipe to stop the probes by: %w", err)
+		return nil, fmt.Errorf("watch the prober's stop pipe: %w", err)
 	}
 	return l, nil
 }

@@ -51,25 +51,25 @@ func (c Config) Validate() error {
 		errs = append(errs, fmt.Errorf("%s: %s", field, fmt.Sprintf(format, args...)))
 	}
 	if !c.Target.IsValid() || c.Target.Port() == 0 {
-		bad("target", "want an address and a port, such as 198.51.100.1:80")
+		bad("target", "must be an address and a port, such as 198.51.100.1:80")
 	}
 	if c.Interval < 100*time.Microsecond || c.Interval > time.Minute {
-		bad("interval", "%v is not within 100µs to 1m", c.Interval)
+		bad("interval", "%v is not between 100µs and 1m", c.Interval)
 	}
 	if c.Timeout < time.Millisecond || c.Timeout > time.Minute {
-		bad("timeout", "%v is not within 1ms to 1m", c.Timeout)
+		bad("timeout", "%v is not between 1ms and 1m", c.Timeout)
 	}
 	if c.Duration <= 0 || c.Duration > 24*time.Hour {
-		bad("duration", "%v is not within 0 (exclusive) to 24h: traffic is always bounded", c.Duration)
+		bad("duration", "%v must be greater than 0 and at most 24h", c.Duration)
 	}
 	if c.Count < 0 {
 		bad("count", "%d is negative", c.Count)
 	}
 	if c.MaxInFlight < 1 || c.MaxInFlight > 16384 {
-		bad("max_in_flight", "%d is not within 1 to 16384", c.MaxInFlight)
+		bad("max_in_flight", "%d is not between 1 and 16384", c.MaxInFlight)
 	}
 	if c.ExpectStatus < 200 || c.ExpectStatus > 599 {
-		bad("expect_status", "%d is not within 200 to 599", c.ExpectStatus)
+		bad("expect_status", "%d is not between 200 and 599", c.ExpectStatus)
 	}
 	checkText(bad, "path", c.Path, "host", c.Host)
 	for i, h := range c.Held {
@@ -81,10 +81,10 @@ func (c Config) Validate() error {
 // checkText reports a path and a host that would make the head of the request invalid.
 func checkText(bad func(field, format string, args ...any), pathField, path, hostField, host string) {
 	if !strings.HasPrefix(path, "/") || strings.ContainsAny(path, " \r\n\t") {
-		bad(pathField, "%q: want a path that begins with / and has no blanks", path)
+		bad(pathField, "%q: must be a path that begins with / and contains no whitespace", path)
 	}
 	if strings.ContainsAny(host, " \r\n\t/") {
-		bad(hostField, "%q: want a host name or address", host)
+		bad(hostField, "%q: must be a host name or address", host)
 	}
 }
 

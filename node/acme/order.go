@@ -313,7 +313,7 @@ func (j *job) askWhen(ctx context.Context, client *authority) {
 		if errors.Is(err, rfc8555.ErrUnsupported) {
 			after = longest
 		} else {
-			j.Logger.Warn("the authority does not say when to renew a certificate", "certificate", j.name, "error", plain(err))
+			j.Logger.Warn("could not get a certificate's renewal time from the certificate authority", "certificate", j.name, "error", plain(err))
 		}
 		j.askAt(j.have.Chain, time.Now().Add(after))
 		return
@@ -325,7 +325,7 @@ func (j *job) askWhen(ctx context.Context, client *authority) {
 	next := j.have
 	next.Renewal = renewalOf(info)
 	if info.ExplanationURL != "" {
-		j.Logger.Info("the authority explains when to renew a certificate", "certificate", j.name, "at", info.SelectedTime, "explanation", info.ExplanationURL)
+		j.Logger.Info("the certificate authority sent an explanation for a certificate's renewal time", "certificate", j.name, "at", info.SelectedTime, "explanation", info.ExplanationURL)
 	}
 	j.report(ctx, "could not store the renewal time of a certificate", j.put(ctx, &next))
 }

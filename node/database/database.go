@@ -80,7 +80,7 @@ func withoutText(err error) string {
 func Fault(text string) string {
 	if path, named := strings.CutPrefix(text, filePrefix); named {
 		if !strings.HasPrefix(path, "/") {
-			return "must be file: with the whole path of a file, such as file:/etc/pharos/database"
+			return "must be file: followed by an absolute path, such as file:/etc/pharos/database"
 		}
 		return ""
 	}

@@ -141,12 +141,12 @@ func (m *Mirror) types(ctx context.Context, conn *pgx.Conn) ([]any, error) {
 		return nil, err
 	}
 	if len(found) == 0 {
-		return nil, errors.New("there is no table " + m.Table + ": \"pharos export sql\" writes it")
+		return nil, errors.New("there is no table " + m.Table + ": \"pharos export sql\" prints the SQL that creates it")
 	}
 	var out []any
 	for _, c := range writtenColumns {
 		if found[c] == "" {
-			return nil, fmt.Errorf("the table %s has no column %s: \"pharos export sql\" writes one with all", m.Table, c)
+			return nil, fmt.Errorf("the table %s has no column %s: \"pharos export sql\" prints the SQL for a table with all columns", m.Table, c)
 		}
 		out = append(out, found[c])
 	}

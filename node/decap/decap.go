@@ -56,10 +56,10 @@ func (c Config) on(all []link.Interface) (forward.DecapsulationConfig, error) {
 	out := forward.DecapsulationConfig{Logger: c.Logger, Nodes: c.Nodes, VIPs: c.VIPs, Interfaces: c.Interfaces}
 	var faults []error
 	if len(c.Nodes) == 0 {
-		faults = append(faults, errors.New("name the nodes that may send"))
+		faults = append(faults, errors.New("name the nodes that may send encapsulated packets"))
 	}
 	if len(c.VIPs) == 0 {
-		faults = append(faults, errors.New("name the VIPs that packets may be for"))
+		faults = append(faults, errors.New("name the VIPs for which packets are accepted"))
 	}
 	for _, vip := range c.VIPs {
 		here := func(i link.Interface) bool {

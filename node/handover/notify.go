@@ -37,7 +37,7 @@ func notify(state string) error {
 		_ = conn.Close()
 	}
 	if err != nil {
-		return fmt.Errorf("tell the service manager %q (%s): %w", state, envNotify, err)
+		return fmt.Errorf("notify the service manager of %q (%s): %w", state, envNotify, err)
 	}
 	return nil
 }

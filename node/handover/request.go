@@ -88,7 +88,7 @@ func Listen(dir string) (*Requests, error) {
 		if r.listener != nil {
 			_ = r.listener.Close()
 		}
-		return nil, fmt.Errorf("take requests for upgrades in %s: %w", dir, err)
+		return nil, fmt.Errorf("listen for upgrade requests in %s: %w", dir, err)
 	}
 	return &r, nil
 }
@@ -111,7 +111,7 @@ func (r *Requests) Run(ctx context.Context, upgrade func(Request) Answer) error 
 				<-closed
 				return nil
 			}
-			return fmt.Errorf("take a request for an upgrade: %w", err)
+			return fmt.Errorf("accept an upgrade request: %w", err)
 		}
 		answering.Go(func() { answer(ctx, conn, upgrade) })
 	}

@@ -123,7 +123,7 @@ func (h *Holder) listen(key portKey, i link.Interface, addresses []netip.Addr) e
 	if err := p.link.Watch(addresses); err != nil {
 		p.close()
 		delete(h.ports, key)
-		return fmt.Errorf("watch over the VIPs: %w", err)
+		return fmt.Errorf("listen for ARP or NDP messages about the VIPs: %w", err)
 	}
 	return nil
 }

@@ -42,7 +42,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case h.turns <- struct{}{}:
 		defer func() { <-h.turns }()
 	default:
-		http.Error(w, "4 scrapes are being answered already: ask again later, or less often", http.StatusServiceUnavailable)
+		http.Error(w, "4 scrapes are already in progress: try again later, or scrape less often", http.StatusServiceUnavailable)
 		return
 	}
 	process, err := h.process.Gather()

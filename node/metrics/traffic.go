@@ -15,26 +15,26 @@ func describeMeasures(of, sent, none string, labels ...string) measures {
 	return measures{
 		responses: describe(of+"_responses_total", sent+", by method and class of the response's status; none: "+none+".", append(labels[:len(labels):len(labels)], "method", "status")...),
 		first:     describe(of+"_first_byte_seconds", "Time until the response began.", labels...),
-		total:     describe(of+"_duration_seconds", "Time until the end of a request with its response, or of a connection. Tunnels such as WebSocket are left out.", labels...),
-		in:        describe(of+"_received_bytes_total", "Bodies of requests, and what clients sent on connections; counted when they end.", labels...),
-		out:       describe(of+"_sent_bytes_total", "Bodies of responses, and what servers sent on connections; counted when they end.", labels...),
+		total:     describe(of+"_duration_seconds", "Duration of a request including its response, or of a connection. Tunnels such as WebSocket are excluded.", labels...),
+		in:        describe(of+"_received_bytes_total", "Bytes that clients sent in request bodies and on connections, counted when the request or connection ends.", labels...),
+		out:       describe(of+"_sent_bytes_total", "Bytes of response bodies and bytes that servers sent on connections, counted when the request or connection ends.", labels...),
 	}
 }
 
 var (
-	listenerMeasures = describeMeasures("listener", "HTTP requests", "the client left before there was one", "listener")
-	routeMeasures    = describeMeasures("route", "HTTP requests that the route took", "the client left before there was one", "listener", "route")
-	poolMeasures     = describeMeasures("pool", "HTTP requests sent to servers, with those that were repeated elsewhere", "the connection failed, or no response came", "pool")
+	listenerMeasures = describeMeasures("listener", "HTTP requests", "the client disconnected before the response", "listener")
+	routeMeasures    = describeMeasures("route", "HTTP requests that matched the route", "the client disconnected before the response", "listener", "route")
+	poolMeasures     = describeMeasures("pool", "HTTP requests sent to servers, including those that were retried on another server", "the connection failed, or no response came", "pool")
 
-	listenerEnded   = describe("listener_ended_total", "What did not end normally: requests, connections and flows that were refused, failed or were left by their client, by the reason that the access log gives.", "listener", "reason")
+	listenerEnded   = describe("listener_ended_total", "Requests, connections and flows that were refused, failed or were abandoned by the client, by the reason in the access log.", "listener", "reason")
 	listenerShaken  = describe("listener_handshakes_total", "TLS handshakes that succeeded.", "listener")
 	listenerResumed = describe("listener_handshakes_resumed_total", "TLS handshakes that resumed an earlier session.", "listener")
-	poolInFlight    = describe("pool_in_flight", "Requests and connections that the pool has taken and that have not ended.", "pool")
-	poolLimit       = describe("pool_in_flight_limit", "Requests and connections that the pool takes at a time now; 0: no limit.", "pool")
-	poolQueued      = describe("pool_queued", "Requests and connections that wait until the pool takes them.", "pool")
-	poolQueueWait   = describe("pool_queue_wait_seconds", "How long requests and connections have waited, for those that had to.", "pool")
-	poolRetries     = describe("pool_retries_total", "Times that a request or connection went to another server, since one had failed.", "pool")
-	poolChecks      = describe("pool_checks_total", "Health checks of the pool's servers that have ended.", "pool", "result")
+	poolInFlight    = describe("pool_in_flight", "Requests and connections in flight in the pool.", "pool")
+	poolLimit       = describe("pool_in_flight_limit", "Current limit on requests and connections in flight in the pool; 0 means no limit.", "pool")
+	poolQueued      = describe("pool_queued", "Requests and connections waiting in the pool's queue.", "pool")
+	poolQueueWait   = describe("pool_queue_wait_seconds", "Time that queued requests and connections spent in the pool's queue.", "pool")
+	poolRetries     = describe("pool_retries_total", "Times that a request or connection was retried on another server after a failure.", "pool")
+	poolChecks      = describe("pool_checks_total", "Completed health checks of the pool's servers.", "pool", "result")
 )
 
 func (c *page) traffic(t *proxy.Traffic) {
@@ -89,9 +89,9 @@ func (c *page) durations(m *metric, d *meter.Durations, labels []string) {
 
 var (
 	serverFirst = describe("server_first_byte_seconds", "Time until the server's response began. The pool has finer buckets.", "pool", "server")
-	serverTotal = describe("server_duration_seconds", "Time until the end of a request with its response, or of a connection. The pool has finer buckets.", "pool", "server")
-	serverIn    = describe("server_received_bytes_total", "Bodies of requests, and what clients sent on connections; counted when they end.", "pool", "server")
-	serverOut   = describe("server_sent_bytes_total", "Bodies of responses, and what the server sent on connections; counted when they end.", "pool", "server")
+	serverTotal = describe("server_duration_seconds", "Duration of a request including its response, or of a connection. The pool has finer buckets.", "pool", "server")
+	serverIn    = describe("server_received_bytes_total", "Bytes that clients sent in request bodies and on connections, counted when the request or connection ends.", "pool", "server")
+	serverOut   = describe("server_sent_bytes_total", "Bytes that the server sent in response bodies and on connections, counted when the request or connection ends.", "pool", "server")
 )
 
 // serverBounds are some of meter.Bounds. With all of them, 10,000 servers would be 380,000 series in Prometheus.
@@ -125,12 +125,12 @@ func (c *page) coarse(m *metric, d *meter.Durations, labels []string) {
 
 var (
 	raftLeads   = describe("raft_leads", "1 while this node is the leader.")
-	raftTerm    = describe("raft_term", "Number of the leader's term: it rises with each election.")
+	raftTerm    = describe("raft_term", "Current Raft term. It increases with each election.")
 	raftLast    = describe("raft_last_index", "Index of the last entry of the cluster's log that this node has.")
 	raftApplied = describe("raft_applied_index", "Index of the last entry of the cluster's log that has taken effect on this node.")
 	raftSilence = describe("raft_leader_silence_seconds", "Time since the last message from the leader; 0 on the leader itself.")
-	memberAlive = describe("member_alive", "1 while this node hears the heartbeats of that node. Dead nodes stay listed for an hour.", "node")
-	memberClock = describe("member_clock_offset_seconds", "By how much that node's clock is ahead of this node's.", "node")
+	memberAlive = describe("member_alive", "1 while this node receives heartbeats from that node. Dead nodes stay listed for an hour.", "node")
+	memberClock = describe("member_clock_offset_seconds", "How far that node's clock is ahead of this node's.", "node")
 )
 
 func (c *page) members(s *Snapshot) {

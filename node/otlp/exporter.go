@@ -179,11 +179,11 @@ func (r *run) deliver(ctx context.Context, spans []*tracepb.Span) {
 		r.sent.Add(count - refused)
 		r.refused.Add(refused)
 		if text := partial.GetErrorMessage(); refused > 0 {
-			r.fails(fmt.Sprintf("the collector %s did not take %d of %d spans: %s", r.collector, refused, count, shortened(text)))
+			r.fails(fmt.Sprintf("the collector %s rejected %d of %d spans: %s", r.collector, refused, count, shortened(text)))
 			return
 		}
 		if r.trouble.Swap(nil) != nil {
-			r.logger.Info("traces are sent again", "collector", r.collector)
+			r.logger.Info("sending of traces has resumed", "collector", r.collector)
 		}
 	}
 }

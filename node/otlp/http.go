@@ -30,7 +30,7 @@ func (c *Config) sender() (sender, error) {
 	if c.CA != "" {
 		terms.RootCAs = x509.NewCertPool()
 		if !terms.RootCAs.AppendCertsFromPEM([]byte(c.CA)) {
-			return nil, errors.New("the authorities for the collector have no certificate in PEM")
+			return nil, errors.New("the CA setting for the collector contains no PEM certificate")
 		}
 	}
 	if strings.HasPrefix(u.Scheme, "grpc") {

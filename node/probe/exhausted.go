@@ -32,7 +32,7 @@ func judgeDisk(dir string, free, files, freeFiles uint64) string {
 	case free < diskReserve:
 		return fmt.Sprintf("%s: the disk has %d KiB left, at least %d MiB are needed", dir, free>>10, diskReserve>>20)
 	case files > 0 && freeFiles == 0:
-		return dir + ": the disk takes no further files"
+		return dir + ": the disk has no free inodes"
 	}
 	return ""
 }

@@ -17,7 +17,7 @@ func TestDisk(t *testing.T) {
 	}{
 		"enough":                         {diskReserve, 10, 1, ""},
 		"a byte less":                    {diskReserve - 1, 10, 1, "/d: the disk has 16383 KiB left, at least 16 MiB are needed"},
-		"no files":                       {1 << 40, 10, 0, "/d: the disk takes no further files"},
+		"no files":                       {1 << 40, 10, 0, "/d: the disk has no free inodes"},
 		"no fixed number of files, as a": {1 << 40, 0, 0, ""},
 	} {
 		if got := judgeDisk("/d", c.free, c.files, c.freeFiles); got != c.want {

@@ -68,7 +68,7 @@ func exchange(ctx context.Context, query *dns.Msg, server string, timeout time.D
 		return nil, err
 	}
 	if len(response.Question) != 1 || !strings.EqualFold(response.Question[0].Name, query.Question[0].Name) || response.Question[0].Qtype != query.Question[0].Qtype {
-		return nil, errors.New("it answered another question")
+		return nil, errors.New("its response does not match the query")
 	}
 	return response, nil
 }
@@ -97,7 +97,7 @@ func read(response *dns.Msg, name string, t Type) Answer {
 		}
 		record, ok := recordOf(r)
 		if !ok {
-			answer.Err = fmt.Errorf("%s has the address %s, which no server can have", name, strings.TrimPrefix(r.String(), r.Header().String()))
+			answer.Err = fmt.Errorf("%s has the address %s, which is not a valid server address", name, strings.TrimPrefix(r.String(), r.Header().String()))
 			continue
 		}
 		ttl = min(ttl, r.Header().Ttl)

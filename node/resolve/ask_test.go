@@ -86,8 +86,8 @@ func TestNameServers(t *testing.T) {
 		{"an answer to another question", []dns.HandlerFunc{func(w dns.ResponseWriter, query *dns.Msg) {
 			query.Question[0].Name = "bank.example."
 			says(dns.RcodeSuccess, "bank.example. 30 IN A 10.0.0.9")(w, query)
-		}}, nil, "", "another question", false},
-		{"addresses that no server can have", []dns.HandlerFunc{says(dns.RcodeSuccess, "app.internal. 30 IN A 0.0.0.0")}, nil, "", "0.0.0.0, which no server can have", false},
+		}}, nil, "", "does not match the query", false},
+		{"addresses that no server can have", []dns.HandlerFunc{says(dns.RcodeSuccess, "app.internal. 30 IN A 0.0.0.0")}, nil, "", "0.0.0.0, which is not a valid server address", false},
 		{"a server that does not know EDNS", []dns.HandlerFunc{func(w dns.ResponseWriter, query *dns.Msg) {
 			if query.IsEdns0() != nil {
 				says(dns.RcodeFormatError)(w, query)

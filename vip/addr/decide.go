@@ -59,7 +59,7 @@ func unusable(a netip.Addr) string {
 	case !a.IsValid(), a.IsUnspecified():
 		return "not an address"
 	case a.IsLoopback():
-		return "a loopback address never leaves the machine"
+		return "a loopback address cannot be reached from other machines"
 	case a.IsMulticast():
 		return "multicast"
 	case a.IsLinkLocalUnicast():

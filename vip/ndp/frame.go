@@ -69,7 +69,7 @@ func parse(b []byte) (received, error) {
 	ip, body := b[ethernetLen:], b[ethernetLen+ipv6Len:]
 	n := int(binary.BigEndian.Uint16(ip[4:]))
 	if n > len(body) {
-		return received{}, fmt.Errorf("%w: it is cut short", errFrame)
+		return received{}, fmt.Errorf("%w: it is truncated", errFrame)
 	}
 	body = body[:n] // Ethernet pads short frames
 	if checksum(ip[8:ipv6Len], body) != 0xffff {

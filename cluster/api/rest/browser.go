@@ -74,7 +74,7 @@ func (h *Handler) session(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusNoContent)
 	default:
 		w.Header()["Allow"] = []string{http.MethodGet, http.MethodPost, http.MethodDelete}
-		writeProblem(w, http.StatusMethodNotAllowed, status.Newf(codes.Unimplemented, "%s has no method %s", r.URL.Path, r.Method))
+		writeProblem(w, http.StatusMethodNotAllowed, status.Newf(codes.Unimplemented, "%s does not support the method %s", r.URL.Path, r.Method))
 	}
 }
 

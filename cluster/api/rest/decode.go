@@ -228,7 +228,7 @@ func one(m protoreflect.Message, f protoreflect.FieldDescriptor, at string, valu
 		if isText {
 			return protoreflect.ValueOfString(text), nil
 		}
-		return none, invalid("%s must be a text", at)
+		return none, invalid("%s must be a string", at)
 	case protoreflect.BoolKind:
 		if truth, ok := value.(bool); ok {
 			return protoreflect.ValueOfBool(truth), nil
@@ -238,7 +238,7 @@ func one(m protoreflect.Message, f protoreflect.FieldDescriptor, at string, valu
 		if data, err := base64.StdEncoding.DecodeString(text); isText && err == nil {
 			return protoreflect.ValueOfBytes(data), nil
 		}
-		return none, invalid("%s must be a text in base64", at)
+		return none, invalid("%s must be a base64 string", at)
 	case protoreflect.DoubleKind:
 		if n, err := number.Float64(); isNumber && err == nil {
 			return protoreflect.ValueOfFloat64(n), nil

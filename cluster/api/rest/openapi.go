@@ -63,7 +63,7 @@ func securitySchemes() object {
 
 func problemResponse() object {
 	return object{
-		"description": "The request was refused or has failed: detail is the cause, and remedy what to do",
+		"description": "The request was refused or failed: detail gives the cause, and remedy says what to do",
 		"content":     object{problemType: object{"schema": reference("Problem")}},
 	}
 }
@@ -78,7 +78,7 @@ func problemSchema() object {
 		}
 	}
 	slices.Sort(words)
-	code := text("A fixed word for programs")
+	code := text("A stable, machine-readable error code")
 	code["enum"] = words
 	return object{
 		"type": "object", "description": "Problem details (RFC 9457)", "required": []string{"title", "status", "code", "detail", "remedy"},
@@ -146,7 +146,7 @@ func (d describer) operation(r *route, method protoreflect.MethodDescriptor) obj
 		operation["requestBody"] = object{"required": true, "description": "The whole configuration", "content": document}
 	}
 	if method.IsStreamingServer() {
-		answer["description"] = "A line of JSON for each event, without end"
+		answer["description"] = "An endless stream with one line of JSON for each event"
 		answer["content"] = object{linesType: object{"schema": d.message(method.Output(), true)}}
 	}
 	if r.path == configPath {

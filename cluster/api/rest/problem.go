@@ -40,23 +40,23 @@ type kind struct {
 var kinds = map[codes.Code]kind{
 	codes.InvalidArgument:    {http.StatusBadRequest, "invalid", "correct the request: " + openAPIPath + " describes it"},
 	codes.Unauthenticated:    {http.StatusUnauthorized, "unauthenticated", "send a valid token in the header \"Authorization: Bearer TOKEN\", or use a client certificate"},
-	codes.PermissionDenied:   {http.StatusForbidden, "forbidden", "use a token or certificate that has the role"},
-	codes.NotFound:           {http.StatusNotFound, "not_found", "check the names in the request: " + openAPIPath + " has all paths"},
+	codes.PermissionDenied:   {http.StatusForbidden, "forbidden", "use a token or certificate that has the required role"},
+	codes.NotFound:           {http.StatusNotFound, "not_found", "check the names in the request: " + openAPIPath + " lists all paths"},
 	codes.AlreadyExists:      {http.StatusConflict, "exists", "choose another name, or remove the old one first"},
-	codes.FailedPrecondition: {http.StatusConflict, "refused", "look at the present state of the cluster, and do what the cause asks for"},
-	codes.OutOfRange:         {http.StatusGone, "gone", "read the present state, and go on from there"},
-	codes.ResourceExhausted:  {http.StatusTooManyRequests, "too_much", "ask for less, or try again later"},
+	codes.FailedPrecondition: {http.StatusConflict, "refused", "check the current state of the cluster, and fix the cause given in detail"},
+	codes.OutOfRange:         {http.StatusGone, "gone", "read the current state, and continue from there"},
+	codes.ResourceExhausted:  {http.StatusTooManyRequests, "too_much", "send a smaller request, or try again later"},
 	codes.Unimplemented:      {http.StatusNotImplemented, "unknown_call", "ask a node that runs a newer release"},
 	codes.Unavailable:        {http.StatusServiceUnavailable, "unavailable", "start the nodes that are down, or ask another node; nothing was changed"},
 	codes.Aborted:            {http.StatusServiceUnavailable, "unavailable", "try again in a moment, or ask another node"},
-	codes.DeadlineExceeded:   {http.StatusGatewayTimeout, "timeout", "look whether the change was made before you try again"},
-	codes.Canceled:           {http.StatusGatewayTimeout, "canceled", "look whether the change was made before you try again"},
+	codes.DeadlineExceeded:   {http.StatusGatewayTimeout, "timeout", "check whether the change was made before you try again"},
+	codes.Canceled:           {http.StatusGatewayTimeout, "canceled", "check whether the change was made before you try again"},
 }
 
 var other = kind{http.StatusInternalServerError, "failed", "look at the log of the node"}
 
 // uncertain is for a change that may or may not have been made.
-var uncertain = kind{http.StatusInternalServerError, "uncertain", "look whether the change was made before you try again"}
+var uncertain = kind{http.StatusInternalServerError, "uncertain", "check whether the change was made before you try again"}
 
 // outdated is for a change that was made from an older version.
 var outdated = kind{http.StatusPreconditionFailed, "outdated", "get the configuration again, make your change to that, and send it with the new ETag in If-Match"}

@@ -111,7 +111,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case found == nil && len(allowed) > 0:
 		w.Header()["Allow"] = allowed
-		writeProblem(w, http.StatusMethodNotAllowed, status.Newf(codes.Unimplemented, "%s has no method %s", r.URL.Path, r.Method))
+		writeProblem(w, http.StatusMethodNotAllowed, status.Newf(codes.Unimplemented, "%s does not support the method %s", r.URL.Path, r.Method))
 		return
 	case found == nil:
 		writeProblem(w, http.StatusNotFound, status.Newf(codes.NotFound, "there is no path %s", r.URL.Path))

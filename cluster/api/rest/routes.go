@@ -40,7 +40,7 @@ var routes = []route{
 	{verb: "PUT", path: configPath, call: "Apply", serve: putConfig, omits: []string{"document", "file", "base", "of_version"}},
 	{
 		verb: "POST", path: "/v1/config:rollback", call: "Apply", id: "rollback", omits: []string{"document", "file", "allow_empty", "force"},
-		summary: "Bring the configuration of an earlier version back, as a new version. of_version is required.", serve: needs("of_version"),
+		summary: "Restore the configuration of an earlier version as a new version. of_version is required.", serve: needs("of_version"),
 	},
 	{verb: "PUT", path: trialPath, call: "BeginTrial", serve: putTrial, omits: []string{"document", "file"}},
 	{verb: "GET", path: trialPath, call: "GetTrial"},
@@ -57,7 +57,7 @@ var routes = []route{
 
 	{verb: "GET", path: "/v1/servers", call: "ListServers"},
 	{verb: "POST", path: "/v1/servers:operate", call: "OperateServers"},
-	operate("drain", "drainServer", "DRAINING", "Give a server no new work. What is in flight ends."),
+	operate("drain", "drainServer", "DRAINING", "Drain a server: it gets no new work, and work in flight is allowed to finish."),
 	operate("maintenance", "maintainServer", "MAINTENANCE", "Take a server out of service at once, and do not check it."),
 	operate("ready", "readyServer", "READY", "Put a server back into service."),
 	{

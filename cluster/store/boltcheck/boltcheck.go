@@ -86,7 +86,7 @@ func readMeta(r io.ReaderAt, size int64, pageSize int) (meta, error) {
 	second, err2 := metaAt(r, int64(pageSize))
 	switch {
 	case err != nil && err2 != nil:
-		return meta{}, fmt.Errorf("neither of its two meta pages is sound: %w", err)
+		return meta{}, fmt.Errorf("neither of its two meta pages is valid: %w", err)
 	case err2 == nil && int(second.pageSize) != pageSize:
 		return meta{}, fmt.Errorf("its meta pages disagree on the page size: %d and %d", pageSize, second.pageSize)
 	case err != nil || err2 == nil && second.txid > first.txid:
@@ -227,7 +227,7 @@ func (c *checker) element(kind uint32, where, bucket string, depth int, key, val
 		return fmt.Errorf("%s: key %q has the unknown flags %#x", where, key, kind)
 	}
 	if len(value) < bucketSize {
-		return fmt.Errorf("%s: bucket %q is cut short", where, key)
+		return fmt.Errorf("%s: bucket %q is truncated", where, key)
 	}
 	name := string(key)
 	if bucket != "" {
@@ -238,7 +238,7 @@ func (c *checker) element(kind uint32, where, bucket string, depth int, key, val
 	}
 	inline := value[bucketSize:] // the only page of a small bucket is stored within its value
 	if len(inline) < headerSize {
-		return fmt.Errorf("%s: bucket %q is cut short", where, key)
+		return fmt.Errorf("%s: bucket %q is truncated", where, key)
 	}
 	if flags := binary.LittleEndian.Uint16(inline[8:]); flags != flagLeaf {
 		return fmt.Errorf("%s: bucket %q has the flags %#x", where, key, flags)

@@ -12,7 +12,7 @@ import (
 func (m *Model) details() []string {
 	lines := []string{"", m.paint.bold(fit(strings.TrimSuffix(Views[m.view].Name, "s")+" "+m.thing, m.width, false)), ""}
 	if m.asked != m.Question() {
-		return append(lines, "the nodes are being asked")
+		return append(lines, "waiting for data from the nodes")
 	}
 	if len(m.answer.Things) == 0 {
 		return append(lines, "it has had no traffic recently, or was removed")
@@ -33,19 +33,19 @@ func (m *Model) details() []string {
 }
 
 func memberState(n *pharosv1.Member) string {
-	words := []string{"it serves"}
+	words := []string{"the node is serving traffic"}
 	switch {
 	case !n.GetAlive():
-		words[0] = "it is down or unreachable"
+		words[0] = "the node is down or unreachable"
 	case n.GetDraining():
-		words[0] = "it is drained"
+		words[0] = "the node is drained"
 	case !n.GetReady():
-		words[0] = "it does not serve all that it should: \"pharos status\" tells"
+		words[0] = "the node is not ready: see \"pharos status\""
 	}
 	if n.GetLeader() {
 		words = append(words, "it leads the cluster")
 	}
-	return strings.Join(append(words, fmt.Sprintf("load %.1f for each core", n.GetLoad())), "; ")
+	return strings.Join(append(words, fmt.Sprintf("load %.1f per core", n.GetLoad())), "; ")
 }
 
 // course draws the last hour, a column for each minute.

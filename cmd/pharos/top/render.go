@@ -132,9 +132,9 @@ func (m *Model) table(things []*pharosv1.Activity, first, most, selected int) []
 	}
 	lines := []string{m.paint.bold(head)}
 	if len(things) == 0 {
-		text := "there are none"
+		text := "no entries"
 		if m.asked != m.Question() {
-			text = "the nodes are being asked"
+			text = "waiting for data from the nodes"
 		}
 		return append(lines, text)
 	}
@@ -188,19 +188,19 @@ func (m *Model) footer() string {
 	return "enter: details  s: sort  /: filter  tab: next view  ?: help  q: quit"
 }
 
-const help = `1 to 6, tab     another view
+const help = `1 to 6, tab     switch to another view
 up, down        choose a line; also page up, page down, home and end
 enter           the details of the entry in this line; esc goes back
 s, S            sort by the next column, or by the one before; * marks it
 /               filter the entries by a text in their names; esc shows all
 q               quit
 
-REQ/S    HTTP requests, connections and UDP flows that have ended, a second
-ERR/S    those that failed by a fault of a node or a server (5xx)
+REQ/S    HTTP requests, connections and UDP flows completed per second
+ERR/S    those that failed because of a node or a server (5xx)
 REF/S    requests and connections that the nodes have refused
 CONN/S   connections that clients have opened
 IN/S     bytes from clients; OUT/S, those to them
-OPEN     what is open now
+OPEN     requests or connections that are open now
 95 %     95 % of the responses began within this time
 
-Figures are those of the last 10 to 20 seconds, on all nodes together.`
+Figures cover the last 10 to 20 seconds, on all nodes together.`

@@ -243,7 +243,7 @@ func TestTheCursorFollowsItsThing(t *testing.T) {
 		t.Errorf("the details are of %q", m.Question().Thing)
 	}
 	m.Answered(q, a, noon) // to an older question
-	if screen := m.Render(noon); !strings.Contains(screen, "being asked") {
+	if screen := m.Render(noon); !strings.Contains(screen, "waiting for data") {
 		t.Errorf("an answer about other things is shown:\n%s", screen)
 	}
 }

@@ -18,7 +18,7 @@ const askAgain = 20 * time.Millisecond
 // await calls check until it succeeds. It is for events without a notification. After the
 // time limit, it returns the last error.
 func await(ctx context.Context, limit time.Duration, check func(context.Context) error) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("not within %v", limit))
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v", limit))
 	defer cancel()
 	ticker := time.NewTicker(askAgain)
 	defer ticker.Stop()

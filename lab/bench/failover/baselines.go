@@ -203,12 +203,12 @@ func atHome(ctx context.Context, lab *netns.Lab, long time.Duration) error {
 			return err
 		case holder != home:
 			since = time.Time{}
-			return fmt.Errorf("VIP %s is at %q, want it at %s", vip, holder, home)
+			return fmt.Errorf("VIP %s is held by %q, but should be held by %s", vip, holder, home)
 		case since.IsZero():
 			since = time.Now()
 		}
 		if time.Since(since) < long {
-			return fmt.Errorf("VIP %s has only just come to %s", vip, home)
+			return fmt.Errorf("VIP %s has not been on %s long enough", vip, home)
 		}
 		return nil
 	})

@@ -179,5 +179,5 @@ func keepOneVIP(doc yaml.MapSlice, arp yaml.MapSlice) (name any, err error) {
 		doc[i].Value = []any{vip}
 		return vip["name"], nil
 	}
-	return nil, fmt.Errorf("the lab's configuration begins with no VIP of mode arp")
+	return nil, fmt.Errorf("the first VIP in the lab's configuration must have mode arp")
 }

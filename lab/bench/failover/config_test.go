@@ -48,8 +48,8 @@ func TestClusterConfig(t *testing.T) {
 	}
 	golden(t, "cluster.yaml", got)
 	for _, tt := range []struct{ name, document, says string }{
-		{"no VIP", "pools: []", "begins with no VIP"},
-		{"a VIP by BGP", "vips: [{name: web, addresses: [198.51.100.1]}]", "begins with no VIP of mode arp"},
+		{"no VIP", "pools: []", "the first VIP in the lab's configuration"},
+		{"a VIP by BGP", "vips: [{name: web, addresses: [198.51.100.1]}]", "must have mode arp"},
 		{"no YAML", "{", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -74,8 +74,8 @@ func TestSelect(t *testing.T) {
 	}{
 		{"all", nil, nil, len(Contenders()) + len(Faults()), ""},
 		{"some", []string{"frr-bgp", "pharos-arp"}, []string{"kill"}, 3, ""},
-		{"a contender that there is not", []string{"ucarp"}, nil, 0, `there is no contender "ucarp": it must be one of pharos-bgp, frr-bgp`},
-		{"a fault that there is not", nil, []string{"fire"}, 0, `there is no fault "fire": it must be one of kill, silence`},
+		{"a contender that there is not", []string{"ucarp"}, nil, 0, `unknown contender "ucarp": it must be one of pharos-bgp, frr-bgp`},
+		{"a fault that there is not", nil, []string{"fire"}, 0, `unknown fault "fire": it must be one of kill, silence`},
 		{"a fault that hits none of them", []string{"frr-bgp"}, []string{"partition"}, 0, "none of these faults applies"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

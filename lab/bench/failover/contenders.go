@@ -92,7 +92,7 @@ func Select(contenders, faults []string) ([]Contender, []Fault, error) {
 	}{{"contender", contenders, allContenders}, {"fault", faults, allFaults}} {
 		for _, name := range want.names {
 			if !slices.Contains(want.all, name) {
-				return nil, nil, fmt.Errorf("there is no %s %q: it must be one of %s", want.what, name, strings.Join(want.all, ", "))
+				return nil, nil, fmt.Errorf("unknown %s %q: it must be one of %s", want.what, name, strings.Join(want.all, ", "))
 			}
 		}
 	}

@@ -25,7 +25,7 @@ type IdleOptions struct {
 // Validate returns an error if the options cannot be used.
 func (o IdleOptions) Validate() error {
 	if o.Rounds < 1 || o.Rounds > 100 {
-		return fmt.Errorf("rounds: %d is not within 1 to 100", o.Rounds)
+		return fmt.Errorf("rounds: %d is not between 1 and 100", o.Rounds)
 	}
 	return nil
 }

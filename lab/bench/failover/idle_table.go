@@ -70,7 +70,7 @@ func (r *IdleReport) Table(out io.Writer) error {
 		fmt.Fprintf(w, "%s\t%v\t%v\t%.1f\t%g %%\n", row.name(), row.Pharos, row.Peers, row.Pharos.Median/row.Peers.Median, row.Goal)
 	}
 	for _, fault := range r.Faults {
-		fmt.Fprintf(w, "\nfalls short: %s\n", fault)
+		fmt.Fprintf(w, "\nmisses the goal: %s\n", fault)
 	}
 	return w.Flush()
 }

@@ -94,7 +94,7 @@ func faultsOf(figures []Figure) []string {
 			switch {
 			case !ok:
 			case f.Row.counts() && f.Failed.Median > theirs.Failed.Median:
-				fault("the median of failed new connections is %d, and %d for %s", f.Failed.Median, theirs.Failed.Median, other)
+				fault("the median number of failed new connections is %d, compared with %d for %s", f.Failed.Median, theirs.Failed.Median, other)
 			case !f.Row.counts() && f.Gap.Median > theirs.Gap.Median+resolution:
 				fault("the median of the longest gaps is %s, and for %s it is %s", millis(f.Gap.Median), other, millis(theirs.Gap.Median))
 			}

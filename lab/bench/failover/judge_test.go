@@ -64,7 +64,7 @@ func TestFaults(t *testing.T) {
 			[]Turn{turn("pharos-arp", Stop, 1, 20*ms, 10, 0), turn("keepalived-1s", Stop, 1, 18*ms, 9, 0)},
 			[]string{
 				"pharos-arp, stop: 10 new connections failed in the worst turn, and the goal is at most 0",
-				"pharos-arp, stop: the median of failed new connections is 10, and 9 for keepalived-1s",
+				"pharos-arp, stop: the median number of failed new connections is 10, compared with 9 for keepalived-1s",
 			},
 		},
 		{"not back", []Turn{away}, []string{"pharos-arp, back: in 1 of 1 turns the node did not carry traffic again in time"}},

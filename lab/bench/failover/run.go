@@ -31,13 +31,13 @@ type Options struct {
 func (o Options) Validate() error {
 	var errs []error
 	if o.Rounds < 0 || o.Rounds > 100 {
-		errs = append(errs, fmt.Errorf("rounds: %d is not within 0 to 100", o.Rounds))
+		errs = append(errs, fmt.Errorf("rounds: %d is not between 0 and 100", o.Rounds))
 	}
 	if o.Rounds == 0 && len(o.Earlier) == 0 {
-		errs = append(errs, errors.New("rounds: 0, and no earlier run to sum up"))
+		errs = append(errs, errors.New("rounds: 0 requires an earlier run to summarize"))
 	}
 	if o.MaxLate < 0 || o.MaxLate > time.Minute {
-		errs = append(errs, fmt.Errorf("max_late: %v is not within 0 to 1m", o.MaxLate))
+		errs = append(errs, fmt.Errorf("max_late: %v is not between 0 and 1m", o.MaxLate))
 	}
 	return errors.Join(errs...)
 }
@@ -110,9 +110,9 @@ func (t Turn) words() string {
 	if len(t.Invalid) > 0 {
 		return "invalid: " + strings.Join(t.Invalid, "; ")
 	}
-	text := fmt.Sprintf("gap %s, %d failed; mended, gap %s, %d failed", millis(t.During.Gap), t.During.Failed, millis(t.After.Gap), t.After.Failed)
+	text := fmt.Sprintf("gap %s, %d failed; after the repair: gap %s, %d failed", millis(t.During.Gap), t.During.Failed, millis(t.After.Gap), t.After.Failed)
 	if !t.Returned {
-		text += ", and " + t.Victim + " was not back"
+		text += ", and " + t.Victim + " did not recover"
 	}
 	return text
 }
@@ -159,7 +159,7 @@ func missing(needed map[string]string) error {
 		return nil
 	}
 	slices.Sort(missing)
-	return fmt.Errorf("programs to compare with are missing: as root, apt-get install %s", strings.Join(missing, " "))
+	return fmt.Errorf("the programs to compare with are not installed: as root, run apt-get install %s", strings.Join(missing, " "))
 }
 
 // loadAverage returns the machine's load average of one minute.

@@ -63,10 +63,10 @@ func sumOf(texts ...string) string {
 func Read(in io.Reader) (*Report, error) {
 	var r Report
 	if err := json.NewDecoder(in).Decode(&r); err != nil {
-		return nil, fmt.Errorf("read a report of failovers: %w", err)
+		return nil, fmt.Errorf("read the failover report: %w", err)
 	}
 	if r.Schema != schema || len(r.Turns) == 0 {
-		return nil, fmt.Errorf("read a report of failovers: it has schema %d and %d turns, want schema %d and some", r.Schema, len(r.Turns), schema)
+		return nil, fmt.Errorf("read the failover report: it has schema %d and %d turns, expected schema %d and at least one turn", r.Schema, len(r.Turns), schema)
 	}
 	return &r, nil
 }
@@ -106,7 +106,7 @@ func (r *Report) Table(out io.Writer) error {
 		return fmt.Sprintf("%d (%d)", f.Failed.Median, f.Failed.Worst)
 	})
 	if len(r.Ratios) > 0 {
-		fmt.Fprintf(&b, "\nRatio of the medians: of gaps; of failed connections for %s:\n\n", words(slices.DeleteFunc(r.rows(), func(row Row) bool { return !row.counts() })))
+		fmt.Fprintf(&b, "\nRatio of the median gaps (of the median failed connections for %s):\n\n", words(slices.DeleteFunc(r.rows(), func(row Row) bool { return !row.counts() })))
 		r.ratios(&b)
 	}
 	if len(r.Faults) > 0 {

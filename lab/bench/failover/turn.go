@@ -184,7 +184,7 @@ func (t *Turn) take(victim string, v oracle.Verdict) {
 		t.Failures = append(t.Failures, fmt.Sprintf("%d %s (%s)", k.Count, k.Outcome, k.Stage))
 	}
 	if len(v.Windows) != 4 || len(v.Steps) != 2 {
-		t.Invalid = append(t.Invalid, fmt.Sprintf("the drill has %d steps in %d windows, want a fault, its end and what follows", len(v.Steps), len(v.Windows)))
+		t.Invalid = append(t.Invalid, fmt.Sprintf("the drill has %d steps in %d windows, expected 2 steps in 4 windows", len(v.Steps), len(v.Windows)))
 		return
 	}
 	t.Took = v.Steps[0].Took

@@ -163,5 +163,5 @@ func haproxySessions(stats io.Reader) (uint64, error) {
 			}
 		}
 	}
-	return 0, errors.New("HAProxy's statistics have no sessions of the frontend")
+	return 0, errors.New("HAProxy's statistics have no session count for the frontend")
 }

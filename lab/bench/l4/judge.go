@@ -130,7 +130,7 @@ func (r Result) forwarding() (faults []string) {
 	case r.Programs == nil:
 		faults = append(faults, r.Contender+": no BPF program ran")
 	case r.Programs.Cycles > maxForwarding:
-		faults = append(faults, fmt.Sprintf("%s: its programs take %.0f cycles for a connection, and the goal is at most %d", r.Contender, r.Programs.Cycles, maxForwarding))
+		faults = append(faults, fmt.Sprintf("%s: its BPF programs take %.0f cycles per connection, and the goal is at most %d", r.Contender, r.Programs.Cycles, maxForwarding))
 	}
 	return faults
 }
@@ -142,7 +142,7 @@ func (r Result) steering() []string {
 	case r.Programs == nil:
 		return []string{r.Contender + ": no BPF program ran"}
 	case r.Programs.Packet > maxSteering:
-		return []string{fmt.Sprintf("%s: steering takes %v for a packet, and the goal is at most %v", r.Contender, r.Programs.Packet, maxSteering)}
+		return []string{fmt.Sprintf("%s: steering takes %v per packet, and the goal is at most %v", r.Contender, r.Programs.Packet, maxSteering)}
 	}
 	return nil
 }

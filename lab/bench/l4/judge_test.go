@@ -65,11 +65,11 @@ func TestJudge(t *testing.T) {
 		},
 		{
 			name: "forwarding takes too many cycles", turns: slowly(pharosDSR, 251),
-			faults: []string{"pharos-dsr: its programs take 5020 cycles for a connection, and the goal is at most 5000"},
+			faults: []string{"pharos-dsr: its BPF programs take 5020 cycles per connection, and the goal is at most 5000"},
 		},
 		{
 			name: "steering takes too long", turns: slowly(pharosUser, 301),
-			faults: []string{"pharos-user: steering takes 301ns for a packet, and the goal is at most 300ns"},
+			faults: []string{"pharos-user: steering takes 301ns per packet, and the goal is at most 300ns"},
 		},
 		{name: "other work on the machine adds to what programs take", turns: func(all []turn) []turn {
 			for i := range all {

@@ -52,12 +52,12 @@ func apart(do func() error) error {
 func (m *machine) do(f func() error) error {
 	return apart(func() error {
 		if err := netns.Set(m.space); err != nil {
-			return fmt.Errorf("go to %s: %w", m.name, err)
+			return fmt.Errorf("enter the network namespace of %s: %w", m.name, err)
 		}
 		var set unix.CPUSet
 		set.Set(m.cpu)
 		if err := unix.SchedSetaffinity(0, &set); err != nil {
-			return fmt.Errorf("keep to processor %d: %w", m.cpu, err)
+			return fmt.Errorf("pin the thread to CPU %d: %w", m.cpu, err)
 		}
 		if err := unix.Setpriority(unix.PRIO_PROCESS, 0, -20); err != nil {
 			return fmt.Errorf("raise the priority: %w", err)

@@ -125,7 +125,7 @@ func pharosAccepted(status []byte, carried string) (uint64, error) {
 		if l.Name == "clients" && l.Dataplane == carried {
 			return l.Accepted, nil
 		} else if l.Name == "clients" {
-			return 0, fmt.Errorf("connections are carried by: %s, want %s: %s", l.Dataplane, carried, l.Reason)
+			return 0, fmt.Errorf("the listener uses the data plane %s instead of %s: %s", l.Dataplane, carried, l.Reason)
 		}
 	}
 	return 0, errors.New("the node has no such listener")

@@ -98,5 +98,5 @@ func clockRate() (float64, error) {
 			return mhz / 1000, err
 		}
 	}
-	return 0, errors.New("/proc/cpuinfo has no rate of the processor's clock")
+	return 0, errors.New("/proc/cpuinfo does not report the CPU frequency")
 }

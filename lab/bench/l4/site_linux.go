@@ -200,7 +200,7 @@ func (l *lane) onTheWay(ctx context.Context, want int) error {
 	}
 	n, err := l.passed(ctx)
 	if err == nil && n < uint64(want) {
-		err = fmt.Errorf("only %d of %d connections went through it", n, want)
+		err = fmt.Errorf("only %d of %d connections went through the load balancer", n, want)
 	}
 	return err
 }

@@ -11,7 +11,7 @@ import (
 // Table writes the report for people, and below it the goals that Pharos has missed.
 func (r *Report) Table(out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
-	_, _ = fmt.Fprintln(w, "CONTENDER\tCONNECTION\tBEYOND DIRECT\tHALF OF THE TURNS\tTO NFTABLES\tTO HAPROXY\tPROGRAMS, CYCLES (MEDIAN)\tFOR A PACKET\tTURNS")
+	_, _ = fmt.Fprintln(w, "CONTENDER\tCONNECTION\tBEYOND DIRECT\tQUARTILES\tVS NFTABLES\tVS HAPROXY\tBPF CYCLES (MEDIAN)\tPER PACKET\tTURNS")
 	for _, one := range r.Results {
 		cost, beyond, spread := "-", "-", "-"
 		if one.Failure == "" {

@@ -67,7 +67,7 @@ func (s *Sandbox) command(name string) []string {
 		path, err = exec.LookPath("/usr/sbin/" + name)
 	}
 	if err != nil {
-		unable(s.t, fmt.Errorf("there is no %s: install Debian's package %s", name, name))
+		unable(s.t, fmt.Errorf("%s is not installed: install the Debian package %s", name, name))
 	}
 	return []string{path}
 }

@@ -38,7 +38,7 @@ func (s *Server) Sicken(sick bool) { s.sick.Store(sick) }
 // New returns a backend. It does not start it.
 func New(c Config) (*Server, error) {
 	if c.HTTP == "" && c.TCP == "" {
-		return nil, errors.New("backend: no address to listen on, neither for HTTP nor for TCP")
+		return nil, errors.New("backend: an HTTP or TCP listen address is required")
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -71,7 +71,7 @@ func (s *Server) Run(ctx context.Context) error {
 			cancel(nil)
 			return fmt.Errorf("backend %s: listen for %s: %w", s.config.Name, service.name, err)
 		}
-		s.config.Logger.Info("backend listens", "backend", s.config.Name, "protocol", service.name, "address", ln.Addr().String())
+		s.config.Logger.Info("backend is listening", "backend", s.config.Name, "protocol", service.name, "address", ln.Addr().String())
 		wg.Go(func() {
 			if err := service.serve(ctx, ln); err != nil {
 				cancel(fmt.Errorf("backend %s: serve %s: %w", s.config.Name, service.name, err))

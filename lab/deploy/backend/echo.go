@@ -41,7 +41,7 @@ func (s *Server) serveEcho(ctx context.Context, ln net.Listener) error {
 		}
 		if err != nil {
 			// This may be a temporary error, such as too many open files.
-			s.config.Logger.Warn("backend cannot accept", "backend", s.config.Name, "error", err)
+			s.config.Logger.Warn("backend cannot accept a connection", "backend", s.config.Name, "error", err)
 			select {
 			case <-ctx.Done():
 			case <-time.After(10 * time.Millisecond):

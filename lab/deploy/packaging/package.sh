@@ -9,7 +9,7 @@ set -euo pipefail
 umask 022
 here=$(realpath "$(dirname "$0")") top=$(realpath "$(dirname "$0")/../../..")
 dir=$(realpath -m "${1:?usage: package.sh DIR [FORMAT ARCH VERSION=BINARY...]}")
-: "${GO:=go}" "${NFPM:?it must have the command that runs nfpm: see the Makefile}"
+: "${GO:=go}" "${NFPM:?set it to the command that runs nfpm: see the Makefile}"
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$top" log -1 --format=%ct)} TZ=UTC LC_ALL=C
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -59,7 +59,7 @@ done
 own=$work/pharos-$("$GO" env GOHOSTARCH)
 [ -e "$own" ] || { own=$work/pharos-own; (cd "$top" && CGO_ENABLED=0 "$GO" build -buildvcs=auto -trimpath -o "$own" ./cmd/pharos); }
 version=$("$own" version -o json | sed -n 's/.*"version": *"\([^"]*\)".*/\1/p')
-[ "$version" != dev ] || { echo "Go finds no version here: build the packages in a clone of the repository, not in a worktree or an unpacked archive" >&2; exit 1; }
+[ "$version" != dev ] || { echo "Go cannot determine the version: build the packages in a clone of the repository, not in a worktree or an unpacked archive" >&2; exit 1; }
 texts "$own"
 for arch in amd64 arm64; do
 	parts "$work/pharos-$arch" "$arch"

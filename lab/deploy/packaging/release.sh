@@ -13,15 +13,15 @@ refuse() { echo "nothing was changed: $*" >&2; exit 1; }
 
 number='(0|[1-9][0-9]*)' word='(0|[1-9][0-9]*|[0-9]*[A-Za-z-][0-9A-Za-z-]*)'
 [[ $version =~ ^v$number\.$number\.$number(-$word(\.$word)*)?$ ]] ||
-	refuse "\"$version\" is not a version: it must be as v1.2.3 or v1.2.3-rc.1 (semver.org): make release VERSION=v1.2.3"
+	refuse "\"$version\" is not a version: it must look like v1.2.3 or v1.2.3-rc.1 (semver.org): make release VERSION=v1.2.3"
 major=${version%%.*}
-[[ $major == v[01] ]] || grep -q "^module .*/$major\$" go.mod || refuse "\"go install\" would not take $version: the module's path in go.mod must end with /$major"
+[[ $major == v[01] ]] || grep -q "^module .*/$major\$" go.mod || refuse "\"go install\" would not accept $version: the module's path in go.mod must end with /$major"
 [ -z "$(git status --porcelain)" ] || refuse "there are changes that are not committed: git status shows them"
 # For sort, as for semver, 1.0.0~rc comes before 1.0.0.
 last=$(git tag --list 'v[0-9]*' | sed 's/-/~/' | sort -V | tail -n 1 | sed 's/~/-/')
 if [ -n "$last" ]; then
 	first=$(printf '%s\n' "$last" "$version" | sed 's/-/~/' | sort -V | head -n 1 | sed 's/~/-/')
-	[ "$version" != "$last" ] && [ "$first" = "$last" ] || refuse "$version does not follow $last, the last release"
+	[ "$version" != "$last" ] && [ "$first" = "$last" ] || refuse "$version is not newer than $last, the last release"
 fi
 entries() { awk -v heading="$1" '/^## /{inside = index($0, heading) == 1; next} inside' CHANGELOG.md; }
 entries '## Unreleased' | grep -q '^- ' || refuse "CHANGELOG.md has no entry under Unreleased"
@@ -33,7 +33,7 @@ before=$(git rev-parse HEAD)
 undo() {
 	git tag --delete "$version" >/dev/null 2>&1 || true
 	git reset --quiet --hard "$before"
-	echo "the release was given up, and the checkout is as before" >&2
+	echo "the release was aborted, and the checkout was restored" >&2
 }
 trap undo EXIT
 sed -i "s/^## Unreleased\$/&\n\n## $version ($(date -u +%Y-%m-%d))/" CHANGELOG.md
@@ -55,5 +55,5 @@ $version is ready. $dir has the packages, and NOTES.md for the page of the relea
 
   git push origin ${branch:-HEAD} $version
 
-To give it up: git tag --delete $version && git reset --hard $before
+To cancel it: git tag --delete $version && git reset --hard $before
 TEXT

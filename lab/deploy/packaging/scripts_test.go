@@ -112,7 +112,7 @@ func TestUpgradeAfterTheProgramWasRemovedByHand(t *testing.T) {
 // A version that does not start leaves the one before, whether the node runs or still waits for its address.
 func TestTheVersionBeforeComesBack(t *testing.T) {
 	for _, tt := range []struct{ name, text, want string }{
-		{"a node that runs", "", "serves on"},
+		{"a node that runs", "", "is still serving"},
 		{"a node that waits", "Waiting for this machine to have the address 10.0.1.2", "is started again"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

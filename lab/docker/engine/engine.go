@@ -41,7 +41,7 @@ const (
 func Start(ctx context.Context, dir string) (*Engine, error) {
 	for _, program := range []string{"dockerd", "docker", "iptables", "ip", "nsenter"} {
 		if _, err := exec.LookPath(program); err != nil {
-			return nil, &UnavailableError{fmt.Sprintf("there is no %s: apt-get install docker.io iptables iproute2", program)}
+			return nil, &UnavailableError{fmt.Sprintf("%s is not installed: apt-get install docker.io iptables iproute2", program)}
 		}
 	}
 	if os.Geteuid() != 0 {

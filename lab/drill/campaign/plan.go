@@ -84,15 +84,15 @@ const (
 func Plan(seed uint64, faults int, nodes []string, kinds []Kind) ([]Round, error) {
 	switch {
 	case faults < 1 || faults > 100_000:
-		return nil, fmt.Errorf("%d faults: want 1 to 100000", faults)
+		return nil, fmt.Errorf("%d faults: the number must be 1 to 100000", faults)
 	case len(nodes) < 2:
-		return nil, fmt.Errorf("%d nodes: a campaign needs two at least", len(nodes))
+		return nil, fmt.Errorf("%d nodes: a campaign needs at least two", len(nodes))
 	case len(kinds) == 0:
-		return nil, fmt.Errorf("no kind of fault to draw from")
+		return nil, fmt.Errorf("a campaign needs at least one kind of fault")
 	}
 	for _, k := range kinds {
 		if !slices.Contains(Kinds(), k) {
-			return nil, fmt.Errorf("there is no kind of fault %q: there are %v", k, Kinds())
+			return nil, fmt.Errorf("unknown kind of fault %q: the kinds are %v", k, Kinds())
 		}
 	}
 	p := planner{rand: rand.New(rand.NewPCG(seed, 0)), nodes: nodes, kinds: kinds}

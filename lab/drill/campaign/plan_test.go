@@ -96,8 +96,8 @@ func TestPlanRefuses(t *testing.T) {
 	}{
 		{"no fault", 0, three, Kinds(), "0 faults"},
 		{"one node", 1, three[:1], Kinds(), "1 nodes"},
-		{"no kind", 1, three, nil, "no kind"},
-		{"an unknown kind", 1, three, []Kind{"meteor"}, `no kind of fault "meteor"`},
+		{"no kind", 1, three, nil, "at least one kind"},
+		{"an unknown kind", 1, three, []Kind{"meteor"}, `unknown kind of fault "meteor"`},
 	} {
 		if _, err := Plan(1, tt.faults, tt.nodes, tt.kinds); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %v, want %q", tt.name, err, tt.want)

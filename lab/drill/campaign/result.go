@@ -62,13 +62,13 @@ func (r *Result) conclude() {
 		}
 	}
 	if r.Lost > 0 {
-		r.Invalid = append(r.Invalid, fmt.Sprintf("%d frames were heard and not recorded: the machine is too busy", r.Lost))
+		r.Invalid = append(r.Invalid, fmt.Sprintf("the capture dropped %d frames: the machine is too busy", r.Lost))
 	}
 	if r.Claims == 0 || r.Asked == 0 {
-		r.Invalid = append(r.Invalid, fmt.Sprintf("%d claims were heard on %d questions", r.Claims, r.Asked))
+		r.Invalid = append(r.Invalid, fmt.Sprintf("too little ARP or NDP traffic was captured: %d claims for %d requests", r.Claims, r.Asked))
 	}
 	if changes == 0 {
-		r.Invalid = append(r.Invalid, "no VIP ever changed its holder: the faults did not hit")
+		r.Invalid = append(r.Invalid, "no VIP moved to another node: the faults had no effect")
 	}
 	r.Passed = len(r.Invalid) == 0 && len(r.Violations) == 0 && !unsettled
 }
@@ -145,7 +145,7 @@ func (r Result) Table(w io.Writer) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "\n%d claims heard on %d questions, %d frames lost, %d violations\n", r.Claims, r.Asked, r.Lost, len(r.Violations))
+	_, err := fmt.Fprintf(w, "\n%d claims captured for %d requests, %d frames lost, %d violations\n", r.Claims, r.Asked, r.Lost, len(r.Violations))
 	return err
 }
 

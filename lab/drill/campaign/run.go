@@ -31,10 +31,10 @@ func DefaultOptions() Options {
 func (o Options) Validate() error {
 	var errs []error
 	if o.Interval < time.Millisecond || o.Interval > holders.DefaultLimits.Turn/2 {
-		errs = append(errs, fmt.Errorf("interval: %v is not within 1ms to %v", o.Interval, holders.DefaultLimits.Turn/2))
+		errs = append(errs, fmt.Errorf("interval: %v is not between 1ms and %v", o.Interval, holders.DefaultLimits.Turn/2))
 	}
 	if o.Settle < 100*time.Millisecond || o.Settle > time.Hour {
-		errs = append(errs, fmt.Errorf("settle: %v is not within 100ms to 1h", o.Settle))
+		errs = append(errs, fmt.Errorf("settle: %v is not between 100ms and 1h", o.Settle))
 	}
 	return errors.Join(errs...)
 }
@@ -54,13 +54,13 @@ func Run(ctx context.Context, site Site, o Options, progress func(string)) (_ Re
 	}
 	restore, err := site.Strict(ctx)
 	if err != nil {
-		return Result{}, fmt.Errorf("have the VIPs held strictly: %w", err)
+		return Result{}, fmt.Errorf("set the VIPs to strict takeover: %w", err)
 	}
 	defer func() {
 		clean, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 		defer cancel()
 		if e := restore(clean); e != nil {
-			err = errors.Join(err, fmt.Errorf("the configuration was NOT put back: %w", e))
+			err = errors.Join(err, fmt.Errorf("the configuration was NOT restored: %w", e))
 		}
 	}()
 	ctx, cancel := context.WithCancel(ctx)
@@ -96,7 +96,7 @@ func (c *campaign) run(ctx context.Context, rounds []Round) error {
 		return err
 	}
 	if missing := c.unsettled(begun); len(missing) > 0 {
-		return fmt.Errorf("%v did not each have exactly one holder within %v, before anything was broken", missing, firstSettle)
+		return fmt.Errorf("VIPs %v did not each have exactly one holder within %v, before any fault was injected", missing, firstSettle)
 	}
 	for i, r := range rounds {
 		if err := c.play(ctx, i, len(rounds), r); err != nil {

@@ -290,8 +290,8 @@ func TestACampaignThatShowsNothingIsInvalid(t *testing.T) {
 		change func(*fakeSite)
 		want   string
 	}{
-		{"no fault hit", func(s *fakeSite) { s.inject = func(*fakeSite, Fault) {} }, "the faults did not hit"},
-		{"frames were lost", func(s *fakeSite) { s.lost = true; s.inject = func(s *fakeSite, _ Fault) { s.moveFrom("") } }, "7 frames were heard and not recorded"},
+		{"no fault hit", func(s *fakeSite) { s.inject = func(*fakeSite, Fault) {} }, "the faults had no effect"},
+		{"frames were lost", func(s *fakeSite) { s.lost = true; s.inject = func(s *fakeSite, _ Fault) { s.moveFrom("") } }, "the capture dropped 7 frames"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := newFakeSite(t)

@@ -54,7 +54,7 @@ func NewLab(ctx context.Context, lab *netns.Lab, binary string) (*Lab, error) {
 			return nil, err
 		}
 		if i := slices.IndexFunc(lab.NodesOf(topo.RoleSwitch), func(s netns.Node) bool { return s.Name == port.Node }); i < 0 || l.sw != "" && l.sw != port.Node {
-			return nil, fmt.Errorf("lab %s: a campaign needs all nodes on one switch, and %s is on %s: bring one up with `pharos lab up --topology l2`", lab.Name(), n.Name, port.Node)
+			return nil, fmt.Errorf("lab %s: a campaign needs all nodes on one switch, but %s is connected to %s: start a suitable lab with `pharos lab up --topology l2`", lab.Name(), n.Name, port.Node)
 		}
 		address, err := lab.HardwareAddress(ctx, n.Name)
 		if err != nil {
@@ -134,7 +134,7 @@ func (l *Lab) Fault(f Fault) (fault.Injector, error) {
 			return l.lab.Command(ctx, l.sw, "sh", "-c", script)
 		}), nil
 	}
-	return nil, fmt.Errorf("there is no kind of fault %q", f.Kind)
+	return nil, fmt.Errorf("unknown kind of fault %q", f.Kind)
 }
 
 func (l *Lab) process(node string, signal unix.Signal, await bool) fault.Injector {

@@ -11,7 +11,7 @@ import (
 )
 
 // ErrNoVIP means that the configuration has no such VIP in mode arp.
-var ErrNoVIP = errors.New("it has no such VIP of mode arp")
+var ErrNoVIP = errors.New("the configuration has no such VIP in mode arp")
 
 // Change sets keys under "arp" of the VIP with this address. If the address is not valid, it
 // does so for all VIPs in mode arp. Everything else stays the same, in the same order. The

@@ -61,7 +61,7 @@ func (Refusals) judge(j *judge, f span) (string, time.Duration, string, *Reason)
 	}
 	wrong := ""
 	if silent > 0 {
-		wrong = fmt.Sprintf("%d were not answered at all, %d were", silent, refused)
+		wrong = fmt.Sprintf("%d connections got no answer, and %d got an error response", silent, refused)
 	}
 	return "each new connection is answered, if only with a refusal", f.from, wrong, nil
 }
@@ -83,7 +83,7 @@ func (d FoundWithin) judge(j *judge, f span) (string, time.Duration, string, *Re
 }
 
 func (j *judge) clean(step Step, limit, to time.Duration) (string, time.Duration, string, *Reason) {
-	what, done := fmt.Sprintf("nothing fails from %v after %s on", limit, step.Name), step.Done.Sub(j.v.Zero)
+	what, done := fmt.Sprintf("no connection fails later than %v after %s", limit, step.Name), step.Done.Sub(j.v.Zero)
 	sent, wrong := 0, ""
 	for i, p := range j.v.Probes {
 		if p.Due < done+limit || p.Due >= to {
@@ -95,7 +95,7 @@ func (j *judge) clean(step Step, limit, to time.Duration) (string, time.Duration
 		}
 	}
 	if sent == 0 {
-		return "", 0, "", &Reason{Code: WindowEmpty, Message: fmt.Sprintf("no probe was due later than %v after %s", limit, step.Name)}
+		return "", 0, "", &Reason{Code: WindowEmpty, Message: fmt.Sprintf("no probe was scheduled later than %v after %s", limit, step.Name)}
 	}
 	return what, done + limit, wrong, nil
 }
@@ -107,7 +107,7 @@ type HalfWithin struct{ Limit time.Duration }
 func (d HalfWithin) judge(j *judge, f span) (string, time.Duration, string, *Reason) {
 	took := j.answers(f, func(Probe) bool { return true })
 	if len(took) == 0 {
-		return "", 0, "", &Reason{Code: WindowEmpty, Message: "no probe was answered while the fault was there"}
+		return "", 0, "", &Reason{Code: WindowEmpty, Message: "no probe was answered during the fault"}
 	}
 	wrong := ""
 	if half := latencyOf(took).P50; half > d.Limit {
@@ -139,7 +139,7 @@ func (d AsUsual) judge(j *judge, f span) (string, time.Duration, string, *Reason
 	what += fmt.Sprintf(", at most %g times as long or %v", d.Times, *limit)
 	wrong := ""
 	if now > max(time.Duration(d.Times*float64(usual)), *limit) {
-		wrong = fmt.Sprintf("they took %v, and %v before", round(now), round(usual))
+		wrong = fmt.Sprintf("they took %v, compared with %v before the fault", round(now), round(usual))
 		what = fmt.Sprintf("%g %% of the new connections take at most %g times as long as before, or %v", d.Percent, d.Times, *limit)
 	}
 	return what, f.from, wrong, nil
@@ -160,14 +160,14 @@ func (d ServersOut) judge(j *judge, f span) (string, time.Duration, string, *Rea
 		case len(j.answers(span{from: j.relative(j.starts[0]), to: 0}, by)) == 0:
 			return "", 0, "", &Reason{Code: VictimIdle, Message: fmt.Sprintf("server %s answered nothing before the fault", name)}
 		case !d.Flap && len(j.answers(f, by)) > 0:
-			return "", 0, "", &Reason{Code: FaultNotSeen, Message: fmt.Sprintf("server %s answered while it should not have been able to", name)}
+			return "", 0, "", &Reason{Code: FaultNotSeen, Message: fmt.Sprintf("server %s answered while it should have been down", name)}
 		case len(j.answers(span{from: f.to, to: j.relative(j.end)}, by)) == 0:
 			missing = append(missing, name)
 		}
 	}
 	wrong := ""
 	if len(missing) > 0 {
-		wrong = strings.Join(missing, ", ") + " answered none"
+		wrong = strings.Join(missing, ", ") + " answered no connection"
 	}
 	return "new connections go to " + strings.Join(d.Names, ", ") + " again", f.to, wrong, nil
 }
@@ -182,7 +182,7 @@ type ServerSlow struct {
 func (d ServerSlow) judge(j *judge, f span) (string, time.Duration, string, *Reason) {
 	took := j.answers(f, func(p Probe) bool { return p.Backend == d.Name })
 	if half := latencyOf(took).P50; half < d.By {
-		return "", 0, "", &Reason{Code: FaultNotSeen, Message: fmt.Sprintf("half of the %d answers of server %s took no more than %v, and should have taken %v", len(took), d.Name, round(half), d.By)}
+		return "", 0, "", &Reason{Code: FaultNotSeen, Message: fmt.Sprintf("the %d responses of server %s took a median of %v, but the fault should delay them by at least %v", len(took), d.Name, round(half), d.By)}
 	}
 	return "", 0, "", nil
 }

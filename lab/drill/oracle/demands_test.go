@@ -56,7 +56,7 @@ func TestDemands(t *testing.T) {
 		invalid []Code
 	}{
 		{name: "a server leaves and comes back", demand: out},
-		{name: "it never comes back", demand: out, wrong: "b2 answered none", plant: func(h *History) {
+		{name: "it never comes back", demand: out, wrong: "b2 answered no connection", plant: func(h *History) {
 			each(h, startAt, endAt, func(p *record.Probe) { p.Backend = "b1" })
 		}},
 		{name: "it was never gone", demand: out, invalid: []Code{FaultNotSeen}, plant: func(h *History) {
@@ -70,7 +70,7 @@ func TestDemands(t *testing.T) {
 		}},
 
 		{name: "all are refused", demand: Refusals{}, plant: func(h *History) { fail(h, killAt, startAt, 1, record.WrongAnswer, record.Established) }},
-		{name: "one waits in vain", demand: Refusals{}, wrong: "1 were not answered at all, 1498 were", plant: func(h *History) {
+		{name: "one waits in vain", demand: Refusals{}, wrong: "1 connections got no answer, and 1498 got an error response", plant: func(h *History) {
 			fail(h, killAt, startAt, 1, record.WrongAnswer, record.Established)
 			fail(h, killAt+100*ms, killAt+102*ms, 1, record.TimedOut, record.Established)
 		}},

@@ -16,9 +16,9 @@ func (j *judge) doubts() []Reason {
 
 	switch {
 	case j.h.Begin == nil || j.h.End == nil:
-		add(NotWhole, "the probes' record has no beginning or no end: the prober did not run to its end")
+		add(NotWhole, "the probe record is incomplete: the prober did not finish")
 	case j.h.End.Sent != len(j.probes) || !j.gapless():
-		add(NotWhole, "the probes' record has %d probes, the prober sent %d", len(j.probes), j.h.End.Sent)
+		add(NotWhole, "the probe record has %d probes, but the prober sent %d", len(j.probes), j.h.End.Sent)
 	}
 	if len(j.probes) == 0 {
 		add(NothingSent, "no probe was sent")
@@ -28,7 +28,7 @@ func (j *judge) doubts() []Reason {
 		add(ProberFull, "the prober could not send %d probes: too many in flight, or no port or descriptor left", j.v.NotSent)
 	}
 	if j.v.MaxLate > j.v.Limits.MaxLate {
-		add(ProberLate, "this machine was overloaded: the prober sent a probe %v after it was due, more than %v, and may have missed an outage; run the drill while less runs here", round(j.v.MaxLate), j.v.Limits.MaxLate)
+		add(ProberLate, "this machine was overloaded: the prober sent a probe %v late (the limit is %v) and may have missed an outage; run the drill again when the machine is less busy", round(j.v.MaxLate), j.v.Limits.MaxLate)
 	}
 	first := j.v.Windows[0]
 	if first.Answered == 0 {
@@ -46,7 +46,7 @@ func (j *judge) doubts() []Reason {
 	for i, s := range j.h.Steps {
 		w := j.v.Windows[i+1]
 		if w.Sent == 0 {
-			add(WindowEmpty, "no probe was due after %s", s.Name)
+			add(WindowEmpty, "no probe was scheduled after %s", s.Name)
 		}
 		if s.Effect == NoEffect || s.Effect == Stays || w.Observed || len(j.h.Router) == 0 {
 			continue
@@ -61,10 +61,10 @@ func (j *judge) doubts() []Reason {
 		}
 	}
 	if !j.h.Recovered.IsZero() && j.v.Windows[len(j.v.Windows)-1].Sent == 0 {
-		add(WindowEmpty, "no probe was due after the recovery")
+		add(WindowEmpty, "no probe was scheduled after the recovery")
 	}
 	if j.h.Victim != "" && !j.h.Anonymous && !j.carriedBefore() {
-		add(VictimIdle, "%s carried none of the %d probes before the fault, or it cannot be told which node carries what", j.h.Victim, first.Sent)
+		add(VictimIdle, "%s carried none of the %d probes before the fault, or the responses do not identify the node", j.h.Victim, first.Sent)
 	}
 	return out
 }
@@ -92,11 +92,11 @@ func (j *judge) carriedBefore() bool {
 
 // ClockStep returns the reason for a run during which the wall clock was set.
 func ClockStep(by time.Duration) Reason {
-	return Reason{Code: ClockStepped, Message: fmt.Sprintf("the wall clock was set by %v during the run", round(by))}
+	return Reason{Code: ClockStepped, Message: fmt.Sprintf("the wall clock jumped by %v during the run", round(by))}
 }
 
 // NotMet returns the reason for a run whose fault has affected nothing, for example no
 // packet.
 func NotMet(step string) Reason {
-	return Reason{Code: FaultNotSeen, Message: "no traffic was affected by the fault after " + step + ": it shows in no counter"}
+	return Reason{Code: FaultNotSeen, Message: "no traffic was affected by the fault after " + step + ": the fault's counters are zero"}
 }

@@ -300,7 +300,7 @@ func (j *judge) broken() []Reason {
 	if l.MaxDeviation != nil {
 		for _, w := range j.v.Windows {
 			if (w.Name == "before" || w.Name == "after" || w.Name == "all") && w.Spread.Deviation > *l.MaxDeviation {
-				add(Uneven, "%s: a node's share is %.1f %% from even, more than %g %%", w.Name, w.Spread.Deviation, *l.MaxDeviation)
+				add(Uneven, "%s: a node's share deviates by %.1f %% from an even share, more than %g %%", w.Name, w.Spread.Deviation, *l.MaxDeviation)
 			}
 		}
 	}

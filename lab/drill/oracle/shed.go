@@ -41,9 +41,9 @@ func (d Shed) judge(j *judge, f span) (string, time.Duration, string, *Reason) {
 	all := served + refused + silent
 	switch {
 	case all == 0:
-		return "", 0, "", &Reason{Code: WindowEmpty, Message: fmt.Sprintf("no probe was due later than %v after the fault", d.Settled)}
+		return "", 0, "", &Reason{Code: WindowEmpty, Message: fmt.Sprintf("no probe was scheduled later than %v after the fault", d.Settled)}
 	case refused+silent == 0:
-		return "", 0, "", &Reason{Code: FaultNotSeen, Message: "nothing was refused: what was left could carry the load"}
+		return "", 0, "", &Reason{Code: FaultNotSeen, Message: "no request was refused: the remaining servers were not overloaded"}
 	}
 	var wrong []string
 	if share := 100 * served / all; share < d.Served {

@@ -11,7 +11,7 @@ import (
 
 func (j *judge) unrecorded() string {
 	if j.h.Segment {
-		return "where the client sent to was not recorded"
+		return "the client's neighbor entry for the VIP was not recorded"
 	}
 	return "the router's next hops were not recorded"
 }
@@ -23,9 +23,9 @@ func (j *judge) unseen(s Step) string {
 	case s.Effect == Vanish:
 		return fmt.Sprintf("after %s, the router never lost its next hops", s.Name)
 	case s.Effect == Refill:
-		return fmt.Sprintf("after %s, the router never had all its next hops again", s.Name)
+		return fmt.Sprintf("after %s, the router did not regain all its next hops", s.Name)
 	case j.h.Segment && s.Effect == Returns:
-		return fmt.Sprintf("after %s, %s never had the VIP again", s.Name, victim)
+		return fmt.Sprintf("after %s, %s did not get the VIP back", s.Name, victim)
 	case j.h.Segment:
 		return fmt.Sprintf("after %s, the VIP never left %s", s.Name, victim)
 	case s.Effect == Returns:

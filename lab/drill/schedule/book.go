@@ -146,7 +146,7 @@ func (b *Book) Drills() ([]Drill, error) {
 		return nil, fmt.Errorf("read the schedule of drills: %s is damaged: %w: remove it, and add the drills again", b.file(), err)
 	}
 	if c.Schema != 1 {
-		return nil, fmt.Errorf("read the schedule of drills: %s has the format %d, and this program reads 1: use a newer version of pharos", b.file(), c.Schema)
+		return nil, fmt.Errorf("read the schedule of drills: %s has format %d, but this version reads only format 1: use a newer version of pharos", b.file(), c.Schema)
 	}
 	return c.Drills, nil
 }
@@ -193,7 +193,7 @@ func (b *Book) replace(data []byte) error {
 }
 
 // ErrServed means that another process carries out the schedule.
-var ErrServed = errors.New("another process runs this schedule already")
+var ErrServed = errors.New("another process is already running this schedule")
 
 // lock locks a file in the folder. If wait is false and another process has the lock, the error is ErrServed.
 func (b *Book) lock(name string, wait bool) (unlock func(), err error) {

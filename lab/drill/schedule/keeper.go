@@ -60,7 +60,7 @@ func (k *Keeper) Serve(ctx context.Context) error {
 		case d.Running != nil:
 			k.Done(ctx, d, Report{
 				Schema: 1, Schedule: d.Name, Drill: d.Drill, Outcome: Unfinished, Due: d.Running, Ended: time.Now(),
-				Reason: "The process that ran the drill ended before the drill did. Nodes revert their faults by themselves.",
+				Reason: "The process that ran the drill exited before the drill finished. The nodes revert their faults automatically.",
 			})
 		case d.Last != nil && d.Told == "" && d.Webhook != "": // the last process ended before it was told
 			k.telling.Go(func() { k.tell(ctx, d, *d.Last) })
@@ -120,7 +120,7 @@ func (k *Keeper) settle(ctx context.Context, d Drill, again map[string]time.Time
 	r := k.Run(ctx, d)
 	r.Due = &due
 	if at := time.Now().Add(againAfter); r.Outcome == Skipped && !at.After(ends) && ctx.Err() == nil {
-		k.Logger.Warn("a drill was refused, and is tried again", "schedule", d.Name, "reason", r.Reason, "at", at.Format(time.TimeOnly))
+		k.Logger.Warn("a drill was refused and will be retried", "schedule", d.Name, "reason", r.Reason, "at", at.Format(time.TimeOnly))
 		if k.note(d.Name, func(noted *Drill) { noted.Running = nil }) == nil {
 			again[d.Name] = at
 			return at
@@ -146,7 +146,7 @@ func missed(d Drill, due, now time.Time) Report {
 	}
 	reason := "No process ran the schedule on this machine at that time."
 	if count > 1 {
-		reason = fmt.Sprintf("No process ran the schedule on this machine at that time, and %d times before it, since %s.", count-1, first.Format(time.RFC3339))
+		reason = fmt.Sprintf("No process ran the schedule on this machine at that time. %d earlier runs were also missed, starting at %s.", count-1, first.Format(time.RFC3339))
 	}
 	return Report{Schema: 1, Schedule: d.Name, Drill: d.Drill, Outcome: Missed, Reason: reason, Due: &due, Ended: now}
 }
@@ -157,7 +157,7 @@ func (k *Keeper) Done(ctx context.Context, d Drill, r Report) {
 	if r.Outcome != Passed || r.Trend != nil && r.Trend.Slower {
 		level = slog.LevelWarn
 	}
-	k.Logger.Log(ctx, level, "a drill of the schedule is over", "schedule", d.Name, "drill", d.Drill, "outcome", string(r.Outcome), "reason", r.Reason)
+	k.Logger.Log(ctx, level, "a scheduled drill finished", "schedule", d.Name, "drill", d.Drill, "outcome", string(r.Outcome), "reason", r.Reason)
 	if r.Due != nil {
 		if k.settled == nil {
 			k.settled = map[string]time.Time{}
@@ -208,7 +208,7 @@ func (k *Keeper) tell(ctx context.Context, d Drill, r Report) {
 			outcome = err.Error()
 			break
 		}
-		k.Logger.Warn("the report of a drill has not reached its webhook yet", "schedule", d.Name, "error", err)
+		k.Logger.Warn("could not send the drill report to its webhook; retrying", "schedule", d.Name, "error", err)
 		wait := time.NewTimer(pause + rand.N(pause/4))
 		select {
 		case <-wait.C:

@@ -134,7 +134,7 @@ func TestMissedDrillsAreTold(t *testing.T) {
 		time.Sleep(3*week + 12*time.Hour) // the machine is off
 		s.serve(time.Hour)
 		s.want("", "missed")
-		if r := s.drill().Last; !strings.Contains(r.Reason, "and 3 times before it, since 2000-01-01T03:00:00Z") || r.Due.Day() != 22 {
+		if r := s.drill().Last; !strings.Contains(r.Reason, "3 earlier runs were also missed, starting at 2000-01-01T03:00:00Z") || r.Due.Day() != 22 {
 			t.Errorf("%+v", r)
 		}
 		time.Sleep(week - 13*time.Hour + 3*time.Hour + 30*time.Minute) // it is on again within the window

@@ -46,7 +46,7 @@ func parseDay(text string) (time.Weekday, error) {
 			return day, nil
 		}
 	}
-	return 0, errors.New("no day of the week")
+	return 0, errors.New("not a day of the week")
 }
 
 // String returns the time as ParseWeekly reads it, without the zone.

@@ -64,7 +64,7 @@ func (a *Agent) Inject(ctx context.Context, b api.Break) (*pharosv1.FaultStatus,
 	}
 	switch present, err := a.ask(ctx, request{Op: "status"}); {
 	case err == nil && (present.GetState() == api.FaultArmed || present.GetState() == api.FaultBroken):
-		return nil, fmt.Errorf("%s has a fault already: %s, until %s", b.Node, present.GetFault().GetKind(), present.GetUntil().AsTime().Format("15:04:05 MST"))
+		return nil, fmt.Errorf("%s already has a fault: %s, until %s", b.Node, present.GetFault().GetKind(), present.GetUntil().AsTime().Format("15:04:05 MST"))
 	case err == nil:
 		if err := a.dismiss(ctx); err != nil {
 			return nil, err
@@ -123,7 +123,7 @@ func (a *Agent) await(ctx context.Context, o order, ended <-chan error) error {
 		select {
 		case err := <-ended:
 			if err != nil {
-				return fmt.Errorf("the process that holds the fault ended at once, so nothing is broken: %w: look at the node's log", err)
+				return fmt.Errorf("the process that holds the fault exited immediately, so no fault was injected: %w: see the node's log", err)
 			}
 			ended = nil // the command has passed the holder on to a service manager
 		case <-tick.C:
@@ -226,7 +226,7 @@ func holder(order string) (*exec.Cmd, error) {
 			return nil, err
 		}
 		if _, err := exec.LookPath("systemd-run"); err != nil {
-			return nil, fmt.Errorf("systemd would end the process that holds the fault together with %s: %w", unit, err)
+			return nil, fmt.Errorf("systemd would stop the process that holds the fault together with %s: %w", unit, err)
 		}
 		// KillMode=process keeps the guard of a fault running when the holder ends.
 		cmd := exec.Command("systemd-run", slices.Concat([]string{"--quiet", "--collect", "--no-ask-password", "--property=KillMode=process", "--", binary}, args)...)

@@ -167,7 +167,7 @@ func TestAFaultEndsByItself(t *testing.T) {
 	n.awaitFault(api.FaultBroken)
 	b := n.order.Break
 	b.Kind = api.FaultFreeze
-	if _, err := n.agent.Inject(t.Context(), b); err == nil || !strings.Contains(err.Error(), "n1 has a fault already: freeze") {
+	if _, err := n.agent.Inject(t.Context(), b); err == nil || !strings.Contains(err.Error(), "n1 already has a fault: freeze") {
 		t.Errorf("a second fault at a time: %v", err)
 	}
 	if status, err := n.agent.Revert(t.Context(), "another"); err != nil || status.GetState() != api.FaultBroken {
@@ -336,7 +336,7 @@ func TestCheckRefuses(t *testing.T) {
 		{api.FaultOutOfMemory, 1, "process 1 of its container"},
 		{api.FaultControlLoss, 7, "no other node"},
 		{api.FaultLinkDown, 7, "loopback"},
-		{api.FaultDiskFull, 7, "on a disk that others use, too"},
+		{api.FaultDiskFull, 7, "on a shared disk"},
 		{"earthquake", 7, "it supports kill, restart, drain"},
 	} {
 		o := good

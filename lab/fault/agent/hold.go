@@ -60,7 +60,7 @@ type held struct {
 func Hold(ctx context.Context, text string) error {
 	var o order
 	if err := json.Unmarshal([]byte(text), &o); err != nil {
-		return fmt.Errorf("read the order: %w", err)
+		return fmt.Errorf("read the fault request: %w", err)
 	}
 	injector, err := o.injector()
 	if err != nil {
@@ -115,7 +115,7 @@ func alone(path string) error {
 		_ = conn.Close()
 		<-tick.C
 	}
-	return errors.New("this node has another fault already")
+	return errors.New("this node already has another fault")
 }
 
 func newHeld(o order, injector fault.Injector) *held {
@@ -335,7 +335,7 @@ func (h *held) do(r request) error {
 		if r.Op == "revert" {
 			return nil // there is no fault of that drill
 		}
-		return fmt.Errorf("this node's fault belongs to another drill than %s", r.Drill)
+		return fmt.Errorf("this node's fault does not belong to drill %s", r.Drill)
 	case r.Op == "begin":
 		h.arm()
 		return nil

@@ -64,7 +64,7 @@ func (o order) leave() fault.Injector {
 func (o order) away(ctx context.Context) error {
 	way, err := o.findWay(ctx)
 	if err != nil {
-		return fmt.Errorf("find a member to join again before %s leaves: %w", o.Node, err)
+		return fmt.Errorf("find a member to rejoin through before %s leaves: %w", o.Node, err)
 	}
 	kept := filepath.Join(o.Dir, keptName)
 	if err := os.Mkdir(kept, 0o700); err != nil {
@@ -81,7 +81,7 @@ func (o order) away(ctx context.Context) error {
 		return err
 	}
 	if o.answers() {
-		return fmt.Errorf("%s was started again at once, but a node that leaves the cluster must stay stopped", o.Node)
+		return fmt.Errorf("%s was restarted immediately, but a node that leaves the cluster must stay stopped", o.Node)
 	}
 	if err := move(o.Dir, kept); err != nil {
 		return err
@@ -92,7 +92,7 @@ func (o order) away(ctx context.Context) error {
 	}
 	defer func() { _ = client.Close() }()
 	if _, err := client.RemoveMember(ctx, &pharosv1.RemoveMemberRequest{Name: o.Node}); err != nil {
-		return fmt.Errorf("have %s removed: %w", o.Node, err)
+		return fmt.Errorf("remove %s from the cluster: %w", o.Node, err)
 	}
 	way.Left = true
 	return way.write(kept)
@@ -142,7 +142,7 @@ func Rejoin(ctx context.Context, dir string) error {
 		err = json.Unmarshal(text, &way)
 	}
 	if err != nil {
-		return fmt.Errorf("read how the node joins its cluster again: %w", err)
+		return fmt.Errorf("read the saved rejoin information: %w", err)
 	}
 	if !way.Left {
 		if err := move(kept, dir); err != nil {
@@ -155,10 +155,10 @@ func Rejoin(ctx context.Context, dir string) error {
 		_, err = api.Join(ctx, api.Joining{Server: way.Server, Token: way.Token, Name: way.Name, Address: way.Address, Dir: dir})
 	}
 	if err != nil {
-		return fmt.Errorf("join the cluster again: %w: by hand: \"pharos token create\" on %s, \"pharos join\" here, and %s from %s", err, way.Server, nodeFile, kept)
+		return fmt.Errorf("rejoin the cluster: %w: to rejoin manually, run \"pharos token create\" on %s, run \"pharos join\" here, and restore %s from %s", err, way.Server, nodeFile, kept)
 	}
 	if err := way.giveBack(filepath.Join(kept, nodeFile), filepath.Join(dir, nodeFile)); err != nil {
-		return fmt.Errorf("give the node its file back: %w", err)
+		return fmt.Errorf("restore the node file: %w", err)
 	}
 	return os.RemoveAll(kept)
 }
@@ -191,7 +191,7 @@ func (w wayBack) write(kept string) error {
 		err = os.WriteFile(filepath.Join(kept, wayName), text, 0o600)
 	}
 	if err != nil {
-		return fmt.Errorf("save how the node can join again: %w", err)
+		return fmt.Errorf("save the rejoin information: %w", err)
 	}
 	return nil
 }

@@ -60,7 +60,7 @@ func (o order) injector() (fault.Injector, error) {
 	switch o.Kind {
 	case api.FaultKill, api.FaultRestart, api.FaultFreeze, api.FaultOutOfMemory, api.FaultLeave:
 		if o.Pid == 1 {
-			return nil, fmt.Errorf("%s: pharos is process 1 of its container, which cannot be ended or stopped from inside: do it from outside", o.Kind)
+			return nil, fmt.Errorf("%s: pharos is process 1 of its container and cannot be killed or paused from inside: inject the fault from outside the container", o.Kind)
 		}
 	}
 	switch o.Kind {
@@ -157,7 +157,7 @@ func (o order) injector() (fault.Injector, error) {
 		}, nil
 	case api.FaultServerKill, api.FaultServerFlap, api.FaultServerSlow, api.FaultServerError:
 		if len(o.Backends) == 0 {
-			return nil, fmt.Errorf("%s: the order names no server", o.Kind)
+			return nil, fmt.Errorf("%s: the fault request names no server", o.Kind)
 		}
 		if err := haveNFT(o.Kind); err != nil {
 			return nil, err
@@ -277,7 +277,7 @@ func (o order) awaitAnswer(ctx context.Context, ended <-chan error) error {
 		select {
 		case err := <-ended:
 			if err != nil {
-				return fmt.Errorf("the node ended at once: %w: look at its log", err)
+				return fmt.Errorf("the node exited immediately: %w: see its log", err)
 			}
 			ended = nil // this was systemctl, not the node
 		case <-tick.C:
@@ -326,7 +326,7 @@ func findInterface(is func(own netip.Prefix) bool) (net.Interface, error) {
 			}
 		}
 	}
-	return net.Interface{}, errors.New("no interface has it")
+	return net.Interface{}, errors.New("no interface has this address")
 }
 
 // ownDisk returns an error if other programs may use the same disk, which a drill must not
@@ -335,14 +335,14 @@ func ownDisk(dir string) error {
 	const advice = "a drill must not fill it: mount a separate small disk there to try this"
 	var own, above syscall.Stat_t
 	if err := errors.Join(syscall.Stat(dir, &own), syscall.Stat(filepath.Dir(filepath.Clean(dir)), &above)); err != nil {
-		return fmt.Errorf("look at the disk of %s: %w", dir, err)
+		return fmt.Errorf("inspect the disk of %s: %w", dir, err)
 	}
 	if own.Dev == above.Dev {
-		return fmt.Errorf("the node's data in %s is on a disk that others use, too: %s", dir, advice)
+		return fmt.Errorf("the node's data in %s is on a shared disk: %s", dir, advice)
 	}
 	var disk syscall.Statfs_t
 	if err := syscall.Statfs(dir, &disk); err != nil {
-		return fmt.Errorf("look at the disk of %s: %w", dir, err)
+		return fmt.Errorf("inspect the disk of %s: %w", dir, err)
 	}
 	if size := disk.Blocks * uint64(disk.Bsize); size > smallDisk {
 		return fmt.Errorf("the disk of %s has %d GiB, more than %d: %s", dir, size>>30, smallDisk>>30, advice)

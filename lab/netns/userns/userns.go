@@ -24,7 +24,7 @@ import (
 )
 
 // ErrNone means that this user has no namespace for labs, and so has no labs.
-var ErrNone = errors.New("this user has no lab up: start it with `pharos lab up`")
+var ErrNone = errors.New("this user has no running lab: start one with `pharos lab up`")
 
 // RefusedError means that the machine does not allow this user a user namespace with the
 // necessary rights.
@@ -32,7 +32,7 @@ type RefusedError struct{ Err error }
 
 // Error returns a line that says what is missing and what to do.
 func (e *RefusedError) Error() string {
-	return fmt.Sprintf("a lab needs root, or a kernel that gives users their own namespaces, which this one refused (%v): "+
+	return fmt.Sprintf("a lab needs root or unprivileged user namespaces, which this kernel refused (%v): "+
 		"run the command as root, or let root set user.max_user_namespaces above 0 (and kernel.unprivileged_userns_clone=1 or "+
 		"kernel.apparmor_restrict_unprivileged_userns=0 where these exist)", e.Err)
 }
@@ -133,7 +133,7 @@ func (h holder) end() error {
 			return err
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("process %d does not end", h.Pid)
+			return fmt.Errorf("process %d did not exit", h.Pid)
 		}
 	}
 }
@@ -341,7 +341,7 @@ func (r *room) endIfUnused() error {
 			return nil
 		}
 		if err := r.holder.end(); err != nil {
-			return fmt.Errorf("end the holder of this user's labs: %w", err)
+			return fmt.Errorf("stop the process that holds this user's labs: %w", err)
 		}
 	}
 	for _, name := range []string{r.file(), r.lock.Name(), r.dir} {

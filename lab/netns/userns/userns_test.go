@@ -135,7 +135,7 @@ func (u *user) run(t *testing.T, args ...string) (string, int) {
 		code = exit.ExitCode()
 	}
 	text := strings.TrimSpace(string(out))
-	if code == 99 && strings.Contains(text, "which this one refused") {
+	if code == 99 && strings.Contains(text, "which this kernel refused") {
 		if os.Getenv("PHAROS_REQUIRE_ROOT") == "1" {
 			t.Fatalf("PHAROS_REQUIRE_ROOT=1, and there are no user namespaces: %s", text)
 		}

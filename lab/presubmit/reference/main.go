@@ -89,8 +89,8 @@ func Make(folder string, document []byte) ([]byte, error) {
 	m.names = m.renamer(all)
 	var out bytes.Buffer
 	out.WriteString(about + `
-Unknown keys, and keys that have no effect where they stand, are refused. Durations are such as 300ms, 5s or 12h. An empty
-default means that nothing is done, or asked for. Made from the source by ` + "`make generate`" + `.
+Pharos rejects unknown keys and keys that have no effect in their context. Write durations like 300ms, 5s or 12h. An empty
+default means that the feature or requirement is off. This page is generated from the source by ` + "`make generate`" + `.
 `)
 	for _, name := range all {
 		if err := m.table(&out, name, examples); err != nil {
@@ -141,8 +141,8 @@ func (m model) readWord(v *ast.ValueSpec) {
 const (
 	configuration = `# Configuration
 
-What stands in the document for ` + "`pharos apply -f`" + `: every key, what it means, takes and is when left out. A key with a dot
-after it has keys of its own, in a table below. The smallest document that serves something, behind one router:
+This page describes the document for ` + "`pharos apply -f`" + `: the meaning, values and default of every key. A key with a dot
+after it has nested keys, which a later table lists. This is the smallest document that serves traffic behind one router:
 
 ` + "```yaml" + `
 vips:
@@ -157,14 +157,14 @@ pools:
     servers: [{name: app1, address: "10.0.21.2:8080"}]
 ` + "```" + `
 
-A document may have 16 MiB. Each node needs 60 MiB of memory, 24 bytes for each byte of the document, and 2.5 KiB for each
-value in it (of a key, or in a list): with 256 MiB, that is enough for 17,000 routes of four keys each. A document for which a member
-has too little is refused. What counts is the limit of the node's container or service (MemoryMax), or what the machine has, less 64 MiB.
+A document can be up to 16 MiB. Each node needs 60 MiB of memory, 24 bytes for each byte of the document, and 2.5 KiB for each
+value in it (of a key, or in a list): with 256 MiB, that is enough for 17,000 routes of four keys each. A document is rejected if a member
+has too little memory for it. The available memory is the limit of the node's container or service (MemoryMax), or the machine's memory, minus 64 MiB.
 `
 	nodeFile = `# The node file
 
-What is a node's own and not the cluster's stands in pharos.yaml in its data directory, /var/lib/pharos. ` + "`pharos init`" + ` and
-` + "`pharos join`" + ` write it; ` + "`pharos upgrade`" + ` has the node take up what you have changed.`
+Settings that apply to only one node are in pharos.yaml in its data directory, /var/lib/pharos. ` + "`pharos init`" + ` and
+` + "`pharos join`" + ` write it; ` + "`pharos upgrade`" + ` applies your changes to the running node.`
 )
 
 // reachable lists a record and those in it, each once, outer ones first.

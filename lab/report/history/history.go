@@ -85,7 +85,7 @@ func (s *Store) Prepare() error {
 		return fmt.Errorf("create the folder for the history of drills: %w", err)
 	}
 	if err := unix.Access(s.dir, unix.W_OK|unix.X_OK); err != nil {
-		return fmt.Errorf("the history of drills cannot be kept in %s: %w", s.dir, err)
+		return fmt.Errorf("cannot store the drill history in %s: %w", s.dir, err)
 	}
 	return nil
 }
@@ -115,7 +115,7 @@ func (s *Store) Add(d report.Document) (report.Document, error) {
 		}
 		if !errors.Is(err, fs.ErrExist) { // otherwise another program has used this id: try the next one
 			d.ID = ""
-			return d, fmt.Errorf("keep the report in the history: %w", err)
+			return d, fmt.Errorf("save the report in the history: %w", err)
 		}
 	}
 	return d, s.prune(d.ID)
@@ -133,7 +133,7 @@ func (s *Store) write(d report.Document) (err error) {
 		return err
 	}
 	if len(body) > maxDocument {
-		return fmt.Errorf("it has %d MiB, more than %d", len(body)>>20, maxDocument>>20)
+		return fmt.Errorf("the report is %d MiB, more than the limit of %d", len(body)>>20, maxDocument>>20)
 	}
 	file, err := os.CreateTemp(s.dir, unfinished+"*")
 	if err != nil {
@@ -256,7 +256,7 @@ func (s *Store) List() (report.History, error) {
 		var e report.Entry
 		if err == nil {
 			if e, err = report.ParseEntry(head); err == nil && e.ID != id {
-				err = fmt.Errorf("it belongs to %q", e.ID)
+				err = fmt.Errorf("the file contains the report of drill %q", e.ID)
 			}
 		}
 		if err != nil {
@@ -307,7 +307,7 @@ func (s *Store) read(id string) (head, body []byte, err error) {
 	}
 	head, body, ok := bytes.Cut(text, []byte("\n"))
 	if !ok {
-		return nil, nil, errors.New("it has one line, want two")
+		return nil, nil, errors.New("the file has one line instead of two")
 	}
 	return head, body, nil
 }

@@ -118,7 +118,7 @@ func TestIDsSortThoughTheClockJumps(t *testing.T) {
 		t.Errorf("the first is %s", ids[0])
 	}
 	s.now = func() time.Time { return time.Unix(1<<35, 0) }
-	if _, err := s.Add(drill("far")); err == nil || !strings.Contains(err.Error(), "is the clock right?") {
+	if _, err := s.Add(drill("far")); err == nil || !strings.Contains(err.Error(), "check the system clock") {
 		t.Errorf("in a thousand years: %v", err)
 	}
 }

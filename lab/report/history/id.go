@@ -23,7 +23,7 @@ func formatID(number int64) (string, error) {
 		rest >>= 5
 	}
 	if rest != 0 {
-		return "", fmt.Errorf("no id for %d: is the clock right?", number)
+		return "", fmt.Errorf("cannot create a drill id from %d: check the system clock", number)
 	}
 	return string(id[:]), nil
 }
@@ -37,7 +37,7 @@ func parseID(id string) (int64, error) {
 	for i := range len(id) {
 		digit := strings.IndexByte(idDigits, id[i])
 		if digit < 0 {
-			return 0, fmt.Errorf("%q is not the id of a drill: it has %q", id, id[i])
+			return 0, fmt.Errorf("%q is not the id of a drill: it contains the invalid character %q", id, id[i])
 		}
 		number = number<<5 | int64(digit)
 	}
@@ -65,7 +65,7 @@ func (s *Store) resolve(name string) (string, error) {
 		return "", err
 	}
 	if back >= len(ids) {
-		return "", fmt.Errorf("%w: %q: %s has %d", ErrNoDrill, name, s.dir, len(ids))
+		return "", fmt.Errorf("%w: %q: %s has %d drill(s)", ErrNoDrill, name, s.dir, len(ids))
 	}
 	return ids[len(ids)-1-back], nil
 }

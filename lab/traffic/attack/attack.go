@@ -56,7 +56,7 @@ type Config struct {
 func (c Config) Validate() error {
 	var errs []error
 	if kinds[c.Kind] == nil {
-		errs = append(errs, fmt.Errorf("kind: %q is none of %v", c.Kind, slices.Sorted(maps.Keys(kinds))))
+		errs = append(errs, fmt.Errorf("kind: %q is not one of %v", c.Kind, slices.Sorted(maps.Keys(kinds))))
 	}
 	if (c.Kind == Syns || c.Kind == Resets) && !netns.Inside() {
 		errs = append(errs, fmt.Errorf("kind: %s runs only in the network of a lab", c.Kind))
@@ -65,13 +65,13 @@ func (c Config) Validate() error {
 		errs = append(errs, errors.New("target: it must be an address and a port"))
 	}
 	if c.Connections < 1 || c.Connections > 10000 {
-		errs = append(errs, fmt.Errorf("connections: %d is not within 1 to 10000", c.Connections))
+		errs = append(errs, fmt.Errorf("connections: %d is not between 1 and 10000", c.Connections))
 	}
 	if c.Duration <= 0 || c.Duration > time.Hour {
-		errs = append(errs, fmt.Errorf("duration: %v is not within 0 (exclusive) to 1h", c.Duration))
+		errs = append(errs, fmt.Errorf("duration: %v must be greater than 0 and at most 1h", c.Duration))
 	}
 	if c.Kind == Bodies && (c.BodyBytes < 1 || c.BodyBytes > 1<<30) {
-		errs = append(errs, fmt.Errorf("body: %d bytes are not within 1 to 1 GiB", c.BodyBytes))
+		errs = append(errs, fmt.Errorf("body: %d bytes is not between 1 byte and 1 GiB", c.BodyBytes))
 	}
 	return errors.Join(errs...)
 }

@@ -92,7 +92,7 @@ func (p *Prober) AwaitRun(ctx context.Context, since time.Time, length int, matc
 			case err != nil:
 				return err
 			default:
-				return fmt.Errorf("the probes ended before %s", r.wanted())
+				return fmt.Errorf("the prober stopped while waiting for %s", r.wanted())
 			}
 		case <-ctx.Done():
 			return fmt.Errorf("timed out waiting for %s (%s): %w", r.wanted(), last, context.Cause(ctx))
@@ -107,7 +107,7 @@ func (p *Prober) last() string {
 		return "no probe has ended yet"
 	}
 	l := p.record.Probes[n-1]
-	return strings.TrimSuffix(fmt.Sprintf("the last of %d: %s while %s: %s", n, l.Outcome, l.Stage, l.Detail), ": ")
+	return strings.TrimSuffix(fmt.Sprintf("the last of %d probes: %s while %s: %s", n, l.Outcome, l.Stage, l.Detail), ": ")
 }
 
 // Record returns the record so far. The caller must not change it.

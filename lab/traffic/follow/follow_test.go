@@ -46,7 +46,7 @@ func TestFollow(t *testing.T) {
 	}{
 		{"answered", "ffa", "cat", 1, ""},
 		{"a row", "faaaa", "cat", 4, ""},
-		{"it ends", "faaaa", "true", 5, "the probes ended before 5 probes in a row"},
+		{"it ends", "faaaa", "true", 5, "the prober stopped while waiting for 5 probes in a row"},
 		{"it fails", "f", "echo no such machine >&2; exit 3", 1, "no such machine"},
 		{"it writes something else", "f", "echo hello", 1, "line 3: not a line of a probe record"},
 	} {

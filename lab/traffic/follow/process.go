@@ -78,6 +78,6 @@ func (p *Process) Stop(ctx context.Context) error {
 	case <-p.done:
 		return p.err
 	case <-ctx.Done():
-		return fmt.Errorf("waited for the end of %s: %w", p.name, context.Cause(ctx))
+		return fmt.Errorf("wait for %s to exit: %w", p.name, context.Cause(ctx))
 	}
 }

@@ -46,7 +46,7 @@ func (r *run) add(probes []record.Probe) bool {
 // wanted returns a description for people.
 func (r *run) wanted() string {
 	if r.length == 1 {
-		return "a probe to be answered as it should"
+		return "a probe to succeed"
 	}
-	return fmt.Sprintf("%d probes in a row to be answered as they should", r.length)
+	return fmt.Sprintf("%d probes in a row to succeed", r.length)
 }

@@ -154,7 +154,7 @@ func (l Line) check() error {
 		outcome, stage = l.Held.Outcome, l.Held.Stage
 	}
 	if set != 1 {
-		return fmt.Errorf("%d of begin, probe, held, end are set, want one", set)
+		return fmt.Errorf("%d of begin, probe, held and end are set, but exactly one is required", set)
 	}
 	if l.Probe == nil && l.Held == nil {
 		return nil

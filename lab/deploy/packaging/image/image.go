@@ -40,7 +40,7 @@ func write(binary, arch, version, file string) error {
 	}
 	seconds, err := strconv.ParseInt(os.Getenv("SOURCE_DATE_EPOCH"), 10, 64)
 	if err != nil {
-		return fmt.Errorf("SOURCE_DATE_EPOCH must have the seconds since 1970: %w", err)
+		return fmt.Errorf("SOURCE_DATE_EPOCH must be a Unix time in seconds: %w", err)
 	}
 	made := time.Unix(seconds, 0).UTC()
 	layer, err := archive(made, content(program))

@@ -108,7 +108,7 @@ func foldersOf(info *debug.BuildInfo) (map[string]string, error) {
 	}
 	for _, m := range info.Deps {
 		if folders[m.Path] == "" {
-			return nil, fmt.Errorf("the binary has %s, which go.mod does not name: build it from this checkout", m.Path)
+			return nil, fmt.Errorf("the binary contains %s, which is not in go.mod: build it from this checkout", m.Path)
 		}
 	}
 	return folders, nil
@@ -138,7 +138,7 @@ func licenceIn(folder string) (expression, text string, err error) {
 		}
 	}
 	if len(ids) == 0 {
-		return "", "", fmt.Errorf("%s has no licence that is known", folder)
+		return "", "", fmt.Errorf("%s has no recognized licence", folder)
 	}
 	slices.Sort(ids)
 	return strings.Join(ids, " AND "), text, nil

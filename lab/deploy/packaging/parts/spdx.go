@@ -96,7 +96,7 @@ func buildTime() (time.Time, error) {
 	text := os.Getenv("SOURCE_DATE_EPOCH")
 	seconds, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
-		return time.Time{}, fmt.Errorf("SOURCE_DATE_EPOCH is %q: it must have the seconds since 1970", text)
+		return time.Time{}, fmt.Errorf("SOURCE_DATE_EPOCH is %q: it must be a Unix time in seconds", text)
 	}
 	return time.Unix(seconds, 0), nil
 }

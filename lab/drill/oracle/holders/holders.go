@@ -63,9 +63,9 @@ type Violation struct {
 func (v Violation) String() string {
 	text := fmt.Sprintf("%s claimed %s %v after %s had", v.Holder, v.Address, v.At.Sub(v.Since).Round(10*time.Microsecond), v.Other)
 	if v.Code == TwoHolders {
-		return text + ": the two had it at one time"
+		return text + ": both held it at the same time"
 	}
-	return text + ", and never announced that it had taken it over"
+	return text + ", without announcing a takeover"
 }
 
 // Judge returns all violations in the claims, by address and time. The claims may be in any
