@@ -26,7 +26,7 @@ type State struct {
 type Neighbor struct {
 	Name         string
 	Address      netip.Addr
-	Port         uint16        // port of the router or, with Passive, of this node; 0: 179
+	Port         uint16        // port of the router or, with Passive, of this node
 	ASN          uint32        // ASN of the router
 	LocalASN     uint32        // ASN of this node on this session
 	HoldTime     time.Duration // whole seconds, at least 3s (RFC 4271 4.2); the keepalive interval is a third of it

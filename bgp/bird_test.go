@@ -232,7 +232,7 @@ protocol bfd watch {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- e.Run(ctx) }()
-	c := bfd.Config{Interval: 300 * time.Millisecond, Multiplier: bfd.MaxMultiplier}
+	c := bfd.Config{Interval: 300 * time.Millisecond, Multiplier: 255}
 	four := bfd.Peer{Name: "four", Address: netip.MustParseAddr("10.0.1.1"), Config: c}
 	six := bfd.Peer{Name: "six", Address: netip.MustParseAddr("fd00:1::1"), Config: c}
 	if err := e.Set([]bfd.Peer{four, six}); err != nil {

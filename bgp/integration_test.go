@@ -20,9 +20,11 @@ const (
 	vip6 = "2001:db8:100::1/128"
 )
 
+const bgpPort = 179
+
 func neighbor(index int, asn, localASN uint32, routes ...Route) Neighbor {
 	return Neighbor{
-		Name: fmt.Sprintf("tor%d", index), Address: netip.MustParseAddr(fmt.Sprintf("10.0.%d.1", index)),
+		Name: fmt.Sprintf("tor%d", index), Address: netip.MustParseAddr(fmt.Sprintf("10.0.%d.1", index)), Port: bgpPort,
 		ASN: asn, LocalASN: localASN, HoldTime: 3 * time.Second, ConnectRetry: time.Second, Routes: routes,
 	}
 }

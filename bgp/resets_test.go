@@ -48,7 +48,6 @@ func TestEachFieldOfANeighborResetsOnlyWhatItMust(t *testing.T) {
 		change func()
 	}{
 		{"Neighbor.ConnectRetry", false, func() { n.ConnectRetry = 5 * time.Second }},
-		{"Neighbor.Port", false, func() { n.Port = bgpPort }}, // the same port as before
 		{"Neighbor.TTLSecurity", false, func() { n.TTLSecurity = 1 }},
 		{"Neighbor.TTLSecurity", false, func() { n.TTLSecurity = 0 }},
 		{"Neighbor.Multihop", false, func() { n.Multihop = 255 }},
@@ -69,6 +68,8 @@ func TestEachFieldOfANeighborResetsOnlyWhatItMust(t *testing.T) {
 		{"Neighbor.LocalASN", true, func() { n.LocalASN = 65010 }},
 		{"Neighbor.ASN", true, func() { n.ASN = 65001 }}, // the speaker refuses the router's ASN
 		{"Neighbor.ASN", true, func() { n.ASN = 65000 }},
+		{"Neighbor.Port", true, func() { n.Port = bgpPort + 1 }}, // the router does not listen there
+		{"Neighbor.Port", true, func() { n.Port = bgpPort }},
 		{"Neighbor.Password", true, func() {
 			n.Password = secret
 			r.run("vtysh", "--vty_socket", r.dir, "-c", "configure", "-c", "router bgp 65000", "-c", "neighbor 10.0.1.2 password "+string(secret))
@@ -81,7 +82,7 @@ func TestEachFieldOfANeighborResetsOnlyWhatItMust(t *testing.T) {
 		tested[change.field] = true
 		address, before := "10.0.1.2", r.peer("10.0.1.2")
 		change.change()
-		refused := n.ASN == 65001 || n.LocalASN == 65011
+		refused := n.ASN == 65001 || n.LocalASN == 65011 || n.Port != bgpPort
 		if n.Address.Is6() {
 			address, before = "fd00:1::2", peerState{}
 		}

@@ -13,7 +13,7 @@ func idleSessions(tb testing.TB, count int, routes []Route) (all []*session) {
 	tb.Helper()
 	s, sets := New(Config{}), routeSets{}
 	for i := range count {
-		n := Neighbor{Name: fmt.Sprint("router", i), Address: netip.MustParseAddr("127.0.0.1"), ASN: 65000, LocalASN: 65010, Routes: routes}
+		n := Neighbor{Name: fmt.Sprint("router", i), Address: netip.MustParseAddr("127.0.0.1"), Port: bgpPort, ASN: 65000, LocalASN: 65010, Routes: routes}
 		session, err := s.create(paramsOf(state(), n), n, nil, nil, sets)
 		if err != nil {
 			stopAll(all)

@@ -63,12 +63,4 @@ func (r Route) unreachable() string {
 }
 
 // endpoint returns the address and port on which the router listens.
-func (n Neighbor) endpoint() netip.AddrPort {
-	port := n.Port
-	if port == 0 {
-		port = bgpPort
-	}
-	return netip.AddrPortFrom(n.Address, port)
-}
-
-const bgpPort = 179
+func (n Neighbor) endpoint() netip.AddrPort { return netip.AddrPortFrom(n.Address, n.Port) }

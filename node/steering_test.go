@@ -37,7 +37,7 @@ func TestSteeringTable(t *testing.T) {
 	}
 	got, known := steeringTable(c, self, voters, live, interfaces)
 	want := &xdp.Table{
-		Port: xdp.DefaultPort, Self: "n2", VIPs: c.VIPs[0].Addresses, Interfaces: []string{"eth0", "eth1"},
+		Port: 7479, Self: "n2", VIPs: c.VIPs[0].Addresses, Interfaces: []string{"eth0", "eth1"},
 		Nodes: []xdp.Node{
 			{Name: "n1", Address: netip.MustParseAddr("10.0.1.2"), Alive: true}, // never heard of: it is tried
 			{Name: "n2", Address: netip.MustParseAddr("10.0.2.2"), Alive: true},

@@ -41,7 +41,7 @@ func TestProxyConfig(t *testing.T) {
 			Name: "http", Protocol: proxy.HTTP, Pool: "app", Pace: true,
 			Addresses: []netip.AddrPort{netip.MustParseAddrPort("198.51.100.1:80"), netip.MustParseAddrPort("[2001:db8:100::1]:80")},
 			HTTP: site.HTTP{
-				Underscores: site.DropUnderscores, WaitForBody: site.KnownLength, Limits: http1.RequestLimits(), Log: true,
+				Underscores: site.DropUnderscores, WaitForBody: site.KnownLength, Limits: http1.Limits{Fields: 100, Line: 8 << 10, Head: 16 << 10}, Log: true,
 				Header: 10 * time.Second, Idle: time.Minute, Exchange: time.Minute, Tunnel: time.Hour,
 			},
 		}},

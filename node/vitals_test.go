@@ -75,7 +75,7 @@ func everyListener(t testing.TB, address netip.Addr) proxy.Config {
 		}},
 	}
 	for _, p := range []proxy.Protocol{proxy.TCP, proxy.TLS, proxy.HTTP, proxy.HTTPS, proxy.UDP} {
-		l := proxy.Listener{Name: string(p), Addresses: at, Protocol: p, Pool: "dead", Clients: limit()}
+		l := proxy.Listener{Name: string(p), Addresses: at, Protocol: p, Pool: "dead", Idle: time.Hour, Clients: limit()}
 		switch p {
 		case proxy.HTTP:
 			l.AcceptProxy, l.HTTP = anywhere, sitetest.Filled(site.HTTP{Log: true})

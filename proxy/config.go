@@ -84,7 +84,7 @@ type Listener struct {
 	// FirstBytes selects the pool by what the client sends first; Pool may be empty then. TCP only.
 	FirstBytes *FirstBytes
 	// Idle is the time after which a connection or flow without traffic in either
-	// direction is closed. 0 means 1 h, or 30 s for UDP. TCP, TLS and UDP only.
+	// direction is closed. TCP, TLS and UDP only.
 	Idle time.Duration
 	// Log writes each connection or flow to the access log when it ends. TCP, TLS and
 	// UDP only; for HTTP, set HTTP.Log.

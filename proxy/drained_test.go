@@ -32,7 +32,7 @@ func TestAServerDrainsByTheAnswerToItsCheck(t *testing.T) {
 	var a, b atomic.Int64
 	config := oneListener(HTTP, leavingServer(t, "a", &a), leavingServer(t, "b", &b))
 	pool := &config.Pools[0]
-	pool.Persistence = &sticky.Config{Name: "SERVERID", Format: sticky.Plain}
+	pool.Persistence = &sticky.Config{Name: "SERVERID", Path: "/", Format: sticky.Plain}
 	pool.Check = &check.Spec{Kind: check.KindHTTP, Path: "/alive", Expect: []check.StatusRange{{From: 200, To: 200}}, Drain: []check.StatusRange{{From: 404, To: 404}}}
 	pool.Health = health.Config{Interval: 5 * time.Millisecond, Timeout: patience, Fall: 2, Rise: 2}
 	p := start(t, config)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/pharos-lb/pharos/proxy/check"
 	"github.com/pharos-lb/pharos/proxy/policy/policytest"
@@ -17,6 +18,10 @@ func filled(c Config) Config {
 	for i := range c.Listeners {
 		l := &c.Listeners[i]
 		l.HTTP = sitetest.Filled(l.HTTP)
+		if l.Protocol == UDP {
+			l.Idle = cmp.Or(l.Idle, 30*time.Second)
+		}
+		l.Idle = cmp.Or(l.Idle, time.Hour)
 		if l.Clients != nil {
 			clients := *l.Clients
 			l.Clients = &clients

@@ -25,7 +25,7 @@ func threeWithSessions(t *testing.T, format sticky.Format) Config {
 		servers = append(servers, Server{Name: name, Address: webServer(t, named(name)), Weight: 1})
 	}
 	c := oneListener(HTTP, servers...)
-	c.Pools[0].Persistence = &sticky.Config{Name: "SERVERID", Format: format, HTTPOnly: true}
+	c.Pools[0].Persistence = &sticky.Config{Name: "SERVERID", Path: "/", Format: format, HTTPOnly: true}
 	c.CookieKeys = []sticky.Key{{1}}
 	return c
 }

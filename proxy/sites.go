@@ -50,11 +50,7 @@ func newDraft(l Listener, held *tls.Store) (*draft, error) {
 			for j, t := range r.Targets {
 				weights[j] = t.Weight
 			}
-			split, err := route.NewSplit(weights)
-			if err != nil {
-				return nil, fmt.Errorf("listener %s, route %s: %w", l.Name, r.Name, err)
-			}
-			d.splits[i] = split
+			d.splits[i] = route.NewSplit(weights)
 		}
 	}
 	d.facts = route.FactsOf(rules)

@@ -11,12 +11,6 @@ import (
 // This file makes the settings of listeners that forward connections or flows
 // without reading their requests.
 
-// The default idle timeouts.
-const (
-	tcpIdle = time.Hour
-	udpIdle = 30 * time.Second
-)
-
 // FirstBytes is [site.FirstBytes] with the names of pools.
 type FirstBytes struct {
 	Wait  time.Duration
@@ -32,13 +26,6 @@ type FirstRule struct {
 // stream returns how the connections or flows of l are forwarded.
 func stream(l *Listener, pools map[string]*servedPool) site.Stream {
 	s := site.Stream{WithoutTLS: l.ServesWithoutTLS, Idle: l.Idle, Log: l.Log, LogFormat: l.LogFormat}
-	switch {
-	case s.Idle > 0:
-	case l.Protocol == UDP:
-		s.Idle = udpIdle
-	default:
-		s.Idle = tcpIdle
-	}
 	if f := l.FirstBytes; f != nil {
 		s.First = &site.FirstBytes{Wait: f.Wait}
 		for _, r := range f.Rules {

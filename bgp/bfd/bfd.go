@@ -7,6 +7,7 @@ package bfd
 import (
 	"errors"
 	"fmt"
+	"math"
 	"net/netip"
 	"time"
 )
@@ -14,40 +15,31 @@ import (
 // Config has the timing of a session.
 type Config struct {
 	// Interval is the minimum interval for both sending and receiving packets
-	// (bfd.DesiredMinTxInterval and bfd.RequiredMinRxInterval, RFC 5880 6.8.1). It must be from
-	// 10ms to 10s, in whole microseconds. For each direction, the longer interval of the two
+	// (bfd.DesiredMinTxInterval and bfd.RequiredMinRxInterval, RFC 5880 6.8.1). It must be a
+	// whole number of microseconds. For each direction, the longer interval of the two
 	// sides is used.
 	Interval time.Duration
 	// Multiplier is the number of intervals without a packet after which the neighbor considers
-	// this node unreachable (bfd.DetectMult), from 2 to 255. With 1, each lost packet would be
-	// a failure.
+	// this node unreachable (bfd.DetectMult). With 1, each lost packet is a failure.
 	Multiplier int
 }
-
-// Limits for a Config.
-const (
-	MinInterval   = 10 * time.Millisecond
-	MaxInterval   = 10 * time.Second
-	MinMultiplier = 2
-	MaxMultiplier = 255
-)
 
 // Ports returns the UDP ports on which packets of sessions are received, at every address of the
 // machine.
 func Ports() []uint16 { return []uint16{controlPort, routedPort} }
 
-// Validate returns all errors in c. With invalid values, the loop might send without a pause,
-// or they would not fit into a packet.
+// Validate returns an error for each value that a packet cannot carry (RFC 5880 4.1). The schema of
+// the cluster's configuration has the narrower limits that apply to users.
 func (c Config) Validate() error {
 	var errs []error
-	if c.Interval < MinInterval || c.Interval > MaxInterval {
-		errs = append(errs, fmt.Errorf("interval: %s is not between %s and %s", c.Interval, MinInterval, MaxInterval))
+	if c.Interval <= 0 || c.Interval > math.MaxUint32*time.Microsecond {
+		errs = append(errs, fmt.Errorf("interval: %s is not valid in a BFD packet", c.Interval))
 	}
 	if c.Interval%time.Microsecond != 0 {
 		errs = append(errs, fmt.Errorf("interval: %s is not a whole number of microseconds, which is what packets carry (RFC 5880 4.1)", c.Interval))
 	}
-	if c.Multiplier < MinMultiplier || c.Multiplier > MaxMultiplier {
-		errs = append(errs, fmt.Errorf("multiplier: %d is not between %d and %d", c.Multiplier, MinMultiplier, MaxMultiplier))
+	if c.Multiplier <= 0 || c.Multiplier > math.MaxUint8 {
+		errs = append(errs, fmt.Errorf("multiplier: %d is not valid in a BFD packet", c.Multiplier))
 	}
 	return errors.Join(errs...)
 }

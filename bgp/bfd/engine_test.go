@@ -461,11 +461,11 @@ func TestPeersThatCannotBe(t *testing.T) {
 	e := New(Options{})
 	good := Peer{Name: "a", Address: netip.MustParseAddr("192.0.2.1"), Config: config()}
 	for name, peers := range map[string][]Peer{
-		"no address":         {{Name: "a", Config: config()}},
-		"one name twice":     {good, {Name: "a", Address: netip.MustParseAddr("192.0.2.2"), Config: config()}},
-		"one address twice":  {good, {Name: "b", Address: good.Address, Config: config()}},
-		"interval too short": {{Name: "a", Address: good.Address, Config: Config{Interval: time.Millisecond, Multiplier: 3}}},
-		"multiplier 1":       {{Name: "a", Address: good.Address, Config: Config{Interval: 50 * ms, Multiplier: 1}}},
+		"no address":        {{Name: "a", Config: config()}},
+		"one name twice":    {good, {Name: "a", Address: netip.MustParseAddr("192.0.2.2"), Config: config()}},
+		"one address twice": {good, {Name: "b", Address: good.Address, Config: config()}},
+		"no interval":       {{Name: "a", Address: good.Address, Config: Config{Multiplier: 3}}},
+		"multiplier 256":    {{Name: "a", Address: good.Address, Config: Config{Interval: 50 * ms, Multiplier: 256}}},
 	} {
 		if e.Set(peers) == nil {
 			t.Errorf("%s: no error", name)

@@ -421,7 +421,7 @@ func TestTwoSidesAgree(t *testing.T) {
 		draw := func(name string) Config {
 			return Config{
 				Interval:   time.Duration(rapid.IntRange(10, 2000).Draw(t, name+" interval")) * ms,
-				Multiplier: rapid.IntRange(MinMultiplier, 10).Draw(t, name+" multiplier"),
+				Multiplier: rapid.IntRange(2, 10).Draw(t, name+" multiplier"),
 			}
 		}
 		seed := rapid.Uint64().Draw(t, "seed")

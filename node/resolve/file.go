@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/pharos-lb/pharos/cluster/fsm"
 )
 
 // fileTTL is how often a file with servers is read.
@@ -45,13 +47,10 @@ func parseServers(text string) ([]Record, error) {
 		if len(fields) > 1 {
 			weight, err = strconv.ParseUint(fields[1], 10, 16)
 		}
-		if err != nil || weight < 1 || weight > maxWeight || len(fields) > 2 {
-			return nil, fmt.Errorf("line %d: after the address, only a weight of 1 to %d can follow", number, maxWeight)
+		if err != nil || weight < 1 || weight > fsm.MaxWeight || len(fields) > 2 {
+			return nil, fmt.Errorf("line %d: after the address, only a weight of 1 to %d can follow", number, fsm.MaxWeight)
 		}
 		all = append(all, Record{Address: a.Addr().Unmap(), Port: a.Port(), Weight: uint16(weight)})
 	}
 	return sorted(all), nil
 }
-
-// maxWeight is the largest weight of a server.
-const maxWeight = 256

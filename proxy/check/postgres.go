@@ -17,9 +17,6 @@ const (
 )
 
 func postgresGreets(user string) func(*wire) error {
-	if user == "" {
-		user = "postgres"
-	}
 	body := binary.BigEndian.AppendUint32(nil, postgresProtocol)
 	body = append(body, "user\x00"+user+"\x00application_name\x00pharos-check\x00\x00"...)
 	startup := append(binary.BigEndian.AppendUint32(nil, uint32(len(body)+4)), body...)

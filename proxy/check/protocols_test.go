@@ -42,8 +42,8 @@ const (
 
 // The answers of servers that no test can bring about, and of others that speak something else.
 func TestAnswersOfServices(t *testing.T) {
-	postgres, mysql, user := Spec{Kind: KindPostgres}, Spec{Kind: KindMySQL}, Spec{Kind: KindMySQL, User: "pharos"}
-	redis, smtp, ldap := Spec{Kind: KindRedis}, Spec{Kind: KindSMTP}, Spec{Kind: KindLDAP}
+	postgres, mysql, user := Spec{Kind: KindPostgres, User: "postgres"}, Spec{Kind: KindMySQL}, Spec{Kind: KindMySQL, User: "pharos"}
+	redis, smtp, ldap := Spec{Kind: KindRedis}, Spec{Kind: KindSMTP, Hello: "localhost"}, Spec{Kind: KindLDAP}
 	for _, tt := range []struct {
 		name string
 		spec Spec

@@ -63,7 +63,7 @@ func TestARealPostgreSQL(t *testing.T) {
 	}
 	s.Start(postgres, "-D", "data", "-h", "127.0.0.1", "-p", s.Port(), "-k", s.Dir, "-F")
 	const busy = "postgres: it accepts no connections now: it is starting, stopping or recovering"
-	check := compile(t, Spec{Kind: KindPostgres})
+	check := compile(t, Spec{Kind: KindPostgres, User: "postgres"})
 	becomes(t, s, check, "", refused, busy)
 	if got := ask(t, compile(t, Spec{Kind: KindPostgres, User: "somebody"}), s.Address); got != "" {
 		t.Errorf("a user with a password: %q", got)

@@ -12,9 +12,6 @@ import (
 const maxReplyLines = 100
 
 func smtpGreets(name string) func(*wire) error {
-	if name == "" {
-		name = "localhost"
-	}
 	return func(w *wire) error {
 		if err := w.expectReply("its greeting is ", 220); err != nil {
 			return err

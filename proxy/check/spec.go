@@ -44,9 +44,9 @@ type Spec struct {
 
 	Dialogue []Line // dialogue only
 
-	User  string // PostgreSQL: default postgres. MySQL: must be able to log in; empty: a refused login will do
+	User  string // PostgreSQL: any name. MySQL: must be able to log in; empty: a refused login will do
 	Role  string // Redis only: master or replica; empty: any
-	Hello string // SMTP only: the name that the check gives for itself; default localhost
+	Hello string // SMTP only: the name that the check gives for itself
 	Query Query  // DNS only
 
 	// Command is the name of a program and its arguments, and Programs the folder that it must be

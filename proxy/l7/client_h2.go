@@ -21,8 +21,7 @@ type multiplex struct {
 // beginHTTP2 makes the session one of HTTP/2, from the connection's first byte
 // on.
 func (s *session) beginHTTP2() {
-	config := http2.ServerConfig()
-	config.Limits = s.l.Site().HTTP.Limits
+	config := http2.ServerConfig(s.l.Site().HTTP.Limits)
 	config.Strikes = s.w.strikes.of(s.x.peer.Addr(), s.w.loop.Now())
 	m := &multiplex{w: s.w, s: s}
 	m.h2 = http2.NewServerConn(s.w.shared2, s.conn, &config, m)

@@ -1,6 +1,7 @@
 package l7
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -24,7 +25,7 @@ var cookieKey = sticky.Key{1}
 
 func jar(t testing.TB, c sticky.Config, keys ...sticky.Key) *sticky.Jar {
 	t.Helper()
-	c.Name = "SRV"
+	c.Name, c.Format, c.Path = "SRV", cmp.Or(c.Format, sticky.Signed), "/"
 	if len(keys) == 0 {
 		keys = []sticky.Key{cookieKey}
 	}
@@ -286,7 +287,7 @@ func TestASplitKeepsSessionsInTheirPools(t *testing.T) {
 	spec := specOf(2)
 	spec.Name = "a" // as one of the other pool
 	canary.Update(filled(pool.Spec{FailOpen: true, Servers: []pool.ServerSpec{spec}}))
-	j, err := sticky.New(sticky.Config{Name: "SRV"}, "canary", []sticky.Key{cookieKey}, nil)
+	j, err := sticky.New(sticky.Config{Name: "SRV", Format: sticky.Signed, Path: "/"}, "canary", []sticky.Key{cookieKey}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -294,10 +295,7 @@ func TestASplitKeepsSessionsInTheirPools(t *testing.T) {
 	r.spec.Servers = r.spec.Servers[:2]
 	r.pool.Update(filled(r.spec))
 	weigh := func(weights ...int) {
-		split, err := route.NewSplit(weights)
-		if err != nil {
-			t.Fatal(err)
-		}
+		split := route.NewSplit(weights)
 		r.routes(t, site.Rule{Targets: []*pool.Pool{r.pool, canary}, Split: split})
 	}
 	weigh(0, 1)
@@ -402,7 +400,7 @@ func TestCookiesThatAreNotOurs(t *testing.T) {
 // it is now.
 func TestSessionsHoldProperty(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		j, err := sticky.New(sticky.Config{Name: "SRV"}, "web", []sticky.Key{cookieKey}, nil)
+		j, err := sticky.New(sticky.Config{Name: "SRV", Format: sticky.Signed, Path: "/"}, "web", []sticky.Key{cookieKey}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/site/sitetest"
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
@@ -303,7 +304,7 @@ func TestClientOf(t *testing.T) {
 			for _, f := range tt.fields {
 				head += "X-Forwarded-For: " + f + "\r\n"
 			}
-			limits := http1.RequestLimits()
+			limits := sitetest.HTTP().Limits
 			if _, err := req.Parse([]byte(head+"\r\n"), &limits); err != nil {
 				t.Fatal(err)
 			}
@@ -317,7 +318,7 @@ func TestClientOf(t *testing.T) {
 
 func TestView(t *testing.T) {
 	var req http1.Request
-	limits := http1.RequestLimits()
+	limits := sitetest.HTTP().Limits
 	if _, err := req.Parse([]byte("GET /a/b?c=d?e HTTP/1.1\r\nHost: WWW.Example.COM.:8443\r\nX-A: 1\r\nX-a: 2\r\nX-Empty:\r\nCookie: a=1; b=2;c=\"3\"\r\nCookie: b=9; d = 4\r\n\r\n"), &limits); err != nil {
 		t.Fatal(err)
 	}

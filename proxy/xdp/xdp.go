@@ -25,9 +25,6 @@ const MaxNodes = 128
 // MaxVIPs is the maximum number of VIP addresses whose packets can be steered.
 const MaxVIPs = 4096
 
-// DefaultPort is the tunnel's UDP port.
-const DefaultPort = 7479
-
 // Node is a member of the cluster.
 type Node struct {
 	Name string

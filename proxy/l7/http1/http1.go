@@ -53,12 +53,9 @@ type Limits struct {
 	UTF8 bool
 }
 
-// RequestLimits returns the default limits for requests. They are lower than those of
-// ResponseLimits, since responses have longer fields (cookies, policies) and servers
-// are trusted more.
-func RequestLimits() Limits { return Limits{Fields: 100, Line: 8 << 10, Head: 16 << 10} }
-
-// ResponseLimits returns the default limits for responses.
+// ResponseLimits returns the limits for responses. They are higher than is usual for
+// requests, since responses have longer fields (cookies, policies) and servers are
+// trusted more.
 func ResponseLimits() Limits { return Limits{Fields: 250, Line: 32 << 10, Head: 60 << 10} }
 
 // Framing says how the length of a body is determined (RFC 9112 section 6.3).

@@ -9,9 +9,12 @@ import (
 	"testing"
 )
 
+// requestLimits stand for the limits of a listener.
+var requestLimits = Limits{Fields: 100, Line: 8 << 10, Head: 16 << 10}
+
 func parse(in string) (Request, int, *Error) {
 	var r Request
-	limits := RequestLimits()
+	limits := requestLimits
 	n, err := r.Parse([]byte(in), &limits)
 	return r, n, err
 }
@@ -169,7 +172,7 @@ func FuzzRequestAgainstNetHTTP(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, in []byte) {
 		var r Request
-		limits := RequestLimits()
+		limits := requestLimits
 		kept := bytes.Clone(in)
 		n, perr := r.Parse(in, &limits)
 		if !bytes.Equal(in, kept) {
@@ -331,7 +334,7 @@ const browser = "GET /static/app.js?v=42 HTTP/1.1\r\nHost: www.example.com\r\nCo
 
 func TestParseDoesNotAllocate(t *testing.T) {
 	var r Request
-	limits := RequestLimits()
+	limits := requestLimits
 	in := []byte(browser)
 	if _, err := r.Parse(in, &limits); err != nil {
 		t.Fatal(err)
@@ -343,7 +346,7 @@ func TestParseDoesNotAllocate(t *testing.T) {
 
 func BenchmarkParseBrowserRequest(b *testing.B) {
 	var r Request
-	limits := RequestLimits()
+	limits := requestLimits
 	in := []byte(browser)
 	b.SetBytes(int64(len(in)))
 	b.ReportAllocs()

@@ -123,7 +123,7 @@ func TestBeginning(t *testing.T) {
 		bothWays(t, tt.name, func(t *testing.T, step int) {
 			p := newPeer(t)
 			p.step = step
-			config := ServerConfig()
+			config := ServerConfig(requestLimits)
 			p.server = NewServerConn(p.shared, p.out, &config, p.h)
 			p.want(p.feed([]byte(tt.in)), tt.want)
 			want := []string{"SETTINGS", fmt.Sprintf("WINDOW_UPDATE 0 %d", config.ConnWindow-defaultWindow)}
@@ -272,7 +272,7 @@ func TestLongHeadIsContinued(t *testing.T) {
 }
 
 func TestConfigFaults(t *testing.T) {
-	good := []Config{ServerConfig(), ClientConfig()}
+	good := []Config{ServerConfig(requestLimits), ClientConfig()}
 	for _, c := range good {
 		if err := c.Validate(); err != nil {
 			t.Error(err)

@@ -217,7 +217,7 @@ func FuzzServerConn(f *testing.F) {
 			return
 		}
 		m := newMoody(t, moods)
-		config := ServerConfig()
+		config := ServerConfig(requestLimits)
 		config.StreamWindow, config.ConnWindow, config.MaxStreams = defaultWindow, defaultWindow, 10
 		c := NewServerConn(NewShared(), m.out, &config, m)
 		m.c = &c.conn
@@ -313,7 +313,7 @@ func FuzzFrameOrder(f *testing.F) {
 		// The first run acts at random and checks the invariants.
 		script := newPeer(t).script(in)
 		m := newMoody(t, moods)
-		config := ServerConfig()
+		config := ServerConfig(requestLimits)
 		config.StreamWindow, config.ConnWindow, config.MaxStreams = defaultWindow, defaultWindow, 6
 		c := NewServerConn(NewShared(), m.out, &config, m)
 		m.c = &c.conn

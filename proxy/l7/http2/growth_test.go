@@ -32,10 +32,10 @@ func newSender(p *peer, config Config) *sender {
 func far(t *testing.T) map[string]func() (*sender, func(stream uint32, size int)) {
 	return map[string]func() (*sender, func(uint32, int)){
 		"upload": func() (*sender, func(uint32, int)) {
-			s := newSender(clientOf(t), ServerConfig())
+			s := newSender(clientOf(t), ServerConfig(requestLimits))
 			return s, func(stream uint32, size int) {
 				s.want(s.feed(s.post(stream, fmt.Sprintf("content-length: %d", size))), nil)
-				s.windows[stream], s.left[stream] = ServerConfig().StreamWindow, size
+				s.windows[stream], s.left[stream] = ServerConfig(requestLimits).StreamWindow, size
 			}
 		},
 		"response": func() (*sender, func(uint32, int)) {

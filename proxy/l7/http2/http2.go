@@ -59,9 +59,9 @@ type Config struct {
 	Strikes int
 }
 
-// ServerConfig returns the default for connections from clients.
-func ServerConfig() Config {
-	return Config{Limits: http1.RequestLimits(), MaxStreams: 128, StreamWindow: 256 << 10, ConnWindow: 1 << 20}
+// ServerConfig returns the settings for connections from clients, with a listener's limits.
+func ServerConfig(limits http1.Limits) Config {
+	return Config{Limits: limits, MaxStreams: 128, StreamWindow: 256 << 10, ConnWindow: 1 << 20}
 }
 
 // ClientConfig returns the default for connections to servers, each of which serves many

@@ -288,7 +288,7 @@ func TestInteropGracefulEnd(t *testing.T) {
 	l := newLoop(t)
 	shared := NewShared()
 	left := 0 // the number of connections that the server has ended
-	config := ServerConfig()
+	config := ServerConfig(requestLimits)
 	addr := listen(t, func(conn net.Conn) {
 		k := newLink(l, conn)
 		l.call(func() {

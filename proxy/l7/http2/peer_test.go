@@ -151,7 +151,7 @@ func newPeer(t *testing.T) *peer {
 // clientOf returns a client of a ServerConn. It has already sent its preface.
 func clientOf(t *testing.T, configure ...func(*Config)) *peer {
 	p := newPeer(t)
-	config := ServerConfig()
+	config := ServerConfig(requestLimits)
 	for _, f := range configure {
 		f(&config)
 	}
@@ -326,3 +326,6 @@ func bothWays(t *testing.T, name string, f func(t *testing.T, step int)) {
 		f(t, 1)
 	})
 }
+
+// requestLimits stand for the limits of a listener.
+var requestLimits = http1.Limits{Fields: 100, Line: 8 << 10, Head: 16 << 10}

@@ -302,7 +302,7 @@ func startRelay(t *testing.T, server string, configure func(front, back *Config)
 	t.Helper()
 	l := newLoop(t)
 	shared := NewShared()
-	front, back := ServerConfig(), ClientConfig()
+	front, back := ServerConfig(requestLimits), ClientConfig()
 	if configure != nil {
 		configure(&front, &back)
 	}

@@ -18,7 +18,7 @@ type Advice struct {
 	MaxInFlight int // in place of the configured limit; 0: that one
 }
 
-// These bound what an agent can say.
+// These bound what an agent can say. The largest weight is that of HAProxy's agent protocol.
 const (
 	maxWeight      = 256
 	maxLimit       = 10_000_000

@@ -1,15 +1,6 @@
 package route
 
-import (
-	"errors"
-	"fmt"
-	"math/bits"
-
-	"github.com/pharos-lb/pharos/proxy/policy"
-)
-
-// MaxWeight is the largest weight of a side of a Split.
-const MaxWeight = 256
+import "math/bits"
 
 // Split distributes requests over several sides by weight, for canary releases.
 // It is immutable, and safe for concurrent use.
@@ -22,24 +13,16 @@ type Split struct {
 	ends []uint64 // end of each side's interval; the last is the sum of the weights
 }
 
-// NewSplit makes a split of sides with these weights, 0 to MaxWeight. A side of
-// weight 0 gets no requests. The error joins values of type *policy.Fault.
-func NewSplit(weights []int) (*Split, error) {
-	var f policy.Faults
+// NewSplit makes a split of sides with these weights, which must not be negative.
+// A side of weight 0 gets no requests.
+func NewSplit(weights []int) *Split {
 	s := &Split{ends: make([]uint64, len(weights))}
 	end := uint64(0)
 	for i, w := range weights {
-		if w < 0 || w > MaxWeight {
-			f.Add(fmt.Sprintf("weights[%d]", i), "%d is not within 0 to %d", w, MaxWeight)
-			continue
-		}
 		end += uint64(w)
 		s.ends[i] = end
 	}
-	if len(f) > 0 {
-		return nil, errors.Join(f...)
-	}
-	return s, nil
+	return s
 }
 
 // Pick returns the index of the side for a place. place is a random number of

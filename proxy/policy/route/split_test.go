@@ -12,11 +12,8 @@ import (
 // except for one place at each of its ends.
 func TestSplitShares(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		weights := rapid.SliceOfN(rapid.IntRange(0, MaxWeight), 1, 12).Draw(t, "weights")
-		s, err := NewSplit(weights)
-		if err != nil {
-			t.Fatal(err)
-		}
+		weights := rapid.SliceOfN(rapid.IntRange(0, 256), 1, 12).Draw(t, "weights")
+		s := NewSplit(weights)
 		sum := 0
 		for _, w := range weights {
 			sum += w
@@ -45,10 +42,7 @@ func TestSplitShares(t *testing.T) {
 // their share.
 func TestSplitSharesOfKeys(t *testing.T) {
 	for _, canary := range []int{1, 5, 50} {
-		s, err := NewSplit([]int{100 - canary, canary})
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := NewSplit([]int{100 - canary, canary})
 		const clients = 100_000
 		got := 0
 		for i := range uint32(clients) {
@@ -68,11 +62,8 @@ func TestClientStaysOnItsSide(t *testing.T) {
 		client := rapid.SliceOf(rapid.Byte()).Draw(t, "client")
 		place := Key("web", client)
 		was := 0
-		for canary := range MaxWeight {
-			s, err := NewSplit([]int{MaxWeight - canary, canary})
-			if err != nil {
-				t.Fatal(err)
-			}
+		for canary := range 256 {
+			s := NewSplit([]int{256 - canary, canary})
 			side := s.Pick(place)
 			if side < was {
 				t.Fatalf("the canary grew to %d, and the client left it", canary)
@@ -88,10 +79,7 @@ func TestClientStaysOnItsSide(t *testing.T) {
 // Clients of one canary are not more likely than others to be in another
 // canary.
 func TestCanariesAreIndependent(t *testing.T) {
-	s, err := NewSplit([]int{1, 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := NewSplit([]int{1, 1})
 	const clients = 10_000
 	both := 0
 	for i := range uint32(clients) {
@@ -116,23 +104,14 @@ func TestKeyIsStable(t *testing.T) {
 	}
 }
 
-func TestNewSplitRefuses(t *testing.T) {
-	_, err := NewSplit([]int{-1, 0, 256, 257})
-	want := "weights[0]: -1 is not within 0 to 256\nweights[3]: 257 is not within 0 to 256"
-	if err == nil || err.Error() != want {
-		t.Errorf("NewSplit: %v, want %s", err, want)
-	}
-	s, err := NewSplit(nil)
-	if err != nil || s.Pick(1) != None {
-		t.Errorf("no sides: %v, %v", s, err)
+func TestASplitWithoutSidesPicksNone(t *testing.T) {
+	if side := NewSplit(nil).Pick(1); side != None {
+		t.Errorf("side %d was picked", side)
 	}
 }
 
 func BenchmarkSplit(b *testing.B) {
-	s, err := NewSplit([]int{95, 5})
-	if err != nil {
-		b.Fatal(err)
-	}
+	s := NewSplit([]int{95, 5})
 	client := []byte("192.0.2.1")
 	b.ReportAllocs()
 	for b.Loop() {

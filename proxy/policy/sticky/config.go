@@ -4,22 +4,22 @@ import "time"
 
 // Config has the settings for the persistence cookie of a pool.
 type Config struct {
-	Name     string // name of the cookie, a token (RFC 6265 section 4.1.1) of at most 64 bytes
-	Format   Format // default Signed
-	Preserve bool   // do not replace a cookie that the server itself sets with this name
+	Name     string // name of the cookie, a token (RFC 6265 section 4.1.1)
+	Format   Format
+	Preserve bool // do not replace a cookie that the server itself sets with this name
 
 	// MaxIdle ends a session that was not used for this time, and MaxLife one
 	// that is older than this, like maxidle and maxlife in HAProxy. 0 means
-	// never; other values must be at least 1 s. Both need a date in the cookie,
+	// never. Both need a date in the cookie,
 	// so Format must not be Plain. Sessions may end up to ClockSkew late, and
 	// with MaxIdle by another sixteenth of its value.
 	MaxIdle, MaxLife time.Duration
 
 	Secure   bool
 	HTTPOnly bool
-	SameSite SameSite // default: the attribute is left out
+	SameSite SameSite // empty: the attribute is left out
 	Domain   string   // empty: the attribute is left out
-	Path     string   // default /
+	Path     string
 }
 
 // Format is the format of the cookie's value.

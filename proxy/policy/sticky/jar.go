@@ -51,12 +51,6 @@ type Jar struct {
 // least one key. nonce must fill its argument with random bytes; only Hidden
 // needs it.
 func New(c Config, pool string, keys []Key, nonce func([]byte)) (*Jar, error) {
-	if c.Format == "" {
-		c.Format = Signed
-	}
-	if c.Path == "" {
-		c.Path = "/"
-	}
 	switch {
 	case c.Format != Plain && len(keys) == 0:
 		return nil, fmt.Errorf("cookie %s: format %s needs a key", c.Name, c.Format)

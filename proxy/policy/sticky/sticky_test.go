@@ -2,6 +2,7 @@ package sticky
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/hkdf"
 	"crypto/hmac"
 	"crypto/sha256"
@@ -53,9 +54,7 @@ func counting() func([]byte) {
 
 func newJar(t testing.TB, c Config, pool string, keys ...Key) *Jar {
 	t.Helper()
-	if c.Name == "" {
-		c.Name = "SERVERID"
-	}
+	c.Name, c.Format, c.Path = cmp.Or(c.Name, "SERVERID"), cmp.Or(c.Format, Signed), cmp.Or(c.Path, "/")
 	j, err := New(c, pool, keys, counting())
 	if err != nil {
 		t.Fatalf("New: %v", err)
@@ -361,7 +360,7 @@ func TestSets(t *testing.T) {
 }
 
 func TestNewRefuses(t *testing.T) {
-	c := Config{Name: "a"}
+	c := Config{Name: "a", Format: Signed}
 	hidden := Config{Name: "a", Format: Hidden}
 	for name, make := range map[string]func() (*Jar, error){
 		"no key":         func() (*Jar, error) { return New(c, "web", nil, counting()) },

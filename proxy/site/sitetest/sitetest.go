@@ -17,7 +17,7 @@ func HTTP() site.HTTP { return Filled(site.HTTP{}) }
 
 // Filled returns h with a value for each limit that is zero.
 func Filled(h site.HTTP) site.HTTP {
-	usual := http1.RequestLimits()
+	usual := http1.Limits{Fields: 100, Line: 8 << 10, Head: 16 << 10}
 	h.Limits.Fields = cmp.Or(h.Limits.Fields, usual.Fields)
 	h.Limits.Line = cmp.Or(h.Limits.Line, usual.Line)
 	h.Limits.Head = cmp.Or(h.Limits.Head, usual.Head)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/site/sitetest"
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
@@ -39,7 +40,7 @@ func (r request) Onward() step.Onward {
 func asks(t testing.TB, lines ...string) request {
 	t.Helper()
 	text := lines[0] + " HTTP/1.1\r\nHost: a\r\n" + strings.Join(append(lines[1:], "\r\n"), "\r\n")
-	r, limits := &http1.Request{}, http1.RequestLimits()
+	r, limits := &http1.Request{}, sitetest.HTTP().Limits
 	if n, err := r.Parse([]byte(strings.TrimSuffix(text, "\r\n")+"\r\n"), &limits); err != nil || n == 0 {
 		t.Fatalf("%q: %v", text, err)
 	}

@@ -341,7 +341,7 @@ func (s *segment) steer() map[string]*xdp.Steering {
 				s.t.Error(err)
 			}
 		})
-		table := xdp.Table{Port: xdp.DefaultPort, Self: node, FlowIdle: time.Minute, VIPs: []netip.Addr{vip4.Addr(), vip6.Addr()}, Interfaces: []string{"eth0"}}
+		table := xdp.Table{Port: 7479, Self: node, FlowIdle: time.Minute, VIPs: []netip.Addr{vip4.Addr(), vip6.Addr()}, Interfaces: []string{"eth0"}}
 		for _, n := range s.nodes {
 			table.Nodes = append(table.Nodes, xdp.Node{Name: n, Address: host(n, vip4.Addr()), Alive: true})
 		}
