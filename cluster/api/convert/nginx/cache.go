@@ -24,7 +24,11 @@ func (s *site) cache(at *scope, r *registry.Route) {
 	s.Say(d, convert.Converted, "Pharos caches in memory, not on disk")
 	s.Say(zone, convert.Converted, "Pharos caches in memory, not on disk")
 	s.cacheRules(at)
-	r.Cache = &registry.Cache{}
+	if !s.sharedKey(at) {
+		return
+	}
+	s.differences(at, whereCached)
+	r.Cache = &registry.Cache{DefaultTTL: s.defaultTTL(at.list("proxy_cache_valid"))}
 	for _, word := range zone.Args() {
 		if v, found := option(word, "max_size"); found {
 			if n, ok := size(v); ok && n > 0 {
@@ -32,20 +36,44 @@ func (s *site) cache(at *scope, r *registry.Route) {
 			}
 		}
 	}
-	for _, valid := range at.list("proxy_cache_valid") {
-		last := valid.Arg(len(valid.Words) - 1)
-		t, ok := duration(last)
-		if ok && t >= time.Second && (len(valid.Words) == 2 || slices.Contains(valid.Words, "200") || slices.Contains(valid.Words, "any")) {
-			r.Cache.DefaultTTL = within(t, time.Second, 8760*time.Hour)
-			s.Say(valid, convert.Converted, "")
-			continue
+}
+
+// byDefaultTTL has the statuses that get default_ttl (RFC 9110 section 15.1).
+var byDefaultTTL = []string{"200", "203", "204", "300", "301", "308", "404", "405", "410", "414", "501"}
+
+// validFor returns the first proxy_cache_valid that has a status, with its time. nginx ignores the later ones.
+func validFor(all []*directive.Directive, status string) (*directive.Directive, time.Duration) {
+	for _, d := range all {
+		if n := len(d.Words); n == 2 && slices.Contains([]string{"200", "301", "302"}, status) || slices.Contains(d.Words[:n-1], status) || slices.Contains(d.Words, "any") {
+			t, _ := duration(d.Arg(n - 1))
+			return d, t
 		}
-		s.Say(valid, convert.NotNeeded, "the servers' response headers determine how long a response is cached")
 	}
+	return nil, 0
+}
+
+// defaultTTL converts proxy_cache_valid. A route has one lifetime, which is that of status 200.
+func (s *site) defaultTTL(all []*directive.Directive) time.Duration {
+	_, ttl := validFor(all, "200")
+	if ttl < time.Second {
+		for _, d := range all {
+			s.Say(d, convert.Converted, "status 200 has no lifetime, so Pharos caches only responses that state their own")
+		}
+		return 0
+	}
+	for _, d := range all {
+		s.Say(d, convert.Converted, "the time for status 200 becomes default_ttl, which also applies to 301, 404 and 410, but not to 302 or to requests with cookies")
+	}
+	for _, status := range byDefaultTTL {
+		if d, t := validFor(all, status); d != nil && t < ttl {
+			s.Say(d, convert.Lost, "Pharos caches status "+status+" for as long as status 200: lower cache.default_ttl, or make the servers send Cache-Control")
+		}
+	}
+	return within(ttl, time.Second, 8760*time.Hour)
 }
 
 // inEachKey are the variables that Pharos tells stored responses apart by, or that are the same for a route.
-var inEachKey = []string{"", "scheme", "host", "http_host", "proxy_host", "server_name", "server_port", "request_method", "request_uri", "uri", "is_args", "args", "query_string"}
+var inEachKey = []string{"", "scheme", "host", "http_host", "proxy_host", "server_name", "server_port", "request_method", "request_uri", "uri", "is_args", "args", "query_string", "proxy_port", "slice_range"}
 
 // cacheRules reports what nginx stores otherwise than servers say.
 func (s *site) cacheRules(at *scope) {
@@ -57,15 +85,23 @@ func (s *site) cacheRules(at *scope) {
 	if d := at.get("proxy_cache_use_stale"); d != nil && slices.ContainsFunc(d.Args(), func(word string) bool { return word != "off" && word != "updating" }) {
 		s.Say(d, convert.Lost, "Pharos serves a stale response after an error only if the server allowed it: make the servers send stale-if-error in Cache-Control")
 	}
+}
+
+// sharedKey reports whether Pharos keeps apart all responses that proxy_cache_key does. If it does not, the route must have
+// no cache, since one client could get the response that was meant for another.
+func (s *site) sharedKey(at *scope) bool {
 	d := at.get("proxy_cache_key")
 	if d == nil {
-		return
+		return true
 	}
 	for _, one := range pieces(d.Arg(1)) {
 		if !slices.Contains(inEachKey, one.variable) && !strings.HasPrefix(one.variable, "arg_") {
-			s.Say(d, convert.Lost, "the cache key consists only of the URL and the headers in Vary: make the servers list in Vary the header that $"+one.variable+" comes from")
+			s.Say(d, convert.Lost, "the cache key consists only of the URL and the headers in Vary: make the servers list in Vary the header that $"+one.variable+" comes from, and set cache on the route; until then, nothing is cached")
+			return false
 		}
 	}
+	s.Say(d, convert.Converted, "the cache key always has the host, the path and the whole query")
+	return true
 }
 
 // exception is one argument of proxy_cache_bypass or proxy_no_cache.

@@ -3,7 +3,6 @@ package nginx
 import (
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
@@ -75,11 +74,8 @@ func (s *site) trust(socket *socket) {
 		if v.believesProxyHeader() {
 			continue
 		}
-		own[v] = union(nil, s.proxies(v, ""))
+		own[v] = s.trustedProxies(v)
 		l.TrustedSources = union(l.TrustedSources, own[v])
-		if d := v.get("real_ip_header"); d != nil && own[v] != nil && !slices.Contains(addressFields, strings.ToLower(d.Arg(1))) {
-			s.Say(d, convert.Lost, "trusted_sources can take the client's address only from X-Forwarded-For, Forwarded or X-Real-IP: make the proxy in front send one of them")
-		}
 	}
 	rules := false
 	for _, v := range socket.servers {
@@ -103,10 +99,6 @@ func (s *site) trust(socket *socket) {
 		l.TrustedSources = union(l.TrustedSources, private())
 	}
 }
-
-// addressFields are those values of real_ip_header that need nothing: fields that Pharos reads, and those of networks that send
-// X-Forwarded-For as well.
-var addressFields = []string{"x-forwarded-for", "x-real-ip", "forwarded", "cf-connecting-ip", "true-client-ip", "fastly-client-ip"}
 
 // private returns the networks in which a proxy in front of Pharos usually is (RFC 1918 and RFC 4193).
 func private() []netip.Prefix {

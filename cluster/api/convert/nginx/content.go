@@ -17,6 +17,9 @@ func (s *site) content(at *scope, p place) {
 	if own := at.list("set_real_ip_from"); !slices.Equal(own, s.server.list("set_real_ip_from")) {
 		s.Say(own[0], convert.Lost, "trusted proxies cannot be set per location: list the networks in the listener's trusted_sources")
 	}
+	if d := at.get("real_ip_header"); d != nil && len(at.list("set_real_ip_from")) > 0 && addressField(at) != addressField(s.server.scope) {
+		s.Say(d, convert.Lost, onlyForwardedFor)
+	}
 	var keys []string
 	for _, d := range slices.Concat(at.list("limit_req"), at.list("limit_conn")) {
 		for _, word := range d.Args() {
@@ -42,7 +45,7 @@ func (s *site) admit(at *scope, p place) {
 			s.Say(d, convert.Lost, "Pharos requires both an allowed client address and a successful auth_request")
 		}
 	}
-	for _, run := range s.access(rules) {
+	for _, run := range s.withoutUnknownClients(s.access(rules)) {
 		part, found := p, false
 		if part.sources, found = common(p.sources, run.networks); !found {
 			continue
@@ -189,6 +192,8 @@ func (s *site) common(at *scope, p place, r *registry.Route, asks bool) {
 		s.auth(at, r)
 	}
 	s.compress(at, r)
+	s.differences(at, whereServed)
+	s.recursivePages(at)
 }
 
 // limitNote says how all limits differ from those of nginx, where the locations of a zone count together.
@@ -243,11 +248,11 @@ func (s *site) limits(at *scope, p place, r *registry.Route) {
 
 // dry reports whether nginx only tries a limit out. Then the limit is left out, since Pharos would refuse
 // clients by it.
-func (s *site) dry(at *scope, d *directive.Directive) bool {
-	if at.value(d.Name()+"_dry_run") != "on" {
+func (c *converter) dry(at *scope, d *directive.Directive) bool {
+	if !strings.EqualFold(at.value(d.Name()+"_dry_run"), "on") {
 		return false
 	}
-	s.Say(d, convert.NotNeeded, "nginx does not enforce this limit, because "+d.Name()+"_dry_run is on")
+	c.Say(d, convert.NotNeeded, "nginx does not enforce this limit, because "+d.Name()+"_dry_run is on")
 	return true
 }
 
@@ -480,6 +485,7 @@ func (s *site) compress(at *scope, r *registry.Route) {
 	if on.Arg(1) != "on" {
 		return
 	}
+	s.differences(at, whereCompressed)
 	c := &registry.Compress{Encodings: []string{"gzip"}, Types: []string{"text/html"}, MinSize: 20}
 	if d := at.get("brotli"); d != nil && d.Arg(1) == "on" {
 		s.Say(d, convert.Converted, "")

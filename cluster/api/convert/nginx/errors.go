@@ -50,7 +50,6 @@ func (s *site) orElse(at *scope, p place) bool {
 			p.target = strings.ReplaceAll(to, "$", "$$")
 		}
 		p.files = &registry.Files{Root: rootOf(root)}
-		s.symlinks(at)
 		if index := at.get("index"); index != nil {
 			s.index(p.files, index)
 		}
@@ -335,5 +334,18 @@ func (s *site) errorPools(at *scope, p place, r *registry.Route) {
 		s.Say(d, convert.Converted, note)
 		s.Say(other.Directive, convert.Converted, "")
 		s.Say(pass, convert.Converted, "")
+	}
+}
+
+// recursivePages reports recursive_error_pages where an error page leads to a location that has error pages of its own.
+func (s *site) recursivePages(at *scope) {
+	d := at.get("recursive_error_pages")
+	if d == nil || !withAny("on")(d) {
+		return
+	}
+	for _, page := range at.list("error_page") {
+		if next := s.elsewhere(page); next != nil && next.own("error_page") != nil {
+			s.Say(d, convert.Lost, "Pharos follows only one error_page for a request: add further servers to the pool as backups")
+		}
 	}
 }

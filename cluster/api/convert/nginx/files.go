@@ -130,7 +130,6 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 			s.Say(d, convert.Lost, "Pharos looks up files by the original path, not by the rewritten one")
 		}
 		p.files = &registry.Files{Root: rootOf(root), Index: index, Endings: p.endings, First: p.first}
-		s.symlinks(at)
 		s.fileHeaders(at, p, p.files)
 	} else if files && cmp.Or(root, at.get("alias")) != nil {
 		s.Say(d, convert.Lost, "to serve files before a backend server, use a root without variables; until then, "+last+" gets all requests")
@@ -149,7 +148,6 @@ func (s *site) fileTest(at *scope, p *place, d *directive.Directive, rest []*dir
 		return false, false
 	}
 	f := &registry.Files{Root: rootOf(root), Index: "none"}
-	s.symlinks(at)
 	inner := inOrder(d)
 	servers := len(at.All("proxy_pass", "grpc_pass")) > 0
 	if test == "-e" { // which a directory passes too
@@ -204,7 +202,7 @@ func rootOf(d *directive.Directive) string {
 // fieldNames has the directives that change the fields of responses.
 var fieldNames = []string{"add_header", "expires", "more_set_headers", "more_clear_headers"}
 
-// fileHeaders adds the fields of add_header and expires to files.
+// fileHeaders adds the fields of add_header and expires to files, and reports how Pharos serves them differently.
 func (s *site) fileHeaders(at *scope, p place, f *registry.Files) {
 	s.moreOfFiles(at, p)
 	s.responseHeaders(at, p, 200, func(name, value string) {
@@ -221,6 +219,8 @@ func (s *site) fileHeaders(at *scope, p place, f *registry.Files) {
 		}
 		set(&f.Headers, name, plain(value))
 	})
+	s.fileTypes(at, f)
+	s.differences(at, whereFiles)
 }
 
 // files makes the route for files of a directory.
@@ -279,9 +279,6 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 			}
 		}
 	}
-	if t := at.get("types"); t != nil && len(t.Block) == 0 {
-		s.Say(t, convert.Lost, "Pharos derives the content type from the file name: add Content-Disposition to files.headers for downloads")
-	}
 	for _, name := range []string{"etag", "if_modified_since"} {
 		if off := at.get(name); off != nil && off.Arg(1) == "off" {
 			s.Say(off, convert.Lost, "Pharos always sends an ETag for files and answers matching conditional requests with 304: to stop clients from caching, add Cache-Control: no-store to files.headers")
@@ -293,6 +290,7 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	if a := at.get("autoindex"); a != nil && a.Arg(1) == "on" {
 		s.Say(a, convert.Converted, "the directory listing looks different from nginx's")
 		f.List = true
+		s.differences(at, whereListed)
 	}
 	if d == root {
 		s.notFound(at, f, d)
@@ -308,7 +306,6 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 		f.Precompressed = append(f.Precompressed, "gzip")
 		s.Say(d, convert.Converted, "")
 	}
-	s.symlinks(at)
 	r.Files = f
 	s.fileHeaders(at, p, f)
 	if f.Fallback != "" && d == root {
@@ -447,33 +444,5 @@ func (s *site) withoutSlash(p place, prefix string) {
 		p.vars.set = maps.Clone(p.vars.set)
 		maps.DeleteFunc(p.vars.set, func(name, _ string) bool { return name == "uri" || name == "document_uri" })
 		s.arrive(p, l)
-	}
-}
-
-// types has the media types of some paths, for fixed responses.
-var types = map[string]string{
-	".html": "text/html", ".htm": "text/html", ".txt": "text/plain", ".json": "application/json", ".xml": "text/xml", ".css": "text/css", ".js": "application/javascript", ".svg": "image/svg+xml",
-}
-
-// contentType returns the media type of a fixed response.
-func (s *site) contentType(at *scope, p place) string {
-	if known := types[path.Ext(p.region.exact)]; known != "" && at.own("default_type") == nil {
-		return known
-	}
-	d := at.get("default_type")
-	if d == nil {
-		return "text/plain"
-	}
-	s.Say(d, convert.Converted, "")
-	if strings.Count(d.Arg(1), "/") != 1 || !isField("x", d.Arg(1)) {
-		return "text/plain"
-	}
-	return d.Arg(1)
-}
-
-// symlinks reports a loss where nginx refuses symbolic links in a directory that Pharos will serve.
-func (s *site) symlinks(at *scope) {
-	if d := at.get("disable_symlinks"); d != nil && !strings.EqualFold(d.Arg(1), "off") {
-		s.Say(d, convert.Lost, "Pharos follows symbolic links that stay inside the directory: remove the links that clients must not use")
 	}
 }

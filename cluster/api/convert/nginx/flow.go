@@ -224,7 +224,7 @@ func (s *site) respond(at *scope, p place, d *directive.Directive) {
 	r := p.route()
 	r.Respond = &registry.Respond{Status: status, Body: body}
 	if body != "" {
-		r.Respond.ContentType = s.contentType(at, p)
+		r.Respond.ContentType = s.withCharset(at, s.contentType(at, p))
 	} else {
 		r.Respond.Body = pageOf(status)
 	}

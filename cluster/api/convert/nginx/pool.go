@@ -117,7 +117,7 @@ func (c *converter) unused(u *directive.Directive) {
 	name := convert.ValidName(u.Arg(1))
 	for _, p := range c.draft.Pools {
 		if p.Name == name && len(p.Servers) == 1 && string(p.Servers[0].Address) == strings.ToLower(u.Arg(1))+":80" {
-			p.Servers = nil
+			p.Servers, p.Resolvers = nil, nil
 			c.upstream(p, u)
 			return
 		}
@@ -410,6 +410,9 @@ func (c *converter) certificate(chain, key *directive.Directive) string {
 			return ""
 		}
 		texts[i] = string(data)
+	}
+	if strings.Contains(texts[1], "BEGIN ENCRYPTED PRIVATE KEY") || strings.Contains(texts[1], "Proc-Type: 4,ENCRYPTED") {
+		c.Say(key, convert.Lost, "Pharos cannot read a key that has a passphrase: decrypt it with openssl pkey, and import again")
 	}
 	name := strings.TrimSuffix(filepath.Base(from), filepath.Ext(from))
 	if name == "fullchain" || name == "cert" || name == "server" || name == "tls" { // as certbot names them

@@ -72,6 +72,7 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 		s.sayOfPath(p, d, p.target)
 	}
 	pool := s.httpPool(at, t, d)
+	s.resolver(at, pool, t.host, strings.Contains(url, "$"))
 	if d.Name() == "proxy_pass" {
 		s.remark(d, accelNote)
 	}
@@ -99,12 +100,8 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 			r.Rewrite.ResponseHeaders.Remove = append(r.Rewrite.ResponseHeaders.Remove, name)
 		}
 	}
-	if d := at.get("proxy_pass_request_body"); d != nil && d.Arg(1) == "off" {
-		s.Say(d, convert.Lost, "Pharos always forwards the request body")
-	}
-	if d := at.get("proxy_pass_request_headers"); d != nil && d.Arg(1) == "off" {
-		s.Say(d, convert.Lost, notPossible[d.Name()])
-	}
+	s.differences(at, whereProxied)
+	s.serversCharset(at, r.Rewrite)
 	s.substitute(at, p, &r)
 	s.mirror(at, &r)
 	s.common(at, p, &r, asks)
@@ -212,6 +209,12 @@ func (s *site) httpPool(at *scope, t target, d *directive.Directive) *pool {
 	secure := t.scheme == "https" || t.scheme == "grpcs"
 	if secure {
 		kind += tlsKind(at)
+		s.differences(at, whereServerTLS)
+	}
+	http2 := at.value("proxy_http_version") == "2"
+	if http2 {
+		kind += " h2"
+		s.Say(at.get("proxy_http_version"), convert.Converted, "")
 	}
 	once := s.triesOnce(at)
 	if once {
@@ -226,7 +229,7 @@ func (s *site) httpPool(at *scope, t target, d *directive.Directive) *pool {
 		if once {
 			p.Retry.Budget = -1
 		}
-		p.HTTP2 = d.Name() == "grpc_pass"
+		p.HTTP2 = http2 || d.Name() == "grpc_pass"
 		if secure {
 			p.TLS = s.upstreamTLS(at, t.host)
 		}
@@ -248,6 +251,9 @@ func (c *converter) triesOnce(at *scope) (once bool) {
 			c.Say(d, convert.Converted, "")
 			once = true
 		}
+	}
+	if !once {
+		c.differences(at, whereRetried)
 	}
 	return once
 }
@@ -345,6 +351,12 @@ func (s *site) mirror(at *scope, r *registry.Route) {
 	if why != "" || t.uri != "" || strings.Contains(t.host, "$") {
 		s.Say(d, convert.Lost, "mirrored requests must keep their original path and go to a fixed pool: set mirror on the route")
 		return
+	}
+	for _, off := range []*directive.Directive{at.get("mirror_request_body"), l.get("proxy_pass_request_body"), l.get("proxy_pass_request_headers")} {
+		if off != nil && withAny("off")(off) {
+			s.Say(off, convert.Lost, "Pharos mirrors requests with their headers and bodies: set mirror on the route if its servers may see them; until then, nothing is mirrored")
+			return
+		}
 	}
 	s.Say(d, convert.Converted, "")
 	s.Say(pass, convert.Converted, "")

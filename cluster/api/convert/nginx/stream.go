@@ -60,6 +60,7 @@ func (c *converter) streamListener(socket *socket) {
 	c.Keep(v.Directive, &l.Comments, "")
 	if socket.listen.secure {
 		l.TLS = c.listenerTLS(socket)
+		c.alpn(v.scope, l.TLS)
 	}
 	c.clientsOf(l, socket)
 	if socket.udp && v.get("proxy_responses") == nil {
@@ -76,6 +77,9 @@ func (c *converter) streamListener(socket *socket) {
 		c.rulesForProxies(socket, v)
 	}
 	for _, d := range v.list("limit_conn") {
+		if c.dry(v.scope, d) {
+			continue
+		}
 		zone := c.zones[d.Arg(1)]
 		n, err := number(d.Arg(2), 1, 1e6)
 		if zone == nil || err != nil || zone.Arg(1) != "$binary_remote_addr" && zone.Arg(1) != "$remote_addr" {
@@ -102,6 +106,7 @@ func (c *converter) streamPool(v *server, l *convert.Listener, d *directive.Dire
 	kind := "tcp"
 	if secure != nil && secure.Arg(1) == "on" {
 		kind += " tls" + tlsKind(v.scope)
+		c.differences(v.scope, whereServerTLS)
 		c.Say(secure, convert.Converted, "")
 	}
 	sends, once := proxy != nil && proxy.Arg(1) == "on", c.triesOnce(v.scope)
@@ -123,6 +128,10 @@ func (c *converter) streamPool(v *server, l *convert.Listener, d *directive.Dire
 			p.SendProxy = registry.ProxyV1
 		}
 	})
+	c.resolver(v.scope, p, host, d.Name() != "proxy_pass")
+	if l.Protocol == registry.ProtocolUDP && len(p.Servers) > 1 && p.Balance != registry.BalanceSourceHash {
+		c.differences(v.scope, whereDatagramsSpread)
+	}
 	if d := v.get("proxy_connect_timeout"); d != nil {
 		if t, ok := duration(d.Arg(1)); ok && t > 0 {
 			p.connect = max(p.connect, t)

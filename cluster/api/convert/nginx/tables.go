@@ -11,14 +11,6 @@ import (
 // unsaid returns what becomes of a directive that no part of the converter uses.
 func (c *converter) unsaid(d *directive.Directive) (convert.Outcome, string) {
 	name := d.Name()
-	for _, group := range notNeeded {
-		if slices.Contains(group.names, name) || slices.ContainsFunc(group.names, func(n string) bool {
-			prefix, isPrefix := strings.CutSuffix(n, "*")
-			return isPrefix && strings.HasPrefix(name, prefix)
-		}) {
-			return convert.NotNeeded, group.reason
-		}
-	}
 	if name == "proxy_pass_request_headers" && d.Arg(1) == "on" {
 		return convert.NotNeeded, "it is the default"
 	}
@@ -37,13 +29,22 @@ func (c *converter) unsaid(d *directive.Directive) (convert.Outcome, string) {
 	if alternative, known := notPossible[name]; known {
 		return convert.Lost, alternative
 	}
+	for _, group := range notNeeded {
+		if slices.Contains(group.names, name) || slices.ContainsFunc(group.names, func(n string) bool {
+			prefix, isPrefix := strings.CutSuffix(n, "*")
+			return isPrefix && strings.HasPrefix(name, prefix)
+		}) {
+			return convert.NotNeeded, group.reason
+		}
+	}
 	if slices.Contains(converted, name) || c.answered["$"+name] {
 		return convert.NotNeeded, "it has no effect here"
 	}
 	return convert.Lost, "the import does not know this directive"
 }
 
-// notNeeded has the directives that Pharos has no use for. A * stands for any end of a name.
+// notNeeded has the directives that Pharos has no use for. A * stands for any end of a name. It is asked last:
+// the values that matter in some places are converted there, or reported by the tables in differences.go.
 var notNeeded = []struct {
 	reason string
 	names  []string
@@ -52,42 +53,48 @@ var notNeeded = []struct {
 		"user", "worker_*", "pid", "daemon", "master_process", "events", "multi_accept", "use", "accept_mutex*", "load_module", "pcre_jit", "lock_file", "env", "thread_pool",
 		"timer_resolution", "debug_connection", "debug_points", "error_log", "sendfile*", "aio*", "directio*", "tcp_nopush", "tcp_nodelay", "reset_timedout_connection", "postpone_output",
 		"server_names_hash_*", "types_hash_*", "variables_hash_*", "map_hash_*", "proxy_headers_hash_*", "open_file_cache*", "output_buffers", "read_ahead", "connection_pool_size",
-		"request_pool_size", "lingering_*", "large_client_header_buffers", "client_header_buffer_size", "max_ranges", "http2_max_*", "http2_recv_*", "http2_chunk_size", "http2_idle_timeout",
+		"request_pool_size", "lingering_*", "client_header_buffer_size", "max_ranges", "http2_max_*", "http2_recv_*", "http2_chunk_size", "http2_idle_timeout",
 		"http2_body_preread_size", "http2_pool_size", "http2_streams_index_size", "subrequest_output_buffer_size", "working_directory", "google_perftools_profiles", "acceptex_read", "post_acceptex",
-		"epoll_events", "devpoll_*", "eventport_events", "kqueue_*", "iocp_threads", "send_lowat", "referer_hash_*", "proxy_socket_*", "proxy_send_lowat", "client_body_early_read", "max_errors", "max_headers", "ssl_object_cache_inheritable", "quic_*", "keepalive_requests", "keepalive_disable", "keepalive_time", "keepalive_min_timeout", "proxy_protocol_timeout", "preread_*",
+		"epoll_events", "devpoll_*", "eventport_events", "kqueue_*", "iocp_threads", "send_lowat", "referer_hash_*", "proxy_socket_*", "proxy_send_lowat", "client_body_early_read", "max_errors", "ssl_object_cache_inheritable", "quic_*", "keepalive_requests", "keepalive_disable", "keepalive_time", "keepalive_min_timeout", "proxy_protocol_timeout", "preread_*",
 	}},
 	{"Pharos streams bodies and does not store them on disk", []string{
 		"proxy_buffer*", "proxy_busy_buffers_size", "proxy_max_temp_file_size", "proxy_temp_*", "proxy_request_buffering", "client_body_buffer_size", "client_body_temp_path",
-		"client_body_in_*", "fastcgi_temp_path", "uwsgi_temp_path", "scgi_temp_path", "proxy_store*", "grpc_buffer_size", "proxy_downstream_buffer", "proxy_upstream_buffer",
+		"client_body_in_*", "fastcgi_temp_path", "uwsgi_temp_path", "scgi_temp_path", "grpc_buffer_size", "proxy_downstream_buffer", "proxy_upstream_buffer",
 	}},
 	{"access_log in the document sets the log content, and the node file sets the destination", []string{
 		"log_format", "access_log", "log_not_found", "log_subrequest", "rewrite_log", "open_log_file_cache", "uninitialized_variable_warn",
 	}},
 	{"Pharos uses HTTP/1.1 with keep-alive for server connections", []string{
-		"proxy_http_version", "keepalive", "keepalive_requests", "keepalive_time", "proxy_socket_keepalive", "so_keepalive", "zone", "state", "chunked_transfer_encoding",
+		"proxy_http_version", "keepalive", "keepalive_requests", "keepalive_time", "proxy_socket_keepalive", "so_keepalive", "zone", "chunked_transfer_encoding",
 	}},
 	{"Pharos uses secure TLS defaults", []string{
 		"ssl", "ssl_session_*", "ssl_prefer_server_ciphers", "ssl_ciphers", "ssl_dhparam", "ssl_ecdh_curve", "ssl_buffer_size", "ssl_early_data", "ssl_conf_command",
-		"ssl_verify_depth", "ssl_engine", "ssl_handshake_timeout", "proxy_ssl_protocols", "proxy_ssl_ciphers", "proxy_ssl_session_reuse", "proxy_ssl_verify_depth", "ssl_password_file",
-		"ssl_certificate_c*", "ssl_ech_file", "ssl_ocsp_*", "ssl_alpn", "grpc_ssl_ciphers", "grpc_ssl_protocols", "grpc_ssl_session_reuse", "grpc_ssl_verify_depth", "grpc_ssl_certificate_cache",
+		"ssl_verify_depth", "ssl_engine", "ssl_handshake_timeout", "proxy_ssl_protocols", "proxy_ssl_ciphers", "proxy_ssl_session_reuse", "proxy_ssl_verify_depth",
+		"ssl_certificate_c*", "ssl_ocsp_*", "grpc_ssl_ciphers", "grpc_ssl_protocols", "grpc_ssl_session_reuse", "grpc_ssl_verify_depth", "grpc_ssl_certificate_cache",
 	}},
 	{"no client is asked for a certificate", []string{"ssl_crl"}},
 	{"clients that request an unknown name get a certificate that does not match, and reject it", []string{"ssl_reject_handshake"}},
 	{"browsers do not require OCSP stapling; to staple a response, use certificates.ocsp", []string{"ssl_stapling", "ssl_stapling_verify", "ssl_stapling_responder"}},
-	{"Pharos offers HTTP/2 by default", []string{"http2", "http3*", "http2_push*"}},
+	{"Pharos offers HTTP/2 by default", []string{"http2"}},
+	{"Pharos has neither HTTP/3 nor server push, and clients work without them", []string{"http3*", "http2_push*"}},
 	{"each node re-resolves server names automatically (see pools.resolvers)", []string{"resolver*"}},
 	{"Pharos has built-in content types for files", []string{"types", "default_type", "charset*", "override_charset", "source_charset"}},
 	{"Pharos handles this automatically", []string{
 		"server_tokens", "etag", "if_modified_since", "absolute_redirect", "port_in_redirect", "server_name_in_redirect", "msie_*", "ignore_invalid_headers", "gzip_vary",
-		"gzip_comp_level", "gzip_proxied", "gzip_buffers", "gzip_disable", "gzip_http_version", "gzip_hash", "gzip_no_buffer", "gzip_window", "brotli_comp_level", "brotli_window", "brotli_buffers", "brotli_min_length", "postpone_gzipping", "gunzip", "gunzip_buffers", "ancient_browser*", "modern_browser*", "grpc_socket_*", "grpc_next_upstream_*",
-		"grpc_pass_header", "proxy_pass_trailers", "proxy_force_ranges", "grpc_intercept_errors", "mirror_request_body", "early_hints", "slice", "gzip", "recursive_error_pages", "real_ip_*", "disable_symlinks",
-		"proxy_ignore_client_abort", "proxy_pass_header", "proxy_pass_request_body", "proxy_next_upstream_*", "proxy_responses", "proxy_requests", "proxy_half_close",
-		"limit_req_log_level", "limit_conn_log_level", "limit_req_status", "limit_conn_status", "limit_req_dry_run", "limit_conn_dry_run", "stub_status", "http2_push_preload", "server_rewrite_log", "index",
-		"proxy_intercept_errors", "satisfy", "internal",
+		"gzip_comp_level", "gzip_proxied", "gzip_buffers", "gzip_disable", "gzip_http_version", "gzip_hash", "gzip_no_buffer", "gzip_window", "brotli_comp_level", "brotli_window", "brotli_buffers", "brotli_min_length", "postpone_gzipping", "gunzip_buffers", "ancient_browser*", "modern_browser*", "grpc_socket_*", "grpc_next_upstream_*",
+		"grpc_pass_header", "proxy_pass_trailers", "early_hints",
+		"proxy_pass_header", "proxy_next_upstream_*", "proxy_half_close",
+		"limit_req_log_level", "limit_conn_log_level", "limit_req_status", "limit_conn_status", "stub_status", "server_rewrite_log", "index",
+		"internal",
 	}},
+	{"with this value and in this place, it changes nothing", []string{
+		"proxy_store*", "ssl_ech_file", "ssl_alpn", "gunzip", "grpc_intercept_errors", "mirror_request_body", "slice", "gzip", "recursive_error_pages", "real_ip_*", "disable_symlinks",
+		"proxy_ignore_client_abort", "proxy_pass_request_body", "proxy_responses", "proxy_requests", "limit_req_dry_run", "limit_conn_dry_run", "proxy_intercept_errors", "satisfy", "proxy_force_ranges", "max_headers", "large_client_header_buffers",
+	}},
+	{"it matters only for encrypted keys, which are reported at their own lines", []string{"ssl_password_file", "proxy_ssl_password_file", "grpc_ssl_password_file"}},
 	{"the cache follows the servers' headers (RFC 9111)", []string{"proxy_cache_*", "proxy_no_cache", "proxy_ignore_headers"}},
 	{"Pharos does not use FastCGI, uwsgi, SCGI or memcached", []string{"fastcgi_*", "uwsgi_*", "scgi_*", "memcached_*"}},
-	{"this setting applies only to autoindex, which is off", []string{"autoindex_*"}},
+	{"this setting affects only how a directory listing looks", []string{"autoindex_*"}},
 	{"use pharos status, or the metrics on port 9090 of each node", []string{"vhost_traffic_status*", "req_status*", "check_shm_size", "check_status"}},
 	{"Pharos sends static files unchanged", []string{"mp4_*", "image_filter_*", "ssi_*", "xslt_*", "xml_entities", "min_delete_depth", "create_full_put_path", "dav_access"}},
 }
@@ -118,6 +125,9 @@ var notPossible = map[string]string{
 	"add_trailer": "Pharos cannot add trailers: make the server send them", "random_index": "Pharos does not have this feature: move it to a backend server", "health_check": "this health check is not converted: set health_check on the pool", "match": "this health check is not converted: set health_check on the pool",
 	"more_clear_input_headers": "this directive is not converted: use the route's rewrite.request_headers", "more_set_input_headers": "this directive is not converted: use the route's rewrite.request_headers",
 	"check": "this health check is not converted: set health_check on the pool", "proxy_headers": "this directive is not converted: use the route's rewrite.request_headers",
+
+	"proxy_cache_purge": "a request cannot purge the cache, and is handled like any other: use pharos cache purge",
+	"state":             "the servers in this file are not imported: add them to the pool",
 }
 
 // blocks has those of the converted directives that have braces.

@@ -98,6 +98,8 @@ func (c *converter) httpListener(socket *socket) {
 		s.listenerSettings(v)
 	}
 	s.trust(socket)
+	l.HTTP2 = c.turnedOff(socket, "http2", "Pharos offers HTTP/2 to all server blocks on this port, because not all of them turn it off")
+	l.AccessLog = c.turnedOff(socket, "access_log", "Pharos still logs these requests, because the log can be turned off only for a whole listener")
 	s.sharedHSTS()
 	s.simplify()
 	s.normalization(socket)
@@ -217,14 +219,7 @@ func (s *site) listenerSettings(v *server) {
 			s.Say(d, convert.Converted, "")
 		}
 	}
-	if d := v.get("large_client_header_buffers"); d != nil {
-		count, err := number(d.Arg(1), 1, 1000)
-		if n, ok := size(d.Arg(2)); err == nil && ok && n > 8192 {
-			l.Limits.HeaderLine = max(l.Limits.HeaderLine, int(min(n, 65536)))
-			l.Limits.HeaderSize = max(l.Limits.HeaderSize, int(min(n*int64(count), 131072)))
-			s.Say(d, convert.Converted, "")
-		}
-	}
+	s.headerLimits(v)
 	for name, keeps := range map[string]string{"underscores_in_headers": "on", "ignore_invalid_headers": "off"} {
 		if d := v.get(name); d != nil && d.Arg(1) == keeps {
 			l.Underscores = registry.UnderscoresKeep
@@ -293,6 +288,11 @@ func (c *converter) listenerTLS(socket *socket) *registry.ListenerTLS {
 		}
 	}
 	c.allClientCertificates(socket, t)
+	c.ciphers(socket, t)
+	for _, v := range socket.servers {
+		c.differences(v.scope, whereTLS)
+		c.verifyDepth(v.scope, t)
+	}
 	return t
 }
 
@@ -349,6 +349,10 @@ func (c *converter) clientCertificates(at *scope, t *registry.ListenerTLS) {
 		c.Say(d, convert.Lost, "Pharos always verifies a certificate that a client presents")
 		return
 	}
+	if crl := at.get("ssl_crl"); crl != nil && !strings.ContainsFunc(crl.Arg(1), unicode.IsControl) {
+		c.Say(crl, convert.Converted, "each node needs this file")
+		t.ClientCRLFiles = []string{c.pathOf(crl.Arg(1))}
+	}
 	ca := cmp.Or(at.get("ssl_client_certificate"), at.get("ssl_trusted_certificate"))
 	if ca == nil {
 		c.Say(d, convert.Lost, "there is no ssl_client_certificate")
@@ -361,8 +365,4 @@ func (c *converter) clientCertificates(at *scope, t *registry.ListenerTLS) {
 	}
 	c.Say(ca, convert.Converted, "")
 	t.ClientCA = string(data)
-	if crl := at.get("ssl_crl"); crl != nil && !strings.ContainsFunc(crl.Arg(1), unicode.IsControl) {
-		c.Say(crl, convert.Converted, "each node needs this file")
-		t.ClientCRLFiles = []string{c.pathOf(crl.Arg(1))}
-	}
 }

@@ -41,6 +41,7 @@ listeners:
           host: "${host}"
           response_body: {replace: [{from: "http://", to: "https://", ignore_case: true, once: true}]}
         compress: {encodings: [gzip], types: ["*/*"], min_size: 1000}
+      # Not possible: proxy_cache_valid 404 1m: Pharos caches status 404 for as long as status 200: lower cache.default_ttl, or make the servers send Cache-Control
       # Not possible: proxy_cache_use_stale error timeout updating http_500 http_502: Pharos serves a stale response after an error only if the server allowed it: make the servers send stale-if-error in Cache-Control
       - name: root
         pool: news

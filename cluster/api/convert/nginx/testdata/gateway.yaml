@@ -10,6 +10,7 @@ listeners:
     protocol: http
     limits: {body: 1048576}
     utf8_targets: true
+    access_log: false
     path_normalization: merge_slashes
     route_order: listed
     routes:

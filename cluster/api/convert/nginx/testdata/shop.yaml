@@ -17,6 +17,7 @@ listeners:
     limits: {body: 20971520}
     utf8_targets: true
     timeouts: {idle: 1m5s}
+    access_log: false
     compress:
       encodings: [gzip]
       types: [text/html, text/plain, text/css, application/json, application/javascript, "image/svg+xml"]
@@ -32,6 +33,7 @@ listeners:
     limits: {body: 20971520}
     utf8_targets: true
     timeouts: {idle: 1m5s, exchange: 24h, tunnel: 24h}
+    access_log: false
     compress:
       encodings: [gzip]
       types: [text/html, text/plain, text/css, application/json, application/javascript, "image/svg+xml"]

@@ -1,0 +1,113 @@
+package nginx
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// The parts that many cases need are written as words in capitals.
+var caseParts = strings.NewReplacer(
+	"PASS", "proxy_pass http://192.0.2.9;",
+	"CACHE", "proxy_cache a; location / { proxy_pass http://192.0.2.9; }",
+	"PROXY", "location / { proxy_pass http://192.0.2.9; }",
+	"SECURE", "listen 443 ssl; ssl_certificate a.crt; ssl_certificate_key a.key;",
+)
+
+func TestTheOutcomeDependsOnTheValueAndThePlace(t *testing.T) {
+	const lost, kept, idle = convert.Lost, convert.Converted, convert.NotNeeded
+	for _, tt := range []struct {
+		name, line, rest string // The line stands in a server block, in front of the rest or in place of its LINE.
+		want             convert.Outcome
+		document         string // This must be in the document, or must not if it begins with an exclamation mark.
+	}{
+		{"a cache for each user", "proxy_cache_key $uri$cookie_id", "CACHE", lost, "!cache:"},
+		{"a cache for all", "proxy_cache_key $host$request_uri", "CACHE", kept, "cache:"},
+		{"a key without a cache", "proxy_cache_key $cookie_id", "PROXY", idle, ""},
+		{"an exception by the response", "proxy_no_cache $upstream_http_x_private", "CACHE", lost, "!cache:"},
+		{"the first lifetime counts", "proxy_cache_valid 200 1m", "proxy_cache_valid any 1h; CACHE", kept, "default_ttl: 1m"},
+		{"no lifetime for 200", "proxy_cache_valid 200 0", "proxy_cache_valid any 1h; CACHE", kept, "!default_ttl"},
+		{"a shorter lifetime for 404", "proxy_cache_valid 404 1m", "proxy_cache_valid 1h; CACHE", lost, ""},
+		{"a longer lifetime for 301", "proxy_cache_valid 301 1d", "proxy_cache_valid 1h; CACHE", kept, "default_ttl: 1h"},
+		{"cached POST", "proxy_cache_methods GET POST", "CACHE", lost, ""},
+		{"cached GET", "proxy_cache_methods GET HEAD", "CACHE", idle, ""},
+		{"purging", "proxy_cache_purge $arg_purge", "CACHE", lost, ""},
+		{"slices", "slice 1m", "CACHE", lost, ""},
+		{"a loss behind a wildcard", "xslt_stylesheet a.xsl", "PROXY", lost, ""},
+		{"stored files", "proxy_store on", "PROXY", lost, ""},
+		{"an overridden setting", "proxy_store on", "location / { proxy_store off; PASS }", idle, ""},
+		{"decompression", "gunzip On", "PROXY", lost, ""},
+		{"nothing to decompress", "gunzip on", "root /srv;", idle, ""},
+		{"compressed files only", "gzip_static always", "root /srv;", lost, ""},
+		{"clients that leave", "proxy_ignore_client_abort on", "PROXY", lost, ""},
+		{"HTTP/2 to servers", "proxy_http_version 2", "PROXY", kept, "http2: true"},
+		{"a mirror without bodies", "mirror_request_body off", "location / { mirror /m; PASS } location = /m { internal; proxy_pass http://b$request_uri; }", lost, "!mirror: {"},
+		{"a chain of error pages", "recursive_error_pages on", "location / { error_page 502 = @b; PASS } location @b { error_page 502 = @c; proxy_pass http://b; } location @c { proxy_pass http://c; }", lost, ""},
+		{"errors of gRPC", "grpc_intercept_errors on", "location / { grpc_pass a:1; }", kept, ""},
+		{"an address or a login", "satisfy any", "location / { allow 10.0.0.0/8; deny all; auth_request /a; PASS } location = /a { PASS }", lost, ""},
+		{"X-Real-IP with rules", "real_ip_header X-Real-IP", "set_real_ip_from 10.0.0.1; allow 10.0.0.0/8; deny all; PROXY", lost, "!trusted_sources:"},
+		{"X-Real-IP by default", "set_real_ip_from 10.0.0.1", "allow 10.0.0.0/8; deny all; PROXY", lost, `sources: ["10.0.0.1/32"], respond: {status: 403`},
+		{"X-Real-IP without rules", "real_ip_header X-Real-IP", "set_real_ip_from 10.0.0.1; PROXY", kept, "trusted_sources:"},
+		{"X-Forwarded-For with rules", "real_ip_header X-Forwarded-For", "set_real_ip_from 10.0.0.1; deny 10.1.0.0/16; PROXY", kept, "trusted_sources:"},
+		{"a field of one location", "real_ip_header X-Client", "set_real_ip_from 10.0.0.1; location / { LINE PASS }", lost, ""},
+		{"many header buffers", "large_client_header_buffers 8 8k", "PROXY", kept, "header_size: 65536"},
+		{"many headers", "max_headers 500", "PROXY", kept, "header_fields: 500"},
+		{"no HTTP/2", "http2 off", "PROXY", kept, "http2: false"},
+		{"no log", "access_log off", "PROXY", kept, "access_log: false"},
+		{"a log for one location", "access_log off", "location / { access_log a.log; PASS }", kept, "!access_log:"},
+		{"a name server", "resolver 10.0.0.2:8600 ns.example valid=2m ipv6=off", "location / { set $a app; proxy_pass http://$a; }", kept, "10.0.0.2:8600"},
+		{"a name server that is not asked", "resolver 10.0.0.2", "location / { proxy_pass http://app; }", idle, "!resolvers"},
+		{"a name server of an upstream", "resolver 10.0.0.2", "location / { proxy_pass http://u; } } upstream u { LINE server app resolve;", kept, "10.0.0.2:53"},
+		{"servers in a file", "state /a", "PROXY } upstream u { LINE", lost, ""},
+		{"a charset for servers", "charset utf-8", "PROXY", kept, "$1; charset=utf-8"},
+		{"a charset for files and servers", "charset utf-8", "root /srv; location / { try_files $uri @a; } location @a { PASS }", kept, "$1; charset=utf-8"},
+		{"a charset for a text", "charset utf-8", "return 200 a;", kept, "text/plain; charset=utf-8"},
+		{"a charset for files", "charset koi8-r", "root /srv;", lost, ""},
+		{"recoding", "charset utf-8", "source_charset koi8-r; PROXY", lost, "!charset="},
+		{"pages as text", "text/plain html", "root /srv; types { LINE }", lost, "Content-Security-Policy: sandbox"},
+		{"only pictures", "image/png png", "root /srv; location / { types { LINE } }", kept, "Content-Security-Policy: sandbox"},
+		{"one more type", "text/javascript mjs", "root /srv; location / { include mime.types; types { LINE } }", kept, "!sandbox"},
+		{"another type", "text/plain json", "root /srv; types { LINE }", lost, "!sandbox"},
+		{"the type of a text", "text/calendar ics", "types { LINE } location = /a.ics { return 200 a; }", kept, "text/calendar"},
+		{"files without extensions", "default_type application/json", "root /srv; location / { LINE }", lost, ""},
+		{"the usual default type", "default_type application/octet-stream", "root /srv;", idle, ""},
+		{"a listing for programs", "autoindex_format json", "root /srv; autoindex on;", lost, ""},
+		{"no listing", "autoindex_format json", "root /srv;", idle, ""},
+		{"named suites", "ssl_ciphers ECDHE-ECDSA-AES256-SHA:DHE-RSA-AES128-SHA", "SECURE PROXY", kept, "[TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA]"},
+		{"rules for suites", "ssl_ciphers ECDHE-RSA-AES256-SHA:HIGH", "SECURE PROXY", kept, "!ciphers:"},
+		{"a command for OpenSSL", "ssl_conf_command MinProtocol TLSv1.3", "SECURE PROXY", lost, ""},
+		{"a key with a passphrase", "ssl_certificate_key parts/locked.txt", "listen 443 ssl; ssl_certificate a.crt; ssl_password_file p; PROXY", lost, ""},
+		{"no intermediate CAs", "ssl_verify_depth 0", "SECURE ssl_verify_client on; ssl_client_certificate ca.crt; PROXY", lost, "! client_ca:"},
+		{"revocations without their CA", "ssl_crl /a.crl", "SECURE ssl_verify_client on; ssl_client_certificate missing.crt; PROXY", kept, "client_crl_files"},
+		{"old TLS to servers", "proxy_ssl_protocols TLSv1", "location / { proxy_pass https://a; }", lost, ""},
+		{"stream: ALPN", "ssl_alpn mqtt", "SECURE proxy_pass two;", kept, "alpn: [mqtt]"},
+		{"stream: a dry run", "limit_conn open 1", "listen 25; limit_conn_dry_run on; proxy_pass two;", idle, "!client_limit"},
+		{"stream: single datagrams", "proxy_requests 1", "listen 53 udp; proxy_pass two;", lost, ""},
+		{"stream: no responses", "proxy_responses 0", "listen 514 udp; proxy_pass two;", lost, ""},
+		{"stream: one response", "proxy_responses 1", "listen 53 udp; proxy_pass two;", kept, ""},
+		{"stream: one server", "proxy_responses 0", "listen 514 udp; proxy_pass a:514;", idle, ""},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			frame, text := "http { proxy_cache_path /c keys_zone=a:1m;", caseParts.Replace(tt.rest)
+			if strings.HasPrefix(tt.name, "stream:") {
+				frame = "stream { limit_conn_zone $remote_addr zone=open:1m; upstream two { server a:1; server b:1; }"
+			}
+			if !strings.Contains(text, "LINE") {
+				text = "LINE " + text
+			}
+			document, report := documentOf(t, frame+" server { "+strings.Replace(text, "LINE", tt.line+";", 1)+" } }")
+			if !strings.Contains(report, tt.line+" "+string(tt.want)) {
+				t.Errorf("%s is not reported as %q:\n%s", tt.line, tt.want, report)
+			}
+			part, absent := strings.CutPrefix(tt.document, "!")
+			if strings.Contains(strings.Join(strings.Fields(document), " "), part) == absent {
+				t.Errorf("the document does not match %q:\n%s", tt.document, document)
+			}
+			if _, err := registry.Parse("document", []byte(document)); err != nil && !strings.Contains(document, "Not possible") {
+				t.Errorf("nothing is lost, but the document is invalid: %v", err)
+			}
+		})
+	}
+}

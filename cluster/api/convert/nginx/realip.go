@@ -1,0 +1,58 @@
+package nginx
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+)
+
+const onlyForwardedFor = "trusted_sources can take the client's address only from X-Forwarded-For: make the proxy in front send it"
+
+// forwardedFields has X-Forwarded-For, and the fields of the networks that send X-Forwarded-For as well.
+var forwardedFields = []string{"x-forwarded-for", "cf-connecting-ip", "true-client-ip", "fastly-client-ip"}
+
+// addressField returns the field from which nginx takes the address of a client, in lower case.
+func addressField(at *scope) string {
+	return strings.ToLower(cmp.Or(at.value("real_ip_header"), "X-Real-IP"))
+}
+
+// trustedProxies returns the proxies of a server whose X-Forwarded-For can be believed. A proxy that writes another field
+// may pass on whatever a client claims in this one, so it is not trusted where addresses decide about access.
+func (s *site) trustedProxies(v *server) []netip.Prefix {
+	all := union(nil, s.proxies(v, ""))
+	if all == nil {
+		return nil
+	}
+	d := cmp.Or(v.get("real_ip_header"), v.get("set_real_ip_from"))
+	switch field := addressField(v.scope); {
+	case field == "x-forwarded-for" && v.value("real_ip_recursive") == "on":
+		s.Say(d, convert.Converted, "")
+		s.Say(v.get("real_ip_recursive"), convert.Converted, "")
+	case slices.Contains(forwardedFields, field):
+		s.Say(d, convert.Converted, "Pharos takes the last address in X-Forwarded-For that is not a trusted proxy")
+	case s.byAddress[v]:
+		s.Say(d, convert.Lost, onlyForwardedFor+", name it in real_ip_header, and import again; until then, the proxy is not trusted, and allow and deny refuse its requests")
+		return nil
+	case field == "x-real-ip":
+		s.Say(d, convert.Converted, "Pharos reads X-Forwarded-For in place of X-Real-IP, so the proxy in front must send that too")
+	default:
+		s.Say(d, convert.Lost, onlyForwardedFor)
+	}
+	return all
+}
+
+// withoutUnknownClients puts a rule in front of those on addresses that refuses the proxies whose clients Pharos cannot
+// tell apart. Otherwise, all clients of such a proxy would have its rights.
+func (s *site) withoutUnknownClients(rules []run) []run {
+	v := s.server
+	if len(rules) == 0 || rules[0].networks == nil || v.believesProxyHeader() || slices.Contains(forwardedFields, addressField(v.scope)) {
+		return rules
+	}
+	if proxies := union(nil, s.proxies(v, "")); proxies != nil {
+		return append([]run{{networks: proxies}}, rules...)
+	}
+	return rules
+}

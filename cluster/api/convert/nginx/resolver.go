@@ -1,0 +1,67 @@
+package nginx
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// dockerDNS exists only inside a container, whose /etc/resolv.conf names it anyway.
+const dockerDNS = "127.0.0.11"
+
+// resolver gives a pool the name servers that nginx asks for its host names. nginx asks them only for a proxy_pass with
+// variables, and for the servers of an upstream that have the word resolve.
+func (c *converter) resolver(at *scope, p *pool, host string, variables bool) {
+	asks := variables
+	if u := c.upstreams[host]; u != nil {
+		for at.up != nil && at.Name() != "http" && at.Name() != "stream" {
+			at = at.up
+		}
+		at, asks = newScope(u, at), slices.ContainsFunc(u.All("server"), withAny("resolve"))
+	}
+	d := at.get("resolver")
+	if !asks || d == nil || beforeColon(d.Arg(1)) == dockerDNS || !slices.ContainsFunc(p.Servers, hasHostName) {
+		return
+	}
+	r := c.nameServers(d)
+	if p.Resolvers == nil {
+		p.Resolvers = r
+	} else if !slices.Equal(p.Resolvers.Addresses, r.Addresses) || !slices.Equal(p.Resolvers.Names, r.Names) {
+		c.Say(d, convert.Lost, "the pool "+p.Name+" already has other name servers: write a second pool with these resolvers")
+	}
+}
+
+func hasHostName(s registry.Server) bool {
+	return s.Address.Socket() == "" && !s.Address.AddrPort().IsValid()
+}
+
+// nameServers converts the arguments of resolver.
+func (c *converter) nameServers(d *directive.Directive) *registry.Resolvers {
+	c.Say(d, convert.Converted, "each node must reach these name servers")
+	r := &registry.Resolvers{}
+	for _, word := range d.Args() {
+		switch address := endpoint(word, 53); {
+		case word == "ipv6=off":
+			r.Family = registry.FamilyIPv4
+		case word == "ipv4=off":
+			r.Family = registry.FamilyIPv6
+		case strings.HasPrefix(word, "valid="):
+			if t, ok := duration(strings.TrimPrefix(word, "valid=")); ok {
+				r.MinTTL = within(t, time.Second, 24*time.Hour)
+				r.MaxTTL = r.MinTTL
+			}
+		case strings.Contains(word, "="), slices.Contains(r.Addresses, address), slices.Contains(r.Names, address):
+		case address == "" || len(r.Addresses)+len(r.Names) == 8:
+			c.Say(d, convert.Lost, word+" is left out: write up to eight name servers in the pool's resolvers")
+		case address.AddrPort().IsValid():
+			r.Addresses = append(r.Addresses, address)
+		default:
+			r.Names = append(r.Names, address)
+		}
+	}
+	return r
+}

@@ -1,0 +1,70 @@
+package nginx
+
+import (
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+)
+
+// turnedOff converts a setting that nginx has for each block, and Pharos for a whole listener. It returns false if all
+// blocks of the port turn the setting off. Otherwise it returns nil, and those that do get the note.
+func (c *converter) turnedOff(socket *socket, name, note string) *bool {
+	var off []*directive.Directive
+	everywhere := true
+	var visit func(at *scope)
+	visit = func(at *scope) {
+		if d := at.get(name); d != nil && d.Arg(1) == "off" {
+			off = append(off, d)
+		} else {
+			everywhere = false
+		}
+		for _, d := range at.All("location", "if", "limit_except") {
+			visit(newScope(d, at))
+		}
+	}
+	for _, v := range socket.servers {
+		visit(v.scope)
+	}
+	var setting *bool
+	if everywhere {
+		setting, note = new(bool), ""
+	}
+	for _, d := range off {
+		c.Say(d, convert.Converted, note)
+	}
+	return setting
+}
+
+// These are the defaults of a listener's limits.
+const (
+	defaultHeaderFields = 100
+	defaultHeaderLine   = 8192
+	defaultHeaderSize   = 16384
+)
+
+// headerLimits raises the limits of a listener to those of a server. It lowers none, since other servers may share the port.
+func (s *site) headerLimits(v *server) {
+	l := &s.listener.Limits
+	raise := func(d *directive.Directive, limit *int, to, standard int) {
+		s.Say(d, convert.Converted, "")
+		if to > standard {
+			*limit = max(*limit, to)
+		} else if to < standard {
+			s.Say(d, convert.Converted, "the listener keeps its higher default limits for headers: lower them in limits if needed")
+		}
+	}
+	if d := v.get("large_client_header_buffers"); d != nil {
+		count, err := number(d.Arg(1), 1, 1e6)
+		if n, ok := size(d.Arg(2)); err == nil && ok {
+			if n > 65536 {
+				s.Say(d, convert.Converted, "Pharos accepts at most 64 KiB in a header line, and 128 KiB in all")
+			}
+			raise(d, &l.HeaderLine, int(min(n, 65536)), defaultHeaderLine)
+			raise(d, &l.HeaderSize, int(min(min(n, 131072)*int64(count), 131072)), defaultHeaderSize)
+		}
+	}
+	if d := v.get("max_headers"); d != nil {
+		if n, err := number(d.Arg(1), 1, 1e9); err == nil {
+			raise(d, &l.HeaderFields, min(n, 1000), defaultHeaderFields)
+		}
+	}
+}

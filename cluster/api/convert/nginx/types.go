@@ -1,0 +1,125 @@
+package nginx
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// types has the media types of some paths, for fixed responses.
+var types = map[string]string{
+	".html": "text/html", ".htm": "text/html", ".txt": "text/plain", ".json": "application/json", ".xml": "text/xml", ".css": "text/css", ".js": "application/javascript", ".svg": "image/svg+xml",
+}
+
+// contentType returns the media type of a fixed response.
+func (s *site) contentType(at *scope, p place) string {
+	for _, block := range ownTypes(at) {
+		if i := slices.IndexFunc(block.Block, withAny(strings.TrimPrefix(path.Ext(p.region.exact), "."))); i >= 0 {
+			s.Say(block, convert.Converted, "")
+			s.sayEntries(block)
+			return block.Block[i].Name()
+		}
+	}
+	if known := types[path.Ext(p.region.exact)]; known != "" && at.own("default_type") == nil {
+		return known
+	}
+	d := at.get("default_type")
+	if d == nil {
+		return "text/plain"
+	}
+	s.Say(d, convert.Converted, "")
+	if strings.Count(d.Arg(1), "/") != 1 || !isField("x", d.Arg(1)) {
+		return "text/plain"
+	}
+	return d.Arg(1)
+}
+
+// ownTypes returns the types blocks in effect, without the list that comes with nginx.
+func ownTypes(at *scope) []*directive.Directive {
+	return slices.DeleteFunc(at.list("types"), func(d *directive.Directive) bool { return path.Base(d.At.File) == "mime.types" })
+}
+
+// sayEntries reports the lines of a converted types block, which are not directives.
+func (c *converter) sayEntries(block *directive.Directive) {
+	for _, entry := range block.Block {
+		c.Say(entry, convert.Converted, "")
+	}
+}
+
+// builtIn has the extensions to which Pharos gives a media type, or one that means the same.
+var builtIn = map[string]string{
+	"text/html": "html htm", "text/css": "css", "text/plain": "txt", "text/markdown": "md", "text/csv": "csv", "text/xml": "xml", "application/xml": "xml",
+	"text/javascript": "js mjs", "application/javascript": "js mjs", "application/x-javascript": "js mjs", "application/json": "json map",
+	"application/manifest+json": "webmanifest", "application/xhtml+xml": "xhtml", "application/wasm": "wasm", "application/pdf": "pdf",
+	"image/svg+xml": "svg", "image/png": "png", "image/jpeg": "jpg jpeg", "image/gif": "gif", "image/webp": "webp", "image/avif": "avif",
+}
+
+// isBuiltIn reports whether Pharos has a fixed media type for an extension.
+func isBuiltIn(extension string) bool {
+	for _, list := range builtIn {
+		if slices.Contains(strings.Fields(list), extension) {
+			return true
+		}
+	}
+	return false
+}
+
+const byFileName = "Pharos derives the content type from the file name"
+
+// fileTypes reports where types and default_type give files other media types than Pharos does.
+func (s *site) fileTypes(at *scope, f *registry.Files) {
+	// Such types often keep browsers from running the pages that users have uploaded.
+	sandbox := func(d *directive.Directive) {
+		s.Say(d, convert.Lost, byFileName+", so the route sends a Content-Security-Policy that keeps pages from running scripts: add Content-Disposition to files.headers for downloads")
+		name := cmp.Or(nameIn(f.Headers, "Content-Security-Policy"), "Content-Security-Policy")
+		if set(&f.Headers, name, "sandbox"); !strings.HasSuffix(f.Headers[name], "sandbox") {
+			f.Headers[name] += ", sandbox"
+		}
+	}
+	for _, block := range ownTypes(at) {
+		s.Say(block, convert.Converted, "")
+		s.sayEntries(block)
+		// A types block of a location replaces the list that it would inherit.
+		alone := at.Name() == "location" && at.own("types") == block && len(at.All("types", "include")) == 1
+		if len(block.Block) == 0 || alone && !slices.ContainsFunc(block.Block, withAny("html")) {
+			if strings.HasPrefix(at.value("default_type"), "text/html") {
+				s.Say(block, convert.Lost, byFileName+": give pages the extension .html")
+			} else {
+				sandbox(block)
+			}
+		}
+		for _, entry := range block.Block {
+			kind, _, _ := strings.Cut(entry.Name(), ";")
+			for _, extension := range entry.Args() {
+				switch {
+				case slices.Contains(strings.Fields(builtIn[kind]), extension):
+				case slices.Contains([]string{"html", "htm", "xhtml", "svg"}, extension):
+					sandbox(entry)
+				case isBuiltIn(extension):
+					s.Say(entry, convert.Lost, byFileName+", and the type of ."+extension+" is fixed: rename the files, or move them to a backend server")
+				default:
+					s.Say(entry, convert.Converted, "Pharos looks up the extensions that it does not know in /etc/mime.types: check that each node has this entry there")
+				}
+			}
+		}
+	}
+	s.defaultType(at)
+	s.charset(at)
+}
+
+// defaultType reports default_type for files. It is a loss where a location has chosen a type that clients act on.
+func (s *site) defaultType(at *scope) {
+	const unknownFiles = "files without a known extension are sent as application/octet-stream"
+	switch d := at.get("default_type"); {
+	case d == nil || d.Arg(1) == "application/octet-stream" || isBuiltIn(strings.TrimPrefix(path.Ext(newLocationName(at.Directive).prefix), ".")):
+	case at.Name() == "location" && at.own("default_type") == d && d.Arg(1) != "text/plain":
+		s.Say(d, convert.Lost, unknownFiles+": give them an extension and list it in files.endings, or use respond with content_type")
+	default:
+		s.Say(d, convert.Converted, unknownFiles)
+	}
+}
