@@ -157,7 +157,7 @@ func (v *virtual) keys(d *directive.Directive, persistent bool) {
 		case name == "persistence_granularity" && (s.Arg(1) == "255.255.255.255" || s.Arg(1) == "128"):
 			v.Say(s, convert.Converted, "this turns on persistence, which becomes source_hash")
 		case name == "persistence_engine" && persistent, name == "persistence_granularity",
-			(name == "sh-port" || name == "mh-port") && !persistent && v.pool.Balance == registry.BalanceSourceHash:
+			(name == "sh-port" || name == "mh-port" || name == "flag-2") && !persistent && v.pool.Balance == registry.BalanceSourceHash:
 			v.Say(s, convert.Lost, "source_hash always uses the client's full address, without a mask or a port")
 		}
 	}
@@ -168,6 +168,7 @@ func (v *virtual) keys(d *directive.Directive, persistent bool) {
 func (v *virtual) quorum(d *directive.Directive) {
 	for _, s := range d.All("quorum") {
 		weight, err := strconv.Atoi(s.Arg(1))
+		weight += hysteresis(d, weight)
 		switch {
 		case err != nil || weight < 1:
 			v.Say(s, convert.NotNeeded, "the value is not a valid weight, so keepalived also ignores it")
@@ -179,4 +180,13 @@ func (v *virtual) quorum(d *directive.Directive) {
 			v.Say(s, convert.NotNeeded, "any single server has enough weight for this quorum")
 		}
 	}
+}
+
+// hysteresis returns how much weight the servers need beyond a quorum to take over from the sorry_server again.
+// keepalived keeps it below the quorum.
+func hysteresis(d *directive.Directive, quorum int) (weight int) {
+	for _, s := range d.All("hysteresis") {
+		weight, _ = strconv.Atoi(s.Arg(1))
+	}
+	return max(0, min(weight, quorum-1))
 }

@@ -122,8 +122,11 @@ func Read(draft *convert.Draft, file convert.Source) error {
 func (c *converter) otherGlobals() {
 	alternatives := notPossible()
 	for _, s := range c.globals.Block {
+		outcome, note := difference(s)
 		switch _, said := c.Outcome(s); {
 		case said || isOff(s):
+		case note != "":
+			c.Say(s, outcome, note)
 		case alternatives[s.Name()] != "":
 			c.Say(s, convert.Lost, alternatives[s.Name()])
 		case s.Name() == "notification_email":
@@ -152,6 +155,9 @@ func (c *converter) forSomeNodes() {
 
 // unsaid returns what becomes of a directive that no part of the converter uses.
 func (c *converter) unsaid(d *directive.Directive) (convert.Outcome, string) {
+	if outcome, note := difference(d); note != "" {
+		return outcome, note
+	}
 	if reason, known := notNeeded()[d.Name()]; known {
 		return convert.NotNeeded, reason
 	}

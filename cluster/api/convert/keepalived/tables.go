@@ -30,7 +30,7 @@ func notNeeded() map[string]string {
 		"mcast_src_ip": vrrp, "vrrp_version": vrrp, "version": vrrp, "vrrp_strict": vrrp, "strict_mode": vrrp, "vmac_xmit_base": vrrp, "native_ipv6": vrrp,
 		"vrrp_skip_check_adv_addr": vrrp, "accept": vrrp, "no_accept": vrrp, "vrrp_mcast_group4": vrrp, "vrrp_mcast_group6": vrrp, "track_src_ip": vrrp,
 		"unicast_ttl": vrrp, "check_unicast_src": vrrp, "vrrp_check_unicast_src": vrrp, "higher_prio_send_advert": vrrp, "vrrp_higher_prio_send_advert": vrrp,
-		"track_interface": link, "dont_track_primary": link, "linkbeat_use_polling": link,
+		"track_interface": link, "linkbeat_use_polling": link,
 		"lvs_sync_daemon": "nodes forward packets to the node that owns the connection", "lvs_sync_daemon_interface": "nodes forward packets to the node that owns the connection",
 		"vrrp_script": unused, "vrrp_track_process": unused, "virtual_server_group": unused, "delay_loop": "no server has a health check",
 		"debug": process, "preempt": "it is the default", "group": "this line is handled with its enclosing block",
@@ -39,12 +39,12 @@ func notNeeded() map[string]string {
 		"ops": ipvs, "persistence_granularity": ipvs, "lvs_flush": ipvs, "lvs_flush_onstop": ipvs, "lvs_timeouts": ipvs, "ip_family": ipvs, "instance": process, "use_pid_dir": process,
 		"virtualhost": "no HTTP health check uses this setting", "no_virtual_ipaddress": "it only silences a warning",
 		"sorry_server_inhibit": "a backup keeps its connections when other servers recover",
-		"use_vmac":             ownMAC, "use_vmac_addr": ownMAC, "track_group": "it ties static addresses and routes to instances, and Pharos sets none of them",
+		"use_vmac_addr":        ownMAC, "track_group": "it ties static addresses and routes to instances, and Pharos sets none of them",
 		"inhibit_on_failure": "no health check can mark this server down",
 		"hysteresis":         "this setting only modifies quorum", "weight": "a node whose check fails releases the VIP, regardless of its priority",
 		"max_auto_priority": process, "min_auto_priority_delay": process, "init_file": process, "json_version": process, "process_names": process, "reload_repeat": process,
 		"vrrp_startup_delay": process, "reload_time_file": process, "nftables": process, "iptables": process, "vrrp_iptables": process, "vrrp_ipsets": process,
-		"dynamic_interfaces": process, "snmp_socket": process, "enable_snmp_vrrp": process, "enable_snmp_checker": process, "enable_traps": process,
+		"dynamic_interfaces": process, "snmp_socket": process,
 	}
 	for _, name := range []string{
 		"garp_master_delay", "garp_master_repeat", "garp_master_refresh", "garp_master_refresh_repeat", "garp_lower_prio_delay", "garp_lower_prio_repeat",
@@ -65,9 +65,9 @@ func notNeeded() map[string]string {
 			"bfd_cpu_affinity", "bfd_no_swap", "bfd_priority", "bfd_process_name", "bfd_rlimit_rtime", "bfd_rlimit_rttime", "bfd_rt_priority", "checker_cpu_affinity",
 			"checker_no_swap", "checker_priority", "checker_process_name", "checker_rlimit_rtime", "checker_rlimit_rttime", "checker_rt_priority", "vrrp_cpu_affinity",
 			"vrrp_no_swap", "vrrp_priority", "vrrp_process_name", "vrrp_rlimit_rtime", "vrrp_rlimit_rttime", "vrrp_rt_priority",
-			"child_wait_time", "config_save_dir", "data_use_instance", "dbus_no_interface_name", "dbus_service_name", "enable_dbus", "default_interface", "enable_snmp_keepalived", "enable_snmp_rfc",
-			"enable_snmp_rfcv2", "enable_snmp_rfcv3", "fifo_write_vrrp_states_on_reload", "include_check", "iproute_etc_dir", "iproute_usr_dir", "json_dump_file",
-			"log_all_failures", "checker_log_all_failures", "namespace_with_ipsets", "net_namespace_ipvs", "notify_priority_changes", "vrrp_notify_priority_changes", "process_monitor_rcv_bufs",
+			"child_wait_time", "config_save_dir", "data_use_instance", "dbus_no_interface_name", "dbus_service_name", "default_interface",
+			"fifo_write_vrrp_states_on_reload", "include_check", "iproute_etc_dir", "iproute_usr_dir", "json_dump_file",
+			"log_all_failures", "checker_log_all_failures", "namespace_with_ipsets", "notify_priority_changes", "vrrp_notify_priority_changes", "process_monitor_rcv_bufs",
 			"process_monitor_rcv_bufs_force", "process_name", "promote_secondaries", "random_seed", "reload_check_config", "reload_file", "rs_init_notifies", "set_supplementary_groups",
 			"shutdown_script_timeout", "snmp_name", "snmp_rs_stats_update_interval", "snmp_vs_stats_update_interval", "startup_script_timeout", "state_dump_file", "stats_dump_file",
 			"tmp_config_directory", "umask", "use_symlink_paths", "vrrp_delay_after_boot", "vrrp_rx_bufs_multiplier", "vrrp_rx_bufs_policy", "lvs_process_name",
@@ -95,8 +95,12 @@ func notPossible() map[string]string {
 	const states = "vip_hooks run only for the states MASTER, BACKUP, FAULT and STOP"
 	const servers = "this hook is not converted: set a program in server_hooks in the node file"
 	const events, unit = "Pharos has no notification FIFO: use vip_hooks or server_hooks in the node file, or read the output of pharos watch -o json", "Pharos has no startup or shutdown scripts: run the script from the systemd unit that starts Pharos"
+	const snmp = "Pharos has no SNMP: monitor the metrics on port 9090 of each node, and send alerts from vip_hooks"
 	return map[string]string{
-		"notify_fifo": events, "vrrp_notify_fifo": events, "lvs_notify_fifo": events,
+		"enable_snmp_vrrp": snmp, "enable_snmp_checker": snmp, "enable_traps": snmp, "enable_snmp_keepalived": snmp, "enable_snmp_rfc": snmp, "enable_snmp_rfcv2": snmp, "enable_snmp_rfcv3": snmp,
+		"enable_dbus":        "Pharos has no D-Bus interface: read the output of pharos watch -o json",
+		"net_namespace_ipvs": "Pharos forwards packets and checks servers in one network namespace: start Pharos in the one that has the VIPs",
+		"notify_fifo":        events, "vrrp_notify_fifo": events, "lvs_notify_fifo": events,
 		"notify_fifo_script": events, "vrrp_notify_fifo_script": events, "lvs_notify_fifo_script": events,
 		"startup_script": unit, "shutdown_script": unit, "net_namespace": "Pharos does not switch network namespaces: start Pharos in that namespace",
 		"smtp_alert":    "Pharos does not send email: set a program or a webhook in vip_hooks in the node file",

@@ -1,0 +1,29 @@
+package keepalived
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+)
+
+// difference returns the outcome of a directive that is not needed with other values. The note is empty if the value
+// changes nothing.
+func difference(d *directive.Directive) (convert.Outcome, string) {
+	switch d.Name() {
+	case "use_vmac":
+		// The address may lack its last byte, which is then the ID of the router.
+		if slices.ContainsFunc(d.Args(), func(word string) bool { return strings.Count(word, ":") >= 4 }) {
+			return convert.Lost, "a VIP has the MAC address of the node that holds it: allow the nodes' addresses wherever this one is configured"
+		}
+		return convert.Converted, "the MAC address of the VIP changes with its node, so neighbors must accept gratuitous ARP"
+	case "dont_track_primary":
+		return convert.Converted, "unlike keepalived, a node gives up a VIP while the link of that VIP is down"
+	case "vrrp_startup_delay", "vrrp_delay_after_boot":
+		if d.Arg(1) != "0" {
+			return convert.Converted, "Pharos does not wait for this time: vips.arp.preempt_delay sets how long a node must be back before a VIP returns to it"
+		}
+	}
+	return convert.NotNeeded, ""
+}
