@@ -41,6 +41,7 @@ func authSteps(a, listener *registry.Auth) []step.Step {
 		return []step.Step{&auth.Anonymous{Header: a.UserHeader}}
 	case a.JWT != nil:
 		t := auth.Tokens{Keys: a.JWT.Keys, Issuer: a.JWT.Issuer, Audience: a.JWT.Audience, Claim: a.JWT.Claim, Header: a.UserHeader}
+		t.PublicKeys, _ = registry.PublicKeysOf(a.JWT.PublicKeys) // The cluster has accepted them. There are none with Keys.
 		return []step.Step{auth.NewJWT(t)}
 	case a.Forward != nil:
 		f := auth.Forward{URL: a.Forward.URL, Timeout: a.Forward.Timeout, Headers: slices.Clone(a.Forward.Headers), User: a.UserHeader}

@@ -1,7 +1,10 @@
 package node
 
 import (
+	"crypto/ed25519"
 	"crypto/sha256"
+	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"testing"
 
@@ -47,5 +50,17 @@ func TestWhatARouteSaysOfUsersCounts(t *testing.T) {
 	}
 	if got := l.Routes[3].Steps[0].(*auth.Anonymous).Header; got != "X-Forwarded-User" {
 		t.Errorf("%s is taken out", got)
+	}
+}
+
+func TestPublicKeysOfAnIssuerReachTheStep(t *testing.T) {
+	key := make(ed25519.PublicKey, ed25519.PublicKeySize)
+	der, err := x509.MarshalPKIXPublicKey(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := listenerOf(t, fmt.Sprintf("\n    auth: {jwt: {public_keys: %q}}\n", pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})))
+	if got := l.Unrouted[0].(*auth.JWT).PublicKeys; len(got) != 1 || !key.Equal(got[0]) {
+		t.Errorf("the step has the keys %v, want %v", got, key)
 	}
 }

@@ -104,7 +104,7 @@ func proxyListener(l registry.Listener, addresses []netip.Addr, line logLine) pr
 	}
 	if t := l.TLS; t != nil {
 		out.TLS = &tls.ServerConfig{
-			Certificates: t.Certificates, MinVersion: tls.Version(t.MinVersion), Ciphers: t.Ciphers, ALPN: t.ALPN,
+			Certificates: t.Certificates, StrictSNI: t.StrictSNI, MinVersion: tls.Version(t.MinVersion), Ciphers: t.Ciphers, ALPN: t.ALPN,
 			NoPostQuantum: !*t.PostQuantum, ClientAuth: tls.ClientAuth(t.ClientAuth), ClientCA: []byte(t.ClientCA),
 		}
 		out.Revoked = revoked.Config{PEM: []byte(t.ClientCRL), Files: t.ClientCRLFiles}

@@ -81,7 +81,7 @@ func everyListener(t testing.TB, address netip.Addr) proxy.Config {
 			l.AcceptProxy, l.HTTP = anywhere, sitetest.Filled(site.HTTP{Log: true})
 		case proxy.HTTPS:
 			l.AcceptProxy, l.HTTP = anywhere, sitetest.Filled(site.HTTP{Log: true})
-			l.TLS = &tls.ServerConfig{Certificates: []string{"web"}, ClientAuth: tls.RequireClientCert, ClientCA: chain}
+			l.TLS = &tls.ServerConfig{Certificates: []string{"web"}, StrictSNI: true, ClientAuth: tls.RequireClientCert, ClientCA: chain}
 		case proxy.TCP, proxy.TLS:
 			l.AcceptProxy, l.Log = anywhere, true
 		default:

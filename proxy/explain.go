@@ -15,6 +15,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/tls"
 )
 
 // Inquiry is a request of which somebody asks what would become of it.
@@ -203,6 +204,9 @@ func (s *explainer) explainAt(at port, q Inquiry) Explanation {
 		return e
 	}
 	switch {
+	case q.Scheme != "http" && tls.Refuses(served.TLS, strings.TrimSuffix(q.Name, ".")):
+		e.Refusal = fmt.Sprintf("listener %s has strict_sni and no certificate for the name %q, so the client's handshake fails", l.Name, q.Name)
+		return e
 	case !l.Protocol.web():
 		s.explainStream(&e, l, served, q)
 		return e

@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	cryptotls "crypto/tls"
 	"net/netip"
 	"sync/atomic"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/step"
+	"github.com/pharos-lb/pharos/proxy/tls"
 )
 
 // The node probes its own listeners. It announces the loopback port from which a
@@ -21,8 +21,8 @@ import (
 // client is ever mistaken for a probe.
 //
 //   - HTTP and HTTPS: the probe is served like any other connection, including
-//     TLS, but every request is answered with ProbeStatus. No client certificate
-//     is requested.
+//     TLS, but every request is answered with ProbeStatus. The probe needs no
+//     client certificate and no server name.
 //   - TCP, and TLS that is not terminated: the event loop sends ProbeWord and
 //     closes the connection.
 //   - UDP: the proxy sends the datagram back.
@@ -123,7 +123,7 @@ func (p *Proxy) Waiting() []netip.AddrPort {
 // TLS settings of s.
 func probedSite(s *site.Site) *site.Site {
 	out := &site.Site{
-		Table: probeTable, HTTP: s.HTTP, TLS: withoutClientCertificates(s.TLS),
+		Table: probeTable, HTTP: s.HTTP, TLS: tls.ForProbes(s.TLS),
 		Rules: []site.Rule{{Name: "probe", Steps: []step.Step{&step.Respond{Status: ProbeStatus}}}},
 	}
 	out.HTTP.Log = false
@@ -138,25 +138,6 @@ var probeTable = func() *route.Table {
 	}
 	return t
 }()
-
-// withoutClientCertificates returns the TLS configuration c, changed so that it
-// requests no client certificates.
-func withoutClientCertificates(c *cryptotls.Config) *cryptotls.Config {
-	if c == nil || c.GetConfigForClient == nil {
-		return c
-	}
-	out := c.Clone()
-	out.GetConfigForClient = func(hello *cryptotls.ClientHelloInfo) (*cryptotls.Config, error) {
-		config, err := c.GetConfigForClient(hello)
-		if err != nil || config == nil || config.ClientAuth == cryptotls.NoClientCert {
-			return config, err
-		}
-		config = config.Clone()
-		config.ClientAuth, config.ClientCAs = cryptotls.NoClientCert, nil
-		return config, nil
-	}
-	return out
-}
 
 // probed is the handler of a TCP probe. It does nothing, since answerProbe sends
 // the whole answer.

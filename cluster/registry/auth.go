@@ -31,12 +31,16 @@ type BasicAuth struct {
 }
 
 // JWTAuth asks for a token that its issuer has signed, as Authorization: Bearer (RFC 7519, RFC
-// 6750). The token must say when it expires.
+// 6750). The token must say when it expires. Set either keys or public_keys.
 type JWTAuth struct {
 	// Keys is the address of the issuer's keys (JWKS, RFC 7517). They are fetched again every 10
 	// minutes, and when a token names a new one.
-	Keys   string `json:"keys" required:"true" format:"http_url"`
-	Issuer string `json:"issuer" format:"header_value" max:"1024"` // the required value of the claim iss; absent: any issuer that signs with these keys
+	Keys string `json:"keys" format:"http_url"`
+	// PublicKeys has the issuer's public keys or certificates in PEM, for an issuer that publishes none. A token
+	// may be signed with any of them, so list both the old and the new key during a rotation. Only the key of a
+	// certificate counts, and not its dates.
+	PublicKeys string `json:"public_keys" format:"public_keys" max:"16384"`
+	Issuer     string `json:"issuer" format:"header_value" max:"1024"` // the required value of the claim iss; absent: any issuer that signs with these keys
 	// Audience has the names of your application at the issuer. The claim aud must have one of these, and "*" stands for any.
 	// Absent: only tokens without that claim pass (RFC 7519 section 4.1.3).
 	Audience []string `json:"audience" format:"header_value" max:"32"`
@@ -121,6 +125,9 @@ func (c *checker) auth(p string, a *Auth) {
 	off := a.Enabled != nil && !*a.Enabled
 	if !c.alone(p, *a, "basic", "jwt", "forward", "certificate") && !off && c.sure(p+".enabled") {
 		c.add(p, "checks nothing: give it basic, jwt, forward or certificate")
+	}
+	if a.JWT != nil && !c.alone(p+".jwt", *a.JWT, "keys", "public_keys") && c.sure(p+".jwt") {
+		c.add(p+".jwt", "cannot verify tokens: give it keys or public_keys")
 	}
 	if a.Basic != nil {
 		seen := map[string]int{}

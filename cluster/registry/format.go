@@ -92,6 +92,9 @@ func checkFormat(format, s string) string {
 		return is(notRedirectPath(s))
 	case "htpasswd":
 		return notHTPasswd(s)
+	case "public_keys":
+		_, reason := PublicKeysOf(s)
+		return reason
 	case "fingerprint":
 		return is(notFingerprint(s))
 	case "http_url":

@@ -234,6 +234,9 @@ func (g *generator) mendAuth(a *Auth) {
 		a.JWT, a.Basic, a.Forward = nil, nil, nil
 	case a.JWT != nil:
 		a.Basic, a.Forward = nil, nil
+		if a.JWT.PublicKeys = ""; a.JWT.Keys == "" {
+			a.JWT.PublicKeys = somePublicKey()
+		}
 	case a.Basic != nil:
 		a.Forward = nil
 		for i := range a.Basic.Users {

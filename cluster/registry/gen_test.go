@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -245,7 +246,8 @@ func (g *generator) text(format string) string {
 		"command": `[a-z][ -.0-~é]{0,9}`, "send": `[ -~é	\r\n]{1,9}`, "hex": "([0-9a-fA-F]{2}){1,4}", "send_hex": "([0-9a-fA-F]{2} ?){1,4}", "expect_hex": "([0-9a-fA-F]{2} ?){1,4}",
 		"root": `/[a-z ]{1,9}`, "interface": `(eth|br-|bond0\.)[0-9]{1,3}`, "header_value": `([!-~]([ -~é	]{0,9}[!-~é])?)?`, "regexp": `[a-z\\./-]{0,5}([.*+]|\([a-z]*\)|[a-z]\{2,3\}|\[\^"#: \])`,
 		"fingerprint": `([0-9a-f]{2}:){31}[0-9a-f]{2}|[0-9A-F]{64}`, "client_crl": `-----BEGIN X509 CRL-----\n[a-z]{4}\n-----END X509 CRL-----\n`,
-		"tsig_name": `[a-z]{1,5}(_[a-z]{1,3})?\.?`, "hmac": `([A-Za-z0-9_-]{4}){1,9}`, "secret": `([A-Za-z0-9+/]{4}){1,9}`,
+		"public_keys": regexp.QuoteMeta(somePublicKey()),
+		"tsig_name":   `[a-z]{1,5}(_[a-z]{1,3})?\.?`, "hmac": `([A-Za-z0-9_-]{4}){1,9}`, "secret": `([A-Za-z0-9+/]{4}){1,9}`,
 		"waf_rule": `9[0-9]{5}`, "waf_text": `[a-z_/*\[\]]{1,9}`, "rules": `SecMarker [a-z]{1,9}\n`,
 		"from": `[ -~é\n]{1,9}`, "to": `[ -~é\n]{0,9}`,
 		"http_url": `https?://[a-z]{1,9}(:8080)?/[a-z]{0,5}`, "htpasswd": `[a-zé ]{0,9}[a-z]:\$2y\$05\$[./A-Za-z0-9]{53}`,

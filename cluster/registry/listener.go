@@ -238,8 +238,12 @@ type ServerName struct {
 type ListenerTLS struct {
 	// Certificates are chosen by the server name that the client asks for. The first is for clients that send no
 	// name, or a name that matches no certificate.
-	Certificates []string   `json:"certificates" required:"true" ref:"certificates" least:"name at least one certificate" max:"1000"`
-	MinVersion   TLSVersion `json:"min_version" default:"1.2" words:"1.2 1.3"`
+	Certificates []string `json:"certificates" required:"true" ref:"certificates" least:"name at least one certificate" max:"1000"`
+	// StrictSNI fails the handshake of clients whose server name matches no certificate, so that a scan of the VIP
+	// reveals none. Only the DNS names among a certificate's subject alternative names count. Clients that connect by IP address
+	// send no name, so they are refused.
+	StrictSNI  bool       `json:"strict_sni"`
+	MinVersion TLSVersion `json:"min_version" default:"1.2" words:"1.2 1.3"`
 	// Ciphers are the cipher suites for TLS 1.2, by their IANA names. The suites of TLS 1.3 cannot be chosen.
 	// Absent: Go's own choice.
 	Ciphers []string `json:"ciphers" format:"cipher" max:"32"`

@@ -35,6 +35,7 @@ type ServerConfig struct {
 	// Certificates are the names of the certificates. The first is the default,
 	// for clients that send no server name or one without a certificate.
 	Certificates []string
+	StrictSNI    bool // Those clients are refused instead.
 	MinVersion   Version
 	Ciphers      []string // IANA names of cipher suites for TLS 1.2; empty: Go's default
 	// NoPostQuantum removes X25519MLKEM768 from the offered key exchanges.

@@ -73,19 +73,25 @@ func byRank(list []*entry) {
 	slices.SortStableFunc(list, func(a, b *entry) int { return cmp.Compare(a.rank, b.rank) })
 }
 
-// lookup returns the certificates for a server name, regardless of case, or the
-// default ones if there is no certificate for the name.
+// lookup returns the certificates for a server name, or the default ones if there
+// is no certificate for the name.
 func (n *names) lookup(server string) []*entry {
+	if list := n.matching(server); list != nil {
+		return list
+	}
+	return n.fallback
+}
+
+// matching returns the certificates for a server name, regardless of case, or nil.
+func (n *names) matching(server string) []*entry {
 	server = strings.ToLower(server)
 	if list := n.exact[server]; list != nil {
 		return list
 	}
 	if label, domain, ok := strings.Cut(server, "."); ok && label != "" {
-		if list := n.wildcard[domain]; list != nil {
-			return list
-		}
+		return n.wildcard[domain]
 	}
-	return n.fallback
+	return nil
 }
 
 var errNoCertificate = errors.New("no certificate for this client")

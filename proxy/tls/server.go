@@ -33,6 +33,7 @@ type server struct {
 type layout struct {
 	from    *snapshot
 	entries map[string]*entry // certificates in use, by name
+	names   *names
 	config  *tls.Config
 }
 
@@ -84,7 +85,11 @@ func (s *Store) Server(c ServerConfig) (*tls.Config, error) {
 			if c := s.challenged(hello); c != nil {
 				return c, nil
 			}
-			return v.current(), nil
+			l := v.current()
+			if c.StrictSNI && hello != probeHello && l.names.matching(hello.ServerName) == nil {
+				return unrecognizedName, nil
+			}
+			return l.config, nil
 		},
 		// These settings apply until the ClientHello has been read.
 		MinVersion:             v.minVersion,
@@ -93,23 +98,37 @@ func (s *Store) Server(c ServerConfig) (*tls.Config, error) {
 	}, nil
 }
 
+// unrecognizedName has no certificate and resumes no session, so crypto/tls ends each
+// handshake with the alert unrecognized_name (RFC 6066 section 3).
+var unrecognizedName = &tls.Config{MinVersion: tls.VersionTLS12, SessionTicketsDisabled: true}
+
+// Refuses reports whether a configuration from [Store.Server] refuses the clients that
+// ask for a server name. c may be nil.
+func Refuses(c *tls.Config, serverName string) bool {
+	if c == nil {
+		return false
+	}
+	chosen, _ := c.GetConfigForClient(&tls.ClientHelloInfo{ServerName: serverName}) // It returns no error.
+	return chosen == unrecognizedName
+}
+
 // classicCurves returns Go's default key exchanges without the post-quantum ones.
 func classicCurves() []tls.CurveID {
 	return []tls.CurveID{tls.X25519, tls.CurveP256, tls.CurveP384, tls.CurveP521}
 }
 
-// current returns the configuration for the store's present snapshot.
-func (v *server) current() *tls.Config {
+// current returns the layout for the store's present snapshot.
+func (v *server) current() *layout {
 	held := v.store.snapshot.Load()
 	before := v.laidOut.Load()
 	if before.from == held {
-		return before.config
+		return before
 	}
 	// Two handshakes may do this at the same time, with the same result. If an
 	// older layout is stored last, the next handshake replaces it.
 	next := v.layOut(held, before)
 	v.laidOut.Store(next)
-	return next.config
+	return next
 }
 
 func (v *server) layOut(held *snapshot, before *layout) *layout {
@@ -125,11 +144,11 @@ func (v *server) layOut(held *snapshot, before *layout) *layout {
 			entries = append(append(entries, e), e.others...)
 		}
 	}
-	found := newNames(entries)
+	l.names = newNames(entries)
 	now := v.store.now
 	l.config = &tls.Config{
 		GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-			return found.choose(hello, now())
+			return l.names.choose(hello, now())
 		},
 		MinVersion:                  v.minVersion,
 		CipherSuites:                v.ciphers,

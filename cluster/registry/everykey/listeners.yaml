@@ -6,6 +6,7 @@ listeners:
     pool: app
     tls:
       certificates: [api, www]
+      strict_sni: true
       min_version: 1.2
       ciphers: [TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256]
       post_quantum: false

@@ -27,6 +27,16 @@
     routes:
       - {name: login, path: /app, pool: app, auth: {forward: {url: "http://10.0.0.5:9091/verify", headers: [Remote-Groups], timeout: 2s}}}
       - {name: api, path: /api, pool: app, auth: {jwt: {keys: "https://login.example.com/keys", issuer: "https://login.example.com", audience: [api], claim: email}}}
+      - name: partners
+        path: /partners
+        pool: app
+        auth:
+          jwt:
+            public_keys: |
+              -----BEGIN PUBLIC KEY-----
+              MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE+1Hf+GyAsagdwKvAt4vhbbfoVKDn
+              KLHZqILo0ClKlGwjrh5/a4pJnsDirdjjR/L8krK6gSM4+BDkCH38JcKMwQ==
+              -----END PUBLIC KEY-----
       - name: files
         path: /docs
         files: {root: /srv/www, index: index.htm, fallback: /index.html, precompressed: [br, gzip], hidden: true, headers: {Cache-Control: max-age=3600}, fallback_headers: {Cache-Control: no-cache}}

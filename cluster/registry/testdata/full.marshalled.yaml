@@ -180,6 +180,7 @@ listeners:
     pool: app
     tls:
       certificates: [api, www]
+      strict_sni: true
       min_version: "1.2"
       ciphers: [TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256]
       post_quantum: false
@@ -377,6 +378,16 @@ listeners:
             issuer: "https://login.example.com"
             audience: [api]
             claim: email
+      - name: partners
+        path: /partners
+        pool: app
+        auth:
+          jwt:
+            public_keys: |
+              -----BEGIN PUBLIC KEY-----
+              MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE+1Hf+GyAsagdwKvAt4vhbbfoVKDn
+              KLHZqILo0ClKlGwjrh5/a4pJnsDirdjjR/L8krK6gSM4+BDkCH38JcKMwQ==
+              -----END PUBLIC KEY-----
       - name: files
         path: /docs
         files:

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"crypto"
 	"net/http"
 	"slices"
 	"strings"
@@ -17,11 +18,12 @@ import (
 
 // Tokens says which tokens are good, and whom they name.
 type Tokens struct {
-	Keys     string   // the address of the issuer's keys
-	Issuer   string   // empty: any whose keys these are
-	Audience []string // one of them must be the token's, and * stands for any; empty: the token must have none
-	Claim    string   // names the user
-	Header   string   // tells the server the name
+	Keys       string             // the address of the issuer's keys
+	PublicKeys []crypto.PublicKey // the issuer's keys themselves, in place of Keys
+	Issuer     string             // empty: any whose keys these are
+	Audience   []string           // one of them must be the token's, and * stands for any; empty: the token must have none
+	Claim      string             // names the user
+	Header     string             // tells the server the name
 }
 
 // JWT lets requests pass that have a token of a known issuer (RFC 6750 section 2.1, RFC 7519).
@@ -85,7 +87,7 @@ func (j *JWT) check(token string, c credentials) (verify func() step.Result, ref
 	if err != nil {
 		return nil, badToken
 	}
-	keys, err := j.keys.find(parsed.Headers[0].KeyID)
+	keys, err := j.keysFor(parsed.Headers[0].KeyID)
 	if err != nil {
 		return nil, step.Refusal{Status: http.StatusServiceUnavailable, Reason: unanswered, RetryAfter: 1}
 	}
@@ -98,6 +100,18 @@ func (j *JWT) check(token string, c credentials) (verify func() step.Result, ref
 		}
 		return step.Result{Refusal: badToken}
 	}, step.Refusal{}
+}
+
+// keysFor returns the keys that may have signed a token. Configured keys have no IDs, so all of them are tried.
+func (j *JWT) keysFor(id string) ([]jose.JSONWebKey, error) {
+	if j.Keys != "" {
+		return j.keys.find(id)
+	}
+	keys := make([]jose.JSONWebKey, len(j.PublicKeys))
+	for i, key := range j.PublicKeys {
+		keys[i].Key = key
+	}
+	return keys, nil
 }
 
 func (j *JWT) verify(token *jwt.JSONWebToken, key jose.JSONWebKey) (identity, bool) {

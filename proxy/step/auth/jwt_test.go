@@ -167,3 +167,20 @@ func TestKeysAreRotated(t *testing.T) {
 		t.Errorf("while the issuer is down: %s", got)
 	}
 }
+
+func TestConfiguredKeysVerifyTokensWithAnyKeyID(t *testing.T) {
+	first, forged := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)), must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
+	public, second, _ := ed25519.GenerateKey(rand.Reader)
+	j := NewJWT(Tokens{PublicKeys: []crypto.PublicKey{first.Public(), public}, Claim: "sub", Header: "X-User"})
+	claims := map[string]any{"sub": "alice", "exp": time.Now().Add(time.Hour).Unix()}
+	for _, tt := range []struct{ name, authorization, want string }{
+		{"the first key", token(t, "", jose.ES256, first, claims), "alice"},
+		{"the second key, with an ID", token(t, "2026", jose.EdDSA, second, claims), "alice"},
+		{"another key", token(t, "", jose.ES256, forged, claims), "unauthorized"},
+		{"the public key as a shared secret", token(t, "", jose.HS256, []byte(public), claims), "unauthorized"},
+	} {
+		if got, _ := ask(t, j, tt.authorization); got != tt.want {
+			t.Errorf("%s: got %s, want %s", tt.name, got, tt.want)
+		}
+	}
+}
