@@ -237,27 +237,7 @@ func (c *converter) bindTerms(l *convert.Listener, b bind) {
 			c.account.Say(b.line, convert.Converted, fmt.Sprintf("add the certificate %s to the document: %s", name, reason))
 		}
 	}
-	global := c.find("global", "")
-	options := strings.Join(b.words, " ")
-	if list := last("ciphers"); list != "" {
-		t.Ciphers = ciphers(list)
-	} else if global != nil {
-		if line := global.last("ssl-default-bind-ciphers"); line != nil {
-			t.Ciphers = ciphers(line.Arg(1))
-			c.account.Say(line, convert.Converted, "")
-		}
-	}
-	if global != nil {
-		if line := global.last("ssl-default-bind-options"); line != nil {
-			if last("ssl-min-ver") == "" { // That of the bind counts in its place.
-				options += " " + textOf(line)
-			}
-			c.account.Say(line, convert.Converted, "")
-		}
-	}
-	if strings.Contains(options, "ssl-min-ver TLSv1.3") || strings.Contains(options, "no-tlsv12") || strings.Contains(options, "force-tlsv13") {
-		t.MinVersion, t.Ciphers = registry.TLS13, nil
-	}
+	c.handshake(t, b)
 	authorities := cmp.Or(last("ca-file"), last("ca-verify-file"))
 	if verify := last("verify"); authorities != "" && verify != "none" && verify != "" {
 		t.ClientAuth = registry.ClientAuthRequire

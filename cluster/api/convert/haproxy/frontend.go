@@ -170,16 +170,22 @@ func (c *converter) headerLimits(s *section, l *convert.Listener) {
 			l.Underscores = registry.UnderscoresRefuse
 		}
 	}
+	for _, name := range []string{"accept-invalid-http-request", "accept-unsafe-violations-in-http-request"} {
+		if line := s.last("option", name); line != nil {
+			l.UTF8Targets = true
+			c.account.Say(line, convert.Converted, "Pharos accepts non-ASCII characters in URLs, but still refuses invalid header names and HTTP versions")
+		}
+	}
 	tuned := func(name string, usual, most int) int {
-		global := c.find("global", "")
-		if global == nil || global.last(name) == nil {
+		line := c.global.last(name)
+		if line == nil {
 			return 0
 		}
-		n, err := strconv.Atoi(global.last(name).Arg(1))
+		n, err := strconv.Atoi(line.Arg(1))
 		if err != nil || n <= usual {
 			return 0
 		}
-		c.account.Say(global.last(name), convert.Converted, "")
+		c.account.Say(line, convert.Converted, "")
 		return min(n, most)
 	}
 	l.Limits.HeaderFields = tuned("tune.http.maxhdr", 101, 1000)

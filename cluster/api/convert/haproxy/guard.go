@@ -186,11 +186,11 @@ func (c *converter) trust(s *section, l *convert.Listener, line *directive.Direc
 	}
 	note := "restrict trusted_sources to the networks of the proxies in front of Pharos"
 	switch name {
-	case "x-forwarded-for", "x-real-ip":
+	case "x-forwarded-for":
 	case "cf-connecting-ip", "true-client-ip", "fastly-client-ip":
 		note = "Pharos takes the client address from X-Forwarded-For, which such proxies send as well; " + note
 	default:
-		return unable("trusted_sources can take the client's address only from X-Forwarded-For, Forwarded or X-Real-IP")
+		return unable("trusted_sources can take the client's address only from X-Forwarded-For: make the proxy in front send it")
 	}
 	if l == nil {
 		return unable("only a listener can change the client address: set its trusted_sources")

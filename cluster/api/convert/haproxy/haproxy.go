@@ -25,6 +25,7 @@ type converter struct {
 	account directive.Account
 
 	sections []*section
+	global   section  // It has the lines of all global sections, since HAProxy adds them up.
 	defaults *section // the last ones
 	heads    []*directive.Directive
 	byName   map[string]*section
@@ -45,6 +46,7 @@ type converter struct {
 	hosted     map[*section]map[string]*section  // copies for one host, by that
 	links      map[string]link                   // by socket
 	userlists  map[string][]string
+	tokenKeys  map[*directive.Directive]string // see hideTokenKey
 
 	resumptions []resumption
 	bans        []*ban
@@ -86,7 +88,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) error {
 		certificates: map[string]string{}, incomplete: map[string]string{}, links: map[string]link{}, unbound: map[*section]*section{},
 		forced: map[*directive.Directive]*section{}, writers: map[string][]*directive.Directive{}, elsewhere: map[string]bool{},
 		assigned: map[[2]*directive.Directive]assignment{}, changed: map[string]string{}, shared: map[string]bool{}, raised: map[string]bool{},
-		written: map[*directive.Directive][]string{}, hosted: map[*section]map[string]*section{},
+		written: map[*directive.Directive][]string{}, hosted: map[*section]map[string]*section{}, tokenKeys: map[*directive.Directive]string{},
 		raisers: map[*directive.Directive]*banRule{}, allows: map[*directive.Directive]*formula{}, untracked: map[*directive.Directive][]netip.Prefix{},
 	}
 	c.env, c.unknowns = environment{draft.System, map[string]string{}}, map[*directive.Directive]error{}
@@ -107,9 +109,12 @@ func ReadAll(draft *convert.Draft, files []convert.Source) error {
 				d.Secret = s.kind == "userlist"
 			case "stats":
 				d.Secret = d.Arg(1) == "auth"
+			default:
+				c.hideTokenKey(d)
 			}
 		}
 	}
+	c.dropMisplaced()
 	c.findDispatches()
 	c.respell()
 	c.findBans()
@@ -144,16 +149,13 @@ func (c *converter) settle() {
 	}
 	for _, s := range c.sections {
 		c.noteDifferences(s)
-		note, known := wholly[s.kind]
-		lost := "sections of this kind have no equivalent"
+		outcome, note := outcomeOfSection(s)
 		switch {
 		case c.said(s.head):
 		case s.kind == "global" || s.kind == "defaults" || s.kind == "frontend" || s.kind == "listen" || s.kind == "backend":
 			c.account.Say(s.head, convert.Converted, "")
-		case !known:
-			c.account.Say(s.head, convert.Lost, lost)
 		default:
-			c.account.Say(s.head, convert.NotNeeded, note)
+			c.account.Say(s.head, outcome, note)
 		}
 		if s.kind == "global" || s.kind == "defaults" {
 			for _, line := range s.own {
@@ -167,10 +169,6 @@ func (c *converter) settle() {
 		}
 		for _, line := range s.own {
 			if !c.said(line) {
-				outcome := convert.NotNeeded
-				if !known {
-					outcome, note = convert.Lost, lost
-				}
 				c.account.Say(line, outcome, note)
 			}
 		}

@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ const (
 	logs      = "configure the access log in the node file and with access_log"
 	byItself  = "Pharos handles this automatically"
 	untouched = "no HTTP request reaches this line"
+	keptCase  = "Pharos keeps the letter case of HTTP/1.1 header names"
 	pooled    = "Pharos keeps connections open and reuses server connections"
 )
 
@@ -31,11 +33,11 @@ var unneeded = map[string]string{
 	"setenv": process, "presetenv": process, "unsetenv": process, "resetenv": process, "external-check": "check_commands in the node file enables health check programs",
 	"insecure-fork-wanted": process, "hard-stop-after": "use drain_timeout in the node file", "grace": process, "quiet": process, "debug": process, "nosplice": process,
 	"noepoll": process, "spread-checks": byItself, "server-state-file": process, "server-state-base": process, "load-server-state-from-file": process,
-	"bind-process": process, "localpeer": process, "h1-case-adjust": "use rewrite.title_case on a route instead", "h1-case-adjust-file": "use rewrite.title_case on a route instead",
-	"option h1-case-adjust-bogus-server": "use rewrite.title_case on a route instead", "option h1-case-adjust-bogus-client": process,
+	"bind-process": process, "localpeer": process, "h1-case-adjust": keptCase, "h1-case-adjust-file": keptCase,
+	"option h1-case-adjust-bogus-server": "it adjusts no header name here", "option h1-case-adjust-bogus-client": keptCase,
 	"set-dumpable": process, "unix-bind": process, "limited-quic": process, "zero-warning": process, "expose-experimental-directives": process,
 	"ca-base": "", "crt-base": "", "default-path": "", "numa-cpu-mapping": process, "max-spread-checks": byItself, "profiling.tasks": process, "thread-groups": process,
-	"busy-polling": process, "maxsslconn": process, "maxconnrate": process, "maxsslrate": process, "maxpipes": process, "maxcomprate": process, "maxsessrate": process, "maxcompcpuusage": process,
+	"busy-polling": process, "maxsslconn": process, "maxpipes": process, "maxcomprate": process, "maxcompcpuusage": process,
 	"ssl-dh-param-file": "Pharos does not use DH parameters", "ssl-default-server-options": "Pharos uses the secure defaults of Go's TLS library", "ssl-default-server-ciphers": "Pharos uses the secure defaults of Go's TLS library",
 	"ssl-default-server-ciphersuites": "Pharos uses the secure defaults of Go's TLS library", "ssl-default-bind-ciphersuites": "all TLS 1.3 cipher suites are secure", "ssl-default-bind-curves": "Pharos uses the secure defaults of Go's TLS library",
 	"ssl-server-verify": "each pool sets this with tls.insecure_skip_verify", "ssl-load-extra-files": "", "ssl-engine": process, "ssl-mode-async": process, "ssl-skip-self-issued-ca": process,
@@ -50,8 +52,8 @@ var unneeded = map[string]string{
 	"clitcpka-cnt": byItself, "clitcpka-idle": byItself, "clitcpka-intvl": byItself, "srvtcpka-cnt": byItself, "srvtcpka-idle": byItself, "srvtcpka-intvl": byItself,
 	"option tcp-smart-accept": byItself, "option tcp-smart-connect": byItself, "option splice-auto": byItself, "option splice-request": byItself, "option splice-response": byItself,
 	"option nolinger": byItself, "option http-buffer-request": "listeners buffer request bodies of known length; wait_for_body controls which ones", "option http-ignore-probes": byItself,
-	"option accept-invalid-http-request": "use utf8_targets to accept non-ASCII characters in URLs", "option accept-invalid-http-response": byItself, "option independent-streams": byItself,
-	"option accept-unsafe-violations-in-http-request": "use utf8_targets to accept non-ASCII characters in URLs", "option http-restrict-req-hdr-names": "the listener's underscores setting controls this",
+	"option accept-invalid-http-request": "no HTTP listener has this option", "option accept-invalid-http-response": byItself, "option independent-streams": byItself,
+	"option accept-unsafe-violations-in-http-request": "no HTTP listener has this option", "option http-restrict-req-hdr-names": "the listener's underscores setting controls this",
 	"option idle-close-on-response": byItself, "option disable-h2-upgrade": "the listener's http2 setting controls this", "option http-use-htx": process,
 	"timeout tarpit": "refused requests are answered at once", "timeout client-fin": byItself, "timeout server-fin": byItself, "timeout client-hs": "the listener's timeouts.header limits the handshake time",
 	"option httpchk": "no server has a health check", "http-check": "no server has a health check", "tcp-check": "no server has a health check", "timeout check": "no server has a health check",
@@ -64,7 +66,7 @@ var unneeded = map[string]string{
 	"compression algo": "use compress on a listener or route for gzip", "compression type": "use compress.types on a listener or route", "compression minsize-res": "use compress.min_size on a listener or route", "balance": "the section has at most one server",
 	"id": process, "guid": process, "mode": "", "acl": "no rule uses it", "timeout": "this timeout applies to nothing in this section", "contimeout": "this timeout applies to nothing in this section",
 	"clitimeout": "this timeout applies to nothing in this section", "srvtimeout": "this timeout applies to nothing in this section", "option forwarded": untouched, "default-server": "no section with servers uses it",
-	"ssl-default-bind-ciphers": "no listener has TLS", "ssl-default-bind-options": "no listener has TLS", "cookie": "no server has a cookie", "http-request": "no request reaches this rule",
+	"ssl-default-bind-ciphers": "no listener uses these cipher suites", "ssl-default-bind-options": "no listener has TLS", "cookie": "no server has a cookie", "http-request": "no request reaches this rule",
 	"http-response": "no request reaches this rule", "default_backend": "an earlier rule matches all clients", "use_backend": "an earlier rule matches all clients", "errorfile": "no listener uses it", "redirect": "no request reaches this rule",
 	"close-spread-time": process, "h1-accept-payload-with-any-method": process, "issuers-chain-path": "each certificate in the document includes its full chain", "lua-prepend-path": "only Lua uses it",
 	"mworker-max-reloads": process, "no-memory-trimming": process, "pp2-never-send-local": process, "set-var": "only the rules that read this variable need to be converted", "set-var-fmt": "only the rules that read this variable need to be converted",
@@ -92,6 +94,7 @@ var unneeded = map[string]string{
 // Reasons why directives have no counterpart.
 const (
 	forwarding = "a listener can forward only to the servers of a pool, not to the client's original destination address"
+	totalRate  = "Pharos does not delay connections to enforce a rate: use the listener's client_limit for each client, or the pool's max_requests for all clients together"
 	trailers   = "Pharos has no setting that removes trailers"
 )
 
@@ -108,7 +111,7 @@ var impossible = map[string]string{
 	"option transparent": forwarding, "transparent": forwarding, "crt": "this line is not converted: add the certificate to the listener's tls.certificates",
 	"option checkcache":                 "Pharos does not block cacheable responses that set a cookie: use the route's response_rules to add Cache-Control",
 	"option http-drop-request-trailers": trailers, "option http-drop-response-trailers": trailers,
-	"rate-limit": "Pharos does not delay connections to enforce a rate: use the listener's client_limit for each client, or the pool's max_requests for all clients together",
+	"rate-limit": totalRate, "maxconnrate": totalRate, "maxsessrate": totalRate, "maxsslrate": totalRate,
 }
 
 // unsaid says what became of a directive of which no part of the converter has said anything.
@@ -116,6 +119,9 @@ func (c *converter) unsaid(d *directive.Directive) (convert.Outcome, string) {
 	words := d.Words
 	if words[0] == "no" && len(words) > 1 {
 		return convert.NotNeeded, "this turns off a feature that Pharos does not have"
+	}
+	if impossible[words[0]] == totalRate && words[len(words)-1] == "0" {
+		return convert.NotNeeded, "0 means no limit"
 	}
 	if words[0] == "source" && len(words) == 2 && isAnySource(words[1]) {
 		return convert.NotNeeded, "this lets the kernel choose the source address, as Pharos does"
@@ -149,8 +155,24 @@ const notKnown = "the import does not know this directive: HAProxy may also reje
 
 // wholly has the reasons why sections need no counterpart as a whole.
 var wholly = map[string]string{
-	"crt-store": "certificates are stored in the document", "peers": "Pharos nodes need no shared stick table", "mailers": "Pharos reports failed servers in its metrics", "ring": logs, "log-forward": logs, "log-profile": logs, "traces": process,
+	"crt-store": "certificates are stored in the document", "peers": "Pharos nodes need no shared stick table", "mailers": "Pharos reports failed servers in its metrics", "ring": logs, "log-profile": logs, "traces": process,
 	"userlist": "no rule uses this userlist", "resolvers": "no server uses it", "http-errors": "no section uses it", "cache": "no route stores responses in it",
+}
+
+// outcomeOfSection returns what becomes of a section that is no proxy, if no other line uses it.
+func outcomeOfSection(s *section) (convert.Outcome, string) {
+	if note, known := wholly[s.kind]; known {
+		return convert.NotNeeded, note
+	}
+	switch command := s.last("command"); {
+	case s.kind == "log-forward":
+		return convert.Lost, "Pharos does not parse syslog messages: write a udp or tcp listener with a pool of the log servers"
+	case s.kind == "program" && command != nil && filepath.Base(command.Arg(1)) == "dataplaneapi":
+		return convert.NotNeeded, "the Data Plane API only manages HAProxy: programs that call it must use the API of Pharos (pharos docs api)"
+	case s.kind == "program":
+		return convert.Lost, "Pharos does not start other programs: run this one as a service of its own"
+	}
+	return convert.Lost, "sections of this kind have no equivalent"
 }
 
 // differences are small ones that converted lines have, by what is in their text.
@@ -172,7 +194,7 @@ var differences = []struct {
 	{"bind", convert.Pattern(`^(bind|ssl-default-bind-options) .*(ssl-min-ver (SSL|TLSv1\.[01])|force-tlsv1[01])`), "clients must use TLS 1.2 or later"},
 	{"),map", convert.Pattern(`str\([^)]*\),map(_str)?\(`), "the import uses the map's current value: to switch later, change the pool of the route"},
 	{"replace-value", convert.Pattern(`^http-response replace-value `), "Pharos treats the URL as one value, even if it contains a comma"},
-	{"strict-sni", convert.Pattern(`^bind .* strict-sni`), "a client that asks for an unknown name gets the first certificate, while HAProxy fails the handshake"},
+	{"normalize-uri", convert.Pattern(`^http-request normalize-uri `), "routes match the normalised path, but servers get the path and the query as the client has sent them"},
 	{"balance", convert.Pattern(`^balance (source|uri|hdr|hash)`), "Pharos uses a different hash from HAProxy, so clients may move to another server once"},
 }
 

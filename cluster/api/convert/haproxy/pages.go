@@ -199,61 +199,42 @@ func (c *converter) errorPage(s *section, line *directive.Directive, key string)
 }
 
 // serverPage makes an error page of a response rule that replaces what servers answer.
-func (c *converter) serverPage(s *section, line *directive.Directive, words []string) ([]*rule, error) {
-	condition := line.Words[1+len(words):]
-	i := slices.Index(condition, "status")
-	if i < 0 || len(condition) != i+3 || condition[0] != "if" {
-		return nil, unable("a route can replace a server's response based only on its status: use error_pages")
-	}
-	status, err := strconv.Atoi(condition[i+1])
-	if err != nil || status < 400 || status > 599 {
-		return nil, unable("error_pages supports only the statuses 400 to 599")
-	}
-	response := registry.Respond{Status: status}
-	if err := c.content(s, words[1:], &response, nil); err != nil {
+func (c *converter) serverPage(s *section, line *directive.Directive, words []string, when *formula) ([]*rule, error) {
+	request, response, err := sides(when)
+	if err != nil {
 		return nil, err
 	}
-	page := registry.ErrorPage{Status: []int{status}, ContentType: response.ContentType, Body: response.Body}
-	return []*rule{{line: line, when: &formula{op: always}, does: action{change: func(c *changes) error {
-		c.pages = append(c.pages, page)
+	answer := registry.Respond{Status: http.StatusOK}
+	if words[0] == "deny" {
+		answer.Status = http.StatusBadGateway
+	}
+	if err := c.content(s, words[1:], &answer, nil); err != nil {
+		return nil, err
+	}
+	if slices.Contains(words, "default-errorfiles") || words[0] == "deny" && answer.Body == "" {
+		page := c.standard(s, answer.Status)
+		answer.Status, answer.ContentType, answer.Body = page.Status, page.ContentType, page.Body
+	}
+	all, err := cases(response)
+	switch {
+	case err != nil || mentions(response, responseField):
+		return nil, unable("a route can replace a server's response based only on its status: use error_pages")
+	case len(all[0].Status) == 0 || all[0].Status[0] < http.StatusBadRequest:
+		return nil, unable("error_pages supports only the statuses 400 to 599")
+	case !slices.Equal(all[0].Status, []int{answer.Status}): // The page still hides what the server has sent.
+		c.account.Say(line, convert.Lost, fmt.Sprintf("clients get this page with the server's status, not with %d: use error_pools for another status", answer.Status))
+	case len(answer.Headers) > 0:
+		c.account.Say(line, convert.Lost, "an error page cannot have headers of its own: use error_pools for such a response")
+	}
+	return []*rule{{line: line, when: request, does: action{change: func(c *changes) error {
+		left := slices.DeleteFunc(slices.Clone(all[0].Status), func(status int) bool { // The first rule for a status applies.
+			return slices.ContainsFunc(c.pages, func(p registry.ErrorPage) bool { return slices.Contains(p.Status, status) })
+		})
+		if len(left) > 0 {
+			c.pages = append(c.pages, registry.ErrorPage{Status: left, ContentType: answer.ContentType, Body: answer.Body})
+		}
 		return nil
 	}}}}, nil
-}
-
-// compression makes the compression of a backend that of its routes. A frontend's is in its listener.
-func (c *converter) compression(s *section, line *directive.Directive, frontend bool) []*rule {
-	compress := c.compress(s)
-	if frontend || compress == nil || line != s.last("compression") || !slices.Contains(s.own, line) {
-		return nil
-	}
-	return []*rule{{line: line, when: &formula{op: always}, does: action{change: func(c *changes) error {
-		c.compress = compress
-		return nil
-	}}}}
-}
-
-// compress returns the compression that a section asks for, or nil.
-func (c *converter) compress(s *section) *registry.Compress {
-	algorithm := s.last("compression", "algo")
-	if algorithm == nil {
-		algorithm = s.last("compression", "algo-res")
-	}
-	if algorithm == nil || !slices.Contains(algorithm.Words, "gzip") {
-		return nil
-	}
-	out := &registry.Compress{Encodings: []string{"gzip"}}
-	types := s.last("compression", "type")
-	if types == nil {
-		types = s.last("compression", "type-res")
-	}
-	if types != nil {
-		for _, kind := range types.Words[2:] {
-			if registry.Unfit("media_type", kind) == "" && len(out.Types) < 100 && !slices.Contains(out.Types, kind) {
-				out.Types = append(out.Types, kind)
-			}
-		}
-	}
-	return out
 }
 
 // retryOn makes retry_on of the statuses for which HAProxy asks another server.

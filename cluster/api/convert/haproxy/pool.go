@@ -188,11 +188,7 @@ func (c *converter) unread(s *section) {
 
 // trustsServers reports whether the certificates of servers are verified only where their lines say so.
 func (c *converter) trustsServers() bool {
-	global := c.find("global", "")
-	if global == nil {
-		return false
-	}
-	line := global.last("ssl-server-verify")
+	line := c.global.last("ssl-server-verify")
 	return line != nil && line.Arg(1) == "none"
 }
 

@@ -189,6 +189,10 @@ func (w *rewriting) variant(t text) (v variant, all bool, err error) {
 	if convert.HasAlternatives(regex) {
 		return v, false, unable("a route cannot rewrite the path with a regex that has alternatives (|)")
 	}
+	if literal, _ := literalOf(regex); t.how == contain && t.holds(literal) && !w.fold { // Each path with a match meets the condition.
+		v, _, err = w.variant(text{how: begin, text: "/"})
+		return v, false, err
+	}
 	whole := regex == "(.*)" || regex == ".*" || regex == "(.*)$" || regex == ".*$"
 	literal, rest := literalOf(regex)
 	if rest == "/?" && strings.HasPrefix(t.text, literal+"/") {

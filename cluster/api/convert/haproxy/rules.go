@@ -86,7 +86,12 @@ func (c *converter) forward(s *section) *rule {
 // go. l is the listener of a frontend.
 func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule) []*rule {
 	var rejected, first, later, old, redirects []*rule
+	tokens := c.tokenRules(s)
 	for _, line := range s.lines() {
+		if rules, made := tokens[line]; made {
+			later = append(later, rules...)
+			continue
+		}
 		if r := c.rejection(s, line); r != nil && l != nil {
 			rejected = append(rejected, r)
 		}
@@ -118,6 +123,10 @@ func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule
 		case "option":
 			if line.Arg(1) == "forwarded" && line == s.last("option", "forwarded") {
 				rules = forwarded(line)
+			} else if line.Arg(1) == "h1-case-adjust-bogus-server" {
+				if rules = c.adjustCase(s, line); len(rules) == 0 {
+					continue
+				}
 			} else if rules = c.forwardFor(s, line); len(rules) == 0 {
 				continue
 			}
@@ -144,7 +153,9 @@ func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule
 			c.account.Say(line, convert.Lost, err.Error())
 			continue
 		}
-		c.account.Say(line, convert.Converted, "")
+		if len(rules) > 0 || !c.said(line) { // Otherwise, the line keeps the reason why it is not needed.
+			c.account.Say(line, convert.Converted, "")
+		}
 		c.whole(line)
 		for _, r := range rules {
 			r.stage = stageOf(line.Words[0], l != nil)
@@ -187,6 +198,18 @@ func forwarded(line *directive.Directive) []*rule {
 	}}}}
 }
 
+// adjustCase capitalizes the header names for the servers of a backend.
+func (c *converter) adjustCase(s *section, line *directive.Directive) []*rule {
+	if s.kind == "frontend" || line != s.last(line.Words...) || c.global.last("h1-case-adjust") == nil && c.global.last("h1-case-adjust-file") == nil {
+		return nil
+	}
+	c.account.Say(line, convert.Converted, "Pharos capitalizes all header names of HTTP/2 clients, as in Content-Type, and keeps those of HTTP/1.1 clients")
+	return []*rule{{line: line, when: &formula{op: always}, does: action{change: func(c *changes) error {
+		c.titleCase = true
+		return nil
+	}}}}
+}
+
 // uniqueID adds the header field by which servers know a request in their logs.
 func (c *converter) uniqueID(line *directive.Directive) ([]*rule, error) {
 	does, unneeded, err := c.editTo("add", line.Arg(1), "${request.id}", false)
@@ -211,14 +234,9 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 		return nil, err
 	case name == "use-service" && serves:
 		return c.serveChallenges(line, when, plugin)
-	case strings.HasPrefix(name, "track-sc"), name == "capture", strings.HasPrefix(name, "set-log"), name == "set-nice", name == "set-priority-class",
-		name == "set-priority-offset", name == "sc-inc-gpc0", name == "wait-for-body", name == "wait-for-handshake", name == "use-service",
-		name == "disable-l7-retry", name == "strict-mode", name == "set-mark", name == "set-tos", name == "normalize-uri", name == "set-bc-mark", name == "set-fc-mark",
-		name == "set-bc-tos", name == "set-fc-tos", name == "do-log", name == "sc-inc-gpc1", name == "sc-inc-gpc":
-		if name == "use-service" && !slices.Contains(args, "prometheus-exporter") {
-			return nil, unable("Pharos has no equivalent of this HAProxy service")
-		}
-		c.account.Say(line, convert.NotNeeded, unneededActions[name])
+	case name == "use-service" && !slices.Contains(args, "prometheus-exporter"):
+		return nil, unable("Pharos has no equivalent of this HAProxy service")
+	case c.sideEffect(line, name):
 		return nil, nil
 	case name == "cache-use" && err == nil:
 		return c.cacheRule(line, words, when)
@@ -298,12 +316,6 @@ func matchesAll(regex string) bool {
 	return slices.Contains([]string{"", ".*", ".+"}, strings.Trim(strings.TrimSuffix(strings.TrimPrefix(regex, "^"), "$"), "()"))
 }
 
-// unneededActions says why Pharos has no use for an action.
-var unneededActions = map[string]string{
-	"use-service": "each node serves metrics on port 9090", "wait-for-body": "listeners buffer request bodies of known length; wait_for_body controls which ones", "normalize-uri": "Pharos already normalises paths before it matches them",
-	"capture": "use a route's log_fields to add values to the access log", "disable-l7-retry": "Pharos retries only requests that are safe to send twice",
-}
-
 // httpResponse reads a rule for responses.
 func (c *converter) httpResponse(s *section, line *directive.Directive) ([]*rule, error) {
 	words, when, err := c.responseCondition(s, line, line.Args())
@@ -314,14 +326,12 @@ func (c *converter) httpResponse(s *section, line *directive.Directive) ([]*rule
 	switch {
 	case err == nil && when.op == never:
 		return nil, nil
-	case strings.HasPrefix(words[0], "set-log"), words[0] == "capture", strings.HasPrefix(words[0], "track-sc"), words[0] == "set-mark", words[0] == "set-tos",
-		words[0] == "set-nice", words[0] == "strict-mode", words[0] == "do-log", strings.HasPrefix(words[0], "sc-inc-gpc"):
-		c.account.Say(line, convert.NotNeeded, unneededActions[words[0]])
+	case c.sideEffect(line, words[0]):
 		return nil, nil
-	case words[0] == "return":
-		return c.serverPage(s, line, words)
 	case err != nil:
 		return nil, err
+	case words[0] == "return" || words[0] == "deny":
+		return c.serverPage(s, line, words, when)
 	case words[0] == "lua.cors":
 		return c.corsResponse(line, when)
 	case words[0] == "cache-store":

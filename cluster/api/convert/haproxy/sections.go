@@ -125,8 +125,11 @@ func (c *converter) read(file convert.Source) error {
 		s := c.sections[len(c.sections)-1]
 		s.own = append(s.own, d)
 		s.head.Block = append(s.head.Block, d)
-		if s.kind == "global" && len(missing) == 0 {
-			c.env.take(d)
+		if s.kind == "global" {
+			c.global.own = append(c.global.own, d)
+			if len(missing) == 0 {
+				c.env.take(d)
+			}
 		}
 		if words[0] == "acl" {
 			s.acls[d.Arg(1)] = append(s.acls[d.Arg(1)], d)

@@ -163,21 +163,3 @@ func (c *converter) authorities(name string, comments *convert.Comments, at stri
 	}
 	return chain
 }
-
-// ciphers returns IANA's names of cipher suites in OpenSSL's list. Pharos has the safe ones of TLS 1.2.
-func ciphers(list string) []string {
-	var all []string
-	for name := range strings.SplitSeq(list, ":") {
-		if iana := suites[name]; iana != "" && !slices.Contains(all, iana) {
-			all = append(all, iana)
-		}
-	}
-	return all
-}
-
-// suites has the suites that a document can name, by OpenSSL's names.
-var suites = map[string]string{
-	"ECDHE-ECDSA-AES128-GCM-SHA256": "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", "ECDHE-RSA-AES128-GCM-SHA256": "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",
-	"ECDHE-ECDSA-AES256-GCM-SHA384": "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", "ECDHE-RSA-AES256-GCM-SHA384": "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384",
-	"ECDHE-ECDSA-CHACHA20-POLY1305": "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256", "ECDHE-RSA-CHACHA20-POLY1305": "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256",
-}

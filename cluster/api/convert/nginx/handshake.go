@@ -8,51 +8,34 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// suites has the cipher suites that a document can name, by OpenSSL's names.
-var suites = map[string]string{
-	"ECDHE-ECDSA-AES128-GCM-SHA256": "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
-	"ECDHE-ECDSA-AES256-GCM-SHA384": "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384",
-	"ECDHE-ECDSA-CHACHA20-POLY1305": "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256",
-	"ECDHE-ECDSA-AES128-SHA":        "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA",
-	"ECDHE-ECDSA-AES256-SHA":        "TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA",
-	"ECDHE-RSA-AES128-GCM-SHA256":   "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",
-	"ECDHE-RSA-AES256-GCM-SHA384":   "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384",
-	"ECDHE-RSA-CHACHA20-POLY1305":   "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256",
-	"ECDHE-RSA-AES128-SHA":          "TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA",
-	"ECDHE-RSA-AES256-SHA":          "TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA",
-}
-
-// namedSuites returns the suites of an OpenSSL list that Pharos has. It returns nil if the list has a rule, such as HIGH or
-// !SHA1, which only OpenSSL can work out.
-func namedSuites(list string) []string {
-	var all []string
-	for _, name := range strings.FieldsFunc(list, func(r rune) bool { return strings.ContainsRune(":, ", r) }) {
-		if strings.Index(name, "-") < 1 || strings.ContainsAny(name, "!+@") {
-			return nil
-		}
-		if suite := suites[name]; suite != "" && !slices.Contains(all, suite) {
-			all = append(all, suite)
-		}
-	}
-	return all
-}
-
 // ciphers converts ssl_ciphers, if all servers of a port name the same suites.
 func (c *converter) ciphers(socket *socket, t *registry.ListenerTLS) {
 	if t.MinVersion == registry.TLS13 {
 		return
 	}
 	list := socket.first.value("ssl_ciphers")
-	if !slices.ContainsFunc(socket.servers, func(v *server) bool { return v.value("ssl_ciphers") != list }) {
-		t.Ciphers = namedSuites(list)
+	if slices.ContainsFunc(socket.servers, func(v *server) bool { return v.value("ssl_ciphers") != list }) {
+		list = ""
 	}
-	note := "tls.ciphers has those of these suites that Pharos supports"
-	if t.Ciphers == nil {
-		note = "Pharos offers its default cipher suites: to restrict them, list their names in tls.ciphers"
-	}
+	var note string
+	t.Ciphers, note = convert.CipherSuites(list)
 	for _, v := range socket.servers {
 		if d := v.get("ssl_ciphers"); d != nil {
 			c.Say(d, convert.Converted, note)
+		}
+	}
+}
+
+// rejectHandshakes converts ssl_reject_handshake. nginx decides by the names of server blocks, and Pharos by those of certificates.
+func (c *converter) rejectHandshakes(socket *socket, t *registry.ListenerTLS) {
+	for _, v := range socket.servers {
+		switch d := v.get("ssl_reject_handshake"); {
+		case d == nil || !strings.EqualFold(d.Arg(1), "on"):
+		case v == socket.first:
+			t.StrictSNI = true
+			c.Say(d, convert.Converted, "Pharos refuses the names that no certificate of this port has, whatever server_name says")
+		default:
+			c.Say(d, convert.Lost, "Pharos cannot refuse the handshake for single names: set tls.strict_sni, and use certificates without these names")
 		}
 	}
 }

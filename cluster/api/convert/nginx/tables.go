@@ -73,7 +73,7 @@ var notNeeded = []struct {
 		"ssl_certificate_c*", "ssl_ocsp_*", "grpc_ssl_ciphers", "grpc_ssl_protocols", "grpc_ssl_session_reuse", "grpc_ssl_verify_depth", "grpc_ssl_certificate_cache",
 	}},
 	{"no client is asked for a certificate", []string{"ssl_crl"}},
-	{"clients that request an unknown name get a certificate that does not match, and reject it", []string{"ssl_reject_handshake"}},
+	{"it refuses no handshake here", []string{"ssl_reject_handshake"}},
 	{"browsers do not require OCSP stapling; to staple a response, use certificates.ocsp", []string{"ssl_stapling", "ssl_stapling_verify", "ssl_stapling_responder"}},
 	{"Pharos offers HTTP/2 by default", []string{"http2"}},
 	{"Pharos has neither HTTP/3 nor server push, and clients work without them", []string{"http3*", "http2_push*"}},

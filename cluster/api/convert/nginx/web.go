@@ -289,6 +289,7 @@ func (c *converter) listenerTLS(socket *socket) *registry.ListenerTLS {
 	}
 	c.allClientCertificates(socket, t)
 	c.ciphers(socket, t)
+	c.rejectHandshakes(socket, t)
 	for _, v := range socket.servers {
 		c.differences(v.scope, whereTLS)
 		c.verifyDepth(v.scope, t)

@@ -1,0 +1,46 @@
+package haproxy
+
+import "testing"
+
+func TestTheReportSaysWhatALineReallyDoes(t *testing.T) {
+	const own = "default_backend own\nbackend own\nserver s 192.0.2.8:80 maxconn 5\n"
+	checkWays(t, []way{
+		{name: "a rate for the process", rules: "global\nmaxconnrate 100", lost: "does not delay connections"},
+		{name: "no such rate", rules: "rate-limit sessions 0", note: "0 means no limit"},
+		{name: "a relay for syslog", rules: "log-forward logs\ndgram-bind :514", lost: "write a udp or tcp listener"},
+		{name: "the Data Plane API", rules: "program api\ncommand /usr/bin/dataplaneapi --port 5555", note: "only manages HAProxy"},
+		{name: "another program", rules: "program agent\ncommand /usr/bin/agent", lost: "as a service of its own"},
+		{name: "a marked packet", rules: "http-response set-tos 8", lost: "does not mark packets"},
+		{name: "a priority in a queue", rules: own + "http-request set-priority-class int(1)", lost: "has no priorities"},
+		{name: "a priority without a queue", rules: "http-request set-priority-class int(1)", note: "no request waits"},
+		{name: "a normalised path", rules: "http-request normalize-uri path-strip-dot", note: "as the client has sent them"},
+		{name: "a rule that is not needed", rules: "http-request disable-l7-retry", note: "safe to send twice"},
+		{name: "an address that Pharos does not read", rules: "http-request set-src hdr(x-real-ip) if { src 10.0.0.1 }", lost: "only from X-Forwarded-For"},
+		{name: "invalid requests", rules: "option accept-invalid-http-request", has: "utf8_targets: true"},
+		{name: "capital letters", rules: own + "option h1-case-adjust-bogus-server\nglobal\nh1-case-adjust host Host", has: "title_case: true"},
+		{name: "compressed requests", rules: "compression direction both", lost: "only responses"},
+		{name: "several lines for compression", rules: "compression algo deflate\ncompression type text/css\ncompression type text/html", has: `text/css`, note: "in place of deflate"},
+		{name: "a backend's line in a frontend", rules: "stick on src", note: "also ignores this line in a frontend"},
+		{name: "a frontend's line in a backend", rules: own + "rate-limit sessions 5", note: "also ignores this line in a backend"},
+	})
+}
+
+func TestRulesThatReplaceAResponse(t *testing.T) {
+	const page = "http-response return status 404 content-type text/plain string gone "
+	checkWays(t, []way{
+		{name: "by a named condition", rules: "acl gone status 404\n" + page + "if gone", has: "status: [404]"},
+		{name: "for some clients", rules: page + "if { src 10.0.0.0/8 } { status 404 }", has: "10.0.0.0/8"},
+		{name: "for all other statuses", rules: page + "if ! { status 404 }", lost: "only the statuses 400 to 599"},
+		{name: "with another status", rules: page + "if { status 403 }", has: "status: [403]", lost: "not with 404"},
+		{name: "twice for one status", rules: page + "if { status 404 }\nhttp-response deny deny_status 404 if { status 404 }", has: "gone"},
+		{name: "by the standard page", rules: "http-response return status 500 default-errorfiles if { status 500 }", has: "500 Internal Server Error"},
+		{name: "by a header", rules: "http-response deny if { res.hdr(x-a) -m found }", lost: "based only on its status"},
+	})
+}
+
+func TestARewriteWhoseRegexContainsTheTextOfItsCondition(t *testing.T) {
+	checkWays(t, []way{{
+		rules: "use_backend own if { path_sub /app }\nbackend own\nserver s 192.0.2.8:80\nhttp-request replace-path /app/(.*) /\\1",
+		goes:  map[string]string{"h/app/a": "own /a", "h/x/app/a/app/b": "own /a/app/b", "h/apple": "own", "h/a": "rest"},
+	}})
+}
