@@ -31,6 +31,19 @@ func durations(d *meter.Durations) (n uint64) {
 	return n
 }
 
+// trafficAfter returns the traffic when a number of requests or connections have ended. An event loop raises its
+// counters one after the other, so they agree only when it has taken up its next task.
+func trafficAfter(t *testing.T, p *Proxy, ended int) Traffic {
+	t.Helper()
+	proxytest.Eventually(t, "all requests to end", func() bool { return int(p.Status().Listeners[0].Requests) == ended })
+	for _, loop := range p.http.Loops() {
+		done := make(chan struct{})
+		loop.Post(func() { close(done) })
+		<-done
+	}
+	return p.Traffic()
+}
+
 func TestTrafficIsMeasured(t *testing.T) {
 	server := webServer(t, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
@@ -60,11 +73,7 @@ func TestTrafficIsMeasured(t *testing.T) {
 	_ = response.Body.Close()
 	raw(t, listening(p), "GET nonsense HTTP/1.1\r\n\r\n")
 
-	var got Traffic
-	proxytest.Eventually(t, "all requests to be measured", func() bool {
-		got = p.Traffic()
-		return got.Listeners[0].Ended["malformed-request"] == 1
-	})
+	got := trafficAfter(t, p, 6)
 	l, measured := &got.Listeners[0], &got.Pools[0]
 	if diff := cmp.Diff(map[string]uint64{"GET 2xx": 2, "GET 5xx": 1, "GET 4xx": 1, "POST 2xx": 1, "other 4xx": 1}, responses(&l.Counts)); diff != "" {
 		t.Errorf("listener (-want +got):\n%s", diff)
@@ -92,8 +101,7 @@ func TestConnectionsAreMeasured(t *testing.T) {
 	roundTrip(t, c)
 	_ = c.CloseWrite()
 	_, _ = io.Copy(io.Discard, c)
-	proxytest.Eventually(t, "the connection to be measured", func() bool { return durations(&p.Traffic().Listeners[0].Total) == 1 })
-	got := p.Traffic()
+	got := trafficAfter(t, p, 1)
 	if l, measured := &got.Listeners[0], &got.Pools[0]; l.In == 0 || l.In != l.Out || len(l.Ended) != 0 || measured.In != l.In || durations(&measured.Total) != 1 {
 		t.Errorf("got %+v", got)
 	}
