@@ -99,7 +99,7 @@ func (s *Server) Expel(ctx context.Context, request *pharosv1.ExpelRequest) (*ph
 	if err := s.expel(ctx, request); err != nil {
 		return nil, s.told(err)
 	}
-	s.logger.Info("member removed at the request of another node", "node", caller(ctx), "by", request.GetBy(), "member", request.GetName())
+	s.logger.Info("member removed at the request of another node", "peer", caller(ctx), "by", request.GetBy(), "member", request.GetName())
 	return &pharosv1.ExpelResponse{}, nil
 }
 

@@ -33,7 +33,7 @@ func (s *Server) Submit(ctx context.Context, request *pharosv1.SubmitRequest) (*
 		// The command was carried out, so the error must not say that nothing was done.
 		return nil, uncertain(err)
 	}
-	s.logger.Info("carried out a command for another node", "node", caller(ctx), "by", command.By, "version", result.Version, "refusal", result.Error)
+	s.logger.Info("carried out a command for another node", "peer", caller(ctx), "by", command.By, "version", result.Version, "refusal", result.Error)
 	return &pharosv1.SubmitResponse{Result: encoded}, nil
 }
 

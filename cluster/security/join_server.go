@@ -97,7 +97,7 @@ func (s *JoinServer) exchange(ctx context.Context, conn net.Conn) {
 		log.Info("join refused", "error", err)
 		return
 	}
-	log = log.With("node", clip(request.Node), "token", clip(request.TokenID))
+	log = log.With("member", clip(request.Node), "token", clip(request.TokenID))
 	answer, err := s.admit(ctx, request)
 	if s.Answered != nil {
 		s.Answered(conn.RemoteAddr(), clip(request.Node), clip(request.Address), err)

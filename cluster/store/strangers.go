@@ -37,6 +37,6 @@ func (s *Store) admits(conn net.Conn) bool {
 	if is(name) {
 		return true
 	}
-	s.cfg.Logger.Debug("refused a raft connection from a node that is not a member", "node", name)
+	s.cfg.Logger.Debug("refused a raft connection from a node that is not a member", "peer", name)
 	return false
 }
