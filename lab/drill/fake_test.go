@@ -89,6 +89,8 @@ type fakeSite struct {
 	first string // the holder at first, of a segment
 	dead  map[string]bool
 	fault fakeFault
+	// onRefusal is called once, when a dead node gets its next connection. It may be nil.
+	onRefusal func()
 }
 
 // fakeFault says how the fake behaves, and counts what was done to it.
@@ -96,7 +98,7 @@ type fakeFault struct {
 	site *fakeSite
 	node string
 
-	detects    time.Duration // from the fault until the router drops the node
+	detects    time.Duration // how long the router takes to drop the node
 	neverDrops bool
 	deafIp     bool // the monitor misses what happens
 	injectErr  error
@@ -150,6 +152,10 @@ func (s *fakeSite) serve(c net.Conn) {
 	s.next++
 	node := s.hops[s.next%len(s.hops)]
 	dead := s.dead[node]
+	if dead && s.onRefusal != nil {
+		s.onRefusal()
+		s.onRefusal = nil
+	}
 	s.mu.Unlock()
 	if dead {
 		_ = c.(*net.TCPConn).SetLinger(0)
@@ -283,10 +289,11 @@ func (f *fakeFault) Inject(context.Context) (fault.Moment, error) {
 	}
 	f.site.mu.Lock()
 	f.site.dead[f.node] = true
-	f.site.mu.Unlock()
 	if !f.neverDrops {
-		time.AfterFunc(f.detects, func() { f.site.route(others...) })
+		// The time counts from the first failed connection, since a prober on a busy machine could miss all of it.
+		f.site.onRefusal = func() { time.AfterFunc(f.detects, func() { f.site.route(others...) }) }
 	}
+	f.site.mu.Unlock()
 	m.Done = time.Now()
 	return m, nil
 }
@@ -295,7 +302,7 @@ func (f *fakeFault) Revert(context.Context) (fault.Moment, error) {
 	f.reverted++
 	m := fault.Moment{Began: time.Now(), Done: time.Now()}
 	f.site.mu.Lock()
-	f.site.dead[f.node] = f.startsDead
+	f.site.dead[f.node], f.site.onRefusal = f.startsDead, nil
 	f.site.mu.Unlock()
 	if f.site.segment && !f.harmless {
 		f.site.route(f.site.first)
