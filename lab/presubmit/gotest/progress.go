@@ -32,6 +32,7 @@ type progress struct {
 	wrote   map[string]*strings.Builder
 	said    reasons
 	waited  map[string]time.Duration // how long a test has waited for its turn, by its attribute "waited"
+	paused  map[string]bool          // tests that wait in t.Parallel
 	failed  []event
 	skipped []event
 }
@@ -40,6 +41,7 @@ func newProgress(w io.Writer, now func() time.Time, units []string) *progress {
 	return &progress{
 		w: w, now: now, began: now(), units: units,
 		counts: map[string]int{}, wrote: map[string]*strings.Builder{}, said: newReasons(), waited: map[string]time.Duration{},
+		paused: map[string]bool{},
 	}
 }
 
@@ -74,6 +76,8 @@ func (p *progress) add(e event) {
 		}
 		out.WriteString(e.Output)
 		p.said.add(e.name(), e.Output)
+	case "pause", "cont":
+		p.paused[e.name()] = e.Action == "pause"
 	case "attr":
 		if e.Key == "waited" {
 			p.waited[e.name()], _ = time.ParseDuration(e.Value) // Another text counts as no wait.
@@ -136,11 +140,24 @@ func (p *progress) end() {
 }
 
 // unfinished writes the output of a package's tests that have not ended. After a timeout, it has the stack of the test that hangs.
+// Those that were running count as failed.
 func (p *progress) unfinished(of string) {
+	var running []string
 	for _, name := range slices.Sorted(maps.Keys(p.wrote)) {
 		if test, ok := strings.CutPrefix(name, of+" "); ok && test != "" {
 			fmt.Fprint(p.w, p.wrote[name])
+			if !p.paused[name] {
+				running = append(running, test)
+			}
 			delete(p.wrote, name)
+		}
+	}
+	for _, test := range running {
+		// A test that only waits for one of its parts is not the cause.
+		if !slices.ContainsFunc(running, func(other string) bool { return strings.HasPrefix(other, test+"/") }) {
+			p.counts["fail"]++
+			p.said.said[of+" "+test] = append(p.said.said[of+" "+test], "    it was running when its process crashed or timed out\n")
+			p.failed = append(p.failed, event{Package: of, Test: test})
 		}
 	}
 }

@@ -86,6 +86,26 @@ func TestATestThatHangsIsShown(t *testing.T) {
 	}
 }
 
+func TestATestThatHangsIsNamedAtTheEnd(t *testing.T) {
+	const bgp = module + "bgp"
+	got := told(t, []string{bgp},
+		[4]string{"output", bgp, "TestLater", "=== PAUSE TestLater\n"},
+		[4]string{"pause", bgp, "TestLater", ""},
+		[4]string{"output", bgp, "TestA", "=== RUN   TestA\n"},
+		[4]string{"output", bgp, "TestA/b", "    suite.go:7: connected\n"},
+		[4]string{"output", bgp, "TestA/b", "SIGQUIT: quit\n"},
+		[4]string{"fail", bgp, "", ""},
+	)
+	if want := "fail bgp (1.5s)\n" + bgp + ` TestA/b:
+    suite.go:7: connected
+    it was running when its process crashed or timed out
+    to run it alone: go test ./bgp -count 1 -run '^TestA$/^b$'
+1 of 1 in 2m0s: 0 tests passed, 1 failed, 0 skipped
+`; !strings.HasSuffix(got, want) {
+		t.Errorf("%s\nwant at its end\n%s", got, want)
+	}
+}
+
 func TestTheWaitForATurnIsNoPartOfATestsTime(t *testing.T) {
 	const events = `{"Action":"attr","Package":"lab","Test":"TestLab","Key":"waited","Value":"1m30s"}
 {"Action":"pass","Package":"lab","Test":"TestLab","Elapsed":100}

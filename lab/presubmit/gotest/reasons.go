@@ -11,7 +11,7 @@ import (
 const longest = 20
 
 // message is the first line of what a test says by t.Error and the like.
-var message = regexp.MustCompile(`^ +\w+_test\.go:\d+: `)
+var message = regexp.MustCompile(`^ +\w+\.go:\d+: `)
 
 // reasons are what tests have said by t.Error and the like, by the name of the test: its package, and its own.
 type reasons struct {
