@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -36,6 +37,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/accesslog"
 	"github.com/pharos-lb/pharos/proxy/l7/engine/choice"
+	"github.com/pharos-lb/pharos/proxy/l7/engine/socket"
 	"github.com/pharos-lb/pharos/proxy/step/trace"
 	"github.com/pharos-lb/pharos/proxy/tls/pairs"
 	"github.com/pharos-lb/pharos/proxy/xdp"
@@ -260,10 +262,11 @@ func (n *Node) openControl(alone bool) (err error) {
 // again returns another listener on the same socket. Connections that wait in the socket's
 // queue are lost only when the last such listener is closed.
 func again(l *net.TCPListener) (net.Listener, error) {
-	file, err := l.File()
+	fd, err := socket.Descriptor(l)
 	if err != nil {
 		return nil, err
 	}
+	file := os.NewFile(uintptr(fd), "control port")
 	defer func() { _ = file.Close() }() // FileListener duplicates it
 	return net.FileListener(file)
 }

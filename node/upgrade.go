@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -14,6 +15,7 @@ import (
 	"github.com/pharos-lb/pharos/node/handover"
 	"github.com/pharos-lb/pharos/node/memory"
 	"github.com/pharos-lb/pharos/proxy"
+	"github.com/pharos-lb/pharos/proxy/l7/engine/socket"
 )
 
 // This file has the old process's side of an upgrade. The new process's side is in
@@ -239,14 +241,14 @@ func (r *run) giveSockets(child *handover.Child) error {
 		m.Sockets = append(m.Sockets, handover.Socket{Use: handover.Traffic, Transport: string(s.Transport), Address: s.Address})
 		fds = append(fds, s.FD)
 	}
-	port, err := r.port.File()
+	port, err := socket.Descriptor(r.port)
 	if err != nil {
 		return handover.Failuref(handover.Internal, "hand over the control port: %w", err)
 	}
-	defer func() { _ = port.Close() }()
+	defer func() { _ = syscall.Close(port) }()
 	address, _ := netip.ParseAddrPort(r.config.Address) // LoadConfig has validated it
 	m.Sockets = append(m.Sockets, handover.Socket{Use: handover.Control, Transport: string(proxy.TransportTCP), Address: address})
-	fds = append(fds, int(port.Fd()))
+	fds = append(fds, port)
 	if err := child.Send(m, fds...); err != nil {
 		return handover.Failuref(handover.Ended, "%w", err)
 	}

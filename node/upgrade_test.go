@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/registry"
 	"github.com/pharos-lb/pharos/node/handover"
@@ -192,6 +194,10 @@ func TestASuccessorThatDoesNotSucceed(t *testing.T) {
 				if answer.Code != want || !strings.Contains(answer.Error, words) {
 					t.Errorf("answer %+v, want %s and %q", answer, want, words)
 				}
+				// A blocked accept would keep the control plane from stopping until the next client comes.
+				if blocks(t, r.node.port) {
+					t.Error("the control port is left in blocking mode")
+				}
 				r.apply("after one that " + role)
 				if status := r.node.status(); len(status.Warnings) > 0 || status.Draining || !status.HasLeader {
 					t.Errorf("status: %v", status)
@@ -211,6 +217,21 @@ func TestASuccessorThatDoesNotSucceed(t *testing.T) {
 		t.Setenv("PHAROS_DIR", r.dir)
 		r.upgradeTwice(t)
 	})
+}
+
+// blocks reports whether a socket is in blocking mode.
+func blocks(t *testing.T, c syscall.Conn) bool {
+	t.Helper()
+	raw, err := c.SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var flags int
+	closed := raw.Control(func(fd uintptr) { flags, err = unix.FcntlInt(fd, unix.F_GETFL, 0) })
+	if err := errors.Join(closed, err); err != nil {
+		t.Fatal(err)
+	}
+	return flags&unix.O_NONBLOCK == 0
 }
 
 // upgradeTwice: by the process's own word, and by what `pharos upgrade` does.

@@ -7,14 +7,13 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/pharos-lb/pharos/proxy/l7/engine"
+	"github.com/pharos-lb/pharos/proxy/l7/engine/socket"
 )
 
 // patience is the timeout for everything that must happen.
@@ -304,20 +303,12 @@ func accept(t *testing.T, ln *net.TCPListener) *net.TCPConn {
 
 // descriptor returns a descriptor of the socket that Go's runtime does not
 // manage.
-func descriptor(t *testing.T, c interface{ File() (*os.File, error) }) int {
+func descriptor(t *testing.T, c syscall.Conn) int {
 	t.Helper()
-	f, err := c.File()
+	fd, err := socket.Descriptor(c)
 	if err != nil {
 		t.Fatal(err)
 	}
-	fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
-	if err == nil {
-		err = unix.SetNonblock(fd, true)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = f.Close()
 	if closer, ok := c.(net.Conn); ok {
 		_ = closer.Close()
 	}

@@ -21,10 +21,9 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/pharos-lb/pharos/proxy/l7/engine"
 	"github.com/pharos-lb/pharos/proxy/l7/engine/epoll"
+	"github.com/pharos-lb/pharos/proxy/l7/engine/socket"
 	"github.com/pharos-lb/pharos/proxy/proxytest"
 )
 
@@ -83,16 +82,8 @@ func (s *sockets) listenFor(config *tls.Config, handler func(engine.Conn, tls.Co
 		s.t.Fatal(err)
 	}
 	defer func() { _ = ln.Close() }() // the acceptor has its own descriptor
-	file, err := ln.(*net.TCPListener).File()
+	fd, err := socket.Descriptor(ln.(*net.TCPListener))
 	if err != nil {
-		s.t.Fatal(err)
-	}
-	defer func() { _ = file.Close() }()
-	fd, err := unix.FcntlInt(file.Fd(), unix.F_DUPFD_CLOEXEC, 0)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	if err := unix.SetNonblock(fd, true); err != nil {
 		s.t.Fatal(err)
 	}
 	with := &Acceptor{Config: config, Accepted: handler}

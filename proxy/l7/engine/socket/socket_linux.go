@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"net/netip"
 	"os"
+	"syscall"
 	"time"
 	"unsafe"
 
@@ -78,6 +79,20 @@ func Duplicate(fd int) (int, error) {
 	return other, os.NewSyscallError("fcntl", err)
 }
 
+// Descriptor returns another descriptor of a socket of package net, which the caller closes. Unlike
+// the methods File and Fd, it leaves the socket non-blocking. That mode belongs to all descriptors of
+// a socket, in all processes (fcntl(2)).
+func Descriptor(c syscall.Conn) (fd int, err error) {
+	raw, err := c.SyscallConn()
+	if err != nil {
+		return -1, err
+	}
+	if closed := raw.Control(func(own uintptr) { fd, err = Duplicate(int(own)) }); closed != nil {
+		return -1, closed
+	}
+	return fd, err
+}
+
 // Error returns and clears the pending error of fd, or nil if there is none.
 func Error(fd int) error {
 	soerr, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_ERROR)
@@ -146,7 +161,7 @@ func fromRaw(six *unix.RawSockaddrInet6) netip.AddrPort {
 
 // AcceptWaiting passes the connections in a listening socket's queue to accepted, but not more than most. They are
 // non-blocking and close-on-exec. It returns only errors that do not concern a single client, such as a lack of
-// descriptors.
+// descriptors. The listening socket must be non-blocking at all times: see [Descriptor].
 func AcceptWaiting(listener, most int, accepted func(fd int, peer netip.AddrPort)) error {
 	for range most {
 		var peer unix.RawSockaddrInet6

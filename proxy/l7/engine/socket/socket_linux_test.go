@@ -39,12 +39,11 @@ func TestAddressesOfAConnection(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		file, err := conn.(*net.TCPConn).File()
+		fd, err := Descriptor(conn.(*net.TCPConn))
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer file.Close()
-		fd := int(file.Fd())
+		defer unix.Close(fd)
 		if local, peer := Local(fd), Peer(fd); local.String() != conn.LocalAddr().String() || peer.String() != conn.RemoteAddr().String() {
 			t.Errorf("from %v to %v, want from %v to %v", local, peer, conn.LocalAddr(), conn.RemoteAddr())
 		}
