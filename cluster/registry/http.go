@@ -11,8 +11,8 @@ import (
 // The largest sizes for parts of a request in a configuration, in bytes.
 const (
 	maxPath  = 1024
-	maxToken = 256
-	maxValue = 4096
+	MaxToken = 256
+	MaxValue = 4096
 )
 
 // notToken says why a string is not a token (RFC 9110 5.6.2), or "".
@@ -20,8 +20,8 @@ func notToken(s string) string {
 	if s == "" {
 		return "must not be empty"
 	}
-	if len(s) > maxToken {
-		return fmt.Sprintf("has %d bytes, at most %d are allowed", len(s), maxToken)
+	if len(s) > MaxToken {
+		return fmt.Sprintf("has %d bytes, at most %d are allowed", len(s), MaxToken)
 	}
 	for _, r := range s {
 		switch {
@@ -58,8 +58,8 @@ func notHeader(format, s string) string {
 // 9110 5.5), or "". It does not repeat the value: it may be a password.
 func notHeaderValue(s string) string {
 	switch {
-	case len(s) > maxValue:
-		return fmt.Sprintf("has %d bytes, at most %d are allowed", len(s), maxValue)
+	case len(s) > MaxValue:
+		return fmt.Sprintf("has %d bytes, at most %d are allowed", len(s), MaxValue)
 	case strings.Trim(s, " \t") != s:
 		return "must not begin or end with white space"
 	case strings.ContainsFunc(s, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }):
@@ -176,8 +176,8 @@ func notCookiePath(s string) string {
 // notGRPCService says why a string is not a full name of a service, or "". The empty name stands for the
 // server as a whole.
 func notGRPCService(s string) string {
-	if len(s) > maxToken {
-		return fmt.Sprintf("has %d bytes, at most %d are allowed", len(s), maxToken)
+	if len(s) > MaxToken {
+		return fmt.Sprintf("has %d bytes, at most %d are allowed", len(s), MaxToken)
 	}
 	for _, r := range s {
 		if r <= ' ' || r >= 0x7f || r == '/' {

@@ -45,6 +45,9 @@ func shorten(s string) string {
 // quote does the same as shorten, puts the text in quotes and escapes control characters.
 func quote(s string) string { return strconv.Quote(shorten(s)) }
 
+// MaxName is the length of the longest name.
+const MaxName = 63
+
 // CheckName says what is wrong with a name, or nil. Names of all kinds, those
 // of nodes included, have 1 to 63 of a-z, 0-9, "_", "." and "-", and begin with
 // a letter or a digit: such a name is safe in a path, a label and a URL.
@@ -52,8 +55,8 @@ func CheckName(name string) error {
 	if name == "" {
 		return errors.New("is empty")
 	}
-	if len(name) > 63 {
-		return fmt.Errorf("has %d characters, at most 63 are allowed", len(name))
+	if len(name) > MaxName {
+		return fmt.Errorf("has %d characters, at most %d are allowed", len(name), MaxName)
 	}
 	for i, r := range name {
 		switch {

@@ -18,7 +18,7 @@ func compiledLater(expression string) func() *regexp.Regexp {
 // The limits for regular expressions. RE2 takes linear time, but the seven characters of
 // a{1000} make a thousand states of about 40 bytes each, and there may be ten thousand routes.
 const (
-	maxPattern   = 1024 // bytes
+	MaxPattern   = 1024 // bytes
 	maxStates    = 2000
 	maxAllStates = 1_000_000 // of all different expressions together
 )
@@ -50,8 +50,8 @@ func (c *checker) groups(s string) (int, error) {
 	if s == "" {
 		return 0, errors.New("which matches everything or nothing: remove it")
 	}
-	if len(s) > maxPattern {
-		return 0, fmt.Errorf("which has %d bytes, at most %d are allowed", len(s), maxPattern)
+	if len(s) > MaxPattern {
+		return 0, fmt.Errorf("which has %d bytes, at most %d are allowed", len(s), MaxPattern)
 	}
 	tree, err := syntax.Parse(s, syntax.Perl)
 	if err != nil {

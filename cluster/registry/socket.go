@@ -11,9 +11,9 @@ import (
 // socketPrefix begins the Endpoint of a unix socket. The path follows.
 const socketPrefix = "unix:"
 
-// maxSocketPath is the length of the longest path that the kernel takes for a socket: sun_path
+// MaxSocketPath is the length of the longest path that the kernel takes for a socket: sun_path
 // has 108 bytes, and the last one is zero (unix(7)).
-const maxSocketPath = 107
+const MaxSocketPath = 107
 
 // Socket returns the path of a unix socket, or "" if the Endpoint is none.
 func (e Endpoint) Socket() string {
@@ -55,8 +55,8 @@ func notServerAddress(s string) string {
 		return "is " + quote(s) + ", must have an absolute path, such as unix:/run/app.sock"
 	case notFile(path) != "":
 		return "is " + quote(s) + ", whose path " + notFile(path)
-	case len(path) > maxSocketPath:
-		return fmt.Sprintf("is %s, whose path has %d bytes: the limit for sockets is %d", quote(s), len(path), maxSocketPath)
+	case len(path) > MaxSocketPath:
+		return fmt.Sprintf("is %s, whose path has %d bytes: the limit for sockets is %d", quote(s), len(path), MaxSocketPath)
 	}
 	return ""
 }

@@ -114,13 +114,11 @@ func (d *Draft) name(kind, wished string) string {
 	for d.names[kind+" "+name] > 0 {
 		d.names[kind+" "+valid]++
 		end := fmt.Sprintf("-%d", d.names[kind+" "+valid])
-		name = valid[:min(len(valid), maxName-len(end))] + end
+		name = valid[:min(len(valid), registry.MaxName-len(end))] + end
 	}
 	d.names[kind+" "+name] = 1
 	return name
 }
-
-const maxName = 63 // see registry.CheckName
 
 // ValidName returns the most similar name that registry.CheckName accepts.
 func ValidName(wished string) string {
@@ -132,7 +130,7 @@ func ValidName(wished string) string {
 		case b.Len() > 0 && !strings.HasSuffix(b.String(), "-"):
 			b.WriteByte('-')
 		}
-		if b.Len() == maxName {
+		if b.Len() == registry.MaxName {
 			break
 		}
 	}

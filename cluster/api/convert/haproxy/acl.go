@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -422,7 +423,7 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 		}
 	}
 	for i, t := range texts {
-		if t.text == "" || len(t.text) > 400 || t.how == equal && registry.Unfit("header_value", t.text) != "" || len(e.name) > 256 {
+		if t.text == "" || len(t.text) > 400 || t.how == equal && registry.Unfit("header_value", t.text) != "" || len(e.name) > allowed.ConditionName {
 			return nil, unable("routes cannot match a value that is empty, very long or contains control characters")
 		}
 		if e.list {

@@ -2,10 +2,12 @@ package haproxy
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -18,8 +20,8 @@ func (o settings) agent() (registry.Agent, error) {
 		return a, unable("agent-check requires agent-port, so HAProxy also rejects this line")
 	case o.agentAddress != "" && (o.agentAddress != o.address || !o.check), o.address != "" && !o.check:
 		return a, unable("Pharos contacts the agent at the server's health check address: set check_address")
-	case len(a.Send) > 4096 || a.Send != o.agentSend:
-		return a, unable("Pharos can send an agent only text, of at most 4096 bytes")
+	case len(a.Send) > allowed.AgentText || a.Send != o.agentSend:
+		return a, unable(fmt.Sprintf("Pharos can send an agent only text, of at most %d bytes", allowed.AgentText))
 	}
 	return a, nil
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -125,7 +126,7 @@ func (c *converter) content(s *section, args []string, r *registry.Respond, form
 		switch word {
 		case "deny_status", "status", "code":
 			status, err := strconv.Atoi(value)
-			if err != nil || status < 200 || status > 599 {
+			if err != nil || !allowed.Status.Holds(status) {
 				return unable(fmt.Sprintf("%q is not a valid response status", value))
 			}
 			r.Status = status
@@ -168,7 +169,7 @@ func (c *converter) content(s *section, args []string, r *registry.Respond, form
 			if reason := registry.Unfit("response_header", value); reason != "" {
 				return unable(value + " " + reason)
 			}
-			if err := fits("header_value", text); err != nil || hasPortMark(text) || len(r.Headers) == 64 {
+			if err := fits("header_value", text); err != nil || hasPortMark(text) || len(r.Headers) == allowed.RespondHeaders {
 				return unable("this header cannot be converted")
 			}
 			if r.Headers == nil {
@@ -185,8 +186,8 @@ func (c *converter) content(s *section, args []string, r *registry.Respond, form
 	switch {
 	case r.Status == 204 || r.Status == 304 || r.Status == 205:
 		r.Body = ""
-	case len(r.Body) > 65536:
-		return unable("the body is limited to 64 KiB: use the route's files setting for a larger one")
+	case len(r.Body) > allowed.Body:
+		return unable(fmt.Sprintf("the body is limited to %d KiB: use the route's files setting for a larger one", allowed.Body>>10))
 	}
 	if r.Body == "" {
 		r.ContentType = ""

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 )
 
@@ -40,9 +41,6 @@ type banRule struct {
 	kept   bool          // A limit has got the ban.
 	narrow bool          // That limit is not for all requests of the section, or another one could not have the ban.
 }
-
-// longestBan is the limit of the key ban.
-const longestBan = 7 * 24 * time.Hour
 
 var (
 	markSample = convert.Pattern(`^(src|sc[0-9]?)_(get|inc)_(gpc[01]|gpt0)$`)
@@ -192,9 +190,9 @@ func (c *converter) tableByAddress(s *section, rule *directive.Directive, number
 // respellBan makes plain limits of the raisers, and rules without an effect of the readers.
 func (c *converter) respellBan(b *ban) {
 	c.raised[b.counter[:3]] = true // The new words no longer say so to other rules.
-	long := longestBan
+	long := allowed.Ban.High
 	if expire, err := duration(places(b.table.last("stick-table").Words, "expire")["expire"]); err == nil && expire > 0 {
-		long = min(max(expire, time.Second), longestBan)
+		long = allowed.Ban.Clamp(expire)
 	}
 	for _, r := range b.raisers {
 		action := r.action

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -63,10 +64,7 @@ type kept struct {
 	route int
 }
 
-const (
-	maxRoutes = 10000
-	maxSteps  = 200_000
-)
+const maxSteps = 200_000
 
 // known returns what is known of an atom at this point.
 func (b *builder) known(a *atom) truth {
@@ -280,7 +278,7 @@ func (b *builder) rewritten(r *rule, changes *changes, w *rewriting) bool {
 
 // add adds a route that ends with a rule, unless no request can reach it.
 func (b *builder) add(route registry.Route, r *rule, changes *changes, path string) {
-	if len(b.l.Routes) >= maxRoutes || b.held != nil && len(*b.held) >= maxRoutes {
+	if len(b.l.Routes) >= allowed.Routes || b.held != nil && len(*b.held) >= allowed.Routes {
 		b.full = r.line
 		return
 	}
@@ -321,7 +319,7 @@ func (b *builder) keep(p pending) {
 		return
 	}
 	at := len(b.l.Routes)
-	if at >= maxRoutes {
+	if at >= allowed.Routes {
 		b.full = p.lines[0]
 		return
 	}
@@ -347,7 +345,7 @@ func (b *builder) name(wished string) string {
 	for b.names[name] > 0 {
 		b.names[wished]++
 		tail := fmt.Sprintf("-%d", b.names[wished])
-		name = wished[:min(len(wished), 63-len(tail))] + tail
+		name = wished[:min(len(wished), registry.MaxName-len(tail))] + tail
 	}
 	b.names[name] = 1
 	return name
@@ -365,7 +363,7 @@ func (c *converter) routes(s *section, l *convert.Listener, at bind) {
 		}
 	}
 	if b.full != nil {
-		c.account.Say(b.full, convert.Lost, fmt.Sprintf("a listener is limited to %d routes, so the routes from this line on are missing", maxRoutes))
+		c.account.Say(b.full, convert.Lost, fmt.Sprintf("a listener is limited to %d routes, so the routes from this line on are missing", allowed.Routes))
 	}
 	b.checkPeer()
 	c.headerLimits(s, l)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -87,7 +88,7 @@ func (c *changes) cache() *registry.Cache {
 	if age == 0 {
 		return nil // each entry has ended when it is stored
 	}
-	age = min(age, 8760*time.Hour)
+	age = min(age, allowed.CacheTTL.High)
 	for _, line := range s.own {
 		if line.Words[0] == "process-vary" || line.Words[0] == "max-secondary-entries" {
 			c.c.account.Say(line, convert.NotNeeded, "Pharos always caches the variants named by Vary separately")
@@ -97,7 +98,7 @@ func (c *changes) cache() *registry.Cache {
 	}
 	c.c.account.Say(s.head, convert.Converted, "each route has a cache of this size on each node")
 	c.c.account.Say(c.caching.line, convert.Converted, "Pharos also stores responses with Vary, or with another status than 200, if the server allows it")
-	return &registry.Cache{MaxSize: size, MaxObject: min(object, size, 1<<30), DefaultTTL: age, NeedsValidator: true, MaxTTL: age}
+	return &registry.Cache{MaxSize: size, MaxObject: min(object, size, allowed.CacheObject.High), DefaultTTL: age, NeedsValidator: true, MaxTTL: age}
 }
 
 // cacheHit is the condition that a response is from the cache, and that no server was asked (RFC 9211 section 2.1).

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -51,7 +52,7 @@ func askSubject(line *directive.Directive, when *formula, deny action) []*rule {
 	another, _ := shown.with(certifiedAs, no)
 	without, _ := when.with(certified, no)
 	without, _ = without.with(certifiedAs, no)
-	if len(found) != 1 || with.op != never || !reflect.DeepEqual(another, without) || len(found[0].texts) > 1000 {
+	if len(found) != 1 || with.op != never || !reflect.DeepEqual(another, without) || len(found[0].texts) > allowed.ClientNames {
 		return nil
 	}
 	asks := newAtom(atom{on: asksCertificate})

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -71,23 +72,23 @@ func (h *header) edit(how, name, value string) error {
 	}
 	switch how {
 	case "del":
-		if len(h.remove) == 64 {
-			return unable("a route can remove at most 64 headers")
+		if len(h.remove) == allowed.EditedHeaders {
+			return unable(fmt.Sprintf("a route can remove at most %d headers", allowed.EditedHeaders))
 		}
 		delete(h.set, key)
 		delete(h.add, key)
 		without()
 		h.remove = append(h.remove, name)
 	case "set":
-		if len(h.set) == 64 {
-			return unable("a route can set at most 64 headers")
+		if len(h.set) == allowed.EditedHeaders {
+			return unable(fmt.Sprintf("a route can set at most %d headers", allowed.EditedHeaders))
 		}
 		delete(h.add, key)
 		without()
 		h.set[key] = [2]string{name, value}
 	default:
-		if len(h.add) == 64 {
-			return unable("a route can add at most 64 headers")
+		if len(h.add) == allowed.EditedHeaders {
+			return unable(fmt.Sprintf("a route can add at most %d headers", allowed.EditedHeaders))
 		}
 		before, twice := h.add[key]
 		if twice && key == "set-cookie" {

@@ -2,6 +2,7 @@ package haproxy
 
 import (
 	"encoding/hex"
+	"fmt"
 	"net/netip"
 	"path/filepath"
 	"regexp"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -22,9 +24,9 @@ const usualInterval = 2 * time.Second
 // common. settleTargets adds where it goes.
 func (c *converter) check(s *section, comments *convert.Comments, o settings) *registry.HealthCheck {
 	h := &registry.HealthCheck{Interval: o.interval, Fall: o.fall, Rise: o.rise, FastInterval: o.fast, DownInterval: o.slow}
-	h.Timeout = min(h.Interval, 10*time.Second)
+	h.Timeout = min(h.Interval, allowed.CheckTimeout.High)
 	if d, line := c.timeout(s, "check", ""); line != nil {
-		if h.Timeout = within(d, time.Millisecond, 10*time.Second); d > h.Timeout {
+		if h.Timeout = allowed.CheckTimeout.Clamp(d); d > h.Timeout {
 			c.account.Say(line, convert.Converted, "the health check timeout is reduced to the maximum of 10s")
 		}
 	}
@@ -76,12 +78,12 @@ func (c *converter) checkKind(s *section, line *directive.Directive, h *registry
 		c.dialogue(s, h)
 	case "mysql-check":
 		h.MySQL = &registry.MySQLCheck{}
-		if isToken(user) && len(user) <= 32 {
+		if isToken(user) && len(user) <= allowed.MySQLUser {
 			h.MySQL.User = user
 		}
 	case "pgsql-check":
 		h.Postgres = &registry.PostgresCheck{}
-		if isToken(user) && len(user) <= 63 {
+		if isToken(user) && len(user) <= allowed.PostgresUser {
 			h.Postgres.User = user
 		}
 	case "redis-check":
@@ -213,12 +215,12 @@ func (c *converter) dialogue(s *section, h *registry.HealthCheck) {
 		_, err := regexp.Compile(step.Expect)
 		_, sent := hex.DecodeString(step.SendHex)
 		_, wanted := hex.DecodeString(step.ExpectHex)
-		if step == (registry.CheckLine{}) || err != nil || sent != nil || wanted != nil || len(step.Expect) > 1024 || len(step.Send) > 4096 {
+		if step == (registry.CheckLine{}) || err != nil || sent != nil || wanted != nil || len(step.Expect) > registry.MaxPattern || len(step.Send) > allowed.DialogueText {
 			c.account.Say(line, convert.Lost, "a health check dialogue can only send a short text or bytes, and expect a short RE2 regex or bytes")
 			continue
 		}
-		if len(h.Dialogue) == 50 {
-			c.account.Say(line, convert.Lost, "a health check dialogue is limited to 50 steps")
+		if len(h.Dialogue) == allowed.Dialogue {
+			c.account.Say(line, convert.Lost, fmt.Sprintf("a health check dialogue is limited to %d steps", allowed.Dialogue))
 			continue
 		}
 		h.Dialogue = append(h.Dialogue, step)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
@@ -85,8 +86,8 @@ func expectInBody(h *registry.HealthCheck, regex string, not bool) error {
 // expectField adds a condition such as hdr name set-cookie value -m beg id=.
 func expectField(h *registry.HealthCheck, words []string, not bool) error {
 	method, name, rest := fieldPattern(words[1:], "name")
-	if method != "str" || !isToken(name) || len(name) > 256 || len(h.ExpectHeaders) == 16 {
-		return unable("a health check can test at most 16 headers, and only by their exact names")
+	if method != "str" || !isToken(name) || len(name) > allowed.ConditionName || len(h.ExpectHeaders) == allowed.ExpectedHeaders {
+		return unable(fmt.Sprintf("a health check can test at most %d headers, and only by their exact names", allowed.ExpectedHeaders))
 	}
 	k := registry.Condition{Name: name, Absent: not}
 	if len(rest) > 0 {
@@ -141,5 +142,5 @@ func inRanges(list string, status int) bool {
 // fitsRegex reports whether a document can have a regex.
 func fitsRegex(regex string) bool {
 	_, err := regexp.Compile(regex)
-	return err == nil && regex != "" && len(regex) <= 1024
+	return err == nil && regex != "" && len(regex) <= registry.MaxPattern
 }

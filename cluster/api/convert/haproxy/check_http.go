@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
@@ -74,8 +75,8 @@ func (c *converter) httpCheck(s *section, h *registry.HealthCheck) {
 	if h.Method == "HEAD" {
 		h.Body, h.NotBody = "", ""
 	}
-	if h.Send != "" && (h.Method == "" || h.Method == "HEAD" || len(h.Send) > 4096 || !utf8.ValidString(h.Send)) {
-		c.account.Say(s.head, convert.Lost, "a health check body requires a method such as POST, and must be text of at most 4096 bytes")
+	if h.Send != "" && (h.Method == "" || h.Method == "HEAD" || len(h.Send) > allowed.CheckBody || !utf8.ValidString(h.Send)) {
+		c.account.Say(s.head, convert.Lost, fmt.Sprintf("a health check body requires a method such as POST, and must be text of at most %d bytes", allowed.CheckBody))
 		h.Send = ""
 	}
 	if len(h.DrainOn) > 0 {
@@ -175,7 +176,7 @@ func checkHeader(h *registry.HealthCheck, name, value string) error {
 		// A check sets the first three by itself.
 	case lower == "host" && registry.Unfit("host_field", strings.ToLower(value)) == "":
 		h.Host = strings.ToLower(value)
-	case lower != "host" && registry.Unfit("request_header", name) == "" && registry.Unfit("header_value", value) == "" && len(h.Headers) < 64:
+	case lower != "host" && registry.Unfit("request_header", name) == "" && registry.Unfit("header_value", value) == "" && len(h.Headers) < allowed.CheckHeaders:
 		if h.Headers == nil {
 			h.Headers = map[string]string{}
 		}

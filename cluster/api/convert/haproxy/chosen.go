@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -76,7 +77,7 @@ func (o *sorting) byServer(c *converter, s *section, among *formula) (rules []di
 			continue
 		}
 		words, when, err := c.opening(s, line.Args())
-		if err != nil || len(words) != 1 || s.last("server", words[0]) == nil || !o.note(when) || len(rules) == maxNames {
+		if err != nil || len(words) != 1 || s.last("server", words[0]) == nil || !o.note(when) || len(rules) == allowed.ServerNames {
 			return nil, false
 		}
 		rules = append(rules, dividing{line: line, when: when})

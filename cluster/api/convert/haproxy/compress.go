@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -47,7 +48,7 @@ func (c *converter) compress(s *section) *registry.Compress {
 			}
 		case "type", "type-res":
 			for _, kind := range line.Words[2:] {
-				if registry.Unfit("media_type", kind) == "" && len(out.Types) < 100 && !slices.Contains(out.Types, kind) {
+				if registry.Unfit("media_type", kind) == "" && len(out.Types) < allowed.CompressedTypes && !slices.Contains(out.Types, kind) {
 					out.Types = append(out.Types, kind)
 				}
 			}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -244,7 +245,7 @@ func (c *changes) ownHeaders(r *registry.Route) {
 	for _, edits := range []map[string][2]string{response.set, response.add} {
 		for _, one := range edits {
 			name, value := one[0], one[1]
-			taken := len(*to) == 64
+			taken := len(*to) == allowed.EditedHeaders
 			all := map[string]string{name: value}
 			for have, text := range *to {
 				all[have], taken = text, taken || strings.EqualFold(have, name)

@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"fmt"
 	"maps"
 	"math/big"
 	"reflect"
@@ -9,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -246,7 +248,7 @@ func (b *builder) needing(line *directive.Directive, r *registry.Route, other re
 	switch alike := treatAlike(*r, other); {
 	case alike && r.Pool == other.Pool && reflect.DeepEqual(r.Split, other.Split) && reflect.DeepEqual(r.Needs, other.Needs):
 		return nil
-	case len(other.Needs) > 0 || len(r.Needs) == maxNeeds:
+	case len(other.Needs) > 0 || len(r.Needs) == allowed.Needs:
 		return differently
 	case !below && other.Pool == need.Pool && least == 1 && other.Auth == nil && other.Cache == nil: // which has no server, so clients get 503
 		if page := b.standard(to, 503); b.c.pageLine(to, 503) != nil {
@@ -288,8 +290,8 @@ func divided(r *registry.Route, other registry.Route, a *atom) error {
 	}
 	r.Pool, r.Split = "", nil
 	for _, pool := range pools {
-		if shares[pool].Cmp(big.NewRat(256, 1)) > 0 {
-			return unable("split weights are limited to 256, which cannot express these shares exactly: write the split by hand")
+		if shares[pool].Cmp(big.NewRat(int64(allowed.SplitWeight.High), 1)) > 0 {
+			return unable(fmt.Sprintf("split weights are limited to %d, which cannot express these shares exactly: write the split by hand", allowed.SplitWeight.High))
 		}
 		r.Split = append(r.Split, registry.Share{Pool: pool, Weight: int(shares[pool].Num().Int64())})
 	}

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 )
 
@@ -55,7 +56,7 @@ func (c *converter) allowedBefore(s *section, rule *directive.Directive) (networ
 			continue
 		}
 		switch when := c.allows[line]; {
-		case when != nil && when.op == is && when.atom.on == client && len(networks)+len(when.atom.nets) <= maxExempt:
+		case when != nil && when.op == is && when.atom.on == client && len(networks)+len(when.atom.nets) <= allowed.Exempt:
 			networks = append(networks, when.atom.nets...)
 		case when == nil || when.op != never:
 			return nil, true

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -188,7 +189,7 @@ func (c *converter) headerLimits(s *section, l *convert.Listener) {
 		c.account.Say(line, convert.Converted, "")
 		return min(n, most)
 	}
-	l.Limits.HeaderFields = tuned("tune.http.maxhdr", 101, 1000)
-	l.Limits.HeaderSize = tuned("tune.bufsize", 16384, 131072)
-	l.Limits.HeaderLine = min(l.Limits.HeaderSize, 65536)
+	l.Limits.HeaderFields = tuned("tune.http.maxhdr", 101, allowed.HeaderFields.High)
+	l.Limits.HeaderSize = tuned("tune.bufsize", allowed.HeaderSize.Default, allowed.HeaderSize.High)
+	l.Limits.HeaderLine = min(l.Limits.HeaderSize, allowed.HeaderLine.High)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/GehirnInc/crypt/sha512_crypt"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -67,7 +68,7 @@ func (c *converter) limit(s *section, l *convert.Listener, line *directive.Direc
 		note = "clients that exceed the limit are refused"
 	}
 	r.ban = c.banOf(line, r, rest)
-	if all, exempt := exempting(rest, exempt); all.op == always && len(exempt) <= maxExempt && l != nil && r.statuses == nil && limitListener(l, r, exempt) {
+	if all, exempt := exempting(rest, exempt); all.op == always && len(exempt) <= allowed.Exempt && l != nil && r.statuses == nil && limitListener(l, r, exempt) {
 		if r.connections > 0 {
 			note = "connections above the limit are closed"
 		}
@@ -86,7 +87,7 @@ func (c *converter) limit(s *section, l *convert.Listener, line *directive.Direc
 		limit.Key, limit.Name, limit.WithoutKey = registry.RouteKey(r.key), r.name, r.withoutKey
 	}
 	return []*rule{{line: line, when: rest, does: action{change: func(c *changes) error {
-		if len(c.limits) == 8 {
+		if len(c.limits) == allowed.RouteLimits {
 			return unable("a route can have at most eight limits")
 		}
 		c.limits = append(c.limits, limit)
@@ -102,7 +103,7 @@ func refusalOf(line *directive.Directive) int {
 	}
 	args := places(line.Words, "deny_status", "status")
 	status, _ := strconv.Atoi(cmp.Or(args["deny_status"], args["status"], usual)) // What is no number is no status either.
-	if !answers || status < 403 || status > 599 {
+	if !answers || !allowed.RefusalStatus.Holds(status) {
 		return 0
 	}
 	return status
@@ -120,7 +121,7 @@ func hasContent(line *directive.Directive) bool {
 // limitOpenings makes a limit on the new connections of a listener for HTTP.
 func (c *converter) limitOpenings(l *convert.Listener, line *directive.Directive, r *rate, rest *formula, exempt []netip.Prefix) error {
 	const other = unable("an HTTP listener can have only one limit on new connections, and can exempt clients only by network: set client_limit.connection_rate")
-	if rest, exempt = exempting(rest, exempt); l == nil || rest.op != always || len(exempt) > maxExempt || r.byRequest || r.key != registry.ClientKeyAddress || len(l.AcceptProxy) > 0 {
+	if rest, exempt = exempting(rest, exempt); l == nil || rest.op != always || len(exempt) > allowed.Exempt || r.byRequest || r.key != registry.ClientKeyAddress || len(l.AcceptProxy) > 0 {
 		return other
 	}
 	if l.ClientLimit == nil {
@@ -259,7 +260,7 @@ func (c *converter) users(listAndGroups string) ([]string, error) {
 			hash, _ = sha512_crypt.New().Generate([]byte(args["insecure-password"]), []byte("$6$"+rand.Text()[:16]))
 		}
 		who := line.Arg(1)
-		if registry.Unfit("htpasswd", who+":"+hash) != "" || strings.Contains(who, ":") || seen[who] || len(list) == 10000 {
+		if registry.Unfit("htpasswd", who+":"+hash) != "" || strings.Contains(who, ":") || seen[who] || len(list) == allowed.Users {
 			c.account.Say(line, convert.Lost, "auth requires a bcrypt, apr1, SHA-256 or SHA-512 hash: create one with htpasswd -nB")
 			continue
 		}

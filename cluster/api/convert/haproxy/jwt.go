@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -156,9 +157,9 @@ func (c *converter) requireClaim(s *section, line *directive.Directive, t tokenT
 		return false
 	case claim == "jwt_header_query $.alg" && !strings.Contains(t.values, "HS") && !strings.Contains(t.values, "none"):
 		note = "Pharos accepts each signature algorithm that fits the key"
-	case claim == "jwt_payload_query $.iss" && len(values) == 1 && len(t.values) <= 1024 && to.Issuer == "":
+	case claim == "jwt_payload_query $.iss" && len(values) == 1 && len(t.values) <= allowed.Issuer && to.Issuer == "":
 		to.Issuer = t.values
-	case claim == "jwt_payload_query $.aud" && len(values) <= 32 && !slices.Contains(values, "*") && to.Audience == nil:
+	case claim == "jwt_payload_query $.aud" && len(values) <= allowed.Audience && !slices.Contains(values, "*") && to.Audience == nil:
 		to.Audience, note = distinct(values), "a token with several audiences passes if one of them matches"
 	default:
 		return false

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -126,7 +127,7 @@ func (c *converter) exceeds(s *section, e sample, values []string) (*formula, er
 	if err != nil || window <= 0 {
 		return nil, unable(fmt.Sprintf("%q is not a valid duration", period[1]))
 	}
-	limit.perSecond, limit.burst = min(max(float64(most)/window.Seconds(), 0.001), 1e6), most
+	limit.perSecond, limit.burst = allowed.Rate.Clamp(float64(most)/window.Seconds()), most
 	return join(and, counted, newAtom(atom{on: over, limit: &limit})), nil
 }
 

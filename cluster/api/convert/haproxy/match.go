@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
@@ -184,7 +185,7 @@ func (c conditions) routes() []registry.Route {
 	all := []registry.Route{r}
 	for i, list := range c.hosts {
 		if list := names(list); list != nil && i == 0 {
-			all = each(all, slices.Collect(slices.Chunk(list, 100)), func(r *registry.Route, part []string) { r.Hosts = part })
+			all = each(all, slices.Collect(slices.Chunk(list, allowed.Hosts)), func(r *registry.Route, part []string) { r.Hosts = part })
 			continue
 		}
 		all = each(all, parts(list), func(r *registry.Route, part []text) { r.HostRegex = hostRegex(part) })
@@ -196,7 +197,7 @@ func (c conditions) routes() []registry.Route {
 		all = each(all, parts(list), func(r *registry.Route, part []text) { r.QueryRegex = regexOf(part, "") })
 	}
 	if c.nets != nil {
-		all = each(all, slices.Collect(slices.Chunk(c.nets, 1000)), func(r *registry.Route, part []netip.Prefix) { r.Sources = part })
+		all = each(all, slices.Collect(slices.Chunk(c.nets, allowed.Sources)), func(r *registry.Route, part []netip.Prefix) { r.Sources = part })
 	}
 	return all
 }

@@ -1,17 +1,16 @@
 package haproxy
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
-
-// maxNeeds is how many pools a route can need.
-const maxNeeds = 32
 
 // atMonitor is the condition that a request is for a monitor-uri. HAProxy compares the query as well.
 func atMonitor(uri string) *formula {
@@ -52,7 +51,7 @@ func (b *builder) needs(s *section, line *directive.Directive, r *registry.Route
 		return err
 	}
 	for _, one := range failures(when) {
-		if one.op != is || one.atom.on != fewer || len(r.Needs) == maxNeeds {
+		if one.op != is || one.atom.on != fewer || len(r.Needs) == allowed.Needs {
 			return unable("a monitor route can fail only when one of the listed pools has too few healthy servers: use the route's needs setting")
 		}
 		name, number, _ := strings.Cut(one.atom.name, " ")
@@ -87,7 +86,7 @@ func fewerThan(backend string, values []string) (*formula, error) {
 	if len(values) == 1 {
 		values = []string{"eq", values[0]}
 	}
-	const other = unable("a route's needs setting can only require a minimum number of healthy servers, from 1 to 1000")
+	other := unable(fmt.Sprintf("a route's needs setting can only require a minimum number of healthy servers, from 1 to %d", allowed.NeededServers.High))
 	if len(values) != 2 {
 		return nil, other
 	}
@@ -99,7 +98,7 @@ func fewerThan(backend string, values []string) (*formula, error) {
 	if how == "le" || how == "gt" {
 		n++
 	}
-	if err != nil || n < 1 || n > 1000 || !slices.Contains([]string{"lt", "le", "gt", "ge"}, how) {
+	if err != nil || !allowed.NeededServers.Holds(n) || !slices.Contains([]string{"lt", "le", "gt", "ge"}, how) {
 		return nil, other
 	}
 	f := newAtom(atom{on: fewer, name: backend + " " + strconv.Itoa(n)})

@@ -4,10 +4,9 @@ import (
 	"net/netip"
 	"regexp/syntax"
 	"strings"
-)
 
-// maxNames is how many server names can lead to one pool.
-const maxNames = 1000
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
+)
 
 // namesOf returns the server names and wildcards that match the same names as a regex. exact is false if there are none
 // such.
@@ -73,7 +72,7 @@ func spellings(re *syntax.Regexp) []string {
 		}
 		for _, sub := range re.Sub {
 			some := spellings(sub)
-			if all = append(all, some...); some == nil || len(all) > maxNames {
+			if all = append(all, some...); some == nil || len(all) > allowed.ServerNames {
 				return nil
 			}
 		}
@@ -93,7 +92,7 @@ func spellings(re *syntax.Regexp) []string {
 func followed(heads, tails []string) (all []string) {
 	for _, head := range heads {
 		for _, tail := range tails {
-			if len(all) == maxNames || len(head)+len(tail) > 255 {
+			if len(all) == allowed.ServerNames || len(head)+len(tail) > 255 {
 				return nil
 			}
 			all = append(all, head+tail)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -86,7 +87,7 @@ func exactly(words []string) *formula {
 func bytesAt(args []string, way, value string) *formula {
 	offset, err := strconv.Atoi(args[0])
 	size, other := strconv.Atoi(args[1])
-	if err != nil || other != nil || offset < 0 || offset > 4096 {
+	if err != nil || other != nil || !allowed.FirstBytesOffset.Holds(offset) {
 		return nil
 	}
 	b := []byte(value)
@@ -225,7 +226,7 @@ func fieldsOf(when *formula) (r registry.FirstBytesRule, ok bool) {
 		}
 		(*to)[name] = value.text
 	}
-	return r, len(parts) <= 16
+	return r, len(parts) <= allowed.FirstBytesHeaders
 }
 
 // mayBeTLS reports whether a client of TLS could send the bytes of an atom.
@@ -251,9 +252,6 @@ func exactNames(when *formula) []string {
 
 // shortWait is the time for a request that follows its connection at once. Clients that wait for the server hardly notice it.
 const shortWait = 100 * time.Millisecond
-
-// maxSigns is how many rules first_bytes can have.
-const maxSigns = 100
 
 // byFirstBytes converts the choice of a frontend whose conditions are all on the first bytes, where others of
 // a listener cannot tell its clients apart. It reports whether it has.
@@ -338,14 +336,14 @@ func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
 	needed = needed || rest != nil && !rest.http() && (likeTLS || len(served) > 0) && slices.ContainsFunc(choices, func(one choice) bool {
 		return one.to != rest && slices.ContainsFunc(one.signs, func(r registry.FirstBytesRule) bool { return len(r.Hex) > 0 && !strings.HasPrefix(r.Hex[0], "16") })
 	})
-	if !needed || count == 0 && (!unspoken || rest == nil) || count > maxSigns || secured != nil && (likeTLS || b.handed) {
+	if !needed || count == 0 && (!unspoken || rest == nil) || count > allowed.FirstBytesRules || secured != nil && (likeTLS || b.handed) {
 		return false
 	}
 	if count > 0 {
 		l.FirstBytes = &registry.FirstBytes{}
 	}
 	if count > 0 && wait > 0 {
-		l.FirstBytes.Wait = within(wait, 10*time.Millisecond, time.Hour)
+		l.FirstBytes.Wait = allowed.FirstBytesWait.Clamp(wait)
 		c.account.Say(s.last("tcp-request", "inspect-delay"), convert.Converted, "")
 	}
 	idle := time.Duration(0)
@@ -408,7 +406,7 @@ func (h *handing) byProtocol(line *directive.Directive, late bool) bool {
 		protocols = append(protocols, one.atom.name)
 	}
 	switch {
-	case h.bind.tls || len(protocols) > 32 || len(h.others.ALPN) == 32:
+	case h.bind.tls || len(protocols) > allowed.OtherProtocols || len(h.others.ALPN) == allowed.OtherALPN:
 		return false
 	case late:
 		h.account.Say(line, convert.Lost, "Pharos matches ALPN protocols before the server name: move this rule to the top if that order is acceptable")

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -46,7 +47,7 @@ func (c *converter) page(name string, line *directive.Directive) (*registry.Erro
 	}
 	head, body, found := bytes.Cut(data, []byte("\n\n"))
 	response, err := http.ReadResponse(bufio.NewReader(io.MultiReader(bytes.NewReader(head), strings.NewReader("\r\n\r\n"))), nil)
-	if !found || err != nil || response.StatusCode < 200 || response.StatusCode > 599 {
+	if !found || err != nil || !allowed.Status.Holds(response.StatusCode) {
 		return nil, fmt.Errorf("%s does not contain an HTTP response", name)
 	}
 	if response.Header.Get("Location") != "" {
@@ -55,8 +56,8 @@ func (c *converter) page(name string, line *directive.Directive) (*registry.Erro
 	if kind := response.Header.Get("Content-Type"); kind != "" && registry.Unfit("media_type", kind) == "" {
 		page.ContentType = kind
 	}
-	if len(body) > 65536 {
-		return nil, fmt.Errorf("%s has %d bytes, but a page is limited to 65536", name, len(body))
+	if len(body) > allowed.PageBody {
+		return nil, fmt.Errorf("%s has %d bytes, but a page is limited to %d", name, len(body), allowed.PageBody)
 	}
 	page.Status, page.Body = []int{response.StatusCode}, string(body)
 	return page, nil
@@ -187,7 +188,7 @@ func (c *converter) errorPage(s *section, line *directive.Directive, key string)
 	case err != nil:
 		c.account.Say(line, convert.Lost, fmt.Sprintf("%v; set %s by hand", err, key))
 		return nil
-	case n < 400 || n > 599:
+	case !allowed.ErrorStatus.Holds(n):
 		c.account.Say(line, convert.Lost, "error_pages supports only the statuses 400 to 599: use respond on a route for others")
 		return nil
 	case page.Status[0] != n:
@@ -242,7 +243,7 @@ func (c *converter) retryOn(line *directive.Directive) []*rule {
 	var statuses []int
 	for _, word := range line.Args() {
 		switch n, _ := strconv.Atoi(word); {
-		case n >= 400 && n < 600:
+		case allowed.RetryStatus.Holds(n):
 			statuses = append(statuses, n)
 		case word == "all-retryable-errors":
 			statuses = append(statuses, 500, 502, 503, 504)

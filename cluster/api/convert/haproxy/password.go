@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -21,7 +22,7 @@ type asking struct {
 // realmOf returns the realm in the words of a rule, or "" if a route cannot have it.
 func realmOf(args []string) string {
 	realm := places(args, "realm")["realm"]
-	if registry.Unfit("header_value", realm) != "" || len(realm) > 200 {
+	if registry.Unfit("header_value", realm) != "" || len(realm) > allowed.Realm {
 		return ""
 	}
 	return realm

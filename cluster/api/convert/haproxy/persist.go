@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -142,7 +143,7 @@ func (c *converter) appSession(s *section, p *convert.Pool) {
 		c.account.Say(line, convert.Lost, "a cookie name is required")
 		return
 	}
-	p.Persistence = &registry.Persistence{Cookie: shorten(line.Arg(1), 56) + "-server"}
+	p.Persistence = &registry.Persistence{Cookie: serverCookie(line.Arg(1))}
 	c.account.Say(line, convert.Converted, "Pharos sets its own cookie, "+p.Persistence.Cookie+": clients whose session ID is only in the URL do not stay on the same server")
 	c.account.Keep(line, &p.Comments, "persistence")
 }
@@ -159,4 +160,10 @@ func (c *converter) toSecondPool(line *directive.Directive, when *formula, to *s
 		return forward(b, r)
 	}
 	return &rule{line: line, when: when, does: does}
+}
+
+// serverCookie returns the name of the cookie that Pharos sets beside a cookie of the application.
+func serverCookie(name string) string {
+	const suffix = "-server"
+	return shorten(name, allowed.CookieName-len(suffix)) + suffix
 }

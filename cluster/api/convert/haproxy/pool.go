@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -242,7 +243,7 @@ func (c *converter) reconcile(common *settings, all map[*directive.Directive]set
 // common sets what all servers of a pool have in common.
 func (c *converter) common(s *section, p *convert.Pool, o settings, http bool) {
 	if o.start > 0 {
-		start := max(o.start, time.Second)
+		start := allowed.SlowStart.Clamp(o.start)
 		p.SlowStart = &start
 	}
 	if o.observe != "" {
@@ -253,13 +254,13 @@ func (c *converter) common(s *section, p *convert.Pool, o settings, http bool) {
 		}
 	}
 	if d, line := c.timeout(s, "connect", "contimeout"); line != nil {
-		p.Timeouts.Connect = within(d, time.Millisecond, 10*time.Minute)
+		p.Timeouts.Connect = allowed.ConnectTimeout.Clamp(d)
 	}
 	if d, line := c.timeout(s, "server", "srvtimeout"); line != nil && http {
-		p.Timeouts.Response = within(d, time.Millisecond, 24*time.Hour)
+		p.Timeouts.Response = allowed.ResponseTimeout.Clamp(d)
 	}
 	if d, line := serverTimeout(s); line != nil && http {
-		p.Timeouts.Response = within(d, time.Millisecond, 24*time.Hour)
+		p.Timeouts.Response = allowed.ResponseTimeout.Clamp(d)
 	}
 	if limitsServers(p) || p.Agent != nil { // An agent can set a limit.
 		p.Queue = 10000 // The queue of a backend has no limit: maxqueue only sends requests from one server to another.
@@ -268,7 +269,7 @@ func (c *converter) common(s *section, p *convert.Pool, o settings, http bool) {
 			d, line = c.timeout(s, "connect", "contimeout")
 		}
 		if line != nil {
-			p.QueueTimeout = within(d, time.Millisecond, 10*time.Minute)
+			p.QueueTimeout = allowed.QueueTimeout.Clamp(d)
 		}
 	}
 	if retries := s.last("retries"); retries != nil && retries.Arg(1) == "0" {
@@ -368,7 +369,7 @@ func (c *converter) hashBound(s *section, p *convert.Pool) {
 		return
 	}
 	if percent, err := strconv.Atoi(line.Arg(1)); err == nil && percent > 100 {
-		p.Hash.Bound = min(float64(percent)/100, 10)
+		p.Hash.Bound = allowed.HashBound.Clamp(float64(percent) / 100)
 	}
 	c.account.Say(line, convert.Converted, "")
 }
@@ -396,7 +397,7 @@ func (c *converter) persistence(s *section, p *convert.Pool) {
 		c.appSession(s, p)
 		return
 	}
-	if !isToken(line.Arg(1)) || len(line.Arg(1)) > 64 {
+	if !isToken(line.Arg(1)) || len(line.Arg(1)) > allowed.CookieName {
 		c.account.Say(line, convert.Lost, fmt.Sprintf("%q is not a valid cookie name", line.Arg(1)))
 		return
 	}
@@ -405,7 +406,7 @@ func (c *converter) persistence(s *section, p *convert.Pool) {
 	k := &registry.Persistence{Cookie: line.Arg(1), Format: registry.CookiePlain, Secure: slices.Contains(line.Words, "secure"), HTTPOnly: &httpOnly}
 	k.Preserve = slices.Contains(line.Words, "preserve")
 	if !slices.Contains(line.Words, "insert") { // The cookie is the server's, also with dynamic.
-		k.Cookie = shorten(k.Cookie, 56) + "-server"
+		k.Cookie = serverCookie(k.Cookie)
 		note = fmt.Sprintf("Pharos sets its own cookie, %s, and does not change the server's cookie", k.Cookie)
 	}
 	args := places(line.Words[2:], "maxidle", "maxlife", "domain")
@@ -417,7 +418,7 @@ func (c *converter) persistence(s *section, p *convert.Pool) {
 			args[name] = fmt.Sprintf("%ds", seconds)
 		}
 		if d, err := duration(args[name]); err == nil && d > 0 {
-			*to = within(d, time.Second, 87600*time.Hour)
+			*to = allowed.CookieLife.Clamp(d)
 			k.Format = registry.CookieSigned
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -62,23 +63,23 @@ func (c *converter) resolvers(name string) *registry.Resolvers {
 			}
 			a, err := netip.ParseAddrPort(address)
 			if name := registry.Endpoint(strings.ToLower(address)); err != nil && registry.Unfit("name_server_host", string(name)) == "" {
-				if len(r.Names) < 8 && !slices.Contains(r.Names, name) {
+				if len(r.Names) < allowed.Resolvers && !slices.Contains(r.Names, name) {
 					r.Names = append(r.Names, name)
 				}
 			} else if err != nil || a.Addr().IsUnspecified() {
 				c.account.Say(line, convert.Lost, fmt.Sprintf("%q is not the address of a name server", address))
-			} else if len(r.Addresses) < 8 {
+			} else if len(r.Addresses) < allowed.Resolvers {
 				r.Addresses = append(r.Addresses, registry.EndpointAt(a))
 			}
 		case begins(line, "timeout", "retry") && err == nil, begins(line, "timeout", "resolve") && err == nil && r.Timeout == 0:
-			r.Timeout = within(d, 10*time.Millisecond, time.Minute)
+			r.Timeout = allowed.ResolverTimeout.Clamp(d)
 		case begins(line, "hold", "valid") && err == nil:
-			r.MaxTTL = within(d, time.Second, 24*time.Hour)
+			r.MaxTTL = allowed.MaxTTL.Clamp(d)
 			r.MinTTL = min(r.MaxTTL, 5*time.Second)
 		case begins(line, "hold", "timeout") && err == nil:
-			r.HoldFailed = within(d, time.Second, 8760*time.Hour)
+			r.HoldFailed = allowed.HoldFailed.Clamp(d)
 		case begins(line, "hold", "nx") && err == nil:
-			r.HoldMissing = within(d, time.Second, 8760*time.Hour)
+			r.HoldMissing = allowed.HoldMissing.Clamp(d)
 		default:
 			c.account.Say(line, convert.NotNeeded, "")
 		}

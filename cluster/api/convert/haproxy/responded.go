@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
@@ -42,7 +43,7 @@ func (c *converter) responded(words []string) (*formula, error) {
 		}
 		return numbers(status, values)
 	}
-	if !isToken(m[3]) || len(m[3]) > 256 {
+	if !isToken(m[3]) || len(m[3]) > allowed.ConditionName {
 		return nil, unable(fmt.Sprintf("%q is not a valid header name", m[3]))
 	}
 	there := newAtom(atom{on: responseField, name: strings.ToLower(m[3])})

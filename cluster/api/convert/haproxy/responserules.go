@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -169,9 +170,6 @@ func hasVariables(s string) bool {
 	return strings.Contains(strings.ReplaceAll(s, "$$", ""), "${") || hasPortMark(s)
 }
 
-// maxResponseRules is how many rules a route can have.
-const maxResponseRules = 64
-
 // responseRules returns what response_headers can do of some changes, and the rules for the others.
 func (c *changes) responseRules(all []responseEdit) (plain header, rules []registry.ResponseRule) {
 	var ruled []string
@@ -188,8 +186,8 @@ func (c *changes) responseRules(all []responseEdit) (plain header, rules []regis
 		} else {
 			err = plain.edit(e.how, e.name, e.value)
 		}
-		if err == nil && len(rules)+len(more) > maxResponseRules {
-			err = unable(fmt.Sprintf("a route can have at most %d response rules", maxResponseRules))
+		if err == nil && len(rules)+len(more) > allowed.ResponseRules {
+			err = unable(fmt.Sprintf("a route can have at most %d response rules", allowed.ResponseRules))
 		}
 		if err != nil {
 			c.c.account.Say(e.line, convert.Lost, err.Error())

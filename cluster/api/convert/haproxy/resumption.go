@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -65,7 +66,7 @@ func tableSize(s *section) int {
 			}
 		}
 		if n, err := strconv.Atoi(size); err == nil && n > 0 {
-			return int(min(float64(n)*unit, 10_000_000))
+			return int(min(float64(n)*unit, float64(allowed.TLSSessions.High)))
 		}
 	}
 	return 100_000 // the table is in another section

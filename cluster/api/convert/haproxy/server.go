@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -64,21 +65,21 @@ func (o *settings) read(words []string) (lost string) {
 			}
 			value = words[i]
 		}
-		number := func(to *int, low, high int) {
+		number := func(to *int, limits registry.Range[int]) {
 			n, err := strconv.Atoi(value)
 			if err != nil {
 				note("%q is not a number", value)
 				return
 			}
-			*to = min(max(n, low), high)
+			*to = limits.Clamp(n)
 		}
-		lasts := func(to *time.Duration) {
+		lasts := func(to *time.Duration, limits registry.Range[time.Duration]) {
 			d, err := duration(value)
 			if err != nil {
 				note("%v", err)
 				return
 			}
-			*to = within(d, 50*time.Millisecond, time.Hour)
+			*to = limits.Clamp(d)
 		}
 		switch word {
 		case "check":
@@ -104,27 +105,27 @@ func (o *settings) read(words []string) (lost string) {
 		case "verify":
 			o.insecure = value == "none"
 		case "inter":
-			lasts(&o.interval)
+			lasts(&o.interval, allowed.CheckInterval)
 		case "fastinter":
-			lasts(&o.fast)
+			lasts(&o.fast, allowed.FastInterval)
 		case "downinter":
-			lasts(&o.slow)
+			lasts(&o.slow, allowed.DownInterval)
 		case "slowstart":
-			lasts(&o.start)
+			lasts(&o.start, registry.Range[time.Duration]{High: allowed.SlowStart.High}) // 0 turns it off.
 		case "fall":
-			number(&o.fall, 1, 100)
+			number(&o.fall, allowed.Fall)
 		case "rise":
-			number(&o.rise, 1, 100)
+			number(&o.rise, allowed.Rise)
 		case "port":
-			number(&o.port, 1, 65535)
+			number(&o.port, allowed.CheckPort)
 		case "maxconn":
-			number(&o.most, 0, 10000000)
+			number(&o.most, allowed.ServerRequests)
 		case "error-limit":
-			number(&o.errors, 1, 10000)
+			number(&o.errors, allowed.ConsecutiveErrors)
 		case "weight":
 			n := 1
 			value, _, _ = strings.Cut(value, ".") // HAProxy reads the digits at the beginning.
-			number(&n, 0, 256)
+			number(&n, allowed.Weight)
 			o.weight = &n
 		case "cookie":
 			o.cookie = value
@@ -133,9 +134,9 @@ func (o *settings) read(words []string) (lost string) {
 		case "agent-check", "no-agent-check":
 			o.asksAgent = word == "agent-check"
 		case "agent-port":
-			number(&o.agentPort, 0, 65535)
+			number(&o.agentPort, registry.Range[int]{High: allowed.AgentPort.High}) // 0 means that there is no agent.
 		case "agent-inter":
-			lasts(&o.agentInterval)
+			lasts(&o.agentInterval, allowed.AgentInterval)
 		case "agent-addr":
 			o.agentAddress = value
 		case "agent-send":
@@ -167,7 +168,7 @@ func (o *settings) read(words []string) (lost string) {
 		case "proto":
 			o.http2 = value == "h2"
 		case "alpn":
-			if all := strings.Split(value, ","); len(all) > 32 || slices.ContainsFunc(all, func(one string) bool { return registry.Unfit("alpn", one) != "" }) {
+			if all := strings.Split(value, ","); len(all) > allowed.ServerALPN || slices.ContainsFunc(all, func(one string) bool { return registry.Unfit("alpn", one) != "" }) {
 				note("%q is not a list of protocols", value)
 			} else {
 				o.alpn = value
@@ -251,7 +252,7 @@ func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o sett
 	if o.cookie != "" && p.Persistence != nil {
 		wished = o.cookie
 		if o.disabled { // With weight 0 alone, it would keep the clients whose cookie names it.
-			wished = shorten(wished, 54) + "-disabled"
+			wished = shorten(wished, registry.MaxName-len("-disabled")) + "-disabled"
 		}
 	}
 	s := registry.Server{Address: address, Backup: o.backup, Unchecked: !o.check, MaxRequests: o.most, Weight: o.weight}
@@ -272,7 +273,7 @@ func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o sett
 	if i := slices.IndexFunc(p.Servers, func(have registry.Server) bool { return have.Address == address }); i >= 0 {
 		same := &p.Servers[i]
 		if same.Backup == s.Backup {
-			weight := min(*same.Weight+*s.Weight, 256)
+			weight := min(*same.Weight+*s.Weight, allowed.Weight.High)
 			same.Weight = &weight
 		} else if same.Backup {
 			same.Backup, same.Weight = false, s.Weight
@@ -302,7 +303,7 @@ func freeName(p *convert.Pool, base string) string {
 	name := base
 	for i := 2; slices.ContainsFunc(p.Servers, func(have registry.Server) bool { return have.Name == name }); i++ {
 		tail := fmt.Sprintf("-%d", i)
-		name = shorten(base, 63-len(tail)) + tail
+		name = shorten(base, registry.MaxName-len(tail)) + tail
 	}
 	return name
 }
@@ -320,7 +321,7 @@ func (c *converter) serverAddress(s string, port uint16) (address registry.Endpo
 		s = rest
 	}
 	if strings.HasPrefix(s, "/") {
-		if len(s) > 100 || filepath.Clean(s) != s || s == "/" || strings.ContainsFunc(s, unicode.IsControl) {
+		if len(s) > registry.MaxSocketPath || filepath.Clean(s) != s || s == "/" || strings.ContainsFunc(s, unicode.IsControl) {
 			return "", fmt.Sprintf("%q is not the path of a unix socket", s)
 		}
 		return registry.Endpoint("unix:" + s), ""

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 )
 
@@ -73,7 +74,7 @@ func (c *converter) sortByName(s *section, b bind) (plain []dividing, guards []*
 			t = text{how: end, text: name[1:]}
 		}
 		r.when, r.to = newAtom(atom{on: sni, texts: []text{t}}), cmp.Or(r.to, closed)
-		if last := len(plain) - 1; last >= 0 && plain[last].to == r.to && plain[last].when.op == is && len(plain[last].when.atom.texts) < maxNames {
+		if last := len(plain) - 1; last >= 0 && plain[last].to == r.to && plain[last].when.op == is && len(plain[last].when.atom.texts) < allowed.ServerNames {
 			plain[last].when = join(or, plain[last].when, r.when)
 		} else {
 			plain = append(plain, r)

@@ -7,14 +7,12 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 // This file is about the rules of tcp-request, which say whom a listener serves.
-
-// maxExempt is how many networks client_limit can exempt.
-const maxExempt = 1000
 
 // sources says whom a listener serves. tcp-request accepts and rejects clients by the first rule that
 // holds. done are lines that have been converted otherwise.
@@ -45,7 +43,7 @@ func (c *converter) expectProxy(s *section, l *convert.Listener) {
 		l.AcceptProxy = convert.Everyone()
 		c.account.Say(line, convert.Converted, "restrict accept_proxy to the networks of the proxies in front of Pharos")
 		return
-	case when.op == is && when.atom.on == client && len(when.atom.nets) <= maxExempt:
+	case when.op == is && when.atom.on == client && len(when.atom.nets) <= allowed.Exempt:
 		l.AcceptProxy = apart(when.atom.nets)
 		c.account.Say(line, convert.Converted, "")
 		c.account.Keep(line, &l.Comments, "accept_proxy")
@@ -140,8 +138,8 @@ func (c *converter) admissions(s *section, l *convert.Listener, b bind, rules ma
 			when = speaks(when, hello)
 		}
 		if rest, limits := when.with(over, yes); len(limits) > 0 && !accepts {
-			if rest, exempt := exempting(rest, accepted[kind]); len(exempt) > maxExempt {
-				c.account.Say(line, convert.Lost, fmt.Sprintf("client_limit can exempt at most %d networks", maxExempt))
+			if rest, exempt := exempting(rest, accepted[kind]); len(exempt) > allowed.Exempt {
+				c.account.Say(line, convert.Lost, fmt.Sprintf("client_limit can exempt at most %d networks", allowed.Exempt))
 			} else if routes, err := c.limit(s, l, line, when, rest, limits, exempt); err != nil {
 				c.account.Say(line, convert.Lost, err.Error())
 			} else if len(routes) > 0 {

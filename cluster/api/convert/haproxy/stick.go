@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -50,7 +51,7 @@ func (c *converter) stick(s *section, p *convert.Pool, http bool) {
 		case err == nil && learns && e.on == cookie && http:
 			// A hash of the value that a server has chosen would lead to another server.
 			if p.Persistence == nil {
-				p.Persistence = &registry.Persistence{Cookie: shorten(e.name, 56) + "-server"}
+				p.Persistence = &registry.Persistence{Cookie: serverCookie(e.name)}
 			}
 			c.account.Say(line, convert.Converted, "Pharos sets its own cookie, "+p.Persistence.Cookie+": clients that do not send it back do not stay on the same server")
 			c.account.Keep(line, &p.Comments, "persistence")
@@ -98,7 +99,7 @@ func partOfURI(words []string) registry.Hash {
 	args := places(words, "len", "depth")
 	length, _ := strconv.Atoi(args["len"]) // 0 if there is none
 	depth, _ := strconv.Atoi(args["depth"])
-	h := registry.Hash{Length: min(max(length, 0), 65535), Segments: min(max(depth, 0), 100)}
+	h := registry.Hash{Length: min(max(length, 0), allowed.HashLength.High), Segments: min(max(depth, 0), allowed.HashSegments.High)}
 	h.IgnoreQuery = h == registry.Hash{} && !slices.Contains(words, "whole")
 	return h
 }

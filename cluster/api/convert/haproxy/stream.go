@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -239,7 +240,7 @@ func serverNames(when *formula, ended bool) (names []string, reason string) {
 	for _, t := range when.atom.texts {
 		if t.how == match {
 			some, exact := namesOf(t)
-			if names = append(names, some...); !exact || len(names) > maxNames {
+			if names = append(names, some...); !exact || len(names) > allowed.ServerNames {
 				return nil, other + `: a regex must have a form such as ^(.+\.)?example\.com$, with \ before each dot`
 			}
 			continue

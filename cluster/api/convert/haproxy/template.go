@@ -7,18 +7,16 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// maxTemplates is how many names servers_by_dns can have.
-const maxTemplates = 100
-
 // template adds the servers of a server-template, which are all at one name.
 func (c *converter) template(s *section, p *convert.Pool, line *directive.Directive, o settings) {
 	name, reason := c.templateName(line)
-	if reason == "" && len(p.ServersByDNS) == maxTemplates {
-		reason = fmt.Sprintf("a pool can discover servers from at most %d DNS names", maxTemplates)
+	if reason == "" && len(p.ServersByDNS) == allowed.DNSNames {
+		reason = fmt.Sprintf("a pool can discover servers from at most %d DNS names", allowed.DNSNames)
 	}
 	if reason != "" {
 		c.account.Say(line, convert.Lost, reason)
@@ -31,10 +29,10 @@ func (c *converter) template(s *section, p *convert.Pool, line *directive.Direct
 		most = end - most + 1
 	}
 	if err != nil {
-		most = 100
+		most = allowed.DNSServers.Default
 	}
 	found := registry.DNSServers{
-		Name: convert.ValidName(line.Arg(1)), DNS: name, Max: min(max(most, 1), 1000), Weight: o.weight, Backup: o.backup, Unchecked: !o.check, MaxRequests: o.most,
+		Name: convert.ValidName(line.Arg(1)), DNS: name, Max: allowed.DNSServers.Clamp(most), Weight: o.weight, Backup: o.backup, Unchecked: !o.check, MaxRequests: o.most,
 	}
 	if _, port := name.Split(); port == 0 || o.weight != nil && *o.weight == 1 {
 		found.Weight = nil // HAProxy, too, takes the weights of SRV records
@@ -79,7 +77,7 @@ func spareTemplates(p, from *convert.Pool) {
 	if f := from.ServersFrom; f != nil {
 		all = append(all, registry.DNSServers{Name: from.Name, DNS: f.DNS, Max: f.Max})
 	}
-	for _, spare := range all[:min(len(all), maxTemplates-len(p.ServersByDNS))] {
+	for _, spare := range all[:min(len(all), allowed.DNSNames-len(p.ServersByDNS))] {
 		spare.Backup, spare.Unchecked = true, spare.Unchecked || from.HealthCheck == nil
 		spare.Connection = keptIn(p, from, spare.Connection)
 		p.ServersByDNS = append(p.ServersByDNS, spare)

@@ -6,11 +6,9 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 )
-
-// longest is the longest time for which a listener can wait.
-const longest = 168 * time.Hour
 
 // timeout returns a timeout of a section, and its line if there is one. old is its name in HAProxy 1.x.
 func (c *converter) timeout(s *section, name, old string) (time.Duration, *directive.Directive) {
@@ -31,7 +29,7 @@ func (c *converter) timeout(s *section, name, old string) (time.Duration, *direc
 		c.account.Say(line, convert.Converted, "")
 	case name == "client" || name == "server" || name == "connect":
 		c.account.Say(line, convert.Converted, "0 means no limit, so the document uses the longest timeout that Pharos allows")
-		return longest, line
+		return allowed.IdleTimeout.High, line
 	default:
 		c.account.Say(line, convert.NotNeeded, "0 means that this timeout is not set")
 		return 0, nil
@@ -43,15 +41,15 @@ func (c *converter) timeout(s *section, name, old string) (time.Duration, *direc
 func (c *converter) httpTimeouts(s *section, l *convert.Listener) {
 	t := &l.Timeouts
 	if d, line := c.timeout(s, "client", "clitimeout"); line != nil {
-		t.Exchange = within(d, 10*time.Millisecond, longest)
+		t.Exchange = allowed.ExchangeTimeout.Clamp(d)
 		t.Idle = t.Exchange
 	}
 	if d, line := c.timeout(s, "http-request", ""); line != nil {
-		t.Header = within(d, 10*time.Millisecond, time.Hour)
+		t.Header = allowed.HeaderTimeout.Clamp(d)
 		t.Idle = t.Header
 	}
 	if d, line := c.timeout(s, "http-keep-alive", ""); line != nil {
-		t.Idle = within(d, 10*time.Millisecond, longest)
+		t.Idle = allowed.IdleTimeout.Clamp(d)
 	}
 }
 
@@ -65,12 +63,12 @@ func (c *converter) backendTimeouts(l *convert.Listener, backends []*section) {
 		if line == nil {
 			c.account.Say(to.head, convert.Converted, "without timeout server, HAProxy waits forever, but Pharos waits 60s: set the pool's timeouts.response to change this")
 		}
-		if server > cmp.Or(t.Exchange, time.Minute) {
-			t.Exchange = min(server, longest)
+		if server > cmp.Or(t.Exchange, allowed.ExchangeTimeout.Default) {
+			t.Exchange = min(server, allowed.ExchangeTimeout.High)
 		}
 	}
 	tunnel := c.quiet(client, backends)
-	if tunnel > time.Hour || tunnel > 0 && slices.ContainsFunc(backends, func(to *section) bool { return to.last("timeout", "tunnel") != nil }) {
+	if tunnel > allowed.TunnelTimeout.Default || tunnel > 0 && slices.ContainsFunc(backends, func(to *section) bool { return to.last("timeout", "tunnel") != nil }) {
 		t.Tunnel = tunnel
 	}
 }
@@ -100,5 +98,5 @@ func (c *converter) quiet(client time.Duration, backends []*section) time.Durati
 	if most = cmp.Or(most, client); most == 0 {
 		return 0
 	}
-	return within(most, 10*time.Millisecond, longest)
+	return allowed.IdleTimeout.Clamp(most)
 }

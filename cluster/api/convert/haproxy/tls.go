@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
@@ -122,7 +123,7 @@ func (c *converter) certificatesOf(name string) []string {
 		if err != nil {
 			absolute = file
 		}
-		if len(all) < 1000 {
+		if len(all) < allowed.Certificates {
 			all = append(all, c.certificate(absolute))
 		}
 	}
@@ -140,7 +141,7 @@ func (c *converter) listed(name string) (all []string, asks bool, err error) {
 		return nil, false, err
 	}
 	for line := range strings.Lines(string(data)) {
-		if words := strings.Fields(line); len(words) > 0 && words[0][0] != '#' && len(all) < 1000 {
+		if words := strings.Fields(line); len(words) > 0 && words[0][0] != '#' && len(all) < allowed.Certificates {
 			all = append(all, c.certificate(words[0]))
 			asks = asks || strings.Contains(strings.Join(words, " "), "verify required")
 		}

@@ -30,6 +30,3 @@ func duration(s string) (time.Duration, error) {
 	}
 	return time.Duration(n) * unit, nil
 }
-
-// within brings a time between two limits, as the document asks for.
-func within(d, low, high time.Duration) time.Duration { return min(max(d, low), high) }

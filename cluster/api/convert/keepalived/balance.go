@@ -1,11 +1,13 @@
 package keepalived
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -66,24 +68,21 @@ func (v *virtual) balance(d *directive.Directive) {
 	v.keys(d, persistent)
 }
 
-// maxWeight is the highest weight of a server. That of IPVS is far higher.
-const maxWeight = 256
-
 // scaleWeights makes all weights smaller by one factor, if one of them is too high.
 func (v *virtual) scaleWeights() {
 	most := 0
 	for _, server := range v.pool.Servers {
 		most = max(most, weightOf(server))
 	}
-	if most <= maxWeight {
+	if most <= allowed.Weight.High {
 		return
 	}
 	for _, server := range v.pool.Servers {
 		if w := weightOf(server); w > 1 {
-			*server.Weight = max(1, int(math.Round(float64(w)*maxWeight/float64(most))))
+			*server.Weight = max(1, int(math.Round(float64(w)*float64(allowed.Weight.High)/float64(most))))
 		}
 	}
-	v.pool.Comments.Add("", "The weights were scaled down roughly in proportion, because the maximum is 256.")
+	v.pool.Comments.Add("", fmt.Sprintf("The weights were scaled down roughly in proportion, because the maximum is %d.", allowed.Weight.High))
 }
 
 // hasChoice reports whether more than one real server takes work.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -217,16 +218,16 @@ func (v *virtual) healthCheck(d *directive.Directive, p probe) *registry.HealthC
 		used := true
 		switch name := f.Name(); {
 		case name == "delay_loop" && number:
-			h.Interval = seconds(n, 50*time.Millisecond, time.Hour)
+			h.Interval = seconds(n, allowed.CheckInterval)
 		case (name == "connect_timeout" && s.Name() != "MISC_CHECK" || name == "misc_timeout") && number:
-			if timeout = n; n > 10 {
+			if timeout = n; n > allowed.CheckTimeout.High.Seconds() {
 				v.Say(f, convert.Converted, "the timeout is reduced to the maximum of 10 s")
 			}
 		case name == "connect_timeout" && number:
 			v.Say(f, convert.NotNeeded, "a check program uses misc_timeout instead")
 			used = false
 		case (name == "retry" || name == "nb_get_retry") && number:
-			tries = int(min(n, 99)) + 1
+			tries = int(min(n, float64(allowed.Fall.High-1))) + 1
 		case name == "delay_before_retry" && number:
 			pause = n
 		case name == "connect_port", name == "connect_ip": // see aim
@@ -262,10 +263,10 @@ func (v *virtual) healthCheck(d *directive.Directive, p probe) *registry.HealthC
 	if sni || named != "" {
 		h.TLS.ServerName, _, _ = strings.Cut(strings.ToLower(cmp.Or(named, h.Host)), ":")
 	}
-	h.Timeout = seconds(cmp.Or(timeout, h.Interval.Seconds()), time.Millisecond, 10*time.Second)
+	h.Timeout = seconds(cmp.Or(timeout, h.Interval.Seconds()), allowed.CheckTimeout)
 	h.Fall = tries
 	if tries > 1 && pause > 0 {
-		h.FastInterval = seconds(pause, 50*time.Millisecond, time.Hour)
+		h.FastInterval = seconds(pause, allowed.FastInterval)
 	}
 	return h
 }
@@ -364,7 +365,7 @@ func (v *virtual) command(h *registry.HealthCheck, f *directive.Directive, p pro
 		v.wrap(h, f, general)
 		return
 	}
-	h.Command = append([]string{program}, words[1:min(len(words), 64)]...)
+	h.Command = append([]string{program}, words[1:min(len(words), allowed.Command)]...)
 	note := programNote(words[0])
 	v.Say(f, convert.Converted, note)
 	v.pool.Comments.Add("health_check.command", sentence(note))

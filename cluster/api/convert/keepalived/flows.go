@@ -3,9 +3,9 @@ package keepalived
 import (
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -15,7 +15,7 @@ func (v *virtual) flows(d *directive.Directive) {
 	for _, s := range v.globals.All("lvs_timeouts") {
 		k := slices.Index(s.Words, string(v.listener.Protocol))
 		if n, err := strconv.ParseUint(s.Arg(k+1), 10, 32); err == nil && n > 0 {
-			v.listener.Timeouts.Idle = seconds(float64(n), time.Second, 168*time.Hour)
+			v.listener.Timeouts.Idle = seconds(float64(n), allowed.IdleTimeout)
 			v.Say(s, convert.Converted, "this becomes timeouts.idle on the listeners")
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -68,7 +69,7 @@ func (c *converter) resigning(i *instance, line, script *directive.Directive, co
 	if err != nil || strings.HasPrefix(first, "#!") && !ofShells().MatchString(first) {
 		return false
 	}
-	check := &registry.HealthCheck{Command: append([]string{i.script()}, words[1:min(len(words), 64)]...)}
+	check := &registry.HealthCheck{Command: append([]string{i.script()}, words[1:min(len(words), allowed.Command)]...)}
 	c.timing(check, script)
 	lines := linesOf(string(text))
 	edits := stopEdits(lines)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -343,7 +344,7 @@ func checkOf(kind, line, script string) (check *registry.HealthCheck, note strin
 	for k, word := range check.Command {
 		check.Command[k] = strings.ReplaceAll(word[:min(len(word), 4096)], "\x00", "")
 	}
-	check.Command = check.Command[:min(len(check.Command), 64)]
+	check.Command = check.Command[:min(len(check.Command), allowed.Command)]
 	return check, programNote(command[0])
 }
 
@@ -357,19 +358,19 @@ func (c *converter) timing(check *registry.HealthCheck, script *directive.Direct
 		}
 		return otherwise
 	}
-	check.Interval = seconds(number("interval", 1), 50*time.Millisecond, time.Hour)
-	check.Timeout = seconds(number("timeout", number("interval", 1)), time.Millisecond, 10*time.Second)
+	check.Interval = seconds(number("interval", 1), allowed.CheckInterval)
+	check.Timeout = seconds(number("timeout", number("interval", 1)), allowed.CheckTimeout)
 	// A process counts as gone, or as back, when it has been so for its delay: for as many checks after the first one.
 	after := func(name string) float64 {
 		return 1 + math.Ceil(number(name, number("delay", 0))/check.Interval.Seconds())
 	}
-	check.Fall = int(min(number("fall", after("terminate_delay")), 100))
-	check.Rise = int(min(number("rise", after("fork_delay")), 100))
+	check.Fall = int(min(number("fall", after("terminate_delay")), float64(allowed.Fall.High)))
+	check.Rise = int(min(number("rise", after("fork_delay")), float64(allowed.Rise.High)))
 	check.Fall, check.Rise = max(check.Fall, 1), max(check.Rise, 1)
 }
 
-func seconds(n float64, least, most time.Duration) time.Duration {
-	return max(least, min(most, time.Duration(n*1000)*time.Millisecond))
+func seconds(n float64, limits registry.Range[time.Duration]) time.Duration {
+	return limits.Clamp(time.Duration(min(n, limits.High.Seconds())*1000) * time.Millisecond)
 }
 
 func sameCheck(a, b registry.HealthCheck) bool {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -332,7 +333,7 @@ func (v *virtual) threshold(server *registry.Server, f *directive.Directive) {
 	case v.direct():
 		v.Say(f, convert.Lost, "kernel forwarding can limit connections only in mode nat: see servers.max_requests")
 	default:
-		if server.MaxRequests = min(n, 10_000_000); v.shared {
+		if server.MaxRequests = min(n, allowed.ServerRequests.High); v.shared {
 			v.listener.Dataplane = registry.DataplaneUser // the kernel counts for one listener only
 		}
 		v.Say(f, convert.Converted, "")

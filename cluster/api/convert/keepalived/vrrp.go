@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -219,7 +220,7 @@ func (c *converter) setInterface(i *instance, d *directive.Directive) {
 		}
 	}
 	switch {
-	case !differs && len(i.interfaces) == 1 && i.interfaces[0] != "lo" && len(i.interfaces[0]) <= 15 && !strings.ContainsAny(i.interfaces[0], "/: \t$"):
+	case !differs && len(i.interfaces) == 1 && i.interfaces[0] != "lo" && registry.Unfit("interface", i.interfaces[0]) == "" && !strings.ContainsAny(i.interfaces[0], "/: \t$"):
 		i.arp().Interface = i.interfaces[0]
 	case i.vip.ARP != nil:
 		i.vip.ARP.Interface = ""
@@ -246,7 +247,7 @@ func (c *converter) settings(i *instance, d *directive.Directive) {
 				c.Say(s, convert.Lost, "the value is not a number of seconds")
 				continue
 			}
-			delay := time.Duration(min(seconds, 3600) * float64(time.Second))
+			delay := time.Duration(min(seconds, allowed.PreemptDelay.High.Seconds()) * float64(time.Second))
 			i.arp().PreemptDelay = &delay
 			c.Say(s, convert.Converted, "")
 			c.Keep(s, &i.vip.Comments, "arp.preempt_delay")
@@ -316,7 +317,7 @@ func (c *converter) interval(i *instance, s *directive.Directive) {
 	case seconds == 1:
 		c.Say(s, convert.NotNeeded, "an unresponsive node loses the VIP after only 250 ms; set vips.arp.lease to change this")
 	default:
-		i.arp().Lease = max(100*time.Millisecond, time.Duration(min(3*seconds, 2)*1000)*time.Millisecond)
+		i.arp().Lease = max(allowed.Lease.Low, time.Duration(min(3*seconds, allowed.Lease.High.Seconds())*1000)*time.Millisecond)
 		c.Say(s, convert.Converted, "an unresponsive node loses the VIP after vips.arp.lease")
 		c.Keep(s, &i.vip.Comments, "arp.lease")
 	}
@@ -332,7 +333,7 @@ func (c *converter) priority(i *instance, s *directive.Directive) {
 	}
 	node := cmp.Or(c.only[s], c.node)
 	if strings.HasPrefix(node, allBut) {
-		i.arp().Priority = min(n, 254)
+		i.arp().Priority = min(n, allowed.Priority.High)
 		c.Say(s, convert.Converted, "")
 		return
 	}
@@ -342,7 +343,7 @@ func (c *converter) priority(i *instance, s *directive.Directive) {
 	}
 	arp := i.arp()
 	if !slices.ContainsFunc(arp.Nodes, func(n registry.ARPNode) bool { return n.Name == node }) {
-		arp.Nodes = append(arp.Nodes, registry.ARPNode{Name: node, Priority: min(n, 254)})
+		arp.Nodes = append(arp.Nodes, registry.ARPNode{Name: node, Priority: min(n, allowed.Priority.High)})
 		c.Keep(s, &i.vip.Comments, fmt.Sprintf("arp.nodes[%d]", len(arp.Nodes)-1))
 	}
 	c.Say(s, convert.Converted, "the priority applies to the node "+node+": correct the name if the node has a different name in Pharos")

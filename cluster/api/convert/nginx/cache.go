@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -32,7 +33,7 @@ func (s *site) cache(at *scope, r *registry.Route) {
 	for _, word := range zone.Args() {
 		if v, found := option(word, "max_size"); found {
 			if n, ok := size(v); ok && n > 0 {
-				r.Cache.MaxSize = max(65536, min(n, 1<<30))
+				r.Cache.MaxSize = allowed.CacheSize.Clamp(min(n, 1<<30)) // nginx has its cache on disk, and Pharos in memory.
 			}
 		}
 	}
@@ -69,7 +70,7 @@ func (s *site) defaultTTL(all []*directive.Directive) time.Duration {
 			s.Say(d, convert.Lost, "Pharos caches status "+status+" for as long as status 200: lower cache.default_ttl, or make the servers send Cache-Control")
 		}
 	}
-	return within(ttl, time.Second, 8760*time.Hour)
+	return allowed.CacheTTL.Clamp(ttl)
 }
 
 // inEachKey are the variables that Pharos tells stored responses apart by, or that are the same for a route.

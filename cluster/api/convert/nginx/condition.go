@@ -2,6 +2,7 @@ package nginx
 
 import (
 	"cmp"
+	"fmt"
 	"net/url"
 	"regexp"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -127,7 +129,7 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 	partly, fewer := "", false // fewer: it holds only for requests without a query
 	if name == "request_uri" { // which has the query
 		path, query, ok := parameters(operator, value)
-		if !ok || len(p.query)+len(query) > maxConditions {
+		if !ok || len(p.query)+len(query) > allowed.Conditions {
 			return nil, uncertain, "this condition on the query cannot be converted: list the parameters in routes.query"
 		}
 		if operator != "=" && query == nil && !forPaths().MatchString(value) {
@@ -284,8 +286,8 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 				return nil, never, ""
 			}
 			return one(func(p *place) { at := list(p); *at = slices.Clone(*at); (*at)[before] = field })
-		case len(known) == maxConditions:
-			return nil, uncertain, "a route can have at most 16 conditions of each kind"
+		case len(known) == allowed.Conditions:
+			return nil, uncertain, fmt.Sprintf("a route can have at most %d conditions of each kind", allowed.Conditions)
 		}
 		missing := p
 		taken, _, _ := one(func(p *place) { at := list(p); *at = append(slices.Clone(*at), field) })
@@ -371,9 +373,6 @@ func parameters(operator, value string) (path string, query []registry.Condition
 	}
 	return path, query, true
 }
-
-// maxConditions is how many header fields, cookies or parameters a route can ask for.
-const maxConditions = 16
 
 // headerName writes http_user_agent as User-Agent.
 func headerName(variable string) string {

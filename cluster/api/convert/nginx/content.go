@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -144,7 +145,7 @@ func (s *site) admitted(at *scope, p place, asks bool) place {
 func firstLimits(first, second []registry.RouteLimit) []registry.RouteLimit {
 	all := slices.Clip(first)
 	for _, l := range second {
-		if len(all) < 8 && !slices.ContainsFunc(first, func(o registry.RouteLimit) bool { return (o.Rate > 0) == (l.Rate > 0) }) {
+		if len(all) < allowed.RouteLimits && !slices.ContainsFunc(first, func(o registry.RouteLimit) bool { return (o.Rate > 0) == (l.Rate > 0) }) {
 			all = append(all, l)
 		}
 	}
@@ -211,7 +212,7 @@ func (s *site) limits(at *scope, p place, r *registry.Route) {
 				name = v
 			}
 			if v, found := option(word, "burst"); found {
-				burst, _ = number(v, 0, 1e6)
+				burst, _ = number(v, 0, allowed.Burst.High-1)
 			}
 			delay = delay && word != "nodelay"
 		}
@@ -237,7 +238,7 @@ func (s *site) limits(at *scope, p place, r *registry.Route) {
 			continue
 		}
 		zone := s.zones[d.Arg(1)]
-		n, err := number(d.Arg(2), 1, 1e6)
+		n, err := number(d.Arg(2), 1, allowed.Requests.High)
 		if zone == nil || zone.Name() != "limit_conn_zone" || err != nil {
 			s.Say(d, convert.Lost, "there is no limit_conn_zone of this name")
 			continue
@@ -286,7 +287,7 @@ func (s *site) limit(at *scope, p place, d, zone *directive.Directive, r *regist
 		l.WithoutKey = registry.WithoutKeyUnlimited
 	}
 	s.Say(zone, convert.Converted, "")
-	if l.Rate == 0 && l.Requests == 0 || len(r.Limits) == 8 {
+	if l.Rate == 0 && l.Requests == 0 || len(r.Limits) == allowed.RouteLimits {
 		s.Say(d, convert.Lost, "the zone has no rate, or the route already has the maximum of eight limits")
 		return
 	}
@@ -300,7 +301,7 @@ func (s *site) limitStatus(d *directive.Directive) int {
 	if d == nil {
 		return 503
 	}
-	status, err := number(d.Arg(1), 403, 599)
+	status, err := numberIn(d.Arg(1), allowed.RefusalStatus)
 	if err != nil || status == 444 { // With 444, nginx closes the connection.
 		s.Say(d, convert.Converted, "requests above the limit get status 429")
 		return 0
@@ -314,12 +315,12 @@ func (s *site) limitStatus(d *directive.Directive) int {
 // rate reads a rate such as 10r/s or 5r/m, as requests a second.
 func rate(s string) float64 {
 	count, per, _ := strings.Cut(s, "r/")
-	n, err := number(count, 1, 1e6)
+	n, err := number(count, 1, int(allowed.Rate.High))
 	if err != nil {
 		return 0
 	}
 	if per == "m" {
-		return max(0.001, float64(n*1000/60)/1000)
+		return max(allowed.Rate.Low, float64(n*1000/60)/1000)
 	}
 	return float64(n)
 }
@@ -497,7 +498,7 @@ func (s *site) compress(at *scope, r *registry.Route) {
 	}
 	if d := at.get("gzip_min_length"); d != nil {
 		if n, ok := size(d.Arg(1)); ok && n > 0 {
-			c.MinSize = min(n, 1<<30)
+			c.MinSize = min(n, allowed.CompressedSize.High)
 			s.Say(d, convert.Converted, "")
 		}
 	}
@@ -511,7 +512,7 @@ func mediaTypes(d *directive.Directive) []string {
 		if word == "*" {
 			return []string{"*/*"}
 		}
-		if word = strings.ToLower(word); !slices.Contains(all, word) && strings.Count(word, "/") == 1 && len(all) < 100 {
+		if word = strings.ToLower(word); !slices.Contains(all, word) && strings.Count(word, "/") == 1 && len(all) < allowed.CompressedTypes {
 			all = append(all, word)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -149,9 +150,9 @@ func (s *site) errorPages(at *scope) []registry.ErrorPage {
 		to := d.Arg(len(d.Words) - 1)
 		var statuses []int
 		for _, word := range d.Words[1:max(1, len(d.Words)-1)] {
-			switch n, err := number(word, 400, 599); {
+			switch n, err := numberIn(word, allowed.ErrorStatus); {
 			case strings.HasPrefix(word, "="):
-				if n, err := number(word[1:], 200, 599); err == nil && !slices.Contains(d.Words[1:len(d.Words)-1], fmt.Sprint(n)) {
+				if n, err := numberIn(word[1:], allowed.Status); err == nil && !slices.Contains(d.Words[1:len(d.Words)-1], fmt.Sprint(n)) {
 					s.Say(d, convert.Lost, "an error page cannot change the status: make a backend server send this response")
 				}
 			case err == nil && !taken[n]:
@@ -245,8 +246,8 @@ func (s *site) page(to string) (body string, why error) {
 		return "", nil // the package's own page says no more than Pharos does
 	case err != nil:
 		return "", fmt.Errorf("%s cannot be read: %w: copy its content to error_pages.body", name, err)
-	case len(text) > 65536 || !utf8.Valid(text):
-		return "", fmt.Errorf("%s is not UTF-8 text, or is larger than 64 KiB", name)
+	case len(text) > allowed.PageBody || !utf8.Valid(text):
+		return "", fmt.Errorf("%s is not UTF-8 text, or is larger than %d KiB", name, allowed.PageBody>>10)
 	}
 	return string(text), nil
 }
@@ -318,12 +319,12 @@ func (s *site) errorPools(at *scope, p place, r *registry.Route) {
 		}
 		e.Pool = s.httpPool(other, t, pass).Name
 		for _, word := range d.Words[1:] {
-			if n, err := number(word, 400, 599); err == nil && !taken[n] {
+			if n, err := numberIn(word, allowed.ErrorStatus); err == nil && !taken[n] {
 				e.Status = append(e.Status, n)
 				taken[n] = true
 			}
 		}
-		if len(e.Status) == 0 || len(r.ErrorPools) == 8 {
+		if len(e.Status) == 0 || len(r.ErrorPools) == allowed.ErrorPools {
 			continue
 		}
 		r.ErrorPools = append(r.ErrorPools, e)

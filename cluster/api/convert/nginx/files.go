@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -35,7 +36,7 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 		case found && strings.HasPrefix(rest, "/") && isField(rest[1:], ""):
 			files, index = true, rest[1:]
 			s.late[d] = "a request for a directory without a trailing slash is redirected to the path with the slash"
-		case found && strings.HasPrefix(rest, ".") && isField(rest, "") && len(p.endings) < 8:
+		case found && strings.HasPrefix(rest, ".") && isField(rest, "") && len(p.endings) < allowed.Endings:
 			files = true
 			p.endings = append(p.endings[:len(p.endings):len(p.endings)], rest)
 		case files && p.first == "" && isPath(word) && !strings.HasSuffix(word, "/") && word != "/dev/null":
@@ -89,7 +90,7 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 			s.goOn(at, newScope(named, s.server.scope), p.comesFrom(named), d)
 		}
 	case strings.HasPrefix(last, "="):
-		status, err := number(last[1:], 200, 599)
+		status, err := numberIn(last[1:], allowed.Status)
 		if !files && err == nil {
 			s.answer(at, p, status)
 			return true
@@ -396,7 +397,7 @@ func (s *site) alias(at *scope, p place, r *registry.Route, f *registry.Files, d
 			return true
 		}
 		text, err := s.draft.ReadFile(f.Root)
-		if err != nil || len(text) > 65536 || !utf8.Valid(text) {
+		if err != nil || len(text) > allowed.InlineBody || !utf8.Valid(text) {
 			if directory, name := path.Split(f.Root); isPath("/"+name) && name != "" {
 				f.Root, f.First = directory, "/"+name
 				return true

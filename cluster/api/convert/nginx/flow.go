@@ -1,11 +1,13 @@
 package nginx
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -195,7 +197,7 @@ func (s *site) respond(at *scope, p place, d *directive.Directive) {
 	case slices.Contains([]int{301, 302, 303, 307, 308}, status) && len(d.Words) > 2:
 		s.redirect(at, p, d, status, d.Arg(2), false)
 		return
-	case status < 200 || status > 599:
+	case !allowed.Status.Holds(status):
 		s.Say(d, convert.Lost, "the status must be from 200 to 599")
 		s.answer(at, p, 403)
 		return
@@ -214,8 +216,8 @@ func (s *site) respond(at *scope, p place, d *directive.Directive) {
 		s.Say(d, convert.Lost, text+" has no equivalent: the text is sent literally")
 		body = strings.ReplaceAll(body, "$", "$$")
 	}
-	if len(body) > 65536 {
-		s.Say(d, convert.Lost, "the body is limited to 64 KiB")
+	if len(body) > allowed.Body {
+		s.Say(d, convert.Lost, fmt.Sprintf("the body is limited to %d KiB", allowed.Body>>10))
 		body = ""
 	}
 	if status == 204 || status == 205 || status == 304 {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 )
 
@@ -114,9 +115,6 @@ func (s *site) compareNetworks(p place, m *directive.Directive, matches func(val
 	return []place{p}, some, ""
 }
 
-// maxSources is how many networks a route may have.
-const maxSources = 1000
-
 // byNetworks makes routes for each value that a geo gives a variable. The smallest networks come first, since they count.
 func (s *site) byNetworks(p place, m *directive.Directive, name string, each func(place)) {
 	entries, otherwise, _ := s.geoEntries(m)
@@ -129,7 +127,7 @@ func (s *site) byNetworks(p place, m *directive.Directive, name string, each fun
 	for len(entries) > 0 && s.budget >= 0 {
 		value := entries[0].value
 		var networks []netip.Prefix
-		for len(entries) > 0 && entries[0].value == value && len(networks) < maxSources {
+		for len(entries) > 0 && entries[0].value == value && len(networks) < allowed.Sources {
 			networks, entries = append(networks, entries[0].network), entries[1:]
 		}
 		part, found := p, false

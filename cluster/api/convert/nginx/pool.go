@@ -14,6 +14,7 @@ import (
 	"unicode"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -128,7 +129,7 @@ func (c *converter) unused(u *directive.Directive) {
 // endpoint returns the address of a server, or "" if there is none.
 func endpoint(s string, port int) registry.Endpoint {
 	if socket, found := strings.CutPrefix(s, "unix:"); found {
-		if !path.IsAbs(socket) || len(socket) > 107 || strings.ContainsFunc(socket, unicode.IsControl) {
+		if !path.IsAbs(socket) || len(socket) > registry.MaxSocketPath || strings.ContainsFunc(socket, unicode.IsControl) {
 			return ""
 		}
 		return registry.Endpoint("unix:" + path.Clean(socket))
@@ -170,7 +171,7 @@ func serverName(address registry.Endpoint, taken []registry.Server) string {
 	}
 	name := convert.ValidName(host)
 	if slices.ContainsFunc(taken, func(s registry.Server) bool { return s.Name == name }) {
-		name = convert.ValidName(fmt.Sprintf("%s-%d", host[:min(len(host), 57)], port))
+		name = convert.ValidName(fmt.Sprintf("%s-%d", host[:min(len(host), registry.MaxName-len("-65535"))], port))
 	}
 	for i := 2; slices.ContainsFunc(taken, func(s registry.Server) bool { return s.Name == name }); i++ {
 		name = fmt.Sprintf("server-%d", i)
@@ -213,11 +214,11 @@ func (c *converter) upstream(p *convert.Pool, u *directive.Directive) {
 			c.sticky(p, d)
 		case "keepalive_timeout":
 			if t, ok := duration(d.Arg(1)); ok {
-				p.Timeouts.Idle = within(t, time.Millisecond, 24*time.Hour)
+				p.Timeouts.Idle = allowed.ServerIdleTimeout.Clamp(t)
 				c.Say(d, convert.Converted, "")
 			}
 		case "queue":
-			n, err := number(d.Arg(1), 1, 1e6)
+			n, err := number(d.Arg(1), 1, allowed.Queue.High)
 			limited := slices.ContainsFunc(p.Servers, func(s registry.Server) bool { return s.MaxRequests > 0 })
 			if err != nil || !limited {
 				c.Say(d, convert.NotNeeded, "no server has a connection limit, so no request is queued")
@@ -227,7 +228,7 @@ func (c *converter) upstream(p *convert.Pool, u *directive.Directive) {
 			for _, word := range d.Args() {
 				if v, found := option(word, "timeout"); found {
 					if t, ok := duration(v); ok {
-						p.QueueTimeout = within(t, time.Millisecond, 10*time.Minute)
+						p.QueueTimeout = allowed.QueueTimeout.Clamp(t)
 					}
 				}
 			}
@@ -235,7 +236,7 @@ func (c *converter) upstream(p *convert.Pool, u *directive.Directive) {
 		}
 	}
 	if !fitWeights(p.Servers) {
-		c.Say(u, convert.Converted, "the weights are scaled down in proportion, because the maximum is 256")
+		c.Say(u, convert.Converted, fmt.Sprintf("the weights are scaled down in proportion, because the maximum is %d", allowed.Weight.High))
 	}
 	// nginx takes a server that fails once out for 10s, unless it is the only one.
 	if len(p.Servers) > 1 && p.MaxFails == 0 && !slices.ContainsFunc(u.All("server"), func(d *directive.Directive) bool { return slices.Contains(d.Words, "max_fails=0") }) {
@@ -272,12 +273,12 @@ func (c *converter) upstreamServer(p *convert.Pool, d *directive.Directive) {
 		case "backup":
 			s.Backup = true
 		case "max_conns":
-			if n, err := number(value, 0, 1e7); err == nil {
+			if n, err := numberIn(value, allowed.ServerRequests); err == nil {
 				s.MaxRequests = n
 			}
 		case "max_fails":
 			// A pool has one number for all its servers.
-			if n, err := number(value, 0, 1e4); err == nil {
+			if n, err := numberIn(value, allowed.MaxFails); err == nil {
 				if p.MaxFails > 0 && n > 0 && n != p.MaxFails {
 					c.Say(d, convert.Converted, "all servers of a pool share one max_fails, so the highest value is used")
 				}
@@ -285,11 +286,11 @@ func (c *converter) upstreamServer(p *convert.Pool, d *directive.Directive) {
 			}
 		case "fail_timeout":
 			if t, ok := duration(value); ok {
-				p.FailTimeout = max(p.FailTimeout, within(t, 10*time.Millisecond, 24*time.Hour))
+				p.FailTimeout = max(p.FailTimeout, allowed.FailTimeout.Clamp(t))
 			}
 		case "slow_start":
 			if t, ok := duration(value); ok && t >= time.Second {
-				t = within(t, time.Second, 24*time.Hour)
+				t = allowed.SlowStart.Clamp(t)
 				p.SlowStart = &t
 			}
 		case "resolve": // names are always followed
@@ -354,7 +355,7 @@ func (c *converter) sticky(p *convert.Pool, d *directive.Directive) {
 			k.Cookie = cmp.Or(value, name)
 		case name == "expires":
 			if t, ok := duration(value); ok {
-				k.MaxLife = within(t, time.Second, 87600*time.Hour)
+				k.MaxLife = allowed.CookieLife.Clamp(t)
 			}
 		case name == "domain":
 			k.Domain = strings.TrimPrefix(value, ".")
@@ -372,13 +373,13 @@ func (c *converter) sticky(p *convert.Pool, d *directive.Directive) {
 func (c *converter) settle() {
 	for _, p := range c.pools {
 		if p.connect > 0 {
-			p.Timeouts.Connect = within(p.connect, time.Millisecond, 10*time.Minute)
+			p.Timeouts.Connect = allowed.ConnectTimeout.Clamp(p.connect)
 		}
 		if p.patient {
 			p.response = max(p.response, time.Minute)
 		}
-		if p.response > 0 && p.response != time.Minute {
-			p.Timeouts.Response = within(p.response, time.Millisecond, 24*time.Hour)
+		if p.response > 0 && p.response != allowed.ResponseTimeout.Default {
+			p.Timeouts.Response = allowed.ResponseTimeout.Clamp(p.response)
 		}
 	}
 }

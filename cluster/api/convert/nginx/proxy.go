@@ -2,6 +2,7 @@ package nginx
 
 import (
 	"cmp"
+	"fmt"
 	"net"
 	"regexp"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -313,13 +315,13 @@ func (s *site) times(at *scope, p *pool) {
 	if read == nil {
 		p.patient = true
 	} else if t, ok := duration(read.Arg(1)); ok && t > 0 {
-		t = within(t, 10*time.Millisecond, 168*time.Hour)
+		t = allowed.ExchangeTimeout.Clamp(t)
 		s.Say(read, convert.Converted, "the pool gets the longest timeout of all locations that use it")
 		p.response = max(p.response, t)
-		if t > time.Minute {
+		if t > allowed.ExchangeTimeout.Default {
 			timeouts.Exchange = max(timeouts.Exchange, t)
 		}
-		if upgrades && t > time.Hour {
+		if upgrades && t > allowed.TunnelTimeout.Default {
 			timeouts.Tunnel = max(timeouts.Tunnel, t)
 		}
 	}
@@ -328,8 +330,8 @@ func (s *site) times(at *scope, p *pool) {
 		if d == nil {
 			continue
 		}
-		if t, ok := duration(d.Arg(1)); ok && t > time.Minute {
-			timeouts.Exchange = max(timeouts.Exchange, within(t, 10*time.Millisecond, 168*time.Hour))
+		if t, ok := duration(d.Arg(1)); ok && t > allowed.ExchangeTimeout.Default {
+			timeouts.Exchange = max(timeouts.Exchange, allowed.ExchangeTimeout.Clamp(t))
 		}
 		s.Say(d, convert.Converted, "the listener's timeouts.exchange gets the longest timeout of all locations")
 	}
@@ -377,8 +379,8 @@ func (s *site) substitute(at *scope, p place, r *registry.Route) {
 		switch {
 		case !known || !alsoKnown || hasVariables(from+to, true):
 			s.Say(d, convert.Lost, "the search and replacement strings cannot contain variables")
-		case from == "" || len(from) > 1024 || len(to) > 65536 || len(b.Replace) == 100:
-			s.Say(d, convert.Lost, "a route can have at most 100 replacements, each with a search string of 1 to 1024 bytes and a replacement of at most 64 KiB")
+		case from == "" || len(from) > allowed.ReplacedText || len(to) > allowed.ReplacingText || len(b.Replace) == allowed.BodyReplacements:
+			s.Say(d, convert.Lost, fmt.Sprintf("a route can have at most %d replacements, each with a search string of 1 to %d bytes and a replacement of at most %d KiB", allowed.BodyReplacements, allowed.ReplacedText, allowed.ReplacingText>>10))
 		default:
 			s.Say(d, convert.Converted, "")
 			b.Replace = append(b.Replace, registry.Replacement{From: plain(from), To: plain(to), IgnoreCase: true, Once: once})
@@ -403,7 +405,7 @@ func (s *site) retries(at *scope, r *registry.Route) {
 	s.Say(d, convert.Converted, "")
 	for _, word := range d.Args() {
 		status, found := strings.CutPrefix(word, "http_")
-		n, err := number(status, 400, 599)
+		n, err := numberIn(status, allowed.RetryStatus)
 		switch {
 		case found && err == nil:
 			r.RetryOn = append(r.RetryOn, n)

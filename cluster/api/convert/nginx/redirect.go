@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -271,7 +272,7 @@ func parseHSTS(value string) *registry.HSTS {
 		name, seconds, _ := strings.Cut(strings.TrimSpace(part), "=")
 		switch strings.ToLower(name) {
 		case "max-age":
-			n, err := number(strings.Trim(seconds, `"`), 0, 87600*3600)
+			n, err := number(strings.Trim(seconds, `"`), 0, int(allowed.HSTSAge.High.Seconds()))
 			if err != nil {
 				return nil
 			}

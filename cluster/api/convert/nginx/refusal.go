@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -95,7 +96,7 @@ func (s *site) needsPage(at *scope, d *directive.Directive) bool {
 	fallback := s.followed[d] && (other == "" || other == "200") && isPath(d.Arg(len(d.Words)-1))
 	files := at.get("root") != nil || uses(at.Directive, "root", "alias")
 	for _, word := range d.Args() {
-		n, err := number(word, 400, 599)
+		n, err := numberIn(word, allowed.ErrorStatus)
 		switch {
 		case err != nil:
 		case n == 401 && at.get("auth_basic") == nil && at.get("auth_request") == nil && !uses(at.Directive, "auth_basic", "auth_request"):

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -16,9 +17,6 @@ type replacement struct {
 	registry.FieldReplacement
 	result string // an expression for the values that it makes, or for more than these
 }
-
-// maxReplacements is how many replacements one of response_rules may have.
-const maxReplacements = 16
 
 // replace adds the replacements of a list of directives to a route, and reports whether all have one. nginx stops at the
 // first that matches, and a route goes on. So none may match what an earlier one has made.
@@ -31,7 +29,7 @@ func (s *site) replace(r *registry.Route, list []*directive.Directive, of func(*
 			continue
 		}
 		again := func(earlier replacement) bool { return s.overlaps.of(earlier.result, one.Regex).both }
-		if !ok || len(all) == maxReplacements || len(one.Regex) > 1000 || one.With == "" || !isField(one.Field, one.With) || slices.ContainsFunc(all, again) {
+		if !ok || len(all) == allowed.FieldReplacements || len(one.Regex) > 1000 || one.With == "" || !isField(one.Field, one.With) || slices.ContainsFunc(all, again) {
 			return false
 		}
 		all, rule.Replace = append(all, one), append(rule.Replace, one.FieldReplacement)

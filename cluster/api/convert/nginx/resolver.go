@@ -3,9 +3,9 @@ package nginx
 import (
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -51,11 +51,11 @@ func (c *converter) nameServers(d *directive.Directive) *registry.Resolvers {
 			r.Family = registry.FamilyIPv6
 		case strings.HasPrefix(word, "valid="):
 			if t, ok := duration(strings.TrimPrefix(word, "valid=")); ok {
-				r.MinTTL = within(t, time.Second, 24*time.Hour)
+				r.MinTTL = allowed.MinTTL.Clamp(t)
 				r.MaxTTL = r.MinTTL
 			}
 		case strings.Contains(word, "="), slices.Contains(r.Addresses, address), slices.Contains(r.Names, address):
-		case address == "" || len(r.Addresses)+len(r.Names) == 8:
+		case address == "" || len(r.Addresses)+len(r.Names) == allowed.Resolvers:
 			c.Say(d, convert.Lost, word+" is left out: write up to eight name servers in the pool's resolvers")
 		case address.AddrPort().IsValid():
 			r.Addresses = append(r.Addresses, address)

@@ -167,7 +167,7 @@ var ownFields = []string{"connection", "content-length", "keep-alive", "proxy-co
 
 // isField reports whether a route may set a header field to a value.
 func isField(name, value string) bool {
-	if name == "" || len(name) > 256 || len(value) > 4096 || strings.Trim(value, " \t") != value {
+	if name == "" || len(name) > registry.MaxToken || len(value) > registry.MaxValue || strings.Trim(value, " \t") != value {
 		return false
 	}
 	for _, r := range name {

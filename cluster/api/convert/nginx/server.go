@@ -11,6 +11,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 // server is a server block.
@@ -194,14 +195,8 @@ func registryHost(name string) string {
 		}
 		return a.String()
 	}
-	rest := strings.TrimPrefix(name, "*.")
-	if rest == "" || len(rest) > 253 {
+	if registry.Unfit("route_host", name) != "" {
 		return ""
-	}
-	for label := range strings.SplitSeq(rest, ".") {
-		if label == "" || len(label) > 63 || label[0] == '-' || label[len(label)-1] == '-' || strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" {
-			return ""
-		}
 	}
 	return name
 }

@@ -1,8 +1,11 @@
 package nginx
 
 import (
+	"fmt"
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 // turnedOff converts a setting that nginx has for each block, and Pharos for a whole listener. It returns false if all
@@ -34,37 +37,30 @@ func (c *converter) turnedOff(socket *socket, name, note string) *bool {
 	return setting
 }
 
-// These are the defaults of a listener's limits.
-const (
-	defaultHeaderFields = 100
-	defaultHeaderLine   = 8192
-	defaultHeaderSize   = 16384
-)
-
 // headerLimits raises the limits of a listener to those of a server. It lowers none, since other servers may share the port.
 func (s *site) headerLimits(v *server) {
 	l := &s.listener.Limits
-	raise := func(d *directive.Directive, limit *int, to, standard int) {
+	raise := func(d *directive.Directive, limit *int, wanted int64, limits registry.Range[int]) {
 		s.Say(d, convert.Converted, "")
-		if to > standard {
+		if to := int(min(wanted, int64(limits.High))); to > limits.Default {
 			*limit = max(*limit, to)
-		} else if to < standard {
+		} else if to < limits.Default {
 			s.Say(d, convert.Converted, "the listener keeps its higher default limits for headers: lower them in limits if needed")
 		}
 	}
 	if d := v.get("large_client_header_buffers"); d != nil {
 		count, err := number(d.Arg(1), 1, 1e6)
 		if n, ok := size(d.Arg(2)); err == nil && ok {
-			if n > 65536 {
-				s.Say(d, convert.Converted, "Pharos accepts at most 64 KiB in a header line, and 128 KiB in all")
+			if n > int64(allowed.HeaderLine.High) {
+				s.Say(d, convert.Converted, fmt.Sprintf("Pharos accepts at most %d KiB in a header line, and %d KiB in all", allowed.HeaderLine.High>>10, allowed.HeaderSize.High>>10))
 			}
-			raise(d, &l.HeaderLine, int(min(n, 65536)), defaultHeaderLine)
-			raise(d, &l.HeaderSize, int(min(min(n, 131072)*int64(count), 131072)), defaultHeaderSize)
+			raise(d, &l.HeaderLine, n, allowed.HeaderLine)
+			raise(d, &l.HeaderSize, min(n, int64(allowed.HeaderSize.High))*int64(count), allowed.HeaderSize)
 		}
 	}
 	if d := v.get("max_headers"); d != nil {
 		if n, err := number(d.Arg(1), 1, 1e9); err == nil {
-			raise(d, &l.HeaderFields, min(n, 1000), defaultHeaderFields)
+			raise(d, &l.HeaderFields, int64(n), allowed.HeaderFields)
 		}
 	}
 }

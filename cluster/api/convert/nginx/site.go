@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -137,8 +138,8 @@ func (s *site) add(p place, r registry.Route) {
 	if s.budget--; s.budget < 0 {
 		return
 	}
-	if len(r.Hosts) > maxHosts {
-		for part := range slices.Chunk(r.Hosts, maxHosts) {
+	if len(r.Hosts) > allowed.Hosts {
+		for part := range slices.Chunk(r.Hosts, allowed.Hosts) {
 			one := r
 			one.Hosts = part
 			s.add(p, one)
@@ -170,16 +171,13 @@ func (s *site) add(p place, r registry.Route) {
 	for i := 2; s.names[name]; i++ {
 		end := fmt.Sprintf("-%d", i)
 		base := convert.ValidName(label)
-		name = base[:min(len(base), 63-len(end))] + end
+		name = base[:min(len(base), registry.MaxName-len(end))] + end
 	}
 	s.names[name] = true
 	r.Name = name
 	s.kept = append(s.kept, keep{p.from, len(s.listener.Routes)})
 	s.listener.Routes = append(s.listener.Routes, r)
 }
-
-// maxHosts is how many hosts a route may have.
-const maxHosts = 100
 
 // answer adds a route that refuses requests.
 func (s *site) answer(at *scope, p place, status int) {

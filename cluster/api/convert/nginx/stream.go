@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -68,7 +69,7 @@ func (c *converter) streamListener(socket *socket) {
 	}
 	if d := v.get("proxy_timeout"); d != nil {
 		if t, ok := duration(d.Arg(1)); ok && t > 0 {
-			l.Timeouts.Idle = within(t, 10*time.Millisecond, 168*time.Hour)
+			l.Timeouts.Idle = allowed.IdleTimeout.Clamp(t)
 			c.Say(d, convert.Converted, "")
 		}
 	}
@@ -81,7 +82,7 @@ func (c *converter) streamListener(socket *socket) {
 			continue
 		}
 		zone := c.zones[d.Arg(1)]
-		n, err := number(d.Arg(2), 1, 1e6)
+		n, err := number(d.Arg(2), 1, allowed.Connections.High)
 		if zone == nil || err != nil || zone.Arg(1) != "$binary_remote_addr" && zone.Arg(1) != "$remote_addr" {
 			c.Say(d, convert.Lost, "the listener's client_limit can count connections only by client address")
 			continue

@@ -51,12 +51,17 @@ func (c *converter) sayEntries(block *directive.Directive) {
 	}
 }
 
-// builtIn has the extensions to which Pharos gives a media type, or one that means the same.
+// builtIn has the extensions to which Pharos gives a media type, or one that means the same. This room must not
+// import the proxy, so a test in lab/presubmit compares the list with that of proxy/step/files.
 var builtIn = map[string]string{
 	"text/html": "html htm", "text/css": "css", "text/plain": "txt", "text/markdown": "md", "text/csv": "csv", "text/xml": "xml", "application/xml": "xml",
 	"text/javascript": "js mjs", "application/javascript": "js mjs", "application/x-javascript": "js mjs", "application/json": "json map",
 	"application/manifest+json": "webmanifest", "application/xhtml+xml": "xhtml", "application/wasm": "wasm", "application/pdf": "pdf",
 	"image/svg+xml": "svg", "image/png": "png", "image/jpeg": "jpg jpeg", "image/gif": "gif", "image/webp": "webp", "image/avif": "avif",
+	"image/vnd.microsoft.icon": "ico", "image/x-icon": "ico", "application/rss+xml": "rss", "application/atom+xml": "atom",
+	"font/woff": "woff", "application/font-woff": "woff", "application/x-font-woff": "woff", "font/woff2": "woff2", "application/font-woff2": "woff2",
+	"font/ttf": "ttf", "application/x-font-ttf": "ttf", "font/otf": "otf", "font/opentype": "otf",
+	"application/zip": "zip", "application/gzip": "gz", "application/x-gzip": "gz", "video/mp4": "mp4", "video/webm": "webm", "audio/mpeg": "mp3", "audio/ogg": "ogg",
 }
 
 // isBuiltIn reports whether Pharos has a fixed media type for an extension.

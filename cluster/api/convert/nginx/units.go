@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 // maxTime is more than any key allows.
@@ -77,5 +79,7 @@ func size(s string) (int64, bool) {
 	return n * unit, err == nil && n >= 0
 }
 
-// within keeps a duration between the limits of a key.
-func within(d, least, most time.Duration) time.Duration { return max(least, min(most, d)) }
+// numberIn reads a number that a key of the document must be able to take.
+func numberIn(s string, limits registry.Range[int]) (int, error) {
+	return number(s, limits.Low, limits.High)
+}

@@ -6,10 +6,10 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"time"
 	"unicode"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -209,13 +209,13 @@ func (s *site) listenerSettings(v *server) {
 	s.listenerPages(v.scope)
 	if d := v.get("keepalive_timeout"); d != nil {
 		if t, ok := duration(d.Arg(1)); ok && t > 0 {
-			l.Timeouts.Idle = max(l.Timeouts.Idle, within(t, 10*time.Millisecond, 168*time.Hour))
+			l.Timeouts.Idle = max(l.Timeouts.Idle, allowed.IdleTimeout.Clamp(t))
 			s.Say(d, convert.Converted, "")
 		}
 	}
 	if d := v.get("client_header_timeout"); d != nil {
 		if t, ok := duration(d.Arg(1)); ok && t > 0 {
-			l.Timeouts.Header = max(l.Timeouts.Header, within(t, 10*time.Millisecond, time.Hour))
+			l.Timeouts.Header = max(l.Timeouts.Header, allowed.HeaderTimeout.Clamp(t))
 			s.Say(d, convert.Converted, "")
 		}
 	}
@@ -233,15 +233,15 @@ func (s *site) bodies(v *server) {
 	longest, unlimited := int64(0), false
 	var visit func(at *scope)
 	visit = func(at *scope) {
-		allowed := int64(1 << 20) // nginx's default
+		most := int64(1 << 20) // nginx's default
 		if d := at.get("client_max_body_size"); d != nil {
 			if n, ok := size(d.Arg(1)); ok {
-				allowed = min(n, 1<<40)
+				most = min(n, allowed.RequestBody.High)
 				s.Say(d, convert.Converted, "a listener has only one body size limit, so the largest limit of all locations is used")
 			}
 		}
-		unlimited = unlimited || allowed == 0
-		longest = max(longest, allowed)
+		unlimited = unlimited || most == 0
+		longest = max(longest, most)
 		for _, d := range at.All("location") {
 			visit(newScope(d, at))
 		}

@@ -1,9 +1,9 @@
 package nginx
 
-import "github.com/pharos-lb/pharos/cluster/registry"
-
-// maxWeight is the highest weight that a server of a pool can have.
-const maxWeight = 256
+import (
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
 
 func weightOf(s registry.Server) int {
 	if s.Weight == nil {
@@ -31,12 +31,12 @@ func fitWeights(servers []registry.Server) (unchanged bool) {
 	for _, s := range servers {
 		highest = max(highest, weightOf(s))
 	}
-	if highest <= maxWeight {
+	if highest <= allowed.Weight.High {
 		return true
 	}
 	for i, s := range servers {
 		if weightOf(s) > 0 {
-			weight := max(1, int(float64(weightOf(s))*maxWeight/float64(highest)+0.5))
+			weight := max(1, int(float64(weightOf(s))*float64(allowed.Weight.High)/float64(highest)+0.5))
 			servers[i].Weight = &weight
 		}
 	}
