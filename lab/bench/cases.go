@@ -60,6 +60,7 @@ func cases() []benchCase {
 		{name: "http-gzip", unit: "requests", cores: 2, load: wrk{port: httpPort, path: contentPath, connections: 64, accept: "gzip"}, content: compressed},
 		{name: "http-cache", unit: "requests", cores: 2, load: wrk{port: httpPort, path: contentPath, connections: 64}, content: cached},
 		{name: "http-files", unit: "requests", cores: 2, load: wrk{port: httpPort, path: contentPath, connections: 64}, content: fromDisk, only: []string{"pharos", "nginx"}},
+		{name: "http-robots", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 64, agent: browser}, content: guarded},
 		{name: "http-single", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 1}, p50: 1.25},
 		{name: "http-half", unit: "requests", cores: 2, load: h2load{port: httpPort, path: "/small", connections: 32, http1: true}, half: true, p99: 1},
 		{name: "http-connect", unit: "connections", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 64, close: true}, limit: 0.85},

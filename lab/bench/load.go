@@ -34,6 +34,7 @@ type wrk struct {
 	close       bool   // a new connection for each request
 	cookie      string // cookie in each request
 	accept      string // the encoding of bodies that each request accepts; empty: none
+	agent       string // the User-Agent of each request; empty: none
 }
 
 var (
@@ -58,6 +59,9 @@ func (w wrk) run(ctx context.Context, b *box, cores string, d time.Duration) (Sa
 	}
 	if w.cookie != "" {
 		args = append(args, "-H", "Cookie: "+w.cookie)
+	}
+	if w.agent != "" {
+		args = append(args, "-H", "User-Agent: "+w.agent)
 	}
 	if w.accept != "" {
 		args = append(args, "-H", "Accept-Encoding: "+w.accept)

@@ -165,8 +165,10 @@ func TestMatchDoesNotAllocate(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			if got := table.Match(tt.r); got != tt.want {
-				t.Fatalf("rule %d, want %d", got, tt.want)
+			for range 200 { // Regexes make their automata meanwhile.
+				if got := table.Match(tt.r); got != tt.want {
+					t.Fatalf("rule %d, want %d", got, tt.want)
+				}
 			}
 			// Under the race detector, sync.Pool drops objects at random.
 			if n := testing.AllocsPerRun(1000, func() { table.Match(tt.r) }); n != 0 && !raced {

@@ -5,28 +5,28 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/proxy/policy"
+	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 )
 
 // condition has the conditions of a rule except host and path.
 type condition struct {
 	methods                 []string
 	headers, cookies, query []field
-	sources                 *sources       // nil: any client
-	host                    *regexp.Regexp // nil: any that the host of the rule matches
-	wholeQuery              *regexp.Regexp // nil: any
-	count                   int            // number of conditions; see the package's comment, "Order"
+	sources                 *sources    // nil: any client
+	host                    *dfa.Regexp // nil: any that the host of the rule matches
+	wholeQuery              *dfa.Regexp // nil: any
+	count                   int         // number of conditions; see the package's comment, "Order"
 }
 
 // field is a compiled Field.
 type field struct {
 	name   string
 	value  string // compared when not empty
-	regex  *regexp.Regexp
+	regex  *dfa.Regexp
 	absent bool
 }
 
@@ -166,11 +166,11 @@ func (d *draft) compileConditions(r Rule) []*condition {
 		c.count++
 	}
 	if r.HostRegex != "" {
-		c.host = regexp.MustCompile(Whole(r.HostRegex))
+		c.host = dfa.MustCompile(Whole(r.HostRegex))
 		c.count++
 	}
 	if r.QueryRegex != "" {
-		c.wholeQuery = regexp.MustCompile(Whole(r.QueryRegex))
+		c.wholeQuery = dfa.MustCompile(Whole(r.QueryRegex))
 		c.count++
 	}
 	var all []*condition
@@ -201,7 +201,7 @@ func compileFields(fields []Field, canonical func(string) string) []field {
 	for _, f := range fields {
 		c := field{name: canonical(f.Name), value: f.Value, absent: f.Absent}
 		if f.Regex != "" {
-			c.regex = regexp.MustCompile(Whole(f.Regex))
+			c.regex = dfa.MustCompile(Whole(f.Regex))
 		}
 		all = append(all, c)
 	}

@@ -3,11 +3,11 @@ package route
 import (
 	"fmt"
 	"hash/fnv"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/proxy/policy"
+	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 )
 
 // Facts are the conditions on header fields and cookies that the rules of a listener have. They let the proxy
@@ -49,7 +49,7 @@ func (f *Facts) add(conditions []Field, cookie bool, canonical func(string) stri
 		}
 		own := field{name: canonical(c.Name), value: c.Value, absent: c.Absent}
 		if c.Regex != "" {
-			own.regex = regexp.MustCompile(Whole(c.Regex))
+			own.regex = dfa.MustCompile(Whole(c.Regex))
 		}
 		f.names, f.fields = append(f.names, name), append(f.fields, factField{own, cookie})
 	}

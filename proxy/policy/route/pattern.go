@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"regexp"
 	"regexp/syntax"
+
+	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 )
 
 // pattern is a regex with its rules.
 type pattern struct {
-	regex *regexp.Regexp
+	regex *dfa.Regexp
 	// begins is the text that each match begins with. To compare it first is much faster than the
 	// regex, and most patterns of a long list do not match.
 	begins []byte
@@ -19,7 +21,7 @@ type pattern struct {
 // newPattern makes a pattern of a valid regex.
 func newPattern(regex string, rules list) pattern {
 	begins, _ := regexp.MustCompile(regex).LiteralPrefix()
-	return pattern{regex: regexp.MustCompile(Whole(regex)), begins: []byte(begins), open: isOpen(regex), rules: rules}
+	return pattern{regex: dfa.MustCompile(Whole(regex)), begins: []byte(begins), open: isOpen(regex), rules: rules}
 }
 
 func (p *pattern) matches(path []byte) bool {

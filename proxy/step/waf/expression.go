@@ -2,12 +2,11 @@ package waf
 
 import (
 	"regexp"
-	"regexp/syntax"
 	"strings"
 
 	"github.com/corazawaf/coraza/v3/experimental/plugins/plugintypes"
 
-	"github.com/pharos-lb/pharos/proxy/step/waf/dfa"
+	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 )
 
 // expression is the operator @rx. It does what that of package coraza does, in a tenth of the time: most
@@ -33,16 +32,8 @@ func newExpression(o plugintypes.OperatorOptions) (plugintypes.Operator, error) 
 		if x.regexp, err = regexp.Compile(text); err != nil {
 			return nil, err
 		}
-		parsed, err := syntax.Parse(text, syntax.Perl)
-		if err != nil {
-			return nil, err
-		}
-		prog, err := syntax.Compile(parsed.Simplify())
-		if err != nil {
-			return nil, err
-		}
-		x.dfa = dfa.New(prog)
-		return x, nil
+		x.dfa, err = dfa.New(text)
+		return x, err
 	}
 	made, err := any(nil), error(nil)
 	if o.Memoizer != nil {

@@ -2,7 +2,6 @@ package dfa
 
 import (
 	"regexp"
-	"regexp/syntax"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -12,15 +11,11 @@ import (
 )
 
 func matcher(t rapid.TB, expression string) *Matcher {
-	parsed, err := syntax.Parse(expression, syntax.Perl)
+	m, err := New(expression)
 	if err != nil {
 		t.Skip("no expression")
 	}
-	prog, err := syntax.Compile(parsed.Simplify())
-	if err != nil {
-		t.Skip("too large")
-	}
-	return New(prog)
+	return m
 }
 
 // Package regexp is the judge: a matcher that is certain agrees with it, whatever the texts before were.
@@ -31,15 +26,24 @@ func TestTheSameAsPackageRegexp(t *testing.T) {
 	texts := rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "B", "c", "\n", " ", "é", "É", "ſ", "K", "k", "s", "x", "7", "_", "-", "\xff", "\xe2\x82", "\x00", "日"}), 0, 12)
 	rapid.Check(t, func(t *rapid.T) {
 		expression := strings.Join(rapid.SliceOfN(rapid.SampledFrom(pieces), 1, 6).Draw(t, "expression"), "")
+		if rapid.Bool().Draw(t, "whole") { // Routes use this form.
+			expression = `\A(?s:.*` + expression + `)\z`
+		}
 		want, err := regexp.Compile(expression)
 		if err != nil {
 			t.Skip("no expression")
 		}
-		m := matcher(t, expression)
+		m, growing := matcher(t, expression), MustCompile(expression)
+		growing.wait.Store(1)
 		for range 8 {
 			text := strings.Join(texts.Draw(t, "text"), "")
 			if matches, certain := m.Match(text); !certain || matches != want.MatchString(text) {
 				t.Fatalf("%q in %q: %v, certain: %v", expression, text, matches, certain)
+			}
+			for i := range 10 {
+				if matches := growing.Match([]byte(text)); matches != want.MatchString(text) {
+					t.Fatalf("%q in %q, after %d times: %v", expression, text, i, matches)
+				}
 			}
 		}
 	})

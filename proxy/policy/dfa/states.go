@@ -15,6 +15,8 @@ type states struct {
 	mu   sync.Mutex
 	all  map[string]*state
 	size int // about how many bytes they take
+
+	charged *account // It is nil without a budget.
 }
 
 // maxSize limits the states of one expression, in bytes. Ordinary texts need a few kilobytes.
@@ -47,34 +49,32 @@ const (
 
 func (m *Matcher) newStates() *states {
 	s := &states{all: make(map[string]*state)}
+	s.charged = m.memory.open(s)
+	s.charged.add(1024 + 64*len(m.prog.Inst)) // This is about the size of the matcher itself.
 	s.first = m.state(s, slices.Clone(m.start), nothing)
 	return s
 }
 
 // follow adds to set the instructions that can be reached from pc, and that need to know a character or what
-// is around them.
-func (m *Matcher) follow(set []uint32, pc uint32) []uint32 {
-	seen := map[uint32]bool{}
-	var walk func(uint32)
-	walk = func(pc uint32) {
-		if seen[pc] {
-			return
-		}
-		seen[pc] = true
-		switch in := &m.prog.Inst[pc]; in.Op {
-		case syntax.InstFail:
-		case syntax.InstNop, syntax.InstCapture:
-			walk(in.Out)
-		case syntax.InstAlt, syntax.InstAltMatch:
-			walk(in.Out)
-			walk(in.Arg)
-		default:
-			set = append(set, pc)
-		}
+// is around them. It skips the instructions that are marked in seen, and marks those that it visits.
+func (m *Matcher) follow(set []uint32, pc uint32, seen []bool) []uint32 {
+	if seen[pc] {
+		return set
 	}
-	walk(pc)
-	return set
+	seen[pc] = true
+	switch in := &m.prog.Inst[pc]; in.Op {
+	case syntax.InstFail:
+		return set
+	case syntax.InstNop, syntax.InstCapture:
+		return m.follow(set, in.Out, seen)
+	case syntax.InstAlt, syntax.InstAltMatch:
+		return m.follow(m.follow(set, in.Out, seen), in.Arg, seen)
+	}
+	return append(set, pc)
 }
+
+// unseen returns a cleared mark for each instruction.
+func (m *Matcher) unseen() []bool { return make([]bool, len(m.prog.Inst)) }
 
 // state returns the state for a set of instructions. The caller holds s.mu, or nobody else knows s.
 func (m *Matcher) state(s *states, pcs []uint32, before rune) *state {
@@ -107,7 +107,9 @@ func (m *Matcher) state(s *states, pcs []uint32, before rune) *state {
 		made.next = make([]atomic.Pointer[state], m.end()+1)
 	}
 	s.all[string(key)] = made
-	s.size += 160 + 8*len(made.next) + 4*len(pcs) + len(key)
+	size := 160 + 8*len(made.next) + 4*cap(pcs) + len(key)
+	s.size += size
+	s.charged.add(size)
 	return made
 }
 
@@ -133,6 +135,7 @@ func (m *Matcher) step(s *states, from *state, class int) *state {
 		pcs = m.satisfied(pcs, syntax.EmptyOpContext(from.before, r))
 	}
 	var then []uint32
+	seen := m.unseen()
 	for _, pc := range pcs {
 		in := &m.prog.Inst[pc]
 		if in.Op == syntax.InstMatch {
@@ -140,7 +143,7 @@ func (m *Matcher) step(s *states, from *state, class int) *state {
 			break
 		}
 		if r != nothing && in.MatchRune(r) {
-			then = m.follow(then, in.Out)
+			then = m.follow(then, in.Out, seen)
 		}
 	}
 	if r != nothing {
@@ -159,18 +162,17 @@ func (m *Matcher) step(s *states, from *state, class int) *state {
 
 // satisfied returns the instructions that see the next character, where what is around them is known.
 func (m *Matcher) satisfied(pcs []uint32, around syntax.EmptyOp) (out []uint32) {
-	seen := map[uint32]bool{}
+	seen := m.unseen()
+	for _, pc := range pcs {
+		seen[pc] = true
+	}
 	for todo := slices.Clone(pcs); len(todo) > 0; {
 		pc := todo[len(todo)-1]
 		todo = todo[:len(todo)-1]
-		if seen[pc] {
-			continue
-		}
-		seen[pc] = true
 		if in := &m.prog.Inst[pc]; in.Op != syntax.InstEmptyWidth {
 			out = append(out, pc)
 		} else if syntax.EmptyOp(in.Arg)&^around == 0 {
-			todo = m.follow(todo, in.Out)
+			todo = m.follow(todo, in.Out, seen)
 		}
 	}
 	return out

@@ -1,6 +1,6 @@
 // Package dfa says whether a text matches a regular expression, in a time that grows with the length of
 // the text alone. Package regexp follows all threads of an expression for each character, which makes the
-// rules of a firewall ten times as expensive.
+// rules of a firewall ten times as expensive, and a route with a list of words far more.
 //
 // A state of the automaton is made when a text first needs it, and is then shared by all goroutines, as RE2
 // does (https://swtch.com/~rsc/regexp/regexp3.html).
@@ -27,17 +27,28 @@ type Matcher struct {
 	ascii  [utf8.RuneSelf]uint16 // the classes of the most common characters
 
 	states atomic.Pointer[states]
+	memory *budget // It counts the bytes of the states. It may be nil.
 }
 
 // costly is the number of new states for one text from which they must be few for its length. Otherwise,
 // making them takes longer than package regexp.
 const costly = 500
 
-// New returns a matcher for a compiled expression.
-func New(prog *syntax.Prog) *Matcher {
-	m := &Matcher{prog: prog}
+// New returns a matcher for an expression in the syntax of package regexp.
+func New(expression string) (*Matcher, error) { return newMatcher(expression, nil) }
+
+func newMatcher(expression string, memory *budget) (*Matcher, error) {
+	parsed, err := syntax.Parse(expression, syntax.Perl)
+	if err != nil {
+		return nil, err
+	}
+	prog, err := syntax.Compile(parsed.Simplify())
+	if err != nil {
+		return nil, err
+	}
+	m := &Matcher{prog: prog, memory: memory}
 	m.classify()
-	m.start = m.follow(nil, uint32(prog.Start))
+	m.start = m.follow(nil, uint32(prog.Start), m.unseen())
 	for _, pc := range m.start {
 		in := &prog.Inst[pc]
 		if in.Op != syntax.InstEmptyWidth || syntax.EmptyOp(in.Arg)&syntax.EmptyBeginText == 0 {
@@ -45,7 +56,7 @@ func New(prog *syntax.Prog) *Matcher {
 		}
 	}
 	m.states.Store(m.newStates())
-	return m
+	return m, nil
 }
 
 // classify finds the classes.
@@ -94,7 +105,10 @@ func (m *Matcher) end() int { return len(m.bounds) }
 
 // Match reports whether a part of the text matches. It is not certain if the text needs so many new states
 // that package regexp is faster.
-func (m *Matcher) Match(text string) (matches, certain bool) {
+func (m *Matcher) Match(text string) (matches, certain bool) { return m.match(text, costly) }
+
+// match gives up if the text needs more new transitions than spare, and more than one for ten bytes.
+func (m *Matcher) match(text string, spare int) (matches, certain bool) {
 	all := m.states.Load()
 	at, made := all.first, 0
 	for i := 0; at.verdict == undecided; {
@@ -111,7 +125,7 @@ func (m *Matcher) Match(text string) (matches, certain bool) {
 		}
 		next := at.next[class].Load()
 		if next == nil {
-			if made++; made > costly && made > i/10 {
+			if made++; made > spare && made > i/10 || m.memory.spent() {
 				return false, false
 			}
 			next = m.step(all, at, class)
