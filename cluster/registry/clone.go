@@ -11,6 +11,12 @@ func (c Config) Clone() Config {
 	return c
 }
 
+// Clone returns a copy that shares nothing with r.
+func (r Route) Clone() Route {
+	separate(reflect.ValueOf(&r).Elem())
+	return r
+}
+
 // separate replaces everything that a value refers to with a copy.
 func separate(v reflect.Value) {
 	switch v.Kind() {

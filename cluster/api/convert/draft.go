@@ -24,8 +24,8 @@ type Draft struct {
 	Entries      []Entry  // what became of each directive
 	Comments     Comments // of the document as a whole, under the path ""
 
-	names map[string]int // how many wished for a name, as "pool app"
-	read  int            // bytes of files that were read
+	names map[string]Names // by the kind of object
+	read  int              // bytes of files that were read
 }
 
 // Comments are lines above an object, by the path within it: "" for the object itself,
@@ -106,17 +106,28 @@ func (d *Draft) AddListener(name string) *Listener {
 
 // name makes a name valid, and unique among the objects of its kind.
 func (d *Draft) name(kind, wished string) string {
-	valid := ValidName(wished)
 	if d.names == nil {
-		d.names = map[string]int{}
+		d.names = map[string]Names{}
 	}
+	if d.names[kind] == nil {
+		d.names[kind] = Names{}
+	}
+	return d.names[kind].Add(wished)
+}
+
+// Names gives out names that differ from one another. It counts how often each one was asked for.
+type Names map[string]int
+
+// Add returns a valid name that is new. It is the wished one, or that with a number.
+func (n Names) Add(wished string) string {
+	valid := ValidName(wished)
 	name := valid
-	for d.names[kind+" "+name] > 0 {
-		d.names[kind+" "+valid]++
-		end := fmt.Sprintf("-%d", d.names[kind+" "+valid])
+	for n[name] > 0 {
+		n[valid]++
+		end := fmt.Sprintf("-%d", n[valid])
 		name = valid[:min(len(valid), registry.MaxName-len(end))] + end
 	}
-	d.names[kind+" "+name] = 1
+	n[name] = 1
 	return name
 }
 

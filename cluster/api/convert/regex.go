@@ -1,6 +1,7 @@
 package convert
 
 import (
+	"iter"
 	"regexp"
 	"strings"
 	"sync"
@@ -22,25 +23,44 @@ func Escapes(s string) bool { return (len(s)-len(strings.TrimRight(s, `\`)))%2 =
 
 // HasAlternatives reports whether a regex has a | that is in no group.
 func HasAlternatives(r string) bool {
-	depth, class := 0, false
-	for i := 0; i < len(r); i++ {
-		switch c := r[i]; {
-		case c == '\\':
-			i++
-		case class:
-			class = c != ']'
-		case c == '[':
-			class = true
-			if strings.HasPrefix(r[i+1:], "]") || strings.HasPrefix(r[i+1:], "^]") {
-				i += strings.IndexByte(r[i:], ']')
-			}
-		case c == '(':
-			depth++
-		case c == ')':
-			depth--
-		case c == '|' && depth == 0:
+	for _, c := range outermost(r) {
+		if c == '|' {
 			return true
 		}
 	}
 	return false
+}
+
+// outermost yields the position of each | that is in no group, and of the brackets of each group that is in no other.
+func outermost(r string) iter.Seq2[int, byte] {
+	return func(yield func(int, byte) bool) {
+		depth, class := 0, false
+		for i := 0; i < len(r); i++ {
+			outside := false
+			switch c := r[i]; {
+			case c == '\\':
+				i++
+			case class && strings.HasPrefix(r[i:], "[:") && strings.Contains(r[i+2:], ":]"): // such as [:alpha:]
+				i += strings.Index(r[i+2:], ":]") + len("[::]") - 1
+			case class:
+				class = c != ']'
+			case c == '[':
+				class = true
+				if strings.HasPrefix(r[i+1:], "]") || strings.HasPrefix(r[i+1:], "^]") {
+					i += strings.IndexByte(r[i:], ']')
+				}
+			case c == '(':
+				depth++
+				outside = depth == 1
+			case c == ')':
+				depth--
+				outside = depth == 0
+			case c == '|':
+				outside = depth == 0
+			}
+			if outside && !yield(i, r[i]) {
+				return
+			}
+		}
+	}
 }

@@ -18,6 +18,8 @@ var (
 	HeaderLine        = registry.RangeOf[registry.Limits, int]("HeaderLine")
 	HeaderSize        = registry.RangeOf[registry.Limits, int]("HeaderSize")
 	RequestBody       = registry.RangeOf[registry.Limits, int64]("Body")
+	Proxies           = registry.MaxOf[registry.Listener]("AcceptProxy")
+	Networks          = registry.MaxOf[registry.Listener]("Allow", "Deny")
 	Routes            = registry.MaxOf[registry.Listener]("Routes")
 	Certificates      = registry.MaxOf[registry.ListenerTLS]("Certificates")
 	ServerNames       = registry.MaxOf[registry.ServerName]("Names")

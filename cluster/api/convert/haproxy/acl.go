@@ -142,8 +142,10 @@ func (c *converter) named(s *section, name string, depth int) (*formula, error) 
 	if c.conditions[s.head] == nil {
 		c.conditions[s.head] = map[string]*formula{}
 	}
-	if !slices.ContainsFunc(lines, func(d *directive.Directive) bool { return strings.HasPrefix(d.Arg(2), "var(") }) && !mentions(f, chance) {
-		c.conditions[s.head][key] = f // What a variable stands for depends on the rule that asks, and each rule draws its own number.
+	if !slices.ContainsFunc(lines, func(d *directive.Directive) bool {
+		return strings.HasPrefix(d.Arg(2), "var(") || c.lookups[d.Arg(2)] != nil
+	}) && !mentions(f, chance) {
+		c.conditions[s.head][key] = f // What a variable or a map stands for depends on the rule that asks, and each rule draws its own number.
 	}
 	return f, nil
 }
@@ -204,6 +206,11 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 		return &formula{op: never}, nil
 	} else if isEntry {
 		return with.decide(all[0].name, value)
+	}
+	if l, err := c.lookup(words[0]); err != nil {
+		return nil, err
+	} else if l != nil {
+		return c.testLookup(s, l, with)
 	}
 	if name := all[0].name; (name == "req.ssl_ver" || name == "req_ssl_ver") && len(all) == 1 &&
 		(with.way == "found" || takesEachHello().MatchString(strings.Join(with.values, " "))) {
@@ -371,6 +378,9 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 	if e.folder {
 		e.how, values = contain, segments(values)
 	}
+	if e.how == match {
+		values = shortRegexes(values)
+	}
 	texts := make([]text, len(values))
 	for i, v := range values {
 		texts[i] = text{e.how, v, fold}
@@ -423,7 +433,7 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 		}
 	}
 	for i, t := range texts {
-		if t.text == "" || len(t.text) > 400 || t.how == equal && registry.Unfit("header_value", t.text) != "" || len(e.name) > allowed.ConditionName {
+		if t.text == "" || len(t.text) > maxCompared || t.how == equal && registry.Unfit("header_value", t.text) != "" || len(e.name) > allowed.ConditionName {
 			return nil, unable("routes cannot match a value that is empty, very long or contains control characters")
 		}
 		if e.list {

@@ -42,20 +42,21 @@ type builder struct {
 	l        *convert.Listener
 	bind     bind
 
-	have    conditions
-	assumed map[string]bool // atoms of which is known that they hold, or not
-	changes []*rule
-	within  int // how many conditions deep
-	steps   int
-	grown   int            // by how much asSent has made conditions longer
-	names   map[string]int // how many routes wished for a name
-	reach   convert.Reach
-	deepest int                  // how deep they may be
-	full    *directive.Directive // the line at which there were too many routes; nil: there are not
-	kept    []kept
-	held    *[]pending         // takes the routes in place of the listener; see supposing
-	reached []*section         // the backends whose servers get requests
-	leading map[*section][]int // the routes that lead to each of these
+	have         conditions
+	assumed      map[string]bool // atoms of which is known that they hold, or not
+	changes      []*rule
+	within       int // how many conditions deep
+	reachedDepth int // the most that within has been
+	steps        int
+	grown        int // by how much asSent has made conditions longer
+	names        convert.Names
+	reach        convert.Reach
+	deepest      int                  // how deep they may be
+	full         *directive.Directive // the line at which there were too many routes; nil: there are not
+	kept         []kept
+	held         *[]pending         // takes the routes in place of the listener; see supposing
+	reached      []*section         // the backends whose servers get requests
+	leading      map[*section][]int // the routes that lead to each of these
 }
 
 // kept is a line whose comments belong to a route.
@@ -64,7 +65,12 @@ type kept struct {
 	route int
 }
 
-const maxSteps = 200_000
+// maxSteps bounds the work for a listener. A step is to look at one rule for one condition. The requests for each
+// host pass the rules of all other hosts, so a thousand hosts take about a million steps.
+const maxSteps = 3_000_000
+
+// These count as many steps: to make the routes for some more conditions, and to take a text back through a rewriting.
+const stepsOfBranch, stepsOfRewriting = 20, 20
 
 // known returns what is known of an atom at this point.
 func (b *builder) known(a *atom) truth {
@@ -118,7 +124,7 @@ func (b *builder) run(rules []*rule) {
 		}
 	}()
 	for i := 0; i < len(rules) && b.full == nil; {
-		if b.steps++; b.steps > maxSteps {
+		if b.steps += 1 + b.within; b.steps > maxSteps {
 			b.full = rules[i].line
 			return
 		}
@@ -209,7 +215,9 @@ func (b *builder) apart(rules []*rule, conditions []*atom) {
 			return
 		}
 	}
+	b.steps += stepsOfBranch * (1 + b.within)
 	b.within++
+	b.reachedDepth = max(b.reachedDepth, b.within)
 	b.run(rules)
 	b.within--
 }
@@ -243,9 +251,19 @@ func (b *builder) end(r *rule) {
 			}
 		}
 	}
-	for _, route := range b.have.routes() {
+	for _, route := range b.routesOf(b.have, r) {
 		b.add(route, r, &changes, "")
 	}
+}
+
+// routesOf returns the routes for some conditions, or none if the listener could not have so many.
+func (b *builder) routesOf(c conditions, r *rule) []registry.Route {
+	all := c.routes()
+	if len(all) > allowed.Routes {
+		b.full = r.line
+		return nil
+	}
+	return all
 }
 
 // rewritten makes the routes for requests whose path is replaced. It reports whether these are all.
@@ -263,7 +281,7 @@ func (b *builder) rewritten(r *rule, changes *changes, w *rewriting) bool {
 	}
 	have := b.have
 	have.paths = nil
-	for _, route := range have.routes() {
+	for _, route := range b.routesOf(have, r) {
 		for _, v := range variants {
 			if err := fits("redirect_path", v.path); err != nil && !strings.HasPrefix(v.path, "$") {
 				b.c.account.Say(w.line, convert.Lost, err.Error())
@@ -331,24 +349,11 @@ func (b *builder) keep(p pending) {
 			b.leading[to] = append(b.leading[to], at)
 		}
 	}
-	p.route.Name = b.name(p.name)
+	p.route.Name = b.names.Add(p.name)
 	b.l.Routes = append(b.l.Routes, p.route)
 	for _, line := range p.lines {
 		b.kept = append(b.kept, kept{line, at})
 	}
-}
-
-// name returns a name for a route that no other one of the listener has.
-func (b *builder) name(wished string) string {
-	wished = convert.ValidName(wished)
-	name := wished
-	for b.names[name] > 0 {
-		b.names[wished]++
-		tail := fmt.Sprintf("-%d", b.names[wished])
-		name = wished[:min(len(wished), registry.MaxName-len(tail))] + tail
-	}
-	b.names[name] = 1
-	return name
 }
 
 // routes makes the routes of a frontend for one of its listeners, and sets what depends on where these lead.
@@ -356,13 +361,18 @@ func (c *converter) routes(s *section, l *convert.Listener, at bind) {
 	rules := c.frontendRules(s, l)
 	var b *builder
 	for _, deepest := range []int{8, 4, 2} { // each condition within others can double the number of routes
+		if b != nil && b.reachedDepth <= deepest {
+			continue // The result would be the same.
+		}
 		l.Routes = nil
-		b = &builder{c: c, frontend: s, l: l, bind: at, assumed: map[string]bool{}, names: map[string]int{}, leading: map[*section][]int{}, deepest: deepest}
+		b = &builder{c: c, frontend: s, l: l, bind: at, assumed: map[string]bool{}, names: convert.Names{}, leading: map[*section][]int{}, deepest: deepest}
 		if b.run(rules); b.full == nil {
 			break
 		}
 	}
-	if b.full != nil {
+	if b.full != nil && b.steps > maxSteps {
+		c.account.Say(b.full, convert.Lost, "the rules of this frontend have too many combinations, so the routes from this line on are missing: move rules to their backends")
+	} else if b.full != nil {
 		c.account.Say(b.full, convert.Lost, fmt.Sprintf("a listener is limited to %d routes, so the routes from this line on are missing", allowed.Routes))
 	}
 	b.checkPeer()

@@ -97,27 +97,22 @@ func (c *converter) chosen(s *section, line *directive.Directive, name string, w
 	if len(e.others) != 1 || !strings.HasPrefix(e.others[0].name, "map") || len(e.others[0].args) == 0 {
 		return nil, unable("a route cannot compute its pool from this expression: write a route for each value")
 	}
-	lookup := e.others[0]
-	how, known := suffixes[strings.TrimPrefix(strings.TrimPrefix(lookup.name, "map"), "_")]
-	if !known && lookup.name != "map" {
-		return nil, unable(lookup.name + " has no equivalent: write a route for each line of the file")
-	}
-	lines, err := c.patterns(lookup.args[0])
+	l, err := c.lookup(rest[1:end])
 	if err != nil {
-		return nil, unable(err.Error())
+		return nil, err
 	}
-	if how == begin { // HAProxy takes the longest beginning, and of other kinds the first line that matches.
-		slices.SortStableFunc(lines, func(a, b string) int { return len(strings.Fields(b)[0]) - len(strings.Fields(a)[0]) })
+	if l == nil || l.way == "ip" {
+		return nil, unable(e.others[0].name + " has no equivalent: write a route for each line of the file")
 	}
-	for _, entry := range lines {
-		if words := strings.Fields(entry); len(words) > 1 {
-			if err := add(how, words[0], words[1]); err != nil {
+	for _, entry := range l.entries {
+		if words := strings.Fields(entry.value); len(words) > 0 {
+			if err := add(suffixes[l.way], entry.key, words[0]); err != nil {
 				return nil, err
 			}
 		}
 	}
-	if len(lookup.args) > 1 {
-		if to := c.backend(before + lookup.args[1] + after); to != nil {
+	if len(l.fallback) > 0 {
+		if to := c.backend(before + l.fallback[0] + after); to != nil {
 			rules = append(rules, &rule{line: line, when: when, does: action{to: to}})
 		}
 	}

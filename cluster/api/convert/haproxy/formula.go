@@ -71,18 +71,25 @@ const (
 
 // newAtom makes a formula of an atom.
 func newAtom(a atom) *formula {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%s %q %t", a.on, a.name, a.early)
+	// The length before each text keeps two different atoms from having one key.
+	key := make([]byte, 0, 64)
+	add := func(flag bool, s string) {
+		key = strconv.AppendBool(strconv.AppendInt(key, int64(len(s)), 10), flag)
+		key = append(key, s...)
+	}
+	add(false, string(a.on))
+	add(a.early, a.name)
 	for _, t := range a.texts {
-		fmt.Fprintf(&b, " %d%t%q", t.how, t.fold, t.text)
+		key = append(key, byte(t.how))
+		add(t.fold, t.text)
 	}
 	for _, n := range a.nets {
-		b.WriteString(" " + n.String())
+		key = n.AppendTo(append(key, ' '))
 	}
 	if a.limit != nil {
-		fmt.Fprintf(&b, " %v", *a.limit)
+		key = fmt.Appendf(key, " %v", *a.limit)
 	}
-	a.key = b.String()
+	a.key = string(key)
 	return &formula{op: is, atom: &a}
 }
 
@@ -130,22 +137,33 @@ func join(op op, parts ...*formula) *formula {
 
 // merge makes one atom of alternatives for the same part of a request, so that they need one route.
 func merge(parts []*formula) []*formula {
+	type part struct {
+		on    subject
+		name  string
+		early bool
+	}
 	var out []*formula
-	at := map[string]int{}
+	at, merged := map[part]int{}, map[int]*atom{}
 	for _, p := range parts {
 		if p.op != is || p.atom.texts == nil && p.atom.nets == nil {
 			out = append(out, p)
 			continue
 		}
-		key := fmt.Sprintf("%s %s %t", p.atom.on, p.atom.name, p.atom.early)
+		key := part{p.atom.on, p.atom.name, p.atom.early}
 		i, known := at[key]
 		if !known {
 			at[key] = len(out)
 			out = append(out, p)
 			continue
 		}
-		before := out[i].atom
-		out[i] = newAtom(atom{on: before.on, name: before.name, early: before.early, texts: slices.Concat(before.texts, p.atom.texts), nets: slices.Concat(before.nets, p.atom.nets)})
+		if first := out[i].atom; merged[i] == nil {
+			merged[i] = &atom{on: key.on, name: key.name, early: key.early, texts: slices.Clip(first.texts), nets: slices.Clip(first.nets)}
+		}
+		a := merged[i]
+		a.texts, a.nets = append(a.texts, p.atom.texts...), append(a.nets, p.atom.nets...)
+	}
+	for i, a := range merged {
+		out[i] = newAtom(*a)
 	}
 	return out
 }

@@ -90,7 +90,7 @@ func (c *converter) isStatistics(s *section) bool {
 	if s.http() && s.last("monitor-uri") != nil {
 		return false // others ask there whether the load balancer is alive
 	}
-	page := false
+	page, uri := false, s.last("stats", "uri")
 	for _, line := range s.own {
 		switch line.Words[0] {
 		case "server", "server-template", "use_backend", "default_backend", "redirect":
@@ -99,7 +99,7 @@ func (c *converter) isStatistics(s *section) bool {
 			page = true
 		case "http-request":
 			page = page || slices.Contains(line.Words, "prometheus-exporter")
-			if uri := s.last("stats", "uri"); line.Arg(1) == "return" || line.Arg(1) == "redirect" && (uri == nil || !slices.Contains(line.Words, uri.Arg(2))) {
+			if line.Arg(1) == "return" || line.Arg(1) == "redirect" && (uri == nil || !slices.Contains(line.Words, uri.Arg(2))) {
 				return false
 			}
 		}

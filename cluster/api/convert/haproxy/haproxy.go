@@ -38,13 +38,17 @@ type converter struct {
 	tracking   bool                                         // the condition of a track-sc is being read
 	rules      map[*section][]*rule
 	pools      map[poolKey]*convert.Pool
-	taken      map[string]*section               // by address and port
-	used       map[*section]bool                 // that have a pool
-	spares     map[*section]*section             // whose servers are backups of a backend
-	unbound    map[*section]*section             // copies without persistence
-	forced     map[*directive.Directive]*section // copies for one server, by its line or that of a use-server
-	hosted     map[*section]map[string]*section  // copies for one host, by that
-	links      map[string]link                   // by socket
+	taken      map[string]*section                       // by address and port
+	used       map[*section]bool                         // that have a pool
+	spares     map[*section]*section                     // whose servers are backups of a backend
+	unbound    map[*section]*section                     // copies without persistence
+	forced     map[*directive.Directive]*section         // copies for one server, by its line or that of a use-server
+	hosted     map[*section]map[string]*section          // copies for one host, by that
+	links      map[string]link                           // by socket
+	pages      map[*section]map[int]*directive.Directive // see pageLine
+	lookups    map[string]*lookup                        // by their expressions
+	lists      map[string][]string                       // the results of patterns
+	compared   int                                       // how many values of conditions have been read
 	userlists  map[string][]string
 	tokenKeys  map[*directive.Directive]string // see hideTokenKey
 
@@ -83,6 +87,7 @@ func Read(draft *convert.Draft, file convert.Source) error {
 // its frontend.
 func ReadAll(draft *convert.Draft, files []convert.Source) error {
 	c := &converter{
+		pages: map[*section]map[int]*directive.Directive{}, lookups: map[string]*lookup{}, lists: map[string][]string{},
 		draft: draft, byName: map[string]*section{}, conditions: map[*directive.Directive]map[string]*formula{},
 		rules: map[*section][]*rule{}, pools: map[poolKey]*convert.Pool{}, spares: map[*section]*section{}, used: map[*section]bool{}, taken: map[string]*section{}, userlists: map[string][]string{},
 		certificates: map[string]string{}, incomplete: map[string]string{}, links: map[string]link{}, unbound: map[*section]*section{},

@@ -113,7 +113,7 @@ func (c *converter) exceeds(s *section, e sample, values []string) (*formula, er
 		}
 	}
 	if !counters[counter] {
-		limit.connections = most
+		limit.connections = min(most, allowed.Connections.High)
 		return join(and, counted, newAtom(atom{on: over, limit: &limit})), nil
 	}
 	if table == nil || table.last("stick-table") == nil {
@@ -127,7 +127,7 @@ func (c *converter) exceeds(s *section, e sample, values []string) (*formula, er
 	if err != nil || window <= 0 {
 		return nil, unable(fmt.Sprintf("%q is not a valid duration", period[1]))
 	}
-	limit.perSecond, limit.burst = allowed.Rate.Clamp(float64(most)/window.Seconds()), most
+	limit.perSecond, limit.burst = allowed.Rate.Clamp(float64(most)/window.Seconds()), min(most, allowed.Burst.High)
 	return join(and, counted, newAtom(atom{on: over, limit: &limit})), nil
 }
 

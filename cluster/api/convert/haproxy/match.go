@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -170,19 +171,22 @@ func (c conditions) known(a *atom) truth {
 // routes returns the conditions as those of routes. There are several where the lists are too long
 // for one.
 func (c conditions) routes() []registry.Route {
-	r := registry.Route{Methods: c.methods}
+	all := []registry.Route{{Methods: c.methods}}
 	for _, a := range c.atoms {
-		one := condition(a)
-		switch a.on {
-		case field:
-			r.Headers = append(r.Headers, one)
-		case cookie:
-			r.Cookies = append(r.Cookies, one)
-		case query:
-			r.Query = append(r.Query, one)
+		if a.texts == nil && slices.ContainsFunc(c.atoms, func(o *atom) bool { return o.on == a.on && o.name == a.name && o.texts != nil }) {
+			continue // A field with a value is present anyway.
 		}
+		all = each(all, alternatives(a), func(r *registry.Route, one registry.Condition) {
+			switch a.on {
+			case field:
+				r.Headers = append(slices.Clip(r.Headers), one)
+			case cookie:
+				r.Cookies = append(slices.Clip(r.Cookies), one)
+			case query:
+				r.Query = append(slices.Clip(r.Query), one)
+			}
+		})
 	}
-	all := []registry.Route{r}
 	for i, list := range c.hosts {
 		if list := names(list); list != nil && i == 0 {
 			all = each(all, slices.Collect(slices.Chunk(list, allowed.Hosts)), func(r *registry.Route, part []string) { r.Hosts = part })
@@ -202,7 +206,7 @@ func (c conditions) routes() []registry.Route {
 	return all
 }
 
-// each makes a route of each route and each part.
+// each makes a route of each route and each part. It stops when there are more than a listener can have.
 func each[T any](routes []registry.Route, parts []T, set func(*registry.Route, T)) []registry.Route {
 	var out []registry.Route
 	for _, r := range routes {
@@ -211,23 +215,35 @@ func each[T any](routes []registry.Route, parts []T, set func(*registry.Route, T
 			set(&one, part)
 			out = append(out, one)
 		}
+		if len(out) > allowed.Routes {
+			break
+		}
 	}
 	return out
 }
 
-// parts parts conditions so that each part makes a regex of a length that a document can have.
-func parts(all []text) [][]text {
-	var out [][]text
-	length := 0
-	for i, t := range all {
-		n := 8 + 2*len(t.text)
-		if i == 0 || length+n > 900 {
-			out, length = append(out, nil), 0
-		}
-		length += n
-		out[len(out)-1] = append(out[len(out)-1], t)
+// parts divides conditions so that each part makes a regex that is short enough for a document.
+func parts(all []text) (out [][]text) {
+	if len(all) == 1 {
+		return [][]text{all}
+	}
+	for all = convert.Distinct(all); len(all) > 0; {
+		tooLong := func(last int) bool { return len(regexOf(all[:last+1], anyByte)) > registry.MaxPattern }
+		n := max(1, sort.Search(min(len(all), registry.MaxPattern/2), tooLong))
+		out, all = append(out, all[:n:n]), all[n:]
 	}
 	return out
+}
+
+// alternatives returns an atom as conditions of which one must hold.
+func alternatives(a *atom) (all []registry.Condition) {
+	if a.texts == nil {
+		return []registry.Condition{condition(a)}
+	}
+	for _, part := range parts(a.texts) {
+		all = append(all, condition(&atom{name: a.name, texts: part}))
+	}
+	return all
 }
 
 var (
@@ -275,11 +291,9 @@ func names(all []text) []string {
 		if t.fold || len(name) > 253 || !simpleHost().MatchString(name) {
 			return nil
 		}
-		if !slices.Contains(out, name) {
-			out = append(out, name)
-		}
+		out = append(out, name)
 	}
-	return out
+	return convert.Distinct(out)
 }
 
 // condition returns an atom as a condition of a route.

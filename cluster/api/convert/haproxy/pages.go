@@ -95,12 +95,13 @@ func statusOf(line *directive.Directive) int {
 
 // pageLine returns the line that gives a section its page for a status, or nil.
 func (c *converter) pageLine(s *section, status int) *directive.Directive {
-	for _, line := range slices.Backward(c.withPages(s)) {
-		if statusOf(line) == status {
-			return line
+	if c.pages[s] == nil {
+		c.pages[s] = map[int]*directive.Directive{}
+		for _, line := range c.withPages(s) {
+			c.pages[s][statusOf(line)] = line
 		}
 	}
-	return nil
+	return c.pages[s][status]
 }
 
 // pageOf reads the page of a line. Its status is the one that clients get, which a file can choose.

@@ -45,11 +45,15 @@ func (c *converter) comparison(words []string) (with comparison, err error) {
 		words = words[1:]
 	}
 	with.values = slices.Concat(words, ofFiles)
+	c.compared += len(with.values)
 	return with, nil
 }
 
-// patterns reads a file with a pattern on each line.
+// patterns reads a file with a pattern on each line. The caller must not change the result.
 func (c *converter) patterns(name string) ([]string, error) {
+	if all, known := c.lists[name]; known {
+		return all, nil
+	}
 	data, _, err := c.file(name)
 	if err != nil {
 		return nil, err
@@ -60,5 +64,6 @@ func (c *converter) patterns(name string) ([]string, error) {
 			all = append(all, line)
 		}
 	}
+	c.lists[name] = all
 	return all, nil
 }

@@ -66,9 +66,9 @@ func (c *converter) resolvers(name string) *registry.Resolvers {
 				if len(r.Names) < allowed.Resolvers && !slices.Contains(r.Names, name) {
 					r.Names = append(r.Names, name)
 				}
-			} else if err != nil || a.Addr().IsUnspecified() {
+			} else if err != nil || a.Addr().IsUnspecified() || a.Port() == 0 {
 				c.account.Say(line, convert.Lost, fmt.Sprintf("%q is not the address of a name server", address))
-			} else if len(r.Addresses) < allowed.Resolvers {
+			} else if len(r.Addresses) < allowed.Resolvers && !slices.Contains(r.Addresses, registry.EndpointAt(a)) {
 				r.Addresses = append(r.Addresses, registry.EndpointAt(a))
 			}
 		case begins(line, "timeout", "retry") && err == nil, begins(line, "timeout", "resolve") && err == nil && r.Timeout == 0:

@@ -78,7 +78,7 @@ func responseValues(name string, how how, values []string, fold, list bool) (*fo
 			return nil, unable(reason)
 		}
 		switch {
-		case v == "" || len(v) > 400 || registry.Unfit("header_value", "."+v+".") != "":
+		case v == "" || len(v) > maxCompared || registry.Unfit("header_value", "."+v+".") != "":
 			return nil, unable("routes cannot match a value that is empty, very long or contains control characters")
 		case list && how == match && (strings.Contains(v, "^") || strings.Contains(v, "$")):
 			t = text{whole, `(.*,\s*)?(?:` + wholeOf(v) + `)(\s*,.*)?`, fold}

@@ -40,6 +40,7 @@ func (b *builder) asSent(when *formula) *formula {
 			if b.grown > maxGrown && when.weight() > asked {
 				return newAtom(atom{on: untold})
 			}
+			b.steps += stepsOfRewriting * when.weight()
 			when = w.before(when)
 			if b.grown += max(when.weight()-asked, 0); when.weight() > maxParts+4*asked {
 				return newAtom(atom{on: untold})

@@ -26,6 +26,10 @@ func (c *converter) sources(s *section, l *convert.Listener, b bind, done ...*di
 		}
 	}
 	admit(l, rules)
+	// The lists stay whole. So apply refuses the document, and no client gets in that HAProxy has kept out.
+	if max(len(l.Allow), len(l.Deny)) > allowed.Networks {
+		c.account.Say(s.head, convert.Lost, fmt.Sprintf("allow and deny are limited to %d networks: move them to files on the nodes, and use allow_files and deny_files", allowed.Networks))
+	}
 }
 
 // expectProxy makes accept_proxy of a rule that has clients of some networks send a PROXY header. No other rule for
@@ -43,7 +47,7 @@ func (c *converter) expectProxy(s *section, l *convert.Listener) {
 		l.AcceptProxy = convert.Everyone()
 		c.account.Say(line, convert.Converted, "restrict accept_proxy to the networks of the proxies in front of Pharos")
 		return
-	case when.op == is && when.atom.on == client && len(when.atom.nets) <= allowed.Exempt:
+	case when.op == is && when.atom.on == client && len(when.atom.nets) <= allowed.Proxies:
 		l.AcceptProxy = apart(when.atom.nets)
 		c.account.Say(line, convert.Converted, "")
 		c.account.Keep(line, &l.Comments, "accept_proxy")
@@ -92,8 +96,9 @@ func closes() action { return respond("deny", registry.Respond{Status: 403, Clos
 // admissions adds the rules of a section to those for a listener, but for the lines that are done.
 func (c *converter) admissions(s *section, l *convert.Listener, b bind, rules map[string][]admission, done []*directive.Directive) {
 	accepted := map[string][]netip.Prefix{} // by kind
+	expectsProxy, setsSource := s.last("tcp-request", "connection", "expect-proxy"), s.last("http-request", "set-src") != nil
 	for _, line := range s.lines() {
-		if line.Words[0] != "tcp-request" || line.Arg(1) == "inspect-delay" || slices.Contains(done, line) || line == s.last("tcp-request", "connection", "expect-proxy") {
+		if line.Words[0] != "tcp-request" || line.Arg(1) == "inspect-delay" || slices.Contains(done, line) || line == expectsProxy {
 			continue
 		}
 		kind := s.kind + " " + line.Arg(1)
@@ -158,7 +163,7 @@ func (c *converter) admissions(s *section, l *convert.Listener, b bind, rules ma
 			c.account.Say(line, convert.Lost, "a listener can accept or refuse clients only by network: use allow and deny")
 			continue
 		default:
-			if len(named) > 0 && (line.Arg(1) == "connection" && len(l.AcceptProxy) > 0 || s.last("http-request", "set-src") != nil) {
+			if len(named) > 0 && (line.Arg(1) == "connection" && len(l.AcceptProxy) > 0 || setsSource) {
 				c.account.Say(line, convert.Lost, "HAProxy matches the address of the proxy in front here, but allow and deny match the client address that this proxy reports: use a firewall to restrict which proxies may connect")
 			}
 			rules[kind] = append(before, admission{when, accepts})
@@ -188,8 +193,9 @@ func onlyNetworks(f *formula) bool { return f.onlyAbout(client) }
 func admit(l *convert.Listener, kinds map[string][]admission) {
 	var all []netip.Prefix
 	named := map[*atom]map[netip.Prefix]bool{}
-	for _, rules := range kinds {
-		for _, r := range rules {
+	for kind := range kinds {
+		kinds[kind] = inRuns(kinds[kind])
+		for _, r := range kinds[kind] {
 			_, atoms := r.when.with(client, yes)
 			for _, a := range atoms {
 				all, named[a] = append(all, a.nets...), map[netip.Prefix]bool{}
@@ -235,6 +241,17 @@ func admit(l *convert.Listener, kinds map[string][]admission) {
 	case !unnamed && len(l.Allow) == 0:
 		l.Deny = convert.Everyone()
 	}
+}
+
+// inRuns makes one rule of neighbors that decide alike, since admit tries each rule for each network.
+func inRuns(rules []admission) (runs []admission) {
+	var any []*formula
+	for i, r := range rules {
+		if any = append(any, r.when); i+1 == len(rules) || rules[i+1].accepts != r.accepts {
+			runs, any = append(runs, admission{join(or, any...), r.accepts}), nil
+		}
+	}
+	return runs
 }
 
 // wider returns the network that has twice the addresses. It is not valid if there is none.

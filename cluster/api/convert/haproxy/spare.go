@@ -64,21 +64,20 @@ func (c *converter) cannotSpare(rules []dividing, rest *section) *section {
 
 // closesAnyway reports whether a condition holds just while the only backend of a frontend for TCP has no server that works.
 func (c *converter) closesAnyway(s *section, l *convert.Listener, when *formula) bool {
+	if when.op != is || when.atom.on != down {
+		return false
+	}
 	name := s.name
 	if line := s.last("default_backend"); line != nil {
 		name = line.Arg(1)
 	}
-	return !s.http() && !l.Protocol.HTTP() && s.last("use_backend") == nil && when.op == is && when.atom.on == down && when.atom.name == name &&
-		!c.backend(name).http()
+	return !s.http() && !l.Protocol.HTTP() && s.last("use_backend") == nil && when.atom.name == name && !c.backend(name).http()
 }
 
 // rejection returns the rule by which routes close the connections that a line of tcp-request rejects in a frontend for HTTP. It
 // returns nil if the line is none such, or if the listener itself can refuse these clients.
 func (c *converter) rejection(s *section, line *directive.Directive) *rule {
-	if line.Words[0] != "tcp-request" || line.Arg(2) != "reject" || !s.http() {
-		return nil
-	}
-	if slices.ContainsFunc(s.lines()[:slices.Index(s.lines(), line)], func(d *directive.Directive) bool { return begins(d, "tcp-request", line.Arg(1), "accept") }) {
+	if line.Words[0] != "tcp-request" || line.Arg(2) != "reject" {
 		return nil
 	}
 	subjects := []subject{down, fewer}
@@ -86,7 +85,10 @@ func (c *converter) rejection(s *section, line *directive.Directive) *rule {
 		subjects = append(subjects, host, path, method, field, cookie, query, wholeQuery)
 	}
 	_, when, err := c.condition(s, line.Args())
-	if err != nil || c.partly != "" || !mentions(when, subjects...) {
+	if err != nil || c.partly != "" || !mentions(when, subjects...) || !s.http() {
+		return nil
+	}
+	if slices.ContainsFunc(s.lines()[:slices.Index(s.lines(), line)], func(d *directive.Directive) bool { return begins(d, "tcp-request", line.Arg(1), "accept") }) {
 		return nil
 	}
 	if line.Arg(1) == "content" && s.last("http-request", "set-src") == nil {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 // text is a condition on a text, such as a path.
@@ -52,6 +53,9 @@ func (t text) holds(s string) bool {
 	return err == nil && r.MatchString(s)
 }
 
+// These match what surrounds the text of a condition of the kind domain.
+const beforeWord, afterWord = "(.*[/?.:])?", "([/?.:].*)?"
+
 // pattern returns the condition as a regex for the whole text, without the flag s.
 func (t text) pattern() string {
 	quoted := regexp.QuoteMeta(t.text)
@@ -63,7 +67,7 @@ func (t text) pattern() string {
 	case contain:
 		return ".*" + quoted + ".*"
 	case domain:
-		return "(.*[/?.:])?" + quoted + "([/?.:].*)?"
+		return beforeWord + quoted + afterWord
 	case match:
 		return wholeOf(t.text)
 	case whole:
@@ -146,11 +150,13 @@ func regexOf(all []text, flags string) string {
 	group(equal, "", "")
 	group(begin, "", ".*")
 	group(end, ".*", "")
+	group(contain, ".*", ".*")
+	group(domain, beforeWord, afterWord)
 	for _, t := range all {
 		switch {
 		case mixed && t.fold:
 			parts = append(parts, "(?i:"+t.pattern()+")")
-		case mixed || t.how > end:
+		case mixed || t.how >= match:
 			parts = append(parts, t.pattern())
 		}
 	}
@@ -162,6 +168,17 @@ func regexOf(all []text, flags string) string {
 		return "(?" + flags + ")" + joined
 	}
 	return joined
+}
+
+// maxCompared is the length of the longest value in a condition. Quoting can double it, and its regex needs room around it.
+const maxCompared = registry.MaxPattern * 2 / 5
+
+// shortRegexes splits the regexes of a condition that are longer than maxCompared.
+func shortRegexes(values []string) (all []string) {
+	for _, v := range values {
+		all = append(all, convert.SplitRegex(v, maxCompared)...)
+	}
+	return all
 }
 
 // truth is what is known of a condition.
@@ -287,7 +304,8 @@ func isApart(how how, x string, other how, y string) bool {
 // both returns conditions of which one holds where one of a and one of b hold. ok is false if there
 // are none that are short enough.
 func both(a, b []text) (out []text, ok bool) {
-	if len(a)*len(b) > 1000 {
+	// One text beside a long list gives no more conditions than the list has.
+	if len(a)*len(b) > 1000 && (min(len(a), len(b)) > 1 || slices.ContainsFunc(slices.Concat(a, b), func(t text) bool { return t.how > begin })) {
 		return nil, false
 	}
 	for _, x := range a {

@@ -281,8 +281,9 @@ func (c *converter) onlyValue(s *section, args []string) (string, error) {
 
 // valued is a line for those requests in which its variables have certain values.
 type valued struct {
-	when  *formula
-	words []string // They are those before the condition, with the values in place of the variables.
+	when   *formula
+	words  []string // They are those before the condition, with the values in place of the variables.
+	looked lookedUp // see withEntries
 }
 
 // inText finds a variable in a text. Its groups are the arguments of var, and the converters.
@@ -292,6 +293,9 @@ var inText = convert.Pattern(`%\[var\(([^()]*)\)((?:[^\[\]]|\[[^\[\]]*\])*)\]`)
 // condition gives the line for that value.
 func (c *converter) withValues(s *section, line *directive.Directive, read func() ([]*rule, error)) (rules []*rule, err error) {
 	defer c.reading(line)()
+	if rules, has, err := c.withEntries(s, line, read); has {
+		return rules, err
+	}
 	if sample, _, _, _ := caseIn(line, line.Args()); sample == "" && !slices.ContainsFunc(line.Words, inText().MatchString) || onlyLogs(line.Arg(1)) {
 		return read()
 	}
@@ -300,13 +304,13 @@ func (c *converter) withValues(s *section, line *directive.Directive, read func(
 	if c.responding = false; err != nil {
 		return read()
 	}
-	all := []valued{{&formula{op: always}, words}}
+	all := []valued{{when: &formula{op: always}, words: words}}
 	for len(all) > 0 {
 		v := all[0]
 		all = all[1:]
 		m := inText().FindStringSubmatch(strings.Join(v.words, "\n"))
 		if sample, holds, with, without := caseIn(line, v.words); m == nil && sample != "" && len(all) < maxAssignments {
-			all = append(all, valued{join(and, v.when, holds), replaceAll(v.words, sample, with)}, valued{join(and, v.when, negate(holds)), replaceAll(v.words, sample, without)})
+			all = append(all, valued{when: join(and, v.when, holds), words: replaceAll(v.words, sample, with)}, valued{when: join(and, v.when, negate(holds)), words: replaceAll(v.words, sample, without)})
 			continue
 		}
 		if m == nil {
@@ -325,7 +329,7 @@ func (c *converter) withValues(s *section, line *directive.Directive, read func(
 		}
 		for _, a := range values {
 			if !excludes(join(and, when, v.when), a.when) {
-				all = append(all, valued{join(and, v.when, a.when), replaceAll(v.words, m[0], a.inText(m[2]))})
+				all = append(all, valued{when: join(and, v.when, a.when), words: replaceAll(v.words, m[0], a.inText(m[2]))})
 			}
 		}
 		if len(all) > 2*maxAssignments {

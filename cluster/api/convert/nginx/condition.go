@@ -488,6 +488,7 @@ func (s *site) compareMap(p place, m *directive.Directive, matches func(value st
 	}
 	s.Say(m, convert.Converted, "the map entries become route conditions")
 	var all []place
+	volatile := len(m.All("volatile")) > 0
 	var exempt []string            // whole texts without a match
 	otherwise, passed := "", false // passed: an expression without a match takes requests from those after it
 	for _, entry := range inOrderOfEntries(m) {
@@ -516,7 +517,13 @@ func (s *site) compareMap(p place, m *directive.Directive, matches func(value st
 		case every:
 			return []place{p}, every, ""
 		case some:
-			all = append(all, taken...)
+			for _, t := range taken {
+				// nginx keeps the value for the rest of the request, so later lines need not try each entry again.
+				if !volatile {
+					t = t.with(map[string]string{strings.TrimPrefix(m.Arg(2), "$"): entry.Arg(1)})
+				}
+				all = addPlace(all, t)
+			}
 		}
 	}
 	switch {

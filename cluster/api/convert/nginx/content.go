@@ -82,12 +82,10 @@ func common(a, b []netip.Prefix) (both []netip.Prefix, found bool) {
 			if y.Bits() > x.Bits() {
 				smaller = y
 			}
-			if !slices.Contains(both, smaller) {
-				both = append(both, smaller)
-			}
+			both = append(both, smaller)
 		}
 	}
-	return both, len(both) > 0
+	return convert.Distinct(both), len(both) > 0
 }
 
 // run are rules in a row that say the same.
@@ -100,6 +98,7 @@ type run struct {
 // access returns the rules of allow and deny, of which the first that has a client counts.
 func (c *converter) access(rules []*directive.Directive) []run {
 	var all []run
+	var listed map[netip.Prefix]bool // the networks of the last run
 	for _, d := range rules {
 		c.Say(d, convert.Converted, "")
 		allow := d.Name() == "allow"
@@ -117,11 +116,11 @@ func (c *converter) access(rules []*directive.Directive) []run {
 		}
 		network = network.Masked()
 		if len(all) == 0 || all[len(all)-1].allow != allow {
-			all = append(all, run{allow: allow})
+			all, listed = append(all, run{allow: allow}), map[netip.Prefix]bool{}
 		}
 		last := &all[len(all)-1]
-		if !slices.Contains(last.networks, network) {
-			last.networks = append(last.networks, network)
+		if !listed[network] {
+			listed[network], last.networks = true, append(last.networks, network)
 		}
 		last.from = append(last.from, d)
 	}

@@ -111,7 +111,7 @@ func (s *site) compareNetworks(p place, m *directive.Directive, matches func(val
 	if len(in) == 0 {
 		return nil, never, ""
 	}
-	p.sources = in
+	p.sources = convert.Distinct(in)
 	return []place{p}, some, ""
 }
 
@@ -131,7 +131,7 @@ func (s *site) byNetworks(p place, m *directive.Directive, name string, each fun
 			networks, entries = append(networks, entries[0].network), entries[1:]
 		}
 		part, found := p, false
-		if part.sources, found = common(p.sources, networks); found {
+		if part.sources, found = common(p.sources, convert.Distinct(networks)); found {
 			each(with(part, value))
 		}
 	}

@@ -7,11 +7,9 @@ import (
 	"net/http"
 	"net/netip"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
-	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -23,7 +21,7 @@ type site struct {
 	port     uint16
 	secure   bool
 	several  bool // servers share the port, so names of routes begin with theirs
-	names    map[string]bool
+	names    convert.Names
 	taken    map[string]bool // the conditions of the routes so far
 	kept     []keep
 	// unlimited says that a location takes bodies of any length.
@@ -138,15 +136,13 @@ func (s *site) add(p place, r registry.Route) {
 	if s.budget--; s.budget < 0 {
 		return
 	}
-	if len(r.Hosts) > allowed.Hosts {
-		for part := range slices.Chunk(r.Hosts, allowed.Hosts) {
-			one := r
-			one.Hosts = part
+	if parts := withShorterLists(r); parts != nil {
+		for _, one := range parts {
 			s.add(p, one)
 		}
 		return
 	}
-	key := fmt.Sprintf("%q %q %q %q %q %q %v %v %v %q %v", r.Hosts, r.HostRegex, r.Path, r.PathExact, r.PathRegex, r.Methods, r.Headers, r.Cookies, r.Query, r.QueryRegex, r.Sources)
+	key := conditionsOf(r)
 	if s.taken[key] {
 		return
 	}
@@ -163,20 +159,22 @@ func (s *site) add(p place, r registry.Route) {
 			s.Say(s.server.get("ssl_verify_client"), convert.Lost, "a route cannot require both a client certificate and a password: give this server block its own port or address")
 		}
 	}
+	if last := len(s.listener.Routes) - 1; last >= 0 && s.widen(&s.listener.Routes[last], r) {
+		s.kept = append(s.kept, keep{p.from, last})
+		return
+	}
 	label := p.label
 	if s.several {
 		label = strings.Trim(s.server.label()+"-"+label, "-")
 	}
-	name := convert.ValidName(label)
-	for i := 2; s.names[name]; i++ {
-		end := fmt.Sprintf("-%d", i)
-		base := convert.ValidName(label)
-		name = base[:min(len(base), registry.MaxName-len(end))] + end
-	}
-	s.names[name] = true
-	r.Name = name
+	r.Name = s.names.Add(label)
 	s.kept = append(s.kept, keep{p.from, len(s.listener.Routes)})
 	s.listener.Routes = append(s.listener.Routes, r)
+}
+
+// conditionsOf returns a text that is equal for routes with the same conditions.
+func conditionsOf(r registry.Route) string {
+	return fmt.Sprintf("%q %q %q %q %q %q %v %v %v %q %v", r.Hosts, r.HostRegex, r.Path, r.PathExact, r.PathRegex, r.Methods, r.Headers, r.Cookies, r.Query, r.QueryRegex, r.Sources)
 }
 
 // answer adds a route that refuses requests.

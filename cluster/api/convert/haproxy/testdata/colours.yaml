@@ -25,7 +25,7 @@ listeners:
         rewrite: {response_headers: {set: {X-Release: green}}}
       - name: green-3
         headers:
-          - {name: user-agent, regex: "(?i).*iphone.*|.*android.*"}
+          - {name: user-agent, regex: "(?i).*(iphone|android).*"}
         query:
           - {name: beta, value: "1"}
         pool: green

@@ -18,7 +18,7 @@ listeners:
     routes:
       - name: deny
         headers:
-          - {name: User-Agent, regex: "(?i).*badbot.*|.*sqlmap.*"}
+          - {name: User-Agent, regex: "(?i).*(badbot|sqlmap).*"}
         respond: {status: 403, content_type: text/plain, body: "403 Forbidden\n"}
       - name: deny-2
         path_regex: "(?s)/readonly.*"

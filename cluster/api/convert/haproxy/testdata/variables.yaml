@@ -38,7 +38,6 @@ listeners:
         path_regex: "(?s)/shop/(.*)"
         headers:
           - {name: Origin, regex: ".*\\.example"}
-          - {name: Origin}
           - {name: X-Plan}
         pool: shop
         variables: true
@@ -50,7 +49,6 @@ listeners:
         path_regex: "(?s)/shop/.*"
         headers:
           - {name: Origin, regex: ".*\\.example"}
-          - {name: Origin}
           - {name: X-Plan}
         pool: pages
         variables: true
@@ -60,7 +58,6 @@ listeners:
       - name: pages-2
         headers:
           - {name: Origin, regex: ".*\\.example"}
-          - {name: Origin}
           - {name: X-Plan}
         pool: pages
         variables: true
@@ -71,7 +68,6 @@ listeners:
         path_regex: "(?s)/shop/(.*)"
         headers:
           - {name: Origin, regex: ".*\\.example"}
-          - {name: Origin}
         pool: shop
         variables: true
         rewrite:
@@ -82,7 +78,6 @@ listeners:
         path_regex: "(?s)/shop/.*"
         headers:
           - {name: Origin, regex: ".*\\.example"}
-          - {name: Origin}
         pool: pages
         variables: true
         rewrite:
@@ -91,7 +86,6 @@ listeners:
       - name: pages-4
         headers:
           - {name: Origin, regex: ".*\\.example"}
-          - {name: Origin}
         pool: pages
         variables: true
         rewrite:

@@ -21,12 +21,7 @@ listeners:
       - name: root-2
         methods: [GET, HEAD, POST]
         headers:
-          - {name: User-Agent, regex: "(?i).*?(googlebot|bingbot).*"}
-        respond: {status: 429, body: "429 Too Many Requests\n"}
-      - name: root-3
-        methods: [GET, HEAD, POST]
-        headers:
-          - {name: User-Agent, regex: "(?i).*curl/1.*"}
+          - {name: User-Agent, regex: "(?i).*(?:(googlebot|bingbot)|curl/1).*"}
         respond: {status: 429, body: "429 Too Many Requests\n"}
       - name: shop
         path_regex: "/shop/(.*)"
@@ -90,8 +85,8 @@ listeners:
         methods: [GET, HEAD, POST]
         redirect: {scheme: https, host: new.example, path: "/here?", status: 301}
         variables: true
-      - {name: root-4, methods: [GET, HEAD, POST], pool: old}
-      - {name: root-5, respond: {status: 405, body: "405 Method Not Allowed\n"}}
+      - {name: root-3, methods: [GET, HEAD, POST], pool: old}
+      - {name: root-4, respond: {status: 405, body: "405 Method Not Allowed\n"}}
 pools:
   - name: old
     max_fails: 1

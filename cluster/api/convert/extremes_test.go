@@ -1,0 +1,105 @@
+package convert_test
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/converttest"
+	"github.com/pharos-lb/pharos/cluster/api/convert/haproxy"
+	"github.com/pharos-lb/pharos/cluster/api/convert/keepalived"
+	"github.com/pharos-lb/pharos/cluster/api/convert/nginx"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// The other load balancers have other limits than Pharos. A number beyond ours is adjusted or reported as lost, and the
+// rest of the file must still give a document that apply accepts.
+func TestExtremeNumbersGiveValidDocuments(t *testing.T) {
+	for pattern, format := range map[string]convert.Format{
+		"haproxy/testdata/*.cfg": haproxy.Format(), "nginx/testdata/*.conf": nginx.Format(), "keepalived/testdata/*.conf": keepalived.Format(),
+	} {
+		t.Run(format.Name, func(t *testing.T) {
+			names, _ := filepath.Glob(pattern)
+			seen, tried := map[string]bool{}, 0
+			for _, name := range names {
+				text, err := os.ReadFile(name)
+				if err != nil {
+					t.Fatal(err)
+				}
+				lines := strings.Split(string(text), "\n")
+				for i, line := range lines {
+					for _, changed := range extremes(line, seen) {
+						lines[i] = changed
+						tried++
+						if _, err := converted(format, converttest.System{Folder: filepath.Dir(name)}, name, strings.Join(lines, "\n")); err != nil && !errors.As(err, new(*convert.SyntaxError)) {
+							t.Errorf("%s:%d as %q: %v", name, i+1, changed, err)
+						}
+					}
+					lines[i] = line
+				}
+			}
+			if tried < 100 {
+				t.Errorf("only %d changes were tried", tried)
+			}
+		})
+	}
+}
+
+var (
+	numberIn = regexp.MustCompile(`^(?:.*[=(:,])?(\d+)[a-zA-Z/]{0,3}[");]*$`) // A unit may follow it.
+	keyword  = regexp.MustCompile(`^[a-z_-]*`)
+)
+
+// extremes returns a line with each of its numbers very small and very large. It leaves out the numbers that it has seen
+// in a similar place.
+func extremes(line string, seen map[string]bool) (all []string) {
+	line, _, _ = strings.Cut(line, "#")
+	words := strings.Fields(line)
+	for i := 1; i < len(words); i++ {
+		word := words[i]
+		at, place := numberIn.FindStringSubmatchIndex(word), words[0]+" "+keyword.FindString(words[i-1])+" "+keyword.FindString(word)
+		if at == nil || seen[place] {
+			continue
+		}
+		seen[place] = true
+		for _, n := range []string{"0", "1", "2000000000"} {
+			words[i] = word[:at[2]] + n + word[at[3]:]
+			all = append(all, strings.Join(words, " "))
+		}
+		words[i] = word
+	}
+	return all
+}
+
+// converted converts a file, and returns an error if apply would refuse its document. A missing certificate is no error,
+// since the operator is asked to add it.
+func converted(format convert.Format, system convert.System, name, text string) (*convert.Draft, error) {
+	draft := &convert.Draft{System: system}
+	if err := format.Read(draft, convert.Source{Name: name, Text: []byte(text)}); err != nil {
+		return nil, err
+	}
+	document, err := draft.Document(nil)
+	if errors.Is(err, convert.ErrNoVIP) {
+		document, err = draft.Document([]netip.Addr{netip.MustParseAddr("203.0.113.1")})
+	}
+	if err != nil {
+		return nil, err
+	}
+	_, err = registry.Parse("", document)
+	var faults registry.Faults
+	if !errors.As(err, &faults) {
+		return draft, err
+	}
+	for _, f := range faults {
+		if !strings.HasPrefix(f.Path, "certificates[") || !strings.Contains(f.Message, "required") && !strings.Contains(f.Message, "has no certificate") {
+			return nil, fmt.Errorf("%s: %s", f.Path, f.Message)
+		}
+	}
+	return draft, nil
+}

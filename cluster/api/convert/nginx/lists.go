@@ -1,0 +1,93 @@
+package nginx
+
+import (
+	"encoding/json"
+	"reflect"
+	"slices"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// withShorterLists divides a route among several if it has too many hosts or networks, or too long a regex. It returns
+// nil if that is not needed, or not possible. The routes share nothing, since finish changes their texts.
+func withShorterLists(r registry.Route) (all []registry.Route) {
+	switch {
+	case len(r.Hosts) > allowed.Hosts:
+		for r.Hosts = range slices.Chunk(r.Hosts, allowed.Hosts) {
+			all = append(all, r.Clone())
+		}
+	case len(r.Sources) > allowed.Sources:
+		for r.Sources = range slices.Chunk(r.Sources, allowed.Sources) {
+			all = append(all, r.Clone())
+		}
+	}
+	split := func(regex string, set func(part string)) {
+		if parts := convert.SplitRegex(regex, registry.MaxPattern); len(parts) > 1 && all == nil {
+			for _, part := range parts {
+				set(part)
+				all = append(all, r.Clone())
+			}
+		}
+	}
+	for _, list := range []*[]registry.Condition{&r.Headers, &r.Cookies, &r.Query} {
+		for i, c := range *list {
+			split(c.Regex, func(part string) { *list = slices.Clone(*list); (*list)[i].Regex = part })
+		}
+	}
+	split(r.QueryRegex, func(part string) { r.QueryRegex = part })
+	if len(r.PathRegex) > registry.MaxPattern && !usesGroups(r) {
+		split(r.PathRegex, func(part string) { r.PathRegex = part })
+	}
+	return all
+}
+
+// usesGroups reports whether a text of a route may refer to a group of its path.
+func usesGroups(r registry.Route) bool {
+	text, err := json.Marshal(r)
+	return err != nil || groupText().Match(text)
+}
+
+// widen lets a route also take the requests of the next one, and reports whether it does. Both must give the same fixed
+// response, and differ only in the regex for one header. A request would otherwise try a route for each word of a list.
+func (s *site) widen(last *registry.Route, next registry.Route) bool {
+	if next.Respond == nil || len(next.Limits) > 0 {
+		return false
+	}
+	headers, ok := eitherHeader(last.Headers, next.Headers)
+	if next.Name, next.Headers = last.Name, last.Headers; !ok || !reflect.DeepEqual(*last, next) {
+		return false
+	}
+	next.Headers = headers
+	key := conditionsOf(next)
+	if s.taken[key] {
+		return false
+	}
+	*last, s.taken[key] = next, true
+	return true
+}
+
+// addPlace adds a place to a list, or widens the last one if the two differ only in the regex for one header.
+func addPlace(all []place, p place) []place {
+	if len(all) > 0 {
+		last, rest := &all[len(all)-1], p
+		rest.headers = last.headers
+		if headers, ok := eitherHeader(last.headers, p.headers); ok && reflect.DeepEqual(*last, rest) {
+			last.headers = headers
+			return all
+		}
+	}
+	return append(all, p)
+}
+
+// eitherHeader returns conditions that hold where a or b holds. The two may differ only in their last regex.
+func eitherHeader(a, b []registry.Condition) (joined []registry.Condition, ok bool) {
+	n := len(a) - 1
+	if n < 0 || len(b) != len(a) || !slices.Equal(a[:n], b[:n]) || a[n].Name != b[n].Name || a[n].Regex == "" || b[n].Regex == "" {
+		return nil, false
+	}
+	joined = slices.Clone(a)
+	joined[n].Regex, ok = convert.JoinRegexes(a[n].Regex, b[n].Regex)
+	return joined, ok
+}
