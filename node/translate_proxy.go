@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/registry"
@@ -133,7 +134,8 @@ func openings(c *registry.ClientLimit) *shed.ClientConfig {
 func httpTerms(l registry.Listener) site.HTTP {
 	h := site.HTTP{
 		NoHTTP2: !*l.HTTP2, HalfClose: l.HalfClose, Trusted: l.TrustedSources, Forwarded: l.Forwarded, Via: l.Via,
-		Underscores: site.Underscores(l.Underscores), WaitForBody: site.Bodies(l.WaitForBody),
+		AddressField: strings.ToLower(l.ClientAddressHeader),
+		Underscores:  site.Underscores(l.Underscores), WaitForBody: site.Bodies(l.WaitForBody),
 		Limits:  http1.Limits{Fields: l.Limits.HeaderFields, Line: l.Limits.HeaderLine, Head: l.Limits.HeaderSize, UTF8: l.UTF8Targets},
 		MaxBody: l.Limits.Body, Log: *l.AccessLog, Unreachable: l.UnreachableStatus,
 		Header: l.Timeouts.Header, Idle: l.Timeouts.Idle, Exchange: l.Timeouts.Exchange, Tunnel: l.Timeouts.Tunnel,

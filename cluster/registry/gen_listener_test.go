@@ -38,6 +38,9 @@ func (g *generator) listener(name, vip string, port uint16) Listener {
 	} else if l.Pool == "" && (len(l.Routes)+len(l.ServerNames) == 0 || l.WithoutTLS == WithoutTLSServe) {
 		l.Pool = g.plain[0]
 	}
+	if len(l.TrustedSources) == 0 {
+		l.ClientAddressHeader = ""
+	}
 	if h := l.HSTS; h != nil && h.Preload {
 		h.IncludeSubdomains, h.MaxAge = true, nil
 	}

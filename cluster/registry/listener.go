@@ -63,6 +63,10 @@ type Listener struct {
 	// these fields are removed, except for X-Forwarded-For: it is passed on, and always ends with the address that
 	// this node saw.
 	TrustedSources []netip.Prefix `json:"trusted_sources" for:"http https" max:"1000"`
+	// ClientAddressHeader is the header field in which trusted_sources report the client, such as X-Real-IP or
+	// CF-Connecting-IP. The last address in it counts; without a valid one, the proxy itself is the client. By default,
+	// the client is the last address in X-Forwarded-For that is not one of trusted_sources. Servers get the result in X-Real-IP.
+	ClientAddressHeader string `json:"client_address_header" for:"http https" format:"token"`
 	// RequestID gives each request an ID, which is sent as X-Request-ID to the server and the client, and logged
 	// as fields.request_id. With new, the node generates the ID, unless one of trusted_sources sent one. With
 	// keep, any client's ID is kept if it has at most 128 letters, digits and characters of -_.~+/=:@.

@@ -31,6 +31,11 @@ func (c *checker) listener(p string, l Listener) {
 	if l.WithoutTLS == WithoutTLSServe && !c.has(p, "pool", l) {
 		c.add(p+".without_tls", "is serve, but the listener has no pool for these clients")
 	}
+	if l.ClientAddressHeader != "" && l.Protocol.HTTP() && !c.has(p, "trusted_sources", l) {
+		c.add(p+".client_address_header", "needs trusted_sources: list the proxies that set this header")
+	} else if strings.EqualFold(l.ClientAddressHeader, "Forwarded") {
+		c.add(p+".client_address_header", "is Forwarded, which has more than addresses: use a header such as X-Real-IP")
+	}
 	if l.ClientLimit != nil {
 		c.clientLimit(p+".client_limit", l.Protocol, *l.ClientLimit)
 	}

@@ -316,6 +316,26 @@ func TestClientOf(t *testing.T) {
 	}
 }
 
+func TestClientOfANamedField(t *testing.T) {
+	h := site.HTTP{Trusted: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}, AddressField: "x-real-ip"}
+	for _, tt := range []struct{ name, peer, fields, want string }{
+		{"a stranger is not believed", "192.0.2.1", "X-Real-IP: 1.1.1.1", "192.0.2.1"},
+		{"a trusted proxy is", "10.0.0.1", "X-Real-IP: ::ffff:1.1.1.1", "1.1.1.1"},
+		{"the last address counts, even a trusted one", "10.0.0.1", "X-Real-IP: 6.6.6.6\r\nx-real-ip: 6.6.6.7, 10.0.0.2", "10.0.0.2"},
+		{"an earlier address does not replace a broken one", "10.0.0.1", "X-Real-IP: 6.6.6.6\r\nX-Real-IP: unknown", "10.0.0.1"},
+		{"X-Forwarded-For does not replace a missing field", "10.0.0.1", "X-Forwarded-For: 6.6.6.6", "10.0.0.1"},
+	} {
+		var req http1.Request
+		limits := sitetest.HTTP().Limits
+		if _, err := req.Parse([]byte("GET / HTTP/1.1\r\nHost: x\r\n"+tt.fields+"\r\n\r\n"), &limits); err != nil {
+			t.Fatal(err)
+		}
+		if got := clientOf(&req, netip.MustParseAddr(tt.peer), &h); got.String() != tt.want {
+			t.Errorf("%s: the client is %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
 func TestView(t *testing.T) {
 	var req http1.Request
 	limits := sitetest.HTTP().Limits

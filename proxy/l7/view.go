@@ -258,8 +258,15 @@ func (v *view) Cookie(name string) ([]byte, bool) {
 
 // clientOf returns the client of a request from peer. If peer is trusted, that is the last untrusted address in
 // X-Forwarded-For, since the client can forge all addresses before it. Otherwise it is peer itself.
+// If the listener names a field for the address, only that field counts.
 func clientOf(req *http1.Request, peer netip.Addr, h *site.HTTP) netip.Addr {
 	if len(h.Trusted) == 0 || !h.Trusts(peer) {
+		return peer
+	}
+	if h.AddressField != "" {
+		if a, ok := http1.LastAddress(req.Fields, h.AddressField); ok {
+			return a
+		}
 		return peer
 	}
 	client := peer

@@ -97,6 +97,8 @@ type HTTP struct {
 	WaitForBody Bodies
 	// Trusted lists the sources whose forwarding header fields are trusted.
 	Trusted []netip.Prefix
+	// AddressField is the field, in lower case, whose last address is the client of a trusted source. It may be empty.
+	AddressField string
 	// KeepID lets all clients name their requests by X-Request-ID, and not only trusted sources.
 	KeepID bool
 	// Unreachable is the status for a request to whose servers no connection can be made; 0: it depends on the cause.

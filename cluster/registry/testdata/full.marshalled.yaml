@@ -200,6 +200,7 @@ listeners:
     hsts: {max_age: 8760h, include_subdomains: true, preload: true}
     http2: false
     trusted_sources: ["10.0.0.0/8", "2001:db8::/32"]
+    client_address_header: X-Real-IP
     forwarded: true
     via: pharos
     underscores: refuse

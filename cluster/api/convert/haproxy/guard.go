@@ -175,26 +175,29 @@ func (c *converter) askUser(line *directive.Directive, args []string, when, rest
 	return []*rule{{line: line, when: rest, does: does}}, nil
 }
 
+// ofAddressField finds the header from which set-src takes an address, and its position there. HAProxy's default is the last one.
+var ofAddressField = convert.Pattern(`^(?:req\.)?f?hdr(?:_ip)?\(([\w-]{1,100})(?:,(-?1))?\)$`)
+
 // trust makes trusted_sources of a rule that takes the client's address from a header field.
 func (c *converter) trust(s *section, l *convert.Listener, line *directive.Directive, args []string, when *formula, err error) error {
 	if err != nil {
 		return err
 	}
-	name := ""
-	if len(args) == 1 {
-		_, name, _ = strings.Cut(strings.Replace(strings.ToLower(args[0]), "hdr_ip(", "hdr(", 1), "hdr(")
-		name, _, _ = strings.Cut(strings.TrimSuffix(name, ")"), ",")
+	m := ofAddressField().FindStringSubmatch(strings.Join(args, " "))
+	if m == nil || strings.EqualFold(m[1], "Forwarded") {
+		return unable("a listener can take the client's address only from the end of a header, or from X-Forwarded-For: use trusted_sources and client_address_header")
 	}
-	note := "restrict trusted_sources to the networks of the proxies in front of Pharos"
-	switch name {
-	case "x-forwarded-for":
-	case "cf-connecting-ip", "true-client-ip", "fastly-client-ip":
-		note = "Pharos takes the client address from X-Forwarded-For, which such proxies send as well; " + note
-	default:
-		return unable("trusted_sources can take the client's address only from X-Forwarded-For: make the proxy in front send it")
+	header, name, note := m[1], strings.ToLower(m[1]), ""
+	if m[2] == "1" && name == "x-forwarded-for" {
+		header, note = "", "Pharos takes the last address that is not a trusted proxy, since clients can forge those before it"
+	} else if m[2] == "1" {
+		note = "if the header has several addresses, Pharos takes the last one"
 	}
 	if l == nil {
 		return unable("only a listener can change the client address: set its trusted_sources")
+	}
+	if len(l.TrustedSources) > 0 && !strings.EqualFold(l.ClientAddressHeader, header) {
+		return unable("a listener can take the client's address from only one header: make all proxies in front send the same one")
 	}
 	if c.changedBefore(s, line, []string{name}) {
 		return changedEarlier
@@ -204,12 +207,13 @@ func (c *converter) trust(s *section, l *convert.Listener, line *directive.Direc
 	}
 	if when.op == is && when.atom.on == client {
 		l.TrustedSources = unique(append(l.TrustedSources, when.atom.nets...))
-		note = ""
 	} else if when.op == always {
 		l.TrustedSources = convert.Everyone()
+		note = "restrict trusted_sources to the networks of the proxies in front of Pharos"
 	} else {
 		return unable("trusted_sources can list only networks, not other conditions")
 	}
+	l.ClientAddressHeader = header
 	c.account.Say(line, convert.Converted, note)
 	c.account.Keep(line, &l.Comments, "trusted_sources")
 	return nil

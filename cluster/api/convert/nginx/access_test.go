@@ -67,8 +67,8 @@ func TestNobodyGetsInWhomNginxRefuses(t *testing.T) {
 		},
 		{
 			name:   "the address of a client in a field that Pharos does not read",
-			text:   "set_real_ip_from 10.0.0.1; real_ip_header X-Client; server { location / { allow 192.0.2.0/24; deny all; proxy_pass http://192.0.2.9; } }",
-			report: "trusted_sources can take the client's address only from X-Forwarded-For:",
+			text:   "set_real_ip_from 10.0.0.1; real_ip_header X-Client; real_ip_recursive on; server { location / { allow 192.0.2.0/24; deny all; proxy_pass http://192.0.2.9; } }",
+			report: "this port takes the client's address from X-Forwarded-For",
 		},
 		{
 			name:   "a variable says who needs no password",

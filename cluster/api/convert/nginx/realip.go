@@ -9,7 +9,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 )
 
-const onlyForwardedFor = "trusted_sources can take the client's address only from X-Forwarded-For: make the proxy in front send it"
+const onlyForwardedFor = "this port takes the client's address from X-Forwarded-For, since client_address_header needs one real_ip_header for all its server blocks, without real_ip_recursive: make the proxy in front send that field"
 
 // forwardedFields has X-Forwarded-For, and the fields of the networks that send X-Forwarded-For as well.
 var forwardedFields = []string{"x-forwarded-for", "cf-connecting-ip", "true-client-ip", "fastly-client-ip"}
@@ -19,8 +19,25 @@ func addressField(at *scope) string {
 	return strings.ToLower(cmp.Or(at.value("real_ip_header"), "X-Real-IP"))
 }
 
-// trustedProxies returns the proxies of a server whose X-Forwarded-For can be believed. A proxy that writes another field
-// may pass on whatever a client claims in this one, so it is not trusted where addresses decide about access.
+// sharedAddressField returns the field whose last address all servers of a port take as the client, or "" if there is none.
+func sharedAddressField(socket *socket) (field string) {
+	for _, v := range socket.servers {
+		if len(v.list("set_real_ip_from")) == 0 || v.believesProxyHeader() {
+			continue
+		}
+		own := addressField(v.scope)
+		// Proxies write one address into the fields that end in -ip, so real_ip_recursive changes nothing for these.
+		recursive := v.value("real_ip_recursive") == "on" && !strings.HasSuffix(own, "-ip")
+		if recursive || field != "" && own != field || own == "forwarded" || !isField(own, "") {
+			return ""
+		}
+		field = own
+	}
+	return field
+}
+
+// trustedProxies returns the proxies of a server that can be believed. A proxy that writes another field than the listener
+// reads may pass on whatever a client claims there, so it is not trusted where addresses decide about access.
 func (s *site) trustedProxies(v *server) []netip.Prefix {
 	all := union(nil, s.proxies(v, ""))
 	if all == nil {
@@ -28,6 +45,12 @@ func (s *site) trustedProxies(v *server) []netip.Prefix {
 	}
 	d := cmp.Or(v.get("real_ip_header"), v.get("set_real_ip_from"))
 	switch field := addressField(v.scope); {
+	case field == s.addressField:
+		s.listener.ClientAddressHeader = field
+		s.Say(d, convert.Converted, "")
+		if v.value("real_ip_recursive") == "on" {
+			s.Say(v.get("real_ip_recursive"), convert.Converted, "if the header has several addresses, Pharos takes the last one")
+		}
 	case field == "x-forwarded-for" && v.value("real_ip_recursive") == "on":
 		s.Say(d, convert.Converted, "")
 		s.Say(v.get("real_ip_recursive"), convert.Converted, "")
@@ -48,7 +71,7 @@ func (s *site) trustedProxies(v *server) []netip.Prefix {
 // tell apart. Otherwise, all clients of such a proxy would have its rights.
 func (s *site) withoutUnknownClients(rules []run) []run {
 	v := s.server
-	if len(rules) == 0 || rules[0].networks == nil || v.believesProxyHeader() || slices.Contains(forwardedFields, addressField(v.scope)) {
+	if len(rules) == 0 || rules[0].networks == nil || s.addressField != "" || v.believesProxyHeader() || slices.Contains(forwardedFields, addressField(v.scope)) {
 		return rules
 	}
 	if proxies := union(nil, s.proxies(v, "")); proxies != nil {

@@ -17,13 +17,14 @@ import (
 // site makes the routes of one listener.
 type site struct {
 	*converter
-	listener *convert.Listener
-	port     uint16
-	secure   bool
-	several  bool // servers share the port, so names of routes begin with theirs
-	names    convert.Names
-	taken    map[string]bool // the conditions of the routes so far
-	kept     []keep
+	listener     *convert.Listener
+	port         uint16
+	secure       bool
+	several      bool // servers share the port, so names of routes begin with theirs
+	names        convert.Names
+	taken        map[string]bool // the conditions of the routes so far
+	kept         []keep
+	addressField string // see sharedAddressField
 	// unlimited says that a location takes bodies of any length.
 	unlimited bool
 	byAddress map[*server]bool       // those with routes that tell clients apart by their addresses

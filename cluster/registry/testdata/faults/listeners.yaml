@@ -82,5 +82,7 @@ listeners:
       - {names: ["*.com", "-a", "a..b", a_b, "*.com"], pool: q}
       - {}
   - {name: g, vip: web, port: 7, protocol: http, routes: []}
+  - {name: untrusting, vip: web, port: 7001, protocol: http, redirect_https: {}, client_address_header: X-Real-IP}
+  - {name: forwarded, vip: web, port: 7002, protocol: http, redirect_https: {}, trusted_sources: [10.0.0.0/8], client_address_header: forwarded}
 pools:
   - name: p

@@ -10,6 +10,7 @@ listeners:
     pool: site
     # The proxy of the data centre says who the client is.
     trusted_sources: ["198.51.100.0/24"]
+    client_address_header: X-Forwarded-For
     underscores: keep
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503

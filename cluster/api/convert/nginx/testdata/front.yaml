@@ -14,6 +14,7 @@ listeners:
     port: 80
     protocol: http
     trusted_sources: ["198.51.100.0/24"]
+    client_address_header: x-forwarded-for
     limits: {body: 1048576}
     utf8_targets: true
     path_normalization: merge_slashes
@@ -38,6 +39,7 @@ listeners:
     port: 80
     protocol: http
     trusted_sources: ["198.51.100.0/24"]
+    client_address_header: x-forwarded-for
     limits: {body: 1048576}
     utf8_targets: true
     path_normalization: merge_slashes
