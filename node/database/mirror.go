@@ -86,6 +86,7 @@ func (m *Mirror) session(ctx context.Context) error {
 	}
 	var rows map[place]written
 	var read, heard time.Time // when the table was read, and when the database last answered
+	var before time.Duration  // how long the last write has taken
 	for {
 		began := time.Now()
 		if rows == nil || began.Sub(read) >= reread {
@@ -111,10 +112,19 @@ func (m *Mirror) session(ctx context.Context) error {
 			rows = nil // somebody else has removed some
 		}
 		m.Wrote(ctx, began)
-		if !pause(ctx, max(writePause, restShare*time.Since(began)/2)) {
+		took := time.Since(began)
+		if !pause(ctx, pauseAfter(before, took)) {
 			return ctx.Err()
 		}
+		before = took
 	}
+}
+
+// pauseAfter returns how long the database gets a rest after two writes that have taken these times. One slow write says
+// little, since it may have waited for a lock. A database that stays slow rests for at least half of the time.
+func pauseAfter(before, last time.Duration) time.Duration {
+	usual := min(before, last)
+	return max(writePause, min(restShare*usual/2, checkGrain), usual)
 }
 
 // ping finds out whether the database still answers.

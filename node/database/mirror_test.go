@@ -64,7 +64,11 @@ func (m *mirrored) written() {
 				return
 			}
 		case <-late:
-			m.t.Fatal("nothing is written")
+			last := "none"
+			for len(m.failures) > 0 {
+				last = <-m.failures
+			}
+			m.t.Fatalf("nothing is written; the last failure: %s", last)
 		}
 	}
 }
@@ -129,6 +133,18 @@ func TestMirroringTheHealthOfServers(t *testing.T) {
 		m.written()
 		m.has(append(others, "web 10.0.0.3 80 2 f HEALTHY 0 300", stays)...)
 	})
+}
+
+// A write that had waited 10 s for a lock once left the table out of date for another 50 s.
+func TestOnlyADatabaseThatStaysSlowIsWrittenLessOften(t *testing.T) {
+	const s = time.Second
+	for _, tt := range []struct{ before, last, want time.Duration }{
+		{0, 10 * s, s}, {10 * s, s / 100, s}, {s, s, 5 * s}, {8 * s, 9 * s, 10 * s}, {14 * s, 14 * s, 14 * s},
+	} {
+		if got := pauseAfter(tt.before, tt.last); got != tt.want {
+			t.Errorf("after writes of %s and %s, the pause is %s, want %s", tt.before, tt.last, got, tt.want)
+		}
+	}
 }
 
 func TestAFullDatabase(t *testing.T) {
