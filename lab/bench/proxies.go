@@ -134,7 +134,7 @@ defaults
 
 func startNginx(_ context.Context, b *box, c benchCase, cores string) (*Process, error) {
 	var s strings.Builder
-	fmt.Fprintf(&s, `daemon off; user root; worker_processes %[2]d; pid %[1]s/nginx.pid; error_log %[1]s/nginx.err; 
+	fmt.Fprintf(&s, `daemon off; user root; worker_processes %[2]d; pcre_jit on; pid %[1]s/nginx.pid; error_log %[1]s/nginx.err; 
 load_module %[6]s/usr/lib/nginx/modules/ngx_stream_module.so;
 events { worker_connections %[3]d; }
 http {
