@@ -72,6 +72,10 @@ const maxSteps = 3_000_000
 // These count as many steps: to make the routes for some more conditions, and to take a text back through a rewriting.
 const stepsOfBranch, stepsOfRewriting = 20, 20
 
+// usualChanges is more than the rules of a real file make to one request. Each rule looks at the changes before it, so
+// further ones count as much as a rewriting.
+const usualChanges = 200
+
 // known returns what is known of an atom at this point.
 func (b *builder) known(a *atom) truth {
 	holds := false
@@ -124,7 +128,7 @@ func (b *builder) run(rules []*rule) {
 		}
 	}()
 	for i := 0; i < len(rules) && b.full == nil; {
-		if b.steps += 1 + b.within; b.steps > maxSteps {
+		if b.steps += 1 + b.within + stepsOfRewriting*max(0, len(b.changes)-usualChanges); b.steps > maxSteps {
 			b.full = rules[i].line
 			return
 		}

@@ -88,7 +88,12 @@ func (c *converter) withPages(s *section) []*directive.Directive {
 
 // statusOf returns the status for which a line has a page, or 0 if it is no such line.
 func statusOf(line *directive.Directive) int {
-	text := map[string]string{"errorfile": line.Arg(1), "http-error": places(line.Words, "status")["status"]}[line.Words[0]]
+	text := line.Arg(1)
+	if line.Words[0] == "http-error" {
+		text = places(line.Words, "status")["status"]
+	} else if line.Words[0] != "errorfile" {
+		return 0
+	}
 	status, _ := strconv.Atoi(text) // 0 if it is no number
 	return status
 }

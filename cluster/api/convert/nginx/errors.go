@@ -317,7 +317,6 @@ func (s *site) errorPools(at *scope, p place, r *registry.Route) {
 				continue
 			}
 		}
-		e.Pool = s.httpPool(other, t, pass).Name
 		for _, word := range d.Words[1:] {
 			if n, err := numberIn(word, allowed.ErrorStatus); err == nil && !taken[n] {
 				e.Status = append(e.Status, n)
@@ -327,6 +326,7 @@ func (s *site) errorPools(at *scope, p place, r *registry.Route) {
 		if len(e.Status) == 0 || len(r.ErrorPools) == allowed.ErrorPools {
 			continue
 		}
+		e.Pool = s.httpPool(other, t, pass).Name
 		r.ErrorPools = append(r.ErrorPools, e)
 		note := "the fallback server gets the same request as the first server; requests with a body are not sent again"
 		if !slices.Contains(d.Words, "=") && !slices.Contains(d.Words, "=200") {

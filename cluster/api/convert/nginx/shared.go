@@ -2,6 +2,7 @@ package nginx
 
 import (
 	"fmt"
+
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
