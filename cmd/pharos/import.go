@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -89,7 +90,7 @@ func runImport(cmd *cobra.Command, o *options, formats []convert.Format, flags i
 		fmt.Fprintf(cmd.ErrOrStderr(), "using the configuration of the programs running on this machine: %s\n", strings.Join(files, " "))
 	}
 	draft := &convert.Draft{System: convert.ThisMachine{}}
-	if err := readImported(draft, formats, flags.from, files); err != nil {
+	if err := convertWithin(o.timeout, func() error { return readImported(draft, formats, flags.from, files) }); err != nil {
 		return err
 	}
 	document, err := draft.Document(vips)
@@ -130,6 +131,20 @@ func runImport(cmd *cobra.Command, o *options, formats []convert.Format, flags i
 		return flags.proof.run(cmd, o, found.Config, draft.Entries)
 	}
 	return nil
+}
+
+// convertWithin gives up on a conversion after the timeout, in case the draft's budget does not count some kind of work.
+// The conversion then ends with the process. A short timeout is meant for the requests of --verify, and does not count here.
+func convertWithin(timeout time.Duration, conversion func() error) error {
+	timeout = max(timeout, 30*time.Second)
+	done := make(chan error, 1)
+	go func() { done <- conversion() }()
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(timeout):
+		return fmt.Errorf("the conversion did not end within %v: raise --timeout, or import fewer sections at a time", timeout)
+	}
 }
 
 // readImported reads the files. Those of one format may be parts of one configuration.

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 	"unicode/utf16"
 
 	"github.com/pharos-lb/pharos/cluster/api"
@@ -172,5 +174,17 @@ func TestFilesOfRunningLoadBalancers(t *testing.T) {
 	want := []string{"/srv/first.cfg", "/etc/haproxy/second.cfg", "/etc/nginx/nginx.conf", "/etc/keepalived/lb.conf"}
 	if got := running(proc); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestAConversionThatDoesNotEndIsGivenUp(t *testing.T) {
+	for timeout, want := range map[time.Duration]time.Duration{time.Second: 30 * time.Second, time.Hour: time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			err := convertWithin(timeout, func() error { <-t.Context().Done(); return nil })
+			if took := time.Since(began); err == nil || took != want {
+				t.Errorf("with --timeout %v, the error is %v after %v, want one after %v", timeout, err, took, want)
+			}
+		})
 	}
 }

@@ -17,7 +17,8 @@ var ErrNoVIP = errors.New("the configuration listens on all addresses of its mac
 
 // Document returns the document. Listeners for all addresses are there once for each VIP: those of
 // the files and the given ones. The error is ErrNoVIP if there is none.
-func (d *Draft) Document(vips []netip.Addr) ([]byte, error) {
+func (d *Draft) Document(vips []netip.Addr) (document []byte, err error) {
+	defer StopAtBudget(&err)
 	for _, a := range vips {
 		if d.vipOf(a) == nil {
 			d.addVIP(a)
@@ -30,6 +31,14 @@ func (d *Draft) Document(vips []netip.Addr) ([]byte, error) {
 	}
 	if len(d.VIPs) == 0 && len(d.Listeners) > 0 {
 		return nil, ErrNoVIP
+	}
+
+	for _, l := range d.Listeners {
+		cost := CostOfListener + len(l.Allow) + len(l.Deny)
+		for i := range l.Routes {
+			cost += CostOf(&l.Routes[i])
+		}
+		d.Spend(l.At, cost*max(0, len(d.vipsOf(l))-1)) // Its converter has paid for the first VIP.
 	}
 
 	d.joinMachines()

@@ -16,6 +16,7 @@ const maxRead = 64 << 20
 // files are read.
 type Draft struct {
 	System System
+	Budget
 
 	VIPs         []*VIP
 	Certificates []*Certificate

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,23 +22,33 @@ import (
 // The other load balancers have other limits than Pharos. A number beyond ours is adjusted or reported as lost, and the
 // rest of the file must still give a document that apply accepts.
 func TestExtremeNumbersGiveValidDocuments(t *testing.T) {
+	changeExamples(t, extremes, func(error) bool { return false })
+}
+
+// changeExamples converts the examples with one changed line at a time. excused says which faults a document may have.
+func changeExamples(t *testing.T, changes func(line string, seen map[string]bool) []string, excused func(error) bool) {
 	for pattern, format := range map[string]convert.Format{
 		"haproxy/testdata/*.cfg": haproxy.Format(), "nginx/testdata/*.conf": nginx.Format(), "keepalived/testdata/*.conf": keepalived.Format(),
 	} {
 		t.Run(format.Name, func(t *testing.T) {
 			names, _ := filepath.Glob(pattern)
-			seen, tried := map[string]bool{}, 0
+			seen, texts, tried := map[string]bool{}, map[string]string{}, 0
 			for _, name := range names {
 				text, err := os.ReadFile(name)
 				if err != nil {
 					t.Fatal(err)
 				}
-				lines := strings.Split(string(text), "\n")
+				texts[name] = string(text)
+			}
+			// Each kind of line is tried once, which takes the least time in a short file.
+			slices.SortStableFunc(names, func(a, b string) int { return len(texts[a]) - len(texts[b]) })
+			for _, name := range names {
+				lines := strings.Split(texts[name], "\n")
 				for i, line := range lines {
-					for _, changed := range extremes(line, seen) {
+					for _, changed := range changes(line, seen) {
 						lines[i] = changed
 						tried++
-						if _, err := converted(format, converttest.System{Folder: filepath.Dir(name)}, name, strings.Join(lines, "\n")); err != nil && !errors.As(err, new(*convert.SyntaxError)) {
+						if _, err := converted(format, converttest.System{Folder: filepath.Dir(name)}, name, strings.Join(lines, "\n")); err != nil && !errors.As(err, new(*convert.SyntaxError)) && !excused(err) {
 							t.Errorf("%s:%d as %q: %v", name, i+1, changed, err)
 						}
 					}

@@ -1,7 +1,7 @@
 package convert
 
 import (
-	"encoding/json"
+	"fmt"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/registry"
@@ -27,26 +27,28 @@ func (r *Reach) Add(route *registry.Route) bool {
 	case route.Path == "":
 		path = ""
 	}
-	rest, err := json.Marshal(registry.Route{
-		HostRegex: route.HostRegex, Methods: route.Methods, Headers: route.Headers, Cookies: route.Cookies, Query: route.Query, QueryRegex: route.QueryRegex, Sources: route.Sources,
-	})
-	if err != nil {
-		return true // the document's check will say what is wrong
+	rest := ""
+	if len(route.HostRegex)+len(route.Methods)+len(route.Headers)+len(route.Cookies)+len(route.Query)+len(route.QueryRegex)+len(route.Sources) > 0 {
+		rest = fmt.Sprintf("%q %q %q %v", route.HostRegex, route.Methods, route.QueryRegex, route.Sources)
+		for i, conditions := range [][]registry.Condition{route.Headers, route.Cookies, route.Query} {
+			for _, c := range conditions {
+				rest += fmt.Sprintf(" %d%#v", i, c)
+			}
+		}
 	}
-	none, _ := json.Marshal(registry.Route{})
 	hosts := route.Hosts
 	if len(hosts) == 0 {
 		hosts = []string{""}
 	}
 	var left []string
 	for _, host := range hosts {
-		if r.taken[""] || r.taken[host] || r.taken[host+"\n"+path] || r.taken[host+"\n"+path+"\n"+string(rest)] {
+		if r.taken[""] || r.taken[host] || r.taken[host+"\n"+path] || r.taken[host+"\n"+path+"\n"+rest] {
 			continue
 		}
 		left = append(left, host)
 		switch {
-		case string(rest) != string(none):
-			r.taken[host+"\n"+path+"\n"+string(rest)] = true
+		case rest != "":
+			r.taken[host+"\n"+path+"\n"+rest] = true
 		case path != "":
 			r.taken[host+"\n"+path] = true
 		default:

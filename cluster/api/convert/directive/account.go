@@ -1,10 +1,16 @@
 package directive
 
-import "github.com/pharos-lb/pharos/cluster/api/convert"
+import (
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
 
 // Account collects what became of the directives of a file. Several parts of a converter may use one
 // directive, since it can apply to many places of the document.
 type Account struct {
+	// Budget pays for each use of a directive. If it is nil, there is no limit.
+	Budget *convert.Budget
+
 	results map[*Directive]result
 	places  map[*Directive]place
 }
@@ -23,6 +29,9 @@ type place struct {
 // Say records what became of a directive. If it is said more than once, the worst outcome counts,
 // with its first note.
 func (a *Account) Say(d *Directive, outcome convert.Outcome, note string) {
+	if a.Budget != nil && d != nil {
+		a.Budget.Spend(d.At, 1)
+	}
 	if a.results == nil {
 		a.results = map[*Directive]result{}
 	}
@@ -115,4 +124,13 @@ func (r reporter) report(directives []*Directive, within place, of result) {
 func (a *Account) Outcome(d *Directive) (outcome convert.Outcome, said bool) {
 	r, said := a.results[d]
 	return r.outcome, said
+}
+
+// Fits reports whether a text of a directive has a format of the document's schema. If not, the directive is lost.
+func (a *Account) Fits(d *Directive, format, text string) bool {
+	reason := registry.Unfit(format, text)
+	if reason != "" {
+		a.Say(d, convert.Lost, "a value cannot be used: "+reason)
+	}
+	return reason == ""
 }

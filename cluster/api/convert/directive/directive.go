@@ -18,6 +18,8 @@ type Directive struct {
 	Secret   bool // its arguments are left out of the report
 	// Source is the directive as it is in the file, for the report. Empty: it is made of the words.
 	Source string
+
+	index *index // It is nil until a long block is searched.
 }
 
 // Name returns the first word.
@@ -25,27 +27,17 @@ func (d *Directive) Name() string { return d.Arg(0) }
 
 // Arg returns a word, or "" if there is none. The first argument is number 1.
 func (d *Directive) Arg(i int) string {
-	if i < len(d.Words) {
+	if i >= 0 && i < len(d.Words) {
 		return d.Words[i]
 	}
 	return ""
 }
 
 // Args returns the words behind the name.
-func (d *Directive) Args() []string { return d.Words[min(1, len(d.Words)):] }
+func (d *Directive) Args() []string { return d.From(1) }
 
-// All returns the directives of the block that have one of these names.
-func (d *Directive) All(names ...string) []*Directive {
-	var all []*Directive
-	for _, inner := range d.Block {
-		for _, name := range names {
-			if inner.Name() == name {
-				all = append(all, inner)
-			}
-		}
-	}
-	return all
-}
+// From returns the words from number i on. It returns none if the directive is shorter.
+func (d *Directive) From(i int) []string { return d.Words[min(i, len(d.Words)):] }
 
 // String returns the directive in one line, without what is in its braces.
 func (d *Directive) String() string {

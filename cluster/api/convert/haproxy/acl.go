@@ -83,6 +83,7 @@ func (c *converter) terms(s *section, words []string, depth int) (*formula, erro
 		if inverted {
 			one = negate(one)
 		}
+		c.draft.Spend(s.head.At, 4+one.weight()/4)
 		all = append(all, one)
 	}
 	return join(or, append(any, join(and, all...))...), nil
@@ -128,7 +129,7 @@ func (c *converter) named(s *section, name string, depth int) (*formula, error) 
 	var any []*formula
 	for _, line := range lines {
 		c.partly = ""
-		one, err := c.test(s, line.Args()[1:])
+		one, err := c.test(s, line.From(2))
 		if err != nil {
 			err = cmp.Or(c.unknowns[line], err) // What the empty value leads to is not the cause.
 			c.account.Say(line, convert.Lost, err.Error())

@@ -80,11 +80,11 @@ func (c *converter) binds(s *section) []bind {
 		}
 	}
 	if at := s.head.Arg(2); strings.Contains(at, ":") {
-		add(s.head, at, s.head.Words[3:])
+		add(s.head, at, s.head.From(3))
 	}
 	for _, line := range s.own {
 		if line.Words[0] == "bind" {
-			add(line, line.Arg(1), line.Words[min(2, len(line.Words)):])
+			add(line, line.Arg(1), line.From(2))
 		}
 	}
 	return all
@@ -131,8 +131,11 @@ func addressesOf(s string) (all []bind, reason string) {
 	if ranged && err == nil {
 		last, err = strconv.Atoi(to)
 	}
-	if err != nil || first < 1 || last < first || last > 65535 || last-first >= maxPorts {
+	if err != nil || first < 1 || last < first || last > 65535 {
 		return nil, fmt.Sprintf("%q is not a port", s[i+1:])
+	}
+	if last-first >= maxPorts {
+		return nil, fmt.Sprintf("each port becomes a listener, so a range can have at most %d ports: use a shorter one", maxPorts)
 	}
 	for n := first; n <= last; n++ {
 		all = append(all, bind{address: address, port: uint16(n), local: local, named: named})
@@ -147,18 +150,18 @@ func isHostName(s string) bool {
 
 // leadsTo reports whether a server of the file is at a port of the load balancer's own machine.
 func (c *converter) leadsTo(port uint16) bool {
-	for _, s := range c.sections {
-		for _, line := range s.own {
-			if line.Words[0] != "server" {
-				continue
-			}
-			host, at, _ := strings.Cut(c.expand(line.Arg(2)), ":")
-			if a, err := netip.ParseAddr(host); at == strconv.Itoa(int(port)) && (host == "localhost" || err == nil && a.IsLoopback()) {
-				return true
+	if c.localPorts == nil {
+		c.localPorts = map[string]bool{}
+		for _, s := range c.sections {
+			for _, line := range s.ownNamed("server") {
+				host, at, _ := strings.Cut(c.expand(line.Arg(2)), ":")
+				if a, err := netip.ParseAddr(host); host == "localhost" || err == nil && a.IsLoopback() {
+					c.localPorts[at] = true
+				}
 			}
 		}
 	}
-	return false
+	return c.localPorts[strconv.Itoa(int(port))]
 }
 
 // bindWords are the words of a bind line that have an argument.
@@ -272,9 +275,10 @@ func (c *converter) bindTerms(l *convert.Listener, b bind) {
 
 func distinct(names []string) []string {
 	var out []string
+	seen := map[string]bool{}
 	for _, name := range names {
-		if !slices.Contains(out, name) {
-			out = append(out, name)
+		if !seen[name] {
+			out, seen[name] = append(out, name), true
 		}
 	}
 	return out

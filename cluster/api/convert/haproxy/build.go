@@ -48,6 +48,7 @@ type builder struct {
 	within       int // how many conditions deep
 	reachedDepth int // the most that within has been
 	steps        int
+	work         int // These comparisons have not been charged to the budget yet.
 	grown        int // by how much asSent has made conditions longer
 	names        convert.Names
 	reach        convert.Reach
@@ -68,6 +69,9 @@ type kept struct {
 // maxSteps bounds the work for a listener. A step is to look at one rule for one condition. The requests for each
 // host pass the rules of all other hosts, so a thousand hosts take about a million steps.
 const maxSteps = 3_000_000
+
+// workOfUnit is the number of comparisons for one unit of the budget, which all listeners share.
+const workOfUnit = 64
 
 // These count as many steps: to make the routes for some more conditions, and to take a text back through a rewriting.
 const stepsOfBranch, stepsOfRewriting = 20, 20
@@ -133,6 +137,10 @@ func (b *builder) run(rules []*rule) {
 			return
 		}
 		r := rules[i]
+		// A long condition costs more, and each of its parts is compared with the changes so far.
+		b.work += r.when.size() * (8 + len(b.changes))
+		b.c.draft.Spend(r.line.At, b.work/workOfUnit)
+		b.work %= workOfUnit
 		when := b.conditionOf(r)
 		b.checkFields(r)
 		b.c.checkPort(b.l, r.line, r.when)
@@ -197,6 +205,7 @@ func (b *builder) apart(rules []*rule, conditions []*atom) {
 			users = append(users, a)
 			continue
 		}
+		b.c.draft.Spend(rules[0].line.At, len(conditions)/workOfUnit)
 		next, never, err := b.have.and(a)
 		switch {
 		case err == nil && b.within >= b.deepest:
@@ -304,6 +313,7 @@ func (b *builder) add(route registry.Route, r *rule, changes *changes, path stri
 		b.full = r.line
 		return
 	}
+	b.c.draft.Spend(r.line.At, convert.CostOf(&route)+len(b.changes))
 	if !b.reaches(&route) {
 		return
 	}

@@ -30,7 +30,9 @@ func (c *converter) captured(s *section, args []string) (string, error) {
 	}
 	sample := ""
 	for _, f := range frontends {
-		lines := slices.DeleteFunc(slices.Clone(f.own), func(d *directive.Directive) bool { return !takesSlot(d) })
+		lines := directive.Once(c.captures, f, func() []*directive.Directive {
+			return slices.DeleteFunc(slices.Clone(f.own), func(d *directive.Directive) bool { return !takesSlot(d) })
+		})
 		if slot >= len(lines) {
 			return "", other
 		}
@@ -52,8 +54,8 @@ func (c *converter) captured(s *section, args []string) (string, error) {
 
 // leadsTo reports whether a frontend may give requests to a backend.
 func leadsTo(frontend, backend *section) bool {
-	return (frontend.kind == "frontend" || frontend.kind == "listen") && slices.ContainsFunc(frontend.lines(), func(d *directive.Directive) bool {
-		return (d.Words[0] == "use_backend" || d.Words[0] == "default_backend") && (d.Arg(1) == backend.name || strings.Contains(d.Arg(1), "%"))
+	return (frontend.kind == "frontend" || frontend.kind == "listen") && slices.ContainsFunc(frontend.named("use_backend", "default_backend"), func(d *directive.Directive) bool {
+		return d.Arg(1) == backend.name || strings.Contains(d.Arg(1), "%")
 	})
 }
 

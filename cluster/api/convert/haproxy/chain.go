@@ -93,8 +93,8 @@ func (c *converter) onward(backend *section) *section {
 	leads := to.frontend.last("default_backend")
 	next := c.backend(leads.Arg(1))
 	if next == nil || !bare(backend, server) || !bare(to.frontend, to.line, leads) ||
-		!only(server.Words[3:], "send-proxy", "send-proxy-v2", "check") || only(server.Words[3:], "check") ||
-		!only(to.line.Words[2:], "accept-proxy", "tfo") || only(to.line.Words[2:], "tfo") {
+		!only(server.From(3), "send-proxy", "send-proxy-v2", "check") || only(server.From(3), "check") ||
+		!only(to.line.From(2), "accept-proxy", "tfo") || only(to.line.From(2), "tfo") {
 		return backend
 	}
 	c.used[backend] = true
@@ -163,7 +163,7 @@ func (c *converter) readsFor(s *section, l *convert.Listener, b bind, backend *s
 func (h *handing) behind(backend *section, to link) string {
 	at := h.bind
 	if at.tls = true; !h.bind.tls {
-		at.line, at.words = to.line, to.line.Words[2:]
+		at.line, at.words = to.line, to.line.From(2)
 	}
 	other := h.twin(h.from, h.l, h.bind, to.frontend.name)
 	other.Allow, other.Deny, other.ClientLimit = nil, nil, nil

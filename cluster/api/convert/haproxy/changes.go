@@ -95,7 +95,7 @@ func (h *header) edit(how, name, value string) error {
 			return unable("a route can add only one cookie")
 		}
 		if twice && before[1] != value {
-			value = before[1] + ", " + value // RFC 9110 section 5.3
+			value = strings.TrimSpace(before[1] + ", " + value) // RFC 9110 section 5.3
 		}
 		h.add[key] = [2]string{name, value}
 	}

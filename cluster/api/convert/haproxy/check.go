@@ -60,7 +60,7 @@ func (c *converter) checkKind(s *section, line *directive.Directive, h *registry
 	switch line.Arg(1) {
 	case "httpchk":
 		h.HTTP, h.Method = "/", "OPTIONS"
-		args := line.Words[2:]
+		args := line.From(2)
 		switch len(args) {
 		case 0:
 		case 1:
@@ -176,7 +176,7 @@ func (c *converter) dialogue(s *section, h *registry.HealthCheck) {
 	connected := false
 	for _, line := range c.checkRules(s, "tcp-check", "") {
 		c.account.Say(line, convert.Converted, "")
-		args := line.Words[min(2, len(line.Words)):]
+		args := line.From(2)
 		text := strings.Join(args, " ")
 		var step registry.CheckLine
 		switch line.Arg(1) {

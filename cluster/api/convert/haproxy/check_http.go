@@ -25,7 +25,7 @@ func (c *converter) httpCheck(s *section, h *registry.HealthCheck) {
 		c.account.Say(line, convert.Converted, "")
 		switch line.Arg(1) {
 		case "expect":
-			if err := expect(h, line.Words[2:], expects == 0); err != nil {
+			if err := expect(h, line.From(2), expects == 0); err != nil {
 				c.account.Say(line, convert.Lost, err.Error())
 				continue
 			}
@@ -37,13 +37,13 @@ func (c *converter) httpCheck(s *section, h *registry.HealthCheck) {
 				c.account.Say(line, convert.Lost, "a health check can send only one request")
 				continue
 			}
-			if err := checkRequest(h, line.Words[2:]); err != nil {
+			if err := checkRequest(h, line.From(2)); err != nil {
 				c.account.Say(line, convert.Lost, err.Error())
 			}
 		case "connect":
 			if sends+expects > 0 {
 				c.account.Say(line, convert.Lost, "a health check can open only one connection: use a program in health_check.command")
-			} else if err := checkConnect(h, line.Words[2:]); err != nil {
+			} else if err := checkConnect(h, line.From(2)); err != nil {
 				c.account.Say(line, convert.Lost, err.Error())
 			}
 		case "send-state", "comment":
@@ -79,7 +79,10 @@ func (c *converter) httpCheck(s *section, h *registry.HealthCheck) {
 		c.account.Say(s.head, convert.Lost, fmt.Sprintf("a health check body requires a method such as POST, and must be text of at most %d bytes", allowed.CheckBody))
 		h.Send = ""
 	}
-	if len(h.DrainOn) > 0 {
+	if len(h.DrainOn) > 0 && slices.Equal(h.ExpectStatus, h.DrainOn) {
+		c.account.Say(s.last("http-check", "disable-on-404"), convert.Lost, "the check expects only 404, so every working server would be drained: expect another status")
+		h.DrainOn = nil
+	} else if len(h.DrainOn) > 0 {
 		h.ExpectStatus = slices.DeleteFunc(h.ExpectStatus, func(status int) bool { return status == 404 })
 	}
 }

@@ -44,7 +44,7 @@ func (c *converter) declaredIn(s *section) map[string]declared {
 			defaults.read(line.Args())
 		case "server":
 			one := declared{s, line, defaults}
-			one.read(line.Words[min(3, len(line.Words)):])
+			one.read(line.From(3))
 			s.declared[line.Arg(1)] = one
 		}
 	}
@@ -162,12 +162,9 @@ func share[T comparable](pool *T, servers []*T, may bool) {
 // checksOwnPorts reports whether the servers of a section name different ports for their checks, but each one its own.
 func (c *converter) checksOwnPorts(s *section, port uint16) bool {
 	named := map[string]bool{}
-	for _, line := range s.own {
-		if line.Words[0] != "server" {
-			continue
-		}
+	for _, line := range s.ownNamed("server") {
 		address, _ := c.serverAddress(line.Arg(2), port)
-		checked := places(line.Words[min(3, len(line.Words)):], "port")["port"]
+		checked := places(line.From(3), "port")["port"]
 		if !strings.HasSuffix(string(address), ":"+checked) {
 			return false
 		}

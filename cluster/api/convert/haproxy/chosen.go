@@ -16,10 +16,7 @@ import (
 // useServer makes a pool of each server that a use-server chooses.
 func (c *converter) useServer(s *section) []*rule {
 	var rules []*rule
-	for _, line := range s.own {
-		if line.Words[0] != "use-server" {
-			continue
-		}
+	for _, line := range s.ownNamed("use-server") {
 		words, when, err := c.conditionOf(s, line)
 		if err != nil || len(words) != 1 || s.last("server", line.Arg(1)) == nil {
 			c.account.Say(line, convert.Lost, "a route selects a pool, not a server: create a pool with only this server")
@@ -45,7 +42,20 @@ func (c *converter) useServer(s *section) []*rule {
 // withServer returns the copy of a backend for the clients of a use-server. overlaps says that a later one, which HAProxy
 // tries while the server is down, holds for some of them.
 func (c *converter) withServer(s *section, line *directive.Directive, overlaps bool) *section {
-	name, only := line.Arg(1), *s
+	return directive.Once(c.forServer, chosen{s, line.Arg(1), overlaps}, func() *section { return c.copyFor(s, line.Arg(1), overlaps) })
+}
+
+// chosen is the same for the use-server lines that can share a pool.
+type chosen struct {
+	backend  *section
+	server   string
+	overlaps bool
+}
+
+// copyFor makes the result of withServer.
+func (c *converter) copyFor(s *section, name string, overlaps bool) *section {
+	c.draft.Spend(s.head.At, len(s.own))
+	only := *s
 	only.name, only.alone = s.name+"-"+name, true
 	if shares, spared := c.sparesOf(s, name); spared && !overlaps {
 		only.first, only.shares = name, shares
@@ -72,10 +82,7 @@ func (o *sorting) byServer(c *converter, s *section, among *formula) (rules []di
 	if s == nil || s.http() {
 		return nil, true
 	}
-	for _, line := range s.own {
-		if line.Words[0] != "use-server" {
-			continue
-		}
+	for _, line := range s.ownNamed("use-server") {
 		words, when, err := c.opening(s, line.Args())
 		if err != nil || len(words) != 1 || s.last("server", words[0]) == nil || !o.note(when) || len(rules) == allowed.ServerNames {
 			return nil, false
@@ -111,8 +118,8 @@ func (c *converter) checkChosen(s *section, given []dividing) {
 			return r.to == to || r.to == nil && (r.line.Arg(1) == to.name || strings.Contains(r.line.Arg(1), "%"))
 		})
 	}
-	for _, to := range c.sections {
-		if to.last("use-server") == nil || to.http() || to != s && !mayLead(to) {
+	for _, to := range c.choosing {
+		if to.http() || to != s && !mayLead(to) {
 			continue
 		}
 		for _, line := range to.own {
@@ -129,7 +136,7 @@ func (c *converter) checkChosen(s *section, given []dividing) {
 func (c *converter) sparesOf(s *section, name string) (shares, ok bool) {
 	var defaults settings
 	ranks := map[bool]int{} // how many others are backups, and how many are not
-	for _, line := range s.lines() {
+	for _, line := range s.named("default-server", "server-template", "server") {
 		switch line.Words[0] {
 		case "default-server":
 			defaults.read(line.Args())
@@ -137,7 +144,7 @@ func (c *converter) sparesOf(s *section, name string) (shares, ok bool) {
 			return false, false
 		case "server":
 			o := defaults
-			o.read(line.Words[min(3, len(line.Words)):])
+			o.read(line.From(3))
 			if o.most > 0 {
 				return false, false
 			}

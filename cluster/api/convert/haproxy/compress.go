@@ -33,10 +33,7 @@ func (c *converter) compress(s *section) *registry.Compress {
 		}
 	}
 	out := &registry.Compress{}
-	for _, line := range s.lines() {
-		if line.Words[0] != "compression" {
-			continue
-		}
+	for _, line := range s.named("compression") {
 		switch line.Arg(1) {
 		case "algo", "algo-res":
 			deflate := slices.Contains(line.Words, "deflate") || slices.Contains(line.Words, "raw-deflate")
@@ -47,7 +44,7 @@ func (c *converter) compress(s *section) *registry.Compress {
 				out.Encodings = []string{"gzip"}
 			}
 		case "type", "type-res":
-			for _, kind := range line.Words[2:] {
+			for _, kind := range line.From(2) {
 				if registry.Unfit("media_type", kind) == "" && len(out.Types) < allowed.CompressedTypes && !slices.Contains(out.Types, kind) {
 					out.Types = append(out.Types, kind)
 				}

@@ -102,9 +102,9 @@ func (all *speeches) note(p *convert.Pool, w speech) {
 }
 
 // contradicts reports whether a pool has a server at an address already that is spoken to in another way.
-func (all *speeches) contradicts(p *convert.Pool, address registry.Endpoint, w speech) bool {
-	i := slices.IndexFunc(p.Servers, func(have registry.Server) bool { return have.Address == address })
-	return i >= 0 && all.servers[i] != w
+func (all *speeches) contradicts(m *members, address registry.Endpoint, w speech) bool {
+	i, known := m.at[address]
+	return known && all.servers[i] != w
 }
 
 // connections gives a pool the common speech, and those of its servers that differ their own.

@@ -21,7 +21,7 @@ func (b *builder) originalTo(backend *section, changes *changes) {
 		if line == nil || !s.http() {
 			continue
 		}
-		args := places(line.Words[2:], "header", "except")
+		args := places(line.From(2), "header", "except")
 		name, named = cmp.Or(args["header"], "X-Original-To"), line
 		b.c.account.Say(line, convert.Converted, "")
 		if args["except"] == "" {
@@ -118,7 +118,10 @@ func destinations(s *section) (all []netip.Addr) {
 			if word == "dst" && i > 0 && (line.Words[i-1] == "{" || line.Words[i-1] == "!{" || line.Words[0] == "acl" && i == 2) || word == "}" {
 				named = word == "dst"
 			}
-			if n, err := network(word); named && err == nil && n.IsSingleIP() && n.Addr().IsGlobalUnicast() && !slices.Contains(all, n.Addr()) {
+			if !named {
+				continue
+			}
+			if n, err := network(word); err == nil && n.IsSingleIP() && n.Addr().IsGlobalUnicast() && !slices.Contains(all, n.Addr()) {
 				all = append(all, n.Addr())
 			}
 		}
@@ -139,10 +142,7 @@ func (c *converter) bound() map[string]bool {
 
 // listensTo returns the addresses and ports in the bind lines of a section, whatever becomes of them.
 func (c *converter) listensTo(s *section) (all []bind) {
-	for _, line := range s.own {
-		if line.Words[0] != "bind" {
-			continue
-		}
+	for _, line := range s.ownNamed("bind") {
 		for address := range strings.SplitSeq(c.expand(line.Arg(1)), ",") {
 			some, _ := addressesOf(address)
 			all = append(all, some...)

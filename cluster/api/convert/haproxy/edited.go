@@ -20,7 +20,13 @@ type edited struct{ how, name, value string }
 
 // concerns reports whether an atom is about the field.
 func (e *edited) concerns(a *atom) bool {
-	return e != nil && !a.early && strings.EqualFold(partOf(a.on, a.name), e.name)
+	if e == nil || a.early {
+		return false
+	}
+	if a.on == field {
+		return strings.EqualFold(a.name, e.name)
+	}
+	return strings.EqualFold(partOf(a.on, a.name), e.name)
 }
 
 // repeats reports whether a rule sets Upgrade or Connection to what its condition has found there, as is usual for WebSocket.

@@ -66,7 +66,7 @@ func (c *converter) ofServer(s *section, args, values []string) (*formula, error
 
 // serverLines returns the lines that give a backend its servers.
 func serverLines(s *section) []*directive.Directive {
-	return slices.DeleteFunc(slices.Clone(s.own), func(d *directive.Directive) bool { return d.Words[0] != "server" && d.Words[0] != "server-template" })
+	return s.ownNamed("server", "server-template")
 }
 
 // ofChance makes a condition such as rand(100) lt 10.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/pharos-lb/pharos/cluster/registry"
+	"github.com/pharos-lb/pharos/cluster/api/convert"
 )
 
 // These marks stand in texts for what is known of each listener only.
@@ -175,18 +175,8 @@ func (c *converter) value(s *section, expression string) (string, error) {
 // fits returns an error if a text, in the form that texts with variables have, cannot be in a field of
 // the document with that format.
 func fits(format, text string) error {
-	pieces, err := registry.ParseText(text)
-	if err != nil {
-		return unable(err.Error())
-	}
-	var b strings.Builder
-	for _, piece := range pieces {
-		if b.WriteString(piece.Text); piece.Variable != "" {
-			b.WriteByte('1')
-		}
-	}
-	if reason := registry.Unfit(format, b.String()); reason != "" {
-		return unable(fmt.Sprintf("the text %s", reason))
+	if reason := convert.UnfitText(format, text); reason != "" {
+		return unable(reason)
 	}
 	return nil
 }

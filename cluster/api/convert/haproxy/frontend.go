@@ -41,6 +41,7 @@ func (c *converter) frontend(s *section) {
 		if i > 0 {
 			name = fmt.Sprintf("%s-%d", s.name, b.port)
 		}
+		c.draft.Spend(b.line.At, convert.CostOfListener+2*len(s.lines()))
 		l := c.draft.AddListener(name)
 		l.At, l.Bind, l.Port, l.Local = b.line.At, b.address, b.port, b.local
 		c.account.Keep(s.head, &l.Comments, "")

@@ -4,6 +4,7 @@ package haproxy
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
@@ -38,8 +39,15 @@ type converter struct {
 	tracking   bool                                         // the condition of a track-sc is being read
 	rules      map[*section][]*rule
 	pools      map[poolKey]*convert.Pool
-	taken      map[string]*section                       // by address and port
-	used       map[*section]bool                         // that have a pool
+	taken      map[string]*section                            // by address and port
+	used       map[*section]bool                              // that have a pool
+	portless   map[*section]bool                              // It says whether a server of a backend has the port that the client uses.
+	forServer  map[chosen]*section                            // These are the copies for use-server.
+	readers    map[string]map[*section][]*directive.Directive // See readersOf.
+	captures   map[*section][]*directive.Directive            // These lines take the slots of captures.
+	localPorts map[string]bool                                // See leadsTo.
+	choosing   []*section                                     // These have a use-server.
+	members    map[*convert.Pool]*members
 	spares     map[*section]*section                     // whose servers are backups of a backend
 	unbound    map[*section]*section                     // copies without persistence
 	forced     map[*directive.Directive]*section         // copies for one server, by its line or that of a use-server
@@ -85,8 +93,10 @@ func Read(draft *convert.Draft, file convert.Source) error {
 
 // ReadAll adds what files describe together, as haproxy -f does: a backend can be in another file than
 // its frontend.
-func ReadAll(draft *convert.Draft, files []convert.Source) error {
+func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
+	defer convert.StopAtBudget(&err)
 	c := &converter{
+		members: map[*convert.Pool]*members{}, portless: map[*section]bool{}, forServer: map[chosen]*section{}, captures: map[*section][]*directive.Directive{},
 		pages: map[*section]map[int]*directive.Directive{}, lookups: map[string]*lookup{}, lists: map[string][]string{},
 		draft: draft, byName: map[string]*section{}, conditions: map[*directive.Directive]map[string]*formula{},
 		rules: map[*section][]*rule{}, pools: map[poolKey]*convert.Pool{}, spares: map[*section]*section{}, used: map[*section]bool{}, taken: map[string]*section{}, userlists: map[string][]string{},
@@ -96,6 +106,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) error {
 		written: map[*directive.Directive][]string{}, hosted: map[*section]map[string]*section{}, tokenKeys: map[*directive.Directive]string{},
 		raisers: map[*directive.Directive]*banRule{}, allows: map[*directive.Directive]*formula{}, untracked: map[*directive.Directive][]netip.Prefix{},
 	}
+	c.account.Budget = &draft.Budget
 	c.env, c.unknowns = environment{draft.System, map[string]string{}}, map[*directive.Directive]error{}
 	for _, file := range files {
 		c.name = file.Name
@@ -104,6 +115,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) error {
 		}
 	}
 	for _, s := range c.sections {
+		draft.Spend(s.head.At, len(s.lines()))
 		for _, d := range s.own {
 			switch d.Words[0] {
 			case "crt-base":
@@ -119,14 +131,15 @@ func ReadAll(draft *convert.Draft, files []convert.Source) error {
 			}
 		}
 	}
-	c.dropMisplaced()
-	c.findDispatches()
-	c.respell()
-	c.findBans()
+	for _, change := range []func(){c.dropMisplaced, c.findDispatches, c.respell, c.findBans} {
+		change()
+		c.forgetSearches()
+	}
 	c.findWebroots()
 	c.implyHTTP()
 	c.findLinks()
 	c.findVariables()
+	c.choosing = slices.DeleteFunc(slices.Clone(c.sections), func(s *section) bool { return s.last("use-server") == nil })
 	for _, s := range c.sections {
 		if s.kind == "frontend" || s.kind == "listen" {
 			c.frontend(s)

@@ -63,10 +63,7 @@ func (c *converter) notePorts(s *section, e sample, texts []text) {
 		return
 	}
 	s.portsNoted = true
-	for _, line := range s.own {
-		if line.Words[0] != "bind" {
-			continue
-		}
+	for _, line := range s.ownNamed("bind") {
 		if all, _ := addressesOf(c.expand(line.Arg(1))); len(all) > 0 && !all[0].hasUsualPort() {
 			c.account.Say(line, convert.Converted, fmt.Sprintf("the route for %s also matches requests for %[1]s:%d, which HAProxy did not match", texts[i].text, all[0].port))
 		}

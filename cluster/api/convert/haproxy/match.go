@@ -263,7 +263,9 @@ func hostRegex(all []text) string {
 
 // setPath gives a route a condition on the path, in the form that is the easiest to read.
 func setPath(r *registry.Route, all []text) {
-	plain := !slices.ContainsFunc(all, func(t text) bool { return t.fold || !simplePath().MatchString(t.text) })
+	plain := !slices.ContainsFunc(all, func(t text) bool {
+		return t.fold || !simplePath().MatchString(t.text)
+	})
 	switch {
 	case plain && len(all) == 1 && all[0].how == equal:
 		r.PathExact = all[0].text

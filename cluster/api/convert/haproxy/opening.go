@@ -116,7 +116,7 @@ func (c *converter) onlyWaits(s *section, line *directive.Directive) bool {
 		s.last("tcp-request", "content", "silent-drop") != nil {
 		return false
 	}
-	_, when, err := c.opening(s, line.Words[2:])
+	_, when, err := c.opening(s, line.From(2))
 	return err == nil && mentions(when, leading, offered, sni)
 }
 
@@ -128,7 +128,7 @@ func (c *converter) delay(s *section) time.Duration {
 		if !begins(d, "tcp-request", "content", "accept") || len(d.Words) == 3 {
 			return false
 		}
-		_, when, err := c.opening(s, d.Words[2:])
+		_, when, err := c.opening(s, d.From(2))
 		return err == nil && (when.op == always || mentions(when, leading, offered, hello, asks, others, path, headed))
 	}) {
 		return 0
@@ -273,10 +273,7 @@ func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
 	var secured *section // the backend of clients of TLS, if it is another frontend
 	needed, count, likeTLS := b.tls, 0, false
 	unspoken := false // there may be no rule left, where the listener agrees on none of the protocols
-	for _, line := range s.lines() {
-		if line.Words[0] != "use_backend" {
-			continue
-		}
+	for _, line := range s.named("use_backend") {
 		words, when, err := c.opening(s, line.Args())
 		if err != nil || len(words) == 0 || c.backend(words[0]) == nil {
 			return false

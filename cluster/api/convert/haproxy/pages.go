@@ -78,7 +78,7 @@ func (c *converter) withPages(s *section) []*directive.Directive {
 		c.account.Say(line, convert.Converted, "")
 		c.account.Say(from.head, convert.Converted, "")
 		for _, page := range from.own {
-			if statuses := line.Words[2:]; len(statuses) == 0 || slices.Contains(statuses, page.Arg(1)) {
+			if statuses := line.From(2); len(statuses) == 0 || slices.Contains(statuses, page.Arg(1)) {
 				all = append(all, page)
 			}
 		}

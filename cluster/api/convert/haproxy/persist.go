@@ -19,8 +19,8 @@ func (c *converter) persists(s *section) bool {
 
 // serversHaveCookies reports whether the cookie of a backend has values by which it can name servers.
 func serversHaveCookies(s *section) bool {
-	return slices.Contains(s.last("cookie").Words, "dynamic") || slices.ContainsFunc(s.lines(), func(d *directive.Directive) bool {
-		return (d.Words[0] == "server" || d.Words[0] == "default-server" || d.Words[0] == "server-template") && slices.Contains(d.Words, "cookie")
+	return slices.Contains(s.last("cookie").Words, "dynamic") || slices.ContainsFunc(s.named("server", "default-server", "server-template"), func(d *directive.Directive) bool {
+		return slices.Contains(d.Words, "cookie")
 	})
 }
 
@@ -56,7 +56,7 @@ const notForced = "Pharos cannot force requests to a server that is down: write 
 // health check. That needs a cookie whose value is the server's name and nothing else.
 func (c *converter) forcePersist(s *section, line *directive.Directive) ([]*rule, error) {
 	given := s.last("cookie")
-	has := func(word string) bool { return slices.Contains(given.Words[min(2, len(given.Words)):], word) }
+	has := func(word string) bool { return slices.Contains(given.From(2), word) }
 	if given == nil || !isToken(given.Arg(1)) || !has("insert") || has("dynamic") || has("maxidle") || has("maxlife") || s.last("stick") != nil || s.last("server-template") != nil {
 		return nil, unable(notForced)
 	}
@@ -66,12 +66,10 @@ func (c *converter) forcePersist(s *section, line *directive.Directive) ([]*rule
 	}
 	c.whole(line)
 	var rules []*rule
-	for _, server := range s.own {
-		if server.Words[0] != "server" {
-			continue
-		}
+	for _, server := range s.ownNamed("server") {
+		c.draft.Spend(line.At, convert.CostOfServer)
 		var o settings
-		o.read(server.Words[min(3, len(server.Words)):])
+		o.read(server.From(3))
 		if o.cookie == "" {
 			continue
 		}
@@ -94,6 +92,7 @@ const dividedLimit = "these requests go to a second pool, and each pool counts m
 // forcedTo returns the copy of a backend that has one server, and does not check it.
 func (c *converter) forcedTo(s *section, server *directive.Directive) *section {
 	if c.forced[server] == nil {
+		c.draft.Spend(server.At, len(s.own))
 		only := *s
 		only.name, only.all, only.alone, only.forced = s.name+"-"+server.Arg(1), nil, true, true
 		only.own = slices.DeleteFunc(slices.Clone(s.own), func(d *directive.Directive) bool { return d.Words[0] == "server" && d != server })

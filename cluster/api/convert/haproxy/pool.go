@@ -25,20 +25,21 @@ type poolKey struct {
 
 // hasServers reports whether a section has servers, or had some that cannot be converted.
 func (c *converter) hasServers(s *section) bool {
-	return slices.ContainsFunc(s.own, func(d *directive.Directive) bool { return d.Words[0] == "server" || d.Words[0] == "server-template" })
+	return len(serverLines(s)) > 0
 }
 
 // pool returns the pool of a backend.
 func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 	key := poolKey{section: s, http: http}
-	if slices.ContainsFunc(s.own, func(d *directive.Directive) bool {
-		return d.Words[0] == "server" && !hasPort(c.expand(d.Arg(2)))
+	if directive.Once(c.portless, s, func() bool {
+		return slices.ContainsFunc(s.ownNamed("server"), func(d *directive.Directive) bool { return !hasPort(c.expand(d.Arg(2))) })
 	}) {
 		key.port = port
 	}
 	if p := c.pools[key]; p != nil {
 		return p
 	}
+	c.draft.Spend(s.head.At, len(s.lines())+convert.CostOfServer*len(serverLines(s)))
 	p := c.draft.AddPool(s.name)
 	c.pools[key], c.used[s] = p, true
 	if s.kind == "backend" {
@@ -71,7 +72,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 			c.account.Say(line, convert.Converted, "")
 		case "server":
 			o := defaults
-			lost := o.read(line.Words[min(3, len(line.Words)):])
+			lost := o.read(line.From(3))
 			if o.tracks != "" && !o.check {
 				if err := c.follow(s, line, &o, port); err != nil {
 					lost = cmp.Or(lost, err.Error())
@@ -90,7 +91,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 			}
 			w := o.speech(s, http)
 			address, _ := c.serverAddress(line.Arg(2), port)
-			if lost == "" && spoken.contradicts(p, address, w) {
+			if lost == "" && spoken.contradicts(c.membersOf(p), address, w) {
 				lost = "a pool cannot have two servers with the same address and different connection settings: move this server to its own pool"
 			}
 			c.addServer(p, line, o, port)
@@ -107,7 +108,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 			checked, all[line] = checked || o.check, o
 		case "server-template":
 			o := defaults
-			lost := o.read(line.Words[min(4, len(line.Words)):])
+			lost := o.read(line.From(4))
 			if o.tracks != "" {
 				lost = cmp.Or(lost, "servers discovered through DNS cannot track another server: set health_check on their pool")
 			}
@@ -151,9 +152,8 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 				spare.CheckPort, spare.CheckAddress, spare.CheckHost = 0, netip.Addr{}, ""
 			}
 			spare.Connection = keptIn(p, from, spare.Connection)
-			if !slices.ContainsFunc(p.Servers, func(have registry.Server) bool { return have.Address == spare.Address }) {
-				spare.Name = freeName(p, spare.Name)
-				p.Servers = append(p.Servers, spare)
+			if _, known := c.membersOf(p).at[spare.Address]; !known {
+				c.appendServer(p, spare, spare.Name)
 			}
 		}
 	}
@@ -409,7 +409,7 @@ func (c *converter) persistence(s *section, p *convert.Pool) {
 		k.Cookie = serverCookie(k.Cookie)
 		note = fmt.Sprintf("Pharos sets its own cookie, %s, and does not change the server's cookie", k.Cookie)
 	}
-	args := places(line.Words[2:], "maxidle", "maxlife", "domain")
+	args := places(line.From(2), "maxidle", "maxlife", "domain")
 	for name, to := range map[string]*time.Duration{"maxidle": &k.MaxIdle, "maxlife": &k.MaxLife} {
 		if args[name] == "" {
 			continue
@@ -425,7 +425,7 @@ func (c *converter) persistence(s *section, p *convert.Pool) {
 	if domain := strings.TrimPrefix(strings.ToLower(args["domain"]), "."); domain != "" && registry.Unfit("host", domain) == "" {
 		k.Domain = domain
 	}
-	if err := attributes(k, line.Words[2:]); err != nil {
+	if err := attributes(k, line.From(2)); err != nil {
 		c.account.Say(line, convert.Lost, err.Error())
 	}
 	c.account.Say(line, convert.Converted, note)

@@ -26,7 +26,7 @@ func (c *converter) replaceField(s *section, line *directive.Directive, args []s
 	if key == "cookie" || slices.Contains(lists, key) || key != "host" && line.Arg(1) == "replace-value" {
 		return nil, unable("a route can only replace a whole header, and this header can have several values")
 	}
-	if c.readsLater(line, key) {
+	if c.readsLater(s, line, key) {
 		return nil, unable("a later rule reads the new value, but route variables contain the value that the client sent")
 	}
 	value, err := c.format(s, args[2])
@@ -111,21 +111,44 @@ func (c *changes) derives(key string, groups *text) error {
 }
 
 // readsLater reports whether a rule that may come after a line has a header field of the request in its text.
-func (c *converter) readsLater(line *directive.Directive, key string) bool {
-	reads := regexp.MustCompile(`(?i)%\[(req\.)?f?hdr\(` + regexp.QuoteMeta(key) + `[,)]`)
-	has := func(d *directive.Directive) bool { return reads.MatchString(textOf(d)) && d.Words[0] != "use_backend" }
-	for _, s := range c.sections {
-		i := slices.Index(s.lines(), line)
-		if i < 0 {
-			continue
+func (c *converter) readsLater(s *section, line *directive.Directive, key string) bool {
+	for in, lines := range c.readersOf(key) {
+		if in != s && leadsTo(s, in) && in.kind != "frontend" {
+			return true
 		}
-		for j, d := range s.lines() {
-			to := c.backend(d.Arg(1))
-			chooses := to != nil && (d.Words[0] == "use_backend" || d.Words[0] == "default_backend")
-			if (j > i || d.Words[0] == "redirect") && has(d) || chooses && slices.ContainsFunc(to.lines(), has) {
-				return true
-			}
+		if in == s && (slices.ContainsFunc(lines, func(d *directive.Directive) bool { return d.Words[0] == "redirect" }) ||
+			slices.Index(s.lines(), lines[len(lines)-1]) > slices.Index(s.lines(), line)) {
+			return true
 		}
 	}
 	return false
+}
+
+// fieldInText finds a header field of the request in the text of a rule. Its group is the name.
+var fieldInText = convert.Pattern(`(?i)%\[(?:req\.)?f?hdr\(([^,)]+)`)
+
+// readersOf returns the lines of each section that have a header field in their text.
+func (c *converter) readersOf(key string) map[*section][]*directive.Directive {
+	if c.readers != nil {
+		return c.readers[key]
+	}
+	c.readers = map[string]map[*section][]*directive.Directive{}
+	for _, s := range c.sections {
+		if s.kind == "defaults" {
+			continue
+		}
+		for _, d := range s.lines() {
+			if d.Words[0] == "use_backend" {
+				continue
+			}
+			for _, m := range fieldInText().FindAllStringSubmatch(textOf(d), -1) {
+				name := strings.ToLower(m[1])
+				if c.readers[name] == nil {
+					c.readers[name] = map[*section][]*directive.Directive{}
+				}
+				c.readers[name][s] = append(c.readers[name][s], d)
+			}
+		}
+	}
+	return c.readers[key]
 }

@@ -45,6 +45,9 @@ type variant struct{ exact, regex, path string }
 
 func (v variant) set(r *registry.Route) {
 	r.Path, r.PathExact, r.PathRegex = "", v.exact, v.regex
+	if v.exact != "" && registry.Unfit("route_path", v.exact) != "" {
+		r.PathExact, r.PathRegex = "", regexp.QuoteMeta(v.exact)
+	}
 }
 
 var (

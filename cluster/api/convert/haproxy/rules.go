@@ -274,7 +274,7 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 	case name == "replace-header" || name == "replace-value":
 		return c.replaceField(s, line, args, when)
 	case name == "redirect":
-		return c.redirect(s, line, line.Args()[1:])
+		return c.redirect(s, line, line.From(2))
 	case name == "deny" || name == "tarpit" || name == "reject" || name == "silent-drop" || name == "return" || name == "auth":
 		return c.refuse(s, l, line, name, args, when)
 	case name == "allow":

@@ -25,8 +25,8 @@ type section struct {
 	implied    bool     // no mode is named, and its rules ask for HTTP
 
 	acls     map[string][]*directive.Directive
-	all      []*directive.Directive // see lines
-	declared map[string]declared    // see declaredIn
+	all      *searched           // It is nil until the first search, and after own has changed.
+	declared map[string]declared // see declaredIn
 
 	whole *section // a backend as if it had clients of its own; all such listeners share its pool
 
@@ -83,6 +83,7 @@ func (c *converter) read(file convert.Source) error {
 			comments = comments[within:]
 		}
 		d := &directive.Directive{At: at, Words: words, Comments: comments, Source: strings.Join(strings.Fields(line[:length]), " ")}
+		c.draft.Spend(at, len(textOf(d))/16)
 		if comment != "" {
 			d.Comments = append(d.Comments, comment)
 		}
@@ -131,7 +132,7 @@ func (c *converter) read(file convert.Source) error {
 				c.env.take(d)
 			}
 		}
-		if words[0] == "acl" {
+		if words[0] == "acl" && len(words) > 1 {
 			s.acls[d.Arg(1)] = append(s.acls[d.Arg(1)], d)
 		}
 		last = d
@@ -156,37 +157,13 @@ func (c *converter) backend(name string) *section {
 	return c.find("listen", name)
 }
 
-// lines returns the directives of a section: first those of its defaults, then its own.
-func (s *section) lines() []*directive.Directive {
-	if s.all == nil {
-		if s.defaults != nil {
-			s.all = append(s.all, s.defaults.lines()...)
-		}
-		s.all = append(s.all, s.own...)
-	}
-	return s.all
-}
-
-// last returns the last directive that begins with these words, or nil.
-func (s *section) last(words ...string) *directive.Directive {
-	all := s.lines()
-	for i := len(all) - 1; i >= 0; i-- {
-		if begins(all[i], words...) {
-			return all[i]
-		}
-		if all[i].Words[0] == "no" && slices.Equal(all[i].Args()[:min(len(words), len(all[i].Args()))], words) {
-			return nil
-		}
-	}
-	return nil
-}
-
-func begins(d *directive.Directive, words ...string) bool {
-	return len(d.Words) >= len(words) && slices.Equal(d.Words[:len(words)], words)
-}
-
 // http reports whether a section reads HTTP, and not only bytes.
 func (s *section) http() bool {
 	mode := s.last("mode")
 	return mode == nil && s.implied || mode != nil && mode.Arg(1) == "http"
+}
+
+// closed returns a backend without servers, for the clients whose connections a frontend closes.
+func (s *section) closed() *section {
+	return &section{kind: "listen", name: s.name + "-closed", head: s.head}
 }

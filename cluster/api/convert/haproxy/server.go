@@ -270,7 +270,7 @@ func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o sett
 		s.Weight = new(int)
 		*s.Weight = 1
 	}
-	if i := slices.IndexFunc(p.Servers, func(have registry.Server) bool { return have.Address == address }); i >= 0 {
+	if i, known := c.membersOf(p).at[address]; known {
 		same := &p.Servers[i]
 		if same.Backup == s.Backup {
 			weight := min(*same.Weight+*s.Weight, allowed.Weight.High)
@@ -281,7 +281,7 @@ func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o sett
 		c.account.Say(line, convert.Converted, fmt.Sprintf("this server is merged into %s, which has the same address and gets the sum of both weights", same.Name))
 		return
 	}
-	s.Name = freeName(p, convert.ValidName(wished))
+	s.Name = c.appendServer(p, s, wished)
 	note := ""
 	switch host, _, _ := strings.Cut(string(address), ":"); {
 	case address.AddrPort().Addr().IsLoopback() || host == "localhost" || host == "unix":
@@ -294,18 +294,7 @@ func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o sett
 		note = fmt.Sprintf("clients with the cookie %s of the old load balancer may move to another server once", o.cookie)
 	}
 	c.account.Say(line, convert.Converted, note)
-	p.Servers = append(p.Servers, s)
 	c.account.Keep(line, &p.Comments, fmt.Sprintf("servers[%d]", len(p.Servers)-1))
-}
-
-// freeName returns a name like base that no server of a pool has.
-func freeName(p *convert.Pool, base string) string {
-	name := base
-	for i := 2; slices.ContainsFunc(p.Servers, func(have registry.Server) bool { return have.Name == name }); i++ {
-		tail := fmt.Sprintf("-%d", i)
-		name = shorten(base, registry.MaxName-len(tail)) + tail
-	}
-	return name
 }
 
 // behindPort finds a path behind a port, as in app:8080/orders. HAProxy 2 reads the digits, and ignores the rest.

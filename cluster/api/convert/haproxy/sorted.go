@@ -60,7 +60,7 @@ func (c *converter) sortByName(s *section, b bind) (plain []dividing, guards []*
 		return cmp.Or(rank(x)-rank(y), strings.Compare(x, y))
 	})
 	wildcards := slices.DeleteFunc(slices.Clone(sorted), func(name string) bool { return name[0] != '*' })
-	closed := &section{kind: "listen", name: s.name + "-closed", head: s.head}
+	closed := s.closed()
 	for _, name := range sorted {
 		r, around := o.follow(name, true), rest
 		if i := slices.IndexFunc(wildcards, func(w string) bool { return w != name && covers(w, name) }); i >= 0 {
@@ -108,10 +108,7 @@ func (o *sorting) read(c *converter, s *section) (mixed, ok bool) {
 	} else if s.kind == "listen" && c.hasServers(s) {
 		rest.to = s
 	}
-	for _, line := range s.lines() {
-		if line.Words[0] != "use_backend" {
-			continue
-		}
+	for _, line := range s.named("use_backend") {
 		words, when, err := c.opening(s, line.Args())
 		if err != nil || len(words) != 1 {
 			return false, false

@@ -106,7 +106,7 @@ func (c *converter) admissions(s *section, l *convert.Listener, b bind, rules ma
 			c.account.Say(line, convert.Converted, "")
 			continue
 		}
-		words, when, err := c.condition(s, line.Words[min(2, len(line.Words)):])
+		words, when, err := c.condition(s, line.From(2))
 		action := ""
 		if len(words) > 0 {
 			action = words[0]

@@ -17,10 +17,7 @@ func (c *converter) stick(s *section, p *convert.Pool, http bool) {
 		return begins(d, "stick", "store-response") && !strings.HasPrefix(d.Arg(2), sessionID)
 	})
 	hashed := false
-	for _, line := range s.lines() {
-		if line.Words[0] != "stick" {
-			continue
-		}
+	for _, line := range s.named("stick") {
 		words := places(line.Words, "on", "match")
 		if strings.HasPrefix(line.Arg(1), "store-") {
 			if s.last("stick", "on") == nil && s.last("stick", "match") == nil {

@@ -88,11 +88,12 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 			c.account.Say(line, convert.Lost, reason)
 			continue
 		}
-		names = slices.DeleteFunc(names, func(name string) bool { return isServed(served, name) })
 		note := ""
 		if slices.ContainsFunc(when.atom.texts, func(t text) bool { return t.how == end && t.text[0] != '.' || t.how == contain }) {
 			note = "this matches the domain and its subdomains: a name such as my" + strings.TrimPrefix(names[0], "*.") + " does not match"
 		}
+		c.draft.Spend(line.At, len(names)*len(served)/workOfUnit)
+		names = slices.DeleteFunc(names, func(name string) bool { return isServed(served, name) })
 		if c.account.Say(line, convert.Converted, note); len(names) == 0 {
 			continue
 		}
@@ -143,6 +144,9 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 	}
 	c.streamTimeouts(s, l, append(byName, rest)...)
 	c.divide(s, l, b, rules, last, rest)
+	if l.Protocol == registry.ProtocolTCP && l.Pool == "" && l.Others != nil {
+		l.Pool = c.pool(s.closed(), false, b.port).Name
+	}
 	if l.Protocol == registry.ProtocolTLS && l.Pool != "" && !slices.ContainsFunc(rules, func(r dividing) bool { return divides(r.when) }) && !demandsTLS(s) {
 		l.WithoutTLS = registry.WithoutTLSServe // This is how SSH and VPNs share port 443.
 	}
@@ -181,7 +185,7 @@ func (c *converter) byMap(s *section, line *directive.Directive, b bind) []divid
 		all = append(all, dividing{line, r.when, r.does.to})
 	}
 	// HAProxy tries no further rule, even if there is no default_backend.
-	return append(all, dividing{line, when, cmp.Or(rest, &section{kind: "listen", name: s.name + "-closed", head: s.head})})
+	return append(all, dividing{line, when, cmp.Or(rest, s.closed())})
 }
 
 // readChoice completes a rule from its line of use_backend. It reports whether that is possible.

@@ -13,6 +13,9 @@ type problem struct {
 	reason string
 }
 
+// maxExpanded limits how many bytes variables add to a line, since each setenv can double a value.
+const maxExpanded = 1 << 20
+
 // split parts a line into words, as section 2.2 of HAProxy's configuration manual has it: blanks
 // separate them, # begins a comment, a backslash takes the meaning from the next character, single
 // quotes from all within them, and double quotes from all but variables. length is that of the line
@@ -20,7 +23,7 @@ type problem struct {
 func split(line string, system convert.System) (words []string, length int, missing []string, bad *problem) {
 	var word strings.Builder
 	var quote byte
-	quoteAt, begun := 0, false
+	quoteAt, expanded, begun := 0, 0, false
 	end := func() {
 		if begun {
 			words = append(words, word.String())
@@ -59,6 +62,9 @@ func split(line string, system convert.System) (words []string, length int, miss
 			}
 			if !known {
 				value = v.otherwise
+			}
+			if expanded += len(value); expanded > maxExpanded {
+				return nil, 0, nil, &problem{i, "the values of the variables in this line are longer than 1 MiB together: shorten them"}
 			}
 			i += length - 1
 			if v.list {

@@ -45,6 +45,7 @@ func (c *converter) bindsOf(d *directive.Directive) []bind {
 			continue
 		}
 		c.Say(line, convert.Converted, "")
+		c.draft.Spend(line.At, convert.CostOfListener*len(found))
 		all = append(all, found...)
 	}
 	if len(all) == 0 {

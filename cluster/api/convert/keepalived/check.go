@@ -233,8 +233,10 @@ func (v *virtual) healthCheck(d *directive.Directive, p probe) *registry.HealthC
 		case name == "connect_port", name == "connect_ip": // see aim
 			used = slices.Contains(settingsOf(s).Block, f)
 		case name == "helo_name" && h.SMTP != nil:
-			h.SMTP.Hello = strings.ToLower(f.Arg(1))
-		case name == "misc_path":
+			if hello := strings.ToLower(f.Arg(1)); v.Fits(f, "host", hello) {
+				h.SMTP.Hello = hello
+			}
+		case name == "misc_path" && s.Name() == "MISC_CHECK":
 			v.command(h, f, p)
 		case name == "host" && h.SMTP != nil: // see settingsOf
 		case name == "name" && h.DNS != nil:
@@ -304,7 +306,9 @@ func (v *virtual) url(h *registry.HealthCheck, u *directive.Directive) {
 		outcome, note := convert.Converted, ""
 		switch f.Name() {
 		case "path":
-			h.HTTP = f.Arg(1)
+			if v.Fits(f, "path", f.Arg(1)) {
+				h.HTTP = f.Arg(1)
+			}
 		case "status_code":
 			for _, word := range f.Args() {
 				from, to, isRange := strings.Cut(word, "-")

@@ -50,8 +50,9 @@ type converter struct {
 }
 
 // Read adds what a file describes to a draft.
-func Read(draft *convert.Draft, file convert.Source) error {
-	account := &directive.Account{}
+func Read(draft *convert.Draft, file convert.Source) (err error) {
+	defer convert.StopAtBudget(&err)
+	account := &directive.Account{Budget: &draft.Budget}
 	p := &parser{draft: draft, account: account, variables: map[string]string{}, only: map[*directive.Directive]string{}, open: map[string]bool{file.Name: true}}
 	whole, err := p.parse(file)
 	if err != nil {

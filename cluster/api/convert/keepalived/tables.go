@@ -3,12 +3,13 @@ package keepalived
 import (
 	"slices"
 	"strings"
+	"sync"
 )
 
 const noMail = "Pharos does not send email when servers go up or down: use server_hooks in the node file to send it"
 
 // notNeeded has the directives that Pharos has no use for, with the reason.
-func notNeeded() map[string]string {
+var notNeeded = sync.OnceValue(func() map[string]string {
 	const (
 		unused  = "nothing uses it"
 		mail    = noMail
@@ -87,7 +88,7 @@ func notNeeded() map[string]string {
 		}
 	}
 	return all
-}
+})
 
 // notPossible has the directives without a counterpart, with the nearest alternative.
 func notPossible() map[string]string {

@@ -398,11 +398,11 @@ func (c *converter) groupSettings(d *directive.Directive) {
 	}
 	for _, i := range c.vips[d] {
 		a := common
-		a.Interface, a.Nodes = i.vip.ARP.Interface, slices.Clone(common.Nodes)
+		a.Interface, a.Nodes = i.arp().Interface, slices.Clone(common.Nodes)
 		if i.vip.ARP = &a; reflect.ValueOf(a).IsZero() {
 			i.vip.ARP = nil
 		}
-		if len(c.vips[d]) > 1 {
+		if slices.ContainsFunc(c.vips[d], func(other *instance) bool { return other.vip != i.vip }) {
 			i.vip.Group = convert.ValidName(d.Arg(1))
 		}
 	}

@@ -186,7 +186,7 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		if len(p.methods) > 0 {
 			words = slices.DeleteFunc(words, func(w string) bool { return !slices.Contains(p.methods, w) })
 		}
-		words = slices.DeleteFunc(words, func(w string) bool { return w == "" || w == "TRACE" || w == "CONNECT" })
+		words = slices.DeleteFunc(words, func(w string) bool { return registry.Unfit("method", w) != "" || w == "TRACE" || w == "CONNECT" })
 		if len(words) == 0 {
 			return nil, never, ""
 		}

@@ -372,7 +372,7 @@ func (s *site) auth(at *scope, r *registry.Route) {
 	t, why := parseTarget(pass.Arg(1))
 	if u := s.upstreams[t.host]; u != nil && why == "" {
 		s.Say(u, convert.Converted, "")
-		servers := slices.DeleteFunc(u.All("server"), func(d *directive.Directive) bool { return slices.Contains(d.Words, "down") })
+		servers := slices.DeleteFunc(slices.Clone(u.All("server")), func(d *directive.Directive) bool { return slices.Contains(d.Words, "down") })
 		if i := slices.IndexFunc(servers, func(d *directive.Directive) bool { return !slices.Contains(d.Words, "backup") }); i >= 0 {
 			t.host = servers[i].Arg(1)
 		}
@@ -380,7 +380,7 @@ func (s *site) auth(at *scope, r *registry.Route) {
 			s.Say(ask, convert.Lost, "only "+t.host+" receives auth requests: put the auth servers behind a listener, and set auth.forward.url to that listener")
 		}
 	}
-	if why != "" || strings.Contains(t.host+t.uri, "$") || r.Auth != nil {
+	if why != "" || t.scheme == "" || strings.Contains(t.host+t.uri, "$") || r.Auth != nil {
 		s.Say(ask, convert.Lost, "the auth URL cannot be converted, or the route already has another auth method: set auth.forward.url by hand")
 		if r.Auth == nil {
 			r.Auth = &registry.Auth{Forward: &registry.ForwardAuth{}}
@@ -416,7 +416,9 @@ func (s *site) auth(at *scope, r *registry.Route) {
 			fallthrough
 		default:
 			s.Say(d, convert.Converted, "")
-			forward.Headers = append(forward.Headers, headerName(name))
+			if s.Fits(d, "header", headerName(name)) && !slices.Contains(forward.Headers, headerName(name)) {
+				forward.Headers = append(forward.Headers, headerName(name))
+			}
 		}
 	}
 	r.Auth = &registry.Auth{Forward: forward}
@@ -511,7 +513,7 @@ func mediaTypes(d *directive.Directive) []string {
 		if word == "*" {
 			return []string{"*/*"}
 		}
-		if word = strings.ToLower(word); !slices.Contains(all, word) && strings.Count(word, "/") == 1 && len(all) < allowed.CompressedTypes {
+		if word = strings.ToLower(word); !slices.Contains(all, word) && strings.Count(word, "/") == 1 && registry.Unfit("media_type", word) == "" && len(all) < allowed.CompressedTypes {
 			all = append(all, word)
 		}
 	}

@@ -38,7 +38,9 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 			s.late[d] = "a request for a directory without a trailing slash is redirected to the path with the slash"
 		case found && strings.HasPrefix(rest, ".") && isField(rest, "") && len(p.endings) < allowed.Endings:
 			files = true
-			p.endings = append(p.endings[:len(p.endings):len(p.endings)], rest)
+			if !slices.Contains(p.endings, rest) {
+				p.endings = append(slices.Clip(p.endings), rest)
+			}
 		case files && p.first == "" && isPath(word) && !strings.HasSuffix(word, "/") && word != "/dev/null":
 			fallback = cmp.Or(fallback, word)
 		case isPath(word) && !strings.HasSuffix(word, "/") && word != "/dev/null" && at.get("root") != nil && p.first == "":

@@ -37,6 +37,7 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 		if s.budget < 0 {
 			return
 		}
+		s.draft.Spend(d.At, 4)
 		rest := steps[i+1:]
 		if p.broken {
 			s.Say(d, convert.NotNeeded, "nginx never runs this line, because it follows a break")
@@ -96,7 +97,14 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 			if at.Name() == "if" { // Of several that hold, only the last one has its settings apply.
 				inner = newScope(d, at.up)
 			}
-			all := append(inOrder(d), rest...)
+			within := func(p place) {
+				steps := inOrder(d)
+				if len(steps) == 0 || steps[0].Name() != "return" {
+					s.draft.Spend(d.At, len(rest)/100)
+					steps = append(steps, rest...)
+				}
+				s.flow(inner, p.comesFrom(d), steps, then)
+			}
 			switch {
 			case f == uncertain:
 				s.Say(d, convert.Lost, why)
@@ -107,7 +115,7 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 				} else if !negated && triesExpression(d) {
 					p = p.withGroups(unknown)
 				}
-				s.flow(inner, p.comesFrom(d), all, then)
+				within(p)
 				return
 			case f == never && !negated, f == every && negated:
 				s.Say(d, convert.NotNeeded, "the condition is never true here")
@@ -116,12 +124,12 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 				for _, t := range taken {
 					s.flow(at, t, rest, then)
 				}
-				s.flow(inner, p.comesFrom(d), all, then)
+				within(p)
 				return
 			default:
 				s.Say(d, convert.Converted, "")
 				for _, t := range taken {
-					s.flow(inner, t.comesFrom(d), all, then)
+					within(t)
 				}
 			}
 		}
@@ -232,7 +240,7 @@ func (s *site) respond(at *scope, p place, d *directive.Directive) {
 	}
 	s.responseHeaders(at, p, status, func(name, value string) {
 		if strings.EqualFold(name, "Content-Type") {
-			if body != "" {
+			if body != "" && s.Fits(d, "media_type", value) {
 				r.Respond.ContentType = value
 			}
 			return

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -75,6 +76,9 @@ func (s *site) setHeader(p place, r *registry.Route, d *directive.Directive, low
 		return
 	case !isField(d.Arg(1), text):
 		s.Say(d, convert.Lost, "Pharos sets this header itself, or the header is not valid")
+		return
+	case text == "" && len(e.Remove) >= allowed.EditedHeaders, text != "" && len(e.Set) >= allowed.EditedHeaders:
+		s.Say(d, convert.Lost, tooManyHeaders)
 		return
 	}
 	if strings.Contains(text, "?${query}") {
@@ -172,6 +176,10 @@ func (s *site) host(p place, r *registry.Route, value string, from, pass *direct
 		return
 	}
 	if hasVariables(text, true) {
+		if reason := convert.UnfitText("host_field", text); reason != "" {
+			said(convert.Lost, "servers get the client's Host, since this one is not valid: "+reason)
+			return
+		}
 		host = text
 	}
 	said(convert.Converted, "")

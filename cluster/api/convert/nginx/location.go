@@ -101,6 +101,7 @@ func (s *site) locate(p place, of *location, outer []*location) {
 	}
 	slices.SortStableFunc(prefixes, func(a, b *location) int { return cmp.Compare(len(b.prefix), len(a.prefix)) })
 	own := append(of.regexes[:len(of.regexes):len(of.regexes)], outer...)
+	s.draft.Spend(of.At, len(prefixes)*len(own)/5) // Each expression is tried on each prefix.
 	for _, l := range prefixes {
 		// nginx adds a missing slash before it looks at any expression.
 		path := strings.TrimSuffix(l.prefix, "/")
@@ -110,9 +111,9 @@ func (s *site) locate(p place, of *location, outer []*location) {
 	}
 	// A prefix whose requests see other expressions than the rest, or that is within one, has to repeat
 	// them.
-	special := func(l *location) bool { return l.first || l.deep }
+	special := slices.DeleteFunc(slices.Clone(prefixes), func(l *location) bool { return !l.first && !l.deep })
 	apart := func(l *location) bool {
-		return slices.ContainsFunc(prefixes, func(o *location) bool { return special(o) && strings.HasPrefix(l.prefix, o.prefix) })
+		return slices.ContainsFunc(special, func(o *location) bool { return strings.HasPrefix(l.prefix, o.prefix) })
 	}
 	var rest []*location
 	for _, l := range prefixes {
@@ -203,7 +204,7 @@ func (s *site) limitExcept(of *scope, p place, d *directive.Directive) {
 	free := p
 	free.methods = nil
 	for _, method := range named {
-		if !slices.Contains(free.methods, method) && (len(p.methods) == 0 || slices.Contains(p.methods, method)) {
+		if s.Fits(d, "method", method) && !slices.Contains(free.methods, method) && (len(p.methods) == 0 || slices.Contains(p.methods, method)) {
 			free.methods = append(free.methods, method)
 		}
 	}

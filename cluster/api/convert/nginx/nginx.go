@@ -51,8 +51,9 @@ type converter struct {
 const maxRoutes = 20_000
 
 // Read adds what a file describes to a draft.
-func Read(draft *convert.Draft, file convert.Source) error {
-	account := &directive.Account{}
+func Read(draft *convert.Draft, file convert.Source) (err error) {
+	defer convert.StopAtBudget(&err)
+	account := &directive.Account{Budget: &draft.Budget}
 	p := &parser{
 		draft: draft, account: account, prefix: filepath.Dir(file.Name),
 		open: map[string]bool{file.Name: true}, read: map[string][]*directive.Directive{},

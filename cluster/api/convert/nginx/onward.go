@@ -64,7 +64,7 @@ func loginOf(at *scope) (login string) {
 
 // refusesSome reports whether a location keeps some clients from its files.
 func refusesSome(l *directive.Directive) bool {
-	return uses(l, "deny", "auth_basic", "auth_request", "internal", "return")
+	return l.Has("deny", "auth_basic", "auth_request", "internal", "return")
 }
 
 // onlyPass returns the proxy_pass of a location that does nothing else with its requests, or nil.
@@ -77,7 +77,7 @@ func onlyPass(l *scope) *directive.Directive {
 
 // isForServers reports whether only the X-Accel-Redirect of a server can lead to an internal location.
 func (s *site) isForServers(l *location) bool {
-	if l.exact || l.own("internal") == nil || len(l.All("root", "alias", "proxy_pass")) == 0 || !uses(s.server.Directive, "proxy_pass") {
+	if l.exact || l.own("internal") == nil || len(l.All("root", "alias", "proxy_pass")) == 0 || !s.server.Has("proxy_pass") {
 		return false
 	}
 	var leads func(d *directive.Directive) bool

@@ -262,7 +262,7 @@ func (c *converter) upstreamServer(p *convert.Pool, d *directive.Directive) {
 	}
 	s.Name = serverName(s.Address, p.Servers)
 	c.Say(d, convert.Converted, "")
-	for _, word := range d.Words[2:] {
+	for _, word := range d.From(2) {
 		name, value, _ := strings.Cut(word, "=")
 		switch name {
 		case "weight":
@@ -300,7 +300,7 @@ func (c *converter) upstreamServer(p *convert.Pool, d *directive.Directive) {
 			c.Say(d, convert.Lost, "route and drain are not converted: the persistence cookie identifies a server by its name")
 		}
 	}
-	if slices.Contains(d.Words[2:], "down") {
+	if slices.Contains(d.From(2), "down") {
 		s.Weight = new(int)
 	}
 	if i := slices.IndexFunc(p.Servers, func(have registry.Server) bool { return have.Address == s.Address }); i >= 0 {

@@ -98,7 +98,7 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 		passed := slices.IndexFunc(passes, func(d *directive.Directive) bool { return strings.EqualFold(d.Arg(1), h.Arg(1)) })
 		if passed >= 0 {
 			s.Say(passes[passed], convert.Converted, "")
-		} else if name := h.Arg(1); isField(name, "") && !slices.Contains(r.Rewrite.ResponseHeaders.Remove, name) {
+		} else if name := h.Arg(1); isField(name, "") && !slices.ContainsFunc(r.Rewrite.ResponseHeaders.Remove, func(have string) bool { return strings.EqualFold(have, name) }) {
 			r.Rewrite.ResponseHeaders.Remove = append(r.Rewrite.ResponseHeaders.Remove, name)
 		}
 	}
@@ -180,7 +180,7 @@ func (s *site) paths(at *scope, p place, r registry.Route, uri string, d *direct
 		r.Rewrite.Path = uri + "$1"
 	}
 	if uri != "" && p.target == "" {
-		if strings.Contains(uri, "?") {
+		if strings.Contains(uri, "?") && r.Rewrite.Path != "" {
 			r.Rewrite.Path += "?${query}" // nginx takes all of it for a path, behind which it writes the query.
 		}
 		if p.region.exact == "" {
@@ -407,7 +407,7 @@ func (s *site) retries(at *scope, r *registry.Route) {
 		status, found := strings.CutPrefix(word, "http_")
 		n, err := numberIn(status, allowed.RetryStatus)
 		switch {
-		case found && err == nil:
+		case found && err == nil && !slices.Contains(r.RetryOn, n):
 			r.RetryOn = append(r.RetryOn, n)
 		case word == "non_idempotent":
 			s.Say(d, convert.Lost, "Pharos does not resend non-idempotent requests")

@@ -94,27 +94,22 @@ func (s *site) needsPage(at *scope, d *directive.Directive) bool {
 	}
 	other, _ := newStatus(d)
 	fallback := s.followed[d] && (other == "" || other == "200") && isPath(d.Arg(len(d.Words)-1))
-	files := at.get("root") != nil || uses(at.Directive, "root", "alias")
+	files := at.get("root") != nil || at.Has("root", "alias")
 	for _, word := range d.Args() {
 		n, err := numberIn(word, allowed.ErrorStatus)
 		switch {
 		case err != nil:
-		case n == 401 && at.get("auth_basic") == nil && at.get("auth_request") == nil && !uses(at.Directive, "auth_basic", "auth_request"):
-		case n == 403 && !files && at.get("auth_request") == nil && !uses(at.Directive, "auth_request") && s.followed[d]:
+		case n == 401 && at.get("auth_basic") == nil && at.get("auth_request") == nil && !at.Has("auth_basic", "auth_request"):
+		case n == 403 && !files && at.get("auth_request") == nil && !at.Has("auth_request") && s.followed[d]:
 		case slices.Contains(proxied, n), files && (n == 404 && !fallback || n == 405):
 			return true
 		}
 	}
-	if !s.followed[d] && uses(at.Directive, "return", "deny", "internal", "try_files") {
+	if !s.followed[d] && at.Has("return", "deny", "internal", "try_files") {
 		return true // for the answers of these
 	}
 	s.Say(d, convert.NotNeeded, "only backend servers send this status, and their responses are forwarded unchanged")
 	return false
-}
-
-// uses reports whether a block, or one within it, has one of these directives.
-func uses(block *directive.Directive, names ...string) bool {
-	return slices.ContainsFunc(block.Block, func(d *directive.Directive) bool { return slices.Contains(names, d.Name()) || uses(d, names...) })
 }
 
 // pageType returns the media type of an error page that a return has, or "" for HTML.

@@ -127,7 +127,7 @@ func newCookieFlags(d *directive.Directive) (replacement, bool) {
 		one.Regex = "((?i:" + regexp.QuoteMeta(d.Arg(1)) + ") *=.*)"
 	}
 	one.result = one.Regex
-	for _, word := range d.Words[min(2, len(d.Words)):] {
+	for _, word := range d.From(2) {
 		flag := cookieFlags[strings.ToLower(word)]
 		if flag == "" {
 			return one, false

@@ -1,11 +1,13 @@
 package nginx
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
@@ -65,6 +67,9 @@ func (s *site) addedHeaders(at *scope, p place, status int, add func(name, value
 			continue
 		case value == "":
 			s.Say(d, convert.NotNeeded, "a header without a value is not sent")
+			continue
+		case !seen[lower] && len(names)+len(at.list("expires")) >= allowed.EditedHeaders:
+			s.Say(d, convert.Lost, tooManyHeaders)
 			continue
 		case seen[lower]: // RFC 9110 section 5.3
 			values[lower] += ", " + value
@@ -161,6 +166,8 @@ func inOneLine(value string) string {
 	}
 	return strings.Trim(value, " \t")
 }
+
+var tooManyHeaders = fmt.Sprintf("a route can set, add and remove at most %d headers each: make the server handle the others", allowed.EditedHeaders)
 
 // ownFields are those that Pharos writes itself, since they describe the connection or the body.
 var ownFields = []string{"connection", "content-length", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade", "http2-settings", "host"}

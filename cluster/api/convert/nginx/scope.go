@@ -11,38 +11,9 @@ import (
 type scope struct {
 	*directive.Directive
 	up *scope
-	// places says where the directives of each name stand in a long block. Each location asks the blocks around it
-	// for dozens of settings, and an http block may have thousands of servers.
-	places map[string][]int
 }
-
-// longBlock is the number of directives from which a block is not searched.
-const longBlock = 32
 
 func newScope(d *directive.Directive, up *scope) *scope { return &scope{Directive: d, up: up} }
-
-// All returns the directives of the block that have one of these names, in their order.
-func (s *scope) All(names ...string) []*directive.Directive {
-	if len(s.Block) < longBlock {
-		return s.Directive.All(names...)
-	}
-	if s.places == nil {
-		s.places = map[string][]int{}
-		for i, d := range s.Block {
-			s.places[d.Name()] = append(s.places[d.Name()], i)
-		}
-	}
-	var places []int
-	for _, name := range names {
-		places = append(places, s.places[name]...)
-	}
-	slices.Sort(places)
-	var all []*directive.Directive
-	for _, i := range places {
-		all = append(all, s.Block[i])
-	}
-	return all
-}
 
 // list returns directives that can stand several times, such as proxy_set_header. A block that has one of
 // them inherits none.

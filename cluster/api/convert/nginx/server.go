@@ -258,9 +258,12 @@ func inOrderOfNames(servers []*server, first *server) []named {
 	// The default server takes what nobody else does, so its own names need no routes unless another
 	// server would take them first.
 	for i := len(all) - 1; i >= 0; i-- {
+		if all[i].server != first {
+			continue
+		}
 		others := slices.ContainsFunc(all[i+1:], func(o named) bool { return o.server != first && o.overlaps(all[i]) })
 		grouped := all[i].regex != nil && all[i].regex.re.NumSubexp() > 0 // its groups are empty for other names
-		if all[i].server == first && !others && !grouped {
+		if !others && !grouped {
 			all = slices.Delete(all, i, i+1)
 		}
 	}

@@ -16,6 +16,7 @@ func (c *converter) turnedOff(socket *socket, name, note string) *bool {
 	everywhere := true
 	var visit func(at *scope)
 	visit = func(at *scope) {
+		c.draft.Spend(at.At, 1)
 		if d := at.get(name); d != nil && d.Arg(1) == "off" {
 			off = append(off, d)
 		} else {

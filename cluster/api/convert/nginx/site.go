@@ -143,6 +143,7 @@ func (s *site) add(p place, r registry.Route) {
 		}
 		return
 	}
+	s.draft.Spend(s.server.At, convert.CostOf(&r)+len(p.from))
 	key := conditionsOf(r)
 	if s.taken[key] {
 		return

@@ -59,7 +59,9 @@ func (c *converter) streamListener(socket *socket) {
 	l := c.draft.AddListener(name)
 	l.Port, l.Protocol, l.Bind, l.At = socket.port, protocol, socket.bind, socket.listen.from.At
 	c.Keep(v.Directive, &l.Comments, "")
-	if socket.listen.secure {
+	if socket.listen.secure && protocol != registry.ProtocolTCP {
+		c.Say(socket.listen.from, convert.Lost, "a port with udp or ssl_preread cannot also terminate TLS: give the server with ssl its own port")
+	} else if socket.listen.secure {
 		l.TLS = c.listenerTLS(socket)
 		c.alpn(v.scope, l.TLS)
 	}

@@ -41,7 +41,7 @@ func (s *site) contentType(at *scope, p place) string {
 
 // ownTypes returns the types blocks in effect, without the list that comes with nginx.
 func ownTypes(at *scope) []*directive.Directive {
-	return slices.DeleteFunc(at.list("types"), func(d *directive.Directive) bool { return path.Base(d.At.File) == "mime.types" })
+	return slices.DeleteFunc(slices.Clone(at.list("types")), func(d *directive.Directive) bool { return path.Base(d.At.File) == "mime.types" })
 }
 
 // sayEntries reports the lines of a converted types block, which are not directives.

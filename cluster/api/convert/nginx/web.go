@@ -58,6 +58,10 @@ func (c *converter) web(http *scope) {
 		servers = append(servers, c.newServer(newScope(d, http)))
 	}
 	for _, socket := range sockets(servers) {
+		if socket.udp {
+			c.Say(socket.listen.from, convert.Lost, "udp is valid only in a stream block: remove the word, or move the server there")
+			continue
+		}
 		c.httpListener(socket)
 	}
 	c.settle()

@@ -1,0 +1,125 @@
+package convert_test
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/converttest"
+	"github.com/pharos-lb/pharos/cluster/api/convert/haproxy"
+	"github.com/pharos-lb/pharos/cluster/api/convert/keepalived"
+	"github.com/pharos-lb/pharos/cluster/api/convert/nginx"
+)
+
+const (
+	httpListen = "defaults\nmode http\nlisten web\nbind :80\nserver a 192.0.2.1:80\n"
+	toServer   = "location /p#/ { proxy_pass http://192.0.2.1; }\n"
+)
+
+// shape is a configuration whose parts between < and > are repeated. In those, # is a number, and @ is an address.
+type shape struct {
+	name   string
+	format convert.Format
+	text   string
+}
+
+// convert converts the shape with about so many lines, and with a share of the budget.
+func (s shape) convert(lines int, share float64) error {
+	parts := strings.Split(strings.ReplaceAll(s.text, ">", "<"), "<")
+	each := 0
+	for i := 1; i < len(parts); i += 2 {
+		each += max(1, strings.Count(parts[i], "\n"))
+	}
+	var text strings.Builder
+	for i, part := range parts {
+		for n := range max(1, i%2*lines/each) {
+			text.WriteString(strings.ReplaceAll(strings.ReplaceAll(part, "#", fmt.Sprint(1000+n)), "@", fmt.Sprintf("10.%d.%d.1", n/250, n%250)))
+		}
+	}
+	draft := &convert.Draft{System: converttest.System{}}
+	draft.Leave(share)
+	if err := s.format.Read(draft, convert.Source{Name: "file", Text: []byte(text.String())}); err != nil {
+		return err
+	}
+	_, err := draft.Document([]netip.Addr{netip.MustParseAddr("203.0.113.1")})
+	return err
+}
+
+// products returns shapes whose work grows with the square of their length, or faster.
+func products() []shape {
+	h, n, k := haproxy.Format(), nginx.Format(), keepalived.Format()
+	return []shape{
+		{"ports and rules", h, httpListen + "<bind :#\nhttp-request deny if { path /p# }\n>"},
+		{"frontends and the rules of a backend", h, httpListen + "<http-request deny if { path /p# }\n><frontend f#\nbind :#\ndefault_backend web\n>"},
+		{"defaults and sections", h, "defaults\n<timeout client #\n><listen f#\nbind :#\nserver a @:80\n>"},
+		{"ports and servers", h, httpListen + "<bind :#\nserver s# @\n>"},
+		{"VIPs and listeners", h, "<listen f#\nbind @:80,:#\nserver a @:81\n>"},
+		{"chosen servers", h, httpListen + "<use-server s# if { hdr(host) h#.example }\nserver s# @:80 check\n>"},
+		{"forced servers", h, httpListen + "cookie S insert\n<force-persist if { path /p# }\nserver s# @:80 check cookie c#\n>"},
+		{"hosts and rules", h, httpListen + "<acl a hdr(host) h#.example\n><http-request deny if a { path /p# }\n>"},
+		{"a long condition", h, httpListen + "http-request deny if <!{ hdr(x#) a } { path /p# } || > FALSE\n"},
+		{"a variable that doubles", h, "global\nsetenv A x\n<setenv A \"${A}${A}\"\n>"},
+		{"ports and locations", n, "server { <listen #;\n" + toServer + "> }"},
+		{"headers and locations", n, "server { <add_header X-# a;\n" + toServer + "> }"},
+		{"networks and locations", n, "server { location /x { allow all; } <deny @;\n" + toServer + "> }"},
+		{"names and locations", n, "server { } server { <server_name h#.example;\n" + toServer + "> }"},
+		{"ifs that set a variable", n, "server { <if ($http_x# = a) { set $a a#; }\n> return 200 $a; }"},
+		{"ranges of addresses", k, "virtual_server_group g {\n<@-250 80\n>}\nvirtual_server group g {\nreal_server 192.0.2.1 80 {\n}\n}\n"},
+	}
+}
+
+// sums returns shapes whose work grows with their length, as that of large real files does.
+func sums() []shape {
+	h, n, k := haproxy.Format(), nginx.Format(), keepalived.Format()
+	return []shape{
+		{"servers", h, httpListen + "<server s# @:80 check\n>"},
+		{"hosts", h, httpListen + "<acl a# hdr(host) -i h#.example\nuse_backend b# if a#\n><backend b#\nhttp-request set-header X-A a#\nserver a @:80\n>"},
+		{"ports", h, "<frontend f#\nbind :#\ndefault_backend b#\nbackend b#\nserver a @:80 check\n>"},
+		{"local ports", h, "<listen f#\nbind 127.0.0.1:#\nserver a @:80 check\n>"},
+		{"VIPs", h, "<listen f#\nbind @:80\nserver a @:81 check\n>"},
+		{"server blocks", n, "<server {\nserver_name h#.example;\nlocation / {\nproxy_pass http://@;\n}\n}\n>"},
+		{"streams", n, "stream { <server {\nlisten #;\nproxy_pass @:80;\n}\n> }"},
+		{"instances", k, "<vrrp_instance i# {\ninterface eth0\nvirtual_ipaddress {\n@\n}\n}\n>"},
+		{"virtual servers", k, "<virtual_server @ 80 {\nreal_server 192.0.2.1 81 {\nTCP_CHECK {\n}\n}\n}\n>"},
+	}
+}
+
+// The test takes a tenth of 10,000 lines, and a thirtieth of the budget, to be quick.
+func TestTheBudgetStopsOnlyFilesThatMultiply(t *testing.T) {
+	for _, s := range products() {
+		var stopped *convert.SyntaxError
+		if err := s.convert(1000, 1.0/30); !errors.As(err, &stopped) || stopped.At.Line == 0 || !strings.Contains(stopped.Reason, "too many combinations") {
+			t.Errorf("%s: the error is %v, want one about the budget, with a line", s.name, err)
+		}
+	}
+	for _, s := range sums() {
+		if err := s.convert(1000, 1.0/30); err != nil {
+			t.Errorf("%s: %v", s.name, err)
+		}
+	}
+}
+
+func TestOtherPanicsAreNotHidden(t *testing.T) {
+	defer func() {
+		if p := recover(); p != "bug" {
+			t.Errorf("the panic is %v", p)
+		}
+	}()
+	defer convert.StopAtBudget(new(error))
+	panic("bug")
+}
+
+func BenchmarkTenThousandLines(b *testing.B) {
+	for i, s := range append(sums(), products()...) {
+		b.Run(s.format.Name+"/"+s.name, func(b *testing.B) {
+			for b.Loop() {
+				if err := s.convert(10_000, 1); (err == nil) != (i < len(sums())) {
+					b.Fatalf("the error is %v", err)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,67 @@
+package directive
+
+import (
+	"slices"
+	"strings"
+)
+
+// LongBlock is the number of directives from which an index is cheaper than a search.
+const LongBlock = 32
+
+// index keeps the results of searches in a long block. Each directive of a block may ask for dozens of others, so
+// the time would otherwise grow with the square of its length.
+type index struct {
+	block []*Directive
+	found map[string][]*Directive // These are the results of All.
+	has   map[string]bool         // These are the results of Has.
+}
+
+// indexed returns the index of the block, or nil if that is short. A caller may replace a block or append to it, but must
+// not change its elements after a search.
+func (d *Directive) indexed() *index {
+	if len(d.Block) < LongBlock {
+		return nil
+	}
+	if d.index == nil || len(d.index.block) != len(d.Block) || &d.index.block[0] != &d.Block[0] {
+		d.index = &index{block: d.Block, found: map[string][]*Directive{}, has: map[string]bool{}}
+	}
+	return d.index
+}
+
+// All returns the directives of the block that have one of these names, in their order. The caller must not change
+// the elements of the result.
+func (d *Directive) All(names ...string) []*Directive {
+	search := func() (all []*Directive) {
+		for _, inner := range d.Block {
+			if slices.Contains(names, inner.Name()) {
+				all = append(all, inner)
+			}
+		}
+		return slices.Clip(all)
+	}
+	if x := d.indexed(); x != nil {
+		return Once(x.found, strings.Join(names, " "), search)
+	}
+	return search()
+}
+
+// Has reports whether the block, or one within it, has a directive with one of these names.
+func (d *Directive) Has(names ...string) bool {
+	search := func() bool {
+		return slices.ContainsFunc(d.Block, func(inner *Directive) bool { return slices.Contains(names, inner.Name()) || inner.Has(names...) })
+	}
+	if x := d.indexed(); x != nil {
+		return Once(x.has, strings.Join(names, " "), search)
+	}
+	return search()
+}
+
+// Once returns the result that is kept for a key. At the first call for that key, it gets the result from search.
+func Once[K comparable, V any](kept map[K]V, key K, search func() V) V {
+	result, known := kept[key]
+	if !known {
+		result = search()
+		kept[key] = result
+	}
+	return result
+}

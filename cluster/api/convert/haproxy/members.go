@@ -1,0 +1,25 @@
+package haproxy
+
+import (
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// members finds the servers of a pool without a search, since a backend can have thousands.
+type members struct {
+	at    map[registry.Endpoint]int // It has the index of each server.
+	names convert.Names
+}
+
+func (c *converter) membersOf(p *convert.Pool) *members {
+	return directive.Once(c.members, p, func() *members { return &members{map[registry.Endpoint]int{}, convert.Names{}} })
+}
+
+// appendServer adds a server to a pool. It returns the server's name, which is the wished one or a similar one that is free.
+func (c *converter) appendServer(p *convert.Pool, s registry.Server, wished string) string {
+	m := c.membersOf(p)
+	s.Name, m.at[s.Address] = m.names.Add(wished), len(p.Servers)
+	p.Servers = append(p.Servers, s)
+	return s.Name
+}

@@ -1,0 +1,96 @@
+package convert_test
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/converttest"
+	"github.com/pharos-lb/pharos/cluster/api/convert/haproxy"
+	"github.com/pharos-lb/pharos/cluster/api/convert/keepalived"
+	"github.com/pharos-lb/pharos/cluster/api/convert/nginx"
+)
+
+// The operator has to complete these keys. A valid document without them would leave a route open to all, or a port without TLS.
+var leftOpen = regexp.MustCompile(`\.(auth\.basic\.users: is empty|(auth\.forward\.url|tls\.certificates): is required)`)
+
+// People paste a line twice, leave it out, or mistype its last word.
+func TestSlipsGiveValidDocuments(t *testing.T) {
+	changeExamples(t, func(line string, seen map[string]bool) []string {
+		line, _, _ = strings.Cut(line, "#")
+		line = strings.TrimSpace(line)
+		body := strings.TrimSuffix(line, ";")
+		words, end := strings.Fields(body), line[len(body):]
+		if len(words) < 2 || strings.Count(line, "{") != strings.Count(line, "}") {
+			return nil
+		}
+		kind, last := words[0], words[len(words)-1]
+		if kind == "option" || strings.HasPrefix(kind, "http-") {
+			kind += " " + keyword.FindString(words[1])
+		}
+		if seen[kind] {
+			return nil
+		}
+		seen[kind] = true
+		return []string{line + "\n" + line, "", strings.TrimSuffix(body, last) + end, body + "ä" + end, body + " " + last + end}
+	}, func(err error) bool { return leftOpen.MatchString(err.Error()) })
+}
+
+// Each of these files crashed the import, or gave a document that apply refused.
+func TestRareFilesGiveValidDocuments(t *testing.T) {
+	h, n, k := haproxy.Format(), nginx.Format(), keepalived.Format()
+	const tcp, backend = "frontend f\nbind :443\n", "\nbackend a\nserver a 192.0.2.1:443 check\n"
+	location := func(text string) string { return "server { location / { " + text + " proxy_pass http://192.0.2.1; } }" }
+	instance := func(name string) string {
+		return "vrrp_instance " + name + " {\nvirtual_ipaddress {\n192.0.2.9\n}\n}\n"
+	}
+	headers := func(name string) (text string) {
+		for i := range 70 {
+			text += fmt.Sprintf("%s X-%d a;", name, i)
+		}
+		return text
+	}
+	for _, c := range []struct {
+		shape
+		loses bool
+	}{
+		{shape{"a domain within an earlier one", h, tcp + "use_backend a if { req.ssl_sni -m end example.com }\nuse_backend a if { req.ssl_sni -m end www.example.com }" + backend}, false},
+		{shape{"a backend only for HTTP", h, tcp + "use_backend a if HTTP" + backend}, false},
+		{shape{"an ACL without a name", h, httpListen + "acl\nhttp-request deny if \"\""}, true},
+		{shape{"error pages without a name", h, "http-errors\n" + httpListen + "errorfiles"}, false},
+		{shape{"a path without a slash", h, httpListen + "http-request set-query a=b if { path t }"}, false},
+		{shape{"an empty second value", h, httpListen + "reqadd A:\\ b\nreqadd A:"}, false},
+		{shape{"404 is expected and drains", h, tcp + "default_backend a" + backend + "option httpchk\nhttp-check expect status 404\nhttp-check disable-on-404"}, true},
+		{shape{"alias outside of all blocks", n, "alias /a; http { server { } }"}, false},
+		{shape{"a header hidden twice", n, location("proxy_hide_header x-a; proxy_hide_header X-A;")}, false},
+		{shape{"a host with a space", n, location(`proxy_set_header Host "a $request_method";`)}, true},
+		{shape{"many request headers", n, location(headers("proxy_set_header"))}, true},
+		{shape{"many response headers", n, location(headers("add_header"))}, true},
+		{shape{"no method", n, location("limit_except a:b { deny all; }")}, true},
+		{shape{"udp in http", n, "server { listen 80; listen 80 udp; return 200; }"}, true},
+		{shape{"a group with one address", k, "vrrp_sync_group g {\ngroup {\na\nb\n}\n}\n" + instance("a") + instance("b")}, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			draft, err := converted(c.format, converttest.System{}, "file", c.text)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if loses := slices.ContainsFunc(draft.Entries, func(e convert.Entry) bool { return e.Outcome == convert.Lost }); loses != c.loses {
+				t.Errorf("a loss is %v, want %v: %v", loses, c.loses, draft.Entries)
+			}
+		})
+	}
+}
+
+func TestRulesForOneServerShareAPool(t *testing.T) {
+	draft, err := converted(haproxy.Format(), converttest.System{}, "file", httpListen+"server b 192.0.2.2:80\nuse-server b if { path /x }\nuse-server b if { path /y }")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if routes := draft.Listeners[0].Routes; len(draft.Pools) != 2 || len(routes) != 2 || routes[0].Pool != routes[1].Pool {
+		t.Errorf("there are %d pools for the routes %+v", len(draft.Pools), routes)
+	}
+}
