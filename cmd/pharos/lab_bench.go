@@ -27,6 +27,7 @@ func newLabBenchCommand() *cobra.Command {
 		duration    time.Duration
 		check, list bool
 		inside      bool
+		interleave  bool
 		output      string
 		engine      string
 		beside      string
@@ -84,7 +85,7 @@ libnginx-mod-stream, wrk and nghttp2-client.`,
 				return nil
 			}
 			all, err := bench.Run(ctx, bench.Options{
-				Cases: pattern, Rounds: rounds, Duration: duration, Pharos: binary, Beside: beside, Peers: peers, Engine: engine,
+				Cases: pattern, Rounds: rounds, Duration: duration, Pharos: binary, Beside: beside, Peers: peers, Engine: engine, Interleave: interleave,
 				Progress: func(step string) { _, _ = fmt.Fprintln(cmd.ErrOrStderr(), step) },
 			})
 			if err != nil {
@@ -110,6 +111,7 @@ libnginx-mod-stream, wrk and nghttp2-client.`,
 	cmd.Flags().IntVar(&rounds, "rounds", 9, "rounds per proxy and case; the median is reported")
 	cmd.Flags().DurationVar(&duration, "duration", time.Second, "duration of a round, in whole seconds")
 	cmd.Flags().BoolVar(&check, "check", false, "exit with an error if a result misses its goal")
+	cmd.Flags().BoolVar(&interleave, "interleave", false, "alternate the loads every 50 ms: gives precise ratios with their standard errors, but no latencies")
 	cmd.Flags().BoolVar(&list, "list", false, "list the cases")
 	cmd.Flags().StringVarP(&output, "output", "o", "table", "table or json")
 	cmd.Flags().StringVar(&engine, "engine", "", "engine of Pharos: auto, epoll or io_uring (default: Pharos chooses)")

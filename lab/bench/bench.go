@@ -24,7 +24,9 @@ type Options struct {
 	Beside   string         // another build of Pharos, in place of HAProxy and nginx; empty: none
 	Peers    string         // folder into which another release of HAProxy and nginx was unpacked; empty: use those of this machine
 	Engine   string         // engine of Pharos, as in the node file; empty: its default
-	Progress func(string)   // called with each step; may be nil
+	// Interleave alternates the loads many times in each round. This gives precise ratios, but no latencies.
+	Interleave bool
+	Progress   func(string) // called with each step; may be nil
 }
 
 // Sample is the result of one turn of one proxy.
@@ -65,6 +67,8 @@ type Result struct {
 	Ratio  float64 `json:"ratio_to_haproxy,omitempty"`
 	Beside float64 `json:"ratio_to_beside,omitempty"`
 	Ours   float64 `json:"ratio_of_pharos,omitempty"`
+	// Error is the standard error of Ours. Only interleaved rounds give one.
+	Error float64 `json:"ratio_standard_error,omitempty"`
 }
 
 // Outcome is the result of one case.
@@ -127,7 +131,7 @@ func Names() []string {
 	return names
 }
 
-// measure gives each proxy its turns in a case. A proxy runs only during its own turns, so
+// measure gives each proxy its turns in a case. Unless they are interleaved, a proxy runs only during its own turns, so
 // that its timers and health checks do not affect the others.
 func (b *box) measure(ctx context.Context, c benchCase) (Outcome, error) {
 	out := Outcome{Case: c.name, Unit: c.unit, Limit: c.limit}
@@ -139,11 +143,23 @@ func (b *box) measure(ctx context.Context, c benchCase) (Outcome, error) {
 	if c.pools > 0 {
 		rounds = min(rounds, sizedRounds)
 	}
+	proxies := slices.DeleteFunc(b.o.proxies(), func(p proxy) bool { return !c.fits(p.name) })
+	interleaved := b.o.Interleave && c.interleaves()
 	for round := range rounds {
-		for _, p := range b.o.proxies() {
-			if !c.fits(p.name) {
-				continue
+		if interleaved {
+			b.o.Progress(fmt.Sprintf("%s, round %d of %d", c.name, round+1, rounds))
+			first := round % len(proxies) // No proxy is always the one that has just started.
+			order := slices.Concat(proxies[first:], proxies[:first])
+			all, err := b.interleaved(ctx, c, order)
+			if err != nil {
+				return out, err
 			}
+			for i, p := range order {
+				samples[p.name] = append(samples[p.name], all[i])
+			}
+			continue
+		}
+		for _, p := range proxies {
 			b.o.Progress(fmt.Sprintf("%s, round %d of %d: %s", c.name, round+1, rounds, p.name))
 			s, err := b.turn(ctx, c, p)
 			if err != nil {
@@ -152,10 +168,12 @@ func (b *box) measure(ctx context.Context, c benchCase) (Outcome, error) {
 			samples[p.name] = append(samples[p.name], s)
 		}
 	}
-	for _, p := range b.o.proxies() {
-		if len(samples[p.name]) > 0 {
-			out.Results = append(out.Results, middle(p.name, samples[p.name]))
+	for i, p := range proxies {
+		r := middle(p.name, slices.Clone(samples[p.name]))
+		if interleaved && i > 0 {
+			r.Ours, r.Error = paired(samples["pharos"], samples[p.name])
 		}
+		out.Results = append(out.Results, r)
 	}
 	out.judge(c)
 	return out, nil
@@ -208,9 +226,6 @@ func (o *Outcome) judge(c benchCase) {
 			ours = r
 		case "haproxy":
 			haproxy = r
-			others = append(others, *r)
-		default:
-			others = append(others, *r)
 		}
 	}
 	if ours == nil {
@@ -222,7 +237,8 @@ func (o *Outcome) judge(c benchCase) {
 			r.Ratio = ratio(r.CPU, haproxy.CPU)
 		}
 		if r != ours {
-			r.Ours = ratio(ours.CPU, r.CPU)
+			r.Ours = cmp.Or(r.Ours, ratio(ours.CPU, r.CPU))
+			others = append(others, *r)
 		}
 		if r.Proxy == beside {
 			ours.Beside, r.Beside = r.Ours, 1
@@ -250,8 +266,8 @@ func (o *Outcome) judge(c benchCase) {
 	least := func(of func(Result) time.Duration) Result {
 		return slices.MinFunc(others, func(x, y Result) int { return cmp.Compare(of(x), of(y)) })
 	}
-	if best := least(func(r Result) time.Duration { return r.CPU }); c.limit > 0 && ratio(ours.CPU, best.CPU) > c.limit {
-		o.Faults = append(o.Faults, fmt.Sprintf("it used %.2f times the CPU time of %s, and the goal is at most %.2f", ratio(ours.CPU, best.CPU), best.Proxy, c.limit))
+	if best := slices.MaxFunc(others, func(x, y Result) int { return cmp.Compare(x.Ours, y.Ours) }); c.limit > 0 && best.Ours > c.limit {
+		o.Faults = append(o.Faults, fmt.Sprintf("it used %.2f times the CPU time of %s, and the goal is at most %.2f", best.Ours, best.Proxy, c.limit))
 	}
 	if best := least(func(r Result) time.Duration { return r.P50 }); c.p50 > 0 && ratio(ours.P50, best.P50) > c.p50 {
 		o.Faults = append(o.Faults, fmt.Sprintf("the median is %v, that of %s is %v, and the goal is %.2f times that", ours.P50, best.Proxy, best.P50, c.p50))

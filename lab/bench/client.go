@@ -22,7 +22,7 @@ import (
 
 // repeat calls one again and again, in several goroutines, for a certain time, and counts the
 // calls. A goroutine goes on after a failed call.
-func repeat(ctx context.Context, d time.Duration, workers int, one func(ctx context.Context, worker int) error) (Sample, error) {
+func (b *box) repeat(ctx context.Context, d time.Duration, workers int, one func(ctx context.Context, worker int) error) (Sample, error) {
 	began := time.Now()
 	end := began.Add(d)
 	ctx, stop := context.WithDeadline(ctx, end)
@@ -36,6 +36,7 @@ func repeat(ctx context.Context, d time.Duration, workers int, one func(ctx cont
 		group.Go(func() {
 			var s Sample
 			for {
+				b.valve.wait()
 				err := one(ctx, worker)
 				if ctx.Err() != nil || !time.Now().Before(end) {
 					break // a call that was interrupted by the end has not failed
@@ -85,8 +86,8 @@ func (h handshakes) run(ctx context.Context, b *box, _ string, d time.Duration) 
 		}
 	}
 	fresh := make([]bool, workers) // whether the worker has had a connection
-	return repeat(ctx, d, workers, func(ctx context.Context, worker int) error {
-		resumed, err := h.once(ctx, configs[worker])
+	return b.repeat(ctx, d, workers, func(ctx context.Context, worker int) error {
+		resumed, err := h.once(ctx, b, configs[worker])
 		if err == nil && h.resume && fresh[worker] && !resumed {
 			return errors.New("the session was not resumed")
 		}
@@ -95,8 +96,8 @@ func (h handshakes) run(ctx context.Context, b *box, _ string, d time.Duration) 
 	})
 }
 
-func (h handshakes) once(ctx context.Context, config *tls.Config) (resumed bool, err error) {
-	raw, err := (&net.Dialer{}).DialContext(ctx, "tcp", fmt.Sprintf("%s:%d", vip, httpsPort))
+func (h handshakes) once(ctx context.Context, b *box, config *tls.Config) (resumed bool, err error) {
+	raw, err := (&net.Dialer{}).DialContext(ctx, "tcp", fmt.Sprintf("%s:%d", b.vip, httpsPort))
 	if err != nil {
 		return false, err
 	}
@@ -124,18 +125,18 @@ func (h handshakes) once(ctx context.Context, config *tls.Config) (resumed bool,
 // calls is a load of unary gRPC calls.
 type calls struct{}
 
-func (calls) run(ctx context.Context, _ *box, _ string, d time.Duration) (Sample, error) {
+func (calls) run(ctx context.Context, b *box, _ string, d time.Duration) (Sample, error) {
 	const connections, each = 8, 8
 	var clients []grpc_health_v1.HealthClient
 	for range connections {
-		c, err := grpc.NewClient(fmt.Sprintf("passthrough:///%s:%d", vip, grpcPort), grpc.WithTransportCredentials(insecure.NewCredentials()))
+		c, err := grpc.NewClient(fmt.Sprintf("passthrough:///%s:%d", b.vip, grpcPort), grpc.WithTransportCredentials(insecure.NewCredentials()))
 		if err != nil {
 			return Sample{}, err
 		}
 		defer func() { _ = c.Close() }()
 		clients = append(clients, grpc_health_v1.NewHealthClient(c))
 	}
-	return repeat(ctx, d, connections*each, func(ctx context.Context, worker int) error {
+	return b.repeat(ctx, d, connections*each, func(ctx context.Context, worker int) error {
 		_, err := clients[worker%connections].Check(ctx, &grpc_health_v1.HealthCheckRequest{})
 		return err
 	})

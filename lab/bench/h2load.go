@@ -34,7 +34,7 @@ func (h h2load) run(ctx context.Context, b *box, cores string, d time.Duration) 
 	if h.secure {
 		scheme = "https"
 	}
-	log := filepath.Join(b.dir, "h2load.log")
+	log := filepath.Join(b.dir, "h2load-"+b.vip+".log")
 	if err := os.RemoveAll(log); err != nil {
 		return Sample{}, err
 	}
@@ -48,8 +48,8 @@ func (h h2load) run(ctx context.Context, b *box, cores string, d time.Duration) 
 	if b.rate > 0 {
 		args = append(args, "--rps", fmt.Sprintf("%.1f", b.rate/float64(h.connections)))
 	}
-	args = append(args, fmt.Sprintf("%s://%s:%d%s", scheme, vip, h.port, h.path))
-	out, err := exec.CommandContext(ctx, "taskset", args...).CombinedOutput()
+	args = append(args, fmt.Sprintf("%s://%s:%d%s", scheme, b.vip, h.port, h.path))
+	out, err := b.valve.output(exec.CommandContext(ctx, "taskset", args...))
 	if err != nil {
 		return Sample{}, fmt.Errorf("h2load: %w: %s", err, out)
 	}

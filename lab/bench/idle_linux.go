@@ -62,7 +62,7 @@ func (b *box) idle(proxy string) int {
 
 // idleConnection opens a connection on which one request was answered.
 func (b *box) idleConnection(ctx context.Context) (net.Conn, error) {
-	c, err := (&net.Dialer{}).DialContext(ctx, "tcp", fmt.Sprintf("%s:%d", vip, httpPort))
+	c, err := (&net.Dialer{}).DialContext(ctx, "tcp", fmt.Sprintf("%s:%d", b.vip, httpPort))
 	if err != nil {
 		return nil, err
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// These are the addresses of the measured service. They are the same for all proxies.
+// These are the addresses of the measured service. Proxies that run at the same time have the addresses after vip.
 const (
 	vip       = "198.51.100.1"
 	httpPort  = 8080
@@ -66,10 +66,10 @@ func (w wrk) run(ctx context.Context, b *box, cores string, d time.Duration) (Sa
 	if w.accept != "" {
 		args = append(args, "-H", "Accept-Encoding: "+w.accept)
 	}
-	args = append(args, fmt.Sprintf("%s://%s:%d%s", scheme, vip, w.port, w.path))
+	args = append(args, fmt.Sprintf("%s://%s:%d%s", scheme, b.vip, w.port, w.path))
 	cmd := exec.CommandContext(ctx, "taskset", args...)
 	cmd.Env = append(cmd.Environ(), "OPENSSL_CONF="+b.tls.openssl)
-	out, err := cmd.CombinedOutput()
+	out, err := b.valve.output(cmd)
 	if err != nil {
 		return Sample{}, fmt.Errorf("wrk: %w: %s", err, out)
 	}

@@ -23,6 +23,11 @@ type box struct {
 	tls   pki
 	rate  float64 // requests per second to send; 0: as many as possible
 	stop  []func()
+
+	// Proxies that run at the same time each have a copy of the box, with their own values of these fields.
+	vip     string
+	control string // This is the address of a Pharos node's own ports.
+	valve   *valve
 }
 
 func newBox(o Options) (*box, error) {
@@ -38,7 +43,7 @@ func newBox(o Options) (*box, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &box{o: o, dir: dir}
+	b := &box{o: o, dir: dir, vip: vip, control: "127.0.0.1", valve: new(valve)}
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		return nil, err
@@ -48,12 +53,19 @@ func newBox(o Options) (*box, error) {
 		b.close()
 		return nil, err
 	}
-	// Add the VIP. Pharos would do that itself, but the other proxies need it as well.
-	if out, err := exec.Command("ip", "addr", "add", vip+"/32", "dev", "lo").CombinedOutput(); err != nil {
+	if err := b.addVIP(); err != nil {
 		b.close()
-		return nil, fmt.Errorf("add the VIP: %w: %s", err, out)
+		return nil, err
 	}
 	return b, nil
+}
+
+// addVIP adds the VIP to the loopback interface. Pharos would do that itself, but the other proxies need it as well.
+func (b *box) addVIP() error {
+	if out, err := exec.Command("ip", "addr", "replace", b.vip+"/32", "dev", "lo").CombinedOutput(); err != nil {
+		return fmt.Errorf("add the VIP: %w: %s", err, out)
+	}
+	return nil
 }
 
 func (b *box) close() {

@@ -102,7 +102,7 @@ defaults
 	}
 	section, frontend, backend := haproxyContent(c.content)
 	s.WriteString(section)
-	fmt.Fprintf(&s, "frontend http\n  bind %[1]s:%[2]d backlog 4096\n  bind %[1]s:%[3]d backlog 4096 ssl crt %[4]s curves X25519:P-256 alpn h2,http/1.1\n", vip, httpPort, httpsPort, b.tls.both)
+	fmt.Fprintf(&s, "frontend http\n  bind %[1]s:%[2]d backlog 4096\n  bind %[1]s:%[3]d backlog 4096 ssl crt %[4]s curves X25519:P-256 alpn h2,http/1.1\n", b.vip, httpPort, httpsPort, b.tls.both)
 	s.WriteString(frontend)
 	for i := range 9 {
 		fmt.Fprintf(&s, "  use_backend p%d if { path_beg /route%d/ }\n", i%3, i)
@@ -117,11 +117,11 @@ defaults
 			fmt.Fprintf(&s, "  server s%d 127.0.0.1:%d check inter 2s fall 3 rise 5 cookie s%d\n", j, port, j)
 		}
 	}
-	fmt.Fprintf(&s, "frontend tcp\n  mode tcp\n  option tcplog\n  bind %[1]s:%[2]d backlog 4096\n  bind %[1]s:%[3]d backlog 4096 ssl crt %[4]s curves X25519:P-256\n  default_backend t\nbackend t\n  mode tcp\n  balance roundrobin\n", vip, tcpPort, tcpsPort, b.tls.both)
+	fmt.Fprintf(&s, "frontend tcp\n  mode tcp\n  option tcplog\n  bind %[1]s:%[2]d backlog 4096\n  bind %[1]s:%[3]d backlog 4096 ssl crt %[4]s curves X25519:P-256\n  default_backend t\nbackend t\n  mode tcp\n  balance roundrobin\n", b.vip, tcpPort, tcpsPort, b.tls.both)
 	for j, port := range backends {
 		fmt.Fprintf(&s, "  server s%d 127.0.0.1:%d check inter 2s\n", j, port)
 	}
-	fmt.Fprintf(&s, "frontend grpc\n  bind %s:%d backlog 4096 proto h2\n  default_backend g\nbackend g\n  balance roundrobin\n", vip, grpcPort)
+	fmt.Fprintf(&s, "frontend grpc\n  bind %s:%d backlog 4096 proto h2\n  default_backend g\nbackend g\n  balance roundrobin\n", b.vip, grpcPort)
 	for j, port := range grpcBackends {
 		fmt.Fprintf(&s, "  server s%d 127.0.0.1:%d check inter 2s proto h2\n", j, port)
 	}
@@ -151,7 +151,7 @@ http {
 		}
 		s.WriteString("    keepalive 256; keepalive_requests 1000000000;\n  }\n")
 	}
-	fmt.Fprintf(&s, "  server {\n    listen %[1]s:%[2]d backlog=4096;\n    listen %[1]s:%[3]d backlog=4096 ssl http2;\n    proxy_http_version 1.1; proxy_set_header Connection \"\"; proxy_set_header Host $host; proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;\n", vip, httpPort, httpsPort)
+	fmt.Fprintf(&s, "  server {\n    listen %[1]s:%[2]d backlog=4096;\n    listen %[1]s:%[3]d backlog=4096 ssl http2;\n    proxy_http_version 1.1; proxy_set_header Connection \"\"; proxy_set_header Host $host; proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;\n", b.vip, httpPort, httpsPort)
 	s.WriteString(server)
 	for i := range 9 {
 		fmt.Fprintf(&s, "    location /route%d/ { proxy_pass http://p%d; }\n", i, i%3)
@@ -160,12 +160,12 @@ http {
 	for _, port := range grpcBackends {
 		fmt.Fprintf(&s, "    server 127.0.0.1:%d;\n", port)
 	}
-	fmt.Fprintf(&s, "    keepalive 256; keepalive_requests 1000000000;\n  }\n  server {\n    listen %s:%d backlog=4096 http2;\n    location / { grpc_pass grpc://g; }\n  }\n}\nstream {\n  upstream t {\n", vip, grpcPort)
+	fmt.Fprintf(&s, "    keepalive 256; keepalive_requests 1000000000;\n  }\n  server {\n    listen %s:%d backlog=4096 http2;\n    location / { grpc_pass grpc://g; }\n  }\n}\nstream {\n  upstream t {\n", b.vip, grpcPort)
 	for _, port := range backends {
 		fmt.Fprintf(&s, "    server 127.0.0.1:%d;\n", port)
 	}
 	fmt.Fprintf(&s, "  }\n  server { listen %[1]s:%[2]d backlog=4096; proxy_pass t; }\n  server { listen %[1]s:%[3]d backlog=4096 ssl; ssl_certificate %[4]s; ssl_certificate_key %[5]s; ssl_ecdh_curve X25519:prime256v1; proxy_pass t; }\n}\n",
-		vip, tcpPort, tcpsPort, b.tls.chainFile, b.tls.keyFile)
+		b.vip, tcpPort, tcpsPort, b.tls.chainFile, b.tls.keyFile)
 	config, err := b.file("nginx.conf", s.String())
 	if err != nil {
 		return nil, err
@@ -204,7 +204,7 @@ func (b *box) node(ctx context.Context, binary, cores string) (p *Process, dir s
 	if dir, err = os.MkdirTemp(b.dir, "pharos-"); err != nil {
 		return nil, "", err
 	}
-	if err := command(ctx, binary, dir, "init", "--name", "n1", "--address", "127.0.0.1", "--node-address", nodeAddress); err != nil {
+	if err := command(ctx, binary, dir, "init", "--name", "n1", "--address", b.control, "--node-address", nodeAddress); err != nil {
 		return nil, "", err
 	}
 	if b.o.Engine != "" {
@@ -218,11 +218,11 @@ func (b *box) node(ctx context.Context, binary, cores string) (p *Process, dir s
 
 // serve starts the node in a directory.
 func (b *box) serve(ctx context.Context, binary, cores, dir string) (*Process, error) {
-	p, err := b.start("pharos", cores, binary, "serve", "--dir", dir)
+	p, err := b.start("pharos-"+b.control, cores, binary, "serve", "--dir", dir)
 	if err != nil {
 		return nil, err
 	}
-	if err := p.Listening(ctx, "127.0.0.1:7443"); err != nil {
+	if err := p.Listening(ctx, b.control+":7443"); err != nil {
 		p.End()
 		return nil, err
 	}
@@ -239,7 +239,7 @@ func command(ctx context.Context, binary, dir string, args ...string) error {
 
 func (b *box) pharosConfig(c benchCase) string {
 	var s strings.Builder
-	fmt.Fprintf(&s, "vips:\n  - {name: bench, addresses: [%s]}\n", vip)
+	fmt.Fprintf(&s, "vips:\n  - {name: bench, addresses: [%s]}\n", b.vip)
 	fmt.Fprintf(&s, "certificates:\n  - {name: bench, chain: %q, key: %q}\nlisteners:\n", b.tls.chain, b.tls.key)
 	fmt.Fprintf(&s, "  - name: http\n    vip: bench\n    port: %d\n    protocol: http\n%s%s", httpPort, pharosRoutes(), pharosContent(c.content, b.dir))
 	fmt.Fprintf(&s, "  - name: https\n    vip: bench\n    port: %d\n    protocol: https\n    tls: {certificates: [bench]}\n%s", httpsPort, pharosRoutes())

@@ -18,7 +18,9 @@ func Print(out io.Writer, all []Outcome) error {
 				goal = fmt.Sprintf("%.2f", o.Limit)
 			}
 			ours := ""
-			if r.Ours > 0 {
+			if r.Error > 0 {
+				ours = fmt.Sprintf("%.3f ± %.3f", r.Ours, r.Error)
+			} else if r.Ours > 0 {
 				ours = fmt.Sprintf("%.2f", r.Ours)
 			}
 			_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\n",

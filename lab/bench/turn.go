@@ -15,24 +15,12 @@ func (b *box) turn(ctx context.Context, c benchCase, p proxy) (Sample, error) {
 	if c.pools > 0 {
 		return b.sizedTurn(ctx, c, p)
 	}
-	theirs, ours := "0,1", "0,1"
-	if c.cores == 1 {
-		theirs, ours = "0", "1"
-	}
-	running, err := p.start(ctx, b, c, theirs)
+	running, err := b.ready(ctx, c, p)
 	if err != nil {
-		return Sample{}, fmt.Errorf("start: %w", err)
+		return Sample{}, err
 	}
 	defer running.End()
-	ports := []int{httpPort, httpsPort, grpcPort, tcpPort}
-	if c.overTLS() {
-		ports = append(ports, tcpsPort)
-	}
-	for _, port := range ports {
-		if err := running.Listening(ctx, fmt.Sprintf("%s:%d", vip, port)); err != nil {
-			return Sample{}, err
-		}
-	}
+	_, ours := c.placement()
 	if c.idle > 0 {
 		return b.hold(ctx, c.idle, p.name, running)
 	}
@@ -53,4 +41,32 @@ func (b *box) turn(ctx context.Context, c benchCase, p proxy) (Sample, error) {
 	}
 	s.CPU = after - before
 	return s, nil
+}
+
+// placement returns the cores of the proxy and those of the load.
+func (c benchCase) placement() (proxy, load string) {
+	if c.cores == 1 {
+		return "0", "1"
+	}
+	return "0,1", "0,1"
+}
+
+// ready starts a proxy, and waits until it listens on all ports.
+func (b *box) ready(ctx context.Context, c benchCase, p proxy) (*Process, error) {
+	cores, _ := c.placement()
+	running, err := p.start(ctx, b, c, cores)
+	if err != nil {
+		return nil, fmt.Errorf("start: %w", err)
+	}
+	ports := []int{httpPort, httpsPort, grpcPort, tcpPort}
+	if c.overTLS() {
+		ports = append(ports, tcpsPort)
+	}
+	for _, port := range ports {
+		if err := running.Listening(ctx, fmt.Sprintf("%s:%d", b.vip, port)); err != nil {
+			running.End()
+			return nil, err
+		}
+	}
+	return running, nil
 }

@@ -1,0 +1,113 @@
+package bench
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+)
+
+// This file compares proxies more precisely than whole turns can. The speed of a shared machine changes from second to
+// second. So all proxies of a round run at the same time, and their loads alternate in slices that are much shorter.
+
+const (
+	slice = 50 * time.Millisecond
+	// After a slice, the proxy has this time for the requests that it has already received.
+	afterSlice = 10 * time.Millisecond
+)
+
+// interleaves reports whether the load of a case can be paused. A load with a fixed rate would catch up in a burst.
+func (c benchCase) interleaves() bool { return c.load != nil && !c.half }
+
+// lane is a running proxy with its load.
+type lane struct {
+	valve *valve
+	cpu   func() (time.Duration, error)
+	load  func(time.Duration) (Sample, error)
+}
+
+// interleaved starts the proxies, measures one round, and ends them.
+func (b *box) interleaved(ctx context.Context, c benchCase, proxies []proxy) ([]Sample, error) {
+	var lanes []lane
+	_, cores := c.placement()
+	for i, p := range proxies {
+		own := *b
+		own.vip, own.control, own.valve = fmt.Sprintf("198.51.100.%d", 2+i), fmt.Sprintf("127.0.0.%d", 2+i), new(valve)
+		if err := own.addVIP(); err != nil {
+			return nil, err
+		}
+		running, err := own.ready(ctx, c, p)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", p.name, err)
+		}
+		defer running.End()
+		lanes = append(lanes, lane{own.valve, running.cpu, func(d time.Duration) (Sample, error) {
+			s, err := c.load.run(ctx, &own, cores, d)
+			if err != nil {
+				err = fmt.Errorf("%s: %w", p.name, err)
+			}
+			return s, err
+		}})
+	}
+	if _, err := alternate(lanes, warmUp); err != nil {
+		return nil, fmt.Errorf("warm up: %w", err)
+	}
+	return alternate(lanes, b.o.Duration*time.Duration(len(lanes)))
+}
+
+// alternate lets the loads take slices of a time, until all have ended. A proxy's CPU time counts only in its own slices.
+// The samples have no latencies, since these would include the pauses.
+func alternate(lanes []lane, d time.Duration) ([]Sample, error) {
+	samples, errs := make([]Sample, len(lanes)), make([]error, len(lanes))
+	ended := make([]chan error, len(lanes))
+	for i, l := range lanes {
+		l.valve.set(false)
+		end := make(chan error, 1)
+		ended[i] = end
+		go func() {
+			s, err := l.load(d)
+			samples[i].Units, samples[i].Failed, samples[i].Why = s.Units, s.Failed, s.Why
+			end <- err
+		}()
+	}
+	for i, left := 0, len(lanes); left > 0; i = (i + 1) % len(lanes) {
+		if ended[i] == nil {
+			continue
+		}
+		before, errBefore := lanes[i].cpu()
+		began := time.Now()
+		lanes[i].valve.set(true)
+		var err error
+		select {
+		case err = <-ended[i]:
+			ended[i] = nil
+			left--
+		case <-time.After(slice):
+			lanes[i].valve.set(false)
+		}
+		samples[i].Took += time.Since(began)
+		time.Sleep(afterSlice)
+		after, errAfter := lanes[i].cpu()
+		samples[i].CPU += after - before
+		errs[i] = cmp.Or(errs[i], err, errBefore, errAfter)
+	}
+	return samples, errors.Join(errs...)
+}
+
+// paired returns the geometric mean of the ratios of CPU time per unit in each round, and its standard error. The error is 0
+// after one round.
+func paired(ours, theirs []Sample) (mean, standardError float64) {
+	n := float64(len(ours))
+	var sum, squares float64
+	for i := range ours {
+		x := math.Log(ratio(ours[i].PerUnit(), theirs[i].PerUnit()))
+		sum, squares = sum+x, squares+x*x
+	}
+	mean = math.Exp(sum / n)
+	if n < 2 {
+		return mean, 0
+	}
+	return mean, mean * math.Sqrt(max(0, squares-sum*sum/n)/(n-1)/n)
+}
