@@ -44,7 +44,7 @@ func checkKind(h registry.HealthCheck) *check.Spec {
 	case h.HTTP == "":
 		return &check.Spec{Kind: check.KindTCP}
 	}
-	spec := &check.Spec{Kind: check.KindHTTP, Method: h.Method, Path: h.HTTP, Host: h.Host, Send: h.Send, Body: h.Body, NotBody: h.NotBody}
+	spec := &check.Spec{Kind: check.KindHTTP, Method: h.Method, Path: h.HTTP, Host: h.Host, Send: h.Send, Body: h.Body, NotBody: h.NotBody, KeepAlive: h.KeepAlive}
 	for _, k := range h.ExpectHeaders {
 		spec.Fields = append(spec.Fields, check.Field{Name: k.Name, Value: k.Value, Regex: k.Regex, Absent: k.Absent})
 	}

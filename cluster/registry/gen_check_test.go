@@ -35,7 +35,7 @@ func mendCheck(h *HealthCheck) {
 	keepOne(h.Fall+h.Rise, &h.HTTP, &h.GRPC, &h.Postgres, &h.MySQL, &h.Redis, &h.SMTP, &h.LDAP, &h.DNS, &h.Dialogue, &h.Command)
 	if h.HTTP == "" {
 		h.Method, h.Host, h.Headers, h.ExpectStatus, h.DrainOn, h.Body = "", "", nil, nil, nil, ""
-		h.Send, h.ExpectHeaders, h.NotBody = "", nil, ""
+		h.Send, h.ExpectHeaders, h.NotBody, h.KeepAlive = "", nil, "", 0
 		return
 	}
 	if len(h.ExpectStatus) == 0 {

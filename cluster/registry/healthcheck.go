@@ -24,7 +24,7 @@ type HealthCheck struct {
 	// empty.
 	Command []string `json:"command" max:"64"`
 
-	Method  string            `json:"method" format:"method"`   // default GET; this key and those up to not_body are for HTTP only
+	Method  string            `json:"method" format:"method"`   // default GET; this key and those up to keep_alive are for HTTP only
 	Host    string            `json:"host" format:"host_field"` // default: the server's host name, or its address if it has none or one with an underscore
 	Headers map[string]string `json:"headers" keys:"request_header" format:"header_value" max:"64"`
 	// Send is the body of the request, such as a call of JSON-RPC. It needs a method such as POST. Name its
@@ -43,6 +43,11 @@ type HealthCheck struct {
 	ExpectHeaders []Condition `json:"expect_headers" max:"16"`
 	Body          string      `json:"body" format:"regexp"`     // RE2, found somewhere in the first 64 KiB of the body; absent: any body passes
 	NotBody       string      `json:"not_body" format:"regexp"` // RE2; the check fails if it is found there
+	// KeepAlive lets the checks of a healthy server use one connection until it is this old, which saves CPU time and TLS
+	// handshakes. During this time, the checks do not notice a server that accepts no new connections. Do not set it for servers
+	// that need a worker for each open connection. If the server has closed the connection, the check opens a new one.
+	// Such connections take at most half of a node's descriptors. Default: each check has its own connection.
+	KeepAlive time.Duration `json:"keep_alive" range:"1s..1h"`
 
 	// Port is where the check goes, such as Patroni's 8008 beside PostgreSQL. Another port or address counts as
 	// another service: the check uses neither the pool's send_proxy nor its tls there, unless it has a tls of its

@@ -25,7 +25,7 @@ func (c *checker) healthCheck(p string, h HealthCheck) {
 		c.add(p+".expect_status", "works with http only: a gRPC check has its own statuses")
 	}
 	if !http {
-		c.useless(p, h, "http only", "method", "host", "headers", "send", "drain_on", "expect_headers", "body", "not_body")
+		c.useless(p, h, "http only", "method", "host", "headers", "send", "drain_on", "expect_headers", "body", "not_body", "keep_alive")
 	}
 	if h.Method == "HEAD" {
 		c.useless(p, h, "a method whose response has a body only", "body", "not_body")

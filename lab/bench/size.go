@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -34,6 +35,7 @@ func sizedCases() []benchCase {
 		{operation: "get", unit: "commands", most: 300 * time.Millisecond},
 		{operation: "start", unit: "starts", most: time.Second},
 		{operation: "rest", unit: "seconds", most: 250 * time.Millisecond},
+		{operation: "rest-keepalive", unit: "seconds", most: 250 * time.Millisecond},
 		{operation: "scrape", unit: "scrapes", most: 300 * time.Millisecond},
 		{operation: "dashboard", unit: "overviews", within: 100 * time.Millisecond},
 	} {
@@ -73,14 +75,15 @@ type sized struct {
 }
 
 var operations = map[string]operation{
-	"apply":     {run: (*sized).applyWhole, times: 1},
-	"change":    {prepare: (*sized).applyWhole, run: (*sized).changeServer, times: 20},
-	"status":    {prepare: (*sized).applyWhole, run: func(s *sized) error { return s.command("status") }, times: 5},
-	"get":       {prepare: (*sized).applyWhole, run: func(s *sized) error { return s.command("get", "-o", "yaml") }, times: 5},
-	"start":     {prepare: (*sized).applyWhole, run: nil, times: 1},
-	"rest":      {prepare: (*sized).applyWhole, run: (*sized).rest, times: 1},
-	"scrape":    {prepare: (*sized).applyWhole, run: (*sized).scrape, times: 10},
-	"dashboard": {prepare: (*sized).logIn, run: (*sized).showOverview, times: 20},
+	"apply":          {run: (*sized).applyWhole, times: 1},
+	"change":         {prepare: (*sized).applyWhole, run: (*sized).changeServer, times: 20},
+	"status":         {prepare: (*sized).applyWhole, run: func(s *sized) error { return s.command("status") }, times: 5},
+	"get":            {prepare: (*sized).applyWhole, run: func(s *sized) error { return s.command("get", "-o", "yaml") }, times: 5},
+	"start":          {prepare: (*sized).applyWhole, run: nil, times: 1},
+	"rest":           {prepare: (*sized).applyWhole, run: (*sized).rest, times: 1},
+	"rest-keepalive": {prepare: (*sized).applyKeepAlive, run: (*sized).rest, times: 1},
+	"scrape":         {prepare: (*sized).applyWhole, run: (*sized).scrape, times: 10},
+	"dashboard":      {prepare: (*sized).logIn, run: (*sized).showOverview, times: 20},
 }
 
 // restFor is how long a node at rest is watched: all servers are checked several times.
@@ -110,6 +113,11 @@ func (s *sized) idle(p *Process) (time.Duration, error) {
 }
 
 func (s *sized) applyWhole() error { return s.apply(s.document) }
+
+// applyKeepAlive lets the health checks keep their connections. None of these is old enough to be replaced during a turn.
+func (s *sized) applyKeepAlive() error {
+	return s.apply(bytes.ReplaceAll(s.document, []byte("health_check: {"), []byte("health_check: {keep_alive: 5m, ")))
+}
 
 func (s *sized) changeServer() error {
 	s.weight = s.weight%200 + 2
@@ -165,11 +173,11 @@ func serveChecks() (stop func(), err error) {
 func answerCheck(c net.Conn) {
 	defer func() { _ = c.Close() }()
 	request := make([]byte, 1024)
-	if n, err := c.Read(request); err != nil || n == 0 {
-		return
-	}
-	if _, err := c.Write([]byte("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")); err == nil {
-		_, _ = c.Read(request) // until the node ends the connection
+	for { // The node ends the connection.
+		if _, err := c.Read(request); err != nil {
+			return
+		}
+		_, _ = c.Write([]byte("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"))
 	}
 }
 
@@ -212,7 +220,7 @@ func (b *box) sizedTurn(ctx context.Context, c benchCase, p proxy) (Sample, erro
 	}
 	// What the node does anyway, such as its health checks, is not the cost of a command.
 	var idle time.Duration // for each second
-	if o.prepare != nil && c.operation != "rest" {
+	if o.prepare != nil && c.unit != "seconds" {
 		if idle, err = s.idle(running); err != nil {
 			return Sample{}, err
 		}
@@ -237,7 +245,7 @@ func (b *box) sizedTurn(ctx context.Context, c benchCase, p proxy) (Sample, erro
 		return out, err
 	}
 	out.CPU = max(after-before-time.Duration(out.Took.Seconds()*float64(idle)), 0) + s.commands
-	if c.operation == "rest" {
+	if c.unit == "seconds" {
 		out.Units = int(restFor / time.Second)
 		out.CPU = time.Duration(float64(out.CPU) * float64(restFor) / float64(out.Took))
 	} else {

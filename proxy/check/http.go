@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/pharos-lb/pharos/proxy/endpoint"
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
@@ -32,7 +33,7 @@ type httpCheck struct {
 	conditions   []fieldCondition
 }
 
-// httpProbe returns a probe that sends the request on a new connection and passes
+// httpProbe returns a probe that sends the request and passes
 // if the answer is as expected. It does not follow redirects. It does not use
 // net/http's transport, which is made for reuse and needs twice the CPU time for a
 // single request.
@@ -89,7 +90,9 @@ func (h *httpCheck) fields() string {
 	if h.Send != "" || h.Method == http.MethodPost || h.Method == http.MethodPut || h.Method == http.MethodPatch {
 		line("Content-Length", strconv.Itoa(len(h.Send))) // RFC 9110 section 8.6
 	}
-	line("Connection", "close")
+	if h.KeepAlive == 0 {
+		line("Connection", "close")
+	}
 	return b.String()
 }
 
@@ -102,17 +105,37 @@ type exchange struct {
 var exchanges = sync.Pool{New: func() any { return new(exchange) }}
 
 func (h *httpCheck) probe(ctx context.Context, server netip.AddrPort) error {
-	c, err := open(ctx, server, h.TLS, h.Greeting)
-	if err != nil {
-		return err
-	}
-	defer c.close()
 	x := exchanges.Get().(*exchange)
 	defer func() {
 		x.answer.reset() // the next check must not see data of this one
 		exchanges.Put(x)
 	}()
 	x.request = h.appendRequest(x.request[:0], server)
+	kept := keeperOf(ctx)
+	if c := kept.take(); c != nil {
+		c.bind(ctx)
+		err := h.ask(c, x, kept)
+		if deadline, _ := ctx.Deadline(); err == nil || !x.answer.stale() || !time.Now().Before(deadline) {
+			return err
+		}
+		x.answer.reset()
+	}
+	c, err := open(ctx, server, h.TLS, h.Greeting)
+	if err != nil {
+		return err
+	}
+	return h.ask(c, x, kept)
+}
+
+// ask sends the request and evaluates the answer. Then it closes the connection, or gives it to the keeper.
+func (h *httpCheck) ask(c *connection, x *exchange, kept *keeper) (err error) {
+	defer func() {
+		if err == nil && h.keeps(&x.answer, time.Since(c.opened)) {
+			kept.put(c)
+		} else {
+			c.close()
+		}
+	}()
 	if _, err := c.Write(x.request); err != nil {
 		return &failure{"http", reason(err)}
 	}

@@ -95,8 +95,10 @@ func (r *Runner) startLooped(c *Running) bool {
 type looped struct {
 	loop    *loop
 	running *Running
-	timer   engine.Timer // runs until the next check, and then until its timeout
-	conn    engine.Conn  // nil: no check is in flight
+	timer   engine.Timer  // runs until the next check, and then until its timeout
+	conn    engine.Conn   // nil: no check is in flight
+	kept    engine.Conn   // It stays open until the next check, and may be nil.
+	opened  time.Duration // This is when conn or kept was opened.
 	attempt attempt
 	began   time.Duration
 
@@ -130,15 +132,58 @@ func (t *looped) begin() {
 	}
 	t.began = l.engine.Now()
 	l.engine.Arm(&t.timer, task.Timeout)
-	t.attempt = attempt{Plain: task.Plain, server: task.Plain.spec.Target(task.Server), step: "connect", answer: l.takeAnswer()}
-	t.conn = l.engine.DialOnce(t.attempt.server, t, task.Plain.http != nil)
+	t.attempt = attempt{Plain: task.Plain, server: task.Plain.spec.Target(task.Server), answer: l.takeAnswer()}
+	if t.conn = t.takeKept(); t.conn == nil {
+		t.dial()
+		return
+	}
+	t.attempt.reuses = true
+	t.Opened()
+}
+
+func (t *looped) dial() {
+	t.attempt.step, t.attempt.reuses, t.opened = "connect", false, t.loop.engine.Now()
+	t.conn = t.loop.engine.DialOnce(t.attempt.server, t, t.attempt.http != nil)
+}
+
+// takeKept hands over the kept connection. It returns nil if there is none.
+func (t *looped) takeKept() engine.Conn {
+	c := t.kept
+	if c != nil {
+		t.kept = nil
+		t.running.runner.idle.release()
+	}
+	return c
+}
+
+func (t *looped) dropKept() {
+	if c := t.takeKept(); c != nil {
+		c.Abort()
+	}
+}
+
+// answered ends the check in flight with what the server has done, unless that needs a second try on a new connection.
+func (t *looped) answered(err error) {
+	a := &t.attempt
+	if err != nil && a.reuses && a.answer.stale() {
+		t.conn.Abort()
+		a.answer.reset()
+		t.dial()
+		return
+	}
+	if err == nil && a.http.keeps(a.answer, t.loop.engine.Now()-t.opened) && t.running.runner.idle.take() {
+		t.kept = t.conn
+	}
+	t.finish(err)
 }
 
 // leave ends the check in flight, and begins one that waits for its place.
 func (t *looped) leave() {
 	l := t.loop
 	l.engine.Disarm(&t.timer)
-	t.conn.Abort() // no socket remains in TIME-WAIT, and the server has nothing left to read
+	if t.kept == nil {
+		t.conn.Abort() // no socket remains in TIME-WAIT, and the server has nothing left to read
+	}
 	t.conn = nil
 	t.attempt.answer.reset()
 	l.answers = append(l.answers, t.attempt.answer)
@@ -205,6 +250,9 @@ func (t *looped) reported() {
 		t.running.runner.group.Done()
 		return
 	}
+	if t.next.Down {
+		t.dropKept()
+	}
 	t.loop.engine.Arm(&t.timer, t.next.Wait-(t.loop.engine.Now()-t.began))
 }
 
@@ -213,6 +261,7 @@ func (t *looped) stop() {
 	t.loop.engine.Post(func() {
 		t.stopped = true
 		t.loop.engine.Disarm(&t.timer)
+		t.dropKept()
 		if t.conn != nil {
 			t.leave()
 		}
@@ -234,19 +283,22 @@ func (t *looped) Opened() {
 
 // Data implements [engine.Handler].
 func (t *looped) Data(b []byte) {
-	if decided, err := t.attempt.receive(b); decided {
-		t.finish(err)
+	if t.conn == nil {
+		t.dropKept() // No request has asked for these bytes.
+	} else if decided, err := t.attempt.receive(b); decided {
+		t.answered(err)
 	}
 }
 
 // EOF implements [engine.Handler].
-func (t *looped) EOF() { t.finish(t.attempt.broken(io.EOF)) }
+func (t *looped) EOF() { t.Closed(io.EOF) }
 
 // Closed implements [engine.Handler]. The engine may have noticed the failure before the task was
 // stopped.
 func (t *looped) Closed(err error) {
+	t.dropKept()
 	if t.conn != nil {
-		t.finish(t.attempt.broken(err))
+		t.answered(t.attempt.broken(err))
 	}
 }
 

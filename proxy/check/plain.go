@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// Plain is a check that an event loop can make: a connection without TLS, and at most one HTTP
+// Plain is a check that an event loop can make: a connection without TLS, and perhaps an HTTP
 // request on it. These are most checks of large clusters, and the loop needs half the CPU time for
 // them. One Plain can check any number of servers.
 type Plain struct {
@@ -46,12 +46,15 @@ type attempt struct {
 	server netip.AddrPort
 	step   string // what the check waits for, as in a failure
 	answer *response
+	reuses bool // The connection is that of an earlier check.
 }
 
-// begin returns what to send on the new connection. decided is true if the check passes without
+// begin returns what to send on the connection. decided is true if the check passes without
 // an answer.
 func (a *attempt) begin(dst []byte) (request []byte, decided bool) {
-	dst = append(dst, a.spec.Greeting...)
+	if !a.reuses {
+		dst = append(dst, a.spec.Greeting...)
+	}
 	if a.http == nil {
 		return dst, true
 	}

@@ -97,10 +97,19 @@ type connection struct {
 	net.Conn
 	tls    *tls.Conn // nil: no TLS
 	forget func() bool
+	opened time.Time
 }
 
-// dialer does not turn on keep-alives. They cost four system calls, and a
-// connection that lasts some milliseconds does not need them.
+// bind makes ctx the context of the connection.
+func (c *connection) bind(ctx context.Context) {
+	conn := c.Conn
+	deadline, _ := ctx.Deadline()
+	_ = conn.SetDeadline(deadline)
+	c.forget = context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
+}
+
+// dialer does not turn on keep-alives. They cost four system calls, and the
+// checks themselves find a dead connection.
 var dialer = net.Dialer{KeepAlive: -1}
 
 func open(ctx context.Context, server netip.AddrPort, config *tls.Config, greeting string) (*connection, error) {
@@ -122,11 +131,8 @@ func open(ctx context.Context, server netip.AddrPort, config *tls.Config, greeti
 		// in TIME-WAIT after each check. The server has nothing left to read.
 		_ = tcp.SetLinger(0)
 	}
-	c := &connection{Conn: raw}
-	if deadline, ok := ctx.Deadline(); ok {
-		_ = raw.SetDeadline(deadline)
-	}
-	c.forget = context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })
+	c := &connection{Conn: raw, opened: time.Now()}
+	c.bind(ctx)
 	if greeting != "" {
 		if _, err := io.WriteString(raw, greeting); err != nil {
 			c.close()

@@ -22,6 +22,7 @@ type Runner struct {
 	// down limits the checks of servers that are down to half of the slots, so
 	// that their timeouts do not delay the checks of healthy servers.
 	down  chan struct{}
+	idle  *idleLimit
 	group sync.WaitGroup // one for each task that has not ended
 
 	mu   sync.Mutex
@@ -34,7 +35,7 @@ func NewRunner(inFlight int) *Runner {
 	if inFlight < 2 {
 		inFlight = DefaultInFlight
 	}
-	return &Runner{slots: make(chan struct{}, inFlight), down: make(chan struct{}, inFlight/2)}
+	return &Runner{slots: make(chan struct{}, inFlight), down: make(chan struct{}, inFlight/2), idle: newIdleLimit()}
 }
 
 // Task is the check of one server.
@@ -53,7 +54,7 @@ type Task struct {
 // Next says when a server is checked again.
 type Next struct {
 	Wait time.Duration // from the start of the last check to the start of the next
-	Down bool          // the server is down, so its checks may use only half of the slots
+	Down bool          // the server is down, so its checks may use only half of the slots, and each needs a new connection
 }
 
 // Result is the outcome of one check.
@@ -81,6 +82,7 @@ type Running struct {
 	runner *Runner
 	task   Task
 	looped *looped // nil: the task has goroutines of its own
+	kept   keeper  // It belongs to the check in flight.
 
 	mu      sync.Mutex
 	timer   *time.Timer
@@ -91,7 +93,7 @@ type Running struct {
 
 // Start runs a task until it is stopped.
 func (r *Runner) Start(t Task) *Running {
-	c := &Running{runner: r, task: t}
+	c := &Running{runner: r, task: t, kept: keeper{limit: r.idle}}
 	r.group.Add(1)
 	if t.Plain != nil && r.startLooped(c) {
 		return c
@@ -119,8 +121,14 @@ func (c *Running) Stop() {
 		c.cancel()
 	}
 	if c.timer.Stop() {
-		c.runner.group.Done() // otherwise, check calls Done
+		c.end() // Otherwise, check calls it.
 	}
+}
+
+// end is the last step of a task that is not on the event loop.
+func (c *Running) end() {
+	c.kept.drop()
+	c.runner.group.Done()
 }
 
 // Wait waits until all tasks have ended. Stop them first.
@@ -150,17 +158,19 @@ func (c *Running) check() {
 		<-c.runner.down
 	}
 	if !ended {
-		c.runner.group.Done()
+		c.end()
 		return
 	}
 	next := c.task.Report(result)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stopped {
-		c.runner.group.Done()
+		c.end()
 		return
 	}
-	c.down = next.Down
+	if c.down = next.Down; c.down {
+		c.kept.drop()
+	}
 	c.timer.Reset(max(next.Wait-time.Since(started), 0))
 }
 
@@ -171,7 +181,7 @@ func (c *Running) once() (r Result, ended bool) {
 		c.mu.Unlock()
 		return r, false
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), c.task.Timeout)
+	ctx, cancel := context.WithTimeout(context.WithValue(context.Background(), keeperKey{}, &c.kept), c.task.Timeout)
 	c.cancel = cancel
 	c.mu.Unlock()
 	err := c.task.Probe(ctx, c.task.Server)

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"net/netip"
 	"strconv"
+	"time"
 
 	"github.com/pharos-lb/pharos/proxy/endpoint"
 )
@@ -39,6 +40,8 @@ type Spec struct {
 	Body    string        // regular expression (RE2) that must match in the first 64 KiB; empty: any body
 	NotBody string        // one that must not match there; empty: none
 	Fields  []Field       // conditions on the header fields of the answer
+	// KeepAlive is how long the checks of a server may use one connection. With 0, each check has its own.
+	KeepAlive time.Duration
 
 	Service string // gRPC only: the service to check; empty: the server as a whole
 

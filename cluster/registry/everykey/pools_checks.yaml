@@ -14,6 +14,7 @@
       send: '{"jsonrpc":"2.0","method":"eth_syncing","id":1}'
       expect_headers: [{name: Content-Type, regex: application/json.*}]
       not_body: currentBlock
+      keep_alive: 1m
     servers: [{name: a, address: 10.0.2.21:8545, check_address: 10.0.3.21}, {name: b, address: 10.0.2.22:8545, check_host: monitor.internal}]
   - {name: postgres, health_check: {postgres: {user: pharos}}, servers: [{name: a, address: 10.0.2.30:5432}]}
   - {name: mysql, health_check: {mysql: {user: pharos}}, servers: [{name: a, address: 10.0.2.31:3306}]}

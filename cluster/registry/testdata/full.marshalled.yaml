@@ -693,6 +693,7 @@ pools:
       expect_headers:
         - {name: Content-Type, regex: "application/json.*"}
       not_body: currentBlock
+      keep_alive: 1m
       interval: 2s
       timeout: 2s
       fall: 3

@@ -266,8 +266,8 @@ func (l *Loop) Dial(address netip.AddrPort, h engine.Handler) engine.Conn {
 	return c
 }
 
-// DialOnce does the same as Dial, for a connection that sends at most one small message and lasts
-// some seconds at most. It costs less, since the kernel's defaults do for it. sends promises
+// DialOnce does the same as Dial, for a connection that sends one small message at a time, and whose
+// handler has its own timeouts. It costs less, since the kernel's defaults do for it. sends promises
 // that the handler sends its message as soon as the connection is open.
 func (l *Loop) DialOnce(address netip.AddrPort, h engine.Handler, sends bool) engine.Conn {
 	if sends {
