@@ -94,3 +94,10 @@ func TestRulesForOneServerShareAPool(t *testing.T) {
 		t.Errorf("there are %d pools for the routes %+v", len(draft.Pools), routes)
 	}
 }
+
+func TestAPortDoesNotLoseItsTLS(t *testing.T) {
+	const text = "stream { map $ssl_preread_server_name $to { a.example 192.0.2.1:80; } server { listen 443 ssl; ssl_preread on; proxy_pass $to; } }"
+	if _, err := converted(nginx.Format(), converttest.System{}, "file", text); err == nil || !strings.Contains(err.Error(), "listeners[0].tls") {
+		t.Errorf("the error is %v, want one about tls", err)
+	}
+}

@@ -61,7 +61,8 @@ func (c *converter) streamListener(socket *socket) {
 	c.Keep(v.Directive, &l.Comments, "")
 	if socket.listen.secure && protocol != registry.ProtocolTCP {
 		c.Say(socket.listen.from, convert.Lost, "a port with udp or ssl_preread cannot also terminate TLS: give the server with ssl its own port")
-	} else if socket.listen.secure {
+	}
+	if socket.listen.secure { // In that case, apply refuses the document. Without TLS, clients would need no certificates.
 		l.TLS = c.listenerTLS(socket)
 		c.alpn(v.scope, l.TLS)
 	}
