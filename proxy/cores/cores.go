@@ -11,7 +11,7 @@ import (
 var count = runtime.GOMAXPROCS(0)
 
 // Count returns how many processors the process may keep busy. Unlike GOMAXPROCS, it does not
-// include the room that [MakeRoom] or BFD has added.
+// include the room that this package or BFD has added.
 func Count() int { return count }
 
 // BesideLoops returns how many goroutines may compute for a long time at once. It leaves one
@@ -31,6 +31,23 @@ const room = 2
 func MakeRoom() { makeRoom() }
 
 var makeRoom = sync.OnceFunc(func() { runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + room) })
+
+// udp counts the Ps that were added for the loops of UDP.
+var udp struct {
+	sync.Mutex
+	added int
+}
+
+// MakeRoomForUDP raises GOMAXPROCS, so that this many loops of UDP take no P from other work. The Ps stay when the
+// loops end, since each change stops all goroutines for a moment.
+func MakeRoomForUDP(loops int) {
+	udp.Lock()
+	defer udp.Unlock()
+	if loops > udp.added {
+		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + loops - udp.added)
+		udp.added = loops
+	}
+}
 
 // held is the number of event loops that keep their Ps while they wait.
 var held atomic.Int64

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pharos-lb/pharos/proxy/accesslog"
+	"github.com/pharos-lb/pharos/proxy/cores"
 	"github.com/pharos-lb/pharos/proxy/listener"
 )
 
@@ -24,8 +25,7 @@ const DefaultFlows = 65536
 // set by the present site of its listener, or the last site if the listener was
 // removed. Make a Datagrams with [NewDatagrams].
 //
-// Each listening socket has one goroutine, which waits for all its flows
-// together, so that a flow costs little more than its socket.
+// A few loops wait for all sockets and flows together, so that a flow costs little more than its socket.
 type Datagrams struct {
 	log    *slog.Logger
 	access *accesslog.Log // nil: none
@@ -36,7 +36,9 @@ type Datagrams struct {
 	// the first Acceptor.
 	Probes *listener.Probes
 
-	lookEvery time.Duration // minimum time between two checks of a flow's server's health
+	lookEvery   time.Duration // minimum time between two checks of a flow's server's health
+	spreadAfter time.Duration // A loop that has had no pause for this time passes a socket on.
+	mostLoops   int
 
 	// Forwarded counts the forwarded datagrams in both directions. Dropped counts
 	// the others: a limit was reached, no server was available, a socket buffer
@@ -50,6 +52,7 @@ type Datagrams struct {
 
 	mu      sync.Mutex
 	sockets map[netip.AddrPort]*packets // by the address that the socket is bound to
+	loops   []*packetLoop
 }
 
 // NewDatagrams returns a Datagrams without flows. Each socket has at most the
@@ -57,7 +60,10 @@ type Datagrams struct {
 // been idle for the longest time. Listeners with logging enabled write to access;
 // nil means no logging.
 func NewDatagrams(log *slog.Logger, access *accesslog.Log, flows int) *Datagrams {
-	return &Datagrams{log: log, access: access, most: flows, lookEvery: time.Second, empty: make(chan struct{}, 1), sockets: make(map[netip.AddrPort]*packets)}
+	return &Datagrams{
+		log: log, access: access, most: flows, lookEvery: time.Second, spreadAfter: 20 * time.Millisecond, mostLoops: cores.Count(),
+		empty: make(chan struct{}, 1), sockets: make(map[netip.AddrPort]*packets),
+	}
 }
 
 // PacketAcceptor accepts new flows on one socket for one listener.
@@ -80,6 +86,14 @@ func (d *Datagrams) Acceptor(fd int, address netip.AddrPort, l *listener.Listene
 		var err error
 		if p, err = newPackets(d, fd, address); err != nil {
 			return nil, errors.Join(err, unix.Close(fd))
+		}
+		var first *packetLoop
+		if len(d.loops) > 0 {
+			first = d.loops[0]
+		}
+		if err := d.place(p, first); err != nil {
+			p.close()
+			return nil, err
 		}
 		d.sockets[address] = p
 	} else {
@@ -109,10 +123,7 @@ func (a *PacketAcceptor) Start() {
 	p.post(func() { p.owner, p.idle = a.owner, a.owner.Site().Stream.Idle; p.listen(true) })
 	p.d.mu.Lock()
 	defer p.d.mu.Unlock()
-	if !p.running {
-		p.running = true
-		p.d.running.Go(p.run)
-	}
+	p.started = true
 }
 
 // Stop ends accepting. After it returns, no new flow begins. Existing flows
@@ -134,16 +145,15 @@ func (a *PacketAcceptor) stop(yield bool) {
 	}
 	p.d.mu.Lock()
 	p.holds--
-	unused := p.holds == 0 && !p.running
+	unused := p.holds == 0 && !p.started
 	if unused {
 		delete(p.d.sockets, p.address)
 	}
 	p.d.mu.Unlock()
+	p.post(func() {}) // The loop then checks whether the socket is over.
 	if unused {
-		p.close()
-		return
+		<-p.closed // The caller may bind the address again at once.
 	}
-	p.post(func() {}) // wakes run, so that it checks whether it should end
 }
 
 // Open is the number of flows.
@@ -157,7 +167,7 @@ func (d *Datagrams) OpenSince(before time.Time) int {
 
 // Drain waits until all flows have ended. When ctx ends, it ends the remaining
 // ones. It returns their number, and how many of them began before since. Drain
-// returns after the goroutines of all sockets have ended. All acceptors must be
+// returns after all loops have ended. All acceptors must be
 // stopped before.
 func (d *Datagrams) Drain(ctx context.Context, since time.Time) (cut, older int) {
 	for d.open.Load() > 0 {
@@ -179,13 +189,13 @@ func (d *Datagrams) Drain(ctx context.Context, since time.Time) (cut, older int)
 	return cut, older
 }
 
-// visit calls look on the goroutine of every socket, and returns the sums of the
+// visit calls look on the loop of every socket, and returns the sums of the
 // results.
 func (d *Datagrams) visit(look func(*packets) (int, int)) (a, b int) {
 	d.mu.Lock()
 	var all []*packets
 	for _, p := range d.sockets {
-		if p.running {
+		if p.started {
 			all = append(all, p)
 		}
 	}

@@ -34,7 +34,20 @@ type udpBench struct {
 
 func newUDPBench(t *testing.T, at string, idle time.Duration, most int, servers ...netip.AddrPort) *udpBench {
 	t.Helper()
-	b := &udpBench{t: t, d: NewDatagrams(slog.New(slog.DiscardHandler), nil, most)}
+	d := NewDatagrams(slog.New(slog.DiscardHandler), nil, most)
+	t.Cleanup(func() {
+		d.Drain(noTime(), time.Now())
+		if n := d.Open(); n != 0 {
+			t.Errorf("%d flows are left after Drain", n)
+		}
+	})
+	return listenUDP(t, d, at, idle, servers...)
+}
+
+// listenUDP adds a listener to d.
+func listenUDP(t *testing.T, d *Datagrams, at string, idle time.Duration, servers ...netip.AddrPort) *udpBench {
+	t.Helper()
+	b := &udpBench{t: t, d: d}
 	b.l = listener.New("front", udpSite(newPool("p", servers...), idle))
 	var err error
 	b.socket, err = listener.BindUDP(netip.MustParseAddrPort(at))
@@ -49,10 +62,6 @@ func newUDPBench(t *testing.T, at string, idle time.Duration, most int, servers 
 	t.Cleanup(func() {
 		b.acceptor.Stop()
 		_ = b.socket.Close()
-		b.d.Drain(noTime(), time.Now())
-		if n := b.d.Open(); n != 0 {
-			t.Errorf("%d flows are left after Drain", n)
-		}
 	})
 	return b
 }

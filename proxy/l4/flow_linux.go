@@ -40,6 +40,7 @@ type flow struct {
 	looked  time.Duration // when the server's health was last checked
 	answers bool          // the server has sent something
 	waits   unanswered
+	seen    uint32 // for engine.Pace
 
 	serverName        string // name of the present or last server
 	bytesIn, bytesOut int64
@@ -157,7 +158,7 @@ func (p *packets) dial(f *flow, server netip.AddrPort) error {
 	} else {
 		p.slots = append(p.slots, nil)
 	}
-	if err := p.watch(fd, slot); err != nil {
+	if err := p.loop.epoll.watch(fd, p.wakefd, slot); err != nil {
 		p.free = append(p.free, slot)
 		_ = unix.Close(fd)
 		return err
@@ -230,7 +231,7 @@ func (p *packets) fit(f *flow) bool {
 	return p.elsewhere(f, pool.Cancelled)
 }
 
-// heard records n datagrams from the server, which are in p.in.
+// heard records n datagrams from the server, which are in p.loop.in.
 func (p *packets) heard(f *flow, n int) {
 	f.waits.forget(&p.spare)
 	if !f.answers {
@@ -238,13 +239,14 @@ func (p *packets) heard(f *flow, n int) {
 		f.pool.Stood(f.pick.server, 0, p.clock)
 	}
 	for i := range n {
-		f.bytesOut += int64(len(p.in.datagram(i)))
+		f.bytesOut += int64(len(p.loop.in.datagram(i)))
 	}
 }
 
 // touch records that f had traffic.
 func (p *packets) touch(f *flow) {
 	f.active = p.now
+	p.loop.pace.Seen(&f.seen)
 	f.prev.next, f.next.prev = f.next, f.prev
 	f.prev, f.next = p.oldest.prev, &p.oldest
 	f.prev.next, p.oldest.prev = f, f

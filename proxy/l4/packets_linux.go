@@ -9,28 +9,27 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pharos-lb/pharos/proxy/accesslog"
-	"github.com/pharos-lb/pharos/proxy/clock"
 	"github.com/pharos-lb/pharos/proxy/listener"
 )
 
 // packets has one UDP socket and its flows. Fields without a comment on locking
-// are used only by the goroutine of run.
+// are used only by the loop that has the socket.
 type packets struct {
 	d       *Datagrams
 	address netip.AddrPort
 	fd      int
-	epfd    int
 	wakefd  int
+	closed  chan struct{} // It is closed after the descriptors.
 
 	holds   int  // number of acceptors that are not stopped; guarded by d.mu
-	running bool // guarded by d.mu
+	started bool // an acceptor was started; guarded by d.mu
 
 	mu     sync.Mutex
 	posted []func() // guarded by mu
 	ended  bool     // guarded by mu
 
 	owner  *listener.Listener // listener for new flows; nil: no new flows are accepted
-	deaf   bool               // do not read from clients, since another process does
+	deaf   bool               // do not read from clients, since no acceptor has started, or another process reads
 	table  map[flowKey]*flow
 	slots  []*flow // by the number in epoll's events; 0 is wakefd, 1 is fd
 	free   []int
@@ -38,7 +37,8 @@ type packets struct {
 	idle   time.Duration
 	now    time.Time
 	clock  time.Duration // the same time by package clock, for the pools
-	in     *batch
+	loop   *packetLoop
+	active bool // It is in the loop's list for this round.
 	spare  spareRoom
 
 	accessed *accesslog.Buffer // nil: nothing is logged
@@ -53,32 +53,16 @@ const (
 )
 
 func newPackets(d *Datagrams, fd int, address netip.AddrPort) (*packets, error) {
-	p := &packets{d: d, address: address, fd: -1, epfd: -1, wakefd: -1, table: make(map[flowKey]*flow), slots: make([]*flow, firstSlot), in: newBatch()}
+	p := &packets{d: d, address: address, fd: fd, table: make(map[flowKey]*flow), slots: make([]*flow, firstSlot), deaf: true, closed: make(chan struct{})}
 	p.oldest.prev, p.oldest.next = &p.oldest, &p.oldest
 	if d.access != nil {
 		p.accessed = d.access.Buffer()
 	}
 	var err error
-	if p.epfd, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
-		return nil, os.NewSyscallError("epoll_create1", err)
-	}
 	if p.wakefd, err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK); err != nil {
-		p.close()
 		return nil, os.NewSyscallError("eventfd", err)
 	}
-	for slot, fd := range []int{wakeSlot: p.wakefd, socketSlot: fd} {
-		if err := p.watch(fd, slot); err != nil {
-			p.close()
-			return nil, err
-		}
-	}
-	p.fd = fd
 	return p, nil
-}
-
-func (p *packets) watch(fd, slot int) error {
-	ev := unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(slot)}
-	return os.NewSyscallError("epoll_ctl", unix.EpollCtl(p.epfd, unix.EPOLL_CTL_ADD, fd, &ev))
 }
 
 // listen starts or stops reading from clients.
@@ -88,24 +72,32 @@ func (p *packets) listen(on bool) {
 	}
 	p.deaf = !on
 	if on {
-		if err := p.watch(p.fd, socketSlot); err != nil {
+		if err := p.loop.epoll.watch(p.fd, p.wakefd, socketSlot); err != nil {
 			p.d.log.Error("a UDP socket failed", "address", p.address, "error", err)
 		}
 		return
 	}
-	_ = unix.EpollCtl(p.epfd, unix.EPOLL_CTL_DEL, p.fd, nil)
+	p.loop.epoll.forget(p.fd)
 }
 
 func (p *packets) close() {
-	for _, fd := range []int{p.fd, p.epfd, p.wakefd} {
-		if fd >= 0 {
-			_ = unix.Close(fd)
+	_ = unix.Close(p.fd)
+	_ = unix.Close(p.wakefd)
+}
+
+// watched yields the descriptors for which the socket's loop waits.
+func (p *packets) watched(yield func(slot, fd int) bool) {
+	if !yield(wakeSlot, p.wakefd) || !p.deaf && !yield(socketSlot, p.fd) {
+		return
+	}
+	for f := p.oldest.next; f != &p.oldest; f = f.next {
+		if !yield(f.slot, f.fd) {
+			return
 		}
 	}
 }
 
-// post makes the goroutine of run call f soon. It returns false if that
-// goroutine has ended.
+// post makes the socket's loop call f soon. It returns false if the socket has ended.
 func (p *packets) post(f func()) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -117,62 +109,43 @@ func (p *packets) post(f func()) bool {
 	return true
 }
 
-// run serves the socket until it has neither acceptors nor flows.
-func (p *packets) run() {
-	events := make([]unix.EpollEvent, 128)
-	for !p.over() {
-		n, err := unix.EpollWait(p.epfd, events, p.patience())
-		if err != nil && err != unix.EINTR {
-			// This happens only if one of this process's own descriptors is
-			// broken.
-			p.d.log.Error("waiting for datagrams failed", "address", p.address, "error", err)
-			p.owner = nil
-			for p.oldest.next != &p.oldest {
-				p.end(p.oldest.next, cutOff)
-			}
-		}
-		p.tell()
-		for i := range max(n, 0) {
-			if events[i].Fd == wakeSlot { // first, so that a new acceptor gets the datagrams that already wait
-				var b [8]byte
-				_, _ = unix.Read(p.wakefd, b[:])
-				p.runPosted()
-			}
-		}
-		for i := range max(n, 0) {
-			p.event(int(events[i].Fd))
-		}
-		if p.owner != nil {
-			p.idle = p.owner.Site().Stream.Idle
-		}
-		for f := p.oldest.next; f != &p.oldest && p.now.Sub(f.active) >= p.idle; f = p.oldest.next {
-			p.end(f, noReason)
-		}
-		if p.unlogged() && p.now.Sub(p.flushed) >= flushLogEvery {
-			p.flush()
-		}
+// woken runs the functions that were posted.
+func (p *packets) woken() {
+	var b [8]byte
+	_, _ = unix.Read(p.wakefd, b[:])
+	p.runPosted()
+}
+
+// expire ends the flows that are idle, and flushes the log if that is due.
+func (p *packets) expire() {
+	if p.owner != nil {
+		p.idle = p.owner.Site().Stream.Idle
 	}
+	for f := p.oldest.next; f != &p.oldest && p.now.Sub(f.active) >= p.idle; f = p.oldest.next {
+		p.end(f, noReason)
+	}
+	if p.unlogged() && p.now.Sub(p.flushed) >= flushLogEvery {
+		p.flush()
+	}
+}
+
+// finish closes a socket that is over.
+func (p *packets) finish() {
 	p.runPosted() // callers of post may be waiting for this
 	p.flush()
 	p.close()
+	close(p.closed)
 }
 
-// tell updates the present time.
-func (p *packets) tell() { p.now, p.clock = time.Now(), clock.Now() }
-
-// patience returns how long the goroutine may wait for events, in milliseconds.
-func (p *packets) patience() int {
-	wait := time.Duration(-1)
+// due returns when the next flow becomes idle, or the log must be flushed. It is zero if neither will happen.
+func (p *packets) due() (at time.Time) {
 	if first := p.oldest.next; first != &p.oldest {
-		wait = max(time.Until(first.active.Add(p.idle)), 0)
+		at = first.active.Add(p.idle)
 	}
-	if p.unlogged() && (wait < 0 || wait > flushLogEvery) {
-		wait = flushLogEvery
+	if p.unlogged() {
+		at = earlier(at, p.flushed.Add(flushLogEvery))
 	}
-	if wait < 0 {
-		return -1
-	}
-	return int(wait/time.Millisecond) + 1
+	return at
 }
 
 func (p *packets) unlogged() bool { return p.accessed != nil && !p.accessed.Empty() }
@@ -185,7 +158,7 @@ func (p *packets) flush() {
 	}
 }
 
-// over reports whether the goroutine should end, because there are neither
+// over reports whether the socket should be closed, because there are neither
 // acceptors nor flows.
 func (p *packets) over() bool {
 	if p.owner != nil || len(p.table) > 0 {
@@ -196,7 +169,9 @@ func (p *packets) over() bool {
 	if p.holds > 0 {
 		return false
 	}
-	delete(p.d.sockets, p.address)
+	if p.d.sockets[p.address] == p {
+		delete(p.d.sockets, p.address)
+	}
 	p.mu.Lock()
 	p.ended = true
 	p.mu.Unlock()
@@ -228,28 +203,28 @@ func (p *packets) event(slot int) {
 	default:
 		// A flow that ended in this round is nil. If a new flow already uses
 		// its slot, reading from its socket finds no data, which does no harm.
-		if f := p.slots[slot]; f != nil {
-			p.fromServer(f)
+		if slot < len(p.slots) && p.slots[slot] != nil {
+			p.fromServer(p.slots[slot])
 		}
 	}
 }
 
 // fromClients forwards datagrams from clients.
 func (p *packets) fromClients() {
-	if p.owner == nil && p.held() {
-		return // another acceptor is about to start; datagrams wait in the socket until then
+	if p.deaf || p.owner == nil && p.held() {
+		return // another process reads, or another acceptor is about to start
 	}
 	for range maxBatches {
-		n, errno := p.in.receive(p.fd, true)
+		n, errno := p.loop.in.receive(p.fd, true)
 		if errno != 0 {
 			return // no datagram, or a temporary error
 		}
 		for i := range n {
-			key := flowKey{p.in.from[i], p.in.controls[i].answer()}
+			key := flowKey{p.loop.in.from[i], p.loop.in.controls[i].answer()}
 			f := p.table[key]
 			if f == nil {
 				if p.d.Probes != nil && p.d.Probes.Are(key.client.addrPort()) {
-					p.in.echo(p.fd, i, &key)
+					p.loop.in.echo(p.fd, i, &key)
 					continue
 				}
 				if f = p.begin(key); f == nil {
@@ -258,7 +233,7 @@ func (p *packets) fromClients() {
 				}
 			}
 			p.touch(f)
-			p.toServer(f, p.in.datagram(i))
+			p.toServer(f, p.loop.in.datagram(i))
 		}
 		if n < batchSize {
 			return
@@ -295,7 +270,7 @@ func (p *packets) toServer(f *flow, b []byte) {
 // which the client had sent.
 func (p *packets) fromServer(f *flow) {
 	for range maxBatches {
-		n, errno := p.in.receive(f.fd, false)
+		n, errno := p.loop.in.receive(f.fd, false)
 		if errno != 0 {
 			if gone(errno) {
 				p.move(f, errno)
@@ -304,7 +279,7 @@ func (p *packets) fromServer(f *flow) {
 		}
 		p.touch(f)
 		p.heard(f, n)
-		sent := p.in.reply(p.fd, n, &f.key.client, &f.key.local)
+		sent := p.loop.in.reply(p.fd, n, &f.key.client, &f.key.local)
 		p.d.Forwarded.Add(uint64(sent))
 		p.d.Dropped.Add(uint64(n - sent))
 		if n < batchSize {

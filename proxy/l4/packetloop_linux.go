@@ -1,0 +1,220 @@
+package l4
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/pharos-lb/pharos/proxy/clock"
+	"github.com/pharos-lb/pharos/proxy/cores"
+	"github.com/pharos-lb/pharos/proxy/l7/engine"
+	"github.com/pharos-lb/pharos/proxy/l7/engine/socket"
+)
+
+// packetLoop is a goroutine that serves UDP sockets. All sockets begin on one loop, where they share its wake-ups. A loop
+// that gets no pause passes sockets to other loops, of which there is at most one for each processor.
+type packetLoop struct {
+	d       *Datagrams
+	epoll   epoll
+	waiting atomic.Bool // The loop has nothing to do at this moment.
+	arrived []*packets  // These are not in sockets yet. d.mu guards the list.
+
+	// Only the loop's goroutine uses the other fields.
+	sockets map[int]*packets // The key is wakefd, which events have as the number of the socket.
+	due     time.Time        // No socket is due before this time. Zero means never.
+	paused  time.Duration    // This is when the loop last waited, or tried to pass a socket on.
+	pace    engine.Pace
+	in      *batch
+	events  [128]unix.EpollEvent
+	active  []*packets // These sockets have had events in this round.
+}
+
+// place gives p to a loop, or to a new one if l is nil. The caller holds d.mu, and the loop takes p once that is released.
+func (d *Datagrams) place(p *packets, l *packetLoop) error {
+	fresh := l == nil
+	if fresh {
+		e, err := newEpoll()
+		if err != nil {
+			return err
+		}
+		l = &packetLoop{d: d, epoll: e, sockets: map[int]*packets{}, paused: clock.Now(), in: newBatch()}
+	}
+	for slot, fd := range p.watched {
+		if err := l.epoll.watch(fd, p.wakefd, slot); err != nil {
+			l.forget(p)
+			if fresh {
+				_ = unix.Close(int(l.epoll))
+			}
+			return err
+		}
+	}
+	l.arrived = append(l.arrived, p)
+	p.post(func() {}) // The event makes the loop find the socket, and learn when it is due.
+	if fresh {
+		d.loops = append(d.loops, l)
+		cores.MakeRoomForUDP(len(d.loops))
+		d.running.Go(l.run)
+	}
+	return nil
+}
+
+// run serves the loop's sockets until it has none.
+func (l *packetLoop) run() {
+	defer l.pace.End()
+	var events []unix.EpollEvent
+	for len(l.sockets) > 0 || l.adopt() {
+		events = l.wait(len(events) > 1)
+		l.round(events)
+		l.settleDue()
+	}
+}
+
+// round handles events.
+func (l *packetLoop) round(events []unix.EpollEvent) {
+	now, ticks := time.Now(), clock.Now()
+	for _, e := range events {
+		p := l.socket(e)
+		if p == nil {
+			continue
+		}
+		if !p.active {
+			p.active, p.now, p.clock = true, now, ticks
+			l.active = append(l.active, p)
+		}
+		if e.Pad == wakeSlot { // This comes first, so that a new acceptor gets the datagrams that already wait.
+			p.woken()
+		}
+	}
+	for _, e := range events {
+		if p := l.sockets[int(e.Fd)]; p != nil && p.active {
+			p.event(int(e.Pad))
+		}
+	}
+	if l.active = slices.DeleteFunc(l.active, l.settle); len(l.active) > 1 {
+		l.spread()
+	}
+	clear(l.active)
+	l.active = l.active[:0]
+}
+
+// socket returns the socket of an event. It is nil if the socket has left the loop.
+func (l *packetLoop) socket(e unix.EpollEvent) *packets {
+	if p := l.sockets[int(e.Fd)]; p != nil {
+		return p
+	}
+	l.adopt()
+	return l.sockets[int(e.Fd)]
+}
+
+// adopt takes over the sockets that have arrived. If the loop has no socket even then, adopt removes it and returns false.
+func (l *packetLoop) adopt() bool {
+	l.d.mu.Lock()
+	defer l.d.mu.Unlock()
+	for _, p := range l.arrived {
+		p.loop, l.sockets[p.wakefd] = l, p
+	}
+	if l.arrived = nil; len(l.sockets) > 0 {
+		return true
+	}
+	l.d.loops = slices.DeleteFunc(l.d.loops, func(other *packetLoop) bool { return other == l })
+	_ = unix.Close(int(l.epoll))
+	return false
+}
+
+// wait returns the next events. It waits in the same ways as the event loops do. If events are likely, it looks first.
+func (l *packetLoop) wait(likely bool) []unix.EpollEvent {
+	how := l.pace.Next(clock.Now())
+	if likely {
+		if events := l.epoll.poll(l.events[:], 0); len(events) > 0 {
+			return events
+		}
+	}
+	l.waiting.Store(true)
+	defer func() {
+		l.waiting.Store(false)
+		l.paused = clock.Now()
+	}()
+	if how == engine.Yield {
+		socket.Yield()
+	}
+	switch {
+	case how != engine.Rest:
+		return l.epoll.poll(l.events[:], engine.Tick)
+	case l.due.IsZero():
+		return l.epoll.sleep(l.events[:], -1)
+	}
+	return l.epoll.sleep(l.events[:], max(time.Until(l.due), engine.Tick))
+}
+
+// settle ends the turn of a socket, and closes the socket if nothing uses it any more.
+func (l *packetLoop) settle(p *packets) (closed bool) {
+	p.active = false
+	p.expire()
+	if p.over() {
+		l.forget(p)
+		delete(l.sockets, p.wakefd)
+		p.finish()
+		return true
+	}
+	l.due = earlier(l.due, p.due())
+	return false
+}
+
+// settleDue gives a turn to the sockets that have idle flows, or lines for the log.
+func (l *packetLoop) settleDue() {
+	if l.due.IsZero() || time.Until(l.due) > -time.Millisecond { // The delay lets one search find many flows.
+		return
+	}
+	l.due = time.Time{}
+	now := time.Now()
+	for _, p := range l.sockets {
+		if due := p.due(); due.IsZero() || due.After(now) {
+			l.due = earlier(l.due, due)
+		} else {
+			p.now, p.clock = now, clock.Now()
+			l.settle(p)
+		}
+	}
+}
+
+// delayPerFlow delays the move of a socket for each of its flows, so that moves take only a small share of the time.
+const delayPerFlow = 100 * time.Microsecond
+
+// spread moves the active socket with the fewest flows to another loop, if this one has had no pause for too long.
+func (l *packetLoop) spread() {
+	p := slices.MinFunc(l.active, func(a, b *packets) int { return len(a.table) - len(b.table) })
+	now, d := clock.Now(), l.d
+	if now-l.paused < d.spreadAfter+time.Duration(len(p.table))*delayPerFlow {
+		return
+	}
+	l.paused = now
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	var to *packetLoop
+	if i := slices.IndexFunc(d.loops, func(other *packetLoop) bool { return other.waiting.Load() }); i >= 0 {
+		to = d.loops[i]
+	} else if len(d.loops) >= d.mostLoops {
+		return
+	}
+	if d.place(p, to) == nil { // Without descriptors or memory for the move, this loop still serves p.
+		l.forget(p)
+		delete(l.sockets, p.wakefd)
+	}
+}
+
+// forget stops the events of p. Closing a descriptor does not do that while it has a duplicate (epoll(7)).
+func (l *packetLoop) forget(p *packets) {
+	for _, fd := range p.watched {
+		l.epoll.forget(fd)
+	}
+}
+
+// earlier returns the earlier of two times. The zero time means never.
+func earlier(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
