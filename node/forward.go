@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"os"
 	"reflect"
 	"slices"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 	"github.com/pharos-lb/pharos/node/probe"
 	"github.com/pharos-lb/pharos/proxy"
+	"github.com/pharos-lb/pharos/proxy/listener"
 	"github.com/pharos-lb/pharos/proxy/xdp"
 	"github.com/pharos-lb/pharos/proxy/xdp/forward"
 )
@@ -227,7 +227,7 @@ func (n *Node) surround(ctx context.Context, t *xdp.Table, known bool, next surr
 			}
 		}
 	}
-	low, high, err := localPorts()
+	low, high, err := listener.LocalPorts()
 	if n.config.ForwardPorts != "" && err == nil {
 		next.firstPort, next.lastPort, next.noPorts = ownPorts(n.config.ForwardPorts, low, high)
 	} else if err != nil {
@@ -241,20 +241,6 @@ func (n *Node) surround(ctx context.Context, t *xdp.Table, known bool, next surr
 	n.around = &next
 	// An error means that the reconciler has ended.
 	_ = n.reconciler.do(ctx, func(context.Context) { n.reconciler.kernel.around = &next })
-}
-
-// localPorts returns the range from which the kernel picks a port for sockets that do not ask
-// for a certain one.
-func localPorts() (low, high uint16, err error) {
-	const file = "/proc/sys/net/ipv4/ip_local_port_range"
-	b, err := os.ReadFile(file)
-	if err != nil {
-		return 0, 0, err
-	}
-	if _, err := fmt.Sscan(string(b), &low, &high); err != nil {
-		return 0, 0, fmt.Errorf("%s has %q: %w", file, b, err)
-	}
-	return low, high, nil
 }
 
 // prober lists the methods of forward.Forwarding that the self-probe uses.

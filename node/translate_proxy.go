@@ -90,6 +90,9 @@ func proxyListener(l registry.Listener, addresses []netip.Addr, line logLine) pr
 	} else {
 		out.Idle, out.Log, out.LogFormat = l.Timeouts.Idle, *l.AccessLog, line.format
 		out.FirstBytes, out.ServesWithoutTLS = firstBytes(l.FirstBytes), l.WithoutTLS == registry.WithoutTLSServe
+		if l.Datagrams != nil {
+			out.Datagrams = site.Datagrams(*l.Datagrams)
+		}
 		for _, n := range l.ServerNames {
 			out.ServerNames = append(out.ServerNames, proxy.ServerName(n))
 		}

@@ -83,6 +83,8 @@ type Listener struct {
 	ServesWithoutTLS bool
 	// FirstBytes selects the pool by what the client sends first; Pool may be empty then. TCP only.
 	FirstBytes *FirstBytes
+	// Datagrams ends flows before they are idle. UDP only.
+	Datagrams site.Datagrams
 	// Idle is the time after which a connection or flow without traffic in either
 	// direction is closed. TCP, TLS and UDP only.
 	Idle time.Duration

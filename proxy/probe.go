@@ -119,6 +119,11 @@ func (p *Proxy) Waiting() []netip.AddrPort {
 	return listener.Waiting(sockets)
 }
 
+// Backlogged reports whether the proxy has worked through a long queue of datagrams at an address within the given time.
+func (p *Proxy) Backlogged(address netip.AddrPort, within time.Duration) bool {
+	return p.running() && p.datagrams.Backlogged(address, within)
+}
+
 // probedSite returns a site that answers every request itself, with the HTTP and
 // TLS settings of s.
 func probedSite(s *site.Site) *site.Site {

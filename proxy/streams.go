@@ -25,7 +25,7 @@ type FirstRule struct {
 
 // stream returns how the connections or flows of l are forwarded.
 func stream(l *Listener, pools map[string]*servedPool) site.Stream {
-	s := site.Stream{WithoutTLS: l.ServesWithoutTLS, Idle: l.Idle, Log: l.Log, LogFormat: l.LogFormat}
+	s := site.Stream{WithoutTLS: l.ServesWithoutTLS, Datagrams: l.Datagrams, Idle: l.Idle, Log: l.Log, LogFormat: l.LogFormat}
 	if f := l.FirstBytes; f != nil {
 		s.First = &site.FirstBytes{Wait: f.Wait}
 		for _, r := range f.Rules {

@@ -95,7 +95,7 @@ func mendForwarding(c *Config) {
 		}
 		l.Allow, l.Deny, l.AllowFiles, l.DenyFiles = nil, nil, nil, nil
 		l.TLS, l.AcceptProxy, l.AccessLog, l.ClientLimit, l.Forward.Mode = nil, nil, nil, nil, ForwardNAT
-		l.FirstBytes = nil
+		l.FirstBytes, l.Datagrams = nil, nil
 		p := &c.Pools[slices.IndexFunc(c.Pools, func(p Pool) bool { return p.Name == l.Pool })]
 		*p = Pool{Name: p.Name, Balance: BalanceRoundRobin, HealthCheck: p.HealthCheck, Servers: p.Servers}
 		for j := range p.Servers {

@@ -48,6 +48,8 @@ type Listener struct {
 	WithoutTLS WithoutTLS `json:"without_tls" default:"refuse" for:"tls" words:"refuse serve"`
 	// FirstBytes chooses the pool by what a client sends first. Pool may be absent then.
 	FirstBytes *FirstBytes `json:"first_bytes" for:"tcp"`
+	// Datagrams ends flows after a number of datagrams. Without it, a flow lasts until timeouts.idle.
+	Datagrams *Datagrams `json:"datagrams" for:"udp"`
 	// TLS is required on https. On tcp, the nodes decrypt what clients send, and encrypt it again for servers
 	// whose pool has tls. Clients must encrypt from their first byte, as those of Redis, MQTT and SMTP on port 465
 	// do, and those of PostgreSQL 17 with sslnegotiation=direct (set alpn to postgresql). There is no STARTTLS, no
@@ -137,6 +139,16 @@ type Listener struct {
 	// RouteOrder says which one of several routes that match a request applies.
 	RouteOrder RouteOrder `json:"route_order" default:"specific" for:"http https" words:"specific listed"`
 	Routes     []Route    `json:"routes" for:"http https" max:"10000"`
+}
+
+// Datagrams says when a UDP flow is complete. The client's next datagram then begins a new flow, which may get another server.
+type Datagrams struct {
+	// Requests is how many datagrams of a client one flow takes. With 1, each datagram is balanced on its own. By default, there is no limit.
+	Requests int `json:"requests" range:"1..1000000000"`
+	// Responses is how many datagrams a server sends for each one that it gets: 1 for DNS and NTP, and 0 for syslog. A flow ends
+	// when it has taken its requests, and all responses have come. Later ones are lost. With 0, a flow does not wait for an
+	// ICMP error either, so the pool needs a health check.
+	Responses *int `json:"responses" range:"0..1000"`
 }
 
 // WithoutTLS says what a listener for TLS does with clients that do not speak it.

@@ -50,6 +50,9 @@ type Config struct {
 	// Waiting returns the addresses at which clients wait to be served. If it is nil, no target
 	// rests: see rest.go.
 	Waiting func() []netip.AddrPort
+	// Backlogged reports whether the proxy has worked through a long queue of datagrams at an address within a time.
+	// It may be nil.
+	Backlogged func(address netip.AddrPort, within time.Duration) bool
 	// Forward probes the kernel's forwarding, for targets with Kernel. It is nil if the
 	// kernel forwards nothing.
 	Forward Forwarding
@@ -298,8 +301,7 @@ func (v *Vigil) one(ctx context.Context, a *asker, why alarm) (pace time.Duratio
 		select {
 		case err := <-answered:
 			if ctx.Err() == nil && inTime {
-				// Without a free file descriptor, the result says nothing about the listener.
-				pace = v.note(t, Outcome{Err: err, Late: errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, ErrPending)})
+				pace = v.note(t, Outcome{Err: err, Late: noSocket(err) || errors.Is(err, ErrPending)})
 			}
 			return pace, err == nil && !inTime
 		case <-timer.C:
@@ -316,11 +318,29 @@ func (v *Vigil) one(ctx context.Context, a *asker, why alarm) (pace time.Duratio
 				continue
 			}
 			late = late || now.Sub(asked) < starvedLimit && is.starved(before)
-			pace = v.note(t, Outcome{Err: fmt.Errorf("no answer within %s", t.Timeout), Late: late})
+			switch {
+			case v.backlogged(t, max(pace, t.Timeout)):
+				// The listener serves as fast as it can. A withdrawal would only move the overload to the other nodes.
+				pace = v.note(t, Outcome{})
+			case v.backlogged(t, now.Sub(asked)):
+				cancel() // The full queue may have dropped this probe, so the next one must decide.
+			default:
+				pace = v.note(t, Outcome{Err: fmt.Errorf("no answer within %s", t.Timeout), Late: late})
+			}
 			before, due, late = is, now.Add(pace), false
 			timer.Reset(pace)
 		}
 	}
+}
+
+// noSocket reports whether a probe got no descriptor or no port. Its failure then says nothing about the listener.
+func noSocket(err error) bool {
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.EADDRINUSE)
+}
+
+// backlogged reports whether a UDP listener has worked through a long queue within a time.
+func (v *Vigil) backlogged(t Target, within time.Duration) bool {
+	return t.Kind == Datagram && v.config.Backlogged != nil && v.config.Backlogged(t.Address, within)
 }
 
 // note records the result of a probe, and returns the time until the next one. That is half

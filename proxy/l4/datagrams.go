@@ -16,7 +16,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/listener"
 )
 
-// DefaultFlows is the default limit of flows per socket.
+// DefaultFlows is the default limit of flows. The machine usually has a lower one: see machineFlows.
 const DefaultFlows = 65536
 
 // Datagrams serves the flows of UDP listeners. A flow is the traffic between one
@@ -29,7 +29,7 @@ const DefaultFlows = 65536
 type Datagrams struct {
 	log    *slog.Logger
 	access *accesslog.Log // nil: none
-	most   int            // maximum number of flows per listening socket
+	most   int            // maximum number of flows of all sockets
 
 	// Probes has the ports of the node's own probes. A probe is sent back and
 	// does not become a flow. nil means that there are no probes. Set it before
@@ -46,6 +46,8 @@ type Datagrams struct {
 	// make room for new ones.
 	Forwarded, Dropped, Evicted atomic.Uint64
 
+	limit, limitUntil atomic.Int64 // They keep the result of flowLimit.
+
 	open    atomic.Int64
 	empty   chan struct{} // receives a value when open falls to 0
 	running sync.WaitGroup
@@ -55,9 +57,9 @@ type Datagrams struct {
 	loops   []*packetLoop
 }
 
-// NewDatagrams returns a Datagrams without flows. Each socket has at most the
-// given number of flows; when it is reached, a new flow replaces the one that has
-// been idle for the longest time. Listeners with logging enabled write to access;
+// NewDatagrams returns a Datagrams without flows. All sockets together have at most the
+// given number of flows; when it is reached, a new flow replaces an
+// idle one. Listeners with logging enabled write to access;
 // nil means no logging.
 func NewDatagrams(log *slog.Logger, access *accesslog.Log, flows int) *Datagrams {
 	return &Datagrams{
@@ -126,7 +128,7 @@ func (a *PacketAcceptor) Start() {
 	p.started = true
 }
 
-// Stop ends accepting. After it returns, no new flow begins. Existing flows
+// Stop ends accepting. After it returns, no new flow begins, except as linger allows. Existing flows
 // continue in both directions until they are idle.
 func (a *PacketAcceptor) Stop() { a.stop(false) }
 
@@ -139,7 +141,7 @@ func (a *PacketAcceptor) stop(yield bool) {
 	p := a.packets
 	if a.started {
 		done := make(chan struct{})
-		if p.post(func() { p.owner = nil; p.listen(!yield); close(done) }) {
+		if p.post(func() { p.owner = nil; p.linger(a.owner); p.listen(!yield); close(done) }) {
 			<-done
 		}
 	}

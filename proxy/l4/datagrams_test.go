@@ -346,7 +346,7 @@ func TestUDPAcceptorThatWasNotStarted(t *testing.T) {
 func TestUDPMemoryOfAFlow(t *testing.T) {
 	const flows = 10000
 	var limit syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil || limit.Cur < flows+1000 || testing.Short() {
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil || limit.Cur < 2*flows || testing.Short() {
 		t.Skipf("%d descriptors are allowed", limit.Cur)
 	}
 	sink, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.MustParseAddrPort("127.0.0.1:0")))

@@ -1,6 +1,7 @@
 package l4
 
 import (
+	"cmp"
 	"errors"
 	"net/netip"
 	"os"
@@ -42,8 +43,9 @@ type flow struct {
 	waits   unanswered
 	seen    uint32 // for engine.Pace
 
-	serverName        string // name of the present or last server
-	bytesIn, bytesOut int64
+	serverName          string // name of the present or last server
+	bytesIn, bytesOut   int64
+	requests, responses int // These count the datagrams of the client and of the server.
 
 	prev, next *flow // neighbours in the list that is sorted by active
 }
@@ -51,7 +53,7 @@ type flow struct {
 // begin makes a flow. It returns nil if a limit is reached or no server is available.
 // Datagrams do not wait in a pool's queue.
 func (p *packets) begin(key flowKey) *flow {
-	l := p.owner
+	l := cmp.Or(p.owner, p.lingering)
 	if l == nil {
 		return nil
 	}
@@ -70,15 +72,18 @@ func (p *packets) begin(key flowKey) *flow {
 		l.Requests.Add(1)
 		return nil
 	}
-	if len(p.table) >= p.d.most {
-		p.d.Evicted.Add(1)
-		p.end(p.oldest.next, evicted)
-	}
+	room := p.makeRoom()
+	p.flows.Add(1)
 	l.Open.Add(1)
 	f.prev, f.next = p.oldest.prev, &p.oldest
 	f.prev.next, p.oldest.prev = f, f
 	p.table[key] = f
 	p.d.open.Add(1)
+	if !room {
+		p.d.Evicted.Add(1)
+		p.end(f, evicted)
+		return nil
+	}
 	if !p.connect(f, nil) {
 		p.end(f, f.pick.why())
 		return nil
@@ -120,15 +125,19 @@ func (p *packets) connect(f *flow, but *pool.Server) bool {
 			continue
 		}
 		err := p.dial(f, f.pick.server.Address)
+		// Without a free port, connect fails with EAGAIN for UDP, although connect(2) names EADDRNOTAVAIL.
+		if errors.Is(err, unix.EAGAIN) && p.freePorts(f) {
+			err = p.dial(f, f.pick.server.Address)
+		}
 		if err == nil {
 			f.answers, f.serverName = false, f.pick.server.Name
 			f.pick.stands(0, p.clock)
 			return true
 		}
 		p.failed(f, err)
-		kind := pool.ConnectFailed
-		if call := (*os.SyscallError)(nil); !errors.As(err, &call) || call.Syscall != "connect" {
-			kind = pool.Cancelled // the error is local, such as a lack of descriptors
+		kind := pool.Unconnected(err)
+		if call := (*os.SyscallError)(nil); !errors.As(err, &call) || call.Syscall != "connect" || errors.Is(err, unix.EAGAIN) {
+			kind = pool.Cancelled // the error is local, such as a lack of descriptors or ports
 		}
 		f.pick.failed(kind, p.clock)
 	}
@@ -234,6 +243,7 @@ func (p *packets) fit(f *flow) bool {
 // heard records n datagrams from the server, which are in p.loop.in.
 func (p *packets) heard(f *flow, n int) {
 	f.waits.forget(&p.spare)
+	f.responses += n
 	if !f.answers {
 		f.answers = true
 		f.pool.Stood(f.pick.server, 0, p.clock)
@@ -266,7 +276,10 @@ func (p *packets) end(f *flow, why reason) {
 		f.site.Clients.Release(f.place)
 	}
 	f.prev.next, f.next.prev = f.next, f.prev
-	delete(p.table, f.key)
+	p.detach(f)
+	if p.flows.Add(-1) == 0 {
+		p.lingering = nil
+	}
 	if why != noReason {
 		f.l.Failed.Add(1)
 	}
@@ -286,7 +299,7 @@ func (p *packets) end(f *flow, why reason) {
 	}
 }
 
-// record writes the flow to the access log. For a flow that ended because it was idle, why
+// record writes the flow to the access log. For a flow that ended because it was idle or complete, why
 // is noReason, since this is the normal end.
 func (p *packets) record(f *flow, why reason) {
 	if p.accessed == nil || !f.site.Stream.Log {
@@ -308,5 +321,5 @@ func (p *packets) count(before time.Time) (all, older int) {
 			older++
 		}
 	}
-	return len(p.table), older
+	return int(p.flows.Load()), older
 }

@@ -1,6 +1,7 @@
 package l4
 
 import (
+	"cmp"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -184,9 +185,9 @@ const delayPerFlow = 100 * time.Microsecond
 
 // spread moves the active socket with the fewest flows to another loop, if this one has had no pause for too long.
 func (l *packetLoop) spread() {
-	p := slices.MinFunc(l.active, func(a, b *packets) int { return len(a.table) - len(b.table) })
+	p := slices.MinFunc(l.active, func(a, b *packets) int { return cmp.Compare(a.flows.Load(), b.flows.Load()) })
 	now, d := clock.Now(), l.d
-	if now-l.paused < d.spreadAfter+time.Duration(len(p.table))*delayPerFlow {
+	if now-l.paused < d.spreadAfter+time.Duration(p.flows.Load())*delayPerFlow {
 		return
 	}
 	l.paused = now

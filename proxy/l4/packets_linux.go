@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -28,18 +29,25 @@ type packets struct {
 	posted []func() // guarded by mu
 	ended  bool     // guarded by mu
 
-	owner  *listener.Listener // listener for new flows; nil: no new flows are accepted
-	deaf   bool               // do not read from clients, since no acceptor has started, or another process reads
-	table  map[flowKey]*flow
-	slots  []*flow // by the number in epoll's events; 0 is wakefd, 1 is fd
-	free   []int
-	oldest flow // head of the list of flows, the longest idle one first
-	idle   time.Duration
-	now    time.Time
-	clock  time.Duration // the same time by package clock, for the pools
-	loop   *packetLoop
-	active bool // It is in the loop's list for this round.
-	spare  spareRoom
+	flows   atomic.Int64 // It also counts the flows that have left the table.
+	evicts  atomic.Bool  // Another socket has asked for room.
+	backlog atomic.Int64 // This is when the loop last read a full batch, by package clock.
+	drops   uint32       // The kernel had dropped this many datagrams then.
+	warned  time.Time    // This is when an eviction was last logged.
+
+	lingering *listener.Listener // It gets new flows while there is no owner: see linger.
+	owner     *listener.Listener // listener for new flows; nil: no new flows are accepted
+	deaf      bool               // do not read from clients, since no acceptor has started, or another process reads
+	table     map[flowKey]*flow
+	slots     []*flow // by the number in epoll's events; 0 is wakefd, 1 is fd
+	free      []int
+	oldest    flow // head of the list of flows, the longest idle one first
+	idle      time.Duration
+	now       time.Time
+	clock     time.Duration // the same time by package clock, for the pools
+	loop      *packetLoop
+	active    bool // It is in the loop's list for this round.
+	spare     spareRoom
 
 	accessed *accesslog.Buffer // nil: nothing is logged
 	flushed  time.Time
@@ -62,6 +70,8 @@ func newPackets(d *Datagrams, fd int, address netip.AddrPort) (*packets, error) 
 	if p.wakefd, err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK); err != nil {
 		return nil, os.NewSyscallError("eventfd", err)
 	}
+	enlargeQueue(fd)
+	p.drops = kernelDrops(fd) // Another process may have used the socket before.
 	return p, nil
 }
 
@@ -161,7 +171,7 @@ func (p *packets) flush() {
 // over reports whether the socket should be closed, because there are neither
 // acceptors nor flows.
 func (p *packets) over() bool {
-	if p.owner != nil || len(p.table) > 0 {
+	if p.owner != nil || p.flows.Load() > 0 {
 		return false
 	}
 	p.d.mu.Lock()
@@ -214,10 +224,13 @@ func (p *packets) fromClients() {
 	if p.deaf || p.owner == nil && p.held() {
 		return // another process reads, or another acceptor is about to start
 	}
-	for range maxBatches {
+	for batch := range maxBatches {
 		n, errno := p.loop.in.receive(p.fd, true)
 		if errno != 0 {
 			return // no datagram, or a temporary error
+		}
+		if n == batchSize && batch == 0 {
+			p.noteBacklog()
 		}
 		for i := range n {
 			key := flowKey{p.loop.in.from[i], p.loop.in.controls[i].answer()}
@@ -264,6 +277,8 @@ func (p *packets) toServer(f *flow, b []byte) {
 		return
 	}
 	p.d.Forwarded.Add(1)
+	f.requests++
+	p.counted(f)
 }
 
 // fromServer forwards the server's answers. They are sent from the address to
@@ -282,7 +297,7 @@ func (p *packets) fromServer(f *flow) {
 		sent := p.loop.in.reply(p.fd, n, &f.key.client, &f.key.local)
 		p.d.Forwarded.Add(uint64(sent))
 		p.d.Dropped.Add(uint64(n - sent))
-		if n < batchSize {
+		if !p.counted(f) || n < batchSize {
 			return
 		}
 	}

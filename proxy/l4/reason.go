@@ -5,7 +5,7 @@ package l4
 type reason uint8
 
 const (
-	noReason   reason = iota // normal end; for a flow, it was idle
+	noReason   reason = iota // normal end; for a flow, it was idle or complete
 	notAllowed               // the client's network is not served
 	clientRate               // the client opens connections too fast
 	clientConnections

@@ -102,6 +102,6 @@ listeners:
         - {headers: {Upgrade: websocket}, alpn: [mqtt], pool: plain}
         - {path_regex: '.*\.js', header_regexes: {Host: 'static\..*'}, pool: plain}
         - {http: true, pool: plain}
-  - {name: dns-udp, vip: web, port: 53, protocol: udp, pool: plain, timeouts: {idle: 10s}, access_log: true}
+  - {name: dns-udp, vip: web, port: 53, protocol: udp, pool: plain, datagrams: {requests: 2, responses: 1}, timeouts: {idle: 10s}, access_log: true}
   - {name: syslog, vip: web, port: 514, protocol: tcp, pool: syslog, dataplane: kernel, forward: {mode: tunnel, server_down: reset, max_opening: 5000}}
   - {name: media, vip: media, port: 5060, protocol: udp, pool: media, dataplane: kernel, forward: {mode: dsr, count_flows: true, all_ports: true}}

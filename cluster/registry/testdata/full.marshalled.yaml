@@ -324,6 +324,7 @@ listeners:
     port: 53
     protocol: udp
     pool: plain
+    datagrams: {requests: 2, responses: 1}
     timeouts: {idle: 10s}
     access_log: true
   - name: syslog

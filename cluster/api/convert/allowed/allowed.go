@@ -25,6 +25,8 @@ var (
 	ServerNames       = registry.MaxOf[registry.ServerName]("Names")
 	OtherProtocols    = registry.MaxOf[registry.OtherProtocol]("Protocols")
 	OtherALPN         = registry.MaxOf[registry.Others]("ALPN")
+	FlowRequests      = registry.RangeOf[registry.Datagrams, int]("Requests")
+	FlowResponses     = registry.RangeOf[registry.Datagrams, int]("Responses")
 	HSTSAge           = registry.RangeOf[registry.HSTS, time.Duration]("MaxAge")
 	FirstBytesWait    = registry.RangeOf[registry.FirstBytes, time.Duration]("Wait")
 	FirstBytesRules   = registry.MaxOf[registry.FirstBytes]("Rules")

@@ -152,7 +152,7 @@ func (v *virtual) keys(d *directive.Directive, persistent bool) {
 	for _, s := range d.Block {
 		switch name := s.Name(); {
 		case name == "ops" && v.listener.Protocol == registry.ProtocolUDP && !persistent:
-			v.Say(s, convert.Lost, "Pharos cannot balance single datagrams: all datagrams of a flow go to one server")
+			v.Say(s, convert.Lost, "kernel forwarding sends all datagrams of a flow to one server: use dataplane user, and set listeners.datagrams.requests to 1")
 		case name == "persistence_granularity" && (s.Arg(1) == "255.255.255.255" || s.Arg(1) == "128"):
 			v.Say(s, convert.Converted, "this turns on persistence, which becomes source_hash")
 		case name == "persistence_engine" && persistent, name == "persistence_granularity",

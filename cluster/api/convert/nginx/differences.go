@@ -111,12 +111,3 @@ var whereServerTLS = []difference{
 	{"proxy_ssl_protocols", withNone("tlsv1.2"), convert.Converted, "Pharos also accepts TLS 1.2 from a server that lacks TLS 1.3"},
 	{"proxy_ssl_ciphers", withNone("default"), convert.Converted, "Pharos offers its default cipher suites to servers"},
 }
-
-const oneServerPerFlow = "all datagrams from one client port go to the same server, until the flow has been silent for timeouts.idle"
-
-// whereDatagramsSpread applies to each UDP listener with several servers.
-var whereDatagramsSpread = []difference{
-	{"proxy_requests", withNone("0"), convert.Lost, oneServerPerFlow + ": make busy clients send from several ports"},
-	{"proxy_responses", withAny("0"), convert.Lost, oneServerPerFlow + ": make busy clients send from several ports"},
-	{"proxy_responses", withNone("0"), convert.Converted, oneServerPerFlow},
-}

@@ -88,10 +88,12 @@ func TestTheOutcomeDependsOnTheValueAndThePlace(t *testing.T) {
 		{"old TLS to servers", "proxy_ssl_protocols TLSv1", "location / { proxy_pass https://a; }", lost, ""},
 		{"stream: ALPN", "ssl_alpn mqtt", "SECURE proxy_pass two;", kept, "alpn: [mqtt]"},
 		{"stream: a dry run", "limit_conn open 1", "listen 25; limit_conn_dry_run on; proxy_pass two;", idle, "!client_limit"},
-		{"stream: single datagrams", "proxy_requests 1", "listen 53 udp; proxy_pass two;", lost, ""},
-		{"stream: no responses", "proxy_responses 0", "listen 514 udp; proxy_pass two;", lost, ""},
-		{"stream: one response", "proxy_responses 1", "listen 53 udp; proxy_pass two;", kept, ""},
-		{"stream: one server", "proxy_responses 0", "listen 514 udp; proxy_pass a:514;", idle, ""},
+		{"stream: single datagrams", "proxy_requests 1", "listen 53 udp; proxy_pass two;", kept, "datagrams: {requests: 1}"},
+		{"stream: no responses", "proxy_responses 0", "listen 514 udp; proxy_pass two;", kept, "datagrams: {responses: 0}"},
+		{"stream: one response", "proxy_responses 1", "listen 53 udp; proxy_pass two;", kept, "datagrams: {responses: 1}"},
+		{"stream: one server", "proxy_responses 0", "listen 514 udp; proxy_pass a:514;", kept, "datagrams: {responses: 0}"},
+		{"stream: no datagrams", "proxy_responses 0", "listen 514; proxy_pass two;", idle, "!datagrams:"},
+		{"stream: no number", "proxy_responses all", "listen 53 udp; proxy_pass two;", lost, "!datagrams:"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			frame, text := "http { proxy_cache_path /c keys_zone=a:1m;", caseParts.Replace(tt.rest)

@@ -67,8 +67,8 @@ func (c *converter) streamListener(socket *socket) {
 		c.alpn(v.scope, l.TLS)
 	}
 	c.clientsOf(l, socket)
-	if socket.udp && v.get("proxy_responses") == nil {
-		l.Timeouts.Idle = 10 * time.Minute // nginx's default
+	if socket.udp {
+		c.datagrams(l, v)
 	}
 	if d := v.get("proxy_timeout"); d != nil {
 		if t, ok := duration(d.Arg(1)); ok && t > 0 {
@@ -104,6 +104,33 @@ func (c *converter) streamListener(socket *socket) {
 	l.Pool = c.streamPool(v, l, pass, pass.Arg(1))
 }
 
+// datagrams converts when the flows of a UDP listener end.
+func (c *converter) datagrams(l *convert.Listener, v *server) {
+	count := func(name string, most int) *int {
+		d := v.get(name)
+		if d == nil {
+			return nil
+		}
+		n, err := number(d.Arg(1), 0, most)
+		if err != nil {
+			c.Say(d, convert.Lost, fmt.Sprintf("the value must be a number from 0 to %d", most))
+			return nil
+		}
+		c.Say(d, convert.Converted, "")
+		return &n
+	}
+	counts := registry.Datagrams{Responses: count("proxy_responses", allowed.FlowResponses.High)}
+	if n := count("proxy_requests", allowed.FlowRequests.High); n != nil {
+		counts.Requests = *n
+	}
+	if counts != (registry.Datagrams{}) {
+		l.Datagrams = &counts
+	}
+	if counts.Responses == nil {
+		l.Timeouts.Idle = 10 * time.Minute // nginx's default
+	}
+}
+
 // streamPool returns the name of the pool for a target.
 func (c *converter) streamPool(v *server, l *convert.Listener, d *directive.Directive, host string) string {
 	secure, proxy := v.get("proxy_ssl"), v.get("proxy_protocol")
@@ -133,9 +160,6 @@ func (c *converter) streamPool(v *server, l *convert.Listener, d *directive.Dire
 		}
 	})
 	c.resolver(v.scope, p, host, d.Name() != "proxy_pass")
-	if l.Protocol == registry.ProtocolUDP && len(p.Servers) > 1 && p.Balance != registry.BalanceSourceHash {
-		c.differences(v.scope, whereDatagramsSpread)
-	}
 	if d := v.get("proxy_connect_timeout"); d != nil {
 		if t, ok := duration(d.Arg(1)); ok && t > 0 {
 			p.connect = max(p.connect, t)

@@ -36,6 +36,7 @@ listeners:
     port: 5353
     protocol: udp
     pool: dns
+    datagrams: {responses: 1}
     timeouts: {idle: 3s}
   - name: dns-2
     vip: vip-1

@@ -1,0 +1,52 @@
+package probe
+
+import (
+	"context"
+	"net/netip"
+	"os"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// A burst of half a second once dropped a probe, and the listener counted as failed for five seconds.
+func TestAnOverloadedUDPListenerDoesNotFall(t *testing.T) {
+	for _, burst := range []time.Duration{10 * time.Millisecond, 500 * time.Millisecond, 3 * patience} {
+		t.Run(burst.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var l loops
+				udp, config, end := target, l.config(), time.Now().Add(burst)
+				udp.Kind = Datagram
+				config.Backlogged = func(_ netip.AddrPort, within time.Duration) bool { return time.Since(end) < within }
+				v := watch(t, config, func(ctx context.Context, a *asker) error {
+					if time.Now().Before(end) {
+						return hang(ctx, a)
+					}
+					return l.ask(ctx, a)
+				})
+				l.wait(udp.Address)
+				v.Follow([]Target{udp})
+				for time.Since(end) < time.Second {
+					time.Sleep(udp.Interval + time.Millisecond)
+					if s := v.State().Targets[udp.Key]; !s.Proven {
+						t.Fatalf("%s after the end of the burst: %+v", time.Since(end), s)
+					}
+				}
+				l.deaf.Store(true) // The burst is no excuse any more.
+				fallsWithin(t, v, udp.Key, 4*udp.Interval)
+			})
+		})
+	}
+}
+
+func TestAProbeWithoutAPortSaysNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := watch(t, Config{}, func(context.Context, *asker) error { return os.NewSyscallError("bind", syscall.EADDRINUSE) })
+		v.Follow([]Target{target})
+		time.Sleep(time.Second)
+		if s := v.State().Targets[target.Key]; s.Fallen || s.Proven {
+			t.Errorf("the verdict is %+v, want none", s)
+		}
+	})
+}
