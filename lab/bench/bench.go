@@ -99,7 +99,7 @@ func Run(ctx context.Context, o Options) ([]Outcome, error) {
 	if err := b.servers(ctx); err != nil {
 		return nil, err
 	}
-	if err := b.grpcServers(); err != nil {
+	if err := errors.Join(b.grpcServers(), b.udpServers()); err != nil {
 		return nil, err
 	}
 	var all []Outcome

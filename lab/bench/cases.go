@@ -50,6 +50,7 @@ func cases() []benchCase {
 	small := wrk{port: httpPort, path: "/small", connections: 64}
 	large := wrk{port: httpPort, path: "/16k", connections: 64}
 	overTLS := func(w wrk) wrk { w.port, w.secure = httpsPort, true; return w }
+	withoutHAProxy := []string{"pharos", "nginx"}
 	all := []benchCase{
 		{name: "http-small", unit: "requests", cores: 2, load: small, limit: 0.80},
 		{name: "http-16k", unit: "requests", cores: 2, load: large, limit: 0.65},
@@ -59,7 +60,7 @@ func cases() []benchCase {
 		{name: "http-1m", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/1m", connections: 16}, limit: 0.80, splice: true},
 		{name: "http-gzip", unit: "requests", cores: 2, load: wrk{port: httpPort, path: contentPath, connections: 64, accept: "gzip"}, content: compressed},
 		{name: "http-cache", unit: "requests", cores: 2, load: wrk{port: httpPort, path: contentPath, connections: 64}, content: cached},
-		{name: "http-files", unit: "requests", cores: 2, load: wrk{port: httpPort, path: contentPath, connections: 64}, content: fromDisk, only: []string{"pharos", "nginx"}},
+		{name: "http-files", unit: "requests", cores: 2, load: wrk{port: httpPort, path: contentPath, connections: 64}, content: fromDisk, only: withoutHAProxy},
 		{name: "http-robots", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 64, agent: browser}, content: guarded},
 		{name: "http-single", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 1}, p50: 1.25},
 		{name: "http-half", unit: "requests", cores: 2, load: h2load{port: httpPort, path: "/small", connections: 32, http1: true}, half: true, p99: 1},
@@ -76,6 +77,10 @@ func cases() []benchCase {
 		{name: "tcp-1m", unit: "MiB", cores: 2, load: wrk{port: tcpPort, path: "/1m", connections: 16}, limit: 0.65, splice: true},
 		{name: "tcp-tls-small", unit: "exchanges", cores: 2, load: wrk{port: tcpsPort, path: "/small", connections: 64, secure: true}, limit: 0.80},
 		{name: "tcp-tls-1m", unit: "MiB", cores: 2, load: wrk{port: tcpsPort, path: "/1m", connections: 16, secure: true}, limit: 0.80},
+		{name: "udp-small", unit: "exchanges", cores: 2, load: datagrams{clients: 64, ports: 1}, only: withoutHAProxy},
+		{name: "udp-single", unit: "exchanges", cores: 2, load: datagrams{clients: 1, ports: 1}, only: withoutHAProxy},
+		{name: "udp-ports", unit: "exchanges", cores: 2, load: datagrams{clients: 64, ports: 32}, only: withoutHAProxy},
+		{name: "udp-queries", unit: "exchanges", cores: 2, load: datagrams{clients: 64, ports: 1, queries: true}, only: withoutHAProxy},
 		{name: "http-idle", unit: "connections", cores: 2, idle: 20_000},
 	}
 	for i := range all {

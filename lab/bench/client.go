@@ -20,7 +20,7 @@ import (
 // This file has the loads for which there is no suitable tool. They run in this process, on
 // both cores. Their CPU time does not count for the proxy.
 
-// repeat calls one again and again, in several goroutines, for a certain time, and counts the
+// repeat calls one again and again, in several goroutines, for a certain time, and counts and times the
 // calls. A goroutine goes on after a failed call.
 func (b *box) repeat(ctx context.Context, d time.Duration, workers int, one func(ctx context.Context, worker int) error) (Sample, error) {
 	began := time.Now()
@@ -31,17 +31,21 @@ func (b *box) repeat(ctx context.Context, d time.Duration, workers int, one func
 		group sync.WaitGroup
 		mu    sync.Mutex
 		total Sample
+		all   []time.Duration
 	)
 	for worker := range workers {
 		group.Go(func() {
 			var s Sample
+			var latencies []time.Duration
 			for {
 				b.valve.wait()
+				called := time.Now()
 				err := one(ctx, worker)
 				if ctx.Err() != nil || !time.Now().Before(end) {
 					break // a call that was interrupted by the end has not failed
 				}
 				s.Units++
+				latencies = append(latencies, time.Since(called))
 				if err != nil {
 					s.Failed++
 					s.Why = err.Error()
@@ -49,6 +53,7 @@ func (b *box) repeat(ctx context.Context, d time.Duration, workers int, one func
 			}
 			mu.Lock()
 			defer mu.Unlock()
+			all = append(all, latencies...)
 			total.Units += s.Units
 			total.Failed += s.Failed
 			total.Why = cmp.Or(total.Why, s.Why)
@@ -59,6 +64,7 @@ func (b *box) repeat(ctx context.Context, d time.Duration, workers int, one func
 	if total.Units == total.Failed {
 		return total, fmt.Errorf("there was no answer: %s", total.Why)
 	}
+	total.P50, total.P99 = medianAndTail(all)
 	return total, nil
 }
 

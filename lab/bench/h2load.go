@@ -90,7 +90,7 @@ func parseH2load(out string) (Sample, error) {
 // percentiles reads h2load's log. Each line has the start time of a request, its status and
 // its duration in microseconds.
 func percentiles(log []byte) (p50, p99 time.Duration, err error) {
-	var all []int
+	var all []time.Duration
 	for line := range bytes.Lines(log) {
 		f := bytes.Fields(line)
 		if len(f) != 3 {
@@ -100,14 +100,17 @@ func percentiles(log []byte) (p50, p99 time.Duration, err error) {
 		if err != nil {
 			return 0, 0, fmt.Errorf("unexpected line in the h2load log: %q", line)
 		}
-		all = append(all, n)
+		all = append(all, time.Duration(n)*time.Microsecond)
 	}
 	if len(all) == 0 {
 		return 0, 0, fmt.Errorf("h2load logged nothing")
 	}
+	p50, p99 = medianAndTail(all)
+	return p50, p99, nil
+}
+
+// medianAndTail sorts one or more latencies, and returns their median and their 99th percentile.
+func medianAndTail(all []time.Duration) (p50, p99 time.Duration) {
 	slices.Sort(all)
-	at := func(share float64) time.Duration {
-		return time.Duration(all[int(share*float64(len(all)-1))]) * time.Microsecond
-	}
-	return at(0.5), at(0.99), nil
+	return all[(len(all)-1)/2], all[(len(all)-1)*99/100]
 }

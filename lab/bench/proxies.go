@@ -164,8 +164,10 @@ http {
 	for _, port := range backends {
 		fmt.Fprintf(&s, "    server 127.0.0.1:%d;\n", port)
 	}
-	fmt.Fprintf(&s, "  }\n  server { listen %[1]s:%[2]d backlog=4096; proxy_pass t; }\n  server { listen %[1]s:%[3]d backlog=4096 ssl; ssl_certificate %[4]s; ssl_certificate_key %[5]s; ssl_ecdh_curve X25519:prime256v1; proxy_pass t; }\n}\n",
+	fmt.Fprintf(&s, "  }\n  server { listen %[1]s:%[2]d backlog=4096; proxy_pass t; }\n  server { listen %[1]s:%[3]d backlog=4096 ssl; ssl_certificate %[4]s; ssl_certificate_key %[5]s; ssl_ecdh_curve X25519:prime256v1; proxy_pass t; }\n",
 		b.vip, tcpPort, tcpsPort, b.tls.chainFile, b.tls.keyFile)
+	_, udp := b.udpListeners(c)
+	s.WriteString(udp + "}\n")
 	config, err := b.file("nginx.conf", s.String())
 	if err != nil {
 		return nil, err
@@ -244,6 +246,8 @@ func (b *box) pharosConfig(c benchCase) string {
 	fmt.Fprintf(&s, "  - name: http\n    vip: bench\n    port: %d\n    protocol: http\n%s%s", httpPort, pharosRoutes(), pharosContent(c.content, b.dir))
 	fmt.Fprintf(&s, "  - name: https\n    vip: bench\n    port: %d\n    protocol: https\n    tls: {certificates: [bench]}\n%s", httpsPort, pharosRoutes())
 	fmt.Fprintf(&s, "  - {name: grpc, vip: bench, port: %d, protocol: http, pool: g}\n", grpcPort)
+	udp, _ := b.udpListeners(c)
+	s.WriteString(udp)
 	if c.overTLS() {
 		fmt.Fprintf(&s, "  - {name: tcps, vip: bench, port: %d, protocol: tcp, pool: t, access_log: true, tls: {certificates: [bench]}}\n", tcpsPort)
 	}
