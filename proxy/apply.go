@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"unsafe"
 
+	"github.com/pharos-lb/pharos/proxy/l4"
 	"github.com/pharos-lb/pharos/proxy/listener"
 	"github.com/pharos-lb/pharos/proxy/policy/sticky"
 	"github.com/pharos-lb/pharos/proxy/pool"
@@ -342,6 +343,9 @@ func (p *Proxy) stopListening() {
 	bindings := p.state.bindings
 	p.mu.RUnlock()
 	for _, b := range bindings {
+		if udp, ok := b.accept.(*l4.PacketAcceptor); ok {
+			udp.Linger()
+		}
 		p.closeBinding(b)
 	}
 	p.mu.Lock()

@@ -299,7 +299,7 @@ func TestUDPIdleFollowsTheConfiguration(t *testing.T) {
 
 func TestUDPDrainWaitsAndCuts(t *testing.T) {
 	p := start(t, oneListener(UDP, Server{Name: "a", Address: datagramsOn(t, "a"), Weight: 1}))
-	c := flowTo(t, listening(p))
+	c, late := flowTo(t, listening(p)), flowTo(t, listening(p))
 	askFlow(t, c, "x")
 	p.BeginDrain()
 	if n := p.Lingering(); n != 1 {
@@ -312,8 +312,9 @@ func TestUDPDrainWaitsAndCuts(t *testing.T) {
 	if got := askFlow(t, c, "y"); got != "ay" {
 		t.Errorf("while draining: %q", got)
 	}
+	askFlow(t, late, "z") // Steering may bring a client whose flow has ended.
 	cancel()
-	if got, want := <-report, (DrainReport{Cut: 1}); got != want {
+	if got, want := <-report, (DrainReport{Cut: 2}); got != want {
 		t.Errorf("report = %+v, want %+v", got, want)
 	}
 }

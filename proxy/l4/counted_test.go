@@ -110,7 +110,7 @@ func TestUDPDrainServesCountedFlowsUntilTheSocketCloses(t *testing.T) {
 	server := silentServer(t)
 	b := countingBench(t, site.Datagrams{Responses: new(1)}, server.address)
 	last := server.ask(b.client("127.0.0.1"))
-	b.l.SetClosing(true)
+	b.acceptor.Linger()
 	b.acceptor.Stop()
 	server.ask(b.client("127.0.0.1"))()
 	last()

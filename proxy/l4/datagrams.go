@@ -73,6 +73,7 @@ type PacketAcceptor struct {
 	packets *packets
 	owner   *listener.Listener
 	started bool
+	lingers bool
 }
 
 // Acceptor returns an acceptor for listener l. It takes ownership of fd, a socket
@@ -128,9 +129,13 @@ func (a *PacketAcceptor) Start() {
 	p.started = true
 }
 
-// Stop ends accepting. After it returns, no new flow begins, except as linger allows. Existing flows
+// Stop ends accepting. After it returns, no new flow begins, except as Linger allows. Existing flows
 // continue in both directions until they are idle.
 func (a *PacketAcceptor) Stop() { a.stop(false) }
+
+// Linger lets new flows begin even after Stop, until the socket has none. A drain needs that: while the socket is open,
+// steering brings the datagrams of known clients here. It does not know that a flow was complete, idle or evicted.
+func (a *PacketAcceptor) Linger() { a.lingers = true }
 
 // Yield is like Stop, for a socket that another process also has open. From now
 // on, the other process receives all datagrams from clients. Existing flows only
@@ -141,7 +146,14 @@ func (a *PacketAcceptor) stop(yield bool) {
 	p := a.packets
 	if a.started {
 		done := make(chan struct{})
-		if p.post(func() { p.owner = nil; p.linger(a.owner); p.listen(!yield); close(done) }) {
+		if p.post(func() {
+			p.owner, p.lingering = nil, nil
+			if a.lingers && p.flows.Load() > 0 {
+				p.lingering = a.owner
+			}
+			p.listen(!yield)
+			close(done)
+		}) {
 			<-done
 		}
 	}

@@ -35,7 +35,7 @@ type packets struct {
 	drops   uint32       // The kernel had dropped this many datagrams then.
 	warned  time.Time    // This is when an eviction was last logged.
 
-	lingering *listener.Listener // It gets new flows while there is no owner: see linger.
+	lingering *listener.Listener // It gets new flows while there is no owner: see Linger.
 	owner     *listener.Listener // listener for new flows; nil: no new flows are accepted
 	deaf      bool               // do not read from clients, since no acceptor has started, or another process reads
 	table     map[flowKey]*flow

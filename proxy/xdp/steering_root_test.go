@@ -242,6 +242,39 @@ func TestDatagramsOfAKilledProcessAreServedByAnother(t *testing.T) {
 	}
 }
 
+// A node that was drained or killed once claimed its flows for as long as their clients kept sending.
+func TestFlowsOfDatagramsLeaveANodeThatNoLongerServes(t *testing.T) {
+	for name, row := range map[string]struct {
+		vip netip.Addr
+		via string
+	}{
+		"the router has moved the flow":  {vip4, "n2"},
+		"the router has not noticed yet": {vip6, "n1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFabric(t, 2)
+			f.steer(false)
+			stop := f.serveDatagrams("n1", row.vip)
+			f.serveDatagrams("n2", row.vip)
+			c := f.datagrams(row.vip)
+			served := func(when, want string) {
+				t.Helper()
+				if got := f.Ask(c, 1); got != want {
+					t.Fatalf("%s, the flow is served by %s, want %s", when, got, want)
+				}
+			}
+			served("at first", "n1")
+			f.bring(row.via)
+			served("before the stop", "n1")
+			stop()
+			served("after the stop", "n2")
+			f.serveDatagrams("n1", row.vip)
+			f.bring("n1")
+			served("after the return", "n2")
+		})
+	}
+}
+
 // In an upgrade that fails, the new process may be killed after it has replaced the program.
 func TestAProcessTakesItsInterfacesBack(t *testing.T) {
 	f := newFabric(t, 2)

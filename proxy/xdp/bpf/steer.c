@@ -442,12 +442,16 @@ static __always_inline int knows_udp(struct __sk_buff *skb, struct table *t, str
 		return 1;
 	now = bpf_ktime_get_ns();
 	seen = bpf_map_lookup_elem(&flows, &f);
+	if (!served(skb, &f)) {
+		/* The node has drained, or its process has ended. The flow begins anew on another node, and stays there. */
+		if (seen)
+			seen->here = 0;
+		return NOT_SERVED;
+	}
 	if (seen && now - seen->last < t->idle) {
 		seen->last = now;
 		return seen->here != 0;
 	}
-	if (!served(skb, &f))
-		return NOT_SERVED; /* as where the process was killed */
 	if (now < t->unrest)
 		return 0;
 	remember(&f, 1);
