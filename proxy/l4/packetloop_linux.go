@@ -2,6 +2,7 @@ package l4
 
 import (
 	"cmp"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -63,6 +64,9 @@ func (d *Datagrams) place(p *packets, l *packetLoop) error {
 
 // run serves the loop's sockets until it has none.
 func (l *packetLoop) run() {
+	// Like an event loop, it has its own thread. The drill listener-hang stops that thread, which must have no other work.
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
 	defer l.pace.End()
 	var events []unix.EpollEvent
 	for len(l.sockets) > 0 || l.adopt() {

@@ -1,7 +1,9 @@
 package l4
 
 import (
+	"bytes"
 	"net"
+	"runtime/debug"
 	"testing"
 	"time"
 
@@ -67,5 +69,15 @@ func TestUDPSocketMovesToAnotherLoopWithItsFlows(t *testing.T) {
 	two.stalled(func() { exchange(t, clients[0], "z") })
 	if n := one.l.Accepted.Load() + two.l.Accepted.Load(); n != 2 || one.loops() != 2 {
 		t.Errorf("there were %d flows on %d loops, want 2 of each", n, one.loops())
+	}
+}
+
+// The drill listener-hang once stopped a thread that had become Go's network poller, which froze the whole node.
+func TestUDPLoopKeepsItsThread(t *testing.T) {
+	b := newUDPBench(t, "127.0.0.1:0", patience, DefaultFlows)
+	stack := make(chan []byte)
+	b.acceptor.packets.post(func() { stack <- debug.Stack() })
+	if s := <-stack; !bytes.Contains(s, []byte("locked to thread")) {
+		t.Errorf("the loop has no thread of its own:\n%s", s)
 	}
 }
