@@ -17,9 +17,7 @@ const (
 	// another process may still write to the file for up to a second, and programs that
 	// follow the log can read it to its end.
 	settled = time.Minute
-	// portion is the number of bytes to compress at a time. After each portion, compression
-	// pauses for nine times as long as the portion took, to leave the processor to other
-	// work.
+	// portion is the number of bytes to compress at a time.
 	portion = 256 << 10
 )
 
@@ -110,9 +108,13 @@ func pack(ctx context.Context, out, in *os.File) (whole bool, err error) {
 			return false, nil
 		}
 		select {
-		case <-time.After(9 * time.Since(began)):
+		case <-time.After(pauseAfter(time.Since(began))):
 		case <-ctx.Done():
 			return false, nil
 		}
 	}
 }
+
+// pauseAfter returns the pause after a portion, which leaves the processor to other work. A portion needs a few
+// milliseconds of it. One that took much longer has mostly waited, as for a stalled disk, so the pause has a limit.
+func pauseAfter(took time.Duration) time.Duration { return min(9*took, time.Second) }
