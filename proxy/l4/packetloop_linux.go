@@ -97,8 +97,14 @@ func (l *packetLoop) round(events []unix.EpollEvent) {
 			p.event(int(e.Pad))
 		}
 	}
-	if l.active = slices.DeleteFunc(l.active, l.settle); len(l.active) > 1 {
-		l.spread()
+	open := l.active[:0]
+	for _, p := range l.active {
+		if closed := l.settle(p); !closed {
+			open = append(open, p)
+		}
+	}
+	if len(open) > 1 {
+		l.spread(open)
 	}
 	clear(l.active)
 	l.active = l.active[:0]
@@ -188,8 +194,8 @@ func (l *packetLoop) settleDue() {
 const delayPerFlow = 100 * time.Microsecond
 
 // spread moves the active socket with the fewest flows to another loop, if this one has had no pause for too long.
-func (l *packetLoop) spread() {
-	p := slices.MinFunc(l.active, func(a, b *packets) int { return cmp.Compare(a.flows.Load(), b.flows.Load()) })
+func (l *packetLoop) spread(active []*packets) {
+	p := slices.MinFunc(active, func(a, b *packets) int { return cmp.Compare(a.flows.Load(), b.flows.Load()) })
 	now, d := clock.Now(), l.d
 	if now-l.paused < d.spreadAfter+time.Duration(p.flows.Load())*delayPerFlow {
 		return
