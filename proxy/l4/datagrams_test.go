@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"net/netip"
 	"os"
@@ -346,7 +347,7 @@ func TestUDPAcceptorThatWasNotStarted(t *testing.T) {
 func TestUDPMemoryOfAFlow(t *testing.T) {
 	const flows = 10000
 	var limit syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil || limit.Cur < 2*flows || testing.Short() {
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil || limit.Cur < flows+1000 || testing.Short() {
 		t.Skipf("%d descriptors are allowed", limit.Cur)
 	}
 	sink, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.MustParseAddrPort("127.0.0.1:0")))
@@ -355,6 +356,9 @@ func TestUDPMemoryOfAFlow(t *testing.T) {
 	}
 	defer func() { _ = sink.Close() }()
 	b := newUDPBench(t, "127.0.0.1:0", time.Hour, DefaultFlows, sink.LocalAddr().(*net.UDPAddr).AddrPort())
+	// These flows may take more than half of the descriptors.
+	b.d.limit.Store(flows)
+	b.d.limitUntil.Store(math.MaxInt64)
 	var batch [16]int
 	debug.FreeOSMemory() // otherwise memory that other tests have freed could be used again unnoticed
 	before := resident(t)
