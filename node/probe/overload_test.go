@@ -33,7 +33,7 @@ func TestAnOverloadedUDPListenerDoesNotFall(t *testing.T) {
 						t.Fatalf("%s after the end of the burst: %+v", time.Since(end), s)
 					}
 				}
-				l.deaf.Store(true) // The burst is no excuse any more.
+				l.deaf.Store(true) // After the burst, a listener that does not answer must fall.
 				fallsWithin(t, v, udp.Key, 4*udp.Interval)
 			})
 		})

@@ -2,7 +2,7 @@ package l4
 
 // This file ends UDP flows after a number of datagrams: see site.Datagrams.
 
-// counted applies the listener's numbers to f, after f has forwarded datagrams. It returns false if f has ended.
+// counted detaches f once it has all its requests, and ends it once it has all responses. It returns false if f has ended.
 func (p *packets) counted(f *flow) bool {
 	want := f.site.Stream.Datagrams
 	if f.requests < want.Requests {

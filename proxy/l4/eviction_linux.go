@@ -41,7 +41,7 @@ func (d *Datagrams) flowLimit(now time.Duration) int {
 	return int(d.limit.Load())
 }
 
-// fullest returns the socket with the most flows. It prefers p.
+// fullest returns the socket with the most flows. In a tie, it returns p.
 func (d *Datagrams) fullest(p *packets) *packets {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -67,7 +67,7 @@ func (p *packets) makeRoom() bool {
 		return true
 	}
 	fullest.evictSoon(func() int { return p.d.Open() - limit })
-	return excess <= max(limit/16, maxBatches*batchSize) // That socket may have its turn later.
+	return excess <= max(limit/16, maxBatches*batchSize) // A small excess is allowed until that socket has made room.
 }
 
 // freePorts ends flows because the kernel has no port for f, although the limit is not reached. Other programs have
@@ -93,7 +93,7 @@ func (p *packets) evictSoon(count func() int) {
 	}
 }
 
-// evict ends up to n of the flows that have been idle longest, but not keep. It reports whether it has ended any.
+// evict ends up to n of the flows that have been idle longest, except the flow keep. It reports whether it has ended any.
 func (p *packets) evict(n int, keep *flow) (ended bool) {
 	for range min(n, mostEvicted) {
 		f := p.oldest.next

@@ -33,7 +33,7 @@ type packetLoop struct {
 	active  []*packets // These sockets have had events in this round.
 }
 
-// place gives p to a loop, or to a new one if l is nil. The caller holds d.mu, and the loop takes p once that is released.
+// place gives p to a loop, or to a new one if l is nil. The caller holds d.mu, and the loop takes p once the lock is released.
 func (d *Datagrams) place(p *packets, l *packetLoop) error {
 	fresh := l == nil
 	if fresh {
@@ -134,7 +134,8 @@ func (l *packetLoop) adopt() bool {
 	return false
 }
 
-// wait returns the next events. It waits in the same ways as the event loops do. If events are likely, it looks first.
+// wait returns the next events. It waits in the same ways as the event loops do.
+// If events are likely, it first polls without waiting.
 func (l *packetLoop) wait(likely bool) []unix.EpollEvent {
 	how := l.pace.Next(clock.Now())
 	if likely {
@@ -209,7 +210,7 @@ func (l *packetLoop) spread(active []*packets) {
 	} else if len(d.loops) >= d.mostLoops {
 		return
 	}
-	if d.place(p, to) == nil { // Without descriptors or memory for the move, this loop still serves p.
+	if d.place(p, to) == nil { // If the move fails, this loop still serves p.
 		l.forget(p)
 		delete(l.sockets, p.wakefd)
 	}

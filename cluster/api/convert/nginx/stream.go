@@ -104,7 +104,7 @@ func (c *converter) streamListener(socket *socket) {
 	l.Pool = c.streamPool(v, l, pass, pass.Arg(1))
 }
 
-// datagrams converts when the flows of a UDP listener end.
+// datagrams converts proxy_requests and proxy_responses, which end the flows of a UDP listener.
 func (c *converter) datagrams(l *convert.Listener, v *server) {
 	count := func(name string, most int) *int {
 		d := v.get(name)
