@@ -12,7 +12,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 	"github.com/pharos-lb/pharos/node/probe"
 	"github.com/pharos-lb/pharos/proxy"
-	"github.com/pharos-lb/pharos/proxy/listener"
+	"github.com/pharos-lb/pharos/proxy/ports"
 	"github.com/pharos-lb/pharos/proxy/xdp"
 	"github.com/pharos-lb/pharos/proxy/xdp/forward"
 )
@@ -227,7 +227,7 @@ func (n *Node) surround(ctx context.Context, t *xdp.Table, known bool, next surr
 			}
 		}
 	}
-	low, high, err := listener.LocalPorts()
+	low, high, err := ports.Range()
 	if n.config.ForwardPorts != "" && err == nil {
 		next.firstPort, next.lastPort, next.noPorts = ownPorts(n.config.ForwardPorts, low, high)
 	} else if err != nil {

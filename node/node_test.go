@@ -12,6 +12,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api"
 	"github.com/pharos-lb/pharos/lab/freeport"
+	"github.com/pharos-lb/pharos/vip/netnstest"
 )
 
 // founded makes a data directory with the first node of a cluster, on free
@@ -109,5 +110,36 @@ func TestANodeStartsWithoutItsLastConfiguration(t *testing.T) {
 	}
 	if _, err := os.Stat(filepath.Join(dir, recentFile)); err != nil {
 		t.Errorf("the next process will not know what this one has done: %v", err)
+	}
+}
+
+func TestANodeReusesSourcePortsUnlessTheOperatorForbidsIt(t *testing.T) {
+	netnstest.Need(t)
+	const file = "/proc/sys/net/ipv4/tcp_tw_reuse"
+	for _, tt := range []struct{ before, running string }{{"0", "0"}, {"1", "1"}, {"2", "1"}} {
+		expect := func(when, want string) {
+			t.Helper()
+			if got, err := os.ReadFile(file); string(got) != want+"\n" {
+				t.Errorf("the setting was %s, and %s it is %q (%v), want %s", tt.before, when, got, err, want)
+			}
+		}
+		if err := os.WriteFile(file, []byte(tt.before), 0); err != nil {
+			t.Fatal(err)
+		}
+		dir, _ := founded(t)
+		n, err := New(Options{Dir: dir})
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		done := make(chan error, 1)
+		go func() { done <- n.Run(ctx) }()
+		_, _, err = n.store.WaitLeader(ctx)
+		expect("while the node runs", tt.running)
+		stop()
+		if err := errors.Join(err, <-done); err != nil {
+			t.Fatal(err)
+		}
+		expect("after the stop", tt.before)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pharos-lb/pharos/bgp"
 	"github.com/pharos-lb/pharos/cluster/store"
+	"github.com/pharos-lb/pharos/proxy/ports"
 )
 
 // These constants limit the time that a stop takes, even if a library or a disk hangs. The
@@ -40,6 +41,8 @@ type run struct {
 
 	// handed are the leases that are kept for another process. It is nil if there are none.
 	handed json.RawMessage
+
+	reusesPorts bool // This process has changed net.ipv4.tcp_tw_reuse, and restores it when the node stops.
 }
 
 // Run serves until ctx ends. Then it withdraws the VIPs, drains and stops. If another process
@@ -123,6 +126,13 @@ func (r *run) prepareKernel() {
 		r.logger.Warn("the kernel may answer ARP for a VIP", "error", err)
 	}
 	r.holder.SetKernel(err)
+
+	if r.reusesPorts, err = ports.EnableReuse(); err != nil {
+		r.logger.Warn("the kernel does not reuse source ports, so many short connections to one server will slow this node down",
+			"error", err, "remedy", "run sysctl -w net.ipv4.tcp_tw_reuse=1 on the host")
+	} else if r.reusesPorts {
+		r.logger.Info("kernel setting changed", "key", "net.ipv4.tcp_tw_reuse", "before", 2, "after", 1)
+	}
 }
 
 // startData starts a task whose failure ends Run.
@@ -274,6 +284,12 @@ func (r *run) stop() error {
 	addresses.start("the loopback interface", func() {
 		if err := errors.Join(r.addrs.RemoveAll(), r.addrs.Restore()); err != nil {
 			r.logger.Warn("could not restore the loopback interface", "error", err)
+		}
+		if !r.reusesPorts {
+			return
+		}
+		if err := ports.RestoreReuse(); err != nil {
+			r.logger.Warn("could not restore net.ipv4.tcp_tw_reuse", "error", err)
 		}
 	})
 	r.end(addresses)

@@ -5,6 +5,8 @@ import (
 	"io"
 	"net/netip"
 	"syscall"
+
+	"github.com/pharos-lb/pharos/proxy/ports"
 )
 
 // Plain is a check that an event loop can make: a connection without TLS, and perhaps an HTTP
@@ -74,7 +76,7 @@ func (a *attempt) receive(b []byte) (decided bool, err error) {
 
 // broken returns the result of a check whose connection has ended or failed with err.
 func (a *attempt) broken(err error) error {
-	if errno := syscall.Errno(0); err != io.EOF && !errors.As(err, &errno) {
+	if errno := syscall.Errno(0); err != io.EOF && !errors.Is(err, ports.ErrUsedUp) && !errors.As(err, &errno) {
 		err = syscall.ECONNRESET // the engine knows no cause
 	}
 	if a.step == "connect" {

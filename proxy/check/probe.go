@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/endpoint"
+	"github.com/pharos-lb/pharos/proxy/ports"
 )
 
 // Probe checks one server once. It returns nil if the check passes. Otherwise,
@@ -122,6 +123,7 @@ func open(ctx context.Context, server netip.AddrPort, config *tls.Config, greeti
 		raw, err = dialSocket(ctx, path)
 	} else {
 		raw, err = dialer.DialContext(ctx, "tcp", server.String())
+		err = ports.Explain(err, server)
 	}
 	if err != nil {
 		return nil, failed("connect", reason(err), err)

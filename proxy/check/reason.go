@@ -10,6 +10,8 @@ import (
 	"os"
 	"strings"
 	"syscall"
+
+	"github.com/pharos-lb/pharos/proxy/ports"
 )
 
 // failure is the reason why a check did not pass: the step that failed, and the
@@ -40,6 +42,8 @@ func reason(err error) string {
 		return errno.Error()
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		return "timeout"
+	case errors.Is(err, ports.ErrUsedUp):
+		return ports.ErrUsedUp.Error()
 	case errors.Is(err, errTooLong):
 		return errTooLong.Error()
 	case errors.As(err, &authority):

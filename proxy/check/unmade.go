@@ -2,7 +2,7 @@ package check
 
 import "github.com/pharos-lb/pharos/proxy/pool"
 
-// unmadeError means that the node lacks descriptors or memory for a check, which says nothing
+// unmadeError means that the node lacks descriptors, memory or ports for a check, which says nothing
 // about the server.
 type unmadeError struct{ error }
 

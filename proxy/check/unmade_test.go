@@ -2,10 +2,12 @@ package check
 
 import (
 	"net"
+	"net/netip"
 	"testing"
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/l7/engine/enginetest"
+	"github.com/pharos-lb/pharos/proxy/ports"
 )
 
 func TestACheckWithoutDescriptorsIsNotMade(t *testing.T) {
@@ -27,16 +29,7 @@ func TestACheckWithoutDescriptorsIsNotMade(t *testing.T) {
 		{"by a program", Spec{Kind: KindCommand, Programs: folder, Command: []string{"up"}}, "command: the program cannot be run: too many open files"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			task, err := TaskOf(filled(tt.spec))
-			if err != nil {
-				t.Fatal(err)
-			}
-			results := make(chan Result, 1)
-			task.Server, task.Timeout = server, patience
-			task.Report = func(r Result) Next {
-				results <- r
-				return Next{Wait: time.Hour}
-			}
+			task, results := reporting(t, tt.spec, server)
 			runner := NewRunner(0)
 			defer runner.Wait()
 			later := task
@@ -50,4 +43,42 @@ func TestACheckWithoutDescriptorsIsNotMade(t *testing.T) {
 			})
 		})
 	}
+}
+
+// With on_down: close, a failure of this check would cut all connections of a healthy server.
+func TestACheckWithoutAPortIsNotMade(t *testing.T) {
+	if !enginetest.Isolated(t, "echo 40000 40000 >/proc/sys/net/ipv4/ip_local_port_range") {
+		return
+	}
+	l, err := net.Listen("tcp", "127.0.0.1:40000") // This takes the only port.
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	runner := NewRunner(0)
+	defer runner.Wait()
+	for _, spec := range []Spec{{Kind: KindHTTP}, {Kind: KindRedis}} {
+		task, results := reporting(t, spec, addrOf(t, l.Addr().String()))
+		running := runner.Start(task)
+		if r := <-results; !r.Unmade || r.Reason != "connect: "+ports.ErrUsedUp.Error() {
+			t.Errorf("%v: result %+v, want a check that was not made for lack of a port", spec.Kind, r)
+		}
+		running.Stop()
+	}
+}
+
+// reporting returns a task, and the channel that gets its first result.
+func reporting(t *testing.T, spec Spec, server netip.AddrPort) (Task, <-chan Result) {
+	t.Helper()
+	task, err := TaskOf(filled(spec))
+	if err != nil {
+		t.Fatal(err)
+	}
+	results := make(chan Result, 1)
+	task.Server, task.Timeout = server, patience
+	task.Report = func(r Result) Next {
+		results <- r
+		return Next{Wait: time.Hour}
+	}
+	return task, results
 }

@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pharos-lb/pharos/proxy/listener"
+	"github.com/pharos-lb/pharos/proxy/ports"
 )
 
 // Each UDP flow takes a descriptor and one of the machine's local ports. DNS clients begin a flow with each query, so
@@ -22,7 +22,7 @@ const (
 // programs. The remaining descriptors are for connections.
 func machineFlows() int {
 	n := DefaultFlows
-	if low, high, err := listener.LocalPorts(); err == nil {
+	if low, high, err := ports.Range(); err == nil {
 		n = (int(high) - int(low) + 1) * 7 / 8
 	}
 	var files unix.Rlimit

@@ -2,12 +2,10 @@ package l4
 
 import (
 	"net"
-	"os"
-	"os/exec"
-	"syscall"
 	"testing"
 	"time"
 
+	"github.com/pharos-lb/pharos/proxy/l7/engine/enginetest"
 	"github.com/pharos-lb/pharos/proxy/proxytest"
 )
 
@@ -23,32 +21,13 @@ func (b *udpBench) query(i int) {
 	exchange(b.t, c, "x")
 }
 
-// isolated runs the test again in a network namespace, after a shell command. It returns true in that run.
-func isolated(t *testing.T, prepare string) bool {
-	t.Helper()
-	if os.Getenv("PHAROS_TEST_IN_NAMESPACE") != "" {
-		return true
-	}
-	cmd := exec.Command("sh", "-ec", "ip link set lo up; "+prepare+`; exec "$0" -test.run "$1"`, os.Args[0], "^"+t.Name()+"$")
-	cmd.Env = append(os.Environ(), "PHAROS_TEST_IN_NAMESPACE=1")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
-	out, err := cmd.CombinedOutput()
-	if os.IsPermission(err) && os.Getenv("PHAROS_REQUIRE_ROOT") == "" {
-		t.Skip("a network namespace needs root")
-	}
-	if err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	return false
-}
-
 const fewPorts = "echo 40000 40199 >/proc/sys/net/ipv4/ip_local_port_range"
 
 // About 1,000 DNS queries a second once took all ports of a machine. Further queries failed, and so did the node's own probes.
 func TestUDPFlowsLeaveSocketsForOthers(t *testing.T) {
 	for name, limit := range map[string]string{"ports": fewPorts, "descriptors": "ulimit -n 200"} {
 		t.Run(name, func(t *testing.T) {
-			if !isolated(t, limit) {
+			if !enginetest.Isolated(t, limit) {
 				return
 			}
 			server, _ := proxytest.UDP(t, "127.0.0.1:0", "a")
@@ -63,7 +42,7 @@ func TestUDPFlowsLeaveSocketsForOthers(t *testing.T) {
 
 // After an upgrade, the old process keeps its flows until they are idle.
 func TestUDPFlowsMakeDoWithThePortsThatAreLeft(t *testing.T) {
-	if !isolated(t, fewPorts) {
+	if !enginetest.Isolated(t, fewPorts) {
 		return
 	}
 	server, _ := proxytest.UDP(t, "127.0.0.1:0", "a")

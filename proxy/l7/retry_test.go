@@ -11,10 +11,11 @@ import (
 	"github.com/pharos-lb/pharos/proxy/l7/engine/inmem"
 	"github.com/pharos-lb/pharos/proxy/policy/health"
 	"github.com/pharos-lb/pharos/proxy/pool"
+	"github.com/pharos-lb/pharos/proxy/ports"
 )
 
 func TestOnlyItsOwnFailureToConnectTakesAServerOut(t *testing.T) {
-	for errno, out := range map[syscall.Errno]bool{syscall.ECONNREFUSED: true, syscall.EMFILE: false, syscall.ENOBUFS: false} {
+	for errno, out := range map[error]bool{syscall.ECONNREFUSED: true, syscall.EMFILE: false, syscall.ENOBUFS: false, ports.ErrUsedUp: false} {
 		t.Run(errno.Error(), func(t *testing.T) {
 			r := newRig()
 			r.pool.Update(filled(pool.Spec{Servers: []pool.ServerSpec{specOf(1), specOf(2)}, Health: health.Config{MaxFails: 1, FailTimeout: time.Hour}}))

@@ -286,6 +286,7 @@ func (u *serverConn) expired() {
 
 // finish implements upstream.
 func (u *serverConn) finish(keep, whole bool) {
+	last := !keep
 	keep = keep && u.terms == u.x.admission.pool.TermsOf(u.server)
 	u.x = nil
 	switch {
@@ -293,6 +294,10 @@ func (u *serverConn) finish(keep, whole bool) {
 		u.abort()
 	case keep:
 		u.w.release(u)
+	case last && u.terms.TLS == nil && u.conn.Pending() == 0:
+		// The server is about to close. If this side closed first, TIME-WAIT would block its port. So it resets, as HAProxy
+		// does. TLS needs its close_notify instead.
+		u.abort()
 	default:
 		u.drop()
 	}
@@ -321,7 +326,7 @@ func (u *serverConn) drop() {
 	u.conn.Close()
 }
 
-// abort resets u in the middle of an exchange.
+// abort resets u.
 func (u *serverConn) abort() {
 	if !u.gone {
 		u.conn.Abort()

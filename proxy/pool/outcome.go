@@ -8,6 +8,7 @@ import (
 
 	"github.com/pharos-lb/pharos/proxy/endpoint"
 	"github.com/pharos-lb/pharos/proxy/policy/health"
+	"github.com/pharos-lb/pharos/proxy/ports"
 )
 
 // OutcomeKind says how a request or connection ended, as far as this concerns
@@ -24,9 +25,12 @@ const (
 )
 
 // Unconnected returns the kind of outcome of a connection that could not be made because of
-// err. If the node itself lacks descriptors or memory, the server is not to blame: it must
+// err. If the node itself lacks descriptors, memory or ports, the server is not to blame: it must
 // be able to get requests as soon as the node has recovered.
 func Unconnected(err error) OutcomeKind {
+	if errors.Is(err, ports.ErrUsedUp) {
+		return Cancelled
+	}
 	var errno syscall.Errno
 	errors.As(err, &errno)
 	switch errno {

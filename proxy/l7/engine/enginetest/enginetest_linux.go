@@ -30,6 +30,7 @@ func Run(t *testing.T, e Engine) {
 	}{
 		{"loop", loopTests},
 		{"dial", dialTests},
+		{"ports", portTests},
 		{"unix", unixTests},
 		{"stream", streamTests},
 		{"pause", pauseTests},

@@ -2,6 +2,7 @@ package epoll
 
 import (
 	"errors"
+	"net/netip"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -26,4 +27,12 @@ func (c *conn) dialSocket() {
 	if err != nil {
 		c.fail(err)
 	}
+}
+
+// connect begins to connect a TCP socket for Dial.
+func (l *Loop) connect(fd int, server netip.AddrPort) error {
+	if l.ports.Scarce(fd) {
+		return l.ports.Connect(fd, server, l.Now())
+	}
+	return l.ports.Note(socket.Connect(fd, server), server, l.Now())
 }

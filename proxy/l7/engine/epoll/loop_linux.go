@@ -4,7 +4,6 @@
 package epoll
 
 import (
-	"errors"
 	"net/netip"
 	"os"
 	"runtime"
@@ -44,6 +43,7 @@ type Loop struct {
 
 	pipes      splice.Pipes
 	keepAlives socket.KeepAlives
+	ports      socket.SourcePorts
 
 	pace engine.Pace
 	load atomic.Int64 // connections of the loop
@@ -259,7 +259,7 @@ const connEvents = unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLPR
 
 // Dial implements [engine.Loop].
 func (l *Loop) Dial(address netip.AddrPort, h engine.Handler) engine.Conn {
-	c := l.dial(address, h, socket.New)
+	c := l.dial(address, h, socket.New, l.connect)
 	if endpoint.Socket(address) == "" {
 		l.keepAlives.Add(l, c)
 	}
@@ -268,15 +268,16 @@ func (l *Loop) Dial(address netip.AddrPort, h engine.Handler) engine.Conn {
 
 // DialOnce does the same as Dial, for a connection that sends one small message at a time, and whose
 // handler has its own timeouts. It costs less, since the kernel's defaults do for it. sends promises
-// that the handler sends its message as soon as the connection is open.
+// that the handler sends its message as soon as the connection is open. Such a connection may take a source
+// port that Dial leaves free.
 func (l *Loop) DialOnce(address netip.AddrPort, h engine.Handler, sends bool) engine.Conn {
 	if sends {
-		return l.dial(address, h, socket.Sending)
+		return l.dial(address, h, socket.Sending, socket.Connect)
 	}
-	return l.dial(address, h, socket.Plain)
+	return l.dial(address, h, socket.Plain, socket.Connect)
 }
 
-func (l *Loop) dial(address netip.AddrPort, h engine.Handler, open func(netip.AddrPort) (int, error)) *conn {
+func (l *Loop) dial(address netip.AddrPort, h engine.Handler, open func(netip.AddrPort) (int, error), connect func(int, netip.AddrPort) error) *conn {
 	c := &conn{loop: l, handler: h, peer: address, connecting: true}
 	l.load.Add(1)
 	fd, err := open(address)
@@ -293,9 +294,8 @@ func (l *Loop) dial(address netip.AddrPort, h engine.Handler, open func(netip.Ad
 		c.dialSocket()
 		return c
 	}
-	err = unix.Connect(fd, socket.Sockaddr(address))
-	if err != nil && !errors.Is(err, unix.EINPROGRESS) {
-		c.fail(os.NewSyscallError("connect", err))
+	if err := connect(fd, address); err != nil {
+		c.fail(err)
 		return c
 	}
 	// Register the socket after connect, because epoll reports a hang-up for a

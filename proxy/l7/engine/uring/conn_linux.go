@@ -3,7 +3,6 @@ package uring
 import (
 	"errors"
 	"net/netip"
-	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -110,8 +109,8 @@ func (c *conn) Pending() int { return len(c.out) - c.taken }
 // connected processes the result of a dial.
 func (c *conn) connected(res int32) {
 	c.connecting = false
-	if res < 0 {
-		c.fail(os.NewSyscallError("connect", unix.Errno(-res)))
+	if err := c.dialError(res); err != nil {
+		c.fail(err)
 		return
 	}
 	if c.finish && !c.unsent() {

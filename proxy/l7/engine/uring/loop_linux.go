@@ -58,6 +58,7 @@ type Loop struct {
 	pipes   splice.Pipes
 
 	keepAlives socket.KeepAlives
+	ports      socket.SourcePorts
 
 	slots     []slot
 	free      []int
@@ -452,6 +453,10 @@ func (l *Loop) Dial(address netip.AddrPort, h engine.Handler) engine.Conn {
 		return c
 	}
 	l.keepAlives.Add(l, c)
+	if l.ports.Scarce(fd) {
+		c.dialNow()
+		return c
+	}
 	a := newRawAddress(address)
 	l.addresses = append(l.addresses, a)
 	l.push(sqe{opcode: opConnect, fd: int32(fd), addr: uint64(uintptr(unsafe.Pointer(&a.mem))), off: uint64(a.size), userData: l.data(kindConnect, c.slot)})

@@ -1,0 +1,46 @@
+// Package ports deals with the machine's supply of source ports. Each connection to a server takes one port, which no
+// other connection to the same server can have meanwhile.
+package ports
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"syscall"
+)
+
+// Range returns the range from which the kernel picks a port for sockets that do not ask
+// for a certain one.
+func Range() (low, high uint16, err error) {
+	const file = "/proc/sys/net/ipv4/ip_local_port_range"
+	b, err := os.ReadFile(file)
+	if err != nil {
+		return 0, 0, err
+	}
+	if _, err := fmt.Sscan(string(b), &low, &high); err != nil {
+		return 0, 0, fmt.Errorf("%s has %q: %w", file, b, err)
+	}
+	return low, high, nil
+}
+
+// ErrUsedUp means that other connections to the same server have all source ports. The server itself may be healthy.
+var ErrUsedUp = errors.New("this node has no free source port for the server: widen net.ipv4.ip_local_port_range, or add servers")
+
+// Explain returns ErrUsedUp if that is why a TCP connection to a server failed with err. Otherwise it returns err.
+func Explain(err error, server netip.AddrPort) error {
+	if !errors.Is(err, syscall.EADDRNOTAVAIL) {
+		return err
+	}
+	// The kernel gives the same error if it has no IPv6 source address. A UDP socket tells the two apart, since it
+	// needs the same address but has its own ports. It sends nothing.
+	c, udp := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(server))
+	if errors.Is(udp, syscall.EADDRNOTAVAIL) {
+		return err
+	}
+	if udp == nil {
+		_ = c.Close()
+	}
+	return ErrUsedUp
+}
