@@ -26,7 +26,8 @@ type conn struct {
 	taken int
 	send  int // index in loop.sends, unless sending is sendNone
 
-	stash []byte // data received while paused
+	stash   []byte // data received while paused
+	stashed int    // These bytes were allocated for stash. They are in use until all of it is delivered.
 
 	to, from *conn         // received data is spliced to "to"; data from "from" is spliced to this connection
 	stream   splice.Stream // spliced data for "to"
@@ -191,7 +192,7 @@ func (c *conn) Close() {
 		return
 	}
 	c.closing = true
-	c.stash = nil
+	c.dropStash()
 	if c.timer.Fire == nil {
 		c.timer.Fire = c.expired
 	}
@@ -231,7 +232,7 @@ func (c *conn) shut() {
 	l.Disarm(&c.timer)
 	c.revoke()
 	c.dropOut()
-	c.stash = nil
+	c.dropStash()
 	for _, op := range []struct {
 		k  kind
 		on bool

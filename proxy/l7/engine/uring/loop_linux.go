@@ -56,6 +56,7 @@ type Loop struct {
 	in      []byte
 	spares  engine.Spares
 	pipes   splice.Pipes
+	stashed int // This is the sum of stashed of all connections.
 
 	keepAlives socket.KeepAlives
 	ports      socket.SourcePorts

@@ -21,12 +21,13 @@ import (
 // the first byte, which leaves nothing to splice. So a connection whose handler
 // has asked to splice lately gets one buffer at a time. Other connections keep the
 // multishot receive, which costs less if the data must be copied anyway, as for TLS.
+// For the same reason, a pause comes too late for a multishot receive: see stashLimit.
 func (c *conn) receive(flags uint16) {
 	if c.dead || c.receiving || c.paused || c.handler == nil {
 		return
 	}
 	c.receiving = true
-	if endpoint.Socket(c.peer) == "" && c.singles == 0 {
+	if endpoint.Socket(c.peer) == "" && c.singles == 0 && c.loop.stashed < stashLimit {
 		flags |= recvMultishot
 	}
 	c.loop.push(sqe{
@@ -90,9 +91,9 @@ func (c *conn) Resume() {
 	}
 }
 
-// singlesAfterSplice is the number of short messages after which a connection gets
-// multishot receives again, if its handler has not asked to splice meanwhile.
-const singlesAfterSplice = 8
+// singleReceives is the number of short messages after which a connection gets
+// multishot receives again.
+const singleReceives = 8
 
 // received processes a completion of the receive. res is the number of bytes in
 // data, 0 for the peer's FIN, or a negative error number. more says that the
@@ -115,7 +116,7 @@ func (c *conn) received(res int32, data []byte, more bool) {
 			c.singles--
 		}
 		if c.paused || len(c.stash) > 0 {
-			c.stash = append(c.stash, data...)
+			c.addToStash(data)
 		} else {
 			c.handler.Data(data)
 		}
@@ -203,19 +204,4 @@ func (c *conn) read() {
 // handler accepts data and no receive is active.
 func (c *conn) reads() bool {
 	return !c.dead && c.handler != nil && !c.paused && !c.eof && !c.receiving && !c.connecting
-}
-
-// unstash passes the data that was received while paused to the handler, and
-// reports whether this was complete.
-func (c *conn) unstash() bool {
-	for b := c.stash; len(b) > 0; b = c.stash {
-		if c.dead || c.handler == nil || c.paused {
-			return false
-		}
-		n := min(len(b), readSize)
-		c.stash = b[n:]
-		c.handler.Data(b[:n])
-	}
-	c.stash = nil
-	return true
 }

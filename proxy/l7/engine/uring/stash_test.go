@@ -1,0 +1,58 @@
+package uring
+
+import (
+	"net/netip"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// Each slow client once held all that its server had sent in one go, which was half a megabyte and more.
+func TestPausedConnectionsLeaveDataInTheKernel(t *testing.T) {
+	allowed(t)
+	l, err := New()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var done atomic.Bool
+	ended := make(chan error, 1)
+	go func() { ended <- l.Run(done.Load) }()
+	defer func() { done.Store(true); l.Post(func() {}); <-ended }()
+
+	const size, connections = bufferSize + 16<<10, 200
+	var conns []*conn
+	for range connections {
+		fd, sender := dialPair(t)
+		if _, err := sender.Write(make([]byte, size)); err != nil {
+			t.Fatal(err)
+		}
+		paused := make(chan struct{})
+		l.Post(func() {
+			c := l.newConn(fd, netip.AddrPort{})
+			c.handler = &prober{data: func([]byte) { c.Pause(); close(paused) }, closed: func(error) {}}
+			c.receive(0)
+			conns = append(conns, c)
+		})
+		select {
+		case <-paused:
+		case <-time.After(time.Minute):
+			t.Fatal("waited a minute in vain for the data")
+		}
+	}
+	checked := make(chan struct{})
+	l.Post(func() {
+		defer close(checked)
+		held := 0
+		for _, c := range conns {
+			held += len(c.stash)
+			c.Abort()
+		}
+		if held > stashLimit+2*size {
+			t.Errorf("paused connections hold %d bytes, and the limit is %d", held, stashLimit)
+		}
+		if l.stashed != 0 {
+			t.Errorf("%d bytes are still counted without any connection", l.stashed)
+		}
+	})
+	<-checked
+}
