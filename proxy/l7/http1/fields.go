@@ -1,6 +1,9 @@
 package http1
 
-import "bytes"
+import (
+	"bytes"
+	"encoding/binary"
+)
 
 // EmptyLine returns the length of an empty line at the beginning of b, or 0 if there is
 // none. Some clients send an empty line after a body. It must be skipped before the next
@@ -91,10 +94,8 @@ func parseField(line []byte) (Field, *Error) {
 		return Field{}, ErrField
 	}
 	value := trim(line[colon+1:])
-	for _, c := range value {
-		if class[c]&inValue == 0 {
-			return Field{}, ErrField
-		}
+	if !ValidValue(value) {
+		return Field{}, ErrField
 	}
 	f := Field{Name: line[:colon], Value: value}
 	if underscore {
@@ -352,4 +353,21 @@ func (m *message) upgrade() []byte {
 		}
 	}
 	return protocol
+}
+
+// ValidValue reports whether a field value has no control characters except tabs (RFC 9110 section 5.5). It tests eight
+// bytes at a time, since cookies and tokens are long.
+func ValidValue(b []byte) bool {
+	const ones, highs = 0x0101010101010101, 0x8080808080808080
+	for len(b) >= 8 {
+		x := binary.LittleEndian.Uint64(b)
+		del := x ^ 0x7f*ones
+		// The condition is true if a byte is below 0x20 or equal to 0x7f. The
+		// rest is then checked byte by byte, since tabs are allowed.
+		if ((x-0x20*ones)&^x|(del-ones)&^del)&highs != 0 {
+			break
+		}
+		b = b[8:]
+	}
+	return all(b, inValue)
 }

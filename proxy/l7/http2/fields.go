@@ -1,7 +1,6 @@
 package http2
 
 import (
-	"encoding/binary"
 	"unsafe"
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
@@ -224,24 +223,7 @@ func validValue(v string) bool {
 	if blank(v[0]) || blank(v[len(v)-1]) {
 		return false
 	}
-	const ones, highs = 0x0101010101010101, 0x8080808080808080
-	b := view(v)
-	for len(b) >= 8 {
-		x := binary.LittleEndian.Uint64(b)
-		del := x ^ 0x7f*ones
-		// The condition is true if a byte is below 0x20 or equal to 0x7f. The
-		// loop below then checks each byte, since tabs are allowed.
-		if ((x-0x20*ones)&^x|(del-ones)&^del)&highs != 0 {
-			break
-		}
-		b = b[8:]
-	}
-	for _, c := range b {
-		if c < ' ' && c != '\t' || c == 0x7f {
-			return false
-		}
-	}
-	return true
+	return http1.ValidValue(view(v))
 }
 
 func blank(c byte) bool { return c == ' ' || c == '\t' }
