@@ -34,7 +34,7 @@ func (a *answer) head(res *http1.Response) {
 	}
 	x := a.x
 	x.become(responding)
-	x.request.again = reclaim(x.request.again)
+	x.upload.forgetBody()
 	a.begun, a.status, a.first = true, res.Status, x.w.loop.Now()
 	x.attempt.outcome = pool.OK
 	if x.attempt.said == 0 {

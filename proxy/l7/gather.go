@@ -61,6 +61,10 @@ func (u *upload) invite() {
 
 // take takes a piece of the body.
 func (g *gathering) take(b []byte, done bool, trailer []http1.Field) {
+	if g.h == nil && len(g.body)+len(b) > max(cap(g.body), enoughBody) {
+		// This piece ends the wait, so a slow client cannot hold the large buffer. forgetBody returns it.
+		g.body = append(g.x.w.bodies.Take(), g.body...)
+	}
 	g.body, g.whole = append(g.body, b...), done
 	g.trailer = cloneFields(g.trailer, trailer)
 	g.counted += int64(len(b))
@@ -104,7 +108,7 @@ func (u *upload) ungather() bool {
 	r.done, r.late = whole, u.filterTrailer(trailer)
 	r.again = append(r.again[:0], b...)
 	if x.mirror != nil {
-		x.mirror.feed(b, whole, r.late)
+		x.mirror.feed(r.again, whole, r.late)
 	}
 	return true
 }
@@ -151,7 +155,7 @@ func (u *upload) await(target *pool.Pool, expects bool) {
 		u.spare = new(gathering)
 	}
 	*u.spare = gathering{x: x, target: target, most: enoughBody, open: true, body: x.request.again[:0]}
-	u.gathering = u.spare
+	u.gathering, x.request.again = u.spare, nil // The buffer has one owner at a time.
 	x.become(waiting)
 	x.watchdog.arm(x.site.HTTP.Exchange)
 	if expects {
@@ -164,7 +168,18 @@ func (u *upload) arrived(target *pool.Pool) {
 	x := u.x
 	x.watchdog.disarm()
 	x.become(routing)
+	x.request.again = u.gathering.body
 	if u.ungather() {
 		x.admission.enter(target)
+	}
+}
+
+// forgetBody frees the copy of the request's body when no other server can get the request. A large buffer goes to the
+// loop's next upload, since a connection must not keep it while it is idle.
+func (u *upload) forgetBody() {
+	r := &u.x.request
+	used := r.again
+	if r.again = reclaim(used); r.again == nil {
+		u.x.w.bodies.Give(used)
 	}
 }

@@ -129,3 +129,30 @@ func TestARequestThatIsRefusedAfterItsBodyLeavesTheConnectionUsable(t *testing.T
 		t.Errorf("the client got %q, want two refusals", got)
 	}
 }
+
+func TestLargeUploadsShareBuffersButNotContent(t *testing.T) {
+	r := waitingRig(site.KnownLength)
+	for _, letters := range []string{"ab", "cd"} {
+		var bodies []string
+		for _, letter := range letters {
+			body := strings.Repeat(string(letter), 3*enoughBody)
+			c := r.client()
+			c.Write(fmt.Sprintf("%sContent-Length: %d\r\n\r\n%s", postHead, len(body), body))
+			bodies = append(bodies, body)
+		}
+		r.loop.Run()
+		for i, server := range r.servers {
+			if !strings.HasSuffix(server.Read(), "\r\n\r\n"+bodies[i]) {
+				t.Errorf("the body with %c was changed", letters[i])
+			}
+			server.Write("HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n")
+		}
+		r.loop.Run()
+		r.servers = nil
+	}
+	for i := range 3 {
+		if used := cap(r.w.bodies.Take()) > enoughBody; used != (i < 2) {
+			t.Errorf("buffer %d was used: %v, want two buffers for the four uploads", i, used)
+		}
+	}
+}

@@ -67,7 +67,8 @@ type worker struct {
 	streams       []*stream // to be used again
 	shared2       *http2.Shared
 	strikes       strikes
-	spareEffects  []*effects // to be used again
+	spareEffects  []*effects    // to be used again
+	bodies        engine.Spares // These buffers hold the beginnings of large uploads.
 	mirrors       map[*mirror]struct{}
 	idle          map[*pool.Server]*idleServers
 	muxes         map[*pool.Server]*muxes
