@@ -248,8 +248,8 @@ func (o *Outcome) judge(c benchCase) {
 	if ours.Failed > 0 {
 		o.Faults = append(o.Faults, strings.TrimSuffix(fmt.Sprintf("%d %s failed: %s", ours.Failed, c.unit, ours.Why), ": "))
 	}
-	if c.idle > 0 && ours.Memory > maxIdleMemory {
-		o.Faults = append(o.Faults, fmt.Sprintf("each connection takes %d bytes, and the goal is %d", ours.Memory, maxIdleMemory))
+	if c.idle > 0 && ours.Memory > c.memoryGoal() {
+		o.Faults = append(o.Faults, fmt.Sprintf("each connection takes %d bytes, and the goal is %d", ours.Memory, c.memoryGoal()))
 	}
 	if c.most > 0 && ours.CPU > c.most {
 		o.Faults = append(o.Faults, fmt.Sprintf("it used %v of CPU time for each of the %s, and the goal is at most %v", ours.CPU.Round(time.Millisecond), c.unit, c.most))

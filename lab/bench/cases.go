@@ -2,6 +2,7 @@ package bench
 
 import (
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -21,6 +22,7 @@ type benchCase struct {
 	content content  // empty: bodies are passed on
 	only    []string // proxies to measure; nil: all
 	idle    int      // number of idle connections whose memory is measured; 0: none
+	stalled bool     // These connections stop reading in the middle of a download.
 
 	// These are for cases that measure how cost grows with the configuration: see sized.
 	pools     int           // of the configuration; 0: another case
@@ -41,8 +43,13 @@ func (c benchCase) overTLS() bool {
 	return ok && w.port == tcpsPort
 }
 
-// maxIdleMemory is the goal for the memory of an idle client connection in Pharos, in bytes.
-const maxIdleMemory = 8 << 10
+// memoryGoal returns the goal for the memory of each of the case's idle connections in Pharos, in bytes.
+func (c benchCase) memoryGoal() int64 {
+	if c.stalled {
+		return 96 << 10
+	}
+	return 8 << 10
+}
 
 // cases returns all cases with the goals for Pharos. These are the project's own, beside the
 // newest HAProxy and nginx.
@@ -58,6 +65,9 @@ func cases() []benchCase {
 		{name: "http-16k-1core", unit: "requests", cores: 1, load: large, limit: 0.65},
 		{name: "http-cookie", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/route2/small", connections: 64, cookie: "SERVERID=s0"}, limit: 0.9, only: []string{"pharos", "haproxy"}},
 		{name: "http-1m", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/1m", connections: 16}, limit: 0.80, splice: true},
+		{name: "http-upload", unit: "requests", cores: 2, load: h2load{port: httpPort, path: "/upload", connections: 32, http1: true, body: "64k"}},
+		{name: "http-server-close", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/close", connections: 64}},
+		{name: "http-fields", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 64, agent: browser, cookie: "session=" + strings.Repeat("x", 3000)}},
 		{name: "http-gzip", unit: "requests", cores: 2, load: wrk{port: httpPort, path: contentPath, connections: 64, accept: "gzip"}, content: compressed},
 		{name: "http-cache", unit: "requests", cores: 2, load: wrk{port: httpPort, path: contentPath, connections: 64}, content: cached},
 		{name: "http-files", unit: "requests", cores: 2, load: wrk{port: httpPort, path: contentPath, connections: 64}, content: fromDisk, only: withoutHAProxy},
@@ -72,6 +82,7 @@ func cases() []benchCase {
 		{name: "https-resumed-1.2", unit: "handshakes", cores: 2, load: handshakes{resume: true, old: true}, limit: 0.70},
 		{name: "http2-small", unit: "requests", cores: 2, load: h2load{port: httpsPort, path: "/small", connections: 16, streams: 8, secure: true}, limit: 0.65},
 		{name: "http2-16k", unit: "requests", cores: 2, load: h2load{port: httpsPort, path: "/16k", connections: 16, streams: 8, secure: true}, limit: 0.65},
+		{name: "http2-1m", unit: "requests", cores: 2, load: h2load{port: httpsPort, path: "/1m", connections: 8, streams: 8, secure: true}},
 		{name: "grpc-unary", unit: "calls", cores: 2, load: calls{}, limit: 0.45},
 		{name: "tcp-small", unit: "exchanges", cores: 2, load: wrk{port: tcpPort, path: "/small", connections: 64}, limit: 0.80},
 		{name: "tcp-1m", unit: "MiB", cores: 2, load: wrk{port: tcpPort, path: "/1m", connections: 16}, limit: 0.65, splice: true},
@@ -82,6 +93,7 @@ func cases() []benchCase {
 		{name: "udp-ports", unit: "exchanges", cores: 2, load: datagrams{clients: 64, ports: 32}, only: withoutHAProxy},
 		{name: "udp-queries", unit: "exchanges", cores: 2, load: datagrams{clients: 64, ports: 1, queries: true}, only: withoutHAProxy},
 		{name: "http-idle", unit: "connections", cores: 2, idle: 20_000},
+		{name: "http-stalled", unit: "connections", cores: 2, idle: 500, stalled: true},
 	}
 	for i := range all {
 		if all[i].limit > 0 { // where the cost has a goal, the tail of the latency has one as well

@@ -22,6 +22,7 @@ type h2load struct {
 	streams     int // concurrent streams on each connection; 0: one
 	secure      bool
 	http1       bool
+	body        string // Each request posts this file of the servers. If it is empty, requests have no body.
 }
 
 var (
@@ -44,6 +45,9 @@ func (h h2load) run(ctx context.Context, b *box, cores string, d time.Duration) 
 	}
 	if h.http1 {
 		args = append(args, "--h1")
+	}
+	if h.body != "" {
+		args = append(args, "--data", filepath.Join(b.dir, "www", h.body))
 	}
 	if b.rate > 0 {
 		args = append(args, "--rps", fmt.Sprintf("%.1f", b.rate/float64(h.connections)))

@@ -9,12 +9,13 @@ import (
 	"net"
 	"os"
 	"strconv"
+	"syscall"
 )
 
-// hold opens idle connections, on each of which one request was answered. It measures how
+// hold opens the idle connections of a case. It measures how
 // much memory of the proxy they take.
-func (b *box) hold(ctx context.Context, n int, name string, p *Process) (Sample, error) {
-	n = min(n, b.idle(name))
+func (b *box) hold(ctx context.Context, c benchCase, name string, p *Process) (Sample, error) {
+	n := min(c.idle, b.idle(name))
 	var open []net.Conn
 	defer func() {
 		for _, c := range open {
@@ -23,11 +24,11 @@ func (b *box) hold(ctx context.Context, n int, name string, p *Process) (Sample,
 	}()
 	add := func(n int) error {
 		for range n {
-			c, err := b.idleConnection(ctx)
+			conn, err := b.idleConnection(ctx, c.stalled)
 			if err != nil {
 				return fmt.Errorf("connection %d: %w", len(open)+1, err)
 			}
-			open = append(open, c)
+			open = append(open, conn)
 		}
 		return nil
 	}
@@ -60,14 +61,19 @@ func (b *box) idle(proxy string) int {
 	return b.files - 1000
 }
 
-// idleConnection opens a connection on which one request was answered.
-func (b *box) idleConnection(ctx context.Context) (net.Conn, error) {
-	c, err := (&net.Dialer{}).DialContext(ctx, "tcp", fmt.Sprintf("%s:%d", b.vip, httpPort))
+// idleConnection opens a connection on which one request was answered. If it is stalled, it reads only the beginning of a large response.
+func (b *box) idleConnection(ctx context.Context, stalled bool) (net.Conn, error) {
+	var dialer net.Dialer
+	path := "/small"
+	if stalled {
+		path, dialer.Control = "/1m", smallSegments
+	}
+	c, err := dialer.DialContext(ctx, "tcp", fmt.Sprintf("%s:%d", b.vip, httpPort))
 	if err != nil {
 		return nil, err
 	}
 	_ = c.(*net.TCPConn).SetLinger(0)
-	_, err = io.WriteString(c, "GET /small HTTP/1.1\r\nHost: bench.example\r\n\r\n")
+	_, err = io.WriteString(c, "GET "+path+" HTTP/1.1\r\nHost: bench.example\r\n\r\n")
 	answer := make([]byte, 4096)
 	for read := 0; err == nil; {
 		var n int
@@ -78,6 +84,15 @@ func (b *box) idleConnection(ctx context.Context) (net.Conn, error) {
 	}
 	_ = c.Close()
 	return nil, err
+}
+
+// smallSegments gives a socket the segment size of Ethernet. With that of loopback, the kernel would buffer a whole response.
+func smallSegments(_, _ string, raw syscall.RawConn) error {
+	var failed error
+	err := raw.Control(func(fd uintptr) {
+		failed = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_MAXSEG, 1460)
+	})
+	return errors.Join(err, failed)
 }
 
 // memory returns the memory of the program's processes in bytes. Pages that they share count

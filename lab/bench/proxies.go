@@ -42,7 +42,7 @@ func (b *box) servers(ctx context.Context) error {
 	if err := os.MkdirAll(www, 0o755); err != nil {
 		return err
 	}
-	for name, size := range map[string]int{"16k": 16 << 10, "1m": 1 << 20} {
+	for name, size := range map[string]int{"16k": 16 << 10, "64k": 64 << 10, "1m": 1 << 20} {
 		if err := os.WriteFile(filepath.Join(www, name), []byte(strings.Repeat("x", size)), 0o644); err != nil {
 			return err
 		}
@@ -64,6 +64,9 @@ http {
     location /page/ { add_header Cache-Control max-age=600; }
     location = /healthz { return 200; }
     location = /small { return 200 %[3]q; }
+    location = /close { keepalive_timeout 0; return 200 %[3]q; }
+    # A return would answer before the body has arrived.
+    location = /upload { client_body_buffer_size 128k; proxy_pass_request_body off; proxy_set_header Content-Length ""; proxy_pass http://127.0.0.1:$server_port/small; }
     location = /route2/small { return 200 %[3]q; }
   }
 }
@@ -138,7 +141,7 @@ func startNginx(_ context.Context, b *box, c benchCase, cores string) (*Process,
 load_module %[6]s/usr/lib/nginx/modules/ngx_stream_module.so;
 events { worker_connections %[3]d; }
 http {
-  access_log %[1]s/nginx.access combined buffer=32k; keepalive_requests 1000000000; keepalive_timeout 75s;
+  access_log %[1]s/nginx.access combined buffer=32k; client_body_buffer_size 128k; keepalive_requests 1000000000; keepalive_timeout 75s;
   client_body_temp_path %[1]s/n1; proxy_temp_path %[1]s/n2; fastcgi_temp_path %[1]s/n3; uwsgi_temp_path %[1]s/n4; scgi_temp_path %[1]s/n5;
   ssl_certificate %[4]s; ssl_certificate_key %[5]s; ssl_protocols TLSv1.2 TLSv1.3; ssl_ecdh_curve X25519:prime256v1; http2_max_requests 1000000000;
 `, b.dir, c.cores, max(8000, c.idle+100), b.tls.chainFile, b.tls.keyFile, b.o.Peers)
