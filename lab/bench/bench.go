@@ -136,6 +136,9 @@ func Names() []string {
 func (b *box) measure(ctx context.Context, c benchCase) (Outcome, error) {
 	out := Outcome{Case: c.name, Unit: c.unit, Limit: c.limit}
 	samples := map[string][]Sample{}
+	if err := b.makeTLS(c); err != nil {
+		return out, err
+	}
 	if err := b.setRate(ctx, c); err != nil {
 		return out, err
 	}

@@ -19,6 +19,7 @@ type benchCase struct {
 	p50     float64  // the same for the median of the latency
 	p99     float64  // the same for its 99th percentile
 	splice  bool     // use splicing in HAProxy, which is better for large TCP transfers
+	rsa     bool     // The certificate has a key of RSA-2048 instead of ECDSA P-256.
 	content content  // empty: bodies are passed on
 	only    []string // proxies to measure; nil: all
 	idle    int      // number of idle connections whose memory is measured; 0: none
@@ -78,6 +79,7 @@ func cases() []benchCase {
 		{name: "https-small", unit: "requests", cores: 2, load: overTLS(small), limit: 0.70},
 		{name: "https-16k", unit: "requests", cores: 2, load: overTLS(large), limit: 0.65},
 		{name: "https-connect", unit: "handshakes", cores: 2, load: handshakes{}, limit: 0.70},
+		{name: "https-connect-rsa", unit: "handshakes", cores: 2, load: handshakes{}, rsa: true},
 		{name: "https-resumed", unit: "handshakes", cores: 2, load: handshakes{resume: true}, limit: 0.70},
 		{name: "https-resumed-1.2", unit: "handshakes", cores: 2, load: handshakes{resume: true, old: true}, limit: 0.70},
 		{name: "http2-small", unit: "requests", cores: 2, load: h2load{port: httpsPort, path: "/small", connections: 16, streams: 8, secure: true}, limit: 0.65},

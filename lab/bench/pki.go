@@ -1,9 +1,11 @@
 package bench
 
 import (
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/rsa"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -13,7 +15,7 @@ import (
 	"time"
 )
 
-// pki is a certificate that is created for the run.
+// pki is a certificate that is created for one case.
 type pki struct {
 	chain, key string // PEM
 	both       string // path of a file with both, for HAProxy
@@ -34,8 +36,15 @@ system_default = client
 Groups = X25519:P-256
 `
 
-func (b *box) makeTLS() error {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+func (c benchCase) newKey() (crypto.Signer, error) {
+	if c.rsa {
+		return rsa.GenerateKey(rand.Reader, 2048)
+	}
+	return ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+}
+
+func (b *box) makeTLS(c benchCase) error {
+	key, err := c.newKey()
 	if err != nil {
 		return fmt.Errorf("make the run's key: %w", err)
 	}
@@ -44,7 +53,7 @@ func (b *box) makeTLS() error {
 		IPAddresses: []net.IP{net.ParseIP(vip)}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(90 * 24 * time.Hour),
 		IsCA: true, BasicConstraintsValid: true,
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
+	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return fmt.Errorf("make the run's certificate: %w", err)
 	}

@@ -49,10 +49,6 @@ func newBox(o Options) (*box, error) {
 		return nil, err
 	}
 	b.files = int(min(limit.Cur, 1<<20))
-	if err := b.makeTLS(); err != nil {
-		b.close()
-		return nil, err
-	}
 	if err := b.addVIP(); err != nil {
 		b.close()
 		return nil, err
