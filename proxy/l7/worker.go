@@ -166,6 +166,7 @@ func (w *worker) welcome(l *listener.Listener, conn engine.Conn) engine.Handler 
 	}
 	return w.tls.Accept(conn, &secure.Acceptor{
 		Config: at.TLS,
+		Urgent: l.Probe,
 		Accepted: func(c engine.Conn, state tls.ConnectionState) engine.Handler {
 			l.Secured(state.DidResume)
 			s := w.admit(l, c)

@@ -30,7 +30,7 @@ func (b *below) Opened() {
 			c.greeting = nil
 		}
 		c.shake.begin()
-		c.shake.join(true)
+		c.shake.join()
 	}
 }
 

@@ -38,7 +38,8 @@ type handshake struct {
 	accept *Acceptor // nil: the connection was dialled
 	timer  engine.Timer
 	since  time.Duration
-	timed  bool // the timer is running, and the result will be counted
+	queued time.Duration // At this time it asked for its first turn.
+	timed  bool          // the timer is running, and the result will be counted
 
 	silence, place links // links in loop.silent, and in a list of turns
 
@@ -86,15 +87,14 @@ func (h *handshake) data(b []byte) {
 			return
 		case whole:
 			h.silence.in.remove(h)
-			h.join(false)
+			h.join()
 		}
 	}
 }
 
-// join requests a turn. Dialled connections have priority, since accepted
-// clients already wait for them.
-func (h *handshake) join(dialled bool) {
-	if !h.c.loop.turns.join(h, dialled) {
+// join requests the first turn.
+func (h *handshake) join() {
+	if !h.c.loop.turns.join(h) {
 		h.c.refuse(Overloaded, nil)
 	}
 }
@@ -103,6 +103,10 @@ func (h *handshake) join(dialled bool) {
 func (h *handshake) end() {
 	if h.silence.in != nil {
 		h.c.refuse(PeerGone, nil)
+		return
+	}
+	if t := &h.c.loop.turns; h.place.in == &t.fresh && t.congested() {
+		h.c.refuse(Overloaded, nil) // The client has given up, so its turn would be wasted.
 		return
 	}
 	h.eof = true

@@ -53,8 +53,10 @@ type Loop struct {
 // NewLoop returns a Loop for TLS connections on loop. Several loops share
 // handshakes.
 func NewLoop(loop engine.Loop, handshakes *Handshakes) *Loop {
-	l := &Loop{engine: loop, plain: make([]byte, plainSize), turns: turns{all: handshakes, post: loop.Post}}
-	l.turns.urgent.of, l.turns.fresh.of, l.turns.resting.of = ofPlace, ofPlace, ofPlace
+	l := &Loop{engine: loop, plain: make([]byte, plainSize), turns: turns{all: handshakes, post: loop.Post, now: loop.Now}}
+	for _, queue := range l.turns.lists() {
+		queue.of = ofPlace
+	}
 	l.silent.of = ofSilence
 	return l
 }
@@ -75,6 +77,9 @@ type Acceptor struct {
 	Failed func(*HandshakeError)
 	// Counts counts the handshakes of this acceptor. It may be nil.
 	Counts *Counts
+	// Urgent lets handshakes pass those that wait, and exempts them from Limits.Waiting. It is for the node's own probes:
+	// if a busy node failed them, it would withdraw its VIPs and overload the other nodes.
+	Urgent bool
 }
 
 // Accept returns the handler for an accepted raw connection, on which it begins

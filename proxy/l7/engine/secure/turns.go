@@ -1,6 +1,7 @@
 package secure
 
 import (
+	"cmp"
 	"sync/atomic"
 	"time"
 )
@@ -54,30 +55,40 @@ func (t *Handshakes) Counts() *Counts { return &t.counts }
 func (t *Handshakes) Open() int { return int(t.open.Load()) }
 
 // turns decides which handshake of a loop computes next. A handshake computes
-// until it needs an answer of its peer, which takes up to a millisecond. Between
+// until it needs an answer of its peer, which takes up to a millisecond, and several with an RSA key. Between
 // two turns, the loop serves its connections. So a flood of clients delays
 // requests by one turn at most.
 type turns struct {
 	all    *Handshakes
 	post   func(func()) bool
+	now    func() time.Duration
 	posted bool // a call of next was posted
 	closed bool
 
-	urgent  list // handshakes that have begun or were dialled
+	// The first of these lists that is not empty gets the turn. It is better to finish a handshake than to begin another one.
+	urgent  list // handshakes of an urgent acceptor
+	going   list // handshakes that have begun and can continue
+	dialled list // dialled ones that have not begun; accepted clients already wait for them
 	fresh   list // accepted ones that have not begun
+
 	resting list // handshakes that have begun and wait for their peers, the longest wait first
 }
 
 // join requests the first turn for h. It returns false if too many handshakes
 // are already waiting.
-func (t *turns) join(h *handshake, dialled bool) bool {
-	if t.closed || !dialled && int(t.all.waiting.Load()) >= t.all.limits.Waiting {
+func (t *turns) join(h *handshake) bool {
+	switch {
+	case t.closed:
 		return false
-	}
-	if dialled {
-		t.urgent.add(h) // clients already wait for it
-	} else {
+	case h.accept == nil:
+		t.dialled.add(h)
+	case h.accept.Urgent:
+		t.urgent.add(h)
+	case int(t.all.waiting.Load()) >= t.all.limits.Waiting:
+		return false
+	default:
 		t.all.waiting.Add(1)
+		h.queued = t.now()
 		t.fresh.add(h)
 	}
 	t.schedule()
@@ -86,11 +97,16 @@ func (t *turns) join(h *handshake, dialled bool) bool {
 
 // ready requests another turn for h if it waits for its peer.
 func (t *turns) ready(h *handshake) {
-	if h.place.in == &t.resting {
-		t.resting.remove(h)
-		t.urgent.add(h)
-		t.schedule()
+	if h.place.in != &t.resting {
+		return
 	}
+	t.resting.remove(h)
+	if h.accept != nil && h.accept.Urgent {
+		t.urgent.add(h)
+	} else {
+		t.going.add(h)
+	}
+	t.schedule()
 }
 
 // drop removes h from its list.
@@ -104,18 +120,33 @@ func (t *turns) drop(h *handshake) {
 }
 
 func (t *turns) schedule() {
-	if !t.posted && (t.urgent.first != nil || t.fresh.first != nil) {
+	if !t.posted && t.due() != nil {
 		t.posted = t.post(t.next)
 	}
+}
+
+// congestedAfter is the wait for a first turn from which a loop serves the newest handshakes first.
+const congestedAfter = time.Second
+
+// congested reports whether more handshakes arrive than the loop can compute.
+func (t *turns) congested() bool {
+	return t.fresh.first != nil && t.now()-t.fresh.first.queued >= congestedAfter
+}
+
+// due returns the handshake that gets the next turn, or nil.
+func (t *turns) due() *handshake {
+	fresh := t.fresh.first
+	if t.congested() {
+		// In the order of arrival, each client would wait until it gives up, and no handshake would succeed.
+		fresh = t.fresh.last
+	}
+	return cmp.Or(t.urgent.first, t.going.first, t.dialled.first, fresh)
 }
 
 // next gives one handshake its turn.
 func (t *turns) next() {
 	t.posted = false
-	h := t.urgent.first
-	if h == nil {
-		h = t.fresh.first
-	}
+	h := t.due()
 	if h == nil {
 		return
 	}
@@ -127,10 +158,14 @@ func (t *turns) next() {
 	t.schedule()
 }
 
+func (t *turns) lists() []*list {
+	return []*list{&t.urgent, &t.going, &t.dialled, &t.fresh, &t.resting}
+}
+
 // close ends all handshakes that have begun.
 func (t *turns) close() {
 	t.closed = true
-	for _, l := range []*list{&t.urgent, &t.fresh, &t.resting} {
+	for _, l := range t.lists() {
 		for l.first != nil {
 			h := l.first
 			t.drop(h)
