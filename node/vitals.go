@@ -25,7 +25,7 @@ func newVigil(p *proxy.Proxy, kernel probe.Forwarding, dir string, logger *slog.
 	return probe.New(probe.Config{
 		Forward: kernel,
 		Door:    door{p}, Answers: probe.Answers{Word: proxy.ProbeWord, Status: proxy.ProbeStatus},
-		Beat: p.Beat, Waiting: p.Waiting, Backlogged: p.Backlogged, Dir: dir, Logger: logger,
+		Beat: p.Beat, Waiting: p.Waiting, Backlogged: p.Backlogged, Saturated: p.Saturated, Dir: dir, Logger: logger,
 	})
 }
 

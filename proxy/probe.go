@@ -37,15 +37,17 @@ const (
 // probes has the ports of the node's own probes, and the event loops that its
 // watchdog monitors.
 type probes struct {
-	tcp, udp listener.Probes
-	loops    atomic.Pointer[[]*beat]
-	turn     int // counts the calls of Beat; only Beat uses it
+	tcp, udp  listener.Probes
+	loops     atomic.Pointer[[]*beat]
+	turn      int         // counts the calls of Beat; only Beat uses it
+	saturated atomic.Bool // See Proxy.Saturated.
 }
 
 // beat is one event loop with the state of the watchdog's call to it.
 type beat struct {
-	loop  engine.Loop
+	loop  engine.Driver
 	asked atomic.Int64 // time of the call by package clock; 0: the loop has answered
+	usage usage
 	// silent is true if Beat has reported the call as unanswered. Only Beat uses it.
 	silent bool
 }
@@ -53,7 +55,8 @@ type beat struct {
 func (p *probes) watch(loops []engine.Loop) {
 	beats := make([]*beat, len(loops))
 	for i, l := range loops {
-		beats[i] = &beat{loop: l}
+		beats[i] = &beat{loop: l.(engine.Driver)}
+		l.Post(beats[i].usage.begin)
 	}
 	p.loops.Store(&beats)
 }
@@ -84,6 +87,7 @@ func (p *Proxy) Beat(within time.Duration) (owed time.Duration, silent bool) {
 		return 0, false
 	}
 	p.probes.turn++
+	p.probes.saturated.Store(saturated(*beats, clock.Now()))
 	for i, b := range *beats {
 		now := clock.Now()
 		if asked := b.asked.Load(); asked != 0 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 	"os"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -48,5 +49,30 @@ func TestAProbeWithoutAPortSaysNothing(t *testing.T) {
 		if s := v.State().Targets[target.Key]; s.Fallen || s.Proven {
 			t.Errorf("the verdict is %+v, want none", s)
 		}
+	})
+}
+
+func TestASaturatedNodeFallsOnlyWithoutAnyAnswer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var deaf atomic.Bool
+		v := watch(t, Config{Saturated: func() bool { return true }}, func(ctx context.Context, a *asker) error {
+			if deaf.Load() {
+				return hang(ctx, a)
+			}
+			time.Sleep(2 * time.Second)
+			return nil
+		})
+		v.Follow([]Target{target})
+		time.Sleep(3 * time.Second)
+		for range 100 {
+			time.Sleep(target.Interval)
+			if s := v.State().Targets[target.Key]; !s.Proven {
+				t.Errorf("the listener answers late, and its verdict is %+v", s)
+				break
+			}
+		}
+		deaf.Store(true)
+		time.Sleep(2 * time.Second)
+		fallsWithin(t, v, target.Key, patience)
 	})
 }

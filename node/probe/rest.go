@@ -56,7 +56,7 @@ func (v *Vigil) rests(t Target) bool {
 // last one: the target itself may still answer. It returns how long it may take to do so.
 func (v *Vigil) heed(t Target, why alarm, now time.Time) (limit time.Duration) {
 	limit = t.Timeout
-	if why.asked.IsZero() || now.Sub(why.asked) < t.Timeout*3/4 {
+	if why.asked.IsZero() || now.Sub(why.asked) < t.Timeout*3/4 || v.saturated(t) {
 		return limit
 	}
 	v.mu.Lock()

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"net/netip"
+	"os"
 	"slices"
 	"sync"
 	"syscall"
@@ -33,6 +34,9 @@ const (
 	// that get no answer for that long are not served, whatever the reason.
 	starved      = 0.3
 	starvedLimit = time.Second
+	// saturatedLimit is the same limit for event loops that clients keep busy. It is longer, since a withdrawal would
+	// only move those clients to the other nodes. It is below patience, so that a listener that accepts nobody still falls.
+	saturatedLimit = 4 * time.Second
 	// hesitant sets when the vigil starts to measure how long the threads wait: after
 	// 1/hesitant of the probe's timeout. To measure that for each probe would take too much
 	// time.
@@ -53,6 +57,8 @@ type Config struct {
 	// Backlogged reports whether the proxy has worked through a long queue of datagrams at an address within a time.
 	// It may be nil.
 	Backlogged func(address netip.AddrPort, within time.Duration) bool
+	// Saturated reports whether clients keep the event loops busy. It may be nil.
+	Saturated func() bool
 	// Forward probes the kernel's forwarding, for targets with Kernel. It is nil if the
 	// kernel forwards nothing.
 	Forward Forwarding
@@ -300,8 +306,9 @@ func (v *Vigil) one(ctx context.Context, a *asker, why alarm) (pace time.Duratio
 	for {
 		select {
 		case err := <-answered:
-			if ctx.Err() == nil && inTime {
-				pace = v.note(t, Outcome{Err: err, Late: noSocket(err) || errors.Is(err, ErrPending)})
+			if ctx.Err() == nil && (inTime || err == nil && v.saturated(t)) {
+				dropped := os.IsTimeout(err) && v.saturated(t) // The queue of new connections was full.
+				pace = v.note(t, Outcome{Err: err, Late: dropped || noSocket(err) || errors.Is(err, ErrPending)})
 			}
 			return pace, err == nil && !inTime
 		case <-timer.C:
@@ -317,7 +324,7 @@ func (v *Vigil) one(ctx context.Context, a *asker, why alarm) (pace time.Duratio
 			if ctx.Err() != nil {
 				continue
 			}
-			late = late || now.Sub(asked) < starvedLimit && is.starved(before)
+			late = late || now.Sub(asked) < starvedLimit && is.starved(before) || now.Sub(asked) < saturatedLimit && v.saturated(t)
 			switch {
 			case v.backlogged(t, max(pace, t.Timeout)):
 				// The listener serves as fast as it can. A withdrawal would only move the overload to the other nodes.
@@ -336,6 +343,11 @@ func (v *Vigil) one(ctx context.Context, a *asker, why alarm) (pace time.Duratio
 // noSocket reports whether a probe got no descriptor or no port. Its failure then says nothing about the listener.
 func noSocket(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.EADDRINUSE)
+}
+
+// saturated reports whether clients delay the event loops of a TCP listener.
+func (v *Vigil) saturated(t Target) bool {
+	return t.Kind != Datagram && v.config.Saturated != nil && v.config.Saturated()
 }
 
 // backlogged reports whether a UDP listener has worked through a long queue within a time.

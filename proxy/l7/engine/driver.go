@@ -15,6 +15,9 @@ type Driver interface {
 	// Load is the number of connections of the loop. It may be called on any
 	// goroutine.
 	Load() int
+	// Worked reports whether the loop has received data since the last call. A watchdog on another goroutine
+	// thus tells a busy loop from one that hangs.
+	Worked() bool
 	// Adopt makes fd, a connected non-blocking socket, a connection of the
 	// loop, which takes ownership of it. It keeps the options of its listening
 	// socket, such as TCP_NODELAY. The function handler may close or

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/cores"
@@ -66,6 +67,8 @@ type Pace struct {
 	began   time.Duration // beginning of the window
 	active  int           // number of connections that received data in this window
 	crowded bool
+
+	worked atomic.Bool // See Worked.
 }
 
 // Seen records that a connection has received data. mark is a field of the
@@ -74,11 +77,24 @@ func (p *Pace) Seen(mark *uint32) {
 	if m := p.window + 1; *mark != m {
 		*mark = m
 		p.active++
+		p.work()
 	}
 }
 
 // Spliced records that n bytes were spliced.
-func (p *Pace) Spliced(n int) { p.active += n / splicedAsOne }
+func (p *Pace) Spliced(n int) {
+	p.active += n / splicedAsOne
+	p.work()
+}
+
+func (p *Pace) work() {
+	if !p.worked.Load() { // A load costs less than a store.
+		p.worked.Store(true)
+	}
+}
+
+// Worked implements the method of [Driver]. It is the only one that other goroutines may call.
+func (p *Pace) Worked() bool { return p.worked.Swap(false) }
 
 // Next returns how the loop waits if it has to. It must be called after each
 // round, with the loop's time.

@@ -255,6 +255,9 @@ func (l *Loop) Disarm(t *engine.Timer) { l.wheel.Disarm(t) }
 // Load implements [engine.Driver].
 func (l *Loop) Load() int { return int(l.load.Load()) }
 
+// Worked implements [engine.Driver].
+func (l *Loop) Worked() bool { return l.pace.Worked() }
+
 const connEvents = unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLPRI | unix.EPOLLET
 
 // Dial implements [engine.Loop].

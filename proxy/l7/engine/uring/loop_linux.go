@@ -418,6 +418,9 @@ func (l *Loop) Disarm(t *engine.Timer) { l.wheel.Disarm(t) }
 // Load implements [engine.Driver].
 func (l *Loop) Load() int { return int(l.load.Load()) }
 
+// Worked implements [engine.Driver].
+func (l *Loop) Worked() bool { return l.pace.Worked() }
+
 // rawAddress is a socket address in the kernel's format.
 type rawAddress struct {
 	mem  unix.RawSockaddrInet6 // or a RawSockaddrInet4, which is shorter
