@@ -269,7 +269,7 @@ func (c *converter) bindTerms(l *convert.Listener, b bind) {
 			}
 		}
 	} else if alpn != "" {
-		t.ALPN = strings.Split(alpn, ",")
+		t.ALPN = strings.FieldsFunc(alpn, func(r rune) bool { return r == ',' })
 	}
 }
 

@@ -172,6 +172,9 @@ func (c *converter) edit(s *section, how string, words []string, response bool) 
 		return action{}, "", unable("the name or the value is missing")
 	}
 	name := strings.TrimSuffix(words[0], ":")
+	if !isToken(name) && how == "del" && len(words) == 1 {
+		return action{}, "no header has this name, so HAProxy removes nothing: it reads the name as a regex only with -m reg", nil
+	}
 	if !isToken(name) {
 		return action{}, "", unable(fmt.Sprintf("%q is not a valid header name", name))
 	}

@@ -249,6 +249,10 @@ func (c *converter) users(listAndGroups string) ([]string, error) {
 		if line.Words[0] == "group" {
 			continue
 		}
+		if line.Words[0] != "user" {
+			c.account.Say(line, convert.Lost, "HAProxy accepts only user and group in a userlist: move this line to the section that it is meant for")
+			continue
+		}
 		own := strings.Split(places(line.Words, "groups")["groups"], ",")
 		if len(groups) > 0 && !slices.Contains(members, line.Arg(1)) && !slices.ContainsFunc(own, func(g string) bool { return slices.Contains(groups, g) }) {
 			continue
@@ -264,8 +268,19 @@ func (c *converter) users(listAndGroups string) ([]string, error) {
 			hash, _ = sha512_crypt.New().Generate([]byte(args["insecure-password"]), []byte("$6$"+rand.Text()[:16]))
 		}
 		who := line.Arg(1)
-		if registry.Unfit("htpasswd", who+":"+hash) != "" || strings.Contains(who, ":") || seen[who] || len(list) == allowed.Users {
-			c.account.Say(line, convert.Lost, "auth requires a bcrypt, apr1, SHA-256 or SHA-512 hash: create one with htpasswd -nB")
+		reason := ""
+		switch {
+		case seen[who]:
+			reason = "the userlist has this user twice, and the first line is used: remove one"
+		case strings.Contains(who, ":"):
+			reason = "basic authentication allows no colon in the name of a user: rename the user"
+		case len(list) == allowed.Users:
+			reason = fmt.Sprintf("a route can have at most %d users: use auth.forward", allowed.Users)
+		case registry.Unfit("htpasswd", who+":"+hash) != "":
+			reason = "auth requires a bcrypt, apr1, SHA-256 or SHA-512 hash: create one with htpasswd -nB"
+		}
+		if reason != "" {
+			c.account.Say(line, convert.Lost, reason)
 			continue
 		}
 		seen[who] = true

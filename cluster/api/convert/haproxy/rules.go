@@ -266,7 +266,7 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 	switch {
 	case edit != "":
 		does, unneeded, err := c.edit(s, edit, args, false)
-		if err != nil || unneeded != "" && (!c.mattersToOthers(line) || does.edits.repeats(when)) {
+		if err != nil || unneeded != "" && (does.edits == nil || !c.mattersToOthers(line) || does.edits.repeats(when)) {
 			c.account.Say(line, convert.NotNeeded, unneeded)
 			return nil, err
 		}

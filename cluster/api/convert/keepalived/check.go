@@ -212,6 +212,7 @@ func (v *virtual) healthCheck(d *directive.Directive, p probe) *registry.HealthC
 		return nil // see unmatched
 	}
 	v.Say(s, convert.Converted, "")
+	programs := s.All("misc_path")
 	for _, f := range slices.Concat(d.Block, p.of.Block, settingsOf(s).Block) {
 		n, err := strconv.ParseFloat(f.Arg(1), 64)
 		number := err == nil && n >= 0
@@ -236,6 +237,9 @@ func (v *virtual) healthCheck(d *directive.Directive, p probe) *registry.HealthC
 			if hello := strings.ToLower(f.Arg(1)); v.Fits(f, "host", hello) {
 				h.SMTP.Hello = hello
 			}
+		case name == "misc_path" && len(programs) > 1 && f != programs[len(programs)-1]:
+			v.Say(f, convert.NotNeeded, "a later misc_path replaces this one")
+			used = false
 		case name == "misc_path" && s.Name() == "MISC_CHECK":
 			v.command(h, f, p)
 		case name == "host" && h.SMTP != nil: // see settingsOf

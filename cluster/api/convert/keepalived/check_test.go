@@ -54,6 +54,7 @@ func TestChecksHaveTheDefaultsOfKeepalived(t *testing.T) {
 		{name: "statuses add up", text: lvs(realServer("1 80", "HTTP_GET { url { path /; status_code 200; status_code 302 } }")), has: []string{"[200, 302]"}},
 		{name: "a name for TLS", text: lvs(realServer("1 80", "SSL_GET { enable_sni; url { path /; virtualhost a.example } }")), has: []string{"server_name: a.example"}},
 		{name: "DNS must not refuse", text: lvs(realServer("1 53", "DNS_CHECK { }")), has: []string{"rcode: NOERROR"}},
+		{name: "the last program counts", text: lvs(realServer("1 53", `MISC_CHECK { misc_path "/usr/bin/dig @198.51.100.1 a.example"; misc_path /bin/a }`)), has: []string{"command: [a]", "a later misc_path"}, lacks: []string{"dns:"}},
 		{name: "a program has the time of a round", text: lvs("delay_loop 8; connect_timeout 1;" + realServer("1 80", "MISC_CHECK { misc_path /bin/a }")), has: []string{"timeout: 8s"}},
 		{name: "TCP has no nb_get_retry", text: lvs(realServer("1 80", "TCP_CHECK { nb_get_retry 7 }")), has: []string{"fall: 2"}},
 		{
