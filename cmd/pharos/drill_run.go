@@ -156,7 +156,7 @@ func newDrillRunCommand() *cobra.Command {
 	f.IntVar(&held, "held", 0, "connections to hold open with requests in flight, in addition to the probes")
 	f.StringVar(&heldPath, "held-path", "/slow?ms=200", "path of the requests on held connections")
 	f.DurationVar(&flags.options.Before, "before", flags.options.Before, "how long to watch before the fault")
-	f.DurationVar(&flags.options.Settle, "settle", flags.options.Settle, "how long to watch once the router has converged, or the VIP has moved")
+	f.DurationVar(&flags.options.Settle, "settle", flags.options.Settle, "how long to watch once the router has converged, or the VIP has moved; for a hang or a freeze, at least --probe-timeout")
 	f.DurationVar(&flags.options.After, "after", flags.options.After, "how long to watch after the recovery")
 	f.DurationVar(&flags.options.Leave, "leave-deadline", flags.options.Leave, "how long to wait for the router to drop the node, or for the VIP to leave it")
 	f.DurationVar(&flags.options.Return, "return-deadline", flags.options.Return, "how long to wait for the router to take the node back, or for the node to have the VIP again")

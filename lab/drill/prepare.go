@@ -79,6 +79,10 @@ func (r *run) prepare(ctx context.Context) error {
 		r.options.Hold = max(r.options.Hold, r.plan.Found+r.options.After)
 	}
 	r.options.Timeout = max(r.options.Timeout, r.scenario.Patience)
+	if r.scenario.Kind == Hang || r.scenario.Kind == Freeze {
+		// The node's kernel still accepts probes. If the node went on before their timeout, it would answer them, and hide the gap.
+		r.options.Settle = max(r.options.Settle, r.options.Timeout)
+	}
 	usual := r.scenario.Limits
 	if d, ok := r.site.(Detector); ok && r.options.DetectedGap && r.scenario.BeyondDetection > 0 {
 		var found time.Duration

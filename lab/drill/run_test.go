@@ -62,6 +62,18 @@ func TestRunMeasuresTheOutage(t *testing.T) {
 	}
 }
 
+// With a short --settle, listener-hang once reported a gap of 28 ms, although the node served nobody for 320 ms.
+func TestAPausedNodeStaysPausedUntilItsProbesHaveFailed(t *testing.T) {
+	o := quick()
+	result, err := Run(t.Context(), newFakeSite(t), listenerHang(), o, slog.New(slog.DiscardHandler), func(string) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if w := result.Verdict.Windows[1]; w.Length < o.Timeout {
+		t.Errorf("the fault lasted %v, and probes wait for %v", w.Length, o.Timeout)
+	}
+}
+
 // signal is a log that a test can wait for.
 type signal chan struct{}
 
