@@ -76,3 +76,15 @@ func TestASaturatedNodeFallsOnlyWithoutAnyAnswer(t *testing.T) {
 		fallsWithin(t, v, target.Key, patience)
 	})
 }
+
+func TestAFullAcceptQueueIsExcusedOnlyForAWhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := watch(t, Config{Saturated: func() bool { return true }}, func(context.Context, *asker) error { return os.ErrDeadlineExceeded })
+		v.Follow([]Target{target})
+		time.Sleep(saturatedLimit - target.Interval)
+		if v.State().Targets[target.Key].Fallen {
+			t.Error("the listener fell before the limit")
+		}
+		fallsWithin(t, v, target.Key, 5*target.Interval)
+	})
+}

@@ -85,6 +85,8 @@ type asker struct {
 	forward Forwarding
 	tls     *tls.Config
 	request []byte
+
+	unanswered time.Time // The first probe since the last right answer began at this time. Only the vigil uses it.
 }
 
 func newAsker(t Target, door Door, answers Answers, forward Forwarding) *asker {

@@ -35,7 +35,7 @@ const (
 	starved      = 0.3
 	starvedLimit = time.Second
 	// saturatedLimit is the same limit for event loops that clients keep busy. It is longer, since a withdrawal would
-	// only move those clients to the other nodes. It is below patience, so that a listener that accepts nobody still falls.
+	// only move those clients to the other nodes. It counts from the first probe that got no answer.
 	saturatedLimit = 4 * time.Second
 	// hesitant sets when the vigil starts to measure how long the threads wait: after
 	// 1/hesitant of the probe's timeout. To measure that for each probe would take too much
@@ -296,6 +296,9 @@ func (v *Vigil) one(ctx context.Context, a *asker, why alarm) (pace time.Duratio
 	answered := make(chan error, 1)
 	go func() { answered <- v.ask(askCtx, a) }()
 	asked := time.Now()
+	if a.unanswered.IsZero() {
+		a.unanswered = asked
+	}
 	limit := v.heed(t, why, asked)
 	due := asked.Add(limit / hesitant)
 	timer := time.NewTimer(limit / hesitant)
@@ -306,8 +309,11 @@ func (v *Vigil) one(ctx context.Context, a *asker, why alarm) (pace time.Duratio
 	for {
 		select {
 		case err := <-answered:
+			if err == nil {
+				a.unanswered = time.Time{}
+			}
 			if ctx.Err() == nil && (inTime || err == nil && v.saturated(t)) {
-				dropped := os.IsTimeout(err) && v.saturated(t) // The queue of new connections was full.
+				dropped := os.IsTimeout(err) && v.excused(a) // The queue of new connections was full.
 				pace = v.note(t, Outcome{Err: err, Late: dropped || noSocket(err) || errors.Is(err, ErrPending)})
 			}
 			return pace, err == nil && !inTime
@@ -324,7 +330,7 @@ func (v *Vigil) one(ctx context.Context, a *asker, why alarm) (pace time.Duratio
 			if ctx.Err() != nil {
 				continue
 			}
-			late = late || now.Sub(asked) < starvedLimit && is.starved(before) || now.Sub(asked) < saturatedLimit && v.saturated(t)
+			late = late || now.Sub(asked) < starvedLimit && is.starved(before) || v.excused(a)
 			switch {
 			case v.backlogged(t, max(pace, t.Timeout)):
 				// The listener serves as fast as it can. A withdrawal would only move the overload to the other nodes.
@@ -348,6 +354,11 @@ func noSocket(err error) bool {
 // saturated reports whether clients delay the event loops of a TCP listener.
 func (v *Vigil) saturated(t Target) bool {
 	return t.Kind != Datagram && v.config.Saturated != nil && v.config.Saturated()
+}
+
+// excused reports whether saturation can still explain that a target has not answered.
+func (v *Vigil) excused(a *asker) bool {
+	return time.Since(a.unanswered) < saturatedLimit && v.saturated(a.target)
 }
 
 // backlogged reports whether a UDP listener has worked through a long queue within a time.
