@@ -23,14 +23,9 @@ func TestAResetThatTheReceiveMissesIsNoticed(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _, _ = unix.Close(silent[0]), unix.Close(silent[1]) }()
-	l, err := New()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var done atomic.Bool
-	ended, closed := make(chan error, 1), make(chan error, 1)
-	go func() { ended <- l.Run(done.Load) }()
-	defer func() { done.Store(true); l.Post(func() {}); <-ended }()
+	l, stop := runLoop(t)
+	defer stop()
+	closed := make(chan error, 1)
 	l.Post(func() {
 		c := l.newConn(silent[0], netip.AddrPort{})
 		c.handler = &prober{data: func([]byte) {}, closed: func(err error) { closed <- err }}
@@ -60,6 +55,19 @@ type splicing struct {
 
 func (s *splicing) Spliced(n int) bool { s.spliced(n); return true }
 
+// runLoop starts a loop. stop ends it, and waits for that.
+func runLoop(t *testing.T) (l *Loop, stop func()) {
+	t.Helper()
+	l, err := New()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var done atomic.Bool
+	ended := make(chan error, 1)
+	go func() { ended <- l.Run(done.Load) }()
+	return l, func() { done.Store(true); l.Post(func() {}); <-ended }
+}
+
 // dialPair returns both ends of a TCP connection. The caller owns the descriptor.
 func dialPair(t *testing.T) (fd int, peer *net.TCPConn) {
 	t.Helper()
@@ -87,14 +95,9 @@ func TestAfterASplicedMessageTheNextOneCanBeSpliced(t *testing.T) {
 	from, sender := dialPair(t)
 	to, receiver := dialPair(t)
 	go func() { _, _ = io.Copy(io.Discard, receiver) }()
-	l, err := New()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var done atomic.Bool
-	ended, copiedInAll := make(chan error, 1), make(chan int, 1)
-	go func() { ended <- l.Run(done.Load) }()
-	defer func() { done.Store(true); l.Post(func() {}); <-ended }()
+	l, stop := runLoop(t)
+	defer stop()
+	copiedInAll := make(chan int, 1)
 	const size = bufferSize + 8<<10
 	l.Post(func() {
 		source, sink := l.newConn(from, netip.AddrPort{}), l.newConn(to, netip.AddrPort{})

@@ -2,7 +2,6 @@ package uring
 
 import (
 	"net/netip"
-	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -10,14 +9,8 @@ import (
 // Each slow client once held all that its server had sent in one go, which was half a megabyte and more.
 func TestPausedConnectionsLeaveDataInTheKernel(t *testing.T) {
 	allowed(t)
-	l, err := New()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var done atomic.Bool
-	ended := make(chan error, 1)
-	go func() { ended <- l.Run(done.Load) }()
-	defer func() { done.Store(true); l.Post(func() {}); <-ended }()
+	l, stop := runLoop(t)
+	defer stop()
 
 	const size, connections = bufferSize + 16<<10, 200
 	var conns []*conn
