@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// busyFor is how long a loop still counts as busy after it was, since load comes in waves.
+// busyFor is how long a loop still counts as busy after its last busy interval, since load comes in waves.
 const busyFor = time.Second
 
 // usage measures the CPU time of an event loop. The length of its rounds would not show an overload, since the

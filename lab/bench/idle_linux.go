@@ -61,7 +61,7 @@ func (b *box) idle(proxy string) int {
 	return b.files - 1000
 }
 
-// idleConnection opens a connection on which one request was answered. If it is stalled, it reads only the beginning of a large response.
+// idleConnection opens a connection on which one request was answered. If stalled is true, it reads only the beginning of a large response.
 func (b *box) idleConnection(ctx context.Context, stalled bool) (net.Conn, error) {
 	var dialer net.Dialer
 	path := "/small"

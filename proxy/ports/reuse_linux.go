@@ -13,11 +13,11 @@ const (
 )
 
 // EnableReuse lets the machine's new connections take ports that have been in TIME-WAIT for a second. TCP timestamps
-// keep the packets of the two connections apart (RFC 7323 section 5). It reports whether it changed the setting. If the
+// keep the packets of the two connections apart (RFC 7323 section 5). EnableReuse reports whether it changed the setting. If the
 // operator has turned reuse off, it stays off.
 //
-// A port is otherwise blocked for a minute. From about 235 new connections a second to one server, the kernel then searches
-// milliseconds for each port, and the event loop stands still meanwhile. Linux has no such option for a single socket.
+// A port is otherwise blocked for a minute. From about 235 new connections a second to one server, the kernel then needs
+// milliseconds to find each port, and the event loop stands still meanwhile. Linux has no such option for a single socket.
 func EnableReuse() (changed bool, err error) { return swapReuse(reuseOnLoopback, reuseAlways) }
 
 // RestoreReuse undoes a change by EnableReuse, unless the setting has another value by now.

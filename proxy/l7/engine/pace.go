@@ -93,7 +93,7 @@ func (p *Pace) work() {
 	}
 }
 
-// Worked implements the method of [Driver]. It is the only one that other goroutines may call.
+// Worked implements the method of [Driver]. It is the only method of Pace that other goroutines may call.
 func (p *Pace) Worked() bool { return p.worked.Swap(false) }
 
 // Next returns how the loop waits if it has to. It must be called after each

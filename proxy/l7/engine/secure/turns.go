@@ -125,7 +125,7 @@ func (t *turns) schedule() {
 	}
 }
 
-// congestedAfter is the wait for a first turn from which a loop serves the newest handshakes first.
+// If a handshake has waited congestedAfter for its first turn, the loop serves the newest handshakes first.
 const congestedAfter = time.Second
 
 // congested reports whether more handshakes arrive than the loop can compute.

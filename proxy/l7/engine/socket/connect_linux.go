@@ -16,7 +16,7 @@ const (
 	// portPause is how long a loop makes no connection to a server whose source ports are used up. The kernel
 	// needs about 10 ms to find that out.
 	portPause = 250 * time.Millisecond
-	// One of portReserve source ports stays free for health checks, BGP and other programs.
+	// A share of 1/portReserve of the source ports stays free for health checks, BGP and other programs.
 	portReserve = 32
 	// The operator may change the range of ports at any time, so it is read again after rangeLife connections.
 	rangeLife = 4096
@@ -53,7 +53,7 @@ func (p *SourcePorts) Scarce(fd int) bool {
 	return p.scarce
 }
 
-// Connect is like the function Connect, for the time in which ports are scarce.
+// Connect begins to connect a socket while ports are scarce. It fails at once during the server's pause.
 func (p *SourcePorts) Connect(fd int, server netip.AddrPort, now time.Duration) error {
 	if now < p.paused[server] {
 		return ports.ErrUsedUp

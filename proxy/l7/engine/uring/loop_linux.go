@@ -56,7 +56,7 @@ type Loop struct {
 	in      []byte
 	spares  engine.Spares
 	pipes   splice.Pipes
-	stashed int // This is the sum of stashed of all connections.
+	stashed int // The stashes of all connections take this many bytes together.
 
 	keepAlives socket.KeepAlives
 	ports      socket.SourcePorts

@@ -21,7 +21,7 @@ import (
 // the first byte, which leaves nothing to splice. So a connection whose handler
 // has asked to splice lately gets one buffer at a time. Other connections keep the
 // multishot receive, which costs less if the data must be copied anyway, as for TLS.
-// For the same reason, a pause comes too late for a multishot receive: see stashLimit.
+// A handler cannot pause a multishot receive before it has copied all data: see stashLimit.
 func (c *conn) receive(flags uint16) {
 	if c.dead || c.receiving || c.paused || c.handler == nil {
 		return

@@ -1,6 +1,6 @@
 package uring
 
-// stashLimit is the number of bytes in all stashes of a loop from which no further multishot receive begins. Such a receive
+// A loop begins no multishot receive while its stashes hold stashLimit bytes or more. Such a receive
 // can take megabytes from a fast server before the handler pauses it, and a slow client then keeps them in memory.
 const stashLimit = 1 << 20
 
