@@ -50,38 +50,68 @@ func aheadLoop(t *testing.T, p *fakePeer, c Config) (*loop, *session) {
 	return l, s
 }
 
+// The test's thread may be interrupted at any line and for any time. So the horizon is
+// compared with the clock before and after the call, and not with the first packet.
 func TestTheKernelGoesOnSendingForAHorizon(t *testing.T) {
-	for _, address := range []string{"127.0.0.1", "::1"} {
-		p := newFakePeer(t, address)
-		const interval = 40 * ms // shortened by up to a quarter
+	runtime.LockOSThread() // the kernel sends on behalf of this thread
+	defer runtime.UnlockOSThread()
+	const interval = 40 * ms // shortened by up to a quarter
+	for _, c := range []struct {
+		address     string
+		interrupted bool
+	}{{"127.0.0.1", false}, {"::1", false}, {"127.0.0.1", true}} {
+		p := newFakePeer(t, c.address)
 		l, s := aheadLoop(t, p, Config{Interval: interval, Multiplier: 3})
-		for s.ahead.count == 0 {
+		var before, after time.Time
+		// A thread that is late by a whole interval passes on at most one packet.
+		for tries := 0; tries == 0 || s.ahead.count < 2; tries++ {
+			if tries == 100 {
+				t.Fatalf("%+v: the kernel has %d packets", c, s.ahead.count)
+			}
 			l.turn() // the loop itself sends at least one packet first, to report Up at once
+			l.takeBack(s, time.Now())
+			before = time.Now()
+			turnBegan := before
+			if c.interrupted { // the first packet became due during the turn
+				turnBegan, s.machine.sendAt = before.Add(-interval), before.Add(-interval/2)
+			}
+			l.stock(s, turnBegan)
+			after = time.Now()
 		}
-		count, first := s.ahead.count, s.ahead.oldest().at
-		if last := s.ahead.newest().at; count < int(horizon/interval) || count > int(horizon/(interval*3/4))+1 || last.Sub(first) > horizon {
-			t.Fatalf("the kernel has %d packets, from %s to %s", count, first, last)
+		count, first, last := s.ahead.count, s.ahead.oldest().at, s.ahead.newest().at
+		if last.Sub(after) > horizon || last.Sub(before) <= horizon-interval {
+			t.Fatalf("%+v: the last packet is due %s after the start of a call that took %s", c, last.Sub(before), after.Sub(before))
+		}
+		if mean := last.Sub(first) / time.Duration(count-1); mean < interval*3/4 || mean > interval {
+			t.Fatalf("%+v: the kernel has %d packets for %s", c, count, last.Sub(first))
 		}
 		// From here on the loop does not run, and the kernel has to send.
-		for got := p.read(); !time.Now().After(s.ahead.newest().at); got = p.read() {
-			if got.State != Up || got.MyDiscriminator != s.machine.localDiscr {
-				t.Fatalf("it sends %v", got)
+		earlier := packetsOfKnownLateness(l)
+		for read := 0; read < count || !time.Now().After(last); read++ {
+			if got := p.read(); got.State != Up || got.MyDiscriminator != s.machine.localDiscr {
+				t.Fatalf("%+v: the kernel sends %v", c, got)
 			}
 		}
-		for s.ahead.count == count {
-			l.turn()
+		for s.ahead.count > 0 {
+			if err := l.ring.enter(1); err != nil {
+				t.Fatal(err)
+			}
+			l.reap(time.Now())
 		}
-		sum := uint64(0)
-		for _, n := range l.engine.Sender().Lateness {
-			sum += n
+		if known := packetsOfKnownLateness(l) - earlier; known != count {
+			t.Errorf("%+v: the lateness of %d packets is known, of %d", c, known, count)
 		}
-		if sum < uint64(count) {
-			t.Errorf("the lateness of %d packets is known, of %d", sum, count)
-		}
-		if s.ahead.count == 0 {
-			t.Error("the kernel has no more packets")
+		if l.turn(); s.ahead.count == 0 {
+			t.Errorf("%+v: the kernel has no more packets", c)
 		}
 	}
+}
+
+func packetsOfKnownLateness(l *loop) (sum int) {
+	for _, n := range l.engine.Sender().Lateness {
+		sum += int(n)
+	}
+	return sum
 }
 
 func TestWhatIsSentAheadIsTakenBack(t *testing.T) {
