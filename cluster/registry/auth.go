@@ -80,7 +80,7 @@ func notFingerprint(s string) string {
 // notHTTPURL says why a string is not an HTTP or HTTPS URL, or "".
 func notHTTPURL(s string) string {
 	u, err := url.Parse(s)
-	if err != nil || len(s) > maxPath || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.Fragment != "" {
+	if err != nil || len(s) > MaxPath || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.Fragment != "" {
 		return "must be an address such as http://10.0.0.5:9091/verify"
 	}
 	return ""

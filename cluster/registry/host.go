@@ -64,7 +64,7 @@ func notLabel(s string) string {
 		case r > 0x7f:
 			return "must be in its ASCII form, which begins with xn--"
 		default:
-			return fmt.Sprintf("%q must not be in it", r)
+			return fmt.Sprintf("must not have the character %q", r)
 		}
 	}
 	return ""

@@ -10,7 +10,7 @@ import (
 
 // The largest sizes for parts of a request in a configuration, in bytes.
 const (
-	maxPath  = 1024
+	MaxPath  = 1024
 	MaxToken = 256
 	MaxValue = 4096
 )
@@ -96,15 +96,15 @@ func notMediaType(s string) string {
 // notRequestPath says why a string cannot be the path of an HTTP request
 // (origin-form, RFC 9112 3.2.1), or "".
 func notRequestPath(s string) string {
-	if len(s) > maxPath {
-		return fmt.Sprintf("has %d bytes, at most %d are allowed", len(s), maxPath)
+	if len(s) > MaxPath {
+		return fmt.Sprintf("has %d bytes, at most %d are allowed", len(s), MaxPath)
 	}
 	if s == "" || s[0] != '/' {
 		return "must begin with /"
 	}
-	for i := range len(s) {
-		if b := s[i]; b <= ' ' || b >= 0x7f || b == '#' {
-			return fmt.Sprintf("must not have the character %q: percent-encode it", b)
+	for _, r := range s {
+		if r <= ' ' || r >= 0x7f || r == '#' {
+			return fmt.Sprintf("must not have the character %q: percent-encode it", r)
 		}
 	}
 	return ""

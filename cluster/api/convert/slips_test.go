@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/converttest"
 	"github.com/pharos-lb/pharos/cluster/api/convert/haproxy"
 	"github.com/pharos-lb/pharos/cluster/api/convert/keepalived"
@@ -71,6 +72,10 @@ func TestRareFilesGiveValidDocuments(t *testing.T) {
 		{shape{"many response headers", n, location(headers("add_header"))}, true},
 		{shape{"no method", n, location("limit_except a:b { deny all; }")}, true},
 		{shape{"udp in http", n, "server { listen 80; listen 80 udp; return 200; }"}, true},
+		{shape{"a letter beyond ASCII after a group", h, httpListen + `http-request replace-uri ^/api(/.*) \1ä`}, true},
+		{shape{"only a loop", n, location("rewrite ^ /b;")}, true},
+		{shape{"a query that grows", n, location(strings.Repeat("rewrite ^ /b?name=value;", 100) + "break;")}, true},
+		{shape{"no media type", n, "server { default_type text/plän; return 200 a; }"}, false},
 		{shape{"a group with one address", k, "vrrp_sync_group g {\ngroup {\na\nb\n}\n}\n" + instance("a") + instance("b")}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -99,5 +104,25 @@ func TestAPortDoesNotLoseItsTLS(t *testing.T) {
 	const text = "stream { map $ssl_preread_server_name $to { a.example 192.0.2.1:80; } server { listen 443 ssl; ssl_preread on; proxy_pass $to; } }"
 	if _, err := converted(nginx.Format(), converttest.System{}, "file", text); err == nil || !strings.Contains(err.Error(), "listeners[0].tls") {
 		t.Errorf("the error is %v, want one about tls", err)
+	}
+}
+
+func TestTooManyRoutesAreALoss(t *testing.T) {
+	// Each location needs a second route, which adds the slash. The larger file leaves no work for its second port.
+	for locations, losses := range map[int]int{allowed.Routes/2 + 1: 1, allowed.Routes + 1: 2} {
+		var text strings.Builder
+		for i := range locations {
+			text.WriteString(strings.ReplaceAll(toServer, "#", fmt.Sprint(i)))
+		}
+		draft, err := converted(nginx.Format(), converttest.System{}, "file", "server { "+text.String()+" } server { listen 81; return 200; }")
+		if err != nil {
+			t.Fatal(err)
+		}
+		lost := slices.DeleteFunc(draft.Entries, func(e convert.Entry) bool {
+			return e.Outcome != convert.Lost || !strings.Contains(e.Note, "are missing")
+		})
+		if len(lost) != losses {
+			t.Errorf("%d locations: the losses are %v, want %d", locations, lost, losses)
+		}
 	}
 }

@@ -100,6 +100,9 @@ func (r reporter) report(directives []*Directive, within place, of result) {
 		default:
 			became.outcome, became.note = r.unsaid(d)
 		}
+		if became.outcome == convert.Lost {
+			became.note = withPlaceholder(d, became.note)
+		}
 		r.draft.Report(d.At, d.String(), became.outcome, became.note)
 		at, placed := r.places[d]
 		if !placed {

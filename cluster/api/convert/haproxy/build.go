@@ -296,7 +296,7 @@ func (b *builder) rewritten(r *rule, changes *changes, w *rewriting) bool {
 	have.paths = nil
 	for _, route := range b.routesOf(have, r) {
 		for _, v := range variants {
-			if err := fits("redirect_path", v.path); err != nil && !strings.HasPrefix(v.path, "$") {
+			if err := fits("redirect_path", withSlashForGroup(v.path)); err != nil {
 				b.c.account.Say(w.line, convert.Lost, err.Error())
 				return false
 			}
@@ -305,6 +305,14 @@ func (b *builder) rewritten(r *rule, changes *changes, w *rewriting) bool {
 		}
 	}
 	return all
+}
+
+// withSlashForGroup lets a path that begins with a group be checked, since the group holds the first slash.
+func withSlashForGroup(path string) string {
+	if strings.HasPrefix(path, "$") {
+		return "/" + path
+	}
+	return path
 }
 
 // add adds a route that ends with a rule, unless no request can reach it.

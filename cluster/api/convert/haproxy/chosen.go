@@ -26,8 +26,12 @@ func (c *converter) useServer(s *section) []*rule {
 		c.account.Say(line, convert.Converted, "")
 		rules = append(rules, &rule{line: line, when: when})
 	}
-	for i, r := range rules {
-		overlaps := slices.ContainsFunc(rules[i+1:], func(next *rule) bool { return next.line.Arg(1) != r.line.Arg(1) && !disjoint(r.when, next.when) })
+	other := 0 // This is the next rule for another server. Many rules in a row often choose the same one.
+	for _, r := range rules {
+		for other < len(rules) && rules[other].line.Arg(1) == r.line.Arg(1) {
+			other++
+		}
+		overlaps := slices.ContainsFunc(rules[other:], func(next *rule) bool { return next.line.Arg(1) != r.line.Arg(1) && !disjoint(r.when, next.when) })
 		only := c.withServer(s, r.line, overlaps)
 		r.does = c.forward(only).does
 		forward := r.does.answer

@@ -200,13 +200,16 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		return s.compareHost(p, e, value)
 	case "uri", "document_uri", "request_uri":
 		if e == nil {
-			var err error
-			if e, err = newExpression("^"+regexp.QuoteMeta(value)+"$", false); err != nil || !strings.HasPrefix(value, "/") {
+			if !strings.HasPrefix(value, "/") {
 				return nil, never, ""
 			}
 			if p.region.all() || p.region.prefix != "" && strings.HasPrefix(value, p.region.prefix) {
 				p.region = region{exact: value}
 				return []place{p}, some, partly
+			}
+			var err error
+			if e, err = newExpression("^"+regexp.QuoteMeta(value)+"$", false); err != nil {
+				return nil, never, ""
 			}
 		}
 		part, groups, f := p.region.and(&s.overlaps, e)
@@ -291,7 +294,7 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		}
 		missing := p
 		taken, _, _ := one(func(p *place) { at := list(p); *at = append(slices.Clone(*at), field) })
-		if before < 0 && fixed("", operator, value) == every { // For nginx, what is not sent is empty.
+		if before < 0 && (e == nil && value == "" || e != nil && e.re.MatchString("")) { // For nginx, what is not sent is empty.
 			*list(&missing) = append(slices.Clone(known), registry.Condition{Name: rest, Absent: true})
 			taken = append(taken, missing)
 		}

@@ -2,6 +2,7 @@ package nginx
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
 	"regexp/syntax"
 	"slices"
@@ -63,7 +64,10 @@ func (s *site) rewrite(at *scope, p *place, d *directive.Directive, rest []*dire
 	if !strings.HasPrefix(path, "/") && !strings.HasPrefix(path, "$") {
 		path = "/" + path
 	}
-	path = s.withQuery(*p, d, path)
+	if path = s.withQuery(*p, d, path); len(path) > registry.MaxPath {
+		s.Say(d, convert.Lost, fmt.Sprintf("the new path has %d bytes with its query, but a route allows at most %d", len(path), registry.MaxPath))
+		return false
+	}
 	s.sayOfPath(taken, d, path)
 	taken = taken.at(path)
 	taken.movedBy, taken.broken = d, flag == "break"
@@ -160,6 +164,10 @@ func (s *site) relocate(p place) {
 	d := p.movedBy
 	if s.depth >= maxRelocations {
 		s.Say(d, convert.Lost, "this directive causes an internal redirect loop")
+		// nginx answers so. Without a route, these requests would go on to the routes of other locations.
+		r := p.route()
+		r.Respond = &registry.Respond{Status: 500, Body: pageOf(500)}
+		s.add(p, r)
 		return
 	}
 	s.depth++

@@ -33,7 +33,8 @@ func (s *site) contentType(at *scope, p place) string {
 		return "text/plain"
 	}
 	s.Say(d, convert.Converted, "")
-	if strings.Count(d.Arg(1), "/") != 1 || !isField("x", d.Arg(1)) {
+	if registry.Unfit("media_type", d.Arg(1)) != "" {
+		s.Say(d, convert.Converted, "this is not a valid media type, so fixed responses are sent as text/plain")
 		return "text/plain"
 	}
 	return d.Arg(1)

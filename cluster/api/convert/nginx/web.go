@@ -106,6 +106,7 @@ func (c *converter) httpListener(socket *socket) {
 	l.HTTP2 = c.turnedOff(socket, "http2", "Pharos offers HTTP/2 to all server blocks on this port, because not all of them turn it off")
 	l.AccessLog = c.turnedOff(socket, "access_log", "Pharos still logs these requests, because the log can be turned off only for a whole listener")
 	s.sharedHSTS()
+	s.limitRoutes(socket.first.Directive)
 	s.simplify()
 	s.normalization(socket)
 	for _, k := range s.kept {
@@ -115,8 +116,22 @@ func (c *converter) httpListener(socket *socket) {
 			}
 		}
 	}
-	if s.budget < 0 {
-		c.Say(socket.first.Directive, convert.Lost, fmt.Sprintf("the listener would need more than %d routes", maxRoutes))
+}
+
+// limitRoutes reports a listener that cannot have all of its routes, and leaves a valid one. It keeps the first
+// routes, since a later route could otherwise take requests that a missing one refuses.
+func (s *site) limitRoutes(first *directive.Directive) {
+	l := s.listener
+	switch {
+	case len(l.Routes) > allowed.Routes:
+		s.Say(first, convert.Lost, fmt.Sprintf("a listener is limited to %d routes, so those after the route %s are missing: move server blocks to another port or address",
+			allowed.Routes, l.Routes[allowed.Routes-1].Name))
+		l.Routes = l.Routes[:allowed.Routes]
+	case s.budget < 0:
+		s.Say(first, convert.Lost, fmt.Sprintf("the import follows at most %d cases in a file, so routes of this port are missing: import fewer server blocks at a time", maxRoutes))
+		if len(l.Routes) == 0 {
+			l.Routes = []registry.Route{{Name: "missing", Respond: &registry.Respond{Status: 404, Body: pageOf(404)}}}
+		}
 	}
 }
 
