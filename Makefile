@@ -22,7 +22,8 @@ PROTOC_GEN_GO_GRPC := google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.2
 # Runs tests, and shows how far they are. `make check` vets them, and without what debuggers read they are linked sooner.
 # Go's cache of results does not notice a change of the kernel or of FRR, and it takes half a minute to keep it.
 # With -trimpath, Go's build cache also serves a clone in another folder.
-TESTS := $(GO) run ./lab/presubmit/gotest -count 1 -vet=off -ldflags=-w -trimpath
+# PAUSE=300 pauses the tests at random moments for up to 300 ms, to find those that fail by chance.
+TESTS := $(GO) run ./lab/presubmit/gotest -count 1 -vet=off -ldflags=-w -trimpath $(if $(PAUSE),-exec '$(CURDIR)/lab/presubmit/paused.sh $(PAUSE)')
 PLAIN_TESTS := CGO_ENABLED=0 $(TESTS)
 # The race detector allocates itself: these run without it.
 ALLOCATES := Allocat|CostNothing|HasMemoryFor

@@ -50,6 +50,8 @@ func TestTheScriptsOfMakeTestReportEachFailure(t *testing.T) {
 		},
 		{"all runs pass", "underload.sh", []string{"2", "1", "true"}, 0, "0 of 2 runs under load failed"},
 		{"only the first run fails", "underload.sh", []string{"3", "1", "! mkdir once 2>/dev/null"}, 1, "1 of 3 runs under load failed"},
+		{"a paused command fails", "paused.sh", []string{"5", "bash", "-c", "trap 'echo resumed; exit 3' CONT; while ((SECONDS < 60)); do :; done"}, 3, "resumed"},
+		{"no pause", "paused.sh", []string{"0", "true"}, 2, "MS is the longest pause"},
 		{"no runs", "underload.sh", []string{"0", "1", "true"}, 2, "RUNS is a number from 1"},
 		{"no load", "underload.sh", []string{"1", "0", "true"}, 2, "BUSY is a percentage from 1 to 100"},
 	} {
