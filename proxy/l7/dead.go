@@ -19,9 +19,7 @@ func (s *Server) Cut(server *pool.Server) {
 
 func (w *worker) cut(server *pool.Server) {
 	if list := w.idle[server]; list != nil {
-		for _, u := range slices.Clone(list.conns) {
-			u.drop()
-		}
+		list.dropAll()
 	}
 	var busy []*serverConn
 	find := func(x *exchange) {

@@ -62,6 +62,7 @@ func New(log *slog.Logger, timeouts Timeouts, loops int, opts ...Option) (*Serve
 	}
 	socket.Reserve()
 	s := &Server{shared: shared{log: log, access: o.access, node: o.node, handshakes: secure.NewHandshakes(secure.Limits{}), timeouts: timeouts, windows: http2.NewWindows(memory() / windowShare)}, engine: chosen, workers: make(map[engine.Loop]*worker)}
+	s.surplus.Store(int64(min(maxSurplus, socket.Descriptors()/8))) // Clients need most descriptors.
 	for i := range loops {
 		l, err := chosen.New()
 		if err != nil {

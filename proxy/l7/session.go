@@ -329,6 +329,7 @@ func (s *session) leave() {
 	}
 	s.w.loop.Disarm(&s.timer)
 	s.w.forget(s)
+	s.w.dropPrivate(s.conn)
 	if s.clients != nil {
 		s.clients.Release(s.place)
 	}

@@ -25,7 +25,7 @@ type serverConn struct {
 	// negotiated: the server chose HTTP/1.1 where it might have had HTTP/2.
 	negotiated bool
 	since      time.Duration // idle since
-	place      int           // in the idle list
+	place      idlePlace
 
 	reading   bool // the head was read, body comes
 	keep      bool // the server keeps the connection
@@ -36,7 +36,7 @@ type serverConn struct {
 
 // dial begins a connection of HTTP/1.1 to x's server.
 func (w *worker) dial(x *exchange) *serverConn {
-	u := &serverConn{w: w, server: x.attempt.server, terms: x.attempt.terms, x: x, front: x.front, place: -1}
+	u := &serverConn{w: w, server: x.attempt.server, terms: x.attempt.terms, x: x, front: x.front}
 	u.timer.Fire = u.expired
 	u.conn = w.connect(x, true, u)
 	w.loop.Arm(&u.timer, x.attempt.terms.Connect)
@@ -308,14 +308,7 @@ func (u *serverConn) drop() {
 	if u.gone {
 		return
 	}
-	if u.place >= 0 {
-		u.unlist()
-	}
-	// The server may have left the configuration: don't remember it without
-	// a connection. (takeIdle leaves an empty list, for release.)
-	if list := u.w.idle[u.server]; list != nil && len(list.conns) == 0 {
-		delete(u.w.idle, u.server)
-	}
+	u.w.forgetIdle(u)
 	u.gone = true
 	u.x = nil
 	if u.negotiated {

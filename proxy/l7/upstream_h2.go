@@ -198,7 +198,7 @@ func (m *mux) fallBack() {
 			x.upload.resume()
 			continue
 		}
-		u := &serverConn{w: w, server: m.server, terms: m.terms, conn: m.conn, x: x, front: x.front, opened: true, negotiated: true, place: -1}
+		u := &serverConn{w: w, server: m.server, terms: m.terms, conn: m.conn, x: x, front: x.front, opened: true, negotiated: true}
 		u.timer.Fire = u.expired
 		m.one, x.attempt.up = u, u
 		x.attempt.opened()

@@ -50,6 +50,7 @@ type shared struct {
 	open     atomic.Int64  // client connections
 	gathered atomic.Int64  // bytes of requests that steps look at before a server gets them
 	inFlight atomic.Int64  // requests and tunnels being served
+	surplus  surplusRoom
 	// generation counts the drains begun, to tell requests from before one.
 	generation atomic.Uint32
 }
@@ -71,6 +72,7 @@ type worker struct {
 	bodies        engine.Spares // These buffers hold the beginnings of large uploads.
 	mirrors       map[*mirror]struct{}
 	idle          map[*pool.Server]*idleServers
+	private       map[engine.Conn][]*serverConn // These idle connections have named a client connection in their PROXY header.
 	muxes         map[*pool.Server]*muxes
 	spare         []*serverStream // to be used again
 	depth         int             // number of calls on the stack that will flush shared2 when they end
@@ -111,6 +113,7 @@ func newWorker(s *shared, loop engine.Loop) *worker {
 		strikes:        strikes{},
 		mirrors:        make(map[*mirror]struct{}),
 		idle:           make(map[*pool.Server]*idleServers),
+		private:        make(map[engine.Conn][]*serverConn),
 		muxes:          make(map[*pool.Server]*muxes),
 		responseLimits: http1.ResponseLimits(),
 	}
@@ -332,9 +335,7 @@ func (w *worker) stop() {
 		w.accessed.Flush()
 	}
 	for _, list := range w.idle {
-		for len(list.conns) > 0 {
-			list.conns[len(list.conns)-1].drop()
-		}
+		list.dropAll()
 	}
 	clear(w.idle)
 	for _, all := range w.muxes {
