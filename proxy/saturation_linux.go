@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pharos-lb/pharos/proxy/cores"
 )
 
 // busyFor is how long a loop still counts as busy after its last busy interval, since load comes in waves.
@@ -17,23 +19,39 @@ type usage struct {
 
 	// Only Beat uses these.
 	cpu, at   time.Duration // This is the last reading, and its time.
+	waited    time.Duration // The thread had waited so long for a processor at that time. It is 0 if this was not read.
 	busyUntil time.Duration
 }
 
 // begin is called on the loop, which keeps its thread.
 func (u *usage) begin() { u.thread.Store(int32(unix.Gettid())) }
 
-// measure reports whether the loop has used at least half of a core since the last call.
+// measure reports whether the loop has been busy since the last call.
 func (u *usage) measure(now time.Duration) (busy bool) {
 	var t unix.Timespec
+	thread := u.thread.Load()
 	// This is how pthread_getcpuclockid(3) makes the ID of a thread's clock.
-	if thread := u.thread.Load(); thread == 0 || unix.ClockGettime(^thread<<3|6, &t) != nil {
+	if thread == 0 || unix.ClockGettime(^thread<<3|6, &t) != nil {
 		return false
 	}
-	cpu := time.Duration(t.Nano())
-	busy = cpu-u.cpu >= (now-u.at)/2
-	u.cpu, u.at = cpu, now
-	return busy
+	return u.note(now, time.Duration(t.Nano()), func() time.Duration {
+		waited, _ := cores.Waited(int(thread))
+		return waited
+	})
+}
+
+// note takes a reading, and reports whether the loop has wanted a processor for half of the time since the last one.
+// The CPU time alone stays below that if the loop shares its core, as it does with compression.
+func (u *usage) note(now, cpu time.Duration, readWaited func() time.Duration) (busy bool) {
+	span, wanted, before := now-u.at, cpu-u.cpu, u.waited
+	u.cpu, u.at, u.waited = cpu, now, 0
+	if wanted < span/10 {
+		return false // Clients do not keep this loop busy, and an idle node saves the reading.
+	}
+	if u.waited = readWaited(); before > 0 {
+		wanted += max(0, u.waited-before)
+	}
+	return wanted >= span/2
 }
 
 func saturated(beats []*beat, now time.Duration) bool {

@@ -49,6 +49,28 @@ func TestWhenALoopIsSaturated(t *testing.T) {
 	})
 }
 
+// A node that compressed beside its loop once failed its own probes, although it served thousands of requests a second.
+func TestALoopThatSharesItsCoreCanBeBusy(t *testing.T) {
+	var u usage
+	var now, cpu, waited time.Duration
+	for _, tt := range []struct {
+		name        string
+		runs, waits time.Duration // These are parts of 100.
+		want        bool
+	}{
+		{"it has its own core", 60, 1, true},
+		{"it shares its core", 35, 50, true},
+		{"it has time left", 35, 5, false},
+		{"only others are busy", 2, 90, false},
+		{"earlier waits do not count", 20, 0, false},
+	} {
+		now, cpu, waited = now+100, cpu+tt.runs, waited+tt.waits
+		if got := u.note(now, cpu, func() time.Duration { return waited }); got != tt.want {
+			t.Errorf("%s: busy is %v", tt.name, got)
+		}
+	}
+}
+
 type receiver struct {
 	probed
 	received chan struct{}

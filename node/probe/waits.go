@@ -1,13 +1,12 @@
 package probe
 
 import (
-	"bytes"
 	"os"
 	"strconv"
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/pharos-lb/pharos/proxy/cores"
 )
 
 // fresh is the age up to which a reading is used again. Many listeners may be late at the
@@ -54,40 +53,21 @@ func (r reading) starved(since reading) bool {
 }
 
 // readWaits reads how long each thread of this process has been ready to run without running.
-// That is the second number in its schedstat (Linux,
-// Documentation/scheduler/sched-stats.rst). Threads that cannot be read are left out.
+// Threads that cannot be read are left out.
 func readWaits() map[int]time.Duration {
-	const tasks = "/proc/self/task"
-	entries, err := os.ReadDir(tasks)
+	entries, err := os.ReadDir("/proc/self/task")
 	if err != nil {
 		return nil
 	}
 	out := make(map[int]time.Duration, len(entries))
-	var b [64]byte
 	for _, e := range entries {
 		id, err := strconv.Atoi(e.Name())
 		if err != nil {
 			continue
 		}
-		fd, err := unix.Open(tasks+"/"+e.Name()+"/schedstat", unix.O_RDONLY|unix.O_CLOEXEC, 0)
-		if err != nil {
-			continue // the thread has ended
+		if waited, ok := cores.Waited(id); ok {
+			out[id] = waited
 		}
-		if n, err := unix.Read(fd, b[:]); err == nil {
-			if waited, ok := parseSchedstat(b[:n]); ok {
-				out[id] = waited
-			}
-		}
-		_ = unix.Close(fd)
 	}
 	return out
-}
-
-func parseSchedstat(line []byte) (waited time.Duration, ok bool) {
-	fields := bytes.Fields(line)
-	if len(fields) < 2 {
-		return 0, false
-	}
-	ns, err := strconv.ParseInt(string(fields[1]), 10, 64)
-	return time.Duration(ns), err == nil
 }
