@@ -18,13 +18,15 @@ type acceptor struct {
 	slot     int // 0: not registered
 	accepted func(fd int, peer netip.AddrPort)
 	failed   func(error)
-	timer    engine.Timer // runs until the next attempt after an error
+	timer    engine.Timer  // runs until the next attempt after an error
+	last     time.Duration // At this time the loop last accepted from the socket.
 }
 
 const (
-	// maxAccepts limits how many connections are accepted at a time, so that
-	// other loops can accept the rest.
-	maxAccepts = 16
+	// A loop accepts only fewAccepts connections at a time, so that other loops can accept the rest. But a saturated
+	// loop comes back to the socket only after all of its other events, and the queue would grow until all new
+	// clients time out. So it accepts that many for each millisecond since the last time, up to maxAccepts.
+	fewAccepts, maxAccepts = 16, 1024
 	// acceptPause is the pause after an error such as too many open files.
 	// Without it, the loop would try again all the time. Connections wait in
 	// the socket's queue meanwhile.
@@ -69,7 +71,9 @@ func (a *acceptor) pause(err error) {
 
 // ready accepts waiting connections.
 func (a *acceptor) ready() {
-	if err := socket.AcceptWaiting(a.fd, maxAccepts, a.accepted); err != nil {
+	most := min(fewAccepts*max(1, int((a.loop.now-a.last).Milliseconds())), maxAccepts)
+	a.last = a.loop.now
+	if err := socket.AcceptWaiting(a.fd, most, a.accepted); err != nil {
 		a.pause(err)
 	}
 }
