@@ -314,8 +314,10 @@ func (r *relay) expired() {
 	case waiting:
 		r.overdue()
 	case connecting:
-		r.server.conn.Abort()
-		r.refused(errTimeout)
+		if !secure.Prolong(r.server.conn, &r.timer) {
+			r.server.conn.Abort()
+			r.refused(errTimeout)
+		}
 	case relaying:
 		// If the receiver is slow, a change of the pending bytes also counts as
 		// traffic.

@@ -33,7 +33,7 @@ func failureOf(err error, open bool) reason {
 		return serverTimeout
 	case err == errCancelled:
 		return serverCancelled
-	case err == errTimeout, byTLS && why == secure.TimedOut:
+	case err == errTimeout:
 		return connectTimeout
 	case byTLS && why == secure.BadCertificate:
 		return tlsCertificate

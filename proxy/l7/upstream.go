@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/l7/engine"
+	"github.com/pharos-lb/pharos/proxy/l7/engine/secure"
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/pool"
 )
@@ -278,7 +279,7 @@ func (u *serverConn) expired() {
 		u.drop()
 		return
 	}
-	if !u.opened {
+	if !u.opened && !secure.Prolong(u.conn, &u.timer) {
 		u.conn.Abort()
 		u.Closed(errTimeout)
 	}

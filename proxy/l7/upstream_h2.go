@@ -343,7 +343,7 @@ func (m *mux) unlist() {
 // expired is called when the connection's timer fires.
 func (m *mux) expired() {
 	switch {
-	case m.gone:
+	case m.gone, secure.Prolong(m.conn, &m.timer):
 	case m.h2 == nil:
 		m.conn.Abort()
 		m.fail(errTimeout)

@@ -25,10 +25,11 @@ const (
 )
 
 // Unconnected returns the kind of outcome of a connection that could not be made because of
-// err. If the node itself lacks descriptors, memory or ports, the server is not to blame: it must
+// err. If the node itself lacks descriptors, memory, ports or CPU time, the server is not to blame: it must
 // be able to get requests as soon as the node has recovered.
 func Unconnected(err error) OutcomeKind {
-	if errors.Is(err, ports.ErrUsedUp) {
+	var handshake interface{ ByOverload() bool }
+	if errors.Is(err, ports.ErrUsedUp) || errors.As(err, &handshake) && handshake.ByOverload() {
 		return Cancelled
 	}
 	var errno syscall.Errno

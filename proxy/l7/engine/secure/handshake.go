@@ -33,13 +33,14 @@ const (
 
 // handshake is the TLS handshake of one connection.
 type handshake struct {
-	c      *Conn
-	config *tls.Config
-	accept *Acceptor // nil: the connection was dialled
-	timer  engine.Timer
-	since  time.Duration
-	queued time.Duration // At this time it asked for its first turn.
-	timed  bool          // the timer is running, and the result will be counted
+	c       *Conn
+	config  *tls.Config
+	accept  *Acceptor // nil: the connection was dialled
+	timer   engine.Timer
+	since   time.Duration
+	queued  time.Duration // At this time it asked for its latest turn.
+	delayed time.Duration // It has waited so long for its turns, since the last call of Prolong.
+	timed   bool          // the timer is running, and the result will be counted
 
 	silence, place links // links in loop.silent, and in a list of turns
 
@@ -208,9 +209,33 @@ func (h *handshake) expire() {
 		c.raw.Close()
 		return
 	}
-	if c.shake == h && !c.ended {
+	switch {
+	case c.shake != h || c.ended:
+	case h.accept != nil:
 		c.refuse(TimedOut, nil)
+	case h.coroutine == nil: // After the first turn, only the dialler's own timeout counts, which may be longer.
+		c.refuse(Overloaded, nil)
 	}
+}
+
+// Prolong must be called when the connect timeout of a dialled connection expires. If its handshake has waited for
+// turns, that time was not the server's. Prolong then arms the timer again for that time, and reports true.
+func Prolong(conn engine.Conn, timer *engine.Timer) bool {
+	c, ok := conn.(*Conn)
+	if !ok || c.shake == nil || c.ended {
+		return false
+	}
+	h, t := c.shake, &c.loop.turns
+	waits := h.place.in != nil && h.place.in != &t.resting
+	if waits {
+		h.delayed, h.queued = h.delayed+t.now()-h.queued, t.now()
+	}
+	if h.delayed == 0 && !waits {
+		return false
+	}
+	c.loop.engine.Arm(timer, max(h.delayed, engine.Tick))
+	h.delayed = 0
+	return true
 }
 
 // count counts the result of the handshake, and stops the timer.

@@ -91,6 +91,9 @@ func (e *HandshakeError) Error() string {
 	return fmt.Sprintf("TLS handshake with %s: %v: %v", endpoint.String(e.Peer), e.Reason, e.Err)
 }
 
+// ByOverload reports whether this process gave up the handshake because it has too many. The peer is not to blame then.
+func (e *HandshakeError) ByOverload() bool { return e.Reason == Overloaded || e.Reason == GaveWay }
+
 // Unwrap returns the cause.
 func (e *HandshakeError) Unwrap() error { return e.Err }
 

@@ -94,7 +94,8 @@ func (l *Loop) Accept(raw engine.Conn, a *Acceptor) engine.Handler {
 
 // Dial connects to a TLS server. The handler's Opened is called after a
 // successful handshake. Data that was passed to Send before is sent then. If the
-// handshake fails, the handler's Closed is called with a *HandshakeError.
+// handshake fails, the handler's Closed is called with a *HandshakeError. The caller must give up on a
+// server that stays silent: see [Prolong].
 func (l *Loop) Dial(address netip.AddrPort, config *tls.Config, h engine.Handler) *Conn {
 	return l.DialAfter(nil, address, config, h)
 }

@@ -8,8 +8,8 @@ import (
 
 // Limits limit the handshakes of a process. Zero fields take their defaults.
 type Limits struct {
-	// Timeout is the maximum duration of a handshake, from the beginning of the
-	// connection. Default 10 s.
+	// Timeout is the maximum duration of an accepted handshake, from the beginning of the
+	// connection. A dialled one may wait so long for its first turn. Default 10 s.
 	Timeout time.Duration
 	// Begun is how many handshakes may be in progress; most of them wait for
 	// their peers. Each needs about 20 KiB. If the limit is reached and another
@@ -56,14 +56,14 @@ func (t *Handshakes) Open() int { return int(t.open.Load()) }
 
 // turns decides which handshake of a loop computes next. A handshake computes
 // until it needs an answer of its peer, which takes up to a millisecond, and several with an RSA key. Between
-// two turns, the loop serves its connections. So a flood of clients delays
-// requests by one turn at most.
+// two turns, the loop serves its connections, unless these already take most of its time: see next.
 type turns struct {
-	all    *Handshakes
-	post   func(func()) bool
-	now    func() time.Duration
-	posted bool // a call of next was posted
-	closed bool
+	all      *Handshakes
+	post     func(func()) bool
+	now      func() time.Duration
+	posted   bool      // a call of next was posted
+	postedAt time.Time // The loop's own clock stands still during a round, so it cannot tell how long a round takes.
+	closed   bool
 
 	// The first of these lists that is not empty gets the turn. It is better to finish a handshake than to begin another one.
 	urgent  list // handshakes of an urgent acceptor
@@ -77,6 +77,7 @@ type turns struct {
 // join requests the first turn for h. It returns false if too many handshakes
 // are already waiting.
 func (t *turns) join(h *handshake) bool {
+	h.queued = t.now()
 	switch {
 	case t.closed:
 		return false
@@ -88,7 +89,6 @@ func (t *turns) join(h *handshake) bool {
 		return false
 	default:
 		t.all.waiting.Add(1)
-		h.queued = t.now()
 		t.fresh.add(h)
 	}
 	t.schedule()
@@ -101,6 +101,7 @@ func (t *turns) ready(h *handshake) {
 		return
 	}
 	t.resting.remove(h)
+	h.queued = t.now()
 	if h.accept != nil && h.accept.Urgent {
 		t.urgent.add(h)
 	} else {
@@ -121,7 +122,7 @@ func (t *turns) drop(h *handshake) {
 
 func (t *turns) schedule() {
 	if !t.posted && t.due() != nil {
-		t.posted = t.post(t.next)
+		t.posted, t.postedAt = t.post(t.next), time.Now()
 	}
 }
 
@@ -143,18 +144,26 @@ func (t *turns) due() *handshake {
 	return cmp.Or(t.urgent.first, t.going.first, t.dialled.first, fresh)
 }
 
-// next gives one handshake its turn.
+// longestTurns limits how long next begins further turns.
+const longestTurns = 20 * time.Millisecond
+
+// next gives at least one handshake its turn. It goes on for half as long as the loop has done other work. With one
+// turn for each round, the long rounds of a saturated loop would let almost no new client in.
 func (t *turns) next() {
+	began := time.Now()
+	share := min(began.Sub(t.postedAt)/2, longestTurns)
+	for h := t.due(); h != nil; h = t.due() {
+		if idlest := t.resting.first; h.coroutine == nil && idlest != nil && int(t.all.begun.Load()) >= t.all.limits.Begun {
+			idlest.give(errGaveWay)
+		}
+		h.delayed += t.now() - h.queued
+		t.drop(h)
+		h.proceed()
+		if time.Since(began) >= share {
+			break
+		}
+	}
 	t.posted = false
-	h := t.due()
-	if h == nil {
-		return
-	}
-	if idlest := t.resting.first; h.coroutine == nil && idlest != nil && int(t.all.begun.Load()) >= t.all.limits.Begun {
-		idlest.give(errGaveWay)
-	}
-	t.drop(h)
-	h.proceed()
 	t.schedule()
 }
 

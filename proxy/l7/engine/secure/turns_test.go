@@ -1,9 +1,12 @@
 package secure
 
 import (
+	"crypto/tls"
+	"errors"
 	"testing"
 	"time"
 
+	"github.com/pharos-lb/pharos/proxy/l7/engine"
 	"github.com/pharos-lb/pharos/proxy/l7/engine/inmem"
 )
 
@@ -62,6 +65,68 @@ func TestAHandshakeIsFinishedBeforeOthersAreBegun(t *testing.T) {
 		r.loop.turns.next()
 		if len(first.closed) != 1 {
 			r.t.Error("the answer to the first handshake did not get the next turn")
+		}
+	})
+}
+
+// With one turn for each round, a saturated loop once let in 16 clients a second.
+func TestHandshakesGetAShareOfLongRounds(t *testing.T) {
+	whole := hello(t)
+	const ms = time.Millisecond
+	for round, want := range map[time.Duration]int{0: 1, 2 * ms: 1, 10 * ms: 5, time.Second: int(longestTurns / ms)} {
+		inBubble(t, Limits{}, func(r *rig) {
+			turns, config := 0, serverConfig()
+			config.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
+				turns++
+				time.Sleep(ms) // This is virtual time.
+				return nil, nil
+			}
+			for range 30 {
+				e, _ := r.accept(config, nil)
+				e.peer.Write(whole)
+				r.engine.Run()
+			}
+			time.Sleep(round)
+			if r.loop.turns.next(); turns != want {
+				r.t.Errorf("after a round of %v, %d handshakes got a turn, want %d", round, turns, want)
+			}
+		})
+	}
+}
+
+// A burst of dials once ran into the connect timeout in the node's own queue, and the servers were blamed.
+func TestTheConnectTimeoutCountsOnlyTheServersTime(t *testing.T) {
+	const timeout = time.Second
+	for _, queued := range []time.Duration{0, timeout / 2, 7 * timeout / 2} {
+		inBubble(t, Limits{}, func(r *rig) {
+			r.engine.Accept = acceptEnd(r, new(*end))
+			c := r.loop.Dial(backend, clientConfig(0), &session{})
+			var timer engine.Timer
+			expired := false
+			timer.Fire = func() { expired = !Prolong(c, &timer) }
+			r.engine.Arm(&timer, timeout)
+			r.engine.Run()
+			r.engine.Advance(queued) // This gives no turns.
+			if r.pass(timeout * 9 / 10); expired {
+				r.t.Errorf("after %v in the queue, the server did not get its time", queued)
+			}
+			if r.pass(timeout * 2 / 10); !expired {
+				r.t.Errorf("after %v in the queue, a silent server got more than its time", queued)
+			}
+		})
+	}
+}
+
+func TestADialThatGetsNoTurnEndsByOverload(t *testing.T) {
+	inBubble(t, Limits{Timeout: time.Second}, func(r *rig) {
+		r.engine.Accept = acceptEnd(r, new(*end))
+		s := &session{}
+		r.loop.Dial(backend, clientConfig(0), s)
+		r.engine.Run()
+		r.engine.Advance(2 * time.Second)
+		var failure *HandshakeError
+		if len(s.closed) != 1 || !errors.As(s.closed[0], &failure) || !failure.ByOverload() {
+			r.t.Errorf("the dial ended with %v", s.closed)
 		}
 	})
 }
