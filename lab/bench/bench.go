@@ -146,6 +146,9 @@ func (b *box) measure(ctx context.Context, c benchCase) (Outcome, error) {
 	if c.pools > 0 {
 		rounds = min(rounds, sizedRounds)
 	}
+	if c.hybrid() && b.o.Peers == "" {
+		c.only = []string{"pharos"} // The OpenSSL of Debian 12 is too old.
+	}
 	proxies := slices.DeleteFunc(b.o.proxies(), func(p proxy) bool { return !c.fits(p.name) })
 	interleaved := b.o.Interleave && c.interleaves()
 	for round := range rounds {

@@ -20,6 +20,7 @@ type benchCase struct {
 	p99     float64  // the same for its 99th percentile
 	splice  bool     // use splicing in HAProxy, which is better for large TCP transfers
 	rsa     bool     // The certificate has a key of RSA-2048 instead of ECDSA P-256.
+	proxied bool     // The servers of HTTP get a PROXY header.
 	content content  // empty: bodies are passed on
 	only    []string // proxies to measure; nil: all
 	idle    int      // number of idle connections whose memory is measured; 0: none
@@ -35,6 +36,26 @@ type benchCase struct {
 
 func (c benchCase) fits(proxy string) bool {
 	return c.only == nil || slices.Contains(c.only, proxy) || proxy == beside && slices.Contains(c.only, "pharos")
+}
+
+// hybrid reports whether the case needs a post-quantum key exchange, which the peers have from OpenSSL 3.5 on.
+func (c benchCase) hybrid() bool {
+	h, ok := c.load.(handshakes)
+	return ok && h.hybrid
+}
+
+// curves returns the key exchanges of the peers, as OpenSSL names them.
+func (c benchCase) curves() string {
+	if c.hybrid() {
+		return "X25519MLKEM768"
+	}
+	return "X25519:prime256v1"
+}
+
+// idleServerConns returns how many idle connections a worker of nginx may keep to a pool. It needs one for each client.
+func (c benchCase) idleServerConns() int {
+	w, _ := c.load.(wrk)
+	return max(256, w.connections)
 }
 
 // overTLS reports whether the case needs the listener that ends TLS and forwards bytes. Earlier
@@ -66,6 +87,8 @@ func cases() []benchCase {
 		{name: "http-16k-1core", unit: "requests", cores: 1, load: large, limit: 0.65},
 		{name: "http-cookie", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/route2/small", connections: 64, cookie: "SERVERID=s0"}, limit: 0.9, only: []string{"pharos", "haproxy"}},
 		{name: "http-1m", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/1m", connections: 16}, limit: 0.80, splice: true},
+		{name: "http-many", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 3000}},
+		{name: "http-send-proxy", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 1000}, proxied: true, only: []string{"pharos", "haproxy"}},
 		{name: "http-upload", unit: "requests", cores: 2, load: h2load{port: httpPort, path: "/upload", connections: 32, http1: true, body: "64k"}},
 		{name: "http-server-close", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/close", connections: 64}},
 		{name: "http-fields", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 64, agent: browser, cookie: "session=" + strings.Repeat("x", 3000)}},
@@ -79,6 +102,7 @@ func cases() []benchCase {
 		{name: "https-small", unit: "requests", cores: 2, load: overTLS(small), limit: 0.70},
 		{name: "https-16k", unit: "requests", cores: 2, load: overTLS(large), limit: 0.65},
 		{name: "https-connect", unit: "handshakes", cores: 2, load: handshakes{}, limit: 0.70},
+		{name: "https-connect-hybrid", unit: "handshakes", cores: 2, load: handshakes{hybrid: true}},
 		{name: "https-connect-rsa", unit: "handshakes", cores: 2, load: handshakes{}, rsa: true},
 		{name: "https-resumed", unit: "handshakes", cores: 2, load: handshakes{resume: true}, limit: 0.70},
 		{name: "https-resumed-1.2", unit: "handshakes", cores: 2, load: handshakes{resume: true, old: true}, limit: 0.70},

@@ -69,11 +69,12 @@ func (b *box) repeat(ctx context.Context, d time.Duration, workers int, one func
 }
 
 // handshakes is a load of new TLS connections with one request on each. All proxies use the
-// same key exchange, X25519, because HAProxy's library has no post-quantum one. P-256 is also
-// in the list, because TLS 1.2 needs the curve of the certificate there.
+// same key exchange, which is X25519 by default. P-256 is also in the list, because TLS 1.2
+// needs the curve of the certificate there.
 type handshakes struct {
 	resume bool // resume the session of the last connection
 	old    bool // TLS 1.2
+	hybrid bool // The key exchange is X25519MLKEM768, as with today's browsers.
 }
 
 func (h handshakes) run(ctx context.Context, b *box, _ string, d time.Duration) (Sample, error) {
@@ -83,6 +84,9 @@ func (h handshakes) run(ctx context.Context, b *box, _ string, d time.Duration) 
 		configs[i] = &tls.Config{
 			RootCAs: b.tls.roots, ServerName: "bench.example", NextProtos: []string{"http/1.1"},
 			CurvePreferences: []tls.CurveID{tls.X25519, tls.CurveP256}, MaxVersion: tls.VersionTLS13,
+		}
+		if h.hybrid {
+			configs[i].CurvePreferences = []tls.CurveID{tls.X25519MLKEM768}
 		}
 		if h.old {
 			configs[i].MaxVersion = tls.VersionTLS12

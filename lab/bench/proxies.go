@@ -31,8 +31,9 @@ func (o Options) proxies() []proxy {
 
 // These are the ports of the servers, on the loopback interface.
 var (
-	backends     = []int{9001, 9002, 9003}
-	grpcBackends = []int{9011, 9012, 9013}
+	backends        = []int{9001, 9002, 9003}
+	proxiedBackends = []int{9031, 9032, 9033} // These expect a PROXY header.
+	grpcBackends    = []int{9011, 9012, 9013}
 )
 
 // servers starts the servers behind the proxies. They are nginx, which is fast enough not to
@@ -53,6 +54,9 @@ func (b *box) servers(ctx context.Context) error {
 	var listens strings.Builder
 	for _, port := range backends {
 		fmt.Fprintf(&listens, "    listen 127.0.0.1:%d backlog=4096;\n", port)
+	}
+	for _, port := range proxiedBackends {
+		fmt.Fprintf(&listens, "    listen 127.0.0.1:%d backlog=4096 proxy_protocol;\n", port)
 	}
 	config, err := b.file("servers.conf", fmt.Sprintf(`daemon off; master_process off; user root; pid %[1]s/servers.pid; error_log %[1]s/servers.err;
 events { worker_connections 8000; }
@@ -105,7 +109,11 @@ defaults
 	}
 	section, frontend, backend := haproxyContent(c.content)
 	s.WriteString(section)
-	fmt.Fprintf(&s, "frontend http\n  bind %[1]s:%[2]d backlog 4096\n  bind %[1]s:%[3]d backlog 4096 ssl crt %[4]s curves X25519:P-256 alpn h2,http/1.1\n", b.vip, httpPort, httpsPort, b.tls.both)
+	ports := backends
+	if c.proxied {
+		ports, backend = proxiedBackends, backend+"  default-server send-proxy-v2\n"
+	}
+	fmt.Fprintf(&s, "frontend http\n  bind %[1]s:%[2]d backlog 4096\n  bind %[1]s:%[3]d backlog 4096 ssl crt %[4]s curves %[5]s alpn h2,http/1.1\n", b.vip, httpPort, httpsPort, b.tls.both, c.curves())
 	s.WriteString(frontend)
 	for i := range 9 {
 		fmt.Fprintf(&s, "  use_backend p%d if { path_beg /route%d/ }\n", i%3, i)
@@ -116,7 +124,7 @@ defaults
 		if i == 2 {
 			s.WriteString("  cookie SERVERID insert indirect nocache\n")
 		}
-		for j, port := range backends {
+		for j, port := range ports {
 			fmt.Fprintf(&s, "  server s%d 127.0.0.1:%d check inter 2s fall 3 rise 5 cookie s%d\n", j, port, j)
 		}
 	}
@@ -143,8 +151,8 @@ events { worker_connections %[3]d; }
 http {
   access_log %[1]s/nginx.access combined buffer=32k; client_body_buffer_size 128k; keepalive_requests 1000000000; keepalive_timeout 75s;
   client_body_temp_path %[1]s/n1; proxy_temp_path %[1]s/n2; fastcgi_temp_path %[1]s/n3; uwsgi_temp_path %[1]s/n4; scgi_temp_path %[1]s/n5;
-  ssl_certificate %[4]s; ssl_certificate_key %[5]s; ssl_protocols TLSv1.2 TLSv1.3; ssl_ecdh_curve X25519:prime256v1; http2_max_requests 1000000000;
-`, b.dir, c.cores, max(8000, c.idle+100), b.tls.chainFile, b.tls.keyFile, b.o.Peers)
+  ssl_certificate %[4]s; ssl_certificate_key %[5]s; ssl_protocols TLSv1.2 TLSv1.3; ssl_ecdh_curve %[7]s; http2_max_requests 1000000000;
+`, b.dir, c.cores, max(8000, c.idle+100), b.tls.chainFile, b.tls.keyFile, b.o.Peers, c.curves())
 	http, server := nginxContent(c.content, b.dir)
 	s.WriteString(http)
 	for i := range 3 {
@@ -152,7 +160,7 @@ http {
 		for _, port := range backends {
 			fmt.Fprintf(&s, "    server 127.0.0.1:%d;\n", port)
 		}
-		s.WriteString("    keepalive 256; keepalive_requests 1000000000;\n  }\n")
+		fmt.Fprintf(&s, "    keepalive %d; keepalive_requests 1000000000;\n  }\n", c.idleServerConns())
 	}
 	fmt.Fprintf(&s, "  server {\n    listen %[1]s:%[2]d backlog=4096;\n    listen %[1]s:%[3]d backlog=4096 ssl http2;\n    proxy_http_version 1.1; proxy_set_header Connection \"\"; proxy_set_header Host $host; proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;\n", b.vip, httpPort, httpsPort)
 	s.WriteString(server)
@@ -261,10 +269,13 @@ func (b *box) pharosConfig(c benchCase) string {
 			fmt.Fprintf(&s, "      - {name: s%d, address: \"127.0.0.1:%d\"}\n", j, port)
 		}
 	}
-	const asked = "    health_check: {http: /healthz, interval: 2s}\n"
-	pool("p0", asked, backends)
-	pool("p1", asked, backends)
-	pool("p2", asked+"    persistence: {cookie: SERVERID, format: plain}\n", backends)
+	asked, ports := "    health_check: {http: /healthz, interval: 2s}\n", backends
+	if c.proxied {
+		asked, ports = asked+"    send_proxy: v2\n", proxiedBackends
+	}
+	pool("p0", asked, ports)
+	pool("p1", asked, ports)
+	pool("p2", asked+"    persistence: {cookie: SERVERID, format: plain}\n", ports)
 	pool("g", "    health_check: {interval: 2s}\n    http2: true\n", grpcBackends)
 	pool("t", "    health_check: {interval: 2s}\n", backends)
 	return s.String()
