@@ -101,6 +101,9 @@ func cases() []benchCase {
 		{name: "http-connect", unit: "connections", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 64, close: true}, limit: 0.85},
 		{name: "https-small", unit: "requests", cores: 2, load: overTLS(small), limit: 0.70},
 		{name: "https-16k", unit: "requests", cores: 2, load: overTLS(large), limit: 0.65},
+		{name: "https-mixed", unit: "MiB", cores: 1, load: mixed{
+			downloads: wrk{port: httpsPort, path: "/1m", connections: 100, secure: true}, small: wrk{port: httpPort, path: "/small", connections: 1},
+		}},
 		{name: "https-connect", unit: "handshakes", cores: 2, load: handshakes{}, limit: 0.70},
 		{name: "https-connect-hybrid", unit: "handshakes", cores: 2, load: handshakes{hybrid: true}},
 		{name: "https-connect-rsa", unit: "handshakes", cores: 2, load: handshakes{}, rsa: true},

@@ -18,8 +18,12 @@ const (
 	afterSlice = 10 * time.Millisecond
 )
 
-// interleaves reports whether the load of a case can be paused. A load with a fixed rate would catch up in a burst.
-func (c benchCase) interleaves() bool { return c.load != nil && !c.half }
+// interleaves reports whether the load of a case can be paused. A load with a fixed rate would catch up in a burst,
+// and a valve pauses only one program.
+func (c benchCase) interleaves() bool {
+	_, two := c.load.(mixed)
+	return c.load != nil && !c.half && !two
+}
 
 // lane is a running proxy with its load.
 type lane struct {

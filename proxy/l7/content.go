@@ -113,19 +113,50 @@ func (u *content) read() {
 		u.full, most = false, wakingPiece
 	}
 	most = min(most, u.c.Length-u.at)
-	loop, reads, at, file := u.x.w.loop, u.x.w.reads, u.at, u.c.File
+	w, at, file := u.x.w, u.at, u.c.File
 	go func() {
-		b := pieces.Get().(*[pieceOfFile]byte)
-		reads <- struct{}{}
-		n, err := file.ReadAt(b[:most], at)
-		<-reads
-		if !loop.Post(func() {
-			u.got(b[:n], err)
-			pieces.Put(b)
-		}) {
+		p := &filePiece{of: u, b: pieces.Get().(*[pieceOfFile]byte)}
+		w.reads <- struct{}{}
+		p.n, p.err = file.ReadAt(p.b[:most], at)
+		<-w.reads
+		if !w.loop.Post(func() { w.takePiece(p) }) {
 			u.orphaned()
 		}
 	}()
+}
+
+// filePiece is the result of a read.
+type filePiece struct {
+	of  *content
+	b   *[pieceOfFile]byte
+	n   int
+	err error
+}
+
+// Again sends the piece. See [engine.Again].
+func (p *filePiece) Again() {
+	p.of.got(p.b[:p.n], p.err)
+	pieces.Put(p.b)
+}
+
+// takePiece sends a short piece at once. Those of large files take turns, as the engine's bulk transfers do.
+func (w *worker) takePiece(p *filePiece) {
+	if p.n < pieceOfFile {
+		p.Again()
+		return
+	}
+	first := w.pieces.Empty()
+	if w.pieces.Add(p, true); first {
+		w.schedulePieces()
+	}
+}
+
+// schedulePieces lets the next round send some of the waiting pieces. A loop that ends sends all at once, so that
+// their files are closed.
+func (w *worker) schedulePieces() {
+	for !w.pieces.Empty() && !w.loop.Post(func() { w.pieces.Run(); w.schedulePieces() }) {
+		w.pieces.Run()
+	}
 }
 
 // got passes on what was read.

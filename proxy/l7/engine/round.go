@@ -32,28 +32,6 @@ func (f *Failures) Tell() {
 	f.list = f.list[:0]
 }
 
-// Again is the list of connections that have more data than may be read in one
-// turn. Other connections get their turns first.
-type Again[C interface{ Again() }] struct{ list []C }
-
-// Add gives c another turn.
-func (a *Again[C]) Add(c C) { a.list = append(a.list, c) }
-
-// Empty reports whether no connection waits.
-func (a *Again[C]) Empty() bool { return len(a.list) == 0 }
-
-// Run calls Again of each connection. Connections that are added meanwhile wait
-// for the next call.
-func (a *Again[C]) Run() {
-	n := len(a.list)
-	for i := range n {
-		a.list[i].Again()
-	}
-	k := copy(a.list, a.list[n:])
-	clear(a.list[k:])
-	a.list = a.list[:k]
-}
-
 // Spares has unused buffers for unsent bytes, which are kept for reuse.
 type Spares struct{ list [][]byte }
 

@@ -90,36 +90,6 @@ func TestFailuresAreToldOnce(t *testing.T) {
 	}
 }
 
-type turn struct {
-	a    *Again[*turn]
-	ran  int
-	more int
-}
-
-func (t *turn) Again() {
-	t.ran++
-	if t.more > 0 {
-		t.more--
-		t.a.Add(t)
-	}
-}
-
-func TestAgainIsForTheNextRound(t *testing.T) {
-	var a Again[*turn]
-	one, two := &turn{a: &a, more: 2}, &turn{a: &a}
-	a.Add(one)
-	a.Add(two)
-	for round, want := range [][2]int{{1, 1}, {2, 1}, {3, 1}, {3, 1}} {
-		a.Run()
-		if got := [2]int{one.ran, two.ran}; got != want {
-			t.Errorf("after round %d: %v, want %v", round+1, got, want)
-		}
-	}
-	if !a.Empty() {
-		t.Error("somebody is left")
-	}
-}
-
 func TestSparesAreBounded(t *testing.T) {
 	var s Spares
 	s.Give(nil)

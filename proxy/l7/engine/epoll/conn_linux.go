@@ -42,6 +42,7 @@ type conn struct {
 	closing    bool // close after out was sent
 	dead       bool // fd is closed
 	queued     bool // in loop.again
+	bulk       bool // The last read has filled the buffer.
 }
 
 // closeWithin limits how long Close waits for a peer that does not receive
@@ -187,6 +188,7 @@ func (c *conn) read() {
 			return
 		}
 		n, errno := socket.Recv(c.fd, c.loop.in)
+		c.bulk = n == len(c.loop.in)
 		switch {
 		case errno == unix.EAGAIN && c.broken == nil:
 			c.readable, c.urgent = false, false
@@ -320,5 +322,7 @@ func (c *conn) event(events uint32) {
 	if events&unix.EPOLLIN != 0 {
 		c.readable = true
 	}
-	c.read()
+	if !c.queued || !c.bulk { // More data must not let a bulk transfer pass those that wait.
+		c.read()
+	}
 }

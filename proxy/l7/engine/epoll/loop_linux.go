@@ -211,11 +211,11 @@ func (l *Loop) release(c *conn) {
 	l.load.Add(-1)
 }
 
-// later gives c another turn to read, in this round or the next.
+// later gives c another turn to read, in this round or a later one.
 func (l *Loop) later(c *conn) {
 	if !c.queued {
 		c.queued = true
-		l.again.Add(c)
+		l.again.Add(c, c.bulk)
 	}
 }
 

@@ -55,6 +55,7 @@ type conn struct {
 	closing  bool // close after all data was sent
 	dead     bool // fd is closed, or will be at the end of the round
 	queued   bool // in loop.again
+	bulk     bool // The last read has filled the buffer.
 	held     bool // in loop.held
 }
 

@@ -19,8 +19,8 @@ import (
 //
 // A multishot receive also copies all that has arrived before the handler sees
 // the first byte, which leaves nothing to splice. So a connection whose handler
-// has asked to splice lately gets one buffer at a time. Other connections keep the
-// multishot receive, which costs less if the data must be copied anyway, as for TLS.
+// has asked to splice lately gets one buffer at a time. So does a bulk transfer, which would
+// otherwise not wait for its turn. Other connections keep the multishot receive, which costs less.
 // A handler cannot pause a multishot receive before it has copied all data: see stashLimit.
 func (c *conn) receive(flags uint16) {
 	if c.dead || c.receiving || c.paused || c.handler == nil {
@@ -165,6 +165,9 @@ func (c *conn) read() {
 		}
 		in := c.loop.in
 		n, errno := socket.Recv(c.fd, in)
+		if c.bulk = n == len(in); c.bulk {
+			c.singles = singleReceives
+		}
 		switch {
 		case errno == unix.EAGAIN && c.broken == nil:
 			c.readable = false
