@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/site"
@@ -159,4 +160,46 @@ func TestNamesInTheFieldsOfAStepsContent(t *testing.T) {
 		t.Errorf("the client got %q", got)
 	}
 	r.settled(t)
+}
+
+// costly is a step that takes a millisecond of virtual time for each large piece, as encryption does.
+type costly struct{ pieces int }
+
+func (c *costly) Request(step.Request) step.Result       { return step.Result{Responder: c} }
+func (c *costly) Response(*http1.Response) step.Response { return step.Response{Reader: c} }
+func (c *costly) Read(piece []byte, _ bool) {
+	if len(piece) == pieceOfFile {
+		c.pieces++
+		time.Sleep(time.Millisecond)
+	}
+}
+
+func TestLargeFilesDoNotDelayOtherWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const files = 5
+		r, cost, d := newRig(), &costly{}, &disk{turn: make(chan struct{}), size: 3 * pieceOfFile}
+		r.serve(func(s *site.Site) { s.Steps = []step.Step{cost, d} })
+		for _, c := range r.crowd(files) {
+			c.Write(get)
+		}
+		r.loop.Run()
+		for range files {
+			d.turn <- struct{}{}
+			synctest.Wait()
+		}
+		before := files
+		r.loop.Post(func() { r.loop.Post(func() { before = cost.pieces }) })
+		r.loop.Run()
+		if before != 1 || cost.pieces != files {
+			t.Errorf("%d pieces were sent before other work, and %d in all", before, cost.pieces)
+		}
+		r.w.abortAll()
+		for range files {
+			d.turn <- struct{}{}
+			synctest.Wait()
+		}
+		if r.loop.Run(); d.closed != files {
+			t.Errorf("%d of %d files were closed", d.closed, files)
+		}
+	})
 }

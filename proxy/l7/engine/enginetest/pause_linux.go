@@ -15,6 +15,7 @@ import (
 var pauseTests = map[string]func(*testing.T, Engine){
 	"holds data and the end back":          testPauseHolds,
 	"within data, after every call":        testPauseInData,
+	"bulk transfers take turns":            testBulkTakesTurns,
 	"storm":                                testPauseStorm,
 	"bounds what is read":                  testPauseBounds,
 	"resumed before anything came":         testPauseIdle,
@@ -219,4 +220,42 @@ func testEOFWhilePaused(t *testing.T, e Engine) {
 		wait(t, "the end", c.eof)
 		l.do(func() { c.Close() })
 	}, nil)
+}
+
+// A round once served all bulk transfers, so that hundreds of downloads delayed each small request by a second.
+func testBulkTakesTurns(t *testing.T, e Engine) {
+	const transfers, fullRead = 4, 64 << 10
+	l, paused, served := e.start(t), make(chan *check, 1), make(chan bool, transfers)
+	var all []*check
+	for range transfers {
+		c, bulk := newCheck(t), false
+		c.data = func(b []byte) {
+			if bulk { // This work uses up a round's time for bulk transfers.
+				for began := time.Now(); time.Since(began) < time.Millisecond; {
+				}
+				served <- true
+			} else if bulk = len(b) == fullRead; bulk {
+				c.Pause()
+				paused <- c
+			}
+		}
+		// Unlike TCP, a unix socket has all bytes when Write returns. The loop reads none before that.
+		peer := l.dialOn("unix", c)
+		l.do(func() { _, _ = peer.Write(make([]byte, 2*fullRead-1)) })
+		all = append(all, wait(t, "a full read", paused))
+	}
+	l.settle()
+	inOneRound := make(chan int, 1)
+	l.do(func() {
+		for _, c := range all {
+			c.Resume()
+		}
+		l.Post(func() { inOneRound <- len(served) })
+	})
+	if n := wait(t, "the next round", inOneRound); n != 1 {
+		t.Errorf("one round served %d transfers, want 1", n)
+	}
+	for range transfers {
+		wait(t, "the turn of each transfer", served)
+	}
 }
