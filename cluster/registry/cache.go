@@ -10,7 +10,8 @@ import (
 // least recently used responses are evicted first. Responses with Set-Cookie are never stored. Responses to
 // users identified by auth or a client certificate are stored only if Cache-Control has public, s-maxage or
 // must-revalidate. A response that depends on other cookies must be marked private, or name Cookie in Vary. If
-// a response is already being fetched for another client, a request waits for it. With stale-while-revalidate,
+// a response is already being fetched for another client, a request waits for it for up to 5 s. If that client
+// delays the response by 500 ms, one of the waiting requests fetches it again. With stale-while-revalidate,
 // clients get the stale response while one request fetches a new one. With stale-if-error, they get it instead
 // of an error (RFC 5861). The access log has "cache":"hit" for requests answered from memory, and "miss" for
 // the rest; the metric pharos_cache_requests_total counts both. `pharos cache purge` removes responses by

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/pool"
+	"github.com/pharos-lb/pharos/proxy/step"
 )
 
 // answer passes a server's response on to the client. If the proxy answers itself, only the status is set.
@@ -125,10 +126,24 @@ func (a *answer) pending() int {
 	return a.x.down.pending()
 }
 
+// tellHeld tells the steps that read the body whether the client delays it.
+func (a *answer) tellHeld() {
+	p := a.x.steps.effects
+	if p == nil {
+		return
+	}
+	for _, r := range p.readers {
+		if r, ok := r.(step.HeldReader); ok {
+			r.Held(a.x.down.pending() > 0)
+		}
+	}
+}
+
 // drained is called when the client has taken all bytes that were pending.
 func (a *answer) drained() {
 	x := a.x
 	x.watchdog.touch()
+	a.tellHeld()
 	if x.attempt.up != nil && !a.changing() && a.inspection == nil {
 		x.attempt.up.resume()
 	}

@@ -103,5 +103,7 @@ func (a *offload) worked(b, out []byte, last bool, refused *step.Refusal) {
 	a.work()
 	if x.answer.pending() == 0 {
 		x.answer.drained()
+	} else {
+		x.answer.tellHeld()
 	}
 }

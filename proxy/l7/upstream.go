@@ -184,6 +184,7 @@ func (u *serverConn) readHead(b []byte) (n int, fine bool) {
 func (u *serverConn) pushBack() {
 	u.x.down.flush()
 	if u.x != nil && u.x.answer.pending() > 0 {
+		u.x.answer.tellHeld()
 		u.conn.Pause()
 	}
 }

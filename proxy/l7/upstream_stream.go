@@ -287,6 +287,7 @@ func (a *answers) Data(hs *http2.Stream, b []byte, end bool) {
 	switch {
 	case s.hs != hs: // it has ended meanwhile
 	case x.answer.pending() > 0:
+		x.answer.tellHeld()
 		s.credit += len(b)
 	default:
 		hs.Consume(len(b) + s.credit)

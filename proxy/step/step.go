@@ -224,6 +224,12 @@ type Reader interface {
 	Read(piece []byte, last bool)
 }
 
+// HeldReader is a Reader of a response that needs to know when the client, and not the server, delays the body.
+type HeldReader interface {
+	// Held says whether the proxy now waits for the client. It may say the same several times.
+	Held(byClient bool)
+}
+
 // Fields can change the fields of one response.
 type Fields interface {
 	// Change may replace the field's value. The new one must be valid until the request ends.

@@ -30,7 +30,7 @@ type Step struct {
 }
 
 // patience is how long a request waits for the response to another one, and how old a request may
-// be that others wait for: its client may be slow, and must not hold all others up.
+// be that others wait for. A slow client ends the wait sooner: see heldFor.
 const patience = 5 * time.Second
 
 // Request implements [step.Step].
@@ -69,6 +69,7 @@ func (s *Step) request(r step.Request, until time.Time) step.Result {
 			defer timer.Stop()
 			select {
 			case <-other.done:
+			case <-other.hold.over:
 			case <-timer.C:
 			case <-ctx.Done():
 			}

@@ -18,6 +18,7 @@ type fetch struct {
 	variant string        // see [appendVariant], behind the request's class
 	done    chan struct{} // is closed at its end
 	sent    time.Time
+	hold    hold
 
 	query  query         // the request
 	fields []http1.Field // that a server gets of it
@@ -155,6 +156,7 @@ func (f *fetch) refuse(status int) {
 func (f *fetch) end(e *entry) {
 	if !f.over {
 		f.over, f.entry = true, nil
+		f.Held(false)
 		f.store.finish(f, e)
 	}
 }

@@ -133,7 +133,7 @@ func (st *Store) find(s *Step, r step.Request, key []byte, q *query, now time.Ti
 		st.pages[p.key] = p
 	}
 	for _, f := range p.fetches {
-		if f.void || f.variant != variant || now.Sub(f.sent) >= patience {
+		if f.void || f.variant != variant || now.Sub(f.sent) >= patience || f.hold.tooLong() {
 			continue
 		}
 		if late != nil {
@@ -146,6 +146,7 @@ func (st *Store) find(s *Step, r step.Request, key []byte, q *query, now time.Ti
 		return nil, f, nil
 	}
 	own = &fetch{step: s, store: st, page: p, variant: variant, sent: now, done: make(chan struct{}), old: old, spare: spare, query: *q}
+	own.hold.over = make(chan struct{})
 	own.query.onward = step.Onward{}
 	own.query.noneMatch, own.query.since = bytes.Clone(q.noneMatch), bytes.Clone(q.since)
 	own.keep(q.onward.Fields)
