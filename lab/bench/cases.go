@@ -87,7 +87,7 @@ func cases() []benchCase {
 		{name: "http-16k-1core", unit: "requests", cores: 1, load: large, limit: 0.65},
 		{name: "http-cookie", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/route2/small", connections: 64, cookie: "SERVERID=s0"}, limit: 0.9, only: []string{"pharos", "haproxy"}},
 		{name: "http-1m", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/1m", connections: 16}, limit: 0.80, splice: true},
-		{name: "http-many", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 3000}},
+		{name: "http-many", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 2000}},
 		{name: "http-send-proxy", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 1000}, proxied: true, only: []string{"pharos", "haproxy"}},
 		{name: "http-upload", unit: "requests", cores: 2, load: h2load{port: httpPort, path: "/upload", connections: 32, http1: true, body: "64k"}},
 		{name: "http-server-close", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/close", connections: 64}},

@@ -59,7 +59,8 @@ func (b *box) servers(ctx context.Context) error {
 		fmt.Fprintf(&listens, "    listen 127.0.0.1:%d backlog=4096 proxy_protocol;\n", port)
 	}
 	config, err := b.file("servers.conf", fmt.Sprintf(`daemon off; master_process off; user root; pid %[1]s/servers.pid; error_log %[1]s/servers.err;
-events { worker_connections 8000; }
+# Without multi_accept, a busy server leaves new connections in its queue for seconds.
+events { worker_connections 8000; multi_accept on; }
 http {
   access_log off; sendfile on; tcp_nopush off; open_file_cache max=10; keepalive_requests 1000000000; keepalive_timeout 75s;
   client_body_temp_path %[1]s/t1; proxy_temp_path %[1]s/t2; fastcgi_temp_path %[1]s/t3; uwsgi_temp_path %[1]s/t4; scgi_temp_path %[1]s/t5;
