@@ -178,7 +178,7 @@ const (
 
 // PoolTimeouts sets how long the proxy waits for a server.
 type PoolTimeouts struct {
-	Connect  time.Duration `json:"connect" default:"2s" range:"1ms..10m"`
+	Connect  time.Duration `json:"connect" default:"2s" range:"1ms..10m"`   // includes the TLS handshake, but not the time that it waits for a busy node
 	Response time.Duration `json:"response" default:"60s" range:"1ms..24h"` // the time until the head of the response arrives; http and https
 	Idle     time.Duration `json:"idle" default:"4s" range:"1ms..24h"`      // how long an unused connection is kept; http and https
 }
