@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert/converttest"
 )
 
 // Files of which each line is valid somewhere, but not together, have valid documents as well.
@@ -44,16 +46,17 @@ func TestShuffledExamples(t *testing.T) {
 			}
 			b.WriteString(strings.Join(line, " ") + "\n")
 		}
-		begun := time.Now()
-		document, _, err := convertText(t, []byte(b.String()))
-		if err == nil {
-			err = checkDocument(document)
-			if err != nil {
-				t.Errorf("seed %d: %v\nof\n%s", seed, err, b.String())
+		took := converttest.CPUTime(t, func() {
+			document, _, err := convertText(t, []byte(b.String()))
+			if err == nil {
+				err = checkDocument(document)
+				if err != nil {
+					t.Errorf("seed %d: %v\nof\n%s", seed, err, b.String())
+				}
 			}
-		}
-		if took := time.Since(begun); took > 10*time.Second {
-			t.Errorf("seed %d took %s:\n%s", seed, took, b.String())
+		})
+		if took > 10*time.Second {
+			t.Errorf("seed %d took %s of CPU time:\n%s", seed, took, b.String())
 		}
 		if t.Failed() {
 			return

@@ -160,15 +160,16 @@ func FuzzRead(f *testing.F) {
 	f.Add("server { set $a 0123456789; " + strings.Repeat("set $a $a$a$a; ", 40) + " return 301 $a; }")
 	f.Fuzz(func(t *testing.T, text string) {
 		draft := &convert.Draft{System: converttest.System{Folder: "testdata"}}
-		begin := time.Now()
-		if err := Read(draft, convert.Source{Name: "testdata/fuzz.conf", Text: []byte(text)}); err != nil {
-			return
-		}
-		if _, err := draft.Document(nil); err != nil && !errors.Is(err, convert.ErrNoVIP) {
-			t.Error(err)
-		}
-		if took := time.Since(begin); took > 10*time.Second {
-			t.Errorf("it took %s", took)
+		took := converttest.CPUTime(t, func() {
+			if err := Read(draft, convert.Source{Name: "testdata/fuzz.conf", Text: []byte(text)}); err != nil {
+				return
+			}
+			if _, err := draft.Document(nil); err != nil && !errors.Is(err, convert.ErrNoVIP) {
+				t.Error(err)
+			}
+		})
+		if took > 10*time.Second {
+			t.Errorf("it took %s of CPU time", took)
 		}
 	})
 }
