@@ -77,6 +77,7 @@ func (c benchCase) memoryGoal() int64 {
 // newest HAProxy and nginx.
 func cases() []benchCase {
 	small := wrk{port: httpPort, path: "/small", connections: 64}
+	single := wrk{port: httpPort, path: "/small", connections: 1}
 	large := wrk{port: httpPort, path: "/16k", connections: 64}
 	overTLS := func(w wrk) wrk { w.port, w.secure = httpsPort, true; return w }
 	withoutHAProxy := []string{"pharos", "nginx"}
@@ -96,14 +97,14 @@ func cases() []benchCase {
 		{name: "http-cache", unit: "requests", cores: 2, load: wrk{port: httpPort, path: contentPath, connections: 64}, content: cached},
 		{name: "http-files", unit: "requests", cores: 2, load: wrk{port: httpPort, path: contentPath, connections: 64}, content: fromDisk, only: withoutHAProxy},
 		{name: "http-robots", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 64, agent: browser}, content: guarded},
-		{name: "http-single", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 1}, p50: 1.25},
+		{name: "http-single", unit: "requests", cores: 2, load: single, p50: 1.25},
 		{name: "http-half", unit: "requests", cores: 2, load: h2load{port: httpPort, path: "/small", connections: 32, http1: true}, half: true, p99: 1},
 		{name: "http-connect", unit: "connections", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 64, close: true}, limit: 0.85},
 		{name: "https-small", unit: "requests", cores: 2, load: overTLS(small), limit: 0.70},
 		{name: "https-16k", unit: "requests", cores: 2, load: overTLS(large), limit: 0.65},
-		{name: "https-mixed", unit: "MiB", cores: 1, load: mixed{
-			downloads: wrk{port: httpsPort, path: "/1m", connections: 100, secure: true}, small: wrk{port: httpPort, path: "/small", connections: 1},
-		}},
+		{name: "https-mixed", unit: "MiB", cores: 1, load: mixed{wrk{port: httpsPort, path: "/1m", connections: 100, secure: true}, single}},
+		{name: "https-mixed-64k", unit: "requests", cores: 1, load: mixed{wrk{port: httpsPort, path: "/64k", connections: 300, secure: true}, single}},
+		{name: "http2-mixed", unit: "MiB", cores: 1, load: mixed{h2load{port: httpsPort, path: "/1m", connections: 25, streams: 4, secure: true}, single}},
 		{name: "https-connect", unit: "handshakes", cores: 2, load: handshakes{}, limit: 0.70},
 		{name: "https-connect-hybrid", unit: "handshakes", cores: 2, load: handshakes{hybrid: true}},
 		{name: "https-connect-rsa", unit: "handshakes", cores: 2, load: handshakes{}, rsa: true},

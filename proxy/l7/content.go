@@ -17,9 +17,10 @@ type content struct {
 	x      *exchange // nil: it has ended
 	c      *step.Content
 	at     int64 // how much of the body was passed on
-	busy   bool  // another goroutine reads or sends
-	copies bool  // sendfile(2) does not work for this file or connection
-	full   bool  // the last sendfile(2) has filled the socket's buffer
+	flow   engine.Flow
+	busy   bool // Another goroutine reads or sends, or a piece waits for its turn.
+	copies bool // sendfile(2) does not work for this file or connection
+	full   bool // the last sendfile(2) has filled the socket's buffer
 }
 
 const (
@@ -64,7 +65,11 @@ func (a *answer) serve(c *step.Content) {
 		u.end()
 		return
 	}
-	if b := c.Body; len(b) == 0 || u.pass(b) {
+	if b := c.Body; u.mustWait(b) {
+		u.busy = true
+		x.w.turns.AddBulk(&piece{of: u, b: b}, &u.flow)
+		x.down.flush()
+	} else if len(b) == 0 || u.pass(b) {
 		u.next()
 	}
 }
@@ -75,6 +80,9 @@ var nameLength = []byte("Content-Length")
 func (u *content) pass(b []byte) bool {
 	x := u.x
 	u.at += int64(len(b))
+	if x.w.turns != nil {
+		x.w.turns.Moved(&u.flow, len(b), false)
+	}
 	if !x.answer.data(b) {
 		return false
 	}
@@ -115,48 +123,44 @@ func (u *content) read() {
 	most = min(most, u.c.Length-u.at)
 	w, at, file := u.x.w, u.at, u.c.File
 	go func() {
-		p := &filePiece{of: u, b: pieces.Get().(*[pieceOfFile]byte)}
+		p := &piece{of: u, buffer: pieces.Get().(*[pieceOfFile]byte)}
 		w.reads <- struct{}{}
-		p.n, p.err = file.ReadAt(p.b[:most], at)
+		n, err := file.ReadAt(p.buffer[:most], at)
 		<-w.reads
-		if !w.loop.Post(func() { w.takePiece(p) }) {
+		p.b, p.err = p.buffer[:n], err
+		if !w.loop.Post(p.arrived) {
 			u.orphaned()
 		}
 	}()
 }
 
-// filePiece is the result of a read.
-type filePiece struct {
-	of  *content
-	b   *[pieceOfFile]byte
-	n   int
-	err error
+// piece is a part of a body that is ready to be sent.
+type piece struct {
+	of     *content
+	b      []byte
+	err    error
+	buffer *[pieceOfFile]byte // It is nil if b belongs to the step.
 }
 
-// Again sends the piece. See [engine.Again].
-func (p *filePiece) Again() {
-	p.of.got(p.b[:p.n], p.err)
-	pieces.Put(p.b)
-}
-
-// takePiece sends a short piece at once. Those of large files take turns, as the engine's bulk transfers do.
-func (w *worker) takePiece(p *filePiece) {
-	if p.n < pieceOfFile {
+// arrived sends the piece, or lets it wait for its turn.
+func (p *piece) arrived() {
+	if u := p.of; u.mustWait(p.b) {
+		u.x.w.turns.AddBulk(p, &u.flow)
+	} else {
 		p.Again()
-		return
-	}
-	first := w.pieces.Empty()
-	if w.pieces.Add(p, true); first {
-		w.schedulePieces()
 	}
 }
 
-// schedulePieces lets the next round send some of the waiting pieces. A loop that ends sends all at once, so that
-// their files are closed.
-func (w *worker) schedulePieces() {
-	for !w.pieces.Empty() && !w.loop.Post(func() { w.pieces.Run(); w.schedulePieces() }) {
-		w.pieces.Run()
+// Again implements [engine.Waiter].
+func (p *piece) Again() {
+	if p.of.got(p.b, p.err); p.buffer != nil {
+		pieces.Put(p.buffer)
 	}
+}
+
+// mustWait reports whether b has to take turns with the loop's bulk transfers.
+func (u *content) mustWait(b []byte) bool {
+	return len(b) >= engine.BulkFrom && u.x != nil && u.x.w.turns != nil && u.x.w.turns.Congested()
 }
 
 // got passes on what was read.

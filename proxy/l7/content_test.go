@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
+	"github.com/pharos-lb/pharos/proxy/l7/engine"
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/site/sitetest"
@@ -162,44 +162,51 @@ func TestNamesInTheFieldsOfAStepsContent(t *testing.T) {
 	r.settled(t)
 }
 
-// costly is a step that takes a millisecond of virtual time for each large piece, as encryption does.
-type costly struct{ pieces int }
-
-func (c *costly) Request(step.Request) step.Result       { return step.Result{Responder: c} }
-func (c *costly) Response(*http1.Response) step.Response { return step.Response{Reader: c} }
-func (c *costly) Read(piece []byte, _ bool) {
-	if len(piece) == pieceOfFile {
-		c.pieces++
-		time.Sleep(time.Millisecond)
+func TestLargeContentWaitsForItsTurnOnACongestedLoop(t *testing.T) {
+	for name, c := range map[string]struct {
+		inMemory, inFile int
+		waits, aborted   bool
+	}{
+		"a small body":            {inMemory: engine.BulkFrom - 1},
+		"a small file":            {inFile: engine.BulkFrom - 1},
+		"a large body":            {inMemory: engine.BulkFrom, waits: true},
+		"a large file":            {inFile: engine.BulkFrom, waits: true},
+		"the end during the wait": {inMemory: engine.BulkFrom, waits: true, aborted: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r, body, closed := newRig(), strings.Repeat("~", c.inMemory+c.inFile), 0
+				content := &fixedContent{
+					Status: 200, Length: int64(len(body)), Body: []byte(body[:c.inMemory]),
+					File: io.NewSectionReader(strings.NewReader(body), 0, int64(len(body))), Close: func() { closed++ },
+				}
+				r.serve(func(s *site.Site) { s.Steps = []step.Step{content} })
+				r.w.turns = &engine.Turns{}
+				r.w.turns.Moved(&engine.Flow{}, 1<<30, true)
+				client := r.crowd(1)[0]
+				client.Write(get)
+				r.loop.Run()
+				synctest.Wait()
+				r.loop.Run()
+				got := client.Read()
+				if strings.Contains(got, "~") == c.waits || c.inMemory > 0 && !strings.HasPrefix(got, "HTTP/1.1 200") {
+					t.Errorf("before its turn, the client got %.120q", got)
+				}
+				if c.aborted {
+					r.w.abortAll()
+				}
+				r.w.turns.End()
+				r.loop.Run()
+				if got += client.Read(); strings.HasSuffix(got, "\r\n\r\n"+body) == c.aborted || closed != 1 {
+					t.Errorf("the client got %d bytes, and the file was closed %d times", len(got), closed)
+				}
+			})
+		})
 	}
 }
 
-func TestLargeFilesDoNotDelayOtherWork(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const files = 5
-		r, cost, d := newRig(), &costly{}, &disk{turn: make(chan struct{}), size: 3 * pieceOfFile}
-		r.serve(func(s *site.Site) { s.Steps = []step.Step{cost, d} })
-		for _, c := range r.crowd(files) {
-			c.Write(get)
-		}
-		r.loop.Run()
-		for range files {
-			d.turn <- struct{}{}
-			synctest.Wait()
-		}
-		before := files
-		r.loop.Post(func() { r.loop.Post(func() { before = cost.pieces }) })
-		r.loop.Run()
-		if before != 1 || cost.pieces != files {
-			t.Errorf("%d pieces were sent before other work, and %d in all", before, cost.pieces)
-		}
-		r.w.abortAll()
-		for range files {
-			d.turn <- struct{}{}
-			synctest.Wait()
-		}
-		if r.loop.Run(); d.closed != files {
-			t.Errorf("%d of %d files were closed", d.closed, files)
-		}
-	})
+type fixedContent step.Content
+
+func (c *fixedContent) Request(step.Request) step.Result {
+	return step.Result{Content: (*step.Content)(c)}
 }

@@ -71,7 +71,7 @@ func New(log *slog.Logger, timeouts Timeouts, loops int, opts ...Option) (*Serve
 		}
 		s.loops = append(s.loops, l)
 		s.workers[l] = newWorker(&s.shared, l)
-		s.workers[l].number = i
+		s.workers[l].number, s.workers[l].turns = i, l.Turns()
 		s.workers[l].recent = recent.New(recent.Places / loops)
 	}
 	return s, nil

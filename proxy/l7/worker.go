@@ -70,7 +70,7 @@ type worker struct {
 	strikes       strikes
 	spareEffects  []*effects    // to be used again
 	bodies        engine.Spares // These buffers hold the beginnings of large uploads.
-	pieces        engine.Again[*filePiece]
+	turns         *engine.Turns // It is nil on a loop without real sockets.
 	mirrors       map[*mirror]struct{}
 	idle          map[*pool.Server]*idleServers
 	private       map[engine.Conn][]*serverConn // These idle connections have named a client connection in their PROXY header.

@@ -13,6 +13,7 @@ type Content struct {
 	Length int64         // the length of the body, also for HEAD
 	// Body is the beginning of the body, or all of it. The rest is read from File, at the same
 	// offset, on another goroutine. If File is a part of an [os.File], the system may send it.
+	// Body must not change until the request has ended.
 	Body []byte
 	File *io.SectionReader // nil: Body is the whole body
 	// Close is called once, on any goroutine, when File is not needed any more; nil: nothing

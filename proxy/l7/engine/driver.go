@@ -18,6 +18,8 @@ type Driver interface {
 	// Worked reports whether the loop has received data since the last call. A watchdog on another goroutine
 	// thus tells a busy loop from one that hangs.
 	Worked() bool
+	// Turns lets other large work, such as sending files, take turns with the loop's bulk transfers.
+	Turns() *Turns
 	// Adopt makes fd, a connected non-blocking socket, a connection of the
 	// loop, which takes ownership of it. It keeps the options of its listening
 	// socket, such as TCP_NODELAY. The function handler may close or

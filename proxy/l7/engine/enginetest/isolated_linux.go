@@ -3,6 +3,7 @@ package enginetest
 import (
 	"os"
 	"os/exec"
+	"strings"
 	"syscall"
 	"testing"
 )
@@ -13,7 +14,8 @@ func Isolated(t *testing.T, prepare string) bool {
 	if os.Getenv("PHAROS_TEST_IN_NAMESPACE") != "" {
 		return true
 	}
-	cmd := exec.Command("sh", "-ec", "ip link set lo up; "+prepare+`; exec "$0" -test.run "$1"`, os.Args[0], "^"+t.Name()+"$")
+	only := "^" + strings.ReplaceAll(t.Name(), "/", "$/^") + "$" // Go matches each part of the name by itself.
+	cmd := exec.Command("sh", "-ec", "ip link set lo up; "+prepare+`; exec "$0" -test.run "$1"`, os.Args[0], only)
 	cmd.Env = append(os.Environ(), "PHAROS_TEST_IN_NAMESPACE=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
 	out, err := cmd.CombinedOutput()

@@ -16,6 +16,7 @@ var pauseTests = map[string]func(*testing.T, Engine){
 	"holds data and the end back":          testPauseHolds,
 	"within data, after every call":        testPauseInData,
 	"bulk transfers take turns":            testBulkTakesTurns,
+	"new transfers take turns":             testNewTransfersTakeTurns,
 	"storm":                                testPauseStorm,
 	"bounds what is read":                  testPauseBounds,
 	"resumed before anything came":         testPauseIdle,
@@ -230,9 +231,8 @@ func testBulkTakesTurns(t *testing.T, e Engine) {
 	for range transfers {
 		c, bulk := newCheck(t), false
 		c.data = func(b []byte) {
-			if bulk { // This work uses up a round's time for bulk transfers.
-				for began := time.Now(); time.Since(began) < time.Millisecond; {
-				}
+			if bulk {
+				useUpRound()
 				served <- true
 			} else if bulk = len(b) == fullRead; bulk {
 				c.Pause()
@@ -257,5 +257,49 @@ func testBulkTakesTurns(t *testing.T, e Engine) {
 	}
 	for range transfers {
 		wait(t, "the turn of each transfer", served)
+	}
+}
+
+// Transfers once got around the queue if a few reads emptied their sockets.
+func testNewTransfersTakeTurns(t *testing.T, e Engine) {
+	const transfers, size = 40, 3*engine.BulkFrom - 1
+	l, complete := e.start(t), make(chan bool, transfers)
+	var peers []io.Writer
+	for range transfers {
+		c, got := newCheck(t), 0
+		c.data = func(b []byte) {
+			if got += len(b); got == size {
+				useUpRound()
+				complete <- true
+			}
+		}
+		peers = append(peers, l.dialOn("unix", c))
+	}
+	l.settle()
+	mostInARound := make(chan int, 1)
+	l.do(func() {
+		for _, peer := range peers {
+			_, _ = peer.Write(make([]byte, size))
+		}
+		before, most := 0, 0
+		var count func()
+		count = func() {
+			if before, most = len(complete), max(most, len(complete)-before); before < transfers {
+				l.Post(count)
+			} else {
+				mostInARound <- most
+			}
+		}
+		l.Post(count)
+	})
+	// Eleven transfers fit into the first MiB, which needs no turns. Ten fit into the longest share of a round.
+	if n := wait(t, "all transfers", mostInARound); n > 15 {
+		t.Errorf("one round completed %d of %d transfers", n, transfers)
+	}
+}
+
+// useUpRound takes more time than a quiet round has for bulk transfers.
+func useUpRound() {
+	for began := time.Now(); time.Since(began) < 5*time.Millisecond; {
 	}
 }

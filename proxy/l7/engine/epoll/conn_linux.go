@@ -30,6 +30,7 @@ type conn struct {
 	stream   splice.Stream // spliced data for "to"
 
 	mark uint32 // used by the loop's pace
+	flow engine.Flow
 
 	broken     error // error of a failed send; c is read to its end and then fails with this error
 	connecting bool
@@ -41,8 +42,7 @@ type conn struct {
 	finish     bool // shut down writing after out was sent
 	closing    bool // close after out was sent
 	dead       bool // fd is closed
-	queued     bool // in loop.again
-	bulk       bool // The last read has filled the buffer.
+	queued     bool // in loop.turns
 }
 
 // closeWithin limits how long Close waits for a peer that does not receive
@@ -87,6 +87,7 @@ func (c *conn) Send(b []byte) {
 	if c.dead || c.closing || c.finish || c.broken != nil || len(b) == 0 {
 		return
 	}
+	c.flow.Sent()
 	if !c.connecting && c.Pending() == 0 {
 		n, errno := socket.Send(c.fd, b)
 		switch errno {
@@ -183,12 +184,13 @@ func (c *conn) read() {
 			c.pump()
 			return
 		}
-		if reads == maxReads {
+		in := c.loop.in[:c.loop.turns.Room(&c.flow)]
+		if reads == maxReads || len(in) == 0 {
 			c.loop.later(c)
 			return
 		}
-		n, errno := socket.Recv(c.fd, c.loop.in)
-		c.bulk = n == len(c.loop.in)
+		n, errno := socket.Recv(c.fd, in)
+		c.loop.turns.Moved(&c.flow, n, n == len(in))
 		switch {
 		case errno == unix.EAGAIN && c.broken == nil:
 			c.readable, c.urgent = false, false
@@ -203,11 +205,11 @@ func (c *conn) read() {
 		default:
 			// A short read means that the socket is empty. Later data causes a
 			// new edge.
-			if n < len(c.loop.in) && !c.hangup && !c.urgent && c.broken == nil {
+			if n < len(in) && !c.hangup && !c.urgent && c.broken == nil {
 				c.readable = false
 			}
 			c.loop.pace.Seen(&c.mark)
-			c.handler.Data(c.loop.in[:n])
+			c.flow.Deliver(c.handler, in[:n])
 		}
 	}
 }
@@ -322,7 +324,5 @@ func (c *conn) event(events uint32) {
 	if events&unix.EPOLLIN != 0 {
 		c.readable = true
 	}
-	if !c.queued || !c.bulk { // More data must not let a bulk transfer pass those that wait.
-		c.read()
-	}
+	c.read()
 }

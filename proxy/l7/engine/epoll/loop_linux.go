@@ -20,12 +20,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/l7/engine/splice"
 )
 
-const (
-	// readSize is the size of the read buffer, which all connections of a loop
-	// share.
-	readSize  = 64 << 10
-	maxEvents = 256
-)
+const maxEvents = 256
 
 // Loop is one event loop. Make it with [New]; Run runs it.
 type Loop struct {
@@ -38,7 +33,7 @@ type Loop struct {
 	slots  []slot
 	free   []int
 	inbox  engine.Inbox
-	again  engine.Again[*conn] // connections with more data to read
+	turns  engine.Turns
 	failed engine.Failures
 
 	pipes      splice.Pipes
@@ -70,7 +65,7 @@ func New() (*Loop, error) {
 		_ = unix.Close(epfd)
 		return nil, os.NewSyscallError("eventfd", err)
 	}
-	l := &Loop{epfd: epfd, wakefd: wakefd, now: clock.Now(), wheel: engine.NewWheel(), in: make([]byte, readSize)}
+	l := &Loop{epfd: epfd, wakefd: wakefd, now: clock.Now(), wheel: engine.NewWheel(), in: make([]byte, engine.ReadSize)}
 	l.inbox.Wake = func() { _, _ = unix.Write(wakefd, []byte{1, 0, 0, 0, 0, 0, 0, 0}) }
 	l.slots = append(l.slots, slot{}) // slot 0 is wakefd
 	ev := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLET}
@@ -99,7 +94,7 @@ func (l *Loop) Run(done func() bool) error {
 		}
 		l.wheel.Advance(l.now)
 		l.inbox.Run()
-		l.again.Run()
+		l.turns.Run()
 		l.failed.Tell()
 		if done() {
 			return nil
@@ -113,7 +108,7 @@ func (l *Loop) wait(events []unix.EpollEvent) (int, error) {
 	// First poll without blocking, since there are nearly always events under
 	// load.
 	n, err := l.poll(events, 0, true)
-	if n > 0 || err != nil || !l.again.Empty() || !l.failed.Empty() {
+	if n > 0 || err != nil || !l.turns.Empty() || !l.failed.Empty() {
 		return n, err
 	}
 	if how == engine.Yield {
@@ -215,7 +210,7 @@ func (l *Loop) release(c *conn) {
 func (l *Loop) later(c *conn) {
 	if !c.queued {
 		c.queued = true
-		l.again.Add(c, c.bulk)
+		l.turns.Add(c, &c.flow)
 	}
 }
 
@@ -238,6 +233,7 @@ func (l *Loop) end() {
 			c.Abort()
 		}
 	}
+	l.turns.End()
 	l.pipes.Close()
 	_ = unix.Close(l.epfd)
 	_ = unix.Close(l.wakefd)
@@ -254,6 +250,9 @@ func (l *Loop) Disarm(t *engine.Timer) { l.wheel.Disarm(t) }
 
 // Load implements [engine.Driver].
 func (l *Loop) Load() int { return int(l.load.Load()) }
+
+// Turns implements [engine.Driver].
+func (l *Loop) Turns() *engine.Turns { return &l.turns }
 
 // Worked implements [engine.Driver].
 func (l *Loop) Worked() bool { return l.pace.Worked() }

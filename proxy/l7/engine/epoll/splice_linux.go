@@ -40,8 +40,13 @@ func (c *conn) orphan() {
 // pump moves received data to the other connection, as far as it accepts data.
 func (c *conn) pump() {
 	d, read := c.to, c.readable && !c.paused
+	if read && !c.loop.turns.MaySplice(&c.flow) {
+		c.loop.later(c)
+		read = false // The data in the pipe must go on, since a pause would cancel the turn.
+	}
 	moved, why, errno := c.stream.Move(&c.loop.pipes, c.fd, d.fd, read)
 	c.loop.pace.Spliced(moved)
+	c.loop.turns.Spliced(&c.flow, moved, why == splice.Again)
 	switch why {
 	case splice.Unsent:
 		c.orphan()

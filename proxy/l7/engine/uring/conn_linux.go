@@ -35,6 +35,7 @@ type conn struct {
 	broken  error // error of a failed send; c is read to its end and then fails with this error
 	ending  error // how receiving has ended (errEOF: by a FIN); the handler was not notified yet
 	mark    uint32
+	flow    engine.Flow
 	singles uint8 // number of short messages until receives are multishot again
 	sending sendState
 
@@ -54,8 +55,7 @@ type conn struct {
 	finish   bool // shut down writing after all data was sent
 	closing  bool // close after all data was sent
 	dead     bool // fd is closed, or will be at the end of the round
-	queued   bool // in loop.again
-	bulk     bool // The last read has filled the buffer.
+	queued   bool // in loop.turns
 	held     bool // in loop.held
 }
 
@@ -77,7 +77,7 @@ var (
 
 // newConn makes a connection; fd may be set later.
 func (l *Loop) newConn(fd int, peer netip.AddrPort) *conn {
-	c := &conn{loop: l, fd: fd, peer: peer}
+	c := &conn{loop: l, fd: fd, peer: peer, singles: l.firstSingles}
 	c.slot = l.take(c, nil)
 	l.load.Add(1)
 	return c

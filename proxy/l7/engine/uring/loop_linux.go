@@ -38,10 +38,8 @@ const (
 	// Buffers are used in turn, and a message usually fills only the beginning of
 	// one. If a message fills a whole buffer, the engine assumes that much more
 	// data follows.
-	bufferSize  = 32 << 10
+	bufferSize  = engine.BulkFrom
 	bufferCount = 128
-	// readSize is the size of a read by a normal system call.
-	readSize = 64 << 10
 )
 
 // Loop is one event loop. Make it with [New]; Run runs it.
@@ -57,6 +55,8 @@ type Loop struct {
 	spares  engine.Spares
 	pipes   splice.Pipes
 	stashed int // The stashes of all connections take this many bytes together.
+	// A new connection gets so many single receives, since its first message may be a bulk transfer.
+	firstSingles uint8
 
 	keepAlives socket.KeepAlives
 	ports      socket.SourcePorts
@@ -64,9 +64,9 @@ type Loop struct {
 	slots     []slot
 	free      []int
 	sends     sends
-	addresses []*rawAddress       // addresses of dials that are not submitted yet
-	again     engine.Again[*conn] // connections with more data to read
-	held      []*conn             // connections whose receive must be stopped
+	addresses []*rawAddress // addresses of dials that are not submitted yet
+	turns     engine.Turns
+	held      []*conn // connections whose receive must be stopped
 	failed    engine.Failures
 
 	backlog []sqe // operations that did not fit into the submission queue
@@ -112,7 +112,7 @@ func New() (*Loop, error) {
 		b.close()
 		return nil, os.NewSyscallError("eventfd", err)
 	}
-	l := &Loop{ring: r, buffers: b, wakefd: wakefd, now: clock.Now(), wheel: engine.NewWheel(), in: make([]byte, readSize)}
+	l := &Loop{ring: r, buffers: b, wakefd: wakefd, now: clock.Now(), wheel: engine.NewWheel(), in: make([]byte, engine.ReadSize), firstSingles: singleReceives}
 	l.inbox.Wake = func() { _, _ = unix.Write(wakefd, []byte{1, 0, 0, 0, 0, 0, 0, 0}) }
 	l.slots = append(l.slots, slot{}) // slot 0 is not used
 	return l, nil
@@ -153,7 +153,7 @@ func (l *Loop) round() {
 	}
 	l.wheel.Advance(l.now)
 	l.inbox.Run()
-	l.again.Run()
+	l.turns.Run()
 	l.failed.Tell()
 }
 
@@ -178,7 +178,7 @@ func (l *Loop) await() await {
 	how := l.pace.Next(l.now)
 	// The results of instant operations are there at once, and one that has
 	// failed needs attention.
-	if l.instant || !l.again.Empty() || !l.failed.Empty() || len(l.backlog) > 0 {
+	if l.instant || !l.turns.Empty() || !l.failed.Empty() || len(l.backlog) > 0 {
 		l.instant = false
 		return await{}
 	}
@@ -338,7 +338,7 @@ func (l *Loop) release(i int) {
 func (l *Loop) later(c *conn) {
 	if !c.queued {
 		c.queued = true
-		l.again.Add(c, c.bulk)
+		l.turns.Add(c, &c.flow)
 	}
 }
 
@@ -370,6 +370,7 @@ func (l *Loop) end() {
 			s.acceptor.stop(nil)
 		}
 	}
+	l.turns.End()
 	l.failed.Drop()
 	l.cancel(userData(kindWake, 0, 0))
 	for deadline := time.Now().Add(endWithin); l.ops > 0 && time.Now().Before(deadline); {
@@ -417,6 +418,9 @@ func (l *Loop) Disarm(t *engine.Timer) { l.wheel.Disarm(t) }
 
 // Load implements [engine.Driver].
 func (l *Loop) Load() int { return int(l.load.Load()) }
+
+// Turns implements [engine.Driver].
+func (l *Loop) Turns() *engine.Turns { return &l.turns }
 
 // Worked implements [engine.Driver].
 func (l *Loop) Worked() bool { return l.pace.Worked() }

@@ -20,14 +20,15 @@ import (
 // A multishot receive also copies all that has arrived before the handler sees
 // the first byte, which leaves nothing to splice. So a connection whose handler
 // has asked to splice lately gets one buffer at a time. So does a bulk transfer, which would
-// otherwise not wait for its turn. Other connections keep the multishot receive, which costs less.
+// otherwise not wait for its turn, and any connection while bulk transfers wait.
+// Other connections keep the multishot receive, which costs less.
 // A handler cannot pause a multishot receive before it has copied all data: see stashLimit.
 func (c *conn) receive(flags uint16) {
 	if c.dead || c.receiving || c.paused || c.handler == nil {
 		return
 	}
 	c.receiving = true
-	if endpoint.Socket(c.peer) == "" && c.singles == 0 && c.loop.stashed < stashLimit {
+	if endpoint.Socket(c.peer) == "" && c.singles == 0 && c.loop.stashed < stashLimit && !c.loop.turns.Backlog() {
 		flags |= recvMultishot
 	}
 	c.loop.push(sqe{
@@ -110,7 +111,7 @@ func (c *conn) received(res int32, data []byte, more bool) {
 		if more {
 			c.watch() // a reset may be behind this data
 		}
-		if len(data) == bufferSize {
+		if c.loop.turns.Moved(&c.flow, len(data), len(data) == bufferSize); c.flow.Bulk() {
 			c.stopReceiving() // there is probably much more
 		} else if c.singles > 0 {
 			c.singles--
@@ -118,7 +119,7 @@ func (c *conn) received(res int32, data []byte, more bool) {
 		if c.paused || len(c.stash) > 0 {
 			c.addToStash(data)
 		} else {
-			c.handler.Data(data)
+			c.flow.Deliver(c.handler, data)
 		}
 	case res == 0:
 		c.ending = errEOF
@@ -159,13 +160,13 @@ func (c *conn) read() {
 			c.pump()
 			return
 		}
-		if reads == maxReads {
+		in := c.loop.in[:c.loop.turns.Room(&c.flow)]
+		if reads == maxReads || len(in) == 0 {
 			c.loop.later(c)
 			return
 		}
-		in := c.loop.in
 		n, errno := socket.Recv(c.fd, in)
-		if c.bulk = n == len(in); c.bulk {
+		if c.loop.turns.Moved(&c.flow, n, n == len(in)); c.flow.Bulk() {
 			c.singles = singleReceives
 		}
 		switch {
@@ -181,7 +182,7 @@ func (c *conn) read() {
 			if n < len(in) && c.broken == nil {
 				c.readable = false // the socket is probably empty; if not, a receive reads the rest
 			}
-			c.handler.Data(in[:n])
+			c.flow.Deliver(c.handler, in[:n])
 		}
 	}
 	switch {

@@ -55,13 +55,14 @@ type splicing struct {
 
 func (s *splicing) Spliced(n int) bool { s.spliced(n); return true }
 
-// runLoop starts a loop. stop ends it, and waits for that.
+// runLoop starts a loop whose connections begin with multishot receives. stop ends it, and waits for that.
 func runLoop(t *testing.T) (l *Loop, stop func()) {
 	t.Helper()
 	l, err := New()
 	if err != nil {
 		t.Fatal(err)
 	}
+	l.firstSingles = 0
 	var done atomic.Bool
 	ended := make(chan error, 1)
 	go func() { ended <- l.Run(done.Load) }()

@@ -177,6 +177,7 @@ func (c *conn) Send(b []byte) {
 	if c.dead || c.closing || c.finish || c.broken != nil || len(b) == 0 {
 		return
 	}
+	c.flow.Sent()
 	if c.connecting || c.sending == sendFlying || c.Pending() > 0 {
 		c.keep(b)
 		return

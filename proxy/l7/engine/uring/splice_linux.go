@@ -46,14 +46,19 @@ func (c *conn) orphan() {
 // pump moves received data to the other connection, as far as it accepts data.
 func (c *conn) pump() {
 	d, read := c.to, c.readable && !c.paused
+	if read && !c.loop.turns.MaySplice(&c.flow) {
+		c.loop.later(c)
+		read = false // The data in the pipe must go on, since a pause would cancel the turn.
+	}
 	moved, why, errno := c.stream.Move(&c.loop.pipes, c.fd, d.fd, read)
 	if c.woken && read && moved == 0 && why == splice.Empty {
 		// There is data, but it is behind TCP's urgent mark. Only a normal read
 		// gets past that.
 		why = splice.Copy
 	}
-	c.woken = false
+	c.woken = c.woken && !read
 	c.loop.pace.Spliced(moved)
+	c.loop.turns.Spliced(&c.flow, moved, why == splice.Again)
 	switch why {
 	case splice.Unsent:
 		c.unsplice()

@@ -1,5 +1,7 @@
 package uring
 
+import "github.com/pharos-lb/pharos/proxy/l7/engine"
+
 // A loop begins no multishot receive while its stashes hold stashLimit bytes or more. Such a receive
 // can take megabytes from a fast server before the handler pauses it, and a slow client then keeps them in memory.
 const stashLimit = 1 << 20
@@ -22,9 +24,9 @@ func (c *conn) unstash() bool {
 		if c.dead || c.handler == nil || c.paused {
 			return false
 		}
-		n := min(len(b), readSize)
+		n := min(len(b), engine.ReadSize)
 		c.stash = b[n:]
-		c.handler.Data(b[:n])
+		c.flow.Deliver(c.handler, b[:n])
 	}
 	c.dropStash()
 	return true

@@ -32,6 +32,18 @@ func TestEngine(t *testing.T) {
 	enginetest.Run(t, func() (engine.Driver, error) { return New() })
 }
 
+// A connection gets multishot receives only after several messages, and most tests send fewer.
+func TestEngineWithMultishotReceives(t *testing.T) {
+	allowed(t)
+	enginetest.Run(t, func() (engine.Driver, error) {
+		l, err := New()
+		if err == nil {
+			l.firstSingles = 0
+		}
+		return l, err
+	})
+}
+
 func TestTheEndTravelsWithTheLastData(t *testing.T) {
 	allowed(t)
 	enginetest.LastPacket(t, func() (engine.Driver, error) { return New() })
@@ -44,7 +56,7 @@ func TestSplice(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l.pipes.Call = call
+		l.pipes.Call, l.firstSingles = call, 0
 		return l, &l.pipes
 	})
 }
