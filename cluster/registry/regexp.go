@@ -64,12 +64,8 @@ func (c *checker) groups(s string) (int, error) {
 	if c.states += n; c.states > maxAllStates {
 		return 0, fmt.Errorf("which brings the total of all regular expressions above %d states: use smaller repeat counts", maxAllStates)
 	}
-	r, err := regexp.Compile(s)
-	if err != nil {
-		return 0, fmt.Errorf("which is not a regular expression (RE2): %s", reason(err))
-	}
-	c.regexps[s] = r.NumSubexp()
-	return r.NumSubexp(), nil
+	c.regexps[s] = tree.MaxCap()
+	return c.regexps[s], nil
 }
 
 // reason says what is wrong with a regular expression, without repeating the whole expression.

@@ -56,6 +56,7 @@ type draft struct {
 type hostDraft struct {
 	tree    nodeDraft
 	regexes []patternDraft
+	byRegex map[string]int // It has the indexes of regexes.
 	rest    []entry
 }
 
@@ -108,9 +109,12 @@ func (h *hostDraft) place(r Rule) *[]entry {
 	case r.Path == "":
 		return &h.rest
 	case r.PathKind == Regex:
-		i := slices.IndexFunc(h.regexes, func(p patternDraft) bool { return p.regex == r.Path })
-		if i < 0 {
-			i = len(h.regexes)
+		i, known := h.byRegex[r.Path]
+		if !known {
+			if i = len(h.regexes); i == 0 {
+				h.byRegex = map[string]int{}
+			}
+			h.byRegex[r.Path] = i
 			h.regexes = append(h.regexes, patternDraft{regex: r.Path})
 		}
 		return &h.regexes[i].entries
@@ -203,7 +207,7 @@ func (d *draft) table() *Table {
 	l := layout{
 		t: &Table{
 			listed: d.listed,
-			hosts:  make([]host, 1, 1+len(d.hosts)), labels: make([]label, 1), nodes: make([]node, 1, 1+nodes), patterns: make([][]pattern, 1),
+			hosts:  make([]host, 1, 1+len(d.hosts)), labels: make([]label, 1), nodes: make([]node, 1, 1+nodes), patterns: make([]patternIndex, 1),
 			exact: newIndex(len(d.hosts)), domains: newIndex(labels), segments: newIndex(nodes),
 		},
 		numbers: make(map[string]uint32, len(d.hosts)),
@@ -253,9 +257,10 @@ func (l *layout) addHost(name string, d *hostDraft) {
 		h.regexes = uint32(len(t.patterns))
 		var patterns []pattern
 		for _, p := range d.regexes {
-			patterns = append(patterns, newPattern(p.regex, l.list(p.entries)))
+			order := p.entries[0].rule // The list sorts the entries.
+			patterns = append(patterns, newPattern(p.regex, order, l.list(p.entries)))
 		}
-		t.patterns = append(t.patterns, patterns)
+		t.patterns = append(t.patterns, newPatternIndex(patterns))
 	}
 	t.hosts = append(t.hosts, h)
 	switch domain, wild := strings.CutPrefix(name, "*."); {

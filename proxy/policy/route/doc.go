@@ -100,6 +100,7 @@
 // found by one look-up for each label, from the right. A path takes one look-up
 // for each of its segments, as long as there are rules for it. The cost thus
 // does not depend on the number of hosts and paths. Rules of the same host and
-// path, and the regexes of one host, are tried one after another. This is also true of the listed
+// path, and the regexes whose literal beginning fits the path, are tried one after another.
+// This is also true of the listed
 // order: the same look-ups find the rules that may match, and the first of these is taken.
 package route

@@ -44,14 +44,11 @@ func (t *Table) earlierPath(h *host, path []byte, best int32, r policy.Request) 
 			n = at.up
 		}
 	}
-	patterns := t.patterns[h.regexes]
-	for i := range patterns {
-		p := &patterns[i]
-		if t.begins(&p.rules) >= best {
-			break // patterns are in the order of their first rules
-		}
-		if p.matches(path) {
-			best = t.earlier(&p.rules, best, r)
+	for g := t.patterns[h.regexes].candidates(path); g != nil; g = g.up {
+		for i := 0; i < len(g.patterns) && g.patterns[i].order < best; i++ {
+			if p := &g.patterns[i]; p.matches(path) {
+				best = t.earlier(&p.rules, best, r)
+			}
 		}
 	}
 	return best
@@ -77,14 +74,6 @@ func (t *Table) earlier(l *list, best int32, r policy.Request) int32 {
 		}
 	}
 	return best
-}
-
-// begins returns the first rule of a list that is not empty.
-func (t *Table) begins(l *list) int32 {
-	if l.begin == l.after {
-		return l.rule
-	}
-	return t.entries[l.begin].rule
 }
 
 // findListedUnread is findUnread for the listed order.

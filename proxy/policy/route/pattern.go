@@ -1,39 +1,64 @@
 package route
 
 import (
-	"bytes"
-	"regexp"
 	"regexp/syntax"
+	"strings"
+	"unicode/utf8"
 
 	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 )
 
 // pattern is a regex with its rules.
 type pattern struct {
-	regex *dfa.Regexp
-	// begins is the text that each match begins with. To compare it first is much faster than the
-	// regex, and most patterns of a long list do not match.
-	begins []byte
-	open   bool // every path with this beginning matches
+	regex  *dfa.Regexp // It is nil if begins and open say all.
+	begins string      // Each match begins with this text. With a regex, its letter case may differ.
+	open   bool        // Any characters may follow, as in /api.*
+	order  int32       // This is the first rule that has the regex.
 	rules  list
 }
 
 // newPattern makes a pattern of a valid regex.
-func newPattern(regex string, rules list) pattern {
-	begins, _ := regexp.MustCompile(regex).LiteralPrefix()
-	return pattern{regex: dfa.MustCompile(Whole(regex)), begins: []byte(begins), open: isOpen(regex), rules: rules}
+func newPattern(regex string, order int32, rules list) pattern {
+	p := pattern{order: order, rules: rules}
+	tree, err := syntax.Parse(Whole(regex), syntax.Perl)
+	if err != nil {
+		panic(err) // validateRegex has parsed the same text.
+	}
+	parts, exact := sequence(nil, tree), true
+	for len(parts) > 0 && parts[0].Op == syntax.OpBeginText {
+		parts = parts[1:]
+	}
+	for ; len(parts) > 0 && parts[0].Op == syntax.OpLiteral; parts = parts[1:] {
+		p.begins += string(parts[0].Rune)
+		exact = exact && parts[0].Flags&syntax.FoldCase == 0
+	}
+	if p.open = len(parts) > 0 && parts[0].Op == syntax.OpStar && parts[0].Sub[0].Op == syntax.OpAnyChar; p.open {
+		parts = parts[1:]
+	}
+	// U+FFFD also matches bytes that are not UTF-8.
+	if !exact || len(parts) != 1 || parts[0].Op != syntax.OpEndText || strings.ContainsRune(p.begins, utf8.RuneError) {
+		p.regex = dfa.MustCompile(Whole(regex))
+	}
+	return p
+}
+
+// sequence appends the parts of a regex that must match one after another.
+func sequence(parts []*syntax.Regexp, r *syntax.Regexp) []*syntax.Regexp {
+	if r.Op != syntax.OpConcat && r.Op != syntax.OpCapture {
+		return append(parts, r)
+	}
+	for _, sub := range r.Sub {
+		parts = sequence(parts, sub)
+	}
+	return parts
 }
 
 func (p *pattern) matches(path []byte) bool {
-	return bytes.HasPrefix(path, p.begins) && (p.open || p.regex.Match(path))
-}
-
-// isOpen reports whether a regex is a literal followed by any characters, such as /api.*
-func isOpen(regex string) bool {
-	r, err := syntax.Parse(regex, syntax.Perl|syntax.DotNL)
-	if err != nil || r.Op != syntax.OpConcat || len(r.Sub) != 2 {
-		return false
+	if p.regex != nil {
+		return p.regex.Match(path)
 	}
-	text, rest := r.Sub[0], r.Sub[1]
-	return text.Op == syntax.OpLiteral && text.Flags&syntax.FoldCase == 0 && rest.Op == syntax.OpStar && rest.Sub[0].Op == syntax.OpAnyChar
+	if p.open && len(path) > len(p.begins) {
+		path = path[:len(p.begins)]
+	}
+	return string(path) == p.begins
 }

@@ -42,7 +42,7 @@ type Table struct {
 	hosts    []host
 	labels   []label
 	nodes    []node
-	patterns [][]pattern // for each host with regexes; the first element is empty
+	patterns []patternIndex // for each host with regexes; the first element is empty
 	entries  []entry
 
 	exact    index  // finds hosts by name; the parent is always 0
@@ -210,15 +210,17 @@ func (t *Table) findPath(h *host, path []byte, r policy.Request) int {
 			n = at.up
 		}
 	}
-	patterns := t.patterns[h.regexes]
-	for i := range patterns {
-		if p := &patterns[i]; p.matches(path) {
-			if rule := t.first(&p.rules, r); rule != None {
-				return rule
+	found, order := None, int32(never)
+	for g := t.patterns[h.regexes].candidates(path); g != nil; g = g.up {
+		for i := 0; i < len(g.patterns) && g.patterns[i].order < order; i++ {
+			if p := &g.patterns[i]; p.matches(path) {
+				if rule := t.first(&p.rules, r); rule != None {
+					found, order = rule, p.order
+				}
 			}
 		}
 	}
-	return None
+	return found
 }
 
 // walk follows the segments of a path, given without its first slash, down the

@@ -2,7 +2,7 @@ package route
 
 import (
 	"fmt"
-	"regexp"
+	"regexp/syntax"
 	"strings"
 
 	"github.com/pharos-lb/pharos/proxy/policy"
@@ -27,7 +27,7 @@ func validateRegex(at, regex string, f *policy.Faults) {
 	if regex == "" {
 		return // most routes have none, and to compile it would take most of their time
 	}
-	if _, err := regexp.Compile(Whole(regex)); err != nil {
+	if _, err := syntax.Parse(Whole(regex), syntax.Perl); err != nil { // What parses also compiles.
 		f.Add(at, "%v", err)
 	}
 }
