@@ -89,6 +89,18 @@ func readChunk(alone []byte, followed bool) (list node, ok bool) {
 // hasMarker reports whether a document may have a marker of its beginning or end (--- and ...). The
 // library (goccy/go-yaml v1.19.2) takes some in the middle of a line for one.
 func hasMarker(doc []byte) bool {
+	if !looksLikeMarker(doc) {
+		return false
+	}
+	for line := range bytes.Lines(doc) {
+		if looksLikeMarker(line) && line[indentOf(line)] != '#' { // Imported comments often have dots and dashes.
+			return true
+		}
+	}
+	return false
+}
+
+func looksLikeMarker(doc []byte) bool {
 	if bytes.Contains(doc, []byte("...")) {
 		return true
 	}

@@ -42,7 +42,7 @@ func TestADocumentReadInPieces(t *testing.T) {
 func TestAChangedDocumentReadInPieces(t *testing.T) {
 	whole := bytes.SplitAfter(large.Document(12), []byte("\n"))
 	odd := []string{
-		"\"", "'", "- ", "  - ", "pools:\n", "pools: []\n", "  - \"a\n", "    x: |\n", "  - x: |\n", "\t", "[", "{", "}", "#", "  - *a\n", "  - &a b\n", "---\n", "...\n", "? a\n", "  <<: {a: b}\n",
+		"\"", "'", "- ", "  - ", "pools:\n", "pools: []\n", "  - \"a\n", "    x: |\n", "  - x: |\n", "\t", "[", "{", "}", "#", "  - *a\n", "  - &a b\n", "---\n", "...\n", "\n# ... ---\n", "\n      #... --- ...\n", "? a\n", "  <<: {a: b}\n",
 		"vips:\n", "  - 'a\n  - b'\n", "x-a: \"\npools:\n  - b\"\n", " - c\n", "   - c\n", "!!str", ":", "- - a\n", "  - >\n   a\n  - b\n",
 	}
 	rapid.Check(t, func(rt *rapid.T) {

@@ -9,7 +9,7 @@ import (
 
 // Large documents are written by programs, which use little of YAML. The library allocates eighty
 // times the size of such a document, and takes half the time of a first apply. So the simplest forms
-// are read here: block mappings and lists with words as keys, flow style on one line, scalars without
+// are read here: block mappings and lists with words as keys, flow style on one line, scalars with the usual
 // escapes, and literal blocks with even indentation. Everything else, and every fault, is left to the
 // library. Tests compare the two, with the positions.
 
@@ -26,7 +26,7 @@ type simple struct {
 	line   int
 	column int // the index in text of what comes next
 	depth  int
-	spare  []byte // memory in which literal blocks are put together
+	spare  []byte // memory in which texts are put together
 }
 
 // readSimple returns the same as readDocument for a mapping of known keys, or false. The document must
@@ -200,7 +200,11 @@ func (s *simple) value(inFlow bool) (n node, ok bool) {
 			return ok
 		})
 		return n, ok
-	case s.sees(`"`), s.sees("'"):
+	case s.take(`"`):
+		n.kind, n.quoted = textKind, true
+		n.text, ok = s.doubleQuoted()
+		return n, ok
+	case s.sees("'"):
 		text, _, closed := bytes.Cut(s.text[s.column+1:], s.text[s.column:s.column+1])
 		s.column += len(text) + 2
 		n.kind, n.text, n.quoted = textKind, string(text), true
@@ -218,6 +222,25 @@ func (s *simple) value(inFlow bool) (n node, ok bool) {
 	n.text = string(s.text[from:s.column])
 	n.kind, ok = kindOfWord(n.text)
 	return n, ok
+}
+
+// doubleQuoted reads the rest of a text in double quotes (YAML 1.2.2 7.3.1).
+func (s *simple) doubleQuoted() (string, bool) {
+	s.spare = s.spare[:0]
+	for !s.take(`"`) {
+		switch plain := bytes.IndexAny(s.text[s.column:], `"\`); {
+		case plain > 0 && printable(s.text[s.column:s.column+plain]):
+			s.spare = append(s.spare, s.text[s.column:s.column+plain]...)
+			s.column += plain
+		case s.take(`\\`), s.take(`\"`):
+			s.spare = append(s.spare, s.text[s.column-1])
+		case s.take(`\n`):
+			s.spare = append(s.spare, '\n')
+		default:
+			return "", false
+		}
+	}
+	return string(s.spare), true
 }
 
 // flow reads the elements of a mapping or a list in flow style, and its end.

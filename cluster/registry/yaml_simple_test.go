@@ -12,7 +12,7 @@ import (
 )
 
 const simpleSample = `pools:
-  # a comment
+  # a comment {...} --- more
   - name: a
     weight: 1.5
     on: true
@@ -26,9 +26,11 @@ const simpleSample = `pools:
       text: |
         one
         two: #
+        # ... --- ...
       cut: |-
         three
   - "q"
+  - {regex: "a\\.b\\", body: "\"c\"\n", after: 1}
 `
 
 // agree fails if readSimple reads a document, and the library reads something else. It returns
