@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api"
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/node"
+	"github.com/pharos-lb/pharos/node/memory"
 )
 
 // importFlags are the flags of the import command.
@@ -147,6 +149,9 @@ func convertWithin(timeout time.Duration, conversion func() error) error {
 	}
 }
 
+// An import allocates about heapPerByte times the size of its file. Collecting that in small steps took a fifth of its time.
+const heapPerByte, mostExpected = 400, 192 << 20
+
 // readImported reads the files. Those of one format may be parts of one configuration.
 func readImported(draft *convert.Draft, formats []convert.Format, from string, files []string) error {
 	sources := map[string][]convert.Source{}
@@ -155,6 +160,7 @@ func readImported(draft *convert.Draft, formats []convert.Format, from string, f
 		if err != nil {
 			return err
 		}
+		memory.Expect(min(uint64(len(data))*heapPerByte, mostExpected, cmp.Or(memory.Limit()/4, mostExpected)))
 		data = convert.PlainText(data)
 		format, err := formatOf(formats, from, name, data)
 		if err != nil {

@@ -67,6 +67,7 @@ func products() []shape {
 		{"networks and locations", n, "server { location /x { allow all; } <deny @;\n" + toServer + "> }"},
 		{"names and locations", n, "server { } server { <server_name h#.example;\n" + toServer + "> }"},
 		{"ifs that set a variable", n, "server { <if ($http_x# = a) { set $a a#; }\n> return 200 $a; }"},
+		{"rewrites that follow each other", n, "server { <rewrite ^/p#/(.*) /n#/$1;\n> return 200; }"},
 		{"ranges of addresses", k, "virtual_server_group g {\n<@-250 80\n>}\nvirtual_server group g {\nreal_server 192.0.2.1 80 {\n}\n}\n"},
 	}
 }
@@ -81,6 +82,8 @@ func sums() []shape {
 		{"local ports", h, "<listen f#\nbind 127.0.0.1:#\nserver a @:80 check\n>"},
 		{"VIPs", h, "<listen f#\nbind @:80\nserver a @:81 check\n>"},
 		{"server blocks", n, "<server {\nserver_name h#.example;\nlocation / {\nproxy_pass http://@;\n}\n}\n>"},
+		{"variables", n, "server { <set $a# a; set $b# b;\n> return 200; }"},
+		{"aliases", n, "server { <location /p#/ {\nalias /srv/#/;\n}\n> }"},
 		{"streams", n, "stream { <server {\nlisten #;\nproxy_pass @:80;\n}\n> }"},
 		{"instances", k, "<vrrp_instance i# {\ninterface eth0\nvirtual_ipaddress {\n@\n}\n}\n>"},
 		{"virtual servers", k, "<virtual_server @ 80 {\nreal_server 192.0.2.1 81 {\nTCP_CHECK {\n}\n}\n}\n>"},

@@ -48,6 +48,11 @@ func (b *builder) afterEdits(a *atom) (v truth, sure bool) {
 		if a.on == host {
 			value = withoutPort(strings.ToLower(value))
 		}
+		for _, t := range a.texts {
+			if t.how >= domain {
+				b.work += costOfRegex * workOfUnit
+			}
+		}
 		switch {
 		case e.how == "del":
 			return no, true

@@ -39,6 +39,7 @@ type converter struct {
 	tracking   bool                                         // the condition of a track-sc is being read
 	rules      map[*section][]*rule
 	pools      map[poolKey]*convert.Pool
+	encrypts   map[string]*directive.Directive                // It has the first server with ssl of each pool, by the name of the pool.
 	taken      map[string]*section                            // by address and port
 	used       map[*section]bool                              // that have a pool
 	portless   map[*section]bool                              // It says whether a server of a backend has the port that the client uses.
@@ -99,7 +100,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 		members: map[*convert.Pool]*members{}, portless: map[*section]bool{}, forServer: map[chosen]*section{}, captures: map[*section][]*directive.Directive{},
 		pages: map[*section]map[int]*directive.Directive{}, lookups: map[string]*lookup{}, lists: map[string][]string{},
 		draft: draft, byName: map[string]*section{}, conditions: map[*directive.Directive]map[string]*formula{},
-		rules: map[*section][]*rule{}, pools: map[poolKey]*convert.Pool{}, spares: map[*section]*section{}, used: map[*section]bool{}, taken: map[string]*section{}, userlists: map[string][]string{},
+		rules: map[*section][]*rule{}, pools: map[poolKey]*convert.Pool{}, encrypts: map[string]*directive.Directive{}, spares: map[*section]*section{}, used: map[*section]bool{}, taken: map[string]*section{}, userlists: map[string][]string{},
 		certificates: map[string]string{}, incomplete: map[string]string{}, links: map[string]link{}, unbound: map[*section]*section{},
 		forced: map[*directive.Directive]*section{}, writers: map[string][]*directive.Directive{}, elsewhere: map[string]bool{},
 		assigned: map[[2]*directive.Directive]assignment{}, changed: map[string]string{}, shared: map[string]bool{}, raised: map[string]bool{},

@@ -130,6 +130,12 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 	if common == nil {
 		common = &defaults
 	}
+	for _, line := range s.lines() {
+		if all[line].secure {
+			c.encrypts[p.Name] = line
+			break
+		}
+	}
 	c.reconcile(common, all)
 	c.agents(s, p, all)
 	c.connections(p, common.speech(s, http), spoken)
@@ -143,6 +149,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 	}
 	if to := c.spares[cmp.Or(s.origin, s)]; to != nil && !http {
 		from := c.pool(to, http, port)
+		c.encrypts[p.Name] = cmp.Or(c.encrypts[p.Name], c.encrypts[from.Name])
 		own, spares := p.AllServers(), from.AllServers()
 		p.AllBackups = active(own) == len(own) && active(spares) == len(spares) && (len(spares) > 1 || findsServers(from))
 		spareTemplates(p, from)

@@ -14,6 +14,10 @@ func TestRulesOnTheServerNameBecomeLists(t *testing.T) {
 			rules: guard + "use_backend a if { req.ssl_sni -m end .example } !{ req.ssl_sni x.example }\ndefault_backend b",
 		},
 		{name: "an exception that leads nowhere", rules: "use_backend a if { req.ssl_sni -m end .example } !{ req.ssl_sni x.example }", want: "[{[x.example] tls-closed} {[*.example] a}] "},
+		{
+			name: "servers that would get TLS twice", want: "[{[x.example] tls-closed} {[y.example] a}] tls-closed", lost: "cannot encrypt it again",
+			rules: "use_backend c if { req.ssl_sni x.example }\nuse_backend a if { req.ssl_sni y.example }\ndefault_backend c\nbackend c\nserver s 192.0.2.4:1 ssl verify none",
+		},
 		{name: "all but one", rules: guard + "use_backend a unless { req.ssl_sni x.example }\ndefault_backend b", want: "[{[x.example] b}] a"},
 		{name: "other names are refused", rules: "tcp-request content accept if { req.ssl_sni x.example y.example }\ntcp-request content reject\ndefault_backend b", want: "[{[x.example y.example] b}] "},
 		{name: "the name is that of the backend", rules: guard + "use_backend %[req.ssl_sni,lower]\ndefault_backend b", want: "[{[x.example] x.example}] b"},

@@ -17,6 +17,7 @@ import (
 // choose the pool.
 func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 	l.Protocol = registry.ProtocolTCP
+	before := len(c.draft.Listeners)
 	c.bindTerms(l, b)
 	given, guards := c.sortByName(s, b)
 	c.sources(s, l, b, guards...)
@@ -150,6 +151,7 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 	if l.Protocol == registry.ProtocolTLS && l.Pool != "" && !slices.ContainsFunc(rules, func(r dividing) bool { return divides(r.when) }) && !demandsTLS(s) {
 		l.WithoutTLS = registry.WithoutTLSServe // This is how SSH and VPNs share port 443.
 	}
+	c.refuseDoubleTLS(s, append([]*convert.Listener{l}, c.draft.Listeners[before:]...), b.port)
 }
 
 // demandsTLS reports whether a frontend may refuse clients for sending no hello or no server name.
@@ -279,4 +281,25 @@ func isServed(before []registry.ServerName, name string) bool {
 		}
 	}
 	return false
+}
+
+// refuseDoubleTLS closes the clients whose TLS would be passed on to servers with the option ssl. HAProxy encrypts their
+// bytes a second time. Without that option, bytes could travel in clear, so only the operator may remove it.
+func (c *converter) refuseDoubleTLS(s *section, listeners []*convert.Listener, port uint16) {
+	closed := s.closed()
+	check := func(pool *string) {
+		if line := c.encrypts[*pool]; line != nil {
+			c.account.Say(line, convert.Lost, "frontend "+s.name+" passes the client's TLS on and cannot encrypt it again, so it closes this backend's clients: "+
+				"remove ssl, and use check-ssl if the health check needs TLS")
+			*pool = c.pool(closed, false, port).Name
+		}
+	}
+	for _, l := range listeners {
+		if l.Protocol == registry.ProtocolTLS {
+			check(&l.Pool)
+			for i := range l.ServerNames {
+				check(&l.ServerNames[i].Pool)
+			}
+		}
+	}
 }

@@ -33,6 +33,9 @@ const (
 // suffixes are the endings of HAProxy's criteria, and the names after -m.
 var suffixes = map[string]how{"str": equal, "beg": begin, "end": end, "sub": contain, "dom": domain, "reg": match}
 
+// costOfRegex is the share of the import's budget that holds takes if it has to compile a regex.
+const costOfRegex = 20
+
 // holds reports whether a text meets the condition.
 func (t text) holds(s string) bool {
 	want := t.text

@@ -58,7 +58,12 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 				value = unknown
 			}
 			s.Say(d, convert.Converted, "the import inserts the value wherever the variable is used")
-			p = p.with(map[string]string{strings.TrimPrefix(d.Arg(1), "$"): value})
+			if name := strings.TrimPrefix(d.Arg(1), "$"); i > 0 && steps[i-1].Name() == "set" {
+				p.vars.set[name] = value // The line before has made a copy that nobody else has.
+			} else {
+				s.draft.Spend(d.At, len(p.vars.set)/8)
+				p = p.with(map[string]string{name: value})
+			}
 		case "break":
 			s.Say(d, convert.Converted, "")
 			p.broken = true

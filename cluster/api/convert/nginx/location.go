@@ -12,13 +12,14 @@ import (
 // location is a location block, or the server itself, which takes what no location does.
 type location struct {
 	*scope
-	exact   bool
-	prefix  string
-	first   bool // ^~: expressions are not looked for
-	regex   *expression
-	inner   []*location
-	regexes []*location // of inner, those with a regex
-	deep    bool        // there is a regex within
+	exact    bool
+	prefix   string
+	first    bool // ^~: expressions are not looked for
+	regex    *expression
+	inner    []*location
+	byPrefix map[string][]*location // It has those of inner without a regex.
+	regexes  []*location            // of inner, those with a regex
+	deep     bool                   // there is a regex within
 }
 
 // locations reads the location blocks of a server or of a location.
@@ -57,7 +58,12 @@ func (s *site) locations(of *location) {
 			}
 		}
 		s.locations(l)
-		of.inner = append(of.inner, l)
+		if of.inner = append(of.inner, l); len(of.inner) == 1 {
+			of.byPrefix = map[string][]*location{}
+		}
+		if l.regex == nil {
+			of.byPrefix[l.prefix] = append(of.byPrefix[l.prefix], l)
+		}
 		of.deep = of.deep || l.deep || l.regex != nil
 	}
 }
@@ -254,7 +260,7 @@ func (s *site) slash(p place, of, l *location) {
 	if path == l.prefix || path == "" || !addsSlash(l) || !p.region.has(path) {
 		return
 	}
-	if slices.ContainsFunc(of.inner, func(o *location) bool { return o.prefix == path }) {
+	if len(of.byPrefix[path]) > 0 {
 		if !l.exact {
 			s.withoutSlash(p, l.prefix) // The path has a location of its own.
 		}
@@ -291,13 +297,13 @@ func (v *server) candidates(path string) (at *location, regexes []*location) {
 	at = v.root
 	for {
 		var best *location
-		for _, l := range at.inner {
-			switch {
-			case l.regex != nil:
-			case l.exact && l.prefix == path:
-				return l, nil
-			case !l.exact && strings.HasPrefix(path, l.prefix) && (best == nil || len(l.prefix) > len(best.prefix)):
-				best = l
+		for end := len(path); end >= 0 && best == nil; end-- {
+			for _, l := range at.byPrefix[path[:end]] {
+				if l.exact && end == len(path) {
+					return l, nil
+				} else if !l.exact && best == nil {
+					best = l
+				}
 			}
 		}
 		if best != nil && best.first {

@@ -52,6 +52,10 @@ func (c *converter) streamListener(socket *socket) {
 	case preread && strings.HasPrefix(pass.Arg(1), "$"):
 		protocol = registry.ProtocolTLS
 	}
+	if protocol == registry.ProtocolTLS && v.value("proxy_ssl") == "on" {
+		c.Say(v.get("proxy_ssl"), convert.Lost, "a port with ssl_preread passes the client's TLS on and cannot encrypt it again, so the port is left out: remove proxy_ssl")
+		return
+	}
 	name := strings.Trim(strings.TrimPrefix(pass.Arg(1), "$"), "{}")
 	if c.upstreams[name] == nil {
 		name = fmt.Sprintf("%s-%d", protocol, socket.port)
