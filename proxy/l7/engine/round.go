@@ -51,6 +51,22 @@ func (s *Spares) Take() []byte {
 	return make([]byte, 0, spareSize)
 }
 
+// Append appends b to a buffer, which may be nil. Go's append would grow a large buffer by only a quarter each time,
+// and leave several times its size as garbage.
+func (s *Spares) Append(buffer, b []byte) []byte {
+	if buffer == nil {
+		buffer = s.Take()
+	}
+	if need := len(buffer) + len(b); need > cap(buffer) {
+		larger := append(make([]byte, 0, max(need, 2*len(buffer))), buffer...)
+		if len(s.list) == 0 { // Otherwise, the small buffer would hide those that are large enough.
+			s.Give(buffer)
+		}
+		buffer = larger
+	}
+	return append(buffer, b...)
+}
+
 // Give returns a buffer for reuse; b may be nil.
 func (s *Spares) Give(b []byte) {
 	if b != nil && len(s.list) < spareMost && cap(b) <= spareLimit {

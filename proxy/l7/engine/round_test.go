@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"sync"
@@ -105,5 +106,22 @@ func TestSparesAreBounded(t *testing.T) {
 	}
 	if b := s.Take(); len(b) != 0 || cap(b) != spareSize {
 		t.Errorf("took one of %d of %d bytes", len(b), cap(b))
+	}
+}
+
+func TestPendingDataNeedsFewAllocations(t *testing.T) {
+	var s Spares
+	for _, c := range []struct{ size, pieces, most int }{{ReadSize, 1, 1}, {spareSize, 16, 4}} {
+		piece := bytes.Repeat([]byte("x"), c.size)
+		var pending []byte
+		n := testing.AllocsPerRun(10, func() {
+			pending = nil
+			for range c.pieces {
+				pending = s.Append(pending, piece)
+			}
+		})
+		if int(n) > c.most || !bytes.Equal(pending, bytes.Repeat(piece, c.pieces)) {
+			t.Errorf("%+v: %v allocations give %d bytes", c, n, len(pending))
+		}
 	}
 }

@@ -9,7 +9,7 @@ func NewClientConn(shared *Shared, out Output, config *Config, h ClientHandler) 
 	c := &ClientConn{}
 	c.init(shared, out, config)
 	c.h, c.ch = h, h
-	c.nextID = 1
+	c.nextID, c.growth.dialled = 1, c.clock()
 	c.start()
 	return c
 }

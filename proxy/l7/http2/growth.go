@@ -60,7 +60,11 @@ type growth struct {
 	asking bool          // a PING that measures the round trip is unanswered
 	asked  time.Duration // when
 	rtt    time.Duration // the shortest round trip; 0: not measured yet
+	queued bool          // The last PING has waited behind data, so larger windows would only add to that queue.
 	known  int           // the largest window that was needed; new streams get it at once
+
+	dialled time.Duration // At this time the SETTINGS were sent to a server. It is 0 for a client, and after the answer.
+	empty   time.Duration // The answer took so long. It is 0 if that is unknown.
 
 	// extra is how much the connection's window exceeds its configured size. surplus is the
 	// part of extra that no stream needs any more; it is not returned to the peer.
@@ -98,6 +102,14 @@ func (c *conn) askDistance() {
 	c.unread(headerLength + 8)
 }
 
+// greeted is called when the peer has acknowledged the SETTINGS. That round trip shows how near a server is. The answer
+// to a PING waits behind the downloads of all clients, so large windows would make it late, and thus grow further.
+func (c *conn) greeted() {
+	if g := &c.growth; g.dialled > 0 {
+		g.empty, g.dialled = c.now-g.dialled, 0
+	}
+}
+
 // distance is called when the answer to the PING has arrived. It updates the round trip time.
 func (c *conn) distance() {
 	g := &c.growth
@@ -106,9 +118,14 @@ func (c *conn) distance() {
 	}
 	g.asking = false
 	c.nowhere.earn(1) // this PING was useful
-	if rtt := max(c.now-g.asked, 1); g.rtt == 0 || rtt < g.rtt {
+	rtt := max(c.now-g.asked, 1)
+	if g.rtt == 0 || rtt < g.rtt {
 		g.rtt = rtt
 	}
+	if g.empty > 0 {
+		g.rtt = min(g.rtt, g.empty)
+	}
+	g.queued = rtt > 4*g.rtt
 }
 
 // adapt changes the size of s's window if necessary. It is called each time that half of the
@@ -122,7 +139,9 @@ func (c *conn) adapt(s *Stream) {
 	case g.rtt == 0:
 	case 2*took < 3*g.rtt:
 		if s.left < 0 || s.left > int64(s.recvWindow) {
-			c.widen(s, min(max(growBy*s.window, g.known), mostStreamWindow)-s.window)
+			if !g.queued {
+				c.widen(s, min(max(growBy*s.window, g.known), mostStreamWindow)-s.window)
+			}
 			c.askDistance() // the measured time may have been longer because of data in flight
 		}
 	case took > 4*g.rtt:

@@ -210,3 +210,24 @@ func TestWindowsStayWithinTheNodesMemory(t *testing.T) {
 		})
 	}
 }
+
+// Hundreds of downloads from a server next door once got windows of megabytes, since they delayed the PING.
+func TestAQueueDoesNotMakeAServerSeemFar(t *testing.T) {
+	for greeting, grows := range map[time.Duration]bool{time.Millisecond: false, distance: true} {
+		s, start := far(t)["response"]()
+		s.now += time.Second
+		s.client = NewClientConn(s.shared, s.client.out, new(ClientConfig()), s.h)
+		s.shared.Flush()
+		s.read = len(s.out.sent)
+		s.now += greeting
+		s.want(s.feed(settingsFrame(), raw(frameSettings, flagAck, 0, nil)), nil)
+		s.h.onData = func(hs *Stream, b []byte, _ bool) { hs.Consume(len(b)) }
+		start(1, 8_000_000)
+		for range 4 {
+			s.round()
+		}
+		if added := roomLeft - s.shared.Windows.Left(); (added > 0) != grows {
+			t.Errorf("after a first round trip of %v, the windows have grown by %d bytes", greeting, added)
+		}
+	}
+}

@@ -37,6 +37,7 @@ func (c *conn) start() {
 // client may repeat requests that are refused because of it.
 func (c *conn) settingsFrame(f *frame, p []byte) *Error {
 	if f.has(flagAck) {
+		c.greeted()
 		c.overhead()
 		return nil
 	}

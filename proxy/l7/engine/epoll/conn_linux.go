@@ -102,14 +102,11 @@ func (c *conn) Send(b []byte) {
 			return
 		}
 	}
-	if c.out == nil {
-		c.out = c.loop.spares.Take()
-	}
 	if c.sent > 0 && len(c.out)+len(b) > cap(c.out) {
 		c.out = c.out[:copy(c.out, c.out[c.sent:])]
 		c.sent = 0
 	}
-	c.out = append(c.out, b...)
+	c.out = c.loop.spares.Append(c.out, b)
 }
 
 // fail ends the connection after a system error. The handler's Closed is called

@@ -162,14 +162,11 @@ func (c *conn) keep(b []byte) {
 	if len(b) == 0 {
 		return
 	}
-	if c.out == nil {
-		c.out = c.loop.spares.Take()
-	}
 	if c.taken > 0 && len(c.out)+len(b) > cap(c.out) {
 		c.out = c.out[:copy(c.out, c.out[c.taken:])]
 		c.taken = 0
 	}
-	c.out = append(c.out, b...)
+	c.out = c.loop.spares.Append(c.out, b)
 }
 
 // Send implements [engine.Conn].
