@@ -2,11 +2,15 @@ package store
 
 import (
 	"context"
+	"errors"
 	"io"
 	"log"
 	"log/slog"
+	"net"
+	"slices"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 // raftLogger passes the log messages of hashicorp/raft to slog. It logs each message as an
@@ -33,6 +37,16 @@ var quiet = map[string]bool{
 	"unable to get address for server, using fallback address": true,
 }
 
+// expected reports whether a message belongs to an orderly restart or election. Raft logs these as errors, which would
+// alarm operators at each upgrade.
+func expected(msg string, args []any) bool {
+	return msg == "peer has newer term, stopping replication" || slices.ContainsFunc(args, func(arg any) bool {
+		err, _ := arg.(error)
+		return errors.Is(err, net.ErrClosed) || errors.Is(err, raft.ErrTransportShutdown) ||
+			errors.Is(err, raft.ErrNothingNewToSnapshot) || errors.Is(err, errDoubt)
+	})
+}
+
 func slogLevel(l hclog.Level) slog.Level {
 	switch l {
 	case hclog.Error:
@@ -50,6 +64,8 @@ func (l *raftLogger) Log(level hclog.Level, msg string, args ...any) {
 	sl := slogLevel(level)
 	if quiet[msg] {
 		sl = slog.LevelDebug
+	} else if expected(msg, args) {
+		sl = min(sl, slog.LevelInfo)
 	}
 	if !l.to.Enabled(context.Background(), sl) {
 		return
