@@ -10,6 +10,7 @@ import (
 // expressions: each text adds only a few states to the automaton, and package regexp decides where that does not
 // suffice. Several goroutines may use it at the same time.
 type Regexp struct {
+	ends   ends
 	slow   *regexp.Regexp
 	fast   atomic.Pointer[Matcher]
 	wait   atomic.Int64 // The automaton is made after this many further texts.
@@ -25,7 +26,7 @@ const leastWait, mostWait = 16, 128
 
 // MustCompile is like [regexp.MustCompile].
 func MustCompile(expression string) *Regexp {
-	r := &Regexp{slow: regexp.MustCompile(expression), memory: &shared}
+	r := &Regexp{ends: endsOf(expression), slow: regexp.MustCompile(expression), memory: &shared}
 	var sum int64
 	for _, c := range expression {
 		sum += int64(c)
@@ -36,6 +37,9 @@ func MustCompile(expression string) *Regexp {
 
 // Match reports whether a part of the text matches. It allocates only while the automaton grows.
 func (r *Regexp) Match(text []byte) bool {
+	if r.ends.exclude(text) {
+		return false
+	}
 	if m := r.fast.Load(); m != nil {
 		// The matcher does not keep the text, so it needs no copy.
 		if matches, certain := m.match(unsafe.String(unsafe.SliceData(text), len(text)), 2); certain {

@@ -24,7 +24,7 @@ func newPattern(regex string, order int32, rules list) pattern {
 	if err != nil {
 		panic(err) // validateRegex has parsed the same text.
 	}
-	parts, exact := sequence(nil, tree), true
+	parts, exact := dfa.Sequence(nil, tree), true
 	for len(parts) > 0 && parts[0].Op == syntax.OpBeginText {
 		parts = parts[1:]
 	}
@@ -40,17 +40,6 @@ func newPattern(regex string, order int32, rules list) pattern {
 		p.regex = dfa.MustCompile(Whole(regex))
 	}
 	return p
-}
-
-// sequence appends the parts of a regex that must match one after another.
-func sequence(parts []*syntax.Regexp, r *syntax.Regexp) []*syntax.Regexp {
-	if r.Op != syntax.OpConcat && r.Op != syntax.OpCapture {
-		return append(parts, r)
-	}
-	for _, sub := range r.Sub {
-		parts = sequence(parts, sub)
-	}
-	return parts
 }
 
 func (p *pattern) matches(path []byte) bool {

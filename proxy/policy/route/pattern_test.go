@@ -65,10 +65,10 @@ func TestOneOfManyRegexesIsFoundWithoutAllocations(t *testing.T) {
 }
 
 func BenchmarkManyRegexes(b *testing.B) {
-	for _, c := range [][2]string{{"prefix", "/shop%d/.*"}, {"any case", "(?i)/shop%d/.*"}} {
+	for _, c := range [][2]string{{"prefix", "/shop%d/.*"}, {"any case", "(?i)/shop%d/.*"}, {"ending", `.*\.e%d`}} {
 		for _, n := range []int{3, 100, 10_000} {
 			b.Run(fmt.Sprint(c[0], "/", n), func(b *testing.B) {
-				table, path := manyRegexes(b, c[1], n), fmt.Appendf(nil, "/shop%d/items/7", n-1)
+				table, path := manyRegexes(b, c[1], n), fmt.Appendf(nil, "/shop%d/items/7.e%[1]d", n-1)
 				b.ReportAllocs()
 				for b.Loop() {
 					if table.findListed(table.any, path, nil) != n-1 {
