@@ -103,7 +103,7 @@ func cases() []benchCase {
 		{name: "https-small", unit: "requests", cores: 2, load: overTLS(small), limit: 0.70},
 		{name: "https-16k", unit: "requests", cores: 2, load: overTLS(large), limit: 0.65},
 		{name: "https-mixed", unit: "MiB", cores: 1, load: mixed{wrk{port: httpsPort, path: "/1m", connections: 100, secure: true}, single}},
-		{name: "https-mixed-64k", unit: "requests", cores: 1, load: mixed{wrk{port: httpsPort, path: "/64k", connections: 300, secure: true}, single}},
+		{name: "https-mixed-64k", unit: "requests", cores: 1, load: mixed{wrk{port: httpsPort, path: "/64k", connections: 100, secure: true}, single}},
 		{name: "http2-mixed", unit: "MiB", cores: 1, load: mixed{h2load{port: httpsPort, path: "/1m", connections: 25, streams: 4, secure: true}, single}},
 		{name: "https-connect", unit: "handshakes", cores: 2, load: handshakes{}, limit: 0.70},
 		{name: "https-connect-hybrid", unit: "handshakes", cores: 2, load: handshakes{hybrid: true}},
