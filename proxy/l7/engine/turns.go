@@ -66,7 +66,8 @@ func (t *Turns) Congested() bool {
 }
 
 // Room returns how many bytes a connection may read now. If that is 0, the connection must wait: see Add.
-// The beginning of a message never waits, so the timeout for a response does not blame a server for the queue.
+// The beginning of a message is read at once, so the timeout for a response does not blame a server for the queue.
+// It waits only if the message before it has ended exactly with a full read.
 func (t *Turns) Room(f *Flow) int {
 	switch {
 	case !t.Congested():
