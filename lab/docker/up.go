@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"strings"
@@ -88,7 +89,11 @@ func (l *Lab) checkTools(ctx context.Context) error {
 
 func (l *Lab) make(ctx context.Context, c Config) error {
 	files := l.files()
-	if err := os.MkdirAll(files, 0o755); err != nil {
+	err := os.MkdirAll(files, 0o755)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = os.MkdirAll(files, 0o755) // Another lab has just gone down, and has removed the empty stateRoot.
+	}
+	if err != nil {
 		return fmt.Errorf("make the folder of lab %s: %w", c.Name, err)
 	}
 	if err := c.Bundle.CopyTo(files); err != nil {

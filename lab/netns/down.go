@@ -59,7 +59,7 @@ func remove(ctx context.Context, name string) error {
 			return fmt.Errorf("remove lab %s: %w", name, err)
 		}
 	}
-	if err := removeMadeDirs(s); err != nil {
+	if err := s.releaseMountPoints(); err != nil {
 		return fmt.Errorf("remove lab %s: %w", name, err)
 	}
 	if err := os.RemoveAll(labDir(name)); err != nil {
@@ -86,31 +86,6 @@ func deleteNamespace(ctx context.Context, namespace string) error {
 		return nil
 	}
 	return fmt.Errorf("delete network namespace %s: %w: %s", namespace, err, bytes.TrimSpace(out))
-}
-
-// removeMadeDirs removes the folders that the lab has created outside its own. It does so
-// only if there is no other lab, which may have mounts on them.
-func removeMadeDirs(s *state) error {
-	labs, err := List()
-	if err != nil {
-		return err
-	}
-	for _, other := range labs {
-		if other == s.Name {
-			continue
-		}
-		if o, err := readState(other); err == nil {
-			// The other lab removes these folders when it is removed.
-			o.MadeDirs = append(o.MadeDirs, s.MadeDirs...)
-			return o.write()
-		}
-	}
-	for _, dir := range s.MadeDirs {
-		if err := os.Remove(dir); err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTEMPTY) {
-			return err
-		}
-	}
-	return nil
 }
 
 // namespaceID identifies a namespace as the kernel does.

@@ -2,9 +2,7 @@ package netns
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -76,15 +74,8 @@ func (s *state) prepareRouter(n topo.Node, suite suite, dir string) ([]mount, er
 	if s.RouterFrom != "" {
 		return s.prepareRoot(n, suite, dir)
 	}
-	if _, err := os.Stat(suite.run); errors.Is(err, fs.ErrNotExist) {
-		// Record the folder before it is created, so that it can be removed after a crash.
-		s.MadeDirs = append(s.MadeDirs, suite.run)
-		if err := s.write(); err != nil {
-			return nil, err
-		}
-		if err := os.MkdirAll(suite.run, 0o755); err != nil {
-			return nil, err
-		}
+	if err := s.useMountPoint(suite.run); err != nil {
+		return nil, err
 	}
 	mounts, err := planMounts(n.Binds, s.topologyDir(), dir)
 	if err != nil {

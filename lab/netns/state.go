@@ -37,7 +37,7 @@ type state struct {
 	Binary     string             `json:"binary"`   // the pharos that the nodes run
 	Namespaces map[string]string  `json:"namespaces"`
 	Mounts     map[string][]mount `json:"mounts,omitempty"`    // by node
-	MadeDirs   []string           `json:"made_dirs,omitempty"` // folders outside the lab's own
+	MadeDirs   []string           `json:"made_dirs,omitempty"` // mount points that a lab has created: see useMountPoint
 	// DiskBytes is the size of the separate disk for each node's data. If it is 0, the data
 	// is on this machine's disk.
 	DiskBytes uint64 `json:"disk_bytes,omitempty"`
@@ -121,12 +121,15 @@ func (s *state) write() error {
 // lock takes the lock for the name of a lab. It does not wait: if another process has the
 // lock, it returns ErrBusy.
 func lock(name string) (unlock func(), err error) {
-	if err := os.MkdirAll(stateRoot, 0o755); err != nil {
-		return nil, fmt.Errorf("create the lab state folder: %w", err)
-	}
 	file := labDir(name) + ".lock"
-	for {
+	for tries := 1; ; tries++ {
+		if err := os.Mkdir(stateRoot, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
+			return nil, fmt.Errorf("create the lab state folder: %w", err)
+		}
 		f, err := os.OpenFile(file, os.O_CREATE|os.O_RDWR|syscall.O_CLOEXEC, 0o644)
+		if errors.Is(err, fs.ErrNotExist) && tries < 100 {
+			continue // Another lab has just gone down, and has removed the empty folder.
+		}
 		if err != nil {
 			return nil, fmt.Errorf("lock lab %s: %w", name, err)
 		}
