@@ -107,6 +107,30 @@ func TestTheKernelGoesOnSendingForAHorizon(t *testing.T) {
 	}
 }
 
+// The kernel can send a packet after the loop has read the completions, and before it reads the timestamps.
+func TestATimestampWaitsForTheCompletionOfItsPacket(t *testing.T) {
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Close(fd)
+	var s stamps
+	s.enable(fd)
+	errBind := unix.Bind(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}})
+	self, errName := unix.Getsockname(fd)
+	for range 2 {
+		due := time.Now()
+		if err := errors.Join(errBind, errName, unix.Sendmsg(fd, []byte{0}, s.ask[:], self, 0)); err != nil {
+			t.Fatal(err)
+		}
+		_, early := s.read(fd)
+		s.sent(due)
+		if _, known := s.read(fd); early || !known {
+			t.Errorf("the lateness is known before the completion: %v, and after it: %v", early, known)
+		}
+	}
+}
+
 func packetsOfKnownLateness(l *loop) (sum int) {
 	for _, n := range l.engine.Sender().Lateness {
 		sum += int(n)

@@ -19,6 +19,7 @@ type stamps struct {
 	ask     [unix.SizeofCmsghdr + 8]byte // control message that requests a timestamp
 	on      bool
 	next    uint32                 // number of the next packet
+	awaited uint32                 // number of the next timestamp
 	planned [aheadOf * 2]time.Time // by number
 
 	control [256]byte
@@ -29,7 +30,7 @@ type stamps struct {
 // this is not possible, their lateness is not counted.
 func (s *stamps) enable(fd int) {
 	const flags = unix.SOF_TIMESTAMPING_SOFTWARE | unix.SOF_TIMESTAMPING_OPT_ID | unix.SOF_TIMESTAMPING_OPT_TSONLY
-	s.next = 0
+	s.next, s.awaited = 0, 0
 	s.on = errors.Join(
 		unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_TIMESTAMPING, 0), // resets the numbering
 		unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_TIMESTAMPING, flags),
@@ -48,9 +49,9 @@ func (s *stamps) sent(at time.Time) {
 }
 
 // read returns how late the next packet was for which the kernel has reported a
-// timestamp.
+// timestamp. The kernel may have sent a packet since the last call of sent, whose timestamp must stay in the queue.
 func (s *stamps) read(fd int) (late time.Duration, ok bool) {
-	for s.on {
+	for s.on && s.awaited != s.next {
 		s.header.Control = &s.control[0]
 		s.header.SetControllen(len(s.control))
 		if _, _, errno := unix.RawSyscall(unix.SYS_RECVMSG, uintptr(fd), uintptr(unsafe.Pointer(&s.header)), unix.MSG_ERRQUEUE|unix.MSG_DONTWAIT); errno != 0 {
@@ -60,6 +61,7 @@ func (s *stamps) read(fd int) (late time.Duration, ok bool) {
 		if number >= s.next || s.next-number > uint32(len(s.planned)) || stamp == 0 {
 			continue
 		}
+		s.awaited = number + 1
 		// Timestamps are by the wall clock, which may have been changed meanwhile.
 		late = time.Duration(stamp - s.planned[number%uint32(len(s.planned))].UnixNano())
 		if late > -time.Second && late < time.Minute {
