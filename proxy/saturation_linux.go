@@ -35,8 +35,8 @@ func (u *usage) measure(now time.Duration) (busy bool) {
 		return false
 	}
 	return u.note(now, time.Duration(t.Nano()), func() time.Duration {
-		waited, _ := cores.Waited(int(thread))
-		return waited
+		schedule, _ := cores.ScheduleOf(int(thread))
+		return schedule.Waited
 	})
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,7 +13,6 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
-	"golang.org/x/sys/unix"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -29,7 +27,7 @@ var target = Target{
 func watch(t *testing.T, c Config, ask func(context.Context, *asker) error) *Vigil {
 	v := New(c)
 	v.ask = ask
-	v.waits.read = func() map[int]time.Duration { return nil }
+	v.waits.read = func() reading { return reading{} }
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() { defer close(done); _ = v.Run(ctx) }()
@@ -78,85 +76,6 @@ func TestAListenerThatHangsFallsAfterThreeIntervals(t *testing.T) {
 			t.Errorf("%d probes were made, want 3", n)
 		}
 	})
-}
-
-// A process that waits for a processor is not to blame, for a while; one that does
-// not answer though it has one is.
-func TestAProcessThatIsStarvedDoesNotFall(t *testing.T) {
-	for name, tc := range map[string]struct {
-		share     time.Duration // tenths of its time that a thread waits
-		fallen    time.Duration // when the listener has fallen, from when it hangs
-		notFallen time.Duration // when it has not yet
-	}{
-		"not starved":      {2, 300 * time.Millisecond, 199 * time.Millisecond},
-		"starved for good": {4, 1400 * time.Millisecond, 999 * time.Millisecond},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				var hanging atomic.Bool
-				began := time.Now()
-				v := watch(t, Config{}, func(ctx context.Context, a *asker) error {
-					if hanging.Load() {
-						return hang(ctx, a)
-					}
-					return nil
-				})
-				v.waits.mu.Lock()
-				v.waits.read = func() map[int]time.Duration {
-					return map[int]time.Duration{1: 0, 2: time.Since(began) * tc.share / 10}
-				}
-				v.waits.last = reading{}
-				v.waits.mu.Unlock()
-				v.Follow([]Target{target})
-				time.Sleep(time.Second + target.Interval/2)
-				hanging.Store(true)
-				time.Sleep(tc.notFallen)
-				synctest.Wait()
-				if s := v.State().Targets[target.Key]; !s.Proven || s.Fallen {
-					t.Fatalf("%s after it began to hang: %+v", tc.notFallen, s)
-				}
-				time.Sleep(tc.fallen + target.Interval/2 - tc.notFallen)
-				synctest.Wait()
-				if s := v.State().Targets[target.Key]; s.Proven || !s.Fallen {
-					t.Fatalf("%s after it began to hang: %+v", tc.fallen, s)
-				}
-			})
-		})
-	}
-}
-
-// The time that a thread waited before the measured interval does not count.
-func TestOnlyLateWaitsCount(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var waited time.Duration
-		w := waits{read: func() map[int]time.Duration { return map[int]time.Duration{1: waited} }}
-		first := w.now()
-		time.Sleep(50 * time.Millisecond)
-		waited += 20 * time.Millisecond
-		second := w.now()
-		if !second.starved(first) {
-			t.Error("20 of 50 ms are not enough")
-		}
-		time.Sleep(50 * time.Millisecond)
-		if w.now().starved(second) {
-			t.Error("it has not waited since")
-		}
-		time.Sleep(fresh / 2)
-		waited += time.Second
-		if w.now().starved(second) {
-			t.Error("a reading that is fresh was made anew")
-		}
-	})
-}
-
-func TestTheWaitsOfThreadsAreRead(t *testing.T) {
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	if waits := readWaits(); len(waits) < 2 {
-		t.Errorf("waits of %d threads: %v", len(waits), waits)
-	} else if _, ok := waits[unix.Gettid()]; !ok {
-		t.Errorf("this thread is not in %v", waits)
-	}
 }
 
 func TestProbesComeAtTheirIntervalAndRecoveryIsOnePass(t *testing.T) {

@@ -3,6 +3,7 @@ package probe
 import (
 	"os"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -18,7 +19,7 @@ const fresh = 5 * time.Millisecond
 // something that another waiting thread holds (a P of Go's scheduler). If the event loops
 // hang, no thread waits for a processor. If the machine is overloaded, some do.
 type waits struct {
-	read func() map[int]time.Duration // time by thread, since the thread started
+	read func() reading
 
 	mu   sync.Mutex
 	last reading
@@ -26,7 +27,24 @@ type waits struct {
 
 type reading struct {
 	at      time.Time
-	threads map[int]time.Duration
+	threads map[int]thread
+	stolen  map[string]time.Duration // The host of this virtual machine has taken each processor for so long.
+}
+
+type thread struct {
+	cores.Schedule
+	runnable bool
+}
+
+// waitedSince returns how long the thread has waited for a processor in the span since an earlier reading.
+func (t thread) waitedSince(before thread, span time.Duration) time.Duration {
+	// The kernel's counter lacks a wait that still lasts, and the time in which the host takes the processor of a
+	// running thread. A thread that was runnable at both ends, and got no new slice, has wanted to run all the time.
+	// A kernel that keeps no counters shows zeros.
+	if t.runnable && before.runnable && t.Slices == before.Slices && t.Slices > 0 {
+		return span - (t.Ran - before.Ran)
+	}
+	return t.Waited - before.Waited
 }
 
 // now returns a reading that is not older than fresh.
@@ -34,40 +52,58 @@ func (w *waits) now() reading {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if now := time.Now(); w.last.at.IsZero() || now.Sub(w.last.at) >= fresh {
-		w.last = reading{now, w.read()}
+		w.last = w.read()
+		w.last.at = now
 	}
 	return w.last
 }
 
-// starved reports whether a thread has waited for a processor for too much of the time since
-// an earlier reading. Then late answers are not the fault of this process.
+// starved reports whether a thread has waited for a processor, or the host has taken a processor, for too much of the
+// time since an earlier reading. Then late answers are not the fault of this process.
 func (r reading) starved(since reading) bool {
 	span := r.at.Sub(since.at)
-	for id, waited := range r.threads {
+	var longest time.Duration
+	for id, t := range r.threads {
 		// A thread that is not in the earlier reading has started since then.
-		if span > 0 && waited-since.threads[id] >= time.Duration(starved*float64(span)) {
-			return true
-		}
+		longest = max(longest, t.waitedSince(since.threads[id], span))
 	}
-	return false
+	for processor, before := range since.stolen {
+		longest = max(longest, r.stolen[processor]-before-tick) // The kernel rounds both numbers down.
+	}
+	return span > 0 && longest >= time.Duration(starved*float64(span))
 }
 
-// readWaits reads how long each thread of this process has been ready to run without running.
-// Threads that cannot be read are left out.
-func readWaits() map[int]time.Duration {
-	entries, err := os.ReadDir("/proc/self/task")
-	if err != nil {
-		return nil
-	}
-	out := make(map[int]time.Duration, len(entries))
+// readWaits reads the counters of this process's threads and of the processors. It leaves out what it cannot read.
+func readWaits() reading {
+	entries, _ := os.ReadDir("/proc/self/task")
+	stat, _ := os.ReadFile("/proc/stat")
+	r := reading{threads: make(map[int]thread, len(entries)), stolen: parseStolen(string(stat))}
 	for _, e := range entries {
 		id, err := strconv.Atoi(e.Name())
 		if err != nil {
 			continue
 		}
-		if waited, ok := cores.Waited(id); ok {
-			out[id] = waited
+		if schedule, ok := cores.ScheduleOf(id); ok {
+			r.threads[id] = thread{schedule, cores.Runnable(id)}
 		}
 	}
-	return out
+	return r
+}
+
+// tick is the unit of the times in /proc/stat.
+const tick = 10 * time.Millisecond
+
+// parseStolen returns the steal time of each processor, which is the eighth number in its line (proc_stat(5)).
+func parseStolen(stat string) map[string]time.Duration {
+	stolen := map[string]time.Duration{}
+	for line := range strings.Lines(stat) {
+		if !strings.HasPrefix(line, "cpu") {
+			break
+		}
+		if fields := strings.Fields(line); len(fields) > 8 && fields[0] != "cpu" {
+			ticks, _ := strconv.ParseInt(fields[8], 10, 64)
+			stolen[fields[0]] = time.Duration(ticks) * tick
+		}
+	}
+	return stolen
 }
