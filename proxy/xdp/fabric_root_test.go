@@ -2,6 +2,7 @@ package xdp
 
 import (
 	"fmt"
+	"log/slog"
 	"net"
 	"net/netip"
 	"strconv"
@@ -108,7 +109,7 @@ func (f *fabric) steer(v6 bool) map[string]*Steering {
 	f.t.Helper()
 	all := map[string]*Steering{}
 	for _, n := range f.names {
-		s := New(Config{})
+		s := New(Config{Logger: slog.New(slog.NewTextHandler(f.t.Output(), nil)).With("node", n)})
 		f.Start(n, s.Run)
 		table := f.table(n, v6)
 		if err := s.Apply(&table); err != nil {

@@ -9,8 +9,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pharos-lb/pharos/proxy/xdp/xdptest"
 	"pgregory.net/rapid"
+
+	"github.com/pharos-lb/pharos/proxy/xdp/xdptest"
 )
 
 // sample is a packet with the state on which the program's decision depends.
@@ -54,6 +55,9 @@ func model(s sample, generation uint16) decision {
 		next.hops++
 		if next.generation != generation {
 			next.generation, next.tried = generation, slots{}
+			if sender := 2; slices.Contains(s.asked.order, sender) {
+				next.tried = slotsOf(sender)
+			}
 		}
 	} else if s.udp && !served {
 		next.flags = homeless
@@ -78,6 +82,9 @@ func model(s sample, generation uint16) decision {
 			return decision{action: actRedirect, slot: asker, header: next}
 		}
 		return decision{action: actOK}
+	}
+	if tooFar {
+		return decision{action: actShot}
 	}
 	for _, slot := range s.asked.awaited {
 		if !next.tried.has(slot) {

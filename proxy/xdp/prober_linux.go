@@ -23,9 +23,17 @@ type prober struct {
 	port   uint16 // UDP port of the tunnel
 	secret uint32
 	conn   *net.UDPConn
+	raw    syscall.RawConn
 	group  sync.WaitGroup
-	stop   chan struct{}
+
+	// mu is held while the socket is read. So take finds each answer that has come, either
+	// in the socket or in arrived.
+	mu      sync.Mutex
+	arrived []arrival
 }
+
+// maxReads limits the datagrams that are read at once, and the answers that wait for take.
+const maxReads = probeFall * MaxNodes
 
 // overhead returns the size of the IP and UDP headers of a packet to an
 // address.
@@ -36,15 +44,20 @@ func overhead(a netip.Addr) int {
 	return 40 + 8
 }
 
-// newProber opens the socket and receives answers until close is called.
-func newProber(from netip.Addr, port uint16, secret uint32, into chan<- arrival) (*prober, error) {
+// newProber opens the socket and receives answers until close is called. It signals ready
+// when take has answers.
+func newProber(from netip.Addr, port uint16, secret uint32, ready chan<- struct{}) (*prober, error) {
 	lc := net.ListenConfig{Control: neverFragment}
 	c, err := lc.ListenPacket(context.Background(), "udp", netip.AddrPortFrom(from, 0).String())
 	if err != nil {
 		return nil, err
 	}
-	p := &prober{from: from, port: port, secret: secret, conn: c.(*net.UDPConn), stop: make(chan struct{})}
-	p.group.Go(func() { p.read(into) })
+	p := &prober{from: from, port: port, secret: secret, conn: c.(*net.UDPConn)}
+	if p.raw, err = p.conn.SyscallConn(); err != nil {
+		_ = c.Close()
+		return nil, err
+	}
+	p.group.Go(func() { p.watch(ready) })
 	return p, nil
 }
 
@@ -65,26 +78,50 @@ func neverFragment(network, _ string, c syscall.RawConn) error {
 	return fault
 }
 
-func (p *prober) read(into chan<- arrival) {
-	buffer := make([]byte, 1<<16)
-	for {
-		n, from, err := p.conn.ReadFromUDPAddrPort(buffer)
-		if err != nil {
+// watch reads answers as they come, since the socket has no room for big ones of many nodes.
+func (p *prober) watch(ready chan<- struct{}) {
+	// Read returns when the socket is closed.
+	_ = p.raw.Read(func(fd uintptr) bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.read(fd); len(p.arrived) > 0 {
 			select {
-			case <-p.stop:
-				return
-			default: // an ICMP error of an earlier probe
-				continue
+			case ready <- struct{}{}:
+			default:
 			}
 		}
-		e, ok := parseEcho(buffer[:n], p.secret)
-		if !ok || from.Port() != p.port {
-			continue
-		}
-		select {
-		case into <- arrival{from: from.Addr().Unmap(), echo: e}:
-		case <-p.stop:
+		return false
+	})
+}
+
+// take returns the answers that have come since its last call. It reads the socket itself,
+// because on a busy machine watch may not have run, which is not the fault of other nodes.
+func (p *prober) take() []arrival {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	_ = p.raw.Control(p.read) // fails only after close
+	all := p.arrived
+	p.arrived = nil
+	return all
+}
+
+// read moves answers from the socket to arrived. The caller holds mu.
+func (p *prober) read(fd uintptr) {
+	var buffer [probeSize + 1]byte // One byte of the padding shows that an answer is big.
+	for range maxReads {
+		n, sender, err := unix.Recvfrom(int(fd), buffer[:], unix.MSG_DONTWAIT)
+		if err != nil {
 			return
+		}
+		var from netip.AddrPort
+		switch a := sender.(type) {
+		case *unix.SockaddrInet4:
+			from = netip.AddrPortFrom(netip.AddrFrom4(a.Addr), uint16(a.Port))
+		case *unix.SockaddrInet6:
+			from = netip.AddrPortFrom(netip.AddrFrom16(a.Addr).Unmap(), uint16(a.Port))
+		}
+		if e, ok := parseEcho(buffer[:n], p.secret); ok && from.Port() == p.port && len(p.arrived) < maxReads {
+			p.arrived = append(p.arrived, arrival{from: from.Addr(), echo: e})
 		}
 	}
 }
@@ -99,7 +136,6 @@ func (p *prober) send(to netip.Addr, number uint32, size int) error {
 }
 
 func (p *prober) close() {
-	close(p.stop)
 	_ = p.conn.Close()
 	p.group.Wait()
 }

@@ -423,9 +423,13 @@ func TestPacketsOfTheTunnel(t *testing.T) {
 		{name: "unknown to all", from: node3, header: with(by2, func(c *carried) { c.hops, c.tried = 2, slotsOf(1, 2) }), packet: unknown, action: actOK},
 		{
 			name: "unknown, by bits of other members", from: node3, header: carried{hops: 2, generation: generation + 1, tried: slotsOf(1, 2)}, packet: unknown, action: actRedirect,
-			to: node2, as: carried{hops: 3, generation: generation, flags: asks, tried: slotsOf(0)},
+			to: node2, as: carried{hops: 3, generation: generation, flags: asks, tried: slotsOf(0, 2)},
 		},
-		{name: "after as many hops as there may be", from: node3, header: carried{hops: MaxNodes, generation: generation + 1}, packet: unknown, action: actOK},
+		{
+			name: "a sender with other members does not get its packet back", from: node2, header: with(by2, func(c *carried) { c.generation++ }), packet: unknown, action: actRedirect,
+			to: node3, as: carried{hops: 2, generation: generation, asker: 1, flags: asks, tried: slotsOf(0, 1)},
+		},
+		{name: "after as many hops as there may be", from: node3, header: carried{hops: MaxNodes, generation: generation + 1}, packet: unknown, action: actShot},
 		{
 			name: "a datagram that nobody knows goes back to where it came to", from: node3, header: carried{hops: 2, generation: generation, asker: 1, tried: slotsOf(1, 2)},
 			packet: packet4(unix.IPPROTO_UDP, xdptest.UDP(40001, 54, nil)), action: actRedirect,

@@ -2,15 +2,18 @@ package xdp
 
 import (
 	"errors"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // Each letter is a probe: a was answered, u was answered but our program did
-// not see the answer, and l was lost. If the last probe has no answer, the node
-// still waits for it.
+// not see the answer, l was lost, s was answered if it was small, d was answered
+// after the next one was sent, and f could not be sent. If the last probe has no
+// answer, the node still waits for it.
 func TestReach(t *testing.T) {
 	for _, row := range []struct {
 		name, probes   string
@@ -22,20 +25,40 @@ func TestReach(t *testing.T) {
 		{"five lost are in doubt", "aallllll", true, true, ""},
 		{"six small ones lost in a row", "aalllllll", false, true, "none of the last 6 probes"},
 		{"never answered", "lllllllll", false, true, "none of the last"},
+		{"further losses are no news", "aallllllllllllll", false, true, "none of the last 6 probes"},
 		{"back with the next answer", "lllllllllllla", true, true, ""},
 		{"an answer that our program does not see", "au", false, true, "interface where this node does not steer"},
 		{"one big one lost is in doubt", "ala", true, true, ""},
-		{"big ones lost, small ones not", "alaaaaaaala", false, true, "MTU"},
-		{"big ones come back", "alaaaaaaalaaaaaaaa", true, true, ""},
+		{"big ones lost, small ones not", "sssssssssss", false, true, "MTU"},
+		{"big ones come back", "sssssssssssa", true, true, ""},
+		{"two big ones lost by chance", "alaaaaaaala", true, true, ""},
+		{"a full queue drops big ones for three seconds", "aa" + strings.Repeat("s", 30), true, true, ""},
+		{"the MTU was lowered", "aa" + strings.Repeat("s", 60), false, true, "MTU"},
+		{"two big ones late", "adaaaaaaada", true, true, ""},
+		{"a node that is far away", strings.Repeat("d", 50), true, true, ""},
+		{"a node that is far away dies", "ddddlllllll", false, true, "none of the last 6 probes"},
+		{"the first cannot be sent", "f", false, true, "no route"},
+		{"one cannot be sent", "aaf", true, true, ""},
+		{"six cannot be sent", "aaffffff", false, true, "no route"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			var r reach
+			var late []echo
 			for _, p := range row.probes {
 				var number uint32
 				var big bool
 				r, number, big = r.next()
-				if p != 'l' {
-					r = r.heard(echo{number: number, big: big, seen: p == 'a'})
+				for _, e := range late {
+					r = r.heard(e)
+				}
+				late = nil
+				switch e := (echo{number: number, big: big, seen: p != 'u'}); {
+				case p == 'd':
+					late = append(late, e)
+				case p == 'f':
+					r = r.failed(errors.New("no route"))
+				case p == 'a', p == 'u', p == 's' && !big:
+					r = r.heard(e)
 				}
 			}
 			if r.works != row.works || r.decided != row.decided || !strings.Contains(r.why, row.why) || (row.why == "") != (r.why == "") {
@@ -45,15 +68,29 @@ func TestReach(t *testing.T) {
 	}
 }
 
-func TestReachIgnoresOldAnswersAndBelievesRefusals(t *testing.T) {
+func TestReachIgnoresOldAnswers(t *testing.T) {
 	r, first, _ := reach{}.next()
-	r, _, _ = r.next()
-	if r.heard(echo{number: first, seen: true}).works {
-		t.Error("an answer to the probe before last was believed")
+	for range probeFall {
+		r, _, _ = r.next()
 	}
-	r = r.failed(errors.New("no route"))
-	if r.works || !r.decided || r.why != "no route" {
-		t.Errorf("got %+v after a probe that could not be sent", r)
+	for _, number := range []uint32{first, r.number + 1} {
+		if r.heard(echo{number: number, seen: true}).works {
+			t.Errorf("an answer to probe %d was believed after probe %d", number, r.number)
+		}
+	}
+}
+
+func TestANodeWorksForAnHourOnALossyNetwork(t *testing.T) {
+	chance := rand.New(rand.NewPCG(1, 1))
+	var r reach
+	for range time.Hour / probeInterval {
+		e := echo{seen: true}
+		if r, e.number, e.big = r.next(); r.why != "" {
+			t.Fatalf("with a loss of 5 %%, at probe %d: %s", r.number, r.why)
+		}
+		if chance.IntN(20) > 0 {
+			r = r.heard(e)
+		}
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 // runner has the state of Run's goroutine.
 type runner struct {
 	*Steering
-	echoes chan arrival
+	echoes chan struct{} // the prober has answers
 
 	place   filter.Filter // with its own socket
 	load    func() (*program, error)
@@ -252,18 +252,22 @@ func (r *runner) calm() bool {
 	return true
 }
 
-// heard processes the answer to a probe.
-func (r *runner) heard(a arrival) {
+// listen processes all answers that have come.
+func (r *runner) listen() {
 	if r.table == nil {
 		return
 	}
-	before, known := r.reach[a.from]
-	if !known {
-		return
+	changed := false
+	for _, a := range r.prober.take() {
+		before, known := r.reach[a.from]
+		if !known {
+			continue
+		}
+		after := before.heard(a.echo)
+		r.reach[a.from] = after
+		changed = changed || after.works != before.works || after.decided != before.decided || after.doubtful() != before.doubtful()
 	}
-	after := before.heard(a.echo)
-	r.reach[a.from] = after
-	if after.works == before.works && after.decided == before.decided && after.doubtful() == before.doubtful() {
+	if !changed {
 		return
 	}
 	if err := r.write(); err != nil {

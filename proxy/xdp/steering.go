@@ -179,7 +179,7 @@ const retryLoad = 30 * time.Second
 // Run applies tables until ctx ends. Then it removes the program from the
 // interfaces, unless another process has replaced it there.
 func (s *Steering) Run(ctx context.Context) error {
-	r := &runner{Steering: s, load: load, place: place.Held(), echoes: make(chan arrival, 64)}
+	r := &runner{Steering: s, load: load, place: place.Held(), echoes: make(chan struct{}, 1)}
 	defer r.place.Kernel.Close()
 	defer r.end()
 	timer := time.NewTimer(untilTick())
@@ -197,12 +197,10 @@ func (s *Steering) Run(ctx context.Context) error {
 				r.on, r.cleaned = nil, false
 			}
 			r.adopt(s.wanted())
-		case a := <-echoes:
-			r.heard(a)
+		case <-echoes:
+			r.listen()
 		case <-timer.C:
-			for len(r.echoes) > 0 {
-				r.heard(<-r.echoes)
-			}
+			r.listen()
 			r.tick(s.wanted())
 			timer.Reset(untilTick())
 		}

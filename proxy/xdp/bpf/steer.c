@@ -857,7 +857,7 @@ static __always_inline int take_known(struct __sk_buff *skb, struct table *t)
 }
 
 /* from_tunnel decides on a packet that another node handed on. */
-static __always_inline int from_tunnel(struct __sk_buff *skb, struct table *t, struct packet *outer, struct tunnel *h)
+static __always_inline int from_tunnel(struct __sk_buff *skb, struct table *t, __u32 sender, struct packet *outer, struct tunnel *h)
 {
 	__u32 length = outer->from.family == AF_INET ? OUTER4 : OUTER6;
 	__be16 ethertype = h->data.ethertype;
@@ -871,10 +871,13 @@ static __always_inline int from_tunnel(struct __sk_buff *skb, struct table *t, s
 		return TC_ACT_SHOT;
 	}
 	/* While a change of the members is on its way, a slot may mean another node to
-	 * whoever set its bit: then all are asked again, and the hops are bounded. */
+	 * whoever set its bit: then all but the sender are asked again, and the hops are bounded. */
 	same_slots = h->data.generation == (__u16)t->generation;
-	if (!same_slots)
+	if (!same_slots) {
 		__builtin_memset(&h->tried, 0, sizeof(h->tried));
+		if (same(&peer_of(t, sender)->address, &outer->from)) /* The map of members changes a moment before the table. */
+			add(&h->tried, sender);
+	}
 	h->data.generation = t->generation;
 	add(&h->tried, t->self);
 	if (p.fragment == 2) {
@@ -918,6 +921,11 @@ static __always_inline int from_tunnel(struct __sk_buff *skb, struct table *t, s
 		if (!read_flow(skb, &p, &f))
 			remember(&f, 1);
 		return take(skb, length, ethertype);
+	}
+	/* The packet has gone in a circle, and may have missed its owner. The client will send it again. */
+	if (h->data.hops >= MAX_NODES) {
+		count(COUNT_AWAITED);
+		return TC_ACT_SHOT;
 	}
 	if (!give_up(t, &h->tried))
 		return TC_ACT_SHOT;
@@ -1006,7 +1014,7 @@ static __noinline int steer_any(struct __sk_buff *skb, struct table *t)
 				return TC_ACT_SHOT;
 			}
 			if (h.tunnel.kind == KIND_DATA)
-				return skb->mark == FOUND ? answer(skb, t, &p, &h.tunnel) : from_tunnel(skb, t, &p, &h.tunnel);
+				return skb->mark == FOUND ? answer(skb, t, &p, &h.tunnel) : from_tunnel(skb, t, *from, &p, &h.tunnel);
 			if (h.tunnel.kind == KIND_FOUND)
 				return learn(skb, t, *from, &p, &h.tunnel);
 			if (h.tunnel.kind == KIND_PROBE || h.tunnel.kind == KIND_ECHO)
