@@ -42,7 +42,7 @@ package balance
 import "time"
 
 // Picker distributes requests over the members that it was made for. It is safe
-// for concurrent use, and neither locks nor allocates.
+// for concurrent use, and does not lock. It allocates only to fill a part of a hash table.
 type Picker interface {
 	// Pick returns the position of the next member: 0 <= position < number of
 	// members. A Picker without members returns -1. key is from the pool's

@@ -13,7 +13,7 @@ import (
 // the excess of an overloaded server is spread over all others.
 type hashed struct {
 	seats seats
-	table table
+	table *table
 	homes []home // empty: there is no bound
 	// The members for which the table was made.
 	ids     []uint64
@@ -33,7 +33,7 @@ type home struct {
 }
 
 // newHashed makes a picker for members. It reuses the table of previous if it was made
-// for the same members, because only making the table takes much time.
+// for the same members, because only filling the table takes much time.
 func newHashed(bound float64, members []Member, previous *hashed) *hashed {
 	p := &hashed{
 		ids:     make([]uint64, len(members)),

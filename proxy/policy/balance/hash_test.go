@@ -109,11 +109,11 @@ func TestTheTableIsKeptWhileMembersAndWeightsAre(t *testing.T) {
 	c := Config{Algorithm: URIHash}
 	first := New(c, m, nil).(*hashed)
 	same := New(Config{Algorithm: CookieHash, HashName: "s", HashBound: 3}, m, first).(*hashed)
-	if &same.table[0] != &first.table[0] {
+	if same.table != first.table {
 		t.Error("the table was filled anew though nothing in it changed")
 	}
 	m[0].Weight = 2
-	if other := New(c, m, same).(*hashed); &other.table[0] == &first.table[0] {
+	if other := New(c, m, same).(*hashed); other.table == first.table {
 		t.Error("the table of other weights was kept")
 	}
 }

@@ -3,6 +3,7 @@ package balance
 import (
 	"math"
 	"math/bits"
+	"sync/atomic"
 )
 
 // The lookup table of Maglev (Eisenbud et al., NSDI 2016, section 3.4): each
@@ -23,7 +24,9 @@ import (
 // 0.7 %. This requires more entries than in the paper.
 //
 // The number of entries is the same for every pool, since a change of it would
-// move all keys. A table has 2 MiB, and filling it takes 10 ms.
+// move all keys. Filling all of them takes 10 to 30 ms, which is too long for hundreds
+// of pools. So each of the 256 blocks is filled when a key first needs it. A full table
+// has 256 KiB for up to 4 members, 512 KiB for up to 16, and 2 MiB for more than 256.
 const (
 	tableBits = 20
 	// The table is filled in blocks that fit into a core's L1 cache.
@@ -52,54 +55,75 @@ const (
 const maxMembers = 1 << 16
 
 // table maps the first tableBits bits of a key to the position of a member.
-type table []uint16
+type table struct {
+	steppers []stepper
+	width    uint64 // An entry has this many bits: a power of two, so that it is within one word.
+	blocks   [1 << (tableBits - blockBits)]atomic.Pointer[[]uint64]
+}
 
-func (t table) owner(key uint64) int { return int(t[key>>(64-tableBits)]) }
+// stepper is a member with the time from one of its steps to the next.
+type stepper struct{ id, interval uint64 }
 
-// newTable fills a table. Which member owns an entry depends only on the IDs
+const block = 1 << blockBits
+
+// newTable makes a table. Which member owns an entry depends only on the IDs
 // and weights, not on the order of the members or an earlier table.
-func newTable(members []Member) table {
+func newTable(members []Member) *table {
 	sum := uint64(0)
 	for _, m := range members {
 		sum += uint64(m.weight())
 	}
-	const block = 1 << blockBits
-	intervals := make([]uint64, len(members)) // from one step to the next
+	t := &table{steppers: make([]stepper, len(members)), width: 1}
 	for i, m := range members {
 		hi, lo := bits.Mul64(1<<deadlineBits, sum)
-		intervals[i], _ = bits.Div64(hi, lo, stepsPerEntry*block*uint64(m.weight()))
+		interval, _ := bits.Div64(hi, lo, stepsPerEntry*block*uint64(m.weight()))
+		t.steppers[i] = stepper{m.ID, interval}
 	}
-	t := make(table, 1<<tableBits)
-	var first [block]uint64 // time << ownerBits | owner of the first step
-	for b := range uint64(1 << (tableBits - blockBits)) {
-		for i := range first {
-			first[i] = math.MaxUint64
-		}
-		for i, m := range members {
-			h := mix(m.ID ^ mix(b))
-			interval := intervals[i]
-			due, _ := bits.Mul64(mix(h), interval) // a random time in the first interval
-			for at := h; due < 1<<deadlineBits; due += interval {
-				at = at*multiplier + increment
-				entry := &first[at>>(64-blockBits)]
-				*entry = min(*entry, due<<ownerBits|uint64(i))
-			}
-		}
-		settle(t[b<<blockBits:][:block], &first, b)
+	for 1<<t.width < len(members) {
+		t.width *= 2
 	}
 	return t
 }
 
-// settle stores the owners in the table. An entry without a step gets the owner
-// of another entry, which is found by hashing the entry's number. It therefore
-// also changes only when that owner leaves.
-func settle(t table, first *[1 << blockBits]uint64, b uint64) {
-	for i := range t {
-		f := first[i]
+func (t *table) owner(key uint64) int {
+	if len(t.steppers) == 1 {
+		return 0
+	}
+	entry := key >> (64 - tableBits)
+	words := t.blocks[entry/block].Load()
+	if words == nil {
+		words = t.fill(entry / block) // Another goroutine may do the same, with the same result.
+	}
+	bit := entry % block * t.width
+	return int((*words)[bit/64] >> (bit % 64) & (1<<t.width - 1))
+}
+
+// fill makes one block.
+func (t *table) fill(b uint64) *[]uint64 {
+	var first [block]uint64 // time << ownerBits | owner of the first step
+	for i := range first {
+		first[i] = math.MaxUint64
+	}
+	for i, m := range t.steppers {
+		h := mix(m.id ^ mix(b))
+		due, _ := bits.Mul64(mix(h), m.interval) // a random time in the first interval
+		for at := h; due < 1<<deadlineBits; due += m.interval {
+			at = at*multiplier + increment
+			entry := &first[at>>(64-blockBits)]
+			*entry = min(*entry, due<<ownerBits|uint64(i))
+		}
+	}
+	words := make([]uint64, block*t.width/64)
+	for i, f := range &first {
+		// An entry without a step gets the owner of another entry, which is found by hashing the entry's number. It
+		// therefore also changes only when that owner leaves.
 		for h := b<<blockBits | uint64(i); f == math.MaxUint64; {
 			h = mix(h)
-			f = first[h%uint64(len(first))]
+			f = first[h%block]
 		}
-		t[i] = uint16(f & (1<<ownerBits - 1))
+		bit := uint64(i) * t.width
+		words[bit/64] |= f & (1<<ownerBits - 1) << (bit % 64)
 	}
+	t.blocks[b].Store(&words)
+	return &words
 }

@@ -11,7 +11,7 @@ import (
 // owners maps a table's entries to IDs, so that the tables of different members
 // can be compared.
 func owners(members []Member) []uint64 {
-	t := newTable(members)
+	t := entries(members)
 	o := make([]uint64, len(t))
 	for i, at := range t {
 		o[i] = members[at].ID
@@ -33,7 +33,7 @@ func TestTableSharesFollowTheWeights(t *testing.T) {
 			sum += m[i].Weight
 		}
 		counts := make([]int, len(m))
-		for _, at := range newTable(m) {
+		for _, at := range entries(m) {
 			counts[at]++
 		}
 		for i, n := range counts {
@@ -47,7 +47,7 @@ func TestTableSharesFollowTheWeights(t *testing.T) {
 // This test checks the figures in the table's comment.
 func TestTableOfAThousandIsEven(t *testing.T) {
 	counts := make([]float64, 1000)
-	for _, at := range newTable(pool(equal(len(counts))...)) {
+	for _, at := range entries(pool(equal(len(counts))...)) {
 		counts[at]++
 	}
 	const mean = (1 << tableBits) / 1000.0
@@ -147,10 +147,33 @@ func TestTableDoesNotDependOnTheOrderOfMembers(t *testing.T) {
 // value changed, they would disagree about which server has a key.
 func TestTableIsTheSameEverywhere(t *testing.T) {
 	var b []byte
-	for _, at := range newTable(pool(3, 1, 4, 1, 5, 9, 2, 6)) {
+	for _, at := range entries(pool(3, 1, 4, 1, 5, 9, 2, 6)) {
 		b = binary.LittleEndian.AppendUint16(b, at)
 	}
 	if got, want := hash64(0, b), uint64(0x1ecc9d0f7582afdc); got != want {
 		t.Errorf("the table's digest is %#x, want %#x", got, want)
+	}
+}
+
+// entries returns the owners of all entries of a table.
+func entries(members []Member) []uint16 {
+	t, all := newTable(members), make([]uint16, 1<<tableBits)
+	for i := range all {
+		all[i] = uint16(t.owner(uint64(i) << (64 - tableBits)))
+	}
+	return all
+}
+
+// 200 pools with source_hash once took 400 MB, and seconds to apply.
+func TestATableHasOnlyTheBlocksThatKeysNeed(t *testing.T) {
+	table, size := newTable(pool(1, 2, 3)), 0
+	table.owner(7)
+	for i := range table.blocks {
+		if words := table.blocks[i].Load(); words != nil {
+			size += 8 * len(*words)
+		}
+	}
+	if size != 1024 {
+		t.Errorf("one key takes %d bytes, want 1024", size)
 	}
 }
