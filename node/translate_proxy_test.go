@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"os"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -24,6 +23,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/endpoint"
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/policy/balance"
+	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 	"github.com/pharos-lb/pharos/proxy/policy/health"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
@@ -131,7 +131,7 @@ func TestRoutesOfTheWholeConfiguration(t *testing.T) {
 		{Name: "exact", Match: route.Rule{Path: "/", PathKind: route.Exact}, Targets: []proxy.Target{{Pool: "app", Weight: 1}}},
 		{
 			Name: "regex", Match: route.Rule{Path: "/u/([0-9]+)", PathKind: route.Regex}, Targets: []proxy.Target{{Pool: "app", Weight: 1}},
-			Steps: []step.Step{&step.Rewrite{Path: "/user/${1}", Regex: regexp.MustCompile(`\A(?s:/u/([0-9]+))\z`)}},
+			Steps: []step.Step{&step.Rewrite{Path: "/user/${1}", Regex: dfa.MustCompile(`\A(?s:/u/([0-9]+))\z`)}},
 		},
 		{
 			Name: "moved", Match: route.Rule{Hosts: []string{"old.example.com"}},
@@ -143,7 +143,7 @@ func TestRoutesOfTheWholeConfiguration(t *testing.T) {
 		},
 	}
 	got := proxyConfig(untraced(t)).Listeners[0].Routes
-	equateRegexps := cmp.Comparer(func(a, b *regexp.Regexp) bool { return a == b || a != nil && b != nil && a.String() == b.String() })
+	equateRegexps := cmp.Comparer(func(a, b *dfa.Regexp) bool { return a == b || a != nil && b != nil && a.String() == b.String() })
 	if diff := cmp.Diff(want, got, equateAddrs, equateRegexps); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/pharos-lb/pharos/cluster/registry"
+	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/step"
 )
@@ -20,7 +21,7 @@ func responseRules(all []registry.ResponseRule) *step.ResponseRules {
 		}
 		for _, one := range r.Replace {
 			with := groupOrDollar.ReplaceAllStringFunc(one.With, func(s string) string { return groupName.ReplaceAllString(s, "$${$1}") })
-			rule.Replace = append(rule.Replace, step.FieldReplacement{Name: one.Field, Regex: regexp.MustCompile(route.Whole(one.Regex)), With: []byte(with)})
+			rule.Replace = append(rule.Replace, step.FieldReplacement{Name: one.Field, Regex: dfa.MustCompile(route.Whole(one.Regex)), With: []byte(with)})
 		}
 		out.Rules = append(out.Rules, rule)
 	}
@@ -35,7 +36,7 @@ func fieldTests(all []registry.Condition) []step.FieldTest {
 	for _, c := range all {
 		t := step.FieldTest{Name: c.Name, Value: c.Value, Absent: c.Absent}
 		if c.Regex != "" {
-			t.Regex = regexp.MustCompile(route.Whole(c.Regex))
+			t.Regex = dfa.MustCompile(route.Whole(c.Regex))
 		}
 		out = append(out, t)
 	}

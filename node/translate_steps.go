@@ -9,6 +9,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/registry"
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/step"
 	"github.com/pharos-lb/pharos/proxy/step/replace"
@@ -134,7 +135,7 @@ func rewrite(r registry.Route, w registry.Rewrite) *step.Rewrite {
 	case w.Path == "" || r.PathExact != "":
 	case r.PathRegex != "":
 		// This expression has already been validated.
-		out.Regex = regexp.MustCompile(route.Whole(r.PathRegex))
+		out.Regex = dfa.MustCompile(route.Whole(r.PathRegex))
 		out.Path = groupName.ReplaceAllString(w.Path, "$${$1}")
 	default:
 		out.Prefix = prefix(r)

@@ -2,11 +2,11 @@ package node
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/registry"
+	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/step"
 )
@@ -82,10 +82,10 @@ func pieceOf(p registry.Piece) step.Piece {
 func newTexts(r registry.Route) *step.Texts {
 	t := &step.Texts{}
 	if r.PathRegex != "" {
-		t.Regex = regexp.MustCompile(route.Whole(r.PathRegex))
+		t.Regex = dfa.MustCompile(route.Whole(r.PathRegex))
 	}
 	if r.HostRegex != "" {
-		t.HostRegex = regexp.MustCompile(route.Whole(r.HostRegex))
+		t.HostRegex = dfa.MustCompile(route.Whole(r.HostRegex))
 	}
 	return t
 }

@@ -2,10 +2,10 @@ package step
 
 import (
 	"bytes"
-	"regexp"
 	"slices"
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 )
 
 // ResponseRules is a step that changes the fields of some responses. Each rule sees the changes of earlier rules.
@@ -22,15 +22,15 @@ type ResponseRule struct {
 // FieldTest holds if one of the fields with the given name passes it.
 type FieldTest struct {
 	Name   string
-	Value  string         // empty: any
-	Regex  *regexp.Regexp // nil: any
-	Absent bool           // It holds if no field passes.
+	Value  string      // empty: any
+	Regex  *dfa.Regexp // nil: any
+	Absent bool        // It holds if no field passes.
 }
 
 // FieldReplacement replaces the value of each field with the given name, if Regex matches it.
 type FieldReplacement struct {
 	Name  string
-	Regex *regexp.Regexp
+	Regex *dfa.Regexp
 	With  []byte // a template, as for [regexp.Regexp.Expand]
 }
 
@@ -107,9 +107,9 @@ func replaceValue(f *http1.Field, all []FieldReplacement) {
 		if !http1.EqualNames(f.Name, one.Name) {
 			continue
 		}
-		if groups := one.Regex.FindSubmatchIndex(f.Value); groups != nil {
+		if groups := one.Regex.Standard().FindSubmatchIndex(f.Value); groups != nil {
 			// A group may begin or end with white space, and a value must not (RFC 9113 section 8.2.1).
-			f.Value = bytes.Trim(one.Regex.Expand(nil, one.With, f.Value, groups), " \t")
+			f.Value = bytes.Trim(one.Regex.Standard().Expand(nil, one.With, f.Value, groups), " \t")
 		}
 	}
 }

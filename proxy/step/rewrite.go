@@ -1,9 +1,8 @@
 package step
 
 import (
-	"regexp"
-
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 )
 
@@ -13,8 +12,8 @@ type Rewrite struct {
 	// Path replaces the path: the part that the route's Prefix matched, or all
 	// of it. With Regex it is a template ($1). Empty: the path stays.
 	Path   string
-	Prefix string         // the route's path, if that matches by prefix
-	Regex  *regexp.Regexp // the route's expression, if the route matches by regular expression
+	Prefix string      // the route's path, if that matches by prefix
+	Regex  *dfa.Regexp // the route's expression, if the route matches by regular expression
 
 	Host            string // empty: the client's
 	TitleCase       bool   // see Result
@@ -104,7 +103,7 @@ func (w *Rewrite) appendTarget(dst []byte, r Request) []byte {
 	case w.Regex != nil:
 		read := r.Normalization().Read(path)
 		// The client's bytes must not make it anything but a path.
-		if made := read.Expand(nil, w.Regex, w.Path, w.Regex.FindSubmatchIndex(read.Text)); len(made) == 0 || made[0] != '/' {
+		if made := read.Expand(nil, w.Regex.Standard(), w.Path, w.Regex.Standard().FindSubmatchIndex(read.Text)); len(made) == 0 || made[0] != '/' {
 			dst = append(append(dst, '/'), made...)
 		} else {
 			dst = append(dst, made...)

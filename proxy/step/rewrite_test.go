@@ -1,8 +1,9 @@
 package step
 
 import (
-	"regexp"
 	"testing"
+
+	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 )
 
 func TestRewrittenTarget(t *testing.T) {
@@ -23,9 +24,9 @@ func TestRewrittenTarget(t *testing.T) {
 		{"dots do not lead out of the new prefix", Rewrite{Path: "/v2", Prefix: "/v1"}, "/v1/../v1/x", "", "/v2/x"},
 		{"a rule's path that is written otherwise", Rewrite{Path: "/v2", Prefix: "/a%20b"}, "/a%20b/x", "", "/v2/x"},
 		{"reserved characters stay as they were sent", Rewrite{Path: "/", Prefix: "/api"}, "/%61pi/report%2B1%3b%26", "a=%2B", "/report%2B1%3b%26?a=%2B"},
-		{"and in a template", Rewrite{Path: "/got/$1", Regex: regexp.MustCompile(`^/re/(.*)$`)}, "/re/a%3Db%2cc%C3%A9", "", "/got/a%3Db%2cc%C3%A9"},
-		{"a template", Rewrite{Path: "/$2/$1", Regex: regexp.MustCompile(`^/(\w+)/(\w+)$`)}, "/a/b", "", "/b/a"},
-		{"a template stays a path", Rewrite{Path: "$1", Regex: regexp.MustCompile(`^/(.+)$`)}, "/evil.example/x", "", "/evil.example/x"},
+		{"and in a template", Rewrite{Path: "/got/$1", Regex: dfa.MustCompile(`^/re/(.*)$`)}, "/re/a%3Db%2cc%C3%A9", "", "/got/a%3Db%2cc%C3%A9"},
+		{"a template", Rewrite{Path: "/$2/$1", Regex: dfa.MustCompile(`^/(\w+)/(\w+)$`)}, "/a/b", "", "/b/a"},
+		{"a template stays a path", Rewrite{Path: "$1", Regex: dfa.MustCompile(`^/(.+)$`)}, "/evil.example/x", "", "/evil.example/x"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

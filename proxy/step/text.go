@@ -161,7 +161,7 @@ func (f *filling) group(n int) []byte {
 	}
 	read := f.reading()
 	if f.match == nil {
-		f.match = f.texts.Regex.FindSubmatchIndex(read.Text)
+		f.match = f.texts.Regex.Standard().FindSubmatchIndex(read.Text)
 	}
 	return read.Group(f.match, n)
 }
@@ -171,7 +171,7 @@ func (f *filling) hostGroup(n int) []byte {
 	if f.texts.HostRegex == nil {
 		return nil
 	}
-	if match := f.texts.HostRegex.FindSubmatch(f.r.Host()); n < len(match) {
+	if match := f.texts.HostRegex.Standard().FindSubmatch(f.r.Host()); n < len(match) {
 		return match[n]
 	}
 	return nil

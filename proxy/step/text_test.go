@@ -7,13 +7,13 @@ import (
 	"encoding/pem"
 	"net/netip"
 	"net/url"
-	"regexp"
 	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 )
 
 // of is a text of one variable.
@@ -25,7 +25,7 @@ func literal(s string) Piece { return Piece{Text: s} }
 
 // setting is a rewrite that sets the field X for the server.
 func setting(t Text) *Rewrite {
-	return &Rewrite{Texts: &Texts{Regex: regexp.MustCompile(`\A(?:/u/(.*))\z`), HostRegex: regexp.MustCompile(`\A(?:www\.(.*))\z`), RequestHeaders: []FieldText{{Name: "X", Value: t}}}}
+	return &Rewrite{Texts: &Texts{Regex: dfa.MustCompile(`\A(?:/u/(.*))\z`), HostRegex: dfa.MustCompile(`\A(?:www\.(.*))\z`), RequestHeaders: []FieldText{{Name: "X", Value: t}}}}
 }
 
 func TestVariables(t *testing.T) {
@@ -105,7 +105,7 @@ func TestNamesThatAreKnownLater(t *testing.T) {
 }
 
 func TestTargetsWithVariables(t *testing.T) {
-	user := regexp.MustCompile(`\A(?:/u/(.*))\z`)
+	user := dfa.MustCompile(`\A(?:/u/(.*))\z`)
 	for _, tt := range []struct {
 		name    string
 		texts   Texts

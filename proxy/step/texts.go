@@ -2,20 +2,20 @@ package step
 
 import (
 	"net/netip"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/pharos-lb/pharos/proxy/endpoint"
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 )
 
 // Texts are the texts with variables of a [Redirect], [Respond] or [Rewrite]. Where a text is empty, the
 // step's other fields apply.
 type Texts struct {
-	Regex     *regexp.Regexp // the route's path expression, whose groups the texts can use; nil: there is none
-	HostRegex *regexp.Regexp // the same for the host
-	Path      Text           // with a question mark, it replaces the whole path and the query
+	Regex     *dfa.Regexp // the route's path expression, whose groups the texts can use; nil: there is none
+	HostRegex *dfa.Regexp // the same for the host
+	Path      Text        // with a question mark, it replaces the whole path and the query
 	Host      Text
 	Body      Text // the body of an answer
 

@@ -2,6 +2,7 @@ package dfa
 
 import (
 	"regexp"
+	"regexp/syntax"
 	"sync/atomic"
 	"unsafe"
 )
@@ -10,11 +11,12 @@ import (
 // expressions: each text adds only a few states to the automaton, and package regexp decides where that does not
 // suffice. Several goroutines may use it at the same time.
 type Regexp struct {
-	ends   ends
-	slow   *regexp.Regexp
-	fast   atomic.Pointer[Matcher]
-	wait   atomic.Int64 // The automaton is made after this many further texts.
-	memory *budget
+	literals
+	expression string
+	slow       atomic.Pointer[regexp.Regexp] // It is nil until a text needs it.
+	fast       atomic.Pointer[Matcher]
+	wait       atomic.Int64 // The automaton is made after this many further texts.
+	memory     *budget
 }
 
 // shared is the memory for all Regexps of the process.
@@ -24,20 +26,49 @@ var shared = budget{most: 32 << 20}
 // no single request has to make the automata of a whole configuration.
 const leastWait, mostWait = 16, 128
 
-// MustCompile is like [regexp.MustCompile].
-func MustCompile(expression string) *Regexp {
-	r := &Regexp{ends: endsOf(expression), slow: regexp.MustCompile(expression), memory: &shared}
+func newRegexp(expression string) (*Regexp, error) {
+	tree, err := syntax.Parse(expression, syntax.Perl)
+	if err != nil {
+		return nil, err
+	}
+	r := &Regexp{literals: literalsOf(tree), expression: expression, memory: &shared}
 	var sum int64
 	for _, c := range expression {
 		sum += int64(c)
 	}
 	r.wait.Store(leastWait + sum%(mostWait-leastWait))
-	return r
+	return r, nil
+}
+
+// String returns the expression.
+func (r *Regexp) String() string { return r.expression }
+
+// Beginning returns a text with which each text that matches begins, in some letter case.
+func (r *Regexp) Beginning() string { return r.begins }
+
+// Required returns texts that each match contains, if both are [Folded]. The caller must not change the list.
+func (r *Regexp) Required() []string { return r.required }
+
+// Standard returns the same expression for package regexp, which can also find groups. That takes some kilobytes, so
+// the first call compiles it.
+func (r *Regexp) Standard() *regexp.Regexp {
+	compiled := r.slow.Load()
+	if compiled == nil {
+		compiled = regexp.MustCompile(r.expression) // An expression that parses also compiles.
+		r.slow.Store(compiled)
+	}
+	return compiled
 }
 
 // Match reports whether a part of the text matches. It allocates only while the automaton grows.
 func (r *Regexp) Match(text []byte) bool {
-	if r.ends.exclude(text) {
+	if r.plain {
+		if r.open && len(text) > len(r.begins) {
+			text = text[:len(r.begins)]
+		}
+		return string(text) == r.begins
+	}
+	if r.exclude(text) {
 		return false
 	}
 	if m := r.fast.Load(); m != nil {
@@ -46,8 +77,8 @@ func (r *Regexp) Match(text []byte) bool {
 			return matches
 		}
 	} else if !r.memory.spent() && r.wait.Add(-1) == 0 {
-		m, _ = newMatcher(r.slow.String(), r.memory) // Package regexp has compiled the same expression.
+		m, _ = newMatcher(r.expression, r.memory) // newRegexp has parsed the same expression.
 		r.fast.Store(m)
 	}
-	return r.slow.Match(text)
+	return r.Standard().Match(text)
 }

@@ -30,8 +30,18 @@ func robots() string {
 	return `\A(?s:(?i).*(` + strings.Join(names, "|") + `).*)\z`
 }
 
+// unshared returns a Regexp that no earlier test has used.
+func unshared(t *testing.T, expression string) *Regexp {
+	t.Helper()
+	r, err := newRegexp(expression)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
 func TestAnAutomatonGrowsInSmallSteps(t *testing.T) {
-	r, before := MustCompile(robots()), 0
+	r, before := unshared(t, robots()), 0
 	for i := range mostWait + len(browser) {
 		r.Match([]byte(browser))
 		m := r.fast.Load()
@@ -44,9 +54,9 @@ func TestAnAutomatonGrowsInSmallSteps(t *testing.T) {
 		}
 		before = now
 	}
-	r.slow = nil // From now on, the automaton must decide alone.
-	if r.Match([]byte(browser)) {
-		t.Error("a browser matches")
+	r.slow.Store(nil) // From now on, the automaton must decide alone.
+	if r.Match([]byte(browser)) || r.slow.Load() != nil {
+		t.Error("a browser matches, or package regexp was asked")
 	}
 }
 
@@ -55,7 +65,7 @@ func TestExpressionsShareTheirMemory(t *testing.T) {
 	memory := &budget{most: 100_000}
 	var all []*Regexp
 	for i := range 5 {
-		r := MustCompile(fmt.Sprintf(`a[ab]{%d}$`, 12+i))
+		r := unshared(t, fmt.Sprintf(`a[ab]{%d}$`, 12+i))
 		r.memory = memory
 		all = append(all, r)
 	}
@@ -67,7 +77,7 @@ func TestExpressionsShareTheirMemory(t *testing.T) {
 				text := randomText(random, "ab", 20)
 				for i, r := range all {
 					if got := r.Match(text); got != (text[len(text)-13-i] == 'a') {
-						t.Errorf("%v in %s: %v", r.slow, text, got)
+						t.Errorf("%v in %s: %v", r, text, got)
 					}
 				}
 			}

@@ -1,13 +1,14 @@
 package route
 
 import (
-	"errors"
 	"fmt"
 	"maps"
+	"runtime"
 	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/proxy/policy"
+	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 )
 
 // Compile makes a table of the rules. It returns all faults at once, joined,
@@ -21,14 +22,15 @@ func Compile(rules []Rule) (*Table, error) { return compile(rules, false) }
 func CompileListed(rules []Rule) (*Table, error) { return compile(rules, true) }
 
 func compile(rules []Rule, listed bool) (*Table, error) {
-	var f policy.Faults
-	for i, r := range rules {
-		r.validate(fmt.Sprintf("rules[%d].", i), &f)
+	var v validator
+	defer runtime.KeepAlive(&v)
+	for i := range rules {
+		v.rule(i, &rules[i])
 	}
-	if len(f) > 0 {
-		return nil, errors.Join(f...)
+	if err := v.faults.Err(); err != nil {
+		return nil, err
 	}
-	d := draft{listed: listed, hosts: map[string]*hostDraft{}, taken: map[string]int{}, conditions: map[string][]*condition{}}
+	d := draft{listed: listed, hosts: map[string]*hostDraft{}, taken: make(map[ruleKey]int, len(rules)), conditions: map[string][]*condition{}}
 	for i, r := range rules {
 		d.add(i, r)
 	}
@@ -47,7 +49,7 @@ func compile(rules []Rule, listed bool) (*Table, error) {
 type draft struct {
 	listed     bool
 	hosts      map[string]*hostDraft   // by canonical name; "" for rules without hosts
-	taken      map[string]int          // index of the rule by its host and conditions
+	taken      map[ruleKey]int         // index of the rule by its host and conditions
 	conditions map[string][]*condition // by key; rules with the same conditions share them
 	faults     policy.Faults
 }
@@ -73,15 +75,15 @@ type patternDraft struct {
 
 // add adds a valid rule to each of its hosts.
 func (d *draft) add(i int, r Rule) {
-	conditions := d.compileConditions(r)
+	key := r.key()
+	conditions := d.compileConditions(r, key.conditions)
 	names := []string{""}
 	if len(r.Hosts) > 0 {
 		names = r.Hosts
 	}
-	asked := r.key()
 	for j, name := range names {
 		name = canonicalHost(name)
-		key := name + " " + asked
+		key.host = name
 		if other, taken := d.taken[key]; taken {
 			at, where := fmt.Sprintf("rules[%d]", i), ""
 			if len(r.Hosts) > 0 {
@@ -175,8 +177,14 @@ func (d *draft) checkShadowed() {
 	}
 }
 
-// key returns the conditions of a rule, except its host, in a canonical form.
-func (r Rule) key() string {
+// ruleKey has the conditions of a rule at one host, in a canonical form.
+type ruleKey struct {
+	kind                   PathKind
+	host, path, conditions string
+}
+
+// key returns the key of a rule without its host.
+func (r Rule) key() ruleKey {
 	kind, path := r.PathKind, r.Path
 	switch {
 	case path == "":
@@ -187,7 +195,7 @@ func (r Rule) key() string {
 		}
 		path = rulePath(r)
 	}
-	return fmt.Sprintf("%s %q %s", kind, path, r.conditionKey())
+	return ruleKey{kind: kind, path: path, conditions: r.conditionKey()}
 }
 
 // layout is the state of converting a draft into a table.
@@ -206,8 +214,8 @@ func (d *draft) table() *Table {
 	}
 	l := layout{
 		t: &Table{
-			listed: d.listed,
-			hosts:  make([]host, 1, 1+len(d.hosts)), labels: make([]label, 1), nodes: make([]node, 1, 1+nodes), patterns: make([]patternIndex, 1),
+			listed: d.listed, filters: map[uint32]prefilter{},
+			hosts: make([]host, 1, 1+len(d.hosts)), labels: make([]label, 1), nodes: make([]node, 1, 1+nodes), patterns: make([]patternIndex, 1),
 			exact: newIndex(len(d.hosts)), domains: newIndex(labels), segments: newIndex(nodes),
 		},
 		numbers: make(map[string]uint32, len(d.hosts)),
@@ -255,10 +263,10 @@ func (l *layout) addHost(name string, d *hostDraft) {
 	}
 	if len(d.regexes) > 0 {
 		h.regexes = uint32(len(t.patterns))
-		var patterns []pattern
+		patterns := make([]pattern, 0, len(d.regexes))
 		for _, p := range d.regexes {
 			order := p.entries[0].rule // The list sorts the entries.
-			patterns = append(patterns, newPattern(p.regex, order, l.list(p.entries)))
+			patterns = append(patterns, pattern{dfa.MustCompile(Whole(p.regex)), order, l.list(p.entries)})
 		}
 		t.patterns = append(t.patterns, newPatternIndex(patterns))
 	}
@@ -317,5 +325,8 @@ func (l *layout) list(entries []entry) list {
 	}
 	begin := uint32(len(l.t.entries))
 	l.t.entries = append(l.t.entries, entries...)
+	if f := newPrefilter(len(entries), func(i int, all []clue) []clue { return entries[i].condition.clues(all) }); f != nil {
+		l.t.filters[begin] = f
+	}
 	return list{rule: None, begin: begin, after: uint32(len(l.t.entries))}
 }

@@ -149,9 +149,8 @@ func (c *condition) bits() int {
 
 // compileConditions returns the conditions of a rule. There is one condition
 // for each length of its source prefixes, or a single one without sources. It
-// is nil if the rule has no conditions.
-func (d *draft) compileConditions(r Rule) []*condition {
-	key := r.conditionKey()
+// is nil if the rule has no conditions. key is the rule's conditionKey.
+func (d *draft) compileConditions(r Rule, key string) []*condition {
 	if all, known := d.conditions[key]; known {
 		return all
 	}

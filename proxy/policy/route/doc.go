@@ -101,6 +101,8 @@
 // for each of its segments, as long as there are rules for it. The cost thus
 // does not depend on the number of hosts and paths. Rules of the same host and
 // path, and the regexes whose literal beginning fits the path, are tried one after another.
-// This is also true of the listed
+// In a long list of these, a prefilter skips the rules whose literal texts the request lacks.
+// It does not help with sources, or with a regex that has only alternatives.
+// All this is also true of the listed
 // order: the same look-ups find the rules that may match, and the first of these is taken.
 package route

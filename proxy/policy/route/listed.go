@@ -45,11 +45,13 @@ func (t *Table) earlierPath(h *host, path []byte, best int32, r policy.Request) 
 		}
 	}
 	for g := t.patterns[h.regexes].candidates(path); g != nil; g = g.up {
-		for i := 0; i < len(g.patterns) && g.patterns[i].order < best; i++ {
-			if p := &g.patterns[i]; p.matches(path) {
+		g.filter.each(len(g.patterns), path, r, func(i int) bool {
+			p := &g.patterns[i]
+			if p.order < best && p.regex.Match(path) {
 				best = t.earlier(&p.rules, best, r)
 			}
-		}
+			return p.order < best
+		})
 	}
 	return best
 }
@@ -63,17 +65,7 @@ func (t *Table) earlier(l *list, best int32, r policy.Request) int32 {
 		}
 		return best
 	}
-	entries := t.entries[l.begin:l.after]
-	for i := range entries {
-		e := &entries[i]
-		if e.rule >= best {
-			return best
-		}
-		if e.condition == nil || e.condition.holds(r) {
-			return e.rule
-		}
-	}
-	return best
+	return t.search(l, best, r)
 }
 
 // findListedUnread is findUnread for the listed order.

@@ -6,7 +6,16 @@ import (
 	"sort"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 )
+
+// pattern is a regex with its rules.
+type pattern struct {
+	regex *dfa.Regexp
+	order int32 // This is the first rule that has the regex.
+	rules list
+}
 
 // patternIndex finds the regexes of a host that can match a path, by the text with which they begin. Imported
 // configurations have long lists of regexes, since HAProxy's path_beg and nginx's rewrite become these.
@@ -19,6 +28,7 @@ type patternIndex struct {
 type patternGroup struct {
 	key      string
 	patterns []pattern
+	filter   prefilter
 	up       *patternGroup // This group has the longest key that is a prefix of key. It may be nil.
 }
 
@@ -49,14 +59,18 @@ func newPatternIndex(patterns []pattern) patternIndex {
 	var room [longestKey]byte
 	byKey := map[string][]pattern{}
 	for _, p := range patterns {
-		key := string(keyOf(room[:], []byte(p.begins)))
+		key := string(keyOf(room[:], []byte(p.regex.Beginning())))
 		byKey[key], x.longest = append(byKey[key], p), max(x.longest, len(key))
 	}
 	x.groups = make([]patternGroup, len(byKey))
 	var before *patternGroup
 	for i, key := range slices.Sorted(maps.Keys(byKey)) {
 		x.groups[i] = patternGroup{key: key, patterns: byKey[key], up: before.prefixOf([]byte(key))}
-		before = &x.groups[i]
+		g := &x.groups[i]
+		g.filter = newPrefilter(len(g.patterns), func(k int, all []clue) []clue {
+			return appendClues(all, subject{part: inPath}, g.patterns[k].regex)
+		})
+		before = g
 	}
 	return x
 }

@@ -135,6 +135,9 @@ func referenceCount(r Rule) int {
 	if len(r.Methods) > 0 {
 		n++
 	}
+	if r.QueryRegex != "" {
+		n++
+	}
 	if r.HostRegex != "" {
 		n++
 	}
@@ -159,6 +162,9 @@ func referencePath(rule Rule, path string) bool {
 }
 
 func referenceHolds(rule Rule, r policy.Request) bool {
+	if rule.QueryRegex != "" && !regexp.MustCompile(Whole(rule.QueryRegex)).Match(r.Query()) {
+		return false
+	}
 	if rule.HostRegex != "" && !regexp.MustCompile("^(?s:"+rule.HostRegex+")$").Match(r.Host()) {
 		return false
 	}

@@ -44,6 +44,7 @@ type Table struct {
 	nodes    []node
 	patterns []patternIndex // for each host with regexes; the first element is empty
 	entries  []entry
+	filters  map[uint32]prefilter // for long lists, by their first entry
 
 	exact    index  // finds hosts by name; the parent is always 0
 	domains  index  // finds the labels of wildcards, from the right
@@ -212,13 +213,15 @@ func (t *Table) findPath(h *host, path []byte, r policy.Request) int {
 	}
 	found, order := None, int32(never)
 	for g := t.patterns[h.regexes].candidates(path); g != nil; g = g.up {
-		for i := 0; i < len(g.patterns) && g.patterns[i].order < order; i++ {
-			if p := &g.patterns[i]; p.matches(path) {
+		g.filter.each(len(g.patterns), path, r, func(i int) bool {
+			p := &g.patterns[i]
+			if p.order < order && p.regex.Match(path) {
 				if rule := t.first(&p.rules, r); rule != None {
 					found, order = rule, p.order
 				}
 			}
-		}
+			return p.order < order
+		})
 	}
 	return found
 }
@@ -270,11 +273,26 @@ func (t *Table) first(l *list, r policy.Request) int {
 	if l.begin == l.after {
 		return int(l.rule)
 	}
-	entries := t.entries[l.begin:l.after]
-	for i := range entries {
-		if e := &entries[i]; e.condition == nil || e.condition.holds(r) {
-			return int(e.rule)
-		}
+	if rule := t.search(l, never, r); rule != never {
+		return int(rule)
 	}
 	return None
+}
+
+// search returns the rule of the first entry of a list whose conditions hold, or else limit. It stops at a rule that
+// is not below limit.
+func (t *Table) search(l *list, limit int32, r policy.Request) int32 {
+	entries := t.entries[l.begin:l.after]
+	var filter prefilter
+	if len(entries) >= longList {
+		filter = t.filters[l.begin]
+	}
+	filter.each(len(entries), nil, r, func(i int) bool {
+		e := &entries[i]
+		if e.rule < limit && (e.condition == nil || e.condition.holds(r)) {
+			limit = e.rule
+		}
+		return e.rule < limit
+	})
+	return limit
 }

@@ -1,63 +1,70 @@
 package route
 
 import (
-	"fmt"
-	"regexp/syntax"
+	"strconv"
 	"strings"
 
 	"github.com/pharos-lb/pharos/proxy/policy"
+	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 )
 
-// validate adds the rule's faults to f, with at before the name of each field. The schema of the
-// cluster's configuration (cluster/registry) checks single values, such as hosts, paths and
-// methods. Here are the faults that follow from how rules are matched.
-func (r Rule) validate(at string, f *policy.Faults) {
-	if r.PathKind == Regex {
-		validateRegex(at+"path", r.Path, f)
-	}
-	validateRegex(at+"host_regex", r.HostRegex, f)
-	validateRegex(at+"query_regex", r.QueryRegex, f)
-	validateFields(at+"headers", r.Headers, f, isToken, strings.ToLower)
-	validateFields(at+"cookies", r.Cookies, f, isToken, asIs)
-	validateFields(at+"query", r.Query, f, nil, asIs)
+// validator collects the faults of rules. The schema of the cluster's configuration (cluster/registry) checks single
+// values, such as hosts, paths and methods. Here are the faults that follow from how rules are matched.
+type validator struct {
+	faults  policy.Faults
+	regexes []*dfa.Regexp // While these are in use, dfa.Compile does not parse them again.
 }
 
-// validateRegex reports a regex that cannot be compiled in the form in which it is used.
-func validateRegex(at, regex string, f *policy.Faults) {
+func (v *validator) rule(i int, r *Rule) {
+	at := "rules[" + strconv.Itoa(i) + "]"
+	if r.PathKind == Regex {
+		v.regex(at, ".path", r.Path)
+	}
+	v.regex(at, ".host_regex", r.HostRegex)
+	v.regex(at, ".query_regex", r.QueryRegex)
+	v.fields(at, ".headers", r.Headers, isToken, strings.ToLower)
+	v.fields(at, ".cookies", r.Cookies, isToken, asIs)
+	v.fields(at, ".query", r.Query, nil, asIs)
+}
+
+// regex reports a regex that cannot be compiled in the form in which it is used.
+func (v *validator) regex(at, key, regex string) {
 	if regex == "" {
-		return // most routes have none, and to compile it would take most of their time
+		return
 	}
-	if _, err := syntax.Parse(Whole(regex), syntax.Perl); err != nil { // What parses also compiles.
-		f.Add(at, "%v", err)
+	compiled, err := dfa.Compile(Whole(regex))
+	if err != nil {
+		v.faults.Add(at+key, "%v", err)
 	}
+	v.regexes = append(v.regexes, compiled)
 }
 
 func asIs(s string) string { return s }
 
-// validateFields checks conditions on fields whose names are equal when their
+// fields checks conditions on fields whose names are equal when their
 // canonical forms are. If isName is nil, any name is valid.
-func validateFields(at string, fields []Field, f *policy.Faults, isName func(string) bool, canonical func(string) string) {
+func (v *validator) fields(at, key string, fields []Field, isName func(string) bool, canonical func(string) string) {
 	for i, c := range fields {
-		at := fmt.Sprintf("%s[%d]", at, i)
+		at := at + key + "[" + strconv.Itoa(i) + "]"
 		if isName != nil && !isName(c.Name) {
-			f.Add(at+".name", "%q is not a name: names have letters, digits and hyphens", c.Name)
+			v.faults.Add(at+".name", "%q is not a name: names have letters, digits and hyphens", c.Name)
 		}
 		switch {
 		case c.Absent && (c.Value != "" || c.Regex != ""):
-			f.Add(at+".absent", "cannot be used with a value or a regex: remove them")
+			v.faults.Add(at+".absent", "cannot be used with a value or a regex: remove them")
 		case c.Value != "" && c.Regex != "":
-			f.Add(at+".regex", "cannot be used with a value: write one of them")
+			v.faults.Add(at+".regex", "cannot be used with a value: write one of them")
 		}
-		validateRegex(at+".regex", c.Regex, f)
+		v.regex(at, ".regex", c.Regex)
 		for j, o := range fields[:i] {
 			if canonical(o.Name) != canonical(c.Name) {
 				continue
 			}
 			switch {
 			case o == c:
-				f.Add(at, "repeats [%d]", j)
+				v.faults.Add(at, "repeats [%d]", j)
 			case o.Absent != c.Absent, o.Value != "" && c.Value != "" && o.Value != c.Value:
-				f.Add(at, "contradicts [%d], and both must match: write alternatives as a regex, or as another rule", j)
+				v.faults.Add(at, "contradicts [%d], and both must match: write alternatives as a regex, or as another rule", j)
 			}
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestTheEndsExcludeNoTextThatMatches(t *testing.T) {
-	letters := []string{"a", "A", "k", "\u212a", "s", "ſ", "é", "\n", "@", "`"}
+func TestLiteralsDoNotChangeWhichTextsMatch(t *testing.T) {
+	letters := []string{"a", "A", "k", "\u212a", "s", "ſ", "é", "\n", "@", "`", "a long text"}
 	pieces := append([]string{".*", "(?i)", "(?m)", "(ak)", "a?", "[aA]", "|", "^", "$", `\b`}, letters...)
 	text := func(t *rapid.T, from ...string) string {
 		return strings.Join(rapid.SliceOfN(rapid.SampledFrom(from), 0, 3).Draw(t, "text"), "")
@@ -19,10 +19,10 @@ func TestTheEndsExcludeNoTextThatMatches(t *testing.T) {
 			texts[i] = text(t, append(letters, "\xff")...)
 		}
 		for range 20 {
-			r := MustCompile(text(t, "(?i)", "(?m)", "^") + text(t, pieces...) + text(t, "$"))
+			r := MustCompile(text(t, "(?i)", "(?m)", "(?s)", "^") + text(t, pieces...) + text(t, "$"))
 			for _, s := range texts {
-				if r.ends.exclude([]byte(s)) && r.slow.MatchString(s) {
-					t.Fatalf("%q excludes %q", r.slow, s)
+				if got := r.Match([]byte(s)); got != r.Standard().MatchString(s) {
+					t.Fatalf("%q in %q: %v", r, s, got)
 				}
 			}
 		}
@@ -30,11 +30,11 @@ func TestTheEndsExcludeNoTextThatMatches(t *testing.T) {
 }
 
 func TestExcludedTextsMakeNoAutomaton(t *testing.T) {
-	for _, expression := range []string{`\A(?s:shop\..+)\z`, `\A(?s:(?i).*\.(org))\z`} {
+	for _, expression := range []string{`\A(?s:shop\..+)\z`, `\A(?s:(?i).*\.(org))\z`, `\A(?s:(?i).*robot.*)\z`} {
 		r := MustCompile(expression)
 		for range mostWait {
-			if r.Match([]byte("www.example.com")) || r.fast.Load() != nil {
-				t.Fatalf("%s has matched, or has made an automaton", expression)
+			if r.Match([]byte("www.example.com")) || r.fast.Load() != nil || r.slow.Load() != nil {
+				t.Fatalf("%s has matched, or was compiled", expression)
 			}
 		}
 	}
