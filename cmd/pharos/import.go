@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -229,15 +230,15 @@ func reportImport(w io.Writer, form string, entries []convert.Entry) error {
 		encoder.SetIndent("", "  ")
 		return encoder.Encode(views)
 	}
-	count := map[convert.Outcome]int{}
+	count, out := map[convert.Outcome]int{}, bufio.NewWriter(w)
 	for _, e := range entries {
 		count[e.Outcome]++
 		note := ""
 		if e.Note != "" {
 			note = ": " + e.Note
 		}
-		fmt.Fprintf(w, "%s:%d: %s: %s%s\n", e.At.File, e.At.Line, e.Outcome, e.Text, note)
+		fmt.Fprintf(out, "%s:%d: %s: %s%s\n", e.At.File, e.At.Line, e.Outcome, e.Text, note)
 	}
-	fmt.Fprintf(w, "%d converted, %d not needed, %d not possible\n", count[convert.Converted], count[convert.NotNeeded], count[convert.Lost])
-	return nil
+	fmt.Fprintf(out, "%d converted, %d not needed, %d not possible\n", count[convert.Converted], count[convert.NotNeeded], count[convert.Lost])
+	return out.Flush()
 }

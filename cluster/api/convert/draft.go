@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/registry"
@@ -167,4 +168,13 @@ func (d *Draft) ReadFile(name string) ([]byte, error) {
 // Everyone returns the networks that contain all addresses: that of IPv4, and then that of IPv6.
 func Everyone() []netip.Prefix {
 	return []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
+}
+
+// Append is like append, but doubles a long list that is full. With the small steps of append, an import would
+// copy its routes and its report many times.
+func Append[T any](list []T, element T) []T {
+	if len(list) == cap(list) {
+		list = slices.Grow(list, len(list)+1)
+	}
+	return append(list, element)
 }

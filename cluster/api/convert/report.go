@@ -22,5 +22,5 @@ type Entry struct {
 
 // Report adds an entry to the report.
 func (d *Draft) Report(at Position, text string, outcome Outcome, note string) {
-	d.Entries = append(d.Entries, Entry{at, text, outcome, note})
+	d.Entries = Append(d.Entries, Entry{at, text, outcome, note})
 }

@@ -39,6 +39,8 @@ func (d *Directive) Args() []string { return d.From(1) }
 // From returns the words from number i on. It returns none if the directive is shorter.
 func (d *Directive) From(i int) []string { return d.Words[min(i, len(d.Words)):] }
 
+var inQuotes = strings.NewReplacer(`"`, `\"`, "\n", `\n`, "\r", `\r`)
+
 // String returns the directive in one line, without what is in its braces.
 func (d *Directive) String() string {
 	if d.Source != "" && !d.Secret {
@@ -54,7 +56,7 @@ func (d *Directive) String() string {
 			b.WriteString("...")
 			return b.String()
 		case word == "" || strings.ContainsAny(word, " \t\r\n;{}\"'"):
-			b.WriteString(`"` + strings.NewReplacer(`"`, `\"`, "\n", `\n`, "\r", `\r`).Replace(word) + `"`)
+			b.WriteString(`"` + inQuotes.Replace(word) + `"`)
 		default:
 			b.WriteString(word)
 		}

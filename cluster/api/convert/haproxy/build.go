@@ -372,7 +372,7 @@ func (b *builder) keep(p pending) {
 		}
 	}
 	p.route.Name = b.names.Add(p.name)
-	b.l.Routes = append(b.l.Routes, p.route)
+	b.l.Routes = convert.Append(b.l.Routes, p.route)
 	for _, line := range p.lines {
 		b.kept = append(b.kept, kept{line, at})
 	}

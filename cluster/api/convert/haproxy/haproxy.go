@@ -3,6 +3,7 @@
 package haproxy
 
 import (
+	"bytes"
 	"net/netip"
 	"slices"
 
@@ -15,9 +16,16 @@ func Format() convert.Format {
 	return convert.Format{Name: "haproxy", Recognises: recognises, Read: Read, ReadAll: ReadAll}
 }
 
-var headOf = convert.Pattern(`(?m)^\s*(global|defaults(\s+[\w.:-]+)*|(frontend|backend|listen)\s+[^\s{;]+[^{;\n]*?)\s*(#.*)?\r?$`)
+var headOf = convert.Pattern(`(?m)\A\s*(global|defaults(\s+[\w.:-]+)*|(frontend|backend|listen)\s+[^\s{;]+[^{;\n]*?)\s*(#.*)?\r?$`)
 
-func recognises(text []byte) bool { return headOf().Match(text) }
+func recognises(text []byte) bool {
+	for line := range bytes.Lines(text) {
+		if headOf().Match(line) {
+			return true
+		}
+	}
+	return false
+}
 
 // converter converts the files of one HAProxy.
 type converter struct {

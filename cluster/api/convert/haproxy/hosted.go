@@ -27,9 +27,9 @@ func (o settings) unnamed(s *section) string {
 
 // namesHost returns a line by which the servers of a backend get the host that the client has sent, or nil.
 func (b *builder) namesHost(s *section) (found *directive.Directive) {
-	for _, line := range s.lines() {
+	for _, line := range s.named("server", "default-server", "server-template") {
 		name := places(line.Words, "sni")["sni"]
-		if name == "" || strings.HasPrefix(name, "str(") || !strings.Contains(line.Words[0], "server") {
+		if name == "" || strings.HasPrefix(name, "str(") {
 			continue
 		}
 		if m := ofHost().FindStringSubmatch(name); m == nil || m[1] != "" && !b.bind.tls {

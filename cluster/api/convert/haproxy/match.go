@@ -209,11 +209,13 @@ func (c conditions) routes() []registry.Route {
 // each makes a route of each route and each part. It stops when there are more than a listener can have.
 func each[T any](routes []registry.Route, parts []T, set func(*registry.Route, T)) []registry.Route {
 	var out []registry.Route
+	if len(parts) == 1 {
+		out = routes[:0] // The caller does not use them any more.
+	}
 	for _, r := range routes {
 		for _, part := range parts {
-			one := r
-			set(&one, part)
-			out = append(out, one)
+			out = append(out, r)
+			set(&out[len(out)-1], part)
 		}
 		if len(out) > allowed.Routes {
 			break

@@ -2,7 +2,7 @@ package haproxy
 
 import (
 	"fmt"
-	"regexp"
+	"regexp/syntax"
 	"slices"
 	"strings"
 
@@ -217,7 +217,7 @@ func notRegex(t text) string {
 	if t.how != match {
 		return ""
 	}
-	if _, err := regexp.Compile(t.text); err != nil {
+	if _, err := syntax.Parse(t.text, syntax.Perl); err != nil {
 		return fmt.Sprintf("Pharos uses RE2 regexes, which support neither look-ahead nor back-references: %v", err)
 	}
 	return ""

@@ -53,6 +53,9 @@ func (c *converter) unreached() []*section {
 // excuseUnreached takes the losses of such backends out of the finished report, since no client notices them. The
 // comments at their pools stay, for whoever leads clients there later.
 func (c *converter) excuseUnreached() {
+	if !slices.ContainsFunc(c.draft.Entries, func(e convert.Entry) bool { return e.Outcome == convert.Lost }) {
+		return
+	}
 	within := map[convert.Position]bool{}
 	for _, s := range c.unreached() {
 		for _, line := range s.own {

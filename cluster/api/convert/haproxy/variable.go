@@ -33,6 +33,9 @@ func (c *converter) findVariables() {
 	for _, s := range c.sections {
 		for _, line := range s.own {
 			for _, word := range line.Words {
+				if !strings.Contains(word, "(") {
+					continue
+				}
 				for _, m := range writes().FindAllStringSubmatch(word, -1) {
 					c.writers[m[1]], c.written[line] = append(c.writers[m[1]], line), append(c.written[line], m[1])
 					c.elsewhere[m[1]] = c.elsewhere[m[1]] || s.kind == "global" || line.Words[0] == "acl"

@@ -3,6 +3,7 @@ package haproxy
 import (
 	"fmt"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 )
@@ -21,6 +22,9 @@ const maxExpanded = 1 << 20
 // quotes from all within them, and double quotes from all but variables. length is that of the line
 // without its comment. missing are the variables that the system does not have.
 func split(line string, system convert.System) (words []string, length int, missing []string, bad *problem) {
+	if !strings.ContainsAny(line, `#"'\`) { // This is true of most lines.
+		return strings.FieldsFunc(line, func(c rune) bool { return c < utf8.RuneSelf && isBlank(byte(c)) }), len(line), nil, nil
+	}
 	var word strings.Builder
 	var quote byte
 	quoteAt, expanded, begun := 0, 0, false

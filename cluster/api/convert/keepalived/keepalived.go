@@ -20,7 +20,8 @@ func Format() convert.Format {
 var begins = convert.Pattern(`(?m)^\s*(vrrp_instance|vrrp_sync_group|vrrp_script|virtual_server|virtual_server_group|global_defs|vrrp_track_process)\b[^;]*\s*\{?\s*([#!].*)?\r?$`)
 
 func recognises(text []byte) bool {
-	return begins().Match(text) || bytes.Contains(text, []byte("/keepalived/"))
+	has := func(word string) bool { return bytes.Contains(text, []byte(word)) } // This is much faster than the regex.
+	return (has("vrrp_") || has("virtual_server") || has("global_defs")) && begins().Match(text) || has("/keepalived/")
 }
 
 // converter converts one file, with those that it includes.

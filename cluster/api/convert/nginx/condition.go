@@ -100,7 +100,7 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		if operator == "=" || f != every {
 			return []place{p}, f, ""
 		}
-		if e, err := newExpression(value, operator == "~*"); err == nil && e.re.NumSubexp() > 0 {
+		if e, err := newExpression(value, operator == "~*"); err == nil && e.numGroups() > 0 {
 			_, groups, _ := region{exact: plain(text)}.and(&s.overlaps, e)
 			p = p.with(e.groupsOf(text)).with(groups)
 		}
@@ -182,7 +182,7 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 			}
 		}
 		// nginx refuses methods with small letters.
-		words = slices.DeleteFunc(words, func(w string) bool { return w != strings.ToUpper(w) || e != nil && !e.re.MatchString(w) })
+		words = slices.DeleteFunc(words, func(w string) bool { return w != strings.ToUpper(w) || e != nil && !e.re().MatchString(w) })
 		if len(p.methods) > 0 {
 			words = slices.DeleteFunc(words, func(w string) bool { return !slices.Contains(p.methods, w) })
 		}
@@ -228,7 +228,7 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		p = p.narrow(part, e, groups)
 		if name == "request_uri" {
 			p = p.withQueryInGroup(e)
-			p.sentGroups = e.re.NumSubexp() > 0
+			p.sentGroups = e.numGroups() > 0
 		}
 		return []place{p}, f, partly
 	case "remote_addr", "binary_remote_addr", "realip_remote_addr":
@@ -294,7 +294,7 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		}
 		missing := p
 		taken, _, _ := one(func(p *place) { at := list(p); *at = append(slices.Clone(*at), field) })
-		if before < 0 && (e == nil && value == "" || e != nil && e.re.MatchString("")) { // For nginx, what is not sent is empty.
+		if before < 0 && (e == nil && value == "" || e != nil && e.re().MatchString("")) { // For nginx, what is not sent is empty.
 			*list(&missing) = append(slices.Clone(known), registry.Condition{Name: rest, Absent: true})
 			taken = append(taken, missing)
 		}
@@ -326,7 +326,7 @@ func (p place) withQueryInGroup(e *expression) place {
 		return p
 	}
 	text += "?${query}"
-	return p.with(map[string]string{strconv.Itoa(n): text, cmp.Or(e.re.SubexpNames()[n], strconv.Itoa(n)): text})
+	return p.with(map[string]string{strconv.Itoa(n): text, cmp.Or(e.groups[n], strconv.Itoa(n)): text})
 }
 
 // sameAs returns the variable of nginx whose value a set or a map has given to another one, or "".
@@ -396,7 +396,7 @@ func fixed(text, operator, value string) fate {
 		if err != nil {
 			return uncertain
 		}
-		holds = e.re.MatchString(text)
+		holds = e.re().MatchString(text)
 	}
 	if holds {
 		return every
@@ -409,7 +409,7 @@ func (s *site) compareHost(p place, e *expression, value string) ([]place, fate,
 		if p.hostRegex != "" {
 			return nil, uncertain, "this condition on the host cannot be converted: write a separate server block for these names"
 		}
-		in := slices.DeleteFunc(slices.Clone(p.hosts), func(h string) bool { return strings.HasPrefix(h, "*.") || !e.re.MatchString(h) })
+		in := slices.DeleteFunc(slices.Clone(p.hosts), func(h string) bool { return strings.HasPrefix(h, "*.") || !e.re().MatchString(h) })
 		wild := slices.ContainsFunc(p.hosts, func(h string) bool { return strings.HasPrefix(h, "*.") })
 		switch {
 		case len(p.hosts) == 0:
@@ -420,7 +420,7 @@ func (s *site) compareHost(p place, e *expression, value string) ([]place, fate,
 		case len(in) == 0:
 			return nil, never, ""
 		}
-		if e.re.NumSubexp() > 0 {
+		if e.numGroups() > 0 {
 			p.hostRegex, p = e.whole, p.with(e.hostGroups()) // beside the names, for its groups
 		}
 		if len(in) == len(p.hosts) {

@@ -106,7 +106,7 @@ func TestATextThatMustNotFollow(t *testing.T) {
 			"/.git/config": true, "/.": true, "/.well": true, "/.Wells/": true, "/.env": true,
 			"/.well-known/acme-challenge/x": false, "/.WELL-KNOWN/x": false, "/index.html": false,
 		} {
-			if whole.MatchString(path) != want || e.re.MatchString(path) != want {
+			if whole.MatchString(path) != want || e.re().MatchString(path) != want {
 				t.Errorf("%s matches %s: %v, want %v (%s)", text, path, !want, want, e.whole)
 			}
 		}

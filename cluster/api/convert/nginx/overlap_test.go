@@ -43,7 +43,7 @@ func TestAnExpressionWithinALocation(t *testing.T) {
 			}
 			whole := regexp.MustCompile(`\A(?:` + part.pattern() + `)\z`)
 			for _, path := range paths {
-				want, got := e.re.FindStringSubmatch(path), whole.FindStringSubmatch(path)
+				want, got := e.re().FindStringSubmatch(path), whole.FindStringSubmatch(path)
 				if found := want != nil && strings.HasPrefix(path, prefix); found != (got != nil && f != never) || f == every && !found && strings.HasPrefix(path, prefix) {
 					t.Errorf("%s in %s became %s, which is wrong for %s", text, prefix, part.pattern(), path)
 					continue

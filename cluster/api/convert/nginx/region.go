@@ -8,17 +8,19 @@ import (
 	"regexp/syntax"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 )
 
 // expression is a regular expression of nginx. It may match anywhere in a path.
 type expression struct {
-	written string // in the file
-	text    string // without (?i)
-	fold    bool   // in any case
-	re      *regexp.Regexp
-	whole   string // the same for a whole path, as Pharos matches it
+	written string                // in the file
+	text    string                // without (?i)
+	fold    bool                  // in any case
+	groups  []string              // These are the names of the groups, from number 0 on.
+	re      func() *regexp.Regexp // It compiles the expression at its first call, which most do not need.
+	whole   string                // the same for a whole path, as Pharos matches it
 }
 
 // newExpression returns an error if RE2 does not have what the expression uses.
@@ -29,13 +31,27 @@ func newExpression(text string, fold bool) (*expression, error) {
 	}
 	written := text
 	text = withoutLookahead(text, fold || strings.Contains(text, "(?i"))
-	re, err := regexp.Compile(flags + text)
+	tree, err := syntax.Parse(flags+text, syntax.Perl)
 	if err != nil {
 		return nil, err
 	}
-	e := &expression{written: written, text: text, fold: fold, re: re, whole: flags + wholly(text)}
+	e := &expression{written: written, text: text, fold: fold, groups: tree.CapNames(), whole: flags + wholly(text)}
+	e.re = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(flags + text) })
 	_, err = syntax.Parse(e.whole, syntax.Perl)
 	return e, err
+}
+
+// numGroups returns the number of groups, without the whole match.
+func (e *expression) numGroups() int { return len(e.groups) - 1 }
+
+// groupsIn returns the number of groups in a regular expression, or 0 if it is not valid.
+func groupsIn(text string) int {
+	if strings.Contains(strings.TrimPrefix(text, "(?i)"), "(") {
+		if tree, err := syntax.Parse(text, syntax.Perl); err == nil {
+			return tree.MaxCap()
+		}
+	}
+	return 0
 }
 
 // emptyText matches a text without characters. For a route, an empty expression is no condition at all.
@@ -44,7 +60,7 @@ const emptyText = "^$"
 // wholly returns an expression that matches whole texts in which another one is found.
 func wholly(text string) string {
 	before := ".*"
-	if re, err := syntax.Parse(text, syntax.Perl); err == nil && re.MaxCap() > 0 {
+	if groupsIn(text) > 0 {
 		before = ".*?" // the groups are those of the first place where it is found
 	}
 	if convert.HasAlternatives(text) {
@@ -67,7 +83,7 @@ func wholly(text string) string {
 // names returns the groups of an expression that have names, as texts of Pharos.
 func (e *expression) names() map[string]string {
 	all := map[string]string{}
-	for i, name := range e.re.SubexpNames() {
+	for i, name := range e.groups {
 		if name != "" && i < 10 {
 			all[name] = "$" + string(rune('0'+i))
 		}
@@ -78,7 +94,7 @@ func (e *expression) names() map[string]string {
 // hostGroups returns the groups of an expression for the host, by number and by name, as texts of Pharos.
 func (e *expression) hostGroups() map[string]string {
 	all := map[string]string{}
-	for i, name := range e.re.SubexpNames() {
+	for i, name := range e.groups {
 		if i == 0 || i > 9 {
 			continue
 		}
@@ -212,14 +228,14 @@ const (
 // of the part, unless groups says which texts they are.
 func (g region) and(known *overlaps, e *expression) (part region, groups map[string]string, f fate) {
 	if g.exact != "" {
-		match := e.re.FindStringSubmatch(g.exact)
+		match := e.re().FindStringSubmatch(g.exact)
 		if match == nil {
 			return g, nil, never
 		}
 		groups = map[string]string{}
 		for i, text := range match {
 			groups[string(rune('0'+min(i, 9)))] = strings.ReplaceAll(text, "$", "$$")
-			if name := e.re.SubexpNames()[i]; name != "" {
+			if name := e.groups[i]; name != "" {
 				groups[name] = strings.ReplaceAll(text, "$", "$$")
 			}
 		}
@@ -231,14 +247,14 @@ func (g region) and(known *overlaps, e *expression) (part region, groups map[str
 	if g.whole == e.whole {
 		return g, nil, every
 	}
-	if g.all() && (e.re.NumSubexp() == 0 || !e.re.MatchString("/")) {
+	if g.all() && (e.numGroups() == 0 || !e.re().MatchString("/")) {
 		return region{whole: e.whole}, nil, some
 	}
 	anywhere := known.of(g.pattern(), e.whole)
 	switch {
 	case !anywhere.both:
 		return g, nil, never
-	case !anywhere.first && e.re.NumSubexp() == 0:
+	case !anywhere.first && e.numGroups() == 0:
 		return g, nil, every
 	case !anywhere.first:
 		if part, groups, ok := g.grouped(known, e); ok {
@@ -319,8 +335,8 @@ func (g region) grouped(known *overlaps, e *expression) (part region, groups map
 	// The expression has more paths than the prefix. It will do if each group is a fixed text, or one with all
 	// that follows the prefix, as in ^/api(/|$)(.*) for /api/. Paths of different shapes show that.
 	for _, rest := range []string{"a", "/", "Zz/09-_.b/", "7", ".x", g.prefix, g.prefix[1:]} {
-		match := e.re.FindStringSubmatch(g.prefix + rest)
-		bare := e.re.FindStringSubmatch(g.prefix)
+		match := e.re().FindStringSubmatch(g.prefix + rest)
+		bare := e.re().FindStringSubmatch(g.prefix)
 		if match == nil || bare == nil || len(match) > 10 {
 			return g, nil, false
 		}
@@ -333,7 +349,7 @@ func (g region) grouped(known *overlaps, e *expression) (part region, groups map
 				return g, nil, false
 			}
 			found[strconv.Itoa(i)] = text
-			if name := e.re.SubexpNames()[i]; name != "" {
+			if name := e.groups[i]; name != "" {
 				found[name] = text
 			}
 		}
@@ -362,7 +378,7 @@ func (g region) behindPrefix(known *overlaps, e *expression) (part region, group
 		return g, nil, uncertain
 	}
 	var begins []string
-	literal, _ := e.re.LiteralPrefix()
+	literal, _ := e.re().LiteralPrefix()
 	for i := range len(g.prefix) {
 		if !strings.HasPrefix(g.prefix[i:], literal) && !strings.HasPrefix(literal, g.prefix[i:]) {
 			continue
@@ -377,7 +393,7 @@ func (g region) behindPrefix(known *overlaps, e *expression) (part region, group
 		}
 	}
 	lead := regexp.QuoteMeta(g.prefix) + ".*"
-	if e.re.NumSubexp() > 0 {
+	if e.numGroups() > 0 {
 		lead += "?" // the groups are those of the first place where it is found
 	}
 	if len(begins) > 0 {

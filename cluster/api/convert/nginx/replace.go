@@ -78,7 +78,7 @@ func (p place) newLocation(old, now string) (replacement, bool) {
 	}
 	one.Regex = e.whole
 	for _, part := range pieces(now) {
-		if n, err := strconv.Atoi(part.variable); err == nil && n > 0 && n <= min(9, e.re.NumSubexp()) {
+		if n, err := strconv.Atoi(part.variable); err == nil && n > 0 && n <= min(9, e.numGroups()) {
 			one.With, one.result = one.With+"$"+strconv.Itoa(n), one.result+".*"
 			continue
 		}

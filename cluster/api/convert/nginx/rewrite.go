@@ -49,7 +49,7 @@ func (s *site) rewrite(at *scope, p *place, d *directive.Directive, rest []*dire
 	s.budget--
 	taken = taken.comesFrom(d)
 	taken.label = e.label()
-	if e.re.NumSubexp() == 0 {
+	if e.numGroups() == 0 {
 		taken = taken.withEmptyGroups()
 	}
 	flag, target := d.Arg(3), d.Arg(2)
@@ -123,7 +123,7 @@ func (p place) matching(known *overlaps, e *expression) (place, fate) {
 	}
 	now := p.rewritten()
 	_, groups, f := now.and(known, e)
-	if f == never || f == every && (now.exact != "" || e.re.NumSubexp() == 0) {
+	if f == never || f == every && (now.exact != "" || e.numGroups() == 0) {
 		return p.with(groups), f
 	}
 	return p, uncertain
@@ -272,7 +272,7 @@ func (s *site) arrive(p place, l *location) {
 		s.content(l.scope, p)
 		return
 	}
-	if l.regex != nil && l.regex.re.NumSubexp() > 0 {
+	if l.regex != nil && l.regex.numGroups() > 0 {
 		if taken, f := p.matching(&s.overlaps, l.regex); f == every {
 			p = taken
 		} else {

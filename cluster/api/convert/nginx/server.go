@@ -262,7 +262,7 @@ func inOrderOfNames(servers []*server, first *server) []named {
 			continue
 		}
 		others := slices.ContainsFunc(all[i+1:], func(o named) bool { return o.server != first && o.overlaps(all[i]) })
-		grouped := all[i].regex != nil && all[i].regex.re.NumSubexp() > 0 // its groups are empty for other names
+		grouped := all[i].regex != nil && all[i].regex.numGroups() > 0 // its groups are empty for other names
 		if !others && !grouped {
 			all = slices.Delete(all, i, i+1)
 		}
@@ -302,7 +302,7 @@ func (n named) overlaps(o named) bool {
 	}
 	for _, host := range o.hosts {
 		domain, wild := strings.CutPrefix(host, "*")
-		if n.regex != nil && (wild || n.regex.re.MatchString(host)) {
+		if n.regex != nil && (wild || n.regex.re().MatchString(host)) {
 			return true
 		}
 		for _, own := range n.hosts {

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net/http"
 	"net/netip"
-	"regexp"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -102,8 +101,8 @@ func (p place) narrow(part region, e *expression, groups map[string]string) plac
 	p.region, p.sentGroups = part, false
 	maps.DeleteFunc(p.vars.set, func(name, _ string) bool { return len(name) == 1 && name >= "1" && name <= "9" }) // those of this expression count
 	p = p.with(e.names()).with(groups)
-	if re, err := regexp.Compile(part.whole); groups == nil && err == nil {
-		p.vars.groups = re.NumSubexp()
+	if groups == nil {
+		p.vars.groups = groupsIn(part.whole)
 	}
 	return p
 }
@@ -171,7 +170,7 @@ func (s *site) add(p place, r registry.Route) {
 	}
 	r.Name = s.names.Add(label)
 	s.kept = append(s.kept, keep{p.from, len(s.listener.Routes)})
-	s.listener.Routes = append(s.listener.Routes, r)
+	s.listener.Routes = convert.Append(s.listener.Routes, r)
 }
 
 // conditionsOf returns a text that is equal for routes with the same conditions.

@@ -181,6 +181,9 @@ var (
 // hasVariables reports whether a text of Pharos needs variables: true. With groups, the path of a
 // rewrite does not.
 func hasVariables(text string, groupsToo bool) bool {
+	if !strings.Contains(text, "$") {
+		return false
+	}
 	for _, m := range variableText().FindAllStringSubmatch(text, -1) {
 		isGroup := m[1] == "" && (m[2] == "" || len(m[2]) == 1)
 		if m[1] == "" && (!isGroup || groupsToo) {
