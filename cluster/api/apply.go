@@ -172,6 +172,7 @@ func (s *Server) parse(ctx context.Context, file string, document []byte) (regis
 			s.expect(need * heapShare / 100)
 		}
 	}
+	s.parser.Share(s.cluster.State().Snapshot.Config)
 	config, err := s.parser.Parse(s.identity.OpenSecret, file, document, s.refusals...)
 	var faults registry.Faults
 	switch {

@@ -44,7 +44,7 @@ func (c *Client) ConfigOf(ctx context.Context, version *uint64) (registry.Snapsh
 		return registry.Snapshot{}, err
 	}
 	snapshot := registry.Snapshot{Version: answer.GetVersion()}
-	if err := json.Unmarshal(answer.GetConfigJson(), &snapshot.Config); err != nil {
+	if err := snapshot.Config.UnmarshalJSON(answer.GetConfigJson()); err != nil {
 		return registry.Snapshot{}, fmt.Errorf("read the configuration from the node at %s: %w", c.address, err)
 	}
 	return snapshot, nil

@@ -53,9 +53,9 @@ func (s *Server) propose(ctx context.Context, command fsm.Command) (fsm.Result, 
 // key of its secrets since, even in the middle of the check. The state has their new form by then, which the
 // state machine will put in their place.
 func (s *Server) faultsOf(c registry.Config) registry.Faults {
-	faults := c.ValidateWith(s.identity.OpenSecret, s.refusals...)
+	faults := s.validator.Validate(c, s.identity.OpenSecret, s.refusals...)
 	if state := s.cluster.State(); len(faults) > 0 && state.Rotation != nil {
-		return state.Renewed(c).ValidateWith(s.identity.OpenSecret, s.refusals...)
+		return s.validator.Validate(state.Renewed(c), s.identity.OpenSecret, s.refusals...)
 	}
 	return faults
 }

@@ -199,9 +199,10 @@ type Server struct {
 	stopping chan struct{}       // closed when Run ends
 	refusals []registry.Refusals // at most one element
 	// sealing is held by calls that have encrypted secrets which are not in the log yet.
-	sealing sync.RWMutex
-	parser  registry.Parser
-	checked atomic.Pointer[registry.Config] // the last result of parse; nil: none yet
+	sealing   sync.RWMutex
+	validator registry.Validator // checks what other members have parsed
+	parser    registry.Parser
+	checked   atomic.Pointer[registry.Config] // the last result of parse; nil: none yet
 	// parsing is a lock that is held while a large document is parsed: see parse.
 	parsing chan struct{}
 	// comparing is a lock that is held while this node compares requests: see NodeRequests.

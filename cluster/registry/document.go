@@ -39,6 +39,18 @@ func readDocument(doc []byte) (root node, faults Faults) {
 	if at, ok := tooManyMarks(doc); ok {
 		return node{}, Faults{{Line: at.line, Column: at.column, Message: fmt.Sprintf("the document has more than %d marks such as commas, colons, dashes and line ends", maxMarks)}}
 	}
+	root, faults = newComposer().read(doc)
+	return withoutOwnKeys(root), faults
+}
+
+// withoutOwnKeys removes the top keys that begin with x-. They are for the author's own use, such as values with anchors.
+func withoutOwnKeys(root node) node {
+	root.pairs = slices.DeleteFunc(root.pairs, func(p pair) bool { return strings.HasPrefix(p.key, "x-") })
+	return root
+}
+
+// read has the library read a text that has passed the checks of readDocument.
+func (c *composer) read(doc []byte) (root node, faults Faults) {
 	// The library reads the input of operators and of clients of the API. If it panics on
 	// unusual input, the input is refused and the node continues.
 	defer func() {
@@ -60,12 +72,10 @@ func readDocument(doc []byte) (root node, faults Faults) {
 	}
 	for _, d := range file.Docs {
 		if !isEmpty(d.Body) {
-			root, faults = compose(d.Body)
+			root, _ = c.node(d.Body, position{1, 1})
 		}
 	}
-	// Keys that begin with x- are for the author's own use, such as values with anchors.
-	root.pairs = slices.DeleteFunc(root.pairs, func(p pair) bool { return strings.HasPrefix(p.key, "x-") })
-	return root, faults
+	return root, c.faults
 }
 
 // onlyDocument returns the tokens of the document that has any content, and the first token of

@@ -1,12 +1,9 @@
 package registry
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"reflect"
-	"strconv"
-	"strings"
 )
 
 // The JSON of a Config is stored in the Raft log and in its snapshots, so the names and forms
@@ -108,9 +105,7 @@ func (c *Config) UnmarshalJSON(data []byte) error {
 
 // readConfig reads a whole configuration. If that fails, it returns the exact reason.
 func readConfig(data []byte) (Config, error) {
-	d := json.NewDecoder(bytes.NewReader(data))
-	d.UseNumber()
-	n, err := readJSON(d)
+	n, err := readJSON(data)
 	if err != nil {
 		return Config{}, fmt.Errorf("read a configuration: %w", err)
 	}
@@ -121,51 +116,6 @@ func readConfig(data []byte) (Config, error) {
 		return Config{}, fmt.Errorf("read a configuration: %w", r.faults)
 	}
 	return read, nil
-}
-
-// readJSON reads the next value.
-func readJSON(d *json.Decoder) (node, error) {
-	t, err := d.Token()
-	if err != nil {
-		return node{}, err
-	}
-	switch t := t.(type) {
-	case string:
-		return node{kind: textKind, text: t, quoted: true}, nil
-	case json.Number:
-		if strings.ContainsAny(t.String(), ".eE") {
-			return node{kind: fractionKind, text: t.String()}, nil
-		}
-		return node{kind: wholeKind, text: t.String()}, nil
-	case bool:
-		return node{kind: truthKind, text: strconv.FormatBool(t)}, nil
-	case json.Delim:
-		n := node{kind: listKind}
-		if t == '{' {
-			n.kind = mappingKind
-		}
-		for d.More() {
-			var p pair
-			if n.kind == mappingKind {
-				key, err := d.Token()
-				if err != nil {
-					return node{}, err
-				}
-				p.key, _ = key.(string) // a key is always a string
-			}
-			if p.value, err = readJSON(d); err != nil {
-				return node{}, err
-			}
-			if n.kind == mappingKind {
-				n.pairs = append(n.pairs, p)
-			} else {
-				n.items = append(n.items, p.value)
-			}
-		}
-		_, err := d.Token() // the end
-		return n, err
-	}
-	return node{}, nil
 }
 
 // appendJSON writes a node.

@@ -35,11 +35,8 @@ func BenchmarkLarge(b *testing.B) {
 		b.Fatal(err)
 	}
 	for name, f := range map[string]func(){
-		"read": func() { readDocument(document) },
-		"read in pieces": func() {
-			o, _ := outlineOf(document)
-			readInPieces(document, o)
-		},
+		"read":              func() { readDocument(document) },
+		"read simply":       func() { readSimple(bodyOf(document), newComposer()) },
 		"diff from nothing": func() { Diff(Config{}, to) },
 		"equal to nothing":  func() { to.Equal(Config{}) },
 		"parse":             func() { _, _ = Parse("large.yaml", document) },

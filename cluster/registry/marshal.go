@@ -37,32 +37,21 @@ func (c Config) Annotated(comments map[string][]string) []byte {
 
 // document writes the node of a whole configuration.
 func (n node) document() []byte {
-	var b strings.Builder
-	for _, line := range commented(n.comments) {
-		b.WriteString(line + "\n")
-	}
+	var w writer
+	w.comments(n, 0)
 	for _, section := range n.pairs {
-		for _, line := range commented(section.value.comments) {
-			b.WriteString(line + "\n")
-		}
 		if section.value.kind == mappingKind {
-			section.value.comments = nil
-			for _, line := range (node{pairs: []pair{section}}).lines(0) {
-				b.WriteString(line + "\n")
-			}
+			w.pairs([]pair{section}, 0)
 			continue
 		}
-		if len(section.value.items) == 0 {
-			continue
+		if w.comments(section.value, 0); len(section.value.items) > 0 {
+			w.line(0, section.key, ":\n")
 		}
-		b.WriteString(section.key + ":\n")
 		for _, element := range section.value.items {
-			for _, line := range append(commented(element.comments), dashed(element.lines(4))...) {
-				b.WriteString("  " + line + "\n")
-			}
+			w.item(w.comments(element, 2), 2)
 		}
 	}
-	return []byte(b.String())
+	return w.Bytes()
 }
 
 // annotate adds the lines of a comment to the node that a path leads to.
@@ -102,6 +91,9 @@ func (n *node) step(path *string) *node {
 	return nil
 }
 
+// inComment undoes the escapes that a comment does not need.
+var inComment = strings.NewReplacer(`\"`, `"`, `\\`, `\`, `\t`, " ")
+
 // commented writes text as lines of a comment. A line may have any character, so those that YAML
 // does not allow in a comment (YAML 1.2.2 5.1) are written as in Go.
 func commented(text []string) []string {
@@ -109,7 +101,7 @@ func commented(text []string) []string {
 	for _, t := range text {
 		for line := range strings.SplitSeq(strings.TrimRight(t, "\n"), "\n") {
 			quoted := strconv.Quote(line)
-			line = strings.NewReplacer(`\"`, `"`, `\\`, `\`, `\t`, " ").Replace(quoted[1 : len(quoted)-1])
+			line = inComment.Replace(quoted[1 : len(quoted)-1])
 			lines = append(lines, strings.TrimRight("# "+line, " "))
 		}
 	}

@@ -54,3 +54,13 @@ func (k kind) String() string {
 		return "text"
 	}
 }
+
+// pairStack has the pairs of all mappings that a reader has begun, so that those of each are allocated only once.
+type pairStack []pair
+
+// pop removes and returns the pairs from an index on.
+func (s *pairStack) pop(from int) []pair {
+	own := append([]pair{}, (*s)[from:]...)
+	*s = (*s)[:from]
+	return own
+}

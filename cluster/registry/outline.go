@@ -16,27 +16,43 @@ type outline struct {
 // piece is the text of one element of a top list, with the comments after it.
 type piece struct {
 	key      string // the key of the list
-	index    int    // the index in the list
-	from, to int    // offsets in the document
+	from, to int    // offsets in the body
 	sum      [sha256.Size]byte
 }
 
-// outlineOf divides a document. It returns false if the document has a form in which a piece
-// cannot be read by itself. It recognizes only what is certain: block style, no anchors, UTF-8
-// with the line ends of Unix.
+// body is the text of a document from its first key on, in UTF-8 and with the line ends of Unix.
+type body struct {
+	text  []byte
+	above int // This many lines come before it. They have only comments, and perhaps the marker ---.
+}
+
+// bodyOf returns the body of a document. It is empty if readDocument has to report a fault in the text.
+func bodyOf(doc []byte) body {
+	if len(doc) > MaxDocument {
+		return body{}
+	}
+	b := body{text: plainText(doc)}
+	if _, bad := badText(b.text); bad {
+		return body{}
+	}
+	if _, bad := tooManyMarks(b.text); bad {
+		return body{}
+	}
+	for line := range bytes.Lines(b.text) {
+		if text := bytes.TrimLeft(line, " \n"); len(text) > 0 && text[0] != '#' && string(line) != "---\n" {
+			break
+		}
+		b.text, b.above = b.text[len(line):], b.above+1
+	}
+	return b
+}
+
+// outlineOf divides the body of a document by the indentation of its lines. It returns false if they do not fit
+// block style. A text in quotes can mislead it, but not if readSimple can read the body.
 func outlineOf(doc []byte) (outline, bool) {
-	if len(doc) > MaxDocument || bytes.IndexByte(doc, '\r') >= 0 || bytes.HasPrefix(doc, []byte("\uFEFF")) || hasAnchor(doc) {
-		return outline{}, false
-	}
-	if _, bad := badText(doc); bad {
-		return outline{}, false
-	}
-	if _, bad := tooManyMarks(doc); bad {
-		return outline{}, false
-	}
 	var o outline
 	frame := sha256.New()
-	key, indent, index := "", -1, 0
+	key, indent := "", -1
 	open := false // the last piece goes on
 	for at := 0; at < len(doc); {
 		end := at + len(doc[at:])
@@ -52,21 +68,22 @@ func outlineOf(doc []byte) (outline, bool) {
 		case len(text) == 0 || text[0] == '#': // belongs to what is before it
 		case dash && key != "" && (indent < 0 || column == indent):
 			o.end(doc, at)
-			o.pieces = append(o.pieces, piece{key: key, index: index, from: at})
+			o.pieces = append(o.pieces, piece{key: key, from: at})
 			indent, open = column, true
-			index++
 		case column == 0:
 			if dash || text[0] == '-' || text[0] == '.' {
 				return outline{}, false // the beginning or end of a document
 			}
 			o.end(doc, at)
-			key, indent, index, open = "", -1, 0, false
+			key, indent, open = "", -1, false
 			name, rest, _ := bytes.Cut(text, []byte(":"))
 			if rest = bytes.TrimLeft(rest, " "); isList(string(name)) && (len(rest) == 0 || rest[0] == '#') {
 				key = string(name)
 			}
 		case open && column <= indent:
 			return outline{}, false
+		case !open:
+			key = "" // This is not a list in block style.
 		}
 		if !open {
 			frame.Write(line)
@@ -98,36 +115,17 @@ func (o *outline) end(doc []byte, at int) {
 	}
 }
 
-// hasAnchor reports whether a document may have an anchor (&name). Then the text of a piece may
-// stay the same, although its meaning changes.
-func hasAnchor(doc []byte) bool {
-	for at := 0; ; at++ {
-		i := bytes.IndexByte(doc[at:], '&')
-		if i < 0 {
-			return false
-		}
-		at += i
-		if (at == 0 || bytes.IndexByte([]byte(" \n\t[{,:-"), doc[at-1]) >= 0) && at+1 < len(doc) && doc[at+1] != ' ' {
-			return true
-		}
+// of returns the pieces of one list.
+func (o outline) of(key string) []piece {
+	from := slices.IndexFunc(o.pieces, func(p piece) bool { return p.key == key })
+	if from < 0 {
+		return nil
 	}
-}
-
-// fits reports whether the pieces are the objects of the configuration that was read from the
-// document. They are not if a text in quotes has lines that look like elements or top keys. Then
-// there are too many pieces, or the text before such a key cannot be read by itself.
-func (o outline) fits(doc []byte, c Config) bool {
-	counts := map[string]int{}
-	for i, p := range o.pieces {
-		counts[p.key]++
-		if i+1 == len(o.pieces) || o.pieces[i+1].key != p.key {
-			if _, faults := readDocument(p.alone(doc)); len(faults) > 0 {
-				return false
-			}
-		}
+	to := from
+	for to < len(o.pieces) && o.pieces[to].key == key {
+		to++
 	}
-	return counts["vips"] == len(c.VIPs) && counts["neighbors"] == len(c.Neighbors) && counts["certificates"] == len(c.Certificates) &&
-		counts["listeners"] == len(c.Listeners) && counts["pools"] == len(c.Pools)
+	return o.pieces[from:to]
 }
 
 // alone returns a document that has only this piece.

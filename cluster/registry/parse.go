@@ -18,26 +18,21 @@ func Parse(file string, doc []byte) (Config, error) { return ParseWith(nil, file
 // clear text. They stay sealed in the Config. If the document has no other faults, ParseWith
 // also calls the refusals.
 func ParseWith(open Opener, file string, doc []byte, refusals ...Refusals) (Config, error) {
-	var parts *outline
+	var root node
 	if len(doc) >= largeDocument {
-		if o, ok := outlineOf(doc); ok {
-			parts = &o
+		if quickly, ok := readSimple(bodyOf(doc), newComposer()); ok {
+			root = quickly
 		}
 	}
-	cfg, _, err := parseWith(open, file, doc, parts, refusals)
+	cfg, _, err := parseWith(open, file, doc, root, refusals)
 	return cfg, err
 }
 
 // parseWith does the same as ParseWith, and also returns how many states the regular
-// expressions have. parts, if not nil, is the outline of the document.
-func parseWith(open Opener, file string, doc []byte, parts *outline, refusals []Refusals) (cfg Config, states int, err error) {
-	var root node
+// expressions have. root is null unless the caller has read the document.
+func parseWith(open Opener, file string, doc []byte, root node, refusals []Refusals) (cfg Config, states int, err error) {
 	var faults Faults
-	read := false
-	if parts != nil && len(doc) >= largeDocument {
-		root, read = readInPieces(doc, *parts)
-	}
-	if !read {
+	if root.kind == nullKind {
 		root, faults = readDocument(doc)
 	}
 	if root.kind != nullKind && len(faults) == 0 {

@@ -1,13 +1,16 @@
 package registry
 
 import (
+	"bytes"
+	"crypto/sha256"
+	"maps"
 	"reflect"
 	"slices"
 	"sync"
 )
 
 // Parser reads one version of a document after the other. It does the same as ParseWith, but if
-// only some certificates, listeners or pools have changed since the last valid document, it
+// only some certificates, listeners or pools are new, gone or changed since the last valid document, it
 // reads and checks these alone. With 10,000 servers, this takes milliseconds instead of a
 // second. The zero Parser is ready for use, by any number of goroutines.
 type Parser struct {
@@ -18,34 +21,64 @@ type Parser struct {
 // accepted is a valid document, without its text.
 type accepted struct {
 	outline outline
-	config  Config
-	states  int // the states of all regular expressions: at least as many as checker.states
+	valid
+
+	anchors composer
+	// The body must stay the same up to its last anchor, since aliases depend on that part.
+	anchored    int
+	anchoredSum [sha256.Size]byte
 }
 
 // Parse does the same as ParseWith. The Config shares its unchanged objects with the last one.
-// The refusals may get only a part of the configuration: what has changed and what belongs to
-// it. They must not depend on anything else.
+// The refusals may get only a part of the configuration: see revision.part.
 func (p *Parser) Parse(open Opener, file string, doc []byte, refusals ...Refusals) (Config, error) {
 	p.mu.Lock()
 	last := p.last
 	p.mu.Unlock()
-	is, comparable := outlineOf(doc)
+	b := bodyOf(doc)
+	is, comparable := outlineOf(b.text)
 	if comparable && last != nil {
-		if next, ok := last.follow(doc, is, open, refusals); ok {
+		if next, ok := last.follow(b.text, is, open, refusals); ok {
 			p.keep(next)
 			return next.config, nil
 		}
 	}
-	// Whatever is unusual or wrong is left to ParseWith, which knows the positions of all faults.
-	parts := &is
-	if !comparable {
-		parts = nil
+	// Whatever is unusual or wrong is left to parseWith, which knows the positions of all faults.
+	anchors := newComposer()
+	root, regular := readSimple(b, anchors)
+	if !regular || len(doc) < largeDocument {
+		root = node{}
 	}
-	config, states, err := parseWith(open, file, doc, parts, refusals)
-	if err == nil && comparable && is.fits(doc, config) {
-		p.keep(&accepted{outline: is, config: config, states: states})
+	config, states, err := parseWith(open, file, doc, root, refusals)
+	if err == nil && comparable && regular {
+		fixed := upToLastAnchor(b, anchors)
+		p.keep(&accepted{outline: is, valid: valid{config, states}, anchors: *anchors, anchored: len(fixed), anchoredSum: sha256.Sum256(fixed)})
 	}
 	return config, err
+}
+
+// upToLastAnchor returns the lines of a body up to the one with its last anchor.
+func upToLastAnchor(b body, c *composer) []byte {
+	lines, rest := 0, b.text
+	for _, a := range c.anchors {
+		lines = max(lines, a.at.line-b.above)
+	}
+	for range lines {
+		_, rest, _ = bytes.Cut(rest, []byte("\n"))
+	}
+	return b.text[:len(b.text)-len(rest)]
+}
+
+// Share makes the Parser use the listeners and pools of c in place of its own equal ones. A follower reads its state from
+// the log, so it would otherwise have everything twice, and Diff would have to compare every field.
+func (p *Parser) Share(c Config) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.last != nil {
+		next := *p.last
+		next.config.Listeners, next.config.Pools = sharedWith(c.Listeners, next.config.Listeners), sharedWith(c.Pools, next.config.Pools)
+		p.last = &next
+	}
 }
 
 func (p *Parser) keep(a *accepted) {
@@ -54,160 +87,74 @@ func (p *Parser) keep(a *accepted) {
 	p.last = a
 }
 
-// mostChanged is the largest number of changed objects that are read one by one.
-const mostChanged = 100
-
-// follow reads a document that differs from the accepted one only inside some objects. It
+// follow reads a body that differs from the accepted one only in some objects. It
 // returns false if there are other differences, or if anything is wrong.
-func (a *accepted) follow(doc []byte, is outline, open Opener, refusals []Refusals) (*accepted, bool) {
-	if is.frame != a.outline.frame || len(is.pieces) != len(a.outline.pieces) {
+func (a *accepted) follow(text []byte, is outline, open Opener, refusals []Refusals) (*accepted, bool) {
+	same := func(key string) bool {
+		return slices.EqualFunc(a.outline.of(key), is.of(key), func(a, b piece) bool { return a.sum == b.sum })
+	}
+	if is.frame != a.outline.frame || !same("vips") || !same("neighbors") || len(text) < a.anchored || sha256.Sum256(text[:a.anchored]) != a.anchoredSum {
 		return nil, false
 	}
-	next := &accepted{outline: is, config: a.config, states: a.states}
-	var changed changes
-	c := newChecker(a.config, nil, open) // the names stay the same: see replace
-	for i, piece := range is.pieces {
-		if was := a.outline.pieces[i]; piece.sum == was.sum && piece.key == was.key {
+	r := reviser{before: a, next: *a, text: text, revision: revision{config: a.config}}
+	r.next.outline, r.next.anchors.anchors = is, maps.Clone(a.anchors.anchors)
+	ok := reviseList(&r, "certificates", certificateList) && reviseList(&r, "pools", poolList) && reviseList(&r, "listeners", listenerList)
+	if !ok {
+		return nil, false
+	}
+	next := r.next
+	next.valid, ok = r.check(a.valid, open, refusals)
+	return &next, ok
+}
+
+// reviser makes a revision of an accepted document from the next one.
+type reviser struct {
+	revision
+	before *accepted
+	next   accepted
+	text   []byte
+}
+
+// reviseList puts one list together from the known objects and from those that it reads.
+func reviseList[T any](r *reviser, key string, of func(*Config) *[]T) bool {
+	was, is, old := r.before.outline.of(key), r.next.outline.of(key), *of(&r.before.config)
+	if slices.EqualFunc(was, is, func(a, b piece) bool { return a.sum == b.sum }) {
+		return true
+	}
+	if len(was) != len(old) || len(is) == 0 {
+		return false
+	}
+	places := make(map[[sha256.Size]byte]int, len(was))
+	for i, p := range was {
+		places[p.sum] = i
+	}
+	list := make([]T, len(is))
+	for i, p := range is {
+		if at, known := places[p.sum]; known {
+			list[i] = old[at]
 			continue
 		}
-		if changed.count() == mostChanged || !next.replace(doc, piece, &checker{open: open, regexps: map[string]int{}, known: c.known}, &changed) {
-			return nil, false
+		one, ok := r.read(p)
+		if !ok || len(*of(&one.alone)) != 1 || !r.add(one) {
+			return false
 		}
+		list[i] = (*of(&one.alone))[0]
 	}
-	if next.states > maxAllStates {
-		return nil, false // perhaps wrongly, since an expression may have been counted twice
-	}
-	if changed.count() == 0 {
-		return next, true
-	}
-	c.ports(next.config)
-	c.others(next.config)
-	c.registry(next.config)
-	c.tracing(next.config)
-	c.uses(next.config)
-	c.forwarding(next.config)
-	c.minHealthy(next.config)
-	if len(c.faults) > 0 || len(refused(changed.part(next.config), refusals)) > 0 {
-		return nil, false
-	}
-	return next, true
+	*of(&r.config) = list
+	return true
 }
 
-// replace reads an object from its piece of the document, checks it, and puts it in the place of
-// the old one. It returns false if it cannot, or if the object has another name, since other
-// objects may refer to it.
-func (a *accepted) replace(doc []byte, piece piece, c *checker, changed *changes) bool {
-	root, faults := readDocument(piece.alone(doc))
-	if len(faults) > 0 || root.kind != mappingKind {
-		return false
+// read reads an object from its piece of the document.
+func (r *reviser) read(p piece) (one newObject, ok bool) {
+	c := &r.next.anchors
+	// The lines count from beyond the last anchor, so that a new anchor cannot have the position of an old one.
+	root, ok := readSimple(body{text: p.alone(r.text), above: MaxDocument}, c)
+	if !ok || p.from < r.next.anchored || len(c.anchors) > len(r.before.anchors.anchors) {
+		return one, false
 	}
-	var one Config
-	r := newReader(root)
-	r.fillIn = true
-	r.record("", root, reflect.ValueOf(&one).Elem())
+	one.doc = newReader(root)
+	one.doc.fillIn = true
+	one.doc.record("", root, reflect.ValueOf(&one.alone).Elem())
 	// The number of values that are left out is limited for the whole document.
-	if len(r.faults) > 0 || len(r.null) > 0 {
-		return false
-	}
-	c.doc = r
-	c.section(piece.key, one)
-	i := piece.index
-	switch piece.key {
-	case "certificates":
-		if len(one.Certificates) != 1 || one.Certificates[0].Name != a.config.Certificates[i].Name {
-			return false
-		}
-		c.certificates(one.Certificates)
-		a.config.Certificates = with(a.config.Certificates, i, one.Certificates[0])
-		changed.certificates = append(changed.certificates, i)
-	case "listeners":
-		if len(one.Listeners) != 1 || one.Listeners[0].Name != a.config.Listeners[i].Name {
-			return false
-		}
-		c.listener(element("listeners", 0), one.Listeners[0])
-		c.forwarding(one)
-		a.config.Listeners = with(a.config.Listeners, i, one.Listeners[0])
-		changed.listeners = append(changed.listeners, i)
-	case "pools":
-		if len(one.Pools) != 1 || one.Pools[0].Name != a.config.Pools[i].Name {
-			return false
-		}
-		c.pool(element("pools", 0), one.Pools[0])
-		a.config.Pools = with(a.config.Pools, i, one.Pools[0])
-		changed.pools = append(changed.pools, i)
-	default:
-		return false // rare, and checked against each other
-	}
-	a.states += c.states
-	return len(c.faults) == 0
-}
-
-// with returns a copy of a list with another element at i.
-func with[T any](list []T, i int, v T) []T {
-	list = slices.Clone(list)
-	list[i] = v
-	return list
-}
-
-// changes has the indexes of the objects that have changed.
-type changes struct{ certificates, listeners, pools []int }
-
-func (c changes) count() int { return len(c.certificates) + len(c.listeners) + len(c.pools) }
-
-// part returns the part of a configuration in which the changes could cause a fault: what has
-// changed, the listeners that use a changed certificate or share a VIP with a changed listener,
-// and everything to which these refer.
-func (c changes) part(all Config) Config {
-	certificates, vips, pools := map[string]bool{}, map[string]bool{}, map[string]bool{}
-	for _, i := range c.certificates {
-		certificates[all.Certificates[i].Name] = true
-	}
-	for _, i := range c.listeners {
-		vips[all.Listeners[i].VIP] = true
-	}
-	for _, i := range c.pools {
-		pools[all.Pools[i].Name] = true
-	}
-	concerns := func(l Listener) bool {
-		return vips[l.VIP] || l.TLS != nil && slices.ContainsFunc(l.TLS.Certificates, func(name string) bool { return certificates[name] })
-	}
-	var part Config
-	for _, l := range all.Listeners {
-		if concerns(l) {
-			part.Listeners = append(part.Listeners, l)
-		}
-	}
-	for _, l := range part.Listeners {
-		vips[l.VIP] = true
-		for _, name := range l.Pools() {
-			pools[name] = true
-		}
-		for _, r := range l.Routes {
-			for _, name := range r.sidePools() {
-				pools[name] = true
-			}
-			for _, n := range r.Needs {
-				pools[n.Pool] = true
-			}
-		}
-		if l.TLS != nil {
-			for _, name := range l.TLS.Certificates {
-				certificates[name] = true
-			}
-		}
-	}
-	part.Certificates = named(all.Certificates, certificates, func(v Certificate) string { return v.Name })
-	part.VIPs = named(all.VIPs, vips, func(v VIP) string { return v.Name })
-	part.Pools = named(all.Pools, pools, func(v Pool) string { return v.Name })
-	return part
-}
-
-// named returns the elements of a list whose names are in a set.
-func named[T any](list []T, names map[string]bool, nameOf func(T) string) (found []T) {
-	for _, v := range list {
-		if names[nameOf(v)] {
-			found = append(found, v)
-		}
-	}
-	return found
+	return one, len(one.doc.faults) == 0 && len(one.doc.null) == 0
 }

@@ -1,7 +1,9 @@
 package registry
 
 import (
+	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -19,13 +21,13 @@ func TestAParserReadsChangesAsParseReadsTheWhole(t *testing.T) {
 		var p Parser
 		c := genConfig().Draw(rt, "config")
 		other := genConfig().Draw(rt, "another configuration")
-		doc := write(t, c)
+		doc := string(c.Excerpt())
 		foreign := strings.SplitAfter(write(t, other), "\n")
 		sameReading(rt, t, &p, doc)
 		for range 8 {
 			was := p.last
 			next := doc
-			switch rapid.IntRange(0, 3).Draw(rt, "kind") {
+			switch rapid.IntRange(0, 5).Draw(rt, "kind") {
 			case 0:
 				c = exchanged(rt, c, other)
 				next = string(c.Excerpt())
@@ -37,6 +39,8 @@ func TestAParserReadsChangesAsParseReadsTheWhole(t *testing.T) {
 					rapid.SampledFrom([]string{"2", "", "false", "}", "'", " # ", "x", "\n"}).Draw(rt, "new"), rapid.IntRange(1, 3).Draw(rt, "times"))
 			case 3:
 				next += "# the end\n"
+			default:
+				next = string(rearranged(rt, c, other).Excerpt())
 			}
 			if sameReading(rt, t, &p, next) {
 				doc = next
@@ -73,6 +77,9 @@ func sameReading(rt *rapid.T, t *testing.T, p *Parser, doc string) bool {
 	}
 	if changes := Diff(want, got); len(changes) > 0 {
 		rt.Fatalf("the configuration differs from the whole reading: %v\n%s", changes, doc)
+	}
+	if err == nil && !reflect.DeepEqual(got, want) {
+		rt.Fatalf("the objects have another order or form than in the whole reading:\n%s", doc)
 	}
 	return err == nil
 }
@@ -165,20 +172,88 @@ pools:
 }
 
 func TestAParserSharesWhatHasNotChanged(t *testing.T) {
+	replace := func(pairs ...string) func(string) string { return strings.NewReplacer(pairs...).Replace }
+	const spare = "  - {name: spare, servers: [{name: a, address: 10.0.0.1:80}]}\n"
+	const check = "{http: /healthz, interval: 2s}"
+	runs := 0
+	forms := map[string]func(string) string{
+		"plain":        replace(),
+		"a marker":     replace("vips:", "---\nvips:"),
+		"from Windows": replace("vips:", "\uFEFFvips:", "\n", "\r\n"),
+		"comments":     replace("    servers:\n", "    # a &&\tb ...\n    servers: # Zürich\n"),
+		"an anchor":    replace("vips:", "x-check: &check "+check+"\nvips:", check, "*check"),
+		"a new stamp":  func(doc string) string { runs++; return fmt.Sprintf("# run %d\n%s", runs, doc) },
+	}
+	changes := map[string]func(string) string{
+		"a server":    replace("127.1.0.51:", "127.9.0.51:"),
+		"a route":     replace("route9-1,", "other,"),
+		"a new pool":  replace("pools:\n", "pools:\n"+strings.Replace(spare, "spare", "new", 1)),
+		"a pool less": replace(spare, ""),
+		"a new name":  replace("cert9", "renewed"),
+	}
+	doc := string(large.Document(10)) + spare
+	for form, save := range forms {
+		for name, change := range changes {
+			var p Parser
+			first, errFirst := p.Parse(nil, "f", []byte(save(doc)))
+			second, errSecond := p.Parse(nil, "f", []byte(save(change(doc))))
+			want, err := Parse("f", []byte(change(doc)))
+			if err := errors.Join(errFirst, errSecond, err); err != nil || first.Equal(want) || !reflect.DeepEqual(second, want) {
+				t.Fatalf("%s, %s: the change is misread: %v", form, name, err)
+			}
+			if !Same(&first.Listeners[0], &second.Listeners[0]) {
+				t.Errorf("%s, %s: unchanged objects were read again", form, name)
+			}
+		}
+	}
+}
+
+func TestAParserTakesOnlyEqualObjectsFromTheState(t *testing.T) {
 	var p Parser
 	doc := large.Document(10)
-	first, err := p.Parse(nil, "f", doc)
-	if err != nil {
-		t.Fatal(err)
+	want, err := p.Parse(nil, "f", doc)
+	state, errState := Parse("f", large.WithWeight(doc, 10, 7))
+	p.Share(state)
+	got, errAgain := p.Parse(nil, "f", doc)
+	if err := errors.Join(err, errState, errAgain); err != nil || !got.Equal(want) || !Same(&got.Pools[4], &state.Pools[4]) {
+		t.Errorf("the objects are not shared, or have changed: %v, %v", Diff(want, got), err)
 	}
-	second, err := p.Parse(nil, "f", large.WithWeight(doc, 10, 7))
-	if err != nil {
-		t.Fatal(err)
+}
+
+// The text of an object with an alias can stay the same while its meaning changes.
+func TestAParserFollowsAnchors(t *testing.T) {
+	const doc = `x-quick: &quick
+  connect: 1s
+pools:
+  - name: a
+    servers: &servers
+      - {name: a, address: 10.0.0.1:80}
+    timeouts: *quick
+  - {name: b, servers: *servers, timeouts: *quick}
+  - {name: c, servers: *servers, timeouts: *quick}
+`
+	for _, change := range [][2]string{
+		{"1s", "2s"},
+		{":80", ":81"},
+		{"&servers", ""},
+		{"*quick}", "&quick {connect: 3s}}"},
+		{"*quick}", "&other {connect: 3s}}"},
+		{"pools:\n", "pools:\n  - {name: d, servers: *servers}\n"},
+	} {
+		var p Parser
+		next := strings.Replace(doc, change[0], change[1], 1)
+		for i, text := range []string{doc, next, strings.Replace(next, "3s", "4s", 1), strings.Replace(doc, "*quick}", "*other}", 1)} {
+			want, wantErr := Parse("f", []byte(text))
+			if got, err := p.Parse(nil, "f", []byte(text)); p.last == nil || fmt.Sprint(err) != fmt.Sprint(wantErr) || !reflect.DeepEqual(got, want) {
+				t.Errorf("%q, version %d: got %v, want %v: %v", change, i, err, wantErr, Diff(want, got))
+			}
+		}
 	}
-	if got := *second.Pools[5].Servers[0].Weight; got != 7 {
-		t.Errorf("the changed server has the weight %d, want 7", got)
-	}
-	if &first.Listeners[0] != &second.Listeners[0] || &first.Pools[4].Servers[0] != &second.Pools[4].Servers[0] {
-		t.Error("unchanged objects were read again")
-	}
+}
+
+// with returns a copy of a list with another element at i.
+func with[T any](list []T, i int, v T) []T {
+	list = slices.Clone(list)
+	list[i] = v
+	return list
 }

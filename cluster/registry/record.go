@@ -2,7 +2,6 @@ package registry
 
 import (
 	"reflect"
-	"strings"
 )
 
 // Read reads a document that consists of one record, such as the node file, by the rules of
@@ -47,5 +46,7 @@ func Check(record any) Faults {
 
 // Write returns a record as a document, from which Read reads the same record.
 func Write(record any) []byte {
-	return []byte(strings.Join(describe(reflect.ValueOf(record)).lines(0), "\n") + "\n")
+	var w writer
+	w.pairs(describe(reflect.ValueOf(record)).pairs, 0)
+	return w.Bytes()
 }

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"slices"
@@ -11,64 +12,80 @@ import (
 // lineWidth is the longest line that a mapping or list in flow style may make.
 const lineWidth = 120
 
-// lines writes the contents of a mapping in block style. Values inside it are in flow style if
-// they fit on the line. The encoder of goccy/go-yaml (v1.19.2) is not used, since it writes
+// writer writes nodes as YAML. The encoder of goccy/go-yaml (v1.19.2) is not used, since it writes
 // some texts, such as those with tabs or brackets, so that they are read as something else.
-func (n node) lines(indent int) []string {
-	var all []string
-	for _, p := range n.pairs {
-		key := scalar(p.key)
-		v := p.value
-		all = append(all, commented(v.comments)...)
-		v.comments = nil
-		switch {
-		case v.kind == textKind && isBlockText(v.text):
-			style := "|"
-			if !strings.HasSuffix(v.text, "\n") {
-				style = "|-"
-			}
-			all = append(all, key+": "+style)
-			all = append(all, indented(strings.Split(strings.TrimSuffix(v.text, "\n"), "\n"))...)
-		case v.kind == mappingKind && !v.fits(indent+len(key)):
-			all = append(all, key+":")
-			all = append(all, indented(v.lines(indent+2))...)
-		case v.kind == listKind && len(v.items) > 0 && (v.items[0].kind == mappingKind || !v.fits(indent+len(key))):
-			all = append(all, key+":")
-			for _, item := range v.items {
-				all = append(all, indented(commented(item.comments))...)
-				item.comments = nil
-				all = append(all, indented(item.itemLines(indent+2))...)
-			}
-		default:
-			all = append(all, key+": "+v.flow())
+type writer struct {
+	bytes.Buffer
+	dash bool // The next line begins an item of a list.
+}
+
+// line begins a line with some texts.
+func (w *writer) line(indent int, texts ...string) {
+	for i := range indent {
+		if w.dash && i == indent-2 {
+			w.WriteByte('-')
+		} else {
+			w.WriteByte(' ')
 		}
 	}
-	return all
+	w.dash = false
+	for _, text := range texts {
+		w.WriteString(text)
+	}
 }
 
-// itemLines writes an item of a list in block style.
-func (n node) itemLines(indent int) []string {
-	if n.kind != mappingKind || n.fits(indent+2) {
-		return []string{"- " + n.flow()}
+// comments writes the comments above a node, and returns the node without them.
+func (w *writer) comments(n node, indent int) node {
+	for _, line := range commented(n.comments) {
+		w.line(indent, line, "\n")
 	}
-	return dashed(n.lines(indent + 2))
+	n.comments = nil
+	return n
 }
 
-// dashed turns lines into an item of a list.
-func dashed(lines []string) []string {
-	lines = indented(lines)
-	if len(lines) > 0 {
-		lines[0] = "- " + lines[0][2:]
+// pairs writes the contents of a mapping in block style. Values inside it are in flow style if they fit on the line.
+func (w *writer) pairs(pairs []pair, indent int) {
+	for i := range pairs {
+		key, v := scalar(pairs[i].key), w.comments(pairs[i].value, indent)
+		w.line(indent, key, ":")
+		switch {
+		case v.kind == textKind && isBlockText(v.text):
+			text, ended := strings.CutSuffix(v.text, "\n")
+			if w.WriteString(" |"); !ended {
+				w.WriteByte('-')
+			}
+			w.WriteByte('\n')
+			for line := range strings.SplitSeq(text, "\n") {
+				w.line(indent+2, line, "\n")
+			}
+		case v.kind == mappingKind && !v.fits(indent+len(key)):
+			w.WriteByte('\n')
+			w.pairs(v.pairs, indent+2)
+		case v.kind == listKind && len(v.items) > 0 && (v.items[0].kind == mappingKind || !v.fits(indent+len(key))):
+			w.WriteByte('\n')
+			for _, item := range v.items {
+				if item = w.comments(item, indent+2); item.kind != mappingKind || item.fits(indent+4) {
+					w.line(indent+2, "-")
+					w.flow(item)
+				} else {
+					w.item(item, indent+2)
+				}
+			}
+		default:
+			w.flow(v)
+		}
 	}
-	return lines
 }
 
-func indented(lines []string) []string {
-	all := make([]string, len(lines))
-	for i, line := range lines {
-		all[i] = "  " + line
-	}
-	return all
+// item writes a mapping in block style, as an item of a list.
+func (w *writer) item(n node, indent int) {
+	w.dash = len(n.pairs) > 0
+	w.pairs(n.pairs, indent+2)
+}
+
+// flow ends a line with a node in flow style.
+func (w *writer) flow(n node) {
+	w.Write(append(n.appendFlow(append(w.AvailableBuffer(), ' '), math.MaxInt), '\n'))
 }
 
 // fits reports whether a mapping or list fits on one line, after the given number of

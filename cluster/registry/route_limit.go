@@ -53,6 +53,16 @@ func (l *RouteLimit) resolve() {
 // memory.
 const maxRouteLimits = 1000
 
+// routeLimits counts the limits of all routes.
+func (c Config) routeLimits() (n int) {
+	for _, l := range c.Listeners {
+		for i := range l.Routes {
+			n += len(l.Routes[i].Limits)
+		}
+	}
+	return n
+}
+
 // routeLimit checks the rules for several fields of a limit together.
 func (c *checker) routeLimit(p string, l RouteLimit) {
 	if c.clients++; c.clients == maxRouteLimits+1 {

@@ -10,15 +10,6 @@ import (
 // defaults that are stored must be filled in: see WithDefaults.
 func (c Config) Validate() Faults { return validate(c, nil, nil) }
 
-// ValidateWith does the same as Validate, and also opens sealed keys to check them like those
-// in clear text. If there are no other faults, it also calls the refusals.
-func (c Config) ValidateWith(open Opener, refusals ...Refusals) Faults {
-	if faults := validate(c, nil, open); len(faults) > 0 {
-		return faults
-	}
-	return refused(c, refusals)
-}
-
 // validate checks a Config. If it was read from a document, doc shows which fields were left
 // out, and which are zero.
 func validate(cfg Config, doc *reader, open Opener) Faults { return check(cfg, doc, open).faults }
@@ -30,6 +21,13 @@ func check(cfg Config, doc *reader, open Opener) *checker {
 	c.vips(cfg.VIPs)
 	c.section("neighbors", cfg)
 	c.neighbors(cfg.Neighbors)
+	c.objects(cfg)
+	c.together(cfg)
+	return c
+}
+
+// objects checks each certificate, pool and listener by itself.
+func (c *checker) objects(cfg Config) {
 	c.section("certificates", cfg)
 	c.certificates(cfg.Certificates)
 	c.section("pools", cfg)
@@ -40,6 +38,10 @@ func check(cfg Config, doc *reader, open Opener) *checker {
 	for i, l := range cfg.Listeners {
 		c.listener(element("listeners", i), l)
 	}
+}
+
+// together checks the settings, and the rules for several objects. It runs for each change, so it must be quick.
+func (c *checker) together(cfg Config) {
 	c.ports(cfg)
 	c.others(cfg)
 	c.settings(cfg)
@@ -50,7 +52,6 @@ func check(cfg Config, doc *reader, open Opener) *checker {
 	c.forwarding(cfg)
 	c.announcers(cfg)
 	c.minHealthy(cfg)
-	return c
 }
 
 // newChecker returns a checker that knows the names of a configuration.

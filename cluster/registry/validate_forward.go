@@ -166,6 +166,9 @@ func (o *obstacles) pool(at string, p Pool, counted bool) {
 	o.add(p.MaxFails > 0, at+".max_fails", "needs the user-space proxy to detect failed connections")
 	o.add(p.Outlier != nil, at+".outlier", "needs the user-space proxy to detect failed connections")
 	o.add(!counted && p.MaxRequestsPerServer > 0, at+".max_requests_per_server", uncounted)
+	for k, d := range p.ServersByDNS {
+		o.add(!counted && d.MaxRequests > 0, element(at+".servers_by_dns", k)+".max_requests", uncounted)
+	}
 	for k, s := range p.Servers {
 		o.add(!counted && s.MaxRequests > 0, element(at+".servers", k)+".max_requests", uncounted)
 		o.add(s.Address.Socket() != "", element(at+".servers", k)+".address", "is a unix socket, which needs the user-space proxy to connect to it")

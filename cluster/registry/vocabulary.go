@@ -1,10 +1,8 @@
 package registry
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -192,9 +190,7 @@ type comparison struct {
 // vocabularies. The list has only the first place for each term. Paths in a configuration are
 // those of its document.
 func (v Vocabulary) Lacks(own Vocabulary, root string, written []byte) ([]string, error) {
-	d := json.NewDecoder(bytes.NewReader(written))
-	d.UseNumber()
-	n, err := readJSON(d)
+	n, err := readJSON(written)
 	if err != nil {
 		return nil, fmt.Errorf("compare with the keys that another build supports: %w", err)
 	}

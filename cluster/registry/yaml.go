@@ -19,6 +19,10 @@ type composer struct {
 	anchors map[string]anchored
 	added   int // the size that aliases have added so far
 	faults  Faults
+
+	// The following are for a document that is read in several parts.
+	above     int  // This many lines of the document come before the part.
+	redefined bool // Two anchors have the same name.
 }
 
 // anchored is a value that has an anchor, with its size. The size includes everything in the
@@ -26,15 +30,10 @@ type composer struct {
 type anchored struct {
 	node node
 	size int
+	at   position // This is the position of the anchor.
 }
 
-// compose converts a syntax tree into the node of a document. It stops replacing aliases if
-// they add too much.
-func compose(n ast.Node) (node, Faults) {
-	c := composer{anchors: map[string]anchored{}}
-	root, _ := c.node(n, position{1, 1})
-	return root, c.faults
-}
+func newComposer() *composer { return &composer{anchors: map[string]anchored{}} }
 
 func (c *composer) fault(at position, format string, args ...any) {
 	if len(c.faults) < maxFaults {
@@ -48,15 +47,17 @@ func (c *composer) node(n ast.Node, absent position) (node, int) {
 	if n == nil {
 		return node{at: absent}, 0
 	}
-	out, size := node{at: positionOf(n)}, 0
+	out, size := node{at: c.positionOf(n)}, 0
 	switch n := n.(type) {
 	case *ast.NullNode:
 	case *ast.AnchorNode:
 		name := n.Name.GetToken().Value
 		if out, size = c.node(n.Value, out.at); out.kind == nullKind {
-			c.fault(positionOf(n), "the anchor &%s has no value: if text is meant, put it in quotes: %s", name, quote("&"+name))
+			c.fault(c.positionOf(n), "the anchor &%s has no value: if text is meant, put it in quotes: %s", name, quote("&"+name))
 		}
-		c.anchors[name] = anchored{out, size}
+		before, known := c.anchors[name]
+		c.redefined = c.redefined || known && before.at != c.positionOf(n)
+		c.anchors[name] = anchored{out, size, c.positionOf(n)}
 		return out, size
 	case *ast.AliasNode:
 		return c.alias(n.Value.GetToken().Value, out.at)
@@ -116,7 +117,7 @@ func (c *composer) pairs(values []*ast.MappingValueNode) ([]pair, int) {
 	pairs, size := make([]pair, 0, len(values)), 0
 	var merged []pair
 	for _, v := range values {
-		p := pair{at: positionOf(v.Key)}
+		p := pair{at: c.positionOf(v.Key)}
 		switch k := v.Key.(type) {
 		case *ast.StringNode:
 			p.key = k.Value
@@ -173,18 +174,18 @@ func mergeInto(pairs, merged []pair) []pair {
 }
 
 // positionOf says where a node begins.
-func positionOf(n ast.Node) position {
+func (c *composer) positionOf(n ast.Node) position {
 	switch n := n.(type) {
 	case *ast.MappingNode:
 		// In block style, the token of a mapping is the first colon.
 		if !n.IsFlowStyle && len(n.Values) > 0 {
-			return positionOf(n.Values[0].Key)
+			return c.positionOf(n.Values[0].Key)
 		}
 	case *ast.MappingValueNode:
-		return positionOf(n.Key)
+		return c.positionOf(n.Key)
 	}
 	if t := n.GetToken(); t != nil && t.Position != nil {
-		return position{t.Position.Line, t.Position.Column}
+		return position{c.above + t.Position.Line, t.Position.Column}
 	}
 	return position{1, 1}
 }

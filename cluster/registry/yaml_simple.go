@@ -2,6 +2,7 @@ package registry
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 
 	"github.com/goccy/go-yaml/token"
@@ -10,8 +11,11 @@ import (
 // Large documents are written by programs, which use little of YAML. The library allocates eighty
 // times the size of such a document, and takes half the time of a first apply. So the simplest forms
 // are read here: block mappings and lists with words as keys, flow style on one line, scalars with the usual
-// escapes, and literal blocks with even indentation. Everything else, and every fault, is left to the
-// library. Tests compare the two, with the positions.
+// escapes, and literal blocks with even indentation. Other entries go to the library one by one (yaml_entry.go).
+// A document with a fault is left to readDocument. Tests compare the two, with the positions.
+
+// largeDocument is the size from which a text is read in this way.
+const largeDocument = 64 << 10
 
 // The limits are far below those of refuseTokens, which are thus never reached.
 const (
@@ -21,41 +25,56 @@ const (
 
 // simple reads the simplest forms of YAML.
 type simple struct {
+	cursor
+	depth    int
+	spare    []byte // memory in which texts are put together
+	pairs    pairStack
+	composer *composer
+	passed   int  // The library has read this many bytes.
+	most     int  // This limits passed, since an entry may be read again with each one around it.
+	broken   bool // The document has to be read as a whole.
+}
+
+// cursor is a place in a text.
+type cursor struct {
+	tail   []byte // the present line and all after it
 	rest   []byte // the lines after the present one
 	text   []byte // the present line without its end; nil: the document has ended
 	line   int
 	column int // the index in text of what comes next
-	depth  int
-	spare  []byte // memory in which texts are put together
 }
 
-// readSimple returns the same as readDocument for a mapping of known keys, or false. The document must
-// have an outline and no tabs.
-func readSimple(doc []byte) (node, bool) {
-	s := &simple{rest: doc}
-	if !bytes.HasSuffix(doc, []byte("\n")) || !s.nextLine() || s.column > 0 {
+// readSimple returns the same as readDocument, or false. c has the anchors that are known, and gets the new ones.
+func readSimple(b body, c *composer) (node, bool) {
+	return (&simple{composer: c}).document(b)
+}
+
+func (s *simple) document(b body) (node, bool) {
+	s.most = 2*len(b.text) + largeDocument
+	if s.rest, s.line = b.text, b.above; !s.nextLine() || s.column > 0 {
 		return node{}, false
 	}
 	root, ok := s.mapping()
-	return root, ok && s.text == nil
+	return withoutOwnKeys(root), ok && s.text == nil
 }
 
 // nextLine goes to the first character of the next line that has more than a comment, if there is one.
 func (s *simple) nextLine() bool {
 	for len(s.rest) > 0 {
+		s.tail = s.rest
 		s.text, s.rest, _ = bytes.Cut(s.rest, []byte("\n"))
 		s.line++
 		if s.column = indentOf(s.text); s.column < len(s.text) && s.text[s.column] != '#' {
 			return true
 		}
 	}
-	s.text, s.column = nil, -1 // less than any indentation
+	s.tail, s.text, s.column = nil, nil, -1 // less than any indentation
 	return false
 }
 
 func indentOf(line []byte) int { return len(line) - len(bytes.TrimLeft(line, " ")) }
 
-func (s *simple) at() position { return position{s.line, s.column + 1} }
+func (c *cursor) at() position { return position{c.line, c.column + 1} }
 
 func (s *simple) sees(text string) bool {
 	return s.text != nil && len(s.text)-s.column >= len(text) && string(s.text[s.column:s.column+len(text)]) == text
@@ -84,11 +103,13 @@ func (s *simple) block() (n node, ok bool) {
 
 func (s *simple) mapping() (node, bool) {
 	n, indent := node{kind: mappingKind, at: s.at()}, s.column
-	for s.column == indent && len(n.pairs) < simpleKeys {
+	outer := len(s.pairs)
+	for s.column == indent && len(s.pairs)-outer < simpleKeys {
+		from, before := s.mark(), len(s.pairs)
 		p, ok := s.key()
 		switch {
 		case !ok:
-		case s.column == len(s.text):
+		case s.atEnd():
 			if ok = s.nextLine() && (s.column > indent || s.column == indent && s.sees("- ")); ok {
 				p.value, ok = s.block()
 			}
@@ -97,33 +118,49 @@ func (s *simple) mapping() (node, bool) {
 		default:
 			if ok = s.take(" "); ok {
 				p.value, ok = s.restOfLine()
+				ok = ok && s.column <= indent
 			}
 		}
 		if !ok {
-			return n, false
+			if p, ok = s.pairByLibrary(from); !ok {
+				return n, false
+			}
 		}
-		n.pairs = append(n.pairs, p)
+		s.pairs = append(s.pairs[:before], p)
 	}
+	n.pairs = s.pairs.pop(outer)
 	return n, s.column < indent
+}
+
+// atEnd reports whether the rest of the line is empty or a comment.
+func (s *simple) atEnd() bool {
+	rest := s.text[s.column:]
+	spaces := indentOf(rest)
+	return len(rest) == 0 || spaces > 0 && spaces < len(rest) && rest[spaces] == '#'
 }
 
 func (s *simple) list() (node, bool) {
 	n, indent := node{kind: listKind, at: s.at()}, s.column
 	var few [64]node // on the stack, so that most lists are allocated only once
 	items := few[:0]
-	for s.column == indent && s.take("- ") {
+	for from := s.mark(); s.column == indent && s.take("- "); from = s.mark() {
 		read := s.restOfLine
 		if end := s.wordEnd(); end < len(s.text) && s.text[end] == ':' && (end+1 == len(s.text) || s.text[end+1] == ' ') {
 			read = s.block
 		}
 		item, ok := read()
-		if !ok {
-			return n, false
+		if !ok || s.column > indent {
+			if item, ok = s.itemByLibrary(from); !ok {
+				return n, false
+			}
+		}
+		if len(items) == cap(items) {
+			items = slices.Grow(items, 2*len(items)) // append would copy a long list many times.
 		}
 		items = append(items, item)
 	}
 	n.items = append(n.items, items...)
-	return n, s.column <= indent
+	return n, s.column < indent || !s.sees("-")
 }
 
 // restOfLine reads a value with which its line ends. The caller refuses a next line that would continue it.
@@ -148,12 +185,12 @@ func (s *simple) literal(outer int) (node, bool) {
 	}
 	text := s.spare[:0]
 	for len(s.rest) > 0 {
-		line, rest, _ := bytes.Cut(s.rest, []byte("\n"))
+		line, rest, ended := bytes.Cut(s.rest, []byte("\n"))
 		own := indentOf(line)
 		if own < len(line) && own <= outer && line[own] != '#' {
 			break
 		}
-		if own != indent || own == len(line) || line[len(line)-1] == ' ' || !printable(line) {
+		if !ended || own != indent || own == len(line) || line[len(line)-1] == ' ' || !printable(line) {
 			return n, false
 		}
 		text = append(append(text, line[own:]...), '\n')
@@ -182,15 +219,16 @@ func (s *simple) value(inFlow bool) (n node, ok bool) {
 	n.at = s.at()
 	switch {
 	case s.take("{"):
-		n.kind, n.pairs = mappingKind, make([]pair, 0, 4)
+		outer := len(s.pairs)
 		ok = s.flow("}", func() bool {
 			p, ok := s.key()
-			if ok = ok && s.take(" ") && len(n.pairs) < simpleKeys; ok {
+			if ok = ok && s.take(" ") && len(s.pairs)-outer < simpleKeys; ok {
 				p.value, ok = s.value(true)
 			}
-			n.pairs = append(n.pairs, p)
+			s.pairs = append(s.pairs, p)
 			return ok
 		})
+		n.kind, n.pairs = mappingKind, s.pairs.pop(outer)
 		return n, ok
 	case s.take("["):
 		n.kind, n.items = listKind, []node{}
@@ -263,7 +301,7 @@ func (s *simple) key() (pair, bool) {
 	s.column = s.wordEnd()
 	p.key = string(s.text[from:s.column])
 	is, ok := kindOfWord(p.key)
-	return p, ok && is == textKind && !strings.HasPrefix(p.key, "x-") && s.take(":")
+	return p, ok && is == textKind && s.take(":")
 }
 
 // wordEnd returns the end of the characters from here on that have no meaning in YAML.
@@ -282,7 +320,7 @@ func (s *simple) wordEnd() int {
 // kindOfWord returns the kind that the library gives a plain scalar. It returns false for rare kinds.
 func kindOfWord(word string) (kind, bool) {
 	switch {
-	case word == "" || strings.Contains(word, "--") || strings.Contains(word, ".."): // see hasMarker
+	case word == "" || strings.Contains(word, "--") || strings.Contains(word, ".."): // The library may read dashes or dots as a document marker.
 		return nullKind, false
 	case word == "true" || word == "false":
 		return truthKind, true

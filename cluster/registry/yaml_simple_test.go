@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"bytes"
 	"reflect"
 	"strings"
 	"testing"
@@ -36,10 +35,7 @@ const simpleSample = `pools:
 // agree fails if readSimple reads a document, and the library reads something else. It returns
 // whether readSimple has read it.
 func agree(t interface{ Fatalf(string, ...any) }, doc []byte) bool {
-	if _, bad := badText(doc); bad || bytes.ContainsAny(doc, "\t\r\uFEFF") || hasMarker(doc) {
-		return false // see readInPieces and outlineOf
-	}
-	got, ok := readSimple(doc)
+	got, ok := readSimple(bodyOf(doc), newComposer())
 	if !ok {
 		return false
 	}
@@ -56,7 +52,7 @@ func TestWhatProgramsWriteIsReadWithoutTheLibrary(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, doc := range map[string][]byte{"each form": []byte(simpleSample), "generated": generated, "written by get": config.Excerpt()} {
-		if !agree(t, doc) {
+		if !agree(t, doc) || passedToLibrary(doc) > 0 {
 			t.Errorf("%s: it is left to the library", name)
 		}
 	}
@@ -64,10 +60,10 @@ func TestWhatProgramsWriteIsReadWithoutTheLibrary(t *testing.T) {
 
 func TestASimpleDocumentMeansTheSameAfterAnyChange(t *testing.T) {
 	odd := strings.Split(`"|'|- |-|:|: |, |,|{|}|[|]|#| #| |  |&a|*a|!|?|%|@|>|\|~|null|Null|True|false|0x1|017|1e3|1_0|1.|.5|é|x-a: b|a: b|<<|_|.`, "|")
-	odd = append(odd, "", "|", "|-", "\n", "\n\n", "\n  ", "\n    ", "\n# c\n", "\n      - a", "\n    k: v")
+	odd = append(odd, "", "|", "|-", "\n", "\n\n", "\n  ", "\n    ", "\n# c\n", "\n      - a", "\n    k: v", "\t", "---", "...", "\n---\n", "&t ", "*t", "\r\n")
 	rapid.Check(t, func(rt *rapid.T) {
 		for range 50 {
-			doc := simpleSample
+			doc := rapid.SampledFrom([]string{simpleSample, handwritten}).Draw(rt, "sample")
 			for range rapid.IntRange(1, 3).Draw(rt, "changes") {
 				from := rapid.IntRange(0, len(doc)-1).Draw(rt, "from")
 				to := min(from+rapid.IntRange(0, 8).Draw(rt, "removed"), len(doc))
@@ -80,6 +76,9 @@ func TestASimpleDocumentMeansTheSameAfterAnyChange(t *testing.T) {
 
 func FuzzReadSimple(f *testing.F) {
 	f.Add([]byte(simpleSample))
+	for _, doc := range []string{handwritten, "s:\n e:\ni\ts:", "s: #\n- e: %", "s:\n  t:\n  -\n  d:", "s:\n  - e:\n    t: |\n\n  - q"} {
+		f.Add([]byte(doc))
+	}
 	f.Add([]byte("a:\n- b: |\n    c\n- {d: [1, 'e']}\nf: 0:g\n"))
 	f.Fuzz(func(t *testing.T, doc []byte) { agree(t, doc) })
 }

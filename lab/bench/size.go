@@ -31,6 +31,7 @@ func sizedCases() []benchCase {
 	for _, c := range []benchCase{
 		{operation: "apply", unit: "documents", most: time.Second, peak: 250e6},
 		{operation: "change", unit: "changes", most: 100 * time.Millisecond, peak: 250e6},
+		{operation: "add-pool", unit: "changes"},
 		{operation: "status", unit: "commands", most: 300 * time.Millisecond},
 		{operation: "get", unit: "commands", most: 300 * time.Millisecond},
 		{operation: "start", unit: "starts", most: time.Second},
@@ -77,6 +78,7 @@ type sized struct {
 var operations = map[string]operation{
 	"apply":          {run: (*sized).applyWhole, times: 1},
 	"change":         {prepare: (*sized).applyWhole, run: (*sized).changeServer, times: 20},
+	"add-pool":       {prepare: (*sized).applyWhole, run: (*sized).addPool, times: 10},
 	"status":         {prepare: (*sized).applyWhole, run: func(s *sized) error { return s.command("status") }, times: 5},
 	"get":            {prepare: (*sized).applyWhole, run: func(s *sized) error { return s.command("get", "-o", "yaml") }, times: 5},
 	"start":          {prepare: (*sized).applyWhole, run: nil, times: 1},
@@ -117,6 +119,12 @@ func (s *sized) applyWhole() error { return s.apply(s.document) }
 // applyKeepAlive lets the health checks keep their connections. None of these is old enough to be replaced during a turn.
 func (s *sized) applyKeepAlive() error {
 	return s.apply(bytes.ReplaceAll(s.document, []byte("health_check: {"), []byte("health_check: {keep_alive: 5m, ")))
+}
+
+// addPool applies a document with a new pool, and with the first lines that tools such as Ansible write.
+func (s *sized) addPool() error {
+	s.weight++
+	return s.apply(fmt.Appendf(nil, "---\n# run %[1]d\n%[2]s  - {name: new%[1]d, servers: [{name: a, address: \"127.1.0.1:%[3]d\"}]}\n", s.weight, s.document, large.Port))
 }
 
 func (s *sized) changeServer() error {

@@ -2,7 +2,6 @@ package registry
 
 import (
 	"bytes"
-	"reflect"
 	"strings"
 	"testing"
 
@@ -12,8 +11,54 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry/everykey"
 )
 
-func TestADocumentReadInPieces(t *testing.T) {
+const handwritten = `# made by a && b
+---
+x-usual: &t {connect: 1s}
+pools: # all
+  - name: a # Zürich
+    timeouts: *t
+    check: &c
+      http: /a b
+    text: >
+      one
+      two
+
+    hosts: [a,
+      "*.b"]
+    none:
+    "quoted": x
+  - <<: *c
+    http: /own
+  - { name: b }
+vips:
+- name: c
+  list:
+  - *c
+  - one
+    two
+  end: 1`
+
+// passedToLibrary returns how many bytes of a document the library has to read.
+func passedToLibrary(doc []byte) int {
+	s := simple{composer: newComposer()}
+	s.document(bodyOf(doc))
+	return s.passed
+}
+
+func TestAnUnusualEntryIsReadAlone(t *testing.T) {
+	routes := strings.Repeat("      - {name: a, pool: b}\n", 100)
+	for _, entry := range []string{"name: é", "name: a # b", "name:\ta", "body: >\n          a...", "<<: *t", "{ a: *t }"} {
+		doc := []byte("x-t: &t {a: b}\nlisteners:\n  - name: a b\n    routes:\n" + routes + "      - " + entry + "\n" + routes)
+		if n := passedToLibrary(doc); !agree(t, doc) || n > 200 {
+			t.Errorf("%q: the document is refused, or the library reads %d bytes of it", entry, n)
+		}
+	}
+}
+
+func TestDocumentsAreReadEntryByEntry(t *testing.T) {
 	for name, doc := range map[string]string{
+		"handwritten":          handwritten,
+		"saved on Windows":     "\uFEFF" + strings.ReplaceAll(handwritten, "\n", "\r\n"),
 		"every key":            string(everykey.Document()),
 		"many objects":         string(large.Document(60)),
 		"a key without a list": "pools:\nvips:\n  - {name: a}\n",
@@ -21,25 +66,15 @@ func TestADocumentReadInPieces(t *testing.T) {
 		"a text of two lines":  "vips:\n - a\n  - b\npools:\n  - c\n    d\n",
 		"lists at the margin":  "pools:\n- name: a\n- name: b\nvips:\n- name: c\n",
 	} {
-		want, faults := readDocument([]byte(doc))
-		if len(faults) > 0 {
-			t.Fatalf("%s: %v", name, faults)
-		}
-		o, ok := outlineOf([]byte(doc))
-		if !ok {
-			t.Errorf("%s: it has no outline", name)
-			continue
-		}
-		got, ok := readInPieces([]byte(doc), o)
-		if !ok || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s: it is read differently (%v):\n%+v\n%+v", name, ok, got, want)
+		if !agree(t, []byte(doc)) {
+			t.Errorf("%s: it is left to readDocument", name)
 		}
 	}
 }
 
-// Whatever is written in a document, it means the same when it is read in pieces, or is left to
+// Whatever is written in a document, it means the same when it is read entry by entry, or is left to
 // readDocument.
-func TestAChangedDocumentReadInPieces(t *testing.T) {
+func TestAChangedDocumentIsReadEntryByEntry(t *testing.T) {
 	whole := bytes.SplitAfter(large.Document(12), []byte("\n"))
 	odd := []string{
 		"\"", "'", "- ", "  - ", "pools:\n", "pools: []\n", "  - \"a\n", "    x: |\n", "  - x: |\n", "\t", "[", "{", "}", "#", "  - *a\n", "  - &a b\n", "---\n", "...\n", "\n# ... ---\n", "\n      #... --- ...\n", "? a\n", "  <<: {a: b}\n",
@@ -56,16 +91,6 @@ func TestAChangedDocumentReadInPieces(t *testing.T) {
 			}
 			doc = append(doc, line...)
 		}
-		o, ok := outlineOf(doc)
-		if !ok {
-			return
-		}
-		got, ok := readInPieces(doc, o)
-		if !ok {
-			return
-		}
-		if want, faults := readDocument(doc); len(faults) > 0 || !reflect.DeepEqual(got, want) {
-			rt.Fatalf("it is read differently, faults %v:\n%s", faults, doc[:min(len(doc), 3000)])
-		}
+		agree(rt, doc)
 	})
 }

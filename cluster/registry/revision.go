@@ -1,0 +1,171 @@
+package registry
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"sync/atomic"
+)
+
+// valid is a configuration that has passed all checks.
+type valid struct {
+	config Config
+	states int // the states of all regular expressions: at least as many as checker.states
+}
+
+// revision is a configuration that has the VIPs, the neighbors and the settings of a valid one, and most of its
+// other objects. It needs only a part of the checks.
+type revision struct {
+	config Config
+	added  []newObject
+}
+
+// newObject is a certificate, a listener or a pool that the valid configuration does not have in this form.
+type newObject struct {
+	alone Config
+	doc   *reader // It is nil without a document.
+}
+
+func certificateList(c *Config) *[]Certificate { return &c.Certificates }
+func listenerList(c *Config) *[]Listener       { return &c.Listeners }
+func poolList(c *Config) *[]Pool               { return &c.Pools }
+
+// mostChanged is the largest number of objects that are checked one by one.
+const mostChanged = 100
+
+// add notes a new object. It returns false if there are too many.
+func (r *revision) add(one newObject) bool {
+	r.added = append(r.added, one)
+	return len(r.added) <= mostChanged
+}
+
+// check returns false if the revision may have a fault. The caller then checks it as a whole, for the right message.
+func (r *revision) check(before valid, open Opener, refusals []Refusals) (valid, bool) {
+	c := newChecker(r.config, nil, open)
+	c.states = before.states // An expression that has gone still counts, until a check of the whole.
+	for _, one := range r.added {
+		c.doc = one.doc
+		c.objects(one.alone)
+		c.forwarding(one.alone)
+	}
+	c.doc = nil
+	ok := len(c.faults) == 0 && r.namesFit(before.config, c) && r.config.routeLimits() <= maxRouteLimits && r.secretsOpen(open)
+	if ok {
+		c.together(r.config)
+		ok = len(c.faults) == 0 && len(refused(r.part(), refusals)) == 0
+	}
+	return valid{r.config, c.states}, ok
+}
+
+// namesFit reports whether the objects have different names, are not too many, and refer to none that has gone.
+func (r *revision) namesFit(before Config, c *checker) bool {
+	now := reflect.ValueOf(&r.config).Elem()
+	for key, names := range c.known {
+		f := recordOf(now.Type()).byKey[key]
+		if now.Field(f.index).Len() != len(names) || f.max > 0 && len(names) > f.max {
+			return false
+		}
+	}
+	complete := true
+	find := func(o objectName) {
+		_, known := c.known[o.list][o.name]
+		complete = complete && known
+	}
+	before.eachObject(func(o objectName, _ reflect.Value) { find(o) })
+	if !complete {
+		complete = true
+		references(now, "", find)
+	}
+	return complete
+}
+
+// secretsOpen reports whether all sealed secrets can still be opened. A rotation may have deleted their key.
+func (r *revision) secretsOpen(open Opener) bool {
+	_, err := r.config.MapKeys(func(purpose, secret string) (_ string, err error) {
+		if open != nil && strings.HasPrefix(secret, SealedPrefix) {
+			_, err = open(purpose, secret)
+		}
+		return secret, err
+	})
+	return err == nil
+}
+
+// part returns the part of the configuration in which the new objects could make a node refuse it. Refusals must not
+// depend on anything else. The part has the settings, these objects, and all objects to which they refer:
+//
+//   - the new objects, and those that use a new certificate;
+//   - the neighbors and the listeners of the same VIP, if a listener is new, since they may need its port;
+//   - all listeners with dataplane kernel, if one of them or its pool is new, since they share the kernel's tables.
+func (r *revision) part() Config {
+	all, wanted, vips, certificates := r.config, map[objectName]bool{}, map[string]bool{}, false
+	for _, one := range r.added {
+		one.alone.eachObject(func(o objectName, _ reflect.Value) { wanted[o] = true })
+		for _, l := range one.alone.Listeners {
+			vips[l.VIP] = true
+		}
+		certificates = certificates || len(one.alone.Certificates) > 0
+	}
+	kernel := slices.ContainsFunc(all.Listeners, func(l Listener) bool {
+		return l.Dataplane == DataplaneKernel && (wanted[objectName{"listeners", l.Name}] || wanted[objectName{"pools", l.Pool}])
+	})
+	for _, l := range all.Listeners {
+		if vips[l.VIP] || kernel && l.Dataplane == DataplaneKernel {
+			wanted[objectName{"listeners", l.Name}] = true
+		}
+	}
+	all.eachObject(func(o objectName, v reflect.Value) {
+		if o.list == "neighbors" && len(vips) > 0 {
+			wanted[o] = true
+		} else if certificates {
+			references(v, "", func(to objectName) {
+				if to.list == "certificates" && wanted[to] {
+					wanted[o] = true
+				}
+			})
+		}
+	})
+	return all.only(wanted)
+}
+
+// Validator checks one configuration after the other. Like a Parser, it checks
+// only what differs from the last valid one. The zero Validator is ready for use, by any number of goroutines.
+type Validator struct{ last atomic.Pointer[valid] }
+
+// Validate returns the faults of a configuration, which must not be changed afterwards. It opens sealed keys to check
+// them like those in clear text. If there are no other faults, it also calls the refusals.
+func (v *Validator) Validate(c Config, open Opener, refusals ...Refusals) Faults {
+	if last := v.last.Load(); last != nil {
+		r, was := revision{config: c}, last.config
+		rest := c
+		rest.Certificates, rest.Listeners, rest.Pools = was.Certificates, was.Listeners, was.Pools
+		if reflect.DeepEqual(rest, was) && addNew(&r, was, certificateList) && addNew(&r, was, listenerList) && addNew(&r, was, poolList) {
+			if next, ok := r.check(*last, open, refusals); ok {
+				v.last.Store(&next)
+				return nil
+			}
+		}
+	}
+	checked := check(c, nil, open)
+	if len(checked.faults) > 0 {
+		return checked.faults
+	}
+	faults := refused(c, refusals)
+	if len(faults) == 0 {
+		v.last.Store(&valid{c, checked.states})
+	}
+	return faults
+}
+
+// addNew notes the objects of one list that an earlier configuration lacks. It returns false if there are too many.
+func addNew[T any](r *revision, before Config, of func(*Config) *[]T) bool {
+	is, was := *of(&r.config), equalsIn(*of(&before))
+	for i := range is {
+		if was(&is[i]) == nil {
+			var one newObject
+			if *of(&one.alone) = is[i : i+1]; !r.add(one) {
+				return false
+			}
+		}
+	}
+	return true
+}
