@@ -211,7 +211,7 @@ func better(m member.Meta, vip string, keep, mend []netip.Addr, ill bool) bool {
 // package holder gives up the VIP at once. It does not do so if the VIP is in a group, of which the
 // node may serve another one.
 func linkTroubles(v registry.VIP, links []holder.Status) map[netip.Addr]string {
-	i := slices.IndexFunc(links, func(s holder.Status) bool { return s.VIP == v.Name })
+	i := holder.Find(links, v.Name)
 	if i < 0 {
 		return nil
 	}

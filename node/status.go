@@ -128,7 +128,7 @@ func describePool(p proxy.PoolStatus) *pharosv1.PoolStatus {
 // withARP adds the state of the VIPs in mode arp.
 func withARP(out *pharosv1.NodeStatusResponse, statuses []holder.Status) *pharosv1.NodeStatusResponse {
 	for _, v := range out.Vips {
-		i := slices.IndexFunc(statuses, func(s holder.Status) bool { return s.VIP == v.Name })
+		i := holder.Find(statuses, v.Name)
 		if i < 0 {
 			continue
 		}
@@ -150,7 +150,7 @@ func withARP(out *pharosv1.NodeStatusResponse, statuses []holder.Status) *pharos
 // even if its gate were open and it had the lease.
 func unable(statuses []holder.Status) func(vip string) bool {
 	return func(vip string) bool {
-		i := slices.IndexFunc(statuses, func(s holder.Status) bool { return s.VIP == vip })
+		i := holder.Find(statuses, vip)
 		return i >= 0 && !statuses[i].Able()
 	}
 }

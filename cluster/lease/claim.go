@@ -1,7 +1,6 @@
 package lease
 
 import (
-	"maps"
 	"slices"
 	"time"
 )
@@ -54,10 +53,13 @@ type State struct {
 	// Holder is the node that has this node's vote or, if there is none, the node that the last
 	// refusal named. It may be out of date.
 	Holder string
+	// Tentative says that another node in Holder may only be trying to get the resource. It is always false with
+	// up to three members, since that node's own vote and one more are a majority then.
+	Tentative bool
 	// Answered is when a majority of the members last answered an ask, with a vote or a
 	// refusal. Two other times count as well, if they are later: when this node's vote was last
-	// with another node, since this node does not ask meanwhile, and when this node began to
-	// want the resource.
+	// with another node that may have a majority, since this node does not ask meanwhile, and
+	// when this node began to want the resource.
 	Answered time.Duration
 }
 
@@ -71,7 +73,7 @@ func (m *Machine) SetWant(resource string, w Want, now time.Duration) {
 			return
 		}
 		c = &claim{}
-		m.claims[resource] = c
+		m.claims[resource], m.order = c, nil
 	}
 	if w.Hold && !c.want.Hold {
 		c.tryAt, c.quorate = now+w.Delay, now
@@ -89,13 +91,20 @@ func (m *Machine) Forget(resource string, now time.Duration) {
 	if c := m.claims[resource]; c != nil {
 		m.giveUp(resource, c, now)
 		delete(m.claims, resource)
+		m.order = nil
 	}
 }
+
+// PeerReached must be called when a session has begun over which this node asks a member.
+func (m *Machine) PeerReached(peer string) { m.reached = append(m.reached, peer) }
 
 // PeerLost must be called before the session is closed over which this node asks a member. It
 // drops the member's votes, before the member can notice that the session has ended.
 func (m *Machine) PeerLost(peer string, now time.Duration) {
-	for _, resource := range sortedKeys(m.claims) {
+	if i := slices.Index(m.reached, peer); i >= 0 { // A peer with a new address may have two sessions for a moment.
+		m.reached = slices.Delete(m.reached, i, i+1)
+	}
+	for _, resource := range m.resources() {
 		c := m.claims[resource]
 		delete(c.granted, peer)
 		c.sent = nil // answers to earlier asks do not count
@@ -108,11 +117,11 @@ func (m *Machine) PeerLost(peer string, now time.Duration) {
 
 // State returns the state of a resource at the given time.
 func (m *Machine) State(resource string, now time.Duration) State {
-	var s State
+	s := State{Tentative: m.quorum() > 2}
 	if v := m.voices[resource]; v != nil {
 		s.Answered = min(v.other, now)
 		if v.given(now) {
-			s.Holder = v.claim.Node
+			s.Holder, s.Tentative = v.claim.Node, s.Tentative && !v.held
 		}
 	}
 	c := m.claims[resource]
@@ -134,7 +143,11 @@ func (m *Machine) until(c *claim) (time.Duration, bool) {
 	if c.claim.Epoch == 0 || len(m.members) == 0 || len(c.granted) < m.quorum() {
 		return 0, false
 	}
-	ends := slices.Sorted(maps.Values(c.granted))
+	ends := make([]time.Duration, 0, 8) // This stays on the stack.
+	for _, end := range c.granted {
+		ends = append(ends, end)
+	}
+	slices.Sort(ends)
 	return ends[len(ends)-m.quorum()], true
 }
 
@@ -181,7 +194,7 @@ func (m *Machine) askAll(resource string, c *claim, now time.Duration) {
 	c.seq++
 	c.sent = slices.DeleteFunc(c.sent, func(a ask) bool { return now >= a.ends })
 	c.sent = append(c.sent, ask{c.seq, now + Hold(c.want.Term)})
-	c.renewAt = now + c.want.Renew
+	c.renewAt = c.nextRenewal(now)
 	if !c.held {
 		c.renewAt = now + c.want.Renew/4 // members that refused may be free soon
 	}
@@ -192,6 +205,11 @@ func (m *Machine) askAll(resource string, c *claim, now time.Duration) {
 		}
 	}
 	m.answered(m.self, m.asked(0, msg, now), now)
+}
+
+// nextRenewal returns the next multiple of the interval. So a node renews all its leases together, in one batch.
+func (c *claim) nextRenewal(now time.Duration) time.Duration {
+	return now.Truncate(c.want.Renew) + c.want.Renew
 }
 
 // answered handles a member's answer to an ask.

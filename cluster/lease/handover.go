@@ -33,10 +33,11 @@ type handedOverVoice struct {
 // then on, this process grants no votes and wants no leases. The next process must pass the
 // result to Adopt.
 func (m *Machine) HandOver(now time.Duration) []byte {
-	for _, resource := range sortedKeys(m.claims) {
+	for _, resource := range m.resources() {
 		m.giveUpFor(resource, m.claims[resource], now, true)
 	}
 	clear(m.claims)
+	m.order = nil
 	out := handedOver{View: m.view, Quiet: m.quietUntil, Voices: make(map[string]handedOverVoice, len(m.voices))}
 	for resource, v := range m.voices {
 		out.Voices[resource] = handedOverVoice{v.claim, v.until, v.other, v.seq, v.seen, v.kept, v.ended}

@@ -44,6 +44,7 @@ type Machine struct {
 
 	members    []string // sorted, this node included if it is one
 	view       uint64   // digest of the members
+	reached    []string // This node has sessions to these peers.
 	quietUntil time.Duration
 	retired    bool // another process of the node has taken over: see HandOver
 
@@ -53,6 +54,7 @@ type Machine struct {
 
 	voices map[string]*voice
 	claims map[string]*claim
+	order  []string // the result of resources; nil after the keys of claims have changed
 	out    []Envelope
 }
 
@@ -119,6 +121,20 @@ func (m *Machine) SetMembers(names []string, now time.Duration) {
 // quorum returns how many votes are a majority.
 func (m *Machine) quorum() int { return len(m.members)/2 + 1 }
 
+// ReachesMajority reports whether this node has sessions to enough members to get a lease.
+func (m *Machine) ReachesMajority() bool { return m.reachesMajorityWith(m.self) }
+
+// reachesMajorityWith reports whether this node, its reached peers and one more member are a majority.
+func (m *Machine) reachesMajorityWith(other string) bool {
+	n := 0
+	for _, member := range m.members {
+		if member == m.self || member == other || slices.Contains(m.reached, member) {
+			n++
+		}
+	}
+	return n >= m.quorum()
+}
+
 // Take returns the messages to send since the last call. It does no harm if some of them are
 // lost.
 func (m *Machine) Take() []Envelope {
@@ -150,7 +166,7 @@ func (m *Machine) Receive(from string, session Session, msg Message, now time.Du
 // Tick does everything that is due at the given time. Call it at the time that Next returns;
 // more calls do no harm.
 func (m *Machine) Tick(now time.Duration) {
-	for _, resource := range sortedKeys(m.claims) {
+	for _, resource := range m.resources() {
 		m.step(resource, m.claims[resource], now)
 	}
 }
@@ -164,9 +180,23 @@ func (m *Machine) Next(now time.Duration) time.Duration {
 	return max(next, now)
 }
 
+// NextOf returns when Tick has something to do for one resource.
+func (m *Machine) NextOf(resource string, now time.Duration) time.Duration {
+	if c := m.claims[resource]; c != nil {
+		return m.nextOf(resource, c, now)
+	}
+	return now + MaxTerm
+}
+
 // send adds a message to those that Take returns.
 func (m *Machine) send(to string, msg Message) {
 	m.out = append(m.out, Envelope{To: to, Message: msg})
 }
 
-func sortedKeys[V any](in map[string]V) []string { return slices.Sorted(maps.Keys(in)) }
+// resources returns the keys of claims in a fixed order, so that a test can repeat a run.
+func (m *Machine) resources() []string {
+	if m.order == nil {
+		m.order = slices.Sorted(maps.Keys(m.claims))
+	}
+	return m.order
+}

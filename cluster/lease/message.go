@@ -87,13 +87,18 @@ const (
 // ErrMessage means that bytes are not valid messages.
 var ErrMessage = errors.New("not a lease message")
 
-// Encode encodes messages.
+// Encode encodes messages as JSON, which all releases read.
 func Encode(messages []Message) ([]byte, error) { return json.Marshal(messages) }
 
-// Decode decodes what Encode has encoded, and checks that each message is valid.
-func Decode(b []byte) ([]Message, error) {
-	var messages []Message
-	if err := json.Unmarshal(b, &messages); err != nil {
+// Decode decodes what Encode or AppendCompact has encoded, and checks that each message is valid. It may use the
+// memory of spare.
+func Decode(b []byte, spare []Message) (messages []Message, err error) {
+	if len(b) > 0 && b[0] == compactForm {
+		messages, err = decodeCompact(spare[:0], b[1:])
+	} else {
+		err = json.Unmarshal(b, &messages)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrMessage, err)
 	}
 	for i, m := range messages {

@@ -2,6 +2,8 @@ package lease
 
 import (
 	"errors"
+	"io"
+	"slices"
 	"testing"
 	"time"
 
@@ -17,21 +19,18 @@ func FuzzDecode(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Add(whole)
+	f.Add([]byte(compactSample))
 	f.Add([]byte(`[{"kind":"ask","resource":"web","claim":{"node":"n1"},"term":-1}]`))
 	f.Add([]byte(`[{}]`))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		messages, err := Decode(b)
+		messages, err := Decode(b, nil)
 		if err != nil {
 			if !errors.Is(err, ErrMessage) {
 				t.Fatalf("the error %v is no ErrMessage", err)
 			}
 			return
 		}
-		again, err := Encode(messages)
-		if err != nil {
-			t.Fatal(err)
-		}
-		back, err := Decode(again)
+		back, err := Decode(AppendCompact(nil, messages), nil)
 		if err != nil {
 			t.Fatalf("what was encoded cannot be decoded: %v", err)
 		}
@@ -67,10 +66,30 @@ func TestMessagesThatCannotBeActedOnAreRefused(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if _, err := Decode(b); (err == nil) != ok {
+				if _, err := Decode(b, nil); (err == nil) != ok {
 					t.Errorf("%+v: error %v", msg, err)
 				}
 			}
 		})
+	}
+}
+
+// compactSample must stay readable, since nodes of different releases exchange this form.
+const compactSample = "\x01\x03ask\x03web\x02n1\x04held\x02n2\x81\x01\x02\x03\x04\x05\x06\x07\x01\x00"
+
+func TestTheCompactForm(t *testing.T) {
+	// The fields have no keys here, so that a new one cannot be forgotten.
+	want := []Message{{Ask, "web", Claim{"n1", 129, 2}, 3, 4, 5, RefusedHeld, "n2", 6, 7, true, false}}
+	if got, err := Decode([]byte(compactSample), nil); err != nil || !slices.Equal(got, want) || string(AppendCompact(nil, want)) != compactSample {
+		t.Errorf("the sample is read as %+v, %v, and written as %q", got, err, AppendCompact(nil, want))
+	}
+	want = append(want, Message{Kind: Release, Resource: "db", Claim: Claim{Node: "n1"}, Keep: true})
+	if got, err := Decode(AppendCompact(nil, want), nil); err != nil || !slices.Equal(got, want) {
+		t.Errorf("two messages are read as %+v, %v", got, err)
+	}
+	for n := 2; n < len(compactSample); n++ {
+		if _, err := Decode([]byte(compactSample[:n]), nil); !errors.Is(err, ErrMessage) || errors.Is(err, io.ErrUnexpectedEOF) {
+			t.Errorf("%d bytes give the error %v", n, err)
+		}
 	}
 }

@@ -19,7 +19,8 @@ type voice struct {
 	kept bool
 	// ended has, by node, the highest epoch of the claims that the node has given up.
 	ended map[string]uint64
-	other time.Duration // when the last vote for another node ended or will end; 0 if there was none
+	other time.Duration // when the last vote for another node that may have a majority ended or will end; 0 if there was none
+	held  bool          // The claim had a majority at its newest ask.
 }
 
 func (v *voice) given(now time.Duration) bool { return now < v.until }
@@ -55,8 +56,9 @@ func (m *Machine) asked(session Session, ask Message, now time.Duration) Message
 	default:
 		v.kept = false
 		v.claim, v.seq, v.session, v.seen = ask.Claim, ask.Seq, session, max(v.seen, ask.Claim.Epoch)
-		v.until = now + ask.Term
-		if ask.Claim.Node != m.self {
+		v.until, v.held = now+ask.Term, ask.Held
+		// The nodes of a minority vote for each other's attempts for ever. Such a vote is no sign of a majority.
+		if ask.Claim.Node != m.self && (ask.Held || m.reachesMajorityWith(ask.Claim.Node)) {
 			v.other = v.until
 		}
 		answer.Kind = Grant

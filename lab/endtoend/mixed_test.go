@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/pharos-lb/pharos/lab/topo"
 )
 
 // TestARollingUpgrade takes a cluster from the previous release to this build and on to a
@@ -23,7 +25,7 @@ func TestARollingUpgrade(t *testing.T) {
 	previous, later := buildPrevious(t), buildLater(t) // before other labs are up, which compilers would starve
 	tight(t)
 	start := time.Now()
-	s := rolling{site: bringUpOf(t, "rolling", previous), runs: map[string]string{"n1": previous, "n2": previous, "n3": previous}}
+	s := rolling{site: bringUpOf(t, "rolling", topo.DefaultName, previous), runs: map[string]string{"n1": previous, "n2": previous, "n3": previous}}
 
 	s.upgradeTo(s.binary, "n2")
 	s.awaitSteering("n1", "n2", "n3")
@@ -58,20 +60,56 @@ func TestARollingUpgrade(t *testing.T) {
 	t.Logf("%s beside the builds", time.Since(start).Round(time.Second))
 }
 
+// In mode arp, a node of each release must get its lease from nodes of the other one.
+func TestARollingUpgradeWithoutARouter(t *testing.T) {
+	needLab(t)
+	previous := buildPrevious(t)
+	tight(t)
+	s := rolling{site: bringUpOf(t, "rollingarp", "l2", previous), runs: map[string]string{"n1": previous, "n2": previous, "n3": previous}}
+	s.replace(s.binary, "n1")
+	s.holdsAlone("n1", "n2", "n3")
+	s.replace(s.binary, "n2")
+	s.holdsAlone("n3", "n1", "n2")
+}
+
+// holdsAlone drains the other nodes until a node serves the VIP. Drained nodes still grant leases.
+func (s rolling) holdsAlone(node string, others ...string) {
+	s.t.Helper()
+	for _, n := range others {
+		s.must(n, s.runs[n], "drain", n)
+	}
+	s.await("the VIP at "+node, func() error {
+		if now, err := s.holder(); now != node {
+			return errors.Join(fmt.Errorf("it is at %q", now), err)
+		}
+		_, err := s.fetch("http://10.0.50.100/")
+		return err
+	})
+	for _, n := range others {
+		s.must(n, s.runs[n], "undrain", n)
+	}
+}
+
 // rolling is a site whose nodes run several builds.
 type rolling struct {
 	*site
 	runs map[string]string // the binary of each node
 }
 
-// upgradeTo has nodes go on in processes of a binary, one after the other.
+// upgradeTo is replace, and also waits for the router.
 func (s rolling) upgradeTo(binary string, nodes ...string) {
+	s.t.Helper()
+	s.replace(binary, nodes...)
+	s.awaitNextHops(hop1, hop2, hop3)
+}
+
+// replace has nodes go on in processes of a binary, one after the other.
+func (s rolling) replace(binary string, nodes ...string) {
 	s.t.Helper()
 	for _, n := range nodes {
 		s.must(n, binary, "upgrade", "--binary", binary)
 		s.runs[n] = binary
 	}
-	s.awaitNextHops(hop1, hop2, hop3)
 	s.awaitHeartbeats()
 }
 

@@ -91,11 +91,10 @@ func repository(t *testing.T) string {
 
 // bringUpOf is bringUp with nodes of another build, which is also the pharos in the
 // machines' PATH.
-func bringUpOf(t *testing.T, name, binary string) *site {
+func bringUpOf(t *testing.T, name, topology, binary string) *site {
 	t.Helper()
 	s := &site{t: t, name: fmt.Sprintf("%s-%d", name, os.Getpid()), binary: build(t, false)}
-	topology := topo.DefaultName
-	if _, err := os.Stat("/usr/lib/frr/mgmtd"); err == nil {
+	if _, err := os.Stat("/usr/lib/frr/mgmtd"); err == nil && topology == topo.DefaultName {
 		topology = withoutBFD(t) // the FRR of Debian 13 waits for BFD, and the first release waits for BGP
 	}
 	bundle, err := topo.Open(topology)

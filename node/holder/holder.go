@@ -214,7 +214,12 @@ func (h *Holder) Run(ctx context.Context) error {
 		now := time.Now()
 		h.step(now)
 		next := h.next(now)
+		pause := agent.Pause(len(h.vips))
 		h.mu.Unlock()
+		if pause >= time.Millisecond {
+			time.Sleep(pause) // The guard checks the lease for each packet meanwhile.
+			now = time.Now()
+		}
 		timer.Reset(max(next.Sub(now), time.Millisecond))
 		select {
 		case <-changed:

@@ -420,6 +420,16 @@ func TestWithoutAMajority(t *testing.T) {
 			w.is(owner.CodeOther, false)
 		})
 	})
+	t.Run("another node's attempt does not cost the last holder its place", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			w.take()
+			w.change(func() { w.state = lease.State{Holder: "n2", Tentative: true} })
+			silent(w)
+			w.pass(200 * time.Millisecond)
+			w.is(owner.CodeLastResort, true)
+		})
+	})
 	t.Run("another node waits for its place", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)

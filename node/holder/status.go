@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/pharos-lb/pharos/vip/owner"
@@ -92,4 +93,12 @@ func (h *Holder) statusOf(v *vip, p Part) Status {
 		}
 	}
 	return s
+}
+
+// Find returns the index of a VIP in a result of Holder.Status, or -1.
+func Find(sorted []Status, vip string) int {
+	if i, found := sort.Find(len(sorted), func(i int) int { return cmp.Compare(vip, sorted[i].VIP) }); found {
+		return i
+	}
+	return -1
 }

@@ -109,7 +109,7 @@ func (h *Holder) observe(v *vip, now time.Time) (owner.Observation, []agent.Bidd
 	if see.Holder == h.cfg.Self {
 		see.Holder = ""
 	}
-	v.heldLast = (v.heldLast || see.Held) && see.Holder == ""
+	v.heldLast = (v.heldLast || see.Held) && (see.Holder == "" || v.state.Tentative)
 	// Until the node's sessions have had time to open, missing answers mean nothing.
 	if v.state.Answered == 0 { // this node has not asked for anything yet
 		unanswered = 0

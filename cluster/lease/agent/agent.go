@@ -7,6 +7,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -63,7 +64,6 @@ const (
 	dialLimit = time.Second
 	writeTime = 500 * time.Millisecond
 	retryMost = 400 * time.Millisecond
-	queued    = 256 // messages that can wait for one member; further ones are lost
 )
 
 // Agent runs the leases on this node. Its methods may be called from any goroutine.
@@ -72,31 +72,17 @@ type Agent struct {
 	logger *slog.Logger
 	wake   chan struct{} // of size 1
 
-	mu       sync.Mutex
-	machine  *lease.Machine
-	peers    map[string]*peer
-	want     map[string]lease.Want
-	bids     map[string]map[string]bid // bids of other nodes, by resource and node
-	ours     map[string]uint32         // ranks of this node's bids, by resource
-	sessions lease.Session
-	last     map[string]summary
-	changed  chan struct{} // closed at the next change
-	group    *group        // nil while the agent does not run
-	retired  bool          // see HandOver
-	late     Lateness
-}
-
-type bid struct {
-	rank uint32
-	at   time.Duration
-}
-
-// summary has those parts of a state whose changes close the channel of Changed.
-type summary struct {
-	held    bool
-	epoch   uint64
-	holder  string
-	bidders int
+	mu        sync.Mutex
+	machine   *lease.Machine
+	peers     map[string]*peer
+	resources map[string]*resource
+	sessions  lease.Session
+	nextTick  time.Duration // keepTime wakes up by itself at this time
+	moved     bool          // a summary has changed since the last call of settle
+	changed   chan struct{} // closed at the next change
+	group     *group        // nil while the agent does not run
+	retired   bool          // see HandOver
+	late      Lateness
 }
 
 // group is the goroutines of Run.
@@ -115,9 +101,7 @@ func New(cfg Config) *Agent {
 	}
 	a := &Agent{
 		cfg: cfg, logger: cfg.Logger, wake: make(chan struct{}, 1),
-		peers: make(map[string]*peer), want: make(map[string]lease.Want),
-		bids: make(map[string]map[string]bid), ours: make(map[string]uint32),
-		last: make(map[string]summary), changed: make(chan struct{}),
+		peers: make(map[string]*peer), resources: make(map[string]*resource), changed: make(chan struct{}),
 	}
 	setup := lease.Setup{
 		Self: cfg.Self, Life: rand.Uint64(),
@@ -164,34 +148,38 @@ func (a *Agent) SetMembers(members []Peer) {
 // SetWant sets what this node wants with a resource. If bids is true, the node tells the others
 // that it is willing to hold the resource. If the node no longer wants a lease, it does not
 // hold it any more when SetWant returns.
-func (a *Agent) SetWant(resource string, bids bool, w lease.Want) {
-	a.locked(func(now time.Duration) {
-		if bids && !a.retired {
-			if _, known := a.ours[resource]; !known {
-				for _, p := range a.peers {
-					p.send(a.ourBid(resource, w.Rank))
-				}
-			}
-			a.ours[resource] = w.Rank
-		} else {
-			delete(a.ours, resource)
+func (a *Agent) SetWant(name string, bids bool, w lease.Want) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	r, bids := a.resources[name], bids && !a.retired
+	if r == nil {
+		r = &resource{name: name}
+	}
+	if r.want == w && r.bidding == bids {
+		return
+	}
+	a.resources[name] = r
+	now := a.cfg.Now()
+	if bids && !r.bidding {
+		for _, p := range a.peers {
+			p.wire.queue(a.ourBid(name, w.Rank))
 		}
-		if a.want[resource] != w {
-			a.want[resource] = w
-			a.machine.SetWant(resource, w, now)
-		}
-	})
+	}
+	if r.bidding = bids; r.want != w {
+		r.want = w
+		a.machine.SetWant(name, w, now)
+	}
+	a.touched(r, now)
+	a.settle(nil)
 }
 
 // Forget gives a resource back, and deletes what is known about it.
 func (a *Agent) Forget(resource string) {
-	a.locked(func(now time.Duration) {
-		a.machine.Forget(resource, now)
-		delete(a.want, resource)
-		delete(a.ours, resource)
-		delete(a.bids, resource)
-		delete(a.last, resource)
-	})
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.machine.Forget(resource, a.cfg.Now())
+	delete(a.resources, resource)
+	a.settle(nil)
 }
 
 // State returns the present state of a resource, and how long ago a majority last answered.
@@ -220,7 +208,13 @@ func (a *Agent) WhileHeld(resource string, f func()) bool {
 func (a *Agent) Bidders(resource string) []Bidder {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.bidders(resource, a.cfg.Now())
+	r := a.resources[resource]
+	if r == nil {
+		return nil
+	}
+	all := a.bidders(make([]Bidder, 0, len(r.bids)+1), r)
+	slices.SortFunc(all, func(x, y Bidder) int { return cmp.Or(-cmp.Compare(x.Rank, y.Rank), cmp.Compare(x.Node, y.Node)) })
+	return all
 }
 
 // Changed returns a channel that is closed when the state or the bidders of any resource change
@@ -238,7 +232,9 @@ func (a *Agent) Changed() <-chan struct{} {
 func (a *Agent) HandOver() (handed []byte) {
 	a.locked(func(now time.Duration) {
 		handed = a.machine.HandOver(now)
-		clear(a.ours)
+		for _, r := range a.resources {
+			r.bidding = false
+		}
 		a.retired = true
 	})
 	return handed
@@ -268,11 +264,10 @@ func (a *Agent) Run(ctx context.Context) error {
 	stop()
 	a.locked(func(now time.Duration) {
 		a.group = nil
-		for resource := range a.want {
+		for resource := range a.resources {
 			a.machine.Forget(resource, now)
 		}
-		clear(a.want)
-		clear(a.ours)
+		clear(a.resources)
 	})
 	cancel()
 	g.Wait()
@@ -321,6 +316,12 @@ func (a *Agent) Lateness() Lateness {
 	return a.late
 }
 
+// Pause returns the least time between two passes over some resources. Without a majority, each of them is due at times
+// of its own, and a pass for each would take a whole core.
+func Pause(resources int) time.Duration {
+	return min(time.Duration(resources)*40*time.Microsecond, 10*time.Millisecond)
+}
+
 // keepTime calls the lease machine when something is due.
 func (a *Agent) keepTime(ctx context.Context) {
 	timer := time.NewTimer(0)
@@ -334,14 +335,15 @@ func (a *Agent) keepTime(ctx context.Context) {
 			a.late = Lateness{a.late.Count + 1, a.late.Sum + late, max(a.late.Max, late)}
 		}
 		a.machine.Tick(now)
-		a.settle(now, nil)
+		a.settleAll(now)
 		next := a.machine.Next(now) - now
-		if len(a.want) > 0 {
+		if len(a.resources) > 0 {
 			next = min(next, beat) // bids of other nodes may have expired
 		}
-		a.mu.Unlock()
 		// While the machine waits for another member, Next may return the present time.
-		next = max(next, time.Millisecond)
+		next = max(next, time.Millisecond, Pause(len(a.resources)))
+		a.nextTick = now + next
+		a.mu.Unlock()
 		timer.Reset(next)
 		select {
 		case <-timer.C:
@@ -354,42 +356,40 @@ func (a *Agent) keepTime(ctx context.Context) {
 	}
 }
 
-// locked runs f, sends the resulting messages, and notifies the watchers.
+// locked runs f, which may affect all resources. It sends the resulting messages, and notifies the watchers.
 func (a *Agent) locked(f func(now time.Duration)) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	now := a.cfg.Now()
 	f(now)
-	a.settle(now, nil)
-	select {
-	case a.wake <- struct{}{}: // something may be due sooner
-	default:
-	}
+	a.settleAll(now)
+	signal(a.wake) // Something may be due sooner.
 }
 
-// settle sends the messages of the lease machine. It passes answers to reply.
-func (a *Agent) settle(now time.Duration, reply func(lease.Message)) {
+// settleAll is like settle, but first removes expired bids and reviews all resources.
+func (a *Agent) settleAll(now time.Duration) {
+	for _, r := range a.resources {
+		r.bids = slices.DeleteFunc(r.bids, func(b bid) bool { return now-b.at >= bidLife || a.peers[b.Node] == nil })
+		a.review(r, now)
+	}
+	a.settle(nil)
+}
+
+// settle sends the messages of the lease machine, and notifies the watchers. Answers go to reply, which may be nil.
+func (a *Agent) settle(reply *wire) {
 	for _, e := range a.machine.Take() {
 		if e.Message.Kind == lease.Grant || e.Message.Kind == lease.Refuse {
-			if reply != nil {
-				reply(e.Message)
-			}
-			continue
-		}
-		if p := a.peers[e.To]; p != nil {
-			p.send(e.Message)
+			reply.queue(e.Message)
+		} else if p := a.peers[e.To]; p != nil {
+			p.wire.queue(e.Message)
 		}
 	}
-	moved := false
-	for resource := range a.want {
-		s := a.machine.State(resource, now)
-		is := summary{s.Held, s.Epoch, s.Holder, len(a.bidders(resource, now))}
-		if a.last[resource] != is {
-			a.last[resource], moved = is, true
-		}
+	reply.flush()
+	for _, p := range a.peers {
+		p.wire.flush()
 	}
-	if moved {
+	if a.moved {
 		close(a.changed)
-		a.changed = make(chan struct{})
+		a.changed, a.moved = make(chan struct{}), false
 	}
 }

@@ -18,13 +18,13 @@ import (
 func TestASessionWithoutBidsRests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
-		out, bid := make(chan lease.Message, 1), lease.Message{Kind: lease.Bid, Resource: "web", Claim: lease.Claim{Node: "n1"}, Rank: 1}
+		out, bid := newWire(near), lease.Message{Kind: lease.Bid, Resource: "web", Claim: lease.Claim{Node: "n1"}, Rank: 1}
 		var bids atomic.Bool // whether the node bids
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
-			_ = write(ctx, near, out, func() []lease.Message {
+			_ = out.write(ctx, func([]lease.Message) []lease.Message {
 				if bids.Load() {
 					return []lease.Message{bid}
 				}
@@ -42,17 +42,19 @@ func TestASessionWithoutBidsRests(t *testing.T) {
 			if _, err := io.ReadFull(far, body); err != nil {
 				t.Fatal(err)
 			}
-			got, err := lease.Decode(body)
+			got, err := lease.Decode(body, nil)
 			if err != nil || len(got) != messages || time.Since(began) != after {
 				t.Errorf("after %s: %v, %v; want %d messages after %s", time.Since(began), got, err, messages, after)
 			}
 			began = time.Now()
 		}
+		next(0, 0) // This is the offer of the compact form.
 		next(rest, 0)
 		next(rest, 0)
 		synctest.Wait()
 		bids.Store(true)
-		out <- bid
+		out.queue(bid)
+		out.flush()
 		next(0, 1)
 		next(beat, 1)
 		next(beat, 1)
