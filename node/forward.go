@@ -24,6 +24,7 @@ type forwarding interface {
 	Ready() bool
 	Changes() <-chan struct{}
 	Status() forward.Status
+	Summary() forward.Status
 }
 
 // kernelPlane is the reconciler's state of the listeners that the kernel forwards.
@@ -70,7 +71,7 @@ func (r *reconciler) forward(ctx context.Context, now time.Time) {
 		}
 		k.told, k.table = true, t
 	}
-	k.status = k.forwarding.Status()
+	k.status = k.forwarding.Summary()
 	if r.frozen != thawed || r.draining || r.stopping || !r.proxyHasTooMuch() {
 		return
 	}
@@ -247,7 +248,7 @@ func (n *Node) surround(ctx context.Context, t *xdp.Table, known bool, next surr
 type prober interface {
 	Probe(netip.AddrPort, forward.Protocol) error
 	Ready() bool
-	Status() forward.Status
+	Service(netip.AddrPort, forward.Protocol) (forward.ServiceStatus, bool)
 }
 
 // askKernel returns a function that probes the kernel's forwarding program. A service whose
@@ -265,17 +266,14 @@ func askKernel(p prober) probe.Forwarding {
 		case !p.Ready():
 			return fmt.Errorf("%w: %w", probe.ErrPending, err)
 		}
-		for _, s := range p.Status().Services {
-			switch {
-			case s.Address != to || s.Protocol != protocol:
-			case !s.On:
-				return fmt.Errorf("%w: %s", probe.ErrNotForwarded, s.Why)
-			case s.Reason == forward.ReasonNoServer:
-				return nil
-			default:
-				return err
-			}
+		switch s, known := p.Service(to, protocol); {
+		case !known:
+			return fmt.Errorf("%w: %w", probe.ErrNotForwarded, err)
+		case !s.On:
+			return fmt.Errorf("%w: %s", probe.ErrNotForwarded, s.Why)
+		case s.Reason == forward.ReasonNoServer:
+			return nil
 		}
-		return fmt.Errorf("%w: %w", probe.ErrNotForwarded, err)
+		return err
 	}
 }

@@ -49,6 +49,8 @@ func (k *fakeKernel) Apply(t *forward.Table) error {
 func (k *fakeKernel) Ready() bool              { return !k.slow }
 func (k *fakeKernel) Changes() <-chan struct{} { return k.changed }
 
+func (k *fakeKernel) Summary() forward.Status { return k.Status() }
+
 func (k *fakeKernel) Status() forward.Status {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -257,7 +259,13 @@ type fakeProber struct {
 
 func (p fakeProber) Probe(netip.AddrPort, forward.Protocol) error { return p.err }
 func (p fakeProber) Ready() bool                                  { return !p.busy }
-func (p fakeProber) Status() forward.Status                       { return p.status }
+
+func (p fakeProber) Service(netip.AddrPort, forward.Protocol) (forward.ServiceStatus, bool) {
+	if len(p.status.Services) == 0 {
+		return forward.ServiceStatus{}, false
+	}
+	return p.status.Services[0], true
+}
 
 func TestTheKernelIsProbed(t *testing.T) {
 	at, broken := netip.MustParseAddrPort("198.51.100.1:80"), errors.New("action 2")

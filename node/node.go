@@ -300,7 +300,7 @@ func (n *Node) newDataPlane() (err error) {
 	}
 	n.forwarding = forward.New(forward.Config{Logger: n.logger})
 	n.names = newResolver(n.opts.Dir, n.logger)
-	n.vigil = newVigil(n.proxy, askKernel(n.forwarding), n.opts.Dir, n.logger)
+	n.vigil = newVigil(n.proxy, n.forwarding, n.opts.Dir, n.logger)
 	n.holder = n.newHolder()
 	n.steering = xdp.New(xdp.Config{Logger: n.logger})
 	n.denier = newDenier(n.proxy, n.logger)

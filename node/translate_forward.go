@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -146,11 +147,14 @@ func forwardTable(listeners []forwarded, pools []proxy.PoolStatus, self Config, 
 // health and from what operators have set.
 func (l forwarded) servers(p proxy.PoolStatus, ending bool) []forward.Server {
 	var out []forward.Server
-	for _, s := range p.Servers {
-		server := forward.Server{Name: s.Name, Address: s.Address, Weight: s.Weight, State: forward.Draining, MaxFlows: l.pool.MaxRequestsPerServer}
-		if i := slices.IndexFunc(l.pool.Servers, func(c registry.Server) bool { return c.Name == configuredName(s.Name) }); i >= 0 && l.pool.Servers[i].MaxRequests > 0 {
-			server.MaxFlows = l.pool.Servers[i].MaxRequests
+	limits := map[string]int{}
+	for _, s := range l.pool.AllServers() {
+		if s.MaxRequests > 0 {
+			limits[s.Name] = s.MaxRequests
 		}
+	}
+	for _, s := range p.Servers {
+		server := forward.Server{Name: s.Name, Address: s.Address, Weight: s.Weight, State: forward.Draining, MaxFlows: cmp.Or(limits[configuredName(s.Name)], l.pool.MaxRequestsPerServer)}
 		switch {
 		case ending:
 		case s.EffectiveWeight > 0: // also a server that is used only because none is healthy

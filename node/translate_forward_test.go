@@ -169,3 +169,20 @@ func TestFreePorts(t *testing.T) {
 		}
 	}
 }
+
+func TestTheKernelDoesNotIgnoreTheLimitOfServersByDNS(t *testing.T) {
+	const doc = `vips: [{name: a, addresses: [198.51.100.1]}]
+listeners: [{name: a, vip: a, port: 80, protocol: tcp, pool: p, dataplane: kernel, forward: {mode: nat}}]
+pools: [{name: p, servers_by_dns: [{name: app, dns: "app.example:80", max_requests: 3}]}]
+`
+	c, err := registry.Parse("f", []byte(doc))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := forwardedOf(c)[0].servers(proxy.PoolStatus{Servers: []proxy.ServerStatus{{Name: "app@10.0.0.1"}}}, false); got[0].MaxFlows != 3 {
+		t.Errorf("the server is %+v, want a limit of 3", got[0])
+	}
+	if _, err := registry.Parse("f", []byte(strings.Replace(doc, "nat", "dsr", 1))); err == nil || !strings.Contains(err.Error(), "servers_by_dns[0].max_requests") {
+		t.Errorf("mode dsr cannot have the limit, but the error is %v", err)
+	}
+}

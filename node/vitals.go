@@ -7,6 +7,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/member"
 	"github.com/pharos-lb/pharos/node/probe"
 	"github.com/pharos-lb/pharos/proxy"
+	"github.com/pharos-lb/pharos/proxy/xdp/forward"
 )
 
 // vitals lists the methods of probe.Vigil that the reconciler uses.
@@ -21,10 +22,10 @@ type vitals interface {
 
 // newVigil returns a vigil that checks a proxy, the kernel's forwarding, and the disk of a
 // directory.
-func newVigil(p *proxy.Proxy, kernel probe.Forwarding, dir string, logger *slog.Logger) *probe.Vigil {
+func newVigil(p *proxy.Proxy, kernel *forward.Forwarding, dir string, logger *slog.Logger) *probe.Vigil {
 	return probe.New(probe.Config{
-		Forward: kernel,
-		Door:    door{p}, Answers: probe.Answers{Word: proxy.ProbeWord, Status: proxy.ProbeStatus},
+		Forward: askKernel(kernel), Detached: kernel.Detached,
+		Door: door{p}, Answers: probe.Answers{Word: proxy.ProbeWord, Status: proxy.ProbeStatus},
 		Beat: p.Beat, Waiting: p.Waiting, Backlogged: p.Backlogged, Saturated: p.Saturated, Dir: dir, Logger: logger,
 	})
 }

@@ -15,8 +15,9 @@ import (
 //     as if it had been probed all the time.
 //   - No client waits. If one does, the target is probed at once. So a listener whose loops work,
 //     but which accepts nobody, falls as soon after its first client.
+//   - The kernel's program is on its interfaces. If not, its targets are probed at once.
 //
-// What these two cannot see, such as an address that the machine has lost, is found by a full
+// What these checks cannot see, such as an address that the machine has lost, is found by a full
 // probe now and then.
 //
 // A target that has failed does not rest until it has passed again.
@@ -27,6 +28,8 @@ const (
 	// not do more than that.
 	fullEvery = time.Second
 	fullMost  = 5
+	// The kernel's targets rest only if there are more than fewKernel, since their probes are cheap.
+	fewKernel = 8
 	// silentAfter is how long an event loop may take to answer until its targets are probed. It
 	// is a bit less than the time between two beats, which are not exact.
 	silentAfter = beatEvery * 3 / 4
@@ -43,13 +46,26 @@ var errSilent = errors.New("an event loop does not answer")
 
 // rests reports whether a target is only probed after an alarm.
 func (v *Vigil) rests(t Target) bool {
-	if v.config.Beat == nil || v.config.Waiting == nil || t.Kernel || t.Interval < beatEvery {
+	if v.config.Beat == nil || v.config.Waiting == nil || t.Interval < beatEvery {
 		return false
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	is := v.state.Targets[t.Key]
-	return is.Proven && is.row == 0
+	return is.Proven && is.row == 0 && (!t.Kernel || v.kernelRests.Load())
+}
+
+// countKernel decides whether the kernel's targets may rest, and wakes them if they no longer may.
+func (v *Vigil) countKernel(targets map[Key]Target) {
+	n := 0
+	for _, t := range targets {
+		if t.Kernel {
+			n++
+		}
+	}
+	if may := n > fewKernel && v.config.Detached != nil; v.kernelRests.Swap(may) && !may {
+		v.raise(alarm{}, func(r *round) bool { return r.target.Kernel })
+	}
 }
 
 // heed counts the silence of an event loop as a failure of the target, unless that would be the
@@ -84,6 +100,9 @@ func (v *Vigil) beat() {
 	})
 	if v.config.Waiting == nil {
 		return
+	}
+	if v.kernelRests.Load() && v.config.Detached() {
+		v.raise(alarm{}, func(r *round) bool { return r.target.Kernel })
 	}
 	now := time.Now()
 	if silent {

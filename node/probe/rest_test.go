@@ -3,6 +3,8 @@ package probe
 import (
 	"context"
 	"net/netip"
+	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -160,5 +162,31 @@ func TestASilentLoopAloneMakesNoTargetFall(t *testing.T) {
 		if s := v.State().Targets[one.Key]; !s.Proven {
 			t.Errorf("%+v", s)
 		}
+	})
+}
+
+func TestManyTargetsOfTheKernelRestUntilItsProgramIsMissing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var l loops
+		config := l.config()
+		config.Detached = l.deaf.Load
+		v := watch(t, config, l.ask)
+		targets := slices.Repeat([]Target{target}, 100)
+		for i := range targets {
+			targets[i].Listener, targets[i].Kernel = strconv.Itoa(i), true
+		}
+		probes := func(n int) int64 { // It counts those of one second.
+			v.Follow(targets[:n])
+			time.Sleep(beatEvery / 2)
+			l.ever.Store(0)
+			time.Sleep(time.Second)
+			return l.ever.Load()
+		}
+		if many, few := probes(100), probes(fewKernel); many > 2*fullMost || few < 9*fewKernel {
+			t.Errorf("many targets get %d probes a second, and a few get %d", many, few)
+		}
+		probes(100)
+		l.deaf.Store(true)
+		fallsWithin(t, v, targets[50].Key, 4*target.Interval)
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -62,6 +63,8 @@ type Config struct {
 	// Forward probes the kernel's forwarding, for targets with Kernel. It is nil if the
 	// kernel forwards nothing.
 	Forward Forwarding
+	// Detached reports whether the kernel's program is missing on an interface. If it is nil, the kernel's targets never rest.
+	Detached func() bool
 	// Dir is a directory on the disk that the node needs. If it is empty, no disk is checked.
 	Dir    string
 	Logger *slog.Logger
@@ -69,6 +72,8 @@ type Config struct {
 
 // Vigil probes the targets again and again. Create one with [New], and start it with Run.
 type Vigil struct {
+	kernelRests atomic.Bool // See countKernel.
+
 	config  Config
 	ask     func(context.Context, *asker) error
 	changes chan struct{}
@@ -214,6 +219,7 @@ func (v *Vigil) adjust(ctx context.Context, group *sync.WaitGroup, rounds map[Ke
 	v.mu.Lock()
 	targets, paused := v.targets, v.paused
 	v.mu.Unlock()
+	v.countKernel(targets)
 	for key, r := range rounds {
 		if t, ok := targets[key]; paused || !ok || t != r.target {
 			r.stop()

@@ -46,6 +46,15 @@ func TestNodesAreServers(t *testing.T) {
 		if err := n1.Probe(vip4, TCP); err != nil {
 			t.Errorf("the probe of a node that is its own server: %v", err)
 		}
+		service, _ := n1.Service(vip4, TCP)
+		if _, other := n1.Service(netip.AddrPortFrom(vip4.Addr(), 9), TCP); !service.On || other || n1.Detached() || n1.Summary().Services[0].Counts != (Counts{}) {
+			t.Errorf("the service is %+v, there is one at port 9: %v, and the program is detached: %v", service, other, n1.Detached())
+		}
+	})
+	s.In("c", func() {
+		if !n1.Detached() {
+			t.Error("the program counts as attached on an interface that lacks it")
+		}
 	})
 	s.apply(n1, table("n1", 0, 1)) // each of them wants the other one now
 	reach("n2")

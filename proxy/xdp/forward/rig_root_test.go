@@ -177,7 +177,7 @@ func (r *rig) statusOf(k serviceKey) ServiceStatus {
 	r.t.Helper()
 	plan := newPlan(r.table, rigWay)
 	s := state{program: r.program, places: r.writer.ledger.servers.at, serviceAt: r.writer.ledger.services.at}
-	out, err := s.service(plan.services[slices.IndexFunc(plan.services, func(p plannedService) bool { return p.key() == k })])
+	out, err := s.service(plan.services[slices.IndexFunc(plan.services, func(p plannedService) bool { return p.key() == k })], true)
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package forward
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"reflect"
 	"slices"
 )
@@ -45,7 +46,32 @@ func (s state) attached() error {
 }
 
 // Status returns the present status.
-func (f *Forwarding) Status() Status {
+func (f *Forwarding) Status() Status { return f.status(true) }
+
+// Summary is like Status, without the counters. Those take several system calls for each server.
+func (f *Forwarding) Summary() Status { return f.status(false) }
+
+// Service returns the status of one service without its counters, and whether the table has it.
+func (f *Forwarding) Service(at netip.AddrPort, protocol Protocol) (ServiceStatus, bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for i := range f.state.plan.services {
+		if p := &f.state.plan.services[i]; p.Address == at && p.Protocol == protocol && f.state.program != nil {
+			status, _ := f.state.service(*p, false) // Only counters can fail.
+			return status, true
+		}
+	}
+	return ServiceStatus{}, false
+}
+
+// Detached reports whether the program should run, and is missing on an interface.
+func (f *Forwarding) Detached() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.state.program != nil && f.state.attached() != nil
+}
+
+func (f *Forwarding) status(counters bool) Status {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	s := f.state
@@ -64,7 +90,7 @@ func (f *Forwarding) Status() Status {
 		out.WhyNative = s.native.err.Error()
 	}
 	for _, service := range s.plan.services {
-		status, err := s.service(service)
+		status, err := s.service(service, counters)
 		if err != nil {
 			out.Reason, out.Why = ReasonKernel, err.Error()
 		}
@@ -73,11 +99,11 @@ func (f *Forwarding) Status() Status {
 	return out
 }
 
-func (s state) service(p plannedService) (ServiceStatus, error) {
+func (s state) service(p plannedService, counters bool) (ServiceStatus, error) {
 	out := ServiceStatus{Name: p.Name, Address: p.Address, Protocol: p.Protocol, Mode: p.Mode, LeastFlows: p.LeastFlows, On: p.on(), Reason: p.reason, Why: p.why}
 	for _, server := range p.servers {
 		status := ServerStatus{Name: server.Name, Address: server.Address, State: server.State, Reason: server.reason, Why: server.why}
-		if at, ok := s.places[serverKey{p.key(), p.Mode, server.Address}]; ok {
+		if at, ok := s.places[serverKey{p.key(), p.Mode, server.Address}]; ok && counters {
 			var err error
 			if status.Counts, err = s.program.counts(at); err != nil {
 				return out, err
@@ -87,7 +113,7 @@ func (s state) service(p plannedService) (ServiceStatus, error) {
 		out.Counts = out.Counts.plus(status.Counts)
 	}
 	at, ok := s.serviceAt[p.key()]
-	if !ok {
+	if !ok || !counters {
 		return out, nil
 	}
 	var err error
