@@ -35,10 +35,11 @@ If the command is killed, the kernel keeps unpacking packets until you run
 			if cleanUp {
 				return decap.CleanUp()
 			}
-			logger, err := newLogger("info", "text")
+			logger, flush, err := newLogger("info", "text")
 			if err != nil {
 				return err
 			}
+			defer flush()
 			c := decap.Config{Interfaces: interfaces, Logger: logger}
 			if c.Nodes, err = addressList(cmd, "from", nodes); err != nil {
 				return err

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"log"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -16,6 +17,7 @@ import (
 	"github.com/pharos-lb/pharos/lab/fault/agent"
 	"github.com/pharos-lb/pharos/node"
 	"github.com/pharos-lb/pharos/node/handover"
+	"github.com/pharos-lb/pharos/node/logqueue"
 )
 
 // secondSignal is the shortest time between two signals to stop that count as two. A
@@ -53,13 +55,14 @@ node, even in a container.`,
 			if err != nil {
 				return err
 			}
-			logger, err := newLogger(level, format)
+			logger, flush, err := newLogger(level, format)
 			if err != nil {
 				return err
 			}
+			defer flush()
 			ctx, cancel := context.WithCancel(cmd.Context())
 			defer cancel()
-			s := &serving{process: process, logger: logger, cancel: cancel}
+			s := &serving{process: process, logger: logger, flush: flush, cancel: cancel}
 			// Do this before anything else: SIGUSR2 ends a process that does not handle it.
 			signals := make(chan os.Signal, 8)
 			signal.Notify(signals, syscall.SIGTERM, os.Interrupt, syscall.SIGUSR2)
@@ -153,6 +156,7 @@ type serving struct {
 	process *handover.Process
 	node    atomic.Pointer[node.Node] // nil: the node has ended, or has not started yet
 	logger  *slog.Logger
+	flush   func() // It waits for the log.
 	cancel  context.CancelFunc
 }
 
@@ -175,6 +179,7 @@ func (s *serving) obey(signals chan os.Signal) {
 			asked = time.Now()
 		} else if time.Since(asked) >= secondSignal {
 			s.logger.Warn("received a second stop signal: exiting immediately and closing all connections")
+			s.flush()
 			os.Exit(exitFailed)
 		}
 	}
@@ -185,6 +190,7 @@ func (s *serving) obey(signals chan os.Signal) {
 func (s *serving) stayWithParent() {
 	s.process.StayWithParent()
 	s.logger.Error("exiting because the node's main process has exited")
+	s.flush()
 	os.Exit(exitFailed)
 }
 
@@ -197,18 +203,27 @@ func (s *serving) endWithNode() {
 	s.cancel()
 }
 
-func newLogger(level, format string) (*slog.Logger, error) {
+// newLogger returns the log of a process that serves traffic. Call flush before the process ends.
+func newLogger(level, format string) (logger *slog.Logger, flush func(), err error) {
 	var l slog.Level
 	if err := l.UnmarshalText([]byte(level)); err != nil {
-		return nil, fmt.Errorf("--log-level %q: must be debug, info, warn or error", level)
+		return nil, nil, fmt.Errorf("--log-level %q: must be debug, info, warn or error", level)
 	}
+	queue := logqueue.New(os.Stderr, func(lost int) {
+		logger.Error("log lines were lost, because standard error was blocked or failed", "lines", lost)
+	})
 	opts := &slog.HandlerOptions{Level: l}
 	switch format {
 	case "text":
-		return slog.New(slog.NewTextHandler(os.Stderr, opts)), nil
+		logger = slog.New(slog.NewTextHandler(queue, opts))
 	case "json":
-		return slog.New(slog.NewJSONHandler(os.Stderr, opts)), nil
+		logger = slog.New(slog.NewJSONHandler(queue, opts))
 	default:
-		return nil, fmt.Errorf("--log-format %q: must be text or json", format)
+		return nil, nil, fmt.Errorf("--log-format %q: must be text or json", format)
 	}
+	log.SetOutput(queue) // Some libraries use the standard logger.
+	// Go ends a process that writes to standard error after its reader has gone, unless the process asks for this signal.
+	// If it were ignored instead, the commands of hooks and checks would inherit that.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	return logger, queue.Flush, nil
 }

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/pharos-lb/pharos/lab/deploy"
 )
 
@@ -45,6 +47,7 @@ func TestCluster(t *testing.T) {
 		{"a taken port keeps that node on the old configuration", takenPort},
 		{"a drain survives a restart", drainSurvives},
 		{"SIGTERM leaves nothing on the loopback interface", gracefulStop},
+		{"a node works while nobody reads its standard error", unreadOutput},
 		{"without quorum, serving and restarting go on and writing is refused", noQuorum},
 		{"a leader killed in the middle of applies loses nothing acknowledged", leaderKilled},
 		{"a node serves with a damaged log, and recovers", damagedLog},
@@ -263,6 +266,36 @@ func drainSurvives(_ *testing.T, s *site) {
 		return nil
 	})
 	s.must("n1", "pharos", "undrain", "n3")
+	s.awaitNextHops(hop1, hop2, hop3)
+}
+
+func unreadOutput(t *testing.T, s *site) {
+	s.end("n3", syscall.SIGTERM)
+	s.awaitNextHops(hop1, hop2)
+	reader, full, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = errors.Join(reader.Close(), full.Close()) }()
+	size, err := unix.FcntlInt(full.Fd(), unix.F_GETPIPE_SZ, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := full.Write(make([]byte, size)); err != nil {
+		t.Fatal(err)
+	}
+	process := s.lab.Command(t.Context(), "n3", "pharos", "serve")
+	process.Stderr = full
+	if err := process.Start(); err != nil {
+		t.Fatal(err)
+	}
+	s.awaitNextHops(hop1, hop2, hop3)
+	// From here on, each line of the log raises SIGPIPE.
+	if err := errors.Join(reader.Close(), process.Process.Signal(syscall.SIGTERM), process.Wait()); err != nil {
+		t.Errorf("the node has not stopped in order: %v", err)
+	}
+	s.awaitNextHops(hop1, hop2)
+	s.start("n3")
 	s.awaitNextHops(hop1, hop2, hop3)
 }
 
