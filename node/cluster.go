@@ -107,8 +107,10 @@ func apiError(err error) error {
 		return nil
 	case errors.As(err, &notLeader), errors.Is(err, store.ErrNoLeader), errors.Is(err, store.ErrClosed):
 		return fmt.Errorf("%w: %w", api.ErrNotLeader, err)
+	case errors.As(err, new(*store.NeededError)):
+		return api.NotNow(err)
 	case errors.Is(err, store.ErrAmbiguous):
-		return fmt.Errorf("%w: %w", api.ErrUncertain, err)
+		return fmt.Errorf("%w%s", api.ErrUncertain, strings.TrimPrefix(err.Error(), store.ErrAmbiguous.Error())) // Both errors say the same.
 	default:
 		return err
 	}
@@ -186,8 +188,8 @@ func (n *Node) status() *pharosv1.NodeStatusResponse {
 	out.CertificateEnds, out.AuthorityEnds = timestamppb.New(n.identity.NotAfter()), timestamppb.New(n.identity.AuthorityEnds())
 	leader, _ := n.store.Leader()
 	out.HasLeader = leader != ""
-	if !out.HasLeader && n.store.Failure() == nil {
-		out.Warnings = append(out.Warnings, "the cluster has no leader, so its configuration cannot be changed, but traffic is still served: a majority of the members must be up and reach each other")
+	if !out.HasLeader && n.store.Failure() == nil && !errors.Is(n.store.DiskFault(), store.ErrHung) {
+		out.Warnings = append(out.Warnings, "this node has no leader, so it cannot make or receive changes, but traffic is still served: a majority of the members must be up and reach each other")
 	}
 	if refusal := n.refusal.Load(); refusal != nil && !out.HasLeader {
 		out.Warnings = append(out.Warnings, *refusal)

@@ -67,6 +67,9 @@ func (r *reconciler) Drain(ctx context.Context, stop bool) (DrainResult, error) 
 		}
 		r.setAddresses(nil)
 	})
+	if !stop {
+		r.awaitFiles()
+	}
 	result.Took = time.Since(start)
 	r.logger.Info("node drained", "in_flight", result.InFlight, "lingered", result.Lingered, "shut", result.Shut, "converged", result.Converged,
 		"took", result.Took, "finished", result.Report.Finished, "cut", result.Report.Cut)
@@ -160,15 +163,8 @@ func (r *reconciler) Undrain(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r.awaitFiles()
 	return refused
-}
-
-// keepDraining writes to disk whether the node is drained, so that a drained node stays
-// drained after a restart.
-func (r *reconciler) keepDraining() {
-	if err := r.saveDraining(r.draining); err != nil {
-		r.logger.Error("could not save the drain state to disk: it will be lost on restart", "draining", r.draining, "error", err)
-	}
 }
 
 func accepted(s proxy.Status) uint64 {

@@ -29,6 +29,11 @@ func (r *reconciler) freeze(ctx context.Context) error {
 		r.drainUnderWay.Store(false)
 		return err
 	}
+	// The next process starts with the state on disk.
+	if err := r.files.wait(); err != nil {
+		r.thaw(context.WithoutCancel(ctx))
+		return err
+	}
 	return nil
 }
 

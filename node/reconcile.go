@@ -34,6 +34,7 @@ type addresses interface {
 	// Missing returns the addresses of the last Reconcile that are not on the interface, for
 	// whatever reason.
 	Missing() ([]netip.Addr, error)
+	KeepSettings()
 }
 
 // dataPlane lists the methods of proxy.Proxy that the reconciler uses.
@@ -63,6 +64,8 @@ type reconciler struct {
 	save    func(fsm.Desired) error // writes the running configuration to disk, for the next start
 	// saveDraining writes to disk whether an operator has drained the node.
 	saveDraining func(bool) error
+	files        saver
+	unsaved      atomic.Pointer[error] // why the running configuration could not be written to disk
 
 	lacksIPv6 func() bool // reports whether the kernel runs without IPv6
 	vitals    vitals      // nil: the node does not probe itself
@@ -109,7 +112,6 @@ type reconciler struct {
 	probeFrom time.Time    // when probing may continue; zero: it was never paused
 	trial     ownTrial     // the last one that the cluster has begun
 	unkept    *fsm.Desired // the running state, if it is not on disk yet
-	unsaved   error        // why the running configuration could not be written to disk
 	routes    *routePlan   // of the running configuration; nil: not made yet
 	hops      hopCount     // of the running configuration
 
@@ -141,11 +143,14 @@ const stepInterval = time.Second
 func newReconciler(self Config, speaker announcer, addrs addresses, dp dataPlane, files stateFiles, logger *slog.Logger) *reconciler {
 	r := &reconciler{
 		self: self, speaker: speaker, addrs: addrs, proxy: dp, logger: logger,
-		vitals: files.vitals, answers: files.answers, steering: files.steering, kernel: kernelPlane{forwarding: files.forwarding}, names: names{resolver: files.names, interim: files.interim, save: files.saveInterim}, services: newServices(self.CheckCommands, logger), secrets: files.secrets, save: files.saveApplied, saveDraining: files.saveDraining,
+		vitals: files.vitals, answers: files.answers, steering: files.steering, kernel: kernelPlane{forwarding: files.forwarding}, names: names{resolver: files.names, interim: files.interim}, services: newServices(self.CheckCommands, logger), secrets: files.secrets, save: files.saveApplied, saveDraining: files.saveDraining,
 		draining: files.draining, drained: files.draining,
 		requests: make(chan func(context.Context)), ended: make(chan struct{}), latest: make(chan fsm.Desired, 1),
 		lacksIPv6: lacksIPv6,
 		gates:     make(map[string]Gate), addresses: make(map[netip.Addr]Gate), vipError: make(map[netip.Addr]string), news: make(chan struct{}, 1),
+	}
+	if files.saveInterim != nil {
+		r.names.save = func(i interim) { r.files.put(fileOfInterim, func() { files.saveInterim(i) }) }
 	}
 	r.view.Store(&View{replaced: make(chan struct{})})
 	return r
@@ -154,6 +159,7 @@ func newReconciler(self Config, speaker announcer, addrs addresses, dp dataPlane
 // Run applies configurations and handles events until ctx ends. It does not withdraw or
 // remove anything at its end: run.stop does that, in a fixed order.
 func (r *reconciler) Run(ctx context.Context) error {
+	defer r.awaitFiles()
 	defer close(r.ended)
 	defer r.services.end()
 	r.began = time.Now()
@@ -307,25 +313,6 @@ func (r *reconciler) try(ctx context.Context, desired fsm.Desired) {
 // runs records the state that runs now.
 func (r *reconciler) runs(desired fsm.Desired) { r.running, r.unkept = &desired, &desired }
 
-// keep writes the running state to disk, if it is not there yet. This takes a while if there are
-// many servers, so those who wait for the state are told before. It is done before the next
-// request, so that a process that takes over finds the state on disk. A crash in between loses
-// nothing: the state is in the cluster's log.
-func (r *reconciler) keep() {
-	if r.unkept == nil {
-		return
-	}
-	before := r.unsaved
-	r.unsaved = r.save(r.agreed(*r.unkept))
-	if r.unsaved != nil {
-		r.logger.Error("the configuration is running, but could not be saved to disk", "version", r.unkept.Snapshot.Version, "error", r.unsaved)
-	}
-	r.unkept = nil
-	if before != nil || r.unsaved != nil {
-		r.publish() // with another warning
-	}
-}
-
 // carryOutBeside is for a state whose configuration cannot be applied. It keeps the running
 // configuration, and applies the servers' states and the shared keys of the new state.
 func (r *reconciler) carryOutBeside(ctx context.Context, desired fsm.Desired) {
@@ -434,10 +421,13 @@ func (r *reconciler) setAddresses(want []netip.Addr) {
 	}
 }
 
-// addressesWell reports whether all addresses were put on the interface and are still there.
-func (r *reconciler) addressesWell() bool {
-	missing, err := r.addrs.Missing()
-	return len(r.vipError) == 0 && len(missing) == 0 && err == nil
+// mendAddresses restores the addresses and kernel settings that another program has changed. It also adds the addresses
+// that could not be added before.
+func (r *reconciler) mendAddresses() {
+	r.addrs.KeepSettings()
+	if missing, err := r.addrs.Missing(); len(r.vipError) > 0 || len(missing) > 0 || err != nil {
+		r.setAddresses(vipAddresses(r.running.Snapshot.Config))
+	}
 }
 
 // step checks the state of the node, updates the gates, and announces the result.
@@ -450,10 +440,8 @@ func (r *reconciler) step(ctx context.Context) {
 	}
 	r.followProbes(now)
 	if r.running != nil && r.frozen != silent {
-		if !r.drained && !r.stopping && r.frozen == thawed && !r.addressesWell() {
-			// Someone removed an address, or an address can be added now that could not be
-			// added before.
-			r.setAddresses(vipAddresses(r.running.Snapshot.Config))
+		if !r.drained && !r.stopping && r.frozen == thawed {
+			r.mendAddresses()
 		}
 		r.relocate(ctx)
 		r.forward(ctx, now)

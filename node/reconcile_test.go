@@ -41,6 +41,7 @@ type parts struct {
 	accepts   uint64
 	lingering int
 	saved     []uint64
+	diskTakes time.Duration // for each file
 	drained   []bool
 	announce  []netip.Prefix
 	vitals    vitals
@@ -112,6 +113,8 @@ func (a fakeAddrs) Reconcile(want []netip.Addr) error {
 	a.onLo = slices.Clone(want)
 	return nil
 }
+
+func (fakeAddrs) KeepSettings() {}
 
 func (a fakeAddrs) Missing() ([]netip.Addr, error) {
 	a.mu.Lock()
@@ -200,8 +203,8 @@ func reconcilerFor(t *testing.T, p *parts, draining bool) *reconciler {
 		vitals:       p.vitals,
 		answers:      p.answers,
 		forwarding:   p.kernel,
-		saveApplied:  func(d fsm.Desired) error { p.saved = append(p.saved, d.Revision); return nil },
-		saveDraining: func(d bool) error { p.drained = append(p.drained, d); return nil },
+		saveApplied:  func(d fsm.Desired) error { time.Sleep(p.diskTakes); p.saved = append(p.saved, d.Revision); return nil },
+		saveDraining: func(d bool) error { time.Sleep(p.diskTakes); p.drained = append(p.drained, d); return nil },
 	}
 	self := Config{Name: "n1", Addresses: addrs("10.0.1.2")}
 	r := newReconciler(self, fakeSpeaker{p}, fakeAddrs{p}, fakeProxy{p}, files, slog.New(slog.DiscardHandler))

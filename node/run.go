@@ -336,7 +336,7 @@ func (r *run) drain() error {
 	case err := <-drained:
 		return err
 	case <-late.C:
-		return errors.New("the drain did not end in time, because the configuration could not be saved: check the disk")
+		return errors.New("the drain did not end in time: check whether the disk hangs")
 	}
 }
 

@@ -83,8 +83,8 @@ func (r *reconciler) publish() {
 	if r.failed != nil {
 		v.FailedRevision, v.FailedVersion = r.failed.Revision, r.failed.Snapshot.Version
 	}
-	if r.unsaved != nil {
-		v.Warnings = append(v.Warnings, fmt.Sprintf("configuration %d could not be saved to disk, so a restart would load an older one: %s", v.Version, r.unsaved))
+	if unsaved := r.unsaved.Load(); unsaved != nil {
+		v.Warnings = append(v.Warnings, fmt.Sprintf("configuration %d could not be saved to disk, so a restart would load an older one: %s", v.Version, *unsaved))
 	}
 	if r.bgpError != nil {
 		v.Warnings = append(v.Warnings, "the BGP announcements could not be changed: "+r.bgpError.Error())

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/lab/freeport"
 )
 
 const document = `vips:
@@ -202,6 +203,15 @@ func TestApplyWithoutALeader(t *testing.T) {
 	h.lead("")
 	_, err := h.client(t, "n1", "n2").Apply(t.Context(), apply(document))
 	failed(t, err, codes.Unavailable, "no leader", "a majority of the members must be up", "version 1")
+}
+
+func TestApplyNamesALeaderThatIsOutOfReach(t *testing.T) {
+	h := newHouse(t, "n2")
+	h.mu.Lock()
+	h.address["n1"] = freeport.Local(t).String()
+	h.mu.Unlock()
+	_, err := h.client(t, "n2", "n2").Apply(t.Context(), apply(document))
+	failed(t, err, codes.Unavailable, "n1 leads, but this node cannot connect to it", "nothing was changed")
 }
 
 // A node that cannot write its log names this as the cause, and does not blame a missing

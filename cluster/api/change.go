@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -117,7 +118,7 @@ func (e explained) once(ctx context.Context, method string, args, reply any, opt
 	var sent peer.Peer // stays empty if nothing can have been sent
 	var trailer metadata.MD
 	err := e.ClientConnInterface.Invoke(ctx, method, args, reply, append(opts[:len(opts):len(opts)], grpc.Peer(&sent), grpc.Trailer(&trailer))...)
-	reason := strings.Join(trailer.Get(staleTrailer), "; ")
+	reason := strings.Join(slices.Compact(trailer.Get(staleTrailer)), "; ") // A change adds one before and one after it.
 	e.stale.Store(&reason)
 	explained := explain(err, e.address)
 	if c, ok := changeOf(method, args); ok && err != nil && sent.Addr != nil {

@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -38,15 +39,35 @@ func noLeader(version uint64, fault error) error {
 		return withDetail(codes.Unavailable, &pharosv1.NotLeader{}, "no leader: this node takes no part in the cluster: %v; it still serves version %d", fault, version)
 	}
 	return withDetail(codes.Unavailable, &pharosv1.NotLeader{},
-		"no leader: a majority of the members must be up; nothing was changed, and version %d is still served", version)
+		"no leader: a majority of the members must be up and reach each other; nothing was changed, and version %d is still served", version)
+}
+
+// unreachedLeader is the error of a try that could not connect to the leader.
+type unreachedLeader struct{ name, address string }
+
+func (u unreachedLeader) Error() string {
+	return fmt.Sprintf("%s leads, but this node cannot connect to it at %s", u.name, u.address)
+}
+
+func (unreachedLeader) Unwrap() error { return ErrNotLeader }
+
+// status returns the error for a write whose last try has failed in this way.
+func (u unreachedLeader) status() error {
+	return withDetail(codes.Unavailable, &pharosv1.NotLeader{},
+		"no leader in reach: %v; nothing was changed: check the firewalls and the MTU between them, or run the command on %s", u, u.name)
 }
 
 func notLeader(address string) error {
 	return withDetail(codes.FailedPrecondition, &pharosv1.NotLeader{LeaderAddress: address}, "%v", ErrNotLeader)
 }
 
+// NotNow marks an error of Cluster as a refusal that depends on the cluster's present state.
+func NotNow(err error) error { return status.Error(codes.FailedPrecondition, err.Error()) }
+
 func uncertain(cause error) error {
-	return withDetail(codes.Unknown, &pharosv1.Uncertain{}, "%v: %v", ErrUncertain, cause)
+	// Each node that has passed the error on has said that the outcome is unknown. The reader needs that only once.
+	reason := strings.ReplaceAll(cause.Error(), ErrUncertain.Error()+": ", "")
+	return withDetail(codes.Unknown, &pharosv1.Uncertain{}, "%v: %s", ErrUncertain, reason)
 }
 
 func withDetail(code codes.Code, detail protoadapt.MessageV1, format string, args ...any) error {

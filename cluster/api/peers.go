@@ -19,6 +19,7 @@ import (
 type peers struct {
 	identity  *security.Identity
 	reconnect time.Duration // reconnectTime, except in tests
+	idle      time.Duration // peerIdle, except in tests
 
 	mu     sync.Mutex
 	conns  map[peerKey]*grpc.ClientConn
@@ -33,8 +34,12 @@ type peerKey struct{ name, address string }
 // again when they are needed. This happens only if dozens of nodes come and go.
 const maxPeers = 64
 
+// peerIdle is how long a connection is kept without calls. Until then, gRPC dials a lost node every
+// second, even if that node was removed and another one has its address.
+const peerIdle = time.Minute
+
 func newPeers(identity *security.Identity) *peers {
-	return &peers{identity: identity, reconnect: reconnectTime, conns: make(map[peerKey]*grpc.ClientConn)}
+	return &peers{identity: identity, reconnect: reconnectTime, idle: peerIdle, conns: make(map[peerKey]*grpc.ClientConn)}
 }
 
 // conn returns the connection to a node. It may not be open yet.
@@ -54,7 +59,7 @@ func (p *peers) conn(name, address string) (*grpc.ClientConn, error) {
 			delete(p.conns, key)
 		}
 	}
-	conn, err := dial(p.identity, name, address)
+	conn, err := dial(p.identity, name, address, grpc.WithIdleTimeout(p.idle))
 	if err != nil {
 		return nil, err
 	}

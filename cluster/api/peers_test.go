@@ -5,9 +5,11 @@ import (
 	"errors"
 	"net"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc/connectivity"
 
+	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/lab/freeport"
 )
 
@@ -56,5 +58,26 @@ func TestWhoInsistsOutlastsAnAttemptThatFails(t *testing.T) {
 	newRelayAt(t, address, h.members["n2"].address)
 	if err := errors.Join(attempt.Close(), <-reached); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestANodeThatIsNoLongerCalledIsNoLongerDialled(t *testing.T) {
+	h := newHouse(t, "n2")
+	p := newPeers(h.members["n1"].identity)
+	p.idle = 100 * time.Millisecond
+	defer p.close()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	conn, err := p.conn("replaced", h.members["n2"].address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := pharosv1.NewPeerClient(conn).WaitApplied(ctx, &pharosv1.WaitAppliedRequest{}); err == nil {
+		t.Fatal("a node answered under another name")
+	}
+	for state := conn.GetState(); state != connectivity.Idle; state = conn.GetState() {
+		if !conn.WaitForStateChange(ctx, state) {
+			t.Fatalf("the connection stays in the state %v", state)
+		}
 	}
 }

@@ -126,6 +126,7 @@ func (s *Server) onLeader(ctx context.Context, repeatable bool, once time.Durati
 		if ctx.Err() == nil && time.Now().Before(giveUp) {
 			continue
 		}
+		var unreached unreachedLeader
 		switch {
 		case doubts > 0 && errors.Is(err, ErrNotLeader):
 			return uncertain(errLeaderLost)
@@ -133,6 +134,8 @@ func (s *Server) onLeader(ctx context.Context, repeatable bool, once time.Durati
 			return uncertain(err)
 		case errors.Is(ctx.Err(), context.Canceled):
 			return status.FromContextError(ctx.Err()).Err()
+		case errors.As(err, &unreached):
+			return unreached.status()
 		default:
 			return noLeader(s.cluster.State().Snapshot.Version, s.cluster.Fault())
 		}
@@ -155,7 +158,7 @@ func (s *Server) attempt(ctx context.Context, once time.Duration, here func(cont
 	defer cancelConnect()
 	conn, err := s.peers.ready(connect, name, address)
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrNotLeader, err)
+		return unreachedLeader{name: name, address: address}
 	}
 	return verdict(there(ctx, conn))
 }
@@ -169,12 +172,12 @@ func verdict(err error) error {
 		return fmt.Errorf("%w: %w", ErrNotLeader, err)
 	}
 	if _, ok := detailOf[*pharosv1.Uncertain](err); ok {
-		return fmt.Errorf("%w: %w", ErrUncertain, err)
+		return fmt.Errorf("%w: %s", ErrUncertain, status.Convert(err).Message())
 	}
 	switch status.Code(err) {
 	case codes.Unavailable, codes.DeadlineExceeded, codes.Canceled, codes.Unknown:
 		// The leader or the connection to it failed, perhaps after the request was sent.
-		return fmt.Errorf("%w: %w", ErrUncertain, err)
+		return fmt.Errorf("%w: %s", ErrUncertain, status.Convert(err).Message())
 	}
 	return err
 }

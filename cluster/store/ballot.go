@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -23,6 +24,8 @@ type ballot struct {
 	snaps   raft.SnapshotStore
 	machine *machine
 	doubt   *doubt
+	// answered is called with the time that each answer to a request for a vote has taken.
+	answered func(time.Duration)
 
 	mu   sync.Mutex
 	read raft.Log // index and term of the last entry that canLead could read
@@ -34,7 +37,11 @@ func (b *ballot) RequestVote(id raft.ServerID, address raft.ServerAddress, args 
 		resp.Term, resp.Granted = args.Term, false
 		return nil
 	}
+	asked := time.Now()
 	err := b.Transport.RequestVote(id, address, args, resp)
+	if err == nil {
+		b.answered(time.Since(asked))
+	}
 	b.doubt.heard(args.Term, resp.Term)
 	return err
 }

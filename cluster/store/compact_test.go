@@ -6,8 +6,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -50,31 +48,4 @@ func TestALogOfFewLargeEntriesIsKeptShort(t *testing.T) {
 			t.Error("the node has forgotten all")
 		}
 	})
-}
-
-func TestLargeEntriesAreNotKeptInMemory(t *testing.T) {
-	disk := raft.NewInmemStore()
-	logs, err := newRecent(disk)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i, size := range []int{1, largeEntry + 1, 1} {
-		if err := logs.StoreLog(&raft.Log{Index: uint64(i + 1), Data: make([]byte, size)}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	var l raft.Log
-	for i := range uint64(3) {
-		if err := logs.GetLog(i+1, &l); err != nil || l.Index != i+1 {
-			t.Errorf("entry %d: %v, %v", i+1, l.Index, err)
-		}
-	}
-	if err := disk.DeleteRange(1, 3); err != nil {
-		t.Fatal(err)
-	}
-	for i, want := range []bool{true, false, true} {
-		if err := logs.GetLog(uint64(i+1), &l); (err == nil) != want {
-			t.Errorf("entry %d is in memory: %v, want %v", i+1, err == nil, want)
-		}
-	}
 }

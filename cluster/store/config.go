@@ -58,8 +58,8 @@ type Config struct {
 	// heartbeats of the leader itself. With neither value did the leader change when three
 	// nodes wrote all the time for a minute beside four busy loops.
 	HeartbeatTimeout time.Duration
-	// ElectionTimeout is how long a candidate waits for votes. Default and minimum: the
-	// HeartbeatTimeout.
+	// ElectionTimeout is how long a candidate waits for votes, unless disks are slow: see
+	// paceElections. Default and minimum: the HeartbeatTimeout.
 	ElectionTimeout time.Duration
 	// LeaseTimeout is how long a leader stays the leader without answers from a majority.
 	// Default and maximum: the HeartbeatTimeout.
@@ -69,6 +69,7 @@ type Config struct {
 	// leader sends a request to each follower at this interval even if nothing changes.
 	CommitTimeout time.Duration
 	// RPCTimeout limits the time for one request to another node, and for opening a connection.
+	// The time restarts while a large request makes progress: see sender.
 	// Default 2s.
 	RPCTimeout time.Duration
 	// StopTimeout is how long the end of Run waits for raft, and then for the files
@@ -165,8 +166,8 @@ func (c Config) raftConfig() *raft.Config {
 	rc.SnapshotThreshold = c.SnapshotThreshold
 	rc.SnapshotInterval = c.SnapshotInterval
 	rc.TrailingLogs = c.TrailingLogs
-	// An entry can be fsm.MaxCommand long. A follower must receive all entries of one request,
-	// and write them to disk, within the RPCTimeout.
+	// An entry can be fsm.MaxCommand long. A follower must write all entries of one request
+	// to disk within the RPCTimeout.
 	rc.MaxAppendEntries = 4
 	// A removed leader steps down, but raft keeps running in this process, which still serves
 	// traffic. The node decides how to react to its removal.

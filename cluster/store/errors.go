@@ -52,6 +52,9 @@ type StorageError struct {
 }
 
 func (e *StorageError) Error() string {
+	if errors.Is(e.Err, ErrHung) {
+		return fmt.Sprintf("cannot write %s: %v; traffic is still served: look for the cause in \"dmesg\", and make changes through another node (--address)", e.File, e.Err)
+	}
 	return fmt.Sprintf("cannot write %s: %v; nothing was changed, and traffic is still served: free some space or repair the disk, then try again", e.File, e.Err)
 }
 

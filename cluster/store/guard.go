@@ -28,6 +28,9 @@ type guard struct {
 	armed  atomic.Bool   // true once raft runs; then broken may end its goroutines
 	// released is true once the file is closed. Errors from it are then no sign of damage.
 	released atomic.Bool
+	newest   newestConfiguration
+	hang     hang
+	setTook  atomic.Int64 // The last successful write of a term or a vote took so many nanoseconds.
 
 	mu    sync.Mutex
 	fault error // error of the last write, nil if it succeeded
@@ -52,6 +55,9 @@ func seal(l *raft.Log) []byte {
 
 // lastFault returns the error of the last write, or nil if it succeeded.
 func (g *guard) lastFault() error {
+	if g.hang.any() {
+		return &StorageError{File: g.file, Err: ErrHung}
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.fault
@@ -124,11 +130,14 @@ func (g *guard) StoreLogs(logs []*raft.Log) error {
 		c.Extensions = seal(l)
 		sealed[i] = &c
 	}
-	return g.wrote(g.logs.StoreLogs(sealed))
+	err := g.hang.watch(func() error { return g.logs.StoreLogs(sealed) })
+	g.newest.stored(logs, err)
+	return g.wrote(err)
 }
 
 func (g *guard) DeleteRange(first, last uint64) error {
-	return g.wrote(g.logs.DeleteRange(first, last))
+	defer g.newest.deleted(last)
+	return g.wrote(g.hang.watch(func() error { return g.logs.DeleteRange(first, last) }))
 }
 
 // Set stores a term or a vote. Raft panics if it cannot store its term, so on a full disk Set
@@ -137,7 +146,9 @@ func (g *guard) DeleteRange(first, last uint64) error {
 func (g *guard) Set(key, value []byte) error {
 	sealed := binary.BigEndian.AppendUint32(append([]byte(nil), value...), sealValue(key, value))
 	for {
-		if g.wrote(g.stable.Set(key, sealed)) == nil {
+		began := time.Now()
+		if g.wrote(g.hang.watch(func() error { return g.stable.Set(key, sealed) })) == nil {
+			g.setTook.Store(int64(time.Since(began)))
 			return nil
 		}
 		select {

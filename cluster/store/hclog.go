@@ -8,6 +8,8 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -19,9 +21,12 @@ type raftLogger struct {
 	to      *slog.Logger
 	name    string
 	implied []any
+	repeats *repeats
 }
 
-func newRaftLogger(to *slog.Logger) hclog.Logger { return &raftLogger{to: to} }
+func newRaftLogger(to *slog.Logger) hclog.Logger {
+	return &raftLogger{to: to, repeats: &repeats{of: map[string]repeat{}}}
+}
 
 // quiet lists the messages that are logged at debug level here, although raft gives them a
 // higher level.
@@ -35,6 +40,42 @@ var quiet = map[string]bool{
 	"found temporary snapshot":   true,
 	// Raft logs this for a node that is not in the configuration yet.
 	"unable to get address for server, using fallback address": true,
+}
+
+// ofElections lists the messages that a node without a majority logs several times a second, for as long as that lasts.
+var ofElections = []string{"entering candidate state", "Election timeout reached, restarting election", "failed to make requestVote RPC"}
+
+// Each message of ofElections is logged at most repeatsMost times in repeatsWithin. Further ones go to the debug level.
+const (
+	repeatsMost   = 6
+	repeatsWithin = time.Minute
+)
+
+// repeats counts how often messages were logged lately.
+type repeats struct {
+	mu sync.Mutex
+	of map[string]repeat
+}
+
+type repeat struct {
+	since time.Time
+	count int
+}
+
+// admit reports whether a message may be logged, and how many like it were left out just before.
+func (r *repeats) admit(msg string) (ok bool, leftOut int) {
+	if !slices.Contains(ofElections, msg) {
+		return true, 0
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	is := r.of[msg]
+	if time.Since(is.since) >= repeatsWithin {
+		leftOut, is = max(0, is.count-repeatsMost), repeat{since: time.Now()}
+	}
+	is.count++
+	r.of[msg] = is
+	return is.count <= repeatsMost, leftOut
 }
 
 // expected reports whether a message belongs to an orderly restart or election. Raft logs these as errors, which would
@@ -62,7 +103,8 @@ func slogLevel(l hclog.Level) slog.Level {
 
 func (l *raftLogger) Log(level hclog.Level, msg string, args ...any) {
 	sl := slogLevel(level)
-	if quiet[msg] {
+	admitted, leftOut := l.repeats.admit(msg)
+	if quiet[msg] || !admitted {
 		sl = slog.LevelDebug
 	} else if expected(msg, args) {
 		sl = min(sl, slog.LevelInfo)
@@ -73,11 +115,17 @@ func (l *raftLogger) Log(level hclog.Level, msg string, args ...any) {
 	attrs := make([]any, 0, 2+len(l.implied)+len(args))
 	attrs = append(attrs, "event", msg)
 	attrs = append(attrs, l.implied...)
-	for _, a := range args {
+	for i, a := range args {
+		if i%2 == 0 && a == "node" {
+			a = "raft_node" // In each line of the log, "node" is the name of the node that wrote it.
+		}
 		if f, ok := a.(hclog.Format); ok && len(f) > 0 {
 			a = slog.AnyValue(f[1:])
 		}
 		attrs = append(attrs, a)
+	}
+	if leftOut > 0 {
+		attrs = append(attrs, "repeats_left_out", leftOut)
 	}
 	l.to.Log(context.Background(), sl, "raft", attrs...)
 }
@@ -102,7 +150,7 @@ func (l *raftLogger) ImpliedArgs() []any { return l.implied }
 func (l *raftLogger) Name() string       { return l.name }
 
 func (l *raftLogger) With(args ...any) hclog.Logger {
-	return &raftLogger{to: l.to, name: l.name, implied: append(append([]any(nil), l.implied...), args...)}
+	return &raftLogger{to: l.to, repeats: l.repeats, name: l.name, implied: append(append([]any(nil), l.implied...), args...)}
 }
 
 func (l *raftLogger) Named(name string) hclog.Logger {
@@ -113,7 +161,7 @@ func (l *raftLogger) Named(name string) hclog.Logger {
 }
 
 func (l *raftLogger) ResetNamed(name string) hclog.Logger {
-	return &raftLogger{to: l.to, name: name, implied: l.implied}
+	return &raftLogger{to: l.to, repeats: l.repeats, name: name, implied: l.implied}
 }
 
 // SetLevel does nothing, since the handler of slog sets the level.

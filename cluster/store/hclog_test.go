@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -31,4 +33,21 @@ func TestAnOrderlyRestartLogsNoErrors(t *testing.T) {
 			t.Errorf("the log has %q, want the level %s", log.String(), c.want)
 		}
 	}
+}
+
+func TestEndlessElectionsDoNotFillTheLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		logger := newRaftLogger(slog.New(slog.NewTextHandler(&log, nil)))
+		for range 61 {
+			logger.Named("raft").Info("entering candidate state", "node", "Node at 192.0.2.1:7443 [Candidate]")
+			logger.Error("failed to persist vote")
+			time.Sleep(time.Second)
+		}
+		for text, want := range map[string]int{"candidate state": 7, "repeats_left_out=54": 1, "persist vote": 61, " node=": 0} {
+			if got := strings.Count(log.String(), text); got != want {
+				t.Errorf("the log has %q %d times, want %d", text, got, want)
+			}
+		}
+	})
 }

@@ -27,7 +27,8 @@ func (s *Store) Leader() (name, address string) {
 	// A node that asks for votes has no leader. Raft may still name one whose heartbeat came while that one
 	// handed its lead over to this node, and then ended. Without a majority, this would stay so, and an operator
 	// could not begin the cluster anew.
-	if s.raft.State() == raft.Candidate {
+	// While the disk hangs, raft hears of no new leader.
+	if s.raft.State() == raft.Candidate || s.guard.hang.any() {
 		return "", ""
 	}
 	return string(id), string(a)
@@ -71,33 +72,21 @@ func (s *Store) WaitLeader(ctx context.Context) (name, address string, err error
 	}
 }
 
-func (s *Store) leaderChanged(o raft.LeaderObservation) {
-	s.paceHeartbeats(string(o.LeaderID) == s.cfg.Name)
+func (s *Store) wakeLeaderWatchers() {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	close(s.leadersCh)
 	s.leadersCh = make(chan struct{})
-	s.mu.Unlock()
+}
+
+func (s *Store) leaderChanged(o raft.LeaderObservation) {
+	s.paceHeartbeats(string(o.LeaderID))
+	s.wakeLeaderWatchers()
 	if o.LeaderID == "" {
 		s.cfg.Logger.Warn("no leader is known")
 		return
 	}
 	s.cfg.Logger.Info("the leader changed", "name", string(o.LeaderID), "address", string(o.LeaderAddr))
-}
-
-// paceHeartbeats sets how often this node sends heartbeats if it leads. Raft sends them at
-// intervals of a tenth to a fifth of the HeartbeatTimeout, which is more often than needed and
-// wakes up idle nodes. Only a follower uses the HeartbeatTimeout for anything else, so a leader
-// can have a longer one.
-func (s *Store) paceHeartbeats(leads bool) {
-	rc := s.raft.ReloadableConfig()
-	rc.HeartbeatTimeout, rc.ElectionTimeout = s.cfg.HeartbeatTimeout, s.cfg.ElectionTimeout
-	if leads {
-		rc.HeartbeatTimeout = rc.HeartbeatTimeout * 5 / 3
-		rc.ElectionTimeout = max(rc.ElectionTimeout, rc.HeartbeatTimeout)
-	}
-	if err := s.raft.ReloadConfig(rc); err != nil {
-		s.cfg.Logger.Warn("the interval of the leader's heartbeats cannot be changed", "error", err)
-	}
 }
 
 // Voters lists the members of the Raft configuration as this node knows it.

@@ -60,18 +60,23 @@ func (s *Store) promoteReady(ctx context.Context, trans raft.Transport) (again b
 // caughtUp sends a heartbeat to a node, and says whether the node has all log entries that this
 // node has applied.
 func (s *Store) caughtUp(trans raft.Transport, server raft.Server) bool {
+	want := s.raft.AppliedIndex()
+	resp, err := s.heartbeat(trans, server)
+	return err == nil && resp.Success && resp.LastLog >= want
+}
+
+// heartbeat sends one heartbeat to a node, and returns its answer.
+func (s *Store) heartbeat(trans raft.Transport, server raft.Server) (resp raft.AppendEntriesResponse, err error) {
 	// Only the leader of a term may send heartbeats with that term. The term is the same before
 	// and after the check that this node leads, so this node led in that term.
 	term := s.raft.CurrentTerm()
 	if s.raft.State() != raft.Leader || s.raft.CurrentTerm() != term {
-		return false
+		return resp, raft.ErrNotLeader
 	}
-	want := s.raft.AppliedIndex()
 	self := trans.EncodePeer(raft.ServerID(s.cfg.Name), trans.LocalAddr())
-	var resp raft.AppendEntriesResponse
-	err := trans.AppendEntries(server.ID, server.Address, &raft.AppendEntriesRequest{
+	err = trans.AppendEntries(server.ID, server.Address, &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(s.cfg.Name), Addr: self},
 		Term:      term,
 	}, &resp)
-	return err == nil && resp.Success && resp.LastLog >= want
+	return resp, err
 }

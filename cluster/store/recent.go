@@ -1,14 +1,23 @@
 package store
 
-import "github.com/hashicorp/raft"
+import (
+	"sync/atomic"
 
-// recent keeps the last entries of the log in memory, to send them to the followers. It does
-// not keep large entries, which hold a whole configuration, and reads them from disk again: 32
+	"github.com/hashicorp/raft"
+)
+
+// recent keeps the last entries of the log in memory, to send them to the followers. It keeps
+// only one of the large entries, which hold a whole configuration, and reads others from disk again: 32
 // of them would take all the memory of a small node.
 type recent struct {
 	*raft.LogCache
 	behind raft.LogStore
+	large  *atomic.Pointer[lastRead] // Each write replaces it, so that a read which has begun before leaves nothing in it.
 }
+
+// lastRead has the large entry that was read last. An idle leader asks for its newest entry several times a second for
+// each follower, to learn its term (raft v1.7.3, setPreviousLog). With 3 MB, that took 15 % of a core.
+type lastRead = atomic.Pointer[raft.Log]
 
 const (
 	recentEntries = 32
@@ -17,7 +26,34 @@ const (
 
 func newRecent(behind raft.LogStore) (recent, error) {
 	cache, err := raft.NewLogCache(recentEntries, behind)
-	return recent{cache, behind}, err
+	r := recent{cache, behind, new(atomic.Pointer[lastRead])}
+	r.forget()
+	return r, err
+}
+
+func (r recent) forget() { r.large.Store(new(lastRead)) }
+
+// GetLog implements raft.LogStore.
+func (r recent) GetLog(index uint64, l *raft.Log) error {
+	last := r.large.Load()
+	if kept := last.Load(); kept != nil && kept.Index == index {
+		*l = *kept
+		return nil
+	}
+	var read raft.Log // A decoder might write into the data of l, which other callers can share.
+	if err := r.LogCache.GetLog(index, &read); err != nil {
+		return err
+	}
+	if *l = read; len(read.Data) > largeEntry {
+		last.Store(&read)
+	}
+	return nil
+}
+
+// DeleteRange implements raft.LogStore.
+func (r recent) DeleteRange(first, last uint64) error {
+	defer r.forget()
+	return r.LogCache.DeleteRange(first, last)
 }
 
 // StoreLog implements raft.LogStore.
@@ -26,6 +62,7 @@ func (r recent) StoreLog(l *raft.Log) error { return r.StoreLogs([]*raft.Log{l})
 // StoreLogs implements raft.LogStore. It may leave out any entry, since the cache finds entries
 // by their index, and drops all of them when some are deleted.
 func (r recent) StoreLogs(logs []*raft.Log) error {
+	defer r.forget()
 	for _, l := range logs {
 		if len(l.Data) > largeEntry {
 			return r.behind.StoreLogs(logs)

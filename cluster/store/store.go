@@ -45,6 +45,8 @@ type Store struct {
 	doubt   *doubt
 	settled atomic.Uint64 // the last term in which ReadIndex confirmed the committed entries
 
+	timing sync.Mutex // It is held while the timeouts of raft change.
+
 	unopened bool // true if Failed made the store
 
 	mu        sync.Mutex
@@ -139,6 +141,7 @@ func (s *Store) Run(ctx context.Context) error {
 		return nil
 	}
 	net := newStream(s.cfg.Transport, s.cfg.Address, s.admits)
+	net.hung, s.guard.hang.changed = s.guard.hang.any, func(hung bool) { s.hangChanged(net, hung) }
 	trans := s.cfg.raftTransport(net, whereabouts{s})
 	return s.run(ctx, trans, func() error {
 		trans.CloseStreams()
@@ -233,7 +236,7 @@ func (s *Store) start(logs raft.LogStore, trans raft.Transport) (r *raft.Raft, e
 			err = corrupt(s.guard.file, fmt.Sprint(cause))
 		}
 	}()
-	return raft.NewRaft(s.cfg.raftConfig(), s.machine, logs, s.votes(), s.snaps, &ballot{Transport: trans, log: s.guard, snaps: s.snaps, machine: s.machine, doubt: s.doubt})
+	return raft.NewRaft(s.cfg.raftConfig(), s.machine, logs, s.votes(), s.snaps, &ballot{Transport: trans, log: s.guard, snaps: s.snaps, machine: s.machine, doubt: s.doubt, answered: s.paceElections})
 }
 
 func (s *Store) votes() votes {

@@ -2,7 +2,9 @@ package store
 
 import (
 	"errors"
+	"maps"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -17,6 +19,7 @@ type stream struct {
 	t       Transport
 	address string
 	admits  func(net.Conn) bool
+	hung    func() bool // No connection is made while it returns true.
 
 	mu     sync.Mutex
 	conns  map[*conn]struct{}
@@ -35,7 +38,7 @@ func (a address) Network() string { return "tcp" }
 func (a address) String() string  { return string(a) }
 
 func newStream(t Transport, advertised string, admits func(net.Conn) bool) *stream {
-	return &stream{t: t, address: advertised, admits: admits, conns: map[*conn]struct{}{}, done: make(chan struct{})}
+	return &stream{t: t, address: advertised, admits: admits, hung: func() bool { return false }, conns: map[*conn]struct{}{}, done: make(chan struct{})}
 }
 
 func (s *stream) Addr() net.Addr { return address(s.address) }
@@ -48,7 +51,7 @@ func (s *stream) Accept() (net.Conn, error) {
 		if errors.Is(err, net.ErrClosed) {
 			<-s.done
 		}
-		if err != nil || s.admits(c) {
+		if err != nil || !s.hung() && s.admits(c) {
 			return s.adopt(c, err)
 		}
 		_ = c.Close()
@@ -56,11 +59,18 @@ func (s *stream) Accept() (net.Conn, error) {
 }
 
 func (s *stream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	if s.hung() {
+		return nil, ErrHung
+	}
 	name, address, named := strings.Cut(string(to), "@")
 	if !named {
 		name, address = "", string(to)
 	}
-	return s.adopt(s.t.Dial(name, address, timeout))
+	c, err := s.t.Dial(name, address, timeout)
+	if err != nil {
+		return nil, err
+	}
+	return s.adopt(newSender(c), nil)
 }
 
 func (s *stream) adopt(c net.Conn, err error) (net.Conn, error) {
@@ -70,12 +80,22 @@ func (s *stream) adopt(c net.Conn, err error) (net.Conn, error) {
 	owned := &conn{Conn: c, owner: s}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed {
+	if s.closed || s.hung() {
 		_ = c.Close()
 		return nil, net.ErrClosed
 	}
 	s.conns[owned] = struct{}{}
 	return owned, nil
+}
+
+// cut closes the connections that are open.
+func (s *stream) cut() {
+	s.mu.Lock()
+	open := slices.Collect(maps.Keys(s.conns))
+	s.mu.Unlock()
+	for _, c := range open {
+		_ = c.Close()
+	}
 }
 
 // Close ends the listener and every connection. A second call does nothing.

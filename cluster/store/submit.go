@@ -15,7 +15,7 @@ import (
 // disk and this node has applied it. Only the leader can do this. If the state machine refuses
 // the command, Submit returns no error: see Result.Err.
 //
-// The errors *NotLeaderError, ErrNoLeader and *StorageError mean that nothing was changed.
+// The errors *NotLeaderError, ErrNoLeader, *NeededError and *StorageError mean that nothing was changed.
 // ErrAmbiguous means that the outcome is unknown; Submit also returns it if ctx ends first.
 func (s *Store) Submit(ctx context.Context, cmd fsm.Command) (fsm.Result, error) {
 	if cmd.At.IsZero() {
@@ -28,6 +28,11 @@ func (s *Store) Submit(ctx context.Context, cmd fsm.Command) (fsm.Result, error)
 	r, err := s.leading(ctx)
 	if err != nil {
 		return fsm.Result{}, err
+	}
+	if cmd.RemoveMember != nil {
+		if err := s.canSpare(ctx, cmd.RemoveMember.Name); err != nil {
+			return fsm.Result{}, err
+		}
 	}
 	done, err := s.admit(ctx, cmd)
 	if err != nil {
@@ -83,7 +88,7 @@ func (s *Store) leading(ctx context.Context) (*raft.Raft, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	if r.State() != raft.Leader {
+	if r.State() != raft.Leader || s.guard.hang.any() {
 		return nil, s.notLeader()
 	}
 	return r, nil
@@ -121,6 +126,8 @@ func (s *Store) await(ctx context.Context, future raft.Future) error {
 	select {
 	case err := <-done:
 		return s.mapError(err)
+	case <-s.guard.hang.begins():
+		return fmt.Errorf("%w: on %s, %w", ErrAmbiguous, s.cfg.Name, ErrHung)
 	case <-ctx.Done():
 		return fmt.Errorf("%w: %w", ErrAmbiguous, ctx.Err())
 	}

@@ -77,18 +77,12 @@ func (v votes) before(term uint64) bool {
 // configured returns the term of the newest Raft configuration in this store. known is false if there is
 // none. If the log cannot be read, nothing speaks against a vote here: the log itself does.
 func (v votes) configured() (term uint64, known bool) {
-	last, err := v.LastIndex()
+	term, found, err := v.newest.find(v.guard)
 	if err != nil {
 		return math.MaxUint64, true
 	}
-	for i := last; i > 0; i-- {
-		var entry raft.Log
-		if v.read(i, &entry) != nil {
-			break // a snapshot includes it
-		}
-		if entry.Type == raft.LogConfiguration {
-			return entry.Term, true
-		}
+	if found {
+		return term, true
 	}
 	snaps, err := v.snaps.List()
 	if err != nil || len(snaps) == 0 {

@@ -117,7 +117,10 @@ func newMemberRemoveCommand(o *options) *cobra.Command {
 		Short: "Remove a node from the cluster permanently",
 		Long: `Remove a node from the cluster: it loses its vote, and the other nodes refuse its
 certificate. The node itself is not stopped, and keeps serving traffic. Drain and
-stop it first, unless it is dead.`,
+stop it first, unless it is dead. In a cluster of two, stop it only afterwards, since
+the removal needs its vote.
+
+The removal is refused if the remaining nodes that are up would have no majority.`,
 		Args: arguments(1, 1, "the NAME of a member"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return o.ask(cmd, 0, func(ctx context.Context, client *api.Client) error {

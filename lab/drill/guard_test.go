@@ -23,6 +23,7 @@ func TestPlanGuards(t *testing.T) {
 		{"one node", Scenario{}, several(Kill, "n2", nodes[1:2]), 1, nil},
 		{"most nodes", Scenario{}, both, 1, []string{"quorum"}},
 		{"most nodes, as it is meant to", Scenario{LosesQuorum: true}, both, 1, nil},
+		{"most nodes leave", Scenario{}, several(Leave, "n1", nodes[:2]), 2, []string{"quorum", "keep"}},
 		{"most nodes drained", Scenario{}, several(Drain, "n1", nodes[:2]), 1, nil},
 		{"all nodes drained", Scenario{}, several(Drain, "n1", nodes), 1, []string{"keep"}},
 		{"fewer than are to be kept", Scenario{}, several(Drain, "n1", nodes[:1]), 3, []string{"keep"}},

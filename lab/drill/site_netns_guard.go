@@ -71,7 +71,7 @@ func planGuards(s Scenario, p Plan, nodes []string, keep int, force bool) []Guar
 	}
 	left := Guard{Code: "keep", Message: "the drill should not make any node withdraw the VIPs"}
 	if !s.Stays {
-		n := len(nodes) - p.without(nodes, Drain, Hang, Kill, OutOfMemory, Restart, Freeze, Silence, LinkDown, FarLinkDown)
+		n := len(nodes) - p.without(nodes, Drain, Hang, Kill, Leave, OutOfMemory, Restart, Freeze, Silence, LinkDown, FarLinkDown)
 		left.Message = fmt.Sprintf("%d node(s) are left", n)
 		if left.Refuses = n < keep; left.Refuses {
 			left.Remedy = "target fewer nodes, lower --keep, or override this guard with --force"
@@ -91,7 +91,7 @@ func (p Plan) leavesMajority(nodes []string) bool {
 	if p.cuts() {
 		return p.majority(nodes)
 	}
-	return len(nodes)-p.without(nodes, Kill, OutOfMemory, Restart, Freeze, Silence, LinkDown, FarLinkDown, DiskFull) >= len(nodes)/2+1
+	return len(nodes)-p.without(nodes, Kill, Leave, OutOfMemory, Restart, Freeze, Silence, LinkDown, FarLinkDown, DiskFull) >= len(nodes)/2+1
 }
 
 // without returns the number of nodes that have a fault of these kinds.

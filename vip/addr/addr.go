@@ -8,9 +8,11 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/vishvananda/netlink"
 
@@ -44,7 +46,8 @@ type Manager struct {
 	// removed, so it always includes all VIPs of this node on the interface.
 	ours    map[netip.Addr]bool
 	wanted  map[netip.Addr]bool
-	changed []setting // settings that Prepare has changed, in order
+	changed []setting  // settings that Prepare has changed, in order
+	late    chan error // It gets the result of a write that prune has not waited for. Mostly it is nil.
 }
 
 // ErrForeign means that an address is already on this machine, but was not added by
@@ -183,6 +186,7 @@ func (m *Manager) reconcile(want []netip.Addr) (removed []netip.Addr, err error)
 		m.ours[a] = true
 	}
 	if len(d.add) > 0 {
+		m.awaitLate()
 		if err := m.record.write(m.ours); err != nil {
 			for _, a := range d.add {
 				delete(m.ours, a)
@@ -218,10 +222,39 @@ func (m *Manager) reconcile(want []netip.Addr) (removed []netip.Addr, err error)
 	}
 	// Do this even if nothing has changed, so that the first run detects at once if
 	// the record cannot be written.
-	if err := m.record.write(m.ours); err != nil {
+	if err := m.prune(m.record.write); err != nil {
 		errs = append(errs, err)
 	}
 	return removed, errors.Join(errs...)
+}
+
+// pruneLimit is how long prune waits for the disk.
+const pruneLimit = 2 * time.Second
+
+// prune takes removed addresses out of the record. It is safe if the record lists too many addresses, so a drain need not
+// wait for a disk that hangs.
+func (m *Manager) prune(write func(map[netip.Addr]bool) error) error {
+	if m.late != nil && len(m.late) == 0 {
+		return nil
+	}
+	done, ours := make(chan error, 1), maps.Clone(m.ours)
+	go func() { done <- write(ours) }()
+	select {
+	case err := <-done:
+		m.late = nil
+		return err
+	case <-time.After(pruneLimit):
+		m.late = done
+		return nil
+	}
+}
+
+// awaitLate waits for the write of prune, which must not replace a record with more addresses.
+func (m *Manager) awaitLate() {
+	if m.late != nil {
+		<-m.late
+		m.late = nil
+	}
 }
 
 // present lists the unicast addresses of this network namespace, each with the

@@ -15,6 +15,7 @@ type Raised struct {
 func (m *Manager) HandOver() []Raised {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.awaitLate()
 	var out []Raised
 	for _, s := range m.changed {
 		out = append(out, Raised{s.key, s.before})

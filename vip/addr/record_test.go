@@ -2,10 +2,13 @@ package addr
 
 import (
 	"errors"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func TestRecordKeepsWhatWasWritten(t *testing.T) {
@@ -89,6 +92,19 @@ func FuzzParseRecord(f *testing.F) {
 			if a.IsLoopback() || !a.IsValid() {
 				t.Errorf("accepted %s", a)
 			}
+		}
+	})
+}
+
+func TestARemovalDoesNotWaitForAHungDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, began := New(Config{}), time.Now()
+		hang := func(map[netip.Addr]bool) error { time.Sleep(time.Hour); return nil }
+		if err := errors.Join(m.prune(hang), m.prune(hang)); err != nil || time.Since(began) != pruneLimit {
+			t.Errorf("two removals took %s, with the error %v", time.Since(began), err)
+		}
+		if m.HandOver(); time.Since(began) != time.Hour {
+			t.Errorf("the next process may write the record after %s, before the last write has ended", time.Since(began))
 		}
 	})
 }

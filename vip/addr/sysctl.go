@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -38,11 +39,17 @@ type setting struct {
 // may be read-only. It returns all *SysctlErrors together, and the caller decides
 // whether they are fatal. In BGP mode, the VIP works without these settings, but
 // neighbors on the same network may learn it by ARP.
-func (m *Manager) Prepare() error {
+func (m *Manager) Prepare() error { return m.raiseFor("all", m.link) }
+
+// KeepSettings raises the settings again if another program, such as "sysctl --system", has lowered them. Otherwise the
+// kernels of all nodes would answer for the VIPs. It returns no error, since Prepare has reported settings that cannot be written.
+func (m *Manager) KeepSettings() { _ = m.raiseFor("all") }
+
+func (m *Manager) raiseFor(links ...string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var errs []error
-	for _, conf := range []string{"all", m.link} {
+	for _, conf := range links {
 		for _, s := range []struct {
 			name string
 			want int
@@ -52,7 +59,7 @@ func (m *Manager) Prepare() error {
 			if err != nil {
 				errs = append(errs, &SysctlError{key, s.want, err})
 			} else if before < s.want {
-				m.changed = append(m.changed, setting{key, before})
+				m.changed = append(slices.DeleteFunc(m.changed, func(s setting) bool { return s.key == key }), setting{key, before})
 				m.log.Info("kernel setting raised", "key", key, "before", before, "after", s.want)
 			}
 		}

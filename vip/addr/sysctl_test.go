@@ -82,3 +82,15 @@ func TestInterfaceNameWithDots(t *testing.T) {
 		t.Errorf("path %s, want %s", got, want)
 	}
 }
+
+func TestALoweredSettingIsRaisedAgain(t *testing.T) {
+	root := fakeProc(t, nil)
+	m := New(Config{ProcSys: root})
+	if err := errors.Join(m.Prepare(), m.writeSetting("net.ipv4.conf.all.arp_ignore", 0)); err != nil {
+		t.Fatal(err)
+	}
+	m.KeepSettings()
+	if got := value(t, root, "all/arp_ignore"); got != "1" || len(m.HandOver()) != 4 {
+		t.Errorf("arp_ignore is %s, and the raised settings are %v", got, m.HandOver())
+	}
+}
