@@ -37,6 +37,9 @@ type builds struct {
 	buildsKnown
 	trouble map[string]string // by member, why it could not be asked
 	unsaved bool
+	// registered has what each node has listed in its last registration. It is nil for this build. Heartbeats must not
+	// replace it, since they may still be those of the node's earlier process.
+	registered map[string]registry.Vocabulary
 }
 
 // buildsKnown is the part of builds that is saved on disk.
@@ -46,7 +49,7 @@ type buildsKnown struct {
 }
 
 func newBuilds(self string, file buildsFile, live func() []LiveMember, ask func(context.Context, LiveMember) (registry.Vocabulary, error), logger *slog.Logger) *builds {
-	b := &builds{self: self, own: ownBuild(), live: live, ask: ask, file: file, logger: logger, trouble: map[string]string{}}
+	b := &builds{self: self, own: ownBuild(), live: live, ask: ask, file: file, logger: logger, trouble: map[string]string{}, registered: map[string]registry.Vocabulary{}}
 	var err error
 	if b.buildsKnown, err = file.load(); err != nil {
 		// Until the members have answered, this node may refuse a change that they could read.
@@ -130,6 +133,26 @@ func (b *builds) of(member string) (reads registry.Vocabulary, same bool, err er
 		return reads, false, nil
 	}
 	return nil, false, errors.New(cmp.Or(b.trouble[member], "the node has not answered yet"))
+}
+
+func (b *builds) register(member string, reads registry.Vocabulary) {
+	if reads.Fingerprint() == b.own {
+		reads = nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.registered[member] = reads
+}
+
+// ofJoining is like of, but prefers the node's registration to its heartbeats.
+func (b *builds) ofJoining(member string) (reads registry.Vocabulary, same bool, err error) {
+	b.mu.Lock()
+	reads, registered := b.registered[member]
+	b.mu.Unlock()
+	if !registered {
+		return b.of(member)
+	}
+	return reads, reads == nil, nil
 }
 
 // heard reports whether a member has ever said which build it runs.
@@ -239,6 +262,7 @@ func (s *Server) Build(context.Context, *pharosv1.BuildRequest) (*pharosv1.Build
 func (s *Server) noteBuild(name string, lines []string) error {
 	if len(lines) == 0 {
 		s.builds.note(name, 0, nil)
+		s.builds.register(name, fsm.Released())
 		return nil
 	}
 	reads, err := registry.ParseVocabulary(lines)
@@ -246,6 +270,7 @@ func (s *Server) noteBuild(name string, lines []string) error {
 		return status.Error(codes.InvalidArgument, err.Error())
 	}
 	s.builds.note(name, reads.Fingerprint(), reads)
+	s.builds.register(name, reads)
 	return nil
 }
 
@@ -258,7 +283,7 @@ func (s *Server) CanRead(ctx context.Context, state fsm.State, c fsm.Command) er
 // The refusal has the code PermissionDenied, since the node repeats its registration after any
 // other error.
 func (s *Server) MayJoin(_ context.Context, name string, lacks func(registry.Vocabulary) ([]string, error)) error {
-	reads, same, err := s.builds.of(name)
+	reads, same, err := s.builds.ofJoining(name)
 	if same || err != nil {
 		return err
 	}

@@ -130,6 +130,7 @@ func TestWhoCannotReadTheLogMayNotJoin(t *testing.T) {
 	if _, err := h.peer(t, "n2", "n1").Register(t.Context(), older); err != nil {
 		t.Fatal(err) // it has its vote
 	}
+	n1.builds.hear(t.Context()) // The last heartbeat is still from the node's earlier process.
 	err := n1.MayJoin(t.Context(), "n2", needs(key))
 	if status.Code(err) != codes.PermissionDenied || !strings.Contains(err.Error(), "install the build of the other members") {
 		t.Errorf("got %v", err)
