@@ -19,7 +19,7 @@ func Count() int { return count }
 func BesideLoops() int { return max(1, count-1) }
 
 // room is the number of Ps that no event loop of the proxy has. A thread that blocks in a system
-// call, as the loop of the health checks does, keeps its P for up to 20 ms. So one is not enough.
+// call, such as a write to a file, keeps its P for up to 20 ms. So one is not enough.
 const room = 2
 
 // MakeRoom raises GOMAXPROCS, so that other goroutines can run while all event loops are busy.

@@ -6,6 +6,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pharos-lb/pharos/proxy/cores"
 )
 
 // epoll is the descriptor of a level-triggered epoll instance.
@@ -37,6 +39,6 @@ func (e epoll) sleep(room []unix.EpollEvent, within time.Duration) []unix.EpollE
 	if within >= 0 {
 		timeout = int(min(within, time.Hour).Milliseconds()) + 1
 	}
-	n, _ := unix.EpollWait(int(e), room, timeout)
-	return room[:max(n, 0)]
+	n, _ := cores.Block(unix.SYS_EPOLL_PWAIT, uintptr(e), uintptr(unsafe.Pointer(&room[0])), uintptr(len(room)), uintptr(timeout), 0, 0)
+	return room[:max(int(n), 0)]
 }

@@ -11,8 +11,8 @@ import (
 type Wait uint8
 
 const (
-	// Rest is a wait of which Go's scheduler is told, so that other goroutines
-	// can have the loop's P. It may take any time.
+	// Rest is a wait by [cores.Block], so that other goroutines can have the
+	// loop's P. It may take any time.
 	Rest Wait = iota
 	// Hold is a wait by a raw system call, during which the loop keeps its P.
 	// With Rest, each short pause of a busy loop would wake the runtime's

@@ -7,6 +7,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pharos-lb/pharos/proxy/cores"
 )
 
 // ring is one io_uring instance, with the memory shared with the kernel and the
@@ -187,7 +189,7 @@ func (r *ring) enter(w await) unix.Errno {
 	if w.raw || w.events == 0 {
 		_, _, errno = unix.RawSyscall6(unix.SYS_IO_URING_ENTER, uintptr(fd), uintptr(submit), uintptr(w.events), flags, arg, size)
 	} else {
-		_, _, errno = unix.Syscall6(unix.SYS_IO_URING_ENTER, uintptr(fd), uintptr(submit), uintptr(w.events), flags, arg, size)
+		_, errno = cores.Block(unix.SYS_IO_URING_ENTER, uintptr(fd), uintptr(submit), uintptr(w.events), flags, arg, size)
 	}
 	switch errno {
 	case unix.ETIME, unix.EINTR, unix.EAGAIN, unix.EBUSY:
