@@ -66,6 +66,13 @@ func (a *ahead) fits(m *Machine, now time.Time) bool {
 	return string(m.packet().Append(out[:0])) == string(a.newest().bytes[:])
 }
 
+// awaitsCompletions reports whether the thread must wake up for each packet that the kernel has sent, to pass the next
+// one. If the neighbor sends at least as often, each of its packets wakes the thread, which does that work then.
+func (s *session) awaitsCompletions() bool {
+	m := s.machine
+	return s.ahead.count > 0 && (m.expire.IsZero() || m.receiveInterval() > min(m.transmitInterval(), horizon/5))
+}
+
 // stock passes the next packets of a session to the kernel.
 func (l *loop) stock(s *session, now time.Time) {
 	if l.ring == nil || s.fd < 0 || !s.until.IsZero() {

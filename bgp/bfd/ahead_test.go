@@ -107,6 +107,32 @@ func TestTheKernelGoesOnSendingForAHorizon(t *testing.T) {
 	}
 }
 
+func TestTheThreadWakesForSentPacketsOnlyIfTheNeighborSendsTooFew(t *testing.T) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	for _, c := range []struct {
+		own, neighbors time.Duration
+		wakes          bool
+	}{{50 * ms, 50 * ms, false}, {50 * ms, 10 * ms, false}, {50 * ms, 300 * ms, true}, {time.Second, time.Second, true}} {
+		l, s := aheadLoop(t, newFakePeer(t, "127.0.0.1"), Config{Interval: c.own, Multiplier: 3})
+		for s.ahead.count == 0 {
+			l.turn()
+		}
+		up := Packet{State: Up, DetectMult: 255, MyDiscriminator: 1, YourDiscriminator: s.machine.localDiscr, DesiredMinTx: c.neighbors, RequiredMinRx: 10 * ms}
+		l.deliver(up.Append(nil), arrival{from: s.source, hops: hopLimit}, time.Now())
+		l.wait(time.Now())
+		if wakes := l.fds[1].Fd >= 0; wakes != c.wakes {
+			t.Errorf("%+v: the thread waits for sent packets: %v", c, wakes)
+		}
+		// The neighbor has sent nothing more, and the session must not fall silent.
+		for given := l.serial; l.serial == given; l.turn() {
+			if s.machine.state != Up {
+				t.Fatalf("%+v: the kernel got no more packets before the session ended", c)
+			}
+		}
+	}
+}
+
 // The kernel can send a packet after the loop has read the completions, and before it reads the timestamps.
 func TestATimestampWaitsForTheCompletionOfItsPacket(t *testing.T) {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM, 0)

@@ -189,7 +189,7 @@ func (l *loop) look(now time.Time) {
 func (l *loop) wait(now time.Time) {
 	l.fds[0] = unix.PollFd{Fd: int32(l.wake), Events: unix.POLLIN}
 	l.fds[1] = unix.PollFd{Fd: -1} // ignored
-	if l.ring != nil {
+	if l.ring != nil && slices.ContainsFunc(l.order, (*session).awaitsCompletions) {
 		l.fds[1] = unix.PollFd{Fd: int32(l.ring.fd), Events: unix.POLLIN}
 	}
 	resting := now.Before(l.restUntil)
@@ -220,8 +220,7 @@ func (l *loop) wait(now time.Time) {
 		l.timeout = unix.NsecToTimespec(max(0, int64(next.Sub(now))))
 		timeout = &l.timeout
 	}
-	// An error can only be a signal; then no Revents are set.
-	_, _ = unix.Ppoll(l.fds[:], timeout, nil)
+	poll(&l.fds, timeout)
 }
 
 func (l *loop) obey() {

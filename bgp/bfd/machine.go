@@ -77,10 +77,13 @@ func (m *Machine) transmitInterval() time.Duration {
 	return max(m.txInUse, m.remoteMinRx)
 }
 
+// receiveInterval returns the longest time between two packets of the neighbor (RFC 5880 6.8.4).
+func (m *Machine) receiveInterval() time.Duration { return max(m.rxInUse, m.remoteDesiredMinTx) }
+
 // detectionTime returns the time without a packet from the neighbor after which the
 // session fails (RFC 5880 6.8.4). It is 0 if no packet has been received yet.
 func (m *Machine) detectionTime() time.Duration {
-	return time.Duration(m.remoteDetectMult) * max(m.rxInUse, m.remoteDesiredMinTx)
+	return time.Duration(m.remoteDetectMult) * m.receiveInterval()
 }
 
 // Receive processes a packet for this session that Parse has accepted (RFC 5880 6.8.6).
