@@ -3,6 +3,7 @@ package proxy
 import (
 	"cmp"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/netip"
 	"strconv"
@@ -172,8 +173,10 @@ func (p *Proxy) applyChecks(config []Pool, served map[string]*servedPool, made m
 			s.checks[server] = p.shared[key]
 		}
 	}
+	seed := rand.Uint64()
 	for i, c := range starts {
-		c.start(p.runnerOf(c.kind), i, len(starts))
+		c.asks.First = c.schedule(i, len(starts), seed)
+		c.task = p.runnerOf(c.kind).Start(c.asks)
 	}
 }
 

@@ -68,7 +68,8 @@ type sharedCheck struct {
 	mu      sync.Mutex
 	members []checkMember // usually one, for which a map would take ten times the memory
 	last    check.Result
-	known   bool // last is a result
+	known   bool     // last is a result
+	random  rand.PCG // The checks of a batch draw the same numbers.
 
 	unmade     func(netip.AddrPort, check.Result) // logs a check that could not be made
 	cut        func(*pool.Server)                 // ends the connections to a server; nil: they stay when it is down
@@ -97,11 +98,19 @@ func (p *Proxy) newSharedCheck(key checkKey, asks check.Task, of Pool) newCheck 
 	return newCheck{c, of.Check.Kind, asks}
 }
 
-// start begins the i-th of n checks that start together.
-func (c newCheck) start(r *check.Runner, i, n int) {
-	c.asks.First = health.First(i, n, c.interval, rand.Float64())
-	c.task = r.Start(c.asks)
+// checkBatch is the number of checks that begin at the same time and get the same jitter. While their servers stay
+// healthy, they wake an idle node only once. Other batches and other nodes drift apart from them.
+const checkBatch = 8
+
+// schedule returns the delay before the i-th of n checks that start together. They must all have the same seed.
+func (c *sharedCheck) schedule(i, n int, seed uint64) time.Duration {
+	first := i - i%checkBatch
+	c.random.Seed(seed, uint64(first))
+	return health.First(first, n, c.interval, c.draw())
 }
+
+// draw returns a random number in [0, 1).
+func (c *sharedCheck) draw() float64 { return float64(c.random.Uint64()>>11) / (1 << 53) }
 
 // cut ends the connections to a server that is down. Flows of UDP go to another server anyway.
 func (p *Proxy) cut(server *pool.Server) {
@@ -176,5 +185,6 @@ func (c *sharedCheck) report(r check.Result) check.Next {
 		next.Down = next.Down && down
 		first = false
 	}
+	next.Wait = health.Jitter(next.Wait, c.draw())
 	return next
 }

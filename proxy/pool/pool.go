@@ -13,7 +13,6 @@ package pool
 import (
 	"context"
 	"log/slog"
-	"math/rand/v2"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -205,7 +204,7 @@ func (p *Pool) Update(spec Spec) {
 }
 
 // Observe records the result of an active check of s. The next check is due after
-// wait, counted from the start of this one. down reports whether the checks have
+// wait and a jitter, counted from the start of this one. down reports whether the checks have
 // taken the server out.
 func (p *Pool) Observe(s *Server, ok bool, reason string, at time.Time) (wait time.Duration, down bool) {
 	c := &p.view.Load().health
@@ -223,7 +222,7 @@ func (p *Pool) Observe(s *Server, ok bool, reason string, at time.Time) (wait ti
 	}
 	after := s.machine.State()
 	s.lastCheck, s.lastReason = at, reason
-	wait = c.Wait(&s.machine, rand.Float64())
+	wait = c.IntervalOf(&s.machine)
 	s.mu.Unlock()
 	if changed {
 		p.log.Info("server changed state", "server", s.Name, "address", endpoint.String(s.Address), "from", before.String(), "to", after.String(), "reason", reason)

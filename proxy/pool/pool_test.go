@@ -149,8 +149,8 @@ func TestObserveSaysWhenToCheckAgain(t *testing.T) {
 	}{{true, time.Minute, false}, {false, time.Second, false}, {false, time.Hour, true}, {true, time.Second, true}, {true, time.Minute, false}}
 	for i, s := range steps {
 		wait, down := p.Observe(p.Members()[0].Server, s.ok, "", time.Unix(1, 0))
-		if wait < s.want*9/10 || wait > s.want*11/10 || down != s.down {
-			t.Errorf("after step %d: again after %v, down %v; want %v ±10%%, %v", i, wait, down, s.want, s.down)
+		if wait != s.want || down != s.down {
+			t.Errorf("after step %d: again after %v, down %v; want %v, %v", i, wait, down, s.want, s.down)
 		}
 	}
 }

@@ -109,15 +109,15 @@ func (p *prober) take() []arrival {
 func (p *prober) read(fd uintptr) {
 	var buffer [probeSize + 1]byte // One byte of the padding shows that an answer is big.
 	for range maxReads {
-		n, sender, err := unix.Recvfrom(int(fd), buffer[:], unix.MSG_DONTWAIT)
+		n, sender, err := syscall.Recvfrom(int(fd), buffer[:], syscall.MSG_DONTWAIT) // Package unix would add a system call.
 		if err != nil {
 			return
 		}
 		var from netip.AddrPort
 		switch a := sender.(type) {
-		case *unix.SockaddrInet4:
+		case *syscall.SockaddrInet4:
 			from = netip.AddrPortFrom(netip.AddrFrom4(a.Addr), uint16(a.Port))
-		case *unix.SockaddrInet6:
+		case *syscall.SockaddrInet6:
 			from = netip.AddrPortFrom(netip.AddrFrom16(a.Addr).Unmap(), uint16(a.Port))
 		}
 		if e, ok := parseEcho(buffer[:n], p.secret); ok && from.Port() == p.port && len(p.arrived) < maxReads {

@@ -2,21 +2,27 @@ package health
 
 import "time"
 
-// Wait returns the time from the start of one check to the start of the next,
+// IntervalOf returns the mean time from the start of one check to the start of the next,
 // for a server with the state machine m. It is FastInterval while the last
 // results contradict the state, DownInterval while the server is unhealthy, and
-// otherwise Interval. A jitter of ±10 % makes checks that began together drift
-// apart. r is a random number in [0, 1). c must have its defaults filled in.
-func (c Config) Wait(m *Machine, r float64) time.Duration {
-	d := c.Interval
+// otherwise Interval. c must have its defaults filled in.
+func (c Config) IntervalOf(m *Machine) time.Duration {
 	switch {
 	case m.Pending():
-		d = c.FastInterval
+		return c.FastInterval
 	case m.State() == Unhealthy:
-		d = c.DownInterval
+		return c.DownInterval
 	}
-	return time.Duration(float64(d) * (0.9 + 0.2*r))
+	return c.Interval
 }
+
+// Jitter changes an interval by up to 10 %, so that checks which began together drift apart. r is a random number in [0, 1).
+func Jitter(interval time.Duration, r float64) time.Duration {
+	return time.Duration(float64(interval) * (0.9 + 0.2*r))
+}
+
+// Wait returns the result of IntervalOf with a Jitter.
+func (c Config) Wait(m *Machine, r float64) time.Duration { return Jitter(c.IntervalOf(m), r) }
 
 // The first checks are spread over a time that is short enough for a quick
 // start of the node, and long enough to avoid a burst of checks.
