@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/pharos-lb/pharos/cluster/pulse"
 )
 
 // Config is the configuration of a Membership.
@@ -183,6 +185,7 @@ func (m *Membership) Run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("listen for heartbeats on %s (UDP and TCP): %w; if another program uses the port, stop it or set another port", m.cfg.BindAddr, err)
 	}
+	time.Sleep(pulse.Within(pulse.Interval)) // The tickers of memberlist keep the phase at which they begin.
 	list, err := memberlist.Create(m.memberlistConfig(sockets))
 	if err != nil {
 		return errors.Join(fmt.Errorf("start the heartbeats: %w", err), sockets.Shutdown())

@@ -57,7 +57,7 @@ const (
 	beat = 100 * time.Millisecond
 	// silence is how long one end may send nothing before the session is closed.
 	silence = time.Second
-	// rest is how long one end sends nothing if it has nothing to say.
+	// rest is how long one end sends nothing if it has nothing to say. It ends early, at a pulse.
 	rest = silence * 2 / 5
 	// bidLife is how long a bid counts if it is not repeated.
 	bidLife   = 4 * beat

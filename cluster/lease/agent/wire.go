@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/lease"
+	"github.com/pharos-lb/pharos/cluster/pulse"
 )
 
 const (
@@ -107,7 +108,7 @@ func (w *wire) read(take func([]lease.Message)) (err error) {
 
 // write sends the queued messages until ctx ends, as many together as there are. It also sends
 // those that bids appends, at the interval beat. If there are none, or bids is nil, it sends an empty frame
-// instead, but only after it has sent nothing else for the time rest. So the claimant rarely has
+// instead, but only after it has sent nothing else for about the time rest. So the claimant rarely has
 // unread data when its process is killed. Then the kernel ends the session with a FIN, which the
 // member relies on, and not with a reset.
 func (w *wire) write(ctx context.Context, bids func([]lease.Message) []lease.Message) error {
@@ -120,7 +121,7 @@ func (w *wire) write(ctx context.Context, bids func([]lease.Message) []lease.Mes
 		select {
 		case <-w.ready:
 			if batch = w.take(batch); bids == nil {
-				timer.Reset(rest)
+				timer.Reset(pulse.Within(rest))
 			} else if resting {
 				// The message may be the first bid, which has to be repeated.
 				resting = false
@@ -131,7 +132,7 @@ func (w *wire) write(ctx context.Context, bids func([]lease.Message) []lease.Mes
 				batch = bids(batch)
 			}
 			if resting = len(batch) == 0; resting {
-				timer.Reset(rest)
+				timer.Reset(pulse.Within(rest))
 			} else {
 				timer.Reset(beat)
 			}

@@ -1,0 +1,28 @@
+package pulse
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestWithin(t *testing.T) {
+	const ms = time.Millisecond
+	for _, c := range []struct {
+		name           string
+		since, d, want time.Duration
+	}{
+		{"at a pulse", 0, 400 * ms, 400 * ms},
+		{"a little after one", 2 * ms, 400 * ms, 398 * ms},
+		{"between two", 60 * ms, 400 * ms, 340 * ms},
+		{"a timer was early", 99 * ms, 400 * ms, 401 * ms},
+		{"the next pulse", 30 * ms, Interval, 70 * ms},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			time.Sleep(c.since) // The virtual clock begins at a pulse.
+			if got := Within(c.d); got != c.want {
+				t.Errorf("%s: got %s, want %s", c.name, got, c.want)
+			}
+		})
+	}
+}
