@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,7 +17,9 @@ import (
 
 const (
 	httpListen = "defaults\nmode http\nlisten web\nbind :80\nserver a 192.0.2.1:80\n"
-	toServer   = "location /p#/ { proxy_pass http://192.0.2.1; }\n"
+	hosting    = httpListen + "<acl a# hdr(host) -i h#.example www.h#.example\nhttp-request set-header X-A a# if a#\n><http-request deny if a# { path_beg /admin/ } !{ src @ }\n>" +
+		"<use_backend b# if a#\n><backend b#\nserver a @:80\n>"
+	toServer = "location /p#/ { proxy_pass http://192.0.2.1; }\n"
 )
 
 // shape is a configuration whose parts between < and > are repeated. In those, # is a number, and @ is an address.
@@ -26,8 +29,8 @@ type shape struct {
 	text   string
 }
 
-// convert converts the shape with about so many lines, and with a share of the budget.
-func (s shape) convert(lines int, share float64) error {
+// with returns the text of the shape with about so many lines.
+func (s shape) with(lines int) string {
 	parts := strings.Split(strings.ReplaceAll(s.text, ">", "<"), "<")
 	each := 0
 	for i := 1; i < len(parts); i += 2 {
@@ -39,9 +42,14 @@ func (s shape) convert(lines int, share float64) error {
 			text.WriteString(strings.ReplaceAll(strings.ReplaceAll(part, "#", fmt.Sprint(1000+n)), "@", fmt.Sprintf("10.%d.%d.1", n/250, n%250)))
 		}
 	}
+	return text.String()
+}
+
+// convert converts the shape with about so many lines, and with a share of the budget.
+func (s shape) convert(lines int, share float64) error {
 	draft := &convert.Draft{System: converttest.System{}}
 	draft.Leave(share)
-	if err := s.format.Read(draft, convert.Source{Name: "file", Text: []byte(text.String())}); err != nil {
+	if err := s.format.Read(draft, convert.Source{Name: "file", Text: []byte(s.with(lines))}); err != nil {
 		return err
 	}
 	_, err := draft.Document([]netip.Addr{netip.MustParseAddr("203.0.113.1")})
@@ -67,7 +75,7 @@ func products() []shape {
 		{"networks and locations", n, "server { location /x { allow all; } <deny @;\n" + toServer + "> }"},
 		{"names and locations", n, "server { } server { <server_name h#.example;\n" + toServer + "> }"},
 		{"ifs that set a variable", n, "server { <if ($http_x# = a) { set $a a#; }\n> return 200 $a; }"},
-		{"rewrites that follow each other", n, "server { <rewrite ^/p#/(.*) /n#/$1;\n> return 200; }"},
+		{"rewrites that can match anywhere", n, "server { <rewrite /p#/(.*) /n#/$1;\n> return 200; }"},
 		{"ranges of addresses", k, "virtual_server_group g {\n<@-250 80\n>}\nvirtual_server group g {\nreal_server 192.0.2.1 80 {\n}\n}\n"},
 	}
 }
@@ -78,11 +86,16 @@ func sums() []shape {
 	return []shape{
 		{"servers", h, httpListen + "<server s# @:80 check\n>"},
 		{"hosts", h, httpListen + "<acl a# hdr(host) -i h#.example\nuse_backend b# if a#\n><backend b#\nhttp-request set-header X-A a#\nserver a @:80\n>"},
+		{"rules of each host", h, hosting},
+		{"rules of each path", h, httpListen + "<http-request set-header X-A a# if { path_beg /p#/ }\n>"},
+		{"renamed hosts", h, httpListen + "<http-request set-header Host n#.example if { hdr(host) -i h#.example }\n>"},
 		{"ports", h, "<frontend f#\nbind :#\ndefault_backend b#\nbackend b#\nserver a @:80 check\n>"},
 		{"local ports", h, "<listen f#\nbind 127.0.0.1:#\nserver a @:80 check\n>"},
 		{"VIPs", h, "<listen f#\nbind @:80\nserver a @:81 check\n>"},
 		{"server blocks", n, "<server {\nserver_name h#.example;\nlocation / {\nproxy_pass http://@;\n}\n}\n>"},
 		{"variables", n, "server { <set $a# a; set $b# b;\n> return 200; }"},
+		{"rewrites that follow each other", n, "server { <rewrite ^/p#/(.*) /n#/$1;\n> return 200; }"},
+		{"rewrites that break", n, "server { <rewrite ^/p#$ /n# break;\n> location / { proxy_pass http://192.0.2.1; } }"},
 		{"aliases", n, "server { <location /p#/ {\nalias /srv/#/;\n}\n> }"},
 		{"streams", n, "stream { <server {\nlisten #;\nproxy_pass @:80;\n}\n> }"},
 		{"instances", k, "<vrrp_instance i# {\ninterface eth0\nvirtual_ipaddress {\n@\n}\n}\n>"},
@@ -102,6 +115,38 @@ func TestTheBudgetStopsOnlyFilesThatMultiply(t *testing.T) {
 		if err := s.convert(1000, 1.0/30); err != nil {
 			t.Errorf("%s: %v", s.name, err)
 		}
+	}
+}
+
+// losses converts a file of HAProxy to a valid document, and returns its first listener and the lines that are lost.
+func losses(t *testing.T, text string) (l *convert.Listener, lost []convert.Entry) {
+	t.Helper()
+	draft, err := converted(haproxy.Format(), converttest.System{}, "file", text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return draft.Listeners[0], slices.DeleteFunc(draft.Entries, func(e convert.Entry) bool { return e.Outcome != convert.Lost })
+}
+
+func TestAThousandHostsWithTheirOwnRulesConvertWhole(t *testing.T) {
+	l, lost := losses(t, shape{text: hosting}.with(6000))
+	if len(lost) > 0 || len(l.Routes) != 3000 {
+		t.Fatalf("there are %d routes, want three for each host, and %d lines are lost", len(l.Routes), len(lost))
+	}
+	for i, r := range l.Routes {
+		name := fmt.Sprint(1000 + i/3)
+		if refuses := i%3 == 1; r.Hosts[0] != "h"+name+".example" || refuses != (r.Respond != nil) || !refuses && r.Pool != "b"+name {
+			t.Fatalf("route %d is %+v", i, r)
+		}
+	}
+}
+
+// Each of these rules can apply to the result of an earlier one, so not even the routes of the first rule get complete.
+func TestTooManyCombinationsAreReportedAtTheFirstRuleWithoutItsRoutes(t *testing.T) {
+	_, lost := losses(t, shape{text: httpListen + "<http-request replace-path ^/p#/(.*) /n#/\\1\n>"}.with(1000))
+	i := slices.IndexFunc(lost, func(e convert.Entry) bool { return strings.Contains(e.Note, "from this line on") })
+	if i < 0 || !strings.Contains(lost[i].Text, "/p1000/") {
+		t.Errorf("the report does not name the first rule: %.500v", lost)
 	}
 }
 

@@ -53,7 +53,10 @@ type builder struct {
 	names        convert.Names
 	reach        convert.Reach
 	deepest      int                  // how deep they may be
-	full         *directive.Directive // the line at which there were too many routes; nil: there are not
+	full         bool                 // There were too many routes or steps.
+	unfinished   *directive.Directive // The routes of the rules from this line on are not complete.
+	finished     int                  // The rules before that line have made so many routes.
+	skipper      skipper
 	kept         []kept
 	held         *[]pending         // takes the routes in place of the listener; see supposing
 	reached      []*section         // the backends whose servers get requests
@@ -67,7 +70,7 @@ type kept struct {
 }
 
 // maxSteps bounds the work for a listener. A step is to look at one rule for one condition. The requests for each
-// host pass the rules of all other hosts, so a thousand hosts take about a million steps.
+// regex pass the rules of all others, so a thousand of them take about a million steps.
 const maxSteps = 3_000_000
 
 // workOfUnit is the number of comparisons for one unit of the budget, which all listeners share.
@@ -131,9 +134,12 @@ func (b *builder) run(rules []*rule) {
 			delete(b.assumed, key)
 		}
 	}()
-	for i := 0; i < len(rules) && b.full == nil; {
+	for i := 0; i < len(rules) && !b.full; {
+		if b.within == 0 && (b.unfinished == nil || len(b.l.Routes) > b.finished) {
+			b.unfinished, b.finished = rules[i].line, len(b.l.Routes)
+		}
 		if b.steps += 1 + b.within + stepsOfRewriting*max(0, len(b.changes)-usualChanges); b.steps > maxSteps {
-			b.full = rules[i].line
+			b.full = true
 			return
 		}
 		r := rules[i]
@@ -152,7 +158,7 @@ func (b *builder) run(rules []*rule) {
 		}
 		switch {
 		case v == no:
-			i++
+			i += 1 + b.skip(rules[i+1:])
 		case v == yes && r.does.change == nil:
 			b.end(r)
 			return
@@ -273,7 +279,7 @@ func (b *builder) end(r *rule) {
 func (b *builder) routesOf(c conditions, r *rule) []registry.Route {
 	all := c.routes()
 	if len(all) > allowed.Routes {
-		b.full = r.line
+		b.full = true
 		return nil
 	}
 	return all
@@ -318,7 +324,7 @@ func withSlashForGroup(path string) string {
 // add adds a route that ends with a rule, unless no request can reach it.
 func (b *builder) add(route registry.Route, r *rule, changes *changes, path string) {
 	if len(b.l.Routes) >= allowed.Routes || b.held != nil && len(*b.held) >= allowed.Routes {
-		b.full = r.line
+		b.full = true
 		return
 	}
 	b.c.draft.Spend(r.line.At, convert.CostOf(&route)+len(b.changes))
@@ -360,7 +366,7 @@ func (b *builder) keep(p pending) {
 	}
 	at := len(b.l.Routes)
 	if at >= allowed.Routes {
-		b.full = p.lines[0]
+		b.full = true
 		return
 	}
 	for i, to := range p.servers {
@@ -387,15 +393,18 @@ func (c *converter) routes(s *section, l *convert.Listener, at bind) {
 			continue // The result would be the same.
 		}
 		l.Routes = nil
-		b = &builder{c: c, frontend: s, l: l, bind: at, assumed: map[string]bool{}, names: convert.Names{}, leading: map[*section][]int{}, deepest: deepest}
-		if b.run(rules); b.full == nil {
+		b = &builder{c: c, frontend: s, l: l, bind: at, assumed: map[string]bool{}, names: convert.Names{}, leading: map[*section][]int{}, deepest: deepest, skipper: newSkipper()}
+		if b.run(rules); !b.full {
 			break
 		}
 	}
-	if b.full != nil && b.steps > maxSteps {
-		c.account.Say(b.full, convert.Lost, "the rules of this frontend have too many combinations, so the routes from this line on are missing: move rules to their backends")
-	} else if b.full != nil {
-		c.account.Say(b.full, convert.Lost, fmt.Sprintf("a listener is limited to %d routes, so the routes from this line on are missing", allowed.Routes))
+	if b.full && b.steps > maxSteps {
+		c.account.Say(b.unfinished, convert.Lost, "the rules of this frontend have too many combinations, so the routes from this line on are missing: move rules to their backends")
+	} else if b.full {
+		c.account.Say(b.unfinished, convert.Lost, fmt.Sprintf("a listener is limited to %d routes, so the routes from this line on are missing", allowed.Routes))
+	}
+	if b.full && len(l.Routes) == 0 {
+		l.Routes = []registry.Route{{Name: "not-converted", Respond: &registry.Respond{Status: 503}}} // A listener needs a route or a pool.
 	}
 	b.checkPeer()
 	c.headerLimits(s, l)

@@ -33,16 +33,20 @@ var acts = map[string]string{"$args": "setting $args is not converted: put the q
 // flow follows the steps of a block for the requests of a place. What an if or a rewrite takes away gets
 // routes of its own, which come first.
 func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next) {
-	for i, d := range steps {
+	for i := 0; i < len(steps); i++ {
 		if s.budget < 0 {
 			return
 		}
-		s.draft.Spend(d.At, 4)
-		rest := steps[i+1:]
 		if p.broken {
-			s.Say(d, convert.NotNeeded, "nginx never runs this line, because it follows a break")
+			s.skipAfterBreak(steps[i:])
+			break
+		}
+		if skip := s.skipUnmatched(p, steps[i:]); skip > 0 {
+			p, i = p.withEmptyGroups(), i+skip-1
 			continue
 		}
+		d, rest := steps[i], steps[i+1:]
+		s.draft.Spend(d.At, 4)
 		switch d.Name() {
 		case "set":
 			if name := s.mapVariable(p, d.Arg(2)); name != "" && leadsToServers(at, d.Arg(1)) {

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
@@ -18,6 +17,8 @@ import (
 // maxRelocations is how often nginx looks for another location for one request.
 const maxRelocations = 10
 
+const noPathMatches = "no path of this location matches"
+
 // rewrite carries out a rewrite. It reports whether no request of the place is left.
 func (s *site) rewrite(at *scope, p *place, d *directive.Directive, rest []*directive.Directive, then next) (done bool) {
 	e, err := s.overlaps.expression(d.Arg(1))
@@ -25,11 +26,8 @@ func (s *site) rewrite(at *scope, p *place, d *directive.Directive, rest []*dire
 		s.Say(d, convert.Lost, "Pharos uses RE2, which does not support this regex: "+shortError(err))
 		return false
 	}
-	taken, f := *p, never
-	if !p.leadsAwayFrom(e) {
-		s.draft.Spend(d.At, costOfMatching)
-		taken, f = p.matching(&s.overlaps, e)
-	}
+	s.draft.Spend(d.At, costOfMatching)
+	taken, f := p.matching(&s.overlaps, e)
 	if f == uncertain && p.target != "" {
 		taken, f = p.matchingBefore(&s.overlaps, e)
 	}
@@ -41,7 +39,7 @@ func (s *site) rewrite(at *scope, p *place, d *directive.Directive, rest []*dire
 		s.Say(d, convert.Lost, "this pattern and the location's pattern cannot be combined into one regex: write a separate location for these paths")
 		return false
 	case f == never:
-		s.Say(d, convert.NotNeeded, "no path of this location matches")
+		s.Say(d, convert.NotNeeded, noPathMatches)
 		return false
 	}
 	s.Say(d, convert.Converted, "")
@@ -96,24 +94,6 @@ func (p place) at(target string) place {
 
 // costOfMatching is the share of the import's budget that a call of matching takes.
 const costOfMatching = 40
-
-// leadsAwayFrom reports whether a place's rewritten path begins so that an expression cannot match it. This is a quick
-// test for long lists, in which each rewrite is compared with the results of all earlier ones.
-func (p place) leadsAwayFrom(e *expression) bool {
-	if !strings.HasPrefix(e.text, "^") || convert.HasAlternatives(e.text) {
-		return false
-	}
-	path := p.target
-	if i := strings.IndexAny(path, "$?%"); i >= 0 {
-		path = path[:i]
-	}
-	begins := e.text[1:]
-	if i := strings.IndexAny(begins, `\.+*?()|[]{}^$`); i >= 0 {
-		begins = begins[:max(0, i-1)] // The last character may be optional.
-	}
-	n := min(len(path), len(begins))
-	return path[:n] != begins[:n] && utf8.ValidString(begins)
-}
 
 // matching returns the part of a place in whose present paths an expression is found, with its groups.
 func (p place) matching(known *overlaps, e *expression) (place, fate) {

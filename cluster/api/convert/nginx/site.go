@@ -33,8 +33,9 @@ type site struct {
 	// keepsSlashes says that servers get a group of $request_uri, which is how nginx is made to keep %2F.
 	keepsSlashes bool
 
-	server *server
-	depth  int // of rewrites that look for another location
+	server  *server
+	depth   int // of rewrites that look for another location
+	skipper skipper
 }
 
 // keep says which directives became a route, whose comments stand above it.
