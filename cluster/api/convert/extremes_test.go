@@ -114,3 +114,17 @@ func converted(format convert.Format, system convert.System, name, text string) 
 	}
 	return draft, nil
 }
+
+// A node refuses a route that can never match.
+func TestALocationThatNoRequestReachesGetsNoRoute(t *testing.T) {
+	const text = "server { rewrite ^/old /new; location /old { if ($http_x) { return 403; } return 200; } location / { return 204; } }"
+	draft, err := converted(nginx.Format(), converttest.System{}, "file", text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range draft.Listeners[0].Routes {
+		if r.Respond.Status != 204 {
+			t.Errorf("the route %s answers with %d", r.Name, r.Respond.Status)
+		}
+	}
+}

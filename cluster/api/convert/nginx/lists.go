@@ -60,11 +60,10 @@ func (s *site) widen(last *registry.Route, next registry.Route) bool {
 		return false
 	}
 	next.Headers = headers
-	key := conditionsOf(next)
-	if s.taken[key] {
+	if !s.reach.Add(&next) {
 		return false
 	}
-	*last, s.taken[key] = next, true
+	*last = next
 	return true
 }
 

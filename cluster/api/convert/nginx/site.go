@@ -21,7 +21,7 @@ type site struct {
 	secure       bool
 	several      bool // servers share the port, so names of routes begin with theirs
 	names        convert.Names
-	taken        map[string]bool // the conditions of the routes so far
+	reach        convert.Reach
 	kept         []keep
 	addressField string // see sharedAddressField
 	// unlimited says that a location takes bodies of any length.
@@ -144,11 +144,9 @@ func (s *site) add(p place, r registry.Route) {
 		return
 	}
 	s.draft.Spend(s.server.At, convert.CostOf(&r)+len(p.from))
-	key := conditionsOf(r)
-	if s.taken[key] {
+	if !s.reach.Add(&r) {
 		return
 	}
-	s.taken[key] = true
 	s.byAddress[s.server] = s.byAddress[s.server] || len(r.Sources) > 0
 	finish(&r)
 	encodePaths(&r)
@@ -172,11 +170,6 @@ func (s *site) add(p place, r registry.Route) {
 	r.Name = s.names.Add(label)
 	s.kept = append(s.kept, keep{p.from, len(s.listener.Routes)})
 	s.listener.Routes = convert.Append(s.listener.Routes, r)
-}
-
-// conditionsOf returns a text that is equal for routes with the same conditions.
-func conditionsOf(r registry.Route) string {
-	return fmt.Sprintf("%q %q %q %q %q %q %v %v %v %q %v", r.Hosts, r.HostRegex, r.Path, r.PathExact, r.PathRegex, r.Methods, r.Headers, r.Cookies, r.Query, r.QueryRegex, r.Sources)
 }
 
 // answer adds a route that refuses requests.

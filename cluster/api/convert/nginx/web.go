@@ -88,7 +88,7 @@ func (c *converter) httpListener(socket *socket) {
 		l.TLS = c.listenerTLS(socket)
 	}
 	c.clientsOf(l, socket)
-	s := &site{converter: c, listener: l, port: socket.port, secure: socket.listen.secure, several: len(socket.servers) > 1, names: convert.Names{}, taken: map[string]bool{}, byAddress: map[*server]bool{}}
+	s := &site{converter: c, listener: l, port: socket.port, secure: socket.listen.secure, several: len(socket.servers) > 1, names: convert.Names{}, byAddress: map[*server]bool{}}
 	s.skipper = newSkipper(&c.overlaps)
 	s.addressField = sharedAddressField(socket)
 	for _, named := range inOrderOfNames(socket.servers, socket.first) {
