@@ -224,7 +224,7 @@ func TestBadHTTP1Requests(t *testing.T) {
 		{"too many fields", "GET / HTTP/1.1\r\nHost: x\r\n" + strings.Repeat("A: b\r\n", 200) + "\r\n", "", 0, false, "HTTP/1.1 431 "},
 		{"a head without an end", "GET / HTTP/1.1\r\nHost: x\r\n", "A: b\r\n", endless, false, "HTTP/1.1 431 "},
 		{"a line without an end", "GET /", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", endless, false, "HTTP/1.1 414 "},
-		{"empty lines without an end", "", "\r\n", endless, false, "HTTP/1.1 4"},
+		{"empty lines without an end", "", "\r\n", endless, false, "HTTP/1.1 400 "},
 		{"a body above the limit", post + "Content-Length: 1048577\r\n\r\n", "x", 1000, false, "HTTP/1.1 413 "},
 		{"a body without an end", post + "Transfer-Encoding: chunked\r\n\r\n", "400\r\n" + strings.Repeat("x", 1024) + "\r\n", endless, false, "HTTP/1.1 413 "},
 		{"a chunk's extension without an end", post + "Transfer-Encoding: chunked\r\n\r\n1;", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", endless, false, "HTTP/1.1 4"},

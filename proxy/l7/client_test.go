@@ -136,6 +136,28 @@ func TestEmptyLinesBeforeARequestAreSkipped(t *testing.T) {
 	}
 }
 
+func TestTooManyEmptyLinesAreRefused(t *testing.T) {
+	r := newRig()
+	c := r.client()
+	most := strings.Repeat("\r\n", maxBlanks)
+	for range 2 { // Each request may have so many.
+		c.Write(most + get)
+		r.loop.Run()
+		r.server(t, 0).Write(reply)
+		r.loop.Run()
+		if got := c.Read(); !strings.HasPrefix(got, "HTTP/1.1 200 ") {
+			t.Fatalf("a request after %d empty lines got %q", maxBlanks, got)
+		}
+	}
+	for _, part := range []string{most, "\r\n" + get} {
+		c.Write(part)
+		r.loop.Run()
+	}
+	if got := c.Read(); !strings.HasPrefix(got, "HTTP/1.1 400 ") || strings.Count(got, "HTTP/1.1 ") != 1 {
+		t.Errorf("a request after one more empty line got %q", got)
+	}
+}
+
 func TestRefusedRequestsAreLogged(t *testing.T) {
 	r := newRig()
 	var out strings.Builder

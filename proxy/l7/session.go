@@ -36,6 +36,7 @@ type session struct {
 	advancing bool   // advance is running
 	clientEOF bool
 	gone      bool
+	blanks    uint8         // empty lines since the last request
 	served    int           // number of requests that were answered
 	active    time.Duration // when the client last sent or took anything
 	lingered  int           // bytes dropped while lingering
@@ -61,6 +62,10 @@ type turn struct {
 
 // maxAhead limits the bytes of a client that a session buffers before it can use them.
 const maxAhead = 16 << 10
+
+// maxBlanks limits the empty lines before a request. Without it, a client could keep a loop busy with them until its
+// connection times out, and no limit for requests would count that.
+const maxBlanks = 100
 
 const (
 	// maxLinger bounds what is dropped while lingering.
@@ -192,6 +197,10 @@ func (s *session) step(b []byte) (n int, more bool) {
 	switch s.phase {
 	case awaitHead:
 		if n := http1.EmptyLine(b); n > 0 {
+			if s.blanks++; s.blanks > maxBlanks {
+				s.refuse(errBlanks)
+				return 0, false
+			}
 			return n, len(b) > n
 		}
 		n, err := s.w.request.Parse(b, &s.l.Site().HTTP.Limits)
@@ -219,7 +228,7 @@ func (s *session) step(b []byte) (n int, more bool) {
 }
 
 func (s *session) begin(req *http1.Request) {
-	s.waiting = false
+	s.waiting, s.blanks = false, 0
 	s.turn = turn{client10: req.Minor == 0, closeAfter: !req.KeepAlive, isHead: string(req.Method) == "HEAD"}
 	s.body.Reset(req.Body, req.ContentLength)
 	s.phase = awaitBody
@@ -363,7 +372,10 @@ func (s *session) refuse(err *http1.Error) {
 	s.reply(sized(s.w.failure(err.Status, refusal(err.Status), 0, "", &s.l.Site().HTTP)))
 }
 
-var errLate = &http1.Error{Status: 408, Reason: "the head did not come in time"}
+var (
+	errLate   = &http1.Error{Status: 408, Reason: "the head did not come in time"}
+	errBlanks = &http1.Error{Status: 400, Reason: "too many empty lines before the request"}
+)
 
 // linger closes the connection so that the client gets the last response. A close with unread input makes the kernel
 // send a reset, and the client could then lose the response (RFC 9112 section 9.6).
