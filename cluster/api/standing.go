@@ -58,12 +58,11 @@ type Parted interface {
 // LeftBehind asks another member whether the cluster has gone on without this node, and returns nil if not. An
 // error means that the member cannot say: it may be down, or of an earlier release.
 func (s *Server) LeftBehind(ctx context.Context, name, address string) (*Parting, error) {
-	state := s.cluster.State()
 	request := &pharosv1.StandingRequest{Term: s.cluster.LastTerm()}
 	if request.GetTerm() == 0 {
 		return nil, nil // it has just joined
 	}
-	if own, listed := state.Members[s.identity.Name()]; listed {
+	if own, listed := s.cluster.State().Members[s.identity.Name()]; listed {
 		request.Joined = timestamppb.New(own.Joined)
 	}
 	conn, err := s.peers.ready(ctx, name, address)
@@ -77,7 +76,8 @@ func (s *Server) LeftBehind(ctx context.Context, name, address string) (*Parting
 	if err != nil || !answer.GetLeftBehind() {
 		return nil, err
 	}
-	return part(state, answer.GetChanges()), nil
+	// The call may have waited for the member to start, and this node may have taken a change meanwhile.
+	return part(s.cluster.State(), answer.GetChanges()), nil
 }
 
 // ended says whether the cluster has replaced its authority without this node, and so has gone on without it.

@@ -2,8 +2,11 @@ package api
 
 import (
 	"errors"
+	"math"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pharos-lb/pharos/cluster/fsm"
 )
@@ -42,6 +45,29 @@ func TestWhoCanSayThatTheClusterHasGoneOn(t *testing.T) {
 		if parting != nil && (parting.Shared != 1 || parting.Only != "") {
 			t.Errorf("%s: both have version 1, and it says %+v", step.name, parting)
 		}
+	}
+}
+
+// A node that is left behind names the changes that only it has, so that the operator can save them.
+func TestAChangeThatIsMadeWhileAMemberIsAskedIsNamed(t *testing.T) {
+	h := newHouse(t, "n2")
+	mustApply(t, h.client(t, "n1", "n1"), apply(document))
+	if _, err := (seat{h.quorum, "n1"}).Submit(t.Context(), fsm.Command{RemoveMember: &fsm.RemoveMember{Name: "n2"}}); err != nil {
+		t.Fatal(err)
+	}
+	h.onAhead = func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		apart := h.state
+		last := apart.History[len(apart.History)-1]
+		apart.History = append(slices.Clone(apart.History), fsm.Record{Version: 2, At: last.At.Add(time.Second), Comment: "made apart"})
+		h.lags["n2"] = &lag{old: apart, asked: math.MaxInt}
+	}
+	h.reach("n1", 5000)
+	h.reach("n2", 3)
+	parting, err := h.members["n2"].server.LeftBehind(t.Context(), "n1", h.members["n1"].address)
+	if err != nil || parting == nil || parting.Shared != 1 || !strings.Contains(parting.Only, "made apart") {
+		t.Errorf("the node says %+v (%v), want version 1 as the last shared one, and the change after it", parting, err)
 	}
 }
 
