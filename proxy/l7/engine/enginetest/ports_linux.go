@@ -18,6 +18,7 @@ var portTests = map[string]func(*testing.T, Engine){
 	"are used up by closed connections": testPortsUsedUp,
 	"have a reserve":                    testPortReserve,
 	"are scarce":                        testScarcePorts,
+	"include that of a dead server":     testOwnPort,
 }
 
 const fewPorts = "echo 40000 40127 >/proc/sys/net/ipv4/ip_local_port_range"
@@ -101,6 +102,24 @@ func testScarcePorts(t *testing.T, e Engine) {
 	holdDescriptors(t, 50)
 	for _, test := range []func(*testing.T, Engine){testRefused, testOpened, testSendBeforeOpen, testDialHangs} {
 		test(t, e)
+	}
+}
+
+// A server of this machine is down, and the kernel has only that server's port for the connection.
+func testOwnPort(t *testing.T, e Engine) {
+	if !Isolated(t, "echo 40000 40000 >/proc/sys/net/ipv4/ip_local_port_range") {
+		return
+	}
+	l := e.start(t)
+	for _, host := range []string{"127.0.0.1", "[::1]"} {
+		server := netip.MustParseAddrPort(host + ":40000")
+		if _, err := l.connect(server); !errors.Is(err, unix.ECONNREFUSED) {
+			t.Fatalf("the connection to %s has ended with %v, want a refusal", server, err)
+		}
+		eventually(t, "the server can listen again", func() bool {
+			ln, err := net.Listen("tcp", server.String())
+			return err == nil && ln.Close() == nil
+		})
 	}
 }
 

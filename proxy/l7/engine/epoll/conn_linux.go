@@ -273,6 +273,10 @@ func (c *conn) connected(events uint32) {
 			return
 		}
 	}
+	if err := c.loop.ports.RefuseItself(c.fd, c.peer); err != nil {
+		c.fail(err)
+		return
+	}
 	c.connecting = false
 	if c.finish && c.Pending() == 0 {
 		socket.Shutdown(c.fd) // CloseWrite came while connecting

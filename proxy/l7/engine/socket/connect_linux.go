@@ -42,15 +42,38 @@ type SourcePorts struct {
 // Scarce reports whether ports may run short, so that the new socket fd must use p.Connect. Most nodes never have that
 // many connections, and they save a system call.
 func (p *SourcePorts) Scarce(fd int) bool {
+	p.readRange()
+	// A new descriptor gets the lowest free number. So a high number proves that many are open, but a low one proves nothing.
+	p.scarce = p.scarce || p.count > 0 && fd > p.count/3
+	return p.scarce
+}
+
+// readRange reads the machine's range of source ports, if it is time for that.
+func (p *SourcePorts) readRange() {
 	if p.untilRead--; p.untilRead < 0 {
 		p.untilRead = rangeLife
 		if low, high, err := ports.Range(); err == nil {
 			p.count, p.highest = int(high-low)+1, int(high)
 		}
 	}
-	// A new descriptor gets the lowest free number. So a high number proves that many are open, but a low one proves nothing.
-	p.scarce = p.scarce || p.count > 0 && fd > p.count/3
-	return p.scarce
+}
+
+// RefuseItself returns ECONNREFUSED if a socket has connected to itself. That can happen if a server on this machine
+// is down, and the kernel picks the server's port as the source port (simultaneous open, RFC 9293 section 3.5). The
+// socket would read its own request as the answer, and the server could not listen again while it is open.
+func (p *SourcePorts) RefuseItself(fd int, server netip.AddrPort) error {
+	if p.count == 0 { // A loop that only checks servers never calls Scarce.
+		p.readRange()
+	}
+	// Most servers listen outside the range, and they save a system call.
+	if port := int(server.Port()); port > p.highest || port <= p.highest-p.count {
+		return nil
+	}
+	if own := Local(fd); own.Port() != server.Port() || own != Peer(fd) {
+		return nil
+	}
+	ResetOnClose(fd) // In TIME-WAIT, the socket would keep the port for a minute.
+	return os.NewSyscallError("connect", unix.ECONNREFUSED)
 }
 
 // Connect begins to connect a socket while ports are scarce. It fails at once during the server's pause.

@@ -49,5 +49,5 @@ func (c *conn) dialError(res int32) error {
 	case res&(unix.POLLERR|unix.POLLHUP) != 0:
 		return os.NewSyscallError("connect", socket.Error(c.fd))
 	}
-	return nil
+	return c.loop.ports.RefuseItself(c.fd, c.peer)
 }
