@@ -47,7 +47,7 @@ func (a ann) isGone(before string) error {
 // Nodes need not allow drills for that: none is broken.
 func TestDrillWithServersOfItsOwn(t *testing.T) {
 	tight(t)
-	s := bringUp(t, "cascades")
+	s := bringUp(t, "cascades", "--topology", withPatientBFD(t))
 	a := newAnn(t, s, "10.0.1.2")
 	a.awaitReady()
 	before, staged := a.config(), ""

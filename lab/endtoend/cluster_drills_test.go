@@ -289,7 +289,7 @@ func TestEachNodeOfAClusterGoesOnInANewProcess(t *testing.T) {
 // TestDrillsOfACluster has nodes break themselves.
 func TestDrillsOfACluster(t *testing.T) {
 	tight(t)
-	s := bringUp(t, "breaks")
+	s := bringUp(t, "breaks", "--topology", withPatientBFD(t))
 	a := newAnn(t, s, "10.0.1.2")
 	s.refused("client", a.drill("drain", "--node", "n2"), "drills are not allowed on this node", "drills: true", "n2")
 	a.allowed()

@@ -31,7 +31,7 @@ func TestCluster(t *testing.T) {
 	needLab(t)
 	binary := build(t, true) // before other labs are up, which compilers would starve
 	tight(t)
-	s := bringUpBy(t, binary, "cluster")
+	s := bringUpBy(t, binary, "cluster", "--topology", withPatientBFD(t))
 	for _, step := range []struct {
 		name string
 		run  func(*testing.T, *site)

@@ -161,7 +161,7 @@ func keepingNextHops(t *testing.T) string {
 // alone reports whether the drills have the machine for themselves, as in "make test-drills".
 func alone() bool { return os.Getenv("PHAROS_DRILL_REPEAT") != "" }
 
-// withPatientBFD is the lab's first topology with BFD that waits for 1.5 s. It is for drills in which the router must keep
+// withPatientBFD is the lab's first topology with BFD that outlasts a pause of 1.5 s. It is for drills in which the router must keep
 // its next hops. With the usual 150 ms, the router rightly drops nodes whenever a busy machine stands still.
 func withPatientBFD(t *testing.T) string {
 	t.Helper()
@@ -169,10 +169,12 @@ func withPatientBFD(t *testing.T) string {
 	if err := os.CopyFS(dir, os.DirFS("../topo")); err != nil {
 		t.Fatal(err)
 	}
-	// Each end waits for as many packets as the other one names (RFC 5880 section 6.8.4).
+	// Each end waits for as many packets as the other one names (RFC 5880 section 6.8.4). The interval is longer too,
+	// since FRR's bfdd polls without a pause for up to a millisecond before each packet that it sends.
 	for _, change := range []struct{ file, old, replacement string }{
-		{"cluster.yaml", "bfd: {}", "bfd: {multiplier: 30}"},
-		{"bfdd.conf", "detect-multiplier 3\n", "detect-multiplier 30\n"},
+		{"cluster.yaml", "bfd: {}", "bfd: {interval: 250ms, multiplier: 7}"},
+		{"bfdd.conf", "detect-multiplier 3\n", "detect-multiplier 7\n"},
+		{"bfdd.conf", "-interval 50\n", "-interval 250\n"},
 	} {
 		file := filepath.Join(dir, "anycast", change.file)
 		text, err := os.ReadFile(file)
