@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -353,6 +354,8 @@ func newLabBackendCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
+			// The lab's machines share the processors. A second thread would only be woken to look for work.
+			defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 			c.Logger = slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
 			c.Name = cmd.Flag("name").Value.String()
 			server, err := backend.New(c)

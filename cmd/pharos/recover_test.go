@@ -158,8 +158,10 @@ func (l *live) token(t *testing.T) string {
 	return made.Token
 }
 
+// document returns a configuration without steering. The tests start nodes a hundred times, and the kernel would check
+// the program each time.
 func document(port int) string {
-	return fmt.Sprintf("pools: [{name: app, servers: [{name: b1, address: '192.0.2.1:%d'}]}]", port)
+	return fmt.Sprintf("steering: {enabled: false}\npools: [{name: app, servers: [{name: b1, address: '192.0.2.1:%d'}]}]", port)
 }
 
 // Damage of a node's log does not end its serving, and each command that status names as the
