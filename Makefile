@@ -23,24 +23,32 @@ PROTOC_GEN_GO_GRPC := google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.2
 # Go's cache of results does not notice a change of the kernel or of FRR, and it takes half a minute to keep it.
 # With -trimpath, Go's build cache also serves a clone in another folder.
 # PAUSE=300 pauses the tests at random moments for up to 300 ms, to find those that fail by chance.
-TESTS := $(GO) run ./lab/presubmit/gotest -count 1 -vet=off -ldflags=-w -trimpath $(if $(PAUSE),-exec '$(CURDIR)/lab/presubmit/paused.sh $(PAUSE)')
+TESTS := bin/gotest -count 1 -vet=off -ldflags=-w -trimpath $(if $(PAUSE),-exec '$(CURDIR)/lab/presubmit/paused.sh $(PAUSE)')
 PLAIN_TESTS := CGO_ENABLED=0 $(TESTS)
 # The race detector allocates itself: these run without it.
 ALLOCATES := Allocat|CostNothing|HasMemoryFor
-# These only compute, and run without it as well.
+# These tests only compute, and these packages start no goroutine. They run without it as well.
 COMPUTES := $(shell grep ^Test lab/presubmit/norace.txt | paste -s -d '|')
-# $(call having,REGEX) gives the packages that have a test whose name matches.
-having = $$(grep -rlE '^func ($(1))\(' --include=*_test.go $(ROOMS) | xargs -n 1 dirname | sort -u | sed 's,^,./,')
-# By default, each process with the race detector sleeps for a second before it ends.
-RACE := GORACE='atexit_sleep_ms=0 suppressions=$(CURDIR)/lab/presubmit/races.txt'
+SEQUENTIAL := $(shell grep '^\./' lab/presubmit/norace.txt)
+# $(call having,REGEX) gives the packages that have a test whose name matches, except those that run whole without the race detector.
+having = $(filter-out $(SEQUENTIAL),$(shell grep -rlE '^func ($(1))\>' --include=*_test.go $(ROOMS) | sed 's,^,./,; s,/[^/]*$$,,' | sort -u))
+WITH_RACE = $(filter-out ./lab/endtoend,$(call having,(Test|Fuzz|Example).*))
+# Go has a faster race detector for processors that have the instructions of x86-64-v3.
+RACE_LEVEL := $(if $(shell /lib64/ld-linux-x86-64.so.2 --help 2>/dev/null | grep 'x86-64-v3 .supported'),GOAMD64=v3)
+# These libraries only compute on values of one call, or on values that never change. The race detector does not watch them.
+UNWATCHED := $(addprefix crypto/internal/fips140/,bigmod edwards25519/... mlkem nistec/... sha3) crypto/ecdh regexp/syntax \
+	golang.org/x/crypto/blowfish
+RACE_FLAGS := -race $(patsubst %,-gcflags=%=-race=false,$(UNWATCHED))
+# By default, each process with the race detector sleeps for a second before it ends. It also maps its shadow memory anew
+# for each large buffer, which took up to a third of the time of the proxy's tests.
+RACE := $(RACE_LEVEL) GORACE='atexit_sleep_ms=0 clear_shadow_mmap_threshold=16777216 suppressions=$(CURDIR)/lab/presubmit/races.txt'
 RACE_TESTS = PHAROS_TOFU=$(CURDIR)/bin/tofu RAPID_SEED=1 $(RACE) PHAROS_REQUIRE_ROOT=$(if $(CI),1,) \
-	$(TESTS) -race -p $(PACKAGES) -timeout 15m
-# The tests of these packages run beside the labs with a low priority, so they must also pass when they run slowly.
-UNHURRIED := cluster/api/convert cluster/audit cluster/canary cluster/fsm cluster/registry lab/deploy/packaging lab/drill/oracle \
-	lab/drill/schedule lab/presubmit lab/report node/metrics proxy/l7/http1 proxy/l7/http2 proxy/policy proxy/step proxy/xdp
-# The tests of these packages take longest. They begin first, so that none of them runs alone at the end.
-LONGEST := bgp node proxy cmd/pharos cluster/api bgp/bfd proxy/l7/engine/epoll proxy/l7/engine/uring node/database lab/drill \
-	proxy/l4 cluster/store node/acme proxy/check
+	$(TESTS) $(RACE_FLAGS) -p $(PACKAGES) -timeout 15m
+# The tests of these packages have time limits, so they run before the labs. Those that take longest stand first, so that
+# none of them runs alone at the end. The other packages run beside the labs with a low priority.
+HURRIED := $(addprefix ./,bgp node proxy cmd/pharos cluster/api proxy/l7/engine/uring bgp/bfd proxy/l7/engine/epoll cluster/store \
+	node/database lab/drill proxy/l4 node/acme proxy/check lab/netns lab/drill/campaign cluster/lease/agent lab/fault lab/fault/agent \
+	lab/traffic proxy/pace cluster/member node/handover bgp/guard lab/arpwatch node/resolve node/probe vip/arp vip/ndp)
 # `make test` also runs these targets beside the labs.
 MEANWHILE ?=
 # Where `make package` writes, and what must pass before `make release`.
@@ -81,8 +89,8 @@ PEERS := $(CURDIR)/bin/peers
 BESIDE_PEERS := DoTheSame|DoWhatNginxDoes
 # The most labs that are up at a time. Without it, the tests measure how many fit: see lab/endtoend/beside_test.go.
 LABS ?=
-# The tests of this many packages run at a time. The tests of some packages mostly wait, so two processors have room for five.
-PACKAGES ?= 5
+# The tests of this many packages run at a time. The tests of some packages mostly wait, so two processors have room for six.
+PACKAGES ?= 6
 
 # What to try in a lab that is up.
 NAMED := $(if $(filter anycast,$(LAB)),,--name $(LAB) )
@@ -123,39 +131,45 @@ images: deps-lab build ## the container images that the lab's topologies name
 unit: ## tests that need neither root nor a network
 	$(GO) test -short ./...
 
-test: deps-lab deps-test deps-failover deps-bench build ## all tests: unit, integration with the race detector, the lab with the real FRR
+test: deps-lab deps-test deps-failover deps-bench build bin/gotest ## all tests: unit, integration with the race detector, the lab with the real FRR
 	@$(MAKE) --no-print-directory -j 2 $(ROUTER_FROM) test-packages # another release is downloaded meanwhile
 	@lab/presubmit/meanwhile.sh '$(MAKE) --no-print-directory test-labs' \
 		'$(MAKE) --no-print-directory $(MEANWHILE) test-norace test-unhurried test-peers'
 
 # A pattern of -skip or -run stands in brackets. Otherwise Go splits it at each |, and compiles the parts again for each test.
-test-packages: bin/tofu
+test-packages: bin/gotest bin/tofu
 	@echo "tests of packages, with the race detector"
-	@$(RACE_TESTS) -skip '($(BESIDE_PEERS)|^($(COMPUTES))$$)' $(LONGEST:%=./%) $$($(GO) list ./... | grep -v -e /lab/endtoend $(UNHURRIED:%=-e /%))
+	@$(RACE_TESTS) -skip '($(BESIDE_PEERS)|^($(COMPUTES))$$)' $(HURRIED)
 
-test-unhurried:
+test-unhurried: bin/gotest
 	@echo "tests of the other packages, with the race detector"
-	@$(RACE_TESTS) -skip '^($(COMPUTES))$$' $(UNHURRIED:%=./%/...)
+	@$(RACE_TESTS) -skip '^($(COMPUTES))$$' $(filter-out $(HURRIED),$(WITH_RACE))
 	@echo "imported files, beside the installed HAProxy and nginx"
 	@$(RACE_TESTS) -run '$(BESIDE_PEERS)' $(call having,Test.*($(BESIDE_PEERS)).*)
 
-test-labs:
+test-labs: bin/gotest
 	@echo "tests with labs"
-	@PHAROS_LABS=$(LABS) $(LAB_TESTS) -parallel 100 -timeout 60m ./lab/endtoend
+	@$(RACE_LEVEL) $(GO) build $(RACE_FLAGS) -trimpath -ldflags=-w -o $(BIN)-race ./cmd/pharos
+	@PHAROS_LABS=$(LABS) PHAROS_RACE_BIN=$(CURDIR)/$(BIN)-race $(LAB_TESTS) -parallel 100 -timeout 60m ./lab/endtoend
 
-test-peers: $(PEERS)
+test-peers: bin/gotest $(PEERS)
 	@echo "imported files, beside the newest HAProxy and nginx"
 	@PHAROS_PEERS=$(PEERS) PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(PLAIN_TESTS) -run '$(BESIDE_PEERS)' ./cmd/pharos
 
-test-norace:
+test-norace: bin/gotest
+	@echo "tests of packages that start no goroutine"
+	@RAPID_SEED=1 PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(PLAIN_TESTS) $(SEQUENTIAL)
 	@echo "tests of packages, without the race detector"
 	@RAPID_SEED=1 PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(PLAIN_TESTS) -run '($(ALLOCATES)|^($(COMPUTES))$$)' \
 		$(call having,Test.*($(ALLOCATES)).*|$(COMPUTES))
 
+bin/gotest: $(wildcard lab/presubmit/gotest/*.go)
+	@$(PLAIN) $(GO) build -o $@ ./lab/presubmit/gotest
+
 $(ROUTER_FROM): | deps-test
 	@lab/images/debian-root.sh trixie $@
 
-test-drills: deps-lab deps-test build ## run every drill alone on this machine, and those that matter most REPEAT=5 times
+test-drills: deps-lab deps-test build bin/gotest ## run every drill alone on this machine, and those that matter most REPEAT=5 times
 	PHAROS_DRILL_REPEAT=$(REPEAT) $(LAB_TESTS) -parallel 1 -timeout 30m -run TestDrillMatrix ./lab/endtoend
 
 test-under-load: ## run all tests RUNS=10 times while other work takes the processors, to find tests that fail by chance
@@ -185,7 +199,7 @@ release: ## check, build and package VERSION=v1.2.3, write its notes, and tag it
 bin/debian-%: | deps-test
 	@VARIANT=apt lab/images/debian-root.sh $* $(CURDIR)/$@ systemd iproute2 nftables procps rpm
 
-test-package-systems: deps-lab deps-test build bin/debian-bookworm bin/debian-trixie ## install, upgrade and remove the package on Debian 12 and 13, and make it twice; root
+test-package-systems: deps-lab deps-test build bin/gotest bin/debian-bookworm bin/debian-trixie ## install, upgrade and remove the package on Debian 12 and 13, and make it twice; root
 	for system in bookworm trixie; do PHAROS_SYSTEM=$(CURDIR)/bin/debian-$$system $(LAB_TESTS) -timeout 20m -run TestSystemd ./lab/endtoend; done
 	PHAROS_LONG=1 $(TESTS) -timeout 40m ./lab/deploy/packaging
 

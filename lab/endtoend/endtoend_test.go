@@ -31,7 +31,7 @@ const patience = 60 * time.Second
 func TestMain(m *testing.M) {
 	state, err := os.MkdirTemp("", "pharos-endtoend")
 	if err == nil {
-		err = errors.Join(os.Setenv("XDG_STATE_HOME", state), os.Setenv("GORACE", "halt_on_error=1 exitcode=66 atexit_sleep_ms=0"))
+		err = errors.Join(os.Setenv("XDG_STATE_HOME", state), os.Setenv("GORACE", "halt_on_error=1 exitcode=66 atexit_sleep_ms=0 clear_shadow_mmap_threshold=16777216"))
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -101,17 +101,17 @@ func needLab(t *testing.T) {
 	}
 }
 
+// build returns the binary under test. It builds one unless `make test` has done that.
 func build(t *testing.T, race bool) string {
 	t.Helper()
-	if bin := os.Getenv("PHAROS_BIN"); bin != "" && !race {
+	given, cgo := "PHAROS_BIN", "0"
+	if race {
+		given, cgo = "PHAROS_RACE_BIN", "1"
+	}
+	if bin := os.Getenv(given); bin != "" {
 		return bin
 	}
 	bin := filepath.Join(t.TempDir(), "pharos")
-	cgo := "0"
-	if race {
-		cgo = "1"
-	}
-	// `make test` has compiled the packages with these flags.
 	cmd := exec.Command("go", "build", "-trimpath", fmt.Sprint("-race=", race), "-ldflags=-w", "-o", bin, "github.com/pharos-lb/pharos/cmd/pharos")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED="+cgo)
 	if out, err := cmd.CombinedOutput(); err != nil {

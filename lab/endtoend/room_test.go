@@ -6,7 +6,7 @@ import (
 )
 
 // fullAt is the share of the processors that labs may take on average. The rest is for their busy moments.
-const fullAt = 0.75
+const fullAt = 0.8
 
 // room decides how many labs run side by side. Other work on the machine counts as work of the labs, so a busy machine
 // runs them one at a time.
@@ -69,9 +69,9 @@ func TestLabsRunSideBySideWhileThereIsRoom(t *testing.T) {
 		patient     bool
 		want        int
 	}{
-		{name: "fast processors", room: room{processors: 2}, each: 0.4, want: 3},
-		{name: "slow processors", room: room{processors: 2}, each: 0.8, want: 1},
-		{name: "patient labs on slow processors", room: room{processors: 2}, each: 0.8, patient: true, want: 2},
+		{name: "fast processors", room: room{processors: 2}, each: 0.5, want: 3},
+		{name: "slow processors", room: room{processors: 2}, each: 0.9, want: 1},
+		{name: "patient labs on slow processors", room: room{processors: 2}, each: 0.9, patient: true, want: 2},
 		{name: "a busy machine", room: room{processors: 2}, each: 0.4, other: 1, want: 1},
 		{name: "labs that take next to nothing", room: room{processors: 2}, each: 0.01, want: 4},
 		{name: "many processors", room: room{processors: 8}, each: 0.5, want: 12},

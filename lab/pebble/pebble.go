@@ -78,7 +78,9 @@ func Start(t testing.TB, c Config) *Authority {
 	t.Helper()
 	dir := t.TempDir()
 	binary := filepath.Join(dir, "pebble")
-	if out, err := exec.Command("go", "build", "-trimpath", "-ldflags=-w", "-o", binary, "github.com/letsencrypt/pebble/v2/cmd/pebble").CombinedOutput(); err != nil {
+	build := exec.Command("go", "build", "-trimpath", "-ldflags=-w", "-o", binary, "github.com/letsencrypt/pebble/v2/cmd/pebble")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOAMD64=") // "make build" has compiled the standard library in this way.
+	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build pebble: %v\n%s", err, out)
 	}
 	a := &Authority{Directory: fmt.Sprintf("https://%s/dir", net.JoinHostPort(c.Address, fmt.Sprint(c.Port))), config: c}

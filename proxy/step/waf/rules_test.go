@@ -66,7 +66,7 @@ const (
 		"--xx\r\nContent-Disposition: form-data; name=\"photo\"; filename=\"%s\"\r\nContent-Type: image/png\r\n\r\n\x89PNG<script>\r\n--xx--\r\n"
 )
 
-func TestVerdicts(t *testing.T) {
+func TestVerdictsOfTheRules(t *testing.T) {
 	own := func(text string) Config {
 		c := ordinary()
 		c.Own = text

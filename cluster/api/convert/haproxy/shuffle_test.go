@@ -14,7 +14,6 @@ import (
 
 // Files of which each line is valid somewhere, but not together, have valid documents as well.
 func TestShuffledExamples(t *testing.T) {
-	t.Parallel()
 	names, err := filepath.Glob("testdata/*.cfg")
 	if err != nil || len(names) == 0 {
 		t.Fatal("no examples", err)
