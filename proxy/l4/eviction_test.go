@@ -2,6 +2,7 @@ package l4
 
 import (
 	"net"
+	"net/netip"
 	"testing"
 	"time"
 
@@ -66,6 +67,30 @@ func TestUDPFlowsMakeDoWithThePortsThatAreLeft(t *testing.T) {
 	_, _ = c.WriteToUDPAddrPort([]byte("x"), quiet.socket.Address())
 	proxytest.Eventually(t, "a free port", func() bool { return b.l.Open.Load() < before })
 	quiet.query(0)
+}
+
+// The only free port is that of a dead server. A flow that kept it would send the client its own datagram.
+func TestUDPFlowsDoNotTakeTheirServersPort(t *testing.T) {
+	if !enginetest.Isolated(t, fewPorts) {
+		return
+	}
+	alive, _ := proxytest.UDP(t, "127.0.0.1:54", "alive")
+	b := newUDPBench(t, "127.0.0.1:53", time.Hour, DefaultFlows, netip.MustParseAddrPort("127.0.0.1:40000"), alive)
+	var clients []*net.UDPConn
+	for range 199 {
+		c, err := net.DialUDP("udp", &net.UDPAddr{Port: 40001 + len(clients)}, net.UDPAddrFromAddrPort(b.socket.Address()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = c.Close() })
+		_ = c.SetDeadline(time.Now().Add(patience))
+		clients = append(clients, c)
+	}
+	for _, c := range clients[:2] { // Each server is the first choice for one of them.
+		if got := exchange(t, c, ""); got != "alive" {
+			t.Errorf("the client got %q", got)
+		}
+	}
 }
 
 func TestUDPBusyListenerDoesNotDisplaceAQuietOne(t *testing.T) {

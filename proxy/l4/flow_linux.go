@@ -161,6 +161,10 @@ func (p *packets) dial(f *flow, server netip.AddrPort) error {
 		_ = unix.Close(fd)
 		return os.NewSyscallError("connect", err)
 	}
+	if err := p.sourcePorts.RefuseItself(fd, server); err != nil {
+		_ = unix.Close(fd)
+		return err
+	}
 	slot := len(p.slots)
 	if n := len(p.free); n > 0 {
 		slot, p.free = p.free[n-1], p.free[:n-1]

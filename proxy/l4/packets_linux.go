@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pharos-lb/pharos/proxy/accesslog"
+	"github.com/pharos-lb/pharos/proxy/l7/engine/socket"
 	"github.com/pharos-lb/pharos/proxy/listener"
 )
 
@@ -34,6 +35,8 @@ type packets struct {
 	backlog atomic.Int64 // This is when the loop last read a full batch, by package clock.
 	drops   uint32       // The kernel had dropped this many datagrams then.
 	warned  time.Time    // This is when an eviction was last logged.
+
+	sourcePorts socket.SourcePorts
 
 	lingering *listener.Listener // It gets new flows while there is no owner: see Linger.
 	owner     *listener.Listener // listener for new flows; nil: no new flows are accepted

@@ -59,10 +59,10 @@ func (p *SourcePorts) readRange() {
 }
 
 // RefuseItself returns ECONNREFUSED if a socket has connected to itself. That can happen if a server on this machine
-// is down, and the kernel picks the server's port as the source port (simultaneous open, RFC 9293 section 3.5). The
+// is down, and the kernel picks the server's port as the source port (for TCP, see RFC 9293 section 3.5). The
 // socket would read its own request as the answer, and the server could not listen again while it is open.
 func (p *SourcePorts) RefuseItself(fd int, server netip.AddrPort) error {
-	if p.count == 0 { // A loop that only checks servers never calls Scarce.
+	if p.count == 0 { // Loops for health checks and for UDP never call Scarce.
 		p.readRange()
 	}
 	// Most servers listen outside the range, and they save a system call.
