@@ -101,7 +101,7 @@ func (s *servedPool) status(servers bool) PoolStatus {
 		ps.Servers = make([]ServerStatus, 0, len(members))
 	}
 	for _, m := range members {
-		h := m.Health()
+		h := m.EffectiveHealth()
 		if h.Healthy && m.State == health.InService && m.Weight > 0 {
 			ps.Healthy++
 		}

@@ -70,7 +70,7 @@ func (v *view) idle(i int) string {
 	case slices.Contains(v.choice.Spare, i):
 		return "is a backup: it is tried if the others refuse"
 	}
-	h := m.Health()
+	h := m.EffectiveHealth()
 	if h.Reason == "" {
 		return "is not healthy"
 	}

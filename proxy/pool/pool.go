@@ -131,9 +131,7 @@ func (p *Pool) Run(ctx context.Context) {
 		}
 		now := Now()
 		next := p.step(now)
-		// A pool with thousands of servers that keep changing must not use more than
-		// a tenth of a core. So pause nine times as long as the step took.
-		if rest := 9 * (Now() - now); rest > time.Millisecond {
+		if rest := restAfter(Now()-now, len(p.Members())); rest > time.Millisecond {
 			select {
 			case <-ctx.Done():
 				return
@@ -146,6 +144,13 @@ func (p *Pool) Run(ctx context.Context) {
 			timer.Reset(max(next-now, 0))
 		}
 	}
+}
+
+// restAfter returns how long Run pauses after a step. A pool with thousands of servers that keep changing must not use
+// more than a tenth of a core. But a step also takes long if the node waits for a processor meanwhile, and a dead server
+// gets requests during the pause. So the pause has a limit that grows with the pool.
+func restAfter(took time.Duration, servers int) time.Duration {
+	return min(9*took, time.Duration(servers)*time.Millisecond, time.Second)
 }
 
 // poke makes Run call step soon.

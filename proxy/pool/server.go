@@ -106,7 +106,9 @@ type Health struct {
 	Ejected time.Duration // end of the ejection by Now; 0: the server is not ejected
 }
 
-// Health returns a snapshot of the server's observed health.
+const notChecked = "not checked yet"
+
+// Health returns a snapshot of the server's observed health. Requests follow it a moment later: see [Member.EffectiveHealth].
 func (s *Server) Health() Health {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -124,7 +126,7 @@ func (s *Server) Health() Health {
 	case s.why != "":
 		h.Reason = s.why
 	case !h.Checked:
-		h.Reason = "not checked yet"
+		h.Reason = notChecked
 	}
 	if s.ejector.Out() {
 		h.Ejected = s.ejector.Until()
@@ -155,6 +157,7 @@ type standing uint8
 const (
 	down    standing = iota
 	unknown          // the first check has not ended yet
+	doubtful         // all checks so far have failed, but they are too few to decide
 	trial            // taken out after failures; one request may test the server
 	up
 )
@@ -177,8 +180,10 @@ func (s *Server) stand(c *health.Config, now time.Duration) (st standing, next t
 		}
 		s.trying = false // the previous test has not ended in time
 		return trial, never
-	case s.checked && state == health.Unknown:
+	case s.checked && !s.machine.Checked():
 		return unknown, never
+	case s.checked && state == health.Unknown:
+		return doubtful, never
 	}
 	return up, never
 }

@@ -15,7 +15,7 @@ func (v *view) settled() bool {
 		return true
 	}
 	for _, m := range v.members {
-		if m.State != health.Maintenance && !m.Health().Checked {
+		if m.State != health.Maintenance && !m.EffectiveHealth().Checked {
 			return false
 		}
 	}

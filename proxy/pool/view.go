@@ -26,8 +26,20 @@ type Member struct {
 	// server gets no new requests.
 	Effective float64
 
+	standing  standing
 	persisted bool          // the server serves the sessions that are bound to it
 	heeded    health.Advice // what its agent had said when the view was made
+}
+
+// EffectiveHealth returns the server's health without a verdict that requests do not follow yet. Reports use it: a node
+// announces its VIP as soon as its servers are called healthy, and requests must not be refused then.
+func (m Member) EffectiveHealth() Health {
+	if m.standing == unknown {
+		return Health{State: health.Unknown, Reason: notChecked}
+	}
+	h := m.Health()
+	h.Healthy = m.standing == up
+	return h
 }
 
 // view is an immutable snapshot of the pool's servers and their state.
@@ -167,7 +179,7 @@ func (p *Pool) build(members []Member, standings []standing, now time.Duration) 
 	for i := range members {
 		m := &members[i]
 		v.names[m.Name] = i
-		m.Effective = 0
+		m.Effective, m.standing = 0, standings[i]
 		m.aside.Store(true)
 		// A slow start reduces only a server's weight, not its limit. If the other
 		// servers are full, requests must not wait or be refused while this one is nearly
