@@ -18,7 +18,7 @@ const (
 	portPause = 250 * time.Millisecond
 	// A share of 1/portReserve of the source ports stays free for health checks, BGP and other programs.
 	portReserve = 32
-	// The operator may change the range of ports at any time, so it is read again after rangeLife connections.
+	// The operator may change the range of ports at any time, so it is read again after rangeLife uses.
 	rangeLife = 4096
 )
 
@@ -34,7 +34,7 @@ func Connect(fd int, server netip.AddrPort) error {
 // It belongs to one loop. The zero value is ready for use.
 type SourcePorts struct {
 	count, highest int // These describe the machine's range. They are 0 if it cannot be read.
-	untilRead      int // The range is read again after this number of connections.
+	untilRead      int // The range is read again after this number of uses.
 	scarce         bool
 	paused         map[netip.AddrPort]time.Duration // It has the end of each server's pause, by the loop's clock.
 }
@@ -62,9 +62,7 @@ func (p *SourcePorts) readRange() {
 // is down, and the kernel picks the server's port as the source port (for TCP, see RFC 9293 section 3.5). The
 // socket would read its own request as the answer, and the server could not listen again while it is open.
 func (p *SourcePorts) RefuseItself(fd int, server netip.AddrPort) error {
-	if p.count == 0 { // Loops for health checks and for UDP never call Scarce.
-		p.readRange()
-	}
+	p.readRange() // Loops for health checks and for UDP never call Scarce.
 	// Most servers listen outside the range, and they save a system call.
 	if port := int(server.Port()); port > p.highest || port <= p.highest-p.count {
 		return nil
