@@ -60,10 +60,9 @@ boot() {
 	find "$modules" -name '*.xz' -exec xz -d {} + # newer ones are compressed
 	(cd "$root" && find . | cpio -o -H newc --quiet) >"$dir/$1.initrd"
 	rm -r "$root"
-	# Protections of memory, five levels of page tables and fast string instructions are slow to emulate, and no test is about them.
-	timeout 20m qemu-system-x86_64 -accel tcg,thread=single -m 1500 -smp 2 -cpu max,-cx16,-la57,-erms,-fsrm,-smap,-smep,-pku -nographic -no-reboot -net none \
+	timeout 20m qemu-system-x86_64 -accel tcg,thread=single -m 1500 -smp 2 -cpu max,-cx16 -nographic -no-reboot -net none \
 		-kernel "$dir/$1"/boot/vmlinuz-* -initrd "$dir/$1.initrd" \
-		-append "console=ttyS0 quiet no_timer_check pti=off spectre_v2=off retbleed=off spec_rstack_overflow=off init_on_alloc=0 panic=-1 rdinit=/init" </dev/null >"$dir/$1.log" 2>&1 || true
+		-append "console=ttyS0 quiet no_timer_check panic=-1 rdinit=/init" </dev/null >"$dir/$1.log" 2>&1 || true
 	tr -d '\r' <"$dir/$1.log" | sed -n "s/^kernel: /$1: /p"
 	grep -q '^kernel: all tests have passed' "$dir/$1.log" || { grep -vE '^ *(=== |--- PASS)' "$dir/$1.log" | tail -n 100; return 1; }
 }
