@@ -147,18 +147,22 @@ func codesOf(reasons []oracle.Reason) (out []oracle.Code) {
 }
 
 func TestADrillThatPasses(t *testing.T) {
-	s := newFakeSite(t)
-	s.fault.harmless, s.fault.passes, s.fault.met = true, true, 1
-	var told []string
-	result, err := Run(t.Context(), s, bgpReset(), quick(), slog.New(slog.DiscardHandler), func(what string) { told = append(told, what) })
-	if err != nil {
-		t.Fatal(err)
-	}
-	if v := result.Verdict; len(v.Invalid) > 0 || !v.Back || v.Windows[2].Name != "return" || !v.Windows[2].Observed {
-		t.Errorf("invalid %v, back %v, windows %+v", v.Invalid, v.Back, v.Windows)
-	}
-	if !slices.Contains(told, "the router took n2 back") {
-		t.Errorf("told %q", told)
+	for name, late := range map[string]bool{"after the injection": false, "during the injection": true} {
+		t.Run(name, func(t *testing.T) {
+			s := newFakeSite(t)
+			s.fault.harmless, s.fault.passes, s.fault.endsLate, s.fault.met = true, true, late, 1
+			var told []string
+			result, err := Run(t.Context(), s, bgpReset(), quick(), slog.New(slog.DiscardHandler), func(what string) { told = append(told, what) })
+			if err != nil {
+				t.Fatal(err)
+			}
+			if v := result.Verdict; len(v.Invalid) > 0 || !v.Back || v.Windows[2].Name != "return" || !v.Windows[2].Observed {
+				t.Errorf("invalid %v, back %v, windows %+v", v.Invalid, v.Back, v.Windows)
+			}
+			if !slices.Contains(told, "the router took n2 back") {
+				t.Errorf("told %q", told)
+			}
+		})
 	}
 }
 

@@ -105,6 +105,7 @@ type fakeFault struct {
 	startsDead bool // the node comes back and does not serve, although the router has it
 	harmless   bool // the node goes on serving, and the router keeps it, unless it passes
 	passes     bool // the router drops the node for a moment
+	endsLate   bool // that moment is over before Inject returns
 	met        uint64
 
 	injected, reverted int
@@ -278,10 +279,15 @@ func (f *fakeFault) Inject(context.Context) (fault.Moment, error) {
 		return m, nil
 	}
 	if f.passes {
+		over := make(chan struct{})
 		time.AfterFunc(f.detects, func() {
 			f.site.route(others...)
-			time.AfterFunc(f.detects, func() { f.site.route(f.site.Nodes()...) }) // after, whatever holds the machine up
+			time.AfterFunc(f.detects, func() { f.site.route(f.site.Nodes()...); close(over) }) // after, whatever holds the machine up
 		})
+		if f.endsLate {
+			<-over
+			<-time.After(f.detects) // The drill reads both changes meanwhile.
+		}
 	}
 	if f.harmless {
 		m.Done = time.Now()

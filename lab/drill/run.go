@@ -399,6 +399,9 @@ func (r *run) awaitReturn(ctx context.Context) error {
 // come, and the options are Lenient, it records that the step had no effect.
 func (r *run) awaitHops(ctx context.Context, limit time.Duration, present bool, told string) error {
 	err := within(ctx, limit, func(ctx context.Context) error {
+		if r.scenario.Passing && !present { // Only the first router must notice such a fault.
+			return r.router.awaitDrop(ctx, r.node, r.history.Steps[len(r.history.Steps)-1].Began)
+		}
 		return errors.Join(r.router.await(ctx, r.node, present), r.awaitOthers(ctx, present))
 	})
 	var late *lateError

@@ -183,10 +183,24 @@ func (w *watcher) await(ctx context.Context, node string, present bool) error {
 		}
 		return nil
 	}
-	// To change an IPv6 route, FRR deletes it first, and a neighbor entry is deleted before
-	// it is found again. So an empty table does not count.
-	return w.awaitThat(ctx, func(names []string) bool { return len(names) > 0 && slices.Contains(names, node) == present },
+	return w.awaitThat(ctx, func(names []string) bool { return shows(names, node, present) },
 		func(names []string) string { return w.words.awaited(node, names, present) })
+}
+
+// shows reports whether a table shows that the node is present, or that it is not. To change an IPv6 route, FRR deletes
+// it first, and a neighbor entry is deleted before it is found again. So an empty table shows neither.
+func shows(names []string, node string, present bool) bool {
+	return len(names) > 0 && slices.Contains(names, node) == present
+}
+
+// awaitDrop waits until the node has lost its traffic at some time after since. It may have got it back already, because
+// a BGP session can be up again before the command that has reset it returns.
+func (w *watcher) awaitDrop(ctx context.Context, node string, since time.Time) error {
+	if unwatched(w.site) != nil {
+		return nil
+	}
+	return w.awaitThat(ctx, func(names []string) bool { return shows(names, node, false) || w.lastWithout(node).After(since) },
+		func(names []string) string { return w.words.awaited(node, names, false) })
 }
 
 // awaitThat waits until so returns true for the nodes that have the traffic. awaited
