@@ -23,7 +23,9 @@ PROTOC_GEN_GO_GRPC := google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.2
 # Go's cache of results does not notice a change of the kernel or of FRR, and it takes half a minute to keep it.
 # With -trimpath, Go's build cache also serves a clone in another folder.
 # PAUSE=300 pauses the tests at random moments for up to 300 ms, to find those that fail by chance.
-TESTS := bin/gotest -count 1 -vet=off -ldflags=-w -trimpath $(if $(PAUSE),-exec '$(CURDIR)/lab/presubmit/paused.sh $(PAUSE)')
+# STALL=300 does that to single threads, while the others go on.
+TESTS := bin/gotest -count 1 -vet=off -ldflags=-w -trimpath $(if $(PAUSE),-exec '$(CURDIR)/lab/presubmit/paused.sh $(PAUSE)') \
+	$(if $(STALL),-exec '$(CURDIR)/bin/stall $(STALL)')
 PLAIN_TESTS := CGO_ENABLED=0 $(TESTS)
 # The race detector allocates itself: these run without it.
 ALLOCATES := Allocat|CostNothing|HasMemoryFor
@@ -163,8 +165,10 @@ test-norace: bin/gotest
 	@RAPID_SEED=1 PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(PLAIN_TESTS) -run '($(ALLOCATES)|^($(COMPUTES))$$)' \
 		$(call having,Test.*($(ALLOCATES)).*|$(COMPUTES))
 
-bin/gotest: $(wildcard lab/presubmit/gotest/*.go)
-	@$(PLAIN) $(GO) build -o $@ ./lab/presubmit/gotest
+bin/gotest: $(wildcard lab/presubmit/gotest/*.go) | $(if $(STALL),bin/stall)
+bin/stall: $(wildcard lab/presubmit/stall/*.go)
+bin/gotest bin/stall:
+	@$(PLAIN) $(GO) build -o $@ ./lab/presubmit/$(@F)
 
 $(ROUTER_FROM): | deps-test
 	@lab/images/debian-root.sh trixie $@
