@@ -62,26 +62,26 @@ func TestTheClientIsWhomAPROXYHeaderNames(t *testing.T) {
 		t.Run(fmt.Sprintf("%s, HTTP/2 %v", protocol, tt.http2), func(t *testing.T) {
 			p := start(t, config)
 			for _, source := range []string{"203.0.113.7:4000", "[2001:db8::7]:4000"} {
-				header := introduction(t, source)
-				tr := &http.Transport{
-					DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-						c, err := new(net.Dialer).DialContext(ctx, network, address)
-						if err == nil {
-							_, err = c.Write(header)
-						}
-						return c, err
-					},
+				conn := introduce(t, listening(p), source)
+				var c *http.Client
+				switch {
+				case tt.http2:
+					tr := &http.Transport{
+						DialContext: func(context.Context, string, string) (net.Conn, error) { return conn, nil },
+						Protocols:   new(http.Protocols),
+					}
+					defer tr.CloseIdleConnections()
+					tr.Protocols.SetHTTP2(protocol == HTTPS)
+					tr.Protocols.SetUnencryptedHTTP2(protocol == HTTP)
+					if protocol == HTTPS {
+						tr.TLSClientConfig = trusting(config)
+					}
+					c = &http.Client{Transport: tr, Timeout: patience}
+				case protocol == HTTPS:
+					c = clientOn(cryptotls.Client(conn, trusting(config)))
+				default:
+					c = clientOn(conn)
 				}
-				defer tr.CloseIdleConnections()
-				var use http.Protocols
-				use.SetHTTP1(!tt.http2)
-				use.SetHTTP2(tt.http2 && protocol == HTTPS)
-				use.SetUnencryptedHTTP2(tt.http2 && protocol == HTTP)
-				tr.Protocols = &use
-				if protocol == HTTPS {
-					tr.TLSClientConfig = trusting(config)
-				}
-				c := &http.Client{Transport: tr, Timeout: patience}
 				want := fmt.Sprintf("%s %s", protocol, netip.MustParseAddrPort(source).Addr())
 				for range 2 {
 					if status, body := get(t, c, string(protocol)+"://"+listening(p)+"/"); status != 200 || body != want {

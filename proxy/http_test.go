@@ -37,32 +37,11 @@ func named(name string) http.HandlerFunc {
 	}
 }
 
-func client(t *testing.T) *http.Client {
-	t.Helper()
-	tr := &http.Transport{MaxIdleConnsPerHost: 100}
-	t.Cleanup(tr.CloseIdleConnections)
-	return &http.Client{Transport: tr, Timeout: patience}
-}
-
-func get(t *testing.T, c *http.Client, url string) (int, string) {
-	t.Helper()
-	res, err := c.Get(url)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = res.Body.Close() }()
-	b, err := io.ReadAll(res.Body)
-	if err != nil {
-		t.Fatalf("body of %s: %v", url, err)
-	}
-	return res.StatusCode, string(b)
-}
-
 func TestHTTPSharesFollowWeightsOnKeptConnections(t *testing.T) {
 	p := start(t, oneListener(HTTP,
 		Server{Name: "a", Address: webServer(t, named("a")), Weight: 2},
 		Server{Name: "b", Address: webServer(t, named("b")), Weight: 1}))
-	c := client(t)
+	c := clientOn(dial(t, listening(p)))
 	got := map[string]int{}
 	for range 60 {
 		status, body := get(t, c, "http://"+listening(p)+"/")
@@ -291,7 +270,7 @@ func TestHTTPWithoutServers(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			p := start(t, oneListener(HTTP, tt.servers...))
-			c := client(t)
+			c := clientOn(dial(t, listening(p)))
 			for range 3 { // the connection stays usable after a complete request
 				if status, _ := get(t, c, "http://"+listening(p)+"/"); status != tt.want {
 					t.Errorf("status = %d, want %d", status, tt.want)

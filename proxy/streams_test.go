@@ -170,7 +170,7 @@ func TestBalanceFirstFillsOneServerAfterTheOther(t *testing.T) {
 	p := start(t, config)
 	got := ""
 	for range 5 { // Each client keeps its connection.
-		_, body := get(t, client(t), "http://"+listening(p)+"/")
+		_, body := get(t, clientOn(dial(t, listening(p))), "http://"+listening(p)+"/")
 		got += body
 	}
 	if got != "aabbc" {

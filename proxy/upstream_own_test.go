@@ -39,7 +39,7 @@ func TestServersWithAConnectionOfTheirOwn(t *testing.T) {
 		}
 		p := run(t, config(false))
 		proxytest.Eventually(t, "four healthy servers", func() bool { return p.Status().Pools[0].Healthy == 4 })
-		c := client(t)
+		c := clientOn(dial(t, listening(p)))
 		answers := func() (all []string) {
 			for range 12 {
 				_, body := get(t, c, "http://"+listening(p)+"/")

@@ -43,9 +43,9 @@ func play(role string) int {
 		return 3
 	case "crashes":
 		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
-		select {}
+		hang()
 	case "hangs":
-		select {}
+		hang()
 	case "is ready":
 		say(Message{Kind: Ready, Version: "v2"})
 		_, _, _ = p.Predecessor().Receive(context.Background()) // until it is ended
@@ -53,18 +53,21 @@ func play(role string) int {
 		say(Message{Kind: Failed, Error: "it is Wednesday"})
 	case "is of another opinion":
 		say(Message{Kind: Done})
-		select {}
+		hang()
 	case "talks nonsense":
 		_, _ = io.WriteString(p.Predecessor().conn, strings.Repeat("nonsense", 10))
-		select {}
+		hang()
 	case "hangs up":
 		_ = p.Predecessor().Close()
-		select {}
+		hang()
 	case "first", "second", "third":
 		return generation(p, role)
 	}
 	return 0
 }
+
+// hang waits until the process is killed. An empty select would not do, since Go ends a process whose goroutines all wait for ever.
+func hang() { <-time.After(time.Hour) }
 
 // generation is one of three processes that run a node one after the other. The
 // third serves until it is told to stop, and ends with code 7.

@@ -202,6 +202,7 @@ func (d *doors) expects(a net.Addr) bool {
 func TestAListenerThatNobodyAcceptsFrom(t *testing.T) {
 	for _, address := range []string{"127.0.0.1:0", "[::1]:0"} {
 		t.Run(address, func(t *testing.T) {
+			t.Parallel()
 			ln, err := net.Listen("tcp", address)
 			if err != nil {
 				t.Skip(err)
@@ -213,7 +214,8 @@ func TestAListenerThatNobodyAcceptsFrom(t *testing.T) {
 			done := make(chan struct{})
 			go func() { defer close(done); _ = v.Run(ctx) }()
 			defer func() { cancel(); <-done }()
-			hung := Target{Key: Key{"tcp", ln.Addr().(*net.TCPAddr).AddrPort()}, Kind: Stream, Interval: 20 * time.Millisecond, Timeout: 20 * time.Millisecond, Fall: 3}
+			// The timeout also limits the connect, and a busy machine must not make that fail.
+			hung := Target{Key: Key{"tcp", ln.Addr().(*net.TCPAddr).AddrPort()}, Kind: Stream, Interval: 20 * time.Millisecond, Timeout: time.Second, Fall: 3}
 			v.Follow([]Target{hung})
 			await(t, v, "it has fallen", func(s State) bool { return s.Targets[hung.Key].Fallen })
 			if n := d.count(); n != 1 {

@@ -68,12 +68,12 @@ func TestIdleConnectionIsCut(t *testing.T) { proxytest.EachEngine(t, testIdleCon
 func testIdleConnectionIsCut(t *testing.T, kind choice.Kind) {
 	_, l, address := serve(t, kind, 50*time.Millisecond, proxytest.TCP(t, proxytest.Echo))
 	c, err := net.Dial("tcp", address)
-	if err != nil {
-		t.Fatal(err)
+	if err == nil { // On a busy machine, the reset can come before Dial returns.
+		defer func() { _ = c.Close() }()
+		_ = c.SetDeadline(time.Now().Add(patience))
+		_, err = io.ReadAll(c)
 	}
-	defer func() { _ = c.Close() }()
-	_ = c.SetDeadline(time.Now().Add(patience))
-	if _, err := io.ReadAll(c); !errors.Is(err, syscall.ECONNRESET) {
+	if !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("an idle connection reads %v, want a reset", err)
 	}
 	proxytest.Eventually(t, "the end of the connection counted", func() bool { return l.Requests.Load() > 0 })
