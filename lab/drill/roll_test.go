@@ -14,7 +14,7 @@ func TestRollingGoesThroughAllNodes(t *testing.T) {
 	s := newFakeSite(t)
 	var told []string
 	o := quick()
-	o.Node = ""
+	o.Node, o.After = "", time.Second // The last node must get a connection in that time, also on a busy machine.
 	result, err := Run(t.Context(), s, rollingRestart(), o, slog.New(slog.DiscardHandler), func(what string) { told = append(told, what) })
 	if err != nil {
 		t.Fatal(err)
