@@ -155,10 +155,10 @@ func (s *Server) LogFailure(now time.Time) (muted uint64, log bool) {
 type standing uint8
 
 const (
-	down    standing = iota
-	unknown          // the first check has not ended yet
-	doubtful         // all checks so far have failed, but they are too few to decide
-	trial            // taken out after failures; one request may test the server
+	down     standing = iota
+	unknown           // the first check has not ended yet
+	doubtful          // all checks so far have failed, but they are too few to decide
+	trial             // taken out after failures; one request may test the server
 	up
 )
 

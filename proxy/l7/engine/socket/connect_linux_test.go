@@ -36,6 +36,28 @@ func TestTheKernelDoesNotSearchForPortsDuringAPause(t *testing.T) {
 	}
 }
 
+func TestAConnectionToItselfIsRefusedAfterTheRangeOfPortsHasChanged(t *testing.T) {
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = unix.Close(fd) }()
+	if err := unix.Bind(fd, Sockaddr(netip.MustParseAddrPort("127.0.0.1:0"))); err != nil {
+		t.Fatal(err)
+	}
+	own := Local(fd)
+	if err := unix.Connect(fd, Sockaddr(own)); err != nil {
+		t.Fatal(err)
+	}
+	p := SourcePorts{count: 1, highest: 1, untilRead: rangeLife} // It has just read a range without this port.
+	for range rangeLife + 1 {
+		err = p.RefuseItself(fd, own)
+	}
+	if !errors.Is(err, unix.ECONNREFUSED) {
+		t.Errorf("the result is %v, want a refusal", err)
+	}
+}
+
 // BenchmarkConnectBesideMany measures one more connection to a server whose other connections have 60 % of the ports.
 func BenchmarkConnectBesideMany(b *testing.B) {
 	low, high, err := ports.Range()
