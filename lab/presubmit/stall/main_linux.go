@@ -5,6 +5,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -18,8 +19,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// longestGap is the longest time between two stalls.
-const longestGap = 10 * time.Millisecond
+const (
+	// longestGap is the longest time between two stalls.
+	longestGap = 10 * time.Millisecond
+	// The kernel refuses to trace a thread that is ending. More refusals than this in a row mean that it allows no tracing.
+	mostRefused = 100
+)
 
 func main() {
 	var ms int
@@ -51,9 +56,13 @@ func run(cmd *exec.Cmd, longest time.Duration) (int, error) {
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
+	refused := 0
 	for {
 		select {
 		case err := <-ended:
+			if refused > mostRefused {
+				return 2, errors.New("the kernel does not allow ptrace, so no thread was held: run this as root")
+			}
 			if code := cmd.ProcessState.ExitCode(); code >= 0 {
 				return code, nil
 			}
@@ -61,7 +70,13 @@ func run(cmd *exec.Cmd, longest time.Duration) (int, error) {
 		case s := <-signals:
 			_ = cmd.Process.Signal(s) // It may have ended.
 		case <-time.After(rand.N(longestGap)):
-			if thread, ok := runningThread(cmd.Process.Pid); ok {
+			thread, ok := runningThread(cmd.Process.Pid)
+			switch {
+			case !ok:
+			case unix.PtraceSeize(thread) != nil:
+				refused++
+			default:
+				refused = 0
 				hold(thread, time.Duration(float64(longest)*math.Pow(rand.Float64(), 3))) // Most stalls are short.
 			}
 		}
@@ -83,11 +98,8 @@ func runningThread(pid int) (thread int, ok bool) {
 	return 0, false
 }
 
-// hold stops one thread for a while. The thread may end at any moment, and then there is nothing left to do.
+// hold stops a traced thread for a while, and then lets it go. The thread may end at any moment, and then there is nothing left to do.
 func hold(thread int, d time.Duration) {
-	if unix.PtraceSeize(thread) != nil {
-		return
-	}
 	_ = unix.PtraceInterrupt(thread)
 	status := await(thread)
 	if !status.Stopped() {
