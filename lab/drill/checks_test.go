@@ -150,9 +150,13 @@ func TestADrillThatPasses(t *testing.T) {
 	for name, late := range map[string]bool{"after the injection": false, "during the injection": true} {
 		t.Run(name, func(t *testing.T) {
 			s := newFakeSite(t)
-			s.fault.harmless, s.fault.passes, s.fault.endsLate, s.fault.met = true, true, late, 1
+			s.fault.harmless, s.fault.passes, s.fault.met = true, true, 1
+			log, awaitRead := s.readMarks()
+			if late {
+				s.fault.afterPassing = awaitRead
+			}
 			var told []string
-			result, err := Run(t.Context(), s, bgpReset(), quick(), slog.New(slog.DiscardHandler), func(what string) { told = append(told, what) })
+			result, err := Run(t.Context(), s, bgpReset(), quick(), log, func(what string) { told = append(told, what) })
 			if err != nil {
 				t.Fatal(err)
 			}

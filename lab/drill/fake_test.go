@@ -2,6 +2,7 @@ package drill
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -105,8 +106,9 @@ type fakeFault struct {
 	startsDead bool // the node comes back and does not serve, although the router has it
 	harmless   bool // the node goes on serving, and the router keeps it, unless it passes
 	passes     bool // the router drops the node for a moment
-	endsLate   bool // that moment is over before Inject returns
 	met        uint64
+	// afterPassing makes Inject wait until that moment is over, and is called then. It may be nil.
+	afterPassing func()
 
 	injected, reverted int
 }
@@ -215,6 +217,28 @@ func (s *fakeSite) say(line string) {
 	}
 }
 
+// readMarks returns a log for a drill, and a function that waits until that drill has read all that the monitor has
+// printed. The function prints a mark, which the drill logs because it cannot parse it.
+func (s *fakeSite) readMarks() (log *slog.Logger, awaitRead func()) {
+	read := make(markWriter, 1)
+	return slog.New(slog.NewTextHandler(read, &slog.HandlerOptions{Level: slog.LevelDebug})), func() {
+		s.say(mark)
+		<-read
+	}
+}
+
+const mark = "the mark of the test"
+
+// markWriter gets a value for each line of a log that has the mark.
+type markWriter chan struct{}
+
+func (w markWriter) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte(mark)) {
+		w <- struct{}{}
+	}
+	return len(line), nil
+}
+
 // write writes the routes' file; the caller holds mu.
 func (s *fakeSite) write() {
 	type hop map[string]any
@@ -284,9 +308,9 @@ func (f *fakeFault) Inject(context.Context) (fault.Moment, error) {
 			f.site.route(others...)
 			time.AfterFunc(f.detects, func() { f.site.route(f.site.Nodes()...); close(over) }) // after, whatever holds the machine up
 		})
-		if f.endsLate {
+		if f.afterPassing != nil {
 			<-over
-			<-time.After(f.detects) // The drill reads both changes meanwhile.
+			f.afterPassing()
 		}
 	}
 	if f.harmless {

@@ -74,14 +74,6 @@ func TestAPausedNodeStaysPausedUntilItsProbesHaveFailed(t *testing.T) {
 	}
 }
 
-// signal is a log that a test can wait for.
-type signal chan struct{}
-
-func (s signal) Write(line []byte) (int, error) {
-	s <- struct{}{}
-	return len(line), nil
-}
-
 // If a fault need not take the node out, it may still do so in the end. Then the run lasts
 // until the node is back.
 func TestRunLeavesAWholeSite(t *testing.T) {
@@ -89,15 +81,14 @@ func TestRunLeavesAWholeSite(t *testing.T) {
 	s.fault.harmless = true
 	o := quick()
 	o.Hold = 200 * time.Millisecond
-	logged := make(signal, 8)
+	log, awaitRead := s.readMarks()
 	var told []string
-	_, err := Run(t.Context(), s, cpuStarve(), o, slog.New(slog.NewTextHandler(logged, &slog.HandlerOptions{Level: slog.LevelDebug})), func(what string) {
+	_, err := Run(t.Context(), s, cpuStarve(), o, log, func(what string) {
 		told = append(told, what)
 		switch what {
 		case "feed n2":
 			s.route("n1", "n3")
-			s.say("a line that is logged, since nobody understands it, once the one before was read")
-			<-logged
+			awaitRead()
 		case "the router's next hops are n1, n3; waiting until they are n1, n2, n3":
 			s.route("n1", "n2", "n3")
 		}
