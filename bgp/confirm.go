@@ -65,14 +65,16 @@ func (s *session) confirm(ctx context.Context, receipts []receipt) bool {
 	return true
 }
 
-// settled reports whether the UPDATE of a receipt was sent or its connection
-// has ended. The caller holds mu.
+// settled reports whether the UPDATE of a receipt was sent or is not needed, or
+// whether its connection has ended. The caller holds mu.
 func (s *session) settled(r receipt) bool {
 	if s.link != r.link {
 		return true
 	}
 	if r.action == withdraw {
-		return r.link.observer.withdrawn[r.prefix] > r.after
+		// At the start of a session, the engine may not have announced the route yet.
+		// Then it sends nothing, or the withdrawal right behind the announcement.
+		return r.link.observer.withdrawn[r.prefix] > r.after || !r.link.observer.told[r.prefix]
 	}
 	return r.link.observer.announced[r.prefix] > r.after
 }
