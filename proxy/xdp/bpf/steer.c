@@ -275,6 +275,20 @@ struct outer6 {
 
 /* ---- who knows a packet ---- */
 
+/* read_header is read_ip as a function that is not static. The kernel verifies such a function once, and not for each
+ * way to it. */
+__noinline int read_header(struct __sk_buff *skb, __u32 at, __u32 ethertype, struct packet *p)
+{
+	return p ? read_ip(skb, at, ethertype, p) : -1;
+}
+
+/* read_packet calls read_header. Older kernels only let it have memory that has been written before. */
+static __always_inline int read_packet(struct __sk_buff *skb, __u32 at, __u16 ethertype, struct packet *p)
+{
+	__builtin_memset(p, 0, sizeof(*p));
+	return read_header(skb, at, ethertype, p);
+}
+
 static __always_inline struct table *table(void)
 {
 	__u32 zero = 0, which;
@@ -472,12 +486,12 @@ static __always_inline int knows_error(struct __sk_buff *skb, struct table *t, s
 	if (p->protocol == IPPROTO_ICMP) {
 		if (type != ICMP_DEST_UNREACH && type != ICMP_TIME_EXCEEDED && type != ICMP_PARAMETERPROB)
 			return 1;
-		if (read_ip(skb, p->l4 + 8, bpf_htons(ETH_P_IP), &quoted))
+		if (read_packet(skb, p->l4 + 8, bpf_htons(ETH_P_IP), &quoted))
 			return 1;
 	} else {
 		if (type < 1 || type > 4)
 			return 1;
-		if (read_ip(skb, p->l4 + 8, bpf_htons(ETH_P_IPV6), &quoted))
+		if (read_packet(skb, p->l4 + 8, bpf_htons(ETH_P_IPV6), &quoted))
 			return 1;
 	}
 	if (quoted.fragment == 2)
@@ -806,7 +820,7 @@ static __noinline int from_stranger(struct __sk_buff *skb, struct table *t)
 
 	if (!t->count)
 		return refused(t);
-	if (t->count == 1 || read_ip(skb, ETH_HLEN, skb->protocol, &p) || read_flow(skb, &p, &f))
+	if (t->count == 1 || read_packet(skb, ETH_HLEN, skb->protocol, &p) || read_flow(skb, &p, &f))
 		return hand_on(t->order[0], 0);
 	slot = first(t, &f, &flags);
 	if (slot < MAX_NODES)
@@ -866,7 +880,7 @@ static __always_inline int from_tunnel(struct __sk_buff *skb, struct table *t, _
 	__u32 slot;
 
 	count(COUNT_RECEIVED);
-	if (read_ip(skb, ETH_HLEN + length, ethertype, &p) || !is_vip(&p.to, ending_of(&p.to))) {
+	if (read_packet(skb, ETH_HLEN + length, ethertype, &p) || !is_vip(&p.to, ending_of(&p.to))) {
 		count(COUNT_STRANGERS);
 		return TC_ACT_SHOT;
 	}
@@ -984,7 +998,7 @@ static __always_inline int learn(struct __sk_buff *skb, struct table *t, __u32 s
 	struct packet p;
 	struct flow f;
 
-	if (!read_ip(skb, outer->l4 + sizeof(struct udphdr) + sizeof(*h), h->data.ethertype, &p) && !read_flow(skb, &p, &f)) {
+	if (!read_packet(skb, outer->l4 + sizeof(struct udphdr) + sizeof(*h), h->data.ethertype, &p) && !read_flow(skb, &p, &f)) {
 		o = owner_of(&f, &is);
 		if (o)
 			*o = is;
@@ -997,7 +1011,7 @@ static __noinline int steer_any(struct __sk_buff *skb, struct table *t)
 {
 	struct packet p;
 
-	if (read_ip(skb, ETH_HLEN, skb->protocol, &p))
+	if (read_packet(skb, ETH_HLEN, skb->protocol, &p))
 		return TC_ACT_OK;
 	if (p.protocol == IPPROTO_UDP && !p.fragment && p.l4 == ETH_HLEN + (p.from.family == AF_INET ? sizeof(struct iphdr) : sizeof(struct ipv6hdr))) {
 		struct {
@@ -1030,7 +1044,7 @@ static __noinline int refuse(struct __sk_buff *skb, __u32 mtu)
 	struct packet p;
 
 	count(COUNT_TOO_BIG);
-	return read_ip(skb, ETH_HLEN, skb->protocol, &p) ? TC_ACT_SHOT : too_big(skb, mtu, &p);
+	return read_packet(skb, ETH_HLEN, skb->protocol, &p) ? TC_ACT_SHOT : too_big(skb, mtu, &p);
 }
 
 SEC("tc")
