@@ -12,9 +12,8 @@ import (
 	"github.com/pharos-lb/pharos/lab/topo"
 )
 
-// mountScript makes bind mounts, and then runs a command in its place. Its arguments are
-// triples of options, source and target, then "--", and then the command.
-const mountScript = `while [ "$1" != -- ]; do mount -o "$1" "$2" "$3" || exit 125; shift 3; done; shift; exec "$@"`
+// mountScript makes the mounts that the file $1 lists, and then runs its other arguments in its place.
+const mountScript = `mount --all --fstab "$1" || exit 125; shift; exec "$@"`
 
 // Command returns a command that runs argv inside a node. It has the node's network
 // namespace, the files that the topology binds, and the lab's pharos first in PATH. For a
@@ -31,12 +30,8 @@ func (l *Lab) Command(ctx context.Context, node string, argv ...string) *exec.Cm
 		return cmd
 	}
 	args := []string{"--net=" + l.NetnsPath(node), "--"}
-	if mounts := l.state.Mounts[node]; len(mounts) > 0 {
-		args = append(args, "unshare", "--mount", "--", "sh", "-c", mountScript, "sh")
-		for _, m := range mounts {
-			args = append(args, m.options(), m.Source, m.Target)
-		}
-		args = append(args, "--")
+	if len(l.state.Mounts[node]) > 0 {
+		args = append(args, "unshare", "--mount", "--", "sh", "-c", mountScript, "sh", l.state.fstab(node))
 	}
 	cmd := exec.CommandContext(ctx, "nsenter", append(args, argv...)...)
 	cmd.Env = l.environment(n)

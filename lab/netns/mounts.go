@@ -1,6 +1,7 @@
 package netns
 
 import (
+	"crypto/rand"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -66,4 +67,32 @@ func standIn(target string, folder bool) error {
 		return err
 	}
 	return os.WriteFile(target, nil, 0o644)
+}
+
+// fstab returns the file that lists the mounts of a node, in the format of fstab(5). With it, one
+// process makes all mounts. A process for each of them took longer than most commands on a router.
+func (s *state) fstab(node string) string { return filepath.Join(labDir(s.Name), node+".fstab") }
+
+// writeFstabs writes those of these files that are missing. A lab of an earlier release has none.
+func (s *state) writeFstabs() error {
+	escape := strings.NewReplacer(" ", `\040`, "\t", `\011`, "\n", `\012`, `\`, `\134`).Replace
+	for node, mounts := range s.Mounts {
+		file := s.fstab(node)
+		if _, err := os.Stat(file); err == nil {
+			continue
+		}
+		var table []byte
+		for _, m := range mounts {
+			table = fmt.Appendf(table, "%s %s none %s\n", escape(m.Source), escape(m.Target), m.options())
+		}
+		// Another command may open the lab at the same time, and must not see half of the file.
+		own := file + "." + rand.Text()
+		if err := os.WriteFile(own, table, 0o644); err != nil {
+			return err
+		}
+		if err := os.Rename(own, file); err != nil {
+			return err
+		}
+	}
+	return nil
 }
