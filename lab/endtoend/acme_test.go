@@ -42,6 +42,7 @@ func (n *names) ServeDNS(w dns.ResponseWriter, question *dns.Msg) {
 // TestCertificatesOutliveTheLeader: the node that has ordered a certificate dies while the authority checks the
 // domain. The others answer the authority, fetch the certificate and serve it, and renew it when the authority says.
 func TestCertificatesOutliveTheLeader(t *testing.T) {
+	tight(t)
 	s := bringUp(t, "acme", "--topology", withPatientBFD(t))
 	s.awaitNextHops(hop1, hop2, hop3)
 	n := &names{wait: make(chan struct{})}

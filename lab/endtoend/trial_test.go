@@ -25,6 +25,7 @@ type trial struct {
 // TestTrials: what breaks a route or makes it slow is taken back from one node, and clients of the others
 // notice nothing. What nobody confirms is taken back although the leader dies.
 func TestTrials(t *testing.T) {
+	tight(t)
 	s := bringUp(t, "trials", "--topology", withPatientBFD(t))
 	s.awaitNextHops(hop1, hop2, hop3)
 	shop := s.startShopping()
