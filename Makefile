@@ -21,10 +21,11 @@ PROTOC_GEN_GO_GRPC := google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.2
 
 # Runs tests, and shows how far they are. `make check` vets them, and without what debuggers read they are linked sooner.
 # Go's cache of results does not notice a change of the kernel or of FRR, and it takes half a minute to keep it.
-# With -trimpath, Go's build cache also serves a clone in another folder.
+# With -trimpath, Go's build cache also serves a clone in another folder. bin/linkcache keeps the linked programs.
 # PAUSE=300 pauses the tests at random moments for up to 300 ms, to find those that fail by chance.
 # STALL=300 does that to single threads, while the others go on.
-TESTS := bin/gotest -count 1 -vet=off -ldflags=-w -trimpath $(if $(PAUSE),-exec '$(CURDIR)/lab/presubmit/paused.sh $(PAUSE)') \
+TEST_BUILD := -ldflags=-w -trimpath -toolexec $(CURDIR)/bin/linkcache
+TESTS := bin/gotest -count 1 -vet=off $(TEST_BUILD) $(if $(PAUSE),-exec '$(CURDIR)/lab/presubmit/paused.sh $(PAUSE)') \
 	$(if $(STALL),-exec '$(CURDIR)/bin/stall $(STALL)')
 PLAIN_TESTS := CGO_ENABLED=0 $(TESTS)
 # The race detector allocates itself: these run without it.
@@ -48,8 +49,8 @@ RACE_TESTS = PHAROS_TOFU=$(CURDIR)/bin/tofu RAPID_SEED=1 $(RACE) PHAROS_REQUIRE_
 	$(TESTS) $(RACE_FLAGS) -p $(PACKAGES) -timeout 15m
 # The tests of these packages have time limits, so they run before the labs. Those that take longest stand first, so that
 # none of them runs alone at the end. The other packages run beside the labs with a low priority.
-HURRIED := $(addprefix ./,bgp node proxy cmd/pharos cluster/api proxy/l7/engine/uring bgp/bfd proxy/l7/engine/epoll cluster/store \
-	node/database lab/drill proxy/l4 node/acme proxy/check lab/netns lab/drill/campaign cluster/lease/agent lab/fault lab/fault/agent \
+HURRIED := $(addprefix ./,bgp node proxy proxy/l7/engine/uring bgp/bfd lab/drill cluster/api node/database proxy/l7/engine/epoll \
+	cluster/store proxy/l4 node/acme proxy/check lab/netns lab/drill/campaign cluster/lease/agent lab/fault lab/fault/agent \
 	lab/traffic proxy/pace cluster/member node/handover bgp/guard lab/arpwatch node/resolve node/probe vip/arp vip/ndp)
 # `make test` also runs these targets beside the labs.
 MEANWHILE ?=
@@ -107,7 +108,7 @@ printf '%s\n' '' 'The lab stays up. Try:' \
 	'  make lab-down'
 endef
 
-.PHONY: help build lab lab-down images unit test test-packages test-unhurried test-norace test-peers test-labs test-drills test-under-load test-kernels package release test-package-systems bench bench-failover bench-idle bench-l4 check lint fmt generate drift deps-lab deps-test deps-generate deps-bench deps-failover deps-kernels
+.PHONY: help build lab lab-down images unit test test-packages test-unhurried test-commands test-norace test-peers test-labs test-drills test-under-load test-kernels package release test-package-systems bench bench-failover bench-idle bench-l4 check lint fmt generate drift deps-lab deps-test deps-generate deps-bench deps-failover deps-kernels
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -136,22 +137,25 @@ unit: ## tests that need neither root nor a network
 test: deps-lab deps-test deps-failover deps-bench build bin/gotest ## all tests: unit, integration with the race detector, the lab with the real FRR
 	@$(MAKE) --no-print-directory -j 2 $(ROUTER_FROM) test-packages # another release is downloaded meanwhile
 	@lab/presubmit/meanwhile.sh '$(MAKE) --no-print-directory test-labs' \
-		'$(MAKE) --no-print-directory $(MEANWHILE) test-norace test-unhurried test-peers'
+		'$(MAKE) --no-print-directory $(MEANWHILE) test-norace test-unhurried test-commands test-peers'
 
 # A pattern of -skip or -run stands in brackets. Otherwise Go splits it at each |, and compiles the parts again for each test.
-test-packages: bin/gotest bin/tofu
+test-packages: bin/gotest
 	@echo "tests of packages, with the race detector"
-	@$(RACE_TESTS) -skip '($(BESIDE_PEERS)|^($(COMPUTES))$$)' $(HURRIED)
+	@$(RACE_TESTS) -skip '^($(COMPUTES))$$' $(HURRIED)
 
 test-unhurried: bin/gotest
 	@echo "tests of the other packages, with the race detector"
-	@$(RACE_TESTS) -skip '^($(COMPUTES))$$' $(filter-out $(HURRIED),$(WITH_RACE))
-	@echo "imported files, beside the installed HAProxy and nginx"
-	@$(RACE_TESTS) -run '$(BESIDE_PEERS)' $(call having,Test.*($(BESIDE_PEERS)).*)
+	@$(RACE_TESTS) -skip '^($(COMPUTES))$$' $(filter-out $(HURRIED) ./cmd/pharos,$(WITH_RACE))
+
+# These tests run nodes, so they get all of the time that the labs leave.
+test-commands: bin/gotest bin/tofu
+	@echo "tests of the commands, with the race detector; imported files, beside the installed HAProxy and nginx"
+	@$(RACE_TESTS) -skip '^($(COMPUTES))$$' ./cmd/pharos
 
 test-labs: bin/gotest
 	@echo "tests with labs"
-	@$(RACE_LEVEL) $(GO) build $(RACE_FLAGS) -trimpath -ldflags=-w -o $(BIN)-race ./cmd/pharos
+	@$(RACE_LEVEL) $(GO) build $(RACE_FLAGS) $(TEST_BUILD) -o $(BIN)-race ./cmd/pharos
 	@PHAROS_LABS=$(LABS) PHAROS_RACE_BIN=$(CURDIR)/$(BIN)-race $(LAB_TESTS) -parallel 100 -timeout 60m ./lab/endtoend
 
 test-peers: bin/gotest $(PEERS)
@@ -165,9 +169,10 @@ test-norace: bin/gotest
 	@RAPID_SEED=1 PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(PLAIN_TESTS) -run '($(ALLOCATES)|^($(COMPUTES))$$)' \
 		$(call having,Test.*($(ALLOCATES)).*|$(COMPUTES))
 
-bin/gotest: $(wildcard lab/presubmit/gotest/*.go) | $(if $(STALL),bin/stall)
+bin/gotest: $(wildcard lab/presubmit/gotest/*.go) | bin/linkcache $(if $(STALL),bin/stall)
+bin/linkcache: $(wildcard lab/presubmit/linkcache/*.go)
 bin/stall: $(wildcard lab/presubmit/stall/*.go)
-bin/gotest bin/stall:
+bin/gotest bin/linkcache bin/stall:
 	@$(PLAIN) $(GO) build -o $@ ./lab/presubmit/$(@F)
 
 $(ROUTER_FROM): | deps-test
