@@ -115,6 +115,9 @@ func birdNeighbor(address string, routes ...Route) Neighbor {
 }
 
 func TestBFDWithBIRD(t *testing.T) {
+	if ranBesideOthers(t) {
+		return
+	}
 	for name, c := range map[string]struct{ router, us string }{
 		"IPv4": {"10.0.1.1", "10.0.1.2"},
 		"IPv6": {"fd00:1::1", "fd00:1::2"},

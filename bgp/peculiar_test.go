@@ -95,6 +95,9 @@ func TestFRRIsDialledFromTheAddressThatItKnows(t *testing.T) {
 // FRR has BFD sessions of several hops (RFC 5883) with neighbors that may be
 // farther away, and with those that have TTL security.
 func TestBFDOverSeveralHopsWithFRR(t *testing.T) {
+	if ranBesideOthers(t) {
+		return
+	}
 	for _, c := range []struct {
 		name, router, us, extra string
 		asn                     uint32

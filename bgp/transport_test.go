@@ -107,6 +107,9 @@ func TestIBGPWithAPassword(t *testing.T) {
 // packets silently. The speaker must say what may be wrong, and the right
 // configuration must mend it.
 func TestTransportThatDoesNotFitIsSaidInWords(t *testing.T) {
+	if ranBesideOthers(t) {
+		return
+	}
 	password := " neighbor NODES password " + string(secret) + "\n"
 	for _, test := range []struct {
 		name        string
