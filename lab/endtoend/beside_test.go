@@ -38,13 +38,21 @@ var longest = []string{
 	"TestSystemd", "TestDrillsOfAClusterThatEndEarly", "TestDrillMatrixOfMachines", "TestDrillMatrixOfControl",
 }
 
+// light are the tests whose labs mostly wait. Each takes at most half as much processor time in a second as a usual lab.
+var light = []string{
+	"TestAlertsFireInTheirDrills", "TestAlertsFireInTheirDrillsByARP", "TestAlertsFireInTheirDrillsOfCapacity", "TestDrillMatrixOfControl",
+	"TestDrillsOfACluster", "TestDrillsOfAClusterByARP", "TestDrillsOfAClusterThatEndEarly", "TestDrillsOfAClustersRouter",
+	"TestSystemd", "TestTheManualsMove",
+}
+
 // lookEvery is how often the load is read, and a lab may begin. A lab that has just begun shows in the next reading.
 const lookEvery = 2 * time.Second
 
 // turn is the place of a test in the queue.
 type turn struct {
-	patient, long bool
-	begins        chan struct{}
+	kind
+	long   bool
+	begins chan struct{}
 }
 
 // queue has the labs that wait, and knows those that run.
@@ -66,7 +74,8 @@ func awaitTurn(t *testing.T, patient bool) {
 		go giveTurns() // It ends with the process.
 	})
 	top, _, _ := strings.Cut(t.Name(), "/")
-	mine, asked := turn{patient: patient, long: slices.Contains(longest, top), begins: make(chan struct{})}, time.Now()
+	mine := turn{kind: kind{patient: patient, light: slices.Contains(light, top)}, long: slices.Contains(longest, top), begins: make(chan struct{})}
+	asked := time.Now()
 	queue.Lock()
 	queue.waiting = append(queue.waiting, mine)
 	beginNext(false)
@@ -76,7 +85,7 @@ func awaitTurn(t *testing.T, patient bool) {
 	t.Cleanup(func() {
 		queue.Lock()
 		defer queue.Unlock()
-		queue.room.leave(patient)
+		queue.room.leave(mine.kind)
 		beginNext(false)
 	})
 }
@@ -104,7 +113,7 @@ func beginNext(measured bool) {
 	// Patient labs come last, since a small machine can run them in pairs only if no others are left.
 	rank := func(w turn) int {
 		switch {
-		case w.long && (!w.patient || queue.room.fit() > 1):
+		case w.long && (!w.patient || queue.room.fit() > usualShares):
 			return 0
 		case !w.patient:
 			return 1
@@ -112,9 +121,13 @@ func beginNext(measured bool) {
 		return 2
 	}
 	slices.SortStableFunc(queue.waiting, func(a, b turn) int { return cmp.Compare(rank(a), rank(b)) })
-	if len(queue.waiting) > 0 && queue.room.enter(queue.waiting[0].patient) {
-		close(queue.waiting[0].begins)
-		queue.waiting = queue.waiting[1:]
+	for i, next := range queue.waiting {
+		// A light lab may go ahead of one that does not fit.
+		if (i == 0 || next.light && !queue.waiting[0].light) && queue.room.enter(next.kind) {
+			close(next.begins)
+			queue.waiting = slices.Delete(queue.waiting, i, i+1)
+			return
+		}
 	}
 }
 

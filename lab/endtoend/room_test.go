@@ -1,6 +1,7 @@
 package endtoend
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -8,55 +9,75 @@ import (
 // fullAt is the share of the processors that labs may take on average. The rest is for their busy moments.
 const fullAt = 0.8
 
+// kind is what the room knows about a lab.
+type kind struct {
+	patient bool
+	light   bool // The lab takes at most half as much processor time as a usual one.
+}
+
+// usualShares is how many shares of the room a lab takes, unless it is light. Then it takes one.
+const usualShares = 2
+
+func (k kind) shares() int {
+	if k.light {
+		return 1
+	}
+	return usualShares
+}
+
 // room decides how many labs run side by side. Other work on the machine counts as work of the labs, so a busy machine
 // runs them one at a time.
 type room struct {
 	processors int
 	most       int // the most labs at a time; 0: no limit
 
-	running, patients int
-	busy, labTime     time.Duration // the processors' work while labs ran, and the sum of the times for which each ran
-	lately            float64       // share of the processors that was busy at the last reading
+	running, patients, shares int
+	busy, shareTime           time.Duration // the processors' work while labs ran, and the sum of the times for which each share was taken
+	lately                    float64       // part of the processors that was busy at the last reading
 }
 
 // note records that the processors have worked for so long within a period.
 func (r *room) note(busy, period time.Duration) {
 	if r.running > 0 {
 		r.busy += busy
-		r.labTime += period * time.Duration(r.running)
+		r.shareTime += period * time.Duration(r.shares)
 	}
 	r.lately = float64(busy) / float64(period) / float64(r.processors)
 }
 
-// fit returns how many labs fit if each takes what a lab has taken so far.
+// fit returns how many shares fit if each takes what a share has taken so far.
 func (r *room) fit() int {
 	if r.busy == 0 {
-		return 1
+		return 0
 	}
-	// Labs also meet at locks of the kernel, so idle processors alone do not make room for any number of them.
-	return max(1, min(int(fullAt*float64(r.processors)*float64(r.labTime)/float64(r.busy)), 2*r.processors))
+	return int(fullAt * float64(r.processors) * float64(r.shareTime) / float64(r.busy))
 }
 
 // enter counts another lab as running, unless it has to wait.
-func (r *room) enter(patient bool) bool {
+func (r *room) enter(k kind) bool {
 	switch {
 	case r.most > 0 && r.running >= r.most:
 		return false
-	case r.running == 0, patient && r.running == 1 && r.patients == 1:
-	case r.running >= r.fit(), r.lately > fullAt:
+	case r.running == 0, k.patient && r.running == 1 && r.patients == 1:
+	case r.shares+k.shares() > r.fit(), r.lately > fullAt:
+		return false
+	case r.running >= 2*r.processors:
+		// Labs also meet at locks of the kernel, so idle processors alone do not make room for any number of them.
 		return false
 	}
 	r.running++
-	if patient {
+	r.shares += k.shares()
+	if k.patient {
 		r.patients++
 	}
 	return true
 }
 
 // leave counts a lab as ended.
-func (r *room) leave(patient bool) {
+func (r *room) leave(k kind) {
 	r.running--
-	if patient {
+	r.shares -= k.shares()
+	if k.patient {
 		r.patients--
 	}
 }
@@ -81,7 +102,7 @@ func TestLabsRunSideBySideWhileThereIsRoom(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			r := tt.room
 			for range 50 {
-				r.enter(tt.patient)
+				r.enter(kind{patient: tt.patient})
 				r.note(time.Duration((float64(r.running)*tt.each+tt.other)*float64(time.Second)), time.Second)
 			}
 			if r.running != tt.want {
@@ -89,15 +110,28 @@ func TestLabsRunSideBySideWhileThereIsRoom(t *testing.T) {
 			}
 		})
 	}
+	t.Run("light labs fill the rest", func(t *testing.T) {
+		r := room{processors: 2}
+		r.enter(kind{})
+		r.note(600*time.Millisecond, time.Second)
+		// Two usual labs and a light one take 1.5 of the 1.6 processors that labs may have.
+		got := []bool{r.enter(kind{}), r.enter(kind{}), r.enter(kind{light: true}), r.enter(kind{light: true})}
+		if want := []bool{true, false, true, false}; !slices.Equal(got, want) {
+			t.Errorf("a usual lab, another one, a light one and another one have begun: %v, want %v", got, want)
+		}
+		if r.leave(kind{light: true}); r.enter(kind{}) {
+			t.Error("a usual lab has taken the place of a light one")
+		}
+	})
 	t.Run("no lab begins in a busy moment", func(t *testing.T) {
 		r := room{processors: 2}
-		r.enter(false)
+		r.enter(kind{})
 		r.note(10*time.Second, 100*time.Second)
 		r.note(2*time.Second, time.Second)
-		if r.enter(false) {
+		if r.enter(kind{}) {
 			t.Error("a lab has begun while both processors were busy")
 		}
-		if r.note(0, time.Second); !r.enter(false) {
+		if r.note(0, time.Second); !r.enter(kind{}) {
 			t.Error("no lab has begun when the processors were idle again")
 		}
 	})
