@@ -4,10 +4,12 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -67,16 +69,30 @@ func toRun(args []string) ([]string, error) {
 	}
 	// The same arguments, so that what is built for this is what runs.
 	tests, err := lines("go", append(append([]string{"test"}, args...), "-list", pattern(args))...)
-	return slices.DeleteFunc(tests, func(line string) bool { return !strings.HasPrefix(line, "Test") }), err
+	return withoutSkipped(tests, args), err
 }
 
 // pattern is of the tests, not of their parts, that the arguments want run.
 func pattern(args []string) string {
-	if i := slices.Index(args, "-run"); i >= 0 && i+1 < len(args) {
-		top, _, _ := strings.Cut(args[i+1], "/")
-		return top
+	top, _, _ := strings.Cut(valueOf(args, "-run"), "/")
+	return cmp.Or(top, ".")
+}
+
+// withoutSkipped returns the tests in the output of "go test -list" that the arguments do not skip whole. Go lists those too.
+func withoutSkipped(listed, args []string) []string {
+	skip := valueOf(args, "-skip")
+	return slices.DeleteFunc(listed, func(name string) bool {
+		skipped, _ := regexp.MatchString(skip, name) // "go test" reports a wrong pattern.
+		return !strings.HasPrefix(name, "Test") || skip != "" && skipped
+	})
+}
+
+// valueOf returns the value of a flag, or "".
+func valueOf(args []string, flag string) string {
+	if i := slices.Index(args, flag); i >= 0 && i+1 < len(args) {
+		return args[i+1]
 	}
-	return "."
+	return ""
 }
 
 func lines(name string, args ...string) ([]string, error) {

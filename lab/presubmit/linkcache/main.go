@@ -14,8 +14,8 @@ import (
 	"syscall"
 )
 
-// limit is the most bytes that the cache keeps. The programs of one run of "make test" need a little more than half of it.
-const limit = 6 << 30
+// limit is the most bytes that the cache keeps. The programs of one run of "make test" need about half of it.
+const limit = 4 << 30
 
 func main() {
 	if len(os.Args) < 2 {
