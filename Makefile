@@ -148,7 +148,7 @@ test-unhurried: bin/gotest
 	@echo "tests of the other packages, with the race detector"
 	@$(RACE_TESTS) -skip '^($(COMPUTES))$$' $(filter-out $(HURRIED) ./cmd/pharos,$(WITH_RACE))
 
-# These tests run nodes, so they get all of the time that the labs leave.
+# These tests start nodes. They run apart from other packages, so that they get all of the time that the labs leave.
 test-commands: bin/gotest bin/tofu
 	@echo "tests of the commands, with the race detector; imported files, beside the installed HAProxy and nginx"
 	@$(RACE_TESTS) -skip '^($(COMPUTES))$$' ./cmd/pharos

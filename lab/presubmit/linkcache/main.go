@@ -1,7 +1,7 @@
 // Command linkcache keeps the programs that Go links for tests. Use it as "go test -toolexec linkcache".
 //
-// Go's build cache keeps compiled packages, but Go links each test program again in every run. That took a tenth of the
-// CPU time of "make test". This command only keeps programs: every test still runs.
+// Go's build cache keeps compiled packages, but Go links each test program again in every run. This command keeps
+// only programs: every test still runs.
 package main
 
 import (
