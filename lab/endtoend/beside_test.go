@@ -32,7 +32,8 @@ func tight(t *testing.T) { awaitTurn(t, false) }
 // it therefore needs withPatientBFD.
 func patient(t *testing.T) { awaitTurn(t, true) }
 
-// longest are the tests that take about a minute or more. They begin first, so that none of them runs alone at the end.
+// longest are the tests that take about a minute or more. They begin before shorter ones of their kind, so that none of
+// them runs alone at the end.
 var longest = []string{
 	"TestDrillsOfACluster", "TestDrillMatrix", "TestDocker", "TestAlertsFireInTheirDrills", "TestAlertsFireInTheirDrillsOfCapacity",
 	"TestSystemd", "TestDrillsOfAClusterThatEndEarly", "TestDrillMatrixOfMachines", "TestDrillMatrixOfControl",
@@ -110,15 +111,17 @@ func beginNext(measured bool) {
 	if !measured && queue.room.running > 0 {
 		return
 	}
-	// Patient labs come last, since a small machine can run them in pairs only if no others are left.
-	rank := func(w turn) int {
+	rank := func(w turn) (r int) {
 		switch {
-		case w.long && (!w.patient || queue.room.fit() > usualShares):
-			return 0
-		case !w.patient:
-			return 1
+		case w.patient && queue.room.fit() <= usualShares:
+			r = 4 // A small machine can run patient labs in pairs only if no others are left.
+		case w.light:
+			r = 2 // Light labs are saved for the gaps that the others leave.
 		}
-		return 2
+		if !w.long {
+			r++
+		}
+		return r
 	}
 	slices.SortStableFunc(queue.waiting, func(a, b turn) int { return cmp.Compare(rank(a), rank(b)) })
 	for i, next := range queue.waiting {
