@@ -134,10 +134,11 @@ images: deps-lab build ## the container images that the lab's topologies name
 unit: ## tests that need neither root nor a network
 	$(GO) test -short ./...
 
+# Tests that only compute come last, since they can use all processors when the labs have ended.
 test: deps-lab deps-test deps-failover deps-bench build bin/gotest ## all tests: unit, integration with the race detector, the lab with the real FRR
 	@$(MAKE) --no-print-directory -j 2 $(ROUTER_FROM) test-packages # another release is downloaded meanwhile
 	@lab/presubmit/meanwhile.sh '$(MAKE) --no-print-directory test-labs' \
-		'$(MAKE) --no-print-directory $(MEANWHILE) test-norace test-unhurried test-commands test-peers'
+		'$(MAKE) --no-print-directory $(MEANWHILE) test-commands test-peers test-unhurried test-norace'
 
 # A pattern of -skip or -run stands in brackets. Otherwise Go splits it at each |, and compiles the parts again for each test.
 test-packages: bin/gotest

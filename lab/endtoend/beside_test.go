@@ -124,9 +124,9 @@ func beginNext(measured bool) {
 		return r
 	}
 	slices.SortStableFunc(queue.waiting, func(a, b turn) int { return cmp.Compare(rank(a), rank(b)) })
+	// A light lab may go ahead, unless it would take room that the first lab is waiting for.
 	for i, next := range queue.waiting {
-		// A light lab may go ahead of one that does not fit.
-		if (i == 0 || next.light && !queue.waiting[0].light) && queue.room.enter(next.kind) {
+		if (i == 0 || next.light && !queue.waiting[0].light && queue.room.fullOfUsual()) && queue.room.enter(next.kind) {
 			close(next.begins)
 			queue.waiting = slices.Delete(queue.waiting, i, i+1)
 			return

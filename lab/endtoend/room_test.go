@@ -31,7 +31,7 @@ type room struct {
 	processors int
 	most       int // the most labs at a time; 0: no limit
 
-	running, patients, shares int
+	running, patients, lights int
 	busy, shareTime           time.Duration // the processors' work while labs ran, and the sum of the times for which each share was taken
 	lately                    float64       // part of the processors that was busy at the last reading
 }
@@ -40,7 +40,7 @@ type room struct {
 func (r *room) note(busy, period time.Duration) {
 	if r.running > 0 {
 		r.busy += busy
-		r.shareTime += period * time.Duration(r.shares)
+		r.shareTime += period * time.Duration(r.shares())
 	}
 	r.lately = float64(busy) / float64(period) / float64(r.processors)
 }
@@ -53,20 +53,31 @@ func (r *room) fit() int {
 	return int(fullAt * float64(r.processors) * float64(r.shareTime) / float64(r.busy))
 }
 
+// shares returns how many shares the running labs take.
+func (r *room) shares() int { return (r.running-r.lights)*usualShares + r.lights }
+
+// fullOfUsual reports whether no further usual lab would fit, even if all light ones ended.
+func (r *room) fullOfUsual() bool {
+	usual := r.running - r.lights
+	return usual > 0 && (usual+1)*usualShares > r.fit()
+}
+
 // enter counts another lab as running, unless it has to wait.
 func (r *room) enter(k kind) bool {
 	switch {
 	case r.most > 0 && r.running >= r.most:
 		return false
 	case r.running == 0, k.patient && r.running == 1 && r.patients == 1:
-	case r.shares+k.shares() > r.fit(), r.lately > fullAt:
+	case r.shares()+k.shares() > r.fit(), r.lately > fullAt:
 		return false
 	case r.running >= 2*r.processors:
 		// Labs also meet at locks of the kernel, so idle processors alone do not make room for any number of them.
 		return false
 	}
 	r.running++
-	r.shares += k.shares()
+	if k.light {
+		r.lights++
+	}
 	if k.patient {
 		r.patients++
 	}
@@ -76,7 +87,9 @@ func (r *room) enter(k kind) bool {
 // leave counts a lab as ended.
 func (r *room) leave(k kind) {
 	r.running--
-	r.shares -= k.shares()
+	if k.light {
+		r.lights--
+	}
 	if k.patient {
 		r.patients--
 	}
@@ -121,6 +134,15 @@ func TestLabsRunSideBySideWhileThereIsRoom(t *testing.T) {
 		}
 		if r.leave(kind{light: true}); r.enter(kind{}) {
 			t.Error("a usual lab has taken the place of a light one")
+		}
+		if !r.fullOfUsual() {
+			t.Error("the room waits for a third usual lab")
+		}
+		r.leave(kind{})
+		r.enter(kind{light: true})
+		r.enter(kind{light: true})
+		if r.lights != 2 || r.fullOfUsual() {
+			t.Errorf("%d light labs run, and more may take the room of the second usual lab: %v", r.lights, r.fullOfUsual())
 		}
 	})
 	t.Run("no lab begins in a busy moment", func(t *testing.T) {
