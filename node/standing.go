@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/pharos-lb/pharos/cluster/api"
 	"github.com/pharos-lb/pharos/cluster/member"
 	"github.com/pharos-lb/pharos/cluster/store"
 )
@@ -31,8 +32,9 @@ func (n *Node) keepStanding(ctx context.Context) error {
 		for _, m := range members {
 			alive[m.Name] = m.Alive
 		}
-		if left := n.askStanding(ctx); left != nil {
-			return n.store.LeaveBehind(left)
+		if word := n.askStanding(ctx); word != nil {
+			left := store.LeftBehindError{Member: word.member, Address: word.address, At: time.Now().UTC(), Strange: word.Strange}
+			return n.store.LeaveBehind(left, word.Compare)
 		}
 		select {
 		case <-n.store.Doubts(): // since the members were asked
@@ -71,12 +73,18 @@ func (n *Node) awaitReason(ctx context.Context, alive map[string]bool, changed <
 	}
 }
 
+// parting is the answer of a member who says that the cluster has gone on without this node.
+type parting struct {
+	*api.Parting
+	member, address string
+}
+
 // askStanding asks all other voting members at the same time, and returns nil if none of them says that the
 // cluster has gone on without this node.
-func (n *Node) askStanding(ctx context.Context) *store.LeftBehindError {
+func (n *Node) askStanding(ctx context.Context) *parting {
 	ctx, cancel := context.WithTimeout(ctx, standingWait)
 	defer cancel()
-	answers, asked := make(chan *store.LeftBehindError), 0
+	answers, asked := make(chan *parting), 0
 	for _, v := range n.store.Voters() {
 		if v.Name == n.config.Name {
 			continue
@@ -84,18 +92,18 @@ func (n *Node) askStanding(ctx context.Context) *store.LeftBehindError {
 		asked++
 		go func() {
 			address := cmp.Or(n.locate(v.Name), v.Address)
-			parting, err := n.api.LeftBehind(ctx, v.Name, address)
+			said, err := n.api.LeftBehind(ctx, v.Name, address)
 			if err != nil {
 				n.logger.Debug("could not ask a member whether this node still belongs to the cluster", "member", v.Name, "error", err)
 			}
-			if parting == nil {
+			if said == nil {
 				answers <- nil
 				return
 			}
-			answers <- &store.LeftBehindError{Member: v.Name, Address: address, At: time.Now().UTC(), Shared: parting.Shared, Only: parting.Only, Strange: parting.Strange}
+			answers <- &parting{Parting: said, member: v.Name, address: address}
 		}()
 	}
-	var found *store.LeftBehindError
+	var found *parting
 	for range asked {
 		if left := <-answers; left != nil {
 			found = left

@@ -53,8 +53,6 @@ type quorum struct {
 	// they have the newest.
 	lags  map[string]*lag
 	terms map[string]uint64 // of each node's newest entry
-	// onAhead, if set, runs when a node compares its log with that of another one.
-	onAhead func()
 }
 
 type lag struct {
@@ -171,9 +169,6 @@ func (s seat) LastTerm() uint64 {
 }
 
 func (s seat) Ahead(term uint64) (ahead, certain bool) {
-	if s.onAhead != nil {
-		s.onAhead()
-	}
 	return s.LastTerm() > term, s.LastTerm() > term+1000
 }
 

@@ -40,10 +40,9 @@ func (s *Server) Standing(ctx context.Context, request *pharosv1.StandingRequest
 	return answer, nil
 }
 
-// Parting is what a node and the cluster that has gone on without it have in common, and what not.
+// Parting is what a node has learned about the cluster that has gone on without it.
 type Parting struct {
-	Shared uint64 // the last version of the configuration that both have; 0: unknown
-	Only   string // the later changes that only the node has, in words; empty: none that is known
+	changes []*timestamppb.Timestamp // when the cluster took each change of its history
 	// Strange says that the members no longer trust the node, nor it them, so that it cannot ask what they have
 	// in common.
 	Strange bool
@@ -52,7 +51,7 @@ type Parting struct {
 // Parted is an error of Cluster.Fault, if the cluster has gone on without this node.
 type Parted interface {
 	error
-	SharedVersion() uint64 // see Parting
+	SharedVersion() uint64 // see Parting.Compare
 }
 
 // LeftBehind asks another member whether the cluster has gone on without this node, and returns nil if not. An
@@ -76,8 +75,7 @@ func (s *Server) LeftBehind(ctx context.Context, name, address string) (*Parting
 	if err != nil || !answer.GetLeftBehind() {
 		return nil, err
 	}
-	// The call may have waited for the member to start, and this node may have taken a change meanwhile.
-	return part(s.cluster.State(), answer.GetChanges()), nil
+	return &Parting{changes: answer.GetChanges()}, nil
 }
 
 // ended says whether the cluster has replaced its authority without this node, and so has gone on without it.
@@ -89,21 +87,22 @@ func (s *Server) ended(ctx context.Context, address string, term uint64) bool {
 	return err == nil && !at.IsZero() && term < uint64(at.Unix())
 }
 
-// part finds the last change in a state's history that another cluster has, too.
-func part(state fsm.State, theirs []*timestamppb.Timestamp) *Parting {
-	shared := map[int64]bool{}
-	for _, at := range theirs {
-		shared[at.AsTime().UnixNano()] = true
+// Compare returns the last version in the node's state that the cluster has too, or 0 if that is unknown. It also returns
+// the later changes that only the node has, in words.
+func (p *Parting) Compare(state fsm.State) (shared uint64, only string) {
+	theirs := map[int64]bool{}
+	for _, at := range p.changes {
+		theirs[at.AsTime().UnixNano()] = true
 	}
 	for i := len(state.History) - 1; i >= 0; i-- {
-		if !shared[state.History[i].At.UnixNano()] {
+		if !theirs[state.History[i].At.UnixNano()] {
 			continue
 		}
-		var only []string
+		var later []string
 		for _, r := range state.History[i+1:] {
-			only = append(only, fmt.Sprintf("version %d by %s at %s%s", r.Version, r.By, r.At.Format(time.DateTime), commented(r.Comment)))
+			later = append(later, fmt.Sprintf("version %d by %s at %s%s", r.Version, r.By, r.At.Format(time.DateTime), commented(r.Comment)))
 		}
-		return &Parting{Shared: state.History[i].Version, Only: some(only)}
+		return state.History[i].Version, some(later)
 	}
-	return &Parting{}
+	return 0, ""
 }

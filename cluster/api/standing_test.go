@@ -2,7 +2,6 @@ package api
 
 import (
 	"errors"
-	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -42,32 +41,33 @@ func TestWhoCanSayThatTheClusterHasGoneOn(t *testing.T) {
 		if err != nil || (parting != nil) != step.left {
 			t.Errorf("%s: %+v, %v", step.name, parting, err)
 		}
-		if parting != nil && (parting.Shared != 1 || parting.Only != "") {
-			t.Errorf("%s: both have version 1, and it says %+v", step.name, parting)
+		if parting == nil {
+			continue
+		}
+		if shared, only := parting.Compare(asked.cluster.State()); shared != 1 || only != "" {
+			t.Errorf("%s: both have version 1, and it says %d and %q", step.name, shared, only)
 		}
 	}
 }
 
 // A node that is left behind names the changes that only it has, so that the operator can save them.
-func TestAChangeThatIsMadeWhileAMemberIsAskedIsNamed(t *testing.T) {
+func TestAChangeThatWasMadeApartIsNamed(t *testing.T) {
 	h := newHouse(t, "n2")
 	mustApply(t, h.client(t, "n1", "n1"), apply(document))
 	if _, err := (seat{h.quorum, "n1"}).Submit(t.Context(), fsm.Command{RemoveMember: &fsm.RemoveMember{Name: "n2"}}); err != nil {
 		t.Fatal(err)
 	}
-	h.onAhead = func() {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		apart := h.state
-		last := apart.History[len(apart.History)-1]
-		apart.History = append(slices.Clone(apart.History), fsm.Record{Version: 2, At: last.At.Add(time.Second), Comment: "made apart"})
-		h.lags["n2"] = &lag{old: apart, asked: math.MaxInt}
-	}
 	h.reach("n1", 5000)
 	h.reach("n2", 3)
 	parting, err := h.members["n2"].server.LeftBehind(t.Context(), "n1", h.members["n1"].address)
-	if err != nil || parting == nil || parting.Shared != 1 || !strings.Contains(parting.Only, "made apart") {
-		t.Errorf("the node says %+v (%v), want version 1 as the last shared one, and the change after it", parting, err)
+	if err != nil || parting == nil {
+		t.Fatalf("the member does not say that the cluster has gone on: %v", err)
+	}
+	apart, _ := h.watch()
+	last := apart.History[len(apart.History)-1]
+	apart.History = append(slices.Clone(apart.History), fsm.Record{Version: 2, At: last.At.Add(time.Second), Comment: "made apart"})
+	if shared, only := parting.Compare(apart); shared != 1 || !strings.Contains(only, "made apart") {
+		t.Errorf("the node says %d and %q, want version 1 as the last shared one, and the change after it", shared, only)
 	}
 }
 

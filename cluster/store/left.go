@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/pharos-lb/pharos/cluster/fsm"
 )
 
 // LeftBehindError says that the cluster has gone on without this node. The node serves on, and takes no part
@@ -66,9 +68,30 @@ func leftBehind(dir string) error {
 }
 
 // LeaveBehind ends this node's part in Raft, at once and after each restart, until it has another store.
-func (s *Store) LeaveBehind(left *LeftBehindError) error {
+// compare returns the fields Shared and Only for a state of this node. The store must have started.
+func (s *Store) LeaveBehind(left LeftBehindError, compare func(fsm.State) (shared uint64, only string)) error {
 	left.Dir = s.cfg.Dir
-	s.fail(left) // first, so that nothing more is confirmed here
+	early := left
+	early.Shared, early.Only = compare(s.State())
+	s.fail(&early) // first, so that nothing more is confirmed here
+	if err := s.recordLeft(&early); err != nil {
+		return err
+	}
+	// The node can take changes until raft has ended, and the operator must hear of each one. Run reports a stop that fails.
+	_ = within(s.cfg.StopTimeout, "raft", s.stop)
+	if left.Shared, left.Only = compare(s.State()); left == early {
+		return nil
+	}
+	s.mu.Lock()
+	if s.failure == error(&early) {
+		s.failure = &left
+	}
+	s.mu.Unlock()
+	s.cfg.Logger.Error("this node has taken another change before raft stopped", "error", &left)
+	return s.recordLeft(&left)
+}
+
+func (s *Store) recordLeft(left *LeftBehindError) error {
 	data, err := json.Marshal(left)
 	if err == nil {
 		err = writeFile(leftFile(raftDir(s.cfg.Dir)), data)
