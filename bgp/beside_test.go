@@ -14,7 +14,8 @@ const envBeside = "PHAROS_BGP_TEST_BESIDE"
 // ranBesideOthers runs a test that mostly waits in a process of its own, while the following tests go on. It returns false
 // in that process, which must then do the test.
 //
-// t.Parallel would not do, since all GoBGP servers of a process share variables, and all routers have the same addresses.
+// Such tests cannot run side by side in one process, since all GoBGP servers of a process share variables, and all routers
+// have the same addresses.
 func ranBesideOthers(t *testing.T) bool {
 	t.Helper()
 	if os.Getenv(envBeside) != "" || os.Getenv(envInside) == "" {
