@@ -71,9 +71,10 @@ func (l *SegmentLab) Holder(ctx context.Context) (string, error) {
 // The VIP is settled if all nodes could hold it, and the same one has held it for settledFor.
 // That is longer than preemptDelay and the time in which a better node would take it.
 const (
-	settledFor  = 2500 * time.Millisecond
-	settleLimit = 90 * time.Second // a hold-down lasts at most a minute
-	settlePause = 100 * time.Millisecond
+	settledFor   = 2500 * time.Millisecond
+	settleLimit  = 90 * time.Second // a hold-down lasts at most a minute
+	settlePause  = 100 * time.Millisecond
+	restingPause = 750 * time.Millisecond
 )
 
 // awaitSettled waits until the VIP is settled.
@@ -91,7 +92,11 @@ func (l *SegmentLab) awaitSettled(ctx context.Context) error {
 			if err == nil && time.Since(since) >= settledFor {
 				return nil
 			}
-			if e := pause(ctx, settlePause); e != nil {
+			wait := settlePause
+			if err == nil { // Each look runs a command on every node, so a VIP that is at rest gets few of them.
+				wait = min(restingPause, settledFor-time.Since(since))
+			}
+			if e := pause(ctx, wait); e != nil {
 				return errors.Join(err, e)
 			}
 		}
