@@ -33,6 +33,8 @@ ALLOCATES := Allocat|CostNothing|HasMemoryFor
 # These tests only compute, and these packages start no goroutine. They run without it as well.
 COMPUTES := $(shell grep ^Test lab/presubmit/norace.txt | paste -s -d '|')
 SEQUENTIAL := $(shell grep '^\./' lab/presubmit/norace.txt)
+# These tests run before all others. They make the kernel hold a processor for up to 160 ms, which ends BFD sessions in labs.
+ALONE := TestMemoryOfAMillionFlows
 # $(call having,REGEX) gives the packages that have a test whose name matches, except those that run whole without the race detector.
 having = $(filter-out $(SEQUENTIAL),$(shell grep -rlE '^func ($(1))\>' --include=*_test.go $(ROOMS) | sed 's,^,./,; s,/[^/]*$$,,' | sort -u))
 WITH_RACE = $(filter-out ./lab/endtoend,$(call having,(Test|Fuzz|Example).*))
@@ -52,7 +54,9 @@ RACE_TESTS = PHAROS_TOFU=$(CURDIR)/bin/tofu RAPID_SEED=1 $(RACE) PHAROS_REQUIRE_
 HURRIED := $(addprefix ./,bgp node proxy proxy/l7/engine/uring bgp/bfd lab/drill cluster/api node/database proxy/l7/engine/epoll \
 	cluster/store proxy/l4 node/acme proxy/check lab/netns lab/drill/campaign cluster/lease/agent lab/fault lab/fault/agent \
 	lab/traffic proxy/pace cluster/member node/handover bgp/guard lab/arpwatch node/resolve node/probe vip/arp vip/ndp)
-# `make test` also runs these targets beside the labs.
+# Tests beside the labs get only the time that these leave, so Go must wait longer before it takes them for hung.
+BESIDE_LABS := -timeout 60m
+# `make test` also runs these targets beside the labs, after its own tests.
 MEANWHILE ?=
 # Where `make package` writes, and what must pass before `make release`.
 PACKAGE_DIR ?= $(CURDIR)/bin/packages
@@ -108,7 +112,7 @@ printf '%s\n' '' 'The lab stays up. Try:' \
 	'  make lab-down'
 endef
 
-.PHONY: help build lab lab-down images unit test test-packages test-unhurried test-commands test-norace test-peers test-labs test-drills test-under-load test-kernels package release test-package-systems bench bench-failover bench-idle bench-l4 check lint fmt generate drift deps-lab deps-test deps-generate deps-bench deps-failover deps-kernels
+.PHONY: help build lab lab-down images unit test test-packages test-unhurried test-commands test-sequential test-norace test-peers test-labs test-drills test-under-load test-kernels package release test-package-systems bench bench-failover bench-idle bench-l4 check lint fmt generate drift deps-lab deps-test deps-generate deps-bench deps-failover deps-kernels
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -134,25 +138,28 @@ images: deps-lab build ## the container images that the lab's topologies name
 unit: ## tests that need neither root nor a network
 	$(GO) test -short ./...
 
-# Tests that only compute come last, since they can use all processors when the labs have ended.
+# The labs come first. Tests that also wait take the time that the labs leave, and tests that only compute take the rest.
 test: deps-lab deps-test deps-failover deps-bench build bin/gotest ## all tests: unit, integration with the race detector, the lab with the real FRR
-	@$(MAKE) --no-print-directory -j 2 $(ROUTER_FROM) test-packages # another release is downloaded meanwhile
+	@$(MAKE) --no-print-directory -j 2 test-packages $(ROUTER_FROM) $(PEERS) # other releases are downloaded meanwhile
 	@lab/presubmit/meanwhile.sh '$(MAKE) --no-print-directory test-labs' \
-		'$(MAKE) --no-print-directory $(MEANWHILE) test-commands test-peers test-unhurried test-norace'
+		'$(MAKE) --no-print-directory --keep-going test-commands test-peers test-unhurried test-norace $(MEANWHILE)' \
+		'PHAROS_BIN=$(CURDIR)/$(BIN) $(MAKE) --no-print-directory test-sequential'
 
 # A pattern of -skip or -run stands in brackets. Otherwise Go splits it at each |, and compiles the parts again for each test.
 test-packages: bin/gotest
+	@echo "tests that need the machine for themselves"
+	@$(RACE_TESTS) -run '^($(ALONE))$$' $(call having,$(ALONE))
 	@echo "tests of packages, with the race detector"
-	@$(RACE_TESTS) -skip '^($(COMPUTES))$$' $(HURRIED)
+	@$(RACE_TESTS) -skip '^($(COMPUTES)|$(ALONE))$$' $(HURRIED)
 
 test-unhurried: bin/gotest
 	@echo "tests of the other packages, with the race detector"
-	@$(RACE_TESTS) -skip '^($(COMPUTES))$$' $(filter-out $(HURRIED) ./cmd/pharos,$(WITH_RACE))
+	@$(RACE_TESTS) $(BESIDE_LABS) -skip '^($(COMPUTES)|$(ALONE))$$' $(filter-out $(HURRIED) ./cmd/pharos,$(WITH_RACE))
 
 # These tests start nodes. They run apart from other packages, so that they get all of the time that the labs leave.
 test-commands: bin/gotest bin/tofu
 	@echo "tests of the commands, with the race detector; imported files, beside the installed HAProxy and nginx"
-	@$(RACE_TESTS) -skip '^($(COMPUTES))$$' ./cmd/pharos
+	@$(RACE_TESTS) $(BESIDE_LABS) -skip '^($(COMPUTES))$$' ./cmd/pharos
 
 test-labs: bin/gotest
 	@echo "tests with labs"
@@ -161,13 +168,15 @@ test-labs: bin/gotest
 
 test-peers: bin/gotest $(PEERS)
 	@echo "imported files, beside the newest HAProxy and nginx"
-	@PHAROS_PEERS=$(PEERS) PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(PLAIN_TESTS) -run '$(BESIDE_PEERS)' ./cmd/pharos
+	@PHAROS_PEERS=$(PEERS) PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(PLAIN_TESTS) $(BESIDE_LABS) -run '$(BESIDE_PEERS)' ./cmd/pharos
+
+test-sequential: bin/gotest
+	@echo "tests of packages that start no goroutine"
+	@RAPID_SEED=1 PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(PLAIN_TESTS) $(BESIDE_LABS) $(SEQUENTIAL)
 
 test-norace: bin/gotest
-	@echo "tests of packages that start no goroutine"
-	@RAPID_SEED=1 PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(PLAIN_TESTS) $(SEQUENTIAL)
 	@echo "tests of packages, without the race detector"
-	@RAPID_SEED=1 PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(PLAIN_TESTS) -run '($(ALLOCATES)|^($(COMPUTES))$$)' \
+	@RAPID_SEED=1 PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(PLAIN_TESTS) $(BESIDE_LABS) -run '($(ALLOCATES)|^($(COMPUTES))$$)' \
 		$(call having,Test.*($(ALLOCATES)).*|$(COMPUTES))
 
 bin/gotest: $(wildcard lab/presubmit/gotest/*.go) | bin/linkcache $(if $(STALL),bin/stall)

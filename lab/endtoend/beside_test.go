@@ -21,16 +21,25 @@ import (
 // Most labs wait most of the time, so several run side by side. How many fit depends on the machine: two labs have
 // overloaded two slow processors, and three take half of two fast ones. So the tests measure what a lab takes here.
 //
-// A test with a lab says which of two kinds it is. If it says nothing, it runs alone, before the others. That is for
-// labs that keep the processors busy.
+// A test with a lab says which of three kinds it is. If it says nothing, it runs alone, before the others.
 
 // tight is for a lab that is judged by fractions of a second. It runs beside others only while the processors have room.
-func tight(t *testing.T) { awaitTurn(t, false) }
+func tight(t *testing.T) { t.Cleanup(awaitTurn(t, kind{})) }
 
-// patient is for a lab that may run beside another patient one even if the processors have no room. It must take well
-// below one processor, and must pass if its processes stand still for a second. If its router has to keep the nodes,
-// it therefore needs withPatientBFD.
-func patient(t *testing.T) { awaitTurn(t, true) }
+// patient is for a lab that may run beside another patient one, or beside heavy work, even if the processors have no
+// room. It must take well below one processor, and must pass if its processes stand still for a second. If its router has
+// to keep the nodes, it therefore needs withPatientBFD.
+func patient(t *testing.T) { t.Cleanup(awaitTurn(t, kind{patient: true})) }
+
+// heavy is for a lab that keeps the processors busy. Such labs run first and one at a time, with only patient ones beside them.
+func heavy(t *testing.T) { t.Cleanup(awaitTurn(t, kind{heavy: true})) }
+
+// building runs compilers or the like as heavy work, since they would starve a tight lab. The test says its kind afterwards.
+func building(t *testing.T, build func()) {
+	t.Helper()
+	defer awaitTurn(t, kind{heavy: true})()
+	build()
+}
 
 // longest are the tests that take about a minute or more. They begin before shorter ones of their kind, so that none of
 // them runs alone at the end.
@@ -49,6 +58,10 @@ var light = []string{
 // lookEvery is how often the load is read, and a lab may begin. A lab that has just begun shows in the next reading.
 const lookEvery = 2 * time.Second
 
+// lineUpFor is how long the first test in the queue waits for the others, which Go lets go on at the same moment. Otherwise
+// a long lab that happens to come first would hold up the heavy ones.
+const lineUpFor = 100 * time.Millisecond
+
 // turn is the place of a test in the queue.
 type turn struct {
 	kind
@@ -62,37 +75,63 @@ var queue struct {
 	once    sync.Once
 	room    room
 	waiting []turn
+	open    bool                         // The tests have had time to line up.
+	waited  map[*testing.T]time.Duration // It has each test that has asked for a turn.
 }
 
-// awaitTurn returns when the test may bring up its lab. The turn ends with the test.
-func awaitTurn(t *testing.T, patient bool) {
+// awaitTurn returns when the test may bring up its lab. The test must call end when its turn is over.
+func awaitTurn(t *testing.T, k kind) (end func()) {
 	t.Helper()
 	needLab(t)
-	t.Parallel()
+	queue.Lock()
+	before, again := queue.waited[t]
+	queue.Unlock()
+	if !again {
+		t.Parallel()
+	}
 	queue.once.Do(func() {
 		most, _ := strconv.Atoi(os.Getenv("PHAROS_LABS"))
-		queue.room = room{processors: runtime.GOMAXPROCS(0), most: most}
-		go giveTurns() // It ends with the process.
+		queue.Lock()
+		defer queue.Unlock()
+		queue.room, queue.waited = room{processors: runtime.GOMAXPROCS(0), most: most}, map[*testing.T]time.Duration{}
+		time.AfterFunc(lineUpFor, giveTurns) // It ends with the process.
 	})
 	top, _, _ := strings.Cut(t.Name(), "/")
-	mine := turn{kind: kind{patient: patient, light: slices.Contains(light, top)}, long: slices.Contains(longest, top), begins: make(chan struct{})}
+	k.light = !k.heavy && slices.Contains(light, top)
+	mine := turn{kind: k, long: slices.Contains(longest, top), begins: make(chan struct{})}
 	asked := time.Now()
 	queue.Lock()
 	queue.waiting = append(queue.waiting, mine)
-	beginNext(false)
+	if queue.open && queue.room.empty() {
+		beginNext()
+	}
 	queue.Unlock()
 	<-mine.begins
-	t.Attr("waited", time.Since(asked).String()) // The progress report subtracts it.
-	t.Cleanup(func() {
+	waited := before + time.Since(asked)
+	queue.Lock()
+	queue.waited[t] = waited
+	queue.Unlock()
+	t.Attr("waited", waited.String()) // The progress report subtracts it.
+	watch, began := machinePauses(), time.Now()
+	return func() {
+		if t.Failed() {
+			for _, p := range watch.since(began) {
+				t.Log(p)
+			}
+		}
 		queue.Lock()
 		defer queue.Unlock()
 		queue.room.leave(mine.kind)
-		beginNext(false)
-	})
+		beginNext()
+	}
 }
 
 // giveTurns reads the load, and lets a lab begin if there is room for it.
 func giveTurns() {
+	queue.Lock()
+	queue.open = true
+	beginNext()
+	queue.Unlock()
 	before, aside, at := busyTime(), timeOfLowPriority(), time.Now()
 	for now := range time.Tick(lookEvery) {
 		busy, low := busyTime(), timeOfLowPriority()
@@ -100,19 +139,18 @@ func giveTurns() {
 		// Work with a low priority does not count, since it gives way. When that work ends, its processes
 		// leave the sum, and the difference is negative.
 		queue.room.note(max(0, busy-before-max(0, low-aside)), now.Sub(at))
-		beginNext(true)
+		beginNext()
 		queue.Unlock()
 		before, aside, at = busy, low, now
 	}
 }
 
-// beginNext lets one lab begin, if one fits. Without a new reading of the load, it only keeps the machine from being empty.
-func beginNext(measured bool) {
-	if !measured && queue.room.running > 0 {
-		return
-	}
+// beginNext lets one lab begin, if one fits.
+func beginNext() {
 	rank := func(w turn) (r int) {
 		switch {
+		case w.heavy:
+			return -1
 		case w.patient && queue.room.fit() <= usualShares:
 			r = 4 // A small machine can run patient labs in pairs only if no others are left.
 		case w.light:
@@ -124,9 +162,13 @@ func beginNext(measured bool) {
 		return r
 	}
 	slices.SortStableFunc(queue.waiting, func(a, b turn) int { return cmp.Compare(rank(a), rank(b)) })
-	// A light lab may go ahead, unless it would take room that the first lab is waiting for.
+	// A lab may go ahead, unless it would take room that the first one is waiting for.
+	mayPass := func(w turn) bool {
+		first := queue.waiting[0]
+		return queue.room.heavy || w.light && !first.light && !first.heavy && queue.room.fullOfUsual()
+	}
 	for i, next := range queue.waiting {
-		if (i == 0 || next.light && !queue.waiting[0].light && queue.room.fullOfUsual()) && queue.room.enter(next.kind) {
+		if (i == 0 || mayPass(next)) && queue.room.enter(next.kind) {
 			close(next.begins)
 			queue.waiting = slices.Delete(queue.waiting, i, i+1)
 			return

@@ -80,7 +80,7 @@ func TestDrillWithServersOfItsOwn(t *testing.T) {
 			s.must("n1", "pharos", "apply", "--wait", "-f", s.write("before.yaml", before))
 			// A pause before the fault lets a request time out in the queue, and then the run proves nothing.
 			if d.cmd.ProcessState.ExitCode() == invalid && again > 0 {
-				t.Logf("AGAIN  %s", d.said)
+				t.Logf("AGAIN  the run was invalid\n%s", d.said)
 				continue
 			}
 			if ended != nil || !strings.Contains(d.said.String(), "new connections go to d3, d4 again: yes") {

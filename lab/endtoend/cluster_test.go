@@ -28,8 +28,8 @@ const (
 // TestCluster goes through the life of one cluster, on a binary with the race
 // detector. The steps build on one another.
 func TestCluster(t *testing.T) {
-	needLab(t)
-	binary := build(t, true) // before other labs are up, which compilers would starve
+	var binary string
+	building(t, func() { binary = build(t, true) })
 	tight(t)
 	s := bringUpBy(t, binary, "cluster", "--topology", withPatientBFD(t))
 	for _, step := range []struct {

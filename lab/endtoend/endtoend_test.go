@@ -29,6 +29,13 @@ const patience = 60 * time.Second
 // TestMain gives the binary a folder of the tests' own for the drills that it
 // keeps: none goes to a home. A binary with the race detector ends at a race.
 func TestMain(m *testing.M) {
+	if os.Getenv(envWatchesPauses) != "" {
+		if err := reportPauses(); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+		return
+	}
 	state, err := os.MkdirTemp("", "pharos-endtoend")
 	if err == nil {
 		err = errors.Join(os.Setenv("XDG_STATE_HOME", state), os.Setenv("GORACE", "halt_on_error=1 exitcode=66 atexit_sleep_ms=0 clear_shadow_mmap_threshold=16777216"))

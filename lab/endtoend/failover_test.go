@@ -17,7 +17,7 @@ import (
 // a killed node's VIP goes on without it, and comes back. How fast they are is for a
 // quiet machine to say.
 func TestFailoversBesideOthers(t *testing.T) {
-	needLab(t)
+	tight(t)
 	binary, name := build(t, false), fmt.Sprintf("failover-%d", os.Getpid())
 	t.Cleanup(func() { _ = exec.Command(binary, "lab", "down", "--name", name).Run() })
 	bench := func(args ...string) []byte {

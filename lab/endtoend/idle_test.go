@@ -16,7 +16,6 @@ import (
 // machine to say.
 func TestIdleNodesBesideOthers(t *testing.T) {
 	patient(t)
-	needLab(t)
 	name := fmt.Sprintf("idle-%d", os.Getpid())
 	var progress bytes.Buffer
 	cmd := exec.Command(build(t, false), "lab", "bench-idle", "--name", name, "--rounds", "1", "-o", "json")

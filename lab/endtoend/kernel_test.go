@@ -63,7 +63,7 @@ func drillsOfAWholeMachine(t *testing.T) {
 					}
 					return
 				}
-				t.Logf("AGAIN  %s", d.said.String())
+				t.Logf("AGAIN  the run was invalid\n%s", d.said.String())
 				a.awaitReady()
 			}
 		})

@@ -13,7 +13,7 @@ import (
 // TestForwardingBesideOthers has each load balancer carry some connections, none of which
 // fails or goes another way. What they cost is for a quiet machine to say.
 func TestForwardingBesideOthers(t *testing.T) {
-	needLab(t)
+	heavy(t)
 	var out, progress bytes.Buffer
 	cmd := exec.Command(build(t, false), "lab", "bench-l4", "--rounds", "2", "--connections", "300", "-o", "json")
 	cmd.Stdout, cmd.Stderr = &out, &progress

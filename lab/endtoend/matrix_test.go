@@ -188,9 +188,10 @@ func withPatientBFD(t *testing.T) string {
 	return filepath.Join(dir, "anycast.clab.yml")
 }
 
-// This lab runs alone. Its kernel keeps the processors so busy that nodes of a lab beside it lost their leases.
+// The kernel of this lab keeps the processors so busy that nodes of a tight lab beside it lost their leases.
 func TestDrillMatrixOfAWholeMachine(t *testing.T) {
 	if runtime.GOARCH == "amd64" { // Debian has kernels that run as a process for x86 alone
+		heavy(t)
 		drillsOfAWholeMachine(t)
 	}
 }
@@ -214,7 +215,7 @@ func (s *site) conclusiveAfter(t *testing.T, ready func(), argv ...string) resul
 		if r.code != invalid {
 			break
 		}
-		t.Logf("AGAIN  %s", strings.TrimSpace(r.stderr))
+		t.Logf("AGAIN  the run was invalid\n%s", r.stderr)
 		ready()
 		r = s.run(argv...)
 	}

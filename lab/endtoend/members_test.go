@@ -13,6 +13,7 @@ import (
 // TestMembersComeAndGoUnderLoad replaces a node, renames one, changes the control address of one, and
 // goes from three nodes to five and back, with the commands of the manual. Not one request fails.
 func TestMembersComeAndGoUnderLoad(t *testing.T) {
+	heavy(t)
 	s := bringUp(t, "members")
 	s.awaitNextHops(hop1, hop2, hop3)
 	s.must("n1", "pharos", "apply", "-f", s.clusterYAML("nodes: [n3]", "nodes: [n3, n9]"), "--wait") // for the new name

@@ -21,8 +21,8 @@ import (
 // later one, node by node. On the way, nodes of two builds serve together, steer to one
 // another and take changes, whichever of them leads.
 func TestARollingUpgrade(t *testing.T) {
-	needLab(t)
-	previous, later := buildPrevious(t), buildLater(t) // before other labs are up, which compilers would starve
+	var previous, later string
+	building(t, func() { previous, later = buildPrevious(t), buildLater(t) })
 	tight(t)
 	start := time.Now()
 	s := rolling{site: bringUpOf(t, "rolling", topo.DefaultName, previous), runs: map[string]string{"n1": previous, "n2": previous, "n3": previous}}
@@ -62,8 +62,8 @@ func TestARollingUpgrade(t *testing.T) {
 
 // In mode arp, a node of each release must get its lease from nodes of the other one.
 func TestARollingUpgradeWithoutARouter(t *testing.T) {
-	needLab(t)
-	previous := buildPrevious(t)
+	var previous string
+	building(t, func() { previous = buildPrevious(t) })
 	tight(t)
 	s := rolling{site: bringUpOf(t, "rollingarp", "l2", previous), runs: map[string]string{"n1": previous, "n2": previous, "n3": previous}}
 	s.replace(s.binary, "n1")

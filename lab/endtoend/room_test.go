@@ -6,13 +6,15 @@ import (
 	"time"
 )
 
-// fullAt is the share of the processors that labs may take on average. The rest is for their busy moments.
-const fullAt = 0.8
+// fullAt is the share of the processors that labs may take on average, with all that the kernel does for them. The rest
+// is for their busy moments.
+const fullAt = 0.9
 
 // kind is what the room knows about a lab.
 type kind struct {
 	patient bool
 	light   bool // The lab takes at most half as much processor time as a usual one.
+	heavy   bool // The work keeps the processors busy.
 }
 
 // usualShares is how many shares of the room a lab takes, unless it is light. Then it takes one.
@@ -31,17 +33,22 @@ type room struct {
 	processors int
 	most       int // the most labs at a time; 0: no limit
 
-	running, patients, lights int
+	running, patients, lights int           // These do not count heavy work.
+	heavy, wasHeavy           bool          // Heavy work runs, or has ended since the last reading.
 	busy, shareTime           time.Duration // the processors' work while labs ran, and the sum of the times for which each share was taken
 	lately                    float64       // part of the processors that was busy at the last reading
 }
 
+// empty reports whether nothing runs.
+func (r *room) empty() bool { return r.running == 0 && !r.heavy }
+
 // note records that the processors have worked for so long within a period.
 func (r *room) note(busy, period time.Duration) {
-	if r.running > 0 {
+	if r.running > 0 && !r.heavy && !r.wasHeavy {
 		r.busy += busy
 		r.shareTime += period * time.Duration(r.shares())
 	}
+	r.wasHeavy = false
 	r.lately = float64(busy) / float64(period) / float64(r.processors)
 }
 
@@ -65,14 +72,27 @@ func (r *room) fullOfUsual() bool {
 // enter counts another lab as running, unless it has to wait.
 func (r *room) enter(k kind) bool {
 	switch {
-	case r.most > 0 && r.running >= r.most:
+	case r.empty():
+	case r.most > 0 && r.running >= r.most, r.most > 0 && r.heavy && r.running+1 >= r.most:
 		return false
-	case r.running == 0, k.patient && r.running == 1 && r.patients == 1:
+	case k.heavy:
+		if r.heavy || r.running > r.patients || r.shares() > usualShares {
+			return false
+		}
+	case r.heavy:
+		if !k.patient || r.shares()+k.shares() > usualShares {
+			return false
+		}
+	case k.patient && r.running == 1 && r.patients == 1:
 	case r.shares()+k.shares() > r.fit(), r.lately > fullAt:
 		return false
-	case r.running >= 2*r.processors:
+	case r.shares()+k.shares() > 2*usualShares*r.processors:
 		// Labs also meet at locks of the kernel, so idle processors alone do not make room for any number of them.
 		return false
+	}
+	if k.heavy {
+		r.heavy = true
+		return true
 	}
 	r.running++
 	if k.light {
@@ -86,6 +106,10 @@ func (r *room) enter(k kind) bool {
 
 // leave counts a lab as ended.
 func (r *room) leave(k kind) {
+	if k.heavy {
+		r.heavy, r.wasHeavy = false, true
+		return
+	}
 	r.running--
 	if k.light {
 		r.lights--
@@ -104,11 +128,11 @@ func TestLabsRunSideBySideWhileThereIsRoom(t *testing.T) {
 		want        int
 	}{
 		{name: "fast processors", room: room{processors: 2}, each: 0.5, want: 3},
-		{name: "slow processors", room: room{processors: 2}, each: 0.9, want: 1},
-		{name: "patient labs on slow processors", room: room{processors: 2}, each: 0.9, patient: true, want: 2},
-		{name: "a busy machine", room: room{processors: 2}, each: 0.4, other: 1, want: 1},
+		{name: "slow processors", room: room{processors: 2}, each: 1, want: 1},
+		{name: "patient labs on slow processors", room: room{processors: 2}, each: 1, patient: true, want: 2},
+		{name: "a busy machine", room: room{processors: 2}, each: 0.4, other: 1.2, want: 1},
 		{name: "labs that take next to nothing", room: room{processors: 2}, each: 0.01, want: 4},
-		{name: "many processors", room: room{processors: 8}, each: 0.5, want: 12},
+		{name: "many processors", room: room{processors: 8}, each: 0.5, want: 14},
 		{name: "a limit", room: room{processors: 8, most: 2}, each: 0.5, want: 2},
 		{name: "a limit for patient labs", room: room{processors: 8, most: 1}, each: 0.5, patient: true, want: 1},
 	} {
@@ -126,8 +150,8 @@ func TestLabsRunSideBySideWhileThereIsRoom(t *testing.T) {
 	t.Run("light labs fill the rest", func(t *testing.T) {
 		r := room{processors: 2}
 		r.enter(kind{})
-		r.note(600*time.Millisecond, time.Second)
-		// Two usual labs and a light one take 1.5 of the 1.6 processors that labs may have.
+		r.note(700*time.Millisecond, time.Second)
+		// Two usual labs and a light one take 1.75 of the 1.8 processors that labs may have.
 		got := []bool{r.enter(kind{}), r.enter(kind{}), r.enter(kind{light: true}), r.enter(kind{light: true})}
 		if want := []bool{true, false, true, false}; !slices.Equal(got, want) {
 			t.Errorf("a usual lab, another one, a light one and another one have begun: %v, want %v", got, want)
@@ -143,6 +167,30 @@ func TestLabsRunSideBySideWhileThereIsRoom(t *testing.T) {
 		r.enter(kind{light: true})
 		if r.lights != 2 || r.fullOfUsual() {
 			t.Errorf("%d light labs run, and more may take the room of the second usual lab: %v", r.lights, r.fullOfUsual())
+		}
+	})
+	t.Run("only patient labs run beside heavy work", func(t *testing.T) {
+		r := room{processors: 8}
+		heavy, waits := kind{heavy: true}, kind{patient: true, light: true}
+		got := []bool{r.enter(heavy), r.enter(heavy), r.enter(kind{light: true}), r.enter(waits), r.enter(waits), r.enter(waits)}
+		if want := []bool{true, false, false, true, true, false}; !slices.Equal(got, want) {
+			t.Errorf("heavy work, more of it, a tight lab and three patient ones have begun: %v, want %v", got, want)
+		}
+		r.note(time.Second, time.Second)
+		r.leave(heavy)
+		if r.note(time.Second, time.Second); r.busy != 0 {
+			t.Error("heavy work counts as the work of labs")
+		}
+		if !r.enter(heavy) {
+			t.Error("the next heavy work has not begun beside the patient labs")
+		}
+		r = room{processors: 8}
+		if r.enter(kind{}); r.enter(heavy) {
+			t.Error("heavy work has begun beside a tight lab")
+		}
+		r = room{processors: 8, most: 1}
+		if r.enter(heavy); r.enter(waits) {
+			t.Error("a lab has begun beside heavy work, although the limit is one")
 		}
 	})
 	t.Run("no lab begins in a busy moment", func(t *testing.T) {

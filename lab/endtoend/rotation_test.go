@@ -8,6 +8,7 @@ import (
 // TestRotationsUnderLoad: not one request through the router fails while the cluster's authority and keys
 // are replaced, the router's routes and BFD sessions do not change, and no node takes another for dead.
 func TestRotationsUnderLoad(t *testing.T) {
+	heavy(t)
 	s := bringUp(t, "rotations")
 	s.awaitNextHops(hop1, hop2, hop3)
 	routes := s.watchRoutes()

@@ -19,9 +19,11 @@ import (
 // TestSystemd installs the Debian package on a node, has systemd run it there, and breaks it: who holds a
 // fault must outlive the service, and start it again. Then it upgrades the package, removes it and purges it.
 func TestSystemd(t *testing.T) {
-	needLab(t)
-	binary := build(t, false)
-	packages := makePackages(t, binary)
+	var binary, packages string
+	building(t, func() {
+		binary = build(t, false)
+		packages = makePackages(t, binary)
+	})
 	tight(t)
 	s := bringUpBy(t, binary, "systemd")
 	a := newAnn(t, s, "10.0.1.2")

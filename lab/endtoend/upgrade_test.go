@@ -32,6 +32,7 @@ const (
 // configuration changes 100 times and nodes are upgraded 5 times, and the
 // router's routes do not change, nor its BFD sessions.
 func TestUpgradesUnderLoad(t *testing.T) {
+	heavy(t)
 	s := bringUp(t, "upgrades")
 	s.awaitNextHops(hop1, hop2, hop3)
 	routes := s.watchRoutes()

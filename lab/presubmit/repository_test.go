@@ -57,14 +57,17 @@ func TestRepositoryReadme(t *testing.T) {
 	}
 }
 
-// helpOfProgram builds pharos and asks it for help, once for each command.
+// helpOfProgram asks pharos for help, once for each command. It builds the program unless "make test" has done that.
 func helpOfProgram(t *testing.T, root string) Help {
 	t.Helper()
-	binary := filepath.Join(t.TempDir(), "pharos")
-	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", binary, "./cmd/pharos")
-	build.Dir, build.Env = root, append(os.Environ(), "CGO_ENABLED=0") // "make build" has compiled the packages with these flags.
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build pharos: %v\n%s", err, out)
+	binary := os.Getenv("PHAROS_BIN")
+	if binary == "" {
+		binary = filepath.Join(t.TempDir(), "pharos")
+		build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", binary, "./cmd/pharos")
+		build.Dir, build.Env = root, append(os.Environ(), "CGO_ENABLED=0") // "make build" has compiled the packages with these flags.
+		if out, err := build.CombinedOutput(); err != nil {
+			t.Fatalf("build pharos: %v\n%s", err, out)
+		}
 	}
 	asked := map[string]string{}
 	return func(words ...string) (string, error) {

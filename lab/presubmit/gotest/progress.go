@@ -127,10 +127,17 @@ func (p *progress) verdict(e event) string {
 	return ": " + strings.TrimSpace(message.ReplaceAllString(said[0], ""))
 }
 
-// end names the skipped tests, repeats why tests failed, and gives the totals.
+// end names the tests that were skipped or have run a drill again, repeats why tests failed, and gives the totals.
 func (p *progress) end() {
 	for _, e := range p.skipped {
 		fmt.Fprintf(p.w, "skipped: %s\n", strings.TrimPrefix(e.name(), module))
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.said.said)) {
+		for _, line := range p.said.said[name] {
+			if why, again := strings.CutPrefix(message.ReplaceAllString(line, ""), "AGAIN "); again {
+				fmt.Fprintf(p.w, "again: %s: %s\n", strings.TrimPrefix(name, module), strings.TrimSpace(why))
+			}
+		}
 	}
 	for _, e := range p.failed {
 		p.said.print(p.w, e.Package, e.Test)

@@ -75,6 +75,19 @@ the end of n2's log
 	}
 }
 
+// A test that has needed a second try must not look like any other one that has passed.
+func TestADrillThatWasRunAgainIsNamed(t *testing.T) {
+	const lab = module + "lab"
+	got := told(t, []string{"TestLab"},
+		[4]string{"output", lab, "TestLab/drain", "    lab_test.go:7: AGAIN  the run was invalid\n"},
+		[4]string{"output", lab, "TestLab/drain", "    lab_test.go:9: drain passed\n"},
+		[4]string{"pass", lab, "TestLab/drain", ""},
+	)
+	if want := "\nagain: lab TestLab/drain: the run was invalid\n0 of 1"; !strings.Contains(got, want) {
+		t.Errorf("%s\nlacks %q", got, want)
+	}
+}
+
 func TestATestThatHangsIsShown(t *testing.T) {
 	got := told(t, []string{module + "bgp", module + "vip"},
 		[4]string{"output", module + "vip", "TestOther", "=== RUN   TestOther\n"},
