@@ -19,7 +19,7 @@ func TestDrills(t *testing.T) {
 	tight(t)
 	s := bringUp(t, "drills")
 	drill := func(t *testing.T, args ...string) result {
-		return s.conclusive(t, append([]string{s.binary, "drill"}, append(args, "--lab", s.name)...)...)
+		return s.conclusiveAfter(t, s.awaitWhole, append([]string{s.binary, "drill"}, append(args, "--lab", s.name)...)...)
 	}
 	if r := drill(t, "run", "drain", "--max-late", "900ms", "--probe-timeout", "5s"); r.code != 0 || !strings.Contains(r.stdout, "PASSED") {
 		t.Errorf("exit code %d\n%s%s", r.code, r.stdout, r.stderr)

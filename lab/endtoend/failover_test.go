@@ -7,35 +7,46 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/pharos-lb/pharos/lab/bench/failover"
 	"github.com/pharos-lb/pharos/lab/netns"
 )
 
+// runInOwnSession runs a benchmark that raises its priority. The kernel shares the processors by session (autogroup,
+// sched(7)), so in the session of the tests it would change how much time other labs get.
+func runInOwnSession(cmd *exec.Cmd) error {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	return cmd.Run()
+}
+
+// keepsPriority is a script that runs its arguments, and fails if they have changed the priority of its session for good.
+// A kernel may lack the file.
+const keepsPriority = `priority() { cat /proc/self/autogroup 2>/dev/null; }
+before=$(priority)
+"$@" || exit
+[ "$(priority)" = "$before" ] || { echo "the priority of the session has changed from $before to $(priority)" >&2; exit 1; }`
+
 // TestFailoversBesideOthers gives Pharos and those beside it a turn each: they serve,
 // a killed node's VIP goes on without it, and comes back. How fast they are is for a
 // quiet machine to say.
 func TestFailoversBesideOthers(t *testing.T) {
-	tight(t)
+	heavy(t) // The benchmark gives its lab the highest priority.
 	binary, name := build(t, false), fmt.Sprintf("failover-%d", os.Getpid())
 	t.Cleanup(func() { _ = exec.Command(binary, "lab", "down", "--name", name).Run() })
 	bench := func(args ...string) []byte {
 		var out, progress bytes.Buffer
-		cmd := exec.Command(binary, append([]string{"lab", "bench-failover", "--name", name, "--max-late", "900ms"}, args...)...)
+		cmd := exec.Command("sh", append([]string{"-c", keepsPriority, "sh", binary, "lab", "bench-failover", "--name", name, "--max-late", "900ms"}, args...)...)
 		cmd.Stdout, cmd.Stderr = &out, &progress
-		if err := cmd.Run(); err != nil {
+		if err := runInOwnSession(cmd); err != nil {
 			t.Fatalf("%v\n%s%s", err, &out, &progress)
 		}
 		t.Logf("%s", &progress)
 		return out.Bytes()
 	}
 	contenders := []string{"frr-bgp", "pharos-arp", "keepalived-100ms"}
-	priority, _ := os.ReadFile("/proc/self/autogroup") // A kernel may lack it.
 	document := bench("--contender", strings.Join(contenders, ","), "--fault", "kill", "--rounds", "1", "-o", "json")
-	if after, _ := os.ReadFile("/proc/self/autogroup"); !bytes.Equal(after, priority) {
-		t.Errorf("the priority of the caller's session has changed from %s to %s", priority, after)
-	}
 	report, err := failover.Read(bytes.NewReader(document))
 	if err != nil {
 		t.Fatal(err)

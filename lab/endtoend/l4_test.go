@@ -17,7 +17,7 @@ func TestForwardingBesideOthers(t *testing.T) {
 	var out, progress bytes.Buffer
 	cmd := exec.Command(build(t, false), "lab", "bench-l4", "--rounds", "2", "--connections", "300", "-o", "json")
 	cmd.Stdout, cmd.Stderr = &out, &progress
-	if err := cmd.Run(); err != nil {
+	if err := runInOwnSession(cmd); err != nil {
 		t.Fatalf("%v\n%s%s", err, &out, &progress)
 	}
 	var report l4.Report

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// fullAt is the share of the processors that labs may take on average, with all that the kernel does for them. The rest
-// is for their busy moments.
-const fullAt = 0.9
+// fullAt is the share of the processors that labs may take on average. The rest is for their busy moments. With 0.9, the
+// servers of the drill "cascade" were too slow under "make test-under-load".
+const fullAt = 0.8
 
 // kind is what the room knows about a lab.
 type kind struct {
@@ -128,11 +128,11 @@ func TestLabsRunSideBySideWhileThereIsRoom(t *testing.T) {
 		want        int
 	}{
 		{name: "fast processors", room: room{processors: 2}, each: 0.5, want: 3},
-		{name: "slow processors", room: room{processors: 2}, each: 1, want: 1},
-		{name: "patient labs on slow processors", room: room{processors: 2}, each: 1, patient: true, want: 2},
-		{name: "a busy machine", room: room{processors: 2}, each: 0.4, other: 1.2, want: 1},
+		{name: "slow processors", room: room{processors: 2}, each: 0.9, want: 1},
+		{name: "patient labs on slow processors", room: room{processors: 2}, each: 0.9, patient: true, want: 2},
+		{name: "a busy machine", room: room{processors: 2}, each: 0.4, other: 1, want: 1},
 		{name: "labs that take next to nothing", room: room{processors: 2}, each: 0.01, want: 4},
-		{name: "many processors", room: room{processors: 8}, each: 0.5, want: 14},
+		{name: "many processors", room: room{processors: 8}, each: 0.5, want: 12},
 		{name: "a limit", room: room{processors: 8, most: 2}, each: 0.5, want: 2},
 		{name: "a limit for patient labs", room: room{processors: 8, most: 1}, each: 0.5, patient: true, want: 1},
 	} {
@@ -150,8 +150,8 @@ func TestLabsRunSideBySideWhileThereIsRoom(t *testing.T) {
 	t.Run("light labs fill the rest", func(t *testing.T) {
 		r := room{processors: 2}
 		r.enter(kind{})
-		r.note(700*time.Millisecond, time.Second)
-		// Two usual labs and a light one take 1.75 of the 1.8 processors that labs may have.
+		r.note(600*time.Millisecond, time.Second)
+		// Two usual labs and a light one take 1.5 of the 1.6 processors that labs may have.
 		got := []bool{r.enter(kind{}), r.enter(kind{}), r.enter(kind{light: true}), r.enter(kind{light: true})}
 		if want := []bool{true, false, true, false}; !slices.Equal(got, want) {
 			t.Errorf("a usual lab, another one, a light one and another one have begun: %v, want %v", got, want)
