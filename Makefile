@@ -138,7 +138,7 @@ images: deps-lab build ## the container images that the lab's topologies name
 unit: ## tests that need neither root nor a network
 	$(GO) test -short ./...
 
-# The labs come first. Tests that also wait take the time that the labs leave, and tests that only compute take the rest.
+# The labs have the highest priority. Other tests get the time that the labs leave, and those that only compute get it last.
 test: deps-lab deps-test deps-failover deps-bench build bin/gotest ## all tests: unit, integration with the race detector, the lab with the real FRR
 	@$(MAKE) --no-print-directory -j 2 test-packages $(ROUTER_FROM) $(PEERS) # other releases are downloaded meanwhile
 	@lab/presubmit/meanwhile.sh '$(MAKE) --no-print-directory test-labs' \

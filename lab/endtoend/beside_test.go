@@ -58,8 +58,8 @@ var light = []string{
 // lookEvery is how often the load is read, and a lab may begin. A lab that has just begun shows in the next reading.
 const lookEvery = 2 * time.Second
 
-// lineUpFor is how long the first test in the queue waits for the others, which Go lets go on at the same moment. Otherwise
-// a long lab that happens to come first would hold up the heavy ones.
+// lineUpFor is how long the first test in the queue waits for the others. Go resumes all parallel tests at once, in no
+// fixed order. Without this wait, a long lab that happens to come first would delay the heavy ones.
 const lineUpFor = 100 * time.Millisecond
 
 // turn is the place of a test in the queue.
@@ -76,7 +76,7 @@ var queue struct {
 	room    room
 	waiting []turn
 	open    bool                         // The tests have had time to line up.
-	waited  map[*testing.T]time.Duration // It has each test that has asked for a turn.
+	waited  map[*testing.T]time.Duration // how long each test has waited in all, from its first turn on
 }
 
 // awaitTurn returns when the test may bring up its lab. The test must call end when its turn is over.
@@ -94,7 +94,7 @@ func awaitTurn(t *testing.T, k kind) (end func()) {
 		queue.Lock()
 		defer queue.Unlock()
 		queue.room, queue.waited = room{processors: runtime.GOMAXPROCS(0), most: most}, map[*testing.T]time.Duration{}
-		time.AfterFunc(lineUpFor, giveTurns) // It ends with the process.
+		time.AfterFunc(lineUpFor, giveTurns) // giveTurns runs until the process ends.
 	})
 	top, _, _ := strings.Cut(t.Name(), "/")
 	k.light = !k.heavy && slices.Contains(light, top)

@@ -53,7 +53,7 @@ type pauseWatch struct {
 	seen []pause
 }
 
-// machinePauses begins to watch at its first call.
+// machinePauses returns the watch that all tests share. Its first call starts the process.
 var machinePauses = sync.OnceValue(func() *pauseWatch {
 	w, err := watchPauses()
 	if err != nil {
@@ -105,7 +105,8 @@ func (w *pauseWatch) since(began time.Time) (found []pause) {
 	return found
 }
 
-// reportPauses is the process. It prints one line when it is ready, and then one for each pause, until its input ends.
+// reportPauses is the main function of the process that watches. It prints one line when it is ready, and then one for
+// each pause, until its input ends.
 func reportPauses() error {
 	var allowed unix.CPUSet
 	if err := unix.SchedGetaffinity(0, &allowed); err != nil {

@@ -7,7 +7,7 @@ import (
 )
 
 // fullAt is the share of the processors that labs may take on average. The rest is for their busy moments. With 0.9, the
-// servers of the drill "cascade" were too slow under "make test-under-load".
+// drill "cascade" failed under "make test-under-load".
 const fullAt = 0.8
 
 // kind is what the room knows about a lab.
