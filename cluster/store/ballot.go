@@ -24,6 +24,7 @@ type ballot struct {
 	snaps   raft.SnapshotStore
 	machine *machine
 	doubt   *doubt
+	idle    *idlePacer
 	// answered is called with the time that each answer to a request for a vote has taken.
 	answered func(time.Duration)
 
@@ -59,7 +60,9 @@ func (b *ballot) RequestPreVote(id raft.ServerID, address raft.ServerAddress, ar
 
 // AppendEntries implements raft.Transport.
 func (b *ballot) AppendEntries(id raft.ServerID, address raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	b.idle.wait(id, args)
 	err := b.Transport.AppendEntries(id, address, args, resp)
+	b.idle.answered(id, args, err == nil && resp.Success)
 	b.doubt.heard(args.Term, resp.Term)
 	return err
 }

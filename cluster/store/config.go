@@ -66,7 +66,7 @@ type Config struct {
 	LeaseTimeout time.Duration
 	// CommitTimeout limits how late a follower applies a committed entry if the request of the
 	// nudger (see nudge.go) is lost. The delay is at most twice this value. Default 200ms: the
-	// leader sends a request to each follower at this interval even if nothing changes.
+	// leader sends a request to each follower at this interval until it is idle: see idlePacer.
 	CommitTimeout time.Duration
 	// RPCTimeout limits the time for one request to another node, and for opening a connection.
 	// The time restarts while a large request makes progress: see sender.

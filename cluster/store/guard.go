@@ -30,6 +30,7 @@ type guard struct {
 	released atomic.Bool
 	newest   newestConfiguration
 	hang     hang
+	idle     *idlePacer
 	setTook  atomic.Int64 // The last successful write of a term or a vote took so many nanoseconds.
 
 	mu    sync.Mutex
@@ -124,6 +125,7 @@ func (g *guard) GetLog(index uint64, l *raft.Log) error {
 func (g *guard) StoreLog(l *raft.Log) error { return g.StoreLogs([]*raft.Log{l}) }
 
 func (g *guard) StoreLogs(logs []*raft.Log) error {
+	defer g.idle.wake() // Raft sends the entries next, however long the disk has taken.
 	sealed := make([]*raft.Log, len(logs))
 	for i, l := range logs {
 		c := *l

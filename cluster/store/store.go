@@ -43,6 +43,7 @@ type Store struct {
 	stop    func() error    // ends raft and waits for it; set before started is closed
 
 	doubt   *doubt
+	idle    *idlePacer
 	settled atomic.Uint64 // the last term in which ReadIndex confirmed the committed entries
 
 	timing sync.Mutex // It is held while the timeouts of raft change.
@@ -102,6 +103,7 @@ func open(cfg Config, dir string) (_ *Store, err error) {
 		ended:     make(chan struct{}),
 		leadersCh: make(chan struct{}),
 		doubt:     newDoubt(cfg.Doubtful),
+		idle:      newIdlePacer(cfg),
 	}
 	if s.bolt, err = openBolt(dir); err != nil {
 		return nil, err
@@ -113,7 +115,7 @@ func open(cfg Config, dir string) (_ *Store, err error) {
 	}()
 	s.guard = &guard{
 		logs: s.bolt, stable: s.bolt, file: logFile(dir),
-		logger: cfg.Logger, fail: s.fail, closed: make(chan struct{}),
+		logger: cfg.Logger, fail: s.fail, idle: s.idle, closed: make(chan struct{}),
 	}
 	if s.logged, err = verifyEntries(s.guard, checked); err != nil {
 		return nil, err
@@ -178,6 +180,7 @@ func (s *Store) runOnce(ctx context.Context, trans raft.Transport, closeTranspor
 	s.stop = sync.OnceValue(func() error {
 		close(s.guard.closed) // ends the writes that wait for space on the disk
 		ending := r.Shutdown()
+		s.idle.wake()
 		// The transport is closed now, and not after raft has ended, because raft waits for
 		// answers of silent nodes. If it is sending a large snapshot to one, this can take
 		// minutes.
@@ -236,7 +239,7 @@ func (s *Store) start(logs raft.LogStore, trans raft.Transport) (r *raft.Raft, e
 			err = corrupt(s.guard.file, fmt.Sprint(cause))
 		}
 	}()
-	return raft.NewRaft(s.cfg.raftConfig(), s.machine, logs, s.votes(), s.snaps, &ballot{Transport: trans, log: s.guard, snaps: s.snaps, machine: s.machine, doubt: s.doubt, answered: s.paceElections})
+	return raft.NewRaft(s.cfg.raftConfig(), s.machine, logs, s.votes(), s.snaps, &ballot{Transport: trans, log: s.guard, snaps: s.snaps, machine: s.machine, doubt: s.doubt, idle: s.idle, answered: s.paceElections})
 }
 
 func (s *Store) votes() votes {
@@ -250,6 +253,7 @@ func (s *Store) handOver() {
 	if s.raft.State() != raft.Leader || len(s.raft.GetConfiguration().Configuration().Servers) < 2 {
 		return
 	}
+	s.idle.wake()
 	done := make(chan error, 1)
 	go func() { done <- s.raft.LeadershipTransfer().Error() }() // returns at the latest when raft ends
 	select {

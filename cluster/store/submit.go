@@ -79,7 +79,8 @@ func (s *Store) running(ctx context.Context) (*raft.Raft, error) {
 	}
 }
 
-// leading does the same as running, but returns an error if this node is not the leader.
+// leading does the same as running, but returns an error if this node is not the leader. It also ends the
+// delays of an idle leader, since the caller is about to need the followers.
 func (s *Store) leading(ctx context.Context) (*raft.Raft, error) {
 	r, err := s.running(ctx)
 	if err != nil {
@@ -91,6 +92,7 @@ func (s *Store) leading(ctx context.Context) (*raft.Raft, error) {
 	if r.State() != raft.Leader || s.guard.hang.any() {
 		return nil, s.notLeader()
 	}
+	s.idle.wake()
 	return r, nil
 }
 
