@@ -153,6 +153,7 @@ func (r *run) startReconciler() {
 	r.startData(r.reconcilerPart, "reconciler", r.reconciler.Run)
 	r.startData(r.reconcilerPart, "self-probe", r.vigil.Run)
 	r.startData(r.reconcilerPart, "ARP and NDP", r.holder.Run)
+	r.startData(r.reconcilerPart, "addresses", r.addrs.Watch)
 	r.startData(r.reconcilerPart, "steering", r.steering.Run)
 	r.startData(r.reconcilerPart, "forwarding", r.forwarding.Run)
 	r.startData(r.reconcilerPart, "host names", r.names.Run)

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"time"
+
+	"github.com/pharos-lb/pharos/proxy/clock"
 )
 
 // sink takes lines. Its methods are called by one goroutine, and may block it.
@@ -47,7 +49,7 @@ type dropping struct {
 // run brings lines to the sink until ctx ends, and then those that wait.
 func (f *feed) run(ctx context.Context, logger *slog.Logger) {
 	defer f.to.close()
-	look := time.NewTicker(time.Second)
+	look := time.NewTimer(time.Second)
 	defer look.Stop()
 	well := true
 	note := func(dropped uint64, err error) {
@@ -68,6 +70,7 @@ func (f *feed) run(ctx context.Context, logger *slog.Logger) {
 		case b := <-f.full:
 			note(f.write(ctx, b))
 		case <-look.C:
+			look.Reset(clock.UntilNext(time.Second))
 			if err := f.to.look(ctx, logger); err != nil {
 				note(0, err)
 				continue

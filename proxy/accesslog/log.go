@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/pharos-lb/pharos/proxy/clock"
 )
 
 const (
@@ -75,11 +77,12 @@ func (l *Log) Run(ctx context.Context, logger *slog.Logger) {
 	for _, f := range l.feeds {
 		feeds.Go(func() { f.run(ctx, logger) })
 	}
-	look := time.NewTicker(time.Second)
+	look := time.NewTimer(time.Second)
 	defer look.Stop()
 	for {
 		select {
 		case <-look.C:
+			look.Reset(clock.UntilNext(time.Second))
 		case <-ctx.Done():
 			feeds.Wait()
 			for _, f := range l.feeds {

@@ -13,3 +13,13 @@ var began = time.Now()
 func Now() time.Duration {
 	return time.Duration(began.UnixNano()) + time.Since(began)
 }
+
+// UntilNext returns the time until the next multiple of a period on the wall clock. Regular work runs at these moments,
+// so that an idle process wakes up less often. Package cluster/pulse, which the proxy may not import, uses the same ones.
+func UntilNext(period time.Duration) time.Duration {
+	left := period - time.Duration(time.Now().UnixNano()%int64(period))
+	if left < period/10 { // The timer that has just fired was a little early, since it uses another clock.
+		left += period
+	}
+	return left
+}

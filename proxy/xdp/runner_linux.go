@@ -17,6 +17,7 @@ type runner struct {
 	echoes chan struct{} // the prober has answers
 
 	place   filter.Filter // with its own socket
+	changes *filter.Changes
 	load    func() (*program, error)
 	loaded  time.Time // when load was last called
 	unfit   error     // the error of that call
@@ -189,8 +190,7 @@ func (r *runner) disturb(before *Table, t Table) {
 	r.unrest = filter.Monotonic() + t.FlowIdle
 }
 
-// tick sends the next probes, and checks for changes of which there is no notification:
-// routes and interfaces.
+// tick sends the next probes, and checks whether routes or interfaces have changed.
 func (r *runner) tick(want *Table) {
 	if want == nil {
 		return
@@ -207,7 +207,10 @@ func (r *runner) tick(want *Table) {
 	err := r.write()
 	if time.Since(r.placed) >= placeInterval {
 		r.placed = time.Now()
-		err = errors.Join(err, r.attach(r.table.Interfaces))
+		// If the lengths differ, the program could not be removed from an interface.
+		if r.changes.Any() || len(r.on) != len(r.table.Interfaces) {
+			err = errors.Join(err, r.attach(r.table.Interfaces))
+		}
 	}
 	if err != nil {
 		r.adopt(want)
@@ -287,7 +290,7 @@ func (r *runner) tell() {
 	r.mu.Unlock()
 	if before.on && slices.EqualFunc(before.reach, next.reach, func(a, b reach) bool {
 		return a.works == b.works && a.decided == b.decided && a.why == b.why
-	}) && before.table.generation() == next.table.generation() && slices.Equal(before.table.Nodes, next.table.Nodes) {
+	}) && slices.Equal(before.table.Nodes, next.table.Nodes) {
 		return
 	}
 	for slot, n := range next.table.Nodes {

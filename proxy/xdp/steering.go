@@ -9,6 +9,9 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/pharos-lb/pharos/proxy/clock"
+	"github.com/pharos-lb/pharos/proxy/xdp/filter"
 )
 
 // Config has the settings of a Steering.
@@ -179,10 +182,11 @@ const retryLoad = 30 * time.Second
 // Run applies tables until ctx ends. Then it removes the program from the
 // interfaces, unless another process has replaced it there.
 func (s *Steering) Run(ctx context.Context) error {
-	r := &runner{Steering: s, load: load, place: place.Held(), echoes: make(chan struct{}, 1)}
+	r := &runner{Steering: s, load: load, place: place.Held(), changes: filter.FollowChanges(), echoes: make(chan struct{}, 1)}
 	defer r.place.Kernel.Close()
+	defer r.changes.Close()
 	defer r.end()
-	timer := time.NewTimer(untilTick())
+	timer := time.NewTimer(clock.UntilNext(probeInterval))
 	defer timer.Stop()
 	for {
 		echoes := r.echoes
@@ -202,20 +206,9 @@ func (s *Steering) Run(ctx context.Context) error {
 		case <-timer.C:
 			r.listen()
 			r.tick(s.wanted())
-			timer.Reset(untilTick())
+			timer.Reset(clock.UntilNext(probeInterval))
 		}
 	}
-}
-
-// untilTick returns the time until the next tick. The ticks are at the multiples of the
-// probeInterval on the clock, so that they share the wake-ups of an idle process with others that
-// do the same.
-func untilTick() time.Duration {
-	left := probeInterval - time.Duration(time.Now().UnixNano()%int64(probeInterval))
-	if left < probeInterval/10 { // the timer is a little early, since it uses another clock
-		left += probeInterval
-	}
-	return left
 }
 
 // describe adds the failed operation to an error.

@@ -2,9 +2,11 @@ package xdp
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -301,6 +303,22 @@ func TestAProcessTakesItsInterfacesBack(t *testing.T) {
 		f.await(s, "the table is in use", func(s *Steering) bool { return !s.Status().Nodes[0].Alive })
 		if now, err := place.Attached("eth1"); err != nil || now != ours {
 			t.Errorf("the interface has program %d, want %d: %v", now, ours, err)
+		}
+	})
+}
+
+func TestAProgramThatSomebodyRemovesComesBack(t *testing.T) {
+	f := newFabric(t, 2)
+	f.steer(false)
+	f.In("n1", func() {
+		for _, command := range []string{"tc filter del dev eth1 ingress", "tc qdisc del dev eth1 clsact"} {
+			f.Command(append([]string{"ip", "netns", "exec", f.Path("n1")}, strings.Fields(command)...)...)
+			f.Await(func() error {
+				if id, err := place.Attached("eth1"); id == 0 {
+					return fmt.Errorf("the program is missing after %q (%v)", command, err)
+				}
+				return nil
+			})
 		}
 	})
 }

@@ -117,8 +117,10 @@ func (t Table) alive() []int {
 // the same hash in one case in 65,536.
 func (t Table) generation() uint16 {
 	h := fnv.New32a()
+	var room [128]byte
 	for _, n := range t.Nodes {
-		_, _ = fmt.Fprintf(h, "%s %s\n", n.Name, n.Address)
+		line := append(append(room[:0], n.Name...), ' ')
+		_, _ = h.Write(append(n.Address.AppendTo(line), '\n'))
 	}
 	sum := h.Sum32()
 	return uint16(sum>>16) ^ uint16(sum)

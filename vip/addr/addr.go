@@ -4,6 +4,7 @@ package addr
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,6 +13,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/vishvananda/netlink"
@@ -48,6 +50,9 @@ type Manager struct {
 	wanted  map[netip.Addr]bool
 	changed []setting  // settings that Prepare has changed, in order
 	late    chan error // It gets the result of a write that prune has not waited for. Mostly it is nil.
+
+	changes  atomic.Uint64 // Watch counts the kernel's notifications here. It is 0 while Watch does not run.
+	complete uint64        // No address was missing at this count. It is 0 if that is not known.
 }
 
 // ErrForeign means that an address is already on this machine, but was not added by
@@ -145,11 +150,22 @@ func (m *Manager) Reconcile(want []netip.Addr) error {
 // established connections need the addresses until then.
 func (m *Manager) RemoveAll() error { return m.Reconcile(nil) }
 
+// Watch follows the kernel's notifications until ctx ends. Meanwhile, Missing reads the addresses only after a change, which
+// saves much time with hundreds of VIPs.
+func (m *Manager) Watch(ctx context.Context) error {
+	defer m.changes.Store(0)
+	return link.Watch(ctx, func(int) { m.changes.Add(1) }, m.log)
+}
+
 // Missing returns the wanted addresses that are not on the interface, in order.
 // Another program has removed them, or Reconcile could not add them.
 func (m *Manager) Missing() ([]netip.Addr, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	changes := m.changes.Load()
+	if changes != 0 && changes == m.complete {
+		return nil, nil
+	}
 	have, err := present()
 	if err != nil {
 		return nil, err
@@ -159,6 +175,9 @@ func (m *Manager) Missing() ([]netip.Addr, error) {
 		if !slices.Contains(have[a], m.link) {
 			missing = append(missing, a)
 		}
+	}
+	if len(missing) == 0 {
+		m.complete = changes
 	}
 	slices.SortFunc(missing, netip.Addr.Compare)
 	return missing, nil
@@ -176,7 +195,7 @@ func (m *Manager) reconcile(want []netip.Addr) (removed []netip.Addr, err error)
 	d := decide(m.link, have, want, m.ours, m.noIPv6())
 	errs := d.refuse
 
-	m.wanted = map[netip.Addr]bool{}
+	m.wanted, m.complete = map[netip.Addr]bool{}, 0
 	for _, a := range want {
 		m.wanted[a] = true
 	}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/pharos-lb/pharos/vip/netnstest"
@@ -187,5 +188,31 @@ func TestUnknownInterface(t *testing.T) {
 	err := New(Config{Link: "nowhere0", StateFile: stateFile(t)}).Reconcile(addrs("198.51.100.1"))
 	if err == nil || !strings.Contains(err.Error(), "nowhere0") {
 		t.Errorf("Reconcile: %v", err)
+	}
+}
+
+func TestWatchedAddressesAreReadOnlyAfterAChange(t *testing.T) {
+	inNamespace(t)
+	m := New(Config{StateFile: stateFile(t)})
+	var watching sync.WaitGroup
+	watching.Go(func() { _ = m.Watch(t.Context()) })
+	t.Cleanup(watching.Wait)
+	missing := func() []netip.Addr {
+		list, err := m.Missing()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return list
+	}
+	for _, vip := range []string{"198.51.100.1", "2001:db8::1"} {
+		if err := m.Reconcile(addrs(vip)); err != nil {
+			t.Fatal(err)
+		}
+		netnstest.Await(t, "a call that reads nothing", func() bool { return testing.AllocsPerRun(1, func() { missing() }) == 0 })
+		netnstest.IP(t, "addr", "flush", "dev", "lo", "scope", "global")
+		netnstest.Await(t, "the loss of "+vip, func() bool { return len(missing()) > 0 })
+		if got := missing(); !slices.Equal(got, addrs(vip)) {
+			t.Errorf("the second call misses %v, want %s", got, vip)
+		}
 	}
 }

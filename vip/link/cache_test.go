@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/pharos-lb/pharos/vip/netnstest"
 )
@@ -25,18 +24,8 @@ func TestACacheReadsTheListOnlyAfterAChange(t *testing.T) {
 		}
 		return all
 	}
-	await := func(what string, so func() bool) {
-		t.Helper()
-		for look, limit := time.Tick(time.Millisecond), time.After(20*time.Second); !so(); {
-			select {
-			case <-look:
-			case <-limit:
-				t.Fatalf("timed out waiting for %s", what)
-			}
-		}
-	}
-	await("the same list twice", func() bool { first, second := list(), list(); return &first[0] == &second[0] })
+	netnstest.Await(t, "the same list twice", func() bool { first, second := list(), list(); return &first[0] == &second[0] })
 	netnstest.IP(t, "link", "add", "cached", "type", "veth", "peer", "name", "other")
 	t.Cleanup(func() { netnstest.IP(t, "link", "del", "cached") })
-	await("the new interface", func() bool { return slices.ContainsFunc(list(), func(i Interface) bool { return i.Name == "cached" }) })
+	netnstest.Await(t, "the new interface", func() bool { return slices.ContainsFunc(list(), func(i Interface) bool { return i.Name == "cached" }) })
 }

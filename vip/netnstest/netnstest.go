@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"syscall"
 	"testing"
+	"time"
 )
 
 const envInside = "PHAROS_TEST_IN_NAMESPACE"
@@ -69,5 +70,17 @@ func IP(t testing.TB, args ...string) {
 	t.Helper()
 	if out, err := exec.Command("ip", args...).CombinedOutput(); err != nil {
 		t.Fatalf("ip %v: %v: %s", args, err, out)
+	}
+}
+
+// Await waits for a condition that depends on a notification of the kernel.
+func Await(t testing.TB, what string, met func() bool) {
+	t.Helper()
+	for look, limit := time.Tick(time.Millisecond), time.After(20*time.Second); !met(); {
+		select {
+		case <-look:
+		case <-limit:
+			t.Fatalf("timed out waiting for %s", what)
+		}
 	}
 }

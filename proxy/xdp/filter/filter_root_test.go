@@ -6,6 +6,7 @@ import (
 
 	"github.com/cilium/ebpf"
 	"github.com/cilium/ebpf/asm"
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/pharos-lb/pharos/proxy/xdp/xdptest"
@@ -56,5 +57,23 @@ func TestHeldNeedsNoDescriptor(t *testing.T) {
 		if there, err := f.Attached("lo"); there != id || err != nil {
 			t.Errorf("the interface has program %d, %v; want %d", there, err, id)
 		}
+	})
+}
+
+func TestEachChangeIsReportedOnce(t *testing.T) {
+	xdptest.NewNet(t, "a").In("a", func() {
+		changes := FollowChanges()
+		defer changes.Close()
+		after := func(what string, err error) {
+			if first, second := changes.Any(), changes.Any(); err != nil || !first || second {
+				t.Errorf("after %s, two calls report %t and %t (error: %v)", what, first, second, err)
+			}
+		}
+		const loopback = 1
+		f := Filter{Name: "pharos_test", Priority: 9}
+		after("a new MTU", netlink.LinkSetMTU(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: loopback}}, 9000))
+		after("a new filter", f.Attach("lo", xdptest.Idle(t).FD()))
+		after("the removal of the filter", f.Detach("lo", 0))
+		after("the removal of the qdisc", netlink.QdiscDel(&netlink.Clsact{QdiscAttrs: netlink.QdiscAttrs{LinkIndex: loopback, Parent: netlink.HANDLE_CLSACT}}))
 	})
 }

@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/pharos-lb/pharos/proxy/clock"
 )
 
 // Config has the settings of a Forwarding.
@@ -162,15 +164,16 @@ func (f *Forwarding) Run(ctx context.Context) error {
 		f.mu.Unlock()
 		r.end()
 	}()
-	ticker := time.NewTicker(tickInterval)
-	defer ticker.Stop()
+	timer := time.NewTimer(tickInterval)
+	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-f.wake:
 			r.adopt(f.wanted())
-		case <-ticker.C:
+		case <-timer.C:
+			timer.Reset(clock.UntilNext(tickInterval))
 			r.tick()
 		}
 	}
