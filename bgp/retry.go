@@ -1,6 +1,9 @@
 package bgp
 
-import "time"
+import (
+	"math/rand/v2"
+	"time"
+)
 
 const (
 	// firstRetry is the first pause before a lost or refused session is tried
@@ -28,6 +31,19 @@ func (p *pauses) next(established, most time.Duration) time.Duration {
 	}
 	p.last = min(max(2*p.last, firstRetry), most)
 	return p.last
+}
+
+// Long pauses end at a multiple of retryStep on the wall clock. Otherwise each neighbor that is down would wake the
+// node at moments of its own, and the node would look at all sessions each time.
+const retryStep = 100 * time.Millisecond
+
+// jittered returns a random time of 75 to 100 % of a pause that begins now (RFC 4271 10).
+func jittered(pause time.Duration, now time.Time) time.Duration {
+	if pause/4 < 2*retryStep { // There would be no choice between steps.
+		return pause - rand.N(pause/4+1)
+	}
+	d := pause - rand.N(pause/4-retryStep+1)
+	return d - time.Duration(now.Add(d).UnixNano()%int64(retryStep))
 }
 
 // weight says how much is known about the reason why a session is not

@@ -179,3 +179,19 @@ func TestWhenARouterWaitsForBFD(t *testing.T) {
 		t.Error("BFD came first by chance")
 	}
 }
+
+func TestLongPausesEndTogetherAndKeepTheirJitter(t *testing.T) {
+	for _, pause := range []time.Duration{firstRetry, 800 * time.Millisecond, time.Second, time.Hour} {
+		now, seen := time.Unix(1000, 37e6), map[time.Duration]bool{}
+		for range 1000 {
+			d := jittered(pause, now)
+			seen[d] = true
+			if d < pause*3/4 || d > pause || pause > firstRetry && now.Add(d).UnixNano()%int64(retryStep) != 0 {
+				t.Fatalf("a pause of %s became %s", pause, d)
+			}
+		}
+		if len(seen) < 2 {
+			t.Errorf("a pause of %s has no jitter", pause)
+		}
+	}
+}

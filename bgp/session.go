@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"slices"
@@ -128,9 +127,7 @@ func (s *session) run(ctx context.Context) {
 			return
 		}
 		s.setState(stateActive)
-		// Jitter of 75 to 100 % (RFC 4271 10).
-		next := retry.next(established, s.terms().connectRetry)
-		pause := time.NewTimer(next - time.Duration(rand.Int64N(int64(next/4)+1)))
+		pause := time.NewTimer(jittered(retry.next(established, s.terms().connectRetry), time.Now()))
 		select {
 		case <-pause.C:
 		case <-s.hurry:
