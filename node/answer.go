@@ -7,7 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"path/filepath"
-	"time"
+	"slices"
 
 	"github.com/pharos-lb/pharos/cluster/lease/agent"
 	"github.com/pharos-lb/pharos/cluster/registry"
@@ -51,7 +51,7 @@ func (n *Node) newHolder() *holder.Holder {
 func (n *Node) newLeases(alone bool) *agent.Agent {
 	return agent.New(agent.Config{
 		Self: n.config.Name, Listener: n.mux.Lease(), Logger: n.logger,
-		Promises: filepath.Join(n.opts.Dir, "leases.json"), Succeeds: !alone,
+		Promises: filepath.Join(n.opts.Dir, "leases.json"), Succeeds: !alone, Lazy: true,
 		Peer: func(conn net.Conn) (string, error) {
 			c, ok := conn.(*tls.Conn)
 			if !ok {
@@ -71,12 +71,15 @@ func (n *Node) runLeases(ctx context.Context) error {
 }
 
 // followMembers tells the leases and the reconciler which members vote on leases: the voting
-// members of Raft.
+// members of Raft. It has the sessions to them opened as soon as a VIP needs leases.
 func (n *Node) followMembers(ctx context.Context) error {
-	ticker := time.NewTicker(metaInterval)
-	defer ticker.Stop()
 	for {
-		_, next := n.store.Watch()
+		state, next := n.store.Watch()
+		// After a start, the node runs its saved configuration before the store has read the log.
+		view := n.reconciler.View()
+		if needsLeases(view.Config) || needsLeases(state.Snapshot.Config) {
+			n.leases.Connect()
+		}
 		var peers []agent.Peer
 		var names []string
 		for _, v := range n.store.Voters() {
@@ -91,9 +94,14 @@ func (n *Node) followMembers(ctx context.Context) error {
 		}
 		select {
 		case <-next:
-		case <-ticker.C:
+		case <-view.replaced:
+		case <-viewOverdue():
 		case <-ctx.Done():
 			return nil
 		}
 	}
+}
+
+func needsLeases(c registry.Config) bool {
+	return slices.ContainsFunc(c.VIPs, func(v registry.VIP) bool { return v.Mode == registry.ModeARP })
 }

@@ -22,13 +22,8 @@ import (
 // Tokens, certificates and logs depend on the time.
 const clockTolerance = 5 * time.Second
 
-// metaInterval is how often this node updates the data in its heartbeats when no event comes.
-const metaInterval = time.Second
-
 // describeToMembers keeps what this node's heartbeats carry up to date.
 func (n *Node) describeToMembers(ctx context.Context) error {
-	ticker := time.NewTicker(metaInterval)
-	defer ticker.Stop()
 	others := livingOthers(n.members, n.config.Name)
 	n.reconciler.others.Store(&others)
 	defer n.reconciler.others.Store(nil)
@@ -47,7 +42,7 @@ func (n *Node) describeToMembers(ctx context.Context) error {
 		select {
 		case <-view.replaced:
 		case <-news:
-		case <-ticker.C:
+		case <-viewOverdue():
 		case <-ctx.Done():
 			return nil
 		}

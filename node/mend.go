@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/cluster/pulse"
 	"github.com/pharos-lb/pharos/cluster/store"
 )
 
@@ -67,11 +68,9 @@ func (n *Node) tryStore() (s *store.Store, known bool, err error) {
 // it. Then it makes Run restart the control plane.
 func (n *Node) awaitMended(ctx context.Context) error {
 	opened, tried := time.Now(), time.Now()
-	tick := time.NewTicker(mendLook)
-	defer tick.Stop()
 	for mended := false; !mended; {
 		select {
-		case <-tick.C:
+		case <-pulse.After(mendLook):
 		case <-ctx.Done():
 			return nil
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/pharos-lb/pharos/bgp"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/member"
+	"github.com/pharos-lb/pharos/cluster/pulse"
 	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/vip/addr"
 )
@@ -433,7 +434,7 @@ func (r *reconciler) mendAddresses() {
 // step checks the state of the node, updates the gates, and announces the result.
 func (r *reconciler) step(ctx context.Context) {
 	now := time.Now()
-	next := now.Add(stepInterval)
+	next := now.Add(pulse.Within(stepInterval))
 	select {
 	case <-r.proxy.Changes(): // this step sees them, so they need none of their own
 	default:

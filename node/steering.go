@@ -61,8 +61,6 @@ func (r *reconciler) steers() bool { return r.steering != nil && r.steering.Whol
 // followSteering keeps the steering table up to date until ctx ends. Some changes, such as
 // those of interfaces, send no event: it finds them within a second.
 func (n *Node) followSteering(ctx context.Context) error {
-	ticker := time.NewTicker(metaInterval)
-	defer ticker.Stop()
 	var interfaces link.Cache
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -76,7 +74,7 @@ func (n *Node) followSteering(ctx context.Context) error {
 		case <-news:
 		case <-stored:
 		case <-view.replaced:
-		case <-ticker.C:
+		case <-viewOverdue():
 		case <-ctx.Done():
 			return nil
 		}

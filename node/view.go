@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"time"
 
 	"github.com/pharos-lb/pharos/bgp"
 	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/cluster/pulse"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
@@ -92,3 +94,7 @@ func (r *reconciler) publish() {
 	old := r.view.Swap(v)
 	close(old.replaced)
 }
+
+// viewOverdue is for work that follows each View, and that must also run about once a second while the reconciler is busy.
+// Usually the next View comes first, so that the work does not run twice.
+func viewOverdue() <-chan time.Time { return time.After(pulse.Within(stepInterval + pulse.Interval)) }

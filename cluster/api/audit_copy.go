@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/pulse"
 )
 
 const (
@@ -52,8 +53,6 @@ func (s *Server) copyAudits(ctx context.Context) {
 	defer copying.Wait()
 	var mu sync.Mutex
 	from := map[string]bool{}
-	tick := time.NewTicker(copyLook)
-	defer tick.Stop()
 	for {
 		for _, m := range s.others() {
 			mu.Lock()
@@ -71,7 +70,7 @@ func (s *Server) copyAudits(ctx context.Context) {
 			})
 		}
 		select {
-		case <-tick.C:
+		case <-pulse.After(copyLook):
 		case <-ctx.Done():
 			return
 		}

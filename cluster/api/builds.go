@@ -17,6 +17,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/cluster/pulse"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
@@ -226,12 +227,10 @@ const buildsEvery = time.Second
 
 // follow calls hear at regular intervals until ctx ends.
 func (b *builds) follow(ctx context.Context) {
-	tick := time.NewTicker(buildsEvery)
-	defer tick.Stop()
 	for {
 		b.hear(ctx)
 		select {
-		case <-tick.C:
+		case <-pulse.After(buildsEvery):
 		case <-ctx.Done():
 			return
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/audit"
 	"github.com/pharos-lb/pharos/cluster/canary"
 	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/cluster/pulse"
 )
 
 const (
@@ -100,12 +101,16 @@ func (s *Server) judgeTrials(ctx context.Context) {
 		case t == nil || leader != s.identity.Name():
 			now = nil
 		case now == nil || now.id != t.ID:
+			tick.Reset(trialLook)
 			now = &judging{id: t.ID, judge: canary.NewJudge(int(t.For / trialLook)), since: time.Now(), spent: min(max(time.Since(t.Began), 0), t.For)}
 			fallthrough
 		default:
 			if end := s.lookAt(ctx, now, *t); end != nil && ctx.Err() == nil {
 				s.end(ctx, *t, *end)
 			}
+		}
+		if now == nil {
+			tick.Reset(pulse.Within(trialLook))
 		}
 		select {
 		case <-tick.C:

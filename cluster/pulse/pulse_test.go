@@ -26,3 +26,16 @@ func TestWithin(t *testing.T) {
 		})
 	}
 }
+
+func TestWorkWithOnePeriodRunsTogether(t *testing.T) {
+	const ms = time.Millisecond
+	for since, want := range map[time.Duration]time.Duration{0: time.Second, 370 * ms: time.Second, 999 * ms: 2 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			<-time.After(since)
+			if got := (<-After(time.Second)).Sub(began); got != want {
+				t.Errorf("work that ended at %s runs again at %s, want %s", since, got, want)
+			}
+		})
+	}
+}

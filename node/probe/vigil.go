@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/pharos-lb/pharos/cluster/pulse"
 )
 
 const (
@@ -192,11 +194,7 @@ func every(ctx context.Context, d time.Duration, f func()) {
 	defer timer.Stop()
 	for {
 		f()
-		left := d - time.Duration(time.Now().UnixNano()%int64(d))
-		if left < d/10 { // the timer is a little early, since it uses another clock
-			left += d
-		}
-		timer.Reset(left)
+		timer.Reset(pulse.Next(d))
 		select {
 		case <-timer.C:
 		case <-ctx.Done():

@@ -36,7 +36,10 @@ type Config struct {
 	// Succeeds says that another process of the node may still grant votes, so the file
 	// Promises is not reliable yet. See Adopt.
 	Succeeds bool
-	Logger   *slog.Logger // if nil, nothing is logged
+	// Lazy lets the agent open its sessions only after Connect, or when it first wants a lease. Most clusters have no VIP in
+	// mode arp, and idle sessions need heartbeats. The agent answers the sessions of other members in any case.
+	Lazy   bool
+	Logger *slog.Logger // if nil, nothing is logged
 	// Now reads a clock that also runs while the machine is suspended. If it is nil, the
 	// kernel's CLOCK_BOOTTIME is used.
 	Now func() time.Duration
@@ -81,6 +84,7 @@ type Agent struct {
 	moved     bool          // a summary has changed since the last call of settle
 	changed   chan struct{} // closed at the next change
 	group     *group        // nil while the agent does not run
+	lazy      bool          // The agent opens no sessions yet.
 	retired   bool          // see HandOver
 	late      Lateness
 }
@@ -100,7 +104,7 @@ func New(cfg Config) *Agent {
 		cfg.Now = bootTime
 	}
 	a := &Agent{
-		cfg: cfg, logger: cfg.Logger, wake: make(chan struct{}, 1),
+		cfg: cfg, lazy: cfg.Lazy, logger: cfg.Logger, wake: make(chan struct{}, 1),
 		peers: make(map[string]*peer), resources: make(map[string]*resource), changed: make(chan struct{}),
 	}
 	setup := lease.Setup{
@@ -158,6 +162,7 @@ func (a *Agent) SetWant(name string, bids bool, w lease.Want) {
 	if r.want == w && r.bidding == bids {
 		return
 	}
+	a.connect()
 	a.resources[name] = r
 	now := a.cfg.Now()
 	if bids && !r.bidding {

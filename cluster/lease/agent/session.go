@@ -26,10 +26,27 @@ func newPeer(m Peer) *peer {
 	return p
 }
 
+// Connect makes a lazy agent open its sessions, so that they are ready when it wants a lease. They stay open from then on.
+func (a *Agent) Connect() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.connect()
+}
+
+func (a *Agent) connect() {
+	if !a.lazy {
+		return
+	}
+	a.lazy = false
+	for _, p := range a.peers {
+		a.attend(p)
+	}
+}
+
 // attend keeps a session to a member open. The caller holds mu.
 func (a *Agent) attend(p *peer) {
 	g := a.group
-	if g == nil {
+	if g == nil || a.lazy {
 		return
 	}
 	g.Go(func() {
