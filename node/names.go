@@ -33,6 +33,20 @@ type names struct {
 	served  []proxy.Pool // as they were last located
 	interim interim
 	save    func(interim) // nil: interim is not kept for the next start
+
+	pools []registry.Pool      // These are the pools of the last call of questions.
+	asked [][]resolve.Question // These are the questions of each of them.
+}
+
+// questions does the same as questionsOf, but looks only at the pools that have changed since its last call.
+func (n *names) questions(pools []registry.Pool) []resolve.Question {
+	at := places(n.pools, pools, func(p *registry.Pool) string { return p.Name }, nil)
+	var fresh [][]resolve.Question
+	for _, p := range missing(pools, at) {
+		fresh = append(fresh, questionsOf(registry.Config{Pools: []registry.Pool{p}}))
+	}
+	n.pools, n.asked = pools, merged(n.asked, fresh, at)
+	return slices.Concat(n.asked...)
 }
 
 // namesPatience is how long a new configuration waits for the first answers about its host
@@ -58,10 +72,11 @@ func (r *reconciler) locate(pc proxy.Config, d fsm.Desired) proxy.Config {
 		return pc
 	}
 	c := d.Snapshot.Config
-	questions := questionsOf(c)
+	var running []resolve.Question
 	if r.running != nil {
-		questions = append(questions, questionsOf(r.running.Snapshot.Config)...)
+		running = r.names.questions(r.running.Snapshot.Config.Pools)
 	}
+	questions := append(r.names.questions(c.Pools), running...)
 	r.names.bridge(d, r.running)
 	all := len(questions)
 	questions = slices.DeleteFunc(questions, ofRows)

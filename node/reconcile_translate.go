@@ -2,7 +2,7 @@ package node
 
 import (
 	"reflect"
-	"slices"
+	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/registry"
@@ -52,12 +52,14 @@ func sameOperation(was, is map[string]fsm.Server) func(*registry.Pool) bool {
 	if reflect.ValueOf(was).Pointer() == reflect.ValueOf(is).Pointer() {
 		return nil
 	}
-	return func(p *registry.Pool) bool {
-		return !slices.ContainsFunc(p.AllServers(), func(s registry.Server) bool {
-			name := fsm.ServerName(p.Name, s.Name)
-			return was[name] != is[name]
-		})
+	changed := map[string]bool{} // A server that has gone needs no entry, since its pool is a new object.
+	for name, server := range is {
+		if was[name] != server {
+			pool, _, _ := strings.Cut(name, "/")
+			changed[pool] = true
+		}
 	}
+	return func(p *registry.Pool) bool { return !changed[p.Name] }
 }
 
 // places returns for each object of a list its place in the list before, or -1 if it has changed.

@@ -101,7 +101,10 @@ func (s *servedPool) status(servers bool) PoolStatus {
 		ps.Servers = make([]ServerStatus, 0, len(members))
 	}
 	for _, m := range members {
-		h := m.EffectiveHealth()
+		h := pool.Health{Healthy: true, Checked: true}
+		if servers || !m.Up() { // A summary saves the lock of each healthy server.
+			h = m.EffectiveHealth()
+		}
 		if h.Healthy && m.State == health.InService && m.Weight > 0 {
 			ps.Healthy++
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -108,12 +109,25 @@ func (s *Server) OperateServers(ctx context.Context, request *pharosv1.OperateSe
 	if request.GetUntilIdle() {
 		response.InFlight, response.Unasked = s.waitIdle(ctx, request.GetServers(), deadline)
 	}
-	for _, server := range configured(s.cluster.State()) {
-		if slices.Contains(request.GetServers(), fsm.ServerName(server.GetPool(), server.GetName())) {
-			response.Servers = append(response.Servers, server)
+	response.Servers = configuredAmong(s.cluster.State(), request.GetServers())
+	return response, nil
+}
+
+// configuredAmong does the same as configured, for the servers with these names.
+func configuredAmong(state fsm.State, names []string) []*pharosv1.Server {
+	wanted := map[string]bool{} // It has servers and their pools.
+	for _, name := range names {
+		pool, _, _ := strings.Cut(name, "/")
+		wanted[name], wanted[pool] = true, true
+	}
+	var pools []Pool
+	for _, p := range state.Snapshot.Config.Pools {
+		if wanted[p.Name] {
+			pools = append(pools, p)
 		}
 	}
-	return response, nil
+	state.Snapshot.Config.Pools = pools
+	return slices.DeleteFunc(configured(state), func(s *pharosv1.Server) bool { return !wanted[fsm.ServerName(s.GetPool(), s.GetName())] })
 }
 
 // waitIdle waits until no requests to the servers are in flight on any live node, or until the

@@ -14,8 +14,11 @@ func TestAnEncoderFollowsTheServers(t *testing.T) {
 	}
 	drained := maps.Clone(servers)
 	drained["pool/s1"] = Server{ID: "1", State: ServerDraining}
+	other := maps.Clone(drained)
+	delete(other, "pool/s0")
+	other["a/<b>"], other["pool/s55x"], other["pool/s7"] = Server{}, Server{ID: "x"}, Server{ID: "7", Weight: new(0)}
 	var e DesiredEncoder
-	for i, all := range []map[string]Server{nil, servers, servers, drained, {}, servers} {
+	for i, all := range []map[string]Server{nil, servers, servers, drained, other, {}, {"z/z": {}}, servers} {
 		d := Desired{Revision: uint64(i), Servers: all, Denied: map[string]Denial{"192.0.2.0/24": {}}}
 		want, err := json.Marshal(d)
 		if err != nil {
@@ -25,7 +28,10 @@ func TestAnEncoderFollowsTheServers(t *testing.T) {
 			t.Errorf("state %d: got %.300s, %v, want %.300s", i, got, err, want)
 		}
 	}
-	if n := testing.AllocsPerRun(3, func() { _, _ = e.Encode(nil, Desired{Servers: servers}, nil) }); n > 200 {
-		t.Errorf("%v allocations: the same servers are written again", n)
+	if n := testing.AllocsPerRun(3, func() {
+		servers, drained = drained, servers
+		_, _ = e.Encode(nil, Desired{Servers: servers}, nil)
+	}); n > 200 {
+		t.Errorf("%v allocations: unchanged servers are written again", n)
 	}
 }

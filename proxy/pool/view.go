@@ -31,6 +31,9 @@ type Member struct {
 	heeded    health.Advice // what its agent had said when the view was made
 }
 
+// Up reports whether requests take the server for healthy. If it has checks, the first one has ended then.
+func (m Member) Up() bool { return m.standing == up }
+
 // EffectiveHealth returns the server's health without a verdict that requests do not follow yet. Reports use it: a node
 // announces its VIP as soon as its servers are called healthy, and requests must not be refused then.
 func (m Member) EffectiveHealth() Health {
@@ -38,7 +41,7 @@ func (m Member) EffectiveHealth() Health {
 		return Health{State: health.Unknown, Reason: notChecked}
 	}
 	h := m.Health()
-	h.Healthy = m.standing == up
+	h.Healthy = m.Up()
 	return h
 }
 
