@@ -42,6 +42,14 @@ func (s *Server) Apply(ctx context.Context, request *pharosv1.ApplyRequest) (res
 	if n := len(request.GetDocument()); n > maxDocument {
 		return nil, status.Errorf(codes.InvalidArgument, "the document has %d bytes: at most %d are allowed", n, maxDocument)
 	}
+	return s.apply(ctx, request, func() (registry.Config, int, error) {
+		config, err := s.requested(ctx, request)
+		return config, len(request.GetDocument()), err
+	})
+}
+
+// apply carries out a request. prepare returns the new configuration with sealed secrets, and the size of its document.
+func (s *Server) apply(ctx context.Context, request *pharosv1.ApplyRequest, prepare func() (registry.Config, int, error)) (*pharosv1.ApplyResponse, error) {
 	timeout, err := waitTimeout(request.GetWaitTimeout())
 	if err != nil {
 		return nil, err
@@ -52,7 +60,7 @@ func (s *Server) Apply(ctx context.Context, request *pharosv1.ApplyRequest) (res
 	}
 	release := s.seals()
 	defer release()
-	config, err := s.requested(ctx, request)
+	config, size, err := prepare()
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +70,7 @@ func (s *Server) Apply(ctx context.Context, request *pharosv1.ApplyRequest) (res
 	if request.GetDryRun() {
 		config = withoutGuesses(ctx, config, present.Config)
 	}
-	response = &pharosv1.ApplyResponse{Version: present.Version, Changes: changes(present.Config, config), Warnings: config.Advice()}
+	response := &pharosv1.ApplyResponse{Version: present.Version, Changes: changes(present.Config, config), Warnings: config.Advice()}
 	if request.GetDryRun() {
 		if base := request.Base; base != nil && *base != present.Version {
 			return nil, refused(fsm.ErrConflict)
@@ -70,7 +78,7 @@ func (s *Server) Apply(ctx context.Context, request *pharosv1.ApplyRequest) (res
 		return response, nil
 	}
 	command := fsm.Command{By: caller(ctx), Note: note, ApplyConfig: &fsm.ApplyConfig{Config: config, Base: request.Base}}
-	result, err := s.submitConfig(ctx, command, request)
+	result, err := s.submitConfig(ctx, command, request, size)
 	if err != nil {
 		return nil, err
 	}
@@ -86,8 +94,7 @@ func (s *Server) Apply(ctx context.Context, request *pharosv1.ApplyRequest) (res
 }
 
 // submitConfig has the leader carry out a command with the configuration of a request.
-func (s *Server) submitConfig(ctx context.Context, command fsm.Command, request *pharosv1.ApplyRequest) (fsm.Result, error) {
-	size := len(request.GetDocument())
+func (s *Server) submitConfig(ctx context.Context, command fsm.Command, request *pharosv1.ApplyRequest, size int) (fsm.Result, error) {
 	if request.Base != nil {
 		return s.submitLarge(ctx, command, size)
 	}
@@ -183,6 +190,7 @@ func (s *Server) parse(ctx context.Context, file string, document []byte) (regis
 	}
 	config = s.identity.SealLike(s.cluster.State().Snapshot.Config, config)
 	s.checked.Store(&config)
+	s.validator.Follow(&s.parser, config)
 	return config, nil
 }
 

@@ -143,7 +143,7 @@ func outcomeOf(response any, err error) (outcome, reason string) {
 // it knows.
 func objectOf(request, response any) string {
 	switch r := request.(type) {
-	case *pharosv1.ApplyRequest:
+	case *pharosv1.ApplyRequest, *pharosv1.SetRequest:
 		answer, _ := response.(*pharosv1.ApplyResponse)
 		return changedObjects(answer.GetChanges())
 	case *pharosv1.BeginTrialRequest:

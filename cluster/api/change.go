@@ -36,6 +36,7 @@ var writes = map[string]change{
 		// version fails.
 		again: func(request any) bool { return request.(*pharosv1.ApplyRequest).Base == nil },
 	},
+	pharosv1.Control_Set_FullMethodName:            {look: `"pharos get" shows whether it was made`},
 	pharosv1.Control_BeginTrial_FullMethodName:     {look: `"pharos trial" shows whether it has begun`},
 	pharosv1.Control_EndTrial_FullMethodName:       {look: `"pharos trial" shows whether it has ended`},
 	pharosv1.Control_OperateServers_FullMethodName: {look: `"pharos server list" shows whether it was made`, again: always},
@@ -67,12 +68,18 @@ const (
 	againWait = 200 * time.Millisecond
 )
 
+// onlyCompares reports whether a request is the dry run of a change of the configuration.
+func onlyCompares(request any) bool {
+	switch request.(type) {
+	case *pharosv1.ApplyRequest, *pharosv1.SetRequest, *pharosv1.BeginTrialRequest:
+		return request.(interface{ GetDryRun() bool }).GetDryRun()
+	}
+	return false
+}
+
 // changeOf returns the description of a call, and whether the call changes anything.
 func changeOf(method string, request any) (change, bool) {
-	if apply, ok := request.(*pharosv1.ApplyRequest); ok && apply.GetDryRun() {
-		return change{}, false
-	}
-	if try, ok := request.(*pharosv1.BeginTrialRequest); ok && try.GetDryRun() {
+	if onlyCompares(request) {
 		return change{}, false
 	}
 	c, ok := writes[method]

@@ -18,6 +18,8 @@ type (
 	Snapshot = registry.Snapshot
 	// Configuration is a whole configuration, or the part of it that Select returns.
 	Configuration = registry.Config
+	// Edit is a change of one value or object of a configuration.
+	Edit = registry.Edit
 	// VIP is a VIP of a configuration.
 	VIP = registry.VIP
 	// Listener is a listener of a configuration.

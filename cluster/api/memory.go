@@ -22,17 +22,23 @@ const heapShare = 44
 // each of them runs the configuration and may have to parse the next document. need is the
 // result of registry.MemoryFor.
 func (s *Server) affordable(document []byte, need uint64) error {
-	err := lacksMemory(document, need, s.identity.Name(), s.memory)
-	state := s.cluster.State()
-	for _, m := range s.liveness.Members() {
-		if _, member := state.Members[m.Name]; member && err == nil {
-			err = lacksMemory(document, need, m.Name, m.Memory)
-		}
-	}
-	if err != nil {
+	who, has := s.leastMemory()
+	if err := lacksMemory(document, need, who, has); err != nil {
 		return status.Error(codes.ResourceExhausted, err.Error()+"; nothing was changed")
 	}
 	return nil
+}
+
+// leastMemory returns the member with the least memory, and its bytes. They are 0 if no member's memory is known.
+func (s *Server) leastMemory() (who string, has uint64) {
+	who, has = s.identity.Name(), s.memory
+	state := s.cluster.State()
+	for _, m := range s.liveness.Members() {
+		if _, member := state.Members[m.Name]; member && m.Memory > 0 && (has == 0 || m.Memory < has) {
+			who, has = m.Name, m.Memory
+		}
+	}
+	return who, has
 }
 
 // lacksMemory returns an error if a machine or node has less memory than it needs for a

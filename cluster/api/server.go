@@ -200,7 +200,7 @@ type Server struct {
 	refusals []registry.Refusals // at most one element
 	// sealing is held by calls that have encrypted secrets which are not in the log yet.
 	sealing   sync.RWMutex
-	validator registry.Validator // checks what other members have parsed
+	validator registry.Validator // checks edits, and what other members have parsed
 	parser    registry.Parser
 	checked   atomic.Pointer[registry.Config] // the last result of parse; nil: none yet
 	// parsing is a lock that is held while a large document is parsed: see parse.
@@ -367,13 +367,10 @@ var roles = map[string]security.Role{
 	pharosv1.Control_ListDenied_FullMethodName:    security.View, pharosv1.Control_Deny_FullMethodName: security.Operate, pharosv1.Control_Allow_FullMethodName: security.Operate,
 }
 
-// roleFor returns the lowest role that may make a call. A dry run of Apply or BeginTrial needs only the
+// roleFor returns the lowest role that may make a call. A dry run of a change needs only the
 // role View, since it changes nothing.
 func roleFor(method string, request any) security.Role {
-	if apply, ok := request.(*pharosv1.ApplyRequest); ok && apply.GetDryRun() {
-		return security.View
-	}
-	if try, ok := request.(*pharosv1.BeginTrialRequest); ok && try.GetDryRun() {
+	if onlyCompares(request) {
 		return security.View
 	}
 	if r, ok := roles[method]; ok {

@@ -152,6 +152,11 @@ func (r *reviser) read(p piece) (one newObject, ok bool) {
 	if !ok || p.from < r.next.anchored || len(c.anchors) > len(r.before.anchors.anchors) {
 		return one, false
 	}
+	return readObject(root)
+}
+
+// readObject reads a document that has only one object. It returns false if the whole document has to be read.
+func readObject(root node) (one newObject, ok bool) {
 	one.doc = newReader(root)
 	one.doc.fillIn = true
 	one.doc.record("", root, reflect.ValueOf(&one.alone).Elem())

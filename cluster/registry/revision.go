@@ -129,11 +129,29 @@ func (r *revision) part() Config {
 
 // Validator checks one configuration after the other. Like a Parser, it checks
 // only what differs from the last valid one. The zero Validator is ready for use, by any number of goroutines.
-type Validator struct{ last atomic.Pointer[valid] }
+type Validator struct {
+	last   atomic.Pointer[valid]
+	edited atomic.Pointer[sized] // This is the last result of Edit.
+}
 
 // Validate returns the faults of a configuration, which must not be changed afterwards. It opens sealed keys to check
 // them like those in clear text. If there are no other faults, it also calls the refusals.
 func (v *Validator) Validate(c Config, open Opener, refusals ...Refusals) Faults {
+	_, faults := v.validate(c, open, refusals)
+	return faults
+}
+
+// Follow takes over what a Parser has just checked, so that the next call need not check it again. c must be the
+// Parser's result, whose secrets may have been sealed since.
+func (v *Validator) Follow(p *Parser, c Config) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if last := p.last; last != nil && sameList(last.config.Listeners, c.Listeners) && sameList(last.config.Pools, c.Pools) {
+		v.last.Store(&valid{c, last.states})
+	}
+}
+
+func (v *Validator) validate(c Config, open Opener, refusals []Refusals) (valid, Faults) {
 	if last := v.last.Load(); last != nil {
 		r, was := revision{config: c}, last.config
 		rest := c
@@ -141,19 +159,19 @@ func (v *Validator) Validate(c Config, open Opener, refusals ...Refusals) Faults
 		if reflect.DeepEqual(rest, was) && addNew(&r, was, certificateList) && addNew(&r, was, listenerList) && addNew(&r, was, poolList) {
 			if next, ok := r.check(*last, open, refusals); ok {
 				v.last.Store(&next)
-				return nil
+				return next, nil
 			}
 		}
 	}
 	checked := check(c, nil, open)
 	if len(checked.faults) > 0 {
-		return checked.faults
+		return valid{}, checked.faults
 	}
-	faults := refused(c, refusals)
+	next, faults := valid{c, checked.states}, refused(c, refusals)
 	if len(faults) == 0 {
-		v.last.Store(&valid{c, checked.states})
+		v.last.Store(&next)
 	}
-	return faults
+	return next, faults
 }
 
 // addNew notes the objects of one list that an earlier configuration lacks. It returns false if there are too many.

@@ -20,18 +20,40 @@ func (c Config) With(path, value string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	name := at.named
-	if *at.node, err = typedValue(at.field, value); err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+	if err := at.set(path, value); err != nil {
+		return nil, err
 	}
-	if name != "" { // a new element of a list
+	return root.document(), nil
+}
+
+// ValueError says that the value for a path cannot be read. Its text may quote that value.
+type ValueError struct {
+	Path string
+	Err  error
+}
+
+func (e *ValueError) Error() string { return e.Path + ": " + e.Err.Error() }
+
+// set puts a value into the spot that a path has led to.
+func (at spot) set(path, value string) (err error) {
+	if *at.node, err = typedValue(at.field, value); err != nil {
+		return &ValueError{path, err}
+	}
+	if name := at.named; name != "" { // a new element of a list
 		if at.node.kind != mappingKind {
-			return nil, fmt.Errorf("there is no %q: to add it, give all its required keys, such as '{address: \"10.0.0.1:80\"}'", path)
+			return fmt.Errorf("there is no %q: to add it, give all its required keys, such as '{address: \"10.0.0.1:80\"}'", path)
 		}
 		at.node.pairs = slices.DeleteFunc(at.node.pairs, func(p pair) bool { return p.key == "name" })
 		at.node.pairs = append([]pair{{key: "name", value: textNode(name)}}, at.node.pairs...)
 	}
-	return root.document(), nil
+	return nil
+}
+
+// newElement appends an empty element to a list, and returns its spot.
+func (at spot) newElement(name string) spot {
+	list := at.node
+	list.kind, list.items = listKind, append(list.items, node{})
+	return spot{node: &list.items[len(list.items)-1], typ: at.typ.Elem(), named: name}
 }
 
 // Without returns the document of a configuration without a value or an object. See With.
@@ -85,14 +107,12 @@ func (n *node) find(path string, create bool) (spot, error) {
 				at.typ = f.typ.Elem()
 			}
 		case t.Kind() == reflect.Slice && hasNames(t.Elem()):
-			i, after := parent.element(rest)
+			i, after := namedBy(rest, parent.names())
 			if i < 0 {
 				if !create || after != "" {
 					return at, fmt.Errorf("%s: there is no %q%s", path, step, hint(step, parent.names()))
 				}
-				parent.kind, i = listKind, len(parent.items)
-				parent.items = append(parent.items, node{})
-				return spot{node: &parent.items[i], typ: t.Elem(), named: rest}, nil
+				return at.newElement(rest), nil
 			}
 			at = spot{node: &parent.items[i], typ: t.Elem(), remove: func() { parent.items = slices.Delete(parent.items, i, i+1) }}
 			next = after
@@ -104,12 +124,12 @@ func (n *node) find(path string, create bool) (spot, error) {
 	return at, nil
 }
 
-// element returns the element of a list whose name a path begins with, and the rest of the path.
+// namedBy returns the index of the name that a path begins with, and the rest of the path.
 // Names may have dots, so the longest one counts. If there is none, the index is -1, and rest is
 // empty if the path may be a new name.
-func (n *node) element(path string) (index int, rest string) {
+func namedBy(path string, names []string) (index int, rest string) {
 	index, longest := -1, -1
-	for i, name := range n.names() {
+	for i, name := range names {
 		if after, ok := strings.CutPrefix(path, name); ok && (after == "" || after[0] == '.') && len(name) > longest {
 			index, longest, rest = i, len(name), strings.TrimPrefix(after, ".")
 		}

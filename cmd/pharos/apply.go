@@ -90,6 +90,10 @@ func removed(w io.Writer, changes []changeView, removes string) {
 // warnAbout prints what the cluster or this command finds strange in a document.
 func warnAbout(cmd *cobra.Command, request *pharosv1.ApplyRequest, view applyView) {
 	warnCut(cmd, request, view.Changes)
+	printWarnings(cmd, view)
+}
+
+func printWarnings(cmd *cobra.Command, view applyView) {
 	for _, text := range view.Warnings {
 		fmt.Fprintf(cmd.ErrOrStderr(), "pharos: warning: %s\n", text)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"time"
@@ -63,11 +64,7 @@ func (f *changing) allowance() time.Duration {
 
 // make makes the change that a request describes, or tries it, and shows the result.
 func (f *changing) make(ctx context.Context, o *options, cmd *cobra.Command, client *api.Client, request *pharosv1.ApplyRequest) error {
-	limit := f.waitTimeout
-	if limit == 0 {
-		limit = waitWithin(o.timeout)
-	}
-	request.DryRun, request.Wait, request.WaitTimeout, request.Comment = f.dryRun, f.wait, durationpb.New(limit), f.comment
+	request.DryRun, request.Wait, request.WaitTimeout, request.Comment = f.dryRun, f.wait, f.waitLimit(o), f.comment
 	if f.tries {
 		return f.trial.try(ctx, o, cmd, client, request, f.wait || !cmd.Flags().Changed("wait"))
 	}
@@ -76,8 +73,32 @@ func (f *changing) make(ctx context.Context, o *options, cmd *cobra.Command, cli
 		return err
 	}
 	view := applyViewOf(answer)
+	warnCut(cmd, request, view.Changes)
+	return f.show(o, cmd, view)
+}
+
+// set has the node make an edit, and shows the result.
+func (f *changing) set(ctx context.Context, o *options, cmd *cobra.Command, client *api.Client, edit api.Edit) error {
+	request := &pharosv1.SetRequest{
+		Path: edit.Path, Remove: edit.Remove, Add: edit.Add, DryRun: f.dryRun, Wait: f.wait, WaitTimeout: f.waitLimit(o), Comment: f.comment,
+	}
+	if !edit.Remove {
+		request.Value = &edit.Value
+	}
+	answer, err := client.Set(ctx, request)
+	if err != nil {
+		return err
+	}
+	return f.show(o, cmd, applyViewOf(answer))
+}
+
+func (f *changing) waitLimit(o *options) *durationpb.Duration {
+	return durationpb.New(cmp.Or(f.waitTimeout, waitWithin(o.timeout)))
+}
+
+func (f *changing) show(o *options, cmd *cobra.Command, view applyView) error {
 	view.DryRun = f.dryRun
-	warnAbout(cmd, request, view)
+	printWarnings(cmd, view)
 	if err := o.show(cmd, view, func(w io.Writer) { applyTable(w, view) }); err != nil {
 		return err
 	}

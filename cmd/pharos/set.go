@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -33,7 +32,7 @@ A value is written as in a document: text needs no quotes, and a list has commas
 		Args:              arguments(2, 2, "a PATH and a VALUE"),
 		ValidArgsFunction: o.completePath,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return o.modify(cmd, flags, func(c api.Configuration) ([]byte, error) { return c.With(args[0], args[1]) })
+			return o.modify(cmd, flags, api.Edit{Path: args[0], Value: args[1]})
 		},
 	}
 	flags.add(cmd)
@@ -51,7 +50,7 @@ object. See "pharos set".`,
 		Args:              arguments(1, 1, "a PATH"),
 		ValidArgsFunction: o.completePath,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return o.modify(cmd, flags, func(c api.Configuration) ([]byte, error) { return c.Without(args[0]) })
+			return o.modify(cmd, flags, api.Edit{Path: args[0], Remove: true})
 		},
 	}
 	flags.add(cmd)
@@ -78,30 +77,17 @@ func newServerAddCommand(o *options) *cobra.Command {
 				return usage(cmd, "--weight %d: must be 0 to %d", weight, api.MaxWeight)
 			}
 			pool, name, _ := strings.Cut(args[0], "/")
-			server := api.PoolServer{Name: name, Address: api.Endpoint(args[1]), Weight: &weight, Backup: backup}
-			return o.modify(cmd, flags, func(c api.Configuration) ([]byte, error) { return withServer(c, pool, server) })
+			server := fmt.Sprintf("address: %q, weight: %d", args[1], weight)
+			if backup {
+				server += ", backup: true"
+			}
+			return o.modify(cmd, flags, api.Edit{Path: "pools." + pool + ".servers", Add: name, Value: "{" + server + "}"})
 		},
 	}
 	flags.add(cmd)
 	cmd.Flags().IntVar(&weight, "weight", weight, "the server's relative share of the traffic")
 	cmd.Flags().BoolVar(&backup, "backup", false, "use the server only while all others are down")
 	return cmd
-}
-
-func withServer(c api.Configuration, pool string, added api.PoolServer) ([]byte, error) {
-	i := slices.IndexFunc(c.Pools, func(p api.Pool) bool { return p.Name == pool })
-	if i < 0 {
-		_, err := c.Without("pools." + pool) // says which pools there are
-		return nil, err
-	}
-	for _, s := range c.Pools[i].Servers {
-		if s.Name == added.Name {
-			return nil, fmt.Errorf("pool %s has a server %s already, at %s: to change it, use \"pharos set pools.%s.servers.%s.address %s\"", pool, s.Name, s.Address, pool, s.Name, added.Address)
-		}
-	}
-	c.Pools = slices.Clone(c.Pools) // objects of a configuration are never changed
-	c.Pools[i].Servers = append(slices.Clone(c.Pools[i].Servers), added)
-	return c.Excerpt(), nil
 }
 
 func newServerRemoveCommand(o *options) *cobra.Command {
@@ -118,7 +104,7 @@ have finished, run "pharos server drain --idle" first.`,
 				return usage(cmd, "%q takes one POOL/SERVER, and was given %d", cmd.CommandPath(), len(args))
 			}
 			pool, name, _ := strings.Cut(args[0], "/")
-			return o.modify(cmd, flags, func(c api.Configuration) ([]byte, error) { return c.Without("pools." + pool + ".servers." + name) })
+			return o.modify(cmd, flags, api.Edit{Path: "pools." + pool + ".servers." + name, Remove: true})
 		},
 	}
 	flags.add(cmd)
@@ -128,19 +114,25 @@ have finished, run "pharos server drain --idle" first.`,
 // mostTries is how often a small change is made again because another one came first.
 const mostTries = 10
 
-// modify applies the document that change makes of the present configuration. If somebody else
-// changes the configuration meanwhile, it begins anew, so that both changes hold.
-func (o *options) modify(cmd *cobra.Command, flags changing, change func(api.Configuration) ([]byte, error)) error {
+// modify has the node make an edit. A trial and a node of the first release need the whole document instead. If
+// somebody else changes the configuration meanwhile, the edit begins anew, so that both changes hold.
+func (o *options) modify(cmd *cobra.Command, flags changing, edit api.Edit) error {
 	if err := flags.check(cmd); err != nil {
 		return err
 	}
 	return o.ask(cmd, flags.allowance(), func(ctx context.Context, client *api.Client) error {
+		if !flags.tries {
+			err := flags.set(ctx, o, cmd, client, edit)
+			if failure := new(api.Error); !errors.As(err, &failure) || failure.Code != codes.Unimplemented {
+				return err
+			}
+		}
 		for try := 1; ; try++ {
 			before, err := client.Config(ctx)
 			if err != nil {
 				return err
 			}
-			document, err := change(before.Config)
+			document, err := before.Config.Edited(edit)
 			if err != nil {
 				return err
 			}

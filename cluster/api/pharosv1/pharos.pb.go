@@ -1599,6 +1599,110 @@ func (x *NodeApplied) GetTook() *durationpb.Duration {
 	return nil
 }
 
+type SetRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Path  string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"` // keys and names with dots between them: pools.app.servers.b1.weight
+	// value is written as in a document, but text needs no quotes. It has at most 128 KiB.
+	Value  *string `protobuf:"bytes,2,opt,name=value,proto3,oneof" json:"value,omitempty"`
+	Remove bool    `protobuf:"varint,3,opt,name=remove,proto3" json:"remove,omitempty"` // removes what the path leads to, in place of a value
+	// add is the name of a new element of the list that the path leads to. The value has its
+	// other keys. A name that the list has already is an INVALID_ARGUMENT.
+	Add string `protobuf:"bytes,4,opt,name=add,proto3" json:"add,omitempty"`
+	// These are the same as in ApplyRequest.
+	DryRun        bool                 `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Wait          bool                 `protobuf:"varint,6,opt,name=wait,proto3" json:"wait,omitempty"`
+	WaitTimeout   *durationpb.Duration `protobuf:"bytes,7,opt,name=wait_timeout,json=waitTimeout,proto3" json:"wait_timeout,omitempty"`
+	Comment       string               `protobuf:"bytes,8,opt,name=comment,proto3" json:"comment,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetRequest) Reset() {
+	*x = SetRequest{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetRequest) ProtoMessage() {}
+
+func (x *SetRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetRequest.ProtoReflect.Descriptor instead.
+func (*SetRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *SetRequest) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *SetRequest) GetValue() string {
+	if x != nil && x.Value != nil {
+		return *x.Value
+	}
+	return ""
+}
+
+func (x *SetRequest) GetRemove() bool {
+	if x != nil {
+		return x.Remove
+	}
+	return false
+}
+
+func (x *SetRequest) GetAdd() string {
+	if x != nil {
+		return x.Add
+	}
+	return ""
+}
+
+func (x *SetRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *SetRequest) GetWait() bool {
+	if x != nil {
+		return x.Wait
+	}
+	return false
+}
+
+func (x *SetRequest) GetWaitTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.WaitTimeout
+	}
+	return nil
+}
+
+func (x *SetRequest) GetComment() string {
+	if x != nil {
+		return x.Comment
+	}
+	return ""
+}
+
 type GetRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Document bool                   `protobuf:"varint,1,opt,name=document,proto3" json:"document,omitempty"` // the answer is wanted as a document; the first release ignores this
@@ -1611,7 +1715,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[23]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1623,7 +1727,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[23]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1636,7 +1740,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{23}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GetRequest) GetDocument() bool {
@@ -1661,7 +1765,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[24]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1673,7 +1777,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[24]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1686,7 +1790,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{24}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{25}
 }
 
 type BackupResponse struct {
@@ -1698,7 +1802,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[25]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1710,7 +1814,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[25]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1723,7 +1827,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{25}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *BackupResponse) GetState() []byte {
@@ -1748,7 +1852,7 @@ type HistoryRequest struct {
 
 func (x *HistoryRequest) Reset() {
 	*x = HistoryRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[26]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1760,7 +1864,7 @@ func (x *HistoryRequest) String() string {
 func (*HistoryRequest) ProtoMessage() {}
 
 func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[26]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1773,7 +1877,7 @@ func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRequest.ProtoReflect.Descriptor instead.
 func (*HistoryRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{26}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *HistoryRequest) GetLimit() int32 {
@@ -1824,7 +1928,7 @@ type HistoryResponse struct {
 
 func (x *HistoryResponse) Reset() {
 	*x = HistoryResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[27]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1836,7 +1940,7 @@ func (x *HistoryResponse) String() string {
 func (*HistoryResponse) ProtoMessage() {}
 
 func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[27]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1849,7 +1953,7 @@ func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryResponse.ProtoReflect.Descriptor instead.
 func (*HistoryResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{27}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *HistoryResponse) GetRecords() []*HistoryRecord {
@@ -1903,7 +2007,7 @@ type HistoryRecord struct {
 
 func (x *HistoryRecord) Reset() {
 	*x = HistoryRecord{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[28]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1915,7 +2019,7 @@ func (x *HistoryRecord) String() string {
 func (*HistoryRecord) ProtoMessage() {}
 
 func (x *HistoryRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[28]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1928,7 +2032,7 @@ func (x *HistoryRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRecord.ProtoReflect.Descriptor instead.
 func (*HistoryRecord) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{28}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *HistoryRecord) GetVersion() uint64 {
@@ -1999,7 +2103,7 @@ type AuditLogRequest struct {
 
 func (x *AuditLogRequest) Reset() {
 	*x = AuditLogRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[29]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2011,7 +2115,7 @@ func (x *AuditLogRequest) String() string {
 func (*AuditLogRequest) ProtoMessage() {}
 
 func (x *AuditLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[29]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2024,7 +2128,7 @@ func (x *AuditLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditLogRequest.ProtoReflect.Descriptor instead.
 func (*AuditLogRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{29}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *AuditLogRequest) GetSince() *timestamppb.Timestamp {
@@ -2102,7 +2206,7 @@ type AuditLogResponse struct {
 
 func (x *AuditLogResponse) Reset() {
 	*x = AuditLogResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[30]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2114,7 +2218,7 @@ func (x *AuditLogResponse) String() string {
 func (*AuditLogResponse) ProtoMessage() {}
 
 func (x *AuditLogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[30]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2127,7 +2231,7 @@ func (x *AuditLogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditLogResponse.ProtoReflect.Descriptor instead.
 func (*AuditLogResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{30}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AuditLogResponse) GetRecords() []*AuditRecord {
@@ -2182,7 +2286,7 @@ type AuditRecord struct {
 
 func (x *AuditRecord) Reset() {
 	*x = AuditRecord{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[31]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2194,7 +2298,7 @@ func (x *AuditRecord) String() string {
 func (*AuditRecord) ProtoMessage() {}
 
 func (x *AuditRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[31]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2207,7 +2311,7 @@ func (x *AuditRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRecord.ProtoReflect.Descriptor instead.
 func (*AuditRecord) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{31}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AuditRecord) GetId() uint64 {
@@ -2325,7 +2429,7 @@ type NodeAuditRequest struct {
 
 func (x *NodeAuditRequest) Reset() {
 	*x = NodeAuditRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[32]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2337,7 +2441,7 @@ func (x *NodeAuditRequest) String() string {
 func (*NodeAuditRequest) ProtoMessage() {}
 
 func (x *NodeAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[32]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2350,7 +2454,7 @@ func (x *NodeAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAuditRequest.ProtoReflect.Descriptor instead.
 func (*NodeAuditRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{32}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *NodeAuditRequest) GetAfter() map[string]uint64 {
@@ -2377,7 +2481,7 @@ type NodeAuditResponse struct {
 
 func (x *NodeAuditResponse) Reset() {
 	*x = NodeAuditResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[33]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2389,7 +2493,7 @@ func (x *NodeAuditResponse) String() string {
 func (*NodeAuditResponse) ProtoMessage() {}
 
 func (x *NodeAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[33]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2402,7 +2506,7 @@ func (x *NodeAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAuditResponse.ProtoReflect.Descriptor instead.
 func (*NodeAuditResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{33}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *NodeAuditResponse) GetLast() map[string]uint64 {
@@ -2430,7 +2534,7 @@ type GetResponse struct {
 
 func (x *GetResponse) Reset() {
 	*x = GetResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[34]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2442,7 +2546,7 @@ func (x *GetResponse) String() string {
 func (*GetResponse) ProtoMessage() {}
 
 func (x *GetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[34]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2455,7 +2559,7 @@ func (x *GetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResponse.ProtoReflect.Descriptor instead.
 func (*GetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{34}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *GetResponse) GetVersion() uint64 {
@@ -2487,7 +2591,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[35]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2499,7 +2603,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[35]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2512,7 +2616,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{35}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{36}
 }
 
 type StatusResponse struct {
@@ -2529,7 +2633,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[36]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2541,7 +2645,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[36]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2554,7 +2658,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{36}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *StatusResponse) GetNode() *NodeStatusResponse {
@@ -2607,7 +2711,7 @@ type GetRegistryRequest struct {
 
 func (x *GetRegistryRequest) Reset() {
 	*x = GetRegistryRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[37]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2619,7 +2723,7 @@ func (x *GetRegistryRequest) String() string {
 func (*GetRegistryRequest) ProtoMessage() {}
 
 func (x *GetRegistryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[37]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2632,7 +2736,7 @@ func (x *GetRegistryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRegistryRequest.ProtoReflect.Descriptor instead.
 func (*GetRegistryRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{37}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{38}
 }
 
 // RegistryStatus is how the cluster follows the registry's database.
@@ -2650,7 +2754,7 @@ type RegistryStatus struct {
 
 func (x *RegistryStatus) Reset() {
 	*x = RegistryStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[38]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2662,7 +2766,7 @@ func (x *RegistryStatus) String() string {
 func (*RegistryStatus) ProtoMessage() {}
 
 func (x *RegistryStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[38]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2675,7 +2779,7 @@ func (x *RegistryStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryStatus.ProtoReflect.Descriptor instead.
 func (*RegistryStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{38}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RegistryStatus) GetMode() string {
@@ -2733,7 +2837,7 @@ type RegistryPool struct {
 
 func (x *RegistryPool) Reset() {
 	*x = RegistryPool{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[39]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2745,7 +2849,7 @@ func (x *RegistryPool) String() string {
 func (*RegistryPool) ProtoMessage() {}
 
 func (x *RegistryPool) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[39]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2758,7 +2862,7 @@ func (x *RegistryPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryPool.ProtoReflect.Descriptor instead.
 func (*RegistryPool) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{39}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RegistryPool) GetName() string {
@@ -2803,7 +2907,7 @@ type PoolChange struct {
 
 func (x *PoolChange) Reset() {
 	*x = PoolChange{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[40]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2815,7 +2919,7 @@ func (x *PoolChange) String() string {
 func (*PoolChange) ProtoMessage() {}
 
 func (x *PoolChange) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[40]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2828,7 +2932,7 @@ func (x *PoolChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolChange.ProtoReflect.Descriptor instead.
 func (*PoolChange) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{40}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *PoolChange) GetId() string {
@@ -2876,7 +2980,7 @@ type AcceptRemovalRequest struct {
 
 func (x *AcceptRemovalRequest) Reset() {
 	*x = AcceptRemovalRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[41]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2888,7 +2992,7 @@ func (x *AcceptRemovalRequest) String() string {
 func (*AcceptRemovalRequest) ProtoMessage() {}
 
 func (x *AcceptRemovalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[41]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2901,7 +3005,7 @@ func (x *AcceptRemovalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptRemovalRequest.ProtoReflect.Descriptor instead.
 func (*AcceptRemovalRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{41}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *AcceptRemovalRequest) GetPool() string {
@@ -2927,7 +3031,7 @@ type AcceptRemovalResponse struct {
 
 func (x *AcceptRemovalResponse) Reset() {
 	*x = AcceptRemovalResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[42]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2939,7 +3043,7 @@ func (x *AcceptRemovalResponse) String() string {
 func (*AcceptRemovalResponse) ProtoMessage() {}
 
 func (x *AcceptRemovalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[42]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2952,7 +3056,7 @@ func (x *AcceptRemovalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptRemovalResponse.ProtoReflect.Descriptor instead.
 func (*AcceptRemovalResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{42}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *AcceptRemovalResponse) GetRevision() uint64 {
@@ -2974,7 +3078,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[43]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2986,7 +3090,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[43]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2999,7 +3103,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{43}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *WatchRequest) GetAfterRevision() uint64 {
@@ -3038,7 +3142,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[44]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3050,7 +3154,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[44]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3063,7 +3167,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{44}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Event) GetTime() *timestamppb.Timestamp {
@@ -3151,7 +3255,7 @@ type NodeStatusRequest struct {
 
 func (x *NodeStatusRequest) Reset() {
 	*x = NodeStatusRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[45]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3163,7 +3267,7 @@ func (x *NodeStatusRequest) String() string {
 func (*NodeStatusRequest) ProtoMessage() {}
 
 func (x *NodeStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[45]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3176,7 +3280,7 @@ func (x *NodeStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatusRequest.ProtoReflect.Descriptor instead.
 func (*NodeStatusRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{45}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{46}
 }
 
 type NodeStatusResponse struct {
@@ -3207,7 +3311,7 @@ type NodeStatusResponse struct {
 
 func (x *NodeStatusResponse) Reset() {
 	*x = NodeStatusResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[46]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3219,7 +3323,7 @@ func (x *NodeStatusResponse) String() string {
 func (*NodeStatusResponse) ProtoMessage() {}
 
 func (x *NodeStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[46]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3232,7 +3336,7 @@ func (x *NodeStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatusResponse.ProtoReflect.Descriptor instead.
 func (*NodeStatusResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{46}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *NodeStatusResponse) GetName() string {
@@ -3390,7 +3494,7 @@ type CertificateStatus struct {
 
 func (x *CertificateStatus) Reset() {
 	*x = CertificateStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[47]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3402,7 +3506,7 @@ func (x *CertificateStatus) String() string {
 func (*CertificateStatus) ProtoMessage() {}
 
 func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[47]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3415,7 +3519,7 @@ func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateStatus.ProtoReflect.Descriptor instead.
 func (*CertificateStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{47}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CertificateStatus) GetName() string {
@@ -3468,7 +3572,7 @@ type ListCertificatesRequest struct {
 
 func (x *ListCertificatesRequest) Reset() {
 	*x = ListCertificatesRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[48]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3480,7 +3584,7 @@ func (x *ListCertificatesRequest) String() string {
 func (*ListCertificatesRequest) ProtoMessage() {}
 
 func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[48]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3493,7 +3597,7 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{48}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{49}
 }
 
 type ListCertificatesResponse struct {
@@ -3505,7 +3609,7 @@ type ListCertificatesResponse struct {
 
 func (x *ListCertificatesResponse) Reset() {
 	*x = ListCertificatesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[49]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3517,7 +3621,7 @@ func (x *ListCertificatesResponse) String() string {
 func (*ListCertificatesResponse) ProtoMessage() {}
 
 func (x *ListCertificatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[49]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3530,7 +3634,7 @@ func (x *ListCertificatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesResponse.ProtoReflect.Descriptor instead.
 func (*ListCertificatesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{49}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ListCertificatesResponse) GetCertificates() []*CertificateStatus {
@@ -3549,7 +3653,7 @@ type RenewCertificateRequest struct {
 
 func (x *RenewCertificateRequest) Reset() {
 	*x = RenewCertificateRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[50]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3561,7 +3665,7 @@ func (x *RenewCertificateRequest) String() string {
 func (*RenewCertificateRequest) ProtoMessage() {}
 
 func (x *RenewCertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[50]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3574,7 +3678,7 @@ func (x *RenewCertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCertificateRequest.ProtoReflect.Descriptor instead.
 func (*RenewCertificateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{50}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RenewCertificateRequest) GetName() string {
@@ -3592,7 +3696,7 @@ type RenewCertificateResponse struct {
 
 func (x *RenewCertificateResponse) Reset() {
 	*x = RenewCertificateResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[51]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3604,7 +3708,7 @@ func (x *RenewCertificateResponse) String() string {
 func (*RenewCertificateResponse) ProtoMessage() {}
 
 func (x *RenewCertificateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[51]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3617,7 +3721,7 @@ func (x *RenewCertificateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCertificateResponse.ProtoReflect.Descriptor instead.
 func (*RenewCertificateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{51}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{52}
 }
 
 // SteeringStatus is whether packets that come to the wrong node are handed on.
@@ -3633,7 +3737,7 @@ type SteeringStatus struct {
 
 func (x *SteeringStatus) Reset() {
 	*x = SteeringStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[52]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3645,7 +3749,7 @@ func (x *SteeringStatus) String() string {
 func (*SteeringStatus) ProtoMessage() {}
 
 func (x *SteeringStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[52]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3658,7 +3762,7 @@ func (x *SteeringStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SteeringStatus.ProtoReflect.Descriptor instead.
 func (*SteeringStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{52}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SteeringStatus) GetOn() bool {
@@ -3701,7 +3805,7 @@ type SteeringNode struct {
 
 func (x *SteeringNode) Reset() {
 	*x = SteeringNode{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[53]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3713,7 +3817,7 @@ func (x *SteeringNode) String() string {
 func (*SteeringNode) ProtoMessage() {}
 
 func (x *SteeringNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[53]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3726,7 +3830,7 @@ func (x *SteeringNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SteeringNode.ProtoReflect.Descriptor instead.
 func (*SteeringNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{53}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SteeringNode) GetName() string {
@@ -3768,7 +3872,7 @@ type Reason struct {
 
 func (x *Reason) Reset() {
 	*x = Reason{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[54]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3780,7 +3884,7 @@ func (x *Reason) String() string {
 func (*Reason) ProtoMessage() {}
 
 func (x *Reason) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[54]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3793,7 +3897,7 @@ func (x *Reason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reason.ProtoReflect.Descriptor instead.
 func (*Reason) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{54}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Reason) GetCode() string {
@@ -3832,7 +3936,7 @@ type VIPStatus struct {
 
 func (x *VIPStatus) Reset() {
 	*x = VIPStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[55]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3844,7 +3948,7 @@ func (x *VIPStatus) String() string {
 func (*VIPStatus) ProtoMessage() {}
 
 func (x *VIPStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[55]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3857,7 +3961,7 @@ func (x *VIPStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VIPStatus.ProtoReflect.Descriptor instead.
 func (*VIPStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{55}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *VIPStatus) GetName() string {
@@ -3930,7 +4034,7 @@ type ARPStatus struct {
 
 func (x *ARPStatus) Reset() {
 	*x = ARPStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[56]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3942,7 +4046,7 @@ func (x *ARPStatus) String() string {
 func (*ARPStatus) ProtoMessage() {}
 
 func (x *ARPStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[56]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3955,7 +4059,7 @@ func (x *ARPStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ARPStatus.ProtoReflect.Descriptor instead.
 func (*ARPStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{56}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ARPStatus) GetHeld() bool {
@@ -4034,7 +4138,7 @@ type ARPAddress struct {
 
 func (x *ARPAddress) Reset() {
 	*x = ARPAddress{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[57]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4046,7 +4150,7 @@ func (x *ARPAddress) String() string {
 func (*ARPAddress) ProtoMessage() {}
 
 func (x *ARPAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[57]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4059,7 +4163,7 @@ func (x *ARPAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ARPAddress.ProtoReflect.Descriptor instead.
 func (*ARPAddress) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{57}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ARPAddress) GetAddress() string {
@@ -4107,7 +4211,7 @@ type SessionStatus struct {
 
 func (x *SessionStatus) Reset() {
 	*x = SessionStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[58]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4119,7 +4223,7 @@ func (x *SessionStatus) String() string {
 func (*SessionStatus) ProtoMessage() {}
 
 func (x *SessionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[58]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4132,7 +4236,7 @@ func (x *SessionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionStatus.ProtoReflect.Descriptor instead.
 func (*SessionStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{58}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SessionStatus) GetNeighbor() string {
@@ -4217,7 +4321,7 @@ type BFDStatus struct {
 
 func (x *BFDStatus) Reset() {
 	*x = BFDStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[59]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4229,7 +4333,7 @@ func (x *BFDStatus) String() string {
 func (*BFDStatus) ProtoMessage() {}
 
 func (x *BFDStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[59]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4242,7 +4346,7 @@ func (x *BFDStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BFDStatus.ProtoReflect.Descriptor instead.
 func (*BFDStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{59}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *BFDStatus) GetState() string {
@@ -4347,7 +4451,7 @@ type Announcement struct {
 
 func (x *Announcement) Reset() {
 	*x = Announcement{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[60]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4359,7 +4463,7 @@ func (x *Announcement) String() string {
 func (*Announcement) ProtoMessage() {}
 
 func (x *Announcement) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[60]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4372,7 +4476,7 @@ func (x *Announcement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
 func (*Announcement) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{60}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Announcement) GetVip() string {
@@ -4478,7 +4582,7 @@ type RoutingRequest struct {
 
 func (x *RoutingRequest) Reset() {
 	*x = RoutingRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[61]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4490,7 +4594,7 @@ func (x *RoutingRequest) String() string {
 func (*RoutingRequest) ProtoMessage() {}
 
 func (x *RoutingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[61]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4503,7 +4607,7 @@ func (x *RoutingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutingRequest.ProtoReflect.Descriptor instead.
 func (*RoutingRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{61}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RoutingRequest) GetNode() string {
@@ -4558,7 +4662,7 @@ type RoutingResponse struct {
 
 func (x *RoutingResponse) Reset() {
 	*x = RoutingResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[62]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4570,7 +4674,7 @@ func (x *RoutingResponse) String() string {
 func (*RoutingResponse) ProtoMessage() {}
 
 func (x *RoutingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[62]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4583,7 +4687,7 @@ func (x *RoutingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutingResponse.ProtoReflect.Descriptor instead.
 func (*RoutingResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{62}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RoutingResponse) GetNodes() []*NodeRoutingResponse {
@@ -4614,7 +4718,7 @@ type NodeRoutingResponse struct {
 
 func (x *NodeRoutingResponse) Reset() {
 	*x = NodeRoutingResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[63]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4626,7 +4730,7 @@ func (x *NodeRoutingResponse) String() string {
 func (*NodeRoutingResponse) ProtoMessage() {}
 
 func (x *NodeRoutingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[63]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4639,7 +4743,7 @@ func (x *NodeRoutingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRoutingResponse.ProtoReflect.Descriptor instead.
 func (*NodeRoutingResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{63}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *NodeRoutingResponse) GetNode() string {
@@ -4690,7 +4794,7 @@ type BriefRouting struct {
 
 func (x *BriefRouting) Reset() {
 	*x = BriefRouting{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[64]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4702,7 +4806,7 @@ func (x *BriefRouting) String() string {
 func (*BriefRouting) ProtoMessage() {}
 
 func (x *BriefRouting) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[64]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4715,7 +4819,7 @@ func (x *BriefRouting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BriefRouting.ProtoReflect.Descriptor instead.
 func (*BriefRouting) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{64}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *BriefRouting) GetNeighbors() []string {
@@ -4748,7 +4852,7 @@ type Reasons struct {
 
 func (x *Reasons) Reset() {
 	*x = Reasons{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[65]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4760,7 +4864,7 @@ func (x *Reasons) String() string {
 func (*Reasons) ProtoMessage() {}
 
 func (x *Reasons) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[65]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4773,7 +4877,7 @@ func (x *Reasons) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reasons.ProtoReflect.Descriptor instead.
 func (*Reasons) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{65}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Reasons) GetReasons() []*Reason {
@@ -4797,7 +4901,7 @@ type AddressRoutes struct {
 
 func (x *AddressRoutes) Reset() {
 	*x = AddressRoutes{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[66]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4809,7 +4913,7 @@ func (x *AddressRoutes) String() string {
 func (*AddressRoutes) ProtoMessage() {}
 
 func (x *AddressRoutes) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[66]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4822,7 +4926,7 @@ func (x *AddressRoutes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressRoutes.ProtoReflect.Descriptor instead.
 func (*AddressRoutes) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{66}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *AddressRoutes) GetVip() string {
@@ -4878,7 +4982,7 @@ type ListenerStatus struct {
 
 func (x *ListenerStatus) Reset() {
 	*x = ListenerStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[67]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4890,7 +4994,7 @@ func (x *ListenerStatus) String() string {
 func (*ListenerStatus) ProtoMessage() {}
 
 func (x *ListenerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[67]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4903,7 +5007,7 @@ func (x *ListenerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListenerStatus.ProtoReflect.Descriptor instead.
 func (*ListenerStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{67}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ListenerStatus) GetName() string {
@@ -4987,7 +5091,7 @@ type PoolStatus struct {
 
 func (x *PoolStatus) Reset() {
 	*x = PoolStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[68]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4999,7 +5103,7 @@ func (x *PoolStatus) String() string {
 func (*PoolStatus) ProtoMessage() {}
 
 func (x *PoolStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[68]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5012,7 +5116,7 @@ func (x *PoolStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolStatus.ProtoReflect.Descriptor instead.
 func (*PoolStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{68}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *PoolStatus) GetName() string {
@@ -5064,7 +5168,7 @@ type ServerStatus struct {
 
 func (x *ServerStatus) Reset() {
 	*x = ServerStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[69]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5076,7 +5180,7 @@ func (x *ServerStatus) String() string {
 func (*ServerStatus) ProtoMessage() {}
 
 func (x *ServerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[69]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5089,7 +5193,7 @@ func (x *ServerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerStatus.ProtoReflect.Descriptor instead.
 func (*ServerStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{69}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ServerStatus) GetName() string {
@@ -5232,7 +5336,7 @@ type ServerAddress struct {
 
 func (x *ServerAddress) Reset() {
 	*x = ServerAddress{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[70]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5244,7 +5348,7 @@ func (x *ServerAddress) String() string {
 func (*ServerAddress) ProtoMessage() {}
 
 func (x *ServerAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[70]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5257,7 +5361,7 @@ func (x *ServerAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerAddress.ProtoReflect.Descriptor instead.
 func (*ServerAddress) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{70}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ServerAddress) GetAddress() string {
@@ -5311,7 +5415,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[71]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5323,7 +5427,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[71]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5336,7 +5440,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{71}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ExplainRequest) GetVip() string {
@@ -5355,7 +5459,7 @@ type ExplainResponse struct {
 
 func (x *ExplainResponse) Reset() {
 	*x = ExplainResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[72]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5367,7 +5471,7 @@ func (x *ExplainResponse) String() string {
 func (*ExplainResponse) ProtoMessage() {}
 
 func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[72]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5380,7 +5484,7 @@ func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{72}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ExplainResponse) GetNodes() []*NodeExplanation {
@@ -5405,7 +5509,7 @@ type NodeExplanation struct {
 
 func (x *NodeExplanation) Reset() {
 	*x = NodeExplanation{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[73]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5417,7 +5521,7 @@ func (x *NodeExplanation) String() string {
 func (*NodeExplanation) ProtoMessage() {}
 
 func (x *NodeExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[73]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5430,7 +5534,7 @@ func (x *NodeExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeExplanation.ProtoReflect.Descriptor instead.
 func (*NodeExplanation) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{73}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *NodeExplanation) GetNode() string {
@@ -5503,7 +5607,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[74]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5515,7 +5619,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[74]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5528,7 +5632,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{74}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Member) GetName() string {
@@ -5630,7 +5734,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[75]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5642,7 +5746,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[75]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5655,7 +5759,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{75}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{76}
 }
 
 type MembersResponse struct {
@@ -5667,7 +5771,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[76]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5679,7 +5783,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[76]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5692,7 +5796,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{76}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -5711,7 +5815,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[77]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5723,7 +5827,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[77]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5736,7 +5840,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{77}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *CreateTokenRequest) GetTtl() *durationpb.Duration {
@@ -5757,7 +5861,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[78]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5769,7 +5873,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[78]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5782,7 +5886,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{78}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -5815,7 +5919,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[79]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5827,7 +5931,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[79]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5840,7 +5944,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{79}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RemoveMemberRequest) GetName() string {
@@ -5858,7 +5962,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[80]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5870,7 +5974,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[80]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5883,7 +5987,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{80}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{81}
 }
 
 type ListOperatorsRequest struct {
@@ -5894,7 +5998,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[81]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5906,7 +6010,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[81]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5919,7 +6023,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{81}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{82}
 }
 
 type ListOperatorsResponse struct {
@@ -5932,7 +6036,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[82]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5944,7 +6048,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[82]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5957,7 +6061,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{82}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ListOperatorsResponse) GetCertificates() []*OperatorCertificate {
@@ -5989,7 +6093,7 @@ type OperatorCertificate struct {
 
 func (x *OperatorCertificate) Reset() {
 	*x = OperatorCertificate{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[83]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6001,7 +6105,7 @@ func (x *OperatorCertificate) String() string {
 func (*OperatorCertificate) ProtoMessage() {}
 
 func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[83]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6014,7 +6118,7 @@ func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCertificate.ProtoReflect.Descriptor instead.
 func (*OperatorCertificate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{83}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *OperatorCertificate) GetSerial() string {
@@ -6069,7 +6173,7 @@ type RevokeOperatorRequest struct {
 
 func (x *RevokeOperatorRequest) Reset() {
 	*x = RevokeOperatorRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[84]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6081,7 +6185,7 @@ func (x *RevokeOperatorRequest) String() string {
 func (*RevokeOperatorRequest) ProtoMessage() {}
 
 func (x *RevokeOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[84]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6094,7 +6198,7 @@ func (x *RevokeOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeOperatorRequest.ProtoReflect.Descriptor instead.
 func (*RevokeOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{84}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RevokeOperatorRequest) GetName() string {
@@ -6119,7 +6223,7 @@ type RevokeOperatorResponse struct {
 
 func (x *RevokeOperatorResponse) Reset() {
 	*x = RevokeOperatorResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[85]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6131,7 +6235,7 @@ func (x *RevokeOperatorResponse) String() string {
 func (*RevokeOperatorResponse) ProtoMessage() {}
 
 func (x *RevokeOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[85]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6144,7 +6248,7 @@ func (x *RevokeOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeOperatorResponse.ProtoReflect.Descriptor instead.
 func (*RevokeOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{85}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{86}
 }
 
 type RotateRequest struct {
@@ -6158,7 +6262,7 @@ type RotateRequest struct {
 
 func (x *RotateRequest) Reset() {
 	*x = RotateRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[86]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6170,7 +6274,7 @@ func (x *RotateRequest) String() string {
 func (*RotateRequest) ProtoMessage() {}
 
 func (x *RotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[86]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6183,7 +6287,7 @@ func (x *RotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRequest.ProtoReflect.Descriptor instead.
 func (*RotateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{86}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RotateRequest) GetSecret() string {
@@ -6221,7 +6325,7 @@ type RotateResponse struct {
 
 func (x *RotateResponse) Reset() {
 	*x = RotateResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[87]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6233,7 +6337,7 @@ func (x *RotateResponse) String() string {
 func (*RotateResponse) ProtoMessage() {}
 
 func (x *RotateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[87]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6246,7 +6350,7 @@ func (x *RotateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateResponse.ProtoReflect.Descriptor instead.
 func (*RotateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{87}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RotateResponse) GetId() string {
@@ -6295,7 +6399,7 @@ type RotationMember struct {
 
 func (x *RotationMember) Reset() {
 	*x = RotationMember{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[88]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6307,7 +6411,7 @@ func (x *RotationMember) String() string {
 func (*RotationMember) ProtoMessage() {}
 
 func (x *RotationMember) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[88]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6320,7 +6424,7 @@ func (x *RotationMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotationMember.ProtoReflect.Descriptor instead.
 func (*RotationMember) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{88}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RotationMember) GetName() string {
@@ -6356,7 +6460,7 @@ type CreateAPITokenRequest struct {
 
 func (x *CreateAPITokenRequest) Reset() {
 	*x = CreateAPITokenRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[89]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6368,7 +6472,7 @@ func (x *CreateAPITokenRequest) String() string {
 func (*CreateAPITokenRequest) ProtoMessage() {}
 
 func (x *CreateAPITokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[89]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6381,7 +6485,7 @@ func (x *CreateAPITokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAPITokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateAPITokenRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{89}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *CreateAPITokenRequest) GetRole() string {
@@ -6422,7 +6526,7 @@ type CreateAPITokenResponse struct {
 
 func (x *CreateAPITokenResponse) Reset() {
 	*x = CreateAPITokenResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[90]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6434,7 +6538,7 @@ func (x *CreateAPITokenResponse) String() string {
 func (*CreateAPITokenResponse) ProtoMessage() {}
 
 func (x *CreateAPITokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[90]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6447,7 +6551,7 @@ func (x *CreateAPITokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAPITokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateAPITokenResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{90}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *CreateAPITokenResponse) GetToken() string {
@@ -6472,7 +6576,7 @@ type ListAPITokensRequest struct {
 
 func (x *ListAPITokensRequest) Reset() {
 	*x = ListAPITokensRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[91]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6484,7 +6588,7 @@ func (x *ListAPITokensRequest) String() string {
 func (*ListAPITokensRequest) ProtoMessage() {}
 
 func (x *ListAPITokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[91]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6497,7 +6601,7 @@ func (x *ListAPITokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAPITokensRequest.ProtoReflect.Descriptor instead.
 func (*ListAPITokensRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{91}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{92}
 }
 
 type ListAPITokensResponse struct {
@@ -6509,7 +6613,7 @@ type ListAPITokensResponse struct {
 
 func (x *ListAPITokensResponse) Reset() {
 	*x = ListAPITokensResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[92]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6521,7 +6625,7 @@ func (x *ListAPITokensResponse) String() string {
 func (*ListAPITokensResponse) ProtoMessage() {}
 
 func (x *ListAPITokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[92]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6534,7 +6638,7 @@ func (x *ListAPITokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAPITokensResponse.ProtoReflect.Descriptor instead.
 func (*ListAPITokensResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{92}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ListAPITokensResponse) GetTokens() []*APIToken {
@@ -6562,7 +6666,7 @@ type APIToken struct {
 
 func (x *APIToken) Reset() {
 	*x = APIToken{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6574,7 +6678,7 @@ func (x *APIToken) String() string {
 func (*APIToken) ProtoMessage() {}
 
 func (x *APIToken) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6587,7 +6691,7 @@ func (x *APIToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use APIToken.ProtoReflect.Descriptor instead.
 func (*APIToken) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{93}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *APIToken) GetName() string {
@@ -6662,7 +6766,7 @@ type RevokeAPITokenRequest struct {
 
 func (x *RevokeAPITokenRequest) Reset() {
 	*x = RevokeAPITokenRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6674,7 +6778,7 @@ func (x *RevokeAPITokenRequest) String() string {
 func (*RevokeAPITokenRequest) ProtoMessage() {}
 
 func (x *RevokeAPITokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6687,7 +6791,7 @@ func (x *RevokeAPITokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeAPITokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeAPITokenRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{94}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *RevokeAPITokenRequest) GetName() string {
@@ -6705,7 +6809,7 @@ type RevokeAPITokenResponse struct {
 
 func (x *RevokeAPITokenResponse) Reset() {
 	*x = RevokeAPITokenResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6717,7 +6821,7 @@ func (x *RevokeAPITokenResponse) String() string {
 func (*RevokeAPITokenResponse) ProtoMessage() {}
 
 func (x *RevokeAPITokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6730,7 +6834,7 @@ func (x *RevokeAPITokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeAPITokenResponse.ProtoReflect.Descriptor instead.
 func (*RevokeAPITokenResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{95}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{96}
 }
 
 type DrainRequest struct {
@@ -6742,7 +6846,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6754,7 +6858,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6767,7 +6871,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{96}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *DrainRequest) GetDeadline() *durationpb.Duration {
@@ -6792,7 +6896,7 @@ type DrainResponse struct {
 
 func (x *DrainResponse) Reset() {
 	*x = DrainResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6804,7 +6908,7 @@ func (x *DrainResponse) String() string {
 func (*DrainResponse) ProtoMessage() {}
 
 func (x *DrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6817,7 +6921,7 @@ func (x *DrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainResponse.ProtoReflect.Descriptor instead.
 func (*DrainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{97}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *DrainResponse) GetFinished() int32 {
@@ -6877,7 +6981,7 @@ type UndrainRequest struct {
 
 func (x *UndrainRequest) Reset() {
 	*x = UndrainRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6889,7 +6993,7 @@ func (x *UndrainRequest) String() string {
 func (*UndrainRequest) ProtoMessage() {}
 
 func (x *UndrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6902,7 +7006,7 @@ func (x *UndrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndrainRequest.ProtoReflect.Descriptor instead.
 func (*UndrainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{98}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{99}
 }
 
 type UndrainResponse struct {
@@ -6913,7 +7017,7 @@ type UndrainResponse struct {
 
 func (x *UndrainResponse) Reset() {
 	*x = UndrainResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6925,7 +7029,7 @@ func (x *UndrainResponse) String() string {
 func (*UndrainResponse) ProtoMessage() {}
 
 func (x *UndrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6938,7 +7042,7 @@ func (x *UndrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndrainResponse.ProtoReflect.Descriptor instead.
 func (*UndrainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{99}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{100}
 }
 
 type RegisterRequest struct {
@@ -6952,7 +7056,7 @@ type RegisterRequest struct {
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6964,7 +7068,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6977,7 +7081,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{100}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *RegisterRequest) GetName() string {
@@ -7009,7 +7113,7 @@ type RegisterResponse struct {
 
 func (x *RegisterResponse) Reset() {
 	*x = RegisterResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7021,7 +7125,7 @@ func (x *RegisterResponse) String() string {
 func (*RegisterResponse) ProtoMessage() {}
 
 func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7034,7 +7138,7 @@ func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResponse.ProtoReflect.Descriptor instead.
 func (*RegisterResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{101}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{102}
 }
 
 type ListServersRequest struct {
@@ -7051,7 +7155,7 @@ type ListServersRequest struct {
 
 func (x *ListServersRequest) Reset() {
 	*x = ListServersRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7063,7 +7167,7 @@ func (x *ListServersRequest) String() string {
 func (*ListServersRequest) ProtoMessage() {}
 
 func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7076,7 +7180,7 @@ func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersRequest.ProtoReflect.Descriptor instead.
 func (*ListServersRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{102}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ListServersRequest) GetPool() string {
@@ -7119,7 +7223,7 @@ type ListServersResponse struct {
 
 func (x *ListServersResponse) Reset() {
 	*x = ListServersResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7131,7 +7235,7 @@ func (x *ListServersResponse) String() string {
 func (*ListServersResponse) ProtoMessage() {}
 
 func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7144,7 +7248,7 @@ func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersResponse.ProtoReflect.Descriptor instead.
 func (*ListServersResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{103}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ListServersResponse) GetServers() []*Server {
@@ -7195,7 +7299,7 @@ type Server struct {
 
 func (x *Server) Reset() {
 	*x = Server{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7207,7 +7311,7 @@ func (x *Server) String() string {
 func (*Server) ProtoMessage() {}
 
 func (x *Server) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7220,7 +7324,7 @@ func (x *Server) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Server.ProtoReflect.Descriptor instead.
 func (*Server) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{104}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Server) GetId() string {
@@ -7311,7 +7415,7 @@ type ServerOnNode struct {
 
 func (x *ServerOnNode) Reset() {
 	*x = ServerOnNode{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7323,7 +7427,7 @@ func (x *ServerOnNode) String() string {
 func (*ServerOnNode) ProtoMessage() {}
 
 func (x *ServerOnNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7336,7 +7440,7 @@ func (x *ServerOnNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerOnNode.ProtoReflect.Descriptor instead.
 func (*ServerOnNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{105}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ServerOnNode) GetNode() string {
@@ -7363,7 +7467,7 @@ type Unasked struct {
 
 func (x *Unasked) Reset() {
 	*x = Unasked{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7375,7 +7479,7 @@ func (x *Unasked) String() string {
 func (*Unasked) ProtoMessage() {}
 
 func (x *Unasked) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7388,7 +7492,7 @@ func (x *Unasked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unasked.ProtoReflect.Descriptor instead.
 func (*Unasked) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{106}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *Unasked) GetNode() string {
@@ -7421,7 +7525,7 @@ type OperateServersRequest struct {
 
 func (x *OperateServersRequest) Reset() {
 	*x = OperateServersRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7433,7 +7537,7 @@ func (x *OperateServersRequest) String() string {
 func (*OperateServersRequest) ProtoMessage() {}
 
 func (x *OperateServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7446,7 +7550,7 @@ func (x *OperateServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperateServersRequest.ProtoReflect.Descriptor instead.
 func (*OperateServersRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{107}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *OperateServersRequest) GetServers() []string {
@@ -7518,7 +7622,7 @@ type OperateServersResponse struct {
 
 func (x *OperateServersResponse) Reset() {
 	*x = OperateServersResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7530,7 +7634,7 @@ func (x *OperateServersResponse) String() string {
 func (*OperateServersResponse) ProtoMessage() {}
 
 func (x *OperateServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7543,7 +7647,7 @@ func (x *OperateServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperateServersResponse.ProtoReflect.Descriptor instead.
 func (*OperateServersResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{108}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *OperateServersResponse) GetRevision() uint64 {
@@ -7590,7 +7694,7 @@ type WaitAppliedRequest struct {
 
 func (x *WaitAppliedRequest) Reset() {
 	*x = WaitAppliedRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7602,7 +7706,7 @@ func (x *WaitAppliedRequest) String() string {
 func (*WaitAppliedRequest) ProtoMessage() {}
 
 func (x *WaitAppliedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7615,7 +7719,7 @@ func (x *WaitAppliedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitAppliedRequest.ProtoReflect.Descriptor instead.
 func (*WaitAppliedRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{109}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *WaitAppliedRequest) GetRevision() uint64 {
@@ -7635,7 +7739,7 @@ type WaitAppliedResponse struct {
 
 func (x *WaitAppliedResponse) Reset() {
 	*x = WaitAppliedResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7647,7 +7751,7 @@ func (x *WaitAppliedResponse) String() string {
 func (*WaitAppliedResponse) ProtoMessage() {}
 
 func (x *WaitAppliedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7660,7 +7764,7 @@ func (x *WaitAppliedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitAppliedResponse.ProtoReflect.Descriptor instead.
 func (*WaitAppliedResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{110}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *WaitAppliedResponse) GetApplyError() string {
@@ -7686,7 +7790,7 @@ type SubmitRequest struct {
 
 func (x *SubmitRequest) Reset() {
 	*x = SubmitRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7698,7 +7802,7 @@ func (x *SubmitRequest) String() string {
 func (*SubmitRequest) ProtoMessage() {}
 
 func (x *SubmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7711,7 +7815,7 @@ func (x *SubmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitRequest.ProtoReflect.Descriptor instead.
 func (*SubmitRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{111}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *SubmitRequest) GetCommand() []byte {
@@ -7731,7 +7835,7 @@ type SubmitResponse struct {
 
 func (x *SubmitResponse) Reset() {
 	*x = SubmitResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7743,7 +7847,7 @@ func (x *SubmitResponse) String() string {
 func (*SubmitResponse) ProtoMessage() {}
 
 func (x *SubmitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7756,7 +7860,7 @@ func (x *SubmitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitResponse.ProtoReflect.Descriptor instead.
 func (*SubmitResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{112}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *SubmitResponse) GetIndex() uint64 {
@@ -7781,7 +7885,7 @@ type BuildRequest struct {
 
 func (x *BuildRequest) Reset() {
 	*x = BuildRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7793,7 +7897,7 @@ func (x *BuildRequest) String() string {
 func (*BuildRequest) ProtoMessage() {}
 
 func (x *BuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7806,7 +7910,7 @@ func (x *BuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildRequest.ProtoReflect.Descriptor instead.
 func (*BuildRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{113}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{114}
 }
 
 type BuildResponse struct {
@@ -7818,7 +7922,7 @@ type BuildResponse struct {
 
 func (x *BuildResponse) Reset() {
 	*x = BuildResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7830,7 +7934,7 @@ func (x *BuildResponse) String() string {
 func (*BuildResponse) ProtoMessage() {}
 
 func (x *BuildResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7843,7 +7947,7 @@ func (x *BuildResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildResponse.ProtoReflect.Descriptor instead.
 func (*BuildResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{114}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *BuildResponse) GetReads() []string {
@@ -7863,7 +7967,7 @@ type StandingRequest struct {
 
 func (x *StandingRequest) Reset() {
 	*x = StandingRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7875,7 +7979,7 @@ func (x *StandingRequest) String() string {
 func (*StandingRequest) ProtoMessage() {}
 
 func (x *StandingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7888,7 +7992,7 @@ func (x *StandingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandingRequest.ProtoReflect.Descriptor instead.
 func (*StandingRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{115}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *StandingRequest) GetTerm() uint64 {
@@ -7917,7 +8021,7 @@ type StandingResponse struct {
 
 func (x *StandingResponse) Reset() {
 	*x = StandingResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7929,7 +8033,7 @@ func (x *StandingResponse) String() string {
 func (*StandingResponse) ProtoMessage() {}
 
 func (x *StandingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7942,7 +8046,7 @@ func (x *StandingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandingResponse.ProtoReflect.Descriptor instead.
 func (*StandingResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{116}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *StandingResponse) GetLeftBehind() bool {
@@ -7969,7 +8073,7 @@ type ExpelRequest struct {
 
 func (x *ExpelRequest) Reset() {
 	*x = ExpelRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7981,7 +8085,7 @@ func (x *ExpelRequest) String() string {
 func (*ExpelRequest) ProtoMessage() {}
 
 func (x *ExpelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7994,7 +8098,7 @@ func (x *ExpelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpelRequest.ProtoReflect.Descriptor instead.
 func (*ExpelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{117}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ExpelRequest) GetName() string {
@@ -8019,7 +8123,7 @@ type ExpelResponse struct {
 
 func (x *ExpelResponse) Reset() {
 	*x = ExpelResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8031,7 +8135,7 @@ func (x *ExpelResponse) String() string {
 func (*ExpelResponse) ProtoMessage() {}
 
 func (x *ExpelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8044,7 +8148,7 @@ func (x *ExpelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpelResponse.ProtoReflect.Descriptor instead.
 func (*ExpelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{118}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{119}
 }
 
 // DrillFault is something to break.
@@ -8061,7 +8165,7 @@ type DrillFault struct {
 
 func (x *DrillFault) Reset() {
 	*x = DrillFault{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8073,7 +8177,7 @@ func (x *DrillFault) String() string {
 func (*DrillFault) ProtoMessage() {}
 
 func (x *DrillFault) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8086,7 +8190,7 @@ func (x *DrillFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillFault.ProtoReflect.Descriptor instead.
 func (*DrillFault) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{119}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *DrillFault) GetKind() string {
@@ -8141,7 +8245,7 @@ type BeginDrillRequest struct {
 
 func (x *BeginDrillRequest) Reset() {
 	*x = BeginDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8153,7 +8257,7 @@ func (x *BeginDrillRequest) String() string {
 func (*BeginDrillRequest) ProtoMessage() {}
 
 func (x *BeginDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8166,7 +8270,7 @@ func (x *BeginDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginDrillRequest.ProtoReflect.Descriptor instead.
 func (*BeginDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{120}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *BeginDrillRequest) GetDrill() string {
@@ -8243,7 +8347,7 @@ type BeginDrillResponse struct {
 
 func (x *BeginDrillResponse) Reset() {
 	*x = BeginDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8255,7 +8359,7 @@ func (x *BeginDrillResponse) String() string {
 func (*BeginDrillResponse) ProtoMessage() {}
 
 func (x *BeginDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8268,7 +8372,7 @@ func (x *BeginDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginDrillResponse.ProtoReflect.Descriptor instead.
 func (*BeginDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{121}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *BeginDrillResponse) GetId() string {
@@ -8307,7 +8411,7 @@ type Guard struct {
 
 func (x *Guard) Reset() {
 	*x = Guard{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8319,7 +8423,7 @@ func (x *Guard) String() string {
 func (*Guard) ProtoMessage() {}
 
 func (x *Guard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8332,7 +8436,7 @@ func (x *Guard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Guard.ProtoReflect.Descriptor instead.
 func (*Guard) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{122}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Guard) GetCode() string {
@@ -8387,7 +8491,7 @@ type RenewDrillRequest struct {
 
 func (x *RenewDrillRequest) Reset() {
 	*x = RenewDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8399,7 +8503,7 @@ func (x *RenewDrillRequest) String() string {
 func (*RenewDrillRequest) ProtoMessage() {}
 
 func (x *RenewDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8412,7 +8516,7 @@ func (x *RenewDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewDrillRequest.ProtoReflect.Descriptor instead.
 func (*RenewDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{123}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *RenewDrillRequest) GetId() string {
@@ -8438,7 +8542,7 @@ type RenewDrillResponse struct {
 
 func (x *RenewDrillResponse) Reset() {
 	*x = RenewDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8450,7 +8554,7 @@ func (x *RenewDrillResponse) String() string {
 func (*RenewDrillResponse) ProtoMessage() {}
 
 func (x *RenewDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8463,7 +8567,7 @@ func (x *RenewDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewDrillResponse.ProtoReflect.Descriptor instead.
 func (*RenewDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{124}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *RenewDrillResponse) GetExpires() *timestamppb.Timestamp {
@@ -8482,7 +8586,7 @@ type EndDrillRequest struct {
 
 func (x *EndDrillRequest) Reset() {
 	*x = EndDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8494,7 +8598,7 @@ func (x *EndDrillRequest) String() string {
 func (*EndDrillRequest) ProtoMessage() {}
 
 func (x *EndDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8507,7 +8611,7 @@ func (x *EndDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndDrillRequest.ProtoReflect.Descriptor instead.
 func (*EndDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{125}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *EndDrillRequest) GetId() string {
@@ -8529,7 +8633,7 @@ type EndDrillResponse struct {
 
 func (x *EndDrillResponse) Reset() {
 	*x = EndDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8541,7 +8645,7 @@ func (x *EndDrillResponse) String() string {
 func (*EndDrillResponse) ProtoMessage() {}
 
 func (x *EndDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8554,7 +8658,7 @@ func (x *EndDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndDrillResponse.ProtoReflect.Descriptor instead.
 func (*EndDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{126}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *EndDrillResponse) GetDrill() string {
@@ -8596,7 +8700,7 @@ type InjectFaultRequest struct {
 
 func (x *InjectFaultRequest) Reset() {
 	*x = InjectFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8608,7 +8712,7 @@ func (x *InjectFaultRequest) String() string {
 func (*InjectFaultRequest) ProtoMessage() {}
 
 func (x *InjectFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8621,7 +8725,7 @@ func (x *InjectFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InjectFaultRequest.ProtoReflect.Descriptor instead.
 func (*InjectFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{127}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *InjectFaultRequest) GetDrill() string {
@@ -8656,7 +8760,7 @@ type RenewFaultRequest struct {
 
 func (x *RenewFaultRequest) Reset() {
 	*x = RenewFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8668,7 +8772,7 @@ func (x *RenewFaultRequest) String() string {
 func (*RenewFaultRequest) ProtoMessage() {}
 
 func (x *RenewFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8681,7 +8785,7 @@ func (x *RenewFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewFaultRequest.ProtoReflect.Descriptor instead.
 func (*RenewFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{128}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *RenewFaultRequest) GetDrill() string {
@@ -8715,7 +8819,7 @@ type RevertFaultRequest struct {
 
 func (x *RevertFaultRequest) Reset() {
 	*x = RevertFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8727,7 +8831,7 @@ func (x *RevertFaultRequest) String() string {
 func (*RevertFaultRequest) ProtoMessage() {}
 
 func (x *RevertFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8740,7 +8844,7 @@ func (x *RevertFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertFaultRequest.ProtoReflect.Descriptor instead.
 func (*RevertFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{129}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *RevertFaultRequest) GetDrill() string {
@@ -8766,7 +8870,7 @@ type ListFaultsRequest struct {
 
 func (x *ListFaultsRequest) Reset() {
 	*x = ListFaultsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8778,7 +8882,7 @@ func (x *ListFaultsRequest) String() string {
 func (*ListFaultsRequest) ProtoMessage() {}
 
 func (x *ListFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8791,7 +8895,7 @@ func (x *ListFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ListFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{130}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ListFaultsRequest) GetNode() string {
@@ -8814,7 +8918,7 @@ type ListFaultsResponse struct {
 
 func (x *ListFaultsResponse) Reset() {
 	*x = ListFaultsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8826,7 +8930,7 @@ func (x *ListFaultsResponse) String() string {
 func (*ListFaultsResponse) ProtoMessage() {}
 
 func (x *ListFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8839,7 +8943,7 @@ func (x *ListFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ListFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{131}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ListFaultsResponse) GetFaults() []*FaultStatus {
@@ -8899,7 +9003,7 @@ type FaultStatus struct {
 
 func (x *FaultStatus) Reset() {
 	*x = FaultStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8911,7 +9015,7 @@ func (x *FaultStatus) String() string {
 func (*FaultStatus) ProtoMessage() {}
 
 func (x *FaultStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8924,7 +9028,7 @@ func (x *FaultStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FaultStatus.ProtoReflect.Descriptor instead.
 func (*FaultStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{132}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *FaultStatus) GetNode() string {
@@ -9032,7 +9136,7 @@ type NodeFaultRequest struct {
 
 func (x *NodeFaultRequest) Reset() {
 	*x = NodeFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9044,7 +9148,7 @@ func (x *NodeFaultRequest) String() string {
 func (*NodeFaultRequest) ProtoMessage() {}
 
 func (x *NodeFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9057,7 +9161,7 @@ func (x *NodeFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFaultRequest.ProtoReflect.Descriptor instead.
 func (*NodeFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{133}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *NodeFaultRequest) GetInject() *InjectFaultRequest {
@@ -9108,7 +9212,7 @@ type DenyRequest struct {
 
 func (x *DenyRequest) Reset() {
 	*x = DenyRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9120,7 +9224,7 @@ func (x *DenyRequest) String() string {
 func (*DenyRequest) ProtoMessage() {}
 
 func (x *DenyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9133,7 +9237,7 @@ func (x *DenyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyRequest.ProtoReflect.Descriptor instead.
 func (*DenyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{134}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *DenyRequest) GetClients() []string {
@@ -9180,7 +9284,7 @@ type DenyResponse struct {
 
 func (x *DenyResponse) Reset() {
 	*x = DenyResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9192,7 +9296,7 @@ func (x *DenyResponse) String() string {
 func (*DenyResponse) ProtoMessage() {}
 
 func (x *DenyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9205,7 +9309,7 @@ func (x *DenyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyResponse.ProtoReflect.Descriptor instead.
 func (*DenyResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{135}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *DenyResponse) GetDenials() []*Denial {
@@ -9224,7 +9328,7 @@ type AllowRequest struct {
 
 func (x *AllowRequest) Reset() {
 	*x = AllowRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9236,7 +9340,7 @@ func (x *AllowRequest) String() string {
 func (*AllowRequest) ProtoMessage() {}
 
 func (x *AllowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9249,7 +9353,7 @@ func (x *AllowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowRequest.ProtoReflect.Descriptor instead.
 func (*AllowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{136}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *AllowRequest) GetClients() []string {
@@ -9268,7 +9372,7 @@ type AllowResponse struct {
 
 func (x *AllowResponse) Reset() {
 	*x = AllowResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9280,7 +9384,7 @@ func (x *AllowResponse) String() string {
 func (*AllowResponse) ProtoMessage() {}
 
 func (x *AllowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9293,7 +9397,7 @@ func (x *AllowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowResponse.ProtoReflect.Descriptor instead.
 func (*AllowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{137}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *AllowResponse) GetEnded() []*Denial {
@@ -9311,7 +9415,7 @@ type ListDeniedRequest struct {
 
 func (x *ListDeniedRequest) Reset() {
 	*x = ListDeniedRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9323,7 +9427,7 @@ func (x *ListDeniedRequest) String() string {
 func (*ListDeniedRequest) ProtoMessage() {}
 
 func (x *ListDeniedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9336,7 +9440,7 @@ func (x *ListDeniedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeniedRequest.ProtoReflect.Descriptor instead.
 func (*ListDeniedRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{138}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{139}
 }
 
 type ListDeniedResponse struct {
@@ -9348,7 +9452,7 @@ type ListDeniedResponse struct {
 
 func (x *ListDeniedResponse) Reset() {
 	*x = ListDeniedResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9360,7 +9464,7 @@ func (x *ListDeniedResponse) String() string {
 func (*ListDeniedResponse) ProtoMessage() {}
 
 func (x *ListDeniedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9373,7 +9477,7 @@ func (x *ListDeniedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeniedResponse.ProtoReflect.Descriptor instead.
 func (*ListDeniedResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{139}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ListDeniedResponse) GetDenials() []*Denial {
@@ -9398,7 +9502,7 @@ type Denial struct {
 
 func (x *Denial) Reset() {
 	*x = Denial{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9410,7 +9514,7 @@ func (x *Denial) String() string {
 func (*Denial) ProtoMessage() {}
 
 func (x *Denial) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9423,7 +9527,7 @@ func (x *Denial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Denial.ProtoReflect.Descriptor instead.
 func (*Denial) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{140}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *Denial) GetClients() string {
@@ -9479,7 +9583,7 @@ type TopClientsRequest struct {
 
 func (x *TopClientsRequest) Reset() {
 	*x = TopClientsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9491,7 +9595,7 @@ func (x *TopClientsRequest) String() string {
 func (*TopClientsRequest) ProtoMessage() {}
 
 func (x *TopClientsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9504,7 +9608,7 @@ func (x *TopClientsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopClientsRequest.ProtoReflect.Descriptor instead.
 func (*TopClientsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{141}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *TopClientsRequest) GetNode() string {
@@ -9538,7 +9642,7 @@ type TopClientsResponse struct {
 
 func (x *TopClientsResponse) Reset() {
 	*x = TopClientsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9550,7 +9654,7 @@ func (x *TopClientsResponse) String() string {
 func (*TopClientsResponse) ProtoMessage() {}
 
 func (x *TopClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9563,7 +9667,7 @@ func (x *TopClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopClientsResponse.ProtoReflect.Descriptor instead.
 func (*TopClientsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{142}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *TopClientsResponse) GetClients() []*ClientLoad {
@@ -9589,7 +9693,7 @@ type NodeClientsResponse struct {
 
 func (x *NodeClientsResponse) Reset() {
 	*x = NodeClientsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9601,7 +9705,7 @@ func (x *NodeClientsResponse) String() string {
 func (*NodeClientsResponse) ProtoMessage() {}
 
 func (x *NodeClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9614,7 +9718,7 @@ func (x *NodeClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeClientsResponse.ProtoReflect.Descriptor instead.
 func (*NodeClientsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{143}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *NodeClientsResponse) GetClients() []*ClientLoad {
@@ -9639,7 +9743,7 @@ type ClientLoad struct {
 
 func (x *ClientLoad) Reset() {
 	*x = ClientLoad{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9651,7 +9755,7 @@ func (x *ClientLoad) String() string {
 func (*ClientLoad) ProtoMessage() {}
 
 func (x *ClientLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9664,7 +9768,7 @@ func (x *ClientLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientLoad.ProtoReflect.Descriptor instead.
 func (*ClientLoad) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{144}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ClientLoad) GetClient() string {
@@ -9729,7 +9833,7 @@ type ActivityRequest struct {
 
 func (x *ActivityRequest) Reset() {
 	*x = ActivityRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9741,7 +9845,7 @@ func (x *ActivityRequest) String() string {
 func (*ActivityRequest) ProtoMessage() {}
 
 func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9754,7 +9858,7 @@ func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityRequest.ProtoReflect.Descriptor instead.
 func (*ActivityRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{145}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ActivityRequest) GetNode() string {
@@ -9824,7 +9928,7 @@ type ActivityResponse struct {
 
 func (x *ActivityResponse) Reset() {
 	*x = ActivityResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9836,7 +9940,7 @@ func (x *ActivityResponse) String() string {
 func (*ActivityResponse) ProtoMessage() {}
 
 func (x *ActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9849,7 +9953,7 @@ func (x *ActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityResponse.ProtoReflect.Descriptor instead.
 func (*ActivityResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{146}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *ActivityResponse) GetActivities() []*Activity {
@@ -9888,7 +9992,7 @@ type Activity struct {
 
 func (x *Activity) Reset() {
 	*x = Activity{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9900,7 +10004,7 @@ func (x *Activity) String() string {
 func (*Activity) ProtoMessage() {}
 
 func (x *Activity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9913,7 +10017,7 @@ func (x *Activity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Activity.ProtoReflect.Descriptor instead.
 func (*Activity) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{147}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *Activity) GetName() string {
@@ -9958,7 +10062,7 @@ type NodeFigures struct {
 
 func (x *NodeFigures) Reset() {
 	*x = NodeFigures{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9970,7 +10074,7 @@ func (x *NodeFigures) String() string {
 func (*NodeFigures) ProtoMessage() {}
 
 func (x *NodeFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9983,7 +10087,7 @@ func (x *NodeFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFigures.ProtoReflect.Descriptor instead.
 func (*NodeFigures) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{148}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *NodeFigures) GetNode() string {
@@ -10031,7 +10135,7 @@ type ActivityMoment struct {
 
 func (x *ActivityMoment) Reset() {
 	*x = ActivityMoment{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10043,7 +10147,7 @@ func (x *ActivityMoment) String() string {
 func (*ActivityMoment) ProtoMessage() {}
 
 func (x *ActivityMoment) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10056,7 +10160,7 @@ func (x *ActivityMoment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityMoment.ProtoReflect.Descriptor instead.
 func (*ActivityMoment) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{149}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ActivityMoment) GetTime() *timestamppb.Timestamp {
@@ -10097,7 +10201,7 @@ type ActivityFigures struct {
 
 func (x *ActivityFigures) Reset() {
 	*x = ActivityFigures{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10109,7 +10213,7 @@ func (x *ActivityFigures) String() string {
 func (*ActivityFigures) ProtoMessage() {}
 
 func (x *ActivityFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10122,7 +10226,7 @@ func (x *ActivityFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityFigures.ProtoReflect.Descriptor instead.
 func (*ActivityFigures) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{150}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ActivityFigures) GetRequests() float64 {
@@ -10207,7 +10311,7 @@ type NodeActivityResponse struct {
 
 func (x *NodeActivityResponse) Reset() {
 	*x = NodeActivityResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10219,7 +10323,7 @@ func (x *NodeActivityResponse) String() string {
 func (*NodeActivityResponse) ProtoMessage() {}
 
 func (x *NodeActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10232,7 +10336,7 @@ func (x *NodeActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeActivityResponse.ProtoReflect.Descriptor instead.
 func (*NodeActivityResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{151}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *NodeActivityResponse) GetLasted() *durationpb.Duration {
@@ -10273,7 +10377,7 @@ type ActivitySpan struct {
 
 func (x *ActivitySpan) Reset() {
 	*x = ActivitySpan{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10285,7 +10389,7 @@ func (x *ActivitySpan) String() string {
 func (*ActivitySpan) ProtoMessage() {}
 
 func (x *ActivitySpan) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10298,7 +10402,7 @@ func (x *ActivitySpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivitySpan.ProtoReflect.Descriptor instead.
 func (*ActivitySpan) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{152}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ActivitySpan) GetTime() *timestamppb.Timestamp {
@@ -10330,7 +10434,7 @@ type NodeActivity struct {
 
 func (x *NodeActivity) Reset() {
 	*x = NodeActivity{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10342,7 +10446,7 @@ func (x *NodeActivity) String() string {
 func (*NodeActivity) ProtoMessage() {}
 
 func (x *NodeActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10355,7 +10459,7 @@ func (x *NodeActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeActivity.ProtoReflect.Descriptor instead.
 func (*NodeActivity) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{153}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *NodeActivity) GetName() string {
@@ -10422,7 +10526,7 @@ type ActivityCounts struct {
 
 func (x *ActivityCounts) Reset() {
 	*x = ActivityCounts{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10434,7 +10538,7 @@ func (x *ActivityCounts) String() string {
 func (*ActivityCounts) ProtoMessage() {}
 
 func (x *ActivityCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10447,7 +10551,7 @@ func (x *ActivityCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityCounts.ProtoReflect.Descriptor instead.
 func (*ActivityCounts) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{154}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ActivityCounts) GetRequests() uint64 {
@@ -10508,7 +10612,7 @@ type ListCachesRequest struct {
 
 func (x *ListCachesRequest) Reset() {
 	*x = ListCachesRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10520,7 +10624,7 @@ func (x *ListCachesRequest) String() string {
 func (*ListCachesRequest) ProtoMessage() {}
 
 func (x *ListCachesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10533,7 +10637,7 @@ func (x *ListCachesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCachesRequest.ProtoReflect.Descriptor instead.
 func (*ListCachesRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{155}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ListCachesRequest) GetNode() string {
@@ -10553,7 +10657,7 @@ type ListCachesResponse struct {
 
 func (x *ListCachesResponse) Reset() {
 	*x = ListCachesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10565,7 +10669,7 @@ func (x *ListCachesResponse) String() string {
 func (*ListCachesResponse) ProtoMessage() {}
 
 func (x *ListCachesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10578,7 +10682,7 @@ func (x *ListCachesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCachesResponse.ProtoReflect.Descriptor instead.
 func (*ListCachesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{156}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ListCachesResponse) GetNodes() []*NodeCachesResponse {
@@ -10605,7 +10709,7 @@ type NodeCachesResponse struct {
 
 func (x *NodeCachesResponse) Reset() {
 	*x = NodeCachesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10617,7 +10721,7 @@ func (x *NodeCachesResponse) String() string {
 func (*NodeCachesResponse) ProtoMessage() {}
 
 func (x *NodeCachesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10630,7 +10734,7 @@ func (x *NodeCachesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCachesResponse.ProtoReflect.Descriptor instead.
 func (*NodeCachesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{157}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *NodeCachesResponse) GetNode() string {
@@ -10664,7 +10768,7 @@ type CacheStatus struct {
 
 func (x *CacheStatus) Reset() {
 	*x = CacheStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10676,7 +10780,7 @@ func (x *CacheStatus) String() string {
 func (*CacheStatus) ProtoMessage() {}
 
 func (x *CacheStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10689,7 +10793,7 @@ func (x *CacheStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheStatus.ProtoReflect.Descriptor instead.
 func (*CacheStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{158}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *CacheStatus) GetListener() string {
@@ -10745,7 +10849,7 @@ type WAFReportRequest struct {
 
 func (x *WAFReportRequest) Reset() {
 	*x = WAFReportRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10757,7 +10861,7 @@ func (x *WAFReportRequest) String() string {
 func (*WAFReportRequest) ProtoMessage() {}
 
 func (x *WAFReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10770,7 +10874,7 @@ func (x *WAFReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFReportRequest.ProtoReflect.Descriptor instead.
 func (*WAFReportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{159}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *WAFReportRequest) GetNode() string {
@@ -10797,7 +10901,7 @@ type WAFReportResponse struct {
 
 func (x *WAFReportResponse) Reset() {
 	*x = WAFReportResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10809,7 +10913,7 @@ func (x *WAFReportResponse) String() string {
 func (*WAFReportResponse) ProtoMessage() {}
 
 func (x *WAFReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10822,7 +10926,7 @@ func (x *WAFReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFReportResponse.ProtoReflect.Descriptor instead.
 func (*WAFReportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{160}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *WAFReportResponse) GetNodes() []*NodeWAFReportResponse {
@@ -10850,7 +10954,7 @@ type NodeWAFReportResponse struct {
 
 func (x *NodeWAFReportResponse) Reset() {
 	*x = NodeWAFReportResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10862,7 +10966,7 @@ func (x *NodeWAFReportResponse) String() string {
 func (*NodeWAFReportResponse) ProtoMessage() {}
 
 func (x *NodeWAFReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10875,7 +10979,7 @@ func (x *NodeWAFReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeWAFReportResponse.ProtoReflect.Descriptor instead.
 func (*NodeWAFReportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{161}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *NodeWAFReportResponse) GetNode() string {
@@ -10916,7 +11020,7 @@ type WAFFinding struct {
 
 func (x *WAFFinding) Reset() {
 	*x = WAFFinding{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10928,7 +11032,7 @@ func (x *WAFFinding) String() string {
 func (*WAFFinding) ProtoMessage() {}
 
 func (x *WAFFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10941,7 +11045,7 @@ func (x *WAFFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFFinding.ProtoReflect.Descriptor instead.
 func (*WAFFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{162}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *WAFFinding) GetListener() string {
@@ -11050,7 +11154,7 @@ type PurgeCacheRequest struct {
 
 func (x *PurgeCacheRequest) Reset() {
 	*x = PurgeCacheRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11062,7 +11166,7 @@ func (x *PurgeCacheRequest) String() string {
 func (*PurgeCacheRequest) ProtoMessage() {}
 
 func (x *PurgeCacheRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11075,7 +11179,7 @@ func (x *PurgeCacheRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeCacheRequest.ProtoReflect.Descriptor instead.
 func (*PurgeCacheRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{163}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *PurgeCacheRequest) GetListener() string {
@@ -11130,7 +11234,7 @@ type PurgeCacheResponse struct {
 
 func (x *PurgeCacheResponse) Reset() {
 	*x = PurgeCacheResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11142,7 +11246,7 @@ func (x *PurgeCacheResponse) String() string {
 func (*PurgeCacheResponse) ProtoMessage() {}
 
 func (x *PurgeCacheResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11155,7 +11259,7 @@ func (x *PurgeCacheResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeCacheResponse.ProtoReflect.Descriptor instead.
 func (*PurgeCacheResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{164}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *PurgeCacheResponse) GetNodes() []*NodePurgeResponse {
@@ -11183,7 +11287,7 @@ type NodePurgeResponse struct {
 
 func (x *NodePurgeResponse) Reset() {
 	*x = NodePurgeResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11195,7 +11299,7 @@ func (x *NodePurgeResponse) String() string {
 func (*NodePurgeResponse) ProtoMessage() {}
 
 func (x *NodePurgeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11208,7 +11312,7 @@ func (x *NodePurgeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodePurgeResponse.ProtoReflect.Descriptor instead.
 func (*NodePurgeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{165}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *NodePurgeResponse) GetNode() string {
@@ -11249,7 +11353,7 @@ type ExplainPathRequest struct {
 
 func (x *ExplainPathRequest) Reset() {
 	*x = ExplainPathRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11261,7 +11365,7 @@ func (x *ExplainPathRequest) String() string {
 func (*ExplainPathRequest) ProtoMessage() {}
 
 func (x *ExplainPathRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11274,7 +11378,7 @@ func (x *ExplainPathRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPathRequest.ProtoReflect.Descriptor instead.
 func (*ExplainPathRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{166}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *ExplainPathRequest) GetUrl() string {
@@ -11329,7 +11433,7 @@ type ExplainPathResponse struct {
 
 func (x *ExplainPathResponse) Reset() {
 	*x = ExplainPathResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11341,7 +11445,7 @@ func (x *ExplainPathResponse) String() string {
 func (*ExplainPathResponse) ProtoMessage() {}
 
 func (x *ExplainPathResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11354,7 +11458,7 @@ func (x *ExplainPathResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPathResponse.ProtoReflect.Descriptor instead.
 func (*ExplainPathResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{167}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *ExplainPathResponse) GetNodes() []*PathExplanation {
@@ -11407,7 +11511,7 @@ type PathExplanation struct {
 
 func (x *PathExplanation) Reset() {
 	*x = PathExplanation{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11419,7 +11523,7 @@ func (x *PathExplanation) String() string {
 func (*PathExplanation) ProtoMessage() {}
 
 func (x *PathExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11432,7 +11536,7 @@ func (x *PathExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathExplanation.ProtoReflect.Descriptor instead.
 func (*PathExplanation) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{168}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *PathExplanation) GetNode() string {
@@ -11622,7 +11726,7 @@ type RouteLook struct {
 
 func (x *RouteLook) Reset() {
 	*x = RouteLook{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11634,7 +11738,7 @@ func (x *RouteLook) String() string {
 func (*RouteLook) ProtoMessage() {}
 
 func (x *RouteLook) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11647,7 +11751,7 @@ func (x *RouteLook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteLook.ProtoReflect.Descriptor instead.
 func (*RouteLook) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{169}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *RouteLook) GetRoute() string {
@@ -11684,7 +11788,7 @@ type StepLook struct {
 
 func (x *StepLook) Reset() {
 	*x = StepLook{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11696,7 +11800,7 @@ func (x *StepLook) String() string {
 func (*StepLook) ProtoMessage() {}
 
 func (x *StepLook) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11709,7 +11813,7 @@ func (x *StepLook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepLook.ProtoReflect.Descriptor instead.
 func (*StepLook) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{170}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *StepLook) GetStep() string {
@@ -11750,7 +11854,7 @@ type PathPool struct {
 
 func (x *PathPool) Reset() {
 	*x = PathPool{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11762,7 +11866,7 @@ func (x *PathPool) String() string {
 func (*PathPool) ProtoMessage() {}
 
 func (x *PathPool) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11775,7 +11879,7 @@ func (x *PathPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathPool.ProtoReflect.Descriptor instead.
 func (*PathPool) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{171}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *PathPool) GetPool() string {
@@ -11804,7 +11908,7 @@ type PathServer struct {
 
 func (x *PathServer) Reset() {
 	*x = PathServer{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11816,7 +11920,7 @@ func (x *PathServer) String() string {
 func (*PathServer) ProtoMessage() {}
 
 func (x *PathServer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11829,7 +11933,7 @@ func (x *PathServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathServer.ProtoReflect.Descriptor instead.
 func (*PathServer) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{172}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *PathServer) GetName() string {
@@ -11873,7 +11977,7 @@ type CompareRequestsRequest struct {
 
 func (x *CompareRequestsRequest) Reset() {
 	*x = CompareRequestsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11885,7 +11989,7 @@ func (x *CompareRequestsRequest) String() string {
 func (*CompareRequestsRequest) ProtoMessage() {}
 
 func (x *CompareRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11898,7 +12002,7 @@ func (x *CompareRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequestsRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{173}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *CompareRequestsRequest) GetFile() string {
@@ -11940,7 +12044,7 @@ type CompareRequestsResponse struct {
 
 func (x *CompareRequestsResponse) Reset() {
 	*x = CompareRequestsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11952,7 +12056,7 @@ func (x *CompareRequestsResponse) String() string {
 func (*CompareRequestsResponse) ProtoMessage() {}
 
 func (x *CompareRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11965,7 +12069,7 @@ func (x *CompareRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequestsResponse.ProtoReflect.Descriptor instead.
 func (*CompareRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{174}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *CompareRequestsResponse) GetMoves() []*RequestMove {
@@ -12007,7 +12111,7 @@ type RequestMove struct {
 
 func (x *RequestMove) Reset() {
 	*x = RequestMove{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12019,7 +12123,7 @@ func (x *RequestMove) String() string {
 func (*RequestMove) ProtoMessage() {}
 
 func (x *RequestMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12032,7 +12136,7 @@ func (x *RequestMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestMove.ProtoReflect.Descriptor instead.
 func (*RequestMove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{175}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *RequestMove) GetMethod() string {
@@ -12105,7 +12209,7 @@ type RequestDestination struct {
 
 func (x *RequestDestination) Reset() {
 	*x = RequestDestination{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12117,7 +12221,7 @@ func (x *RequestDestination) String() string {
 func (*RequestDestination) ProtoMessage() {}
 
 func (x *RequestDestination) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12130,7 +12234,7 @@ func (x *RequestDestination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestDestination.ProtoReflect.Descriptor instead.
 func (*RequestDestination) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{176}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *RequestDestination) GetListener() string {
@@ -12185,7 +12289,7 @@ type NodeRequestsRequest struct {
 
 func (x *NodeRequestsRequest) Reset() {
 	*x = NodeRequestsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12197,7 +12301,7 @@ func (x *NodeRequestsRequest) String() string {
 func (*NodeRequestsRequest) ProtoMessage() {}
 
 func (x *NodeRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12210,7 +12314,7 @@ func (x *NodeRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRequestsRequest.ProtoReflect.Descriptor instead.
 func (*NodeRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{177}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *NodeRequestsRequest) GetNode() string {
@@ -12237,7 +12341,7 @@ type NodeRequestsResponse struct {
 
 func (x *NodeRequestsResponse) Reset() {
 	*x = NodeRequestsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12249,7 +12353,7 @@ func (x *NodeRequestsResponse) String() string {
 func (*NodeRequestsResponse) ProtoMessage() {}
 
 func (x *NodeRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12262,7 +12366,7 @@ func (x *NodeRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRequestsResponse.ProtoReflect.Descriptor instead.
 func (*NodeRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{178}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *NodeRequestsResponse) GetMoves() []*RequestMove {
@@ -12408,7 +12512,18 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\aapplied\x18\x02 \x01(\bR\aapplied\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12-\n" +
-	"\x04took\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04took\"S\n" +
+	"\x04took\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04took\"\xf4\x01\n" +
+	"\n" +
+	"SetRequest\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x19\n" +
+	"\x05value\x18\x02 \x01(\tH\x00R\x05value\x88\x01\x01\x12\x16\n" +
+	"\x06remove\x18\x03 \x01(\bR\x06remove\x12\x10\n" +
+	"\x03add\x18\x04 \x01(\tR\x03add\x12\x17\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12\x12\n" +
+	"\x04wait\x18\x06 \x01(\bR\x04wait\x12<\n" +
+	"\fwait_timeout\x18\a \x01(\v2\x19.google.protobuf.DurationR\vwaitTimeout\x12\x18\n" +
+	"\acomment\x18\b \x01(\tR\acommentB\b\n" +
+	"\x06_value\"S\n" +
 	"\n" +
 	"GetRequest\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\bR\bdocument\x12\x1d\n" +
@@ -13264,9 +13379,10 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"configJson\"`\n" +
 	"\x14NodeRequestsResponse\x12,\n" +
 	"\x05moves\x18\x01 \x03(\v2\x16.pharos.v1.RequestMoveR\x05moves\x12\x1a\n" +
-	"\brequests\x18\x02 \x01(\x04R\brequests2\xa2\x1a\n" +
+	"\brequests\x18\x02 \x01(\x04R\brequests2\xda\x1a\n" +
 	"\aControl\x12:\n" +
-	"\x05Apply\x12\x17.pharos.v1.ApplyRequest\x1a\x18.pharos.v1.ApplyResponse\x124\n" +
+	"\x05Apply\x12\x17.pharos.v1.ApplyRequest\x1a\x18.pharos.v1.ApplyResponse\x126\n" +
+	"\x03Set\x12\x15.pharos.v1.SetRequest\x1a\x18.pharos.v1.ApplyResponse\x124\n" +
 	"\x03Get\x12\x15.pharos.v1.GetRequest\x1a\x16.pharos.v1.GetResponse\x12I\n" +
 	"\n" +
 	"BeginTrial\x12\x1c.pharos.v1.BeginTrialRequest\x1a\x1d.pharos.v1.BeginTrialResponse\x12C\n" +
@@ -13357,7 +13473,7 @@ func file_cluster_api_pharosv1_pharos_proto_rawDescGZIP() []byte {
 	return file_cluster_api_pharosv1_pharos_proto_rawDescData
 }
 
-var file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 182)
+var file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 183)
 var file_cluster_api_pharosv1_pharos_proto_goTypes = []any{
 	(*Fault)(nil),                    // 0: pharos.v1.Fault
 	(*Faults)(nil),                   // 1: pharos.v1.Faults
@@ -13382,505 +13498,509 @@ var file_cluster_api_pharosv1_pharos_proto_goTypes = []any{
 	(*Change)(nil),                   // 20: pharos.v1.Change
 	(*ApplyResponse)(nil),            // 21: pharos.v1.ApplyResponse
 	(*NodeApplied)(nil),              // 22: pharos.v1.NodeApplied
-	(*GetRequest)(nil),               // 23: pharos.v1.GetRequest
-	(*BackupRequest)(nil),            // 24: pharos.v1.BackupRequest
-	(*BackupResponse)(nil),           // 25: pharos.v1.BackupResponse
-	(*HistoryRequest)(nil),           // 26: pharos.v1.HistoryRequest
-	(*HistoryResponse)(nil),          // 27: pharos.v1.HistoryResponse
-	(*HistoryRecord)(nil),            // 28: pharos.v1.HistoryRecord
-	(*AuditLogRequest)(nil),          // 29: pharos.v1.AuditLogRequest
-	(*AuditLogResponse)(nil),         // 30: pharos.v1.AuditLogResponse
-	(*AuditRecord)(nil),              // 31: pharos.v1.AuditRecord
-	(*NodeAuditRequest)(nil),         // 32: pharos.v1.NodeAuditRequest
-	(*NodeAuditResponse)(nil),        // 33: pharos.v1.NodeAuditResponse
-	(*GetResponse)(nil),              // 34: pharos.v1.GetResponse
-	(*StatusRequest)(nil),            // 35: pharos.v1.StatusRequest
-	(*StatusResponse)(nil),           // 36: pharos.v1.StatusResponse
-	(*GetRegistryRequest)(nil),       // 37: pharos.v1.GetRegistryRequest
-	(*RegistryStatus)(nil),           // 38: pharos.v1.RegistryStatus
-	(*RegistryPool)(nil),             // 39: pharos.v1.RegistryPool
-	(*PoolChange)(nil),               // 40: pharos.v1.PoolChange
-	(*AcceptRemovalRequest)(nil),     // 41: pharos.v1.AcceptRemovalRequest
-	(*AcceptRemovalResponse)(nil),    // 42: pharos.v1.AcceptRemovalResponse
-	(*WatchRequest)(nil),             // 43: pharos.v1.WatchRequest
-	(*Event)(nil),                    // 44: pharos.v1.Event
-	(*NodeStatusRequest)(nil),        // 45: pharos.v1.NodeStatusRequest
-	(*NodeStatusResponse)(nil),       // 46: pharos.v1.NodeStatusResponse
-	(*CertificateStatus)(nil),        // 47: pharos.v1.CertificateStatus
-	(*ListCertificatesRequest)(nil),  // 48: pharos.v1.ListCertificatesRequest
-	(*ListCertificatesResponse)(nil), // 49: pharos.v1.ListCertificatesResponse
-	(*RenewCertificateRequest)(nil),  // 50: pharos.v1.RenewCertificateRequest
-	(*RenewCertificateResponse)(nil), // 51: pharos.v1.RenewCertificateResponse
-	(*SteeringStatus)(nil),           // 52: pharos.v1.SteeringStatus
-	(*SteeringNode)(nil),             // 53: pharos.v1.SteeringNode
-	(*Reason)(nil),                   // 54: pharos.v1.Reason
-	(*VIPStatus)(nil),                // 55: pharos.v1.VIPStatus
-	(*ARPStatus)(nil),                // 56: pharos.v1.ARPStatus
-	(*ARPAddress)(nil),               // 57: pharos.v1.ARPAddress
-	(*SessionStatus)(nil),            // 58: pharos.v1.SessionStatus
-	(*BFDStatus)(nil),                // 59: pharos.v1.BFDStatus
-	(*Announcement)(nil),             // 60: pharos.v1.Announcement
-	(*RoutingRequest)(nil),           // 61: pharos.v1.RoutingRequest
-	(*RoutingResponse)(nil),          // 62: pharos.v1.RoutingResponse
-	(*NodeRoutingResponse)(nil),      // 63: pharos.v1.NodeRoutingResponse
-	(*BriefRouting)(nil),             // 64: pharos.v1.BriefRouting
-	(*Reasons)(nil),                  // 65: pharos.v1.Reasons
-	(*AddressRoutes)(nil),            // 66: pharos.v1.AddressRoutes
-	(*ListenerStatus)(nil),           // 67: pharos.v1.ListenerStatus
-	(*PoolStatus)(nil),               // 68: pharos.v1.PoolStatus
-	(*ServerStatus)(nil),             // 69: pharos.v1.ServerStatus
-	(*ServerAddress)(nil),            // 70: pharos.v1.ServerAddress
-	(*ExplainRequest)(nil),           // 71: pharos.v1.ExplainRequest
-	(*ExplainResponse)(nil),          // 72: pharos.v1.ExplainResponse
-	(*NodeExplanation)(nil),          // 73: pharos.v1.NodeExplanation
-	(*Member)(nil),                   // 74: pharos.v1.Member
-	(*MembersRequest)(nil),           // 75: pharos.v1.MembersRequest
-	(*MembersResponse)(nil),          // 76: pharos.v1.MembersResponse
-	(*CreateTokenRequest)(nil),       // 77: pharos.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),      // 78: pharos.v1.CreateTokenResponse
-	(*RemoveMemberRequest)(nil),      // 79: pharos.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),     // 80: pharos.v1.RemoveMemberResponse
-	(*ListOperatorsRequest)(nil),     // 81: pharos.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),    // 82: pharos.v1.ListOperatorsResponse
-	(*OperatorCertificate)(nil),      // 83: pharos.v1.OperatorCertificate
-	(*RevokeOperatorRequest)(nil),    // 84: pharos.v1.RevokeOperatorRequest
-	(*RevokeOperatorResponse)(nil),   // 85: pharos.v1.RevokeOperatorResponse
-	(*RotateRequest)(nil),            // 86: pharos.v1.RotateRequest
-	(*RotateResponse)(nil),           // 87: pharos.v1.RotateResponse
-	(*RotationMember)(nil),           // 88: pharos.v1.RotationMember
-	(*CreateAPITokenRequest)(nil),    // 89: pharos.v1.CreateAPITokenRequest
-	(*CreateAPITokenResponse)(nil),   // 90: pharos.v1.CreateAPITokenResponse
-	(*ListAPITokensRequest)(nil),     // 91: pharos.v1.ListAPITokensRequest
-	(*ListAPITokensResponse)(nil),    // 92: pharos.v1.ListAPITokensResponse
-	(*APIToken)(nil),                 // 93: pharos.v1.APIToken
-	(*RevokeAPITokenRequest)(nil),    // 94: pharos.v1.RevokeAPITokenRequest
-	(*RevokeAPITokenResponse)(nil),   // 95: pharos.v1.RevokeAPITokenResponse
-	(*DrainRequest)(nil),             // 96: pharos.v1.DrainRequest
-	(*DrainResponse)(nil),            // 97: pharos.v1.DrainResponse
-	(*UndrainRequest)(nil),           // 98: pharos.v1.UndrainRequest
-	(*UndrainResponse)(nil),          // 99: pharos.v1.UndrainResponse
-	(*RegisterRequest)(nil),          // 100: pharos.v1.RegisterRequest
-	(*RegisterResponse)(nil),         // 101: pharos.v1.RegisterResponse
-	(*ListServersRequest)(nil),       // 102: pharos.v1.ListServersRequest
-	(*ListServersResponse)(nil),      // 103: pharos.v1.ListServersResponse
-	(*Server)(nil),                   // 104: pharos.v1.Server
-	(*ServerOnNode)(nil),             // 105: pharos.v1.ServerOnNode
-	(*Unasked)(nil),                  // 106: pharos.v1.Unasked
-	(*OperateServersRequest)(nil),    // 107: pharos.v1.OperateServersRequest
-	(*OperateServersResponse)(nil),   // 108: pharos.v1.OperateServersResponse
-	(*WaitAppliedRequest)(nil),       // 109: pharos.v1.WaitAppliedRequest
-	(*WaitAppliedResponse)(nil),      // 110: pharos.v1.WaitAppliedResponse
-	(*SubmitRequest)(nil),            // 111: pharos.v1.SubmitRequest
-	(*SubmitResponse)(nil),           // 112: pharos.v1.SubmitResponse
-	(*BuildRequest)(nil),             // 113: pharos.v1.BuildRequest
-	(*BuildResponse)(nil),            // 114: pharos.v1.BuildResponse
-	(*StandingRequest)(nil),          // 115: pharos.v1.StandingRequest
-	(*StandingResponse)(nil),         // 116: pharos.v1.StandingResponse
-	(*ExpelRequest)(nil),             // 117: pharos.v1.ExpelRequest
-	(*ExpelResponse)(nil),            // 118: pharos.v1.ExpelResponse
-	(*DrillFault)(nil),               // 119: pharos.v1.DrillFault
-	(*BeginDrillRequest)(nil),        // 120: pharos.v1.BeginDrillRequest
-	(*BeginDrillResponse)(nil),       // 121: pharos.v1.BeginDrillResponse
-	(*Guard)(nil),                    // 122: pharos.v1.Guard
-	(*RenewDrillRequest)(nil),        // 123: pharos.v1.RenewDrillRequest
-	(*RenewDrillResponse)(nil),       // 124: pharos.v1.RenewDrillResponse
-	(*EndDrillRequest)(nil),          // 125: pharos.v1.EndDrillRequest
-	(*EndDrillResponse)(nil),         // 126: pharos.v1.EndDrillResponse
-	(*InjectFaultRequest)(nil),       // 127: pharos.v1.InjectFaultRequest
-	(*RenewFaultRequest)(nil),        // 128: pharos.v1.RenewFaultRequest
-	(*RevertFaultRequest)(nil),       // 129: pharos.v1.RevertFaultRequest
-	(*ListFaultsRequest)(nil),        // 130: pharos.v1.ListFaultsRequest
-	(*ListFaultsResponse)(nil),       // 131: pharos.v1.ListFaultsResponse
-	(*FaultStatus)(nil),              // 132: pharos.v1.FaultStatus
-	(*NodeFaultRequest)(nil),         // 133: pharos.v1.NodeFaultRequest
-	(*DenyRequest)(nil),              // 134: pharos.v1.DenyRequest
-	(*DenyResponse)(nil),             // 135: pharos.v1.DenyResponse
-	(*AllowRequest)(nil),             // 136: pharos.v1.AllowRequest
-	(*AllowResponse)(nil),            // 137: pharos.v1.AllowResponse
-	(*ListDeniedRequest)(nil),        // 138: pharos.v1.ListDeniedRequest
-	(*ListDeniedResponse)(nil),       // 139: pharos.v1.ListDeniedResponse
-	(*Denial)(nil),                   // 140: pharos.v1.Denial
-	(*TopClientsRequest)(nil),        // 141: pharos.v1.TopClientsRequest
-	(*TopClientsResponse)(nil),       // 142: pharos.v1.TopClientsResponse
-	(*NodeClientsResponse)(nil),      // 143: pharos.v1.NodeClientsResponse
-	(*ClientLoad)(nil),               // 144: pharos.v1.ClientLoad
-	(*ActivityRequest)(nil),          // 145: pharos.v1.ActivityRequest
-	(*ActivityResponse)(nil),         // 146: pharos.v1.ActivityResponse
-	(*Activity)(nil),                 // 147: pharos.v1.Activity
-	(*NodeFigures)(nil),              // 148: pharos.v1.NodeFigures
-	(*ActivityMoment)(nil),           // 149: pharos.v1.ActivityMoment
-	(*ActivityFigures)(nil),          // 150: pharos.v1.ActivityFigures
-	(*NodeActivityResponse)(nil),     // 151: pharos.v1.NodeActivityResponse
-	(*ActivitySpan)(nil),             // 152: pharos.v1.ActivitySpan
-	(*NodeActivity)(nil),             // 153: pharos.v1.NodeActivity
-	(*ActivityCounts)(nil),           // 154: pharos.v1.ActivityCounts
-	(*ListCachesRequest)(nil),        // 155: pharos.v1.ListCachesRequest
-	(*ListCachesResponse)(nil),       // 156: pharos.v1.ListCachesResponse
-	(*NodeCachesResponse)(nil),       // 157: pharos.v1.NodeCachesResponse
-	(*CacheStatus)(nil),              // 158: pharos.v1.CacheStatus
-	(*WAFReportRequest)(nil),         // 159: pharos.v1.WAFReportRequest
-	(*WAFReportResponse)(nil),        // 160: pharos.v1.WAFReportResponse
-	(*NodeWAFReportResponse)(nil),    // 161: pharos.v1.NodeWAFReportResponse
-	(*WAFFinding)(nil),               // 162: pharos.v1.WAFFinding
-	(*PurgeCacheRequest)(nil),        // 163: pharos.v1.PurgeCacheRequest
-	(*PurgeCacheResponse)(nil),       // 164: pharos.v1.PurgeCacheResponse
-	(*NodePurgeResponse)(nil),        // 165: pharos.v1.NodePurgeResponse
-	(*ExplainPathRequest)(nil),       // 166: pharos.v1.ExplainPathRequest
-	(*ExplainPathResponse)(nil),      // 167: pharos.v1.ExplainPathResponse
-	(*PathExplanation)(nil),          // 168: pharos.v1.PathExplanation
-	(*RouteLook)(nil),                // 169: pharos.v1.RouteLook
-	(*StepLook)(nil),                 // 170: pharos.v1.StepLook
-	(*PathPool)(nil),                 // 171: pharos.v1.PathPool
-	(*PathServer)(nil),               // 172: pharos.v1.PathServer
-	(*CompareRequestsRequest)(nil),   // 173: pharos.v1.CompareRequestsRequest
-	(*CompareRequestsResponse)(nil),  // 174: pharos.v1.CompareRequestsResponse
-	(*RequestMove)(nil),              // 175: pharos.v1.RequestMove
-	(*RequestDestination)(nil),       // 176: pharos.v1.RequestDestination
-	(*NodeRequestsRequest)(nil),      // 177: pharos.v1.NodeRequestsRequest
-	(*NodeRequestsResponse)(nil),     // 178: pharos.v1.NodeRequestsResponse
-	nil,                              // 179: pharos.v1.NodeAuditRequest.AfterEntry
-	nil,                              // 180: pharos.v1.NodeAuditResponse.LastEntry
-	nil,                              // 181: pharos.v1.NodeAuditResponse.LinesEntry
-	(*durationpb.Duration)(nil),      // 182: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),    // 183: google.protobuf.Timestamp
+	(*SetRequest)(nil),               // 23: pharos.v1.SetRequest
+	(*GetRequest)(nil),               // 24: pharos.v1.GetRequest
+	(*BackupRequest)(nil),            // 25: pharos.v1.BackupRequest
+	(*BackupResponse)(nil),           // 26: pharos.v1.BackupResponse
+	(*HistoryRequest)(nil),           // 27: pharos.v1.HistoryRequest
+	(*HistoryResponse)(nil),          // 28: pharos.v1.HistoryResponse
+	(*HistoryRecord)(nil),            // 29: pharos.v1.HistoryRecord
+	(*AuditLogRequest)(nil),          // 30: pharos.v1.AuditLogRequest
+	(*AuditLogResponse)(nil),         // 31: pharos.v1.AuditLogResponse
+	(*AuditRecord)(nil),              // 32: pharos.v1.AuditRecord
+	(*NodeAuditRequest)(nil),         // 33: pharos.v1.NodeAuditRequest
+	(*NodeAuditResponse)(nil),        // 34: pharos.v1.NodeAuditResponse
+	(*GetResponse)(nil),              // 35: pharos.v1.GetResponse
+	(*StatusRequest)(nil),            // 36: pharos.v1.StatusRequest
+	(*StatusResponse)(nil),           // 37: pharos.v1.StatusResponse
+	(*GetRegistryRequest)(nil),       // 38: pharos.v1.GetRegistryRequest
+	(*RegistryStatus)(nil),           // 39: pharos.v1.RegistryStatus
+	(*RegistryPool)(nil),             // 40: pharos.v1.RegistryPool
+	(*PoolChange)(nil),               // 41: pharos.v1.PoolChange
+	(*AcceptRemovalRequest)(nil),     // 42: pharos.v1.AcceptRemovalRequest
+	(*AcceptRemovalResponse)(nil),    // 43: pharos.v1.AcceptRemovalResponse
+	(*WatchRequest)(nil),             // 44: pharos.v1.WatchRequest
+	(*Event)(nil),                    // 45: pharos.v1.Event
+	(*NodeStatusRequest)(nil),        // 46: pharos.v1.NodeStatusRequest
+	(*NodeStatusResponse)(nil),       // 47: pharos.v1.NodeStatusResponse
+	(*CertificateStatus)(nil),        // 48: pharos.v1.CertificateStatus
+	(*ListCertificatesRequest)(nil),  // 49: pharos.v1.ListCertificatesRequest
+	(*ListCertificatesResponse)(nil), // 50: pharos.v1.ListCertificatesResponse
+	(*RenewCertificateRequest)(nil),  // 51: pharos.v1.RenewCertificateRequest
+	(*RenewCertificateResponse)(nil), // 52: pharos.v1.RenewCertificateResponse
+	(*SteeringStatus)(nil),           // 53: pharos.v1.SteeringStatus
+	(*SteeringNode)(nil),             // 54: pharos.v1.SteeringNode
+	(*Reason)(nil),                   // 55: pharos.v1.Reason
+	(*VIPStatus)(nil),                // 56: pharos.v1.VIPStatus
+	(*ARPStatus)(nil),                // 57: pharos.v1.ARPStatus
+	(*ARPAddress)(nil),               // 58: pharos.v1.ARPAddress
+	(*SessionStatus)(nil),            // 59: pharos.v1.SessionStatus
+	(*BFDStatus)(nil),                // 60: pharos.v1.BFDStatus
+	(*Announcement)(nil),             // 61: pharos.v1.Announcement
+	(*RoutingRequest)(nil),           // 62: pharos.v1.RoutingRequest
+	(*RoutingResponse)(nil),          // 63: pharos.v1.RoutingResponse
+	(*NodeRoutingResponse)(nil),      // 64: pharos.v1.NodeRoutingResponse
+	(*BriefRouting)(nil),             // 65: pharos.v1.BriefRouting
+	(*Reasons)(nil),                  // 66: pharos.v1.Reasons
+	(*AddressRoutes)(nil),            // 67: pharos.v1.AddressRoutes
+	(*ListenerStatus)(nil),           // 68: pharos.v1.ListenerStatus
+	(*PoolStatus)(nil),               // 69: pharos.v1.PoolStatus
+	(*ServerStatus)(nil),             // 70: pharos.v1.ServerStatus
+	(*ServerAddress)(nil),            // 71: pharos.v1.ServerAddress
+	(*ExplainRequest)(nil),           // 72: pharos.v1.ExplainRequest
+	(*ExplainResponse)(nil),          // 73: pharos.v1.ExplainResponse
+	(*NodeExplanation)(nil),          // 74: pharos.v1.NodeExplanation
+	(*Member)(nil),                   // 75: pharos.v1.Member
+	(*MembersRequest)(nil),           // 76: pharos.v1.MembersRequest
+	(*MembersResponse)(nil),          // 77: pharos.v1.MembersResponse
+	(*CreateTokenRequest)(nil),       // 78: pharos.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),      // 79: pharos.v1.CreateTokenResponse
+	(*RemoveMemberRequest)(nil),      // 80: pharos.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),     // 81: pharos.v1.RemoveMemberResponse
+	(*ListOperatorsRequest)(nil),     // 82: pharos.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),    // 83: pharos.v1.ListOperatorsResponse
+	(*OperatorCertificate)(nil),      // 84: pharos.v1.OperatorCertificate
+	(*RevokeOperatorRequest)(nil),    // 85: pharos.v1.RevokeOperatorRequest
+	(*RevokeOperatorResponse)(nil),   // 86: pharos.v1.RevokeOperatorResponse
+	(*RotateRequest)(nil),            // 87: pharos.v1.RotateRequest
+	(*RotateResponse)(nil),           // 88: pharos.v1.RotateResponse
+	(*RotationMember)(nil),           // 89: pharos.v1.RotationMember
+	(*CreateAPITokenRequest)(nil),    // 90: pharos.v1.CreateAPITokenRequest
+	(*CreateAPITokenResponse)(nil),   // 91: pharos.v1.CreateAPITokenResponse
+	(*ListAPITokensRequest)(nil),     // 92: pharos.v1.ListAPITokensRequest
+	(*ListAPITokensResponse)(nil),    // 93: pharos.v1.ListAPITokensResponse
+	(*APIToken)(nil),                 // 94: pharos.v1.APIToken
+	(*RevokeAPITokenRequest)(nil),    // 95: pharos.v1.RevokeAPITokenRequest
+	(*RevokeAPITokenResponse)(nil),   // 96: pharos.v1.RevokeAPITokenResponse
+	(*DrainRequest)(nil),             // 97: pharos.v1.DrainRequest
+	(*DrainResponse)(nil),            // 98: pharos.v1.DrainResponse
+	(*UndrainRequest)(nil),           // 99: pharos.v1.UndrainRequest
+	(*UndrainResponse)(nil),          // 100: pharos.v1.UndrainResponse
+	(*RegisterRequest)(nil),          // 101: pharos.v1.RegisterRequest
+	(*RegisterResponse)(nil),         // 102: pharos.v1.RegisterResponse
+	(*ListServersRequest)(nil),       // 103: pharos.v1.ListServersRequest
+	(*ListServersResponse)(nil),      // 104: pharos.v1.ListServersResponse
+	(*Server)(nil),                   // 105: pharos.v1.Server
+	(*ServerOnNode)(nil),             // 106: pharos.v1.ServerOnNode
+	(*Unasked)(nil),                  // 107: pharos.v1.Unasked
+	(*OperateServersRequest)(nil),    // 108: pharos.v1.OperateServersRequest
+	(*OperateServersResponse)(nil),   // 109: pharos.v1.OperateServersResponse
+	(*WaitAppliedRequest)(nil),       // 110: pharos.v1.WaitAppliedRequest
+	(*WaitAppliedResponse)(nil),      // 111: pharos.v1.WaitAppliedResponse
+	(*SubmitRequest)(nil),            // 112: pharos.v1.SubmitRequest
+	(*SubmitResponse)(nil),           // 113: pharos.v1.SubmitResponse
+	(*BuildRequest)(nil),             // 114: pharos.v1.BuildRequest
+	(*BuildResponse)(nil),            // 115: pharos.v1.BuildResponse
+	(*StandingRequest)(nil),          // 116: pharos.v1.StandingRequest
+	(*StandingResponse)(nil),         // 117: pharos.v1.StandingResponse
+	(*ExpelRequest)(nil),             // 118: pharos.v1.ExpelRequest
+	(*ExpelResponse)(nil),            // 119: pharos.v1.ExpelResponse
+	(*DrillFault)(nil),               // 120: pharos.v1.DrillFault
+	(*BeginDrillRequest)(nil),        // 121: pharos.v1.BeginDrillRequest
+	(*BeginDrillResponse)(nil),       // 122: pharos.v1.BeginDrillResponse
+	(*Guard)(nil),                    // 123: pharos.v1.Guard
+	(*RenewDrillRequest)(nil),        // 124: pharos.v1.RenewDrillRequest
+	(*RenewDrillResponse)(nil),       // 125: pharos.v1.RenewDrillResponse
+	(*EndDrillRequest)(nil),          // 126: pharos.v1.EndDrillRequest
+	(*EndDrillResponse)(nil),         // 127: pharos.v1.EndDrillResponse
+	(*InjectFaultRequest)(nil),       // 128: pharos.v1.InjectFaultRequest
+	(*RenewFaultRequest)(nil),        // 129: pharos.v1.RenewFaultRequest
+	(*RevertFaultRequest)(nil),       // 130: pharos.v1.RevertFaultRequest
+	(*ListFaultsRequest)(nil),        // 131: pharos.v1.ListFaultsRequest
+	(*ListFaultsResponse)(nil),       // 132: pharos.v1.ListFaultsResponse
+	(*FaultStatus)(nil),              // 133: pharos.v1.FaultStatus
+	(*NodeFaultRequest)(nil),         // 134: pharos.v1.NodeFaultRequest
+	(*DenyRequest)(nil),              // 135: pharos.v1.DenyRequest
+	(*DenyResponse)(nil),             // 136: pharos.v1.DenyResponse
+	(*AllowRequest)(nil),             // 137: pharos.v1.AllowRequest
+	(*AllowResponse)(nil),            // 138: pharos.v1.AllowResponse
+	(*ListDeniedRequest)(nil),        // 139: pharos.v1.ListDeniedRequest
+	(*ListDeniedResponse)(nil),       // 140: pharos.v1.ListDeniedResponse
+	(*Denial)(nil),                   // 141: pharos.v1.Denial
+	(*TopClientsRequest)(nil),        // 142: pharos.v1.TopClientsRequest
+	(*TopClientsResponse)(nil),       // 143: pharos.v1.TopClientsResponse
+	(*NodeClientsResponse)(nil),      // 144: pharos.v1.NodeClientsResponse
+	(*ClientLoad)(nil),               // 145: pharos.v1.ClientLoad
+	(*ActivityRequest)(nil),          // 146: pharos.v1.ActivityRequest
+	(*ActivityResponse)(nil),         // 147: pharos.v1.ActivityResponse
+	(*Activity)(nil),                 // 148: pharos.v1.Activity
+	(*NodeFigures)(nil),              // 149: pharos.v1.NodeFigures
+	(*ActivityMoment)(nil),           // 150: pharos.v1.ActivityMoment
+	(*ActivityFigures)(nil),          // 151: pharos.v1.ActivityFigures
+	(*NodeActivityResponse)(nil),     // 152: pharos.v1.NodeActivityResponse
+	(*ActivitySpan)(nil),             // 153: pharos.v1.ActivitySpan
+	(*NodeActivity)(nil),             // 154: pharos.v1.NodeActivity
+	(*ActivityCounts)(nil),           // 155: pharos.v1.ActivityCounts
+	(*ListCachesRequest)(nil),        // 156: pharos.v1.ListCachesRequest
+	(*ListCachesResponse)(nil),       // 157: pharos.v1.ListCachesResponse
+	(*NodeCachesResponse)(nil),       // 158: pharos.v1.NodeCachesResponse
+	(*CacheStatus)(nil),              // 159: pharos.v1.CacheStatus
+	(*WAFReportRequest)(nil),         // 160: pharos.v1.WAFReportRequest
+	(*WAFReportResponse)(nil),        // 161: pharos.v1.WAFReportResponse
+	(*NodeWAFReportResponse)(nil),    // 162: pharos.v1.NodeWAFReportResponse
+	(*WAFFinding)(nil),               // 163: pharos.v1.WAFFinding
+	(*PurgeCacheRequest)(nil),        // 164: pharos.v1.PurgeCacheRequest
+	(*PurgeCacheResponse)(nil),       // 165: pharos.v1.PurgeCacheResponse
+	(*NodePurgeResponse)(nil),        // 166: pharos.v1.NodePurgeResponse
+	(*ExplainPathRequest)(nil),       // 167: pharos.v1.ExplainPathRequest
+	(*ExplainPathResponse)(nil),      // 168: pharos.v1.ExplainPathResponse
+	(*PathExplanation)(nil),          // 169: pharos.v1.PathExplanation
+	(*RouteLook)(nil),                // 170: pharos.v1.RouteLook
+	(*StepLook)(nil),                 // 171: pharos.v1.StepLook
+	(*PathPool)(nil),                 // 172: pharos.v1.PathPool
+	(*PathServer)(nil),               // 173: pharos.v1.PathServer
+	(*CompareRequestsRequest)(nil),   // 174: pharos.v1.CompareRequestsRequest
+	(*CompareRequestsResponse)(nil),  // 175: pharos.v1.CompareRequestsResponse
+	(*RequestMove)(nil),              // 176: pharos.v1.RequestMove
+	(*RequestDestination)(nil),       // 177: pharos.v1.RequestDestination
+	(*NodeRequestsRequest)(nil),      // 178: pharos.v1.NodeRequestsRequest
+	(*NodeRequestsResponse)(nil),     // 179: pharos.v1.NodeRequestsResponse
+	nil,                              // 180: pharos.v1.NodeAuditRequest.AfterEntry
+	nil,                              // 181: pharos.v1.NodeAuditResponse.LastEntry
+	nil,                              // 182: pharos.v1.NodeAuditResponse.LinesEntry
+	(*durationpb.Duration)(nil),      // 183: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),    // 184: google.protobuf.Timestamp
 }
 var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	0,   // 0: pharos.v1.Faults.faults:type_name -> pharos.v1.Fault
-	182, // 1: pharos.v1.ApplyRequest.wait_timeout:type_name -> google.protobuf.Duration
-	182, // 2: pharos.v1.BeginTrialRequest.wait_timeout:type_name -> google.protobuf.Duration
-	182, // 3: pharos.v1.BeginTrialRequest.for:type_name -> google.protobuf.Duration
+	183, // 1: pharos.v1.ApplyRequest.wait_timeout:type_name -> google.protobuf.Duration
+	183, // 2: pharos.v1.BeginTrialRequest.wait_timeout:type_name -> google.protobuf.Duration
+	183, // 3: pharos.v1.BeginTrialRequest.for:type_name -> google.protobuf.Duration
 	11,  // 4: pharos.v1.BeginTrialResponse.trial:type_name -> pharos.v1.Trial
 	20,  // 5: pharos.v1.BeginTrialResponse.changes:type_name -> pharos.v1.Change
 	22,  // 6: pharos.v1.BeginTrialResponse.nodes:type_name -> pharos.v1.NodeApplied
 	11,  // 7: pharos.v1.EndTrialResponse.trial:type_name -> pharos.v1.Trial
 	11,  // 8: pharos.v1.GetTrialResponse.trial:type_name -> pharos.v1.Trial
 	20,  // 9: pharos.v1.GetTrialResponse.changes:type_name -> pharos.v1.Change
-	106, // 10: pharos.v1.GetTrialResponse.unasked:type_name -> pharos.v1.Unasked
-	183, // 11: pharos.v1.Trial.began:type_name -> google.protobuf.Timestamp
-	183, // 12: pharos.v1.Trial.ends:type_name -> google.protobuf.Timestamp
-	182, // 13: pharos.v1.Trial.for:type_name -> google.protobuf.Duration
+	107, // 10: pharos.v1.GetTrialResponse.unasked:type_name -> pharos.v1.Unasked
+	184, // 11: pharos.v1.Trial.began:type_name -> google.protobuf.Timestamp
+	184, // 12: pharos.v1.Trial.ends:type_name -> google.protobuf.Timestamp
+	183, // 13: pharos.v1.Trial.for:type_name -> google.protobuf.Duration
 	12,  // 14: pharos.v1.Trial.figures:type_name -> pharos.v1.TrialFigure
 	13,  // 15: pharos.v1.TrialFigure.canary:type_name -> pharos.v1.TrialMeasure
 	13,  // 16: pharos.v1.TrialFigure.others:type_name -> pharos.v1.TrialMeasure
-	182, // 17: pharos.v1.TrialMeasure.median:type_name -> google.protobuf.Duration
-	182, // 18: pharos.v1.TrialMeasure.p95:type_name -> google.protobuf.Duration
+	183, // 17: pharos.v1.TrialMeasure.median:type_name -> google.protobuf.Duration
+	183, // 18: pharos.v1.TrialMeasure.p95:type_name -> google.protobuf.Duration
 	16,  // 19: pharos.v1.NodeTrialResponse.counts:type_name -> pharos.v1.TrialCounts
 	18,  // 20: pharos.v1.NodeTrialResponse.pools:type_name -> pharos.v1.PoolServers
 	19,  // 21: pharos.v1.NodeTrialResponse.troubles:type_name -> pharos.v1.TrialTrouble
 	17,  // 22: pharos.v1.TrialCounts.latency:type_name -> pharos.v1.TrialBucket
-	182, // 23: pharos.v1.TrialBucket.from:type_name -> google.protobuf.Duration
-	182, // 24: pharos.v1.TrialBucket.to:type_name -> google.protobuf.Duration
-	182, // 25: pharos.v1.TrialTrouble.patience:type_name -> google.protobuf.Duration
+	183, // 23: pharos.v1.TrialBucket.from:type_name -> google.protobuf.Duration
+	183, // 24: pharos.v1.TrialBucket.to:type_name -> google.protobuf.Duration
+	183, // 25: pharos.v1.TrialTrouble.patience:type_name -> google.protobuf.Duration
 	20,  // 26: pharos.v1.ApplyResponse.changes:type_name -> pharos.v1.Change
 	22,  // 27: pharos.v1.ApplyResponse.nodes:type_name -> pharos.v1.NodeApplied
-	182, // 28: pharos.v1.NodeApplied.took:type_name -> google.protobuf.Duration
-	28,  // 29: pharos.v1.HistoryResponse.records:type_name -> pharos.v1.HistoryRecord
-	11,  // 30: pharos.v1.HistoryResponse.trial:type_name -> pharos.v1.Trial
-	183, // 31: pharos.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
-	20,  // 32: pharos.v1.HistoryRecord.changes:type_name -> pharos.v1.Change
-	183, // 33: pharos.v1.AuditLogRequest.since:type_name -> google.protobuf.Timestamp
-	182, // 34: pharos.v1.AuditLogRequest.wait:type_name -> google.protobuf.Duration
-	31,  // 35: pharos.v1.AuditLogResponse.records:type_name -> pharos.v1.AuditRecord
-	106, // 36: pharos.v1.AuditLogResponse.incomplete:type_name -> pharos.v1.Unasked
-	183, // 37: pharos.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
-	183, // 38: pharos.v1.AuditRecord.first:type_name -> google.protobuf.Timestamp
-	179, // 39: pharos.v1.NodeAuditRequest.after:type_name -> pharos.v1.NodeAuditRequest.AfterEntry
-	182, // 40: pharos.v1.NodeAuditRequest.wait:type_name -> google.protobuf.Duration
-	180, // 41: pharos.v1.NodeAuditResponse.last:type_name -> pharos.v1.NodeAuditResponse.LastEntry
-	181, // 42: pharos.v1.NodeAuditResponse.lines:type_name -> pharos.v1.NodeAuditResponse.LinesEntry
-	46,  // 43: pharos.v1.StatusResponse.node:type_name -> pharos.v1.NodeStatusResponse
-	74,  // 44: pharos.v1.StatusResponse.members:type_name -> pharos.v1.Member
-	11,  // 45: pharos.v1.StatusResponse.trial:type_name -> pharos.v1.Trial
-	38,  // 46: pharos.v1.StatusResponse.registry:type_name -> pharos.v1.RegistryStatus
-	183, // 47: pharos.v1.RegistryStatus.read:type_name -> google.protobuf.Timestamp
-	39,  // 48: pharos.v1.RegistryStatus.pools:type_name -> pharos.v1.RegistryPool
-	183, // 49: pharos.v1.RegistryPool.changed:type_name -> google.protobuf.Timestamp
-	40,  // 50: pharos.v1.RegistryPool.waiting:type_name -> pharos.v1.PoolChange
-	183, // 51: pharos.v1.PoolChange.since:type_name -> google.protobuf.Timestamp
-	183, // 52: pharos.v1.Event.time:type_name -> google.protobuf.Timestamp
-	183, // 53: pharos.v1.NodeStatusResponse.started:type_name -> google.protobuf.Timestamp
-	55,  // 54: pharos.v1.NodeStatusResponse.vips:type_name -> pharos.v1.VIPStatus
-	58,  // 55: pharos.v1.NodeStatusResponse.sessions:type_name -> pharos.v1.SessionStatus
-	67,  // 56: pharos.v1.NodeStatusResponse.listeners:type_name -> pharos.v1.ListenerStatus
-	68,  // 57: pharos.v1.NodeStatusResponse.pools:type_name -> pharos.v1.PoolStatus
-	52,  // 58: pharos.v1.NodeStatusResponse.steering:type_name -> pharos.v1.SteeringStatus
-	183, // 59: pharos.v1.NodeStatusResponse.certificate_ends:type_name -> google.protobuf.Timestamp
-	183, // 60: pharos.v1.NodeStatusResponse.authority_ends:type_name -> google.protobuf.Timestamp
-	47,  // 61: pharos.v1.NodeStatusResponse.certificates:type_name -> pharos.v1.CertificateStatus
-	183, // 62: pharos.v1.CertificateStatus.ends:type_name -> google.protobuf.Timestamp
-	183, // 63: pharos.v1.CertificateStatus.renews:type_name -> google.protobuf.Timestamp
-	47,  // 64: pharos.v1.ListCertificatesResponse.certificates:type_name -> pharos.v1.CertificateStatus
-	53,  // 65: pharos.v1.SteeringStatus.nodes:type_name -> pharos.v1.SteeringNode
-	183, // 66: pharos.v1.Reason.since:type_name -> google.protobuf.Timestamp
-	54,  // 67: pharos.v1.VIPStatus.reasons:type_name -> pharos.v1.Reason
-	183, // 68: pharos.v1.VIPStatus.since:type_name -> google.protobuf.Timestamp
-	56,  // 69: pharos.v1.VIPStatus.arp:type_name -> pharos.v1.ARPStatus
-	183, // 70: pharos.v1.ARPStatus.since:type_name -> google.protobuf.Timestamp
-	57,  // 71: pharos.v1.ARPStatus.addresses:type_name -> pharos.v1.ARPAddress
-	183, // 72: pharos.v1.SessionStatus.since:type_name -> google.protobuf.Timestamp
-	59,  // 73: pharos.v1.SessionStatus.bfd:type_name -> pharos.v1.BFDStatus
-	183, // 74: pharos.v1.BFDStatus.since:type_name -> google.protobuf.Timestamp
-	182, // 75: pharos.v1.BFDStatus.transmit:type_name -> google.protobuf.Duration
-	182, // 76: pharos.v1.BFDStatus.detection:type_name -> google.protobuf.Duration
-	54,  // 77: pharos.v1.Announcement.reasons:type_name -> pharos.v1.Reason
-	63,  // 78: pharos.v1.RoutingResponse.nodes:type_name -> pharos.v1.NodeRoutingResponse
-	58,  // 79: pharos.v1.NodeRoutingResponse.sessions:type_name -> pharos.v1.SessionStatus
-	60,  // 80: pharos.v1.NodeRoutingResponse.announcements:type_name -> pharos.v1.Announcement
-	64,  // 81: pharos.v1.NodeRoutingResponse.brief:type_name -> pharos.v1.BriefRouting
-	65,  // 82: pharos.v1.BriefRouting.reasons:type_name -> pharos.v1.Reasons
-	66,  // 83: pharos.v1.BriefRouting.addresses:type_name -> pharos.v1.AddressRoutes
-	54,  // 84: pharos.v1.Reasons.reasons:type_name -> pharos.v1.Reason
-	69,  // 85: pharos.v1.PoolStatus.servers:type_name -> pharos.v1.ServerStatus
-	183, // 86: pharos.v1.ServerStatus.last_check:type_name -> google.protobuf.Timestamp
-	183, // 87: pharos.v1.ServerStatus.created:type_name -> google.protobuf.Timestamp
-	183, // 88: pharos.v1.ServerStatus.ejected_until:type_name -> google.protobuf.Timestamp
-	70,  // 89: pharos.v1.ServerStatus.addresses:type_name -> pharos.v1.ServerAddress
-	182, // 90: pharos.v1.ServerStatus.age:type_name -> google.protobuf.Duration
-	73,  // 91: pharos.v1.ExplainResponse.nodes:type_name -> pharos.v1.NodeExplanation
-	55,  // 92: pharos.v1.NodeExplanation.vip:type_name -> pharos.v1.VIPStatus
-	58,  // 93: pharos.v1.NodeExplanation.sessions:type_name -> pharos.v1.SessionStatus
-	52,  // 94: pharos.v1.NodeExplanation.steering:type_name -> pharos.v1.SteeringStatus
-	67,  // 95: pharos.v1.NodeExplanation.listeners:type_name -> pharos.v1.ListenerStatus
-	182, // 96: pharos.v1.Member.clock_offset:type_name -> google.protobuf.Duration
-	74,  // 97: pharos.v1.MembersResponse.members:type_name -> pharos.v1.Member
-	182, // 98: pharos.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	183, // 99: pharos.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
-	83,  // 100: pharos.v1.ListOperatorsResponse.certificates:type_name -> pharos.v1.OperatorCertificate
-	106, // 101: pharos.v1.ListOperatorsResponse.unasked:type_name -> pharos.v1.Unasked
-	183, // 102: pharos.v1.OperatorCertificate.created:type_name -> google.protobuf.Timestamp
-	183, // 103: pharos.v1.OperatorCertificate.expires:type_name -> google.protobuf.Timestamp
-	182, // 104: pharos.v1.RotateRequest.grace:type_name -> google.protobuf.Duration
-	88,  // 105: pharos.v1.RotateResponse.members:type_name -> pharos.v1.RotationMember
-	183, // 106: pharos.v1.RotateResponse.until:type_name -> google.protobuf.Timestamp
-	182, // 107: pharos.v1.CreateAPITokenRequest.lifetime:type_name -> google.protobuf.Duration
-	93,  // 108: pharos.v1.CreateAPITokenResponse.details:type_name -> pharos.v1.APIToken
-	93,  // 109: pharos.v1.ListAPITokensResponse.tokens:type_name -> pharos.v1.APIToken
-	183, // 110: pharos.v1.APIToken.created:type_name -> google.protobuf.Timestamp
-	183, // 111: pharos.v1.APIToken.expires:type_name -> google.protobuf.Timestamp
-	183, // 112: pharos.v1.APIToken.revoked:type_name -> google.protobuf.Timestamp
-	183, // 113: pharos.v1.APIToken.used:type_name -> google.protobuf.Timestamp
-	182, // 114: pharos.v1.DrainRequest.deadline:type_name -> google.protobuf.Duration
-	182, // 115: pharos.v1.DrainResponse.withdraw_took:type_name -> google.protobuf.Duration
-	182, // 116: pharos.v1.DrainResponse.took:type_name -> google.protobuf.Duration
-	182, // 117: pharos.v1.DrainResponse.linger_took:type_name -> google.protobuf.Duration
-	182, // 118: pharos.v1.DrainResponse.shut_took:type_name -> google.protobuf.Duration
-	104, // 119: pharos.v1.ListServersResponse.servers:type_name -> pharos.v1.Server
-	106, // 120: pharos.v1.ListServersResponse.unasked:type_name -> pharos.v1.Unasked
-	183, // 121: pharos.v1.Server.created:type_name -> google.protobuf.Timestamp
-	105, // 122: pharos.v1.Server.nodes:type_name -> pharos.v1.ServerOnNode
-	69,  // 123: pharos.v1.ServerOnNode.status:type_name -> pharos.v1.ServerStatus
-	182, // 124: pharos.v1.OperateServersRequest.wait_timeout:type_name -> google.protobuf.Duration
-	104, // 125: pharos.v1.OperateServersResponse.servers:type_name -> pharos.v1.Server
-	22,  // 126: pharos.v1.OperateServersResponse.nodes:type_name -> pharos.v1.NodeApplied
-	106, // 127: pharos.v1.OperateServersResponse.unasked:type_name -> pharos.v1.Unasked
-	183, // 128: pharos.v1.StandingRequest.joined:type_name -> google.protobuf.Timestamp
-	183, // 129: pharos.v1.StandingResponse.changes:type_name -> google.protobuf.Timestamp
-	119, // 130: pharos.v1.BeginDrillRequest.faults:type_name -> pharos.v1.DrillFault
-	182, // 131: pharos.v1.BeginDrillRequest.for:type_name -> google.protobuf.Duration
-	122, // 132: pharos.v1.BeginDrillResponse.guards:type_name -> pharos.v1.Guard
-	183, // 133: pharos.v1.BeginDrillResponse.expires:type_name -> google.protobuf.Timestamp
-	182, // 134: pharos.v1.RenewDrillRequest.for:type_name -> google.protobuf.Duration
-	183, // 135: pharos.v1.RenewDrillResponse.expires:type_name -> google.protobuf.Timestamp
-	132, // 136: pharos.v1.EndDrillResponse.faults:type_name -> pharos.v1.FaultStatus
-	106, // 137: pharos.v1.EndDrillResponse.unasked:type_name -> pharos.v1.Unasked
-	119, // 138: pharos.v1.InjectFaultRequest.fault:type_name -> pharos.v1.DrillFault
-	182, // 139: pharos.v1.InjectFaultRequest.for:type_name -> google.protobuf.Duration
-	182, // 140: pharos.v1.RenewFaultRequest.for:type_name -> google.protobuf.Duration
-	132, // 141: pharos.v1.ListFaultsResponse.faults:type_name -> pharos.v1.FaultStatus
-	106, // 142: pharos.v1.ListFaultsResponse.unasked:type_name -> pharos.v1.Unasked
-	183, // 143: pharos.v1.ListFaultsResponse.expires:type_name -> google.protobuf.Timestamp
-	119, // 144: pharos.v1.FaultStatus.fault:type_name -> pharos.v1.DrillFault
-	183, // 145: pharos.v1.FaultStatus.break_began:type_name -> google.protobuf.Timestamp
-	183, // 146: pharos.v1.FaultStatus.break_done:type_name -> google.protobuf.Timestamp
-	183, // 147: pharos.v1.FaultStatus.until:type_name -> google.protobuf.Timestamp
-	183, // 148: pharos.v1.FaultStatus.mend_began:type_name -> google.protobuf.Timestamp
-	183, // 149: pharos.v1.FaultStatus.mend_done:type_name -> google.protobuf.Timestamp
-	183, // 150: pharos.v1.FaultStatus.now:type_name -> google.protobuf.Timestamp
-	127, // 151: pharos.v1.NodeFaultRequest.inject:type_name -> pharos.v1.InjectFaultRequest
-	128, // 152: pharos.v1.NodeFaultRequest.renew:type_name -> pharos.v1.RenewFaultRequest
-	129, // 153: pharos.v1.NodeFaultRequest.revert:type_name -> pharos.v1.RevertFaultRequest
-	182, // 154: pharos.v1.DenyRequest.lifetime:type_name -> google.protobuf.Duration
-	140, // 155: pharos.v1.DenyResponse.denials:type_name -> pharos.v1.Denial
-	140, // 156: pharos.v1.AllowResponse.ended:type_name -> pharos.v1.Denial
-	140, // 157: pharos.v1.ListDeniedResponse.denials:type_name -> pharos.v1.Denial
-	183, // 158: pharos.v1.Denial.since:type_name -> google.protobuf.Timestamp
-	183, // 159: pharos.v1.Denial.until:type_name -> google.protobuf.Timestamp
-	182, // 160: pharos.v1.Denial.left:type_name -> google.protobuf.Duration
-	144, // 161: pharos.v1.TopClientsResponse.clients:type_name -> pharos.v1.ClientLoad
-	106, // 162: pharos.v1.TopClientsResponse.unasked:type_name -> pharos.v1.Unasked
-	144, // 163: pharos.v1.NodeClientsResponse.clients:type_name -> pharos.v1.ClientLoad
-	182, // 164: pharos.v1.ActivityRequest.last:type_name -> google.protobuf.Duration
-	147, // 165: pharos.v1.ActivityResponse.activities:type_name -> pharos.v1.Activity
-	106, // 166: pharos.v1.ActivityResponse.unasked:type_name -> pharos.v1.Unasked
-	150, // 167: pharos.v1.Activity.figures:type_name -> pharos.v1.ActivityFigures
-	148, // 168: pharos.v1.Activity.nodes:type_name -> pharos.v1.NodeFigures
-	149, // 169: pharos.v1.Activity.history:type_name -> pharos.v1.ActivityMoment
-	150, // 170: pharos.v1.NodeFigures.figures:type_name -> pharos.v1.ActivityFigures
-	183, // 171: pharos.v1.ActivityMoment.time:type_name -> google.protobuf.Timestamp
-	150, // 172: pharos.v1.ActivityMoment.figures:type_name -> pharos.v1.ActivityFigures
-	182, // 173: pharos.v1.NodeActivityResponse.lasted:type_name -> google.protobuf.Duration
-	182, // 174: pharos.v1.NodeActivityResponse.bounds:type_name -> google.protobuf.Duration
-	152, // 175: pharos.v1.NodeActivityResponse.spans:type_name -> pharos.v1.ActivitySpan
-	153, // 176: pharos.v1.NodeActivityResponse.activities:type_name -> pharos.v1.NodeActivity
-	183, // 177: pharos.v1.ActivitySpan.time:type_name -> google.protobuf.Timestamp
-	182, // 178: pharos.v1.ActivitySpan.lasted:type_name -> google.protobuf.Duration
-	154, // 179: pharos.v1.NodeActivity.total:type_name -> pharos.v1.ActivityCounts
-	154, // 180: pharos.v1.NodeActivity.history:type_name -> pharos.v1.ActivityCounts
-	157, // 181: pharos.v1.ListCachesResponse.nodes:type_name -> pharos.v1.NodeCachesResponse
-	106, // 182: pharos.v1.ListCachesResponse.unasked:type_name -> pharos.v1.Unasked
-	158, // 183: pharos.v1.NodeCachesResponse.caches:type_name -> pharos.v1.CacheStatus
-	161, // 184: pharos.v1.WAFReportResponse.nodes:type_name -> pharos.v1.NodeWAFReportResponse
-	106, // 185: pharos.v1.WAFReportResponse.unasked:type_name -> pharos.v1.Unasked
-	162, // 186: pharos.v1.NodeWAFReportResponse.findings:type_name -> pharos.v1.WAFFinding
-	183, // 187: pharos.v1.WAFFinding.time:type_name -> google.protobuf.Timestamp
-	165, // 188: pharos.v1.PurgeCacheResponse.nodes:type_name -> pharos.v1.NodePurgeResponse
-	106, // 189: pharos.v1.PurgeCacheResponse.unasked:type_name -> pharos.v1.Unasked
-	168, // 190: pharos.v1.ExplainPathResponse.nodes:type_name -> pharos.v1.PathExplanation
-	106, // 191: pharos.v1.ExplainPathResponse.unasked:type_name -> pharos.v1.Unasked
-	169, // 192: pharos.v1.PathExplanation.routes:type_name -> pharos.v1.RouteLook
-	170, // 193: pharos.v1.PathExplanation.steps:type_name -> pharos.v1.StepLook
-	171, // 194: pharos.v1.PathExplanation.pools:type_name -> pharos.v1.PathPool
-	172, // 195: pharos.v1.PathExplanation.servers:type_name -> pharos.v1.PathServer
-	175, // 196: pharos.v1.CompareRequestsResponse.moves:type_name -> pharos.v1.RequestMove
-	106, // 197: pharos.v1.CompareRequestsResponse.unasked:type_name -> pharos.v1.Unasked
-	176, // 198: pharos.v1.RequestMove.before:type_name -> pharos.v1.RequestDestination
-	176, // 199: pharos.v1.RequestMove.after:type_name -> pharos.v1.RequestDestination
-	175, // 200: pharos.v1.NodeRequestsResponse.moves:type_name -> pharos.v1.RequestMove
-	4,   // 201: pharos.v1.Control.Apply:input_type -> pharos.v1.ApplyRequest
-	23,  // 202: pharos.v1.Control.Get:input_type -> pharos.v1.GetRequest
-	5,   // 203: pharos.v1.Control.BeginTrial:input_type -> pharos.v1.BeginTrialRequest
-	7,   // 204: pharos.v1.Control.EndTrial:input_type -> pharos.v1.EndTrialRequest
-	9,   // 205: pharos.v1.Control.GetTrial:input_type -> pharos.v1.GetTrialRequest
-	26,  // 206: pharos.v1.Control.History:input_type -> pharos.v1.HistoryRequest
-	29,  // 207: pharos.v1.Control.AuditLog:input_type -> pharos.v1.AuditLogRequest
-	24,  // 208: pharos.v1.Control.Backup:input_type -> pharos.v1.BackupRequest
-	35,  // 209: pharos.v1.Control.Status:input_type -> pharos.v1.StatusRequest
-	43,  // 210: pharos.v1.Control.Watch:input_type -> pharos.v1.WatchRequest
-	71,  // 211: pharos.v1.Control.Explain:input_type -> pharos.v1.ExplainRequest
-	166, // 212: pharos.v1.Control.ExplainPath:input_type -> pharos.v1.ExplainPathRequest
-	173, // 213: pharos.v1.Control.CompareRequests:input_type -> pharos.v1.CompareRequestsRequest
-	61,  // 214: pharos.v1.Control.Routing:input_type -> pharos.v1.RoutingRequest
-	75,  // 215: pharos.v1.Control.Members:input_type -> pharos.v1.MembersRequest
-	77,  // 216: pharos.v1.Control.CreateToken:input_type -> pharos.v1.CreateTokenRequest
-	79,  // 217: pharos.v1.Control.RemoveMember:input_type -> pharos.v1.RemoveMemberRequest
-	81,  // 218: pharos.v1.Control.ListOperators:input_type -> pharos.v1.ListOperatorsRequest
-	84,  // 219: pharos.v1.Control.RevokeOperator:input_type -> pharos.v1.RevokeOperatorRequest
-	86,  // 220: pharos.v1.Control.Rotate:input_type -> pharos.v1.RotateRequest
-	89,  // 221: pharos.v1.Control.CreateAPIToken:input_type -> pharos.v1.CreateAPITokenRequest
-	91,  // 222: pharos.v1.Control.ListAPITokens:input_type -> pharos.v1.ListAPITokensRequest
-	94,  // 223: pharos.v1.Control.RevokeAPIToken:input_type -> pharos.v1.RevokeAPITokenRequest
-	96,  // 224: pharos.v1.Control.Drain:input_type -> pharos.v1.DrainRequest
-	98,  // 225: pharos.v1.Control.Undrain:input_type -> pharos.v1.UndrainRequest
-	102, // 226: pharos.v1.Control.ListServers:input_type -> pharos.v1.ListServersRequest
-	107, // 227: pharos.v1.Control.OperateServers:input_type -> pharos.v1.OperateServersRequest
-	141, // 228: pharos.v1.Control.TopClients:input_type -> pharos.v1.TopClientsRequest
-	145, // 229: pharos.v1.Control.Activity:input_type -> pharos.v1.ActivityRequest
-	134, // 230: pharos.v1.Control.Deny:input_type -> pharos.v1.DenyRequest
-	136, // 231: pharos.v1.Control.Allow:input_type -> pharos.v1.AllowRequest
-	138, // 232: pharos.v1.Control.ListDenied:input_type -> pharos.v1.ListDeniedRequest
-	155, // 233: pharos.v1.Control.ListCaches:input_type -> pharos.v1.ListCachesRequest
-	163, // 234: pharos.v1.Control.PurgeCache:input_type -> pharos.v1.PurgeCacheRequest
-	48,  // 235: pharos.v1.Control.ListCertificates:input_type -> pharos.v1.ListCertificatesRequest
-	50,  // 236: pharos.v1.Control.RenewCertificate:input_type -> pharos.v1.RenewCertificateRequest
-	159, // 237: pharos.v1.Control.WAFReport:input_type -> pharos.v1.WAFReportRequest
-	37,  // 238: pharos.v1.Control.GetRegistry:input_type -> pharos.v1.GetRegistryRequest
-	41,  // 239: pharos.v1.Control.AcceptRemoval:input_type -> pharos.v1.AcceptRemovalRequest
-	120, // 240: pharos.v1.Control.BeginDrill:input_type -> pharos.v1.BeginDrillRequest
-	123, // 241: pharos.v1.Control.RenewDrill:input_type -> pharos.v1.RenewDrillRequest
-	125, // 242: pharos.v1.Control.EndDrill:input_type -> pharos.v1.EndDrillRequest
-	127, // 243: pharos.v1.Control.InjectFault:input_type -> pharos.v1.InjectFaultRequest
-	128, // 244: pharos.v1.Control.RenewFault:input_type -> pharos.v1.RenewFaultRequest
-	129, // 245: pharos.v1.Control.RevertFault:input_type -> pharos.v1.RevertFaultRequest
-	130, // 246: pharos.v1.Control.ListFaults:input_type -> pharos.v1.ListFaultsRequest
-	100, // 247: pharos.v1.Peer.Register:input_type -> pharos.v1.RegisterRequest
-	109, // 248: pharos.v1.Peer.WaitApplied:input_type -> pharos.v1.WaitAppliedRequest
-	111, // 249: pharos.v1.Peer.Submit:input_type -> pharos.v1.SubmitRequest
-	117, // 250: pharos.v1.Peer.Expel:input_type -> pharos.v1.ExpelRequest
-	45,  // 251: pharos.v1.Peer.NodeStatus:input_type -> pharos.v1.NodeStatusRequest
-	61,  // 252: pharos.v1.Peer.NodeRouting:input_type -> pharos.v1.RoutingRequest
-	133, // 253: pharos.v1.Peer.NodeFault:input_type -> pharos.v1.NodeFaultRequest
-	14,  // 254: pharos.v1.Peer.NodeTrial:input_type -> pharos.v1.NodeTrialRequest
-	81,  // 255: pharos.v1.Peer.NodeOperators:input_type -> pharos.v1.ListOperatorsRequest
-	141, // 256: pharos.v1.Peer.NodeClients:input_type -> pharos.v1.TopClientsRequest
-	145, // 257: pharos.v1.Peer.NodeActivity:input_type -> pharos.v1.ActivityRequest
-	166, // 258: pharos.v1.Peer.NodePath:input_type -> pharos.v1.ExplainPathRequest
-	177, // 259: pharos.v1.Peer.NodeRequests:input_type -> pharos.v1.NodeRequestsRequest
-	155, // 260: pharos.v1.Peer.NodeCaches:input_type -> pharos.v1.ListCachesRequest
-	163, // 261: pharos.v1.Peer.NodePurge:input_type -> pharos.v1.PurgeCacheRequest
-	159, // 262: pharos.v1.Peer.NodeWAFReport:input_type -> pharos.v1.WAFReportRequest
-	32,  // 263: pharos.v1.Peer.NodeAudit:input_type -> pharos.v1.NodeAuditRequest
-	113, // 264: pharos.v1.Peer.Build:input_type -> pharos.v1.BuildRequest
-	115, // 265: pharos.v1.Peer.Standing:input_type -> pharos.v1.StandingRequest
-	21,  // 266: pharos.v1.Control.Apply:output_type -> pharos.v1.ApplyResponse
-	34,  // 267: pharos.v1.Control.Get:output_type -> pharos.v1.GetResponse
-	6,   // 268: pharos.v1.Control.BeginTrial:output_type -> pharos.v1.BeginTrialResponse
-	8,   // 269: pharos.v1.Control.EndTrial:output_type -> pharos.v1.EndTrialResponse
-	10,  // 270: pharos.v1.Control.GetTrial:output_type -> pharos.v1.GetTrialResponse
-	27,  // 271: pharos.v1.Control.History:output_type -> pharos.v1.HistoryResponse
-	30,  // 272: pharos.v1.Control.AuditLog:output_type -> pharos.v1.AuditLogResponse
-	25,  // 273: pharos.v1.Control.Backup:output_type -> pharos.v1.BackupResponse
-	36,  // 274: pharos.v1.Control.Status:output_type -> pharos.v1.StatusResponse
-	44,  // 275: pharos.v1.Control.Watch:output_type -> pharos.v1.Event
-	72,  // 276: pharos.v1.Control.Explain:output_type -> pharos.v1.ExplainResponse
-	167, // 277: pharos.v1.Control.ExplainPath:output_type -> pharos.v1.ExplainPathResponse
-	174, // 278: pharos.v1.Control.CompareRequests:output_type -> pharos.v1.CompareRequestsResponse
-	62,  // 279: pharos.v1.Control.Routing:output_type -> pharos.v1.RoutingResponse
-	76,  // 280: pharos.v1.Control.Members:output_type -> pharos.v1.MembersResponse
-	78,  // 281: pharos.v1.Control.CreateToken:output_type -> pharos.v1.CreateTokenResponse
-	80,  // 282: pharos.v1.Control.RemoveMember:output_type -> pharos.v1.RemoveMemberResponse
-	82,  // 283: pharos.v1.Control.ListOperators:output_type -> pharos.v1.ListOperatorsResponse
-	85,  // 284: pharos.v1.Control.RevokeOperator:output_type -> pharos.v1.RevokeOperatorResponse
-	87,  // 285: pharos.v1.Control.Rotate:output_type -> pharos.v1.RotateResponse
-	90,  // 286: pharos.v1.Control.CreateAPIToken:output_type -> pharos.v1.CreateAPITokenResponse
-	92,  // 287: pharos.v1.Control.ListAPITokens:output_type -> pharos.v1.ListAPITokensResponse
-	95,  // 288: pharos.v1.Control.RevokeAPIToken:output_type -> pharos.v1.RevokeAPITokenResponse
-	97,  // 289: pharos.v1.Control.Drain:output_type -> pharos.v1.DrainResponse
-	99,  // 290: pharos.v1.Control.Undrain:output_type -> pharos.v1.UndrainResponse
-	103, // 291: pharos.v1.Control.ListServers:output_type -> pharos.v1.ListServersResponse
-	108, // 292: pharos.v1.Control.OperateServers:output_type -> pharos.v1.OperateServersResponse
-	142, // 293: pharos.v1.Control.TopClients:output_type -> pharos.v1.TopClientsResponse
-	146, // 294: pharos.v1.Control.Activity:output_type -> pharos.v1.ActivityResponse
-	135, // 295: pharos.v1.Control.Deny:output_type -> pharos.v1.DenyResponse
-	137, // 296: pharos.v1.Control.Allow:output_type -> pharos.v1.AllowResponse
-	139, // 297: pharos.v1.Control.ListDenied:output_type -> pharos.v1.ListDeniedResponse
-	156, // 298: pharos.v1.Control.ListCaches:output_type -> pharos.v1.ListCachesResponse
-	164, // 299: pharos.v1.Control.PurgeCache:output_type -> pharos.v1.PurgeCacheResponse
-	49,  // 300: pharos.v1.Control.ListCertificates:output_type -> pharos.v1.ListCertificatesResponse
-	51,  // 301: pharos.v1.Control.RenewCertificate:output_type -> pharos.v1.RenewCertificateResponse
-	160, // 302: pharos.v1.Control.WAFReport:output_type -> pharos.v1.WAFReportResponse
-	38,  // 303: pharos.v1.Control.GetRegistry:output_type -> pharos.v1.RegistryStatus
-	42,  // 304: pharos.v1.Control.AcceptRemoval:output_type -> pharos.v1.AcceptRemovalResponse
-	121, // 305: pharos.v1.Control.BeginDrill:output_type -> pharos.v1.BeginDrillResponse
-	124, // 306: pharos.v1.Control.RenewDrill:output_type -> pharos.v1.RenewDrillResponse
-	126, // 307: pharos.v1.Control.EndDrill:output_type -> pharos.v1.EndDrillResponse
-	132, // 308: pharos.v1.Control.InjectFault:output_type -> pharos.v1.FaultStatus
-	132, // 309: pharos.v1.Control.RenewFault:output_type -> pharos.v1.FaultStatus
-	132, // 310: pharos.v1.Control.RevertFault:output_type -> pharos.v1.FaultStatus
-	131, // 311: pharos.v1.Control.ListFaults:output_type -> pharos.v1.ListFaultsResponse
-	101, // 312: pharos.v1.Peer.Register:output_type -> pharos.v1.RegisterResponse
-	110, // 313: pharos.v1.Peer.WaitApplied:output_type -> pharos.v1.WaitAppliedResponse
-	112, // 314: pharos.v1.Peer.Submit:output_type -> pharos.v1.SubmitResponse
-	118, // 315: pharos.v1.Peer.Expel:output_type -> pharos.v1.ExpelResponse
-	46,  // 316: pharos.v1.Peer.NodeStatus:output_type -> pharos.v1.NodeStatusResponse
-	63,  // 317: pharos.v1.Peer.NodeRouting:output_type -> pharos.v1.NodeRoutingResponse
-	132, // 318: pharos.v1.Peer.NodeFault:output_type -> pharos.v1.FaultStatus
-	15,  // 319: pharos.v1.Peer.NodeTrial:output_type -> pharos.v1.NodeTrialResponse
-	82,  // 320: pharos.v1.Peer.NodeOperators:output_type -> pharos.v1.ListOperatorsResponse
-	143, // 321: pharos.v1.Peer.NodeClients:output_type -> pharos.v1.NodeClientsResponse
-	151, // 322: pharos.v1.Peer.NodeActivity:output_type -> pharos.v1.NodeActivityResponse
-	168, // 323: pharos.v1.Peer.NodePath:output_type -> pharos.v1.PathExplanation
-	178, // 324: pharos.v1.Peer.NodeRequests:output_type -> pharos.v1.NodeRequestsResponse
-	157, // 325: pharos.v1.Peer.NodeCaches:output_type -> pharos.v1.NodeCachesResponse
-	165, // 326: pharos.v1.Peer.NodePurge:output_type -> pharos.v1.NodePurgeResponse
-	161, // 327: pharos.v1.Peer.NodeWAFReport:output_type -> pharos.v1.NodeWAFReportResponse
-	33,  // 328: pharos.v1.Peer.NodeAudit:output_type -> pharos.v1.NodeAuditResponse
-	114, // 329: pharos.v1.Peer.Build:output_type -> pharos.v1.BuildResponse
-	116, // 330: pharos.v1.Peer.Standing:output_type -> pharos.v1.StandingResponse
-	266, // [266:331] is the sub-list for method output_type
-	201, // [201:266] is the sub-list for method input_type
-	201, // [201:201] is the sub-list for extension type_name
-	201, // [201:201] is the sub-list for extension extendee
-	0,   // [0:201] is the sub-list for field type_name
+	183, // 28: pharos.v1.NodeApplied.took:type_name -> google.protobuf.Duration
+	183, // 29: pharos.v1.SetRequest.wait_timeout:type_name -> google.protobuf.Duration
+	29,  // 30: pharos.v1.HistoryResponse.records:type_name -> pharos.v1.HistoryRecord
+	11,  // 31: pharos.v1.HistoryResponse.trial:type_name -> pharos.v1.Trial
+	184, // 32: pharos.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
+	20,  // 33: pharos.v1.HistoryRecord.changes:type_name -> pharos.v1.Change
+	184, // 34: pharos.v1.AuditLogRequest.since:type_name -> google.protobuf.Timestamp
+	183, // 35: pharos.v1.AuditLogRequest.wait:type_name -> google.protobuf.Duration
+	32,  // 36: pharos.v1.AuditLogResponse.records:type_name -> pharos.v1.AuditRecord
+	107, // 37: pharos.v1.AuditLogResponse.incomplete:type_name -> pharos.v1.Unasked
+	184, // 38: pharos.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
+	184, // 39: pharos.v1.AuditRecord.first:type_name -> google.protobuf.Timestamp
+	180, // 40: pharos.v1.NodeAuditRequest.after:type_name -> pharos.v1.NodeAuditRequest.AfterEntry
+	183, // 41: pharos.v1.NodeAuditRequest.wait:type_name -> google.protobuf.Duration
+	181, // 42: pharos.v1.NodeAuditResponse.last:type_name -> pharos.v1.NodeAuditResponse.LastEntry
+	182, // 43: pharos.v1.NodeAuditResponse.lines:type_name -> pharos.v1.NodeAuditResponse.LinesEntry
+	47,  // 44: pharos.v1.StatusResponse.node:type_name -> pharos.v1.NodeStatusResponse
+	75,  // 45: pharos.v1.StatusResponse.members:type_name -> pharos.v1.Member
+	11,  // 46: pharos.v1.StatusResponse.trial:type_name -> pharos.v1.Trial
+	39,  // 47: pharos.v1.StatusResponse.registry:type_name -> pharos.v1.RegistryStatus
+	184, // 48: pharos.v1.RegistryStatus.read:type_name -> google.protobuf.Timestamp
+	40,  // 49: pharos.v1.RegistryStatus.pools:type_name -> pharos.v1.RegistryPool
+	184, // 50: pharos.v1.RegistryPool.changed:type_name -> google.protobuf.Timestamp
+	41,  // 51: pharos.v1.RegistryPool.waiting:type_name -> pharos.v1.PoolChange
+	184, // 52: pharos.v1.PoolChange.since:type_name -> google.protobuf.Timestamp
+	184, // 53: pharos.v1.Event.time:type_name -> google.protobuf.Timestamp
+	184, // 54: pharos.v1.NodeStatusResponse.started:type_name -> google.protobuf.Timestamp
+	56,  // 55: pharos.v1.NodeStatusResponse.vips:type_name -> pharos.v1.VIPStatus
+	59,  // 56: pharos.v1.NodeStatusResponse.sessions:type_name -> pharos.v1.SessionStatus
+	68,  // 57: pharos.v1.NodeStatusResponse.listeners:type_name -> pharos.v1.ListenerStatus
+	69,  // 58: pharos.v1.NodeStatusResponse.pools:type_name -> pharos.v1.PoolStatus
+	53,  // 59: pharos.v1.NodeStatusResponse.steering:type_name -> pharos.v1.SteeringStatus
+	184, // 60: pharos.v1.NodeStatusResponse.certificate_ends:type_name -> google.protobuf.Timestamp
+	184, // 61: pharos.v1.NodeStatusResponse.authority_ends:type_name -> google.protobuf.Timestamp
+	48,  // 62: pharos.v1.NodeStatusResponse.certificates:type_name -> pharos.v1.CertificateStatus
+	184, // 63: pharos.v1.CertificateStatus.ends:type_name -> google.protobuf.Timestamp
+	184, // 64: pharos.v1.CertificateStatus.renews:type_name -> google.protobuf.Timestamp
+	48,  // 65: pharos.v1.ListCertificatesResponse.certificates:type_name -> pharos.v1.CertificateStatus
+	54,  // 66: pharos.v1.SteeringStatus.nodes:type_name -> pharos.v1.SteeringNode
+	184, // 67: pharos.v1.Reason.since:type_name -> google.protobuf.Timestamp
+	55,  // 68: pharos.v1.VIPStatus.reasons:type_name -> pharos.v1.Reason
+	184, // 69: pharos.v1.VIPStatus.since:type_name -> google.protobuf.Timestamp
+	57,  // 70: pharos.v1.VIPStatus.arp:type_name -> pharos.v1.ARPStatus
+	184, // 71: pharos.v1.ARPStatus.since:type_name -> google.protobuf.Timestamp
+	58,  // 72: pharos.v1.ARPStatus.addresses:type_name -> pharos.v1.ARPAddress
+	184, // 73: pharos.v1.SessionStatus.since:type_name -> google.protobuf.Timestamp
+	60,  // 74: pharos.v1.SessionStatus.bfd:type_name -> pharos.v1.BFDStatus
+	184, // 75: pharos.v1.BFDStatus.since:type_name -> google.protobuf.Timestamp
+	183, // 76: pharos.v1.BFDStatus.transmit:type_name -> google.protobuf.Duration
+	183, // 77: pharos.v1.BFDStatus.detection:type_name -> google.protobuf.Duration
+	55,  // 78: pharos.v1.Announcement.reasons:type_name -> pharos.v1.Reason
+	64,  // 79: pharos.v1.RoutingResponse.nodes:type_name -> pharos.v1.NodeRoutingResponse
+	59,  // 80: pharos.v1.NodeRoutingResponse.sessions:type_name -> pharos.v1.SessionStatus
+	61,  // 81: pharos.v1.NodeRoutingResponse.announcements:type_name -> pharos.v1.Announcement
+	65,  // 82: pharos.v1.NodeRoutingResponse.brief:type_name -> pharos.v1.BriefRouting
+	66,  // 83: pharos.v1.BriefRouting.reasons:type_name -> pharos.v1.Reasons
+	67,  // 84: pharos.v1.BriefRouting.addresses:type_name -> pharos.v1.AddressRoutes
+	55,  // 85: pharos.v1.Reasons.reasons:type_name -> pharos.v1.Reason
+	70,  // 86: pharos.v1.PoolStatus.servers:type_name -> pharos.v1.ServerStatus
+	184, // 87: pharos.v1.ServerStatus.last_check:type_name -> google.protobuf.Timestamp
+	184, // 88: pharos.v1.ServerStatus.created:type_name -> google.protobuf.Timestamp
+	184, // 89: pharos.v1.ServerStatus.ejected_until:type_name -> google.protobuf.Timestamp
+	71,  // 90: pharos.v1.ServerStatus.addresses:type_name -> pharos.v1.ServerAddress
+	183, // 91: pharos.v1.ServerStatus.age:type_name -> google.protobuf.Duration
+	74,  // 92: pharos.v1.ExplainResponse.nodes:type_name -> pharos.v1.NodeExplanation
+	56,  // 93: pharos.v1.NodeExplanation.vip:type_name -> pharos.v1.VIPStatus
+	59,  // 94: pharos.v1.NodeExplanation.sessions:type_name -> pharos.v1.SessionStatus
+	53,  // 95: pharos.v1.NodeExplanation.steering:type_name -> pharos.v1.SteeringStatus
+	68,  // 96: pharos.v1.NodeExplanation.listeners:type_name -> pharos.v1.ListenerStatus
+	183, // 97: pharos.v1.Member.clock_offset:type_name -> google.protobuf.Duration
+	75,  // 98: pharos.v1.MembersResponse.members:type_name -> pharos.v1.Member
+	183, // 99: pharos.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	184, // 100: pharos.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
+	84,  // 101: pharos.v1.ListOperatorsResponse.certificates:type_name -> pharos.v1.OperatorCertificate
+	107, // 102: pharos.v1.ListOperatorsResponse.unasked:type_name -> pharos.v1.Unasked
+	184, // 103: pharos.v1.OperatorCertificate.created:type_name -> google.protobuf.Timestamp
+	184, // 104: pharos.v1.OperatorCertificate.expires:type_name -> google.protobuf.Timestamp
+	183, // 105: pharos.v1.RotateRequest.grace:type_name -> google.protobuf.Duration
+	89,  // 106: pharos.v1.RotateResponse.members:type_name -> pharos.v1.RotationMember
+	184, // 107: pharos.v1.RotateResponse.until:type_name -> google.protobuf.Timestamp
+	183, // 108: pharos.v1.CreateAPITokenRequest.lifetime:type_name -> google.protobuf.Duration
+	94,  // 109: pharos.v1.CreateAPITokenResponse.details:type_name -> pharos.v1.APIToken
+	94,  // 110: pharos.v1.ListAPITokensResponse.tokens:type_name -> pharos.v1.APIToken
+	184, // 111: pharos.v1.APIToken.created:type_name -> google.protobuf.Timestamp
+	184, // 112: pharos.v1.APIToken.expires:type_name -> google.protobuf.Timestamp
+	184, // 113: pharos.v1.APIToken.revoked:type_name -> google.protobuf.Timestamp
+	184, // 114: pharos.v1.APIToken.used:type_name -> google.protobuf.Timestamp
+	183, // 115: pharos.v1.DrainRequest.deadline:type_name -> google.protobuf.Duration
+	183, // 116: pharos.v1.DrainResponse.withdraw_took:type_name -> google.protobuf.Duration
+	183, // 117: pharos.v1.DrainResponse.took:type_name -> google.protobuf.Duration
+	183, // 118: pharos.v1.DrainResponse.linger_took:type_name -> google.protobuf.Duration
+	183, // 119: pharos.v1.DrainResponse.shut_took:type_name -> google.protobuf.Duration
+	105, // 120: pharos.v1.ListServersResponse.servers:type_name -> pharos.v1.Server
+	107, // 121: pharos.v1.ListServersResponse.unasked:type_name -> pharos.v1.Unasked
+	184, // 122: pharos.v1.Server.created:type_name -> google.protobuf.Timestamp
+	106, // 123: pharos.v1.Server.nodes:type_name -> pharos.v1.ServerOnNode
+	70,  // 124: pharos.v1.ServerOnNode.status:type_name -> pharos.v1.ServerStatus
+	183, // 125: pharos.v1.OperateServersRequest.wait_timeout:type_name -> google.protobuf.Duration
+	105, // 126: pharos.v1.OperateServersResponse.servers:type_name -> pharos.v1.Server
+	22,  // 127: pharos.v1.OperateServersResponse.nodes:type_name -> pharos.v1.NodeApplied
+	107, // 128: pharos.v1.OperateServersResponse.unasked:type_name -> pharos.v1.Unasked
+	184, // 129: pharos.v1.StandingRequest.joined:type_name -> google.protobuf.Timestamp
+	184, // 130: pharos.v1.StandingResponse.changes:type_name -> google.protobuf.Timestamp
+	120, // 131: pharos.v1.BeginDrillRequest.faults:type_name -> pharos.v1.DrillFault
+	183, // 132: pharos.v1.BeginDrillRequest.for:type_name -> google.protobuf.Duration
+	123, // 133: pharos.v1.BeginDrillResponse.guards:type_name -> pharos.v1.Guard
+	184, // 134: pharos.v1.BeginDrillResponse.expires:type_name -> google.protobuf.Timestamp
+	183, // 135: pharos.v1.RenewDrillRequest.for:type_name -> google.protobuf.Duration
+	184, // 136: pharos.v1.RenewDrillResponse.expires:type_name -> google.protobuf.Timestamp
+	133, // 137: pharos.v1.EndDrillResponse.faults:type_name -> pharos.v1.FaultStatus
+	107, // 138: pharos.v1.EndDrillResponse.unasked:type_name -> pharos.v1.Unasked
+	120, // 139: pharos.v1.InjectFaultRequest.fault:type_name -> pharos.v1.DrillFault
+	183, // 140: pharos.v1.InjectFaultRequest.for:type_name -> google.protobuf.Duration
+	183, // 141: pharos.v1.RenewFaultRequest.for:type_name -> google.protobuf.Duration
+	133, // 142: pharos.v1.ListFaultsResponse.faults:type_name -> pharos.v1.FaultStatus
+	107, // 143: pharos.v1.ListFaultsResponse.unasked:type_name -> pharos.v1.Unasked
+	184, // 144: pharos.v1.ListFaultsResponse.expires:type_name -> google.protobuf.Timestamp
+	120, // 145: pharos.v1.FaultStatus.fault:type_name -> pharos.v1.DrillFault
+	184, // 146: pharos.v1.FaultStatus.break_began:type_name -> google.protobuf.Timestamp
+	184, // 147: pharos.v1.FaultStatus.break_done:type_name -> google.protobuf.Timestamp
+	184, // 148: pharos.v1.FaultStatus.until:type_name -> google.protobuf.Timestamp
+	184, // 149: pharos.v1.FaultStatus.mend_began:type_name -> google.protobuf.Timestamp
+	184, // 150: pharos.v1.FaultStatus.mend_done:type_name -> google.protobuf.Timestamp
+	184, // 151: pharos.v1.FaultStatus.now:type_name -> google.protobuf.Timestamp
+	128, // 152: pharos.v1.NodeFaultRequest.inject:type_name -> pharos.v1.InjectFaultRequest
+	129, // 153: pharos.v1.NodeFaultRequest.renew:type_name -> pharos.v1.RenewFaultRequest
+	130, // 154: pharos.v1.NodeFaultRequest.revert:type_name -> pharos.v1.RevertFaultRequest
+	183, // 155: pharos.v1.DenyRequest.lifetime:type_name -> google.protobuf.Duration
+	141, // 156: pharos.v1.DenyResponse.denials:type_name -> pharos.v1.Denial
+	141, // 157: pharos.v1.AllowResponse.ended:type_name -> pharos.v1.Denial
+	141, // 158: pharos.v1.ListDeniedResponse.denials:type_name -> pharos.v1.Denial
+	184, // 159: pharos.v1.Denial.since:type_name -> google.protobuf.Timestamp
+	184, // 160: pharos.v1.Denial.until:type_name -> google.protobuf.Timestamp
+	183, // 161: pharos.v1.Denial.left:type_name -> google.protobuf.Duration
+	145, // 162: pharos.v1.TopClientsResponse.clients:type_name -> pharos.v1.ClientLoad
+	107, // 163: pharos.v1.TopClientsResponse.unasked:type_name -> pharos.v1.Unasked
+	145, // 164: pharos.v1.NodeClientsResponse.clients:type_name -> pharos.v1.ClientLoad
+	183, // 165: pharos.v1.ActivityRequest.last:type_name -> google.protobuf.Duration
+	148, // 166: pharos.v1.ActivityResponse.activities:type_name -> pharos.v1.Activity
+	107, // 167: pharos.v1.ActivityResponse.unasked:type_name -> pharos.v1.Unasked
+	151, // 168: pharos.v1.Activity.figures:type_name -> pharos.v1.ActivityFigures
+	149, // 169: pharos.v1.Activity.nodes:type_name -> pharos.v1.NodeFigures
+	150, // 170: pharos.v1.Activity.history:type_name -> pharos.v1.ActivityMoment
+	151, // 171: pharos.v1.NodeFigures.figures:type_name -> pharos.v1.ActivityFigures
+	184, // 172: pharos.v1.ActivityMoment.time:type_name -> google.protobuf.Timestamp
+	151, // 173: pharos.v1.ActivityMoment.figures:type_name -> pharos.v1.ActivityFigures
+	183, // 174: pharos.v1.NodeActivityResponse.lasted:type_name -> google.protobuf.Duration
+	183, // 175: pharos.v1.NodeActivityResponse.bounds:type_name -> google.protobuf.Duration
+	153, // 176: pharos.v1.NodeActivityResponse.spans:type_name -> pharos.v1.ActivitySpan
+	154, // 177: pharos.v1.NodeActivityResponse.activities:type_name -> pharos.v1.NodeActivity
+	184, // 178: pharos.v1.ActivitySpan.time:type_name -> google.protobuf.Timestamp
+	183, // 179: pharos.v1.ActivitySpan.lasted:type_name -> google.protobuf.Duration
+	155, // 180: pharos.v1.NodeActivity.total:type_name -> pharos.v1.ActivityCounts
+	155, // 181: pharos.v1.NodeActivity.history:type_name -> pharos.v1.ActivityCounts
+	158, // 182: pharos.v1.ListCachesResponse.nodes:type_name -> pharos.v1.NodeCachesResponse
+	107, // 183: pharos.v1.ListCachesResponse.unasked:type_name -> pharos.v1.Unasked
+	159, // 184: pharos.v1.NodeCachesResponse.caches:type_name -> pharos.v1.CacheStatus
+	162, // 185: pharos.v1.WAFReportResponse.nodes:type_name -> pharos.v1.NodeWAFReportResponse
+	107, // 186: pharos.v1.WAFReportResponse.unasked:type_name -> pharos.v1.Unasked
+	163, // 187: pharos.v1.NodeWAFReportResponse.findings:type_name -> pharos.v1.WAFFinding
+	184, // 188: pharos.v1.WAFFinding.time:type_name -> google.protobuf.Timestamp
+	166, // 189: pharos.v1.PurgeCacheResponse.nodes:type_name -> pharos.v1.NodePurgeResponse
+	107, // 190: pharos.v1.PurgeCacheResponse.unasked:type_name -> pharos.v1.Unasked
+	169, // 191: pharos.v1.ExplainPathResponse.nodes:type_name -> pharos.v1.PathExplanation
+	107, // 192: pharos.v1.ExplainPathResponse.unasked:type_name -> pharos.v1.Unasked
+	170, // 193: pharos.v1.PathExplanation.routes:type_name -> pharos.v1.RouteLook
+	171, // 194: pharos.v1.PathExplanation.steps:type_name -> pharos.v1.StepLook
+	172, // 195: pharos.v1.PathExplanation.pools:type_name -> pharos.v1.PathPool
+	173, // 196: pharos.v1.PathExplanation.servers:type_name -> pharos.v1.PathServer
+	176, // 197: pharos.v1.CompareRequestsResponse.moves:type_name -> pharos.v1.RequestMove
+	107, // 198: pharos.v1.CompareRequestsResponse.unasked:type_name -> pharos.v1.Unasked
+	177, // 199: pharos.v1.RequestMove.before:type_name -> pharos.v1.RequestDestination
+	177, // 200: pharos.v1.RequestMove.after:type_name -> pharos.v1.RequestDestination
+	176, // 201: pharos.v1.NodeRequestsResponse.moves:type_name -> pharos.v1.RequestMove
+	4,   // 202: pharos.v1.Control.Apply:input_type -> pharos.v1.ApplyRequest
+	23,  // 203: pharos.v1.Control.Set:input_type -> pharos.v1.SetRequest
+	24,  // 204: pharos.v1.Control.Get:input_type -> pharos.v1.GetRequest
+	5,   // 205: pharos.v1.Control.BeginTrial:input_type -> pharos.v1.BeginTrialRequest
+	7,   // 206: pharos.v1.Control.EndTrial:input_type -> pharos.v1.EndTrialRequest
+	9,   // 207: pharos.v1.Control.GetTrial:input_type -> pharos.v1.GetTrialRequest
+	27,  // 208: pharos.v1.Control.History:input_type -> pharos.v1.HistoryRequest
+	30,  // 209: pharos.v1.Control.AuditLog:input_type -> pharos.v1.AuditLogRequest
+	25,  // 210: pharos.v1.Control.Backup:input_type -> pharos.v1.BackupRequest
+	36,  // 211: pharos.v1.Control.Status:input_type -> pharos.v1.StatusRequest
+	44,  // 212: pharos.v1.Control.Watch:input_type -> pharos.v1.WatchRequest
+	72,  // 213: pharos.v1.Control.Explain:input_type -> pharos.v1.ExplainRequest
+	167, // 214: pharos.v1.Control.ExplainPath:input_type -> pharos.v1.ExplainPathRequest
+	174, // 215: pharos.v1.Control.CompareRequests:input_type -> pharos.v1.CompareRequestsRequest
+	62,  // 216: pharos.v1.Control.Routing:input_type -> pharos.v1.RoutingRequest
+	76,  // 217: pharos.v1.Control.Members:input_type -> pharos.v1.MembersRequest
+	78,  // 218: pharos.v1.Control.CreateToken:input_type -> pharos.v1.CreateTokenRequest
+	80,  // 219: pharos.v1.Control.RemoveMember:input_type -> pharos.v1.RemoveMemberRequest
+	82,  // 220: pharos.v1.Control.ListOperators:input_type -> pharos.v1.ListOperatorsRequest
+	85,  // 221: pharos.v1.Control.RevokeOperator:input_type -> pharos.v1.RevokeOperatorRequest
+	87,  // 222: pharos.v1.Control.Rotate:input_type -> pharos.v1.RotateRequest
+	90,  // 223: pharos.v1.Control.CreateAPIToken:input_type -> pharos.v1.CreateAPITokenRequest
+	92,  // 224: pharos.v1.Control.ListAPITokens:input_type -> pharos.v1.ListAPITokensRequest
+	95,  // 225: pharos.v1.Control.RevokeAPIToken:input_type -> pharos.v1.RevokeAPITokenRequest
+	97,  // 226: pharos.v1.Control.Drain:input_type -> pharos.v1.DrainRequest
+	99,  // 227: pharos.v1.Control.Undrain:input_type -> pharos.v1.UndrainRequest
+	103, // 228: pharos.v1.Control.ListServers:input_type -> pharos.v1.ListServersRequest
+	108, // 229: pharos.v1.Control.OperateServers:input_type -> pharos.v1.OperateServersRequest
+	142, // 230: pharos.v1.Control.TopClients:input_type -> pharos.v1.TopClientsRequest
+	146, // 231: pharos.v1.Control.Activity:input_type -> pharos.v1.ActivityRequest
+	135, // 232: pharos.v1.Control.Deny:input_type -> pharos.v1.DenyRequest
+	137, // 233: pharos.v1.Control.Allow:input_type -> pharos.v1.AllowRequest
+	139, // 234: pharos.v1.Control.ListDenied:input_type -> pharos.v1.ListDeniedRequest
+	156, // 235: pharos.v1.Control.ListCaches:input_type -> pharos.v1.ListCachesRequest
+	164, // 236: pharos.v1.Control.PurgeCache:input_type -> pharos.v1.PurgeCacheRequest
+	49,  // 237: pharos.v1.Control.ListCertificates:input_type -> pharos.v1.ListCertificatesRequest
+	51,  // 238: pharos.v1.Control.RenewCertificate:input_type -> pharos.v1.RenewCertificateRequest
+	160, // 239: pharos.v1.Control.WAFReport:input_type -> pharos.v1.WAFReportRequest
+	38,  // 240: pharos.v1.Control.GetRegistry:input_type -> pharos.v1.GetRegistryRequest
+	42,  // 241: pharos.v1.Control.AcceptRemoval:input_type -> pharos.v1.AcceptRemovalRequest
+	121, // 242: pharos.v1.Control.BeginDrill:input_type -> pharos.v1.BeginDrillRequest
+	124, // 243: pharos.v1.Control.RenewDrill:input_type -> pharos.v1.RenewDrillRequest
+	126, // 244: pharos.v1.Control.EndDrill:input_type -> pharos.v1.EndDrillRequest
+	128, // 245: pharos.v1.Control.InjectFault:input_type -> pharos.v1.InjectFaultRequest
+	129, // 246: pharos.v1.Control.RenewFault:input_type -> pharos.v1.RenewFaultRequest
+	130, // 247: pharos.v1.Control.RevertFault:input_type -> pharos.v1.RevertFaultRequest
+	131, // 248: pharos.v1.Control.ListFaults:input_type -> pharos.v1.ListFaultsRequest
+	101, // 249: pharos.v1.Peer.Register:input_type -> pharos.v1.RegisterRequest
+	110, // 250: pharos.v1.Peer.WaitApplied:input_type -> pharos.v1.WaitAppliedRequest
+	112, // 251: pharos.v1.Peer.Submit:input_type -> pharos.v1.SubmitRequest
+	118, // 252: pharos.v1.Peer.Expel:input_type -> pharos.v1.ExpelRequest
+	46,  // 253: pharos.v1.Peer.NodeStatus:input_type -> pharos.v1.NodeStatusRequest
+	62,  // 254: pharos.v1.Peer.NodeRouting:input_type -> pharos.v1.RoutingRequest
+	134, // 255: pharos.v1.Peer.NodeFault:input_type -> pharos.v1.NodeFaultRequest
+	14,  // 256: pharos.v1.Peer.NodeTrial:input_type -> pharos.v1.NodeTrialRequest
+	82,  // 257: pharos.v1.Peer.NodeOperators:input_type -> pharos.v1.ListOperatorsRequest
+	142, // 258: pharos.v1.Peer.NodeClients:input_type -> pharos.v1.TopClientsRequest
+	146, // 259: pharos.v1.Peer.NodeActivity:input_type -> pharos.v1.ActivityRequest
+	167, // 260: pharos.v1.Peer.NodePath:input_type -> pharos.v1.ExplainPathRequest
+	178, // 261: pharos.v1.Peer.NodeRequests:input_type -> pharos.v1.NodeRequestsRequest
+	156, // 262: pharos.v1.Peer.NodeCaches:input_type -> pharos.v1.ListCachesRequest
+	164, // 263: pharos.v1.Peer.NodePurge:input_type -> pharos.v1.PurgeCacheRequest
+	160, // 264: pharos.v1.Peer.NodeWAFReport:input_type -> pharos.v1.WAFReportRequest
+	33,  // 265: pharos.v1.Peer.NodeAudit:input_type -> pharos.v1.NodeAuditRequest
+	114, // 266: pharos.v1.Peer.Build:input_type -> pharos.v1.BuildRequest
+	116, // 267: pharos.v1.Peer.Standing:input_type -> pharos.v1.StandingRequest
+	21,  // 268: pharos.v1.Control.Apply:output_type -> pharos.v1.ApplyResponse
+	21,  // 269: pharos.v1.Control.Set:output_type -> pharos.v1.ApplyResponse
+	35,  // 270: pharos.v1.Control.Get:output_type -> pharos.v1.GetResponse
+	6,   // 271: pharos.v1.Control.BeginTrial:output_type -> pharos.v1.BeginTrialResponse
+	8,   // 272: pharos.v1.Control.EndTrial:output_type -> pharos.v1.EndTrialResponse
+	10,  // 273: pharos.v1.Control.GetTrial:output_type -> pharos.v1.GetTrialResponse
+	28,  // 274: pharos.v1.Control.History:output_type -> pharos.v1.HistoryResponse
+	31,  // 275: pharos.v1.Control.AuditLog:output_type -> pharos.v1.AuditLogResponse
+	26,  // 276: pharos.v1.Control.Backup:output_type -> pharos.v1.BackupResponse
+	37,  // 277: pharos.v1.Control.Status:output_type -> pharos.v1.StatusResponse
+	45,  // 278: pharos.v1.Control.Watch:output_type -> pharos.v1.Event
+	73,  // 279: pharos.v1.Control.Explain:output_type -> pharos.v1.ExplainResponse
+	168, // 280: pharos.v1.Control.ExplainPath:output_type -> pharos.v1.ExplainPathResponse
+	175, // 281: pharos.v1.Control.CompareRequests:output_type -> pharos.v1.CompareRequestsResponse
+	63,  // 282: pharos.v1.Control.Routing:output_type -> pharos.v1.RoutingResponse
+	77,  // 283: pharos.v1.Control.Members:output_type -> pharos.v1.MembersResponse
+	79,  // 284: pharos.v1.Control.CreateToken:output_type -> pharos.v1.CreateTokenResponse
+	81,  // 285: pharos.v1.Control.RemoveMember:output_type -> pharos.v1.RemoveMemberResponse
+	83,  // 286: pharos.v1.Control.ListOperators:output_type -> pharos.v1.ListOperatorsResponse
+	86,  // 287: pharos.v1.Control.RevokeOperator:output_type -> pharos.v1.RevokeOperatorResponse
+	88,  // 288: pharos.v1.Control.Rotate:output_type -> pharos.v1.RotateResponse
+	91,  // 289: pharos.v1.Control.CreateAPIToken:output_type -> pharos.v1.CreateAPITokenResponse
+	93,  // 290: pharos.v1.Control.ListAPITokens:output_type -> pharos.v1.ListAPITokensResponse
+	96,  // 291: pharos.v1.Control.RevokeAPIToken:output_type -> pharos.v1.RevokeAPITokenResponse
+	98,  // 292: pharos.v1.Control.Drain:output_type -> pharos.v1.DrainResponse
+	100, // 293: pharos.v1.Control.Undrain:output_type -> pharos.v1.UndrainResponse
+	104, // 294: pharos.v1.Control.ListServers:output_type -> pharos.v1.ListServersResponse
+	109, // 295: pharos.v1.Control.OperateServers:output_type -> pharos.v1.OperateServersResponse
+	143, // 296: pharos.v1.Control.TopClients:output_type -> pharos.v1.TopClientsResponse
+	147, // 297: pharos.v1.Control.Activity:output_type -> pharos.v1.ActivityResponse
+	136, // 298: pharos.v1.Control.Deny:output_type -> pharos.v1.DenyResponse
+	138, // 299: pharos.v1.Control.Allow:output_type -> pharos.v1.AllowResponse
+	140, // 300: pharos.v1.Control.ListDenied:output_type -> pharos.v1.ListDeniedResponse
+	157, // 301: pharos.v1.Control.ListCaches:output_type -> pharos.v1.ListCachesResponse
+	165, // 302: pharos.v1.Control.PurgeCache:output_type -> pharos.v1.PurgeCacheResponse
+	50,  // 303: pharos.v1.Control.ListCertificates:output_type -> pharos.v1.ListCertificatesResponse
+	52,  // 304: pharos.v1.Control.RenewCertificate:output_type -> pharos.v1.RenewCertificateResponse
+	161, // 305: pharos.v1.Control.WAFReport:output_type -> pharos.v1.WAFReportResponse
+	39,  // 306: pharos.v1.Control.GetRegistry:output_type -> pharos.v1.RegistryStatus
+	43,  // 307: pharos.v1.Control.AcceptRemoval:output_type -> pharos.v1.AcceptRemovalResponse
+	122, // 308: pharos.v1.Control.BeginDrill:output_type -> pharos.v1.BeginDrillResponse
+	125, // 309: pharos.v1.Control.RenewDrill:output_type -> pharos.v1.RenewDrillResponse
+	127, // 310: pharos.v1.Control.EndDrill:output_type -> pharos.v1.EndDrillResponse
+	133, // 311: pharos.v1.Control.InjectFault:output_type -> pharos.v1.FaultStatus
+	133, // 312: pharos.v1.Control.RenewFault:output_type -> pharos.v1.FaultStatus
+	133, // 313: pharos.v1.Control.RevertFault:output_type -> pharos.v1.FaultStatus
+	132, // 314: pharos.v1.Control.ListFaults:output_type -> pharos.v1.ListFaultsResponse
+	102, // 315: pharos.v1.Peer.Register:output_type -> pharos.v1.RegisterResponse
+	111, // 316: pharos.v1.Peer.WaitApplied:output_type -> pharos.v1.WaitAppliedResponse
+	113, // 317: pharos.v1.Peer.Submit:output_type -> pharos.v1.SubmitResponse
+	119, // 318: pharos.v1.Peer.Expel:output_type -> pharos.v1.ExpelResponse
+	47,  // 319: pharos.v1.Peer.NodeStatus:output_type -> pharos.v1.NodeStatusResponse
+	64,  // 320: pharos.v1.Peer.NodeRouting:output_type -> pharos.v1.NodeRoutingResponse
+	133, // 321: pharos.v1.Peer.NodeFault:output_type -> pharos.v1.FaultStatus
+	15,  // 322: pharos.v1.Peer.NodeTrial:output_type -> pharos.v1.NodeTrialResponse
+	83,  // 323: pharos.v1.Peer.NodeOperators:output_type -> pharos.v1.ListOperatorsResponse
+	144, // 324: pharos.v1.Peer.NodeClients:output_type -> pharos.v1.NodeClientsResponse
+	152, // 325: pharos.v1.Peer.NodeActivity:output_type -> pharos.v1.NodeActivityResponse
+	169, // 326: pharos.v1.Peer.NodePath:output_type -> pharos.v1.PathExplanation
+	179, // 327: pharos.v1.Peer.NodeRequests:output_type -> pharos.v1.NodeRequestsResponse
+	158, // 328: pharos.v1.Peer.NodeCaches:output_type -> pharos.v1.NodeCachesResponse
+	166, // 329: pharos.v1.Peer.NodePurge:output_type -> pharos.v1.NodePurgeResponse
+	162, // 330: pharos.v1.Peer.NodeWAFReport:output_type -> pharos.v1.NodeWAFReportResponse
+	34,  // 331: pharos.v1.Peer.NodeAudit:output_type -> pharos.v1.NodeAuditResponse
+	115, // 332: pharos.v1.Peer.Build:output_type -> pharos.v1.BuildResponse
+	117, // 333: pharos.v1.Peer.Standing:output_type -> pharos.v1.StandingResponse
+	268, // [268:334] is the sub-list for method output_type
+	202, // [202:268] is the sub-list for method input_type
+	202, // [202:202] is the sub-list for extension type_name
+	202, // [202:202] is the sub-list for extension extendee
+	0,   // [0:202] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_pharosv1_pharos_proto_init() }
@@ -13891,19 +14011,20 @@ func file_cluster_api_pharosv1_pharos_proto_init() {
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[4].OneofWrappers = []any{}
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[5].OneofWrappers = []any{}
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[23].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[26].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[43].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[60].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[107].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[132].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[173].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[24].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[27].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[44].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[61].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[108].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[133].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[174].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_api_pharosv1_pharos_proto_rawDesc), len(file_cluster_api_pharosv1_pharos_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   182,
+			NumMessages:   183,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -22,6 +22,7 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	Control_Apply_FullMethodName            = "/pharos.v1.Control/Apply"
+	Control_Set_FullMethodName              = "/pharos.v1.Control/Set"
 	Control_Get_FullMethodName              = "/pharos.v1.Control/Get"
 	Control_BeginTrial_FullMethodName       = "/pharos.v1.Control/BeginTrial"
 	Control_EndTrial_FullMethodName         = "/pharos.v1.Control/EndTrial"
@@ -77,6 +78,9 @@ type ControlClient interface {
 	// in the document are an INVALID_ARGUMENT status with a Faults detail, and
 	// nothing changes. Any node accepts it; followers hand it to the leader.
 	Apply(ctx context.Context, in *ApplyRequest, opts ...grpc.CallOption) (*ApplyResponse, error)
+	// Set changes one value or object of the configuration. If another change comes first, the node
+	// makes this one again, so that both hold. The first release does not have this call.
+	Set(ctx context.Context, in *SetRequest, opts ...grpc.CallOption) (*ApplyResponse, error)
 	// Get returns the configuration that the asked node last learned of.
 	Get(ctx context.Context, in *GetRequest, opts ...grpc.CallOption) (*GetResponse, error)
 	// BeginTrial has one node, or all of them, run a configuration for a limited time.
@@ -208,6 +212,16 @@ func (c *controlClient) Apply(ctx context.Context, in *ApplyRequest, opts ...grp
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ApplyResponse)
 	err := c.cc.Invoke(ctx, Control_Apply_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) Set(ctx context.Context, in *SetRequest, opts ...grpc.CallOption) (*ApplyResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ApplyResponse)
+	err := c.cc.Invoke(ctx, Control_Set_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -681,6 +695,9 @@ type ControlServer interface {
 	// in the document are an INVALID_ARGUMENT status with a Faults detail, and
 	// nothing changes. Any node accepts it; followers hand it to the leader.
 	Apply(context.Context, *ApplyRequest) (*ApplyResponse, error)
+	// Set changes one value or object of the configuration. If another change comes first, the node
+	// makes this one again, so that both hold. The first release does not have this call.
+	Set(context.Context, *SetRequest) (*ApplyResponse, error)
 	// Get returns the configuration that the asked node last learned of.
 	Get(context.Context, *GetRequest) (*GetResponse, error)
 	// BeginTrial has one node, or all of them, run a configuration for a limited time.
@@ -810,6 +827,9 @@ type UnimplementedControlServer struct{}
 
 func (UnimplementedControlServer) Apply(context.Context, *ApplyRequest) (*ApplyResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Apply not implemented")
+}
+func (UnimplementedControlServer) Set(context.Context, *SetRequest) (*ApplyResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Set not implemented")
 }
 func (UnimplementedControlServer) Get(context.Context, *GetRequest) (*GetResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Get not implemented")
@@ -981,6 +1001,24 @@ func _Control_Apply_Handler(srv interface{}, ctx context.Context, dec func(inter
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ControlServer).Apply(ctx, req.(*ApplyRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_Set_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).Set(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_Set_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).Set(ctx, req.(*SetRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1798,6 +1836,10 @@ var Control_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Apply",
 			Handler:    _Control_Apply_Handler,
+		},
+		{
+			MethodName: "Set",
+			Handler:    _Control_Set_Handler,
 		},
 		{
 			MethodName: "Get",

@@ -42,6 +42,7 @@ var routes = []route{
 		verb: "POST", path: "/v1/config:rollback", call: "Apply", id: "rollback", omits: []string{"document", "file", "allow_empty", "force"},
 		summary: "Restore the configuration of an earlier version as a new version. of_version is required.", serve: needs("of_version"),
 	},
+	{verb: "POST", path: "/v1/config:set", call: "Set", id: "setValue"},
 	{verb: "PUT", path: trialPath, call: "BeginTrial", serve: putTrial, omits: []string{"document", "file"}},
 	{verb: "GET", path: trialPath, call: "GetTrial"},
 	{verb: "POST", path: "/v1/trial:end", call: "EndTrial"},

@@ -1,0 +1,77 @@
+package api
+
+import (
+	"context"
+	"errors"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+const (
+	// maxValue limits the memory for reading a value. Linux passes no longer argument to a command (execve(2)).
+	maxValue = 128 << 10
+	// setTries is how often Set begins again because another change came first.
+	setTries = 100
+)
+
+// Set implements pharosv1.ControlServer.
+func (s *Server) Set(ctx context.Context, request *pharosv1.SetRequest) (response *pharosv1.ApplyResponse, err error) {
+	if !request.GetDryRun() {
+		defer func() {
+			s.audit(ctx, "set", err, "version", response.GetVersion(), "changes", len(response.GetChanges()))
+		}()
+	}
+	edit := Edit{Path: request.GetPath(), Value: request.GetValue(), Remove: request.GetRemove(), Add: request.GetAdd()}
+	switch {
+	case edit.Remove == (request.Value != nil), edit.Remove && edit.Add != "":
+		return nil, status.Error(codes.InvalidArgument, "the request needs either a value or remove, and add needs a value")
+	case max(len(edit.Path), len(edit.Value), len(edit.Add)) > maxValue:
+		return nil, status.Errorf(codes.InvalidArgument, "a path or a value can have at most %d bytes: apply a whole document instead", maxValue)
+	}
+	for try := 1; ; try++ {
+		var base uint64
+		apply := &pharosv1.ApplyRequest{
+			Base: &base, DryRun: request.GetDryRun(), Wait: request.GetWait(), WaitTimeout: request.GetWaitTimeout(), Comment: request.GetComment(),
+		}
+		response, err = s.apply(ctx, apply, func() (registry.Config, int, error) {
+			present := s.cluster.State().Snapshot
+			base = present.Version
+			return s.edited(ctx, present.Config, edit)
+		})
+		if status.Code(err) != codes.FailedPrecondition || try == setTries {
+			return response, err
+		}
+		if s.catchUp(ctx, 0); s.cluster.State().Snapshot.Version == base {
+			return nil, err
+		}
+	}
+}
+
+// edited returns a configuration after an edit, and the size of its document. It returns gRPC statuses as errors.
+func (s *Server) edited(ctx context.Context, present registry.Config, edit Edit) (registry.Config, int, error) {
+	if config, size, ok := s.validator.Edit(present, edit, s.identity.OpenSecret, s.refusals...); ok {
+		if _, has := s.leastMemory(); has == 0 || size.Memory <= has {
+			s.checked.Store(&config)
+			return config, size.Bytes, nil
+		}
+	}
+	document, err := present.Edited(edit)
+	if unread := new(registry.ValueError); errors.As(err, &unread) {
+		// The value may have a secret. Logs get the message of a status, but not its faults.
+		return registry.Config{}, 0, invalid(registry.Faults{{Path: unread.Path, Message: unread.Err.Error()}})
+	} else if err != nil {
+		return registry.Config{}, 0, status.Error(codes.InvalidArgument, err.Error())
+	}
+	config, err := s.parse(ctx, "", document)
+	if faults, ok := detailOf[*pharosv1.Faults](err); ok {
+		for _, f := range faults.GetFaults() {
+			f.Line, f.Column = 0, 0 // The caller has never seen this document.
+		}
+		err = withDetail(codes.InvalidArgument, faults, "%s", status.Convert(err).Message())
+	}
+	return config, len(document), err
+}
