@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -32,17 +31,21 @@ func sizedCases() []benchCase {
 		{operation: "apply", unit: "documents", most: time.Second, peak: 250e6},
 		{operation: "change", unit: "changes", most: 100 * time.Millisecond, peak: 250e6},
 		{operation: "add-pool", unit: "changes"},
+		{operation: "weight", unit: "changes", most: 100 * time.Millisecond, peak: 250e6},
+		{operation: "set", unit: "changes", most: 100 * time.Millisecond, peak: 250e6},
+		{operation: "add-server", unit: "changes"},
+		{operation: "diff", unit: "commands", most: 300 * time.Millisecond},
 		{operation: "status", unit: "commands", most: 300 * time.Millisecond},
 		{operation: "get", unit: "commands", most: 300 * time.Millisecond},
 		{operation: "start", unit: "starts", most: time.Second},
-		{operation: "rest", unit: "seconds", most: 250 * time.Millisecond},
+		{operation: "rest", unit: "seconds", most: 250 * time.Millisecond, only: []string{"haproxy"}},
 		{operation: "rest-keepalive", unit: "seconds", most: 250 * time.Millisecond},
 		{operation: "scrape", unit: "scrapes", most: 300 * time.Millisecond},
 		{operation: "dashboard", unit: "overviews", within: 100 * time.Millisecond},
 	} {
 		for _, part := range []int{100, 10, 1} {
 			sized := c
-			sized.pools, sized.only = large.Pools/part, []string{"pharos"}
+			sized.pools, sized.only = large.Pools/part, append([]string{"pharos"}, c.only...)
 			sized.name = fmt.Sprintf("%s-%d-servers", c.operation, sized.pools*large.Servers)
 			if dashboard := c.operation == "dashboard"; dashboard && part != 10 || !dashboard && part != 1 {
 				sized.most, sized.peak, sized.within = 0, 0, 0
@@ -79,11 +82,15 @@ var operations = map[string]operation{
 	"apply":          {run: (*sized).applyWhole, times: 1},
 	"change":         {prepare: (*sized).applyWhole, run: (*sized).changeServer, times: 20},
 	"add-pool":       {prepare: (*sized).applyWhole, run: (*sized).addPool, times: 10},
+	"weight":         {prepare: (*sized).applyWhole, run: (*sized).overrideWeight, times: 20},
+	"set":            {prepare: (*sized).applyWhole, run: (*sized).setWeight, times: 20},
+	"add-server":     {prepare: (*sized).applyWhole, run: (*sized).addServer, times: 20},
+	"diff":           {prepare: (*sized).applyWhole, run: (*sized).diff, times: 5},
 	"status":         {prepare: (*sized).applyWhole, run: func(s *sized) error { return s.command("status") }, times: 5},
 	"get":            {prepare: (*sized).applyWhole, run: func(s *sized) error { return s.command("get", "-o", "yaml") }, times: 5},
 	"start":          {prepare: (*sized).applyWhole, run: nil, times: 1},
-	"rest":           {prepare: (*sized).applyWhole, run: (*sized).rest, times: 1},
-	"rest-keepalive": {prepare: (*sized).applyKeepAlive, run: (*sized).rest, times: 1},
+	"rest":           {prepare: (*sized).applyWhole},
+	"rest-keepalive": {prepare: (*sized).applyKeepAlive},
 	"scrape":         {prepare: (*sized).applyWhole, run: (*sized).scrape, times: 10},
 	"dashboard":      {prepare: (*sized).logIn, run: (*sized).showOverview, times: 20},
 }
@@ -128,16 +135,42 @@ func (s *sized) addPool() error {
 }
 
 func (s *sized) changeServer() error {
+	return s.apply(large.WithWeight(s.document, s.pools, s.nextWeight()))
+}
+
+func (s *sized) nextWeight() int {
 	s.weight = s.weight%200 + 2
-	return s.apply(large.WithWeight(s.document, s.pools, s.weight))
+	return s.weight
+}
+
+func (s *sized) overrideWeight() error {
+	return s.command("server", "weight", "pool0/s0", strconv.Itoa(s.nextWeight()), "--wait")
+}
+
+func (s *sized) setWeight() error {
+	return s.command("set", "pools.pool0.servers.s0.weight", strconv.Itoa(s.nextWeight()), "--wait")
+}
+
+func (s *sized) addServer() error {
+	s.weight++
+	return s.command("server", "add", fmt.Sprint("pool0/new", s.weight), large.Server(s.pools, s.weight), "--wait")
+}
+
+func (s *sized) diff() error {
+	return s.withFile(large.WithWeight(s.document, s.pools, s.nextWeight()), "diff")
 }
 
 func (s *sized) apply(document []byte) error {
+	return s.withFile(document, "apply", "--wait", "--wait-timeout", "2m")
+}
+
+// withFile runs a command that reads a document.
+func (s *sized) withFile(document []byte, args ...string) error {
 	file := filepath.Join(s.dir, "document.yaml")
 	if err := os.WriteFile(file, document, 0o600); err != nil {
 		return err
 	}
-	return s.command("apply", "-f", file, "--wait", "--wait-timeout", "2m", "--timeout", "3m")
+	return s.command(append(args, "-f", file, "--timeout", "3m")...)
 }
 
 // command runs a command of Pharos, and adds its CPU time.
@@ -159,43 +192,16 @@ func (s *sized) output(args ...string) (string, error) {
 	return out.String(), nil
 }
 
-// serveChecks answers the health checks of all servers. They are addresses of the loopback
-// interface.
-func serveChecks() (stop func(), err error) {
-	l, err := net.Listen("tcp4", "0.0.0.0:"+strconv.Itoa(large.Port))
-	if err != nil {
-		return nil, fmt.Errorf("answer health checks: %w", err)
-	}
-	go func() {
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go answerCheck(c)
-		}
-	}()
-	return func() { _ = l.Close() }, nil
-}
-
-func answerCheck(c net.Conn) {
-	defer func() { _ = c.Close() }()
-	request := make([]byte, 1024)
-	for { // The node ends the connection.
-		if _, err := c.Read(request); err != nil {
-			return
-		}
-		_, _ = c.Write([]byte("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"))
-	}
-}
-
 // sizedTurn measures an operation with a configuration of a certain size.
 func (b *box) sizedTurn(ctx context.Context, c benchCase, p proxy) (Sample, error) {
-	stop, err := serveChecks()
+	servers, err := serveChecks()
 	if err != nil {
 		return Sample{}, err
 	}
-	defer stop()
+	defer func() { _ = servers.Close() }()
+	if p.name == "haproxy" {
+		return b.haproxyAtRest(ctx, c.pools, servers)
+	}
 	running, dir, err := b.node(ctx, p.binary, "0,1")
 	if err != nil {
 		return Sample{}, err
@@ -213,6 +219,9 @@ func (b *box) sizedTurn(ctx context.Context, c benchCase, p proxy) (Sample, erro
 			return Sample{}, err
 		}
 	}
+	if c.unit == "seconds" {
+		return s.atRest(running, servers)
+	}
 	if o.run == nil {
 		running.End()
 		began := time.Now()
@@ -228,7 +237,7 @@ func (b *box) sizedTurn(ctx context.Context, c benchCase, p proxy) (Sample, erro
 	}
 	// What the node does anyway, such as its health checks, is not the cost of a command.
 	var idle time.Duration // for each second
-	if o.prepare != nil && c.unit != "seconds" {
+	if o.prepare != nil {
 		if idle, err = s.idle(running); err != nil {
 			return Sample{}, err
 		}
@@ -253,14 +262,8 @@ func (b *box) sizedTurn(ctx context.Context, c benchCase, p proxy) (Sample, erro
 		return out, err
 	}
 	out.CPU = max(after-before-time.Duration(out.Took.Seconds()*float64(idle)), 0) + s.commands
-	if c.unit == "seconds" {
-		out.Units = int(restFor / time.Second)
-		out.CPU = time.Duration(float64(out.CPU) * float64(restFor) / float64(out.Took))
-	} else {
-		slices.Sort(each)
-		at := func(share float64) time.Duration { return each[int(share*float64(len(each)-1))] }
-		out.P50, out.P99 = at(0.5), at(0.99)
-	}
+	out.P50, _ = medianAndTail(each)
+	out.P99 = slices.Max(each) // There are fewer than 100.
 	out.Memory, err = running.peak()
 	return out, err
 }

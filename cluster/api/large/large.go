@@ -65,10 +65,15 @@ func Document(pools int) []byte {
 	for p := range pools {
 		fmt.Fprintf(&b, "  - name: pool%d\n    health_check: {http: /healthz, interval: 2s}\n    servers:\n", p)
 		for s := range each {
-			fmt.Fprintf(&b, "      - {name: s%d, address: \"127.1.%d.%d:%d\", weight: 1}\n", s, p/25, p%25*each+s+1, Port)
+			fmt.Fprintf(&b, "      - {name: s%d, address: %q, weight: 1}\n", s, Server(p, s))
 		}
 	}
 	return b.Bytes()
+}
+
+// Server returns the address and port of a server of a pool. Both count from 0.
+func Server(pool, server int) string {
+	return fmt.Sprintf("127.1.%d.%d:%d", pool/25, pool%25*each+server+1, Port)
 }
 
 // Listener returns the address and port of the last listener in a document with the given number
