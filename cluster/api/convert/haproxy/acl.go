@@ -384,8 +384,14 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 	}
 	texts := make([]text, len(values))
 	for i, v := range values {
+		unfit := notRegex
+		if e.how == match && e.on == field { // In a path, HAProxy sees such bytes percent-encoded.
+			if characters, err := convert.InCharacters(v, fold); err == nil {
+				v, unfit = characters, notRE2
+			}
+		}
 		texts[i] = text{e.how, v, fold}
-		if reason := notRegex(texts[i]); reason != "" {
+		if reason := unfit(texts[i]); reason != "" {
 			return nil, unable(reason)
 		}
 		texts[i] = plainer(texts[i])

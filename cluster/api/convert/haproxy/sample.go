@@ -214,6 +214,17 @@ func (e *sample) take(converters []call) error {
 
 // notRegex says why a regex cannot be used, or returns "".
 func notRegex(t text) string {
+	if reason := notRE2(t); reason != "" || t.how != match {
+		return reason
+	}
+	if same, err := convert.InCharacters(t.text, t.fold); err != nil || same != t.text {
+		return `Pharos matches characters, not bytes such as \xC3: write the characters themselves`
+	}
+	return ""
+}
+
+// notRE2 does the same as notRegex for a regex that is about characters already.
+func notRE2(t text) string {
 	if t.how != match {
 		return ""
 	}

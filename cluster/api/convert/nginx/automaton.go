@@ -4,19 +4,20 @@ import (
 	"math/bits"
 	"regexp/syntax"
 	"slices"
+	"unicode"
 )
 
-// The characters of paths. The last one stands for all beyond ASCII.
+// These are the usual characters of paths, for which a program has a table. See program.rare for the others.
 const firstChar, lastChar = ' ', 0x80
 
-// charSet has one bit for each character of paths.
+// charSet has one bit for each usual character.
 type charSet [2]uint64
 
 // charsWhere returns the characters for which a condition holds.
 func charsWhere(holds func(rune) bool) (set charSet) {
 	for c := rune(firstChar); c <= lastChar; c++ {
 		if holds(c) {
-			set[(c-firstChar)/64] |= 1 << ((c - firstChar) % 64)
+			set.add(c)
 		}
 	}
 	return set
@@ -26,6 +27,8 @@ var (
 	anyChar   = charsWhere(func(rune) bool { return true })
 	wordChars = charsWhere(syntax.IsWordChar)
 )
+
+func (s *charSet) add(c rune) { s[(c-firstChar)/64] |= 1 << ((c - firstChar) % 64) }
 
 func (s charSet) has(c rune) bool { return s[(c-firstChar)/64]>>((c-firstChar)%64)&1 == 1 }
 
@@ -41,6 +44,8 @@ func (s charSet) first() rune {
 type program struct {
 	*syntax.Prog
 	takes []charSet // by instruction
+	// rare has the other characters at which the answer of some instruction changes. Each stands for those up to the next one.
+	rare []rune
 }
 
 // compile returns nil for what is no expression, or a very long one.
@@ -57,12 +62,50 @@ func compile(expression string) *program {
 	for i := range p.Inst {
 		switch in := &p.Inst[i]; in.Op {
 		case syntax.InstRune, syntax.InstRune1:
-			p.takes[i] = charsWhere(in.MatchRune)
+			p.addRanges(i)
 		case syntax.InstRuneAny, syntax.InstRuneAnyNotNL:
 			p.takes[i] = anyChar
 		}
 	}
 	return p
+}
+
+// addRanges notes which characters an instruction takes. It has one character, or pairs of a first and a last one.
+func (p *program) addRanges(at int) {
+	in := &p.Inst[at]
+	add := func(first, last rune) {
+		for c := max(first, firstChar); c <= min(last, lastChar); c++ {
+			p.takes[at].add(c)
+		}
+		for _, c := range [...]rune{first, last + 1} {
+			if !usual(c) && c <= unicode.MaxRune {
+				p.rare = append(p.rare, max(c, 1)) // nginx refuses a path with NUL.
+			}
+		}
+	}
+	if len(in.Rune) != 1 {
+		for pair := range slices.Chunk(in.Rune, 2) {
+			add(pair[0], pair[1])
+		}
+		return
+	}
+	c := in.Rune[0]
+	add(c, c)
+	for other := unicode.SimpleFold(c); syntax.Flags(in.Arg)&syntax.FoldCase != 0 && other != c; other = unicode.SimpleFold(other) {
+		if usual(other) == usual(c) { // For nginx, the Kelvin sign is no k.
+			add(other, other)
+		}
+	}
+}
+
+func usual(c rune) bool { return c >= firstChar && c <= lastChar }
+
+// matches reports whether an instruction takes a character. In Pharos, a dot also takes a line feed.
+func (p *program) matches(at uint32, c rune) bool {
+	if usual(c) {
+		return p.takes[at].has(c)
+	}
+	return p.Inst[at].Op == syntax.InstRuneAnyNotNL || p.Inst[at].MatchRune(c)
 }
 
 // automaton runs a program. Its states are the numbers of the instructions.
@@ -94,8 +137,9 @@ func alphabet(a, b *automaton) []rune {
 	for i, kind := range kinds {
 		letters[i] = kind.first()
 	}
+	letters = append(append(letters, a.rare...), b.rare...)
 	slices.Sort(letters)
-	return letters
+	return slices.Compact(letters)
 }
 
 // reach returns the instructions that states lead to between two characters, of which -1 stands for an end. It
@@ -131,7 +175,7 @@ func (a *automaton) step(next, from []uint32, c rune) []uint32 {
 	a.steps += len(from)
 	next = next[:0]
 	for _, at := range from {
-		if a.takes[at].has(c) {
+		if a.matches(at, c) {
 			next = append(next, a.Inst[at].Out)
 		}
 	}

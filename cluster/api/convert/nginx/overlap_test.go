@@ -16,6 +16,11 @@ func TestHowExpressionsOverlap(t *testing.T) {
 		{"apart", `.*\.js`, `.*\.css`, overlap{first: true, second: true}},
 		{"any case", `(?i)/a`, `/a`, overlap{both: true, first: true}},
 		{"an end within", `/a(/|$).*`, `/a|/a/.*`, overlap{both: true}},
+		{"a letter beyond ASCII", `/a.*`, `/a/ü`, overlap{both: true, first: true}},
+		{"two such letters", `/ä`, `/ö`, overlap{first: true, second: true}},
+		{"ranges of them", `/[а-о]`, `/[к-я]`, anything},
+		{"all but one of them", `/.`, `/[^é]`, overlap{both: true, first: true}},
+		{"control characters", `/a.*`, `/a.*[\r\n]`, overlap{both: true, first: true}},
 		{"too many states", `.*a.{30}`, `.*a.{30}`, anything},
 	} {
 		if got := new(overlaps).of(tt.first, tt.second); got != tt.want {

@@ -30,6 +30,10 @@ func newExpression(text string, fold bool) (*expression, error) {
 		flags = "(?i)"
 	}
 	written := text
+	text, err := convert.InCharacters(text, fold)
+	if err != nil {
+		return nil, err
+	}
 	text = withoutLookahead(text, fold || strings.Contains(text, "(?i"))
 	tree, err := syntax.Parse(flags+text, syntax.Perl)
 	if err != nil {
