@@ -96,6 +96,7 @@ func sums() []shape {
 		{"variables", n, "server { <set $a# a; set $b# b;\n> return 200; }"},
 		{"rewrites that follow each other", n, "server { <rewrite ^/p#/(.*) /n#/$1;\n> return 200; }"},
 		{"rewrites that break", n, "server { <rewrite ^/p#$ /n# break;\n> location / { proxy_pass http://192.0.2.1; } }"},
+		{"rewrites in a location", n, "server { location /a { <rewrite ^/a/p#/(.*) /n#/$1 break;\n> proxy_pass http://192.0.2.1; } }"},
 		{"aliases", n, "server { <location /p#/ {\nalias /srv/#/;\n}\n> }"},
 		{"streams", n, "stream { <server {\nlisten #;\nproxy_pass @:80;\n}\n> }"},
 		{"instances", k, "<vrrp_instance i# {\ninterface eth0\nvirtual_ipaddress {\n@\n}\n}\n>"},

@@ -13,6 +13,7 @@ const LongBlock = 32
 type index struct {
 	block []*Directive
 	found map[string][]*Directive // These are the results of All.
+	names map[string]bool         // These are the names in the block. Most searches are for others.
 	has   map[string]bool         // These are the results of Has.
 }
 
@@ -23,7 +24,10 @@ func (d *Directive) indexed() *index {
 		return nil
 	}
 	if d.index == nil || len(d.index.block) != len(d.Block) || &d.index.block[0] != &d.Block[0] {
-		d.index = &index{block: d.Block, found: map[string][]*Directive{}, has: map[string]bool{}}
+		d.index = &index{block: d.Block, found: map[string][]*Directive{}, has: map[string]bool{}, names: map[string]bool{}}
+		for _, inner := range d.Block {
+			d.index.names[inner.Name()] = true
+		}
 	}
 	return d.index
 }
@@ -40,6 +44,9 @@ func (d *Directive) All(names ...string) []*Directive {
 		return slices.Clip(all)
 	}
 	if x := d.indexed(); x != nil {
+		if !slices.ContainsFunc(names, func(name string) bool { return x.names[name] }) {
+			return nil
+		}
 		return Once(x.found, strings.Join(names, " "), search)
 	}
 	return search()

@@ -151,26 +151,35 @@ func firstLimits(first, second []registry.RouteLimit) []registry.RouteLimit {
 	return all
 }
 
+// These directives make the content of a location.
+var (
+	proxiedContent   = []string{"proxy_pass", "grpc_pass"}
+	gatewayContent   = []string{"fastcgi_pass", "uwsgi_pass", "scgi_pass", "memcached_pass"}
+	statusContent    = []string{"stub_status", "status", "api", "vhost_traffic_status_display", "check_status"}
+	generatedContent = []string{"empty_gif", "mp4", "flv", "dav_methods", "perl", "js_content", "content_by_lua_block", "content_by_lua_file", "content_by_lua", "echo"}
+	allContent       = slices.Concat(proxiedContent, gatewayContent, statusContent, generatedContent)
+)
+
 // serve makes the route of a location's content.
 func (s *site) serve(at *scope, p place, asks bool) {
 	if files := at.own("try_files"); files != nil && s.tryFiles(at, s.admitted(at, p, asks), files, asks) {
 		return
 	}
 	for block := at; block != nil && block.up != nil; block = block.up {
-		for _, d := range block.Block {
-			switch d.Name() {
-			case "proxy_pass", "grpc_pass":
+		for _, d := range block.All(allContent...) {
+			switch {
+			case slices.Contains(proxiedContent, d.Name()):
 				s.proxy(at, p, d, asks)
 				return
-			case "fastcgi_pass", "uwsgi_pass", "scgi_pass", "memcached_pass":
+			case slices.Contains(gatewayContent, d.Name()):
 				s.Say(d, convert.Lost, "Pharos does not support this protocol: serve the application over HTTP and add it to a pool; until then, these requests get 502")
 				s.answer(at, p.comesFrom(d), 502)
 				return
-			case "stub_status", "status", "api", "vhost_traffic_status_display", "check_status":
+			case slices.Contains(statusContent, d.Name()):
 				s.Say(d, convert.NotNeeded, "use pharos status, or the metrics on port 9090 of each node")
 				s.answer(at, p, 404)
 				return
-			case "empty_gif", "mp4", "flv", "dav_methods", "perl", "js_content", "content_by_lua_block", "content_by_lua_file", "content_by_lua", "echo":
+			case slices.Contains(generatedContent, d.Name()):
 				s.Say(d, convert.Lost, "Pharos cannot generate this content: move it to a backend server; until then, these requests get 501")
 				s.answer(at, p, 501)
 				return

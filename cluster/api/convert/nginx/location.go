@@ -111,7 +111,7 @@ func (s *site) locate(p place, of *location, outer []*location) {
 	for _, l := range prefixes {
 		// nginx adds a missing slash before it looks at any expression.
 		path := strings.TrimSuffix(l.prefix, "/")
-		if slices.ContainsFunc(own, func(o *location) bool { return o.regex.re().MatchString(path) }) {
+		if slices.ContainsFunc(own, func(o *location) bool { return o.regex.matches(path) }) {
 			s.slash(p, of, l)
 		}
 	}
@@ -285,7 +285,7 @@ func addsSlash(l *location) bool {
 func (v *server) find(path string) *location {
 	at, regexes := v.candidates(path)
 	for _, l := range regexes {
-		if l.regex.re().MatchString(path) {
+		if l.regex.matches(path) {
 			return l
 		}
 	}

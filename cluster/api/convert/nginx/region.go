@@ -20,6 +20,7 @@ type expression struct {
 	fold    bool                  // in any case
 	groups  []string              // These are the names of the groups, from number 0 on.
 	re      func() *regexp.Regexp // It compiles the expression at its first call, which most do not need.
+	begins  string                // This is the result of beginning, in lower case.
 	whole   string                // the same for a whole path, as Pharos matches it
 }
 
@@ -39,10 +40,16 @@ func newExpression(text string, fold bool) (*expression, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &expression{written: written, text: text, fold: fold, groups: tree.CapNames(), whole: flags + wholly(text)}
+	e := &expression{written: written, text: text, fold: fold, groups: tree.CapNames(), whole: flags + whollyWith(text, tree.MaxCap())}
+	e.begins = strings.ToLower(e.beginning())
 	e.re = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(flags + text) })
 	_, err = syntax.Parse(e.whole, syntax.Perl)
 	return e, err
+}
+
+// matches reports whether the expression is found in a path. Most expressions need not be compiled for that.
+func (e *expression) matches(path string) bool {
+	return strings.HasPrefix(strings.ToLower(path), e.begins) && e.re().MatchString(path)
 }
 
 // numGroups returns the number of groups, without the whole match.
@@ -62,9 +69,11 @@ func groupsIn(text string) int {
 const emptyText = "^$"
 
 // wholly returns an expression that matches whole texts in which another one is found.
-func wholly(text string) string {
+func wholly(text string) string { return whollyWith(text, groupsIn(text)) }
+
+func whollyWith(text string, groups int) string {
 	before := ".*"
-	if groupsIn(text) > 0 {
+	if groups > 0 {
 		before = ".*?" // the groups are those of the first place where it is found
 	}
 	if convert.HasAlternatives(text) {
@@ -251,8 +260,11 @@ func (g region) and(known *overlaps, e *expression) (part region, groups map[str
 	if g.whole == e.whole {
 		return g, nil, every
 	}
-	if g.all() && (e.numGroups() == 0 || !e.re().MatchString("/")) {
+	if g.all() && (e.numGroups() == 0 || !e.matches("/")) {
 		return region{whole: e.whole}, nil, some
+	}
+	if b := e.beginning(); g.prefix != "" && len(b) > len(g.prefix) && strings.HasPrefix(b, g.prefix) && !strings.Contains(e.whole, "(?i") {
+		return region{whole: e.whole}, nil, some // This is the usual case, which needs no automata.
 	}
 	anywhere := known.of(g.pattern(), e.whole)
 	switch {

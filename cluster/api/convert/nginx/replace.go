@@ -120,7 +120,7 @@ var cookieFlags = map[string]string{
 
 // newCookieFlags returns the replacement for a proxy_cookie_flags. Of two attributes with one name, the last one counts
 // (RFC 6265 section 5.3).
-func newCookieFlags(d *directive.Directive) (replacement, bool) {
+func (place) newCookieFlags(d *directive.Directive) (replacement, bool) {
 	all := slices.Contains([]string{"~", "~.*", "~.+"}, d.Arg(1))
 	one := cookieReplacement("(.*)", "$1")
 	if !all {

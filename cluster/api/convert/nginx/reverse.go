@@ -97,8 +97,8 @@ func prefixes(p place, r *registry.Route) (from, to string, ok bool) {
 func (s *site) cookies(at *scope, p place, r *registry.Route) {
 	for _, kind := range []struct {
 		name string
-		of   func(*directive.Directive) (replacement, bool)
-	}{{"proxy_cookie_domain", p.newCookieDomain}, {"proxy_cookie_path", p.newCookiePath}, {"proxy_cookie_flags", newCookieFlags}} {
+		of   func(place, *directive.Directive) (replacement, bool)
+	}{{"proxy_cookie_domain", place.newCookieDomain}, {"proxy_cookie_path", place.newCookiePath}, {"proxy_cookie_flags", place.newCookieFlags}} {
 		var all []*directive.Directive
 		for _, d := range at.list(kind.name) {
 			if d.Arg(1) == "off" || d.Arg(1) == d.Arg(2) {
@@ -107,7 +107,7 @@ func (s *site) cookies(at *scope, p place, r *registry.Route) {
 				all = append(all, d)
 			}
 		}
-		if !s.replace(r, all, kind.of) {
+		if !s.replace(r, all, func(d *directive.Directive) (replacement, bool) { return kind.of(p, d) }) {
 			for _, d := range all {
 				s.Say(d, convert.Lost, notPossible[kind.name])
 			}

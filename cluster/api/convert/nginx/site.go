@@ -102,7 +102,9 @@ func (p place) narrow(part region, e *expression, groups map[string]string) plac
 	p.region, p.sentGroups = part, false
 	maps.DeleteFunc(p.vars.set, func(name, _ string) bool { return len(name) == 1 && name >= "1" && name <= "9" }) // those of this expression count
 	p = p.with(e.names()).with(groups)
-	if groups == nil {
+	if groups == nil && part.whole == e.whole {
+		p.vars.groups = e.numGroups()
+	} else if groups == nil {
 		p.vars.groups = groupsIn(part.whole)
 	}
 	return p

@@ -42,7 +42,7 @@ func sockets(servers []*server) []*socket {
 			if s.six && !l.six || l.first && s.six == l.six {
 				s.first, s.six = v, l.six
 			}
-			if !slices.Contains(s.servers, v) {
+			if n := len(s.servers); n == 0 || s.servers[n-1] != v {
 				s.servers = append(s.servers, v)
 			}
 		}
