@@ -273,6 +273,9 @@ func (l *Loop) Dial(address netip.AddrPort, h engine.Handler) engine.Conn {
 // handler has its own timeouts. It costs less, since the kernel's defaults do for it. sends promises
 // that the handler sends its message as soon as the connection is open. Such a connection may take a source
 // port that Dial leaves free.
+//
+// Each connection gets a new socket. Reusing one (AF_UNSPEC in connect(2)) saved a sixth of the cost of health checks. But Linux
+// then continues its sequence numbers, against RFC 9293 section 3.4.1, and a server in TIME-WAIT may refuse such a SYN.
 func (l *Loop) DialOnce(address netip.AddrPort, h engine.Handler, sends bool) engine.Conn {
 	if sends {
 		return l.dial(address, h, socket.Sending, socket.Connect)
