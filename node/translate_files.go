@@ -13,7 +13,7 @@ import (
 func filesStep(r registry.Route, f registry.Files) *files.Step {
 	s := &files.Step{
 		Prefix: r.Path, Index: f.Index, Endings: f.Endings, Fallback: fileName(f.Fallback), NotFound: fileName(f.NotFound), First: fileName(f.First),
-		List: f.List, Hidden: f.Hidden, Headers: fields(f.Headers), FallbackHeaders: fields(f.FallbackHeaders), From: files.Directory(f.Root),
+		FirstOnly: f.FirstOnly, List: f.List, Hidden: f.Hidden, Headers: fields(f.Headers), FallbackHeaders: fields(f.FallbackHeaders), From: files.Directory(f.Root),
 	}
 	s.Pass = r.Pool != "" || len(r.Split) > 0
 	if s.Index == "none" {

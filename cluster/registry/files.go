@@ -21,6 +21,8 @@ type Files struct {
 	Endings []string `json:"endings" format:"token" max:"8"`
 	// First is a file that answers all requests as long as it exists, such as a maintenance page.
 	First string `json:"first" format:"route_path"`
+	// FirstOnly says that no file is served by its path. While First is missing, all paths count as matching no file.
+	FirstOnly bool `json:"first_only"`
 	// List shows what is in a directory without an index file. Names that begin with a dot are left out,
 	// unless they are served.
 	List bool `json:"list"`
@@ -59,6 +61,12 @@ func (c *checker) files(p string, f Files) {
 	}
 	if f.Fallback == "" && len(f.FallbackHeaders) > 0 {
 		c.useless(p, f, "fallback only", "fallback_headers")
+	}
+	if f.FirstOnly {
+		c.useless(p, f, "first_only: false", "endings", "list", "hidden")
+		if f.First == "" {
+			c.add(p+".first_only", "needs first: name the file that is served")
+		}
 	}
 	seen := map[string]int{}
 	for i, one := range f.Content {

@@ -148,6 +148,9 @@ func (g *generator) mendRoute(r *Route, i int) {
 		} else if f.Root != "" {
 			f.Content = nil
 		}
+		if f.FirstOnly = f.FirstOnly && f.First != ""; f.FirstOnly {
+			f.Endings, f.List, f.Hidden = nil, false, false
+		}
 		f.List = f.List && f.Root != ""
 		if f.Fallback == "" {
 			f.FallbackHeaders = nil

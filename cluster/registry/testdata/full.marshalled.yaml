@@ -404,6 +404,7 @@ listeners:
       - name: downloads
         path: /downloads
         files: {root: /srv/downloads, not_found: /404.html, endings: [".html"], first: /maintenance.html, list: true}
+      - {name: notice, path: /notice, files: {root: /srv/www, first: /notice.html, first_only: true}}
       - name: robots
         path_exact: /robots.txt
         files:

@@ -18,13 +18,14 @@ import (
 
 // Step answers GET and HEAD with files.
 type Step struct {
-	Prefix   string   // the route's path, which the names of files do not have; empty: none
-	Index    string   // the file for a directory; empty: none
-	Endings  []string // are added to names that no file has
-	Fallback string   // the file for names that no file has; empty: they get 404
-	NotFound string   // the file that is sent with this 404; empty: none
-	First    string   // the file that answers all requests as long as it is there; empty: none
-	List     bool     // a directory without an index file is answered with the names in it
+	Prefix    string   // the route's path, which the names of files do not have; empty: none
+	Index     string   // the file for a directory; empty: none
+	Endings   []string // are added to names that no file has
+	Fallback  string   // the file for names that no file has; empty: they get 404
+	NotFound  string   // the file that is sent with this 404; empty: none
+	First     string   // the file that answers all requests as long as it is there; empty: none
+	FirstOnly bool     // No file is served by the path of a request.
+	List      bool     // a directory without an index file is answered with the names in it
 	// Precompressed are the codings of which files may lie beside those that they are made of,
 	// as page.html.gz beside page.html.
 	Precompressed []compress.Coding

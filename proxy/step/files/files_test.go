@@ -303,6 +303,20 @@ func TestOtherNamesForAPath(t *testing.T) {
 	}
 }
 
+func TestFirstOnlyServesNoFileByItsPath(t *testing.T) {
+	dir := site(t, map[string]string{"secret": "secret", "notice": "notice", "404.html": "lost", "other": "other"})
+	for want, s := range map[string]*Step{
+		"200 notice": {First: "notice"},
+		"404 lost":   {First: "missing", NotFound: "404.html"},
+		"200 other":  {First: "missing", Fallback: "other"},
+	} {
+		s.FirstOnly, s.From = true, Directory(dir)
+		if got := ask(t, s, request{target: "/secret"}); got != want {
+			t.Errorf("%+v answers %s, want %s", s, got, want)
+		}
+	}
+}
+
 func TestTags(t *testing.T) {
 	dir := site(t, map[string]string{"a": "12"})
 	info, err := os.Stat(dir + "/a")

@@ -93,8 +93,12 @@ func (s *Step) look(q *asked) (f *File, name string, err error) {
 			return f, s.First, nil
 		}
 	}
+	if s.FirstOnly && s.Fallback != "" {
+		f, err = s.openFile(s.Fallback)
+		return f, s.Fallback, err
+	}
 	name = q.name
-	if name == "" {
+	if name == "" || s.FirstOnly {
 		return nil, "", fs.ErrNotExist
 	}
 	f, err = s.open(name)
