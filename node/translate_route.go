@@ -20,6 +20,9 @@ func proxyRoute(r registry.Route) proxy.Route {
 	case r.Path != "":
 		m.Path, m.PathKind = r.Path, route.Prefix
 	}
+	for _, raw := range r.Raw {
+		out.Match.Raw = append(out.Match.Raw, route.Raw(raw))
+	}
 	for _, l := range r.Limits {
 		out.Limits = append(out.Limits, routeLimit(l))
 	}
@@ -60,7 +63,7 @@ func routeLimit(l registry.RouteLimit) shed.ClientConfig {
 func conditions(all []registry.Condition) []route.Field {
 	var out []route.Field
 	for _, c := range all {
-		out = append(out, route.Field(c))
+		out = append(out, route.Field{Name: c.Name, Value: c.Value, Regex: c.Regex, Absent: c.Absent, Compare: route.Compare(c.Compare)})
 	}
 	return out
 }

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -28,7 +29,7 @@ func (g *generator) mendRoute(r *Route, i int) {
 			lists = append(lists, rule.Headers, rule.Unless)
 			for _, conditions := range [][]Condition{rule.Headers, rule.Unless} {
 				for j := range conditions {
-					conditions[j].Name = g.text("token")
+					conditions[j].Name, conditions[j].Compare = g.text("token"), ""
 				}
 			}
 			if len(rule.Set)+len(rule.Add)+len(rule.Replace) == 0 {
@@ -37,6 +38,16 @@ func (g *generator) mendRoute(r *Route, i int) {
 			for j := range rule.Replace {
 				rule.Replace[j].With = "$$1"
 			}
+		}
+	}
+	for _, conditions := range [][]Condition{r.Cookies, r.Query} {
+		for j, k := range conditions {
+			conditions[j].Compare = Compare(strings.TrimSuffix(string(k.Compare), "_item"))
+		}
+	}
+	for j, raw := range r.Raw {
+		if r.Raw[j].TargetRegex = ""; raw.PathRegex == "" {
+			r.Raw[j].TargetRegex = cmp.Or(raw.TargetRegex, ".*%00.*")
 		}
 	}
 	for _, conditions := range lists {

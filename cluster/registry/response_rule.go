@@ -52,6 +52,7 @@ func (c *checker) responseConditions(p string, all []Condition) {
 	for i, k := range all {
 		at := element(p, i)
 		c.condition(at, k)
+		c.useless(at, k, "conditions on requests only", "compare")
 		c.anchored(at+".regex", k.Regex)
 		if reason := notToken(k.Name); reason != "" && k.Name != "" {
 			c.add(at+".name", "is %s, %s", quote(k.Name), reason)

@@ -28,6 +28,7 @@ type Route struct {
 	Query     []Condition `json:"query" max:"16"` // parameters, percent-decoded
 	// QueryRegex is RE2, matched against the whole query as the client has sent it, without the question mark.
 	QueryRegex string         `json:"query_regex" format:"regexp"`
+	Raw        []RawCondition `json:"raw" max:"16"` // conditions on the path and the query before they are decoded; all must hold
 	Sources    []netip.Prefix `json:"sources" max:"1000"`
 
 	Pool     string    `json:"pool" ref:"pools"`
@@ -71,15 +72,6 @@ type Route struct {
 	Compress *Compress `json:"compress"` // compresses responses, in place of the listener's; with Pool, Split or Files
 	Cache    *Cache    `json:"cache"`    // answers from memory; with Pool or Split
 	WAF      *WAF      `json:"waf"`      // looks for attacks, in place of the listener's; with Pool, Split or Files
-}
-
-// Condition is a test of a header field, cookie or parameter. Without Value, Regex and Absent, it only has to
-// be present.
-type Condition struct {
-	Name   string `json:"name" required:"true" max:"256"`
-	Value  string `json:"value" max:"1024"`      // the value must be equal to this
-	Regex  string `json:"regex" format:"regexp"` // RE2, matched against the whole value
-	Absent bool   `json:"absent"`                // the field, cookie or parameter must not be present
 }
 
 // Need is how many servers of a pool must work, as seen by the node that handles the request. Only servers

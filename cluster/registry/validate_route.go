@@ -14,22 +14,7 @@ func (c *checker) route(p string, r Route, paths PathNormalization) {
 		c.anchored(p+".host_regex", r.HostRegex)
 		c.anchored(p+".path_regex", r.PathRegex)
 	}
-	for i, h := range r.Headers {
-		at := element(p+".headers", i)
-		c.condition(at, h)
-		switch strings.ToLower(h.Name) {
-		case "host":
-			c.add(at+".name", "is %s: use the key hosts instead", quote(h.Name))
-		case "cookie":
-			c.add(at+".name", "is %s: use the key cookies instead", quote(h.Name))
-		}
-	}
-	for i, k := range r.Cookies {
-		c.condition(element(p+".cookies", i), k)
-	}
-	for i, q := range r.Query {
-		c.condition(element(p+".query", i), q)
-	}
+	c.requestConditions(p, &r)
 	acts := c.alone(p, &r, "pool", "split", "redirect", "respond")
 	switch {
 	case c.has(p, "redirect", &r):
@@ -147,14 +132,6 @@ func (c *checker) onceEach(p string, statuses [][]int, what string) {
 			}
 			seen[status] = i
 		}
-	}
-}
-
-func (c *checker) condition(p string, k Condition) {
-	if k.Value == "" && c.has(p, "value", k) {
-		c.add(p+".value", "is empty: remove it to accept any value")
-	} else if reason := notHeaderValue(k.Value); reason != "" {
-		c.add(p+".value", "%s", reason)
 	}
 }
 

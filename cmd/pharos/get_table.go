@@ -132,6 +132,7 @@ func otherConditions(r api.Route) []string {
 		{"headers", len(r.Headers)},
 		{"cookies", len(r.Cookies)},
 		{"query", len(r.Query) + min(len(r.QueryRegex), 1)},
+		{"raw", len(r.Raw)},
 		{"sources", len(r.Sources)},
 	} {
 		if c.n > 0 {

@@ -12,7 +12,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/l7/engine"
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/listener"
-	"github.com/pharos-lb/pharos/proxy/policy"
+	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/step"
@@ -135,9 +135,9 @@ func (r *Rehearser) Play(head []byte, peer netip.AddrPort, vip netip.Addr) *Rehe
 
 // Read reports whether the last request could be read at all, and Routed whether a route was looked for. View is the
 // request, valid until the next one.
-func (r *Rehearser) Read() bool           { return r.w.view.x != nil }
-func (r *Rehearser) Routed() bool         { return r.x.routed }
-func (r *Rehearser) View() policy.Request { return &r.w.view }
+func (r *Rehearser) Read() bool          { return r.w.view.x != nil }
+func (r *Rehearser) Routed() bool        { return r.x.routed }
+func (r *Rehearser) View() route.Request { return &r.w.view }
 
 // watched returns steps that note what the given ones want.
 func (r *Rehearser) watched(steps []step.Step, routed bool) []step.Step {

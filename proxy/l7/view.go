@@ -237,6 +237,16 @@ func (v *view) Header(lower string) ([]byte, bool) {
 	return nil, false
 }
 
+// NextHeader implements [route.Request].
+func (v *view) NextHeader(lower string, from int) (value []byte, next int, ok bool) {
+	for i := from; i < len(v.req.Fields); i++ {
+		if f := &v.req.Fields[i]; http1.EqualFold(f.Name, lower) {
+			return f.Value, i + 1, true
+		}
+	}
+	return nil, len(v.req.Fields), false
+}
+
 // Cookie finds the first cookie of a name (RFC 6265 section 4.2.1).
 func (v *view) Cookie(name string) ([]byte, bool) {
 	for i := range v.req.Fields {

@@ -14,7 +14,6 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/pharos-lb/pharos/proxy/policy"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 )
 
@@ -70,7 +69,7 @@ func New(places int) *Sample {
 
 // Note counts a request that a listener has found a route for; the route is empty if there is none. host is as the
 // client has sent it, and facts are the conditions of the listener's routes. Note neither locks nor allocates.
-func (s *Sample) Note(listener, route string, r policy.Request, host, target []byte, facts *route.Facts, now time.Duration) {
+func (s *Sample) Note(listener, route string, r route.Request, host, target []byte, facts *route.Facts, now time.Duration) {
 	method := r.Method()
 	length := len(method) + len(host) + len(target)
 	if length > maxText {

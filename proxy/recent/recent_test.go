@@ -27,6 +27,10 @@ func (r *request) Cookie(name string) ([]byte, bool) {
 	return r.cookie, len(r.cookie) > 0 && name == "session"
 }
 
+func (r *request) Target() []byte { return r.target }
+
+func (r *request) NextHeader(string, int) ([]byte, int, bool) { return nil, 0, false }
+
 func note(s *Sample, r *request, facts *route.Facts, now time.Duration) {
 	s.Note("web", "users", r, r.host, r.target, facts, now)
 }

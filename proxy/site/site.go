@@ -13,7 +13,6 @@ import (
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/meter"
 	"github.com/pharos-lb/pharos/proxy/pace"
-	"github.com/pharos-lb/pharos/proxy/policy"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/pool"
@@ -208,7 +207,7 @@ type Mirror struct {
 // Find returns the rule that a request matches, or nil if there is none. fine is false
 // if the request must be answered with 400, because different servers would interpret
 // its path differently.
-func (s *Site) Find(r policy.Request) (rule *Rule, fine bool) {
+func (s *Site) Find(r route.Request) (rule *Rule, fine bool) {
 	if s.Table == nil {
 		return nil, true
 	}

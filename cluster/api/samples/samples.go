@@ -231,6 +231,16 @@ func pathsOf(r registry.Route) []string {
 		}
 	case r.Path != "":
 		return []string{r.Path}
+	case len(r.Raw) > 0:
+		var all []string
+		for _, p := range Examples(r.Raw[0].PathRegex+r.Raw[0].TargetRegex, 8) {
+			if !strings.ContainsFunc(p, func(c rune) bool { return c <= ' ' || c > '~' || c == '#' }) {
+				all = append(all, "/"+strings.TrimPrefix(p, "/"))
+			}
+		}
+		if len(all) > 0 {
+			return all
+		}
 	}
 	return []string{"/"}
 }

@@ -1,7 +1,6 @@
 package route
 
 import (
-	"github.com/pharos-lb/pharos/proxy/policy"
 	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 )
 
@@ -12,34 +11,33 @@ const (
 	inPath requestPart = iota
 	inHost
 	inQuery
-	inHeader
+	inRawPath
+	inTarget
+	inHeader // A request can have several values of this part, and of those that follow.
 	inCookie
 	inParameter
 )
 
 // subject is the text of a request at which a condition looks.
 type subject struct {
-	part requestPart
-	name string // This is the name of the header field, the cookie or the parameter.
+	part   requestPart
+	choice choice
+	name   string // This is the name of the header field, the cookie or the parameter.
 }
 
-// of returns the text. It is empty if the request lacks it, and a parameter is not decoded yet.
-func (s subject) of(path []byte, r policy.Request) (text []byte) {
-	switch s.part {
-	case inPath:
-		text = path
+// of returns the text of a part that each request has once. path is the reading of the request's path.
+func (p requestPart) of(path []byte, r Request) []byte {
+	switch p {
 	case inHost:
-		text = r.Host()
+		return r.Host()
 	case inQuery:
-		text = r.Query()
-	case inHeader:
-		text, _ = r.Header(s.name)
-	case inCookie:
-		text, _ = r.Cookie(s.name)
-	case inParameter:
-		text, _ = Parameter(r.Query(), s.name)
+		return r.Query()
+	case inRawPath:
+		return r.Path()
+	case inTarget:
+		return r.Target()
 	}
-	return text
+	return path
 }
 
 // clue is a text without which a rule does not match.
@@ -66,12 +64,12 @@ func (c *condition) clues(all []clue) []clue {
 	}
 	all = appendClues(all, subject{part: inHost}, c.host)
 	all = appendClues(all, subject{part: inQuery}, c.wholeQuery)
-	for in, fields := range [...][]field{inHeader: c.headers, inCookie: c.cookies, inParameter: c.query} {
-		for _, f := range fields {
-			s := subject{requestPart(in), f.name}
-			if all = appendClues(all, s, f.regex); f.value != "" {
-				all = append(all, clue{s, f.value, true})
-			}
+	for _, raw := range c.raw {
+		all = appendClues(all, subject{part: raw.part}, raw.regex)
+	}
+	for _, f := range c.fields {
+		if all = appendClues(all, f.subject, f.regex); f.value != "" {
+			all = append(all, clue{f.subject, f.value, true})
 		}
 	}
 	return all

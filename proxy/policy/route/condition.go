@@ -8,31 +8,37 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pharos-lb/pharos/proxy/policy"
 	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 )
 
 // condition has the conditions of a rule except host and path.
 type condition struct {
-	methods                 []string
-	headers, cookies, query []field
-	sources                 *sources    // nil: any client
-	host                    *dfa.Regexp // nil: any that the host of the rule matches
-	wholeQuery              *dfa.Regexp // nil: any
-	count                   int         // number of conditions; see the package's comment, "Order"
+	methods    []string
+	fields     []field // These are the header fields, the cookies and the parameters.
+	raw        []rawCondition
+	sources    *sources    // nil: any client
+	host       *dfa.Regexp // nil: any that the host of the rule matches
+	wholeQuery *dfa.Regexp // nil: any
+	count      int         // number of conditions; see the package's comment, "Order"
 }
 
 // field is a compiled Field.
 type field struct {
-	name   string
-	value  string // compared when not empty
-	regex  *dfa.Regexp
-	absent bool
+	subject subject
+	value   string // compared when not empty
+	regex   *dfa.Regexp
+	absent  bool
+}
+
+// rawCondition is a compiled Raw.
+type rawCondition struct {
+	part  requestPart
+	regex *dfa.Regexp
 }
 
 // holds reports whether a request meets the condition. It checks cheap
 // conditions first.
-func (c *condition) holds(r policy.Request) bool {
+func (c *condition) holds(r Request) bool {
 	if len(c.methods) > 0 && !oneOf(c.methods, r.Method()) {
 		return false
 	}
@@ -42,20 +48,13 @@ func (c *condition) holds(r policy.Request) bool {
 	if c.host != nil && !c.host.Match(r.Host()) {
 		return false
 	}
-	for i := range c.headers {
-		f := &c.headers[i]
-		if value, ok := r.Header(f.name); !f.holds(value, ok) {
+	for i := range c.fields {
+		if !c.fields[i].holds(r) {
 			return false
 		}
 	}
-	for i := range c.cookies {
-		f := &c.cookies[i]
-		if value, ok := r.Cookie(f.name); !f.holds(value, ok) {
-			return false
-		}
-	}
-	for i := range c.query {
-		if f := &c.query[i]; !f.holdsQuery(r.Query()) {
+	for _, raw := range c.raw {
+		if !raw.regex.Match(raw.part.of(nil, r)) {
 			return false
 		}
 	}
@@ -71,37 +70,24 @@ func oneOf(list []string, b []byte) bool {
 	return false
 }
 
-func (f *field) holds(value []byte, ok bool) bool {
+func (f *field) holds(r Request) bool { return f.subject.has(r, f.accepts) != f.absent }
+
+// accepts compares one value. It decodes a parameter only if necessary.
+func (f *field) accepts(value []byte) bool {
+	encoded := f.subject.part == inParameter
 	switch {
-	case !ok || f.absent:
-		return ok != f.absent
+	case f.value != "" && encoded:
+		return equalDecoded(value, f.value)
 	case f.value != "":
 		return string(value) == f.value
-	case f.regex != nil:
-		return f.regex.Match(value)
-	}
-	return true
-}
-
-// holdsQuery is like holds, for a query parameter. It decodes the value only if
-// necessary.
-func (f *field) holdsQuery(query []byte) bool {
-	raw, ok := Parameter(query, f.name)
-	switch {
-	case !ok || f.absent:
-		return ok != f.absent
-	case f.value != "":
-		return equalDecoded(raw, f.value)
 	case f.regex == nil:
 		return true
-	case bytes.IndexByte(raw, '%') < 0 && bytes.IndexByte(raw, '+') < 0:
-		return f.regex.Match(raw)
-	case len(raw) > maxNormal:
-		return false
+	case !encoded || bytes.IndexByte(value, '%') < 0 && bytes.IndexByte(value, '+') < 0:
+		return f.regex.Match(value)
 	}
 	s := scratches.Get().(*scratch)
 	defer scratches.Put(s)
-	return f.regex.Match(AppendDecoded(s.a[:0], raw))
+	return f.regex.Match(AppendDecoded(s.a[:0], value)) // A longer value allocates, since padding must not get it past a rule.
 }
 
 // sources is a set of prefixes of the same length, so that one binary search
@@ -156,10 +142,19 @@ func (d *draft) compileConditions(r Rule, key string) []*condition {
 	}
 	c := condition{
 		methods: r.Methods,
-		headers: compileFields(r.Headers, strings.ToLower),
-		cookies: compileFields(r.Cookies, asIs),
-		query:   compileFields(r.Query, asIs),
-		count:   len(r.Headers) + len(r.Cookies) + len(r.Query),
+		count:   len(r.Headers) + len(r.Cookies) + len(r.Query) + len(r.Raw),
+	}
+	for in, fields := range [...][]Field{inHeader: r.Headers, inCookie: r.Cookies, inParameter: r.Query} {
+		for _, f := range fields {
+			c.fields = append(c.fields, compileField(f, requestPart(in)))
+		}
+	}
+	for _, raw := range r.Raw {
+		part, regex := inRawPath, raw.PathRegex
+		if regex == "" {
+			part, regex = inTarget, raw.TargetRegex
+		}
+		c.raw = append(c.raw, rawCondition{part, dfa.MustCompile(Whole(regex))})
 	}
 	if len(r.Methods) > 0 {
 		c.count++
@@ -195,28 +190,27 @@ func (d *draft) compileConditions(r Rule, key string) []*condition {
 	return all
 }
 
-func compileFields(fields []Field, canonical func(string) string) []field {
-	all := make([]field, 0, len(fields))
-	for _, f := range fields {
-		c := field{name: canonical(f.Name), value: f.Value, absent: f.Absent}
-		if f.Regex != "" {
-			c.regex = dfa.MustCompile(Whole(f.Regex))
-		}
-		all = append(all, c)
+func compileField(f Field, in requestPart) field {
+	if in == inHeader {
+		f.Name = strings.ToLower(f.Name)
 	}
-	return all
+	c := field{subject: subject{in, f.Compare.choice(), f.Name}, value: f.Value, absent: f.Absent}
+	if f.Regex != "" {
+		c.regex = dfa.MustCompile(Whole(f.Regex))
+	}
+	return c
 }
 
 // conditionKey returns the conditions of a rule, except host and path, in a
 // canonical form.
 func (r Rule) conditionKey() string {
-	if r.HostRegex == "" && r.QueryRegex == "" && len(r.Methods)+len(r.Headers)+len(r.Cookies)+len(r.Query)+len(r.Sources) == 0 {
+	if r.HostRegex == "" && r.QueryRegex == "" && len(r.Methods)+len(r.Headers)+len(r.Cookies)+len(r.Query)+len(r.Raw)+len(r.Sources) == 0 {
 		return "" // most rules have none, and to format that would take half of their time
 	}
 	fields := func(list []Field, canonical func(string) string) []string {
 		var all []string
 		for _, f := range list {
-			all = append(all, fmt.Sprintf("%q=%q~%q%t", canonical(f.Name), f.Value, f.Regex, f.Absent))
+			all = append(all, fmt.Sprintf("%q=%q~%q%t%s", canonical(f.Name), f.Value, f.Regex, f.Absent, cmp.Or(f.Compare, First)))
 		}
 		slices.Sort(all)
 		return all
@@ -225,6 +219,6 @@ func (r Rule) conditionKey() string {
 	slices.Sort(methods)
 	prefixes := slices.Clone(r.Sources)
 	slices.SortFunc(prefixes, netip.Prefix.Compare)
-	return fmt.Sprintf("%q %q %q %q %q %q %v", r.HostRegex, r.QueryRegex, methods, fields(r.Headers, strings.ToLower),
+	return fmt.Sprintf("%q %q %q %q %q %q %q %v", r.HostRegex, r.QueryRegex, r.Raw, methods, fields(r.Headers, strings.ToLower),
 		fields(r.Cookies, asIs), fields(r.Query, asIs), prefixes)
 }

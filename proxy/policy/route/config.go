@@ -19,15 +19,15 @@ type Rule struct {
 	Path     string
 	PathKind PathKind // default Prefix
 	Methods  []string // case matters (RFC 9110 section 9.1)
-	Headers  []Field  // case of names does not matter; only the first field of a name counts
+	Headers  []Field  // case of names does not matter
 	Cookies  []Field
 	// Query has conditions on query parameters. Names and values are
 	// percent-decoded, and + means a space. A percent sign that does not begin
-	// a valid encoding is taken literally. Only the first parameter of a name
-	// counts.
+	// a valid encoding is taken literally.
 	Query []Field
 	// QueryRegex is RE2 that must match the whole query, as it was sent. It counts as one further condition.
 	QueryRegex string
+	Raw        []Raw // Each counts as one further condition, and all must hold.
 	// Sources are the clients' networks. IPv4 networks must not be written as
 	// IPv4-mapped IPv6.
 	Sources []netip.Prefix
@@ -48,8 +48,15 @@ const (
 // Field is a condition on a field, cookie or parameter. Without Value and
 // Regex, it only has to be present.
 type Field struct {
-	Name   string
-	Value  string // the value must be equal to this
-	Regex  string // RE2 that must match the whole value; not with Value
-	Absent bool   // the field must not be present; not with Value or Regex
+	Name    string
+	Value   string  // the value must be equal to this
+	Regex   string  // RE2 that must match the whole value; not with Value
+	Absent  bool    // the field must not be present; not with Value or Regex
+	Compare Compare // The default is First. Only header fields have items.
+}
+
+// Raw is a condition on a request as the client has spelled it. It has one of its regexes, which must match the whole text.
+type Raw struct {
+	PathRegex   string
+	TargetRegex string // The target is the path with the query.
 }

@@ -12,7 +12,7 @@
 //     first use for that host; then no path
 //  3. the number of further conditions, more first. All methods together count
 //     as one, all sources together as one, a regex for the host as one, and each
-//     header, cookie and query parameter as one
+//     header, cookie, query parameter and raw condition as one
 //  4. the length of the source prefix that contains the client, longer first;
 //     rules without sources last
 //  5. the order in the configuration
@@ -84,7 +84,7 @@
 //
 // The path of a rule may be written decoded or encoded: "/a b" and "/a%20b" are
 // equal. Regexes are matched against the readings, which have a space and not
-// %20.
+// %20. Only a [Raw] condition sees the path as it was sent.
 //
 // # Other normalizations
 //

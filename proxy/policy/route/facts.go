@@ -5,21 +5,13 @@ import (
 	"hash/fnv"
 	"slices"
 	"strings"
-
-	"github.com/pharos-lb/pharos/proxy/policy"
-	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 )
 
 // Facts are the conditions on header fields and cookies that the rules of a listener have. They let the proxy
 // record which conditions a request meets without storing its values, which may be secret.
 type Facts struct {
 	names  []string // see FactName
-	fields []factField
-}
-
-type factField struct {
-	field
-	cookie bool
+	fields []field
 }
 
 // maxFacts is how many conditions fit into the result of Met. Further ones count as unknown.
@@ -29,8 +21,8 @@ const maxFacts = 64
 func FactsOf(rules []Rule) *Facts {
 	f := &Facts{}
 	for _, r := range rules {
-		f.add(r.Headers, false, strings.ToLower)
-		f.add(r.Cookies, true, asIs)
+		f.add(r.Headers, inHeader)
+		f.add(r.Cookies, inCookie)
 	}
 	if len(f.names) == 0 {
 		return nil
@@ -38,37 +30,26 @@ func FactsOf(rules []Rule) *Facts {
 	return f
 }
 
-func (f *Facts) add(conditions []Field, cookie bool, canonical func(string) string) {
+func (f *Facts) add(conditions []Field, in requestPart) {
 	for _, c := range conditions {
 		if len(f.names) == maxFacts {
 			return
 		}
-		name := factName(c, cookie)
+		name := factName(c, in == inCookie)
 		if slices.Contains(f.names, name) {
 			continue
 		}
-		own := field{name: canonical(c.Name), value: c.Value, absent: c.Absent}
-		if c.Regex != "" {
-			own.regex = dfa.MustCompile(Whole(c.Regex))
-		}
-		f.names, f.fields = append(f.names, name), append(f.fields, factField{own, cookie})
+		f.names, f.fields = append(f.names, name), append(f.fields, compileField(c, in))
 	}
 }
 
 // Met returns a bit for each condition that a request meets. It does not allocate.
-func (f *Facts) Met(r policy.Request) (met uint64) {
+func (f *Facts) Met(r Request) (met uint64) {
 	if f == nil {
 		return 0
 	}
 	for i := range f.fields {
-		one := &f.fields[i]
-		value, ok := []byte(nil), false
-		if one.cookie {
-			value, ok = r.Cookie(one.name)
-		} else {
-			value, ok = r.Header(one.name)
-		}
-		if one.holds(value, ok) {
+		if f.fields[i].holds(r) {
 			met |= 1 << i
 		}
 	}
@@ -108,6 +89,6 @@ func factName(c Field, cookie bool) string {
 		c.Name = strings.ToLower(c.Name)
 	}
 	h := fnv.New64a()
-	_, _ = fmt.Fprintf(h, "%t %q=%q~%q%t", cookie, c.Name, c.Value, c.Regex, c.Absent)
+	_, _ = fmt.Fprintf(h, "%t %q=%q~%q%t%s", cookie, c.Name, c.Value, c.Regex, c.Absent, c.Compare)
 	return fmt.Sprintf("fact-%016x", h.Sum64())
 }

@@ -5,8 +5,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-
-	"github.com/pharos-lb/pharos/proxy/policy"
 )
 
 // never is greater than the index of any rule.
@@ -14,7 +12,7 @@ const never = math.MaxInt32
 
 // findListed returns the first rule of the configuration that matches, or None. It looks at the same places as
 // find, but at all of them, since any of them may hold the first rule.
-func (t *Table) findListed(h uint32, path []byte, r policy.Request) int {
+func (t *Table) findListed(h uint32, path []byte, r Request) int {
 	best := int32(never)
 	for h != 0 {
 		at := &t.hosts[h]
@@ -32,7 +30,7 @@ func (t *Table) findListed(h uint32, path []byte, r policy.Request) int {
 
 // earlierPath returns the first rule of a host that has a path and matches, if it comes before best.
 // Otherwise it returns best.
-func (t *Table) earlierPath(h *host, path []byte, best int32, r policy.Request) int32 {
+func (t *Table) earlierPath(h *host, path []byte, best int32, r Request) int32 {
 	if h.root != 0 && path[0] == '/' { // not "*"
 		n, whole := t.walk(h.root, path[1:])
 		if whole {
@@ -58,7 +56,7 @@ func (t *Table) earlierPath(h *host, path []byte, best int32, r policy.Request) 
 
 // earlier returns the first rule of a list whose conditions hold, if it comes before best. Otherwise
 // it returns best.
-func (t *Table) earlier(l *list, best int32, r policy.Request) int32 {
+func (t *Table) earlier(l *list, best int32, r Request) int32 {
 	if l.begin == l.after {
 		if l.rule != None && l.rule < best {
 			return l.rule
@@ -69,7 +67,7 @@ func (t *Table) earlier(l *list, best int32, r policy.Request) int32 {
 }
 
 // findListedUnread is findUnread for the listed order.
-func (t *Table) findListedUnread(h uint32, r policy.Request, why Reason) (int, Reason) {
+func (t *Table) findListedUnread(h uint32, r Request, why Reason) (int, Reason) {
 	best, path := int32(never), int32(never)
 	for h != 0 {
 		at := &t.hosts[h]

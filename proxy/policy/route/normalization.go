@@ -3,8 +3,6 @@ package route
 import (
 	"bytes"
 	"slices"
-
-	"github.com/pharos-lb/pharos/proxy/policy"
 )
 
 // Normalization says by which reading of a path a rule is found; see the package's comment, "Other normalizations".
@@ -82,7 +80,7 @@ func (t *Table) With(p Paths) *Table {
 }
 
 // findNormalised is Find for a path that is not plain, with another normalization than Strict.
-func (t *Table) findNormalised(h uint32, path []byte, r policy.Request) (int, Reason) {
+func (t *Table) findNormalised(h uint32, path []byte, r Request) (int, Reason) {
 	if len(path) > maxNormal {
 		return t.findUnread(h, r, LongPath)
 	}
@@ -105,7 +103,7 @@ func (t *Table) findNormalised(h uint32, path []byte, r policy.Request) (int, Re
 
 // getsPast reports whether a server could interpret a path as one whose rule has stricter guards than the
 // given rule. own is the reading by which that rule was found, and buffer has room for another one.
-func (t *Table) getsPast(rule int, h uint32, path, own, buffer []byte, r policy.Request) bool {
+func (t *Table) getsPast(rule int, h uint32, path, own, buffer []byte, r Request) bool {
 	passed := t.paths.guard(rule)
 	if !passed.HandsOn {
 		return false

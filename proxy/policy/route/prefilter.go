@@ -6,7 +6,6 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/pharos-lb/pharos/proxy/policy"
 	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 )
 
@@ -120,7 +119,7 @@ func (x *subjectIndex) place(t trigram) (word *uint64, bit uint64) {
 }
 
 // each calls try for those of n items that can match, in their order, until it returns false.
-func (f prefilter) each(n int, path []byte, r policy.Request, try func(item int) bool) {
+func (f prefilter) each(n int, path []byte, r Request, try func(item int) bool) {
 	for i := 0; f == nil && i < n; i++ {
 		if !try(i) {
 			return
@@ -130,7 +129,14 @@ func (f prefilter) each(n int, path []byte, r policy.Request, try func(item int)
 		candidates := f[k].always
 		for i := range f[k].subjects {
 			x := &f[k].subjects[i]
-			x.find(x.subject.of(path, r), &candidates)
+			if x.subject.part < inHeader {
+				x.find(x.subject.part.of(path, r), &candidates)
+				continue
+			}
+			x.subject.has(r, func(value []byte) bool {
+				x.find(value, &candidates)
+				return false // The other values can add further candidates.
+			})
 		}
 		for i, word := range &candidates {
 			for ; word != 0; word &= word - 1 {

@@ -5,6 +5,12 @@ import "bytes"
 // Parameter returns the value, as sent, of the first parameter of this name in
 // a query (URL Standard, application/x-www-form-urlencoded parsing).
 func Parameter(query []byte, name string) (raw []byte, ok bool) {
+	raw, _, ok = nextParameter(query, name)
+	return raw, ok
+}
+
+// nextParameter also returns the query after that parameter.
+func nextParameter(query []byte, name string) (raw, rest []byte, ok bool) {
 	for len(query) > 0 {
 		pair := query
 		if i := bytes.IndexByte(query, '&'); i >= 0 {
@@ -17,10 +23,10 @@ func Parameter(query []byte, name string) (raw []byte, ok bool) {
 		}
 		key, value, _ := bytes.Cut(pair, []byte{'='})
 		if equalDecoded(key, name) {
-			return value, true
+			return value, query, true
 		}
 	}
-	return nil, false
+	return nil, nil, false
 }
 
 // equalDecoded reports whether a part of a query, after decoding, equals want.

@@ -6,15 +6,13 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/pharos-lb/pharos/proxy/policy"
 )
 
 // The reference implements the package's comment as simply as possible. For
 // each host, it sorts the rules by the documented order and tries one after
 // another.
 
-func referenceFind(rules []Rule, listed bool, r policy.Request) (int, Reason) {
+func referenceFind(rules []Rule, listed bool, r Request) (int, Reason) {
 	match := referenceMatch
 	if listed {
 		match = referenceListed
@@ -36,7 +34,7 @@ func referenceFind(rules []Rule, listed bool, r policy.Request) (int, Reason) {
 }
 
 // referenceListed is referenceMatch for the listed order.
-func referenceListed(rules []Rule, r policy.Request, path *string) (int, Reason) {
+func referenceListed(rules []Rule, r Request, path *string) (int, Reason) {
 	host := strings.TrimSuffix(string(r.Host()), ".")
 	for i, rule := range rules {
 		switch {
@@ -58,7 +56,7 @@ func referenceHost(h, host string) bool {
 
 // referenceMatch matches one normalised path. It is nil if the path cannot be
 // normalised.
-func referenceMatch(rules []Rule, r policy.Request, path *string) (int, Reason) {
+func referenceMatch(rules []Rule, r Request, path *string) (int, Reason) {
 	host := strings.TrimSuffix(string(r.Host()), ".")
 	levels := []string{}
 	for _, rule := range rules {
@@ -161,7 +159,7 @@ func referencePath(rule Rule, path string) bool {
 	return path == want || strings.HasPrefix(path, want+"/")
 }
 
-func referenceHolds(rule Rule, r policy.Request) bool {
+func referenceHolds(rule Rule, r Request) bool {
 	if rule.QueryRegex != "" && !regexp.MustCompile(Whole(rule.QueryRegex)).Match(r.Query()) {
 		return false
 	}

@@ -3,18 +3,17 @@ package route
 import (
 	"net/netip"
 	"strings"
-
-	"github.com/pharos-lb/pharos/proxy/policy"
 )
 
-// request is a policy.Request with plain values.
+// request is a Request with plain values.
 type request struct {
-	method, host, path, query []byte
-	headers, cookies          map[string][]byte
-	client                    netip.Addr
+	method, host, path, query, target []byte
+	headers, cookies                  map[string][]byte
+	repeated                          map[string][][]byte // These values follow the one in headers.
+	client                            netip.Addr
 }
 
-var _ policy.Request = (*request)(nil)
+var _ Request = (*request)(nil)
 
 func (r *request) Method() []byte { return r.method }
 func (r *request) Host() []byte   { return r.host }
@@ -31,12 +30,24 @@ func (r *request) Cookie(name string) ([]byte, bool) {
 }
 func (r *request) Client() netip.Addr { return r.client }
 
+func (r *request) Target() []byte { return r.target }
+
+func (r *request) NextHeader(lower string, from int) ([]byte, int, bool) {
+	if v, ok := r.headers[lower]; ok && from == 0 {
+		return v, 1, true
+	}
+	if all := r.repeated[lower]; from > 0 && from <= len(all) {
+		return all[from-1], from + 1, true
+	}
+	return nil, from, false
+}
+
 // get returns a GET request for a URL without its scheme.
 func get(url string) *request {
 	i := strings.IndexByte(url, '/')
 	path, query, _ := strings.Cut(url[i:], "?")
 	return &request{
-		method: []byte("GET"), host: []byte(url[:i]), path: []byte(path), query: []byte(query),
+		method: []byte("GET"), host: []byte(url[:i]), path: []byte(path), query: []byte(query), target: []byte(url[i:]),
 		headers: map[string][]byte{}, cookies: map[string][]byte{}, client: netip.MustParseAddr("192.0.2.1"),
 	}
 }

@@ -219,7 +219,7 @@ func TestQuery(t *testing.T) {
 		{"regex", Field{Name: "a", Regex: "[0-9]+"}, "a=12", true},
 		{"regex on the whole value", Field{Name: "a", Regex: "1|2"}, "a=12", false},
 		{"regex on what is decoded", Field{Name: "a", Regex: "b c"}, "a=b+%63", true},
-		{"regex on more than can be decoded", Field{Name: "a", Regex: ".*"}, "a=%20" + strings.Repeat("a", maxNormal), false},
+		{"regex on more than the buffer holds", Field{Name: "a", Regex: ".*"}, "a=%20" + strings.Repeat("a", maxNormal), true},
 		{"empty pairs", Field{Name: "a"}, "&&=&a", true},
 		{"a second = is of the value", Field{Name: "a", Value: "b=c"}, "a=b=c", true},
 		{"semicolons do not part", Field{Name: "a", Value: "1"}, "b=2;a=1", false},

@@ -3,8 +3,6 @@ package route
 import (
 	"bytes"
 	"sync"
-
-	"github.com/pharos-lb/pharos/proxy/policy"
 )
 
 // None is the result of Match and Find if no rule applies to a request.
@@ -101,13 +99,13 @@ type scratch struct{ a, b [maxNormal]byte }
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
 
 // Match returns the index of the rule that applies to a request, or None.
-func (t *Table) Match(r policy.Request) int {
+func (t *Table) Match(r Request) int {
 	rule, _ := t.Find(r)
 	return rule
 }
 
 // Find is like Match, and also returns the reason if the result is None.
-func (t *Table) Find(r policy.Request) (int, Reason) {
+func (t *Table) Find(r Request) (int, Reason) {
 	h := t.host(r.Host())
 	path := r.Path()
 	n := t.paths.Normalization
@@ -175,7 +173,7 @@ func (t *Table) wild(name []byte) uint32 {
 }
 
 // find returns the rule for a path that is in normal form, or None.
-func (t *Table) find(h uint32, path []byte, r policy.Request) int {
+func (t *Table) find(h uint32, path []byte, r Request) int {
 	if t.listed {
 		return t.findListed(h, path, r)
 	}
@@ -195,7 +193,7 @@ func (t *Table) find(h uint32, path []byte, r policy.Request) int {
 }
 
 // findPath tries the rules of a host that have a path.
-func (t *Table) findPath(h *host, path []byte, r policy.Request) int {
+func (t *Table) findPath(h *host, path []byte, r Request) int {
 	if h.root != 0 && path[0] == '/' { // not "*"
 		n, whole := t.walk(h.root, path[1:])
 		if whole {
@@ -251,7 +249,7 @@ func (t *Table) walk(root uint32, rest []byte) (last uint32, whole bool) {
 // findUnread finds a rule for a request whose path has no reading. If it
 // reaches a host with rules that have a path, it returns None and the reason
 // why.
-func (t *Table) findUnread(h uint32, r policy.Request, why Reason) (int, Reason) {
+func (t *Table) findUnread(h uint32, r Request, why Reason) (int, Reason) {
 	if t.listed {
 		return t.findListedUnread(h, r, why)
 	}
@@ -269,7 +267,7 @@ func (t *Table) findUnread(h uint32, r policy.Request, why Reason) (int, Reason)
 }
 
 // first returns the first rule of a list whose conditions hold, or None.
-func (t *Table) first(l *list, r policy.Request) int {
+func (t *Table) first(l *list, r Request) int {
 	if l.begin == l.after {
 		return int(l.rule)
 	}
@@ -281,7 +279,7 @@ func (t *Table) first(l *list, r policy.Request) int {
 
 // search returns the rule of the first entry of a list whose conditions hold, or else limit. It stops at a rule that
 // is not below limit.
-func (t *Table) search(l *list, limit int32, r policy.Request) int32 {
+func (t *Table) search(l *list, limit int32, r Request) int32 {
 	entries := t.entries[l.begin:l.after]
 	var filter prefilter
 	if len(entries) >= longList {

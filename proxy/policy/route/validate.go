@@ -22,6 +22,11 @@ func (v *validator) rule(i int, r *Rule) {
 	}
 	v.regex(at, ".host_regex", r.HostRegex)
 	v.regex(at, ".query_regex", r.QueryRegex)
+	for j, raw := range r.Raw {
+		at := at + ".raw[" + strconv.Itoa(j) + "]"
+		v.regex(at, ".path_regex", raw.PathRegex)
+		v.regex(at, ".target_regex", raw.TargetRegex)
+	}
 	v.fields(at, ".headers", r.Headers, isToken, strings.ToLower)
 	v.fields(at, ".cookies", r.Cookies, isToken, asIs)
 	v.fields(at, ".query", r.Query, nil, asIs)
@@ -60,10 +65,11 @@ func (v *validator) fields(at, key string, fields []Field, isName func(string) b
 			if canonical(o.Name) != canonical(c.Name) {
 				continue
 			}
+			sameValue := o.Compare.choice() == c.Compare.choice() && !c.Compare.choice().any
 			switch {
 			case o == c:
 				v.faults.Add(at, "repeats [%d]", j)
-			case o.Absent != c.Absent, o.Value != "" && c.Value != "" && o.Value != c.Value:
+			case o.Absent != c.Absent, o.Value != "" && c.Value != "" && o.Value != c.Value && sameValue:
 				v.faults.Add(at, "contradicts [%d], and both must match: write alternatives as a regex, or as another rule", j)
 			}
 		}

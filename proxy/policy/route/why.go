@@ -5,13 +5,11 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
-
-	"github.com/pharos-lb/pharos/proxy/policy"
 )
 
 // Why returns the first condition of a rule that a request does not meet, in words such as "the method is not GET". It
 // returns "" if the request meets all. Whether a condition holds is decided by a table of that condition alone.
-func Why(rule Rule, n Normalization, r policy.Request) string {
+func Why(rule Rule, n Normalization, r Request) string {
 	for _, part := range parts(rule) {
 		t, err := Compile([]Rule{part.rule})
 		if err != nil {
@@ -32,7 +30,7 @@ func Why(rule Rule, n Normalization, r policy.Request) string {
 }
 
 // OtherHost reports whether a rule is for other hosts than the request's.
-func OtherHost(rule Rule, r policy.Request) bool {
+func OtherHost(rule Rule, r Request) bool {
 	return len(rule.Hosts)+len(rule.HostRegex) > 0 && Why(Rule{Hosts: rule.Hosts, HostRegex: rule.HostRegex}, Strict, r) != ""
 }
 
@@ -78,17 +76,28 @@ func parts(r Rule) (all []part) {
 	if r.QueryRegex != "" {
 		add(Rule{QueryRegex: r.QueryRegex}, "the query does not match %s", r.QueryRegex)
 	}
+	for _, raw := range r.Raw {
+		if raw.PathRegex != "" {
+			add(Rule{Raw: []Raw{raw}}, "the raw path does not match %s", raw.PathRegex)
+		} else {
+			add(Rule{Raw: []Raw{raw}}, "the raw path with its query does not match %s", raw.TargetRegex)
+		}
+	}
 	return all
 }
 
 func (f *Field) failure(kind string) string {
+	which := ""
+	if f.Compare != "" {
+		which = fmt.Sprintf(" (compare: %s)", f.Compare)
+	}
 	switch {
 	case f.Absent:
 		return fmt.Sprintf("there is a %s %s", kind, f.Name)
 	case f.Value != "":
-		return fmt.Sprintf("the %s %s is not %q", kind, f.Name, f.Value)
+		return fmt.Sprintf("the %s %s is not %q", kind, f.Name, f.Value) + which
 	case f.Regex != "":
-		return fmt.Sprintf("the %s %s does not match %s", kind, f.Name, f.Regex)
+		return fmt.Sprintf("the %s %s does not match %s", kind, f.Name, f.Regex) + which
 	}
 	return fmt.Sprintf("there is no %s %s", kind, f.Name)
 }
