@@ -109,8 +109,13 @@ func isMeant(d compare.Difference) bool {
 // converted converts a file of HAProxy.
 func converted(t *testing.T, file convert.Source) (api.Configuration, []convert.Entry) {
 	t.Helper()
+	return convertedBy(t, haproxy.Read, file)
+}
+
+func convertedBy(t *testing.T, read func(*convert.Draft, convert.Source) error, file convert.Source) (api.Configuration, []convert.Entry) {
+	t.Helper()
 	draft := &convert.Draft{System: convert.ThisMachine{}}
-	if err := haproxy.Read(draft, file); err != nil {
+	if err := read(draft, file); err != nil {
 		t.Fatal(err)
 	}
 	document, err := draft.Document([]netip.Addr{netip.MustParseAddr("192.0.2.10")})
@@ -124,8 +129,8 @@ func converted(t *testing.T, file convert.Source) (api.Configuration, []convert.
 	return found.Config, draft.Entries
 }
 
-// sameAnswers compares the load balancer at 192.0.2.10 with a configuration.
-func sameAnswers(t *testing.T, config api.Configuration, entries []convert.Entry, requests string, each func(compare.Outcome)) {
+// startTrial serves a configuration until the test ends. With the options, a comparison names the routes.
+func startTrial(t *testing.T, config api.Configuration) (*node.Trial, []node.TrialListener, compare.Options) {
 	t.Helper()
 	trial, err := node.NewTrial(config, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -134,11 +139,21 @@ func sameAnswers(t *testing.T, config api.Configuration, entries []convert.Entry
 	running, end := context.WithCancel(context.WithoutCancel(t.Context()))
 	ended := make(chan error, 1)
 	go func() { ended <- trial.Run(running) }()
-	defer func() { end(); <-ended }()
+	t.Cleanup(func() { end(); <-ended })
 	places, err := trial.Start(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
+	return trial, places, compare.Options{Explain: func(d *compare.Door, a *compare.Answer) compare.Place {
+		route, pool, server := trial.Place(d.Name, a.Client, a.Header)
+		return compare.Place{Route: route, Pool: pool, Server: server}
+	}}
+}
+
+// sameAnswers compares the load balancer at 192.0.2.10 with a configuration.
+func sameAnswers(t *testing.T, config api.Configuration, entries []convert.Entry, requests string, each func(compare.Outcome)) {
+	t.Helper()
+	trial, places, options := startTrial(t, config)
 	p := &proof{
 		proofFlags: proofFlags{old: []string{"http://192.0.2.10"}, most: 150, allMethods: true}, entries: entries, config: config, trial: trial,
 		listeners: map[*compare.Door]api.Listener{},
@@ -146,10 +161,6 @@ func sameAnswers(t *testing.T, config api.Configuration, entries []convert.Entry
 	if err := p.findDoors(t.Context(), places); err != nil {
 		t.Fatal(err)
 	}
-	options := compare.Options{Explain: func(d *compare.Door, a *compare.Answer) compare.Place {
-		route, pool, server := trial.Place(d.Name, a.Client, a.Header)
-		return compare.Place{Route: route, Pool: pool, Server: server}
-	}}
 	all := func(yield func(compare.Request) bool) {
 		for _, some := range []iter.Seq[compare.Request]{requestsOf(t, p, requests), p.bounded(p.planned(nil))} {
 			for r := range some {

@@ -1,9 +1,7 @@
 package main
 
 import (
-	"context"
 	"iter"
-	"log/slog"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -107,18 +105,8 @@ func besideNginx(t *testing.T, s *sandbox.Sandbox, name string) {
 	}
 	s.Nginx(main, listening...)
 
-	trial, err := node.NewTrial(found.Config, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() { ended <- trial.Run(ctx) }()
-	defer func() { cancel(); <-ended }()
-	places, err := trial.Start(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	_, places, options := startTrial(t, found.Config)
+	options.Tries = 12
 	sameServers(t, found.Config, places)
 	comparesSent := slices.ContainsFunc(draft.Entries, func(e convert.Entry) bool { return strings.Contains(e.Note, "$request_uri is compared") })
 	var asked []compare.Request
@@ -144,10 +132,7 @@ func besideNginx(t *testing.T, s *sandbox.Sandbox, name string) {
 		}
 	}
 	count := 0
-	err = compare.Run(t.Context(), compare.Options{Tries: 12, Explain: func(d *compare.Door, a *compare.Answer) compare.Place {
-		route, pool, server := trial.Place(d.Name, a.Client, a.Header)
-		return compare.Place{Route: route, Pool: pool, Server: server}
-	}}, slices.Values(asked), func(o compare.Outcome) {
+	err = compare.Run(t.Context(), options, slices.Values(asked), func(o compare.Outcome) {
 		count++
 		differences := slices.DeleteFunc(o.Differences, func(d compare.Difference) bool { return alike(o, d, servers) })
 		if o.Err != nil || len(differences) > 0 {

@@ -1,7 +1,9 @@
 package convert
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/registry"
@@ -28,10 +30,10 @@ func (r *Reach) Add(route *registry.Route) bool {
 		path = ""
 	}
 	rest := ""
-	if len(route.HostRegex)+len(route.Methods)+len(route.Headers)+len(route.Cookies)+len(route.Query)+len(route.QueryRegex)+len(route.Sources) > 0 {
-		rest = fmt.Sprintf("%q %q %q %v", route.HostRegex, route.Methods, route.QueryRegex, route.Sources)
+	if len(route.HostRegex)+len(route.Methods)+len(route.Headers)+len(route.Cookies)+len(route.Query)+len(route.QueryRegex)+len(route.Raw)+len(route.Sources) > 0 {
+		rest = fmt.Sprintf("%q %q %q %q %v", route.HostRegex, route.Methods, route.QueryRegex, route.Raw, route.Sources)
 		for i, conditions := range [][]registry.Condition{route.Headers, route.Cookies, route.Query} {
-			for _, c := range conditions {
+			for _, c := range inOrder(conditions) {
 				rest += fmt.Sprintf(" %d%#v", i, c)
 			}
 		}
@@ -59,4 +61,14 @@ func (r *Reach) Add(route *registry.Route) bool {
 		route.Hosts = left
 	}
 	return len(left) > 0
+}
+
+// inOrder returns the conditions of a route sorted, since their order makes no difference to which requests meet them.
+func inOrder(all []registry.Condition) []registry.Condition {
+	if len(all) < 2 {
+		return all
+	}
+	return slices.SortedFunc(slices.Values(all), func(a, b registry.Condition) int {
+		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Value, b.Value), strings.Compare(a.Regex, b.Regex), cmp.Compare(a.Compare, b.Compare))
+	})
 }

@@ -11,8 +11,8 @@ import (
 // PCRE reads a text byte by byte, and RE2 reads characters of UTF-8. So \xC3\xA9 is é for the old load balancer, but Ã© for Pharos.
 
 var (
-	// regexPiece finds quoted text, a class, high bytes with their quantifier, or any other escape.
-	regexPiece = Pattern(`(?s)\\Q.*?(?:\\E|$)|\[\^?\]?(?:\[:\w+:\]|\\.|[^\]])*\]|(?:` + highByte + `)+[*+?{]?|\\.`)
+	// regexPiece finds a class, high bytes with their quantifier, or any other escape.
+	regexPiece = Pattern(`(?s)` + wholeClass + `|(?:` + highByte + `)+[*+?{]?|\\.`)
 	// classPiece finds a range that has all high bytes, one high byte, or any other escape.
 	classPiece = Pattern(`(?s)(?:\\x[0-7][[:xdigit:]]|\\x80|[ -\[\]-~])-\\x[fF]{2}|` + highByte + `|\\.`)
 	highBytes  = Pattern(`^(?:` + highByte + `)+`)
@@ -23,8 +23,8 @@ var (
 
 const highByte = `\\(?:x[89a-fA-F][[:xdigit:]]|x\{[89a-fA-F][[:xdigit:]]\})`
 
-// InCharacters rewrites the bytes beyond ASCII in a regex of PCRE as characters. fold says that letter case does not count.
-func InCharacters(regex string, fold bool) (_ string, err error) {
+// inCharacters rewrites the bytes beyond ASCII in a regex of PCRE as characters. fold says that letter case does not count.
+func inCharacters(regex string, fold bool) (_ string, err error) {
 	if strings.HasPrefix(regex, "(*") {
 		return utfMode().ReplaceAllString(regex, ""), nil // In that mode, PCRE reads characters, too.
 	}
@@ -35,7 +35,7 @@ func InCharacters(regex string, fold bool) (_ string, err error) {
 	if fold || strings.Contains(regex, "(?i") {
 		last = `\x{17E}\x{180}-\x{2129}\x{212B}-\x{10FFFF}` // For RE2, the two characters in the gaps are forms of s and k.
 	}
-	inClass := func(piece string) string {
+	ofClass := func(piece string) string {
 		if len(piece) > 5 && strings.EqualFold(piece[len(piece)-5:], `-\xff`) {
 			return piece[:len(piece)-4] + last
 		}
@@ -46,7 +46,7 @@ func InCharacters(regex string, fold bool) (_ string, err error) {
 	}
 	regex = regexPiece().ReplaceAllStringFunc(regex, func(piece string) string {
 		if piece[0] == '[' {
-			return "[" + classPiece().ReplaceAllStringFunc(piece[1:], inClass)
+			return "[" + classPiece().ReplaceAllStringFunc(piece[1:], ofClass)
 		}
 		escapes := highBytes().FindString(piece)
 		if escapes == "" {

@@ -32,7 +32,7 @@ func TestNobodyGetsInWhomHAProxyRefuses(t *testing.T) {
 		},
 		{
 			name:     "a text that is in the query",
-			frontend: " http-request deny if { url_reg -i union.{1,20}select }",
+			frontend: " http-request deny if { url,url_dec -m reg -i union.{1,20}select }",
 			want:     "union", report: "the route matches this only in the path, not in the query",
 		},
 		{

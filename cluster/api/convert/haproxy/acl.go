@@ -3,15 +3,13 @@ package haproxy
 import (
 	"cmp"
 	"fmt"
+	"net"
 	"net/netip"
-	"net/url"
-	"regexp/syntax"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
-	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -276,6 +274,10 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 func (e *sample) compareBy(with comparison) error {
 	isText := e.on == field || e.on == cookie || e.on == query
 	switch way := with.way; {
+	case e.on == secure && way != "" && way != "bool",
+		(e.on == port || e.on == ownPort) && way != "" && way != "int" && way != "str",
+		(e.on == path || e.on == host || e.on == method || e.on == wholeQuery) && (way == "bool" || way == "int"):
+		return unable(fmt.Sprintf("routes cannot compare this value with -m %s", way))
 	case way == "" || way == "found":
 	case e.on == payload:
 		e.behind = e.behind || way == "sub" || way == "end"
@@ -343,7 +345,9 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 			if err != nil {
 				return nil, err
 			}
-			nets = append(nets, n)
+			if nets = append(nets, n); e.on == client && n.Contains(netip.AddrFrom16(netip.IPv4Unspecified().As16())) {
+				nets = append(nets, netip.PrefixFrom(netip.IPv4Unspecified(), 0)) // HAProxy also compares the IPv4-mapped address.
+			}
 		}
 		if len(nets) == 0 {
 			return nil, unable("the networks are missing")
@@ -351,7 +355,8 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 		return newAtom(atom{on: e.on, nets: nets}), nil
 	case count:
 		if strings.EqualFold(e.name, "host") {
-			return hostCount(values), nil
+			holds, err := meetsNumbers(1, values) // Pharos refuses a request that has no host, or several.
+			return certain(truthOf(holds)), err
 		}
 		if number := strings.Join(values, " "); strings.EqualFold(e.name, "content-length") && (number == "gt 1" || number == "ge 2") {
 			return &formula{op: never}, nil // before any rule, HAProxy has refused the request or made one field of them
@@ -369,101 +374,14 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 			return &formula{op: always}, nil // each request has them
 		}
 		if e.on == field && strings.EqualFold(e.name, "cookie") {
-			return cookieIn([]text{{}})
+			return newAtom(atom{on: field, name: e.name, compare: registry.CompareAny}), nil
 		}
 		if e.on == wholeQuery {
 			return newAtom(atom{on: wholeQuery, texts: []text{anyQuery}}), nil
 		}
 		return newAtom(atom{on: e.on, name: e.name}), nil
 	}
-	if e.folder {
-		e.how, values = contain, segments(values)
-	}
-	if e.how == match {
-		values = shortRegexes(values)
-	}
-	texts := make([]text, len(values))
-	for i, v := range values {
-		unfit := notRegex
-		if e.how == match && e.on == field { // In a path, HAProxy sees such bytes percent-encoded.
-			if characters, err := convert.InCharacters(v, fold); err == nil {
-				v, unfit = characters, notRE2
-			}
-		}
-		texts[i] = text{e.how, v, fold}
-		if reason := unfit(texts[i]); reason != "" {
-			return nil, unable(reason)
-		}
-		texts[i] = plainer(texts[i])
-	}
-	for i := range texts {
-		if e.folder && !strings.HasSuffix(texts[i].text, "/") {
-			texts[i].how = end
-		}
-	}
-	switch e.on {
-	case base:
-		return splitBase(texts)
-	case host:
-		c.notePorts(s, e, texts)
-		return c.hostsAtPorts(s, texts)
-	case sni:
-		return hosts(e.on, texts)
-	case path:
-		if slices.ContainsFunc(texts, func(t text) bool { return t.how != match && strings.Contains(t.text, "?") }) {
-			return c.withQuery(s, e, values, fold)
-		}
-		if e.query && !e.decoded && !e.folder && (e.how == contain || !slices.ContainsFunc(texts, func(t text) bool { return !onlyWords(t) })) {
-			inPath, err := c.compare(s, sample{on: path, how: e.how}, values, fold, false)
-			if err != nil {
-				return nil, err
-			}
-			return join(or, inPath, newAtom(atom{on: wholeQuery, texts: texts})), nil
-		}
-		if e.query && !e.folder && e.how != domain && slices.ContainsFunc(texts, func(t text) bool { return t.how != begin }) {
-			if !e.decoded {
-				return c.url(s, texts)
-			}
-			c.partly = pathAlone
-		}
-	case wholeQuery:
-		if e.folder || slices.ContainsFunc(texts, func(t text) bool { return t.holds("") }) {
-			return nil, unable("routes cannot distinguish an empty query from a missing one, or match a query by segments")
-		}
-	case method:
-		if slices.ContainsFunc(texts, func(t text) bool { return t.how != equal || strings.Trim(t.text, "ABCDEFGHIJKLMNOPQRSTUVWXYZ-") != "" }) {
-			return nil, unable("routes can match only complete, upper-case method names")
-		}
-	case field:
-		if strings.EqualFold(e.name, "cookie") {
-			return cookieIn(texts)
-		}
-	}
-	for i, t := range texts {
-		if t.text == "" || len(t.text) > maxCompared || t.how == equal && registry.Unfit("header_value", t.text) != "" || len(e.name) > allowed.ConditionName {
-			return nil, unable("routes cannot match a value that is empty, very long or contains control characters")
-		}
-		if e.list {
-			texts[i] = inList(t)
-		}
-		if e.on == path && t.how != match {
-			if decoded, err := url.PathUnescape(t.text); err == nil && !strings.Contains(strings.ToUpper(t.text), "%2F") && !strings.Contains(t.text, "%25") {
-				texts[i].text = decoded // as the paths that routes are compared with
-			}
-		}
-	}
-	return newAtom(atom{on: e.on, name: e.name, texts: texts}), nil
-}
-
-// onlyWords reports whether a regex is a choice of texts, such as (union|select). So what it finds in a URL is either
-// in the path or in the query.
-func onlyWords(t text) bool {
-	parsed, err := syntax.Parse(t.text, syntax.Perl)
-	if err != nil || t.how != match {
-		return false
-	}
-	all := spellings(parsed)
-	return len(all) > 0 && !slices.ContainsFunc(all, func(s string) bool { return s == "" || strings.ContainsAny(s, "^$*?") })
+	return c.ofTexts(s, e, values, fold)
 }
 
 // whole reports a directive as not possible if its condition left something out.
@@ -472,47 +390,6 @@ func (c *converter) whole(line *directive.Directive) {
 		c.account.Say(line, convert.Lost, c.partly)
 	}
 	c.partly = ""
-}
-
-// splitBase makes conditions on host and path of one on both.
-func splitBase(texts []text) (*formula, error) {
-	var any []*formula
-	for _, t := range texts {
-		name, rest, found := strings.Cut(t.text, "/")
-		switch {
-		case t.how == contain && !found && name != "" && !strings.ContainsAny(name, ":%"):
-			any = append(any, newAtom(atom{on: host, texts: []text{{contain, strings.ToLower(name), false}}}), newAtom(atom{on: path, texts: []text{t}}))
-			continue
-		case t.how != equal && t.how != begin || name == "":
-			return nil, unable("routes match the host and the path separately, not as one string")
-		case !found && t.how == equal:
-			continue // Each path has a slash.
-		case !found:
-			any = append(any, newAtom(atom{on: host, texts: []text{{begin, strings.ToLower(withoutPort(name)), false}}}))
-			continue
-		}
-		any = append(any, join(and,
-			newAtom(atom{on: host, texts: []text{{equal, strings.ToLower(withoutPort(name)), false}}}),
-			newAtom(atom{on: path, texts: []text{{t.how, "/" + rest, t.fold}}})))
-	}
-	return join(or, any...), nil
-}
-
-// cookieIn makes conditions on cookies of those on the whole header field, such as SESSION=abc.
-func cookieIn(texts []text) (*formula, error) {
-	var any []*formula
-	for _, t := range texts {
-		name, value, found := strings.Cut(t.text, "=")
-		if !found || t.how == match || t.how == domain || !isToken(name) {
-			return nil, unable("routes can match only individual cookies: use the route's cookies setting")
-		}
-		a := atom{on: cookie, name: name}
-		if value != "" {
-			a.texts = []text{{begin, value, t.fold}}
-		}
-		any = append(any, newAtom(a))
-	}
-	return join(or, any...), nil
 }
 
 // network reads an address or network, such as 192.0.2.7, 10.0.0.0/8 or 10.0.0.0/255.0.0.0.
@@ -524,11 +401,9 @@ func network(s string) (netip.Prefix, error) {
 	}
 	bits := a.BitLen()
 	if mask, err := netip.ParseAddr(length); found && err == nil && mask.Is4() {
-		bits = 0
-		for _, octet := range mask.As4() {
-			for ; octet&0x80 != 0; octet <<= 1 {
-				bits++
-			}
+		size := 0
+		if bits, size = net.IPMask(mask.AsSlice()).Size(); size == 0 {
+			return netip.Prefix{}, unable(fmt.Sprintf("the mask of %q has gaps: list each network", s))
 		}
 	} else if found {
 		if bits, err = strconv.Atoi(length); err != nil {
@@ -548,23 +423,4 @@ type rule struct {
 	when  *formula
 	does  action
 	stage stage
-}
-
-// hostCount is the condition on how many hosts a request names: always one, since Pharos refuses others.
-func hostCount(values []string) *formula {
-	if number := strings.Join(values, " "); number == "eq 0" || number == "0" || number == "lt 1" || strings.HasPrefix(number, "gt 1") {
-		return &formula{op: never}
-	}
-	return &formula{op: always}
-}
-
-// segments returns texts of which a path has one where it has a value as whole segments: /a/ within it,
-// or /a at its end.
-func segments(values []string) []string {
-	var out []string
-	for _, v := range values {
-		v = "/" + strings.Trim(v, "/")
-		out = append(out, v+"/", v)
-	}
-	return out
 }

@@ -84,14 +84,14 @@ func written(parts []*syntax.Regexp, anchor syntax.Op) (regex string, ok bool) {
 
 // across returns the condition on path and query for a regex that can match the question mark between them. It returns
 // nil for other texts, and if routes cannot have the regex.
-func (c *converter) across(s *section, t text) *formula {
+func across(t text) *formula {
 	parsed, err := syntax.Parse(withoutMargins(t.text), syntax.Perl|syntax.DotNL)
 	if t.how != match || err != nil || !takesQuestionMark(parsed) {
 		return nil
 	}
 	ways, ok := parted(parsed)
 	inPath := func(regex string) *formula {
-		f, err := c.paths(s, []text{{match, regex, t.fold}})
+		f, err := paths([]text{{match, regex, t.fold}})
 		if err != nil {
 			ok = false
 			return &formula{op: never}
@@ -129,17 +129,17 @@ func (c *converter) across(s *section, t text) *formula {
 	return join(or, any...)
 }
 
-// url makes the conditions on path and query of those on the URL.
-func (c *converter) url(s *section, texts []text) (*formula, error) {
+// ofURL makes the conditions on path and query of those on the URL.
+func ofURL(texts []text) (*formula, error) {
 	var any []*formula
 	within := slices.DeleteFunc(slices.Clone(texts), func(t text) bool {
-		f := c.across(s, t)
+		f := across(t)
 		if f != nil {
 			any = append(any, f)
 		}
 		return f != nil
 	})
-	f, err := c.target(s, within)
+	f, err := target(within)
 	if err != nil {
 		return nil, err
 	}

@@ -201,6 +201,9 @@ func (c *converter) redirect(s *section, line *directive.Directive, words []stri
 	if err != nil {
 		return nil, err
 	}
+	if line.Words[0] == "redirect" && !strings.Contains(strings.Join(words, " "), "%[") {
+		words = replaceAll(words, "%", "%%") // Only http-request redirect has samples in its text.
+	}
 	cookie, err := cookieOf(words)
 	if err != nil {
 		return nil, err

@@ -42,6 +42,10 @@ type builder struct {
 	l        *convert.Listener
 	bind     bind
 
+	// guarding says that the present rule answers by itself or asks for a password, so a second value of a field must not
+	// get a request past it. Other rules assume one value, since each combination of values would need a route.
+	guarding bool
+
 	have         conditions
 	assumed      map[string]bool // atoms of which is known that they hold, or not
 	changes      []*rule
@@ -116,6 +120,9 @@ func (b *builder) known(a *atom) truth {
 			holds = v
 			break
 		}
+		if triesEach(a.compare) {
+			return b.have.knownOfValues(a, !b.guarding)
+		}
 		return b.have.known(a)
 	}
 	if holds {
@@ -126,10 +133,10 @@ func (b *builder) known(a *atom) truth {
 
 // run makes the routes for all requests that have come so far. The last rule always ends the search.
 func (b *builder) run(rules []*rule) {
-	changes := len(b.changes)
+	changes, guarding := len(b.changes), b.guarding
 	var denied []string
 	defer func() {
-		b.changes = b.changes[:changes]
+		b.changes, b.guarding = b.changes[:changes], guarding
 		for _, key := range denied {
 			delete(b.assumed, key)
 		}
@@ -143,6 +150,7 @@ func (b *builder) run(rules []*rule) {
 			return
 		}
 		r := rules[i]
+		b.guarding = r.does.answer != nil && !r.does.pool || r.does.asks != nil
 		// A long condition costs more, and each of its parts is compared with the changes so far.
 		b.work += r.when.size() * (8 + len(b.changes))
 		b.c.draft.Spend(r.line.At, b.work/workOfUnit)
@@ -328,7 +336,7 @@ func (b *builder) add(route registry.Route, r *rule, changes *changes, path stri
 		return
 	}
 	b.c.draft.Spend(r.line.At, convert.CostOf(&route)+len(b.changes))
-	if !b.reaches(&route) {
+	if !b.reach.Add(&route) {
 		return
 	}
 	p := pending{name: r.does.answer(b, &route), lines: []*directive.Directive{r.line}}
@@ -347,15 +355,6 @@ func (b *builder) add(route registry.Route, r *rule, changes *changes, path stri
 	}
 	p.route = route
 	b.keep(p)
-}
-
-// reaches reports whether a request can reach the next route, and takes the hosts out of it that earlier ones have.
-func (b *builder) reaches(route *registry.Route) bool {
-	sorted := *route // The order of conditions makes no difference to which requests meet them.
-	sorted.Headers, sorted.Cookies, sorted.Query = inOrder(route.Headers), inOrder(route.Cookies), inOrder(route.Query)
-	reached := b.reach.Add(&sorted)
-	route.Hosts = sorted.Hosts
-	return reached
 }
 
 // keep makes a route the next one.

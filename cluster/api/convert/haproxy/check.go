@@ -212,10 +212,9 @@ func (c *converter) dialogue(s *section, h *registry.HealthCheck) {
 				}
 			}
 		}
-		_, err := regexp.Compile(step.Expect)
 		_, sent := hex.DecodeString(step.SendHex)
 		_, wanted := hex.DecodeString(step.ExpectHex)
-		if step == (registry.CheckLine{}) || err != nil || sent != nil || wanted != nil || len(step.Expect) > registry.MaxPattern || len(step.Send) > allowed.DialogueText {
+		if step == (registry.CheckLine{}) || step.Expect != "" && !fitsRegex(step.Expect) || sent != nil || wanted != nil || len(step.Send) > allowed.DialogueText {
 			c.account.Say(line, convert.Lost, "a health check dialogue can only send a short text or bytes, and expect a short RE2 regex or bytes")
 			continue
 		}

@@ -141,6 +141,5 @@ func inRanges(list string, status int) bool {
 
 // fitsRegex reports whether a document can have a regex.
 func fitsRegex(regex string) bool {
-	_, err := regexp.Compile(regex)
-	return err == nil && regex != "" && len(regex) <= registry.MaxPattern
+	return notRegex(text{how: match, text: regex}) == "" && regex != "" && len(regex) <= registry.MaxPattern
 }

@@ -64,7 +64,7 @@ func (c *converter) chosen(s *section, line *directive.Directive, name string, w
 	}
 	var rules []*rule
 	add := func(how how, value, name string) error {
-		is, err := c.compare(s, sample{on: e.on, name: e.name, how: how, ofTLS: e.ofTLS, early: e.early || c.valued != nil}, []string{value}, e.fold, false)
+		is, err := c.compare(s, sample{on: e.on, name: e.name, how: how, compare: oneValue(e.name, e.compare), query: e.query, decoded: e.decoded, ofTLS: e.ofTLS, early: e.early || c.valued != nil}, []string{value}, e.fold, false)
 		if e.takesFirstPart() {
 			is, err = c.firstPart(s, e, []string{value}, e.fold)
 		}
@@ -79,7 +79,7 @@ func (c *converter) chosen(s *section, line *directive.Directive, name string, w
 		return nil
 	}
 	whole := len(e.others) == 0 && (e.on == host || e.on == sni)
-	if whole || !e.fold && (e.takesFirstPart() || len(e.others) == 0 && !e.list && slices.Contains([]subject{field, cookie, query}, e.on)) {
+	if whole || !e.fold && (e.takesFirstPart() || len(e.others) == 0 && slices.Contains([]subject{field, cookie, query}, e.on)) {
 		for _, to := range c.sections {
 			name, begins := strings.CutPrefix(to.name, before)
 			name, ends := strings.CutSuffix(name, after)

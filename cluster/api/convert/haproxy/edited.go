@@ -62,9 +62,11 @@ func (b *builder) afterEdits(a *atom) (v truth, sure bool) {
 			return yes, true
 		case strings.Contains(e.value, "${") || hasPortMark(e.value):
 			return open, false
-		case slices.ContainsFunc(a.texts, func(t text) bool { return t.holds(value) }):
+		case e.how != "set" && (a.compare == registry.CompareFirst || a.compare == registry.CompareFirstItem):
+			return open, false // The added value is the first one only if the client has sent none.
+		case a.meets(value):
 			return yes, true
-		case e.how == "set":
+		case e.how == "set" || a.takesLast():
 			return no, true
 		}
 	}
@@ -91,7 +93,7 @@ func (b *builder) checkFields(r *rule) {
 
 // surely does the same as known, but leaves an atom open if an earlier rule may have changed what it reads.
 func (b *builder) surely(a *atom) truth {
-	if _, sure := b.afterEdits(a); !sure || a.on == user || a.on == path || partOf(a.on, a.name) == "?" {
+	if _, sure := b.afterEdits(a); !sure || a.on == user || partOf(a.on, a.name) == "/" || partOf(a.on, a.name) == "?" {
 		return open
 	}
 	return b.known(a)
@@ -111,16 +113,8 @@ func (b *builder) checkHash(s *section, p *convert.Pool) {
 
 // asItCame returns a formula whose atoms are about the request as it came, as those of a variable are.
 func (c *converter) asItCame(f *formula) *formula {
-	if f.op == is {
-		a := *f.atom
-		a.early = a.early || c.changed[partOf(a.on, a.name)] != "" // If no rule changes this part, the atom reads the same value at any time.
-		return newAtom(a)
-	}
-	out := &formula{op: f.op}
-	for _, p := range f.parts {
-		out.parts = append(out.parts, c.asItCame(p))
-	}
-	return out
+	// If no rule changes a part, its atoms read the same value at any time.
+	return f.withAtoms(func(a *atom) { a.early = a.early || c.changed[partOf(a.on, a.name)] != "" })
 }
 
 // partOf names a part of a request that rules can change: a header field in lower case, "/" for the path, or "?" for
@@ -133,7 +127,7 @@ func partOf(on subject, name string) string {
 		return string(on)
 	case user:
 		return "authorization"
-	case path:
+	case path, rawPath, rawTarget:
 		return "/"
 	case query, wholeQuery:
 		return "?"

@@ -154,7 +154,7 @@ func (b *builder) either(rules []*rule, a *atom) {
 		joined = usual
 	}
 	for _, p := range joined {
-		if b.reaches(&p.route) {
+		if b.reach.Add(&p.route) {
 			p.lines = append(slices.Clip(p.lines), rules[0].line)
 			b.keep(p)
 		}
@@ -212,7 +212,7 @@ func (b *builder) join(line *directive.Directive, a *atom, p, other pending, con
 // withConditions returns a route with the conditions of another one.
 func withConditions(r, of registry.Route) registry.Route {
 	r.Hosts, r.HostRegex, r.Path, r.PathExact, r.PathRegex, r.Methods = of.Hosts, of.HostRegex, of.Path, of.PathExact, of.PathRegex, of.Methods
-	r.Headers, r.Cookies, r.Query, r.QueryRegex, r.Sources = of.Headers, of.Cookies, of.Query, of.QueryRegex, of.Sources
+	r.Headers, r.Cookies, r.Query, r.QueryRegex, r.Raw, r.Sources = of.Headers, of.Cookies, of.Query, of.QueryRegex, of.Raw, of.Sources
 	return r
 }
 

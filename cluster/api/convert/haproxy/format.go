@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 // These marks stand in texts for what is known of each listener only.
@@ -144,9 +145,9 @@ func (c *converter) value(s *section, expression string) (string, error) {
 		return variables[first.name], nil
 	case err != nil:
 		return "", unable(fmt.Sprintf("%s has no equivalent route variable", expression))
-	case len(e.others) > 0 || e.how != equal || e.fold:
+	case len(e.others) > 0 || e.how != equal || e.fold || e.upper || e.decoded:
 		return "", unable(fmt.Sprintf("route variables cannot be transformed as in %s", expression))
-	case e.list:
+	case splitsItems(e.compare) && (isList(e.name) || !triesEach(e.compare)), e.compare == registry.CompareLast:
 		return "", lastOfList
 	}
 	switch e.on {

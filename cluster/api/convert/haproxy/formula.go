@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 // formula is a condition on a request: an atom, or several formulas that are joined.
@@ -28,13 +30,14 @@ const (
 
 // atom is a condition on one part of a request.
 type atom struct {
-	on    subject
-	name  string         // of the header field, cookie or parameter; of other subjects what their comment says
-	texts []text         // one must hold; nil: the part has to be there
-	nets  []netip.Prefix // of client and destination
-	limit *rate          // of over
-	early bool           // It is about the request as it came, whatever rules have changed since.
-	key   string         // equal for equal atoms
+	on      subject
+	name    string           // of the header field, cookie or parameter; of other subjects what their comment says
+	texts   []text           // one must hold; nil: the part has to be there
+	nets    []netip.Prefix   // of client and destination
+	limit   *rate            // of over
+	compare registry.Compare // It says which values count if there are several.
+	early   bool             // It is about the request as it came, whatever rules have changed since.
+	key     string           // equal for equal atoms
 }
 
 // subject is a part of a request, or something else that a condition is about.
@@ -50,6 +53,8 @@ const (
 	cookie     subject = "cookie"
 	query      subject = "query"
 	wholeQuery subject = "whole query" // as the client has sent it
+	rawPath    subject = "raw path"    // It is the path as the client has sent it.
+	rawTarget  subject = "raw target"  // It also has the query.
 
 	secure        subject = "ssl_fc"       // the client speaks TLS: known of each listener
 	port          subject = "dst_port"     // known of each listener
@@ -79,6 +84,7 @@ func newAtom(a atom) *formula {
 	}
 	add(false, string(a.on))
 	add(a.early, a.name)
+	add(false, string(a.compare))
 	for _, t := range a.texts {
 		key = append(key, byte(t.how))
 		add(t.fold, t.text)
@@ -138,9 +144,10 @@ func join(op op, parts ...*formula) *formula {
 // merge makes one atom of alternatives for the same part of a request, so that they need one route.
 func merge(parts []*formula) []*formula {
 	type part struct {
-		on    subject
-		name  string
-		early bool
+		on      subject
+		name    string
+		early   bool
+		compare registry.Compare
 	}
 	var out []*formula
 	at, merged := map[part]int{}, map[int]*atom{}
@@ -149,7 +156,7 @@ func merge(parts []*formula) []*formula {
 			out = append(out, p)
 			continue
 		}
-		key := part{p.atom.on, p.atom.name, p.atom.early}
+		key := part{p.atom.on, p.atom.name, p.atom.early, p.atom.compare}
 		i, known := at[key]
 		if !known {
 			at[key] = len(out)
@@ -157,7 +164,7 @@ func merge(parts []*formula) []*formula {
 			continue
 		}
 		if first := out[i].atom; merged[i] == nil {
-			merged[i] = &atom{on: key.on, name: key.name, early: key.early, texts: slices.Clip(first.texts), nets: slices.Clip(first.nets)}
+			merged[i] = &atom{on: key.on, name: key.name, early: key.early, compare: key.compare, texts: slices.Clip(first.texts), nets: slices.Clip(first.nets)}
 		}
 		a := merged[i]
 		a.texts, a.nets = append(a.texts, p.atom.texts...), append(a.nets, p.atom.nets...)

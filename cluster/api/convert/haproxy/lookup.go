@@ -179,12 +179,12 @@ func (c *converter) results(s *section, l *lookup) (all []valued, err error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, valued{when: when, looked: lookedUp{l, e.value, true}})
+		all = append(all, valued{when: when.ofOneValue(), looked: lookedUp{l, e.value, true}})
 	}
 	others, nothing, err := c.unlisted(s, l)
 	if err != nil {
 		return nil, err
 	}
-	all = append(all, valued{when: others, looked: lookedUp{l, strings.Join(l.fallback, ","), true}})
-	return append(all, valued{when: nothing, looked: lookedUp{in: l}}), nil
+	all = append(all, valued{when: others.ofOneValue(), looked: lookedUp{l, strings.Join(l.fallback, ","), true}})
+	return append(all, valued{when: nothing.ofOneValue(), looked: lookedUp{in: l}}), nil
 }

@@ -1,8 +1,8 @@
 package haproxy
 
 import (
-	"cmp"
 	"net/netip"
+	"regexp"
 	"slices"
 	"sort"
 	"strings"
@@ -18,7 +18,7 @@ type conditions struct {
 	queries      [][]text // the same
 	methods      []string // nil: any
 	nets         []netip.Prefix
-	atoms        []*atom // on header fields, cookies and parameters
+	atoms        []*atom // on header fields, cookies, parameters and the raw URL
 }
 
 // and adds an atom, and returns new conditions. never reports that no request can meet them. The
@@ -79,7 +79,7 @@ func (c conditions) and(a *atom) (out conditions, never bool, err error) {
 			}
 		}
 		c.nets, never = apart(both), len(both) == 0
-	case field, cookie, query:
+	case field, cookie, query, rawPath, rawTarget:
 		if never = c.known(a) == no; !slices.ContainsFunc(c.atoms, func(have *atom) bool { return have.key == a.key }) {
 			c.atoms = append(c.atoms[:len(c.atoms):len(c.atoms)], a)
 		}
@@ -146,16 +146,8 @@ func (c conditions) known(a *atom) truth {
 		case none:
 			return no
 		}
-	case field, cookie, query:
-		for _, have := range c.atoms {
-			if have.on != a.on || !strings.EqualFold(have.name, a.name) {
-				continue
-			}
-			if a.texts == nil {
-				return yes
-			}
-			lists = append(lists, have.texts)
-		}
+	case field, cookie, query, rawPath, rawTarget:
+		return c.knownOfValues(a, false)
 	}
 	for _, list := range lists {
 		if list == nil {
@@ -184,6 +176,10 @@ func (c conditions) routes() []registry.Route {
 				r.Cookies = append(slices.Clip(r.Cookies), one)
 			case query:
 				r.Query = append(slices.Clip(r.Query), one)
+			case rawPath:
+				r.Raw = append(slices.Clip(r.Raw), registry.RawCondition{PathRegex: one.Regex + regexp.QuoteMeta(one.Value)})
+			case rawTarget:
+				r.Raw = append(slices.Clip(r.Raw), registry.RawCondition{TargetRegex: one.Regex + regexp.QuoteMeta(one.Value)})
 			}
 		})
 	}
@@ -243,7 +239,7 @@ func alternatives(a *atom) (all []registry.Condition) {
 		return []registry.Condition{condition(a)}
 	}
 	for _, part := range parts(a.texts) {
-		all = append(all, condition(&atom{name: a.name, texts: part}))
+		all = append(all, condition(&atom{name: a.name, compare: a.compare, texts: part}))
 	}
 	return all
 }
@@ -289,7 +285,7 @@ func names(all []text) []string {
 		switch {
 		case t.how == end && strings.HasPrefix(name, "."):
 			name = "*" + name
-		case t.how != equal:
+		case t.how != equal, strings.HasPrefix(name, "*"): // For HAProxy, a star is an ordinary character.
 			return nil
 		}
 		if t.fold || len(name) > 253 || !simpleHost().MatchString(name) {
@@ -302,7 +298,7 @@ func names(all []text) []string {
 
 // condition returns an atom as a condition of a route.
 func condition(a *atom) registry.Condition {
-	out := registry.Condition{Name: a.name}
+	out := registry.Condition{Name: a.name, Compare: a.compare}
 	switch {
 	case a.texts == nil:
 	case len(a.texts) == 1 && a.texts[0].how == equal && !a.texts[0].fold:
@@ -311,11 +307,4 @@ func condition(a *atom) registry.Condition {
 		out.Regex = regexOf(a.texts, "")
 	}
 	return out
-}
-
-// inOrder returns the conditions of a route sorted.
-func inOrder(all []registry.Condition) []registry.Condition {
-	return slices.SortedFunc(slices.Values(all), func(a, b registry.Condition) int {
-		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Value, b.Value), strings.Compare(a.Regex, b.Regex))
-	})
 }

@@ -7,66 +7,41 @@ import (
 	"strings"
 )
 
-// This file is about conditions on the length of a header field, on an address in it, and on the first part of a host or
+// This file is about conditions on the length of a text, on an address in a header field, and on the first part of a host or
 // path. Each becomes a condition on the text.
 
 // maxLength is the highest count that a regex can have.
 const maxLength = 1000
 
-// eachValue makes a condition of a regex for one value of a field. HAProxy tries each of those between commas, unless the
-// sample is an fhdr.
-func eachValue(e sample, regex string) (*formula, error) {
-	if e.on != field || e.picks || strings.EqualFold(e.name, "cookie") {
-		return nil, unable("routes can match lengths and networks only against all values of a header: for the client's address, use trusted_sources and sources")
-	}
-	if !e.uncut {
-		regex = `(.*,)?\s*(` + regex + `)\s*(,.*)?`
-	}
-	if len(regex) > 900 {
-		return nil, unable("the regex for these networks would be too long: set trusted_sources on the listener and sources on the route")
-	}
-	return newAtom(atom{on: field, name: e.name, early: e.early, texts: []text{{how: whole, text: regex}}}), nil
-}
-
 // ofLength makes a condition such as hdr_len(user-agent) le 32.
 func ofLength(e sample, values []string) (*formula, error) {
+	if e.on != field && e.on != cookie && e.on != path || e.decoded {
+		return nil, unable("routes can match only the length of a header other than Host, of a cookie, or of the path and the URL as they were sent")
+	}
 	if len(values) == 1 {
 		values = []string{"eq", values[0]}
 	}
 	n, err := strconv.Atoi(strings.Join(values[min(1, len(values)):], " "))
 	if err != nil || n < 0 || n >= maxLength {
-		return nil, unable(fmt.Sprintf("routes can compare a length only with one number below %d: use the listener's limits for longer headers", maxLength))
+		return nil, unable(fmt.Sprintf("routes can compare a length only with one number below %d: use the listener's limits for longer texts", maxLength))
 	}
-	const any = -1
-	bounds, known := map[string][2]int{"eq": {n, n}, "ge": {n, any}, "gt": {n + 1, any}, "le": {0, n}, "lt": {0, n - 1}}[values[0]]
-	if !known {
+	count, known := map[string]string{
+		"eq": fmt.Sprint(n), "ge": fmt.Sprint(n, ","), "gt": fmt.Sprint(n+1, ","), "le": fmt.Sprint("0,", n), "lt": fmt.Sprint("0,", n-1),
+	}[values[0]]
+	switch {
+	case !known:
 		return nil, unable(fmt.Sprintf("%q is not a comparison operator", values[0]))
-	}
-	if values[0] == "lt" && n == 0 {
+	case values[0] == "lt" && n == 0:
 		return &formula{op: never}, nil
+	case e.on == path:
+		e.on = e.raw()
 	}
-	// A value neither begins nor ends with a blank.
-	end, inner := `[^,\s]`, `[^,]`
-	if e.uncut {
-		end, inner = `\S`, `.`
-	}
-	low, high := bounds[0], bounds[1]
-	var ways []string
-	if low == 0 {
-		ways = append(ways, "^$")
-		if !e.uncut {
-			ways[0] = ""
-		}
-	}
-	if low <= 1 && high != 0 {
-		ways = append(ways, end)
-	}
-	if high == any {
-		ways = append(ways, fmt.Sprintf("%s%s{%d,}%s", end, inner, max(low-2, 0), end))
-	} else if high >= 2 {
-		ways = append(ways, fmt.Sprintf("%s%s{%d,%d}%s", end, inner, max(low-2, 0), high-2, end))
-	}
-	return eachValue(e, strings.Join(ways, "|"))
+	return e.matching(".{" + count + "}"), nil
+}
+
+// matching makes the condition that a regex matches the whole value of a sample.
+func (e sample) matching(regex string) *formula {
+	return newAtom(atom{on: e.on, name: e.name, compare: e.compare, early: e.early, texts: []text{{how: whole, text: regex}}})
 }
 
 // ofAddress makes a condition such as hdr_ip(x-real-ip) 10.0.0.0/8. As HAProxy does, it takes an address with zeros before
@@ -87,7 +62,11 @@ func ofAddress(e sample, values []string) (*formula, error) {
 		return nil, unable("the networks are missing")
 	}
 	any := "(" + strings.Join(ways, "|") + ")"
-	return eachValue(e, any+`(:\d+)?|(?i:::ffff:)`+strings.ReplaceAll(any, "0*", ""))
+	regex := any + `(:\d+)?|(?i:::ffff:)` + strings.ReplaceAll(any, "0*", "")
+	if len(regex) > 900 {
+		return nil, unable("the regex for these networks would be too long: set trusted_sources on the listener and sources on the route")
+	}
+	return e.matching(regex), nil
 }
 
 // regexOfNetwork returns a regex for the addresses of a network of IPv4.

@@ -73,15 +73,15 @@ func (c *converter) responded(words []string) (*formula, error) {
 func responseValues(name string, how how, values []string, fold, list bool) (*formula, error) {
 	var texts []text
 	for _, v := range values {
-		t := text{how, v, fold}
-		if reason := notRegex(t); reason != "" {
-			return nil, unable(reason)
+		t, err := inRE2(text{how, v, fold})
+		if err != nil {
+			return nil, err
 		}
 		switch {
 		case v == "" || len(v) > maxCompared || registry.Unfit("header_value", "."+v+".") != "":
-			return nil, unable("routes cannot match a value that is empty, very long or contains control characters")
+			return nil, unfitValue
 		case list && how == match && (strings.Contains(v, "^") || strings.Contains(v, "$")):
-			t = text{whole, `(.*,\s*)?(?:` + wholeOf(v) + `)(\s*,.*)?`, fold}
+			t = text{whole, `(.*,\s*)?(?:` + wholeOf(t.text) + `)(\s*,.*)?`, fold}
 		case list && how != match && strings.Contains(v, ","):
 			continue // no value has one
 		case list:

@@ -143,7 +143,7 @@ var backReference = convert.Pattern(`\\.?`)
 func replaced(name, regex, with string, shift int) (responseEdit, error) {
 	compiled, err := regexp.Compile(regex)
 	switch {
-	case err != nil:
+	case err != nil || notRegex(text{how: match, text: regex}) != "":
 		return responseEdit{}, unable(notRegex(text{how: match, text: regex}))
 	case registry.Unfit("header", name) != "":
 		return responseEdit{}, unable(name + " " + registry.Unfit("header", name))

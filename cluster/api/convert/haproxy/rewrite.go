@@ -239,11 +239,12 @@ func (w *rewriting) variant(t text) (v variant, all bool, err error) {
 		shift = 1
 	}
 	ended := strings.HasSuffix(regex, "$") && !convert.Escapes(regex[:len(regex)-1])
-	regex = strings.TrimSuffix(regex, "$")
-	if !ended && w.part {
+	if ended {
+		regex = strings.TrimSuffix(regex, "$")
+	} else if w.part {
 		regex += "(.*)"
 		tail = "$" + strconv.Itoa(parsed.NumSubexp()+1)
-	} else if !ended && !strings.HasSuffix(regex, "(.*)") && !strings.HasSuffix(regex, ".*") {
+	} else if !strings.HasSuffix(regex, "(.*)") && !strings.HasSuffix(regex, ".*") {
 		regex += ".*"
 	}
 	if parsed.NumSubexp() > 8 {
@@ -262,7 +263,10 @@ func (w *rewriting) constant(path string) (v variant, all bool, err error) {
 	if !found {
 		return v, false, nil
 	}
-	return variant{exact: path, path: "/" + strings.TrimPrefix(with, "/")}, true, nil
+	if !strings.HasPrefix(with, "${path}") {
+		with = "/" + strings.TrimPrefix(with, "/")
+	}
+	return variant{exact: path, path: with}, true, nil
 }
 
 // applied returns what becomes of a path in which the regex r is found.

@@ -420,7 +420,7 @@ func (c *converter) oldRule(s *section, line *directive.Directive) ([]*rule, err
 		if !ok {
 			return nil, unable("this regex cannot be converted to a path rewrite: write the route's rewrite by hand")
 		}
-		does = rewrite(&rewriting{line: line, regex: regex, with: escape(with)})
+		does = rewrite(&rewriting{line: line, regex: c.regexForPath(regex, false), with: escape(with)})
 	default:
 		return nil, unable("this regex cannot be converted to a condition on the path or a header: write a route with respond and status 403")
 	}

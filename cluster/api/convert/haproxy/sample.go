@@ -1,12 +1,15 @@
 package haproxy
 
 import (
+	"cmp"
 	"fmt"
+	"net/url"
 	"regexp/syntax"
 	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 // sample is what HAProxy takes of a request to compare it, such as path_beg or req.hdr(host),lower.
@@ -16,19 +19,17 @@ type sample struct {
 	how     how
 	folder  bool // values are whole segments of the path
 	fold    bool
-	upper   bool   // With fold, it says that the text is in upper case.
-	number  bool   // The text is compared as a number.
-	list    bool   // Each of the values between commas is compared by itself.
-	early   bool   // No rule changes it, since it is a variable or the server name of TLS.
-	ofTLS   bool   // Only clients that speak TLS have it.
-	behind  bool   // The bytes of a payload are not the first ones.
-	query   bool   // the query counts as well, of which a condition on the path knows nothing
-	decoded bool   // by url_dec
-	bare    bool   // The host is without its port.
-	measure string // len or ip: the length of the text is compared, or the address in it
-	uncut   bool   // The field is not parted at its commas.
-	picks   bool   // Only one value of the field counts, by its number.
-	others  []call // converters that are left
+	upper   bool             // With fold, it says that the text is in upper case.
+	number  bool             // The text is compared as a number.
+	compare registry.Compare // It says which values count if there are several.
+	early   bool             // No rule changes it, since it is a variable or the server name of TLS.
+	ofTLS   bool             // Only clients that speak TLS have it.
+	behind  bool             // The bytes of a payload are not the first ones.
+	query   bool             // the query counts as well, of which a condition on the path knows nothing
+	decoded bool             // by url_dec
+	bare    bool             // The host is without its port.
+	measure string           // len or ip: the length of the text is compared, or the address in it
+	others  []call           // converters that are left
 }
 
 // Subjects that a sample can have beside those of atoms.
@@ -125,7 +126,7 @@ func (c *converter) sample(s *section, expression string) (sample, error) {
 		}
 		e, err := c.sample(s, set)
 		if err == nil {
-			e.early = true
+			e.early, e.compare = true, oneValue(e.name, e.compare)
 			err = e.take(all[1:])
 		}
 		return e, err
@@ -144,7 +145,7 @@ func (c *converter) sample(s *section, expression string) (sample, error) {
 			name, e.how = name[:i], how
 		} else if name[i+1:] == "dir" {
 			name, e.folder = name[:i], true
-		} else if named[name[:i]] == field && (name[i+1:] == "len" || name[i+1:] == "ip") {
+		} else if of := cmp.Or(plain[name[:i]], named[name[:i]]); of == field && name[i+1:] == "ip" || (of == field || of == cookie || of == path) && name[i+1:] == "len" {
 			name, e.measure = name[:i], name[i+1:]
 		}
 	}
@@ -172,11 +173,16 @@ func (c *converter) sample(s *section, expression string) (sample, error) {
 		} else {
 			e.name = s.name
 		}
-		e.uncut, e.picks = strings.HasSuffix(name, "fhdr"), len(first.args) > 1
-		e.list = e.on == field && !strings.HasSuffix(name, "fhdr") && slices.Contains(lists, strings.ToLower(e.name))
+		if err := e.chooseValues(name, first.args[min(1, len(first.args)):]); err != nil {
+			return e, err
+		}
 		switch {
 		case e.on == field && strings.EqualFold(e.name, "host"):
-			e.on, e.name = host, ""
+			e.on, e.name, e.compare = host, "", ""
+		case e.on == query:
+			if decoded, err := url.QueryUnescape(e.name); err == nil {
+				e.name = decoded // Routes compare decoded names.
+			}
 		case (e.on == field || e.on == cookie || e.on == count) && !isToken(e.name):
 			return e, unable(fmt.Sprintf("%q is not a valid header name", e.name))
 		}
@@ -212,18 +218,36 @@ func (e *sample) take(converters []call) error {
 	return nil
 }
 
+// inRE2 returns a condition with its regex in the syntax of RE2.
+func inRE2(t text) (text, error) {
+	if t.how != match {
+		return t, nil
+	}
+	regex, err := convert.FromPCRE(t.text, t.fold)
+	if err != nil {
+		return t, unable("the regex cannot be converted: " + err.Error())
+	}
+	t.text = convert.WithoutLookahead(regex, t.fold || strings.Contains(regex, "(?i"))
+	if reason := notRE2(t); reason != "" {
+		return t, unable(reason)
+	}
+	return t, nil
+}
+
 // notRegex says why a regex cannot be used, or returns "".
 func notRegex(t text) string {
 	if reason := notRE2(t); reason != "" || t.how != match {
 		return reason
 	}
-	if same, err := convert.InCharacters(t.text, t.fold); err != nil || same != t.text {
-		return `Pharos matches characters, not bytes such as \xC3: write the characters themselves`
+	if same, err := convert.FromPCRE(t.text, t.fold); err != nil {
+		return "the regex cannot be converted: " + err.Error()
+	} else if same != t.text {
+		return "Pharos uses RE2 regexes, which match characters and not bytes: write " + same
 	}
 	return ""
 }
 
-// notRE2 does the same as notRegex for a regex that is about characters already.
+// notRE2 does the same as notRegex for a regex that FromPCRE has returned.
 func notRE2(t text) string {
 	if t.how != match {
 		return ""

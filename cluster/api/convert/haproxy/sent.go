@@ -36,7 +36,7 @@ const maxGrown = 50_000
 func (b *builder) asSent(when *formula) *formula {
 	asked := when.weight()
 	for _, r := range slices.Backward(b.changes) {
-		if w := r.does.replaces; w != nil && !w.leaves(when) && mentions(when, path, query, wholeQuery) {
+		if w := r.does.replaces; w != nil && !w.leaves(when) && mentions(when, path, query, wholeQuery, rawPath, rawTarget) {
 			if b.grown > maxGrown && when.weight() > asked {
 				return newAtom(atom{on: untold})
 			}
@@ -159,6 +159,8 @@ func (w *rewriting) before(f *formula) *formula {
 	case f.op == and || f.op == or:
 		return join(f.op, parts...)
 	case f.op != is || a.early:
+	case a.on == rawPath || a.on == rawTarget:
+		return either(w.matches(), newAtom(atom{on: untold}), f)
 	case a.on == path && w.swaps != nil:
 		var any []*formula
 		for _, t := range a.texts {
@@ -201,16 +203,16 @@ func inNewQuery(all string, a *atom) *formula {
 	if strings.ContainsAny(all, "$%+;") {
 		return newAtom(atom{on: untold})
 	}
-	holds := func(s string) bool {
-		return a.texts == nil || slices.ContainsFunc(a.texts, func(t text) bool { return t.holds(s) })
-	}
 	if a.on == wholeQuery {
-		return certain(truthOf(holds(all)))
+		return certain(truthOf(a.meets(all)))
 	}
-	return certain(truthOf(slices.ContainsFunc(strings.Split(all, "&"), func(one string) bool {
-		value, found := strings.CutPrefix(one, a.name+"=")
-		return found && holds(value)
-	})))
+	var values []string
+	for one := range strings.SplitSeq(all, "&") {
+		if value, found := strings.CutPrefix(one, a.name+"="); found {
+			values = append(values, value)
+		}
+	}
+	return certain(truthOf(a.meets(values...)))
 }
 
 // beforeSwaps is before for one text.

@@ -57,7 +57,7 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 			c.account.Say(line, convert.Lost, noDestination)
 			continue
 		}
-		if divides(when) && (mentions(when, path, method, field, cookie, query, wholeQuery, client) || !b.tls && mentions(when, host)) && rest == nil {
+		if divides(when) && (mentions(when, path, method, field, cookie, query, wholeQuery, rawPath, rawTarget, client) || !b.tls && mentions(when, host)) && rest == nil {
 			c.account.Say(line, convert.Lost, "the listener's others setting distinguishes clients only by protocol: use first_bytes or routes")
 		}
 		rules = append(rules, dividing{line, when, to})

@@ -18,9 +18,46 @@ var (
 	noQuery  = text{how: whole, text: "^$"}
 )
 
+// ofPaths makes a condition on the path or on the URL, from texts that do not depend on its spelling.
+func (c *converter) ofPaths(e sample, texts []text) (*formula, error) {
+	switch {
+	case slices.ContainsFunc(texts, func(t text) bool { return t.how != match && strings.Contains(t.text, "?") }):
+		return c.withQuery(e, texts)
+	case !e.query || !slices.ContainsFunc(texts, func(t text) bool { return t.how != begin }):
+		return e.oneOf(texts)
+	case e.decoded:
+		c.partly = pathAlone
+		return e.oneOf(texts)
+	case !e.folder && e.how != contain && e.how != domain && slices.ContainsFunc(texts, func(t text) bool { return !onlyWords(t) }):
+		return ofURL(texts)
+	}
+	inPath, err := e.oneOf(texts)
+	if err != nil {
+		return nil, err
+	}
+	inQuery := slices.Clone(texts)
+	for i, t := range texts {
+		if e.folder {
+			inQuery[i] = amongSegments(strings.Trim(t.text, "/"), t.fold)
+		}
+	}
+	return join(or, inPath, newAtom(atom{on: wholeQuery, texts: slices.Compact(inQuery)})), nil
+}
+
+// onlyWords reports whether a regex is a choice of texts, such as (union|select). So what it finds in a URL is either
+// in the path or in the query.
+func onlyWords(t text) bool {
+	parsed, err := syntax.Parse(t.text, syntax.Perl)
+	if err != nil || t.how != match {
+		return false
+	}
+	all := spellings(parsed)
+	return len(all) > 0 && !slices.ContainsFunc(all, func(s string) bool { return s == "" || strings.ContainsAny(s, "^$*?") })
+}
+
 // target makes conditions on the path and on the query of those on both.
-func (c *converter) target(s *section, texts []text) (*formula, error) {
-	var inPath, withoutQuery, inQuery []text
+func target(texts []text) (*formula, error) {
+	var inPath, withoutQuery, inQuery, raw []text
 	for _, t := range texts {
 		switch t.how {
 		case begin:
@@ -32,22 +69,26 @@ func (c *converter) target(s *section, texts []text) (*formula, error) {
 		default:
 			parsed, err := syntax.Parse(withoutMargins(t.text), syntax.Perl)
 			if err != nil || takesQuestionMark(parsed) {
-				c.partly, inPath = pathAlone, append(inPath, t)
+				raw = append(raw, t)
 				continue
 			}
 			always, alone, ofQuery := oneSided(t, parsed)
 			inPath, withoutQuery, inQuery = append(inPath, always...), append(withoutQuery, alone...), append(inQuery, ofQuery...)
 		}
 	}
-	always, err := c.paths(s, inPath)
+	always, err := paths(inPath)
 	if err != nil {
 		return nil, err
 	}
-	alone, err := c.paths(s, withoutQuery)
+	alone, err := paths(withoutQuery)
 	if err != nil {
 		return nil, err
 	}
-	parts := []*formula{always}
+	inBoth, err := sample{on: rawTarget}.oneOf(raw)
+	if err != nil {
+		return nil, err
+	}
+	parts := []*formula{always, inBoth}
 	if len(inQuery) > 0 {
 		parts = append(parts, newAtom(atom{on: wholeQuery, texts: inQuery}))
 	}
@@ -77,25 +118,11 @@ func oneSided(t text, parsed *syntax.Regexp) (inPath, withoutQuery, inQuery []te
 }
 
 // paths returns the condition that the path meets one of some texts.
-func (c *converter) paths(s *section, texts []text) (*formula, error) {
-	var any []*formula
-	for _, how := range []how{equal, begin, end, match} {
-		var values []string
-		for _, t := range texts {
-			if t.how == how {
-				values = append(values, t.text)
-			}
-		}
-		if len(values) == 0 {
-			continue
-		}
-		f, err := c.compare(s, sample{on: path, how: how}, values, texts[0].fold, false)
-		if err != nil {
-			return nil, err
-		}
-		any = append(any, f)
+func paths(texts []text) (*formula, error) {
+	for i, t := range texts {
+		texts[i] = plainer(t)
 	}
-	return join(or, any...), nil
+	return sample{on: path}.oneOf(texts)
 }
 
 // withoutMargins takes from the ends of a regex what matches any text, and so makes no difference.
@@ -104,7 +131,7 @@ func withoutMargins(regex string) string {
 		return regex
 	}
 	for _, margin := range []string{"^.*", ".*", "^(.*)", "(.*)"} {
-		if rest, found := strings.CutPrefix(regex, margin); found && rest != "" {
+		if rest, found := strings.CutPrefix(regex, margin); found && rest != "" && strings.IndexAny(rest, "?*+{") != 0 {
 			regex = rest
 		}
 	}
@@ -161,25 +188,25 @@ func withoutAnchor(r *syntax.Regexp, anchor syntax.Op) *syntax.Regexp {
 }
 
 // withQuery makes conditions on the path and on the query of texts of which some have a question mark.
-func (c *converter) withQuery(s *section, e sample, values []string, fold bool) (*formula, error) {
+func (c *converter) withQuery(e sample, texts []text) (*formula, error) {
 	var any []*formula
-	for _, v := range values {
-		before, after, found := strings.Cut(v, "?")
+	for _, t := range texts {
+		before, after, found := strings.Cut(t.text, "?")
 		var f *formula
 		var err error
 		switch {
-		case !found:
-			f, err = c.compare(s, e, []string{v}, fold, false)
-		case e.decoded || e.folder || e.how == domain || e.query && (e.how > begin || after == "" && e.how == equal):
+		case !found || t.how == match:
+			f, err = c.ofPaths(e, []text{t})
+		case e.decoded:
 			err = unable("routes match the path and each query parameter separately, not as one string")
 		case !e.query:
 			continue // No path has a question mark.
 		default:
-			inQuery := text{e.how, after, fold}
+			inQuery := text{t.how, after, t.fold}
 			if after == "" {
 				inQuery = anyQuery
 			}
-			if f, err = c.compare(s, sample{on: path}, []string{before}, fold, false); err == nil {
+			if f, err = paths([]text{{equal, before, t.fold}}); err == nil {
 				f = join(and, f, newAtom(atom{on: wholeQuery, texts: []text{inQuery}}))
 			}
 		}

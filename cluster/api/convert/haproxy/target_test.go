@@ -37,7 +37,7 @@ func TestConditionsOnTheURLHaveTheQuery(t *testing.T) {
 		}
 		ways = append(ways, w)
 	}
-	checkWays(t, append(ways, way{name: "into the query in too many ways", rules: "http-request deny if { url_reg /a.{2,9}b }", lost: "the route matches this only in the path, not in the query"}))
+	checkWays(t, append(ways, way{name: "into the query in too many ways", rules: "http-request deny if { url_reg /a.{2,9}b }", has: `{target_regex: ".*/a.{2,9}b.*"}`}))
 }
 
 func TestPathsWithAnEndingAreReplaced(t *testing.T) {

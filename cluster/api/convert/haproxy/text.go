@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -95,7 +96,7 @@ func wholeOf(r string) string {
 	} else if strings.HasSuffix(r, ".*") && !convert.Escapes(r[:len(r)-2]) || strings.HasSuffix(r, "(.*)") && !convert.Escapes(r[:len(r)-4]) {
 		after = ""
 	}
-	return before + r + after
+	return cmp.Or(before+r+after, "^$") // For a route, an empty regex is no condition at all.
 }
 
 // plainer returns a condition without a regex, if a regex such as ^/api/.* needs none.
@@ -129,6 +130,9 @@ func longer(t text) (literal string, ok bool) {
 // get past a rule.
 const anyByte = "s"
 
+// setsFlags finds flags such as (?i), which would also apply to the alternatives that follow.
+var setsFlags = convert.Pattern(`\(\?[imsU-]+\)`)
+
 // regexOf returns a regex for the whole text, which matches if one of the conditions holds.
 func regexOf(all []text, flags string) string {
 	mixed := slices.ContainsFunc(all, func(t text) bool { return t.fold != all[0].fold })
@@ -159,6 +163,8 @@ func regexOf(all []text, flags string) string {
 		switch {
 		case mixed && t.fold:
 			parts = append(parts, "(?i:"+t.pattern()+")")
+		case len(all) > 1 && t.how >= match && setsFlags().MatchString(t.text):
+			parts = append(parts, "(?:"+t.pattern()+")")
 		case mixed || t.how >= match:
 			parts = append(parts, t.pattern())
 		}
@@ -271,7 +277,7 @@ func beginning(t text) (s string, ok bool) {
 	switch regex, anchored := strings.CutPrefix(t.text, "^"); {
 	case t.how == equal || t.how == begin:
 		return t.text, true
-	case t.how == whole || t.how == match && anchored && !convert.HasAlternatives(regex):
+	case (t.how == whole || t.how == match && anchored) && !convert.HasAlternatives(regex):
 		s, _ = literalOf(regex)
 		return s, s != ""
 	}

@@ -21,7 +21,7 @@ func (c *converter) rewriting(s *section, line *directive.Directive, name string
 		if len(args) != 2 {
 			return nil, nil, unable("this action needs a regex and a replacement")
 		}
-		w = &rewriting{line: line, regex: args[0]}
+		w = &rewriting{line: line, regex: c.regexForPath(args[0], false)}
 		if w.with, err = c.format(s, args[1]); err == nil && withQuery {
 			matches, err = c.inURI(w)
 		}
@@ -92,7 +92,7 @@ func (c *converter) substitution(line *directive.Directive, expression string) *
 	if len(args) != 2 {
 		return nil
 	}
-	return &rewriting{line: line, regex: args[0], with: escape(args[1]), part: true, fold: fold}
+	return &rewriting{line: line, regex: c.regexForPath(args[0], fold), with: escape(args[1]), part: true, fold: fold}
 }
 
 func (c *converter) isPath(name string) bool {

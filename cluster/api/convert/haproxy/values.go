@@ -13,14 +13,6 @@ import (
 
 // This file is about values that HAProxy does not compare as the text that the client has sent.
 
-// lists are the header fields in which clients send several values with commas between them.
-var lists = []string{
-	"accept", "accept-charset", "accept-encoding", "accept-language", "access-control-request-headers", "cache-control", "connection", "forwarded",
-	"pragma", "sec-websocket-extensions", "sec-websocket-protocol", "via", "x-forwarded-for",
-}
-
-const lastOfList = unable("HAProxy uses the last comma-separated value of this header, but routes use the whole header")
-
 // inList makes a condition on one value of a list a condition on the whole field. HAProxy tries each value by
 // itself, so that it finds upgrade in "keep-alive, Upgrade".
 func inList(t text) text {
@@ -54,7 +46,7 @@ func above(e sample, values []string) (*formula, error) {
 	case err != nil:
 		return nil, other
 	case values[0] == "eq":
-		return newAtom(atom{on: e.on, name: e.name, texts: []text{{how: equal, text: digits}}}), nil
+		return newAtom(atom{on: e.on, name: e.name, compare: e.compare, texts: []text{{how: equal, text: digits}}}), nil
 	case e.on != field || n == 0 || values[0] != "gt" && values[0] != "ge":
 		return nil, other
 	}
@@ -64,7 +56,7 @@ func above(e sample, values []string) (*formula, error) {
 			any = append(any, fmt.Sprintf(`%s[%c-9]\d{%d}`, digits[:i], digits[i]+1, len(digits)-i-1))
 		}
 	}
-	return newAtom(atom{on: field, name: e.name, texts: []text{{how: whole, text: "0*(" + strings.Join(any, "|") + ")"}}}), nil
+	return newAtom(atom{on: field, name: e.name, compare: e.compare, texts: []text{{how: whole, text: "0*(" + strings.Join(any, "|") + ")"}}}), nil
 }
 
 // bufferSize is how much of a request HAProxy holds by default.

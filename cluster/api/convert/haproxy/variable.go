@@ -247,9 +247,6 @@ func (c *converter) testVariable(s *section, words []string) (*formula, error) {
 		if a.expression == "" {
 			continue // No condition holds for a sample without a value.
 		}
-		if e, err := c.sample(s, a.expression); err == nil && e.list && !slices.Contains(words, "found") {
-			return nil, lastOfList
-		}
 		holds, err := c.testAssigned(s, append([]string{a.expression + converters}, words[1:]...))
 		if err != nil {
 			return nil, err
@@ -267,7 +264,7 @@ func (c *converter) testAssigned(s *section, words []string) (*formula, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.asItCame(holds), nil
+	return c.asItCame(holds.ofOneValue()), nil
 }
 
 // onlyValue returns the expression that a variable stands for in all requests.

@@ -45,7 +45,8 @@ func TestVariablesStandForWhatRulesHaveSet(t *testing.T) {
 		{name: "it is taken away", rules: flag + "http-request unset-var(txn.v) if METH_GET\nuse_backend a" + asks, lost: "only a plain http-request set-var can be converted"},
 		{name: "it is set only once", rules: flag + "http-request set-var(txn.v,ifnotset) int(0)\nuse_backend a" + asks, lost: "only a plain http-request set-var can be converted"},
 		{name: "a rule for connections", rules: set + "src\ntcp-request content reject if { var(txn.v) -m ip 192.0.2.7 }", lost: "variables are converted only in HTTP request and response rules"},
-		{name: "the last value of a list", rules: set + "hdr(accept)\nuse_backend a if { var(txn.v) -m str a/b }", lost: "HAProxy uses the last comma-separated value of this header"},
+		{name: "the last value of a list", rules: set + "hdr(accept)\nuse_backend a if { var(txn.v) -m str a/b }", has: "{name: accept, value: a/b, compare: last_item}"},
+		{name: "the value that is tested is passed on", rules: set + "hdr(x)\nhttp-request set-header Y %[var(txn.v)] if { var(txn.v) -m str a }", has: "{name: x, value: a}"},
 		{
 			name: "sections that lead to each other", lost: "depends on the variable that it sets",
 			rules: "listen x\nbind :81\n" + set + "int(1)" + asks + "use_backend %[var(txn.v)]\nlisten y\nbind :82\n" + set + "int(1)" + asks + "use_backend %[var(txn.v)]",
@@ -68,6 +69,6 @@ func TestTextsDoNotTakeWhatRulesHaveChanged(t *testing.T) {
 		{name: "by a variable", rules: "http-request set-var(txn.h) hdr(host)\n" + host + "http-request set-header X-A %[var(txn.h)]", has: "${header.Host}"},
 		{name: "the path of a redirect", rules: "http-request replace-path ^/a/(.*) /\\1\nredirect scheme https", lost: changed},
 		{name: "a redirect of other paths", rules: "http-request replace-path ^/a/(.*) /c/\\1\nredirect scheme https if { path_beg /b/ }"},
-		{name: "the last value of a list", rules: "http-request set-header X-A %[hdr(x-forwarded-for)]", lost: "HAProxy uses the last comma-separated value of this header"},
+		{name: "the last value of a list", rules: "http-request set-header X-A %[hdr(x-forwarded-for)]", lost: "HAProxy uses one comma-separated value of this header"},
 	})
 }

@@ -81,9 +81,19 @@ func fate(l *convert.Listener, request string) string {
 	meets := func(regex, s string) bool { return regex == "" || whole(regex).MatchString(s) }
 	isHost := func(h string) bool { return h == host || h[0] == '*' && strings.HasSuffix(host, h[1:]) }
 	misses := func(c registry.Condition) bool {
-		return !strings.EqualFold(c.Name, name) || cmp.Or(c.Value, value) != value || !meets(c.Regex, value)
+		values := []string{value}
+		if c.Compare == registry.CompareAnyItem {
+			values = strings.Split(strings.ReplaceAll(value, ", ", ","), ",")
+		}
+		return !strings.EqualFold(c.Name, name) || !slices.ContainsFunc(values, func(v string) bool { return cmp.Or(c.Value, v) == v && meets(c.Regex, v) })
+	}
+	missesRaw := func(c registry.RawCondition) bool {
+		return !meets(c.PathRegex, path) || !meets(c.TargetRegex, strings.TrimSuffix(path+"?"+query, "?"))
 	}
 	for _, r := range l.Routes {
+		if slices.ContainsFunc(r.Raw, missesRaw) {
+			continue
+		}
 		if len(r.Hosts) > 0 && !slices.ContainsFunc(r.Hosts, isHost) || !meets(r.HostRegex, host) || !meets(r.QueryRegex, query) || slices.ContainsFunc(r.Headers, misses) ||
 			cmp.Or(r.PathExact, path) != path || !meets(r.PathRegex, path) || !strings.HasPrefix(path+"/", strings.TrimSuffix(r.Path, "/")+"/") {
 			continue

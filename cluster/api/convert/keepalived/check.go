@@ -334,10 +334,11 @@ func (v *virtual) url(h *registry.HealthCheck, u *directive.Directive) {
 		case "virtualhost":
 			h.Host = f.Arg(1)
 		case "regex":
-			if _, err := regexp.Compile(f.Arg(1)); err != nil {
+			regex, unfit := convert.FromPCRE(f.Arg(1), false)
+			if _, err := regexp.Compile(regex); err != nil || unfit != nil {
 				outcome, note = convert.Lost, "health_check.body uses RE2, which does not support this regex"
 			} else if len(u.All("regex_no_match")) == 0 { // or those servers would pass that fail
-				h.Body = f.Arg(1)
+				h.Body = regex
 			}
 		case "digest":
 			if h.Command == nil {

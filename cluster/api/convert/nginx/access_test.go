@@ -122,10 +122,10 @@ func TestNobodyGetsInWhomNginxRefuses(t *testing.T) {
 // Old sites tell their pages apart by parameters, and $request_uri has them.
 func TestConditionsOnThePathWithItsQuery(t *testing.T) {
 	for text, want := range map[string]string{
-		`if ($request_uri ~ "^/old\\.php\\?id=5$") { return 301 /five; }`:  "{name: id, value: \"5\"}",
-		`if ($request_uri = "/old.php?id=6&lang=de") { return 301 /six; }`: "{name: lang, value: de}",
-		`if ($request_uri ~ "\\?(a|b)=") { return 301 /x; }`:               "this condition on the query cannot be converted: list the parameters in routes.query",
-		`if ($request_uri ~* "(union|select)") { return 403; }`:            "only in the path, not in the query",
+		`if ($request_uri ~ "^/old\\.php\\?id=5$") { return 301 /five; }`:  `query_regex: "id=5"`,
+		`if ($request_uri = "/old.php?id=6&lang=de") { return 301 /six; }`: `query_regex: "id=6&lang=de"`,
+		`if ($request_uri ~ "\\?(a|b)=") { return 301 /$1; }`:              "this condition on the query cannot be converted: list the parameters in routes.query",
+		`if ($request_uri ~* "(union|select)") { return 403; }`:            `target_regex: "(?i).*?(union|select).*"`,
 		`set $to ""; if ($request_uri ~ "^/plain") { return 301 /y; }`:     "/plain",
 	} {
 		document, report := documentOf(t, "server { "+text+" location / { proxy_pass http://192.0.2.9; } }")

@@ -38,6 +38,28 @@ func (s *site) expressionsAgain(p place, d *directive.Directive) {
 	}
 }
 
+// dividesWithin reports whether a location within another one takes some of the rewritten paths, but not all. followed says
+// that expressionsAgain makes the routes for the expressions within prefixes.
+func (s *site) dividesWithin(outer *location, now region, followed bool) bool {
+	pattern := func(l *location) string {
+		switch {
+		case l.regex != nil:
+			return l.regex.whole
+		case l.exact:
+			return regexp.QuoteMeta(l.prefix)
+		}
+		return region{prefix: l.prefix}.pattern()
+	}
+	if len(outer.inner) == 0 || s.budget < 0 || !s.overlaps.of(now.whole, pattern(outer)).both {
+		return false
+	}
+	return slices.ContainsFunc(outer.inner, func(l *location) bool {
+		s.budget--
+		o := s.overlaps.of(now.whole, pattern(l))
+		return o.both && o.first && (!followed || l.regex == nil || outer.regex != nil) || s.dividesWithin(l, now, followed)
+	})
+}
+
 // hasHad reports whether a location with an expression has taken all requests by their old paths that it would take
 // by their new ones. It is so with an expression for the endings of files, if the rewrite leaves those as they are.
 func (s *site) hasHad(p place, l *location) bool {

@@ -3,7 +3,6 @@ package nginx
 import (
 	"cmp"
 	"fmt"
-	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
@@ -39,6 +38,19 @@ func (s *site) condition(p place, d *directive.Directive) (taken []place, negate
 	name, isVariable := strings.CutPrefix(words[0], "$")
 	name = strings.Trim(name, "{}")
 	_, set := p.vars.set[name]
+	if len(words) == 3 && strings.HasSuffix(words[1], "=") && strings.Contains(words[2], "$") {
+		other, known := p.vars.text(words[2])
+		if !known || hasVariables(other, true) {
+			return nil, false, uncertain, "routes compare a part of the request only with a fixed text, not with another part"
+		}
+		words[2] = plain(other)
+	}
+	if name == "is_args" && len(words) == 1 {
+		name, words = "args", []string{"$args", "!=", ""}
+	}
+	s.needsGroups = slices.ContainsFunc(d.Block, func(inner *directive.Directive) bool {
+		return slices.ContainsFunc(inner.Words, groupText().MatchString)
+	})
 	if len(words) == 3 {
 		s.sayOfComparison(d, name, words[1], words[2])
 	} else if strings.HasPrefix(name, "arg_") {
@@ -126,31 +138,11 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		change(&p)
 		return []place{p}, some, ""
 	}
-	partly, fewer := "", false // fewer: it holds only for requests without a query
-	if name == "request_uri" { // which has the query
-		path, query, ok := parameters(operator, value)
-		if !ok || len(p.query)+len(query) > allowed.Conditions {
-			return nil, uncertain, "this condition on the query cannot be converted: list the parameters in routes.query"
-		}
-		if operator != "=" && query == nil && !forPaths().MatchString(value) {
-			partly = "the route matches this only in the path, not in the query: the listener's waf can detect attacks in both"
-		}
-		if query == nil && partly == "" && endsWithPath(operator, value) {
-			switch {
-			case convert.HasAlternatives(value) && operator != "=", p.queryRegex != "" && p.queryRegex != emptyText:
-				partly = "nginx matches this path only without a query, but the route matches it with any query"
-			case p.queryRegex == "":
-				p.queryRegex, fewer = emptyText, true
-			}
-		}
-		if percentEncoded().MatchString(path) {
-			partly = "routes match the decoded path: write the characters without percent-encoding"
-		}
-		if normalisedAway().MatchString(path) {
-			partly = "routes match the normalised path, without // and dot segments: set path_normalization to keep_slashes to match //"
-		}
-		value = path
-		p.query = append(p.query[:len(p.query):len(p.query)], query...)
+	switch name {
+	case "request_uri":
+		return s.compareTarget(p, operator, value)
+	case "uri", "document_uri":
+		return s.comparePath(p, operator, value, false)
 	}
 	var e *expression
 	if operator != "=" {
@@ -198,39 +190,6 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		return s.compareHost(p, e, strings.TrimSuffix(value, ":"+strconv.Itoa(int(p.vars.port))))
 	case "host":
 		return s.compareHost(p, e, value)
-	case "uri", "document_uri", "request_uri":
-		if e == nil {
-			if !strings.HasPrefix(value, "/") {
-				return nil, never, ""
-			}
-			if p.region.all() || p.region.prefix != "" && strings.HasPrefix(value, p.region.prefix) {
-				p.region = region{exact: value}
-				return []place{p}, some, partly
-			}
-			var err error
-			if e, err = newExpression("^"+regexp.QuoteMeta(value)+"$", false); err != nil {
-				return nil, never, ""
-			}
-		}
-		part, groups, f := p.region.and(&s.overlaps, e)
-		if f == uncertain {
-			return nil, f, "this pattern and the location's pattern cannot be combined into one regex: write a separate location for these paths"
-		}
-		if f == every && (len(p.query) > 0 || fewer) {
-			f = some
-		}
-		if f == never {
-			return nil, never, ""
-		}
-		if part != p.region && groupText().MatchString(p.target) {
-			return nil, uncertain, "a route can have only one path regex, and the preceding rewrite already uses it"
-		}
-		p = p.narrow(part, e, groups)
-		if name == "request_uri" {
-			p = p.withQueryInGroup(e)
-			p.sentGroups = e.numGroups() > 0
-		}
-		return []place{p}, f, partly
 	case "remote_addr", "binary_remote_addr", "realip_remote_addr":
 		networks := networksOf(e, value)
 		if networks == nil {
@@ -261,13 +220,17 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 	}
 	for prefix, list := range lists {
 		rest, found := strings.CutPrefix(name, prefix)
-		if !found || rest == "" || rest == "cookie" {
+		if !found || rest == "" {
 			continue
 		}
 		if prefix == "http_" {
 			rest = headerName(rest)
 		}
 		field.Name = rest
+		if name == "http_cookie" {
+			field.Compare = registry.CompareAny
+		}
+		partly := ""
 		if prefix == "arg_" {
 			if field, partly = decodedParameter(field); e == nil {
 				value = field.Value
@@ -295,38 +258,12 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		missing := p
 		taken, _, _ := one(func(p *place) { at := list(p); *at = append(slices.Clone(*at), field) })
 		if before < 0 && (e == nil && value == "" || e != nil && e.re().MatchString("")) { // For nginx, what is not sent is empty.
-			*list(&missing) = append(slices.Clone(known), registry.Condition{Name: rest, Absent: true})
+			*list(&missing) = append(slices.Clone(known), registry.Condition{Name: rest, Absent: true, Compare: field.Compare})
 			taken = append(taken, missing)
 		}
 		return taken, some, partly
 	}
 	return nil, uncertain, "routes cannot match on $" + name
-}
-
-// forPaths finds the beginning of an expression that is about the path. Others, such as (\.\./|<script), are also
-// meant to be found in the query.
-var forPaths = convert.Pattern(`^(?:\(|\?:|\?i\))*(?:\^|\\?/)`)
-
-// openEnd finds the end of an expression that takes all that follows, and the bracket if that is a group.
-var openEnd = convert.Pattern(`(?:^|[^\\])\.[*+](\)?)\??\$?$`)
-
-// endsWithPath reports whether what $request_uri is compared with leaves no room for a query behind the path.
-func endsWithPath(operator, value string) bool {
-	return operator == "=" || strings.HasSuffix(value, "$") && !openEnd().MatchString(value)
-}
-
-// withQueryInGroup adds the query to the group at the end of an expression that was matched against $request_uri.
-func (p place) withQueryInGroup(e *expression) place {
-	n := e.lastGroup()
-	if m := openEnd().FindStringSubmatch(e.text); m == nil || m[1] == "" || n == 0 {
-		return p
-	}
-	text, known := p.vars.variable(strconv.Itoa(n))
-	if !known {
-		return p
-	}
-	text += "?${query}"
-	return p.with(map[string]string{strconv.Itoa(n): text, cmp.Or(e.groups[n], strconv.Itoa(n)): text})
 }
 
 // sameAs returns the variable of nginx whose value a set or a map has given to another one, or "".
@@ -342,39 +279,6 @@ func sameAs(text string) string {
 		}
 	}
 	return ""
-}
-
-// literalQuery finds the parameters at the end of an expression for a path with its query, such as ^/a\.php\?id=5$.
-var literalQuery = convert.Pattern(`^([^?]*)\\\?((?:[A-Za-z0-9_=&%-]|\\[.-])+)\$?$`)
-
-// parameters takes apart what a path with its query is compared with: the path, and conditions on the parameters. ok is
-// false if an expression asks for others.
-func parameters(operator, value string) (path string, query []registry.Condition, ok bool) {
-	var text string
-	if operator == "=" {
-		path, text, _ = strings.Cut(value, "?")
-	} else {
-		if !strings.Contains(value, `\?`) && !strings.Contains(value, `[?`) {
-			return value, nil, true
-		}
-		m := literalQuery().FindStringSubmatch(value)
-		if m == nil {
-			return "", nil, false
-		}
-		path, text = m[1]+"$", strings.ReplaceAll(m[2], `\`, "")
-	}
-	for part := range strings.SplitSeq(text, "&") {
-		key, wanted, _ := strings.Cut(part, "=")
-		name, err := url.QueryUnescape(key)
-		plain, err2 := url.QueryUnescape(wanted)
-		if err != nil || err2 != nil || name == "" && part != "" {
-			return "", nil, false
-		}
-		if part != "" {
-			query = append(query, registry.Condition{Name: name, Value: plain})
-		}
-	}
-	return path, query, true
 }
 
 // headerName writes http_user_agent as User-Agent.
@@ -430,7 +334,7 @@ func (s *site) compareHost(p place, e *expression, value string) ([]place, fate,
 		return []place{p}, some, ""
 	}
 	value = strings.ToLower(strings.TrimSuffix(value, "."))
-	if registryHost(value) == "" {
+	if registryHost(value) == "" || strings.HasPrefix(value, "*") { // Only server_name has wildcards.
 		return nil, never, ""
 	}
 	matches := len(p.hosts) == 0 && (p.hostRegex == "" || region{whole: p.hostRegex}.has(value))
@@ -480,7 +384,7 @@ func comparison(m, entry *directive.Directive) (operator, text string) {
 		begin, end, _ := strings.Cut(text, inner)
 		return "~*", "^" + map[string]string{".": `(?:.+\.)?`, "*.": `.+\.`}[begin] + regexp.QuoteMeta(inner) + map[string]string{".*": `\..+`}[end] + "$"
 	}
-	return "=", text
+	return "=", strings.TrimPrefix(text, `\`) // A backslash lets a text begin with ~, or be the word default.
 }
 
 // compareMap returns the places in which a map gives its variable a value that matches. There is one for

@@ -27,8 +27,6 @@ var (
 	inClear = convert.Pattern(`[ \x{A0}-\x{FFFC}\x{10000}-\x{10FFFF}]`)
 	// normalisedAway finds in an expression or a text what no normalised path has.
 	normalisedAway = convert.Pattern(`/\\?/|/\]?\)?\{2|/\\?\.\\?\.\\?/`)
-	// percentEncoded finds an encoded character in a text or an expression.
-	percentEncoded = convert.Pattern(`%(?:[0-9A-Fa-f]{2}|[0-9]?[\[(])`)
 	// fromElsewhere finds what a client has written outside its path. In a path, Pharos keeps it from naming a folder.
 	fromElsewhere = convert.Pattern(`\$\{(?:query|header|cookie)[.}]`)
 )

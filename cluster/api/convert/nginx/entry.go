@@ -17,9 +17,12 @@ const maxFolded = 50
 // compareEntry returns the places in which the source of a map is what an entry asks for.
 func (s *site) compareEntry(p place, m, entry *directive.Directive) ([]place, fate, string) {
 	operator, text := comparison(m, entry)
+	s.needsGroups = strings.Contains(entry.Arg(1), "$")
 	if value, ok := p.vars.text(m.Arg(1)); ok && !hasVariables(value, true) {
 		if operator == "=" {
 			value, text = strings.ToLower(value), strings.ToLower(text)
+		} else if value == "" {
+			return nil, never, "" // nginx tries no expression of a map on an empty text.
 		}
 		return []place{p}, fixed(plain(value), operator, text), ""
 	}
@@ -38,7 +41,26 @@ func (s *site) compareEntry(p place, m, entry *directive.Directive) ([]place, fa
 		}
 		s.Say(m, convert.Converted, "the paths in this map become route conditions, which are case-sensitive")
 	}
+	if operator != "=" && len(source) == 1 && isSent(source[0].variable) && fixed("", operator, text) == every {
+		return s.compareUnlessEmpty(p, source[0].variable, operator, text)
+	}
 	return s.comparePieces(p, source, operator, text)
+}
+
+// compareUnlessEmpty is like compare, for an expression of a map that would match an empty text if nginx tried it.
+func (s *site) compareUnlessEmpty(p place, name, operator, text string) ([]place, fate, string) {
+	if text == emptyText {
+		return nil, never, ""
+	}
+	filled, f, why := s.compare(p, name, "~", "^.+$")
+	if f == never || f == uncertain {
+		return nil, f, why
+	}
+	taken, g, why := s.compare(filled[0], name, operator, text)
+	if g == every {
+		g = f
+	}
+	return taken, g, why
 }
 
 // comparePieces compares a source such as $request_method:$uri. It takes the entry apart at the character between
@@ -59,7 +81,7 @@ func (s *site) comparePieces(p place, source []piece, operator, text string) ([]
 	}
 	first, rest, found := strings.Cut(text, between)
 	if operator != "=" {
-		texts := textsOf(first)
+		texts := convert.TextsOf(first)
 		if !found || texts == nil || !strings.HasPrefix(first, "^") || convert.HasAlternatives(text) || strings.IndexAny(rest, "?*+{") == 0 {
 			return nil, uncertain, noSuchMap
 		}
@@ -99,7 +121,7 @@ func (s *site) compareInAnyCase(p place, name, operator, text string) ([]place, 
 	case operator != "=" || strings.ToLower(text) == strings.ToUpper(text):
 	case name == "request_method":
 		text = strings.ToUpper(text)
-	case isSent(name) || p.isKnown(name):
+	case isSent(name) || p.isKnown(name) || name == "args" || name == "query_string":
 		operator, text = "~*", "^"+regexp.QuoteMeta(text)+"$"
 	}
 	return s.compare(p, name, operator, text)

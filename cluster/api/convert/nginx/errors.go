@@ -50,8 +50,8 @@ func (s *site) orElse(at *scope, p place) bool {
 		if to := d.Arg(len(d.Words) - 1); isPath(to) {
 			p.target = strings.ReplaceAll(to, "$", "$$")
 		}
-		p.files = &registry.Files{Root: rootOf(root)}
-		if index := at.get("index"); index != nil {
+		p.files = &registry.Files{Root: rootOf(root), Index: p.index, Endings: p.endings, First: p.first, FirstOnly: p.firstOnly}
+		if index := at.get("index"); index != nil && p.index == "" {
 			s.index(p.files, index)
 		}
 		s.fileHeaders(at, p, p.files)
@@ -258,7 +258,8 @@ var proxied = []int{400, 401, 403, 408, 413, 414, 429, 494, 495, 496, 497, 500, 
 // pointless reports whether an error_page with a page of a server is of no use: no error of nginx itself
 // leads there, or the page is at the server that fails.
 func (s *site) pointless(at *scope, d *directive.Directive, other *scope, statuses []int) bool {
-	if at.value("proxy_intercept_errors") == "on" {
+	asks := at.get("auth_request") != nil || at.Has("auth_request")
+	if at.value("proxy_intercept_errors") == "on" || asks && (slices.Contains(statuses, 401) || slices.Contains(statuses, 403)) {
 		return false
 	}
 	if !slices.ContainsFunc(statuses, func(n int) bool { return slices.Contains(proxied, n) }) {

@@ -17,174 +17,6 @@ import (
 // packaged is where Debian's package has its files, to which a relative root belongs.
 const packaged = "/usr/share/nginx"
 
-// samePath writes the other variables for a request's path as $uri.
-var samePath = strings.NewReplacer("${uri}", "$uri", "$document_uri", "$uri", "$request_uri", "$uri")
-
-// tryFiles converts try_files. It reports whether that made the route.
-func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) bool {
-	last := d.Arg(len(d.Words) - 1)
-	files, index := false, "none" // whether files are looked for, and which one for a directory
-	fallback := ""                // a file that comes behind those of the path
-	s.Say(d, convert.Converted, "")
-	for _, word := range d.Words[1:max(1, len(d.Words)-1)] {
-		word = samePath.Replace(word)
-		switch rest, found := strings.CutPrefix(word, "$uri"); {
-		case found && rest == "":
-			files = true
-		case found && rest == "/":
-			files, index = true, ""
-		case found && strings.HasPrefix(rest, "/") && isField(rest[1:], ""):
-			files, index = true, rest[1:]
-			s.late[d] = "a request for a directory without a trailing slash is redirected to the path with the slash"
-		case found && strings.HasPrefix(rest, ".") && isField(rest, "") && len(p.endings) < allowed.Endings:
-			files = true
-			if !slices.Contains(p.endings, rest) {
-				p.endings = append(slices.Clip(p.endings), rest)
-			}
-		case files && p.first == "" && isPath(word) && !strings.HasSuffix(word, "/") && word != "/dev/null":
-			fallback = cmp.Or(fallback, word)
-		case isPath(word) && !strings.HasSuffix(word, "/") && word != "/dev/null" && at.get("root") != nil && p.first == "":
-			files, p.first = true, word
-			s.Say(d, convert.Converted, word+" is served for all requests while that file exists")
-		case strings.Contains(word, "$"):
-			files = true
-			s.Say(d, convert.Lost, "Pharos looks up files only by the request path with an optional suffix, not as "+word)
-		}
-	}
-	if index == "" && !strings.HasPrefix(last, "=") && at.value("autoindex") != "on" {
-		s.late[d] = "a directory without an index file gets " + cmp.Or(fallback, last) + ", while nginx answers 403"
-	}
-	if index == "index.html" {
-		index = ""
-	}
-	p = p.comesFrom(d)
-	p.index = index
-	if pass := at.own("proxy_pass"); pass != nil && files && (at.get("root") != nil || !strings.HasPrefix(last, "@")) {
-		s.Say(d, convert.Lost, "nginx forwards only the requests for which a local file exists, but Pharos forwards all requests")
-		return false
-	}
-	if files && p.files != nil && p.atOneFile() {
-		s.files(at, p, "", asks)
-		return true
-	}
-	if fallback != "" {
-		if !strings.HasPrefix(last, "=") {
-			s.Say(d, convert.Converted, fallback+" must exist, because Pharos never falls back to "+last)
-		}
-		s.files(at, p, fallback, asks)
-		return true
-	}
-	// What is looked for last has servers, or is a file or a status.
-	var then func(p place)
-	to, _, _ := strings.Cut(last, "?")
-	s.rewrittenAgain(d, to)
-	switch l := s.server.find(to); {
-	case strings.HasPrefix(last, "@"):
-		named := s.server.namedLocation(last)
-		if named == nil {
-			s.Say(d, convert.Lost, "there is no location "+last)
-			s.answer(at, p, 404)
-			return true
-		}
-		s.Say(named, convert.Converted, "")
-		then = func(p place) {
-			p.index = ""
-			s.goOn(at, newScope(named, s.server.scope), p.comesFrom(named), d)
-		}
-	case strings.HasPrefix(last, "="):
-		status, err := numberIn(last[1:], allowed.Status)
-		if !files && err == nil {
-			s.answer(at, p, status)
-			return true
-		}
-		if status != 404 {
-			s.Say(d, convert.Lost, "Pharos answers 404 for a missing file and cannot use another status")
-		}
-	case strings.Contains(to, "$") && !strings.HasPrefix(to, "$uri"):
-		s.Say(d, convert.Lost, "the fallback cannot contain variables: write a route for each value of "+to+"; until then, these requests get 404")
-	case !isPath(to):
-	case l.Directive != at.Directive && len(l.All("proxy_pass", "fastcgi_pass", "uwsgi_pass", "scgi_pass", "return")) > 0:
-		target, ok := p.vars.text(last)
-		if !ok {
-			s.Say(d, convert.Lost, target+" has no equivalent in a path")
-			target = to
-		}
-		then = func(p place) { s.goOn(at, l.scope, p.at(ownQuery(target)), d) }
-	default:
-		if l.Directive != at.Directive && directoryOf(l.scope) != directoryOf(at) && (at.own("alias") == nil || !strings.HasPrefix(to, newLocationName(at.Directive).prefix)) {
-			s.Say(d, convert.Lost, to+" is in another directory: copy it into this one")
-		}
-		if login := loginOf(l.scope); l.Directive != at.Directive && (login != "" && login != loginOf(at) || deniesOthers(at, l.scope) || rewrites(l.Directive, to)) {
-			s.Say(d, convert.Lost, "the location of "+to+" has its own rules, which Pharos does not apply to a fallback: copy them into this location")
-		}
-		if strings.HasSuffix(to, "/") {
-			p.index = ""
-		}
-		s.files(at, p, to, asks)
-		return true
-	}
-	if then == nil {
-		s.files(at, p, "", asks)
-		return true
-	}
-	if root := at.get("root"); files && root != nil && at.get("alias") == nil && !strings.Contains(root.Arg(1), "$") {
-		s.Say(root, convert.Converted, "the directory must exist on every node")
-		if p.target != "" {
-			s.Say(d, convert.Lost, "Pharos looks up files by the original path, not by the rewritten one")
-		}
-		p.files = &registry.Files{Root: rootOf(root), Index: index, Endings: p.endings, First: p.first}
-		s.fileHeaders(at, p, p.files)
-	} else if files && cmp.Or(root, at.get("alias")) != nil {
-		s.Say(d, convert.Lost, "to serve files before a backend server, use a root without variables; until then, "+last+" gets all requests")
-	}
-	then(p)
-	return true
-}
-
-// fileTest converts an if that asks for a file, as people wrote before there was try_files. It reports
-// whether it is one, and whether no request of the place is left.
-func (s *site) fileTest(at *scope, p *place, d *directive.Directive, rest []*directive.Directive, then next) (found, done bool) {
-	test, missing := strings.CutPrefix(strings.Trim(d.Arg(1), "( "), "!")
-	what := strings.Trim(d.Arg(2), ") ")
-	root := at.get("root")
-	if test != "-f" && test != "-e" || what != "$request_filename" && what != "$document_root$uri" && what != "$document_root$request_uri" || root == nil || strings.Contains(root.Arg(1), "$") {
-		return false, false
-	}
-	f := &registry.Files{Root: rootOf(root), Index: "none"}
-	inner := inOrder(d)
-	servers := len(at.All("proxy_pass", "grpc_pass")) > 0
-	if test == "-e" { // which a directory passes too
-		f.Index = ""
-	}
-	if p.target != "" && !p.atOneFile() {
-		s.Say(d, convert.Lost, "Pharos looks up files by the original path, not by the rewritten one")
-	}
-	switch {
-	case missing && p.target != "" && p.files != nil: // the request has been here before
-	case missing && !servers && (len(inner) > 0 || len(d.All("proxy_pass", "grpc_pass")) > 0):
-		// The rest of the location has the files.
-		taken := p.comesFrom(d)
-		taken.files = f
-		s.fileHeaders(at, taken, f)
-		s.flow(newScope(d, at), taken, append(inner, rest...), then)
-		done = true
-	case !missing && len(inner) <= 1 && len(d.All("rewrite", "return", "proxy_pass")) == 0:
-		s.fileHeaders(newScope(d, at), *p, f)
-		p.files = f
-	default:
-		return false, false
-	}
-	if at.Directive == s.server.Directive && slices.ContainsFunc(at.All("location"), refusesSome) {
-		s.Say(d, convert.Lost, "Pharos sends the files before a location can refuse the request: move try_files into the locations")
-	}
-	s.Say(d, convert.Converted, "")
-	s.Say(root, convert.Converted, "the directory must exist on every node")
-	for _, step := range inner {
-		s.Say(step, convert.Converted, "")
-	}
-	return true, done
-}
-
 // directoryOf returns what says where the files of a block are.
 func directoryOf(at *scope) string {
 	if d := at.get("alias"); d != nil {
@@ -226,6 +58,19 @@ func (s *site) fileHeaders(at *scope, p place, f *registry.Files) {
 	s.differences(at, whereFiles)
 }
 
+// withoutAddedHeaders returns files without the fields that the route's rewrite adds anyway, which clients would get twice.
+func withoutAddedHeaders(f *registry.Files, w *registry.Rewrite) *registry.Files {
+	if f == nil {
+		return nil
+	}
+	own := *f
+	own.Headers = maps.Clone(f.Headers)
+	maps.DeleteFunc(own.Headers, func(name, value string) bool {
+		return plain(w.ResponseHeaders.Add[name]) == value || plain(w.SuccessHeaders.Add[name]) == value
+	})
+	return &own
+}
+
 // files makes the route for files of a directory.
 func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	root, alias := at.get("root"), at.get("alias")
@@ -233,7 +78,7 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 		alias = nil
 	}
 	r := p.route()
-	f := &registry.Files{Fallback: fallback, Endings: p.endings, First: p.first}
+	f := &registry.Files{Fallback: fallback, Endings: p.endings, First: p.first, FirstOnly: p.firstOnly}
 	d := cmp.Or(alias, root)
 	from, to, replaces := registry.ReplacedPrefix(strings.Replace(p.region.whole, "(.*).*", "(.*)", 1), at.value("alias"))
 	replaces = replaces && d == alias && strings.HasSuffix(from, "/") && strings.HasSuffix(to, "/") && isPath(from)
@@ -273,6 +118,11 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	} else if p.target != "" {
 		s.withoutSlash(p, r.Path)
 	}
+	if page := pageFor(at, p, 404); page != nil && d == alias && f.Fallback == "" && s.elsewhere(page) != nil {
+		s.Say(page, convert.Lost, "to serve files before a backend server, use root instead of alias; until then, a missing file gets 404")
+	} else if page != nil && f.Fallback == "" && strings.Contains(page.Arg(len(page.Words)-1), "://") {
+		s.Say(page, convert.Lost, noRedirect)
+	}
 	for _, page := range at.list("error_page") {
 		to := page.Arg(len(page.Words) - 1)
 		if slices.Contains(page.Words, "404") && slices.Contains(page.Words, "=") || slices.Contains(page.Words, "404") && slices.Contains(page.Words, "=200") {
@@ -290,7 +140,7 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	if named := at.get("server_name_in_redirect"); named != nil && named.Arg(1) == "on" && at.value("absolute_redirect") != "off" && f.Index != "none" {
 		s.Say(named, convert.Lost, "the redirect that adds a trailing slash keeps the requested host: write a route that redirects the other hosts")
 	}
-	if a := at.get("autoindex"); a != nil && a.Arg(1) == "on" {
+	if a := at.get("autoindex"); a != nil && a.Arg(1) == "on" && !f.FirstOnly {
 		s.Say(a, convert.Converted, "the directory listing looks different from nginx's")
 		f.List = true
 		s.differences(at, whereListed)
@@ -401,7 +251,7 @@ func (s *site) alias(at *scope, p place, r *registry.Route, f *registry.Files, d
 		text, err := s.draft.ReadFile(f.Root)
 		if err != nil || len(text) > allowed.InlineBody || !utf8.Valid(text) {
 			if directory, name := path.Split(f.Root); isPath("/"+name) && name != "" {
-				f.Root, f.First = directory, "/"+name
+				f.Root, f.First, f.FirstOnly, f.Endings = directory, "/"+name, true, nil
 				return true
 			}
 			s.Say(d, convert.Lost, "the file name must be the same as the name in the request path")
@@ -429,8 +279,10 @@ func (s *site) alias(at *scope, p place, r *registry.Route, f *registry.Files, d
 		s.withoutSlash(p, prefix)
 		r.Path, r.PathRegex = prefix, ""
 	}
-	if rest, inside := strings.CutPrefix(f.Fallback, strings.TrimRight(prefix, "/")+"/"); inside {
-		f.Fallback = "/" + rest
+	for _, name := range []*string{&f.Fallback, &f.First} {
+		if rest, inside := strings.CutPrefix(*name, strings.TrimRight(prefix, "/")+"/"); inside {
+			*name = "/" + rest
+		}
 	}
 	return true
 }
@@ -443,7 +295,7 @@ func (s *site) withoutSlash(p place, prefix string) {
 	}
 	if l := s.server.find(path); l.prefix != prefix && p.region.exact != path {
 		p.region, p.target, p.broken, p.inside = region{exact: path}, "", false, false
-		p.index, p.first, p.endings = "", "", nil
+		p.index, p.first, p.firstOnly, p.endings, p.entire = "", "", false, nil, false
 		p.vars.set = maps.Clone(p.vars.set)
 		maps.DeleteFunc(p.vars.set, func(name, _ string) bool { return name == "uri" || name == "document_uri" })
 		s.arrive(p, l)

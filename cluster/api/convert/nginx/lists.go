@@ -36,6 +36,9 @@ func withShorterLists(r registry.Route) (all []registry.Route) {
 			split(c.Regex, func(part string) { *list = slices.Clone(*list); (*list)[i].Regex = part })
 		}
 	}
+	for i, raw := range r.Raw {
+		split(raw.TargetRegex, func(part string) { r.Raw = slices.Clone(r.Raw); r.Raw[i].TargetRegex = part })
+	}
 	split(r.QueryRegex, func(part string) { r.QueryRegex = part })
 	if len(r.PathRegex) > registry.MaxPattern && !usesGroups(r) {
 		split(r.PathRegex, func(part string) { r.PathRegex = part })

@@ -19,7 +19,7 @@ type location struct {
 	inner    []*location
 	byPrefix map[string][]*location // It has those of inner without a regex.
 	regexes  []*location            // of inner, those with a regex
-	deep     bool                   // there is a regex within
+	deep     bool                   // A location within it takes some paths before the expressions outside it do.
 }
 
 // locations reads the location blocks of a server or of a location.
@@ -64,7 +64,7 @@ func (s *site) locations(of *location) {
 		if l.regex == nil {
 			of.byPrefix[l.prefix] = append(of.byPrefix[l.prefix], l)
 		}
-		of.deep = of.deep || l.deep || l.regex != nil
+		of.deep = of.deep || l.deep || l.regex != nil || l.exact || addsSlash(l)
 	}
 }
 
@@ -227,7 +227,7 @@ func (s *site) follow(of *scope, p place) {
 			s.relocate(p)
 			return
 		}
-		p.movedBy = nil
+		p.entire, p.movedBy = p.entire || p.movedBy != nil, nil
 		s.content(at, p)
 	})
 }
@@ -284,12 +284,13 @@ func addsSlash(l *location) bool {
 // find returns the location of a path.
 func (v *server) find(path string) *location {
 	at, regexes := v.candidates(path)
-	for _, l := range regexes {
-		if l.regex.matches(path) {
-			return l
+	for {
+		i := slices.IndexFunc(regexes, func(l *location) bool { return l.regex.matches(path) })
+		if i < 0 {
+			return at
 		}
+		at, regexes = regexes[i], regexes[i].regexes
 	}
-	return at
 }
 
 // candidates returns the location that has a path unless an expression takes it, and those that nginx tries.
@@ -306,9 +307,7 @@ func (v *server) candidates(path string) (at *location, regexes []*location) {
 				}
 			}
 		}
-		if best != nil && best.first {
-			regexes = nil
-		} else {
+		if best == nil || !best.first { // ^~ skips only the expressions of its own level.
 			regexes = append(at.regexes[:len(at.regexes):len(at.regexes)], regexes...)
 		}
 		if best == nil {

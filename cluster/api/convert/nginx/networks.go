@@ -14,14 +14,14 @@ import (
 // networksOf returns the clients whose address is a text, or matches an expression such as ^10\.(1|2)\. if there is one.
 // It returns nil if these are no networks.
 func networksOf(e *expression, value string) []netip.Prefix {
-	texts := []string{value + endOfText}
+	texts := []string{value + convert.EndOfText}
 	if e != nil {
-		texts = textsOf(e.text)
+		texts = convert.TextsOf(e.text)
 	}
 	var all []netip.Prefix
 	for _, text := range texts {
-		text, anchored := strings.CutPrefix(text, beginOfText)
-		address, whole := strings.CutSuffix(text, endOfText)
+		text, anchored := strings.CutPrefix(text, convert.BeginOfText)
+		address, whole := strings.CutSuffix(text, convert.EndOfText)
 		bytes := strings.Count(address, ".")
 		if e != nil && !anchored || !whole && (!strings.HasSuffix(address, ".") || bytes > 3) {
 			return nil

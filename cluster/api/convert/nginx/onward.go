@@ -27,7 +27,7 @@ func (s *site) goOn(from, to *scope, p place, d *directive.Directive) {
 			s.Say(limit, convert.Lost, "in Pharos, this limit also counts requests for the files that nginx serves before it reaches this location: write a route without the limit for their paths")
 		}
 	}
-	p.inside, p.broken = true, false
+	p.inside, p.broken, p.entire = true, false, false
 	s.byMethods(to, p)
 }
 
@@ -62,9 +62,17 @@ func loginOf(at *scope) (login string) {
 	return login
 }
 
-// refusesSome reports whether a location keeps some clients from its files.
-func refusesSome(l *directive.Directive) bool {
-	return l.Has("deny", "auth_basic", "auth_request", "internal", "return")
+// keepsFilesBack reports whether a location may not send a file that exists, such as the source of a script.
+func keepsFilesBack(l *directive.Directive) bool {
+	anywhere := strings.HasPrefix(l.Arg(1), "~") || l.Arg(1) == "/"
+	return l.Has("deny", "auth_basic", "auth_request", "internal", "return") || anywhere && l.Has(allContent...) || triesOtherFiles(l, "$uri")
+}
+
+// triesOtherFiles reports whether a location has a try_files that does not look for the file of a path.
+func triesOtherFiles(l *directive.Directive, path string) bool {
+	return slices.ContainsFunc(l.All("try_files"), func(d *directive.Directive) bool {
+		return !slices.ContainsFunc(d.Args(), func(word string) bool { return word == path || samePath.Replace(word) == "$uri" })
+	})
 }
 
 // onlyPass returns the proxy_pass of a location that does nothing else with its requests, or nil.

@@ -143,9 +143,10 @@ func (s *site) paths(at *scope, p place, r registry.Route, uri string, d *direct
 	}
 	l := newLocationName(of.Directive)
 	ends := strings.HasSuffix(l.prefix, "/") && p.region == region{prefix: l.prefix} && !p.region.all() &&
+		p.files == nil && // The names of files would lose the route's path.
 		len(of.All("proxy_pass", "grpc_pass")) > 0 // That of an if redirects no path without the slash.
 	switch {
-	case p.target != "" && (uri == "" || p.broken || p.entire): // after a rewrite with break, the path of proxy_pass does not count
+	case p.target != "" && (uri == "" || p.entire): // after a rewrite with break, the path of proxy_pass does not count
 		r.Rewrite.Path = p.target
 	case p.target != "":
 		rest, inside := strings.CutPrefix(p.target, l.prefix)
@@ -179,6 +180,9 @@ func (s *site) paths(at *scope, p place, r registry.Route, uri string, d *direct
 		r.PathRegex = quoted + "(" + withoutGroups(rest) + ")"
 		r.Rewrite.Path = uri + "$1"
 	}
+	if p.target != "" && p.region.all() && !strings.Contains(r.Rewrite.Path, "?") {
+		r.PathRegex = ".*" // Otherwise, the route would replace only the first slash.
+	}
 	if uri != "" && p.target == "" {
 		if strings.Contains(uri, "?") && r.Rewrite.Path != "" {
 			r.Rewrite.Path += "?${query}" // nginx takes all of it for a path, behind which it writes the query.
@@ -188,7 +192,7 @@ func (s *site) paths(at *scope, p place, r registry.Route, uri string, d *direct
 		}
 	}
 	s.reverse(at, p, &r, d)
-	r.Files = p.files
+	r.Files = withoutAddedHeaders(p.files, r.Rewrite)
 	tidy(&r)
 	s.add(p, r)
 }

@@ -72,7 +72,8 @@ func decodedParameter(c registry.Condition) (decoded registry.Condition, why str
 	if value, err := url.QueryUnescape(c.Value); err == nil {
 		c.Value = value
 	}
-	if percentEncoded().MatchString(c.Regex) || strings.Contains(c.Regex, `\+`) {
+	var ok bool
+	if c.Regex, ok = convert.ForDecoded(c.Regex); !ok || strings.Contains(c.Regex, `\+`) {
 		why = "routes match decoded parameters: write the characters without encoding, or use routes.query_regex"
 	}
 	return c, why

@@ -33,11 +33,12 @@ func (s *site) redirect(at *scope, p place, d *directive.Directive, status int, 
 
 // redirectTo makes the route that leads to a text of Pharos. Without a question mark in it, the query stays.
 func (s *site) redirectTo(at *scope, p place, d *directive.Directive, status int, text string) {
-	if strings.Contains(strings.TrimSuffix(text, "${query}"), "?${query}") && p.queryRegex == "" {
+	if strings.Contains(strings.TrimSuffix(text, "${query}"), "?${query}") && (p.queryRegex == "" || p.queryRegex == emptyText) {
 		// A route leaves the question mark before an empty query out only at the end.
-		asking := p
-		asking.queryRegex = ".+"
-		s.redirectTo(at, asking, d, status, text)
+		if asking := p; p.queryRegex == "" {
+			asking.queryRegex = ".+"
+			s.redirectTo(at, asking, d, status, text)
+		}
 		text = ownQuery(strings.ReplaceAll(text, "?${query}", ""))
 	}
 	scheme, host, rest := p.partsOf(text)
@@ -178,6 +179,8 @@ func (s *site) literally(at *scope, p place, d *directive.Directive, status int,
 		s.answer(at, p, 404)
 	case bare == text:
 		answer(p, text)
+	case p.queryRegex == emptyText:
+		answer(p, bare)
 	case p.queryRegex != "":
 		if (region{whole: p.queryRegex}).has("") {
 			s.Say(d, convert.Converted, emptyQueryNote)

@@ -62,7 +62,7 @@ func (s *site) leadsOn(at *scope, p place, status int) bool {
 	to := d.Arg(len(d.Words) - 1)
 	other, changes := newStatus(d)
 	p = p.comesFrom(d)
-	p.failed, p.inside, p.broken = true, true, false
+	p.failed, p.inside, p.broken, p.entire = true, true, false, false
 	switch l := s.pageLocation(d); {
 	case strings.Contains(to, "://"):
 		n, err := number(other, 301, 308)

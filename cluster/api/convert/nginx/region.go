@@ -31,11 +31,11 @@ func newExpression(text string, fold bool) (*expression, error) {
 		flags = "(?i)"
 	}
 	written := text
-	text, err := convert.InCharacters(text, fold)
+	text, err := convert.FromPCRE(text, fold)
 	if err != nil {
 		return nil, err
 	}
-	text = withoutLookahead(text, fold || strings.Contains(text, "(?i"))
+	text = convert.WithoutLookahead(text, fold || strings.Contains(text, "(?i"))
 	tree, err := syntax.Parse(flags+text, syntax.Perl)
 	if err != nil {
 		return nil, err

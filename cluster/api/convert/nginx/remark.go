@@ -14,7 +14,7 @@ const (
 	alwaysNote   = "in this server block, add_header does not apply to responses that Pharos generates, such as 502 or 429"
 )
 
-const sentNote = "$request_uri is compared after its path is normalised, and an empty query counts as none"
+const sentNote = "$request_uri is compared after its path is normalised, and an empty query counts as none, unless the route has a raw condition"
 
 // remark is a note that a server gets once.
 type remark struct {
@@ -60,7 +60,8 @@ func (s *site) remarkLineFeed(d *directive.Directive, expression string) {
 
 // hasWildcard reports whether an expression can reach over a question mark.
 func hasWildcard(expression string) bool {
-	return !strings.HasPrefix(expression, "^") || strings.Contains(expression, ".*") || strings.Contains(expression, ".+") || strings.Contains(expression, "[^")
+	return !strings.HasPrefix(expression, "^") || strings.Contains(expression, ".*") || strings.Contains(expression, ".+") || strings.Contains(expression, "[^") ||
+		strings.Contains(expression, `\S`)
 }
 
 // sayOfComparison reports where routes compare another text with a value than nginx does.
@@ -70,7 +71,7 @@ func (s *site) sayOfComparison(d *directive.Directive, variable, operator, value
 		s.late[d] = parameterNote
 	case variable == "request_uri":
 		s.late[d] = sentNote
-		if strings.Contains(operator, "~") && endsWithPath(operator, value) && hasWildcard(value) {
+		if s.needsGroups && strings.Contains(operator, "~") && endsWithPath(operator, value) && hasWildcard(value) {
 			s.late[d] += "; the condition matches only requests without a query, while nginx can also match the end of the regex in the query"
 		}
 	case (variable == "uri" || variable == "document_uri") && strings.Contains(operator, "~"):

@@ -158,10 +158,10 @@ func (s *site) leadsHere(url string) bool {
 func replacedBeginning(expression, replacement string) (old, now string, ok bool) {
 	text, rest := strings.CutSuffix(strings.TrimSuffix(strings.TrimLeft(expression, "~*"), "$"), "(.*)")
 	now, kept := strings.CutSuffix(replacement, "$1")
-	texts := textsOf(text)
+	texts := convert.TextsOf(text)
 	if !rest || !kept || len(texts) != 1 || strings.Contains(text, "(") {
 		return "", "", false
 	}
-	old, ok = strings.CutPrefix(texts[0], beginOfText)
+	old, ok = strings.CutPrefix(texts[0], convert.BeginOfText)
 	return old, now, ok
 }

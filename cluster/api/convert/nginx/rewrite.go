@@ -159,6 +159,9 @@ func (p place) atOneFile() bool { return p.target != "" && p.rewritten().exact !
 // replacedPrefix reports whether the rewrite of a place does nothing but replace one prefix by another.
 func (p place) replacedPrefix() (from, to string, ok bool) {
 	whole, target := p.region.whole, p.target
+	if strings.HasSuffix(whole, ".*).*") { // The expression has no $, but its group takes the rest anyway.
+		whole = strings.TrimSuffix(whole, ".*")
+	}
 	if before, found := strings.CutSuffix(whole, "(/.*)"); found && strings.HasSuffix(target, "$1") {
 		whole, target = before+"/(.*)", strings.TrimSuffix(target, "$1")+"/$1"
 	}
@@ -189,11 +192,14 @@ func (s *site) relocate(p place) {
 		s.arrive(p, s.server.find(now.exact))
 		return
 	}
-	l := s.server.find(sampleOf(p.target))
+	l := s.likelyLocation(p.target, now)
 	others := slices.Clone(s.server.root.inner)
 	slices.SortStableFunc(others, func(a, b *location) int { return cmp.Compare(len(b.prefix), len(a.prefix)) })
 	from, to, replaces := p.replacedPrefix()
 	for _, other := range others {
+		if s.dividesWithin(other, now, replaces && l.regex == nil) {
+			s.Say(d, convert.Lost, severalLocations)
+		}
 		rest, below := strings.CutPrefix(other.prefix, to)
 		switch {
 		case s.budget < 0:
@@ -221,6 +227,22 @@ func (s *site) relocate(p place) {
 		s.expressionsAgain(p, d)
 	}
 	s.arrive(p, l)
+}
+
+// likelyLocation returns the location for most of the rewritten paths. It tries a sample of them, and leaves out the
+// locations that take this sample only by chance.
+func (s *site) likelyLocation(target string, now region) *location {
+	sample := sampleOf(target)
+	l, regexes := s.server.candidates(sample)
+	if known, _, _ := strings.Cut(target, "$"); len(l.prefix) > max(len(known), 1) {
+		l, regexes = s.server.candidates(sampleOf(known + "\x00"))
+	}
+	for _, other := range regexes {
+		if other.regex.matches(sample) && s.overlaps.of(now.whole, other.regex.whole).both {
+			return other
+		}
+	}
+	return l
 }
 
 // takesFrom reports whether a location gets some of the rewritten paths, for which another one has been found.
@@ -271,11 +293,12 @@ func rewrittenFiles(p place, r *registry.Route, f *registry.Files) bool {
 			file += cmp.Or(f.Index, "index.html")
 		}
 		if p.files == nil {
-			f.First = cmp.Or(f.First, file)
+			f.First, f.FirstOnly, f.Endings = cmp.Or(f.First, file), true, nil
 			return true
 		}
 		// The rewrite is for what no file has been found for.
 		f.Fallback, f.Index, f.Endings = file, p.files.Index, p.files.Endings
+		f.First, f.FirstOnly = p.files.First, p.files.FirstOnly
 		return p.files.Root == f.Root
 	}
 	from, to, ok := p.replacedPrefix()

@@ -33,9 +33,10 @@ type site struct {
 	// keepsSlashes says that servers get a group of $request_uri, which is how nginx is made to keep %2F.
 	keepsSlashes bool
 
-	server  *server
-	depth   int // of rewrites that look for another location
-	skipper skipper
+	server      *server
+	depth       int // of rewrites that look for another location
+	skipper     skipper
+	needsGroups bool // The present if or entry of a map uses the groups of its expression.
 }
 
 // keep says which directives became a route, whose comments stand above it.
@@ -55,6 +56,7 @@ type place struct {
 	query     []registry.Condition
 	// queryRegex is for the whole query, as the client has sent it.
 	queryRegex string
+	raw        []registry.RawCondition
 	sources    []netip.Prefix
 	label      string // of the location, for the names of routes
 	from       []*directive.Directive
@@ -64,12 +66,13 @@ type place struct {
 	entered    *location            // the location of the path that the client has sent; nil: it has none yet
 	sentGroups bool                 // the groups of its expression are those of $request_uri
 	uncached   bool                 // by proxy_cache_bypass or proxy_no_cache
-	entire     bool                 // a break of the server has servers get all of the rewritten path
+	entire     bool                 // After a rewrite with break, servers get all of the new path.
 	failed     bool                 // an error_page has led the request here, which happens once
 	inside     bool                 // nginx itself has led the request here, so internal does not refuse it
 	broken     bool                 // by break: no more rewrites apply
 	files      *registry.Files      // that are looked for before a server is asked
 	first      string               // the file that answers all requests as long as it is there
+	firstOnly  bool                 // No other file is looked for.
 	index      string               // the file for a directory, if try_files says it
 	endings    []string             // that names of files may have beyond the path
 	// certificate says that clients without a certificate are refused.
@@ -120,7 +123,7 @@ func (p place) comesFrom(d *directive.Directive) place {
 // unless whole segments are meant, since nginx takes /apix for a location /api.
 func (p place) route() registry.Route {
 	r := registry.Route{
-		Hosts: p.hosts, HostRegex: p.hostRegex, Methods: p.methods, Headers: p.headers, Cookies: p.cookies, Query: p.query, QueryRegex: p.queryRegex, Sources: p.sources,
+		Hosts: p.hosts, HostRegex: p.hostRegex, Methods: p.methods, Headers: p.headers, Cookies: p.cookies, Query: p.query, QueryRegex: p.queryRegex, Raw: p.raw, Sources: p.sources,
 	}
 	switch g := p.region; {
 	case g.all():
@@ -146,11 +149,11 @@ func (s *site) add(p place, r registry.Route) {
 		return
 	}
 	s.draft.Spend(s.server.At, convert.CostOf(&r)+len(p.from))
+	finish(&r) // This can take a condition away, so it comes first.
 	if !s.reach.Add(&r) {
 		return
 	}
 	s.byAddress[s.server] = s.byAddress[s.server] || len(r.Sources) > 0
-	finish(&r)
 	encodePaths(&r)
 	r.Auth = cmp.Or(r.Auth, p.before.Auth)
 	r.Limits = firstLimits(p.before.Limits, r.Limits)

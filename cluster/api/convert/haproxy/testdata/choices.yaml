@@ -22,54 +22,57 @@ listeners:
         path_regex: "(?s)/api/.*"
         methods: [GET, HEAD]
         headers:
-          - {name: User-Agent, regex: "(?i).*(android|iphone).*"}
-          - {name: Accept, regex: ".*version=2.*"}
+          - {name: User-Agent, regex: "(?i).*(android|iphone).*", compare: any_item}
+          - {name: Accept, regex: ".*version=2.*", compare: any_item}
         cookies:
           - {name: session}
         pool: api2
       - name: referred
         methods: [GET, HEAD]
         headers:
-          - {name: User-Agent, regex: "(?i).*(android|iphone).*"}
-          - {name: Referer, regex: "(?i)(.*[/?.:])?shop\\.example\\.com([/?.:].*)?"}
+          - {name: User-Agent, regex: "(?i).*(android|iphone).*", compare: any_item}
+          - {name: Referer, regex: "(?i)(.*[/?.:])?shop\\.example\\.com([/?.:].*)?", compare: any_item}
         cookies:
           - {name: session}
         pool: referred
       - name: referred-2
         methods: [GET, HEAD]
         headers:
-          - {name: User-Agent, regex: "(?i).*(android|iphone).*"}
+          - {name: User-Agent, regex: "(?i).*(android|iphone).*", compare: any_item}
         cookies:
           - {name: session}
         query:
-          - {name: from, value: shop}
+          - {name: from, value: shop, compare: any}
         pool: referred
       - name: web
         methods: [GET, HEAD]
         headers:
-          - {name: User-Agent, regex: "(?i).*(android|iphone).*"}
+          - {name: User-Agent, regex: "(?i).*(android|iphone).*", compare: any_item}
         cookies:
           - {name: session}
         pool: web
       - name: writers
         headers:
-          - {name: User-Agent, regex: "(?i).*(android|iphone).*"}
+          - {name: User-Agent, regex: "(?i).*(android|iphone).*", compare: any_item}
         cookies:
           - {name: session}
         pool: writers
-      - {name: mobile, headers: [{name: User-Agent, regex: "(?i).*(android|iphone).*"}], pool: mobile}
+      - name: mobile
+        headers:
+          - {name: User-Agent, regex: "(?i).*(android|iphone).*", compare: any_item}
+        pool: mobile
       - name: api2-2
         path_regex: "(?s)/api/.*"
         methods: [GET, HEAD]
         headers:
-          - {name: Accept, regex: ".*version=2.*"}
+          - {name: Accept, regex: ".*version=2.*", compare: any_item}
         pool: api2
       - name: referred-3
         methods: [GET, HEAD]
         headers:
-          - {name: Referer, regex: "(?i)(.*[/?.:])?shop\\.example\\.com([/?.:].*)?"}
+          - {name: Referer, regex: "(?i)(.*[/?.:])?shop\\.example\\.com([/?.:].*)?", compare: any_item}
         pool: referred
-      - {name: referred-4, methods: [GET, HEAD], query: [{name: from, value: shop}], pool: referred}
+      - {name: referred-4, methods: [GET, HEAD], query: [{name: from, value: shop, compare: any}], pool: referred}
       - {name: web-2, methods: [GET, HEAD], pool: web}
 pools:
   - name: tenants-big

@@ -15,19 +15,19 @@ listeners:
     routes:
       - name: green
         cookies:
-          - {name: release, value: green}
+          - {name: release, value: green, compare: any}
         pool: green
         rewrite: {response_headers: {set: {X-Release: green}}}
       - name: green-2
         headers:
-          - {name: X-Release, regex: "(?i)green"}
+          - {name: X-Release, regex: "(?i)green", compare: any_item}
         pool: green
         rewrite: {response_headers: {set: {X-Release: green}}}
       - name: green-3
         headers:
-          - {name: user-agent, regex: "(?i).*(iphone|android).*"}
+          - {name: user-agent, regex: "(?i).*(iphone|android).*", compare: any_item}
         query:
-          - {name: beta, value: "1"}
+          - {name: beta, value: "1", compare: any}
         pool: green
         rewrite: {response_headers: {set: {X-Release: green}}}
       - {name: blue, pool: blue, rewrite: {response_headers: {set: {X-Release: blue}}}}

@@ -48,7 +48,7 @@ listeners:
       - name: deny-2
         methods: [PUT]
         headers:
-          - {name: content-length, regex: ".*[1-9].*"}
+          - {name: content-length, regex: ".*[1-9].*", compare: any_item}
         pool: sorry
         needs:
           - {pool: app, servers: 1, below: true, respond: {status: 403, content_type: text/plain, body: "Keep out"}}

@@ -17,7 +17,7 @@ listeners:
       - name: deny
         path_regex: "(?s)(/admin|/wp-admin).*"
         headers:
-          - {name: User-Agent, regex: "(?i).*(sqlmap|nikto).*"}
+          - {name: User-Agent, regex: "(?i).*(sqlmap|nikto).*", compare: any_item}
         sources: ["10.0.0.0/8", "198.51.100.0/24"]
         respond: {status: 400, content_type: text/plain, body: "400 Bad Request\n"}
       - name: deny-2
@@ -60,7 +60,7 @@ listeners:
         respond: {status: 403, content_type: text/plain, body: "403 Forbidden\n"}
       - name: deny-6
         headers:
-          - {name: User-Agent, regex: "(?i).*(sqlmap|nikto).*"}
+          - {name: User-Agent, regex: "(?i).*(sqlmap|nikto).*", compare: any_item}
         respond: {status: 400, content_type: text/plain, body: "400 Bad Request\n"}
       - name: deny-7
         path_regex: "(?s).*(/\\.git|/\\.env).*"

@@ -18,7 +18,7 @@ listeners:
       - name: offers
         path_exact: /home
         query:
-          - {name: season, value: "1"}
+          - {name: season, value: "1", compare: any}
         pool: offers
         rewrite: {path: /shop/start}
       - name: shop
@@ -29,13 +29,13 @@ listeners:
       - name: offers-3
         path_regex: "(?s)/api/((?s:.*\\.png))"
         query:
-          - {name: season, value: "1"}
+          - {name: season, value: "1", compare: any}
         pool: offers
         rewrite: {path: "/$1", request_headers: {remove: [Cookie]}}
       - name: offers-4
         path_regex: "(?s)/api((?s:.*\\.png))"
         query:
-          - {name: season, value: "1"}
+          - {name: season, value: "1", compare: any}
         pool: offers
         rewrite: {path: "/$1", request_headers: {remove: [Cookie]}}
       - name: shop-2
@@ -57,7 +57,7 @@ listeners:
       - name: offers-5
         path_regex: "(?s)/api(/)?(.*)"
         query:
-          - {name: season, value: "1"}
+          - {name: season, value: "1", compare: any}
         pool: offers
         rewrite: {path: "/$2"}
       - name: shop-4
@@ -78,7 +78,7 @@ listeners:
       - name: offers-7
         path_regex: "(?s).*\\.png"
         query:
-          - {name: season, value: "1"}
+          - {name: season, value: "1", compare: any}
         pool: offers
         rewrite: {request_headers: {remove: [Cookie]}}
       - name: shop-6
@@ -86,7 +86,7 @@ listeners:
         pool: shop
         rewrite: {host: shop.internal, request_headers: {set: {X-Site: shop.internal}, remove: [Cookie]}}
       - {name: site-4, path_regex: "(?s).*\\.png", pool: site, rewrite: {request_headers: {remove: [Cookie]}}}
-      - {name: offers-8, query: [{name: season, value: "1"}], pool: offers}
+      - {name: offers-8, query: [{name: season, value: "1", compare: any}], pool: offers}
       - name: shop-7
         path_regex: "(?s)/shop/.*"
         pool: shop

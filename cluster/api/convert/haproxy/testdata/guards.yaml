@@ -18,7 +18,7 @@ listeners:
     routes:
       - name: deny
         headers:
-          - {name: User-Agent, regex: "(?i).*(badbot|sqlmap).*"}
+          - {name: User-Agent, regex: "(?i).*(badbot|sqlmap).*", compare: any_item}
         respond: {status: 403, content_type: text/plain, body: "403 Forbidden\n"}
       - name: deny-2
         path_regex: "(?s)/readonly.*"
@@ -28,7 +28,7 @@ listeners:
       - name: debug-2
         path_regex: "(?s)/admin.*"
         cookies:
-          - {name: debug, value: "1"}
+          - {name: debug, value: "1", compare: any}
         sources: ["127.0.0.0/8"]
         pool: debug
       - {name: app, path_regex: "(?s)/admin.*", sources: ["127.0.0.0/8"], pool: app}
@@ -48,7 +48,7 @@ listeners:
       - name: debug-4
         path_regex: "(?s)/secret.*"
         cookies:
-          - {name: debug, value: "1"}
+          - {name: debug, value: "1", compare: any}
         pool: debug
         auth:
           basic:
@@ -70,7 +70,7 @@ listeners:
         respond: {status: 200, content_type: text/plain, body: "${client.address} asks by ${method}: 100 %\n"}
         variables: true
       - {name: debug-5, headers: [{name: X-Debug}], pool: debug}
-      - {name: debug-6, cookies: [{name: debug, value: "1"}], pool: debug}
+      - {name: debug-6, cookies: [{name: debug, value: "1", compare: any}], pool: debug}
 pools:
   - name: debug
     balance: round_robin

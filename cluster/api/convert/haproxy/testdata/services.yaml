@@ -43,7 +43,7 @@ listeners:
       - name: users_v2
         path_regex: "(?s)/api/users.*"
         headers:
-          - {name: X-Api-Version, regex: "(2|3)"}
+          - {name: X-Api-Version, regex: "(2|3)", compare: any_item}
         pool: users_v2
         variables: true
         rewrite:

@@ -16,7 +16,11 @@ listeners:
     route_order: listed
     routes:
       - {name: sockets, path_regex: "(?s)/socket\\.io.*", pool: sockets}
-      - {name: sockets-2, host_regex: "chat\\..+", headers: [{name: Upgrade, regex: "(?i)WebSocket"}], pool: sockets}
+      - name: sockets-2
+        host_regex: "chat\\..+"
+        headers:
+          - {name: Upgrade, regex: "(?i)WebSocket", compare: any_item}
+        pool: sockets
 pools:
   - name: sockets
     balance: source_hash

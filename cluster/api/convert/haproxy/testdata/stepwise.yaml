@@ -15,12 +15,13 @@ listeners:
     routes:
       - name: deny
         headers:
-          - {name: x-token, regex: "(.*,)?\\s*(|[^,\\s]|[^,\\s][^,]{0,1}[^,\\s])\\s*(,.*)?"}
+          - {name: x-token, regex: ".{0,3}", compare: any_item}
         respond: {status: 400, content_type: text/plain, body: "400 Bad Request\n"}
       - name: deny-2
         headers:
           - name: x-client
-            regex: "(.*,)?\\s*((0*172\\.0*(1[6-9]|2[0-9]|3[0-1])\\.\\d+\\.\\d+)(:\\d+)?|(?i:::ffff:)(172\\.(1[6-9]|2[0-9]|3[0-1])\\.\\d+\\.\\d+))\\s*(,.*)?"
+            regex: "(0*172\\.0*(1[6-9]|2[0-9]|3[0-1])\\.\\d+\\.\\d+)(:\\d+)?|(?i:::ffff:)(172\\.(1[6-9]|2[0-9]|3[0-1])\\.\\d+\\.\\d+)"
+            compare: any_item
         respond: {status: 403, content_type: text/plain, body: "403 Forbidden\n"}
       - name: redirect
         path_exact: /account

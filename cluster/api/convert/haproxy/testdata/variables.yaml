@@ -37,7 +37,7 @@ listeners:
       - name: shop
         path_regex: "(?s)/shop/(.*)"
         headers:
-          - {name: Origin, regex: ".*\\.example"}
+          - {name: Origin, regex: ".*\\.example", compare: any_item}
           - {name: X-Plan}
         pool: shop
         variables: true
@@ -48,7 +48,7 @@ listeners:
       - name: pages
         path_regex: "(?s)/shop/.*"
         headers:
-          - {name: Origin, regex: ".*\\.example"}
+          - {name: Origin, regex: ".*\\.example", compare: any_item}
           - {name: X-Plan}
         pool: pages
         variables: true
@@ -57,7 +57,7 @@ listeners:
           response_headers: {set: {Access-Control-Allow-Origin: "${header.Origin}", X-To: to-}}
       - name: pages-2
         headers:
-          - {name: Origin, regex: ".*\\.example"}
+          - {name: Origin, regex: ".*\\.example", compare: any_item}
           - {name: X-Plan}
         pool: pages
         variables: true
@@ -67,7 +67,7 @@ listeners:
       - name: shop-2
         path_regex: "(?s)/shop/(.*)"
         headers:
-          - {name: Origin, regex: ".*\\.example"}
+          - {name: Origin, regex: ".*\\.example", compare: any_item}
         pool: shop
         variables: true
         rewrite:
@@ -77,7 +77,7 @@ listeners:
       - name: pages-3
         path_regex: "(?s)/shop/.*"
         headers:
-          - {name: Origin, regex: ".*\\.example"}
+          - {name: Origin, regex: ".*\\.example", compare: any_item}
         pool: pages
         variables: true
         rewrite:
@@ -85,7 +85,7 @@ listeners:
           response_headers: {set: {Access-Control-Allow-Origin: "${header.Origin}", X-To: to-}}
       - name: pages-4
         headers:
-          - {name: Origin, regex: ".*\\.example"}
+          - {name: Origin, regex: ".*\\.example", compare: any_item}
         pool: pages
         variables: true
         rewrite:

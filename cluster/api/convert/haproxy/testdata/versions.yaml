@@ -32,13 +32,13 @@ listeners:
       - name: v2_write-2
         methods: [POST, PUT, PATCH, DELETE]
         headers:
-          - {name: X-Api-Version, value: "2"}
+          - {name: X-Api-Version, value: "2", compare: any_item}
         pool: v2_write
         rewrite: {request_headers: {set: {X-Request-Start: "t=0"}}}
       - name: v2_write-3
         methods: [POST, PUT, PATCH, DELETE]
         headers:
-          - {name: accept, regex: ".*version=2.*"}
+          - {name: accept, regex: ".*version=2.*", compare: any_item}
         pool: v2_write
         rewrite: {request_headers: {set: {X-Request-Start: "t=0"}}}
       - name: v1
@@ -51,12 +51,12 @@ listeners:
         rewrite: {request_headers: {set: {X-Request-Start: "t=0"}}}
       - name: v2_read-2
         headers:
-          - {name: X-Api-Version, value: "2"}
+          - {name: X-Api-Version, value: "2", compare: any_item}
         pool: v2_read
         rewrite: {request_headers: {set: {X-Request-Start: "t=0"}}}
       - name: v2_read-3
         headers:
-          - {name: accept, regex: ".*version=2.*"}
+          - {name: accept, regex: ".*version=2.*", compare: any_item}
         pool: v2_read
         rewrite: {request_headers: {set: {X-Request-Start: "t=0"}}}
       - {name: v1-2, pool: v1, rewrite: {request_headers: {set: {X-Request-Start: "t=0"}}}}

@@ -161,7 +161,7 @@ listeners:
       - {name: index.html, path_exact: /index.html, files: {root: /srv/refusals, headers: {Cache-Control: no-cache}}}
       - name: root-index
         path_exact: /
-        files: {root: /srv/refusals, first: /index.html, headers: {Cache-Control: no-cache}}
+        files: {root: /srv/refusals, first: /index.html, first_only: true, headers: {Cache-Control: no-cache}}
       - {name: root, files: {root: /srv/refusals, headers: {Cache-Control: "max-age=3600"}}}
   # Other ways to write a path lead to the same location.
   - name: http-8250

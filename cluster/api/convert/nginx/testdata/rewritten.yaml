@@ -81,7 +81,7 @@ listeners:
         files: {root: /srv/rewritten, index: none}
         variables: true
         rewrite: {path: "/page?path=${path.normalized}", host: "blog:8080"}
-      - {name: unnamed, path_regex: "/app/.*", files: {root: /srv/rewritten, first: /missing.html}}
+      - {name: unnamed, path_regex: "/app/.*", files: {root: /srv/rewritten, first: /missing.html, first_only: true}}
       - {name: v1, path_exact: /v1, files: {root: /srv/rewritten}}
       - {name: v1-2, path: /v1/, files: {root: /srv/rewritten/assets}}
       - {name: rest, files: {root: /srv/rewritten}}

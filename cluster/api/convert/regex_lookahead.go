@@ -1,4 +1,4 @@
-package nginx
+package convert
 
 import (
 	"maps"
@@ -6,33 +6,31 @@ import (
 	"regexp/syntax"
 	"slices"
 	"strings"
-
-	"github.com/pharos-lb/pharos/cluster/api/convert"
 )
 
 // lookahead finds what RE2 does not have, in the form in which people use it: some texts must not follow, and
 // anything else may, as in /\.(?!well-known).* for hidden files, or in ^/((?!api|static).*)$.
 var lookahead = []func() *regexp.Regexp{
-	convert.Pattern(`^(.*)\(\?!(.+)\)(\.[*+])(\)?)\$?$`),
-	convert.Pattern(`^(.*)\(\?!(.+)\)()()$`),
+	Pattern(`^(.*)\(\?!(.+)\)(\.[*+])(\)?)\$?$`),
+	Pattern(`^(.*)\(\?!(.+)\)()()$`),
 }
 
 // groupBehind finds a group behind a look ahead, which may as well stand around it.
-var groupBehind = convert.Pattern(`(\(\?!.+\))\((\.[*+])\)(\$?)$`)
+var groupBehind = Pattern(`(\(\?!.+\))\((\.[*+])\)(\$?)$`)
 
-// withoutLookahead writes such an expression without a look ahead: a character differs from the texts, or the
+// WithoutLookahead writes such an expression without a look ahead: a character differs from the texts, or the
 // path ends before.
-func withoutLookahead(text string, fold bool) string {
+func WithoutLookahead(text string, fold bool) string {
 	if !strings.Contains(text, "(?!") {
 		return text
 	}
 	for _, form := range lookahead {
 		m := form().FindStringSubmatch(groupBehind().ReplaceAllString(text, "($1$2)$3"))
-		if m == nil || convert.HasAlternatives(text) {
+		if m == nil || HasAlternatives(text) {
 			continue
 		}
-		unless := textsOf(m[2])
-		if unless == nil || slices.ContainsFunc(unless, func(t string) bool { return t == "" || strings.Contains(t, beginOfText) }) {
+		unless := TextsOf(m[2])
+		if unless == nil || slices.ContainsFunc(unless, func(t string) bool { return t == "" || strings.Contains(t, BeginOfText) }) {
 			continue
 		}
 		if fold { // Else A and a would be two ways, each of which lets the texts of the other pass.
@@ -41,7 +39,7 @@ func withoutLookahead(text string, fold bool) string {
 			}
 		}
 		if m[3] == ".+" {
-			unless = append(unless, endOfText)
+			unless = append(unless, EndOfText)
 		}
 		if m[4] != "" { // The group has all that follows.
 			return m[1] + noneOf(unless) + ".*)"
@@ -59,7 +57,7 @@ func noneOf(texts []string) string {
 	}
 	end, class, longer := "$|", "", ""
 	for _, c := range slices.Sorted(maps.Keys(rests)) {
-		if c == endOfText {
+		if c == EndOfText {
 			end = ""
 			continue
 		}
@@ -75,14 +73,14 @@ func noneOf(texts []string) string {
 	return "(?:" + end + "[^" + class + "]" + longer + ")"
 }
 
-// In the results of textsOf, these stand for ^ and $.
-const beginOfText, endOfText = "\x02", "\x03"
+// In the results of TextsOf, these stand for ^ and $.
+const BeginOfText, EndOfText = "\x02", "\x03"
 
-// The limits of textsOf, which are far above what people write.
+// The limits of TextsOf, which are far above what people write.
 const maxTexts, maxTextLength = 256, 200
 
-// textsOf returns all texts in ASCII that an expression matches, or nil if there are too many, or others too.
-func textsOf(expression string) []string {
+// TextsOf returns all texts in ASCII that an expression matches, or nil if there are too many, or others too.
+func TextsOf(expression string) []string {
 	tree, err := syntax.Parse(expression, syntax.Perl)
 	if err != nil {
 		return nil
@@ -95,9 +93,9 @@ func textsOfTree(re *syntax.Regexp) (all []string) {
 	case syntax.OpEmptyMatch:
 		return []string{""}
 	case syntax.OpBeginText:
-		return []string{beginOfText}
+		return []string{BeginOfText}
 	case syntax.OpEndText:
-		return []string{endOfText}
+		return []string{EndOfText}
 	case syntax.OpCapture:
 		return textsOfTree(re.Sub[0])
 	case syntax.OpLiteral:

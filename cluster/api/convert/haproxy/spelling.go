@@ -1,0 +1,131 @@
+package haproxy
+
+import (
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+)
+
+// This file is about conditions on how the client has spelled a URL, such as path_sub ../ or url_reg %00. A route's path is
+// decoded and has no dot segments, so these become raw conditions. All others stay conditions on that path, since no other
+// spelling gets past those.
+
+// dotSegment finds .. or . as a segment in a part of a path.
+var dotSegment = convert.Pattern(`(?:^|/)(?:\.\.(?:/|$)|\./)|/\.$`)
+
+// bySpelling makes a condition on the path or on the URL.
+func (c *converter) bySpelling(e sample, texts []text) (*formula, error) {
+	var normal, raw []text
+	for _, t := range texts {
+		dots := strings.Contains(t.text, ".") && (t.how == match && convert.SeesDotSegments(t.text) || t.how != match && dotSegment().MatchString(t.text))
+		switch decoded, possible := t.forDecoded(); {
+		case e.decoded && t.how < domain && (dots || e.query && t.how != begin || strings.Contains(t.text, "%")):
+			raw = append(raw, inAnySpelling(t, e.query))
+		case e.decoded:
+			if normal = append(normal, t); dots || strings.Contains(t.text, "%") {
+				c.partly = "the decoded path of a route has no dot segments, and keeps %25: list the spellings in the route's raw conditions"
+			}
+		case !possible, e.query && t.how > begin && decoded != t, e.query && reachesQuery(t):
+			raw = append(raw, t)
+		case dots:
+			normal, raw = append(normal, decoded), append(raw, t)
+		default:
+			normal = append(normal, decoded)
+		}
+	}
+	if slices.ContainsFunc(raw, func(t text) bool { return len(t.text) > maxCompared }) {
+		return nil, unfitValue
+	}
+	f, err := c.ofPaths(e, normal)
+	if err != nil || len(raw) == 0 {
+		return f, err
+	}
+	return join(or, f, newAtom(atom{on: e.raw(), texts: raw})), nil
+}
+
+// raw returns the subject that has the text of a sample of the path, exactly as HAProxy sees it.
+func (e sample) raw() subject {
+	if e.query {
+		return rawTarget
+	}
+	return rawPath
+}
+
+// reachesQuery reports whether a text has a question mark, and cannot be split into a path and a query there.
+func reachesQuery(t text) bool {
+	_, query, found := strings.Cut(t.text, "?")
+	return found && t.how != match && (t.how > begin || strings.Contains(t.text, "%") || t.how == equal && query == "")
+}
+
+// forDecoded returns the same condition for the decoded path, if there is one.
+func (t text) forDecoded() (_ text, possible bool) {
+	if t.how == match {
+		t.text, possible = convert.ForDecoded(t.text)
+		return t, possible
+	}
+	if !strings.Contains(t.text, "%") {
+		return t, true
+	}
+	// A text such as %2e looks for an attack. Only a whole path or its beginning may as well be compared in any spelling.
+	_, harmless := convert.ForDecoded(regexp.QuoteMeta(t.text))
+	decoded, err := url.PathUnescape(t.text)
+	possible = err == nil && (harmless || t.how <= begin && !encodedSyntax().MatchString(t.text))
+	return text{t.how, decoded, t.fold}, possible
+}
+
+// encodedSyntax finds the escapes of control characters, of bytes beyond ASCII, and of % . / and ?.
+var encodedSyntax = convert.Pattern(`(?i)%(?:[0189a-f]|2[5ef]|[37]f)`)
+
+// inAnySpelling returns a condition for each text that url_dec turns into one that meets t.
+func inAnySpelling(t text, inQuery bool) text {
+	var b strings.Builder
+	for _, c := range []byte(t.text) {
+		ways := []string{fmt.Sprintf("%%%02X", c), fmt.Sprintf("%%%02x", c)}
+		if t.fold && c < unicode.MaxASCII && unicode.IsLetter(rune(c)) {
+			ways[1] = fmt.Sprintf("%%%02X", c^0x20)
+		}
+		if c == ' ' && inQuery {
+			ways = append(ways, `\+`)
+		} else if c > ' ' && c < unicode.MaxASCII && c != '%' {
+			ways = append(ways, regexp.QuoteMeta(string(rune(c))))
+		}
+		b.WriteString("(" + strings.Join(slices.Compact(ways), "|") + ")")
+	}
+	before, after, _ := strings.Cut(text{how: t.how, text: "x"}.pattern(), "x")
+	return text{whole, before + b.String() + after, t.fold}
+}
+
+// regexForPath returns the regex of a rewriting for the decoded path, in which %2F and %25 stay.
+func (c *converter) regexForPath(regex string, fold bool) string {
+	regex, err := convert.FromPCRE(regex, fold)
+	_, ok := convert.ForDecoded(keptEscapes.Replace(regex))
+	if err != nil || !ok || convert.SeesDotSegments(regex) {
+		c.partly = "a route rewrites the decoded path, which has no dot segments: write the regex for that path"
+	}
+	regex, _ = convert.ForDecoded(regex)
+	return regex
+}
+
+var keptEscapes = strings.NewReplacer("%2F", "_", "%25", "_")
+
+// decodedParameters returns conditions on a parameter for its decoded value, which routes compare.
+func decodedParameters(texts []text) ([]text, error) {
+	for i, t := range texts {
+		decoded, err := url.QueryUnescape(t.text)
+		possible := err == nil
+		if t.how == match {
+			decoded, possible = convert.ForDecoded(t.text)
+			possible = possible && !strings.Contains(t.text, `\+`)
+		}
+		if !possible {
+			return nil, unable("routes match decoded parameters: write the characters without encoding, or use the route's query_regex")
+		}
+		texts[i].text = decoded
+	}
+	return texts, nil
+}

@@ -1,0 +1,199 @@
+package nginx
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// This file is about the directives that look for a file, and do something else if there is none.
+
+// samePath writes the other variables for a request's path as $uri.
+var samePath = strings.NewReplacer("${uri}", "$uri", "$document_uri", "$uri", "$request_uri", "$uri")
+
+// tryFiles converts try_files. It reports whether that made the route.
+func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) bool {
+	last := d.Arg(len(d.Words) - 1)
+	files, index := false, "none" // whether files are looked for, and which one for a directory
+	fallback := ""                // a file that comes behind those of the path
+	hasFiles := cmp.Or(at.get("root"), at.get("alias")) != nil
+	byPath := false // It says that $uri itself is among the names.
+	s.Say(d, convert.Converted, "")
+	for _, word := range d.Words[1:max(1, len(d.Words)-1)] {
+		word = samePath.Replace(word)
+		switch rest, found := strings.CutPrefix(word, "$uri"); {
+		case found && rest == "":
+			files, byPath = true, true
+		case found && rest == "/":
+			files, index = true, ""
+		case found && strings.HasPrefix(rest, "/") && isField(rest[1:], ""):
+			files, index = true, rest[1:]
+			s.late[d] = "a request for a directory without a trailing slash is redirected to the path with the slash"
+		case found && strings.HasPrefix(rest, ".") && isField(rest, "") && len(p.endings) < allowed.Endings:
+			files = true
+			if !slices.Contains(p.endings, rest) {
+				p.endings = append(slices.Clip(p.endings), rest)
+			}
+		case files && isPath(word) && !strings.HasSuffix(word, "/") && word != "/dev/null":
+			fallback = cmp.Or(fallback, word)
+		case isPath(word) && !strings.HasSuffix(word, "/") && word != "/dev/null" && hasFiles && p.first == "":
+			files, p.first = true, word
+			s.Say(d, convert.Converted, word+" is served for all requests while that file exists")
+		case strings.Contains(word, "$"):
+			files = true
+			s.Say(d, convert.Lost, "Pharos looks up files only by the request path with an optional suffix, not as "+word)
+		}
+	}
+	if index == "" && !strings.HasPrefix(last, "=") && at.value("autoindex") != "on" {
+		s.late[d] = "a directory without an index file gets " + cmp.Or(fallback, last) + ", while nginx answers 403"
+	}
+	if index == "index.html" {
+		index = ""
+	}
+	p = p.comesFrom(d)
+	p.index = index
+	p.firstOnly = p.first != "" && !strings.Contains(strings.Join(d.Words[:len(d.Words)-1], ""), "$")
+	if files && !byPath && !p.firstOnly && hasFiles {
+		s.Say(d, convert.Lost, "Pharos also serves the file that the path itself names: add $uri if all files of the directory are public")
+	}
+	if pass := at.own("proxy_pass"); pass != nil && files && (at.get("root") != nil || !strings.HasPrefix(last, "@")) {
+		s.Say(d, convert.Lost, "nginx forwards only the requests for which a local file exists, but Pharos forwards all requests")
+		return false
+	}
+	if files && p.files != nil && p.atOneFile() {
+		s.files(at, p, "", asks)
+		return true
+	}
+	if fallback != "" {
+		if !strings.HasPrefix(last, "=") {
+			s.Say(d, convert.Converted, fallback+" must exist, because Pharos never falls back to "+last)
+		}
+		s.files(at, p, fallback, asks)
+		return true
+	}
+	// What is looked for last has servers, or is a file or a status.
+	var then func(p place)
+	to, _, _ := strings.Cut(last, "?")
+	s.rewrittenAgain(d, to)
+	switch l := s.server.find(to); {
+	case strings.HasPrefix(last, "@"):
+		named := s.server.namedLocation(last)
+		if named == nil {
+			s.Say(d, convert.Lost, "there is no location "+last)
+			s.answer(at, p, 404)
+			return true
+		}
+		s.Say(named, convert.Converted, "")
+		then = func(p place) {
+			p.index, p.firstOnly = "", false
+			s.goOn(at, newScope(named, s.server.scope), p.comesFrom(named), d)
+		}
+	case strings.HasPrefix(last, "="):
+		status, err := numberIn(last[1:], allowed.Status)
+		if !files && err == nil {
+			s.answer(at, p, status)
+			return true
+		}
+		if status == 404 && !p.failed && s.orElse(at, p) {
+			return true
+		}
+		if status != 404 {
+			s.Say(d, convert.Lost, "Pharos answers 404 for a missing file and cannot use another status")
+		}
+	case strings.Contains(to, "$") && !strings.HasPrefix(to, "$uri"):
+		s.Say(d, convert.Lost, "the fallback cannot contain variables: write a route for each value of "+to+"; until then, these requests get 404")
+	case !isPath(to):
+	case l.Directive != at.Directive && len(l.All("proxy_pass", "fastcgi_pass", "uwsgi_pass", "scgi_pass", "return")) > 0:
+		target, ok := p.vars.text(last)
+		if !ok {
+			s.Say(d, convert.Lost, target+" has no equivalent in a path")
+			target = to
+		}
+		then = func(p place) { s.goOn(at, l.scope, p.at(ownQuery(target)), d) }
+	default:
+		if l.Directive != at.Directive && directoryOf(l.scope) != directoryOf(at) && (at.own("alias") == nil || !strings.HasPrefix(to, newLocationName(at.Directive).prefix)) {
+			s.Say(d, convert.Lost, to+" is in another directory: copy it into this one")
+		}
+		if login := loginOf(l.scope); l.Directive != at.Directive && (login != "" && login != loginOf(at) || deniesOthers(at, l.scope) || rewrites(l.Directive, to) || triesOtherFiles(l.Directive, to)) {
+			s.Say(d, convert.Lost, "the location of "+to+" has its own rules, which Pharos does not apply to a fallback: copy them into this location")
+		}
+		if strings.HasSuffix(to, "/") {
+			p.index = ""
+		} else if !files {
+			p.first, p.firstOnly = to, true
+		}
+		s.files(at, p, to, asks)
+		return true
+	}
+	if then == nil {
+		s.files(at, p, "", asks)
+		return true
+	}
+	if root := at.get("root"); files && root != nil && at.get("alias") == nil && !strings.Contains(root.Arg(1), "$") {
+		s.Say(root, convert.Converted, "the directory must exist on every node")
+		if p.target != "" {
+			s.Say(d, convert.Lost, "Pharos looks up files by the original path, not by the rewritten one")
+		}
+		p.files = &registry.Files{Root: rootOf(root), Index: index, Endings: p.endings, First: p.first, FirstOnly: p.firstOnly}
+		if named := at.get("index"); named != nil && index == "" {
+			s.index(p.files, named)
+		}
+		s.fileHeaders(at, p, p.files)
+	} else if files && cmp.Or(root, at.get("alias")) != nil {
+		s.Say(d, convert.Lost, "to serve files before a backend server, use a root without variables; until then, "+last+" gets all requests")
+	}
+	then(p)
+	return true
+}
+
+// fileTest converts an if that asks for a file, as people wrote before there was try_files. It reports
+// whether it is one, and whether no request of the place is left.
+func (s *site) fileTest(at *scope, p *place, d *directive.Directive, rest []*directive.Directive, then next) (found, done bool) {
+	test, missing := strings.CutPrefix(strings.Trim(d.Arg(1), "( "), "!")
+	what := strings.Trim(d.Arg(2), ") ")
+	root := at.get("root")
+	if test != "-f" && test != "-e" || what != "$request_filename" && what != "$document_root$uri" && what != "$document_root$request_uri" || root == nil || strings.Contains(root.Arg(1), "$") {
+		return false, false
+	}
+	if at.Directive == s.server.Directive && slices.ContainsFunc(at.All("location"), keepsFilesBack) {
+		s.Say(d, convert.Lost, "Pharos would send the files before a location can refuse the request or pass it on: move try_files into the locations")
+		return true, false
+	}
+	f := &registry.Files{Root: rootOf(root), Index: "none"}
+	inner := inOrder(d)
+	servers := len(at.All("proxy_pass", "grpc_pass")) > 0
+	if test == "-e" { // which a directory passes too
+		f.Index = ""
+	}
+	if p.target != "" && !p.atOneFile() {
+		s.Say(d, convert.Lost, "Pharos looks up files by the original path, not by the rewritten one")
+	}
+	switch {
+	case missing && p.target != "" && p.files != nil: // the request has been here before
+	case triesOtherFiles(at.Directive, "$uri"), !missing && at.Directive == s.server.Directive && at.Has(allContent...):
+		return false, false
+	case missing && !servers && at.own("return") == nil && (len(inner) > 0 || len(d.All("proxy_pass", "grpc_pass")) > 0):
+		// The rest of the location has the files.
+		taken := p.comesFrom(d)
+		taken.files = f
+		s.fileHeaders(at, taken, f)
+		s.flow(newScope(d, at), taken, append(inner, rest...), then)
+		done = true
+	case !missing && !servers && len(inner) <= 1 && len(d.All("rewrite", "return", "proxy_pass")) == 0:
+		s.fileHeaders(newScope(d, at), *p, f)
+		p.files = f
+	default:
+		return false, false
+	}
+	s.Say(d, convert.Converted, "")
+	s.Say(root, convert.Converted, "the directory must exist on every node")
+	for _, step := range inner {
+		s.Say(step, convert.Converted, "")
+	}
+	return true, done
+}
