@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -131,18 +131,31 @@ func (r *recovery) look(address string, question func(context.Context, *api.Clie
 	defer func() { _ = client.Close() }()
 	ctx, cancel := context.WithTimeout(r.cmd.Context(), lookFor)
 	defer cancel()
-	return question(ctx, client)
+	start := time.Now()
+	err = question(ctx, client)
+	// gRPC has one code for a handshake that times out and for one that a stranger refuses. Only the time tells them apart.
+	if answer := new(api.Error); errors.As(err, &answer) && answer.Unreached && time.Since(start) > time.Second {
+		if conn, failure := (&net.Dialer{Timeout: lookFor}).DialContext(r.cmd.Context(), "tcp", withPort(address)); failure == nil {
+			_ = conn.Close()
+			return fmt.Errorf("nothing was changed: the node at %s %w: try again, or stop that node first", address, errSilent)
+		}
+	}
+	return err
 }
 
+// errSilent says that a node is overloaded or hangs. It is not lost, and its cluster may still work.
+var errSilent = errors.New("accepts connections, but does not answer")
+
 // others returns the control addresses of other members: those in the node file and, if
-// this node is running, those that it knows to be alive.
-func (r *recovery) others() []string {
-	all := slices.Clone(r.config.Peers)
+// this node is running, those that it knows to be alive. With suspects, it adds those that seem dead to this node.
+// The error is that of the call to this node.
+func (r *recovery) others(suspects bool) (all []string, err error) {
+	all = slices.Clone(r.config.Peers)
 	for start := time.Now(); time.Since(start) < lookFor; time.Sleep(lookEach) { // it may only just have started
-		err := r.look(r.config.Address, func(ctx context.Context, client *api.Client) error {
+		err = r.look(r.config.Address, func(ctx context.Context, client *api.Client) error {
 			answer, err := client.Members(ctx, &pharosv1.MembersRequest{})
 			for _, m := range answer.GetMembers() {
-				if m.GetAlive() {
+				if m.GetAlive() || suspects {
 					all = append(all, m.GetControlAddress())
 				}
 			}
@@ -154,7 +167,7 @@ func (r *recovery) others() []string {
 			break
 		}
 	}
-	return all
+	return all, err
 }
 
 // rejoin asks a member to remove this node and to accept it again, and creates an empty
@@ -163,7 +176,7 @@ func (r *recovery) rejoin(args []string, view *recoverView) error {
 	asked := []string{}
 	if len(args) > 0 {
 		asked = append(asked, withPort(args[0]))
-	} else if asked = r.others(); len(asked) == 0 {
+	} else if asked, _ = r.others(false); len(asked) == 0 {
 		return fmt.Errorf("%s does not know the address of another member: run \"pharos recover ADDRESS\" with one; if there is no other member, read about --alone in \"pharos recover --help\"", r.config.Name)
 	}
 	if r.runs { // with its old log, it must not become a voter for a moment
@@ -291,66 +304,6 @@ func isDenied(err error) bool {
 	return errors.As(err, &answer) && answer.Code == codes.PermissionDenied
 }
 
-// alone starts the cluster again with this node as its only member, unless the cluster
-// still works or another member has an intact log.
-func (r *recovery) alone(view *recoverView) error {
-	for _, address := range r.others() {
-		var status *pharosv1.StatusResponse
-		err := r.look(address, func(ctx context.Context, client *api.Client) (err error) {
-			status, err = client.Status(ctx, &pharosv1.StatusRequest{})
-			return err
-		})
-		if isDenied(err) {
-			return fmt.Errorf("nothing was changed: %w", r.unfinished(address, err))
-		}
-		if err != nil {
-			continue // this member is lost
-		}
-		name := status.GetNode().GetName()
-		if leader := status.GetLeader(); leader != "" {
-			return fmt.Errorf("nothing was changed: the cluster still works, and %s is its leader: run \"pharos recover %s\"", leader, address)
-		}
-		if slices.ContainsFunc(status.GetMembers(), func(m *pharosv1.Member) bool { return m.GetName() == name && m.GetVoter() }) {
-			return fmt.Errorf("nothing was changed: the log of %s is intact, so less is lost if the cluster starts again from there: run \"pharos recover --alone\" there", name)
-		}
-	}
-	lost := "the other members"
-	if r.runs {
-		status, err := r.own()
-		if err != nil {
-			return err
-		}
-		if leader := status.GetLeader(); leader != "" {
-			return fmt.Errorf("nothing was changed: the cluster still works, and %s is its leader", leader)
-		}
-		var names []string
-		for _, m := range status.GetMembers() {
-			if m.GetName() != r.config.Name {
-				names = append(names, m.GetName())
-			}
-		}
-		lost = strings.Join(names, ", ")
-	}
-	if err := r.confirm(lost); err != nil {
-		return err
-	}
-	if r.runs {
-		return r.aloneWhileServing(view)
-	}
-	restored, err := node.BeginAnew(r.o.dir)
-	view.Version, view.Aside, view.Forgot = restored.Version, restored.Aside, !restored.Whole
-	return err
-}
-
-// confirm says what will be done, and asks whether to go on.
-func (r *recovery) confirm(lost string) error {
-	if r.yes {
-		return nil
-	}
-	return confirm(r.cmd, fmt.Sprintf("%s will be the only member of its cluster. It will keep serving traffic, and accept changes again.\n"+
-		"These members will be removed: %s. Changes that only they have are lost. A member that comes back is refused until it joins again.\n", r.config.Name, lost))
-}
-
 // own asks the node that runs here for its status. A node restarts its control plane just after it has named this
 // command as the remedy, so own asks again for a while if there is no answer.
 func (r *recovery) own() (status *pharosv1.StatusResponse, err error) {
@@ -363,24 +316,4 @@ func (r *recovery) own() (status *pharosv1.StatusResponse, err error) {
 			return status, err
 		}
 	}
-}
-
-// aloneFor is how long the running node may take to lead its new cluster.
-const aloneFor = 30 * time.Second
-
-// aloneWhileServing has the running node begin the cluster anew, and waits until it leads.
-func (r *recovery) aloneWhileServing(view *recoverView) error {
-	aside, err := node.RequestAnew(r.cmd.Context(), r.o.dir, true)
-	if err != nil {
-		return err
-	}
-	for start := time.Now(); time.Since(start) < aloneFor; time.Sleep(lookEach) {
-		status, err := r.own()
-		if err != nil || status.GetLeader() != r.config.Name || len(status.GetMembers()) != 1 {
-			continue // its control port is closed for a moment
-		}
-		view.Version, view.Aside = status.GetVersion(), aside
-		return nil
-	}
-	return fmt.Errorf("%s has not become the leader of the re-created cluster after %v: see its log messages for the cause", r.config.Name, aloneFor)
 }

@@ -209,7 +209,7 @@ func TestTheRemediesForADamagedLogWork(t *testing.T) {
 			_, stderr, code := pharos(t, nodeFiles(), "", commands[1]...)
 			works := strings.Contains(stderr, "the cluster still works")
 			electing := strings.Contains(stderr, "is intact, so less is lost") // the member that was asked knows no leader just now
-			if code == 0 || !works && !electing {
+			if code == 0 || !works && !electing && !strings.Contains(stderr, errSilent.Error()) {
 				t.Fatalf("a cluster was begun beside the one that lives: %s", stderr)
 			}
 			return works
