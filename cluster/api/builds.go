@@ -68,7 +68,8 @@ func OwnBuild() uint64 { return ownBuild() }
 // does not know.
 func (b *builds) hear(ctx context.Context) {
 	for _, m := range b.live() {
-		if m.Name == b.self || !m.Alive {
+		// A member can go down between its first heartbeat and the next look.
+		if m.Name == b.self || !m.Alive && (m.Build != b.own || b.heard(m.Name)) {
 			continue
 		}
 		b.mu.Lock()
@@ -232,6 +233,7 @@ func (b *builds) follow(ctx context.Context) {
 		select {
 		case <-pulse.After(buildsEvery):
 		case <-ctx.Done():
+			b.hear(ctx) // A member that has just joined may be down when this node starts again.
 			return
 		}
 	}

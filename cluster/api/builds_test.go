@@ -7,9 +7,11 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -169,4 +171,21 @@ func TestAProcessKilledWhileItSavesBuildsLeavesThemReadable(t *testing.T) {
 			t.Errorf("%d members, %d builds, %v", len(got.ran), len(got.reads), err)
 		}
 	})
+}
+
+func TestTheBuildOfAMemberThatHasJustJoinedIsSavedAtTheEnd(t *testing.T) {
+	for _, alive := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			n, file := &neighborhood{}, buildsFile(filepath.Join(t.TempDir(), "builds"))
+			ctx, stop := context.WithCancel(t.Context())
+			go n.builds(file).follow(ctx)
+			synctest.Wait()
+			n.live = []LiveMember{{Name: "n2", Alive: alive, Build: OwnBuild()}}
+			stop()
+			synctest.Wait()
+			if _, same, _ := n.builds(file).of("n2"); !same {
+				t.Errorf("after a restart, n2 (alive: %t) counts as a node of the first release", alive)
+			}
+		})
+	}
 }
