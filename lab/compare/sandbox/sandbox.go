@@ -19,6 +19,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -48,7 +49,7 @@ func Enter(t *testing.T) *Sandbox {
 	for i, part := range parts {
 		parts[i] = "^" + regexp.QuoteMeta(part) + "$"
 	}
-	cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run="+strings.Join(parts, "/"), "-test.count=1", "-test.timeout=2m")
+	cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run="+strings.Join(parts, "/"), "-test.count=1", "-test.timeout="+timeLeft(t).String())
 	cmd.Env = append(os.Environ(), envInside+"="+t.Name())
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	if os.Geteuid() != 0 {
@@ -69,6 +70,16 @@ func Enter(t *testing.T) *Sandbox {
 		t.Logf("in the sandbox:\n%s", out.Bytes())
 	}
 	return nil
+}
+
+// timeLeft returns the timeout for the process of a test, or 0 for none. It follows the timeout of this process, which is
+// longer if the tests run with a low priority. It is a little shorter, so that the stacks of a hung test are printed.
+func timeLeft(t *testing.T) time.Duration {
+	deadline, limited := t.Deadline()
+	if !limited {
+		return 0
+	}
+	return time.Until(deadline) * 9 / 10
 }
 
 // unable skips a test that this machine cannot run. In CI it fails.
