@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// maxValue limits the memory for reading a value. Linux passes no longer argument to a command (execve(2)).
+	// maxValue is the size of the longest value that Set reads. Linux has the same limit for one argument of a command (execve(2)).
 	maxValue = 128 << 10
 	// setTries is how often Set begins again because another change came first.
 	setTries = 100

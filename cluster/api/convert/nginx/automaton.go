@@ -44,7 +44,8 @@ func (s charSet) first() rune {
 type program struct {
 	*syntax.Prog
 	takes []charSet // by instruction
-	// rare has the other characters at which the answer of some instruction changes. Each stands for those up to the next one.
+	// rare divides the characters that a charSet does not cover into ranges, and has the first character of each range.
+	// Each instruction takes either all characters of a range or none.
 	rare []rune
 }
 
