@@ -44,7 +44,10 @@ type builder struct {
 
 	// guarding says that the present rule answers by itself or asks for a password, so a second value of a field must not
 	// get a request past it. Other rules assume one value, since each combination of values would need a route.
-	guarding bool
+	guarding      bool
+	oneValue      bool                 // All rules assume one value, since there were too many combinations.
+	combined      int                  // So many branches were made for a second value.
+	firstCombined *directive.Directive // This line has needed the first of them.
 
 	have         conditions
 	assumed      map[string]bool // atoms of which is known that they hold, or not
@@ -121,7 +124,7 @@ func (b *builder) known(a *atom) truth {
 			break
 		}
 		if triesEach(a.compare) {
-			return b.have.knownOfValues(a, !b.guarding)
+			return b.have.knownOfValues(a, !b.guarding || b.oneValue)
 		}
 		return b.have.known(a)
 	}
@@ -220,6 +223,10 @@ func (b *builder) apart(rules []*rule, conditions []*atom) {
 			continue
 		}
 		b.c.draft.Spend(rules[0].line.At, len(conditions)/workOfUnit)
+		if b.combinesTooMany(rules[0], a) {
+			b.full = true
+			return
+		}
 		next, never, err := b.have.and(a)
 		switch {
 		case err == nil && b.within >= b.deepest:
@@ -387,14 +394,21 @@ func (b *builder) keep(p pending) {
 func (c *converter) routes(s *section, l *convert.Listener, at bind) {
 	rules := c.frontendRules(s, l)
 	var b *builder
-	for _, deepest := range []int{8, 4, 2} { // each condition within others can double the number of routes
-		if b != nil && b.reachedDepth <= deepest {
-			continue // The result would be the same.
-		}
+	try := func(deepest int, oneValue bool) {
 		l.Routes = nil
-		b = &builder{c: c, frontend: s, l: l, bind: at, assumed: map[string]bool{}, names: convert.Names{}, leading: map[*section][]int{}, deepest: deepest, skipper: newSkipper()}
-		if b.run(rules); !b.full {
-			break
+		b = &builder{
+			c: c, frontend: s, l: l, bind: at, assumed: map[string]bool{}, names: convert.Names{}, leading: map[*section][]int{},
+			deepest: deepest, oneValue: oneValue, skipper: newSkipper(),
+		}
+		b.run(rules)
+	}
+	if try(8, false); b.full && b.combined > 0 {
+		c.account.Say(b.firstCombined, convert.Converted, oneValueNote)
+		try(8, true)
+	}
+	for _, deepest := range []int{4, 2} { // Each condition within others can double the number of routes.
+		if b.full && b.reachedDepth > deepest { // Otherwise, the result would be the same.
+			try(deepest, b.oneValue)
 		}
 	}
 	if b.full && b.steps > maxSteps {

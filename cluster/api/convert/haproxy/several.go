@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -123,4 +124,21 @@ func (c conditions) knownOfValues(a *atom, ordinary bool) truth {
 		}
 	}
 	return open
+}
+
+// maxCombined limits the branches for requests whose several values match different rules.
+const maxCombined = 32
+
+const oneValueNote = "if a request has several values of this header, cookie or parameter, the routes may apply the rules for only one of them, since all combinations would need too many routes"
+
+// combinesTooMany counts the branch for an atom if only a second value can lead there. It reports whether the builder
+// must begin again without such branches.
+func (b *builder) combinesTooMany(r *rule, a *atom) bool {
+	if b.oneValue {
+		return false
+	}
+	if triesEach(a.compare) && b.have.knownOfValues(a, true) == no {
+		b.combined, b.firstCombined = b.combined+1, cmp.Or(b.firstCombined, r.line)
+	}
+	return b.combined > maxCombined || b.combined > 0 && b.within >= b.deepest
 }
