@@ -46,7 +46,7 @@ type builder struct {
 	// get a request past it. Other rules assume one value, since each combination of values would need a route.
 	guarding      bool
 	oneValue      bool                 // All rules assume one value, since there were too many combinations.
-	combined      int                  // So many branches were made for a second value.
+	combined      int                  // It counts the branches that were made for a second value.
 	firstCombined *directive.Directive // This line has needed the first of them.
 
 	have         conditions

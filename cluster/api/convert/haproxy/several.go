@@ -56,7 +56,7 @@ func triesEach(c registry.Compare) bool {
 }
 
 // oneValue returns the value that stands for a sample outside an ACL. HAProxy takes the last one. But a route must test the
-// value that its variables pass on, which is the first one. Only the items of lists never get into a variable.
+// value that its variables pass on, which is the first one. Lists are the exception, since the import never passes on their items.
 func oneValue(name string, c registry.Compare) registry.Compare {
 	switch {
 	case !triesEach(c):

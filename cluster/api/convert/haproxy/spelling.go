@@ -12,8 +12,8 @@ import (
 )
 
 // This file is about conditions on how the client has spelled a URL, such as path_sub ../ or url_reg %00. A route's path is
-// decoded and has no dot segments, so these become raw conditions. All others stay conditions on that path, since no other
-// spelling gets past those.
+// decoded and has no dot segments, so these become raw conditions. All other conditions use the decoded path, so that
+// a client cannot avoid them by another spelling.
 
 // dotSegment finds .. or . as a segment in a part of a path.
 var dotSegment = convert.Pattern(`(?:^|/)(?:\.\.(?:/|$)|\./)|/\.$`)
@@ -71,7 +71,7 @@ func (t text) forDecoded() (_ text, possible bool) {
 	if !strings.Contains(t.text, "%") {
 		return t, true
 	}
-	// A text such as %2e looks for an attack. Only a whole path or its beginning may as well be compared in any spelling.
+	// A text such as %27 looks for that spelling, unless it is part of a whole path or of a prefix.
 	_, harmless := convert.ForDecoded(regexp.QuoteMeta(t.text))
 	decoded, err := url.PathUnescape(t.text)
 	possible = err == nil && (harmless || t.how <= begin && !encodedSyntax().MatchString(t.text))

@@ -118,10 +118,8 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	} else if p.target != "" {
 		s.withoutSlash(p, r.Path)
 	}
-	if page := pageFor(at, p, 404); page != nil && d == alias && f.Fallback == "" && s.elsewhere(page) != nil {
-		s.Say(page, convert.Lost, "to serve files before a backend server, use root instead of alias; until then, a missing file gets 404")
-	} else if page != nil && f.Fallback == "" && strings.Contains(page.Arg(len(page.Words)-1), "://") {
-		s.Say(page, convert.Lost, noRedirect)
+	if page := pageFor(at, p, 404); page != nil && f.Fallback == "" {
+		s.checkMissingFile(page, d == alias)
 	}
 	for _, page := range at.list("error_page") {
 		to := page.Arg(len(page.Words) - 1)
@@ -168,6 +166,9 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 			s.fileHeaders(l.scope, p, &other)
 			f.FallbackHeaders = other.Headers
 		}
+	}
+	if p.files != nil && p.target == "" {
+		r.Files = inTurn(*p.files, *f)
 	}
 	if d == root {
 		s.indexLocation(at, s.admitted(at, p, asks), f, d)

@@ -288,6 +288,9 @@ func (s *site) arrive(p place, l *location) {
 
 // rewrittenFiles has a route answer with the files of rewritten paths. It reports whether that is possible.
 func rewrittenFiles(p place, r *registry.Route, f *registry.Files) bool {
+	if f.FirstOnly && p.files == nil {
+		return true // The file does not depend on the path.
+	}
 	if file := p.rewritten().exact; isPath(file) {
 		if strings.HasSuffix(file, "/") {
 			file += cmp.Or(f.Index, "index.html")

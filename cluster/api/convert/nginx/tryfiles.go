@@ -41,7 +41,7 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 			}
 		case files && isPath(word) && !strings.HasSuffix(word, "/") && word != "/dev/null":
 			fallback = cmp.Or(fallback, word)
-		case isPath(word) && !strings.HasSuffix(word, "/") && word != "/dev/null" && hasFiles && p.first == "":
+		case isPath(word) && !strings.HasSuffix(word, "/") && word != "/dev/null" && hasFiles:
 			files, p.first = true, word
 			s.Say(d, convert.Converted, word+" is served for all requests while that file exists")
 		case strings.Contains(word, "$"):
@@ -58,6 +58,9 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 	p = p.comesFrom(d)
 	p.index = index
 	p.firstOnly = p.first != "" && !strings.Contains(strings.Join(d.Words[:len(d.Words)-1], ""), "$")
+	if p.firstOnly || !files {
+		p.endings = nil // They are those of an earlier try_files.
+	}
 	if files && !byPath && !p.firstOnly && hasFiles {
 		s.Say(d, convert.Lost, "Pharos also serves the file that the path itself names: add $uri if all files of the directory are public")
 	}
@@ -196,4 +199,28 @@ func (s *site) fileTest(at *scope, p *place, d *directive.Directive, rest []*dir
 		s.Say(step, convert.Converted, "")
 	}
 	return true, done
+}
+
+// inTurn returns the files of a route for two locations. The second one gets the requests that match no file of the first.
+func inTurn(first, second registry.Files) *registry.Files {
+	if second.FirstOnly {
+		first.Fallback, first.FallbackHeaders, first.Precompressed = second.First, second.Headers, second.Precompressed
+		return &first
+	}
+	if second.Index == "none" {
+		second.Index = first.Index
+	}
+	return &second
+}
+
+// checkMissingFile reports an error_page for 404 that a route with files cannot follow.
+func (s *site) checkMissingFile(page *directive.Directive, alias bool) {
+	switch to := page.Arg(len(page.Words) - 1); {
+	case strings.Contains(to, "://"):
+		s.Say(page, convert.Lost, noRedirect)
+	case s.elsewhere(page) != nil && alias:
+		s.Say(page, convert.Lost, "to serve files before a backend server, use root instead of alias; until then, a missing file gets 404")
+	case strings.HasPrefix(to, "@") && slices.Contains(page.Words, "=") && s.pageLocation(page) != nil && s.pageLocation(page).own("return") == nil:
+		s.Say(page, convert.Lost, "a missing file cannot lead to this location: use files.fallback or files.not_found")
+	}
 }
