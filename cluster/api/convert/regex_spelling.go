@@ -40,7 +40,14 @@ func inClass(class *syntax.Regexp, c rune) bool {
 var dotSegments = Pattern(`(?:\\\.|\[\\?\.\])\)?(?:\\\.|\[\\?\.\]|\{[12]|\+|\\?/)|\.\.\\?/|/\\\.(?:$|[.|)])`)
 
 // SeesDotSegments reports whether a regex looks for segments such as /../, which no normalised path has.
-func SeesDotSegments(regex string) bool { return dotSegments().MatchString(regex) }
+func SeesDotSegments(regex string) bool {
+	return dotSegments().MatchString(regex) && dotSegments().MatchString(encodedPiece().ReplaceAllStringFunc(regex, func(piece string) string {
+		if piece[0] == '[' && len(piece) > len(`[\.]`) {
+			return "_" // In a class such as [\w\./], the slash does not follow the dot.
+		}
+		return piece
+	}))
+}
 
 var (
 	// encodedPiece finds a class, an escape, or encoded spaces and letters with their quantifier.
