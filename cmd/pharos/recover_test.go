@@ -110,6 +110,22 @@ func obey(t *testing.T, command []string) string {
 	return stdout
 }
 
+// rejoin runs a printed recover command. If the leader changes just when the token is used, the outcome is unknown, since
+// a token is never tried twice. rejoin then does once what the error says.
+func (l *live) rejoin(t *testing.T, name string, command []string, member *live) {
+	t.Helper()
+	_, stderr, code := pharos(t, nodeFiles(), "", command...)
+	if code == 0 {
+		return
+	}
+	if !strings.Contains(stderr, "it is unknown whether the token was used") {
+		t.Fatalf("pharos %s: %s", strings.Join(command, " "), stderr)
+	}
+	token := member.token(t)
+	_, _, _ = pharos(t, nodeFiles(), "y\n", "member", "remove", name, "--dir", member.dir) // It fails if the node is not a member.
+	l.must(t, "", "recover", member.address, "--token", token)
+}
+
 func voters(n int) func(statusView) bool {
 	return func(v statusView) bool {
 		return v.Leader != "" && lost(v) == "" && len(v.Members) == n &&
@@ -214,7 +230,7 @@ func TestTheRemediesForADamagedLogWork(t *testing.T) {
 			}
 			return works
 		})
-		obey(t, commands[0])
+		l.rejoin(t, name, commands[0], others)
 		l.await(t, "its part in the cluster", voters(3))
 		l.must(t, document(i+2), "apply", "-f", "-", "--wait")
 		others.await(t, "three voters", voters(3))
