@@ -99,7 +99,10 @@ var oldBalancers = map[string]oldBalancer{
 			if !strings.HasSuffix(inside, "}") && !strings.HasSuffix(inside, ";") {
 				inside += " { return 201 yes; } location / { return 200 no; }"
 			}
-			return fmt.Sprintf("%s\nserver { listen %d; %s }\n", outside, port, inside)
+			for server := range strings.SplitSeq(inside, " ++ ") {
+				outside += fmt.Sprintf("\nserver { listen %d; %s }", port, server)
+			}
+			return outside + "\n"
 		},
 	},
 }

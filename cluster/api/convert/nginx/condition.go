@@ -48,11 +48,11 @@ func (s *site) condition(p place, d *directive.Directive) (taken []place, negate
 	if name == "is_args" && len(words) == 1 {
 		name, words = "args", []string{"$args", "!=", ""}
 	}
-	s.needsGroups = slices.ContainsFunc(d.Block, func(inner *directive.Directive) bool {
+	p.needsGroups = slices.ContainsFunc(d.Block, func(inner *directive.Directive) bool {
 		return slices.ContainsFunc(inner.Words, groupText().MatchString)
 	})
 	if len(words) == 3 {
-		s.sayOfComparison(d, name, words[1], words[2])
+		s.sayOfComparison(p, d, name, words[1], words[2])
 	} else if strings.HasPrefix(name, "arg_") {
 		s.late[d] = parameterNote
 	}
@@ -187,9 +187,13 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		if e != nil && strings.Contains(strings.ReplaceAll(value, "(?:", ""), ":") {
 			return nil, uncertain, "routes cannot match the port in the Host header"
 		}
-		return s.compareHost(p, e, strings.TrimSuffix(value, ":"+strconv.Itoa(int(p.vars.port))))
+		value = strings.ToLower(strings.TrimSuffix(strings.TrimSuffix(value, ":"+strconv.Itoa(int(p.vars.port))), "."))
+		fallthrough
 	case "host":
-		return s.compareHost(p, e, value)
+		if e != nil {
+			return p.withHostMatching(e)
+		}
+		return p.withHost(value)
 	case "remote_addr", "binary_remote_addr", "realip_remote_addr":
 		networks := networksOf(e, value)
 		if networks == nil {
@@ -306,50 +310,6 @@ func fixed(text, operator, value string) fate {
 		return every
 	}
 	return never
-}
-
-func (s *site) compareHost(p place, e *expression, value string) ([]place, fate, string) {
-	if e != nil {
-		if p.hostRegex != "" {
-			return nil, uncertain, "this condition on the host cannot be converted: write a separate server block for these names"
-		}
-		in := slices.DeleteFunc(slices.Clone(p.hosts), func(h string) bool { return strings.HasPrefix(h, "*.") || !e.re().MatchString(h) })
-		wild := slices.ContainsFunc(p.hosts, func(h string) bool { return strings.HasPrefix(h, "*.") })
-		switch {
-		case len(p.hosts) == 0:
-			p.hostRegex = e.whole
-			return []place{p.with(e.hostGroups())}, some, ""
-		case wild:
-			return nil, uncertain, "this condition on the host cannot be converted: write a separate server block for these names"
-		case len(in) == 0:
-			return nil, never, ""
-		}
-		if e.numGroups() > 0 {
-			p.hostRegex, p = e.whole, p.with(e.hostGroups()) // beside the names, for its groups
-		}
-		if len(in) == len(p.hosts) {
-			return []place{p}, every, ""
-		}
-		p.hosts = in
-		return []place{p}, some, ""
-	}
-	value = strings.ToLower(strings.TrimSuffix(value, "."))
-	if registryHost(value) == "" || strings.HasPrefix(value, "*") { // Only server_name has wildcards.
-		return nil, never, ""
-	}
-	matches := len(p.hosts) == 0 && (p.hostRegex == "" || region{whole: p.hostRegex}.has(value))
-	for _, h := range p.hosts {
-		domain, wild := strings.CutPrefix(h, "*")
-		matches = matches || h == value || wild && strings.HasSuffix(value, domain)
-	}
-	switch {
-	case !matches:
-		return nil, never, ""
-	case len(p.hosts) == 1 && p.hosts[0] == value:
-		return []place{p}, every, ""
-	}
-	p.hosts = []string{value}
-	return []place{p}, some, ""
 }
 
 // byDefault compares a variable that a map sets. If the map's default matches, the places are those in

@@ -17,7 +17,7 @@ const maxFolded = 50
 // compareEntry returns the places in which the source of a map is what an entry asks for.
 func (s *site) compareEntry(p place, m, entry *directive.Directive) ([]place, fate, string) {
 	operator, text := comparison(m, entry)
-	s.needsGroups = strings.Contains(entry.Arg(1), "$")
+	p.needsGroups = strings.Contains(entry.Arg(1), "$")
 	if value, ok := p.vars.text(m.Arg(1)); ok && !hasVariables(value, true) {
 		if operator == "=" {
 			value, text = strings.ToLower(value), strings.ToLower(text)
@@ -28,7 +28,7 @@ func (s *site) compareEntry(p place, m, entry *directive.Directive) ([]place, fa
 	}
 	source := pieces(m.Arg(1))
 	for _, part := range source {
-		s.sayOfComparison(entry, part.variable, operator, text)
+		s.sayOfComparison(p, entry, part.variable, operator, text)
 	}
 	if len(source) > 1 && operator != "=" && groupText().MatchString(entry.Arg(1)) {
 		return nil, uncertain, noSuchMap // The parts of the expression would number their groups anew.
@@ -121,6 +121,8 @@ func (s *site) compareInAnyCase(p place, name, operator, text string) ([]place, 
 	case operator != "=" || strings.ToLower(text) == strings.ToUpper(text):
 	case name == "request_method":
 		text = strings.ToUpper(text)
+	case name == "host":
+		text = strings.ToLower(text)
 	case isSent(name) || p.isKnown(name) || name == "args" || name == "query_string":
 		operator, text = "~*", "^"+regexp.QuoteMeta(text)+"$"
 	}

@@ -65,13 +65,13 @@ func hasWildcard(expression string) bool {
 }
 
 // sayOfComparison reports where routes compare another text with a value than nginx does.
-func (s *site) sayOfComparison(d *directive.Directive, variable, operator, value string) {
+func (s *site) sayOfComparison(p place, d *directive.Directive, variable, operator, value string) {
 	switch {
 	case strings.HasPrefix(variable, "arg_") && value != "":
 		s.late[d] = parameterNote
 	case variable == "request_uri":
 		s.late[d] = sentNote
-		if s.needsGroups && strings.Contains(operator, "~") && endsWithPath(operator, value) && hasWildcard(value) {
+		if p.needsGroups && strings.Contains(operator, "~") && endsWithPath(operator, value) && hasWildcard(value) {
 			s.late[d] += "; the condition matches only requests without a query, while nginx can also match the end of the regex in the query"
 		}
 	case (variable == "uri" || variable == "document_uri") && strings.Contains(operator, "~"):

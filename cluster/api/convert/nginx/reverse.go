@@ -117,7 +117,7 @@ func (s *site) cookies(at *scope, p place, r *registry.Route) {
 
 // isOwnName reports whether a text is a name by which clients know the server.
 func (s *site) isOwnName(name string) bool {
-	return slices.Contains([]string{"$host", "$http_host", "$server_name"}, name) || slices.Contains(s.server.names, name)
+	return slices.Contains([]string{"$host", "$http_host", "$server_name"}, name) || slices.Contains(s.server.names, name) || slices.Contains(s.server.names, "."+name)
 }
 
 // ownAddress reports whether a proxy_redirect has the address of the server itself replaced by that which the

@@ -33,10 +33,9 @@ type site struct {
 	// keepsSlashes says that servers get a group of $request_uri, which is how nginx is made to keep %2F.
 	keepsSlashes bool
 
-	server      *server
-	depth       int // of rewrites that look for another location
-	skipper     skipper
-	needsGroups bool // The present if or entry of a map uses the groups of its expression.
+	server  *server
+	depth   int // of rewrites that look for another location
+	skipper skipper
 }
 
 // keep says which directives became a route, whose comments stand above it.
@@ -55,26 +54,27 @@ type place struct {
 	cookies   []registry.Condition
 	query     []registry.Condition
 	// queryRegex is for the whole query, as the client has sent it.
-	queryRegex string
-	raw        []registry.RawCondition
-	sources    []netip.Prefix
-	label      string // of the location, for the names of routes
-	from       []*directive.Directive
-	vars       values
-	target     string               // the path that servers get, if a rewrite changed it
-	movedBy    *directive.Directive // the rewrite for whose path no location has been looked for yet
-	entered    *location            // the location of the path that the client has sent; nil: it has none yet
-	sentGroups bool                 // the groups of its expression are those of $request_uri
-	uncached   bool                 // by proxy_cache_bypass or proxy_no_cache
-	entire     bool                 // After a rewrite with break, servers get all of the new path.
-	failed     bool                 // an error_page has led the request here, which happens once
-	inside     bool                 // nginx itself has led the request here, so internal does not refuse it
-	broken     bool                 // by break: no more rewrites apply
-	files      *registry.Files      // that are looked for before a server is asked
-	first      string               // the file that answers all requests as long as it is there
-	firstOnly  bool                 // No other file is looked for.
-	index      string               // the file for a directory, if try_files says it
-	endings    []string             // that names of files may have beyond the path
+	queryRegex  string
+	raw         []registry.RawCondition
+	sources     []netip.Prefix
+	label       string // of the location, for the names of routes
+	from        []*directive.Directive
+	vars        values
+	target      string               // the path that servers get, if a rewrite changed it
+	movedBy     *directive.Directive // the rewrite for whose path no location has been looked for yet
+	entered     *location            // the location of the path that the client has sent; nil: it has none yet
+	sentGroups  bool                 // the groups of its expression are those of $request_uri
+	needsGroups bool                 // The if or the entry of a map that is being compared uses the groups of its expression.
+	uncached    bool                 // by proxy_cache_bypass or proxy_no_cache
+	entire      bool                 // After a rewrite with break, servers get all of the new path.
+	failed      bool                 // an error_page has led the request here, which happens once
+	inside      bool                 // nginx itself has led the request here, so internal does not refuse it
+	broken      bool                 // by break: no more rewrites apply
+	files       *registry.Files      // that are looked for before a server is asked
+	first       string               // the file that answers all requests as long as it is there
+	firstOnly   bool                 // No other file is looked for.
+	index       string               // the file for a directory, if try_files says it
+	endings     []string             // that names of files may have beyond the path
 	// certificate says that clients without a certificate are refused.
 	certificate bool
 	// before has the auth and the limits of the location in which nginx has looked for a file. They hold as well where

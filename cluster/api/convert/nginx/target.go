@@ -27,7 +27,7 @@ func (s *site) compareTarget(p place, operator, value string) ([]place, fate, st
 		value = "^" + regexp.QuoteMeta(value) + "$"
 	}
 	e, err := newExpression(value, operator == "~*")
-	if err != nil || e.numGroups() > 0 && (s.needsGroups || len(e.names()) > 0) || len(p.raw) == allowed.Conditions {
+	if err != nil || e.numGroups() > 0 && (p.needsGroups || len(e.names()) > 0) || len(p.raw) == allowed.Conditions {
 		return taken, f, why
 	}
 	if e.numGroups() > 0 {

@@ -220,8 +220,8 @@ func finish(r *registry.Route) {
 		texts, paths = append(texts, &w.Host), append(paths, &w.Path)
 		fields = append(fields, w.RequestHeaders.Set, w.RequestHeaders.Add, w.ResponseHeaders.Set, w.ResponseHeaders.Add, w.SuccessHeaders.Set, w.SuccessHeaders.Add)
 	}
-	if len(r.Hosts) > 0 && !usesHostGroups(slices.Concat(texts, paths), fields) {
-		r.HostRegex = "" // it was there for its groups: see compareHost
+	if r.HostRegex != "" && len(r.Hosts) > 0 && !slices.ContainsFunc(r.Hosts, isWildcard) && !usesHostGroups(slices.Concat(texts, paths), fields) {
+		r.HostRegex = "" // it was there for its groups: see withHostMatching
 	}
 	for _, t := range texts {
 		r.Variables = r.Variables || hasVariables(*t, true)

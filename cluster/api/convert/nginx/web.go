@@ -145,9 +145,7 @@ func (s *site) serverRoutes(n named) {
 		s.locations(v.root)
 	}
 	p := place{hosts: n.hosts, vars: values{port: s.port, secure: s.secure, proxied: len(s.listener.AcceptProxy) > 0, settable: s.settable}, label: "root"}
-	if len(v.names) > 0 {
-		p.vars.serverName = v.names[0]
-	}
+	p.vars.serverName = v.firstName()
 	if n.regex != nil {
 		p.hostRegex = n.regex.whole
 		p = p.with(n.regex.hostGroups())
