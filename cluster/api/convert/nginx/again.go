@@ -38,8 +38,24 @@ func (s *site) expressionsAgain(p place, d *directive.Directive) {
 	}
 }
 
-// dividesWithin reports whether a location within another one takes some of the rewritten paths, but not all. followed says
-// that expressionsAgain makes the routes for the expressions within prefixes.
+// slashAgain follows the requests whose rewritten path is that of a location without its final slash. nginx redirects them.
+func (s *site) slashAgain(p place, l *location, now region, d *directive.Directive) {
+	path, found := strings.CutSuffix(l.prefix, "/")
+	begin, _, _ := strings.Cut(p.target, "$")
+	if !found || path == "" || !strings.HasPrefix(path, begin) || !addsSlash(l) || len(s.server.root.byPrefix[path]) > 0 {
+		return
+	}
+	if from, to, replaces := p.replacedPrefix(); replaces && strings.HasPrefix(path, to) {
+		p.region, p.label = region{exact: from + path[len(to):]}, p.label+"-slash"
+		s.withValues(l.scope, p, nil, func(p place) { s.redirectTo(l.scope, p, d, 301, strings.ReplaceAll(l.prefix, "$", "$$")) })
+	} else if !replaces && now.has(path) {
+		s.Say(d, convert.Lost, severalLocations)
+	}
+}
+
+// dividesWithin reports whether a location within another one takes some of the rewritten paths, but not all. Within an
+// expression, it also counts if it takes all, since relocate does not look there. followed says that
+// expressionsAgain makes the routes for the expressions within prefixes.
 func (s *site) dividesWithin(outer *location, now region, followed bool) bool {
 	pattern := func(l *location) string {
 		switch {
@@ -56,7 +72,7 @@ func (s *site) dividesWithin(outer *location, now region, followed bool) bool {
 	return slices.ContainsFunc(outer.inner, func(l *location) bool {
 		s.budget--
 		o := s.overlaps.of(now.whole, pattern(l))
-		return o.both && o.first && (!followed || l.regex == nil || outer.regex != nil) || s.dividesWithin(l, now, followed)
+		return o.both && (o.first || outer.regex != nil) && (!followed || l.regex == nil || outer.regex != nil) || s.dividesWithin(l, now, followed)
 	})
 }
 

@@ -128,7 +128,7 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 	}
 	if same := sameAs(now); same != "" {
 		name = same
-	} else if changed && (slices.Contains([]string{"uri", "document_uri", "args", "query_string"}, name) || strings.HasPrefix(name, "arg_")) {
+	} else if changed && isRewritable(name) {
 		return nil, uncertain, afterRewrite
 	}
 	if operator == "=" && value == "" && (name == "ssl_protocol" || name == "ssl_cipher") {

@@ -21,6 +21,7 @@ func (s *site) content(at *scope, p place) {
 	if d := at.get("real_ip_header"); d != nil && len(at.list("set_real_ip_from")) > 0 && addressField(at) != addressField(s.server.scope) {
 		s.Say(d, convert.Lost, onlyForwardedFor)
 	}
+	s.checkFileTest(at, p)
 	var keys []string
 	for _, d := range slices.Concat(at.list("limit_req"), at.list("limit_conn")) {
 		for _, word := range d.Args() {

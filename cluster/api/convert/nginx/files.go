@@ -169,33 +169,14 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	}
 	if p.files != nil && p.target == "" {
 		r.Files = inTurn(*p.files, *f)
+	} else if p.files != nil && !maps.Equal(p.files.Headers, f.Headers) { // Only the fallback comes from this location.
+		f.Headers, f.FallbackHeaders = p.files.Headers, f.Headers
 	}
 	if d == root {
-		s.indexLocation(at, s.admitted(at, p, asks), f, d)
+		s.indexLocations(at, s.admitted(at, p, asks), f, d)
 	}
 	s.common(at, p, &r, asks)
 	s.add(p, r)
-}
-
-// indexLocation makes a route for the directory of a location, if its index file has a location with other fields or
-// rules: nginx looks for that one.
-func (s *site) indexLocation(at *scope, p place, f *registry.Files, root *directive.Directive) {
-	directory := cmp.Or(p.region.exact, p.region.prefix, "/")
-	if p.target != "" || p.files != nil || f.Index == "none" || f.List || f.First != "" || !strings.HasSuffix(directory, "/") || !p.region.has(directory) {
-		return
-	}
-	file := directory + cmp.Or(f.Index, "index.html")
-	l := s.server.find(file)
-	if l.Directive != at.Directive && (len(l.All("proxy_pass", "grpc_pass", "return")) > 0 || l.get("alias") == nil && directoryOf(l.scope) != directoryOf(at)) {
-		s.Say(cmp.Or(at.get("index"), root), convert.Lost, "if there is a file "+file+", nginx handles "+directory+" in the location that matches that file: write a route for "+directory)
-	}
-	fields := f.Fallback != file && len(l.All(fieldNames...)) > 0 // A fallback has them already.
-	rules := len(l.All("deny", "auth_basic", "auth_request")) > 0
-	if !fields && !rules || l.Directive == at.Directive || directoryOf(l.scope) != directoryOf(at) || l.own("proxy_pass") != nil {
-		return
-	}
-	p.region, p.label = region{exact: directory}, p.label+"-index"
-	s.goOn(at, l.scope, p.at(strings.ReplaceAll(file, "$", "$$")), root)
 }
 
 // notFound has a page of the directory sent for paths that have no file, if error_page names one.
@@ -211,25 +192,6 @@ func (s *site) notFound(at *scope, f *registry.Files, root *directive.Directive)
 			f.NotFound = to
 		}
 	}
-}
-
-// index names the file for a directory: the first one that needs no program.
-func (s *site) index(f *registry.Files, d *directive.Directive) {
-	for _, name := range d.Args() {
-		if strings.HasSuffix(name, ".php") || !isField(name, "") {
-			continue
-		}
-		if name != "index.html" {
-			f.Index = name
-		}
-		note := ""
-		if len(d.Words) > 2 {
-			note = "Pharos uses only one index file: " + name
-		}
-		s.Say(d, convert.Converted, note)
-		return
-	}
-	s.Say(d, convert.Lost, "Pharos sends static files unchanged")
 }
 
 // alias finds the directory for a location whose path the names of files do not have. It reports whether

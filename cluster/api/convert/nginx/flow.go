@@ -47,6 +47,10 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 		}
 		d, rest := steps[i], steps[i+1:]
 		s.draft.Spend(d.At, 4)
+		if name := s.mapToRemember(p, d); name != "" {
+			s.byMap(p, s.maps["$"+name], name, func(p place) { s.flow(at, p, steps[i:], then) })
+			return
+		}
 		switch d.Name() {
 		case "set":
 			if name := s.mapVariable(p, d.Arg(2)); name != "" && leadsToServers(at, d.Arg(1)) {

@@ -63,6 +63,8 @@ func (s *site) locations(of *location) {
 		}
 		if l.regex == nil {
 			of.byPrefix[l.prefix] = append(of.byPrefix[l.prefix], l)
+			cut := strings.LastIndexByte(path, '/') + 1
+			s.server.directoriesWith[path[cut:]] = append(s.server.directoriesWith[path[cut:]], path[:cut])
 		}
 		of.deep = of.deep || l.deep || l.regex != nil || l.exact || addsSlash(l)
 	}

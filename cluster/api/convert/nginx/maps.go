@@ -41,6 +41,24 @@ func (s *site) mapVariable(p place, texts ...string) string {
 	return ""
 }
 
+// mapToRemember returns a variable of a map that a step reads, if a later rewrite can change the source of that map.
+// nginx keeps the first value for the rest of the request, so the import must settle it at this step.
+func (s *site) mapToRemember(p place, d *directive.Directive) string {
+	if !s.server.rewrites || d.Name() != "if" && d.Name() != "set" {
+		return ""
+	}
+	name := s.mapVariable(p, d.Args()...)
+	if m := s.maps["$"+name]; m == nil || len(m.All("volatile")) > 0 || !slices.ContainsFunc(pieces(m.Arg(1)), func(p piece) bool { return isRewritable(p.variable) }) {
+		return ""
+	}
+	return name
+}
+
+// isRewritable reports whether a rewrite can change a variable.
+func isRewritable(name string) bool {
+	return slices.Contains([]string{"uri", "document_uri", "args", "query_string"}, name) || strings.HasPrefix(name, "arg_")
+}
+
 // byMap makes routes for each value that a map gives a variable.
 func (s *site) byMap(p place, m *directive.Directive, name string, each func(place)) {
 	if s.budget--; s.budget < 0 {
@@ -110,9 +128,10 @@ func inOrderOfEntries(m *directive.Directive) []*directive.Directive {
 // withValues calls each for parts of a place in which all variables that maps set have their values, as far
 // as texts or the fields of responses have them.
 func (s *site) withValues(at *scope, p place, texts []string, each func(place)) {
-	name := s.mapVariable(p, slices.Concat(texts, responseTexts(at))...)
+	all := slices.Concat(texts, responseTexts(at))
+	name := s.mapVariable(p, all...)
 	if name == "" {
-		each(p)
+		byQuery(at, p, all, each)
 		return
 	}
 	s.byMap(p, s.maps["$"+name], name, func(p place) { s.withValues(at, p, texts, each) })

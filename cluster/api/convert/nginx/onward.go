@@ -8,6 +8,8 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 )
 
+const sameRules = "a route applies the same login and address rules to its files and its servers: use the same rules in both locations"
+
 // goOn follows the requests that try_files or error_page lead from one location to another, whose rules apply as well.
 func (s *site) goOn(from, to *scope, p place, d *directive.Directive) {
 	if s.depth >= maxRelocations {
@@ -20,7 +22,7 @@ func (s *site) goOn(from, to *scope, p place, d *directive.Directive) {
 	defer func() { s.depth-- }()
 	first, second := loginOf(from), loginOf(to)
 	if second != "" && second != first && (first != "" || p.files != nil) || deniesOthers(from, to) && p.files != nil {
-		s.Say(d, convert.Lost, "a route applies the same login and address rules to its files and its servers: use the same rules in both locations")
+		s.Say(d, convert.Lost, sameRules)
 	}
 	for _, name := range []string{"limit_req", "limit_conn"} {
 		if limit := to.get(name); limit != nil && p.files != nil && from.get(name) == nil && to.value(name+"_dry_run") != "on" {

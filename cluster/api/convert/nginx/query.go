@@ -2,6 +2,7 @@ package nginx
 
 import (
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -47,6 +48,25 @@ func (s *site) withQuery(p place, d *directive.Directive, path string) string {
 		return path
 	}
 	return path + "&" + query
+}
+
+// byQuery calls each for a place, or for its requests with and without a query if a text has $args after a rewrite has
+// added parameters. nginx writes the & behind these only if the client has sent a query.
+func byQuery(at *scope, p place, texts []string, each func(place)) {
+	added, joined := strings.CutSuffix(p.vars.set["args"], "&${query}")
+	hasArgs := func(text string) bool {
+		return slices.ContainsFunc(pieces(text), func(p piece) bool { return p.variable == "args" || p.variable == "query_string" })
+	}
+	sendsArgs := func(d *directive.Directive) bool { return hasArgs(d.Arg(2)) }
+	if !joined || p.queryRegex != "" && p.queryRegex != emptyText || !slices.ContainsFunc(texts, hasArgs) && !slices.ContainsFunc(at.list("proxy_set_header"), sendsArgs) {
+		each(p)
+		return
+	}
+	if asking := p; p.queryRegex == "" {
+		asking.queryRegex = ".+"
+		each(asking)
+	}
+	each(p.with(map[string]string{"args": added, "query_string": added}))
 }
 
 // parameterIn returns the value of a parameter in a query that a rewrite has made. sent says that it is the one which the

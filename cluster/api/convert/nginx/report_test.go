@@ -179,3 +179,13 @@ func TestDisableSymlinksIsNoLossWhereItForbidsNothing(t *testing.T) {
 		}
 	}
 }
+
+// nginx takes the first regex of a map that matches, but a listener takes the longest name.
+func TestRegexesForServerNamesKeepTheirOrder(t *testing.T) {
+	document, report := documentOf(t, `stream { map $ssl_preread_server_name $to {
+		~.*\.example$ first:443; ~.*\.b\.example$ hidden:443; ~^(www\.)?c\.org$ listed:443; c.org exact:443; }
+		server { listen 443; ssl_preread on; proxy_pass $to; } }`)
+	if strings.Contains(document, "hidden") || !strings.Contains(document, "names: [www.c.org], pool: listed") || !strings.Contains(document, "names: [c.org], pool: exact") {
+		t.Errorf("the names lead to other servers than in nginx:\n%s\n%s", document, report)
+	}
+}

@@ -200,6 +200,7 @@ func (s *site) relocate(p place) {
 		if s.dividesWithin(other, now, replaces && l.regex == nil) {
 			s.Say(d, convert.Lost, severalLocations)
 		}
+		s.slashAgain(p, other, now, d)
 		rest, below := strings.CutPrefix(other.prefix, to)
 		switch {
 		case s.budget < 0:

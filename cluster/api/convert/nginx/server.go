@@ -19,7 +19,9 @@ type server struct {
 	regexes []*expression
 	root    *location // of its locations
 	// certificate says that its routes ask for a client's certificate, since not all servers of the port do.
-	certificate bool
+	certificate     bool
+	directoriesWith map[string][]string // It has the directories of the paths of all locations, by the last segment.
+	rewrites        bool                // The block or one of its locations has a rewrite.
 }
 
 // listen is what one listen directive says.
@@ -42,7 +44,7 @@ func (s *server) label() string {
 
 // newServer reads what a server block listens to, and for which names.
 func (c *converter) newServer(s *scope) *server {
-	v := &server{scope: s}
+	v := &server{scope: s, rewrites: s.Has("rewrite"), directoriesWith: map[string][]string{}}
 	legacy := s.value("ssl") == "on"
 	for _, d := range s.All("listen") {
 		l, last, why := parseListen(d)

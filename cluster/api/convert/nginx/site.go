@@ -71,6 +71,7 @@ type place struct {
 	inside      bool                 // nginx itself has led the request here, so internal does not refuse it
 	broken      bool                 // by break: no more rewrites apply
 	files       *registry.Files      // that are looked for before a server is asked
+	fileTest    *scope               // This if has looked for the files.
 	first       string               // the file that answers all requests as long as it is there
 	firstOnly   bool                 // No other file is looked for.
 	index       string               // the file for a directory, if try_files says it

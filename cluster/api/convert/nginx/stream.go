@@ -187,7 +187,7 @@ func (c *converter) serverNames(l *convert.Listener, v *server, pass *directive.
 	c.Keep(m, &l.Comments, "server_names")
 	taken := map[string]bool{}
 	wild := len(m.All("hostnames")) > 0
-	for _, entry := range m.Block {
+	for _, entry := range inOrderOfEntries(m) {
 		var names []string
 		switch text := strings.ToLower(entry.Name()); {
 		case text == "default":
@@ -203,8 +203,13 @@ func (c *converter) serverNames(l *convert.Listener, v *server, pass *directive.
 			c.Say(entry, convert.Converted, "")
 			continue
 		case strings.HasPrefix(text, "~"):
-			if name := wildcardOf(strings.TrimLeft(text, "~*")); name != "" {
-				names = []string{name}
+			names = namesOf(strings.TrimLeft(entry.Name(), "~*"))
+			// nginx takes the first regex that matches, but a listener takes the longest name.
+			if len(names) > 0 {
+				if names = slices.DeleteFunc(names, func(n string) bool { return isCovered(n, taken) }); len(names) == 0 {
+					c.Say(entry, convert.NotNeeded, "this entry never matches, because others take all of its names first")
+					continue
+				}
 			}
 		case !wild && strings.Trim(text, ".*") != text:
 			c.Say(entry, convert.NotNeeded, "this entry never matches, because wildcards require hostnames in the map")
@@ -239,12 +244,28 @@ func (c *converter) serverNames(l *convert.Listener, v *server, pass *directive.
 // wildcards finds expressions that mean the same as a name with a wildcard.
 var wildcards = convert.Pattern(`^\^?(?:\(\?:)?(?:\.\+|\.\*|\(\.\+\)|\(\.\*\))\\\.((?:[a-z0-9-]+\\\.)*[a-z0-9-]+)\$$`)
 
-func wildcardOf(expression string) string {
-	m := wildcards().FindStringSubmatch(expression)
-	if m == nil || strings.Contains(expression, "(") {
-		return ""
+// namesOf returns the names or the wildcard that mean the same as an expression, or nil.
+func namesOf(expression string) []string {
+	var names []string
+	if m := wildcards().FindStringSubmatch(strings.ToLower(expression)); m != nil && !strings.Contains(expression, "(") {
+		names = []string{"*." + strings.ReplaceAll(m[1], `\.`, ".")}
+	} else if strings.HasPrefix(expression, "^") && strings.HasSuffix(expression, "$") && !convert.HasAlternatives(expression) {
+		names = convert.TextsOf(expression[1 : len(expression)-1])
 	}
-	return registryHost("*." + strings.ReplaceAll(m[1], `\.`, "."))
+	if slices.ContainsFunc(names, func(n string) bool { return n == "" || registryHost(strings.ToLower(n)) != n }) {
+		return nil
+	}
+	return convert.Distinct(names)
+}
+
+// isCovered reports whether a set has a name, or a wildcard above it.
+func isCovered(name string, taken map[string]bool) bool {
+	for i := range name {
+		if name[i] == '.' && taken["*"+name[i:]] {
+			return true
+		}
+	}
+	return taken[name]
 }
 
 // networks converts allow and deny for a whole listener. nginx takes the first rule that has a client, and

@@ -147,6 +147,7 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 			s.index(p.files, named)
 		}
 		s.fileHeaders(at, p, p.files)
+		s.checkIndex(at, p, p.files, root)
 	} else if files && cmp.Or(root, at.get("alias")) != nil {
 		s.Say(d, convert.Lost, "to serve files before a backend server, use a root without variables; until then, "+last+" gets all requests")
 	}
@@ -172,6 +173,9 @@ func (s *site) fileTest(at *scope, p *place, d *directive.Directive, rest []*dir
 	servers := len(at.All("proxy_pass", "grpc_pass")) > 0
 	if test == "-e" { // which a directory passes too
 		f.Index = ""
+		if named := at.get("index"); named != nil && slices.ContainsFunc(named.Args(), isStaticIndex) {
+			s.index(f, named)
+		}
 	}
 	if p.target != "" && !p.atOneFile() {
 		s.Say(d, convert.Lost, "Pharos looks up files by the original path, not by the rewritten one")
@@ -183,22 +187,39 @@ func (s *site) fileTest(at *scope, p *place, d *directive.Directive, rest []*dir
 	case missing && !servers && at.own("return") == nil && (len(inner) > 0 || len(d.All("proxy_pass", "grpc_pass")) > 0):
 		// The rest of the location has the files.
 		taken := p.comesFrom(d)
-		taken.files = f
+		taken.files, taken.fileTest = f, newScope(d, at)
 		s.fileHeaders(at, taken, f)
 		s.flow(newScope(d, at), taken, append(inner, rest...), then)
 		done = true
 	case !missing && !servers && len(inner) <= 1 && len(d.All("rewrite", "return", "proxy_pass")) == 0:
 		s.fileHeaders(newScope(d, at), *p, f)
-		p.files = f
+		p.files, p.fileTest = f, newScope(d, at)
 	default:
 		return false, false
 	}
 	s.Say(d, convert.Converted, "")
 	s.Say(root, convert.Converted, "the directory must exist on every node")
+	if at.Name() == "location" {
+		s.checkIndex(at, *p, f, root)
+	}
 	for _, step := range inner {
 		s.Say(step, convert.Converted, "")
 	}
 	return true, done
+}
+
+// checkFileTest reports an if that looks for a file, if the rules for the other requests are not those for the files.
+func (s *site) checkFileTest(at *scope, p place) {
+	test := p.fileTest
+	if test == nil {
+		return
+	}
+	if loginOf(test) != loginOf(at) || deniesOthers(test, at) || deniesOthers(at, test) {
+		s.Say(test.Directive, convert.Lost, sameRules)
+	}
+	if at.own("try_files") != nil || test.up.own("try_files") != nil {
+		s.late[test.Directive] = "a request for a directory can get its index file or a redirect, where try_files gives it the fallback, or the other way round"
+	}
 }
 
 // inTurn returns the files of a route for two locations. The second one gets the requests that match no file of the first.

@@ -37,6 +37,7 @@ listeners:
           response_rules:
             - {replace: [{field: Location, regex: "http://shop:8080/v2/(.*)", with: "/shop/$1"}]}
       # Ask 8211: /old/a /old/shop/a /old/status /cart?id=1 /basket /dynamic/a?b=c /private/a /secret/a /old/dynamic/a /old/private/a
+      - {name: old-slash, path_exact: /old/dynamic, redirect: {path: /dynamic/, status: 301}}
       - name: dynamic-2
         path_regex: "/old/dynamic/(.*)"
         pool: blog
@@ -46,12 +47,14 @@ listeners:
         path_regex: "/old/private/(.*)"
         pool: accounts
         rewrite: {path: "/secret/$1", host: "accounts:8080"}
+      - {name: old-slash-2, path_exact: /old/secret, redirect: {path: /secret/, status: 301}}
       - name: secret-4
         path_regex: "/old/secret/(.*)"
         pool: accounts
         rewrite: {path: "/secret/$1", host: "accounts:8080"}
       - {name: status-2, path_exact: /old/status, respond: {status: 204}}
       - {name: shop-3, path_exact: /old/basket, pool: shop, rewrite: {path: /v2/cart, host: "shop:8080"}}
+      - {name: old-slash-3, path_exact: /old/shop, redirect: {path: /shop/, status: 301}}
       - {name: shop-4, path_regex: "/old/shop/(.*)", pool: shop, rewrite: {path: "/v2/$1", host: "shop:8080"}}
       - {name: root, path_regex: "/old/(.*)", pool: blog, rewrite: {path: "/$1", host: "blog:8080"}}
       - {name: root-2, pool: blog, rewrite: {host: "blog:8080", reverse: true}}
@@ -119,6 +122,7 @@ listeners:
       - {name: new-safe-slash, path_exact: /new/safe, redirect: {path: /new/safe/, status: 301}}
       - {name: new-safe, path: /new/safe/, pool: shop, rewrite: {host: "shop:8080", reverse: true}}
       # Ask 8215: /old/a /old/a.php /old/a.PHP /old/.git /old/shop/a.php /old/shop/a /old/safe/a.php /v1/a /v1/admin/a /v1/a.php /v1/b/admin/a
+      - {name: old-slash, path_exact: /old/shop, redirect: {path: /new/shop/, status: 301}}
       - name: php
         path_regex: "/old/shop/((?:(?i-s:.*\\.PHP)))"
         pool: accounts
@@ -130,6 +134,7 @@ listeners:
         path_regex: "/old/shop/((?:(?:(?-s:.*/api/admin/.*|api/admin/.*))))"
         respond: {status: 401, body: "401 Unauthorized\n"}
       - {name: new-shop, path_regex: "/old/shop/(.*)", pool: shop, rewrite: {path: "/new/shop/$1", host: "shop:8080"}}
+      - {name: old-slash-2, path_exact: /old/safe, redirect: {path: /new/safe/, status: 301}}
       - {name: new-safe-2, path_regex: "/old/safe/(.*)", pool: shop, rewrite: {path: "/new/safe/$1", host: "shop:8080"}}
       - name: php-2
         path_regex: "/old/((?:(?i-s:.*\\.PHP)))"

@@ -53,9 +53,6 @@ pools:
   - name: vpn
     servers:
       - {name: 192.0.2.140, address: "192.0.2.140:4443"}
-  - name: git
-    servers:
-      - {name: 192.0.2.141, address: "192.0.2.141:443"}
   - name: web
     balance: source_hash
     max_fails: 1
@@ -63,6 +60,9 @@ pools:
     servers:
       - {name: 192.0.2.142, address: "192.0.2.142:443"}
       - {name: 192.0.2.143, address: "192.0.2.143:443"}
+  - name: git
+    servers:
+      - {name: 192.0.2.141, address: "192.0.2.141:443"}
   - name: kube
     balance: least_conn
     max_fails: 3

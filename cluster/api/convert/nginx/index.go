@@ -1,0 +1,108 @@
+package nginx
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// This file is about the index files of directories. nginx looks anew for the location of such a file, but a route sends it at once.
+
+// index names the file for a directory: the first one that needs no program.
+func (s *site) index(f *registry.Files, d *directive.Directive) {
+	for _, name := range d.Args() {
+		if !isStaticIndex(name) {
+			continue
+		}
+		if name != "index.html" {
+			f.Index = name
+		}
+		note := ""
+		if len(d.Words) > 2 {
+			note = "Pharos uses only one index file: " + name
+		}
+		s.Say(d, convert.Converted, note)
+		return
+	}
+	s.Say(d, convert.Lost, "Pharos sends static files unchanged")
+}
+
+func isStaticIndex(name string) bool { return !strings.HasSuffix(name, ".php") && isField(name, "") }
+
+// foreignIndex is a directory whose index file has another location.
+type foreignIndex struct {
+	directory, file string
+	*location
+	sample bool // The directory stands for all that are below that of the place.
+}
+
+// foreignIndexes returns those of a place: its own directory, those that locations name, and a sample of the rest.
+func (s *site) foreignIndexes(at *scope, p place, f *registry.Files) (all []foreignIndex) {
+	if p.target != "" || f.Index == "none" || f.First != "" {
+		return nil
+	}
+	name, own := cmp.Or(f.Index, "index.html"), cmp.Or(p.region.exact, p.region.prefix, "/")
+	own = strings.TrimSuffix(own, "/") + "/"
+	sample := own + "any-directory/"
+	for at.Name() == "if" || at.Name() == "limit_except" {
+		at = at.up
+	}
+	for _, directory := range convert.Distinct(append([]string{own, sample}, s.server.directoriesWith[name]...)) {
+		s.draft.Spend(at.At, 1)
+		if !p.region.has(directory) {
+			continue
+		}
+		if l := s.server.find(directory + name); l.Directive != at.Directive && s.server.find(directory).Directive != l.Directive {
+			all = append(all, foreignIndex{directory, directory + name, l, directory == sample})
+		}
+	}
+	return all
+}
+
+// isElsewhere reports whether the location answers with something else than the file below the root of a block.
+func (i foreignIndex) isElsewhere(at *scope) bool {
+	return len(i.All("proxy_pass", "grpc_pass", "return")) > 0 || i.get("alias") == nil && directoryOf(i.scope) != directoryOf(at)
+}
+
+// isGuarded reports whether the location refuses requests that a block admits.
+func (i foreignIndex) isGuarded(at *scope) bool {
+	login, except := loginOf(i.scope), i.own("limit_except")
+	return login != "" && login != loginOf(at) || deniesOthers(at, i.scope) || except != nil && !slices.Contains(except.Words, "GET")
+}
+
+func (s *site) sayIndexIsLost(at *scope, i foreignIndex, root *directive.Directive) {
+	s.Say(cmp.Or(at.get("index"), root), convert.Lost, "if there is a file "+i.file+", nginx handles "+i.directory+" in the location that matches that file: write a route for "+i.directory)
+}
+
+// checkIndex reports the index files that a route would send before it asks a server, although nginx would not.
+func (s *site) checkIndex(at *scope, p place, f *registry.Files, root *directive.Directive) {
+	for _, i := range s.foreignIndexes(at, p, f) {
+		if i.isElsewhere(at) || i.isGuarded(at) {
+			s.sayIndexIsLost(at, i, root)
+		}
+	}
+}
+
+// indexLocations makes a route for each directory whose index file has a location with other fields or rules.
+func (s *site) indexLocations(at *scope, p place, f *registry.Files, root *directive.Directive) {
+	if p.files != nil || f.List {
+		s.checkIndex(at, p, f, root)
+		return
+	}
+	for _, i := range s.foreignIndexes(at, p, f) {
+		fields := f.Fallback != i.file && len(i.All(fieldNames...)) > 0 // A fallback has them already.
+		followed := !i.sample && directoryOf(i.scope) == directoryOf(at) && i.own("proxy_pass") == nil
+		if i.isElsewhere(at) || i.isGuarded(at) && !followed {
+			s.sayIndexIsLost(at, i, root)
+		}
+		if followed && (fields || i.isGuarded(at)) {
+			one := p.at(strings.ReplaceAll(i.file, "$", "$$"))
+			one.region, one.label = region{exact: i.directory}, p.label+"-index"
+			s.goOn(at, i.scope, one, root)
+		}
+	}
+}
