@@ -48,6 +48,10 @@ func authSteps(a, listener *registry.Auth) []step.Step {
 		if !slices.ContainsFunc(f.Headers, func(name string) bool { return strings.EqualFold(name, f.User) }) {
 			f.Headers = append(f.Headers, f.User)
 		}
+		f.SignIn, f.RequestHeaders = text(a.Forward.SignIn), map[string]step.Text{}
+		for name, value := range a.Forward.RequestHeaders {
+			f.RequestHeaders[name] = text(value)
+		}
 		return []step.Step{auth.NewForward(f)}
 	case a.Certificate != nil:
 		c := auth.Certificates{

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/pharos-lb/pharos/cluster/registry"
 	"github.com/pharos-lb/pharos/proxy"
@@ -24,10 +25,22 @@ func addCaches(out *proxy.Listener, l registry.Listener) {
 		}
 		known := asks != nil && *asks.Enabled || l.TLS != nil && l.TLS.ClientAuth != registry.ClientAuthNone
 		out.Routes[i].Steps = append(out.Routes[i].Steps, &cache.Step{
-			Shelf: shelf(l.Name, r), MaxSize: r.Cache.MaxSize, MaxObject: r.Cache.MaxObject, DefaultTTL: r.Cache.DefaultTTL, Known: known,
-			NeedsValidator: r.Cache.NeedsValidator, MaxTTL: r.Cache.MaxTTL,
+			Shelf: shelf(l.Name, r), MaxSize: r.Cache.MaxSize, MaxObject: r.Cache.MaxObject, Lifetimes: lifetimes(r.Cache), Known: known,
 		})
 	}
+}
+
+func lifetimes(c *registry.Cache) cache.Lifetimes {
+	l := cache.Lifetimes{
+		DefaultTTL: c.DefaultTTL, ByStatus: map[int]time.Duration{}, NeedsValidator: c.NeedsValidator, MaxTTL: c.MaxTTL,
+		StaleWhileRevalidate: c.StaleWhileRevalidate, StaleIfError: c.StaleIfError,
+	}
+	for _, one := range c.StatusTTLs {
+		for _, status := range one.Status {
+			l.ByStatus[status] = one.TTL
+		}
+	}
+	return l
 }
 
 // shelf returns the cache namespace for the current settings of a route. A changed route may use

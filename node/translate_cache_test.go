@@ -2,6 +2,7 @@ package node
 
 import (
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
@@ -18,7 +19,7 @@ func TestACacheComesBehindAllOtherSteps(t *testing.T) {
     auth: {forward: {url: "http://10.0.0.5/verify"}}
     routes:
       - {name: a, path: /a, pool: app, cache: {}, rewrite: {host: inner}}
-      - {name: b, path: /b, pool: app, cache: {max_size: 100000, default_ttl: 5s}, auth: {enabled: false}}
+      - {name: b, path: /b, pool: app, cache: {max_size: 100000, default_ttl: 5s, status_ttls: [{status: [404], ttl: 1s}], stale_if_error: 2s, stale_while_revalidate: 3s}, auth: {enabled: false}}
       - {name: c, path: /c, pool: app}
 `)
 	steps := l.Routes[0].Steps
@@ -37,8 +38,8 @@ func TestACacheComesBehindAllOtherSteps(t *testing.T) {
 		t.Error("two routes share their responses")
 	}
 	first.Shelf, second.Shelf = "", ""
-	want := []*cache.Step{{MaxSize: 64 << 20, MaxObject: 4 << 20, Known: true}, {MaxSize: 100000, MaxObject: 100000, DefaultTTL: 5e9}}
-	if diff := cmp.Diff(want, []*cache.Step{first, second}, cmpopts.IgnoreUnexported(cache.Step{})); diff != "" {
+	want := []*cache.Step{{MaxSize: 64 << 20, MaxObject: 4 << 20, Known: true}, {MaxSize: 100000, MaxObject: 100000, Lifetimes: cache.Lifetimes{DefaultTTL: 5e9, ByStatus: map[int]time.Duration{404: 1e9}, StaleIfError: 2e9, StaleWhileRevalidate: 3e9}}}
+	if diff := cmp.Diff(want, []*cache.Step{first, second}, cmpopts.IgnoreUnexported(cache.Step{}), cmpopts.EquateEmpty()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	if _, caches := l.Routes[2].Steps[len(l.Routes[2].Steps)-1].(*cache.Step); caches {

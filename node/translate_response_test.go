@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -29,7 +30,7 @@ listeners:
       - name: files
         path: /files
         pool: app
-        cache: {default_ttl: 1h, needs_validator: true, max_ttl: 1h}
+        cache: {default_ttl: 1h, needs_validator: true, max_ttl: 1h, status_ttls: [{status: [403], ttl: 1h}, {status: [404]}]}
         rewrite: {response_rules: [{headers: [{name: cache-status, regex: "pharos; hit.*"}], set: {X-Kept: hit}}]}
       - name: rest
         pool: app
@@ -68,6 +69,10 @@ func TestRoutesThatDependOnResponsesPoolsAndQueries(t *testing.T) {
 		{"/?a=one&a=two", "200|fixed|one,wost $1,hreest $1|s"},
 		{"/files?tag=1", "200|||s"},
 		{"/files?tag=1", "200|hit||s"},
+		{"/files?tag=1&status=403", "403|||s"},
+		{"/files?tag=1&status=403", "403|hit||s"},
+		{"/files?tag=1&status=404", "404|||s"},
+		{"/files?tag=1&status=404", "404|||s"},
 		{"/files", "200|||s"},
 		{"/files", "200|||s"},
 	} {
@@ -82,6 +87,48 @@ func TestRoutesThatDependOnResponsesPoolsAndQueries(t *testing.T) {
 		}
 		if got != tt.want {
 			t.Errorf("%s: got %q, want %q", tt.target, got, tt.want)
+		}
+	}
+}
+
+func TestForwardAuthSendsItsHeadersAndRedirectsToSignIn(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("X-Got", strings.Join(slices.Concat(r.Header["X-Uri"], r.Header["X-Role"], r.Header["User-Agent"]), ","))
+		status, _ := strconv.Atoi(r.Header.Get("X-Forwarded-Uri")[1:4])
+		w.WriteHeader(status)
+	}))
+	defer server.Close()
+	pc := proxyConfig(parsed(t, `
+vips: [{name: web, addresses: [198.51.100.1]}]
+listeners:
+  - name: web
+    vip: web
+    port: 80
+    protocol: http
+    routes: [{name: all, respond: {status: 204}}]
+    auth:
+      forward:
+        url: "`+server.URL+`"
+        request_headers: {X-URI: "${path}?${query}", x-role: "${query.role}", User-Agent: ""}
+        sign_in: "/login?next=${path}?${query}"
+`))
+	pc.Listeners[0].Addresses = []netip.AddrPort{netip.MustParseAddrPort("127.0.0.1:0")}
+	p := serve(t, proxy.Options{Node: "n1"}, pc)
+	for target, want := range map[string]string{
+		"/200": "204 ", "/401": "302 /login?next=/401", "/401?a=%0d%0a": "302 /login?next=/401?a=%0d%0a", "/403": "403 /403", "/403?role=a": "403 /403?role=a,a",
+	} {
+		req, err := http.NewRequest(http.MethodGet, "http://"+p.Status().Listeners[0].Addresses[0].String()+target, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		req.Header = http.Header{"X-Uri": {"/forged"}, "X-Role": {"forged"}}
+		res, err := http.DefaultTransport.RoundTrip(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = res.Body.Close()
+		if got := strconv.Itoa(res.StatusCode) + " " + res.Header.Get("Location") + res.Header.Get("X-Got"); got != want {
+			t.Errorf("%s: got %q, want %q", target, got, want)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"encoding/hex"
 	"net/url"
 	"strconv"
@@ -55,6 +56,12 @@ type ForwardAuth struct {
 	URL     string        `json:"url" required:"true" format:"http_url"` // the address of the authentication server
 	Headers []string      `json:"headers" format:"header" max:"32"`      // header fields to copy from its answer into the request to the pool's server
 	Timeout time.Duration `json:"timeout" default:"5s" range:"10ms..1m"` // how long an answer may take
+	// RequestHeaders are set in the request to the authentication server. Their values may have the variables of
+	// routes, except groups. A question mark before an empty ${query} at the end is left out. An empty value removes the field.
+	RequestHeaders map[string]string `json:"request_headers" keys:"header" max:"32"`
+	// SignIn is the address of a login page. If the authentication server answers 401, the client is redirected there
+	// with status 302. It may have the same variables. Their values are inserted as the client has sent them, without further encoding.
+	SignIn string `json:"sign_in"`
 }
 
 // CertificateAuth asks for a certificate that an authority of the listener's client_ca has issued. The
@@ -82,6 +89,17 @@ func notHTTPURL(s string) string {
 	u, err := url.Parse(s)
 	if err != nil || len(s) > MaxPath || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.Fragment != "" {
 		return "must be an address such as http://10.0.0.5:9091/verify"
+	}
+	return ""
+}
+
+// signInStart finds the beginnings of an address whose site no link can choose. A path such as /${query.to} could become //other.example.
+var signInStart = compiledLater(`^(?:(?:https?|\$\{scheme\})://(?:[\w.:\[\]-]|\$\{(?:host|port)\})+(?:$|[/?]|\$\{path\})|/(?:$|[^/\\$\s]))`)
+
+// NotSignIn says why a text cannot be the SignIn of a ForwardAuth, or "".
+func NotSignIn(text string) string {
+	if !signInStart().MatchString(text) {
+		return "must begin like /login or https://login.example.com/, with no other variables than ${scheme}, ${host} and ${port} up to there"
 	}
 	return ""
 }
@@ -128,6 +146,11 @@ func (c *checker) auth(p string, a *Auth) {
 	}
 	if a.JWT != nil && !c.alone(p+".jwt", *a.JWT, "keys", "public_keys") && c.sure(p+".jwt") {
 		c.add(p+".jwt", "cannot verify tokens: give it keys or public_keys")
+	}
+	if f := a.Forward; f != nil {
+		t := texts{checker: c, groups: noGroups, hostGroups: noGroups}
+		t.fields(p+".forward.request_headers", f.RequestHeaders, early)
+		t.text(p+".forward.sign_in", f.SignIn, early, func(sample string) string { return cmp.Or(NotSignIn(f.SignIn), notHeaderValue(sample)) })
 	}
 	if a.Basic != nil {
 		seen := map[string]int{}

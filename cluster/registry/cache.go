@@ -25,12 +25,26 @@ type Cache struct {
 	// DefaultTTL is the lifetime of responses that do not state one. It applies only to requests without cookies.
 	// If it is not set, such responses are not stored.
 	DefaultTTL time.Duration `json:"default_ttl" range:"1s..8760h"`
-	// NeedsValidator gives DefaultTTL only to responses with ETag or Last-Modified. Files have these, and most
+	// StatusTTLs take the place of DefaultTTL for some statuses. DefaultTTL itself applies to 200, 203, 204, 300, 301,
+	// 308, 404, 405, 410, 414 and 501 (RFC 9110 section 15.1).
+	StatusTTLs []StatusTTL `json:"status_ttls" max:"16"`
+	// NeedsValidator gives these lifetimes only to responses with ETag or Last-Modified. Files have these, and most
 	// pages that an application makes for each request do not.
 	NeedsValidator bool `json:"needs_validator"`
 	// MaxTTL is for how long a response is used at most after the server has sent or confirmed it, whatever the
 	// server allows. Clients get Cache-Control as it is. Absent: no limit.
 	MaxTTL time.Duration `json:"max_ttl" range:"1s..8760h"`
+	// StaleIfError applies to responses whose Cache-Control has no stale-if-error. For this long after its lifetime, a
+	// response takes the place of status 500, 502, 503 or 504. must-revalidate, proxy-revalidate and s-maxage forbid that.
+	StaleIfError time.Duration `json:"stale_if_error" range:"1s..8760h"`
+	// StaleWhileRevalidate does the same for stale-while-revalidate: clients get the stale response while one request fetches a new one.
+	StaleWhileRevalidate time.Duration `json:"stale_while_revalidate" range:"1s..8760h"`
+}
+
+// StatusTTL is the lifetime of responses that have one of some statuses, and do not state a lifetime themselves.
+type StatusTTL struct {
+	Status []int         `json:"status" required:"true" statuses:"true"` // such as [200, 302]; 206 and 304 are never stored
+	TTL    time.Duration `json:"ttl" range:"1s..8760h"`                  // absent: these responses are not stored
 }
 
 func (k *Cache) resolve() { orDefault(&k.MaxObject, min(4<<20, k.MaxSize)) }
@@ -40,8 +54,13 @@ func (c *checker) cache(p string, k *Cache) {
 	if k == nil {
 		return
 	}
-	if k.DefaultTTL == 0 && c.sure(p+".default_ttl") {
-		c.useless(p, *k, "default_ttl only", "needs_validator")
+	statuses := make([][]int, len(k.StatusTTLs))
+	for i, one := range k.StatusTTLs {
+		statuses[i] = one.Status
+	}
+	c.onceEach(p+".status_ttls", statuses, "lifetime")
+	if k.DefaultTTL == 0 && len(statuses) == 0 && c.sure(p+".default_ttl") && c.sure(p+".status_ttls") {
+		c.useless(p, *k, "default_ttl or status_ttls only", "needs_validator")
 	}
 	if !c.sure(p + ".max_size") {
 		return

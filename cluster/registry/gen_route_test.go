@@ -101,6 +101,7 @@ func (g *generator) mendRoute(r *Route, i int) {
 	if r.Cache != nil {
 		r.Cache.MaxObject = min(r.Cache.MaxObject, cmpOr(r.Cache.MaxSize, 64<<20))
 		r.Cache.NeedsValidator = r.Cache.NeedsValidator && r.Cache.DefaultTTL > 0
+		r.Cache.StatusTTLs = r.Cache.StatusTTLs[:min(1, len(r.Cache.StatusTTLs))]
 	}
 	action := rapid.IntRange(0, 4).Draw(g.T, "action")
 	if action != 0 {
@@ -258,5 +259,9 @@ func (g *generator) mendAuth(a *Auth) {
 		}
 	case a.Forward == nil:
 		a.Enabled = new(bool)
+	default:
+		for name, value := range a.Forward.RequestHeaders {
+			a.Forward.RequestHeaders[name] = strings.ReplaceAll(value, "$", "$$")
+		}
 	}
 }

@@ -237,7 +237,7 @@ func (g *generator) word(f *field) string {
 // text draws text of a format, or for a key that has none.
 func (g *generator) text(format string) string {
 	patterns := map[string]string{
-		"otlp": `https?://[a-z]{1,9}(:4318)?(/[a-z]{1,5})?`,
+		"sign_in": `/login(\?next=\$\{path\})?`, "otlp": `https?://[a-z]{1,9}(:4318)?(/[a-z]{1,5})?`,
 		"alpn": `[!-~]{1,9}`, "rows": `[a-zé /:.]{1,9}`, "postgres": `host=[a-z]{1,9}`, "table": `([a-z_]{1,5}\.)?([a-z][a-z0-9]{0,9}|"[a-z -]{1,5}")`, "file": `/[a-z]{1,9}(/[a-z_. -]{0,5}[a-z])?`,
 		"token": "[!#$%&'*+.^_`|~0-9A-Za-z-]{1,12}", "header": `[X!~][_A-Za-z0-9]{1,6}`,
 		"host": `[a-z0-9]{1,5}(\.[a-z]([a-z0-9-]{0,3}[a-z0-9])?){0,2}`, "method": `[A-Z_]{1,4}[0-9]`,

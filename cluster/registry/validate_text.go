@@ -14,6 +14,9 @@ type texts struct {
 	groups, hostGroups int // the number of groups in path_regex and host_regex; -1: there is none, or it is invalid
 }
 
+// noGroups is the number of groups for a text that belongs to no single route.
+const noGroups = -2
+
 // place says where a text stands, and so which variables have a value there.
 type place uint8
 
@@ -121,12 +124,14 @@ func (t texts) text(p, s string, at place, not func(sample string) string) {
 		}
 		sample += "1"
 		switch {
+		case (piece.Variable == VariableGroup || piece.Variable == VariableHostGroup) && t.groups == noGroups:
+			t.add(p, "has a group of a regex, which auth cannot use: write ${path} or ${host}")
 		case piece.Variable == VariableGroup && t.groups < int(piece.Name[0]-'0'):
 			t.add(p, "has $%s, but the route has no path_regex with such a group", piece.Name)
 		case piece.Variable == VariableHostGroup && t.hostGroups < int(piece.Name[0]-'0'):
 			t.add(p, "has ${host.%s}, but the route has no host_regex with such a group", piece.Name)
 		case piece.Variable == VariablePool && at < toServer:
-			t.add(p, "has ${pool}, which is known in request_headers, response_headers and success_headers only")
+			t.add(p, "has ${pool}, which is known in request_headers, response_headers and success_headers only, below rewrite")
 		case strings.HasPrefix(string(piece.Variable), string(VariableServer)) && at < fromServer:
 			t.add(p, "has ${%s}, which is known in response_headers and success_headers only", piece.Variable)
 		}

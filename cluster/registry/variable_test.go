@@ -89,6 +89,10 @@ func TestTextsThatAreRefused(t *testing.T) {
 		{`path: /a, variables: true, respond: {status: 200, headers: {X-A: "${pool}"}}`, "4:135: listeners[0].routes[0].respond.headers.X-A: has ${pool}, which is known in request_headers, response_headers and success_headers only"},
 		{`path: /a, variables: true, respond: {status: 200, body: "5 $"}`, "4:126: listeners[0].routes[0].respond.body: has a $ that begins no variable: write ${NAME} for one, $$ for the character"},
 		{`path: /a, variables: true, redirect: {path: "/b?c", prefix: true}`, "4:114: listeners[0].routes[0].redirect.path: must not have a ? with prefix: the rest of the path would follow it"},
+		{`pool: app, auth: {forward: {sign_in: "/${query.to}", url: "http://a/"}}`, "4:107: listeners[0].routes[0].auth.forward.sign_in: must begin like /login"},
+		{`pool: app, auth: {forward: {sign_in: "https://a.example${query}", url: "http://a/"}}`, "4:107: listeners[0].routes[0].auth.forward.sign_in: must begin like /login"},
+		{`pool: app, auth: {forward: {sign_in: "/in?$1", url: "http://a/"}}`, "4:107: listeners[0].routes[0].auth.forward.sign_in: has a group of a regex"},
+		{`pool: app, auth: {forward: {request_headers: {X-A: "${pool}"}, url: "http://a/"}}`, "4:121: listeners[0].routes[0].auth.forward.request_headers.X-A: has ${pool}, which is known in"},
 		{`path: /a, pool: app, variables: true`, "4:102: listeners[0].routes[0].variables: works with redirect, respond or rewrite only"},
 		{`path: /a, pool: app, variables: true, rewrite: {response_headers: {add: {X-A: "${header.a b}"}}}`, `4:148: listeners[0].routes[0].rewrite.response_headers.add.X-A: has ${header.a b}, but "a b" is not a valid name: ' ' must not be in it (RFC 9110 5.6.2)`},
 	} {

@@ -37,6 +37,8 @@ func (c *comparison) variables(path, at string, n node) {
 	switch path {
 	case configRoot + ".access_log":
 		keys = []string{"format", "add"}
+	case configRoot + ".listeners.auth.forward", configRoot + ".listeners.routes.auth.forward":
+		keys = []string{"request_headers", "sign_in"}
 	case configRoot + ".listeners.routes":
 		keys = []string{"log_fields"}
 		on := slices.ContainsFunc(n.pairs, func(p pair) bool { return p.key == "variables" && p.value.text == "true" })

@@ -25,6 +25,17 @@ type filling struct {
 	value []byte        // a reused buffer for the value of one variable
 }
 
+// Field returns a text without groups as the value of a header field. It leaves out the question mark before an empty
+// query at its end.
+func (t Text) Field(r Request) string {
+	f := filling{r: r, texts: &Texts{}}
+	value := string(f.appendField(nil, t))
+	if len(t) > 0 && t[len(t)-1].Variable == Query && len(r.Query()) == 0 {
+		return strings.TrimSuffix(value, "?")
+	}
+	return value
+}
+
 // appendField appends the text as the value of a header field. Whatever a client sends, it cannot
 // end the line (RFC 9110 section 5.5).
 func (f *filling) appendField(dst []byte, t Text) []byte {

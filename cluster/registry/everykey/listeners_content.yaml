@@ -25,7 +25,16 @@
       max_time: 500ms
       beyond_limits: block
     routes:
-      - {name: login, path: /app, pool: app, auth: {forward: {url: "http://10.0.0.5:9091/verify", headers: [Remote-Groups], timeout: 2s}}}
+      - name: login
+        path: /app
+        pool: app
+        auth:
+          forward:
+            url: "http://10.0.0.5:9091/verify"
+            headers: [Remote-Groups]
+            timeout: 2s
+            request_headers: {X-Original-URI: "${path}?${query}"}
+            sign_in: "https://login.example.com/?next=${path}"
       - {name: api, path: /api, pool: app, auth: {jwt: {keys: "https://login.example.com/keys", issuer: "https://login.example.com", audience: [api], claim: email}}}
       - name: partners
         path: /partners

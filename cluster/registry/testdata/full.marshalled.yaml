@@ -370,7 +370,13 @@ listeners:
       - name: login
         path: /app
         pool: app
-        auth: {forward: {url: "http://10.0.0.5:9091/verify", headers: [Remote-Groups], timeout: 2s}}
+        auth:
+          forward:
+            url: "http://10.0.0.5:9091/verify"
+            headers: [Remote-Groups]
+            timeout: 2s
+            request_headers: {X-Original-URI: "${path}?${query}"}
+            sign_in: "https://login.example.com/?next=${path}"
       - name: api
         path: /api
         pool: app
@@ -476,6 +482,10 @@ listeners:
         path: /shop
         pool: app
         cache: {max_size: 268435456, max_object: 1048576, default_ttl: 10s, needs_validator: true, max_ttl: 5m}
+      - name: news
+        path: /news
+        pool: app
+        cache: {status_ttls: [{status: [200, 302], ttl: 10m}], stale_if_error: 1h, stale_while_revalidate: 1m}
       - {name: ready, path: /ready, query_regex: "deep(&.*)?", respond: {status: 200}, needs: [{pool: app, servers: 2}]}
       - {name: escapes, raw: [{path_regex: ".*/\\.\\./.*"}, {target_regex: ".*%00.*"}], respond: {status: 403}}
       - {name: robots, headers: [{name: User-Agent, regex: ".*bot.*", compare: any}], respond: {status: 403}}

@@ -19,7 +19,11 @@ type Forward struct {
 	// Headers of the answer go to the server, in the place of the client's.
 	Headers []string
 	// User is the one of them that names the user.
-	User      string
+	User string
+	// RequestHeaders are set in the request to the other server. An empty value removes the field.
+	RequestHeaders map[string]step.Text
+	// SignIn is where a client is redirected if the other server answers 401. If it is empty, the client gets that answer.
+	SignIn    step.Text
 	transport *http.Transport
 }
 
@@ -95,6 +99,13 @@ func (f *Forward) fields(r step.Request) http.Header {
 	} {
 		h.Set(name, value)
 	}
+	for name, text := range f.RequestHeaders {
+		if value := text.Field(r); value != "" {
+			h.Set(name, value)
+		} else {
+			h[http.CanonicalHeaderKey(name)] = nil // Unlike Del, this also keeps Go from adding its own User-Agent.
+		}
+	}
 	return h
 }
 
@@ -108,6 +119,11 @@ func (f *Forward) answered(r step.Request, res *http.Response, body []byte) step
 			}
 		}
 		return step.Result{User: res.Header.Get(f.User), RequestEdits: edits}
+	}
+	if res.StatusCode == http.StatusUnauthorized && len(f.SignIn) > 0 {
+		a := r.Answer(http.StatusFound)
+		a.Add("Location", f.SignIn.Field(r))
+		return step.Result{Answer: a}
 	}
 	a := r.Answer(res.StatusCode)
 	for name, values := range res.Header {

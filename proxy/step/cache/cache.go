@@ -1,6 +1,6 @@
 // Package cache is the step that answers from memory what a server has answered before: a shared
 // cache (RFC 9111). It uses a response whose time is over only while it asks for a new one, or in the place
-// of an error, if the server allows that (RFC 5861).
+// of an error, if the server or the route allows that (RFC 5861).
 package cache
 
 import (
@@ -14,13 +14,10 @@ import (
 
 // Step is the cache of one route.
 type Step struct {
-	Shelf      string        // names the route, as it is configured now: no other one gets its responses
-	MaxSize    int64         // bytes, of all responses of the route
-	MaxObject  int64         // bytes, of one body
-	DefaultTTL time.Duration // for responses that do not say how long they may be used; 0: not at all
-	// NeedsValidator gives DefaultTTL only to responses with ETag or Last-Modified.
-	NeedsValidator bool
-	MaxTTL         time.Duration // for how long a response is used at most after it has come, stale or not; 0: no limit
+	Shelf     string // names the route, as it is configured now: no other one gets its responses
+	MaxSize   int64  // bytes, of all responses of the route
+	MaxObject int64  // bytes, of one body
+	Lifetimes
 	// Known says that the proxy knows who the users of the route are. Its responses are then treated as those
 	// to requests with Authorization.
 	Known bool

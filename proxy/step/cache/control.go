@@ -14,12 +14,14 @@ type control struct {
 	noStore, noCache, private, public, onlyIfCached bool
 	mustRevalidate, proxyRevalidate                 bool
 	maxAge, sharedMaxAge, minFresh                  int64 // seconds; unsaid: there is none
-	staleWhile, staleOnError                        int64 // seconds (RFC 5861 sections 3 and 4)
+	staleWhile, staleOnError                        int64 // the same (RFC 5861 sections 3 and 4)
 }
 
 const unsaid = math.MaxInt64
 
-func noControl() control { return control{maxAge: unsaid, sharedMaxAge: unsaid, minFresh: unsaid} }
+func noControl() control {
+	return control{maxAge: unsaid, sharedMaxAge: unsaid, minFresh: unsaid, staleWhile: unsaid, staleOnError: unsaid}
+}
 
 // add takes up one field. Directives that name fields, as in private="X-User", count for the
 // whole response, which sections 5.2.2.4 and 5.2.2.7 allow.

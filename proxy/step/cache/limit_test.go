@@ -41,3 +41,50 @@ func TestLimitsOfTheLifetime(t *testing.T) {
 		})
 	}
 }
+
+func TestLifetimesByStatus(t *testing.T) {
+	for status, lasts := range map[string]time.Duration{"200 OK": time.Hour, "404 No": time.Minute, "302 Found": time.Second, "410 Gone": 0, "403 No": 0} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStep()
+			s.DefaultTTL, s.ByStatus = time.Hour, map[int]time.Duration{404: time.Minute, 302: time.Second, 410: 0}
+			respond(t, s.Request(asks(t, "GET /")), status)
+			time.Sleep(lasts - 1)
+			if stored := s.Request(asks(t, "GET /")).Content != nil; stored != (lasts > 0) {
+				t.Errorf("%s: just before its end, the response is stored: %t", status, stored)
+			}
+			if s.Request(asks(t, "GET /", "Cookie: a=b")).Content != nil {
+				t.Errorf("%s: a request with a cookie gets the response", status)
+			}
+			if time.Sleep(time.Nanosecond); s.Request(asks(t, "GET /")).Content != nil {
+				t.Errorf("%s: the response is used after %v", status, lasts)
+			}
+		})
+	}
+}
+
+func TestTheRouteAllowsStaleResponsesUnlessTheServerObjects(t *testing.T) {
+	for _, tt := range []struct {
+		control            string
+		after              time.Duration
+		meanwhile, onError string
+	}{
+		{"max-age=60", 69 * time.Second, "body", "body"},
+		{"max-age=60", 70 * time.Second, "", "body"},
+		{"max-age=60", 80 * time.Second, "", ""},
+		{"max-age=60, stale-if-error=0", time.Minute, "body", ""},
+		{"max-age=60, stale-while-revalidate=0, stale-if-error=99", 90 * time.Second, "", "body"},
+		{"max-age=60, must-revalidate", time.Minute, "", ""},
+		{"s-maxage=60", time.Minute, "", ""},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStep()
+			s.StaleWhileRevalidate, s.StaleIfError = 10*time.Second, 20*time.Second
+			respond(t, s.Request(asks(t, "GET /")), "200 OK", "Cache-Control: "+tt.control)
+			time.Sleep(tt.after)
+			first := s.Request(asks(t, "GET /"))
+			if meanwhile, onError := answer(t, s.Request(asks(t, "GET /"))), respond(t, first, "503 No"); meanwhile != tt.meanwhile || onError != tt.onError {
+				t.Errorf("%+v: a second client gets %q, and the first one %q", tt, meanwhile, onError)
+			}
+		})
+	}
+}

@@ -14,7 +14,7 @@ func (s *Step) Rehearse(r step.Request) (step.Result, string) {
 		store = Shared()
 	}
 	twin := store.twin(string(appendKey(nil, s.Shelf, r, r.Onward())))
-	own := &Step{Shelf: s.Shelf, MaxSize: s.MaxSize, MaxObject: s.MaxObject, DefaultTTL: s.DefaultTTL, NeedsValidator: s.NeedsValidator, MaxTTL: s.MaxTTL, Known: s.Known, Store: twin}
+	own := &Step{Shelf: s.Shelf, MaxSize: s.MaxSize, MaxObject: s.MaxObject, Lifetimes: s.Lifetimes, Known: s.Known, Store: twin}
 	result := own.request(r, time.Now()) // which waits for no other request
 	switch {
 	case result.Content != nil:

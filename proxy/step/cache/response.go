@@ -90,14 +90,10 @@ func (s *Step) judge(head *http1.Response, personal, cookies bool, sent, now tim
 		if at, fine := date(expires); fine {
 			e.lifetime = at.Sub(dated)
 		}
-	case heuristic(head.Status) && !cookies && !personal && (validator || !s.NeedsValidator):
-		e.lifetime, e.guessed = s.DefaultTTL, true
+	case !cookies && !personal && (validator || !s.NeedsValidator):
+		e.lifetime, e.guessed = s.guess(head.Status), true
 	}
-	if !c.mustRevalidate && !c.proxyRevalidate {
-		// With s-maxage too, although section 5.2.2.10 has it forbid stale responses: servers that
-		// send both mean both.
-		e.late, e.onError = time.Duration(c.staleWhile)*time.Second, time.Duration(c.staleOnError)*time.Second
-	}
+	e.late, e.onError = c.staleFor(c.staleWhile, s.StaleWhileRevalidate), c.staleFor(c.staleOnError, s.StaleIfError)
 	// Section 4.2.3.
 	e.born = now.Add(-max(now.Sub(dated), time.Duration(age)*time.Second+now.Sub(sent), 0))
 	if now.Sub(e.born) >= e.lifetime {
@@ -110,16 +106,6 @@ func (s *Step) judge(head *http1.Response, personal, cookies bool, sent, now tim
 	}
 	e.keep(head.Fields, now)
 	return e
-}
-
-// heuristic reports whether a response may be stored that does not say for how long (RFC 9110
-// section 15.1).
-func heuristic(status int) bool {
-	switch status {
-	case 200, 203, 204, 300, 301, 308, 404, 405, 410, 414, 501:
-		return true
-	}
-	return false
 }
 
 // vary takes up a field Vary, and reports whether the response suits other requests at all.

@@ -13,3 +13,5 @@ listeners:
       - {name: c, path: /c, respond: {status: 403}, cache: {}}
       - {name: d, path: /d, pool: app, cache: {max_object: 67108865}}
       - {name: e, path: /e, pool: app, cache: {ttl: 5s}}
+      - {name: f, path: /f, pool: app, cache: {status_ttls: [{status: [404], ttl: 1m}, {status: [400-410]}]}}
+      - {name: g, path: /g, pool: app, cache: {status_ttls: [{ttl: 1m}], stale_if_error: 1ms}}
