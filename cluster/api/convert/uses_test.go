@@ -33,7 +33,7 @@ func TestHowManyPublicFilesMoveWhole(t *testing.T) {
 		frame        string // of an example
 	}{
 		{haproxy.Format(), 79, 75, "defaults\n mode http\nlisten web\n bind :80\n server a 192.0.2.1:80\n %s\n"},
-		{nginx.Format(), 52, 51, `http { limit_req_zone $binary_remote_addr zone=rate:1m rate=1r/s; limit_conn_zone $binary_remote_addr zone=open:1m;
+		{nginx.Format(), 52, 52, `http { limit_req_zone $binary_remote_addr zone=rate:1m rate=1r/s; limit_conn_zone $binary_remote_addr zone=open:1m;
 			proxy_cache_path /cache keys_zone=pages:1m; server { listen 80; location / { proxy_pass http://192.0.2.1; } %s } }`},
 		{keepalived.Format(), 30, 29, "vrrp_instance A {\ninterface eth0\nvirtual_router_id 1\n%s\n}\n"},
 	} {

@@ -75,6 +75,8 @@ var (
 	Issuer            = registry.MaxOf[registry.JWTAuth]("Issuer")
 	Audience          = registry.MaxOf[registry.JWTAuth]("Audience")
 	ClientNames       = registry.MaxOf[registry.CertificateAuth]("CommonNames", "Organizations", "Fingerprints")
+	AuthHeaders       = registry.MaxOf[registry.ForwardAuth]("RequestHeaders")
+	StatusTTLs        = registry.MaxOf[registry.Cache]("StatusTTLs")
 	CacheSize         = registry.RangeOf[registry.Cache, int64]("MaxSize")
 	CacheObject       = registry.RangeOf[registry.Cache, int64]("MaxObject")
 	CacheTTL          = registry.RangeOf[registry.Cache, time.Duration]("DefaultTTL")

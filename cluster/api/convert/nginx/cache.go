@@ -29,7 +29,9 @@ func (s *site) cache(at *scope, r *registry.Route) {
 		return
 	}
 	s.differences(at, whereCached)
-	r.Cache = &registry.Cache{DefaultTTL: s.defaultTTL(at.list("proxy_cache_valid"))}
+	r.Cache = &registry.Cache{}
+	s.lifetimes(at.list("proxy_cache_valid"), r.Cache)
+	s.useStale(at.get("proxy_cache_use_stale"), zone, r.Cache)
 	for _, word := range zone.Args() {
 		if v, found := option(word, "max_size"); found {
 			if n, ok := size(v); ok && n > 0 {
@@ -39,38 +41,69 @@ func (s *site) cache(at *scope, r *registry.Route) {
 	}
 }
 
-// byDefaultTTL has the statuses that get default_ttl (RFC 9110 section 15.1).
-var byDefaultTTL = []string{"200", "203", "204", "300", "301", "308", "404", "405", "410", "414", "501"}
-
-// validFor returns the first proxy_cache_valid that has a status, with its time. nginx ignores the later ones.
-func validFor(all []*directive.Directive, status string) (*directive.Directive, time.Duration) {
+// lifetimes converts proxy_cache_valid. The first line that has a status counts for it.
+func (s *site) lifetimes(all []*directive.Directive, to *registry.Cache) {
+	const note = "requests with cookies do not get responses that have only this lifetime"
+	listed, complete := map[int]bool{}, false
 	for _, d := range all {
-		if n := len(d.Words); n == 2 && slices.Contains([]string{"200", "301", "302"}, status) || slices.Contains(d.Words[:n-1], status) || slices.Contains(d.Words, "any") {
-			t, _ := duration(d.Arg(n - 1))
-			return d, t
+		last := len(d.Words) - 1
+		ttl, ok := duration(d.Arg(last))
+		if !ok || last == 0 || len(to.StatusTTLs) == allowed.StatusTTLs {
+			s.Say(d, convert.Lost, "the time is not valid, or there are too many of these lines: set cache.status_ttls")
+			continue
+		}
+		if ttl > 0 {
+			ttl = allowed.CacheTTL.Clamp(ttl)
+		}
+		words := d.Words[1:last]
+		switch {
+		case complete:
+			s.Say(d, convert.NotNeeded, "an earlier line has any status")
+			continue
+		case slices.Contains(words, "any"):
+			s.Say(d, convert.Converted, "this becomes default_ttl, which does not apply to 302, 403, 502 and the like; "+note)
+			to.DefaultTTL, complete = ttl, true
+			continue
+		case len(words) == 0:
+			words = []string{"200", "301", "302"}
+		}
+		s.Say(d, convert.Converted, note)
+		one := registry.StatusTTL{TTL: ttl}
+		for _, word := range words {
+			if status, err := numberIn(word, allowed.Status); err == nil && !listed[status] {
+				one.Status, listed[status] = append(one.Status, status), true
+			}
+		}
+		if one.Status != nil {
+			to.StatusTTLs = append(to.StatusTTLs, one)
 		}
 	}
-	return nil, 0
 }
 
-// defaultTTL converts proxy_cache_valid. A route has one lifetime, which is that of status 200.
-func (s *site) defaultTTL(all []*directive.Directive) time.Duration {
-	_, ttl := validFor(all, "200")
-	if ttl < time.Second {
-		for _, d := range all {
-			s.Say(d, convert.Converted, "status 200 has no lifetime, so Pharos caches only responses that state their own")
-		}
-		return 0
+// useStale converts a proxy_cache_use_stale, which may be nil. nginx uses a stale response for as long as its zone keeps it.
+func (s *site) useStale(d, zone *directive.Directive, to *registry.Cache) {
+	if d == nil || slices.Contains(d.Words, "off") {
+		return
 	}
-	for _, d := range all {
-		s.Say(d, convert.Converted, "the time for status 200 becomes default_ttl, which also applies to 301, 404 and 410, but not to 302 or to requests with cookies")
-	}
-	for _, status := range byDefaultTTL {
-		if d, t := validFor(all, status); d != nil && t < ttl {
-			s.Say(d, convert.Lost, "Pharos caches status "+status+" for as long as status 200: lower cache.default_ttl, or make the servers send Cache-Control")
+	kept := 10 * time.Minute
+	for _, word := range zone.Args() {
+		if v, found := option(word, "inactive"); found {
+			if t, ok := duration(v); ok {
+				kept = allowed.CacheTTL.Clamp(t)
+			}
 		}
 	}
-	return allowed.CacheTTL.Clamp(ttl)
+	for _, word := range d.Args() {
+		switch word {
+		case "updating":
+			to.StaleWhileRevalidate = kept
+		case "error", "timeout", "invalid_header", "http_500", "http_502", "http_503", "http_504":
+			to.StaleIfError = kept
+		default:
+			s.Say(d, convert.Lost, "a stale response can take the place of 500, 502, 503 and 504, but not of "+word)
+		}
+	}
+	s.Say(d, convert.Converted, "a response may be stale for the zone's inactive time, unless its Cache-Control forbids that; stale_if_error covers all of 500, 502, 503 and 504")
 }
 
 // inEachKey are the variables that Pharos tells stored responses apart by, or that are the same for a route.
@@ -82,9 +115,6 @@ func (s *site) cacheRules(at *scope) {
 		if slices.ContainsFunc(d.Args(), func(name string) bool { return !strings.HasPrefix(strings.ToLower(name), "x-accel-") }) {
 			s.Say(d, convert.Lost, "the cache always follows the servers' headers (RFC 9111): make the servers allow caching")
 		}
-	}
-	if d := at.get("proxy_cache_use_stale"); d != nil && slices.ContainsFunc(d.Args(), func(word string) bool { return word != "off" && word != "updating" }) {
-		s.Say(d, convert.Lost, "Pharos serves a stale response after an error only if the server allowed it: make the servers send stale-if-error in Cache-Control")
 	}
 }
 

@@ -133,7 +133,7 @@ func (s *site) admitted(at *scope, p place, asks bool) place {
 	var own registry.Route
 	s.limits(at, p, &own)
 	if asks {
-		s.auth(at, &own)
+		s.auth(at, p, &own)
 	}
 	p.before.Auth = cmp.Or(p.before.Auth, own.Auth)
 	p.before.Limits = firstLimits(p.before.Limits, own.Limits)
@@ -199,7 +199,7 @@ func (s *site) serve(at *scope, p place, asks bool) {
 func (s *site) common(at *scope, p place, r *registry.Route, asks bool) {
 	s.limits(at, p, r)
 	if asks {
-		s.auth(at, r)
+		s.auth(at, p, r)
 	}
 	s.compress(at, r)
 	s.differences(at, whereServed)
@@ -332,156 +332,6 @@ func rate(s string) float64 {
 		return max(allowed.Rate.Low, float64(n*1000/60)/1000)
 	}
 	return float64(n)
-}
-
-// auth converts auth_basic, auth_request and auth_jwt. Where something is missing, the document cannot be applied before
-// it is there: otherwise, the route would be open to all.
-func (s *site) auth(at *scope, r *registry.Route) {
-	realm := at.get("auth_basic")
-	if realm != nil && realm.Arg(1) != "off" {
-		file := at.get("auth_basic_user_file")
-		users := s.users(file)
-		s.Say(realm, convert.Converted, "")
-		if len(users) == 0 {
-			// Nobody may pass without a password, so nobody passes.
-			users = []string{}
-		}
-		name := realm.Arg(1)
-		if strings.Contains(name, "$") {
-			name = ""
-			s.Say(realm, convert.Lost, "Pharos asks all clients for a password, even when the variable is off: write a separate route for the exempt clients")
-		}
-		r.Auth = &registry.Auth{Basic: &registry.BasicAuth{Realm: name, Users: users}}
-	} else if realm != nil {
-		s.Say(realm, convert.Converted, "")
-	}
-	if d := at.get("auth_jwt"); d != nil && d.Arg(1) != "off" && r.Auth == nil {
-		s.Say(d, convert.Lost, "auth_jwt is not converted: set auth.jwt.keys to the URL of the keys")
-		r.Auth = &registry.Auth{JWT: &registry.JWTAuth{}}
-	}
-	ask := at.get("auth_request")
-	if ask == nil {
-		return
-	}
-	if ask.Arg(1) == "off" {
-		s.Say(ask, convert.Converted, "")
-		return
-	}
-	l := s.server.find(ask.Arg(1))
-	var pass *directive.Directive
-	if l != nil && l.up != nil {
-		pass = onlyPass(l.scope)
-	}
-	if pass == nil {
-		s.Say(ask, convert.Lost, "the auth location has no proxy_pass, or has its own rules: set auth.forward.url by hand")
-		if r.Auth == nil {
-			r.Auth = &registry.Auth{Forward: &registry.ForwardAuth{}}
-		}
-		return
-	}
-	t, why := parseTarget(pass.Arg(1))
-	if u := s.upstreams[t.host]; u != nil && why == "" {
-		s.Say(u, convert.Converted, "")
-		servers := slices.DeleteFunc(slices.Clone(u.All("server")), func(d *directive.Directive) bool { return slices.Contains(d.Words, "down") })
-		if i := slices.IndexFunc(servers, func(d *directive.Directive) bool { return !slices.Contains(d.Words, "backup") }); i >= 0 {
-			t.host = servers[i].Arg(1)
-		}
-		if len(servers) > 1 {
-			s.Say(ask, convert.Lost, "only "+t.host+" receives auth requests: put the auth servers behind a listener, and set auth.forward.url to that listener")
-		}
-	}
-	if why != "" || t.scheme == "" || strings.Contains(t.host+t.uri, "$") || r.Auth != nil {
-		s.Say(ask, convert.Lost, "the auth URL cannot be converted, or the route already has another auth method: set auth.forward.url by hand")
-		if r.Auth == nil {
-			r.Auth = &registry.Auth{Forward: &registry.ForwardAuth{}}
-		}
-		return
-	}
-	uri := ask.Arg(1)
-	if t.uri != "" {
-		uri = t.uri + strings.TrimPrefix(uri, l.prefix)
-	}
-	s.Say(ask, convert.Converted, "")
-	s.Say(pass, convert.Converted, "")
-	s.authHeaders(l.scope)
-	forward := &registry.ForwardAuth{URL: t.scheme + "://" + t.host + uri}
-	for _, d := range at.list("auth_request_set") {
-		name, fromAnswer := strings.CutPrefix(d.Arg(2), "$upstream_http_")
-		if !fromAnswer {
-			s.Say(d, convert.NotNeeded, "Pharos can use only the headers of the auth response")
-			continue
-		}
-		used := ""
-		for _, h := range at.list("proxy_set_header") {
-			if h.Arg(2) == d.Arg(1) {
-				used = h.Arg(1)
-				s.Say(h, convert.Converted, "")
-			}
-		}
-		switch {
-		case used == "":
-			s.Say(d, convert.NotNeeded, "this value is not sent to any server")
-		case !strings.EqualFold(used, headerName(name)):
-			s.Say(d, convert.Lost, "the server gets the header as "+headerName(name)+", not as "+used)
-			fallthrough
-		default:
-			s.Say(d, convert.Converted, "")
-			if s.Fits(d, "header", headerName(name)) && !slices.Contains(forward.Headers, headerName(name)) {
-				forward.Headers = append(forward.Headers, headerName(name))
-			}
-		}
-	}
-	r.Auth = &registry.Auth{Forward: forward}
-}
-
-// told has what the server of auth.forward learns beside what all servers do, by header field and value.
-var told = map[string][]string{"x-forwarded-uri": {"$request_uri"}, "x-forwarded-method": {"$request_method"}, "x-forwarded-for": {"$remote_addr"}}
-
-// authHeaders reports the fields that nginx adds for the server of auth_request, which may decide by them.
-func (s *site) authHeaders(at *scope) {
-	for _, d := range at.All("proxy_set_header") {
-		name, value := strings.ToLower(d.Arg(1)), d.Arg(2)
-		switch {
-		case slices.Contains(connection, name), slices.Contains(always[name], value), slices.Contains(told[name], value),
-			value == "$http_"+strings.ReplaceAll(name, "-", "_"):
-			s.Say(d, convert.NotNeeded, "the auth.forward server already receives this header")
-		case name == "host":
-			s.Say(d, convert.Converted, "the auth.forward server receives the client's host in X-Forwarded-Host")
-		default:
-			s.Say(d, convert.Lost, "Pharos cannot add headers to auth requests: make the auth.forward server read X-Forwarded-Method, -Proto, -Host and -Uri")
-		}
-	}
-}
-
-// users returns the users of a password file that Pharos can check.
-func (s *site) users(file *directive.Directive) []string {
-	if file == nil {
-		return nil
-	}
-	name := s.pathOf(file.Arg(1))
-	data, err := s.draft.ReadFile(name)
-	if err != nil {
-		s.Say(file, convert.Lost, name+" cannot be read: "+reason(err)+": add its lines as auth.basic.users")
-		return nil
-	}
-	s.Say(file, convert.Converted, "")
-	var users []string
-	seen := map[string]bool{}
-	for line := range strings.Lines(string(data)) {
-		line = strings.TrimSpace(line)
-		user, hash, found := strings.Cut(line, ":")
-		if !found || strings.HasPrefix(line, "#") || seen[user] {
-			continue
-		}
-		hash, _, _ = strings.Cut(hash, ":")
-		seen[user] = true
-		if !slices.ContainsFunc([]string{"$2", "$apr1$", "$5$", "$6$"}, func(p string) bool { return strings.HasPrefix(hash, p) }) {
-			s.Say(file, convert.Lost, "the password of "+user+" is kept as a hash that is easy to crack: create it again with htpasswd -nB")
-			continue
-		}
-		users = append(users, user+":"+hash)
-	}
-	return users
 }
 
 // compress converts gzip.

@@ -74,7 +74,6 @@ var whereCached = []difference{
 	{"proxy_cache_methods", withAny("post"), convert.Lost, "Pharos does not cache responses to POST, so servers get all these requests: use GET for what must be cached"},
 	{"slice", withNone("0"), convert.Lost, "Pharos caches only whole responses: raise cache.max_object for large files"},
 	{"proxy_cache_min_uses", withNone("0", "1"), convert.Converted, "Pharos stores a response at its first use"},
-	{"proxy_cache_use_stale", withAny("updating"), convert.Converted, "clients wait for the new response, unless the server sends stale-while-revalidate in Cache-Control"},
 }
 
 // whereCompressed applies to each location that compresses responses.

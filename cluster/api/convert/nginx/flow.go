@@ -98,6 +98,10 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 				p = p.withEmptyGroups()
 			}
 			taken, negated, f, why := s.condition(p, d)
+			if strings.Trim(strings.Join(d.Args(), ""), "()") == "$invalid_referer" {
+				taken, f, why = s.validReferers(at, p)
+				negated = true
+			}
 			if name := s.mapVariable(p, d.Arg(1), d.Arg(2)); f == uncertain && name != "" {
 				// The condition is tried again for each value of the map, which takes more routes.
 				s.byMap(p, s.maps["$"+name], name, func(p place) { s.flow(at, p, steps[i:], then) })

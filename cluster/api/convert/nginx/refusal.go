@@ -100,6 +100,7 @@ func (s *site) needsPage(at *scope, d *directive.Directive) bool {
 		switch {
 		case err != nil:
 		case n == 401 && at.get("auth_basic") == nil && at.get("auth_request") == nil && !at.Has("auth_basic", "auth_request"):
+		case n == 401 && at.get("auth_basic") == nil && !at.Has("auth_basic") && s.followed[d] && s.redirectsErrors(d): // See signIn.
 		case n == 403 && !files && at.get("auth_request") == nil && !at.Has("auth_request") && s.followed[d]:
 		case slices.Contains(proxied, n), files && (n == 404 && !fallback || n == 405):
 			return true

@@ -104,7 +104,7 @@ const forCookies = "this cookie rewrite is not converted: use rewrite.response_r
 // notPossible has the directives without a counterpart, with the nearest alternative.
 var notPossible = map[string]string{
 	"userid": "Pharos does not generate user ID cookies: use the pool's persistence.cookie for session persistence, or make a server set the cookie", "xslt_stylesheet": "Pharos does not have this feature: move it to a backend server", "proxy_limit_rate": "Pharos cannot limit the bandwidth of a response",
-	"geoip_city": "Pharos has no GeoIP lookup: look up the address on the backend server", "geoip_org": "Pharos has no GeoIP lookup: look up the address on the backend server", "valid_referers": "valid_referers is not converted: write a route condition on the Referer header",
+	"geoip_city": "Pharos has no GeoIP lookup: look up the address on the backend server", "geoip_org": "Pharos has no GeoIP lookup: look up the address on the backend server", "valid_referers": noReferers,
 	"tunnel_pass": "Pharos is not a forward proxy", "grpc_bind": "Pharos cannot choose the source address: servers see the node's address",
 	"mail":            "Pharos is not a mail proxy: write a tcp listener for each port of the mail servers",
 	"add_before_body": "Pharos cannot add content before or after a body: make the server add it", "add_after_body": "Pharos cannot add content before or after a body: make the server add it", "ssi": "Pharos does not support server-side includes: process them on the backend server", "image_filter": "Pharos does not have this feature: move it to a backend server",

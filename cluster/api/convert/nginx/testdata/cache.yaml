@@ -41,8 +41,6 @@ listeners:
           host: "${host}"
           response_body: {replace: [{from: "http://", to: "https://", ignore_case: true, once: true}]}
         compress: {encodings: [gzip], types: ["*/*"], min_size: 1000}
-      # Not possible: proxy_cache_valid 404 1m: Pharos caches status 404 for as long as status 200: lower cache.default_ttl, or make the servers send Cache-Control
-      # Not possible: proxy_cache_use_stale error timeout updating http_500 http_502: Pharos serves a stale response after an error only if the server allowed it: make the servers send stale-if-error in Cache-Control
       - name: root
         pool: news
         variables: true
@@ -50,7 +48,13 @@ listeners:
           - {requests: 100, refusal_status: 503}
         rewrite: {host: "${host}", response_headers: {remove: [X-Powered-By]}, success_headers: {add: {X-Cache: news}}}
         compress: {encodings: [gzip], types: ["*/*"], min_size: 1000}
-        cache: {max_size: 1073741824, default_ttl: 10m}
+        cache:
+          max_size: 1073741824
+          status_ttls:
+            - {status: [200, 302], ttl: 10m}
+            - {status: [404], ttl: 1m}
+          stale_if_error: 1h
+          stale_while_revalidate: 1h
 pools:
   - name: news
     balance: random

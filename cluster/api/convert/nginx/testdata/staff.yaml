@@ -26,7 +26,6 @@ listeners:
           body: |
             User-agent: *
             Disallow: /
-      # Not possible: proxy_set_header X-Original-URI $request_uri: Pharos cannot add headers to auth requests: make the auth.forward server read X-Forwarded-Method, -Proto, -Host and -Uri
       - {name: verify, path_exact: /verify, respond: {status: 404, body: "404 Not Found\n"}}
       - name: open
         path_regex: "/open.*"
@@ -46,7 +45,11 @@ listeners:
         pool: wiki
         variables: true
         rewrite: {path: /, host: "${host}"}
-        auth: {forward: {url: "http://192.0.2.52:9091/api/verify", headers: [X-User]}}
+        auth:
+          forward:
+            url: "http://192.0.2.52:9091/api/verify"
+            headers: [X-User]
+            request_headers: {X-Original-URI: "${path}?${query}"}
       - name: root
         pool: wiki
         variables: true

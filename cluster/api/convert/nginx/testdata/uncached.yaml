@@ -24,7 +24,10 @@ listeners:
           - {name: preview, regex: "(?:[^0]|0.).*"}
         pool: blog
         rewrite: {host: "blog:8080", reverse: true}
-      - {name: root-3, pool: blog, rewrite: {host: "blog:8080", reverse: true}, cache: {default_ttl: 1m}}
+      - name: root-3
+        pool: blog
+        rewrite: {host: "blog:8080", reverse: true}
+        cache: {status_ttls: [{status: [200], ttl: 1m}]}
 pools:
   - name: blog
     servers:

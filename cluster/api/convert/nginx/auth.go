@@ -1,0 +1,209 @@
+package nginx
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// auth converts auth_basic, auth_request and auth_jwt. Where something is missing, the document cannot be applied before
+// it is there: otherwise, the route would be open to all.
+func (s *site) auth(at *scope, p place, r *registry.Route) {
+	realm := at.get("auth_basic")
+	if realm != nil && realm.Arg(1) != "off" {
+		file := at.get("auth_basic_user_file")
+		users := s.users(file)
+		s.Say(realm, convert.Converted, "")
+		if len(users) == 0 {
+			// Nobody may pass without a password, so nobody passes.
+			users = []string{}
+		}
+		name := realm.Arg(1)
+		if strings.Contains(name, "$") {
+			name = ""
+			s.Say(realm, convert.Lost, "Pharos asks all clients for a password, even when the variable is off: write a separate route for the exempt clients")
+		}
+		r.Auth = &registry.Auth{Basic: &registry.BasicAuth{Realm: name, Users: users}}
+	} else if realm != nil {
+		s.Say(realm, convert.Converted, "")
+	}
+	if d := at.get("auth_jwt"); d != nil && d.Arg(1) != "off" && r.Auth == nil {
+		s.Say(d, convert.Lost, "auth_jwt is not converted: set auth.jwt.keys to the URL of the keys")
+		r.Auth = &registry.Auth{JWT: &registry.JWTAuth{}}
+	}
+	ask := at.get("auth_request")
+	if ask == nil {
+		return
+	}
+	if ask.Arg(1) == "off" {
+		s.Say(ask, convert.Converted, "")
+		return
+	}
+	l := s.server.find(ask.Arg(1))
+	var pass *directive.Directive
+	if l != nil && l.up != nil {
+		pass = onlyPass(l.scope)
+	}
+	if pass == nil {
+		s.Say(ask, convert.Lost, "the auth location has no proxy_pass, or has its own rules: set auth.forward.url by hand")
+		if r.Auth == nil {
+			r.Auth = &registry.Auth{Forward: &registry.ForwardAuth{}}
+		}
+		return
+	}
+	t, why := parseTarget(pass.Arg(1))
+	if u := s.upstreams[t.host]; u != nil && why == "" {
+		s.Say(u, convert.Converted, "")
+		servers := slices.DeleteFunc(slices.Clone(u.All("server")), func(d *directive.Directive) bool { return slices.Contains(d.Words, "down") })
+		if i := slices.IndexFunc(servers, func(d *directive.Directive) bool { return !slices.Contains(d.Words, "backup") }); i >= 0 {
+			t.host = servers[i].Arg(1)
+		}
+		if len(servers) > 1 {
+			s.Say(ask, convert.Lost, "only "+t.host+" receives auth requests: put the auth servers behind a listener, and set auth.forward.url to that listener")
+		}
+	}
+	if why != "" || t.scheme == "" || strings.Contains(t.host+t.uri, "$") || r.Auth != nil {
+		s.Say(ask, convert.Lost, "the auth URL cannot be converted, or the route already has another auth method: set auth.forward.url by hand")
+		if r.Auth == nil {
+			r.Auth = &registry.Auth{Forward: &registry.ForwardAuth{}}
+		}
+		return
+	}
+	uri := ask.Arg(1)
+	if t.uri != "" {
+		uri = t.uri + strings.TrimPrefix(uri, l.prefix)
+	}
+	s.Say(ask, convert.Converted, "")
+	s.Say(pass, convert.Converted, "")
+	forward := &registry.ForwardAuth{URL: t.scheme + "://" + t.host + uri, RequestHeaders: s.authHeaders(l.scope, p.at(ownQuery(ask.Arg(1)))), SignIn: s.signIn(at, p)}
+	for _, d := range at.list("auth_request_set") {
+		name, fromAnswer := strings.CutPrefix(d.Arg(2), "$upstream_http_")
+		if !fromAnswer {
+			s.Say(d, convert.NotNeeded, "Pharos can use only the headers of the auth response")
+			continue
+		}
+		used := ""
+		for _, h := range at.list("proxy_set_header") {
+			if h.Arg(2) == d.Arg(1) {
+				used = h.Arg(1)
+				s.Say(h, convert.Converted, "")
+			}
+		}
+		switch {
+		case used == "":
+			s.Say(d, convert.NotNeeded, "this value is not sent to any server")
+		case !strings.EqualFold(used, headerName(name)):
+			s.Say(d, convert.Lost, "the server gets the header as "+headerName(name)+", not as "+used)
+			fallthrough
+		default:
+			s.Say(d, convert.Converted, "")
+			if s.Fits(d, "header", headerName(name)) && !slices.Contains(forward.Headers, headerName(name)) {
+				forward.Headers = append(forward.Headers, headerName(name))
+			}
+		}
+	}
+	r.Auth = &registry.Auth{Forward: forward}
+}
+
+// told has the header fields that the server of auth.forward gets anyway, with their values.
+var told = map[string][]string{
+	"x-forwarded-uri": {"$request_uri"}, "x-forwarded-method": {"$request_method"}, "x-forwarded-proto": {"$scheme"},
+	"x-forwarded-host": {"$host", "$http_host"}, "x-forwarded-for": {"$remote_addr", "$proxy_add_x_forwarded_for"},
+}
+
+// authHeaders returns the fields that nginx sets for the server of auth_request, which may decide by them.
+func (s *site) authHeaders(at *scope, p place) (fields map[string]string) {
+	for _, d := range at.list("proxy_set_header") {
+		name, value := strings.ToLower(d.Arg(1)), d.Arg(2)
+		if s.answered[value] {
+			value = "" // The variable gets its value only after the answer.
+		}
+		switch text, ok := p.authText(value); {
+		case slices.Contains(connection, name), slices.Contains(told[name], value):
+			s.Say(d, convert.NotNeeded, "the auth.forward server already receives this header")
+		case name == "host":
+			s.late[d] = "the auth.forward server receives the client's host in X-Forwarded-Host"
+			s.Say(d, convert.Converted, "")
+		case !ok || len(fields) == allowed.AuthHeaders:
+			s.Say(d, convert.Lost, "this header cannot be sent to the auth server: see auth.forward.request_headers")
+		case s.Fits(d, "header", d.Arg(1)):
+			s.Say(d, convert.Converted, "")
+			set(&fields, d.Arg(1), text)
+		}
+	}
+	return fields
+}
+
+// unknownToAuth finds the variables that the texts of auth.forward cannot have.
+var unknownToAuth = convert.Pattern(`\$(?:\{?[1-9]|\{host\.|\{server)`)
+
+// authText is like values.text for a text of auth.forward.
+func (p place) authText(value string) (text string, ok bool) {
+	text, ok = p.vars.text(value)
+	return text, ok && convert.UnfitText("header_value", text) == "" && !unknownToAuth().MatchString(strings.ReplaceAll(text, "$$", ""))
+}
+
+// signIn returns the address to which an error_page redirects the clients that auth_request answers with 401, or "".
+func (s *site) signIn(at *scope, p place) string {
+	d := pageFor(at, p, 401)
+	if d == nil || !s.redirectsErrors(d) {
+		return ""
+	}
+	status, _ := newStatus(d)
+	to, possible := d.Arg(len(d.Words)-1), !slices.Contains([]string{"301", "303", "307", "308"}, status)
+	if l := s.pageLocation(d); l != nil {
+		answer := l.own("return")
+		to, possible = answer.Arg(2), answer.Arg(1) == "302" && len(inOrder(l.Directive)) == 1 && len(l.All(fieldNames...)) == 0 && !isPath(to)
+		s.Say(l.Directive, convert.Converted, "")
+		s.Say(answer, convert.Converted, "")
+	}
+	text, ok := p.authText(to)
+	if !possible || !ok || registry.NotSignIn(text) != "" {
+		s.Say(d, convert.Lost, "only a plain redirect with status 302 is converted: set auth.forward.sign_in")
+		return ""
+	}
+	s.Say(d, convert.Converted, "the redirect to the login page lacks the fields of add_header")
+	s.followed[d] = true
+	return text
+}
+
+// redirectsErrors reports whether an error_page answers with a redirect.
+func (s *site) redirectsErrors(d *directive.Directive) bool {
+	l := s.pageLocation(d)
+	return strings.Contains(d.Arg(len(d.Words)-1), "://") || l != nil && redirects(l)
+}
+
+// users returns the users of a password file that Pharos can check.
+func (s *site) users(file *directive.Directive) []string {
+	if file == nil {
+		return nil
+	}
+	name := s.pathOf(file.Arg(1))
+	data, err := s.draft.ReadFile(name)
+	if err != nil {
+		s.Say(file, convert.Lost, name+" cannot be read: "+reason(err)+": add its lines as auth.basic.users")
+		return nil
+	}
+	s.Say(file, convert.Converted, "")
+	var users []string
+	seen := map[string]bool{}
+	for line := range strings.Lines(string(data)) {
+		line = strings.TrimSpace(line)
+		user, hash, found := strings.Cut(line, ":")
+		if !found || strings.HasPrefix(line, "#") || seen[user] {
+			continue
+		}
+		hash, _, _ = strings.Cut(hash, ":")
+		seen[user] = true
+		if !slices.ContainsFunc([]string{"$2", "$apr1$", "$5$", "$6$"}, func(p string) bool { return strings.HasPrefix(hash, p) }) {
+			s.Say(file, convert.Lost, "the password of "+user+" is kept as a hash that is easy to crack: create it again with htpasswd -nB")
+			continue
+		}
+		users = append(users, user+":"+hash)
+	}
+	return users
+}
