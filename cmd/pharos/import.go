@@ -16,6 +16,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api"
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/node"
 	"github.com/pharos-lb/pharos/node/memory"
 )
@@ -181,13 +182,13 @@ func readImported(draft *convert.Draft, formats []convert.Format, from string, f
 		found := sources[format.Name]
 		if format.ReadAll != nil && len(found) > 0 {
 			if err := format.ReadAll(draft, found); err != nil {
-				return err
+				return directive.InTemplate(err, found)
 			}
 			continue
 		}
 		for _, source := range found {
 			if err := format.Read(draft, source); err != nil {
-				return err
+				return directive.InTemplate(err, found)
 			}
 		}
 	}

@@ -1,6 +1,8 @@
 package directive
 
 import (
+	"strings"
+
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -101,7 +103,7 @@ func (r reporter) report(directives []*Directive, within place, of result) {
 			became.outcome, became.note = r.unsaid(d)
 		}
 		if became.outcome == convert.Lost {
-			became.note = withPlaceholder(d, became.note)
+			became.note = withPlaceholder(strings.Join(d.Words, " "), became.note)
 		}
 		r.draft.Report(d.At, d.String(), became.outcome, became.note)
 		at, placed := r.places[d]

@@ -1,23 +1,40 @@
 package directive
 
 import (
+	"errors"
 	"regexp"
 	"strings"
 	"sync"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
 )
 
 // placeholder matches the marks that template engines and tutorials leave for a value: {{ name }} and {% for %} of
-// Jinja, <%= name %> of ERB, %{ for } of Terraform, $(name), <name>, __NAME__ and %NAME%. It does not match a named
+// Jinja, <%= name %> of ERB, %{ for } of Terraform, $(name), %(name)s, {name}, <name>, __NAME__ and %NAME%. It does not match a named
 // group of a regex, or an HTML tag that touches its text.
 var placeholder = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(?:^|[ :/=])(\{\{.*?\}\}|\{%.*?%\}|<%.*?%>|%\{ .*?\}|\$\(\w+\)|<[A-Za-z0-9][\w .-]*>|__[A-Z_]+__|%[A-Z_]{3,}%)(?:$|[ :/;])`)
+	return regexp.MustCompile(`(?:^|[\s:/=])(\{\{.*?\}\}|\{%.*?%\}|<%.*?%>|%\{ .*?\}|\$\(\w+\)|%\(\w+\)s|\{[A-Za-z]\w*\}|<[A-Za-z0-9][\w .-]*>|__[A-Z_]+__|%[A-Z_]{3,}%)(?:$|[\s:/;])`)
 })
 
-// withPlaceholder names the likely cause if a directive is lost because its file is a template.
-func withPlaceholder(d *Directive, note string) string {
-	found := placeholder().FindStringSubmatch(strings.Join(d.Words, " "))
+// withPlaceholder names the likely cause if a line is lost or unreadable because its file is a template.
+func withPlaceholder(line, note string) string {
+	found := placeholder().FindStringSubmatch(line)
 	if found == nil {
 		return note
 	}
 	return found[1] + " looks like a placeholder: fill in the template, and import the result (" + note + ")"
+}
+
+// InTemplate adds that cause to a syntax error in one of the files. It returns other errors as they are.
+func InTemplate(err error, files []convert.Source) error {
+	var broken *convert.SyntaxError
+	if !errors.As(err, &broken) {
+		return err
+	}
+	for _, file := range files {
+		if lines := strings.Split(string(file.Text), "\n"); file.Name == broken.At.File && broken.At.Line > 0 && broken.At.Line <= len(lines) {
+			return &convert.SyntaxError{At: broken.At, Reason: withPlaceholder(lines[broken.At.Line-1], broken.Reason)}
+		}
+	}
+	return err
 }

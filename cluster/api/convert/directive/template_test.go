@@ -32,3 +32,13 @@ func TestALostLineOfATemplateNamesItsPlaceholder(t *testing.T) {
 		}
 	}
 }
+
+func TestASyntaxErrorNamesThePlaceholderInItsLine(t *testing.T) {
+	files := []convert.Source{{Name: "f", Text: []byte("a {\n\tinterface {{ NAME }}\r\nserver_name {NAME};")}}
+	for line, want := range []string{"broken", "broken", "{{ NAME }} looks like a placeholder", "{NAME} looks like a placeholder", "broken"} {
+		at := convert.Position{File: "f", Line: line, Column: 1}
+		if err := InTemplate(&convert.SyntaxError{At: at, Reason: "broken"}, files); !strings.HasPrefix(err.Error(), at.String()+": "+want) {
+			t.Errorf("the error is %q, want %q", err, want)
+		}
+	}
+}
