@@ -326,9 +326,9 @@ func (c *converter) redirectTo(s *section, line *directive.Directive, words []st
 		return nil, err
 	}
 	if rest != "" && !drop {
-		if d, ok := moved(to); ok || tail != "" && location == "" {
+		if d, ok := moved(to); ok || location == "" && slices.Contains(words, "append-slash") {
 			d.Status = status
-			if tail != "" {
+			if tail != "" || !ok {
 				d.Path = strings.TrimSuffix(d.Path, "${path}") + rest
 			}
 			return one(action{answer: func(_ *builder, r *registry.Route) string {

@@ -42,10 +42,9 @@ type builder struct {
 	l        *convert.Listener
 	bind     bind
 
-	// guarding says that the present rule answers by itself or asks for a password, so a second value of a field must not
-	// get a request past it. Other rules assume one value, since each combination of values would need a route.
-	guarding      bool
-	oneValue      bool                 // All rules assume one value, since there were too many combinations.
+	guarding      bool                 // A second value of a field must not get a request past the present rule.
+	guards        guardedBy            // It says for which rules that is so.
+	rawPaths      int                  // It counts the conditions on the path that have become raw ones.
 	combined      int                  // It counts the branches that were made for a second value.
 	firstCombined *directive.Directive // This line has needed the first of them.
 
@@ -124,7 +123,7 @@ func (b *builder) known(a *atom) truth {
 			break
 		}
 		if triesEach(a.compare) {
-			return b.have.knownOfValues(a, !b.guarding || b.oneValue)
+			return b.have.knownOfValues(a, !b.guarding)
 		}
 		return b.have.known(a)
 	}
@@ -153,7 +152,7 @@ func (b *builder) run(rules []*rule) {
 			return
 		}
 		r := rules[i]
-		b.guarding = r.does.answer != nil && !r.does.pool || r.does.asks != nil
+		b.guarding = b.guards.covers(r)
 		// A long condition costs more, and each of its parts is compared with the changes so far.
 		b.work += r.when.size() * (8 + len(b.changes))
 		b.c.draft.Spend(r.line.At, b.work/workOfUnit)
@@ -228,6 +227,9 @@ func (b *builder) apart(rules []*rule, conditions []*atom) {
 			return
 		}
 		next, never, err := b.have.and(a)
+		if err != nil && a.on == path && b.mayBecomeRaw(a) {
+			next, never, err = b.have.and(newAtom(atom{on: rawPath, texts: a.texts}).atom)
+		}
 		switch {
 		case err == nil && b.within >= b.deepest:
 			err = unable("too many conditions depend on one another: write these routes by hand")
@@ -394,21 +396,25 @@ func (b *builder) keep(p pending) {
 func (c *converter) routes(s *section, l *convert.Listener, at bind) {
 	rules := c.frontendRules(s, l)
 	var b *builder
-	try := func(deepest int, oneValue bool) {
+	try := func(deepest int, guards guardedBy) {
 		l.Routes = nil
 		b = &builder{
 			c: c, frontend: s, l: l, bind: at, assumed: map[string]bool{}, names: convert.Names{}, leading: map[*section][]int{},
-			deepest: deepest, oneValue: oneValue, skipper: newSkipper(),
+			deepest: deepest, guards: guards, skipper: newSkipper(),
 		}
 		b.run(rules)
 	}
-	if try(8, false); b.full && b.combined > 0 {
+	if try(8, allAnswers); b.full && b.combined > 0 {
 		c.account.Say(b.firstCombined, convert.Converted, oneValueNote)
-		try(8, true)
+		try(8, refusalsOnly)
+	}
+	if b.full && b.combined > 0 {
+		c.account.Say(b.firstCombined, convert.Lost, passesRefusal)
+		try(8, noRule)
 	}
 	for _, deepest := range []int{4, 2} { // Each condition within others can double the number of routes.
 		if b.full && b.reachedDepth > deepest { // Otherwise, the result would be the same.
-			try(deepest, b.oneValue)
+			try(deepest, b.guards)
 		}
 	}
 	if b.full && b.steps > maxSteps {

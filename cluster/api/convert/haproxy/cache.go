@@ -33,6 +33,9 @@ func (c *converter) cacheRule(line *directive.Directive, words []string, when *f
 	if s == nil {
 		return nil, unable(fmt.Sprintf("there is no cache %s in the file", name))
 	}
+	if rest, statuses := when.with(status, yes); !slices.ContainsFunc(statuses, func(a *atom) bool { return !a.hasNumber(200) }) {
+		when = rest // HAProxy stores only status 200 anyway.
+	}
 	if asksResponse(when) {
 		return nil, unable("the cache cannot have conditions on the response: it stores everything that the server allows")
 	}
@@ -98,7 +101,7 @@ func (c *changes) cache() *registry.Cache {
 	}
 	c.c.account.Say(s.head, convert.Converted, "each route has a cache of this size on each node")
 	c.c.account.Say(c.caching.line, convert.Converted, "Pharos also stores responses with Vary, or with another status than 200, if the server allows it")
-	return &registry.Cache{MaxSize: size, MaxObject: min(object, size, allowed.CacheObject.High), DefaultTTL: age, NeedsValidator: true, MaxTTL: age}
+	return &registry.Cache{MaxSize: size, MaxObject: min(object, size, allowed.CacheObject.High), StatusTTLs: []registry.StatusTTL{{Status: []int{200}, TTL: age}}, NeedsValidator: true, MaxTTL: age}
 }
 
 // cacheHit is the condition that a response is from the cache, and that no server was asked (RFC 9211 section 2.1).

@@ -9,6 +9,7 @@ func TestConditionsOnServersAndOnChance(t *testing.T) {
 	const other = "cannot apply different rules to each pool"
 	checkWays(t, []way{
 		{name: "too few", rules: "use_backend a if { nbsrv(rest) lt 2 }", has: "pool: rest, needs: [{pool: rest, servers: 2, spare_pool: a}]"},
+		{name: "changes of the spare backend", rules: "use_backend c if { nbsrv(rest) eq 0 }\nbackend c\nserver s 192.0.2.9:80\nhttp-response set-header X-Sorry 1", has: "pool: rest, needs: [{pool: rest, servers: 1, spare_pool: c}]}", lost: "without its own header changes"},
 		{name: "while it works", rules: "use_backend a if { path /a } { nbsrv(a) gt 0 }", has: "needs: [{pool: a, servers: 1, spare_pool: rest}]"},
 		{name: "for later rules, too", rules: "use_backend a if { nbsrv(rest) eq 0 }\nuse_backend b if { path /b }", has: "pool: b, needs: [{pool: rest, servers: 1, spare_pool: a}]"},
 		{name: "the only server", rules: "use_backend a unless { srv_is_up(rest/s) }", has: "spare_pool: a"},

@@ -165,7 +165,7 @@ func (c *converter) askUser(line *directive.Directive, args []string, when, rest
 	if known, _ := when.with(user, yes); len(users) != 1 || known.op != never {
 		return nil, unable("auth can only require a password from every client, and check it against one userlist")
 	}
-	if refused := places(args, "deny_status")["deny_status"]; refused != "" && refused != "401" {
+	if refused := places(args, "deny_status")["deny_status"]; refused != "401" && line.Arg(1) != "auth" {
 		c.account.Say(line, convert.Converted, "clients without a password get status 401, so that browsers ask for one")
 	}
 	does, err := c.admits(asking{users: users[0].name, realm: realmOf(args)})

@@ -41,6 +41,8 @@ type converter struct {
 
 	conditions map[*directive.Directive]map[string]*formula // ACLs, by the head of their section
 	partly     string                                       // what the last condition leaves out, or ""; see whole
+	normalizes bool                                         // The file has a normalize-uri.
+	decoded    map[text]bool                                // It has the regexes for paths, and says whether url_dec or the import has decoded anything for them.
 	responding bool                                         // the condition of a rule for responses is being read
 	monitoring bool                                         // the condition of a monitor fail is being read
 	exact      bool                                         // the condition is read by opening
@@ -105,6 +107,7 @@ func Read(draft *convert.Draft, file convert.Source) error {
 func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 	defer convert.StopAtBudget(&err)
 	c := &converter{
+		decoded: map[text]bool{},
 		members: map[*convert.Pool]*members{}, portless: map[*section]bool{}, forServer: map[chosen]*section{}, captures: map[*section][]*directive.Directive{},
 		pages: map[*section]map[int]*directive.Directive{}, lookups: map[string]*lookup{}, lists: map[string][]string{},
 		draft: draft, byName: map[string]*section{}, conditions: map[*directive.Directive]map[string]*formula{},

@@ -94,11 +94,14 @@ func (c *converter) exceeds(s *section, e sample, values []string) (*formula, er
 	} else {
 		number := strings.TrimPrefix(strings.TrimSuffix(one.name, "_"+counter), "sc")
 		if number == "" && len(one.args) > 0 {
-			number = one.args[0]
+			number, one.args = one.args[0], one.args[1:]
 		}
 		lines := slices.DeleteFunc(slices.Clone(s.lines()), func(d *directive.Directive) bool { return tracking(d) == nil || tracking(d)[0] != "track-sc"+number })
 		if table, counted, err = c.tracked(s, lines, &limit); err == nil {
 			limit.tracker = slices.MinFunc(lines, func(a, b *directive.Directive) int { return phaseOf(a) - phaseOf(b) })
+			if len(one.args) > 0 && c.table(one.args[0]) != table {
+				err = unable("this rule looks the client up in another table than its track-sc has: use the counter that tracks that table")
+			}
 		}
 	}
 	if err != nil || counted.op == never {
@@ -119,9 +122,10 @@ func (c *converter) exceeds(s *section, e sample, values []string) (*formula, er
 	if table == nil || table.last("stick-table") == nil {
 		return nil, unable("the stick table that counts clients is not in the file")
 	}
-	period := regexp.MustCompile(`\b` + counter + `\(([0-9a-z]+)\)`).FindStringSubmatch(strings.Join(table.last("stick-table").Words, " "))
+	period := regexp.MustCompile(`\b` + counter + `\(([^)]*)\)`).FindStringSubmatch(strings.Join(table.last("stick-table").Words, " "))
 	if period == nil {
-		return nil, unable("the stick table does not count " + counter)
+		c.account.Say(table.last("stick-table"), convert.Converted, "the table does not store "+counter+", so HAProxy limits no client by it: if you want a limit, set client_limit")
+		return &formula{op: never}, nil
 	}
 	window, err := duration(period[1])
 	if err != nil || window <= 0 {

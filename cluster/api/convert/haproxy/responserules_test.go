@@ -1,6 +1,9 @@
 package haproxy
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // What the rules then do is compared with HAProxy, by testdata/responses.cfg.
 func TestConditionsOnResponses(t *testing.T) {
@@ -29,9 +32,13 @@ func TestConditionsOnResponses(t *testing.T) {
 
 func TestCaches(t *testing.T) {
 	const use, store, small = "http-request cache-use small\n", "http-response cache-store small\n", "cache small\ntotal-max-size 4\n"
+	lasts := func(age string) string {
+		return strings.ReplaceAll("\nstatus_ttls:\n  - {status: [200], ttl: "+age+"}\nneeds_validator: true\nmax_ttl: "+age, "\n", "\n          ")
+	}
 	checkWays(t, []way{
-		{name: "the defaults", rules: use + store + small, has: "cache: {max_size: 4194304, max_object: 16384, default_ttl: 1m, needs_validator: true, max_ttl: 1m}"},
-		{name: "its limits", rules: use + store + small + "max-age 5\nmax-object-size 70000", has: "max_object: 70000, default_ttl: 5s, needs_validator: true, max_ttl: 5s}"},
+		{name: "the defaults", rules: use + store + small, has: "max_size: 4194304\n          max_object: 16384" + lasts("1m")},
+		{name: "its limits", rules: use + store + small + "max-age 5\nmax-object-size 70000", has: "max_object: 70000" + lasts("5s")},
+		{name: "only status 200", rules: use + "http-response cache-store small if { status 200 }\n" + small, has: lasts("1m")},
 		{name: "no such section", rules: use + store, lost: "there is no cache small"},
 		{name: "a condition on the response", rules: use + "http-response cache-store small if { res.hdr(X-Keep) -m found }\n" + small, lost: "the cache cannot have conditions on the response"},
 		{name: "a rule makes responses fit", rules: use + "http-response del-header Set-Cookie\n" + store + small, lost: "changes Set-Cookie"},

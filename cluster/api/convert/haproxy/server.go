@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"path/filepath"
@@ -124,7 +125,7 @@ func (o *settings) read(words []string) (lost string) {
 			number(&o.errors, allowed.ConsecutiveErrors)
 		case "weight":
 			n := 1
-			value, _, _ = strings.Cut(value, ".") // HAProxy reads the digits at the beginning.
+			value = cmp.Or(strings.TrimSuffix(value, strings.TrimLeft(value, "0123456789")), value) // HAProxy reads the digits at the beginning.
 			number(&n, allowed.Weight)
 			o.weight = &n
 		case "cookie":

@@ -68,6 +68,7 @@ func TestChecksMeanWhatTheyMeanToHAProxy(t *testing.T) {
 		{name: "an address for all checks", rules: "backend own\ndefault-server check addr 192.0.2.99\nserver s 192.0.2.8:80\nserver t 192.0.2.9:80", has: "{address: 192.0.2.99,"},
 		{name: "a name for a check", rules: two + "addr Agent.example", has: "check_host: agent.example}"},
 		{name: "no address for a check", rules: two + "addr 224.0.0.1", lost: "use an IP address"},
+		{name: "a weight in percent", rules: two + "weight 50%", has: "weight: 50}"},
 		{name: "a weight with a fraction", rules: two + "weight 3.5", has: "weight: 3}"},
 		{name: "the rule's target comes first", rules: two + "port 81\noption httpchk\nhttp-check connect addr 192.0.2.99 port 82", has: "port: 82\n      address: 192.0.2.99"},
 		{name: "a second connection", rules: two + "\noption httpchk\nhttp-check send uri /a\nhttp-check connect port 82", lost: "one connection"},

@@ -126,19 +126,46 @@ func (c conditions) knownOfValues(a *atom, ordinary bool) truth {
 	return open
 }
 
-// maxCombined limits the branches for requests whose several values match different rules.
-const maxCombined = 32
+// guardedBy says which rules see all values of a field. The others assume one value, since each combination needs a route.
+type guardedBy uint8
 
-const oneValueNote = "if a request has several values of this header, cookie or parameter, the routes may apply the rules for only one of them, since all combinations would need too many routes"
+const (
+	allAnswers   guardedBy = iota // These rules answer by themselves, or ask for a password.
+	refusalsOnly                  // Redirects and successful answers are left out.
+	noRule
+)
+
+func (g guardedBy) covers(r *rule) bool {
+	switch {
+	case g == noRule:
+		return false
+	case r.does.asks != nil:
+		return true
+	case r.does.answer == nil || r.does.pool:
+		return false
+	case g == allAnswers:
+		return true
+	case r.line.Arg(1) == "return":
+		return places(r.line.Words, "status")["status"] >= "400"
+	}
+	return r.line.Words[0] != "redirect" && r.line.Arg(1) != "redirect"
+}
+
+// maxCombined limits the branches for requests whose several values match different rules.
+var maxCombined = [...]int{allAnswers: 32, refusalsOnly: 1000}
+
+const passesRefusal = "a second value of this header, cookie or parameter can get a request past the rule, since all combinations would need too many routes: move the rules that refuse requests before the others"
+
+const oneValueNote = "if a request has several values of this header, cookie or parameter, the routes may redirect or answer by only one of them, since all combinations would need too many routes"
 
 // combinesTooMany counts the branch for an atom if only a second value can lead there. It reports whether the builder
 // must begin again without such branches.
 func (b *builder) combinesTooMany(r *rule, a *atom) bool {
-	if b.oneValue {
+	if b.guards == noRule {
 		return false
 	}
 	if triesEach(a.compare) && b.have.knownOfValues(a, true) == no {
 		b.combined, b.firstCombined = b.combined+1, cmp.Or(b.firstCombined, r.line)
 	}
-	return b.combined > maxCombined || b.combined > 0 && b.within >= b.deepest
+	return b.combined > maxCombined[b.guards] || b.combined > 0 && b.within >= b.deepest
 }

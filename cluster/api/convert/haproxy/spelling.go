@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 )
 
 // This file is about conditions on how the client has spelled a URL, such as path_sub ../ or url_reg %00. A route's path is
@@ -23,7 +24,11 @@ func (c *converter) bySpelling(e sample, texts []text) (*formula, error) {
 	var normal, raw []text
 	for _, t := range texts {
 		dots := strings.Contains(t.text, ".") && (t.how == match && convert.SeesDotSegments(t.text) || t.how != match && dotSegment().MatchString(t.text))
-		switch decoded, possible := t.forDecoded(); {
+		decoded, possible := t.forDecoded()
+		if t.how == match {
+			c.decoded[decoded] = c.decoded[decoded] || e.decoded || decoded != t
+		}
+		switch {
 		case e.decoded && t.how < domain && (dots || e.query && t.how != begin || strings.Contains(t.text, "%")):
 			raw = append(raw, inAnySpelling(t, e.query))
 		case e.decoded:
@@ -46,6 +51,21 @@ func (c *converter) bySpelling(e sample, texts []text) (*formula, error) {
 		return f, err
 	}
 	return join(or, f, newAtom(atom{on: e.raw(), texts: raw})), nil
+}
+
+// maxRawPaths bounds the work for a listener, since each further condition on the path can double its routes.
+const maxRawPaths = 200
+
+// mayBecomeRaw reports whether a route that has a condition on the path can get a second one as a raw condition. That
+// compares the same text as HAProxy does, unless something has been decoded.
+func (b *builder) mayBecomeRaw(a *atom) bool {
+	if b.rawPaths++; b.rawPaths > maxRawPaths || len(b.have.atoms) >= allowed.Conditions {
+		return false
+	}
+	return !b.c.normalizes && !slices.ContainsFunc(a.texts, func(t text) bool {
+		decoded, written := b.c.decoded[t]
+		return decoded || !written
+	})
 }
 
 // raw returns the subject that has the text of a sample of the path, exactly as HAProxy sees it.

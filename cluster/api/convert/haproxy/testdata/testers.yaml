@@ -42,7 +42,13 @@ listeners:
             - {headers: [{name: cache-status, regex: "pharos; hit.*"}], set: {X-Cache: HIT}}
             - {unless: [{name: cache-status, regex: "pharos; hit.*"}], set: {X-Cache: MISS}}
             - {unless: [{name: cache-status, regex: "pharos; hit.*"}], set: {X-Asked: "yes"}}
-        cache: {max_size: 16777216, max_object: 100000, default_ttl: 4m, needs_validator: true, max_ttl: 4m}
+        cache:
+          max_size: 16777216
+          max_object: 100000
+          status_ttls:
+            - {status: [200], ttl: 4m}
+          needs_validator: true
+          max_ttl: 4m
       - name: assets-2
         query_regex: "asset=.*"
         pool: assets
@@ -51,7 +57,13 @@ listeners:
             - {headers: [{name: cache-status, regex: "pharos; hit.*"}], set: {X-Cache: HIT}}
             - {unless: [{name: cache-status, regex: "pharos; hit.*"}], set: {X-Cache: MISS}}
             - {unless: [{name: cache-status, regex: "pharos; hit.*"}], set: {X-Asked: "yes"}}
-        cache: {max_size: 16777216, max_object: 100000, default_ttl: 4m, needs_validator: true, max_ttl: 4m}
+        cache:
+          max_size: 16777216
+          max_object: 100000
+          status_ttls:
+            - {status: [200], ttl: 4m}
+          needs_validator: true
+          max_ttl: 4m
       - {name: found, path_regex: "(?s)/found/.*", pool: found}
       - {name: pages-blue, cookies: [{name: SERVER, value: blue}], query: [{name: tester}], pool: pages-blue}
       - {name: pages-green, cookies: [{name: SERVER, value: green}], query: [{name: tester}], pool: pages-green}
@@ -98,7 +110,13 @@ listeners:
             - {headers: [{name: cache-status, regex: "pharos; hit.*"}], set: {X-Cache: HIT}}
             - {unless: [{name: cache-status, regex: "pharos; hit.*"}], set: {X-Cache: MISS}}
             - {unless: [{name: cache-status, regex: "pharos; hit.*"}], set: {X-Asked: "yes"}}
-        cache: {max_size: 16777216, max_object: 100000, default_ttl: 4m, needs_validator: true, max_ttl: 4m}
+        cache:
+          max_size: 16777216
+          max_object: 100000
+          status_ttls:
+            - {status: [200], ttl: 4m}
+          needs_validator: true
+          max_ttl: 4m
 pools:
   - name: assets
     balance: round_robin
