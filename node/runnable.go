@@ -12,6 +12,7 @@ import (
 	"math/big"
 	"net/netip"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -27,6 +28,25 @@ import (
 // addresses the node has. They come from the parts that would have to run it. Refusals does
 // not check certificates whose keys are sealed.
 func Refusals(c registry.Config) registry.Faults { return refusalsOf(c) }
+
+// EarlyRefusals returns Refusals for the document of a configuration. It begins at once on another processor, while
+// the caller writes the document and reads it again. If it finds a fault, the document itself is checked.
+func EarlyRefusals(config registry.Config) registry.Refusals {
+	if runtime.GOMAXPROCS(0) == 1 {
+		return Refusals
+	}
+	runs := sync.OnceValue(func() bool {
+		filled := config.WithDefaults()
+		return len(filled.Validate()) == 0 && len(Refusals(filled)) == 0
+	})
+	go runs()
+	return func(read registry.Config) registry.Faults {
+		if runs() {
+			return nil
+		}
+		return Refusals(read)
+	}
+}
 
 // refusalsOf does the same as Refusals, and also checks the configuration with the addresses
 // of known nodes.

@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -158,5 +159,30 @@ func TestTheKernelTakesAsManyListenersAsItHasRoomFor(t *testing.T) {
 	}
 	if who, why := dataplane(c, c.Listeners[250], true, forward.Status{Services: []forward.ServiceStatus{{Name: "0"}}}); who != "user" || why != "the kernel has no room for more listeners or servers" {
 		t.Errorf("a listener without room: %s, %s", who, why)
+	}
+}
+
+func TestEarlyRefusalsFindWhatRefusalsFind(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	withRoutes := func(routes string) registry.Config {
+		c, err := registry.Parse("f", []byte(`
+vips: [{name: web, addresses: [198.51.100.1]}]
+pools: [{name: app, servers: [{name: a, address: "192.0.2.1:80"}]}]
+listeners: [{name: web, vip: web, port: 80, protocol: http, pool: app, routes: [`+routes+`]}]`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	good, bad := withRoutes("{name: a, path: /a, pool: app}"), withRoutes("{name: a, pool: app, headers: [{name: X, value: a}, {name: X, value: b}]}")
+	if faults := EarlyRefusals(good)(good); len(faults) > 0 {
+		t.Errorf("a good configuration is refused: %v", faults)
+	}
+	// Refusals would panic on the text of this route, so the early check must stop before it.
+	invalid := registry.Config{Listeners: []registry.Listener{{Routes: []registry.Route{{LogFields: map[string]string{"a": "${"}}}}}}
+	for _, early := range []registry.Config{bad, invalid} {
+		if faults := EarlyRefusals(early)(bad); len(faults) != 1 {
+			t.Errorf("a route with two values for one header has the faults %v", faults)
+		}
 	}
 }

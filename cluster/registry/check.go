@@ -59,7 +59,11 @@ func (c *checker) record(path string, v reflect.Value) {
 	}
 	written, certain := c.doc.certainly(path)
 	for i := range schema.fields {
-		if f := &schema.fields[i]; f.required || !certain || written.has(f) {
+		f := &schema.fields[i]
+		if c.doc == nil && !f.required && !f.filled && v.Field(f.index).IsZero() {
+			continue // Most fields are absent, and need no path.
+		}
+		if f.required || !certain || written.has(f) {
 			c.field(join(path, f.key), v.Field(f.index), f, certain && written.has(f))
 		}
 	}

@@ -118,7 +118,8 @@ func (c *checker) has(path, key string, record any) bool {
 		}
 	}
 	v := reflect.Indirect(reflect.ValueOf(record))
-	return c.given(join(path, key), v.Field(recordOf(v.Type()).byKey[key].index))
+	v = v.Field(recordOf(v.Type()).byKey[key].index)
+	return (c.doc != nil || !v.IsZero()) && c.given(join(path, key), v)
 }
 
 // useless refuses fields that were given although they have no effect.

@@ -97,13 +97,15 @@ func runImport(cmd *cobra.Command, o *options, formats []convert.Format, flags i
 	if err := convertWithin(o.timeout, func() error { return readImported(draft, formats, flags.from, files) }); err != nil {
 		return err
 	}
-	document, err := draft.Document(vips)
+	config, comments, err := draft.Config(vips)
 	if errors.Is(err, convert.ErrNoVIP) && flags.proof.asked() && flags.write == "" {
-		document, err = draft.Document(standIn)
+		config, comments, err = draft.Config(standIn)
 	}
 	if err != nil {
 		return err
 	}
+	refusals := node.EarlyRefusals(config)
+	document := config.Annotated(comments)
 	if err := reportImport(cmd.ErrOrStderr(), flags.report, draft.Entries); err != nil {
 		return err
 	}
@@ -127,7 +129,7 @@ func runImport(cmd *cobra.Command, o *options, formats []convert.Format, flags i
 			return err
 		}
 	}
-	found := api.CheckDocument("the document", document, true, node.Refusals)
+	found := api.CheckDocument("the document", document, true, refusals)
 	if len(found.Faults) > 0 && flags.proof.document == "" {
 		return &api.Error{Message: "the document has to be completed before it can be applied", Faults: found.Faults}
 	}

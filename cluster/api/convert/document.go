@@ -17,7 +17,16 @@ var ErrNoVIP = errors.New("the configuration listens on all addresses of its mac
 
 // Document returns the document. Listeners for all addresses are there once for each VIP: those of
 // the files and the given ones. The error is ErrNoVIP if there is none.
-func (d *Draft) Document(vips []netip.Addr) (document []byte, err error) {
+func (d *Draft) Document(vips []netip.Addr) ([]byte, error) {
+	c, comments, err := d.Config(vips)
+	if err != nil {
+		return nil, err
+	}
+	return c.Annotated(comments), nil
+}
+
+// Config returns what Document writes: the configuration, and its comments for Annotated.
+func (d *Draft) Config(vips []netip.Addr) (c registry.Config, comments map[string][]string, err error) {
 	defer StopAtBudget(&err)
 	for _, a := range vips {
 		if d.vipOf(a) == nil {
@@ -30,7 +39,7 @@ func (d *Draft) Document(vips []netip.Addr) (document []byte, err error) {
 		}
 	}
 	if len(d.VIPs) == 0 && len(d.Listeners) > 0 {
-		return nil, ErrNoVIP
+		return c, nil, ErrNoVIP
 	}
 
 	for _, l := range d.Listeners {
@@ -42,8 +51,7 @@ func (d *Draft) Document(vips []netip.Addr) (document []byte, err error) {
 	}
 
 	d.joinMachines()
-	var c registry.Config
-	comments := map[string][]string{"": d.Comments[""]}
+	comments = map[string][]string{"": d.Comments[""]}
 	keep := func(section string, index int, of Comments) {
 		for path, lines := range of {
 			at := fmt.Sprintf("%s[%d]", section, index)
@@ -97,7 +105,7 @@ func (d *Draft) Document(vips []netip.Addr) (document []byte, err error) {
 		c.Pools = append(c.Pools, p.Pool)
 		keep("pools", i, p.Comments)
 	}
-	return c.Annotated(comments), nil
+	return c, comments, nil
 }
 
 // addVIP adds a VIP for an address. It is in mode arp, which needs no router, as the address of the

@@ -2,9 +2,9 @@ package convert
 
 import (
 	"errors"
-	"fmt"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/registry"
@@ -126,7 +126,7 @@ func (n Names) Add(wished string) string {
 	name := valid
 	for n[name] > 0 {
 		n[valid]++
-		end := fmt.Sprintf("-%d", n[valid])
+		end := "-" + strconv.Itoa(n[valid])
 		name = valid[:min(len(valid), registry.MaxName-len(end))] + end
 	}
 	n[name] = 1

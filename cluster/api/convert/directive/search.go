@@ -1,6 +1,8 @@
 package directive
 
 import (
+	"iter"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -50,6 +52,20 @@ func (d *Directive) All(names ...string) []*Directive {
 		return Once(x.found, strings.Join(names, " "), search)
 	}
 	return search()
+}
+
+// Names returns the names of the directives in the block, in no certain order. A name may come several times.
+func (d *Directive) Names() iter.Seq[string] {
+	if x := d.indexed(); x != nil {
+		return maps.Keys(x.names)
+	}
+	return func(yield func(string) bool) {
+		for _, inner := range d.Block {
+			if !yield(inner.Name()) {
+				return
+			}
+		}
+	}
 }
 
 // Has reports whether the block, or one within it, has a directive with one of these names.

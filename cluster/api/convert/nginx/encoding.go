@@ -120,6 +120,8 @@ func encodePaths(r *registry.Route) {
 		paths = append(paths, &r.Redirect.Path)
 	}
 	for _, path := range paths {
-		*path = inClear().ReplaceAllStringFunc(*path, url.PathEscape)
+		if strings.ContainsFunc(*path, func(c rune) bool { return c <= ' ' || c > '~' }) {
+			*path = inClear().ReplaceAllStringFunc(*path, url.PathEscape)
+		}
 	}
 }

@@ -162,7 +162,15 @@ func triesExpression(d *directive.Directive) bool {
 
 // withEmptyGroups returns a copy for after an if or a rewrite has tried an expression. nginx forgets $1 to $9 then, whether it
 // matches or not.
-func (p place) withEmptyGroups() place { return p.withGroups("") }
+func (p place) withEmptyGroups() place {
+	p.vars.emptyGroups = true
+	for _, digit := range "123456789" {
+		if p.vars.set[string(digit)] != "" {
+			return p.withGroups("")
+		}
+	}
+	return p
+}
 
 func (p place) withGroups(value string) place {
 	all := map[string]string{}

@@ -11,14 +11,42 @@ import (
 type scope struct {
 	*directive.Directive
 	up *scope
+	// A route asks for about a hundred directives, and a file has few of them. These two fields end most searches at once.
+	names nameFilter // It has the names in this block, and in those around it.
+	grpc  bool       // Requests go to servers by grpc_pass, whose settings begin with grpc_ in place of proxy_.
 }
 
-func newScope(d *directive.Directive, up *scope) *scope { return &scope{Directive: d, up: up} }
+// nameFilter is a Bloom filter with one hash function.
+type nameFilter [4]uint64
+
+func hashOf(name string) uint8 {
+	if name == "" {
+		return 0
+	}
+	return uint8(len(name))*37 + name[0]*11 + name[len(name)/2]*5 + name[len(name)-1]
+}
+
+func (f *nameFilter) add(name string) { f[hashOf(name)/64] |= 1 << (hashOf(name) % 64) }
+
+func (f *nameFilter) mayHave(name string) bool { return f[hashOf(name)/64]>>(hashOf(name)%64)&1 != 0 }
+
+func newScope(d *directive.Directive, up *scope) *scope {
+	s := &scope{Directive: d, up: up, grpc: len(d.All("grpc_pass")) > 0}
+	if up != nil {
+		if s.names = up.names; d.Name() == "if" || d.Name() == "limit_except" {
+			s.grpc = up.grpc
+		}
+	}
+	for name := range d.Names() {
+		s.names.add(name)
+	}
+	return s
+}
 
 // list returns directives that can stand several times, such as proxy_set_header. A block that has one of
 // them inherits none.
 func (s *scope) list(names ...string) []*directive.Directive {
-	if s.speaksGRPC() {
+	if s != nil && s.grpc {
 		names = slices.Clone(names)
 		for i, name := range names {
 			if rest, found := strings.CutPrefix(name, "proxy_"); found {
@@ -27,23 +55,12 @@ func (s *scope) list(names ...string) []*directive.Directive {
 		}
 		names = slices.Compact(names)
 	}
-	for ; s != nil; s = s.up {
+	for ; s != nil && slices.ContainsFunc(names, s.names.mayHave); s = s.up {
 		if found := s.All(names...); len(found) > 0 {
 			return found
 		}
 	}
 	return nil
-}
-
-// speaksGRPC reports whether the requests of a location go to servers by grpc_pass, whose settings begin
-// with grpc_ in place of proxy_.
-func (s *scope) speaksGRPC() bool {
-	for ; s != nil; s = s.up {
-		if s.Name() != "if" && s.Name() != "limit_except" {
-			return len(s.All("grpc_pass")) > 0
-		}
-	}
-	return false
 }
 
 // get returns a directive that can stand once, or nil.

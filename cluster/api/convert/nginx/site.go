@@ -103,8 +103,8 @@ func (p place) narrow(part region, e *expression, groups map[string]string) plac
 			p.vars.set[name] = unknown // A route has one expression, and this was a group of the one before.
 		}
 	}
-	p.region, p.sentGroups = part, false
-	maps.DeleteFunc(p.vars.set, func(name, _ string) bool { return len(name) == 1 && name >= "1" && name <= "9" }) // those of this expression count
+	p.region, p.sentGroups, p.vars.emptyGroups = part, false, false
+	maps.DeleteFunc(p.vars.set, func(name, _ string) bool { return isGroup(name) }) // those of this expression count
 	p = p.with(e.names()).with(groups)
 	if groups == nil && part.whole == e.whole {
 		p.vars.groups = e.numGroups()

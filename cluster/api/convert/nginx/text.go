@@ -60,6 +60,7 @@ type values struct {
 	upstream     string            // $proxy_host
 	upstreamPort string            // $proxy_port
 	groups       int               // of the expression for the path: $1 and on
+	emptyGroups  bool              // $1 to $9 are empty, unless set has them.
 	settable     map[string]bool   // all variables that a set sets somewhere
 	set          map[string]string // by set and the groups of regular expressions, as texts of Pharos
 }
@@ -97,6 +98,8 @@ func (v *values) text(s string) (text string, ok bool) {
 	return b.String(), true
 }
 
+func isGroup(name string) bool { return len(name) == 1 && name[0] >= '1' && name[0] <= '9' }
+
 // maxText limits a text whose variables contain others.
 const maxText = 1 << 16
 
@@ -107,8 +110,8 @@ func (v *values) variable(name string) (text string, known bool) {
 	if text, known = v.set[name]; known {
 		return text, text != unknown
 	}
-	if v.settable[name] {
-		return "", true // no set has been carried out
+	if v.settable[name] || v.emptyGroups && isGroup(name) {
+		return "", true // No set has been carried out, or no expression has matched.
 	}
 	if parameter, is := strings.CutPrefix(name, "arg_"); is {
 		if query, changed := v.set["args"]; changed {
@@ -181,16 +184,23 @@ var (
 // hasVariables reports whether a text of Pharos needs variables: true. With groups, the path of a
 // rewrite does not.
 func hasVariables(text string, groupsToo bool) bool {
-	if !strings.Contains(text, "$") {
-		return false
-	}
-	for _, m := range variableText().FindAllStringSubmatch(text, -1) {
-		isGroup := m[1] == "" && (m[2] == "" || len(m[2]) == 1)
-		if m[1] == "" && (!isGroup || groupsToo) {
+	for {
+		_, rest, found := strings.Cut(text, "$")
+		if !found || rest == "" {
+			return false
+		}
+		text = strings.TrimPrefix(rest, "$")
+		group := isGroup(rest[:1])
+		if rest[0] == '{' {
+			end := strings.IndexByte(rest, '}')
+			if group = end > 0; end > 2 {
+				return true
+			}
+		}
+		if group && groupsToo {
 			return true
 		}
 	}
-	return false
 }
 
 // plain returns a text without variables as it is written where the route does not say variables: true.
@@ -241,7 +251,9 @@ func finish(r *registry.Route) {
 		*t = plain(*t)
 	}
 	for _, t := range paths {
-		*t = groupText().ReplaceAllString(strings.ReplaceAll(*t, "$$", "%24"), "$$$1")
+		if *t = strings.ReplaceAll(*t, "$$", "%24"); strings.ContainsAny(*t, "{}") {
+			*t = groupText().ReplaceAllString(*t, "$$$1")
+		}
 	}
 	for _, f := range fields {
 		for name, value := range f {
