@@ -36,20 +36,46 @@ func (c *converter) captured(s *section, args []string) (string, error) {
 		if slot >= len(lines) {
 			return "", other
 		}
-		one := capturedBy(lines[slot])
+		line, one := lines[slot], capturedBy(lines[slot])
+		if begins(line, "declare") {
+			c.account.Say(line, convert.Converted, "")
+			line, one = c.fillsSlot(f, line, slot)
+		}
 		if one == "" || sample != "" && !strings.EqualFold(one, sample) {
 			return "", other
 		}
-		if e, err := c.sample(f, one); err == nil && lines[slot].Words[0] == "http-request" && c.changedBefore(f, lines[slot], []string{partOf(e.on, e.name)}) {
+		if e, err := c.sample(f, one); err == nil && line.Words[0] == "http-request" && c.changedBefore(f, line, []string{partOf(e.on, e.name)}) {
 			return "", changedEarlier
 		}
 		sample = one
-		c.account.Say(lines[slot], convert.Converted, "rules see the whole header value; it is not truncated")
+		c.account.Say(line, convert.Converted, "rules see the whole header value; it is not truncated")
 	}
 	if sample == "" {
 		return "", other
 	}
 	return sample, nil
+}
+
+// fillsSlot returns the rule of a frontend that fills a declared slot, and what capturedBy says of it. The sample is
+// empty if there are several such rules, also in the backends, or if the rule that is being read comes first.
+func (c *converter) fillsSlot(f *section, declared *directive.Directive, slot int) (rule *directive.Directive, sample string) {
+	var rules []*directive.Directive
+	for _, s := range c.sections {
+		c.draft.Spend(declared.At, 1+len(s.own)/workOfUnit)
+		for _, d := range s.ownNamed("http-request") {
+			if d.Arg(1) == "capture" && d.Arg(3) == "id" && d.Arg(4) == strconv.Itoa(slot) && (s.head == f.head || leadsTo(f, s)) {
+				rules = append(rules, d)
+			}
+		}
+	}
+	if len(rules) != 1 || len(rules[0].Words) != 5 {
+		return nil, ""
+	}
+	requests := f.ownNamed("http-request")
+	if at := slices.Index(requests, rules[0]); at < 0 || slices.Contains(requests[:at], c.at) {
+		return nil, ""
+	}
+	return rules[0], capturedBy(&directive.Directive{Words: slices.Concat(rules[0].Words[:3], declared.From(3))})
 }
 
 // leadsTo reports whether a frontend may give requests to a backend.

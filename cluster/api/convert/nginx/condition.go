@@ -195,6 +195,9 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		}
 		return p.withHost(value)
 	case "remote_addr", "binary_remote_addr", "realip_remote_addr":
+		if e == nil && value == "" {
+			return nil, never, ""
+		}
 		networks := networksOf(e, value)
 		if networks == nil {
 			return nil, uncertain, "this condition on the client address cannot be converted: list the networks in routes.sources"

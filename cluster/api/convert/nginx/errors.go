@@ -44,6 +44,9 @@ func (s *site) orElse(at *scope, p place) bool {
 			continue
 		}
 		s.Say(d, convert.Converted, "requests that match no file go to the server")
+		if !slices.Contains(d.Words, "=") {
+			s.late[d] = "the client gets the server's status"
+		}
 		s.Say(server.Directive, convert.Converted, "")
 		s.Say(root, convert.Converted, "the directory must exist on every node")
 		p = p.comesFrom(d)

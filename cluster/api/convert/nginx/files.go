@@ -138,6 +138,9 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	if named := at.get("server_name_in_redirect"); named != nil && named.Arg(1) == "on" && at.value("absolute_redirect") != "off" && f.Index != "none" {
 		s.Say(named, convert.Lost, "the redirect that adds a trailing slash keeps the requested host: write a route that redirects the other hosts")
 	}
+	if portless := at.get("port_in_redirect"); portless != nil && portless.Arg(1) == "off" && f.Index != "none" {
+		s.Say(portless, convert.Converted, "the redirect that adds a slash to a directory keeps the port that the client has named")
+	}
 	if a := at.get("autoindex"); a != nil && a.Arg(1) == "on" && !f.FirstOnly {
 		s.Say(a, convert.Converted, "the directory listing looks different from nginx's")
 		f.List = true
@@ -177,6 +180,10 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	}
 	s.common(at, p, &r, asks)
 	s.add(p, r)
+	if d == alias && r.Path != "" && !strings.HasSuffix(r.Path, "/") { // /imgx must not go on to the routes of other locations.
+		p.files, p.label = nil, p.label+"-outside"
+		s.answer(at, p, 404)
+	}
 }
 
 // notFound has a page of the directory sent for paths that have no file, if error_page names one.
@@ -237,7 +244,7 @@ func (s *site) alias(at *scope, p place, r *registry.Route, f *registry.Files, d
 	}
 	if !p.region.all() {
 		if !strings.HasSuffix(prefix, "/") {
-			s.late[of.Directive] = "the route matches " + prefix + " and the paths below it, while nginx also matches " + prefix + "x, which is outside the directory"
+			s.late[of.Directive] = prefix + "x and the like get 404, while nginx looks for these files outside the directory"
 		}
 		s.withoutSlash(p, prefix)
 		r.Path, r.PathRegex = prefix, ""

@@ -269,6 +269,9 @@ func (s *site) slash(p place, of, l *location) {
 		return
 	}
 	p.region, p.label, p.from = region{exact: path}, label(l)+"-slash", nil
+	if i := slices.IndexFunc(of.byPrefix[l.prefix], func(o *location) bool { return o.exact }); i >= 0 {
+		l = of.byPrefix[l.prefix][i] // nginx answers with the settings of the exact location, if there is one.
+	}
 	s.withValues(l.scope, p, nil, func(p place) {
 		if l.own("internal") != nil {
 			s.answer(l.scope, p, 404)
