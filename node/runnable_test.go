@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -163,7 +162,6 @@ func TestTheKernelTakesAsManyListenersAsItHasRoomFor(t *testing.T) {
 }
 
 func TestEarlyRefusalsFindWhatRefusalsFind(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
 	withRoutes := func(routes string) registry.Config {
 		c, err := registry.Parse("f", []byte(`
 vips: [{name: web, addresses: [198.51.100.1]}]

@@ -93,13 +93,13 @@ func notHTTPURL(s string) string {
 	return ""
 }
 
-// signInStart finds the beginnings of an address whose site no link can choose. A path such as /${query.to} could become //other.example.
+// signInStart matches the addresses that cannot become an open redirect. A path such as /${query.to} could become //other.example.
 var signInStart = compiledLater(`^(?:(?:https?|\$\{scheme\})://(?:[\w.:\[\]-]|\$\{(?:host|port)\})+(?:$|[/?]|\$\{path\})|/(?:$|[^/\\$\s]))`)
 
 // NotSignIn says why a text cannot be the SignIn of a ForwardAuth, or "".
 func NotSignIn(text string) string {
 	if !signInStart().MatchString(text) {
-		return "must begin like /login or https://login.example.com/, with no other variables than ${scheme}, ${host} and ${port} up to there"
+		return "must begin like /login or https://login.example.com/: only ${scheme}, ${host} and ${port} may stand before the path"
 	}
 	return ""
 }

@@ -131,7 +131,7 @@ func (t texts) text(p, s string, at place, not func(sample string) string) {
 		case piece.Variable == VariableHostGroup && t.hostGroups < int(piece.Name[0]-'0'):
 			t.add(p, "has ${host.%s}, but the route has no host_regex with such a group", piece.Name)
 		case piece.Variable == VariablePool && at < toServer:
-			t.add(p, "has ${pool}, which is known in request_headers, response_headers and success_headers only, below rewrite")
+			t.add(p, "has ${pool}, which is known in request_headers, response_headers and success_headers only, and only within rewrite")
 		case strings.HasPrefix(string(piece.Variable), string(VariableServer)) && at < fromServer:
 			t.add(p, "has ${%s}, which is known in response_headers and success_headers only", piece.Variable)
 		}

@@ -25,7 +25,7 @@ func withPlaceholder(line, note string) string {
 	return found[1] + " looks like a placeholder: fill in the template, and import the result (" + note + ")"
 }
 
-// InTemplate adds that cause to a syntax error in one of the files. It returns other errors as they are.
+// InTemplate names the placeholder in the line of a syntax error, if there is one. It returns other errors as they are.
 func InTemplate(err error, files []convert.Source) error {
 	var broken *convert.SyntaxError
 	if !errors.As(err, &broken) {

@@ -260,7 +260,7 @@ func (b *builder) needing(line *directive.Directive, r *registry.Route, other re
 		need.SparePool = other.Pool
 		b.c.account.Say(line, convert.Converted, "the route uses the same header changes, compression and retries for the spare pool")
 	case other.Pool != "" && other.Pool != r.Pool && treatAlike(withoutExtras(*r), withoutExtras(other)):
-		need.SparePool = other.Pool // The other way round, the spare pool's changes would apply to all usual traffic.
+		need.SparePool = other.Pool // A route for the spare pool would apply its changes to all usual traffic, too.
 		b.c.account.Say(line, convert.Lost, "the spare pool gets these requests without its own header changes, compression and retries: make them on its servers")
 	case other.Respond != nil && !other.Variables && other.Auth == nil && reflect.DeepEqual(r.Limits, other.Limits):
 		need.Respond = other.Respond

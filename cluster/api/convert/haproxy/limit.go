@@ -100,7 +100,7 @@ func (c *converter) exceeds(s *section, e sample, values []string) (*formula, er
 		if table, counted, err = c.tracked(s, lines, &limit); err == nil {
 			limit.tracker = slices.MinFunc(lines, func(a, b *directive.Directive) int { return phaseOf(a) - phaseOf(b) })
 			if len(one.args) > 0 && c.table(one.args[0]) != table {
-				err = unable("this rule looks the client up in another table than its track-sc has: use the counter that tracks that table")
+				err = unable("this rule reads a different table from the one in its track-sc: use the counter that tracks that table")
 			}
 		}
 	}

@@ -53,9 +53,9 @@ func (s *site) slashAgain(p place, l *location, now region, d *directive.Directi
 	}
 }
 
-// dividesWithin reports whether a location within another one takes some of the rewritten paths, but not all. Within an
-// expression, it also counts if it takes all, since relocate does not look there. followed says that
-// expressionsAgain makes the routes for the expressions within prefixes.
+// dividesWithin reports whether a location within another one takes some of the rewritten paths, but not all. If the outer
+// location has an expression, an inner one that takes all paths counts too, since relocate does not look for it.
+// followed says that expressionsAgain makes the routes for the expressions within prefixes.
 func (s *site) dividesWithin(outer *location, now region, followed bool) bool {
 	pattern := func(l *location) string {
 		switch {

@@ -173,8 +173,10 @@ func (s *site) signIn(at *scope, p place) string {
 
 // redirectsErrors reports whether an error_page answers with a redirect.
 func (s *site) redirectsErrors(d *directive.Directive) bool {
-	l := s.pageLocation(d)
-	return strings.Contains(d.Arg(len(d.Words)-1), "://") || l != nil && redirects(l)
+	if l := s.pageLocation(d); l != nil {
+		return redirects(l)
+	}
+	return strings.Contains(d.Arg(len(d.Words)-1), "://")
 }
 
 // users returns the users of a password file that Pharos can check.

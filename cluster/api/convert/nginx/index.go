@@ -37,10 +37,10 @@ func isStaticIndex(name string) bool { return !strings.HasSuffix(name, ".php") &
 type foreignIndex struct {
 	directory, file string
 	*location
-	sample bool // The directory stands for all that are below that of the place.
+	sample bool // The directory stands for all subdirectories.
 }
 
-// foreignIndexes returns those of a place: its own directory, those that locations name, and a sample of the rest.
+// foreignIndexes tries the directory of a place, the directories that locations name, and one sample for all others.
 func (s *site) foreignIndexes(at *scope, p place, f *registry.Files) (all []foreignIndex) {
 	if p.target != "" || f.Index == "none" || f.First != "" {
 		return nil
@@ -56,14 +56,16 @@ func (s *site) foreignIndexes(at *scope, p place, f *registry.Files) (all []fore
 		if !p.region.has(directory) {
 			continue
 		}
-		if l := s.server.find(directory + name); l.Directive != at.Directive && s.server.find(directory).Directive != l.Directive {
+		l, owner := s.server.find(directory+name), s.server.find(directory)
+		// Only a named location gets requests for a directory that another location owns.
+		if l.Directive != at.Directive && l != owner && (owner.Directive == at.Directive || p.inside) {
 			all = append(all, foreignIndex{directory, directory + name, l, directory == sample})
 		}
 	}
 	return all
 }
 
-// isElsewhere reports whether the location answers with something else than the file below the root of a block.
+// isElsewhere reports whether the location answers with something other than the file below the root of a block.
 func (i foreignIndex) isElsewhere(at *scope) bool {
 	return len(i.All("proxy_pass", "grpc_pass", "return")) > 0 || i.get("alias") == nil && directoryOf(i.scope) != directoryOf(at)
 }

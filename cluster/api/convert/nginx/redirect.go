@@ -132,9 +132,12 @@ func (p place) partsOf(text string) (scheme, host, rest string) {
 	return scheme, after[:end], after[end:]
 }
 
-// fitsRedirect reports whether the redirect of a route writes an address as nginx does. It has no fragment and no user,
+// fitsRedirect reports whether the redirect of a route writes an address as nginx does. It has no fragment, no user and no odd host,
 // and takes the slashes out of hosts and of what does not come from the path.
 func fitsRedirect(host, rest string) bool {
+	if name := beforeColon(host); sentHost(name) != registryHost(name) {
+		return false
+	}
 	path, _, _ := strings.Cut(rest, "?")
 	return !strings.ContainsFunc(rest, func(r rune) bool { return r == '#' || r == ' ' || r > '~' }) &&
 		!fromElsewhere().MatchString(path) && !noPort().MatchString(host) && !endsWithGroup().MatchString(host)
