@@ -243,6 +243,9 @@ func (s *site) alias(at *scope, p place, r *registry.Route, f *registry.Files, d
 		}
 	}
 	if !p.region.all() {
+		if strings.HasSuffix(prefix, "/") && !strings.HasSuffix(f.Root, "/") {
+			s.late[d] = "Pharos serves the files in this directory, while nginx misses them because the alias has no final slash"
+		}
 		if !strings.HasSuffix(prefix, "/") {
 			s.late[of.Directive] = prefix + "x and the like get 404, while nginx looks for these files outside the directory"
 		}

@@ -46,7 +46,7 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 		text = "http://" + text // grpc_pass can do without
 	}
 	head, uri := splitURL(text)
-	if !ok || hasVariables(head, true) {
+	if !ok || hasVariables(head, true) || s.continuesHost(p, head, uri) {
 		s.Say(d, convert.Lost, "the server address cannot depend on the request: write a route and a pool for each server; until then, these requests get 502")
 		s.answer(at, p, 502)
 		return
@@ -133,6 +133,21 @@ func splitURL(url string) (head, uri string) {
 		return url[:begin+end], rest[end:]
 	}
 	return url, ""
+}
+
+// continuesHost reports whether the variable at the beginning of uri belongs to the host or the port, as in http://app:$1/.
+func (s *site) continuesHost(p place, head, uri string) bool {
+	if !strings.HasPrefix(uri, "$") || strings.HasPrefix(uri, "${path") || strings.Contains(head, "unix:") {
+		return false
+	}
+	first := variableText().FindString(uri)
+	if strings.IndexAny(uri[len(first):], ".:") == 0 && !slices.Contains(p.region.pathGroups(), first) || strings.TrimRight(head, ".:-_") != head {
+		return true
+	}
+	if hasVariables(first, false) {
+		return !fromElsewhere().MatchString(first) // sayOfPath reports these.
+	}
+	return !s.overlaps.of(p.at(first).rewritten().whole, "/.*").both
 }
 
 // paths adds a route for a server, which gets the path that proxy_pass asks for.
