@@ -1,6 +1,8 @@
 package node
 
 import (
+	"slices"
+
 	"github.com/pharos-lb/pharos/cluster/registry"
 	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
@@ -52,6 +54,8 @@ func routeLimit(l registry.RouteLimit) shed.ClientConfig {
 	c := shed.ClientConfig{
 		Key: shed.ClientKey(l.Key), Name: l.Name, Rate: l.Rate, Burst: l.Burst, Statuses: l.Status, Connections: l.Requests, PrefixV6: l.IPv6Prefix,
 		Ban: l.Ban, Refusal: l.RefusalStatus, OnlyNamed: l.WithoutKey == registry.WithoutKeyUnlimited,
+		Zone:  l.Zone,
+		Per:   shed.Parts{Host: slices.Contains(l.Per, registry.PartHost), Path: slices.Contains(l.Per, registry.PartPath), Query: slices.Contains(l.Per, registry.PartQuery)},
 		Table: 20_000, // 1 MB, since there may be many routes
 	}
 	if l.Key == registry.RouteKeyToken {

@@ -263,7 +263,7 @@ func (p *Proxy) commit(config Config, made parts) {
 	for _, l := range config.Listeners {
 		owner := made.bindings[keyOf(l, 0)].owner
 		if d := made.drafts[l.Name]; d != nil {
-			s := d.site(p.state.pools, owner.Site(), p.seed)
+			s := d.site(p.state.pools, owner.Site(), p.seed, p.zones)
 			s.Pacer = p.pacer(&d.listener, owner.Site())
 			owner.SetSite(s)
 			owner.Probed().SetSite(probedSite(owner.Site()))

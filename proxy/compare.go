@@ -214,7 +214,7 @@ func (p *Proxy) scene(l Listener) (*scene, error) {
 	if err != nil {
 		return nil, err
 	}
-	made := d.site(pools, &site.Site{}, p.seed)
+	made := d.site(pools, &site.Site{}, p.seed, zones{})
 	made.HTTP.Secure = secure
 	made.HTTP.Limits.Fields = max(made.HTTP.Limits.Fields, len(facts)+1)
 	made.HTTP.Limits.Head += 32 * len(facts)

@@ -28,14 +28,22 @@ func (p *Proxy) Share(c Crowd) {
 // Talk passes messages about limits between this proxy and those of the other nodes.
 func (p *Proxy) Talk() *crowd.Talk { return p.talk }
 
-// converse has all limits of the served configuration take part. The caller holds p.mu.
+// converse has all limits of the served configuration take part, and forgets the zones that no route has. The caller holds p.mu.
 func (p *Proxy) converse() {
 	parties := make(map[uint32]crowd.Party)
+	clear(p.zones)
 	for name, l := range p.state.listeners {
 		eachLimiter(l, func(l *shed.ClientLimiter, route string, i int) {
 			l.Join(p.crowd, p.talk.Bell())
+			if l.Zone() != "" {
+				p.zones[l.Zone()] = l
+				return
+			}
 			parties[crowd.ID("clients", name, route, strconv.Itoa(i))] = l
 		})
+	}
+	for name, l := range p.zones {
+		parties[crowd.ID("zone", name)] = l
 	}
 	for name, s := range p.state.pools {
 		s.pool.Join(p.crowd)

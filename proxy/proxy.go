@@ -116,6 +116,7 @@ type Proxy struct {
 	talk  *crowd.Talk
 	seed  *shed.Seed // of the keys of clients
 	crowd shed.Crowd // guarded by mu
+	zones zones      // guarded by mu
 
 	// inherited contains the listening sockets from the previous process that Apply
 	// has not used yet. Guarded by turn.
@@ -149,7 +150,7 @@ func New(opts Options) (*Proxy, error) {
 		certificates: tls.NewStore(nil),
 		files:        reload.NewKeeper(log, opts.ListDir),
 		clients:      tally.NewClients(),
-		talk:         crowd.NewTalk(opts.Node), seed: shed.NewSeed(),
+		talk:         crowd.NewTalk(opts.Node), seed: shed.NewSeed(), zones: zones{},
 		changes: make(chan struct{}, 1),
 		started: make(chan struct{}),
 		stopped: make(chan struct{}),

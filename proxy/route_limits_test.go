@@ -16,12 +16,12 @@ import (
 // The access log also says who was refused by a limit.
 func TestALimitComesAfterTheFieldsOfTheLog(t *testing.T) {
 	rule := site.Rule{Steps: []step.Step{&step.Redirect{}, &step.LogFields{}, &step.Respond{}}}
-	limit(&rule, []shed.ClientConfig{{Rate: 1}}, &site.Site{}, shed.NewSeed())
+	limit(&rule, []shed.ClientConfig{{Rate: 1}}, &site.Site{}, shed.NewSeed(), nil)
 	if _, isLimit := rule.Steps[2].(*step.RouteLimit); !isLimit || len(rule.Steps) != 4 {
 		t.Errorf("the steps are %T", rule.Steps)
 	}
 	rule = site.Rule{Steps: []step.Step{&step.Respond{}}}
-	limit(&rule, []shed.ClientConfig{{Rate: 1}}, &site.Site{}, shed.NewSeed())
+	limit(&rule, []shed.ClientConfig{{Rate: 1}}, &site.Site{}, shed.NewSeed(), nil)
 	if _, isLimit := rule.Steps[0].(*step.RouteLimit); !isLimit {
 		t.Errorf("without such fields, the steps are %T", rule.Steps)
 	}
@@ -120,4 +120,48 @@ func TestFailuresCountOnAllNodes(t *testing.T) {
 	if got := get(second); got != 429 {
 		t.Errorf("the other node answers %d", got)
 	}
+}
+
+func TestTheRoutesOfAZoneCountTogether(t *testing.T) {
+	server := Server{Name: "a", Address: webServer(t, named("a")), Weight: 1}
+	withRoutes := func(zone string, names ...string) Config {
+		config := oneListener(HTTP, server)
+		for _, name := range names {
+			r := Route{Name: name, Targets: []Target{{Pool: config.Pools[0].Name}}, Limits: []shed.ClientConfig{{Zone: zone, Rate: 0.001, Burst: 2}}}
+			r.Match.Path = "/" + name
+			config.Listeners[0].Routes = append(config.Listeners[0].Routes, r)
+		}
+		return config
+	}
+	first, second := startWith(t, Options{Node: "n1"}, withRoutes("z", "a", "b")), startWith(t, Options{Node: "n2"}, withRoutes("z", "c"))
+	for _, p := range []*Proxy{first, second} {
+		p.Share(Crowd{Crowd: shed.Crowd{Nodes: 2}, Seed: [16]byte{1, 2, 3, 4, 5, 6, 7, 8, 9}})
+	}
+	expect := func(p *Proxy, path string, want int) {
+		t.Helper()
+		res, err := (&http.Client{Timeout: patience}).Get("http://" + listening(p) + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _ = res.Body.Close(); res.StatusCode != want {
+			t.Fatalf("%s got %d, want %d", path, res.StatusCode, want)
+		}
+	}
+	change := func(zone string) {
+		t.Helper()
+		if err := first.Apply(t.Context(), filled(withRoutes(zone, "new"))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expect(first, "/a", 200)
+	expect(first, "/b", 200)
+	expect(first, "/a", 429)
+	tell(t, first, second)
+	expect(second, "/c", 429)
+	change("z") // The zone outlives its routes.
+	expect(first, "/new", 429)
+	change("") // A route that leaves the zone does not take its counts along.
+	expect(first, "/new", 200)
+	change("z") // The zone was forgotten meanwhile.
+	expect(first, "/new", 200)
 }

@@ -84,7 +84,7 @@ func serverTLS(l Listener, held *tls.Store) (*cryptotls.Config, error) {
 // site completes the draft with its pools, which must exist. If possible, it
 // keeps the client limiter of the previous site, so that the clients' present
 // usage still counts.
-func (d *draft) site(pools map[string]*servedPool, before *site.Site, seed *shed.Seed) *site.Site {
+func (d *draft) site(pools map[string]*servedPool, before *site.Site, seed *shed.Seed, shared zones) *site.Site {
 	s := &site.Site{
 		Table: d.table, Facts: d.facts, TLS: d.tls, HTTP: d.listener.HTTP, AcceptProxy: d.listener.AcceptProxy,
 		Steps: d.listener.Steps, Unrouted: d.listener.Unrouted,
@@ -141,7 +141,7 @@ func (d *draft) site(pools map[string]*servedPool, before *site.Site, seed *shed
 			rule.Steps = slices.Insert(slices.Clone(rule.Steps), behindTellers(rule.Steps), step.Step(needs))
 		}
 		if len(r.Limits) > 0 {
-			limit(&rule, r.Limits, before, seed)
+			limit(&rule, r.Limits, before, seed, shared)
 		}
 		if m := r.Mirror; m != nil {
 			rule.Mirror = &site.Mirror{Pool: pools[m.Pool].pool, Percent: m.Percent}
@@ -169,27 +169,6 @@ func meters(s *site.Site) map[string]*meter.Meter {
 		all[s.Rules[i].Name] = s.Rules[i].Traffic
 	}
 	return all
-}
-
-// limit puts the limits of a route before its steps, but for those that tell of requests. If possible, it keeps the limiters of the
-// previous site, so that what clients have done still counts.
-func limit(rule *site.Rule, limits []shed.ClientConfig, before *site.Site, seed *shed.Seed) {
-	var known []*shed.ClientLimiter
-	if i := slices.IndexFunc(before.Rules, func(r site.Rule) bool { return r.Name == rule.Name }); i >= 0 {
-		known = before.Rules[i].Limits
-	}
-	var steps []step.Step
-	for i, c := range limits {
-		var l *shed.ClientLimiter
-		if i < len(known) && known[i].Retune(c) {
-			l = known[i]
-		} else {
-			l = shed.NewClientLimiter(c, seed)
-		}
-		rule.Limits = append(rule.Limits, l)
-		steps = append(steps, &step.RouteLimit{Clients: l, Rate: c.Rate > 0, InFlight: c.Connections > 0, Statuses: c.Statuses, Refusal: c.Refusal})
-	}
-	rule.Steps = slices.Insert(slices.Clone(rule.Steps), behindTellers(rule.Steps), steps...)
 }
 
 // behindTellers returns the place behind the steps that tell of requests. Steps that refuse some belong there, so that these

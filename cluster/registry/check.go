@@ -21,7 +21,6 @@ type checker struct {
 	expands  bool                      // the route that is being checked says variables: true
 	regexps  map[string]int            // the number of groups in each valid pattern
 	states   int                       // the total number of states in all valid patterns
-	clients  int                       // the number of client limits in all routes
 	chains   map[string]parsedChain    // by their text: see chain
 	faults   Faults
 }

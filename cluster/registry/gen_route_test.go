@@ -2,6 +2,7 @@ package registry
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -72,6 +73,12 @@ func (g *generator) mendRoute(r *Route, i int) {
 		}
 		if l.Rate == 0 {
 			l.Status, l.Ban = nil, 0
+		}
+		if l.Key == RouteKeyAll {
+			l.Ban, l.IPv6Prefix = 0, 0
+		}
+		if l.Zone != "" { // Only equal limits of different routes may share a zone.
+			l.Zone = fmt.Sprintf("z%d-%.8x", i, sha256.Sum256([]byte(l.Counting())))
 		}
 	}
 	if len(r.LogFields) > 0 {

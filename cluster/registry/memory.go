@@ -19,25 +19,42 @@ func MemoryFor(doc []byte) uint64 {
 	return memoryOfNode + memoryOfByte*uint64(len(doc)) + memoryOfValue*uint64(Values(doc)) + memoryOfLimit*uint64(limits(doc))
 }
 
-// limits estimates how many limits of clients a document has, by the keys that only those have.
+// limits estimates how many limits of clients a document has, by the keys that only those have. A zone counts once.
 func limits(doc []byte) (all int) {
+	zones := map[string]bool{}
 	for text := plainText(doc); ; {
 		before, rest, found := bytes.Cut(text, []byte(":"))
 		if !found {
-			return all
+			return max(all, 0) // ACME also has a key zone.
 		}
 		text = rest
 		before, quoted := bytes.CutSuffix(before, []byte(`"`))
-		for _, key := range [...]string{"rate", "connections", "requests"} {
+		for _, key := range [...]string{"rate", "connections", "requests", "zone"} {
 			at := len(before) - len(key) - 1
 			if at < 0 || before[at+1] != key[0] || string(before[at+1:]) != key {
 				continue
 			}
-			if c := before[at]; quoted && c == '"' || !quoted && (c == ' ' || c == '{') {
+			switch c := before[at]; {
+			case quoted && c != '"', !quoted && c != ' ' && c != '{':
+			case key != "zone":
 				all++
+			case zones[firstName(rest)]:
+				all--
+			default:
+				zones[firstName(rest)] = true
 			}
 		}
 	}
+}
+
+// firstName returns the name at the beginning of a text, without quotes.
+func firstName(text []byte) string {
+	text = bytes.TrimLeft(text, ` "'`)
+	text = text[:min(len(text), MaxName)]
+	if end := bytes.IndexAny(text, " \"',}\n"); end >= 0 {
+		text = text[:end]
+	}
+	return string(text)
 }
 
 // Values estimates how many values a document has: those of keys, and the elements of lists. In

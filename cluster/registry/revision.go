@@ -49,7 +49,7 @@ func (r *revision) check(before valid, open Opener, refusals []Refusals) (valid,
 		c.forwarding(one.alone)
 	}
 	c.doc = nil
-	ok := len(c.faults) == 0 && r.namesFit(before.config, c) && r.config.routeLimits() <= maxRouteLimits && r.secretsOpen(open)
+	ok := len(c.faults) == 0 && r.namesFit(before.config, c) && r.secretsOpen(open)
 	if ok {
 		c.together(r.config)
 		ok = len(c.faults) == 0 && len(refused(r.part(), refusals)) == 0

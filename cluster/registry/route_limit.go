@@ -1,17 +1,28 @@
 package registry
 
 import (
+	"fmt"
 	"math"
+	"reflect"
+	"slices"
 	"time"
 )
 
 // RouteLimit limits each client of a route across all nodes (see ClientLimit): its rate, its requests in
 // flight, or both. Further requests are refused. All routes together may have 1000 limits, each of which takes
-// about 1 MB of memory.
+// about 1 MB of memory. All limits of a zone count as one.
 type RouteLimit struct {
+	// Zone is a name under which several routes count together, also in different listeners. All limits of a zone
+	// must be equal, except for refusal_status. Without a zone, each route counts by itself.
+	Zone string `json:"zone" format:"name"`
 	// Key says how a client is identified, as in ClientLimit. token is what the client sends in Authorization.
-	Key  RouteKey `json:"key" default:"address" words:"address header cookie token query header_address"`
+	// With all, the limit holds for all clients together.
+	Key  RouteKey `json:"key" default:"address" words:"address header cookie token query header_address all"`
 	Name string   `json:"name" format:"token"` // the name of the header field, cookie or parameter
+	// Per makes the limit count separately for each host, each path, each query, or each combination of those listed.
+	// A limit keeps about 20,000 counts, and admits the requests for which it has no room. Clients can invent paths, so
+	// put a limit without this key first.
+	Per []RequestPart `json:"per" words:"host path query" max:"3"`
 	// WithoutKey says what happens to a request that lacks the header field, the cookie, the parameter or the token, or has an empty one. Default: by_address.
 	WithoutKey WithoutKey `json:"without_key" words:"by_address unlimited"`
 	Rate       float64    `json:"rate" range:"0.001..1000000" off:"0"` // requests a second; 0: off
@@ -41,6 +52,17 @@ const (
 	RouteKeyCookie  RouteKey = "cookie"
 	RouteKeyQuery   RouteKey = "query"
 	RouteKeyToken   RouteKey = "token" // what the client sends in Authorization
+	RouteKeyAll     RouteKey = "all"   // all clients count as one
+)
+
+// RequestPart is a part of a request for whose values a limit counts separately.
+type RequestPart string
+
+// The parts.
+const (
+	PartHost  RequestPart = "host"  // in lower case, without the port
+	PartPath  RequestPart = "path"  // decoded and without dot segments, as routes read it
+	PartQuery RequestPart = "query" // as the client has sent it
 )
 
 func (l *RouteLimit) resolve() {
@@ -53,29 +75,61 @@ func (l *RouteLimit) resolve() {
 // memory.
 const maxRouteLimits = 1000
 
-// routeLimits counts the limits of all routes.
-func (c Config) routeLimits() (n int) {
-	for _, l := range c.Listeners {
-		for i := range l.Routes {
-			n += len(l.Routes[i].Limits)
+// Counting returns the settings in which all limits of a zone must agree, as a text that can be compared.
+func (l RouteLimit) Counting() string {
+	l.Zone, l.RefusalStatus = "", 0
+	l.Per, l.Status = slices.Sorted(slices.Values(l.Per)), slices.Sorted(slices.Values(l.Status))
+	if l.WithoutKey == WithoutKeyByAddress {
+		l.WithoutKey = ""
+	}
+	FillInAll(&l)
+	return describe(reflect.ValueOf(l)).flow()
+}
+
+// allLimits checks the zones, and the number of limits in all routes.
+func (c *checker) allLimits(cfg Config) {
+	type member struct {
+		*RouteLimit
+		path string
+	}
+	count, zones := 0, map[string]member{}
+	for i := range cfg.Listeners {
+		for j := range cfg.Listeners[i].Routes {
+			limits := cfg.Listeners[i].Routes[j].Limits
+			for k := range limits {
+				l := &limits[k]
+				path := func() string { return fmt.Sprintf("listeners[%d].routes[%d].limits[%d]", i, j, k) }
+				switch first, known := zones[l.Zone]; {
+				case !known:
+					if l.Zone != "" {
+						zones[l.Zone] = member{l, path()}
+					}
+					if count++; count == maxRouteLimits+1 {
+						c.add(path(), "is one more than the %d limits that all routes may have together: each takes about 1 MB of memory, so let routes share a zone", maxRouteLimits)
+					}
+				case slices.ContainsFunc(limits[:k], func(other RouteLimit) bool { return other.Zone == l.Zone }):
+					c.add(path()+".zone", "is %s, which this route has already: remove one of the limits, or give it another zone", quote(l.Zone))
+				case !reflect.DeepEqual(l, first.RouteLimit) && l.Counting() != first.Counting():
+					c.add(path()+".zone", "is %s, but %s has other settings for this zone: make both equal, or use another zone", quote(l.Zone), first.path)
+				}
+			}
 		}
 	}
-	return n
 }
 
 // routeLimit checks the rules for several fields of a limit together.
 func (c *checker) routeLimit(p string, l RouteLimit) {
-	if c.clients++; c.clients == maxRouteLimits+1 {
-		c.add(p, "is one more than the %d limits that all routes may have together: each takes about 1 MB of memory", maxRouteLimits)
-	}
 	switch byName := ClientKey(l.Key).named(); {
 	case byName && !c.has(p, "name", l):
 		c.add(p+".name", "is required with key %s", l.Key)
 	case !byName && c.sure(p+".key"):
-		c.useless(p, l, "a key other than address or token only", "name")
+		c.useless(p, l, "a key other than address, token or all only", "name")
 	}
 	if (l.Key == "" || l.Key == RouteKeyAddress) && c.sure(p+".key") {
 		c.useless(p, l, "a key other than address only", "without_key")
+	}
+	if l.Key == RouteKeyAll {
+		c.useless(p, l, "a key other than all only", "without_key", "ban", "ipv6_prefix")
 	}
 	if l.Rate == 0 && c.sure(p+".rate") {
 		c.useless(p, l, "rate only", "status")

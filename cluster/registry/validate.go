@@ -52,6 +52,7 @@ func (c *checker) together(cfg Config) {
 	c.forwarding(cfg)
 	c.announcers(cfg)
 	c.minHealthy(cfg)
+	c.allLimits(cfg)
 }
 
 // newChecker returns a checker that knows the names of a configuration.

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -8,9 +9,12 @@ import (
 func TestRoutesThatAreRefused(t *testing.T) {
 	for _, tt := range []struct{ route, want string }{
 		{`host_regex: "(", pool: app`, `listeners[0].routes[0].host_regex: is "(", which is not a regular expression (RE2)`},
-		{`pool: app, limits: [{key: adress, rate: 1}]`, `listeners[0].routes[0].limits[0].key: is "adress", must be address, header, cookie, token, query or header_address`},
+		{`pool: app, limits: [{key: adress, rate: 1}]`, `listeners[0].routes[0].limits[0].key: is "adress", must be address, header, cookie, token, query, header_address or all`},
+		{`pool: app, limits: [{key: all, rate: 1, ban: 1m}]`, "listeners[0].routes[0].limits[0].ban: works with a key other than all only"},
+		{`pool: app, limits: [{per: [url], rate: 1}]`, `listeners[0].routes[0].limits[0].per[0]: is "url", must be host, path or query`},
+		{`pool: app, limits: [{zone: a, rate: 1}, {zone: a, rate: 1}]`, `listeners[0].routes[0].limits[1].zone: is "a", which this route has already`},
 		{`pool: app, limits: [{key: header, rate: 1}]`, "listeners[0].routes[0].limits[0].name: is required with key header"},
-		{`pool: app, limits: [{name: X, rate: 1}]`, "listeners[0].routes[0].limits[0].name: works with a key other than address or token only"},
+		{`pool: app, limits: [{name: X, rate: 1}]`, "listeners[0].routes[0].limits[0].name: works with a key other than address, token or all only"},
 		{`pool: app, limits: [{key: token}]`, "listeners[0].routes[0].limits[0]: limits nothing: give it a rate, requests or both"},
 		{`pool: app, limits: [{requests: 1, burst: 3}]`, "listeners[0].routes[0].limits[0].burst: works with rate only"},
 		{`pool: app, limits: [{rate: 0.001, burst: 1000}]`, "listeners[0].routes[0].limits[0].burst: is 1000, which takes more than a day"},
@@ -32,16 +36,38 @@ func TestRoutesThatAreRefused(t *testing.T) {
 	}
 }
 
-func TestTooManyLimitsOfRoutes(t *testing.T) {
-	c := &checker{}
-	for i := range maxRouteLimits + 2 {
-		if i == maxRouteLimits && len(c.faults) > 0 {
-			t.Errorf("as many as there may be: %v", c.faults)
-		}
-		c.routeLimit("limits", RouteLimit{Key: RouteKeyAddress, Rate: 1})
+// faultsOfLimits checks limits that stand in different listeners.
+func faultsOfLimits(limits ...RouteLimit) Faults {
+	var cfg Config
+	for _, l := range limits {
+		cfg.Listeners = append(cfg.Listeners, Listener{Routes: []Route{{Limits: []RouteLimit{l}}}})
 	}
-	if len(c.faults) != 1 || !strings.HasPrefix(c.faults[0].Message, "is one more than the 1000 limits") {
-		t.Errorf("two too many: %v", c.faults)
+	c := &checker{}
+	c.allLimits(cfg)
+	return c.faults
+}
+
+func TestTooManyLimitsOfRoutes(t *testing.T) {
+	limits := slices.Concat(slices.Repeat([]RouteLimit{{Rate: 1}}, maxRouteLimits-1), slices.Repeat([]RouteLimit{{Zone: "a", Rate: 1}}, 5))
+	if faults := faultsOfLimits(limits...); len(faults) > 0 {
+		t.Errorf("a zone counts more than once: %v", faults)
+	}
+	faults := faultsOfLimits(append(limits, RouteLimit{Zone: "b", Rate: 1}, RouteLimit{Rate: 1})...)
+	if len(faults) != 1 || !strings.HasPrefix(faults[0].Message, "is one more than the 1000 limits") {
+		t.Errorf("two limits too many give %v", faults)
+	}
+}
+
+func TestTheLimitsOfAZoneMustAgree(t *testing.T) {
+	short := RouteLimit{Zone: "a", Rate: 2, Per: []RequestPart{PartHost, PartPath}}
+	long := RouteLimit{Zone: "a", Key: RouteKeyAddress, Rate: 2, Burst: 2, IPv6Prefix: 64, Per: []RequestPart{PartPath, PartHost}, RefusalStatus: 503}
+	if faults := faultsOfLimits(short, long); len(faults) > 0 {
+		t.Errorf("two spellings of one limit give %v", faults)
+	}
+	long.Burst = 3
+	faults := faultsOfLimits(short, long)
+	if len(faults) != 1 || faults[0].Path != "listeners[1].routes[0].limits[0].zone" || !strings.Contains(faults[0].Message, "listeners[0].routes[0].limits[0] has other settings") {
+		t.Errorf("another burst gives %v", faults)
 	}
 }
 

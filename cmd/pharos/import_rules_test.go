@@ -34,6 +34,10 @@ func singleRules(t *testing.T, file string) (all []singleRule) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	folder, err := filepath.Abs(filepath.Dir(file))
+	if err != nil {
+		t.Fatal(err)
+	}
 	paragraph := 0 // This is the index of the first rule in the present paragraph.
 	for i, line := range strings.Split(string(data), "\n") {
 		switch {
@@ -45,7 +49,7 @@ func singleRules(t *testing.T, file string) (all []singleRule) {
 				all[j].requests = append(all[j].requests, requestsInLine(line)...)
 			}
 		default:
-			text, lost := strings.CutPrefix(line, "lost: ")
+			text, lost := strings.CutPrefix(strings.ReplaceAll(line, "/rules/", folder+"/"), "lost: ")
 			all = append(all, singleRule{origin: fmt.Sprintf("%s:%d", filepath.Base(file), i+1), text: text, lost: lost})
 		}
 	}

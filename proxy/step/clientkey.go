@@ -6,7 +6,22 @@ import (
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 )
 
-// clientKey returns the key by which a limit counts a request.
+// routeKey returns the key by which the limit of a route counts a request.
+func routeKey(l *shed.ClientLimiter, r Request) uint64 {
+	key, per := clientKey(l, r), l.Per()
+	if per.Host {
+		key = l.Narrow(key, r.Host())
+	}
+	if per.Path {
+		key = l.Narrow(key, r.Normalization().Read(r.Path()).Text)
+	}
+	if per.Query {
+		key = l.Narrow(key, r.Query())
+	}
+	return key
+}
+
+// clientKey returns the key of the client that has sent a request.
 func clientKey(l *shed.ClientLimiter, r Request) uint64 {
 	switch kind, name := l.Named(); kind {
 	case shed.ByQuery:

@@ -24,7 +24,7 @@ var (
 
 // Request implements [Step].
 func (l *RouteLimit) Request(r Request) Result {
-	key, byStatus := clientKey(l.Clients, r), len(l.Statuses) > 0
+	key, byStatus := routeKey(l.Clients, r), len(l.Statuses) > 0
 	if l.Rate {
 		allow := (*shed.ClientLimiter).Allow
 		if byStatus {

@@ -1,6 +1,7 @@
 package step
 
 import (
+	"net/netip"
 	"testing"
 	"time"
 
@@ -62,5 +63,51 @@ func TestARouteLimitCountsOnlyItsStatuses(t *testing.T) {
 	}
 	if early, late := ask("b", 7*time.Second).Refusal, ask("b", 8*time.Second).Refusal; early.Status != 429 || late.Status != 0 {
 		t.Errorf("after ten failures at once: %+v after 7 s, and %+v after 8 s", early, late)
+	}
+}
+
+func TestARouteLimitCountsEachPathByItself(t *testing.T) {
+	limits := shed.ClientConfig{Key: shed.ByHeader, Name: "X-User", OnlyNamed: true, Per: shed.Parts{Host: true, Path: true}, Rate: 1, Burst: 1}
+	l := &RouteLimit{Clients: shed.NewClientLimiter(limits, shed.NewSeed()), Rate: true}
+	for _, c := range []struct {
+		user, host, target string
+		want               int
+	}{
+		{"a", "h", "/x", 0},
+		{"a", "h", "/x?q", 429},
+		{"a", "h", "/y/../%78", 429},
+		{"a", "h", "/y", 0},
+		{"a", "i", "/x", 0},
+		{"b", "h", "/x", 0},
+		{"", "h", "/x", 0},
+		{"", "h", "/x", 0},
+	} {
+		r := &asked{host: c.host, target: c.target, headers: map[string]string{"x-user": c.user}}
+		if foreseen, _ := l.Rehearse(r); foreseen.Refusal.Status != c.want {
+			t.Errorf("%+v: the rehearsal gives %d", c, foreseen.Refusal.Status)
+		}
+		if got := l.Request(r).Refusal.Status; got != c.want {
+			t.Errorf("%+v got %d", c, got)
+		}
+	}
+}
+
+// fromClient is a request from another address.
+type fromClient struct {
+	*asked
+	address netip.Addr
+}
+
+func (r fromClient) Client() netip.Addr { return r.address }
+
+func TestARouteLimitCountsAllClientsAsOne(t *testing.T) {
+	l := &RouteLimit{Clients: shed.NewClientLimiter(shed.ClientConfig{Key: shed.ByAll, Connections: 1}, shed.NewSeed()), InFlight: true}
+	first, other := l.Request(&asked{}), fromClient{&asked{}, netip.MustParseAddr("2001:db8::1")}
+	if got := l.Request(other).Refusal.Status; got != 429 {
+		t.Errorf("a second client got %d while the first request was in flight", got)
+	}
+	first.Ender.End(Outcome{})
+	if got := l.Request(other).Refusal.Status; got != 0 {
+		t.Errorf("it got %d afterwards", got)
 	}
 }

@@ -26,8 +26,9 @@ type Draft struct {
 	Entries      []Entry  // what became of each directive
 	Comments     Comments // of the document as a whole, under the path ""
 
-	names map[string]Names // by the kind of object
-	read  int              // bytes of files that were read
+	names map[string]Names                // by the kind of object
+	zones map[[2]string]map[string]string // See JoinZone.
+	read  int                             // bytes of files that were read
 }
 
 // Comments are lines above an object, by the path within it: "" for the object itself,

@@ -41,6 +41,7 @@
         limits:
           - {key: token, without_key: unlimited, rate: 10, burst: 20, status: [401, 403], ban: 10m, refusal_status: 503}
           - {key: header, name: X-User, requests: 5, ipv6_prefix: 56}
+          - {zone: pages, key: all, per: [host, path], rate: 500}
         rewrite: {path: /, reverse: true, title_case: true}
         log_fields: {user: "${header.X-User}", tls: "${tls.version}"}
         retry_on: [502, 503]

@@ -464,6 +464,7 @@ listeners:
         limits:
           - {key: token, without_key: unlimited, rate: 10, burst: 20, status: [401, 403], ban: 10m, refusal_status: 503}
           - {key: header, name: X-User, requests: 5, ipv6_prefix: 56}
+          - {zone: pages, key: all, per: [host, path], rate: 500}
         error_pages:
           - {status: [500], content_type: text/html, body: "<h1>Sorry</h1>"}
         failure_pages:

@@ -72,7 +72,8 @@ func NewClientLimiter(c ClientConfig, seed *Seed) *ClientLimiter {
 // must not be called concurrently.
 func (l *ClientLimiter) Retune(c ClientConfig) bool {
 	c.Table = cmp.Or(c.Table, clientTable)
-	if c.Key != l.config.Key || c.Name != l.config.Name || c.OnlyNamed != l.config.OnlyNamed || c.PrefixV6 != l.config.PrefixV6 || c.Table != l.config.Table {
+	if c.Key != l.config.Key || c.Name != l.config.Name || c.OnlyNamed != l.config.OnlyNamed || c.PrefixV6 != l.config.PrefixV6 || c.Table != l.config.Table ||
+		c.Zone != l.config.Zone || c.Per != l.config.Per {
 		return false
 	}
 	l.mu.Lock()

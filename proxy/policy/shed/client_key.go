@@ -36,12 +36,28 @@ func (l *ClientLimiter) Key(r policy.Request) uint64 {
 		value, _ = r.Header(l.name)
 	case ByCookie:
 		value, _ = r.Cookie(l.name)
+	case ByAll:
+		value = []byte(ByAll)
 	}
 	return l.ValueKey(value, r.Client())
 }
 
 // Named returns how clients are distinguished, and the name of the parameter, the cookie or, in lower case, the field.
 func (l *ClientLimiter) Named() (ClientKey, string) { return l.config.Key, l.name }
+
+// Zone returns ClientConfig.Zone.
+func (l *ClientLimiter) Zone() string { return l.config.Zone }
+
+// Per returns ClientConfig.Per.
+func (l *ClientLimiter) Per() Parts { return l.config.Per }
+
+// Narrow returns the key for those requests of a client that have a value. A client without a limit stays so.
+func (l *ClientLimiter) Narrow(key uint64, value []byte) uint64 {
+	if key == exemptKey {
+		return key
+	}
+	return key*0x9e3779b97f4a7c15 + l.seed.hash(value) // The factor makes the order of several values count.
+}
 
 // ValueKey returns the key of a client that has sent a value. An empty one counts as none.
 func (l *ClientLimiter) ValueKey(value []byte, client netip.Addr) uint64 {

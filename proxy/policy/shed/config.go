@@ -35,6 +35,10 @@ type Adaptive struct {
 type ClientConfig struct {
 	Key  ClientKey // how clients are distinguished
 	Name string    // name of the field, cookie or parameter, unless Key is ByAddress
+	// Zone is the name under which routes share the limiter; empty: it belongs to one route or listener.
+	Zone string
+	// Per has the parts of a request whose values the caller adds to the key, by [ClientLimiter.Narrow].
+	Per Parts
 	// OnlyNamed says that requests without that field or cookie have no limit. Otherwise they are counted by their address.
 	OnlyNamed bool
 
@@ -72,4 +76,8 @@ const (
 	ByCookie        ClientKey = "cookie"
 	ByQuery         ClientKey = "query"
 	ByHeaderAddress ClientKey = "header_address" // the last address in a field
+	ByAll           ClientKey = "all"            // All clients count as one.
 )
+
+// Parts selects parts of a request.
+type Parts struct{ Host, Path, Query bool }

@@ -196,6 +196,9 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 	case all[0].name == "ssl_c_s_dn":
 		return ofSubject(all[0].args, with)
 	}
+	if f, err := c.exceedsLookup(s, words[0], with); f != nil || err != nil {
+		return f, err
+	}
 	if value, fixed := constant(all); fixed {
 		return with.decide(all[0].name, value)
 	}

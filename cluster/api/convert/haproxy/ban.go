@@ -221,7 +221,7 @@ func (c *converter) banOf(line *directive.Directive, limit *rate, rest *formula)
 	if r == nil || r.ban == 0 {
 		return 0
 	}
-	if limit.perSecond == 0 || limit.name != "" {
+	if limit.perSecond == 0 || !limit.byAddressAlone() {
 		r.narrow = true
 		return 0
 	}

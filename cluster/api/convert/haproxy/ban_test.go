@@ -22,7 +22,7 @@ func TestBans(t *testing.T) {
 		{name: "entries do not expire", rules: strings.Replace(start, "expire 10m ", "", 1) + refuses + raises, has: "ban: 168h"},
 		{name: "errors are counted", rules: start + refuses + "http-request deny if { sc0_http_err_rate gt 5 } flag", has: `status: ["400-499"], ban: 10m`},
 		{name: "some networks are left out", rules: start + refuses + "http-request deny if !{ src 10.0.0.0/8 } fast flag", has: "ban: 10m"},
-		{name: "the only backend raises it", rules: start + refuses + "default_backend c\n" + behind, has: "limits: [{rate: 3, burst: 30, ban: 10m}]"},
+		{name: "the only backend raises it", rules: start + refuses + "default_backend c\n" + behind, has: ", rate: 3, burst: 30, ban: 10m}]"},
 		{name: "two frontends share the table", rules: start + refuses + raises + "frontend two\nbind :81\ndefault_backend a\n" + strings.Replace(start[len(table):], "src\n", "src table web\n", 1) + refuses + raises, has: banned},
 		{name: "nothing reads the counter", rules: start + raises, has: limited},
 		{name: "nothing reads what an action raises", rules: start + "http-request sc-inc-gpc0(0) if fast", has: "pool: rest\n    underscores: keep\n    unreachable_status"},

@@ -26,7 +26,7 @@ func TestNoRuleSilentlyReadsWhatAnEarlierOneHasChanged(t *testing.T) {
 			rules: "http-request del-header Authorization\nhttp-request auth unless { http_auth(all) }\nuserlist all\nuser u insecure-password " + t.Name(),
 		},
 		{name: "a hash", rules: "http-request set-header X-Key %[url_param(k)]\n" + own + "balance hdr(X-Key)", lost: "a pool hashes the value that the client sent"},
-		{name: "a limit", rules: table + "http-request set-header X-Key %[url_param(k)]\nhttp-request track-sc0 hdr(X-Key)\n" + limit, lost: "changes the header"},
+		{name: "a limit", rules: table + "http-request set-header X-Key %[url_param(k)]\nhttp-request track-sc0 hdr(X-Key)\n" + limit, lost: "changes the key of the limit"},
 		{
 			name: "a capture", lost: "an earlier rule changes the value that this rule reads",
 			rules: "http-request set-header X-A a\nhttp-request capture req.hdr(X-A) len 64\nuse_backend a if { capture.req.hdr(0) -m str a }",

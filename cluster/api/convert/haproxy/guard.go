@@ -68,7 +68,7 @@ func (c *converter) limit(s *section, l *convert.Listener, line *directive.Direc
 		note = "clients that exceed the limit are refused"
 	}
 	r.ban = c.banOf(line, r, rest)
-	if all, exempt := exempting(rest, exempt); all.op == always && len(exempt) <= allowed.Exempt && l != nil && r.statuses == nil && limitListener(l, r, exempt) {
+	if all, exempt := exempting(rest, exempt); all.op == always && len(exempt) <= allowed.Exempt && l != nil && !r.needsRoute() && limitListener(l, r, exempt) {
 		if r.connections > 0 {
 			note = "connections above the limit are closed"
 		}
@@ -78,7 +78,10 @@ func (c *converter) limit(s *section, l *convert.Listener, line *directive.Direc
 		c.account.Say(line, convert.Converted, note)
 		return nil, nil
 	}
-	c.account.Say(line, convert.Converted, note+", and each route counts separately")
+	if rest.op != always {
+		note += "; the limit counts only the requests that meet the other conditions of this rule"
+	}
+	c.account.Say(line, convert.Converted, note)
 	if r.onlyIPv4 {
 		rest = join(and, rest, newAtom(atom{on: client, nets: convert.Everyone()[:1]}))
 	}
@@ -86,7 +89,12 @@ func (c *converter) limit(s *section, l *convert.Listener, line *directive.Direc
 	if r.key != registry.ClientKeyAddress {
 		limit.Key, limit.Name, limit.WithoutKey = registry.RouteKey(r.key), r.name, r.withoutKey
 	}
+	limit.Per = r.per
+	c.draft.JoinZone(&limit, cmp.Or(r.table, s.name), r.tracks)
 	return []*rule{{line: line, when: rest, does: action{change: func(c *changes) error {
+		if slices.ContainsFunc(c.limits, func(have registry.RouteLimit) bool { return have.Zone == limit.Zone }) {
+			return nil // An earlier rule has the same limit, and a request counts once.
+		}
 		if len(c.limits) == allowed.RouteLimits {
 			return unable("a route can have at most eight limits")
 		}

@@ -17,20 +17,22 @@ import (
 
 // rate is a limit for each client.
 type rate struct {
-	key         registry.ClientKey
-	name        string
-	withoutKey  registry.WithoutKey
-	perSecond   float64
-	burst       int
-	connections int
-	ipv6Prefix  int                  // 0: as Pharos has it by default
-	among       *formula             // Only these requests are counted, while the condition holds for others too; nil: it does not.
-	onlyIPv4    bool                 // Other clients are not counted.
-	opened      bool                 // The rate is one of connections.
-	byRequest   bool                 // Only rules for requests track clients, so that conn_rate counts each request, and sess_rate nothing.
-	sessions    bool                 // The rate is sess_rate.
-	statuses    []int                // the rate counts only requests that end with one of these; empty: all
-	tracker     *directive.Directive // The sample has a value only behind this track-sc; nil: it always has one.
+	key           registry.ClientKey
+	name          string
+	withoutKey    registry.WithoutKey
+	per           []registry.RequestPart // The limit counts separately for each value of these.
+	table, tracks string                 // These are the name of the stick table, and the expression of its track-sc.
+	perSecond     float64
+	burst         int
+	connections   int
+	ipv6Prefix    int                  // 0: as Pharos has it by default
+	among         *formula             // Only these requests are counted, while the condition holds for others too; nil: it does not.
+	onlyIPv4      bool                 // Other clients are not counted.
+	opened        bool                 // The rate is one of connections.
+	byRequest     bool                 // Only rules for requests track clients, so that conn_rate counts each request, and sess_rate nothing.
+	sessions      bool                 // The rate is sess_rate.
+	statuses      []int                // the rate counts only requests that end with one of these; empty: all
+	tracker       *directive.Directive // The sample has a value only behind this track-sc; nil: it always has one.
 
 	ban     time.Duration // These two come from the rule, and not from its condition.
 	refusal int           // 0: 429
@@ -51,7 +53,7 @@ func countedStatuses(counter string) (all []int) {
 	return all
 }
 
-var counterName = convert.Pattern(`^(sc[0-9]?|src)_([a-z_]+)$`)
+var counterName = convert.Pattern(`^(sc[0-9]?|src|table)_([a-z_]+)$`)
 
 // counterOf returns the counter that a sample such as sc0_http_req_rate reads, or "".
 func counterOf(name string) string {
@@ -64,7 +66,8 @@ func counterOf(name string) string {
 // exceeds makes a condition such as sc0_http_req_rate gt 100. What is counted, for whom and for how
 // long is said by a stick table and by the directive that tracks clients in it.
 func (c *converter) exceeds(s *section, e sample, values []string) (*formula, error) {
-	one := calls(e.name)[0]
+	all := calls(e.name)
+	one := all[len(all)-1]
 	counter := counterOf(one.name)
 	if opposite := map[string]string{"lt": "ge", "le": "gt"}; len(values) == 2 && opposite[values[0]] != "" {
 		f, err := c.exceeds(s, e, []string{opposite[values[0]], values[1]})
@@ -82,11 +85,15 @@ func (c *converter) exceeds(s *section, e sample, values []string) (*formula, er
 	limit := rate{key: registry.ClientKeyAddress, statuses: countedStatuses(counter), opened: counter == "conn_rate" || counter == "sess_rate", sessions: counter == "sess_rate"}
 	var table *section
 	var counted *formula
-	if strings.HasPrefix(one.name, "src_") {
+	if !strings.HasPrefix(one.name, "sc") {
+		key, _, isLookup := strings.Cut(e.name, ",table_")
+		if !isLookup {
+			key = "src"
+		}
 		if table = s; len(one.args) > 0 {
 			table = c.table(one.args[0])
 		}
-		if counted, err = c.trackedIn(table, &limit); err == nil {
+		if counted, err = c.trackedIn(table, key, &limit); err == nil {
 			if _, byAddress := counted.with(client, yes); len(counted.reads()) > len(byAddress) {
 				limit.among, counted = counted, &formula{op: always}
 			}
@@ -108,6 +115,10 @@ func (c *converter) exceeds(s *section, e sample, values []string) (*formula, er
 		return counted, err
 	}
 	if table != nil && table.last("stick-table") != nil {
+		limit.table = table.name
+		if err := c.fitKey(table.last("stick-table"), &limit); err != nil {
+			return nil, err
+		}
 		switch places(table.last("stick-table").Words, "type")["type"] {
 		case "ipv6":
 			limit.ipv6Prefix = cmp.Or(limit.ipv6Prefix, 128)
@@ -168,8 +179,8 @@ func onConnection(d *directive.Directive) bool {
 	return begins(d, "tcp-request", "connection") || begins(d, "tcp-request", "session")
 }
 
-// trackedIn returns which requests are counted in a table that a sample such as src_conn_rate looks into.
-func (c *converter) trackedIn(table *section, limit *rate) (*formula, error) {
+// trackedIn returns which requests are counted in a table that a sample such as src_conn_rate looks into, with a key such as src.
+func (c *converter) trackedIn(table *section, key string, limit *rate) (*formula, error) {
 	if table == nil || table.last("stick-table") == nil {
 		return nil, unable("the stick table that counts clients is not in the file")
 	}
@@ -179,8 +190,8 @@ func (c *converter) trackedIn(table *section, limit *rate) (*formula, error) {
 		})
 		if len(lines) > 0 && s.kind != "defaults" {
 			_, counted, err := c.tracked(s, lines, limit)
-			if err == nil && limit.key != registry.ClientKeyAddress {
-				err = unable("this rule looks up the client's address in a table that has a different key")
+			if err == nil && key != limit.tracks && (key != "src" || !limit.byAddressAlone()) {
+				err = unable("this rule looks up " + key + " in a table that has a different key")
 			}
 			return counted, err
 		}
@@ -211,11 +222,14 @@ func (c *converter) tracked(s *section, lines []*directive.Directive, limit *rat
 	if limit.name != "" && len(lines) == 1 { // A second track-sc gets the requests that the first one could not track.
 		limit.withoutKey = registry.WithoutKeyUnlimited
 	}
-	switch key := limit.part(); {
+	limit.tracks = words[0]
+	switch {
+	case limit.per != nil && !limit.byRequest:
+		return nil, nil, unable("a rule for connections cannot track a part of the request: use http-request track-sc")
 	case rule == nil:
-	case c.changedBefore(s, rule, []string{key}):
-		return nil, nil, unable(fmt.Sprintf("a rule before line %d changes the header, but limits use the value that the client sent", rule.At.Line))
-	case key == "" && slices.Index(s.lines(), s.last("http-request", "set-src")) > slices.Index(s.lines(), rule):
+	case c.changedBefore(s, rule, limit.parts()):
+		return nil, nil, unable(fmt.Sprintf("a rule before line %d changes the key of the limit, but limits use the value that the client sent", rule.At.Line))
+	case limit.key == registry.ClientKeyAddress && slices.Index(s.lines(), s.last("http-request", "set-src")) > slices.Index(s.lines(), rule):
 		return nil, nil, unable(fmt.Sprintf("line %d comes before set-src and so counts the proxy in front, but a Pharos limit counts the clients behind that proxy", rule.At.Line))
 	}
 	if c.tracking {

@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -28,15 +29,37 @@ func fieldWithAddress(expression string) string {
 	return ""
 }
 
+// allClients is the key of a limit that does not tell clients apart. Only routes can have it.
+const allClients = registry.ClientKey(registry.RouteKeyAll)
+
+// partsOfKeys has the samples that stand for parts of the URL. With +src, they also have the client's address.
+var partsOfKeys = map[string][]registry.RequestPart{
+	"path":       {registry.PartPath},
+	"url":        {registry.PartPath, registry.PartQuery},
+	"pathq":      {registry.PartPath, registry.PartQuery},
+	"base":       {registry.PartHost, registry.PartPath},
+	"base32":     {registry.PartHost, registry.PartPath},
+	"base32+src": {registry.PartHost, registry.PartPath},
+	"url32":      {registry.PartHost, registry.PartPath, registry.PartQuery},
+	"url32+src":  {registry.PartHost, registry.PartPath, registry.PartQuery},
+}
+
 // countsBy gives a limit the key that the expression of a track-sc names.
 func (c *converter) countsBy(s *section, expression string, limit *rate) error {
+	_, isConstant := constant(calls(expression))
 	switch e, err := c.sample(s, expression); {
+	case strings.HasSuffix(expression, "+src") && partsOfKeys[expression] != nil:
+		limit.per = partsOfKeys[expression]
+	case isConstant, partsOfKeys[expression] != nil:
+		limit.key, limit.per = allClients, partsOfKeys[expression]
 	case byNetwork().MatchString(expression):
 		limit.ipv6Prefix, _ = strconv.Atoi(byNetwork().FindStringSubmatch(expression)[1]) // The regex allows only numbers.
 	case fieldWithAddress(expression) != "":
 		limit.key, limit.name = registry.ClientKeyHeaderAddress, fieldWithAddress(expression)
 	case err != nil || len(e.others) > 0:
 		return noKey(expression)
+	case e.on == host && !e.ofTLS:
+		limit.key, limit.per = allClients, []registry.RequestPart{registry.PartHost}
 	case e.on == field:
 		limit.key, limit.name = registry.ClientKeyHeader, e.name
 	case e.on == cookie:
@@ -63,18 +86,45 @@ func fallsBackToAddress(lines []*directive.Directive) bool {
 }
 
 func noKey(expression string) error {
-	return unable(fmt.Sprintf("Pharos can count clients by address, header, cookie or query parameter, but not by %s", expression))
+	return unable(fmt.Sprintf("Pharos can count by address, header, cookie, query parameter, host or URL, but not by %s", expression))
 }
 
-// part returns the part of a request that has the key of a limit, as changedBy names it. It is empty for the client's address.
-func (r *rate) part() string {
+// fitKey looks at how a stick table stores a key from the URL. HAProxy cuts a key to the table's length, which is 32 by default.
+func (c *converter) fitKey(table *directive.Directive, limit *rate) error {
+	args := places(table.Words, "type", "len")
+	length, _ := strconv.Atoi(cmp.Or(args["len"], "32")) // HAProxy refuses other texts.
+	withAddress, hashed := strings.HasSuffix(limit.tracks, "+src"), strings.HasSuffix(limit.tracks, "32")
+	switch kind := args["type"]; {
+	case limit.per == nil, hashed && kind == "integer":
+	case withAddress && kind == "binary" && length >= 8:
+		limit.ipv6Prefix = min(128, 8*(length-4)) // The address follows a hash of four bytes.
+	case !withAddress && (kind == "string" || kind == "binary"):
+		c.account.Say(table, convert.Converted, fmt.Sprintf("Pharos counts by the whole key, while this table keeps its first %d bytes", length))
+	default:
+		return unable(fmt.Sprintf("the stick table in line %d cannot hold the key %s: give it the type binary", table.At.Line, limit.tracks))
+	}
+	return nil
+}
+
+// byAddressAlone reports whether the limit has one count for each address.
+func (r *rate) byAddressAlone() bool { return r.key == registry.ClientKeyAddress && r.per == nil }
+
+// needsRoute reports whether the limit has a setting that the limit of a listener lacks.
+func (r *rate) needsRoute() bool { return r.statuses != nil || r.per != nil || r.key == allClients }
+
+// parts returns the parts of a request that have the key of a limit, as changedBy names them.
+func (r *rate) parts() (all []string) {
 	switch r.key {
 	case registry.ClientKeyHeader, registry.ClientKeyHeaderAddress:
-		return strings.ToLower(r.name)
+		return []string{strings.ToLower(r.name)}
 	case registry.ClientKeyCookie:
-		return "cookie"
+		return []string{partOf(cookie, "")}
 	case registry.ClientKeyQuery:
-		return partOf(query, "")
+		return []string{partOf(query, "")}
 	}
-	return ""
+	subjects := map[registry.RequestPart]subject{registry.PartHost: host, registry.PartPath: path, registry.PartQuery: query}
+	for _, part := range r.per {
+		all = append(all, partOf(subjects[part], ""))
+	}
+	return all
 }

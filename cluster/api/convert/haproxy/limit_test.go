@@ -43,7 +43,7 @@ func TestWhatIsCounted(t *testing.T) {
 		{name: "a monitor is answered before", rules: table + track + limit + "\nmonitor-uri /up", has: "burst: 30", note: "add monitoring systems to exempt"},
 		{name: "by a field", rules: table + "http-request track-sc0 hdr(x-key)" + limit, has: "name: x-key, without_key: unlimited, rate"},
 		{name: "by a field, or else by the address", rules: table + "http-request track-sc0 hdr(x-key)\n" + track + limit, has: "name: x-key, rate"},
-		{name: "equal rates by a field and by the address", rules: table + "http-request track-sc1 hdr(x-key)\n" + track + limit + "\nhttp-request deny if { sc1_http_req_rate gt 30 }", has: "{key: header, name: x-key"},
+		{name: "equal rates by a field and by the address", rules: table + "http-request track-sc1 hdr(x-key)\n" + track + limit + "\nhttp-request deny if { sc1_http_req_rate gt 30 }", has: ", key: header, name: x-key"},
 		{name: "networks are allowed later", rules: table + track + limit + "\nhttp-request allow if { src 10.0.0.0/8 }", has: "refusal_status: 403}"},
 		{name: "a path is allowed before", rules: table + track + "\nhttp-request allow if { path /up }" + limit, has: "path_exact: /up, pool: rest}\n      - {name: rest-2, pool: rest, limits: ["},
 		{name: "new connections of networks that are allowed", rules: opened + connects + "\nhttp-request allow if { src 10.0.0.0/8 }\nhttp-request deny if { sc0_conn_rate gt 9 }", has: "connection_burst: 9, exempt: ["},

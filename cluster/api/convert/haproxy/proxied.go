@@ -19,7 +19,7 @@ func hasPortMark(s string) bool {
 
 // withPorts puts texts in the places of dst_port and fc_dst_port.
 func withPorts(s, named, own string) string {
-	return strings.NewReplacer(portMark, named, ownPortMark, own).Replace(s)
+	return strings.ReplaceAll(strings.ReplaceAll(s, portMark, named), ownPortMark, own)
 }
 
 // withPorts puts the listener's ports into a text.

@@ -131,12 +131,10 @@ func (c *converter) sample(s *section, expression string) (sample, error) {
 		}
 		return e, err
 	}
-	if counter, found := strings.CutPrefix(expression, "src,table_"); found && len(all) == 2 {
-		expression = "src_" + counter
-		first = calls(expression)[0]
-	}
-	if _, known := counters[counterOf(first.name)]; known {
-		return sample{on: over, name: expression}, nil
+	if last := all[len(all)-1].name; strings.HasPrefix(last, "table_") == (len(all) > 1) {
+		if _, known := counters[counterOf(last)]; known {
+			return sample{on: over, name: expression}, nil
+		}
 	}
 	e := sample{}
 	name := first.name

@@ -35,18 +35,18 @@ func TestNobodyGetsInWhomNginxRefuses(t *testing.T) {
 			name: "a password for files, and for the server that has what no file is for",
 			text: "limit_req_zone $binary_remote_addr zone=a:1m rate=5r/s; server { location / { return 404; }\n" +
 				"location /staff { auth_basic x; auth_basic_user_file a.htpasswd; limit_req zone=a; root /srv; try_files $uri @app; }\nlocation @app { proxy_pass http://192.0.2.8; } }",
-			want: []string{"files: {root: /srv, index: none}\n        limits:\n          - {rate: 5, burst: 1, refusal_status: 503}", "auth: {basic: {realm: x"},
+			want: []string{"files: {root: /srv, index: none}\n        limits:\n          - {zone: a, rate: 5, burst: 1, refusal_status: 503}", "auth: {basic: {realm: x"},
 		},
 		{
 			name: "the first limit of each kind counts",
 			text: "limit_req_zone $binary_remote_addr zone=a:1m rate=5r/s; limit_conn_zone $cookie_s zone=c:1m; limit_req_status 429; limit_conn_status 429;\n" +
 				"server { location / { limit_req zone=a; try_files /dev/null @app; } location @app { limit_req zone=a burst=70; limit_conn c 9; proxy_pass http://192.0.2.8; } }",
-			want: []string{"- {rate: 5, burst: 1}\n          - {key: cookie, name: s, without_key: unlimited, requests: 9}\n"}, never: "burst: 71",
+			want: []string{"- {zone: a, rate: 5, burst: 1}\n          - {zone: c, key: cookie, name: s, without_key: unlimited, requests: 9}\n"}, never: "burst: 71",
 		},
 		{
 			name: "a limit for each value of a parameter",
 			text: "limit_req_zone $arg_token zone=a:1m rate=5r/s; server { location / { limit_req zone=a; proxy_pass http://192.0.2.8; } }",
-			want: []string{"{key: query, name: token, without_key: unlimited, rate: 5,"},
+			want: []string{"{zone: a, key: query, name: token, without_key: unlimited, rate: 5,"},
 		},
 		{
 			name: "a login that is missing has to be written before the document can be applied",

@@ -143,7 +143,7 @@ func (s *site) resolved(p place, text string, each func(p place, value string)) 
 		s.byMap(p, s.maps["$"+name], name, func(p place) { s.resolved(p, text, each) })
 		return
 	}
-	value, ok := p.vars.text(strings.ReplaceAll(text, "$binary_remote_addr", "$remote_addr")) // Both tell the same clients apart.
+	value, ok := p.vars.text(withAddress(text))
 	if !ok {
 		value = unknown
 	}

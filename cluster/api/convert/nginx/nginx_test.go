@@ -89,7 +89,7 @@ server { location / { limit_req zone=a; proxy_pass http://192.0.2.9:80; } }`
 			t.Fatal(err)
 		}
 		document, err := draft.Document([]netip.Addr{netip.MustParseAddr("192.0.2.1")})
-		if err != nil || strings.Contains(string(document), "{rate: 5") != limited {
+		if err != nil || strings.Contains(string(document), "{zone: a, rate: 5") != limited {
 			t.Errorf("%s: %v\n%s", state, err, document)
 		}
 	}
@@ -252,7 +252,7 @@ func TestALimitKeepsItsStatus(t *testing.T) {
 			t.Fatal(err)
 		}
 		document, err := draft.Document([]netip.Addr{netip.MustParseAddr("192.0.2.1")})
-		if err != nil || !strings.Contains(string(document), "{rate: 5, burst: 1"+want) {
+		if err != nil || !strings.Contains(string(document), "{zone: a, rate: 5, burst: 1"+want) {
 			t.Errorf("with %q: %v\n%s", setting, err, document)
 		}
 	}

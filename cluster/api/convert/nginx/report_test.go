@@ -31,7 +31,7 @@ func TestWhatDiffersIsReported(t *testing.T) {
 		{"a name for TLS from the request", "location / { proxy_ssl_server_name on; proxy_ssl_name $host; proxy_pass https://app; }", "a pool uses one fixed TLS server name"},
 		{"a hash of two cookies", "location / { proxy_pass http://a; } } upstream a { hash $cookie_a$cookie_b; server b; } server { listen 81;", "it can also hash the path, a header or a cookie"},
 		{"a limit for what has no file", "root /srv; location / { try_files $uri @a; } location @a { limit_req zone=a;" + pass + "} } limit_req_zone $remote_addr zone=a:1m rate=1r/s; server { listen 81;", "in Pharos, this limit also counts requests for the files that nginx serves before it reaches this location"},
-		{"a limit by two things", "location / { limit_req zone=a;" + pass + "} } limit_req_zone $http_a$uri zone=a:1m rate=1r/s; server { listen 81;", "a limit can count by only one variable, not by"},
+		{"a limit by two values of the client", "location / { limit_req zone=a;" + pass + "} } limit_req_zone $http_a$cookie_b zone=a:1m rate=1r/s; server { listen 81;", "but not by $http_a$cookie_b"},
 		{"redirects to a site that the request names", "location / { proxy_redirect http://192.0.2.9/ https://$http_x/;" + pass + "}", "without variables"},
 		{"a prefix for redirects, and not for cookies", "location /a/ { proxy_redirect http://$host/ /a/; proxy_pass http://b/; }", "rewrite.reverse also adds the prefix to cookie paths"},
 		{"a file without its ETag by nginx itself", "root /srv; etag off;", "Pharos always sends an ETag for files and answers matching conditional requests with 304"},

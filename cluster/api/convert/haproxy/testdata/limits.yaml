@@ -21,7 +21,7 @@ listeners:
     unreachable_status: 503
     path_normalization: keep_slashes
     routes:
-      - {name: web, path_exact: /login, pool: web, limits: [{rate: 2, burst: 20}]}
+      - {name: web, path_exact: /login, pool: web, limits: [{zone: web, rate: 2, burst: 20}]}
   # Whoever searches for pages that are not there has to pause.
   - name: shop
     vip: vip-1
@@ -31,7 +31,7 @@ listeners:
     timeouts: {idle: 20s, exchange: 20s}
     unreachable_status: 503
     routes:
-      - {name: shop, pool: shop, limits: [{rate: 2, burst: 20, status: ["400-499"], refusal_status: 403}]}
+      - {name: shop, pool: shop, limits: [{zone: shop, rate: 2, burst: 20, status: ["400-499"], refusal_status: 403}]}
   # Whoever floods the API stays out for half an hour.
   - name: api
     vip: vip-1

@@ -16,7 +16,7 @@ listeners:
         path_exact: /missing.html
         files: {root: /srv/errors, not_found: /missing.html}
         limits:
-          - {requests: 100, refusal_status: 503}
+          - {zone: perip, requests: 100, refusal_status: 503}
         compress: {encodings: [gzip], types: ["*/*"], min_size: 1000}
       - name: status
         path_regex: "/status.*"
@@ -29,14 +29,14 @@ listeners:
         pool: news
         variables: true
         limits:
-          - {requests: 100, refusal_status: 503}
+          - {zone: perip, requests: 100, refusal_status: 503}
         rewrite: {host: "${host}"}
       - name: text
         path_regex: "/text.*"
         pool: news
         variables: true
         limits:
-          - {requests: 100, refusal_status: 503}
+          - {zone: perip, requests: 100, refusal_status: 503}
         rewrite:
           host: "${host}"
           response_body: {replace: [{from: "http://", to: "https://", ignore_case: true, once: true}]}
@@ -45,7 +45,7 @@ listeners:
         pool: news
         variables: true
         limits:
-          - {requests: 100, refusal_status: 503}
+          - {zone: perip, requests: 100, refusal_status: 503}
         rewrite: {host: "${host}", response_headers: {remove: [X-Powered-By]}, success_headers: {add: {X-Cache: news}}}
         compress: {encodings: [gzip], types: ["*/*"], min_size: 1000}
         cache:

@@ -45,7 +45,7 @@ listeners:
         path_exact: /api/login
         pool: app
         limits:
-          - {rate: 500, burst: 51, refusal_status: 503}
+          - {zone: login, rate: 500, burst: 51, refusal_status: 503}
         rewrite:
           response_headers:
             add: {Strict-Transport-Security: "max-age=31536000; includeSubDomains", X-Frame-Options: SAMEORIGIN}

@@ -289,7 +289,7 @@ listeners:
         path_regex: "/login.*"
         pool: login
         limits:
-          - {rate: 5000, burst: 2001, refusal_status: 503}
+          - {zone: login, rate: 5000, burst: 2001, refusal_status: 503}
         rewrite: {host: "login:9000", reverse: true}
       - {name: root, pool: login, rewrite: {host: "login:9000", reverse: true}}
   # As long as the page is there, it is all that clients see.
