@@ -146,14 +146,7 @@ func httpTerms(l registry.Listener) site.HTTP {
 	if s := l.HSTS; s != nil {
 		h.HSTS = hsts(*s)
 	}
-	for _, page := range l.ErrorPages {
-		for _, status := range page.Status {
-			if h.Pages == nil {
-				h.Pages = make(map[int]site.Page)
-			}
-			h.Pages[status] = site.Page{Type: page.ContentType, Body: []byte(page.Body)}
-		}
-	}
+	h.Pages = pagesByStatus(l.ErrorPages)
 	return h
 }
 

@@ -154,8 +154,8 @@ func TestTermsOfHTTP(t *testing.T) {
 	if got, want := string(c.Listeners[0].HTTP.HSTS), "max-age=31536000; includeSubDomains; preload"; got != want {
 		t.Errorf("HSTS = %q, want %q", got, want)
 	}
-	page := site.Page{Type: "text/html; charset=utf-8", Body: []byte("<h1>Sorry</h1>\n<p>We are back soon.</p>\n")}
-	if diff := cmp.Diff(map[int]site.Page{502: page, 503: page}, c.Listeners[0].HTTP.Pages); diff != "" {
+	page := step.Page{Type: "text/html; charset=utf-8", Body: []byte("<h1>Sorry</h1>\n<p>We are back soon.</p>\n")}
+	if diff := cmp.Diff(map[int]step.Page{502: page, 503: page}, c.Listeners[0].HTTP.Pages); diff != "" {
 		t.Errorf("pages (-want +got):\n%s", diff)
 	}
 	if !c.Listeners[0].RoutesListed || c.Listeners[1].RoutesListed {

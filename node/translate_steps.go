@@ -64,21 +64,13 @@ func routeSteps(r registry.Route) []step.Step {
 	}
 	if len(r.ErrorPages) > 0 {
 		out := &step.ServerPages{}
-		for _, page := range r.ErrorPages {
-			for _, status := range page.Status {
-				out.Add(status, page.ContentType, []byte(page.Body))
-			}
+		for status, page := range pagesByStatus(r.ErrorPages) {
+			out.Add(status, page)
 		}
 		steps = append(steps, out)
 	}
 	if len(r.FailurePages) > 0 {
-		out := &step.FailurePages{Pages: map[int]step.FailurePage{}}
-		for _, page := range r.FailurePages {
-			for _, status := range page.Status {
-				out.Pages[status] = step.FailurePage{Type: []byte(page.ContentType), Body: []byte(page.Body)}
-			}
-		}
-		steps = append(steps, out)
+		steps = append(steps, &step.FailurePages{Pages: pagesByStatus(r.FailurePages)})
 	}
 	if d := r.Redirect; d != nil {
 		out := &step.Redirect{Status: d.Status, Scheme: d.Scheme, Host: d.Host, Port: d.Port, Path: d.Path, Headers: fields(d.Headers)}
@@ -167,4 +159,19 @@ func fields(m map[string]string) []http1.Field {
 // respondStep translates a fixed response whose texts are literal, without variables.
 func respondStep(a *registry.Respond) *step.Respond {
 	return &step.Respond{Status: a.Status, Type: a.ContentType, Body: []byte(a.Body), Headers: fields(a.Headers), Close: a.Close}
+}
+
+// pagesByStatus translates error pages. It returns nil if there are none.
+func pagesByStatus(pages []registry.ErrorPage) map[int]step.Page {
+	if len(pages) == 0 {
+		return nil
+	}
+	all := map[int]step.Page{}
+	for _, p := range pages {
+		page := step.Page{Type: p.ContentType, Body: []byte(p.Body), Status: p.NewStatus, Fields: fields(p.Headers)}
+		for _, status := range p.Status {
+			all[status] = page
+		}
+	}
+	return all
 }

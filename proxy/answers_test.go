@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"compress/gzip"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -11,7 +12,6 @@ import (
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/proxytest"
-	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/step"
 	"github.com/pharos-lb/pharos/proxy/step/compress"
 )
@@ -27,11 +27,11 @@ func TestTextsOfTheConfigurationAreCompressed(t *testing.T) {
 	l := &config.Listeners[0]
 	long := func(name string) []byte { return []byte(strings.Repeat("<p>"+name, 1000)) }
 	fixed, lost, replaced := &step.Respond{Status: 200, Type: "text/html", Body: long("fixed"), Headers: []http1.Field{step.Field("ETag", `"1"`)}}, long("lost"), long("replaced")
-	l.HTTP.Pages = map[int]site.Page{404: {Type: "text/html", Body: lost}}
+	l.HTTP.Pages = map[int]step.Page{404: {Type: "text/html", Body: lost}}
 	general := compress.Step{Codings: []compress.Coding{compress.Gzip}, Types: []string{"text/*"}, MinSize: 1024}
 	l.Steps = []step.Step{general.Answers(fixed.Body, lost)}
 	pages := &step.ServerPages{}
-	pages.Add(http.StatusTeapot, "text/html; charset=utf-8", replaced)
+	pages.Add(http.StatusTeapot, step.Page{Type: "text/html; charset=utf-8", Body: replaced})
 	own := general
 	own.Pages = map[int]compress.Page{http.StatusTeapot: {Type: "text/html; charset=utf-8", Size: int64(len(replaced))}}
 	l.Pool, l.Routes = "", []Route{
@@ -119,8 +119,8 @@ func TestARouteHasItsOwnPageForFailures(t *testing.T) {
 	})
 	config.Pools = append(config.Pools, Pool{Name: "empty"})
 	l := &config.Listeners[0]
-	l.HTTP.Pages = map[int]site.Page{503: {Type: "text/plain", Body: []byte("listener")}}
-	own := []step.Step{&step.FailurePages{Pages: map[int]step.FailurePage{503: {Type: []byte("text/html"), Body: []byte("route")}}}}
+	l.HTTP.Pages = map[int]step.Page{503: {Type: "text/plain", Body: []byte("listener")}}
+	own := []step.Step{&step.FailurePages{Pages: map[int]step.Page{503: {Type: "text/html", Body: []byte("route")}}}}
 	l.Pool, l.Routes = "empty", []Route{
 		{Name: "route", Match: route.Rule{Path: "/route", PathKind: route.Exact}, Steps: own, Targets: []Target{{Pool: "empty", Weight: 1}}},
 		{Name: "server", Match: route.Rule{Path: "/server", PathKind: route.Exact}, Steps: own, Targets: []Target{{Pool: "web", Weight: 1}}},
@@ -130,6 +130,45 @@ func TestARouteHasItsOwnPageForFailures(t *testing.T) {
 		for _, who := range []string{"route", "server", "listener"} {
 			if status, body := get(t, c, "https://"+listening(p)+"/"+who); status != http.StatusServiceUnavailable || body != who {
 				t.Errorf("/%s: %d %q", who, status, body)
+			}
+		}
+	})
+}
+
+func TestAPageHasItsOwnStatusAndFields(t *testing.T) {
+	config := oneHTTPS(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Cache-Control", "private")
+		w.WriteHeader(http.StatusServiceUnavailable)
+	})
+	config.Pools = append(config.Pools, Pool{Name: "empty"})
+	page := func(status int) step.Page {
+		return step.Page{Type: "text/plain", Body: []byte("page"), Status: status, Fields: []http1.Field{step.Field("cache-control", fmt.Sprint("max-age=", status))}}
+	}
+	to := func(path, pool string, s step.Step) Route {
+		return Route{Name: path[1:], Match: route.Rule{Path: path}, Steps: []step.Step{s}, Targets: []Target{{Pool: pool, Weight: 1}}}
+	}
+	l, ofServers := &config.Listeners[0], &step.ServerPages{}
+	ofServers.Add(503, page(410))
+	l.HTTP.Pages = map[int]step.Page{503: page(200)}
+	l.Pool, l.Routes = "empty", []Route{
+		to("/route", "empty", &step.FailurePages{Pages: map[int]step.Page{503: page(404)}}),
+		to("/plain", "empty", &step.FailurePages{Pages: map[int]step.Page{503: {Type: "text/plain", Body: []byte("plain")}}}),
+		to("/server", "web", ofServers),
+	}
+	p := start(t, config)
+	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+		for path, want := range map[string]string{
+			"/listener": "200 OK [max-age=200] page", "/route": "404 Not Found [max-age=404] page",
+			"/plain": "503 Service Unavailable [no-store] plain", "/server": "410 Gone [max-age=410] page",
+		} {
+			res, err := c.Get("https://" + listening(p) + path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			body, err := io.ReadAll(res.Body)
+			_ = res.Body.Close()
+			if got := fmt.Sprintf("%s %s %s", res.Status, res.Header["Cache-Control"], body); err != nil || got != want {
+				t.Errorf("%s got %q (error: %v), want %q", path, got, err, want)
 			}
 		}
 	})
@@ -157,7 +196,7 @@ func TestAListenerLimitsNewConnectionsAndNotTheirRequests(t *testing.T) {
 func TestAListenerChoosesTheStatusForServersThatCannotBeReached(t *testing.T) {
 	c := oneListener(HTTP, Server{Name: "a", Address: deadAddress(t), Weight: 1})
 	c.Listeners[0].HTTP.Unreachable = 503
-	c.Listeners[0].HTTP.Pages = map[int]site.Page{503: {Type: "text/plain", Body: []byte("back soon")}}
+	c.Listeners[0].HTTP.Pages = map[int]step.Page{503: {Type: "text/plain", Body: []byte("back soon")}}
 	if status, body := get(t, client(t), "http://"+listening(start(t, c))+"/"); status != 503 || body != "back soon" {
 		t.Errorf("got %d %q, want the page for 503", status, body)
 	}

@@ -17,7 +17,6 @@ import (
 	"github.com/pharos-lb/pharos/proxy/accesslog"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/proxytest"
-	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/step"
 	"github.com/pharos-lb/pharos/proxy/step/files"
 	"github.com/pharos-lb/pharos/proxy/step/waf"
@@ -34,7 +33,7 @@ func firewalled(t *testing.T, h http.HandlerFunc) Config {
 	watching.Block = false
 	l := &config.Listeners[0]
 	l.HTTP.Log = true
-	l.HTTP.Pages = map[int]site.Page{403: {Type: "text/html", Body: []byte("<p>Sorry. Tell us ${request.id}.</p>")}}
+	l.HTTP.Pages = map[int]step.Page{403: {Type: "text/html", Body: []byte("<p>Sorry. Tell us ${request.id}.</p>")}}
 	l.Unrouted = []step.Step{&waf.Step{Config: c, Field: "waf"}}
 	l.Routes = []Route{{
 		Name: "watched", Match: route.Rule{Path: "/watched", PathKind: route.Prefix}, Targets: []Target{{Pool: "web", Weight: 1}},

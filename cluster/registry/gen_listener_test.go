@@ -67,6 +67,7 @@ func (g *generator) listener(name, vip string, port uint16) Listener {
 			}
 		}
 	}
+	withBodies(l.ErrorPages)
 	for i := range l.ErrorPages {
 		l.ErrorPages[i].Status = []int{400 + i, 500 + i}
 	}

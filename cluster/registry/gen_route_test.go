@@ -93,6 +93,8 @@ func (g *generator) mendRoute(r *Route, i int) {
 		}
 	}
 	r.ErrorPages = slices.DeleteFunc(r.ErrorPages, func(e ErrorPage) bool { return len(e.Status) == 0 })
+	withBodies(r.ErrorPages)
+	withBodies(r.FailurePages)
 	for i := range r.FailurePages {
 		r.FailurePages[i].Status = []int{502 + i}
 	}
@@ -269,6 +271,15 @@ func (g *generator) mendAuth(a *Auth) {
 	default:
 		for name, value := range a.Forward.RequestHeaders {
 			a.Forward.RequestHeaders[name] = strings.ReplaceAll(value, "$", "$$")
+		}
+	}
+}
+
+// withBodies removes the new statuses that a page cannot have.
+func withBodies(pages []ErrorPage) {
+	for i := range pages {
+		if !HasBody(pages[i].NewStatus) {
+			pages[i].NewStatus = 0
 		}
 	}
 }

@@ -389,13 +389,6 @@ type ListenerTimeouts struct {
 	Tunnel   time.Duration `json:"tunnel" default:"1h" for:"http https" range:"10ms..168h"`    // how long an upgraded connection may carry no data
 }
 
-// ErrorPage replaces the body of an error that the proxy itself generates.
-type ErrorPage struct {
-	Status      []int  `json:"status" required:"true" range:"400..599" least:"have at least one status" max:"200"`
-	ContentType string `json:"content_type" default:"text/html" format:"media_type"`
-	Body        string `json:"body" max:"65536"`
-}
-
 // Pools returns the names of the pools to which the listener sends requests, each once and in
 // the order of the document. It leaves out the pools of mirrors.
 func (l Listener) Pools() []string {

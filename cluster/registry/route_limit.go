@@ -66,6 +66,9 @@ const (
 )
 
 func (l *RouteLimit) resolve() {
+	if l.Key == RouteKeyAll {
+		l.IPv6Prefix = 0 // Its default has no effect here.
+	}
 	if l.Rate > 0 {
 		orDefault(&l.Burst, max(int(math.Ceil(l.Rate)), 1))
 	}

@@ -78,7 +78,7 @@ func (c *checker) respond(p string, r *Respond) {
 	if r == nil {
 		return
 	}
-	if (r.Status == 204 || r.Status == 205 || r.Status == 304) && r.Body != "" {
+	if !HasBody(r.Status) && r.Body != "" {
 		c.add(p+".body", "cannot be used with status %d, which has no body (RFC 9110 15)", r.Status)
 	}
 	if r.Body == "" && c.sure(p+".body") {
@@ -98,27 +98,6 @@ func (c *checker) routeErrors(p string, r *Route) {
 		statuses[i] = e.Status
 	}
 	c.onceEach(p+".error_pools", statuses, "pool")
-}
-
-// errorPages refuses a second page for a status.
-func (c *checker) errorPages(p string, pages []ErrorPage) {
-	statuses := make([][]int, len(pages))
-	for i, e := range pages {
-		statuses[i] = e.Status
-	}
-	c.onceEach(p, statuses, "page")
-}
-
-// failurePages also refuses the statuses that the proxy does not answer with for servers that fail.
-func (c *checker) failurePages(p string, pages []ErrorPage) {
-	c.errorPages(p, pages)
-	for i, e := range pages {
-		for j, status := range e.Status {
-			if at := element(element(p, i)+".status", j); (status < 502 || status > 504) && c.sure(at) {
-				c.add(at, "is %d, must be 502, 503 or 504: for other statuses, use error_pages of the listener", status)
-			}
-		}
-	}
 }
 
 // onceEach refuses a status that two elements of a list have.

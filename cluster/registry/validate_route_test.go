@@ -10,6 +10,8 @@ func TestRoutesThatAreRefused(t *testing.T) {
 	for _, tt := range []struct{ route, want string }{
 		{`host_regex: "(", pool: app`, `listeners[0].routes[0].host_regex: is "(", which is not a regular expression (RE2)`},
 		{`pool: app, limits: [{key: adress, rate: 1}]`, `listeners[0].routes[0].limits[0].key: is "adress", must be address, header, cookie, token, query, header_address or all`},
+		{`pool: app, error_pages: [{status: [404], new_status: 204}]`, "listeners[0].routes[0].error_pages[0].new_status: is 204, which cannot have a page"},
+		{`pool: app, failure_pages: [{status: [502], headers: {vary: a}}]`, "listeners[0].routes[0].failure_pages[0].headers.vary: is set by the proxy"},
 		{`pool: app, limits: [{key: all, rate: 1, ban: 1m}]`, "listeners[0].routes[0].limits[0].ban: works with a key other than all only"},
 		{`pool: app, limits: [{per: [url], rate: 1}]`, `listeners[0].routes[0].limits[0].per[0]: is "url", must be host, path or query`},
 		{`pool: app, limits: [{zone: a, rate: 1}, {zone: a, rate: 1}]`, `listeners[0].routes[0].limits[1].zone: is "a", which this route has already`},

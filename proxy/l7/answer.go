@@ -42,7 +42,10 @@ func (a *answer) head(res *http1.Response) {
 		a.timed(res.Status)
 	}
 	if x.steps.effects != nil {
-		x.steps.effects.respond(x, res)
+		if status := x.steps.effects.respond(x, res); status != 0 {
+			res = new(*res) // The caller goes on with the server's head.
+			res.Status, res.Reason = status, []byte(reasonPhrase(status))
+		}
 	}
 	x.down.head(res)
 }

@@ -30,7 +30,7 @@ const (
 // kinds returns one step of each kind.
 func kinds(which int) (all []step.Step) {
 	pages := &step.ServerPages{}
-	pages.Add(404, "text/plain", []byte("page"))
+	pages.Add(404, step.Page{Type: "text/plain", Body: []byte("page")})
 	ready := make(chan struct{})
 	close(ready)
 	for i, s := range []step.Step{shouting{}, pages, &laborious{ready}, judging{}, &bodyReader{most: 3}, &readsBody{}} {

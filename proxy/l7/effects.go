@@ -1,6 +1,7 @@
 package l7
 
 import (
+	"cmp"
 	"net/netip"
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
@@ -67,11 +68,12 @@ func (w *worker) recycleEffects(p *effects) {
 	w.spareEffects = append(w.spareEffects, p)
 }
 
-// respond shows the head of x's response to the steps that asked for it.
-func (p *effects) respond(x *exchange, res *http1.Response) {
+// respond shows the head of x's response to the steps that asked for it. It returns their status for the client, or 0.
+func (p *effects) respond(x *exchange, res *http1.Response) (status int) {
 	slow, always := false, false
 	for _, r := range p.responders {
 		wanted := r.Response(res)
+		status = cmp.Or(status, wanted.Status)
 		if wanted.Edits != nil {
 			p.responseEdits = append(p.responseEdits, wanted.Edits)
 		}
@@ -88,7 +90,7 @@ func (p *effects) respond(x *exchange, res *http1.Response) {
 		}
 	}
 	if len(p.response) == 0 {
-		return
+		return status
 	}
 	p.recoded = true
 	if res.Body == http1.NoBody && (!always || x.request.isHead || res.Status == 204 || res.Status == 304) {
@@ -96,12 +98,13 @@ func (p *effects) respond(x *exchange, res *http1.Response) {
 		p.recoded = x.request.isHead || res.Status == 304
 		p.response.clear()
 		p.response = p.response[:0]
-		return
+		return status
 	}
 	res.Body = http1.Chunked
 	if slow {
 		p.offload = &offload{x: x, p: p}
 	}
+	return status
 }
 
 // needsBody reports whether steps take part in the response's body, so that it has to pass

@@ -90,7 +90,7 @@ func (w *worker) failure(status int, why reason, retryAfter int, id string, h *s
 	}
 	if page, ok := h.Pages[status]; ok {
 		a.Add("Content-Type", page.Type)
-		a.Body = page.Body
+		a.Page, a.Body = page, page.Body
 		if bytes.Contains(page.Body, idInPage) {
 			a.Body = bytes.ReplaceAll(page.Body, idInPage, []byte(cmp.Or(id, "-")))
 		}
@@ -117,9 +117,9 @@ func addProxyStatus(a *step.Answer, why reason) {
 	}
 }
 
-// sized adds the length of the answer's body (RFC 9110 section 8.6).
+// sized finishes an answer, and adds the length of its body (RFC 9110 section 8.6).
 func sized(a *step.Answer) *step.Answer {
-	if a.Status == 204 || a.Status == 304 {
+	if a.Finish(); a.Status == 204 || a.Status == 304 {
 		a.Body = nil
 		return a
 	}

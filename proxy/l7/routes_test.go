@@ -34,7 +34,7 @@ func TestPagesForServersErrors(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			pages := &step.ServerPages{}
-			pages.Add(500, "text/html", []byte("<p>sorry!"))
+			pages.Add(500, step.Page{Type: "text/html", Body: []byte("<p>sorry!")})
 			r := newRig()
 			r.routes(t, site.Rule{Targets: r.targets(), Steps: []step.Step{pages}})
 			c := r.client()

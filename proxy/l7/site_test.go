@@ -147,7 +147,7 @@ func TestAnswersOfTheProxy(t *testing.T) {
 			"Content-Type: text/plain; charset=utf-8", "Content-Length: 14",
 		}, "404 Not Found\n"},
 		{"with a page of the site's", func(s *site.Site) {
-			s.Pool, s.HTTP.Pages = nil, map[int]site.Page{404: {Type: "text/html", Body: []byte("<p>gone")}}
+			s.Pool, s.HTTP.Pages = nil, map[int]step.Page{404: {Type: "text/html", Body: []byte("<p>gone")}}
 		}, nil, get, []string{
 			"HTTP/1.1 404 Not Found", "Cache-Control: no-store", `Proxy-Status: pharos; error=destination_not_found; details="no-route"`,
 			"Content-Type: text/html", "Content-Length: 7",

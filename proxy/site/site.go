@@ -114,7 +114,7 @@ type HTTP struct {
 	// HSTS is the value of Strict-Transport-Security (RFC 6797); empty: none.
 	HSTS []byte
 	// Pages replace the bodies of the proxy's own answers, by status.
-	Pages map[int]Page
+	Pages map[int]step.Page
 
 	Log bool // write to the access log
 	// LogFormat is how the lines are written; nil: JSON with the usual fields. It needs Noted, which are parts of
@@ -147,12 +147,6 @@ const (
 	KeepUnderscores   Underscores = "keep"
 	RefuseUnderscores Underscores = "refuse" // 400
 )
-
-// Page is the body of a response that the proxy itself makes.
-type Page struct {
-	Type string // Content-Type
-	Body []byte
-}
 
 // ErrorPool is a pool that answers in place of another one.
 type ErrorPool struct {

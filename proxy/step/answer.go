@@ -12,13 +12,14 @@ type Answer struct {
 	Fields []http1.Field // without those that frame the body
 	Body   []byte        // HEAD requests do not get it
 	Close  bool          // the client gets nothing: its connection is closed
+	Page   Page          // the error page that it shows, if any; see Finish
 
 	text []byte
 }
 
 // Reset makes a an answer without fields and body.
 func (a *Answer) Reset(status int) {
-	a.Status, a.Fields, a.Body, a.Close, a.text = status, a.Fields[:0], nil, false, a.text[:0]
+	*a = Answer{Status: status, Fields: a.Fields[:0], text: a.text[:0]}
 }
 
 // Add adds a field. Its value consists of the given parts, which are copied.

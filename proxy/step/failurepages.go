@@ -4,13 +4,10 @@ import "github.com/pharos-lb/pharos/proxy/l7/http1"
 
 // FailurePages is a step that replaces the bodies of the errors that the proxy itself generates.
 type FailurePages struct {
-	Pages map[int]FailurePage // by status
+	Pages map[int]Page // by status
 	// Encoder is the step whose Encode this step overrides. It gets the answer afterwards; nil: there is none.
 	Encoder Step
 }
-
-// FailurePage is one page. It is the same for all requests.
-type FailurePage struct{ Type, Body []byte }
 
 // Request implements [Step].
 func (f *FailurePages) Request(r Request) Result {
@@ -30,10 +27,10 @@ func (f *FailurePages) replace(a *Answer) {
 	if !found {
 		return
 	}
-	a.Body = page.Body
+	a.Page, a.Body = page, page.Body
 	for i := range a.Fields {
 		if http1.EqualFold(a.Fields[i].Name, "content-type") {
-			a.Fields[i].Value = page.Type
+			a.Fields[i].Value = a.Text(page.Type)
 		}
 	}
 }

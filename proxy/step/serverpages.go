@@ -9,17 +9,18 @@ type ServerPages struct {
 
 // serverPage is one page. It is the same for all requests.
 type serverPage struct {
-	body  []byte
-	edits Edits
+	status int
+	body   []byte
+	edits  Edits
 }
 
 // Add registers a page that replaces the bodies of responses with the given status.
-func (s *ServerPages) Add(status int, mediaType string, body []byte) {
+func (s *ServerPages) Add(status int, page Page) {
 	if s.pages == nil {
 		s.pages = map[int]*serverPage{}
 	}
-	s.pages[status] = &serverPage{body: body, edits: Edits{
-		Set: []http1.Field{Field("Content-Type", mediaType)},
+	s.pages[status] = &serverPage{status: page.Status, body: page.Body, edits: Edits{
+		Set: append([]http1.Field{Field("Content-Type", page.Type)}, page.Fields...),
 		// These fields describe the body that the server sent (RFC 9110 sections 8 and 14).
 		Remove: []string{"Content-Encoding", "Content-Language", "Content-Location", "Content-Disposition", "Content-MD5", "Content-Digest", "Repr-Digest", "ETag", "Last-Modified", "Accept-Ranges", "Content-Range"},
 	}}
@@ -34,7 +35,7 @@ func (s *ServerPages) Response(head *http1.Response) Response {
 	if page == nil {
 		return Response{}
 	}
-	return Response{Edits: &page.edits, Body: page, Always: true}
+	return Response{Edits: &page.edits, Body: page, Always: true, Status: page.status}
 }
 
 // Next implements [Body]: the page replaces everything that the server sends.

@@ -22,6 +22,9 @@ const (
 // FromPCRE rewrites the parts of a regex that RE2 spells differently from PCRE, which the old load balancers use. fold
 // says that letter case does not count. The result can still have parts that RE2 refuses, such as a back-reference.
 func FromPCRE(regex string, fold bool) (string, error) {
+	if len(regex) > 1 && regex[0] == '^' && strings.Contains("*+?", regex[1:2]) { // RE2 accepts this, and PCRE does not.
+		return "", fmt.Errorf("%c has nothing to repeat after ^: put a dot before it", regex[1])
+	}
 	if !hasEscapeOf(regex, "QZhve23") && !strings.Contains(regex, "(?") {
 		return inCharacters(regex, fold)
 	}

@@ -46,7 +46,7 @@
         log_fields: {user: "${header.X-User}", tls: "${tls.version}"}
         retry_on: [502, 503]
         failure_pages:
-          - {status: [502, 503], content_type: text/html, body: <h1>The shop is back soon</h1>}
+          - {status: [502, 503], content_type: text/html, body: <h1>The shop is back soon</h1>, new_status: 503, headers: {Retry-After: "120"}}
         error_pools: [{status: [404], pool: shadow, path: /index.html}]
         error_pages:
           - {status: [500], content_type: text/html, body: <h1>Sorry</h1>}

@@ -99,10 +99,12 @@ func (c *converter) refuse(s *section, l *convert.Listener, line *directive.Dire
 		response.Body = escape(response.Body)
 	}
 	does := respond(label, response)
-	if response.Body == "" && name != "return" {
+	if response.Body == "" && name != "return" && !slices.Contains(args, "errorfile") {
 		does.answer = func(b *builder, r *registry.Route) string {
 			page := b.standard(s, response.Status)
-			page.Body, page.Headers = escape(page.Body), response.Headers
+			if page.Body = escape(page.Body); response.Headers != nil {
+				page.Headers = response.Headers
+			}
 			return respond(label, page).answer(b, r)
 		}
 	}
@@ -157,7 +159,7 @@ func (c *converter) content(s *section, args []string, r *registry.Respond, form
 			if err != nil {
 				return unable(err.Error())
 			}
-			r.Status, r.ContentType, r.Body = page.Status[0], page.ContentType, page.Body
+			r.Status, r.ContentType, r.Body, r.Headers = page.Status[0], page.ContentType, page.Body, page.Headers
 		case "hdr":
 			if i+1 >= len(args) {
 				return unable("the value of the header is missing")
@@ -184,7 +186,7 @@ func (c *converter) content(s *section, args []string, r *registry.Respond, form
 		}
 	}
 	switch {
-	case r.Status == 204 || r.Status == 304 || r.Status == 205:
+	case !registry.HasBody(r.Status):
 		r.Body = ""
 	case len(r.Body) > allowed.Body:
 		return unable(fmt.Sprintf("the body is limited to %d KiB: use the route's files setting for a larger one", allowed.Body>>10))

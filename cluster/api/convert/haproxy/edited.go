@@ -3,6 +3,7 @@ package haproxy
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -247,6 +248,14 @@ func (c *changes) ownHeaders(r *registry.Route) {
 		to, response = &r.Respond.Headers, c.ownResponse(r.Respond.Status)
 	default:
 		return
+	}
+	*to = maps.Clone(*to) // Other routes may have the same page.
+	maps.DeleteFunc(*to, func(name, _ string) bool {
+		_, replaced := response.set[strings.ToLower(name)]
+		return replaced || slices.ContainsFunc(response.remove, func(removed string) bool { return strings.EqualFold(removed, name) })
+	})
+	if len(*to) == 0 {
+		*to = nil
 	}
 	for _, edits := range []map[string][2]string{response.set, response.add} {
 		for _, one := range edits {

@@ -67,7 +67,8 @@ var unneeded = map[string]string{
 	"id": process, "guid": process, "mode": "", "acl": "no rule uses it", "timeout": "this timeout applies to nothing in this section", "contimeout": "this timeout applies to nothing in this section",
 	"clitimeout": "this timeout applies to nothing in this section", "srvtimeout": "this timeout applies to nothing in this section", "option forwarded": untouched, "default-server": "no section with servers uses it",
 	"ssl-default-bind-ciphers": "no listener uses these cipher suites", "ssl-default-bind-options": "no listener has TLS", "cookie": "no server has a cookie", "http-request": "no request reaches this rule",
-	"http-response": "no request reaches this rule", "default_backend": "an earlier rule matches all clients", "use_backend": "an earlier rule matches all clients", "errorfile": "no listener uses it", "redirect": "no request reaches this rule",
+	"http-response": "no request reaches this rule", "default_backend": "an earlier rule matches all clients", "use_backend": "an earlier rule matches all clients",
+	"errorfile": unusedPage, "errorloc": unusedPage, "errorloc302": unusedPage, "errorloc303": unusedPage, "redirect": "no request reaches this rule",
 	"close-spread-time": process, "h1-accept-payload-with-any-method": process, "issuers-chain-path": "each certificate in the document includes its full chain", "lua-prepend-path": "only Lua uses it",
 	"mworker-max-reloads": process, "no-memory-trimming": process, "pp2-never-send-local": process, "set-var": "only the rules that read this variable need to be converted", "set-var-fmt": "only the rules that read this variable need to be converted",
 	"ssl-load-extra-del-ext": process, "ssl-propquery": process, "ssl-provider": process, "ssl-provider-path": process, "thread-group": process, "declare": logs,
@@ -103,8 +104,8 @@ var impossible = map[string]string{
 	"lua-load": "Pharos does not run Lua: move the logic to a server, which a route can also call with auth.forward", "lua-load-per-thread": "Pharos does not run Lua: move the logic to a server, which a route can also call with auth.forward",
 	"filter": "Pharos has no filters: the closest route settings are cache, compress and auth.forward", "use-server": "a route selects a pool, not a server: create a pool with only this server",
 	"http-send-name-header": "Pharos sets headers before it chooses the server: give each server its own route and pool", "persist": "Pharos has no RDP cookie persistence: use balance source_hash",
-	"dispatch": "dispatch is not converted: add the address to a pool as a server", "errorloc": "Pharos cannot redirect on errors: use error_pages to set a page for each status", "errorloc302": "Pharos cannot redirect on errors: use error_pages to set a page for each status",
-	"errorloc303": "Pharos cannot redirect on errors: use error_pages to set a page for each status", "errorfiles": "the http-errors section is not in the file, or this line is in a backend: set error_pages on the listener", "monitor-net": "monitor-net is not converted: write a route with sources and respond",
+	"dispatch":   "dispatch is not converted: add the address to a pool as a server",
+	"errorfiles": "the http-errors section is not in the file, or this line is in a backend: set error_pages on the listener", "monitor-net": "monitor-net is not converted: write a route with sources and respond",
 	"disabled": "a listener or pool cannot be disabled: remove it from the document", "source": "Pharos cannot choose the source address: use send_proxy to tell servers the client's address", "tcp-response": "Pharos does not inspect the TCP data that servers send",
 	"stick": "this stick rule is not converted: use the pool's balance or persistence", "option http_proxy": "Pharos is not a forward proxy: list the servers in a pool", "fcgi-app": "Pharos does not support FastCGI: put an HTTP server in front of the application", "use-fcgi-app": "Pharos does not support FastCGI: put an HTTP server in front of the application",
 	"ssl-f-use": "this line is not converted: add the certificate to the listener's tls.certificates", "acme.scheduler": "ACME settings are not converted: use certificates.acme", "tcp-request content lua": "Pharos does not run Lua",
@@ -221,3 +222,5 @@ func (c *converter) noteDifferences(s *section) {
 		}
 	}
 }
+
+const unusedPage = "no listener uses it"

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"path/filepath"
 	"slices"
@@ -50,8 +51,8 @@ func (c *converter) page(name string, line *directive.Directive) (*registry.Erro
 	if !found || err != nil || !allowed.Status.Holds(response.StatusCode) {
 		return nil, fmt.Errorf("%s does not contain an HTTP response", name)
 	}
-	if response.Header.Get("Location") != "" {
-		return nil, fmt.Errorf("%s contains a redirect, but error pages cannot redirect", name)
+	if page.Headers, err = headersOfPage(response); err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	if kind := response.Header.Get("Content-Type"); kind != "" && registry.Unfit("media_type", kind) == "" {
 		page.ContentType = kind
@@ -61,6 +62,58 @@ func (c *converter) page(name string, line *directive.Directive) (*registry.Erro
 	}
 	page.Status, page.Body = []int{response.StatusCode}, string(body)
 	return page, nil
+}
+
+// headersOfPage returns the fields of a page that Pharos does not set by itself.
+func headersOfPage(page *http.Response) (headers map[string]string, err error) {
+	for _, name := range slices.Sorted(maps.Keys(page.Header)) {
+		value := strings.Join(page.Header[name], ", ")
+		switch {
+		case name == "Date" || !registry.FitsPage(name) && name != "Content-Encoding":
+			continue
+		case name == "Cache-Control" && value == "no-cache" && page.StatusCode >= http.StatusBadRequest:
+			continue // The pages of HAProxy's package have it, and Pharos sends no-store with its errors.
+		case name == "Content-Encoding", name == "Set-Cookie" && len(page.Header[name]) > 1, strings.Contains(value, "$"),
+			fits("header_value", value) != nil, len(headers) == allowed.RespondHeaders:
+			return nil, fmt.Errorf("the header %s cannot be converted for an error page", name)
+		case headers == nil:
+			headers = map[string]string{}
+		}
+		headers[name] = value
+	}
+	return headers, nil
+}
+
+// asPage returns a fixed response as a page. If its header fields cannot be converted, it reports that for the line.
+func (c *converter) asPage(line *directive.Directive, r registry.Respond) *registry.ErrorPage {
+	response := &http.Response{StatusCode: r.Status, Header: http.Header{}}
+	for name, value := range r.Headers {
+		response.Header.Set(name, value)
+	}
+	headers, err := headersOfPage(response)
+	if err != nil {
+		c.account.Say(line, convert.Lost, err.Error()+": give it a fixed value")
+	}
+	return &registry.ErrorPage{Status: []int{r.Status}, ContentType: r.ContentType, Body: r.Body, Headers: headers}
+}
+
+// replacing returns a page for some errors. Clients get the status that the page has had so far.
+func (c *converter) replacing(line *directive.Directive, page registry.ErrorPage, statuses ...int) *registry.ErrorPage {
+	if !registry.HasBody(page.Status[0]) {
+		c.account.Say(line, convert.Lost, fmt.Sprintf("an error page cannot have the status %d: set new_status to 200", page.Status[0]))
+	} else if !slices.Equal(statuses, page.Status) {
+		page.NewStatus = page.Status[0]
+	}
+	page.Status = statuses
+	return &page
+}
+
+// errorRedirects has the directives that redirect on an error, with the statuses that they send.
+var errorRedirects = map[string]int{"errorloc": 302, "errorloc302": 302, "errorloc303": 303}
+
+// isPage reports whether a line says what clients get for an error.
+func isPage(line *directive.Directive) bool {
+	return line.Words[0] == "errorfile" || line.Words[0] == "http-error" || errorRedirects[line.Words[0]] != 0
 }
 
 // withPages returns the lines of a section. In the place of each errorfiles are the lines that it takes from a section http-errors.
@@ -91,7 +144,7 @@ func statusOf(line *directive.Directive) int {
 	text := line.Arg(1)
 	if line.Words[0] == "http-error" {
 		text = places(line.Words, "status")["status"]
-	} else if line.Words[0] != "errorfile" {
+	} else if !isPage(line) {
 		return 0
 	}
 	status, _ := strconv.Atoi(text) // 0 if it is no number
@@ -114,9 +167,12 @@ func (c *converter) pageOf(s *section, line *directive.Directive) (*registry.Err
 	if line.Words[0] == "errorfile" {
 		return c.page(line.Arg(2), line)
 	}
+	if status := errorRedirects[line.Words[0]]; status != 0 {
+		return c.asPage(line, registry.Respond{Status: status, Headers: map[string]string{"Location": line.Arg(2), "Cache-Control": "no-cache"}}), nil
+	}
 	var r registry.Respond
 	err := c.content(s, line.Args(), &r, nil)
-	return &registry.ErrorPage{Status: []int{r.Status}, ContentType: r.ContentType, Body: r.Body}, err
+	return c.asPage(line, r), err
 }
 
 // standard returns what a section answers for a status: its page, or a short text.
@@ -127,10 +183,10 @@ func (c *converter) standard(s *section, status int) registry.Respond {
 			c.account.Say(line, convert.Lost, fmt.Sprintf("%v; use respond on a route", err))
 		} else {
 			c.account.Say(line, convert.Converted, "")
-			r = registry.Respond{Status: page.Status[0], ContentType: page.ContentType, Body: page.Body}
+			r = registry.Respond{Status: page.Status[0], ContentType: page.ContentType, Body: page.Body, Headers: page.Headers}
 		}
 	}
-	if r.Status == 204 || r.Status == 205 || r.Status == 304 || r.Body == "" {
+	if !registry.HasBody(r.Status) || r.Body == "" {
 		r.ContentType, r.Body = "", ""
 	}
 	return r
@@ -171,7 +227,7 @@ func (b *builder) backendPages() (shared []*directive.Directive) {
 // errorPages puts the pages of a frontend into a listener, and before these the ones that its backends share.
 func (c *converter) errorPages(s *section, l *convert.Listener, shared []*directive.Directive) {
 	for _, line := range slices.Backward(append(c.withPages(s), shared...)) {
-		if line.Words[0] != "errorfile" && line.Words[0] != "http-error" {
+		if !isPage(line) {
 			continue
 		}
 		page := c.errorPage(s, line, "error_pages")
@@ -189,7 +245,7 @@ func (c *converter) errorPage(s *section, line *directive.Directive, key string)
 		return nil
 	}
 	page, err := c.pageOf(s, line)
-	n, note := statusOf(line), ""
+	n := statusOf(line)
 	switch {
 	case err != nil:
 		c.account.Say(line, convert.Lost, fmt.Sprintf("%v; set %s by hand", err, key))
@@ -197,12 +253,9 @@ func (c *converter) errorPage(s *section, line *directive.Directive, key string)
 	case !allowed.ErrorStatus.Holds(n):
 		c.account.Say(line, convert.Lost, "error_pages supports only the statuses 400 to 599: use respond on a route for others")
 		return nil
-	case page.Status[0] != n:
-		note = fmt.Sprintf("unless a rule responds with this page, Pharos sends it with status %d instead of the %d in its file", n, page.Status[0])
 	}
-	c.account.Say(line, convert.Converted, note)
-	page.Status = []int{n}
-	return page
+	c.account.Say(line, convert.Converted, "")
+	return c.replacing(line, *page, n)
 }
 
 // serverPage makes an error page of a response rule that replaces what servers answer.
@@ -220,7 +273,7 @@ func (c *converter) serverPage(s *section, line *directive.Directive, words []st
 	}
 	if slices.Contains(words, "default-errorfiles") || words[0] == "deny" && answer.Body == "" {
 		page := c.standard(s, answer.Status)
-		answer.Status, answer.ContentType, answer.Body = page.Status, page.ContentType, page.Body
+		answer = page
 	}
 	all, err := cases(response)
 	switch {
@@ -228,17 +281,14 @@ func (c *converter) serverPage(s *section, line *directive.Directive, words []st
 		return nil, unable("a route can replace a server's response based only on its status: use error_pages")
 	case len(all[0].Status) == 0 || all[0].Status[0] < http.StatusBadRequest:
 		return nil, unable("error_pages supports only the statuses 400 to 599")
-	case !slices.Equal(all[0].Status, []int{answer.Status}): // The page still hides what the server has sent.
-		c.account.Say(line, convert.Lost, fmt.Sprintf("clients get this page with the server's status, not with %d: use error_pools for another status", answer.Status))
-	case len(answer.Headers) > 0:
-		c.account.Say(line, convert.Lost, "an error page cannot have headers of its own: use error_pools for such a response")
 	}
+	page := c.asPage(line, answer)
 	return []*rule{{line: line, when: request, does: action{change: func(c *changes) error {
 		left := slices.DeleteFunc(slices.Clone(all[0].Status), func(status int) bool { // The first rule for a status applies.
 			return slices.ContainsFunc(c.pages, func(p registry.ErrorPage) bool { return slices.Contains(p.Status, status) })
 		})
 		if len(left) > 0 {
-			c.pages = append(c.pages, registry.ErrorPage{Status: left, ContentType: answer.ContentType, Body: answer.Body})
+			c.pages = append(c.pages, *c.c.replacing(line, *page, left...))
 		}
 		return nil
 	}}}}, nil

@@ -2,6 +2,7 @@ package haproxy
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -33,7 +34,11 @@ func (c *converter) challenge(s *section, line *directive.Directive, args []stri
 	realm := realmOf(args)
 	page := c.standard(s, 401)
 	field := `Basic realm="` + strings.NewReplacer(`"`, `\"`, `\`, `\\`).Replace(cmp.Or(realm, realmOf([]string{"realm", s.name}))) + `"`
-	does := respond("password", registry.Respond{Status: 401, ContentType: page.ContentType, Body: escape(page.Body), Headers: map[string]string{"WWW-Authenticate": escape(field)}})
+	headers := map[string]string{}
+	maps.Copy(headers, page.Headers)
+	delete(headers, "Www-Authenticate")
+	headers["WWW-Authenticate"] = escape(field)
+	does := respond("password", registry.Respond{Status: 401, ContentType: page.ContentType, Body: escape(page.Body), Headers: headers})
 	does.asks = &asking{realm: realm}
 	return []*rule{{line: line, when: when, does: does}}
 }

@@ -33,7 +33,7 @@ func TestRulesThatReplaceAResponse(t *testing.T) {
 		{name: "by a named condition", rules: "acl gone status 404\n" + page + "if gone", has: "status: [404]"},
 		{name: "for some clients", rules: page + "if { src 10.0.0.0/8 } { status 404 }", has: "10.0.0.0/8"},
 		{name: "for all other statuses", rules: page + "if ! { status 404 }", lost: "only the statuses 400 to 599"},
-		{name: "with another status", rules: page + "if { status 403 }", has: "status: [403]", lost: "not with 404"},
+		{name: "with another status", rules: page + "if { status 403 }", has: "new_status: 404"},
 		{name: "twice for one status", rules: page + "if { status 404 }\nhttp-response deny deny_status 404 if { status 404 }", has: "gone"},
 		{name: "by the standard page", rules: "http-response return status 500 default-errorfiles if { status 500 }", has: "500 Internal Server Error"},
 		{name: "by a header", rules: "http-response deny if { res.hdr(x-a) -m found }", lost: "based only on its status"},

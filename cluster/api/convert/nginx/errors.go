@@ -1,13 +1,9 @@
 package nginx
 
 import (
-	"errors"
-	"fmt"
-	"io/fs"
-	"path"
+	"maps"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
@@ -108,152 +104,7 @@ func (s *site) spares(at *scope, p *pool, first *directive.Directive) {
 	}
 }
 
-// listenerPages gives the listener the pages of a server and its locations, for errors of the proxy itself.
-func (s *site) listenerPages(at *scope) {
-	for _, page := range s.errorPages(at) {
-		taken := func(n int) bool {
-			return slices.ContainsFunc(s.listener.ErrorPages, func(o registry.ErrorPage) bool { return slices.Contains(o.Status, n) })
-		}
-		for _, d := range at.list("error_page") {
-			differs := func(o registry.ErrorPage) bool {
-				return o.Body != page.Body && slices.ContainsFunc(o.Status, func(n int) bool { return slices.Contains(page.Status, n) && slices.Contains(d.Words, fmt.Sprint(n)) })
-			}
-			if slices.ContainsFunc(s.listener.ErrorPages, differs) {
-				s.Say(d, convert.Lost, "a listener can have only one page for each status, and an earlier error_page already sets it: use one shared page")
-			}
-		}
-		if page.Status = slices.DeleteFunc(page.Status, taken); len(page.Status) > 0 {
-			s.listener.ErrorPages = append(s.listener.ErrorPages, page)
-			if d := pageFor(at, place{}, page.Status[0]); d != nil && !slices.Contains(s.server.list("error_page"), d) {
-				s.Say(d, convert.Converted, "this page applies to all routes of the listener")
-			}
-		}
-	}
-	for _, d := range at.All("location") {
-		inner := newScope(d, at)
-		if inner.own("error_page") != nil && inner.value("proxy_intercept_errors") != "on" || len(inner.All("location")) > 0 {
-			s.listenerPages(inner)
-		}
-	}
-}
-
-const noRedirect = "the redirect is not converted, since Pharos cannot redirect on errors: set error_pages to a page that links to the target"
-
-// errorPages returns the pages that error_page names, one for each file.
-func (s *site) errorPages(at *scope) []registry.ErrorPage {
-	var all []registry.ErrorPage
-	taken := map[int]bool{}
-	for _, d := range at.list("error_page") {
-		if outcome, said := s.Outcome(d); said && outcome == convert.Converted && s.elsewhere(d) != nil {
-			continue // see orElse and spares
-		}
-		if !s.needsPage(at, d) {
-			continue
-		}
-		to := d.Arg(len(d.Words) - 1)
-		var statuses []int
-		for _, word := range d.Words[1:max(1, len(d.Words)-1)] {
-			switch n, err := numberIn(word, allowed.ErrorStatus); {
-			case strings.HasPrefix(word, "="):
-				if n, err := numberIn(word[1:], allowed.Status); err == nil && !slices.Contains(d.Words[1:len(d.Words)-1], fmt.Sprint(n)) {
-					s.Say(d, convert.Lost, "an error page cannot change the status: make a backend server send this response")
-				}
-			case err == nil && !taken[n]:
-				statuses = append(statuses, n)
-				taken[n] = true
-			}
-		}
-		if outcome, _ := s.Outcome(d); outcome == convert.Lost || len(statuses) == 0 {
-			continue
-		}
-		if other := s.elsewhere(d); other != nil && s.pointless(at, d, other, statuses) {
-			continue
-		}
-		if strings.Contains(to, "://") {
-			s.Say(d, convert.Lost, noRedirect)
-			continue
-		}
-		body, why := s.page(to)
-		switch {
-		case errors.Is(why, fs.ErrNotExist):
-			s.Say(d, convert.NotNeeded, "the page was not found on this machine: if nginx has it, copy its content to error_pages.body")
-			continue
-		case why != nil:
-			s.Say(d, convert.Lost, why.Error())
-			continue
-		}
-		s.Say(d, convert.Converted, "")
-		if body != "" {
-			all = append(all, registry.ErrorPage{Status: statuses, Body: body, ContentType: s.pageType(d, statuses)})
-		}
-	}
-	return all
-}
-
-// page returns the text of an error page.
-func (s *site) page(to string) (body string, why error) {
-	elsewhere := errors.New("the page comes from a server: copy its content to error_pages.body, or use that server in error_pools")
-	var l *location
-	if named := s.server.namedLocation(to); named != nil {
-		s.Say(named, convert.Converted, "")
-		l = &location{scope: newScope(named, s.server.scope)}
-		to = ""
-		for _, d := range named.All("rewrite", "try_files") { // such as rewrite ^ /maintenance.html break
-			file := d.Arg(1)
-			if d.Name() == "rewrite" {
-				file = d.Arg(2)
-			}
-			if isPath(file) {
-				s.Say(d, convert.Converted, "")
-				to = file
-			}
-		}
-	} else if !isPath(to) {
-		return "", elsewhere
-	} else {
-		l = s.server.find(to)
-	}
-	if redirects(l.scope) {
-		return "", errors.New(noRedirect) // its text is an address, and no page
-	}
-	if d := l.own("return"); d != nil && len(d.Words) == 3 && !strings.Contains(d.Arg(2), "$") {
-		s.Say(d, convert.Converted, "")
-		return d.Arg(2), nil
-	}
-	d := l.get("root")
-	if a := l.own("alias"); a != nil {
-		d = a
-	}
-	if to == "" || l.own("proxy_pass") != nil || l.own("return") != nil {
-		return "", elsewhere
-	}
-	root := "html" // nginx's default
-	if d != nil {
-		root = d.Arg(1)
-	}
-	if strings.Contains(root, "$") {
-		return "", elsewhere
-	}
-	if !path.IsAbs(root) {
-		root = path.Join(packaged, root)
-	}
-	name := root + to
-	if d != nil && d.Name() == "alias" {
-		if name = root; strings.HasSuffix(root, "/") {
-			name = root + strings.TrimPrefix(to, l.prefix)
-		}
-	}
-	text, err := s.draft.ReadFile(name)
-	switch {
-	case err != nil && name == packaged+"/html/50x.html":
-		return "", nil // the package's own page says no more than Pharos does
-	case err != nil:
-		return "", fmt.Errorf("%s cannot be read: %w: copy its content to error_pages.body", name, err)
-	case len(text) > allowed.PageBody || !utf8.Valid(text):
-		return "", fmt.Errorf("%s is not UTF-8 text, or is larger than %d KiB", name, allowed.PageBody>>10)
-	}
-	return string(text), nil
-}
+const noRedirect = "an error page can redirect only to a fixed address, and not for missing files: set error_pages to a page that links to the target"
 
 // proxied are the errors that nginx itself answers with where it has a server for a request.
 var proxied = []int{400, 401, 403, 408, 413, 414, 429, 494, 495, 496, 497, 500, 502, 503, 504}
@@ -283,8 +134,9 @@ func (s *site) pointless(at *scope, d *directive.Directive, other *scope, status
 	return false
 }
 
-// serverPages has pages stand in for what servers answer, where proxy_intercept_errors says so.
+// serverPages gives a route its pages for servers that fail, and for their errors where proxy_intercept_errors says so.
 func (s *site) serverPages(at *scope, p place, r *registry.Route) {
+	r.FailurePages = s.failurePages(at)
 	d := at.get("proxy_intercept_errors")
 	if d == nil {
 		return
@@ -293,6 +145,12 @@ func (s *site) serverPages(at *scope, p place, r *registry.Route) {
 	if d.Arg(1) == "on" {
 		s.errorPools(at, p, r)
 		r.ErrorPages = s.errorPages(at)
+	}
+	for i, page := range r.ErrorPages { // The route adds its own fields to these pages anyway.
+		maps.DeleteFunc(page.Headers, func(name, _ string) bool { return r.Rewrite.ResponseHeaders.Add[name] != "" })
+		if len(page.Headers) == 0 {
+			r.ErrorPages[i].Headers = nil
+		}
 	}
 }
 

@@ -40,16 +40,22 @@ func pageFor(at *scope, p place, status int) *directive.Directive {
 }
 
 // withPage gives a fixed response the page of its error_page, since those of the listener are for errors of the proxy alone.
-func (s *site) withPage(at *scope, p place, r *registry.Respond) {
+// It returns the block whose header fields the response gets.
+func (s *site) withPage(at *scope, p place, r *registry.Respond) *scope {
 	d := pageFor(at, p, r.Status)
 	if d == nil {
-		return
+		return at
 	}
 	if _, changes := newStatus(d); changes && s.elsewhere(d) != nil {
 		s.Say(d, convert.Lost, "requests refused by return or deny are not forwarded to a server: use a named location, or set the pool on the route")
 	} else if body, err := s.page(d.Arg(len(d.Words) - 1)); err == nil && body != "" {
-		r.Body, r.ContentType = strings.ReplaceAll(body, "$", "$$"), cmp.Or(s.pageType(d, []int{r.Status}), "text/html")
+		r.Body, r.ContentType = strings.ReplaceAll(body, "$", "$$"), cmp.Or(s.pageType(d), "text/html")
+		if status := s.statusOfPage(d); registry.HasBody(status) && !mayRefuse(s.pageLocation(d)) {
+			r.Status = cmp.Or(status, r.Status)
+		}
+		return s.pageLocation(d)
 	}
+	return at
 }
 
 // leadsOn follows the error_page for a status that the configuration itself answers with, if that is a
@@ -65,11 +71,7 @@ func (s *site) leadsOn(at *scope, p place, status int) bool {
 	p.failed, p.inside, p.broken, p.entire = true, true, false, false
 	switch l := s.pageLocation(d); {
 	case strings.Contains(to, "://"):
-		n, err := number(other, 301, 308)
-		if err != nil || n > 303 && n < 307 {
-			n = 302
-		}
-		s.redirect(at, p, d, n, to, false)
+		s.redirect(at, p, d, redirectStatus(other), to, false)
 	case l != nil && strings.HasPrefix(to, "@") && (changes && other == "" || redirects(l)):
 		s.Say(l.Directive, convert.Converted, "")
 		s.follow(l, p.comesFrom(l.Directive))
@@ -114,15 +116,10 @@ func (s *site) needsPage(at *scope, d *directive.Directive) bool {
 }
 
 // pageType returns the media type of an error page that a return has, or "" for HTML.
-func (s *site) pageType(d *directive.Directive, statuses []int) string {
+func (s *site) pageType(d *directive.Directive) string {
 	l := s.pageLocation(d)
 	if l == nil || l.own("return") == nil {
 		return ""
-	}
-	if status := l.own("return").Arg(1); slices.ContainsFunc(statuses, func(n int) bool { return strconv.Itoa(n) != status }) {
-		if other, changes := newStatus(d); changes && other == "" {
-			s.Say(d, convert.Lost, "Pharos uses only the body of this page and keeps the original error status")
-		}
 	}
 	kind := s.contentType(l, place{region: region{exact: d.Arg(len(d.Words) - 1)}})
 	for _, h := range l.list("add_header") {

@@ -1,12 +1,17 @@
 package nginx
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
 
 // A document that does something else than nginx is worse than a loss, unless the report says so.
 func TestWhatDiffersIsReported(t *testing.T) {
+	manyLocations := ""
+	for i := range 40 {
+		manyLocations += fmt.Sprintf("location = /%d { proxy_pass http://192.0.2.9; }", i)
+	}
 	const pass = " proxy_pass http://192.0.2.9; "
 	for _, tt := range []struct{ name, text, want string }{
 		{"a rewrite whose paths lead to several locations", "rewrite ^/(.*)/$ /$1; location /a {" + pass + "} location / { return 404; }", "the rewritten paths match several locations"},
@@ -40,9 +45,9 @@ func TestWhatDiffersIsReported(t *testing.T) {
 		{"a filter for the path and the query", `if ($request_uri ~ "(<script|select)") { return 403 $1; }`, "the route matches this only in the path, not in the query"},
 		{"the socket's address behind a PROXY header", "listen 80 proxy_protocol; location / { proxy_set_header X-To $server_addr;" + pass + "}", "$server_addr"},
 		{"two cookies", "location / { add_header Set-Cookie a=1; add_header Set-Cookie b=2;" + pass + "}", "a route can add only one cookie"},
-		{"a redirect for files that are not there", "root /srv; error_page 404 https://www.example.com/;", "Pharos cannot redirect on errors"},
-		{"a redirect for a server that is down", "error_page 502 https://www.example.com/; location / {" + pass + "}", "Pharos cannot redirect on errors"},
-		{"a page with another status", "error_page 502 = @down; location @down { return 503 later; } location / {" + pass + "}", "Pharos uses only the body of this page and keeps the original error status"},
+		{"a redirect for files that are not there", "root /srv; error_page 404 https://www.example.com/;", "not for missing files"},
+		{"a redirect for a server that is down", "error_page 502 https://$host/; location / {" + pass + "}", "only to a fixed address"},
+		{"a page with a status that has no body", "error_page 502 =204 @down; location @down { return 503 later; } location / {" + pass + "}", "cannot answer 204 in place of this 502"},
 		{"a cache for each user", "location / { proxy_cache a; proxy_cache_key $uri$http_x_user;" + pass + "} } proxy_cache_path /c keys_zone=a:1m; server { listen 81;", "the header that $http_x_user comes from"},
 		{"a cache against the will of servers", "location / { proxy_cache a; proxy_ignore_headers Set-Cookie;" + pass + "} } proxy_cache_path /c keys_zone=a:1m; server { listen 81;", "make the servers allow caching"},
 		{"try_files beside proxy_pass", "location / { try_files $uri /index.html;" + pass + "}", "Pharos forwards all requests"},
@@ -58,7 +63,8 @@ func TestWhatDiffersIsReported(t *testing.T) {
 		{"files in two directories", "root /srv/a; location / { try_files $uri @b; } location @b { root /srv/b; }", "a route can serve files from only one directory"},
 		{"a fallback below an alias", "root /srv/a; location /b/ { alias /srv/c/; } location / { try_files $uri /b/index.html; }", "is in another directory"},
 		{"files by a path that is put together", `root /srv; location / { rewrite ^/(\d+)/(.*) /$2/$1 break; }`, "for static files, a rewrite can only point to one file or replace one directory with another"},
-		{"two pages for one status", "error_page 502 @a; location @a { return 502 a; } } server { server_name b; error_page 502 @b; location @b { return 502 b; }", "one page for each status"},
+		{"a large page in many routes", "error_page 502 @a; location @a { return 502 " + strings.Repeat("a", 60_000) + "; }" + manyLocations + "} server { server_name b; location / {" + pass + "}", "too large for a copy in each route"},
+		{"two pages for one status", "error_page 413 @a; location @a { return 413 a; } } server { server_name b; error_page 413 @b; location @b { return 413 b; }", "one page for each status"},
 		{"old responses for errors", "location / { proxy_cache a; proxy_cache_use_stale error http_404;" + pass + "} } proxy_cache_path /c keys_zone=a:1m; server { listen 81;", "but not of http_404"},
 		{"files that servers name", "location / {" + pass + "} location /files/ { internal; alias /srv/files/; }", "X-Accel-Redirect"},
 		{"an alias before a server", "location /a/ { alias /srv/b/; try_files $uri @app; } location @app {" + pass + "}", "@app gets all requests"},
@@ -118,7 +124,11 @@ func TestWhatTheComparisonWithNginxCannotShow(t *testing.T) {
 		{"a parameter in a condition", "if ($arg_a = b) { return 403; }", parameterNote},
 		{"a parameter in a map", "listen 81; } map $arg_a $to { b /c; } server { return 302 /a$to;", parameterNote},
 		{"a directory without an index", "root /srv; location / { try_files $uri $uri/ /index.html; }", "gets /index.html, while nginx answers 403"},
-		{"the page of one location", "location /a { error_page 502 @a;" + pass + "} location @a { return 502 a; }", "this page applies to all routes of the listener"},
+		{"the page of one location", "location /a { error_page 413 @a;" + pass + "} location @a { return 413 a; }", "this page applies to all routes of the listener"},
+		{"one failure page in all routes", "location /a { error_page 502 @a;" + pass + "} location @a { return 502 a; }", "\n    error_pages:\n      - {status: [502]"},
+		{"an alias without its final slash", "location /a/ { alias /srv/b; }", "the alias has no final slash"},
+		{"the port of a redirect", "root /srv; port_in_redirect off;", "keeps the port that the client has named"},
+		{"a zone with two bursts", "location /a { limit_req zone=a;" + pass + "} location /b { limit_req zone=a burst=3;" + pass + "} } limit_req_zone $remote_addr zone=a:1m rate=1r/s; server { listen 81;", "with other numbers count separately"},
 		{"a part of a method", "if ($request_method ~ ST) { return 403; }", "methods: [ST, POST]"},
 		{"the port of a redirect to another scheme", "listen 8080; return 301 https://$http_host$request_uri;", "the redirect changes the scheme and drops the port that the client sent"},
 		{"a parameter in a path", "location / { rewrite ^ /a/$arg_b break;" + pass + "}", "Pharos removes slashes from a query parameter, header or cookie that is inserted into a path, to prevent directory traversal"},

@@ -96,3 +96,8 @@ func beforeColon(s string) string {
 	s, _, _ = strings.Cut(s, ":")
 	return s
 }
+
+// uses reports whether one of some directives applies in a block, or in a block within it.
+func (s *scope) uses(names ...string) bool {
+	return s.Has(names...) || slices.ContainsFunc(names, func(name string) bool { return s.get(name) != nil })
+}

@@ -19,7 +19,10 @@ type site struct {
 	listener     *convert.Listener
 	port         uint16
 	secure       bool
-	several      bool // servers share the port, so names of routes begin with theirs
+	several      bool                      // servers share the port, so names of routes begin with theirs
+	pages        map[pageOfServer]pageText // See page.
+	failureLine  *directive.Directive      // This error_page was the first to give a route a page.
+	commonPages  bool                      // All routes have the same error pages, so the listener can have them.
 	names        convert.Names
 	reach        convert.Reach
 	kept         []keep
@@ -190,8 +193,8 @@ func (s *site) answer(at *scope, p place, status int) {
 		return
 	}
 	r.Respond = &registry.Respond{Status: status, Body: pageOf(status)}
-	s.withPage(at, p, r.Respond)
-	s.responseHeaders(at, p, status, func(name, value string) {
+	at = s.withPage(at, p, r.Respond)
+	s.responseHeaders(at, p, r.Respond.Status, func(name, value string) {
 		if !strings.EqualFold(name, "Content-Type") {
 			set(&r.Respond.Headers, name, value)
 		}

@@ -89,6 +89,7 @@ func (c *converter) httpListener(socket *socket) {
 	}
 	c.clientsOf(l, socket)
 	s := &site{converter: c, listener: l, port: socket.port, secure: socket.listen.secure, several: len(socket.servers) > 1, names: convert.Names{}, byAddress: map[*server]bool{}}
+	s.pages, s.commonPages = map[pageOfServer]pageText{}, havePagesInCommon(socket.servers)
 	s.skipper = newSkipper(&c.overlaps)
 	s.addressField = sharedAddressField(socket)
 	for _, named := range inOrderOfNames(socket.servers, socket.first) {
@@ -103,6 +104,7 @@ func (c *converter) httpListener(socket *socket) {
 		c.Keep(v.Directive, &l.Comments, "")
 		s.listenerSettings(v)
 	}
+	s.shareFailurePages()
 	s.trust(socket)
 	l.HTTP2 = c.turnedOff(socket, "http2", "Pharos offers HTTP/2 to all server blocks on this port, because not all of them turn it off")
 	l.AccessLog = c.turnedOff(socket, "access_log", "Pharos still logs these requests, because the log can be turned off only for a whole listener")

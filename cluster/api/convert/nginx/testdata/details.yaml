@@ -188,8 +188,6 @@ listeners:
     protocol: http
     limits: {body: 1048576}
     utf8_targets: true
-    error_pages:
-      - {status: [503], content_type: text/plain, body: "Come back later."}
     path_normalization: merge_slashes
     route_order: listed
     routes:
