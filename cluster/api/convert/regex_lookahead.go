@@ -29,14 +29,9 @@ func WithoutLookahead(text string, fold bool) string {
 		if m == nil || HasAlternatives(text) {
 			continue
 		}
-		unless := TextsOf(m[2])
-		if unless == nil || slices.ContainsFunc(unless, func(t string) bool { return t == "" || strings.Contains(t, BeginOfText) }) {
+		unless := excludedBy(m[2], fold)
+		if unless == nil {
 			continue
-		}
-		if fold { // Else A and a would be two ways, each of which lets the texts of the other pass.
-			for i := range unless {
-				unless[i] = strings.ToLower(unless[i])
-			}
 		}
 		if m[3] == ".+" {
 			unless = append(unless, EndOfText)
@@ -47,6 +42,37 @@ func WithoutLookahead(text string, fold bool) string {
 		return m[1] + noneOf(unless)
 	}
 	return text
+}
+
+// innerLookahead finds a look ahead at the end of an alternative, if nothing has to follow the groups around it.
+var innerLookahead = Pattern(`^(.*[^\\])\(\?!([^()]+)\)((?:(?:\|[^()\[\\]*)?\))+(?:\.\*\$?)?)$`)
+
+// WithoutInnerLookahead does the same for an expression such as ^(docker/1\.(4|5(?!-dev))|Go ).*$. Its groups can
+// become longer, so it is only for conditions.
+func WithoutInnerLookahead(text string, fold bool) string {
+	if !strings.Contains(text, "(?!") {
+		return text
+	}
+	if m := innerLookahead().FindStringSubmatch(text); m != nil {
+		if unless := excludedBy(m[2], fold || strings.Contains(text, "(?i")); unless != nil {
+			return m[1] + noneOf(unless) + m[3]
+		}
+	}
+	return text
+}
+
+// excludedBy returns the texts that the inside of a look ahead matches, or nil if noneOf cannot exclude them.
+func excludedBy(inside string, fold bool) []string {
+	unless := TextsOf(inside)
+	if slices.ContainsFunc(unless, func(t string) bool { return t == "" || strings.Contains(t, BeginOfText) }) {
+		return nil
+	}
+	if fold { // Else A and a would be two ways, each of which lets the texts of the other pass.
+		for i := range unless {
+			unless[i] = strings.ToLower(unless[i])
+		}
+	}
+	return unless
 }
 
 // noneOf returns an expression that is found at the beginning of what begins with none of some texts.

@@ -191,3 +191,36 @@ func (s *site) byExceptions(p place, all []exception, each func(p place, cached 
 		s.byExceptions(p, all[1:], each)
 	}
 }
+
+const cacheStatus = "$upstream_cache_status"
+
+// cacheFields converts the lines of add_header that tell whether the cache has answered.
+func (s *site) cacheFields(at *scope, p place, r *registry.Route) {
+	if r.Cache == nil && !p.uncached {
+		return
+	}
+	hit := []registry.Condition{{Name: "Cache-Status", Regex: "pharos; hit.*"}}
+	for _, d := range at.list("add_header") {
+		before, after, found := strings.Cut(d.Arg(2), cacheStatus)
+		if !found {
+			continue
+		}
+		if strings.Contains(before+after, "$") || !isField(d.Arg(1), before+"HIT"+after) || len(r.Rewrite.ResponseRules)+2 > allowed.ResponseRules {
+			s.Say(d, convert.Lost, "the status of the cache can stand only in a fixed text: read the header Cache-Status (RFC 9211)")
+			continue
+		}
+		add := func(word string, rule registry.ResponseRule) {
+			if rule.Add = map[string]string{d.Arg(1): before + word + after}; d.Arg(3) != "always" {
+				rule.Status = []int{200, 201, 204, 206, 301, 302, 303, 304, 307, 308} // The manual of add_header lists these.
+			}
+			r.Rewrite.ResponseRules = append(r.Rewrite.ResponseRules, rule)
+		}
+		if p.uncached {
+			add("BYPASS", registry.ResponseRule{})
+		} else {
+			add("HIT", registry.ResponseRule{Headers: hit})
+			add("MISS", registry.ResponseRule{Unless: hit})
+		}
+		s.Say(d, convert.Converted, "the value is HIT, MISS or BYPASS; the header Cache-Status (RFC 9211) has the details")
+	}
+}

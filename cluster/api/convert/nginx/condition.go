@@ -146,6 +146,9 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 	}
 	var e *expression
 	if operator != "=" {
+		if isSent(name) && !p.needsGroups {
+			value = convert.WithoutInnerLookahead(value, operator == "~*")
+		}
 		var err error
 		if e, err = newExpression(value, operator == "~*"); err != nil {
 			return nil, uncertain, "Pharos uses RE2, which does not support this regex: " + shortError(err)

@@ -66,8 +66,8 @@ func loginOf(at *scope) (login string) {
 
 // keepsFilesBack reports whether a location may not send a file that exists, such as the source of a script.
 func keepsFilesBack(l *directive.Directive) bool {
-	anywhere := strings.HasPrefix(l.Arg(1), "~") || l.Arg(1) == "/"
-	return l.Has("deny", "auth_basic", "auth_request", "internal", "return") || anywhere && l.Has(allContent...) || triesOtherFiles(l, "$uri")
+	ofFiles := strings.HasPrefix(l.Arg(1), "~") || l.Arg(1) == "/" || l.Arg(1) == "=" || strings.Contains(l.Arg(len(l.Words)-1), ".")
+	return l.Has("deny", "auth_basic", "auth_request", "internal", "return") || ofFiles && l.Has(allContent...) || triesOtherFiles(l, "$uri")
 }
 
 // triesOtherFiles reports whether a location has a try_files that does not look for the file of a path.

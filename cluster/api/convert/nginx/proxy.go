@@ -112,6 +112,7 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 	if !p.uncached {
 		s.cache(at, &r)
 	}
+	s.cacheFields(at, p, &r)
 	s.serverPages(at, p, &r)
 	s.times(at, pool)
 	s.spares(at, pool, d)

@@ -38,12 +38,15 @@ func (s *site) addedHeaders(at *scope, p place, status int, add func(name, value
 	var names []string
 	values := map[string]string{} // by the names in lower case
 	for _, d := range at.list("add_header") {
-		if status >= 400 && d.Arg(3) != "always" {
-			s.Say(d, convert.Converted, "")
+		switch {
+		case strings.Contains(d.Arg(2), cacheStatus): // See cacheFields.
+			s.Say(d, convert.NotNeeded, "no route with this header has a cache")
 			continue
-		}
-		if strings.Contains(d.Arg(2), "$upstream_cache_status") {
-			s.Say(d, convert.NotNeeded, "Pharos reports this in the Cache-Status header (RFC 9211)")
+		case slices.Contains(ownFields, strings.ToLower(d.Arg(1))):
+			s.Say(d, convert.NotNeeded, "Pharos sets this header itself")
+			continue
+		case status >= 400 && d.Arg(3) != "always":
+			s.Say(d, convert.Converted, "")
 			continue
 		}
 		value, note := fieldValue(d.Arg(2))
@@ -58,9 +61,6 @@ func (s *site) addedHeaders(at *scope, p place, status int, add func(name, value
 			continue
 		case seen[lower] && lower == "set-cookie":
 			s.Say(d, convert.Lost, "a route can add only one cookie: make the server add the others")
-			continue
-		case slices.Contains(ownFields, lower):
-			s.Say(d, convert.NotNeeded, "Pharos sets this header itself")
 			continue
 		case !isField(name, value):
 			s.Say(d, convert.Lost, "this is not a valid response header")

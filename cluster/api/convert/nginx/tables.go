@@ -62,7 +62,7 @@ var notNeeded = []struct {
 		"client_body_in_*", "fastcgi_temp_path", "uwsgi_temp_path", "scgi_temp_path", "grpc_buffer_size", "proxy_downstream_buffer", "proxy_upstream_buffer",
 	}},
 	{"access_log in the document sets the log content, and the node file sets the destination", []string{
-		"log_format", "access_log", "log_not_found", "log_subrequest", "rewrite_log", "open_log_file_cache", "uninitialized_variable_warn",
+		"log_format", "access_log", "status_zone", "log_not_found", "log_subrequest", "rewrite_log", "open_log_file_cache", "uninitialized_variable_warn",
 	}},
 	{"Pharos uses HTTP/1.1 with keep-alive for server connections", []string{
 		"proxy_http_version", "keepalive", "keepalive_requests", "keepalive_time", "proxy_socket_keepalive", "so_keepalive", "zone", "chunked_transfer_encoding",
