@@ -71,7 +71,7 @@ func (c *converter) refuse(s *section, l *convert.Listener, line *directive.Dire
 		return c.limit(s, l, line, when, rest, limits, exempt)
 	}
 	if rest, users := when.with(user, no); len(users) > 0 {
-		return c.askUser(line, args, when, rest, users)
+		return c.askUser(s, line, args, when, rest, users)
 	}
 	if name == "auth" {
 		return c.challenge(s, line, args, when), nil

@@ -46,8 +46,7 @@ func (c *converter) httpCheck(s *section, h *registry.HealthCheck) {
 			} else if err := checkConnect(h, line.From(2)); err != nil {
 				c.account.Say(line, convert.Lost, err.Error())
 			}
-		case "send-state", "comment":
-			c.account.Say(line, convert.NotNeeded, "")
+		case "send-state", "comment": // See noteIgnored.
 		default:
 			c.account.Say(line, convert.Lost, "an HTTP health check can only send a request and test the response")
 		}

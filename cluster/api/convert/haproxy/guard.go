@@ -169,14 +169,14 @@ func limitListener(l *convert.Listener, r *rate, exempt []netip.Prefix) bool {
 
 // askUser makes an auth of a rule that asks for a password. rest is the condition without the one on
 // users.
-func (c *converter) askUser(line *directive.Directive, args []string, when, rest *formula, users []*atom) ([]*rule, error) {
+func (c *converter) askUser(s *section, line *directive.Directive, args []string, when, rest *formula, users []*atom) ([]*rule, error) {
 	if known, _ := when.with(user, yes); len(users) != 1 || known.op != never {
 		return nil, unable("auth can only require a password from every client, and check it against one userlist")
 	}
 	if refused := places(args, "deny_status")["deny_status"]; refused != "401" && line.Arg(1) != "auth" {
 		c.account.Say(line, convert.Converted, "clients without a password get status 401, so that browsers ask for one")
 	}
-	does, err := c.admits(asking{users: users[0].name, realm: realmOf(args)})
+	does, err := c.admits(asking{users: users[0].name, realm: realmOf(s, args)})
 	if err != nil {
 		return nil, err
 	}

@@ -220,6 +220,7 @@ func (c *converter) noteDifferences(s *section) {
 				c.account.Say(line, convert.Converted, d.note)
 			}
 		}
+		c.noteIgnored(line)
 	}
 }
 

@@ -20,9 +20,10 @@ type asking struct {
 	realm string
 }
 
-// realmOf returns the realm in the words of a rule, or "" if a route cannot have it.
-func realmOf(args []string) string {
-	realm := places(args, "realm")["realm"]
+// realmOf returns the realm in the words of a rule, or else the name of its section, as HAProxy does. It returns "" if a route
+// cannot have it.
+func realmOf(s *section, args []string) string {
+	realm := cmp.Or(places(args, "realm")["realm"], s.name)
 	if registry.Unfit("header_value", realm) != "" || len(realm) > allowed.Realm {
 		return ""
 	}
@@ -31,9 +32,9 @@ func realmOf(args []string) string {
 
 // challenge reads an http-request auth whose condition names no users.
 func (c *converter) challenge(s *section, line *directive.Directive, args []string, when *formula) []*rule {
-	realm := realmOf(args)
+	realm := realmOf(s, args)
 	page := c.standard(s, 401)
-	field := `Basic realm="` + strings.NewReplacer(`"`, `\"`, `\`, `\\`).Replace(cmp.Or(realm, realmOf([]string{"realm", s.name}))) + `"`
+	field := `Basic realm="` + strings.NewReplacer(`"`, `\"`, `\`, `\\`).Replace(realm) + `"`
 	headers := map[string]string{}
 	maps.Copy(headers, page.Headers)
 	delete(headers, "Www-Authenticate")

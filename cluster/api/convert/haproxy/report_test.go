@@ -46,3 +46,21 @@ func TestARewriteWhoseRegexContainsTheTextOfItsCondition(t *testing.T) {
 		goes:  map[string]string{"h/app/a": "own /a", "h/x/app/a/app/b": "own /a/app/b", "h/apple": "own", "h/a": "rest"},
 	}})
 }
+
+// Current versions of HAProxy refuse these rules, so the comparison with them cannot show this.
+func TestAnOldRewriteKeepsItsMethods(t *testing.T) {
+	checkWays(t, []way{
+		{name: "two methods", rules: `reqrep ^(GET|POST)\ /a/(.*) \1\ /\2`, has: `methods: [GET, POST], pool: rest, rewrite: {path: "/$1"}`},
+		{name: "any letter case", rules: `reqirep ^(GET|PUT|HEAD)\ /a/(.*) \1\ /\2`, has: "methods: [GET, PUT, HEAD]", note: "only in the letter case"},
+	})
+}
+
+func TestTheReportNamesOptionsWithoutEffect(t *testing.T) {
+	const backend = "use_backend c\nbackend c\n"
+	checkWays(t, []way{
+		{name: "of a bind", rules: "bind :81 accept-proxy maxconn 9 mss 1200", note: "in front of Pharos; the import leaves out maxconn, mss, so"},
+		{name: "of a server", rules: backend + "server s 192.0.2.1:443 ssl verify none ssl-min-ver TLSv1.3", note: "leaves out ssl-min-ver"},
+		{name: "of a check", rules: backend + "option httpchk\nhttp-check send-state\nserver s 192.0.2.1:80 check", note: "leaves out send-state"},
+		{name: "of a resolver", rules: backend + "server s app:80 resolvers r\nresolvers r\nresolve_retries 3", note: "has its own rule"},
+	})
+}

@@ -49,7 +49,6 @@ func (c *converter) resolvers(name string) *registry.Resolvers {
 	}
 	c.account.Say(s.head, convert.Converted, "")
 	for _, line := range s.own {
-		c.account.Say(line, convert.Converted, "")
 		d, err := duration(line.Arg(2))
 		switch {
 		case line.Words[0] == "nameserver":
@@ -80,9 +79,11 @@ func (c *converter) resolvers(name string) *registry.Resolvers {
 			r.HoldFailed = allowed.HoldFailed.Clamp(d)
 		case begins(line, "hold", "nx") && err == nil:
 			r.HoldMissing = allowed.HoldMissing.Clamp(d)
-		default:
-			c.account.Say(line, convert.NotNeeded, "")
+		case line.Words[0] != "parse-resolv-conf":
+			c.account.Say(line, convert.NotNeeded, "the resolver of Pharos has its own rule for this")
+			continue
 		}
+		c.account.Say(line, convert.Converted, "")
 	}
 	if len(r.Addresses)+len(r.Names) == 0 {
 		r.Timeout = 0

@@ -336,6 +336,9 @@ func fieldLine(regex, with string) (f fieldRule, ok bool) {
 	return fieldRule{name, rest, value}, true
 }
 
+// someMethods finds the methods with which a regex for the request line begins, as in ^(GET|POST) /old.
+var someMethods = convert.Pattern(`^\^\(([A-Z]+(?:\|[A-Z]+)*)\) `)
+
 // requestLine takes the method from a regex for the whole request line, as reqrep has it, and from
 // the text that replaces it. What is left is about the path.
 func requestLine(regex, with string) (path, replaced string, ok bool) {
@@ -346,7 +349,7 @@ func requestLine(regex, with string) (path, replaced string, ok bool) {
 			regex, with = strings.TrimSuffix(method, " /)")+") /"+rest, `\1 /`+replaced
 		}
 	}
-	for _, method := range []string{`^([^\ :]*)\ `, `^([^ :]*) `, `^([^\ ]*)\ `, `^([^ ]*) `, `^(GET|POST) `, `^(.*) `, `^([^\ :]*)\s`, `^([^ :]+) `} {
+	for _, method := range []string{`^([^\ :]*)\ `, `^([^ :]*) `, `^([^\ ]*)\ `, `^([^ ]*) `, `^(.*) `, `^([^\ :]*)\s`, `^([^ :]+) `} {
 		rest, found := strings.CutPrefix(regex, method)
 		replaced, kept := strings.CutPrefix(with, `\1`)
 		if !found || !kept {

@@ -416,7 +416,17 @@ func (c *converter) oldRule(s *section, line *directive.Directive) ([]*rule, err
 			}
 			break
 		}
-		regex, with, ok := requestLine(words[0], words[1])
+		if m := someMethods().FindStringSubmatch(words[0]); m != nil {
+			methods, err := c.test(s, append([]string{"method"}, strings.Split(m[1], "|")...))
+			if err != nil {
+				return nil, err
+			}
+			when = join(and, when, methods)
+		}
+		if name == "reqirep" {
+			c.account.Say(line, convert.Converted, "the route rewrites the path only in the letter case of this regex")
+		}
+		regex, with, ok := requestLine(someMethods().ReplaceAllString(words[0], "^([^ ]*) "), words[1])
 		if !ok {
 			return nil, unable("this regex cannot be converted to a path rewrite: write the route's rewrite by hand")
 		}
