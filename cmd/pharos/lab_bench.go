@@ -84,12 +84,12 @@ libnginx-mod-stream, wrk and nghttp2-client.`,
 				}
 				return nil
 			}
-			all, err := bench.Run(ctx, bench.Options{
+			all, stopped := bench.Run(ctx, bench.Options{
 				Cases: pattern, Rounds: rounds, Duration: duration, Pharos: binary, Beside: beside, Peers: peers, Engine: engine, Interleave: interleave,
 				Progress: func(step string) { _, _ = fmt.Fprintln(cmd.ErrOrStderr(), step) },
 			})
-			if err != nil {
-				return err
+			if len(all) == 0 {
+				return stopped
 			}
 			if output == "json" {
 				err = json.NewEncoder(cmd.OutOrStdout()).Encode(all)
@@ -98,6 +98,9 @@ libnginx-mod-stream, wrk and nghttp2-client.`,
 			}
 			if err != nil {
 				return err
+			}
+			if stopped != nil {
+				return errors.New("the benchmark was interrupted, so the results have only the cases that had ended: run the others with --case")
 			}
 			for _, o := range all {
 				if check && len(o.Faults) > 0 {
