@@ -32,6 +32,13 @@ listeners:
         pool: app
         cache: {default_ttl: 1h, needs_validator: true, max_ttl: 1h, status_ttls: [{status: [403], ttl: 1h}, {status: [404]}]}
         rewrite: {response_rules: [{headers: [{name: cache-status, regex: "pharos; hit.*"}], set: {X-Kept: hit}}]}
+      - name: paged
+        path: /paged
+        pool: app
+        cache: {status_ttls: [{status: [404], ttl: 1h}]}
+        limits: [{key: all, rate: 0.001, burst: 2, status: [404]}]
+        error_pages: [{status: [404], new_status: 200, headers: {X-Server: page}}]
+        rewrite: {response_rules: [{headers: [{name: cache-status, regex: "pharos; hit.*"}], set: {X-Kept: hit}}]}
       - name: rest
         pool: app
         rewrite:
@@ -67,6 +74,9 @@ func TestRoutesThatDependOnResponsesPoolsAndQueries(t *testing.T) {
 		{"/?b=1&status=502", "502|fixed||s"},
 		{"/?a=ten", "200|fixed|ten|s"},
 		{"/?a=one&a=two", "200|fixed|one,wost $1,hreest $1|s"},
+		{"/paged?status=404", "200|||page"},
+		{"/paged?status=404", "200|hit||page"},
+		{"/paged", "429|||"}, // The limit has counted the original status.
 		{"/files?tag=1", "200|||s"},
 		{"/files?tag=1", "200|hit||s"},
 		{"/files?tag=1&status=403", "403|||s"},

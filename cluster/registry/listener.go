@@ -122,7 +122,7 @@ type Listener struct {
 	Auth       *Auth            `json:"auth" for:"http https"`
 	Compress   *Compress        `json:"compress" for:"http https"`
 	WAF        *WAF             `json:"waf" for:"http https"`
-	ErrorPages []ErrorPage      `json:"error_pages" for:"http https" max:"100"`
+	ErrorPages []ErrorPage      `json:"error_pages" for:"http https" max:"100"` // replace the errors that the proxy itself generates
 	// UnreachableStatus is the status that clients get if no connection to a server can be made. HAProxy answers
 	// 503 then. Without it, the status is 502, or 504 after the pool's connect timeout, as in nginx.
 	UnreachableStatus int `json:"unreachable_status" for:"http https" range:"502..504"`

@@ -13,7 +13,7 @@ import (
 // about 1 MB of memory. All limits of a zone count as one.
 type RouteLimit struct {
 	// Zone is a name under which several routes count together, also in different listeners. All limits of a zone
-	// must be equal, except for refusal_status. Without a zone, each route counts by itself.
+	// must be equal, except for refusal_status, so change them together with apply or edit. Without a zone, each route counts by itself.
 	Zone string `json:"zone" format:"name"`
 	// Key says how a client is identified, as in ClientLimit. token is what the client sends in Authorization.
 	// With all, the limit holds for all clients together.

@@ -7,7 +7,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 )
 
-// The document has no keys for these options. They decide no request's way, but an operator may rely on them.
+// The document has no keys for these options. The rest of the line works without them, but an operator may rely on them.
 var (
 	ignoredOfTLS     = []string{"no-tls-tickets", "ssl-max-ver", "no-tlsv13", "force-tlsv12", "curves", "ecdhe", "ciphersuites", "sigalgs", "client-sigalgs", "allow-0rtt"}
 	ignoredOfBinds   = slices.Concat(ignoredOfTLS, []string{"maxconn", "mss", "tcp-ut", "tls-ticket-keys", "no-ca-names", "ocsp-update"})

@@ -223,5 +223,3 @@ func (c *converter) noteDifferences(s *section) {
 		c.noteIgnored(line)
 	}
 }
-
-const unusedPage = "no listener uses it"

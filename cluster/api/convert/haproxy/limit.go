@@ -121,7 +121,9 @@ func (c *converter) exceeds(s *section, e sample, values []string) (*formula, er
 		}
 		switch places(table.last("stick-table").Words, "type")["type"] {
 		case "ipv6":
-			limit.ipv6Prefix = cmp.Or(limit.ipv6Prefix, 128)
+			if limit.key != allClients {
+				limit.ipv6Prefix = cmp.Or(limit.ipv6Prefix, 128)
+			}
 		case "ip":
 			limit.onlyIPv4 = limit.key == registry.ClientKeyAddress && c.meetsIPv6()
 		}

@@ -30,6 +30,7 @@ func TestWhatIsCounted(t *testing.T) {
 		{name: "the first forwarded address", rules: table + "http-request track-sc0 hdr_ip(x-forwarded-for,1)" + limit, lost: "but not by hdr_ip"},
 		{name: "a field, or else the address", rules: table + byField + track + " if !{ hdr(k) -m found }" + limit, has: "client_limit: {key: header, name: k, rate: 3"},
 		{name: "a field, or else some addresses", rules: table + byField + track + " if { path /a }" + limit, lost: "several directives"},
+		{name: "all clients in a table for IPv6", rules: strings.Replace(table, "ip", "ipv6", 1) + "http-request track-sc0 int(1)" + limit, has: "key: all, rate: 3"},
 		{name: "a parameter", rules: table + "http-request track-sc0 url_param(token)" + limit, has: "key: query, name: token"},
 		{name: "the usual status", rules: table + track + "\nhttp-request deny deny_status 429" + exceeds, has: "{rate: 3, burst: 30}"},
 		{name: "an answer of its own", rules: table + track + "\nhttp-request return status 503 content-type text/plain string wait" + exceeds, has: "refusal_status: 503}", note: "with the listener's error page, not with the body or the headers of this rule"},

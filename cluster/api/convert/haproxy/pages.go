@@ -108,6 +108,8 @@ func (c *converter) replacing(line *directive.Directive, page registry.ErrorPage
 	return &page
 }
 
+const unusedPage = "no listener uses it"
+
 // errorRedirects has the directives that redirect on an error, with the statuses that they send.
 var errorRedirects = map[string]int{"errorloc": 302, "errorloc302": 302, "errorloc303": 303}
 
@@ -168,6 +170,9 @@ func (c *converter) pageOf(s *section, line *directive.Directive) (*registry.Err
 		return c.page(line.Arg(2), line)
 	}
 	if status := errorRedirects[line.Words[0]]; status != 0 {
+		if to := line.Arg(2); to == "" || strings.Contains(to, "$") || fits("header_value", to) != nil {
+			return nil, fmt.Errorf("an error page cannot redirect to %q", to)
+		}
 		return c.asPage(line, registry.Respond{Status: status, Headers: map[string]string{"Location": line.Arg(2), "Cache-Control": "no-cache"}}), nil
 	}
 	var r registry.Respond

@@ -322,12 +322,16 @@ func (v *server) candidates(path string) (at *location, regexes []*location) {
 	}
 }
 
-// namedLocation returns the location of a name such as @app.
+// namedLocation returns the location of a name such as @app, or nil.
 func (v *server) namedLocation(name string) *directive.Directive {
-	for _, d := range v.All("location") {
-		if d.Arg(1) == name {
-			return d
+	if !strings.HasPrefix(name, "@") {
+		return nil
+	}
+	if v.byName == nil { // Each route may ask, so a search would take quadratic time.
+		v.byName = map[string]*directive.Directive{}
+		for _, d := range slices.Backward(v.All("location")) {
+			v.byName[d.Arg(1)] = d
 		}
 	}
-	return nil
+	return v.byName[name]
 }

@@ -129,6 +129,7 @@ func TestWhatTheComparisonWithNginxCannotShow(t *testing.T) {
 		{"a field of the connection", "location / { add_header Connection close;" + pass + "}", "Pharos sets this header itself"},
 		{"statistics of nginx Plus", "status_zone a; location / {" + pass + "}", "not needed"},
 		{"a hit of the cache", "location / { proxy_cache c; add_header X-Cache $upstream_cache_status always;" + pass + "} } proxy_cache_path /c keys_zone=c:1m; server { listen 81;", `regex: "pharos; hit.*"}], add: {X-Cache: HIT}}`},
+		{"a page in a prefix location", "error_page 502 /e.html; location /e.html { root /none; } location / {" + pass + "}", "the page was not found on this machine"},
 		{"an alias without its final slash", "location /a/ { alias /srv/b; }", "the alias has no final slash"},
 		{"the port of a redirect", "root /srv; port_in_redirect off;", "keeps the port that the client has named"},
 		{"a zone with two bursts", "location /a { limit_req zone=a;" + pass + "} location /b { limit_req zone=a burst=3;" + pass + "} } limit_req_zone $remote_addr zone=a:1m rate=1r/s; server { listen 81;", "with other numbers count separately"},

@@ -20,8 +20,9 @@ type server struct {
 	root    *location // of its locations
 	// certificate says that its routes ask for a client's certificate, since not all servers of the port do.
 	certificate     bool
-	directoriesWith map[string][]string // It has the directories of the paths of all locations, by the last segment.
-	rewrites        bool                // The block or one of its locations has a rewrite.
+	directoriesWith map[string][]string             // It has the directories of the paths of all locations, by the last segment.
+	rewrites        bool                            // The block or one of its locations has a rewrite.
+	byName          map[string]*directive.Directive // See namedLocation.
 }
 
 // listen is what one listen directive says.
