@@ -68,8 +68,10 @@ boot() {
 }
 
 mkdir -p "$dir"
-fetch bookworm bookworm
-fetch backports bookworm-backports
+# Nothing else runs at the end of a CI run, so both kernels are fetched while the tests are built.
+fetch bookworm bookworm & bookworm=$!
+fetch backports bookworm-backports & backports=$!
+trap wait EXIT
 
 rm -rf "$dir/root"
 mkdir -p "$dir"/root/{bin,sbin,usr/bin,proc,sys,dev,run,tmp,tests}
@@ -82,6 +84,8 @@ while read -r package pattern; do
 	CGO_ENABLED=0 "${GO:-go}" test -c -trimpath -vet=off -ldflags='-s -w' -o "$dir/root/tests/$name" "$package"
 	echo "$pattern" >"$dir/root/tests/$name.pattern"
 done <<<"$tests"
+wait $bookworm
+wait $backports
 
 # Side by side, so each has one thread for both of its processors.
 boot bookworm & bookworm=$!
