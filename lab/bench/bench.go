@@ -263,6 +263,9 @@ func (o *Outcome) judge(c benchCase) {
 	if c.within > 0 && ours.P50 > c.within {
 		o.Faults = append(o.Faults, fmt.Sprintf("the median of the %s is %v, and the goal is at most %v", c.unit, ours.P50.Round(time.Millisecond), c.within))
 	}
+	if c.tail > 0 && ours.P99 > c.tail {
+		o.Faults = append(o.Faults, fmt.Sprintf("the 99th percentile of the %s is %v, and the goal is at most %v", c.unit, ours.P99.Round(time.Millisecond), c.tail))
+	}
 	if c.peak > 0 && ours.Memory > c.peak {
 		o.Faults = append(o.Faults, fmt.Sprintf("it used up to %d MB of memory, and the goal is at most %d MB", ours.Memory/1e6, c.peak/1e6))
 	}

@@ -86,6 +86,7 @@ func TestJudge(t *testing.T) {
 		{"slow", benchCase{p50: 1.25}, Result{P50: 7 * time.Millisecond}, []string{"the median is 7ms, that of nginx is 5ms, and the goal is 1.25 times that"}},
 		{"a long tail", benchCase{p99: 1}, Result{P99: 21 * time.Millisecond}, []string{"the 99th percentile is 21ms, that of haproxy is 20ms, and the goal is 1.00 times that"}},
 		{"too slow by itself", benchCase{unit: "scrapes", within: time.Second}, Result{P50: 2 * time.Second}, []string{"the median of the scrapes is 2s, and the goal is at most 1s"}},
+		{"a slow change that takes little CPU time", benchCase{unit: "changes", most: time.Second, tail: time.Second}, Result{CPU: 1, P99: 2 * time.Second}, []string{"the 99th percentile of the changes is 2s, and the goal is at most 1s"}},
 		{"memory", benchCase{idle: 1}, Result{Memory: 8193}, []string{"each connection takes 8193 bytes, and the goal is 8192"}},
 	}
 	for _, tt := range tests {

@@ -31,6 +31,7 @@ type benchCase struct {
 	operation string        // one of operations
 	most      time.Duration // the most CPU time for each unit; 0: no limit
 	within    time.Duration // the longest time that half of the units may take; 0: no limit
+	tail      time.Duration // the same for 99 % of them
 	peak      int64         // the most memory that the node may use at any time, in bytes; 0: no limit
 }
 

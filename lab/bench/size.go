@@ -28,16 +28,16 @@ const sizedRounds = 3
 func sizedCases() []benchCase {
 	var all []benchCase
 	for _, c := range []benchCase{
-		{operation: "apply", unit: "documents", most: time.Second, peak: 250e6},
-		{operation: "change", unit: "changes", most: 100 * time.Millisecond, peak: 250e6},
+		{operation: "apply", unit: "documents", most: time.Second, within: time.Second, peak: 250e6},
+		{operation: "change", unit: "changes", most: 100 * time.Millisecond, tail: 100 * time.Millisecond, peak: 250e6},
 		{operation: "add-pool", unit: "changes"},
-		{operation: "weight", unit: "changes", most: 100 * time.Millisecond, peak: 250e6},
-		{operation: "set", unit: "changes", most: 100 * time.Millisecond, peak: 250e6},
+		{operation: "weight", unit: "changes", most: 100 * time.Millisecond, tail: 100 * time.Millisecond, peak: 250e6},
+		{operation: "set", unit: "changes", most: 100 * time.Millisecond, tail: 100 * time.Millisecond, peak: 250e6},
 		{operation: "add-server", unit: "changes"},
-		{operation: "diff", unit: "commands", most: 300 * time.Millisecond},
-		{operation: "status", unit: "commands", most: 300 * time.Millisecond},
-		{operation: "get", unit: "commands", most: 300 * time.Millisecond},
-		{operation: "start", unit: "starts", most: time.Second},
+		{operation: "diff", unit: "commands", most: 300 * time.Millisecond, within: 300 * time.Millisecond},
+		{operation: "status", unit: "commands", most: 300 * time.Millisecond, within: 300 * time.Millisecond},
+		{operation: "get", unit: "commands", most: 300 * time.Millisecond, within: 300 * time.Millisecond},
+		{operation: "start", unit: "starts", most: time.Second, within: time.Second},
 		{operation: "rest", unit: "seconds", most: 250 * time.Millisecond, only: []string{"haproxy"}},
 		{operation: "rest-keepalive", unit: "seconds", most: 250 * time.Millisecond},
 		{operation: "scrape", unit: "scrapes", most: 300 * time.Millisecond},
@@ -48,7 +48,7 @@ func sizedCases() []benchCase {
 			sized.pools, sized.only = large.Pools/part, append([]string{"pharos"}, c.only...)
 			sized.name = fmt.Sprintf("%s-%d-servers", c.operation, sized.pools*large.Servers)
 			if dashboard := c.operation == "dashboard"; dashboard && part != 10 || !dashboard && part != 1 {
-				sized.most, sized.peak, sized.within = 0, 0, 0
+				sized.most, sized.peak, sized.within, sized.tail = 0, 0, 0, 0
 			}
 			all = append(all, sized)
 		}
