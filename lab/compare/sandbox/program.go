@@ -53,6 +53,20 @@ func (s *Sandbox) Keepalived(file string) (end func()) {
 	return s.start(nil, filepath.Dir(file), "keepalived", "--dont-fork", "--log-console", "--vrrp", "--use-file", file)
 }
 
+// Check has "haproxy" or "nginx" check a file. The error has the program's output.
+func (s *Sandbox) Check(program, file string) error {
+	s.t.Helper()
+	args := []string{"-c", "-f", file}
+	if program == "nginx" {
+		args = []string{"-t", "-e", "stderr", "-p", filepath.Dir(file), "-c", file}
+	}
+	argv := append(s.command(program), args...)
+	if out, err := exec.CommandContext(s.t.Context(), argv[0], argv[1:]...).CombinedOutput(); err != nil { // #nosec G204
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	return nil
+}
+
 // command returns the command that runs a load balancer: that of PHAROS_PEERS, a folder with another release, or
 // else the installed one.
 func (s *Sandbox) command(name string) []string {

@@ -89,8 +89,9 @@ type converter struct {
 
 	env      environment
 	unknowns map[*directive.Directive]error // why lines lack the value of a variable
-	webroots map[string]webroot             // by the name of the service
-	noCORS   error                          // why lua.cors has no counterpart; nil: it has one
+	mistakes map[*directive.Directive]*directive.Mistake
+	webroots map[string]webroot // by the name of the service
+	noCORS   error              // why lua.cors has no counterpart; nil: it has one
 
 	certificateBase, authorityBase string
 	certificates                   map[string]string // names in the document, by file
@@ -107,7 +108,7 @@ func Read(draft *convert.Draft, file convert.Source) error {
 func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 	defer convert.StopAtBudget(&err)
 	c := &converter{
-		decoded: map[text]bool{},
+		decoded: map[text]bool{}, mistakes: map[*directive.Directive]*directive.Mistake{},
 		members: map[*convert.Pool]*members{}, portless: map[*section]bool{}, forServer: map[chosen]*section{}, captures: map[*section][]*directive.Directive{},
 		pages: map[*section]map[int]*directive.Directive{}, lookups: map[string]*lookup{}, lists: map[string][]string{},
 		draft: draft, byName: map[string]*section{}, conditions: map[*directive.Directive]map[string]*formula{},
@@ -165,6 +166,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 	c.keepSessions()
 	c.settleBans()
 	c.settle()
+	c.account.SayMistakes(c.mistakes)
 	c.account.Report(draft, c.heads, c.unsaid)
 	c.excuseUnreached()
 	return nil
@@ -182,7 +184,7 @@ func (c *converter) settle() {
 		outcome, note := outcomeOfSection(s)
 		switch {
 		case c.said(s.head):
-		case s.kind == "global" || s.kind == "defaults" || s.kind == "frontend" || s.kind == "listen" || s.kind == "backend":
+		case s.isMain():
 			c.account.Say(s.head, convert.Converted, "")
 		default:
 			c.account.Say(s.head, outcome, note)
@@ -194,7 +196,7 @@ func (c *converter) settle() {
 				}
 			}
 		}
-		if s.kind == "global" || s.kind == "defaults" || s.kind == "frontend" || s.kind == "listen" || s.kind == "backend" {
+		if s.isMain() {
 			continue
 		}
 		for _, line := range s.own {

@@ -3,6 +3,7 @@ package haproxy
 import (
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // comparison is what follows the sample in a condition (section 7.1 of HAProxy's manual).
@@ -16,7 +17,7 @@ type comparison struct {
 // comparison reads the flags and the values of a condition.
 func (c *converter) comparison(words []string) (with comparison, err error) {
 	var ofFiles []string
-	for len(words) > 0 && len(words[0]) == 2 && words[0][0] == '-' {
+	for len(words) > 0 && isFlag(words[0]) {
 		flag := words[0]
 		if words = words[1:]; flag == "--" {
 			break
@@ -47,6 +48,11 @@ func (c *converter) comparison(words []string) (with comparison, err error) {
 	with.values = slices.Concat(words, ofFiles)
 	c.compared += len(with.values)
 	return with, nil
+}
+
+// isFlag reports whether a word in front of the values is a flag. A negative number with several digits is a value.
+func isFlag(word string) bool {
+	return len(word) > 1 && word[0] == '-' && (len(word) == 2 || unicode.IsLetter(rune(word[1])))
 }
 
 // patterns reads a file with a pattern on each line. The caller must not change the result.

@@ -31,6 +31,10 @@ func (c *converter) lookUp(s *section, p *convert.Pool, all map[*directive.Direc
 		return
 	}
 	chosen := all[named[i]]
+	// Since version 2.6, HAProxy makes the section "default" from /etc/resolv.conf, which a pool uses too.
+	if name := chosen.resolvers; name != "" && name != "default" && c.find("resolvers", name) == nil {
+		c.account.Say(named[i], convert.Lost, "there is no resolvers section "+name+": correct the name, or also import the file that has it")
+	}
 	p.Resolvers = c.resolvers(chosen.resolvers)
 	p.Resolvers.Family = chosen.family
 	for _, line := range named {

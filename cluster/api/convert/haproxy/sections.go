@@ -39,6 +39,11 @@ var kinds = []string{
 	"fcgi-app", "log-forward", "log-profile", "crt-store", "traces", "acme",
 }
 
+// isMain reports whether a section is a proxy, or has settings for proxies.
+func (s *section) isMain() bool {
+	return s.kind == "global" || s.kind == "defaults" || s.kind == "frontend" || s.kind == "listen" || s.kind == "backend"
+}
+
 // read parts a file into sections. The lines of a section are in the block of its head.
 func (c *converter) read(file convert.Source) error {
 	text := bytes.TrimPrefix(file.Text, []byte("\uFEFF"))
@@ -124,6 +129,9 @@ func (c *converter) read(file convert.Source) error {
 			return &convert.SyntaxError{At: at, Reason: fmt.Sprintf("%q appears before the first section, such as global, defaults or frontend", words[0])}
 		}
 		s := c.sections[len(c.sections)-1]
+		if len(missing) == 0 {
+			c.checkSyntax(s, d, line)
+		}
 		s.own = append(s.own, d)
 		s.head.Block = append(s.head.Block, d)
 		if s.kind == "global" {

@@ -56,7 +56,7 @@ func (s *site) auth(at *scope, p place, r *registry.Route) {
 		return
 	}
 	t, why := parseTarget(pass.Arg(1))
-	if u := s.upstreams[t.host]; u != nil && why == "" {
+	if u := s.upstreamNamed(t.host); u != nil && why == "" {
 		s.Say(u, convert.Converted, "")
 		servers := slices.DeleteFunc(slices.Clone(u.All("server")), func(d *directive.Directive) bool { return slices.Contains(d.Words, "down") })
 		if i := slices.IndexFunc(servers, func(d *directive.Directive) bool { return !slices.Contains(d.Words, "backup") }); i >= 0 {

@@ -42,7 +42,7 @@ func (c *converter) serverName(v *server, d *directive.Directive, name, asWritte
 		return
 	}
 	if variable := inEnvironment().FindStringSubmatch(asWritten); variable != nil {
-		c.Say(d, convert.Lost, "set the environment variable "+variable[1]+", with the value used for nginx")
+		c.Say(d, convert.Lost, unsetVariable(variable[1]))
 		return
 	}
 	if host := sentHost(name); host != "" && !strings.HasSuffix(name, ".") { // nginx takes the final dot off the client's name.

@@ -57,8 +57,12 @@ func Read(draft *convert.Draft, file convert.Source) (err error) {
 	p := &parser{
 		draft: draft, account: account, prefix: filepath.Dir(file.Name),
 		open: map[string]bool{file.Name: true}, read: map[string][]*directive.Directive{},
+		places: map[*directive.Directive][]convert.Position{}, mistakes: map[*directive.Directive]*directive.Mistake{},
 	}
 	all, err := p.parse(file)
+	if err == nil {
+		err = p.checkSyntax(all)
+	}
 	if err != nil {
 		return err
 	}
@@ -86,6 +90,7 @@ func Read(draft *convert.Draft, file convert.Source) (err error) {
 		c.Also(d, note)
 	}
 	c.sayRemarks()
+	c.SayMistakes(p.mistakes)
 	c.Report(draft, all, c.unsaid)
 	return nil
 }
@@ -98,7 +103,7 @@ func (c *converter) context(block *directive.Directive) {
 	for _, d := range block.Block {
 		switch d.Name() {
 		case "upstream":
-			c.upstreams[d.Arg(1)] = d
+			c.upstreams[strings.ToLower(d.Arg(1))] = d
 		case "map", "geo":
 			if len(d.Words) > 1 {
 				c.maps[d.Arg(len(d.Words)-1)] = d

@@ -28,6 +28,8 @@ func TestBrokenFilesGetALineAndAReason(t *testing.T) {
 		{"no semicolon before a brace", "http {\n  gzip on\n}\n", "f:3:1: the directive gzip has no ; in front of this }"},
 		{"no semicolon at the end", "http { }\nuser www", "f:2:1: the directive user has no ; at its end"},
 		{"no semicolon before a block", "server {\n  listen 80\n  location / {\n  }\n}\n", "f:2:3: the directive listen has no ; at its end"},
+		{"no semicolon before a directive", "server {\n  root /srv\n  deny all;\n}\n", "f:2:3: the directive root has no ; at its end"},
+		{"no semicolon between a list and a block", "server {\n  index a\n  location / {}\n}\n", "f:2:3: the directive index has no ; at its end"},
 		{"a block without a name", "{ }", "f:1:1: there is no directive in front of this {"},
 		{"an endless include", "include f;", "f:1:1: f includes itself"},
 		{"too many blocks", strings.Repeat("a {", 60), "f:1:153: the blocks are nested too deeply"},

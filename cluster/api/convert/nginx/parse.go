@@ -28,6 +28,9 @@ type parser struct {
 	included int                               // directives of included files
 	open     map[string]bool                   // files that are being read, so that one cannot include itself
 	read     map[string][]*directive.Directive // files that were read before
+
+	places   map[*directive.Directive][]convert.Position // where the words of a directive are, until its syntax is checked
+	mistakes map[*directive.Directive]*directive.Mistake
 }
 
 // parse returns the directives of a file.
@@ -64,9 +67,9 @@ func (p *parser) block(l *lexer, of *directive.Directive, depth int) ([]*directi
 				d = &directive.Directive{At: t.at, Comments: waiting}
 				waiting = nil
 			}
-			d.Words = append(d.Words, p.environment(t.text))
+			d.Words, p.places[d] = append(d.Words, p.environment(t.text)), append(p.places[d], t.at)
 		case t.kind == endOfFile && d != nil:
-			return nil, &convert.SyntaxError{At: d.At, Reason: "the directive " + d.Name() + " has no ; at its end"}
+			return nil, noSemicolon(d)
 		case t.kind == closeBrace && d != nil:
 			return nil, &convert.SyntaxError{At: t.at, Reason: "the directive " + d.Name() + " has no ; in front of this }"}
 		case t.kind == endOfFile && of != nil:
@@ -82,7 +85,7 @@ func (p *parser) block(l *lexer, of *directive.Directive, depth int) ([]*directi
 		case d == nil:
 			return nil, &convert.SyntaxError{At: t.at, Reason: "there is no directive in front of this " + t.text}
 		case t.kind == openBrace && slices.Contains(converted, d.Name()) && !slices.Contains(blocks, d.Name()):
-			return nil, &convert.SyntaxError{At: d.At, Reason: "the directive " + d.Name() + " has no ; at its end"}
+			return nil, noSemicolon(d)
 		case t.kind == openBrace:
 			d.Opens = true
 			if strings.HasSuffix(d.Name(), "_by_lua_block") {
@@ -115,6 +118,11 @@ func (p *parser) block(l *lexer, of *directive.Directive, depth int) ([]*directi
 // inEnvironment finds a name that no variable of nginx has. Templates for containers have such names, and
 // get their values from the environment before nginx reads them.
 var inEnvironment = convert.Pattern(`\$\{?([A-Z][A-Z0-9_]*)\}?`)
+
+// unsetVariable returns the reason for a line in which such a name has got no value.
+func unsetVariable(name string) string {
+	return "set the environment variable " + name + ", with the value used for nginx"
+}
 
 // environment puts the values of environment variables into a word.
 func (p *parser) environment(word string) string {

@@ -56,6 +56,11 @@ func parseTarget(s string) (t target, why string) {
 	return t, ""
 }
 
+// upstreamNamed returns an upstream block, or nil. nginx ignores the letter case of its name.
+func (c *converter) upstreamNamed(name string) *directive.Directive {
+	return c.upstreams[strings.ToLower(name)]
+}
+
 // pool returns the pool of a target, and makes it where there is none yet. kind parts pools of the same
 // servers that are spoken to in different ways.
 func (c *converter) pool(t target, kind string, d *directive.Directive, settings func(*registry.Pool)) *pool {
@@ -63,7 +68,7 @@ func (c *converter) pool(t target, kind string, d *directive.Directive, settings
 	if known := c.pools[key]; known != nil {
 		return known
 	}
-	u := c.upstreams[t.host]
+	u := c.upstreamNamed(t.host)
 	name := t.host
 	if socket, found := strings.CutPrefix(t.host, "unix:"); found {
 		name = strings.TrimSuffix(path.Base(socket), path.Ext(socket))

@@ -17,7 +17,7 @@ const dockerDNS = "127.0.0.11"
 // variables, and for the servers of an upstream that have the word resolve.
 func (c *converter) resolver(at *scope, p *pool, host string, variables bool) {
 	asks := variables
-	if u := c.upstreams[host]; u != nil {
+	if u := c.upstreamNamed(host); u != nil {
 		for at.up != nil && at.Name() != "http" && at.Name() != "stream" {
 			at = at.up
 		}

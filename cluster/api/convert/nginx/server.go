@@ -98,7 +98,7 @@ func parseListen(d *directive.Directive) (l listen, last uint16, why string) {
 		return l, 0, "Pharos cannot listen on a unix socket: use an address and a port"
 	}
 	if name := inEnvironment().FindStringSubmatch(where); name != nil {
-		return l, 0, "set the environment variable " + name[1] + ", with the value used for nginx"
+		return l, 0, unsetVariable(name[1])
 	}
 	host, port := where, ""
 	switch {

@@ -57,7 +57,7 @@ func (c *converter) streamListener(socket *socket) {
 		return
 	}
 	name := strings.Trim(strings.TrimPrefix(pass.Arg(1), "$"), "{}")
-	if c.upstreams[name] == nil {
+	if c.upstreamNamed(name) == nil {
 		name = fmt.Sprintf("%s-%d", protocol, socket.port)
 	}
 	l := c.draft.AddListener(name)

@@ -29,18 +29,26 @@ func (c *converter) unsaid(d *directive.Directive) (convert.Outcome, string) {
 	if alternative, known := notPossible[name]; known {
 		return convert.Lost, alternative
 	}
-	for _, group := range notNeeded {
-		if slices.Contains(group.names, name) || slices.ContainsFunc(group.names, func(n string) bool {
-			prefix, isPrefix := strings.CutSuffix(n, "*")
-			return isPrefix && strings.HasPrefix(name, prefix)
-		}) {
-			return convert.NotNeeded, group.reason
-		}
+	if reason := whyNotNeeded(name); reason != "" {
+		return convert.NotNeeded, reason
 	}
 	if slices.Contains(converted, name) || c.answered["$"+name] {
 		return convert.NotNeeded, "it has no effect here"
 	}
 	return convert.Lost, "the import does not know this directive"
+}
+
+// whyNotNeeded returns the reason that notNeeded has for a directive, or "".
+func whyNotNeeded(name string) string {
+	for _, group := range notNeeded {
+		if slices.Contains(group.names, name) || slices.ContainsFunc(group.names, func(n string) bool {
+			prefix, isPrefix := strings.CutSuffix(n, "*")
+			return isPrefix && strings.HasPrefix(name, prefix)
+		}) {
+			return group.reason
+		}
+	}
+	return ""
 }
 
 // notNeeded has the directives that Pharos has no use for. A * stands for any end of a name. It is asked last:
