@@ -13,6 +13,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/registry"
+	"github.com/pharos-lb/pharos/lab/bubble"
 	"github.com/pharos-lb/pharos/node/probe"
 	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/xdp/forward"
@@ -97,7 +98,7 @@ func forwardingFor(t *testing.T) (*fakeKernel, *reconciler) {
 }
 
 func TestAnUpgradeWithoutAConfigurationWaitsForNoProgram(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		_, reconciler := forwardingFor(t)
 		r := &run{Node: &Node{reconciler: reconciler, logger: reconciler.logger}}
 		began := time.Now()
@@ -109,7 +110,7 @@ func TestAnUpgradeWithoutAConfigurationWaitsForNoProgram(t *testing.T) {
 }
 
 func TestTheProxyServesUntilTheKernelForwards(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		k, r := forwardingFor(t)
 		r.Offer(kernelVIP(1, registry.DataplaneUser))
 		wantJournal(t, k.parts, "addresses [198.51.100.1]", "listen [a]", "forward []", "announce [198.51.100.1/32]")
@@ -131,7 +132,7 @@ func TestTheProxyServesUntilTheKernelForwards(t *testing.T) {
 
 // A new listener must not take the VIP from those that it has, on all nodes at one time.
 func TestAListenerThatTheKernelIsAboutToCarryClosesNoGate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		k, r := forwardingFor(t)
 		r.Offer(kernelVIP(1, registry.DataplaneUser))
 		k.take()
@@ -155,7 +156,7 @@ func TestWhatTheKernelRefuses(t *testing.T) {
 		open   bool
 	}{{registry.DataplaneKernel, "listen []", false}, {registry.DataplaneAuto, "listen [a]", true}} {
 		t.Run(string(tt.by), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				k, r := forwardingFor(t)
 				k.refuses = forward.ReasonKernel
 				r.Offer(kernelVIP(1, tt.by))
@@ -177,7 +178,7 @@ func TestWhatTheKernelRefuses(t *testing.T) {
 // A drain gives nothing new to servers at its end, and waits for what goes by this node's
 // addresses.
 func TestADrainWaitsForTheKernelsFlows(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		k, r := forwardingFor(t)
 		k.active = 2
 		r.Offer(kernelVIP(1, registry.DataplaneKernel))

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/lab/bubble"
 	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/policy/health"
 )
@@ -63,7 +64,7 @@ func drained(d fsm.Desired, revision uint64) fsm.Desired {
 }
 
 func TestAnOperatorsWordIsCarriedOutWithoutANewConfiguration(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p := newParts()
 		r := reconcilerFor(t, p, false)
 		r.Offer(oneVIP(1, "a"))
@@ -87,7 +88,7 @@ func TestAnOperatorsWordIsCarriedOutWithoutANewConfiguration(t *testing.T) {
 }
 
 func TestAnOperatorsWordHoldsWhereTheNewConfigurationCannot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p := newParts()
 		r := reconcilerFor(t, p, false)
 		r.Offer(oneVIP(1, "a"))

@@ -6,10 +6,12 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/pharos-lb/pharos/lab/bubble"
 )
 
 func TestAHungDiskDelaysNeitherChangesNorADrain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p, began := newParts(), time.Now()
 		p.diskTakes = time.Hour
 		r := reconcilerFor(t, p, false)
@@ -33,7 +35,7 @@ func TestAHungDiskDelaysNeitherChangesNorADrain(t *testing.T) {
 }
 
 func TestAnUpgradeAndADrainWaitForASlowDisk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p := newParts()
 		p.diskTakes = saveLimit - time.Second
 		r := reconcilerFor(t, p, false)

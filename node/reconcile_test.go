@@ -20,6 +20,7 @@ import (
 	"github.com/pharos-lb/pharos/bgp"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/registry"
+	"github.com/pharos-lb/pharos/lab/bubble"
 	"github.com/pharos-lb/pharos/node/holder"
 	"github.com/pharos-lb/pharos/proxy"
 )
@@ -246,7 +247,7 @@ func wantJournal(t *testing.T, p *parts, want ...string) {
 }
 
 func TestAddressBeforeListenerBeforeAnnouncement(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p := newParts()
 		r := reconcilerFor(t, p, false)
 		r.Offer(oneVIP(1, "a"))
@@ -265,7 +266,7 @@ func TestAddressBeforeListenerBeforeAnnouncement(t *testing.T) {
 // A VIP that other nodes are to announce is withdrawn, and served on: its address
 // and listeners stay, for what the router sends until it has converged.
 func TestSelectorsMoveAnnouncementsAlone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p := newParts()
 		r := reconcilerFor(t, p, false)
 		r.Offer(oneVIP(1, "a", "b"))
@@ -305,7 +306,7 @@ func TestTheNewestOfWhatIsOfferedIsAdopted(t *testing.T) {
 }
 
 func TestAVIPThatGoesIsWithdrawnFirstAndRemovedLast(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p := newParts()
 		r := reconcilerFor(t, p, false)
 		r.Offer(oneVIP(1, "a", "b"))
@@ -320,7 +321,7 @@ func TestAVIPThatGoesIsWithdrawnFirstAndRemovedLast(t *testing.T) {
 }
 
 func TestAConfigurationThatCannotBeAppliedLeavesTheOldOneAndIsTriedAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p := newParts()
 		r := reconcilerFor(t, p, false)
 		r.Offer(oneVIP(1, "a"))
@@ -349,7 +350,7 @@ func TestAConfigurationThatCannotBeAppliedLeavesTheOldOneAndIsTriedAgain(t *test
 }
 
 func TestAConfigurationWhoseKeysCannotBeOpenedIsNotServedInPart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p := newParts()
 		r := reconcilerFor(t, p, false)
 		r.Offer(oneVIP(1, "a"))
@@ -368,7 +369,7 @@ func TestAConfigurationWhoseKeysCannotBeOpenedIsNotServedInPart(t *testing.T) {
 }
 
 func TestDrainWithdrawsThenConvergesThenFinishesThenCloses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p := newParts()
 		p.finish = make(chan struct{})
 		p.lingering = 1
@@ -430,7 +431,7 @@ func TestDrainWithdrawsThenConvergesThenFinishesThenCloses(t *testing.T) {
 }
 
 func TestDrainCutsAtTheDeadline(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p := newParts()
 		p.lingering = 1
 		p.finish = make(chan struct{})
@@ -449,7 +450,7 @@ func TestDrainCutsAtTheDeadline(t *testing.T) {
 }
 
 func TestADrainedNodeStaysDrainedOverARestart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p := newParts()
 		r := reconcilerFor(t, p, true)
 		r.Offer(oneVIP(1, "a"))
@@ -461,7 +462,7 @@ func TestADrainedNodeStaysDrainedOverARestart(t *testing.T) {
 }
 
 func TestWhatTheProxyChangedBeforeAStepCausesNoFurtherOne(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p := newParts()
 		r := reconcilerFor(t, p, false)
 		r.Offer(oneVIP(1, "a"))
@@ -482,7 +483,7 @@ func TestWhatTheProxyChangedBeforeAStepCausesNoFurtherOne(t *testing.T) {
 }
 
 func TestALostAddressClosesTheGateUntilItIsBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p := newParts()
 		r := reconcilerFor(t, p, false)
 		r.Offer(oneVIP(1, "a"))

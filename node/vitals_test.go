@@ -23,6 +23,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/member"
 	"github.com/pharos-lb/pharos/cluster/registry"
+	"github.com/pharos-lb/pharos/lab/bubble"
 	"github.com/pharos-lb/pharos/node/probe"
 	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/accesslog"
@@ -247,7 +248,7 @@ func (f *fakeVitals) now() (followed []probe.Target, paused bool) {
 }
 
 func TestAGateFollowsWhatTheNodeFindsOutOfItself(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p := newParts()
 		f := &fakeVitals{changes: make(chan struct{})}
 		p.vitals = f
@@ -312,7 +313,7 @@ func TestAGateFollowsWhatTheNodeFindsOutOfItself(t *testing.T) {
 }
 
 func TestProbesRestWhileAnotherProcessHasTheSockets(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p := newParts()
 		f := &fakeVitals{changes: make(chan struct{})}
 		p.vitals = f

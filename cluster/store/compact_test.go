@@ -8,11 +8,12 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/registry"
+	"github.com/pharos-lb/pharos/lab/bubble"
 )
 
 // Earlier, a node that started with a hundred large documents in its log ran out of memory.
 func TestALogOfFewLargeEntriesIsKeptShort(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		cfg := testConfig(t, "n1")
 		if err := Bootstrap(t.Context(), cfg, put(cfg.Name, cfg.Address)); err != nil {
 			t.Fatal(err)

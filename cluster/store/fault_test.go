@@ -8,12 +8,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/lab/bubble"
 )
 
 // stopped creates the store of a single node with some entries, and stops it.
@@ -46,7 +46,7 @@ func edit(t *testing.T, name string, change func([]byte) []byte) {
 func TestADamagedLogIsRefusedWithAdvice(t *testing.T) {
 	var cfg Config
 	dir := t.TempDir() // outlives the virtual time, in which there can be no subtests
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		cfg, _ = stopped(t, func(c *Config) { c.Dir = dir })
 	})
 	cfg.Logger = testLogger(t, cfg.Name)
@@ -113,7 +113,7 @@ func TestADamagedLogIsRefusedWithAdvice(t *testing.T) {
 // refuse to open, or run with exactly the state that it had. It may run because damage in free
 // pages and unused space does no harm.
 func TestEveryFlippedByteIsSafe(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		cfg, want := stopped(t, nil)
 		whole, err := os.ReadFile(logOf(cfg))
 		if err != nil {
@@ -214,7 +214,7 @@ func TestADamagedSnapshotFallsBackToTheOneBefore(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				cfg, want := withSnapshots(t, 1000)
 				damage(t, snapshots(t, cfg)[1])
 				cfg.Transport = relisten(t, cfg.Address)
@@ -232,7 +232,7 @@ func TestADamagedSnapshotFallsBackToTheOneBefore(t *testing.T) {
 }
 
 func TestADamagedSnapshotThatTheLogDoesNotCoverIsRefused(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		cfg, _ := withSnapshots(t, 2)
 		newest := snapshots(t, cfg)[1]
 		damageSnapshot(t, newest)
@@ -249,7 +249,7 @@ func TestADamagedSnapshotThatTheLogDoesNotCoverIsRefused(t *testing.T) {
 
 func TestBothSnapshotsDamaged(t *testing.T) {
 	t.Run("the log has everything", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			cfg, want := withSnapshots(t, 1000)
 			for _, dir := range snapshots(t, cfg) {
 				damageSnapshot(t, dir)
@@ -263,7 +263,7 @@ func TestBothSnapshotsDamaged(t *testing.T) {
 		})
 	})
 	t.Run("the log has not", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			cfg, _ := withSnapshots(t, 2)
 			for _, dir := range snapshots(t, cfg) {
 				damageSnapshot(t, dir)
@@ -277,7 +277,7 @@ func TestBothSnapshotsDamaged(t *testing.T) {
 }
 
 func TestAnUnfinishedSnapshotIsSweptAway(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		cfg, _ := withSnapshots(t, 1000)
 		tmp := filepath.Join(snapDir(raftDir(cfg.Dir)), "9-999-1.tmp")
 		if err := os.MkdirAll(tmp, 0o700); err != nil {
@@ -295,7 +295,7 @@ func TestAnUnfinishedSnapshotIsSweptAway(t *testing.T) {
 }
 
 func TestOneProcessAtATime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		n := cluster(t, 1, nil)[0]
 		if _, err := Open(n.cfg); !errors.Is(err, ErrInUse) {
 			t.Errorf("Open: %v, want ErrInUse", err)
@@ -307,7 +307,7 @@ func TestOneProcessAtATime(t *testing.T) {
 }
 
 func TestAnotherNodesStoreIsRefused(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		cfg, _ := stopped(t, nil)
 		cfg.Name = "other"
 		if _, err := Open(cfg); err == nil || !strings.Contains(err.Error(), `node "n1"`) {
@@ -318,7 +318,7 @@ func TestAnotherNodesStoreIsRefused(t *testing.T) {
 
 func TestBootstrap(t *testing.T) {
 	t.Run("refuses a second time", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			cfg, ctx := testConfig(t, "n1"), testContext(t)
 			if err := Bootstrap(ctx, cfg, put("n1", cfg.Address)); err != nil {
 				t.Fatal(err)
@@ -329,7 +329,7 @@ func TestBootstrap(t *testing.T) {
 		})
 	})
 	t.Run("leaves nothing when a command is refused", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			cfg, ctx := testConfig(t, "n1"), testContext(t)
 			err := Bootstrap(ctx, cfg, fsm.Command{RemoveMember: &fsm.RemoveMember{Name: "nobody"}})
 			if !errors.Is(err, fsm.ErrMemberUnknown) {
@@ -344,7 +344,7 @@ func TestBootstrap(t *testing.T) {
 		})
 	})
 	t.Run("records the real address", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			cfg, ctx := testConfig(t, "n1"), testContext(t)
 			if err := Bootstrap(ctx, cfg); err != nil {
 				t.Fatal(err)

@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/lab/bubble"
 	"github.com/pharos-lb/pharos/lab/fault/agent"
 )
 
@@ -123,7 +123,7 @@ func TestAFaultIsAwaitedThoughItsNodeIsNotHeard(t *testing.T) {
 		{"refused", 0, "", errNothingBroken, errNothingBroken},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				f, start := &remoteFault{fault: &pharosv1.DrillFault{Kind: api.FaultUpgrade, Node: "n1"}}, time.Now()
 				m, err := f.broken(t.Context(), func(context.Context) (answered, error) {
 					if time.Since(start) < tc.quiet {

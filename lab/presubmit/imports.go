@@ -26,7 +26,9 @@ func mayImport() map[string][]string {
 }
 
 // forTests lists what the tests of every folder may import besides.
-func forTests() []string { return []string{"lab/browser", "lab/crash", "lab/freeport", "lab/pebble"} }
+func forTests() []string {
+	return []string{"lab/browser", "lab/bubble", "lab/crash", "lab/freeport", "lab/pebble"}
+}
 
 // pure are the packages that decide and do not act: their code, tests aside,
 // must do without these imports.

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/pharos-lb/pharos/lab/bubble"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -43,7 +45,7 @@ func hang(ctx context.Context, _ *asker) error {
 // A listener that hangs just after it has passed has fallen three intervals later,
 // though no further connection is made than the one that it leaves unanswered.
 func TestAListenerThatHangsFallsAfterThreeIntervals(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var asked atomic.Int64
 		v := watch(t, Config{}, func(ctx context.Context, a *asker) error {
 			if asked.Add(1) == 1 {
@@ -79,7 +81,7 @@ func TestAListenerThatHangsFallsAfterThreeIntervals(t *testing.T) {
 }
 
 func TestProbesComeAtTheirIntervalAndRecoveryIsOnePass(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var failing atomic.Bool
 		var asked atomic.Int64
 		failing.Store(true)
@@ -109,7 +111,7 @@ func TestProbesComeAtTheirIntervalAndRecoveryIsOnePass(t *testing.T) {
 }
 
 func TestWhatIsPausedOrNotFollowedIsNotProbed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var asked atomic.Int64
 		v := watch(t, Config{}, func(context.Context, *asker) error { asked.Add(1); return nil })
 		v.Follow([]Target{target})
@@ -140,7 +142,7 @@ func TestWhatIsPausedOrNotFollowedIsNotProbed(t *testing.T) {
 }
 
 func TestALoopThatOwesAnAnswerIsTold(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var owed atomic.Int64
 		v := watch(t, Config{Beat: func(time.Duration) (time.Duration, bool) { return time.Duration(owed.Load()), false }}, nil)
 		synctest.Wait()

@@ -14,6 +14,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/pharos-lb/pharos/lab/bubble"
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 )
 
@@ -99,7 +100,7 @@ func (s *safe) String() string {
 }
 
 func TestWhatIsTooMuchIsDroppedAndCounted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		out := &safe{}
 		l := New(out)
 		b := l.Buffer()

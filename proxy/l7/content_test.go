@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/pharos-lb/pharos/lab/bubble"
 	"github.com/pharos-lb/pharos/proxy/l7/engine"
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/site"
@@ -43,7 +44,7 @@ func (d *disk) Request(step.Request) step.Result {
 
 // reading runs f with a rig whose requests get a disk's file. proceed lets the disk answer.
 func reading(t *testing.T, size int64, f func(r *rig, proceed func())) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		d := &disk{turn: make(chan struct{}), size: size}
 		r := newRig()
 		r.serve(func(s *site.Site) { s.Steps = []step.Step{d} })
@@ -174,7 +175,7 @@ func TestLargeContentWaitsForItsTurnOnACongestedLoop(t *testing.T) {
 		"the end during the wait": {inMemory: engine.BulkFrom, waits: true, aborted: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				r, body, closed := newRig(), strings.Repeat("~", c.inMemory+c.inFile), 0
 				content := &fixedContent{
 					Status: 200, Length: int64(len(body)), Body: []byte(body[:c.inMemory]),

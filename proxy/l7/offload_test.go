@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/pharos-lb/pharos/lab/bubble"
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/step"
@@ -34,7 +35,7 @@ func (l *laborious) Next(dst, piece []byte, last bool) ([]byte, *step.Refusal) {
 // laboring runs f with a rig whose responses pass through a laborious step. proceed lets it
 // work on one piece.
 func laboring(t *testing.T, f func(r *rig, proceed func())) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		l := &laborious{turn: make(chan struct{})}
 		r := newRig()
 		r.serve(func(s *site.Site) { s.Steps = []step.Step{l} })

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pharos-lb/pharos/lab/bubble"
 	"github.com/pharos-lb/pharos/proxy/policy/policytest"
 )
 
@@ -22,7 +23,7 @@ type rig struct {
 // live runs f while a pool with this configuration runs.
 func live(t *testing.T, s Spec, f func(r *rig)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		r := &rig{t: t, log: &bytes.Buffer{}}
 		r.Pool = New("web", slog.New(slog.NewTextHandler(r.log, nil)), func() {})
 		r.Update(filled(s))

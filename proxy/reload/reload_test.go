@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/pharos-lb/pharos/lab/bubble"
 )
 
 // part reads one file, unless there is a problem with it.
@@ -44,7 +46,7 @@ func TestAFileIsReadAgainAfterAPassingProblem(t *testing.T) {
 		}
 	}
 	save("old")
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		k, p := NewKeeper(slog.New(slog.DiscardHandler), ""), &part{path: path}
 		if err := k.Load(p); err != nil {
 			t.Fatal(err)

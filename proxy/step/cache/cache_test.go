@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pharos-lb/pharos/lab/bubble"
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/site/sitetest"
 	"github.com/pharos-lb/pharos/proxy/step"
@@ -175,7 +176,7 @@ func TestRFC9111(t *testing.T) {
 		{"5.4", "Pragma", lines(get), lines("200 OK", minute), 0, lines(get, "Pragma: no-cache"), ""},
 	} {
 		t.Run(tt.section+" "+tt.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				s := newStep()
 				respond(t, s.Request(asks(t, tt.request...)), tt.response...)
 				time.Sleep(tt.after)
@@ -259,7 +260,7 @@ func TestOneFetchWhileManyWait(t *testing.T) {
 		{"it takes too long", func(*testing.T, step.Result) {}, "", 3},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				s := newStep()
 				first := s.Request(asks(t, "GET /"))
 				var then [3]func(step.Request) step.Result
@@ -320,7 +321,7 @@ func TestAServerConfirmsWhatIsStored(t *testing.T) {
 		{"but not for others", `ETag: "a"`, `If-None-Match: "a"`, nil, []string{"Cache-Control: private"}, "body", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				s := newStep()
 				respond(t, s.Request(asks(t, "GET /")), "200 OK", "Cache-Control: max-age=60", "Date: Sat, 01 Jan 2000 00:00:00 GMT", tt.validator)
 				time.Sleep(time.Hour)
@@ -343,7 +344,7 @@ func TestAServerConfirmsWhatIsStored(t *testing.T) {
 // A cookie that comes with a confirmation is for the client that asked, and for no other.
 func TestACookieOfAConfirmation(t *testing.T) {
 	for _, has := range []string{`If-None-Match: "a"`, `If-None-Match: "b"`} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			s := newStep()
 			respond(t, s.Request(asks(t, "GET /")), "200 OK", "Cache-Control: max-age=60", `ETag: "a"`)
 			time.Sleep(time.Minute)
@@ -377,7 +378,7 @@ func TestStaleIfError(t *testing.T) {
 		{"must-revalidate", "max-age=60, stale-if-error=60, must-revalidate", 60 * time.Second, "503 No", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				s := newStep()
 				respond(t, s.Request(asks(t, "GET /")), "200 OK", "Cache-Control: "+tt.control)
 				time.Sleep(tt.after)
@@ -417,7 +418,7 @@ func TestStaleWhileRevalidate(t *testing.T) {
 		{"max-age=60", 60 * time.Second, ""},
 	} {
 		t.Run(fmt.Sprint(tt.control, " after ", tt.after), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				s := newStep()
 				respond(t, s.Request(asks(t, "GET /")), "200 OK", "Cache-Control: "+tt.control)
 				time.Sleep(tt.after)
@@ -442,7 +443,7 @@ func TestStaleWhileRevalidate(t *testing.T) {
 }
 
 func TestNobodyWaitsForASlowClient(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := newStep()
 		slow := s.Request(asks(t, "GET /"))
 		time.Sleep(patience)

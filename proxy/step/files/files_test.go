@@ -10,11 +10,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/pharos-lb/pharos/lab/bubble"
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/step"
@@ -369,7 +369,7 @@ func FuzzNothingLeadsOut(f *testing.F) {
 
 // A small file is answered from memory for a second, and then looked for again.
 func TestAChangedFileCountsSoon(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		dir := site(t, map[string]string{"a.txt": "old", "large.txt": strings.Repeat("x", inMemory+1)})
 		s := &Step{From: Directory(dir), Fallback: "a.txt"}
 		write := func(name, text string) {

@@ -10,6 +10,7 @@ import (
 	"github.com/corazawaf/coraza/v3/experimental/plugins"
 	"github.com/corazawaf/coraza/v3/experimental/plugins/plugintypes"
 
+	"github.com/pharos-lb/pharos/lab/bubble"
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
@@ -79,7 +80,7 @@ func TestABacklogOfDetectDoesNotHoldUpBlock(t *testing.T) {
 	c := ordinary()
 	c.Block = false
 	s := stepOf(t, c)
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		const backlog = 20
 		f := newFirewall(1)
 		s.firewall = f

@@ -18,6 +18,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pharos-lb/pharos/lab/bubble"
 	"github.com/pharos-lb/pharos/proxy/reload"
 )
 
@@ -107,7 +108,7 @@ func TestACertificateNeverGetsTheKeyOfAnother(t *testing.T) {
 	bot.renew("a.test", "1")
 	copies := &Copies{Dir: filepath.Join(t.TempDir(), "copies"), Sealer: clear{}}
 	source := Source{Chain: filepath.Join(bot.live("a.test"), "fullchain.pem"), Key: filepath.Join(bot.live("a.test"), "privkey.pem")}
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		changes := 0
 		part := New(source, copies, func() { changes++ })
 		keeper := reload.NewKeeper(slog.New(slog.DiscardHandler), "")

@@ -19,6 +19,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pharos-lb/pharos/lab/bubble"
 	"github.com/pharos-lb/pharos/proxy/reload"
 )
 
@@ -202,7 +203,7 @@ func TestAListThatChanges(t *testing.T) {
 		}
 	}
 	save(good)
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		log := slog.New(slog.DiscardHandler)
 		keeper := reload.NewKeeper(log, filepath.Join(filepath.Dir(path), "copies"))
 		l, err := New(keeper, log, ca.pem(), Config{Files: []string{path}})
