@@ -16,7 +16,16 @@ var clusterFiles = []string{caCertFile, caKeyFile, clusterKeyFile, gossipKeyFile
 // ClusterFiles returns the contents of the files that all nodes of a cluster have in common. They
 // are secrets: with them, anybody can make a member of the cluster, and open its private keys.
 func ClusterFiles(dir string) (map[string][]byte, error) {
-	if _, err := Load(dir); err != nil { // a damaged file must not get into a backup
+	unlock, err := lock(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	return readClusterFiles(dir)
+}
+
+func readClusterFiles(dir string) (map[string][]byte, error) {
+	if _, err := load(dir); err != nil { // a damaged file must not get into a backup
 		return nil, err
 	}
 	files, err := readRotation(dir)
@@ -67,6 +76,11 @@ const replacedDir = ".security-replaced"
 func TakeOver(dir, fresh string) error {
 	joined, err := readCommon(fresh)
 	if err != nil {
+		return err
+	}
+	if unlock, err := lock(dir); err == nil {
+		defer unlock()
+	} else if !errors.Is(err, ErrMissing) {
 		return err
 	}
 	own, err := readCommon(dir)

@@ -68,12 +68,12 @@ func newCluster(name string, now time.Time) (map[string][]byte, error) {
 	}, nil
 }
 
-// Renew gives the node in dir a new certificate for its present key, valid for a year. Every
+// renew gives the node in dir a new certificate for its present key, valid for a year. Every
 // member holds the CA key, so no other node is needed. A running node uses the new certificate
-// from its next handshake on. Renew also repairs an identity that Load refuses with ErrExpired,
-// unless the CA certificate itself has expired.
-func Renew(dir string) error {
-	cert, err := Certify(dir, nodeLife)
+// from its next handshake on. It also repairs an identity that Load refuses with ErrExpired,
+// unless the CA certificate itself has expired. The caller holds the lock.
+func renew(dir string, parts *parts) error {
+	cert, err := certify(dir, parts, nodeLife)
 	if err != nil {
 		return err
 	}
@@ -83,10 +83,14 @@ func Renew(dir string) error {
 // Certify creates a certificate for the node in dir and its present key, with the lifetime life
 // from now. It returns the contents of the certificate file, and changes nothing in dir.
 func Certify(dir string, life time.Duration) ([]byte, error) {
-	parts, err := readParts(dir)
+	parts, err := readSettled(dir, readParts)
 	if err != nil {
 		return nil, err
 	}
+	return certify(dir, parts, life)
+}
+
+func certify(dir string, parts *parts, life time.Duration) ([]byte, error) {
 	now := time.Now()
 	if now.After(parts.ca.NotAfter) {
 		return nil, fault(dir, caCertFile, fmt.Errorf("the cluster's CA certificate expired at %s: %w", parts.ca.NotAfter.Format(time.RFC3339), ErrExpired))
@@ -105,6 +109,11 @@ func Certify(dir string, life time.Duration) ([]byte, error) {
 // Reissue gives the node in dir a new key and a new certificate for its name. It is for a node
 // whose key or certificate is missing or damaged. The files of the cluster must be undamaged.
 func Reissue(dir, name string) error {
+	unlock, err := lock(dir)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	p, err := readCommon(dir)
 	if err != nil {
 		return err

@@ -55,6 +55,6 @@ var (
 	ErrCorrupt = errors.New("corrupt")
 	// ErrMismatch means that the files are readable, but do not belong together.
 	ErrMismatch = errors.New("does not belong to the other files")
-	// ErrExpired means that a certificate has expired or is not valid yet. See Renew.
+	// ErrExpired means that a certificate has expired or is not valid yet. See RenewIfDue.
 	ErrExpired = errors.New("not valid at this time")
 )

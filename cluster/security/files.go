@@ -13,7 +13,7 @@ import (
 	"syscall"
 )
 
-// The files of DIR/security. Renew and Reissue replace those of the node, and a rotation those of the
+// The files of DIR/security. RenewIfDue and Reissue replace those of the node, and a rotation those of the
 // cluster; each file is replaced as a whole. There is also a subdirectory: see operatorsDir.
 const (
 	subdir         = "security"
@@ -87,7 +87,7 @@ func install(dir string, files map[string][]byte) (err error) {
 }
 
 // replace replaces a file. After a crash, either the complete old file or the complete new one
-// exists.
+// exists. The caller holds the lock, since all writers use the same temporary name.
 func replace(path string, data []byte) error {
 	temp := path + ".new"
 	_ = os.Remove(temp) // may be left from a crash
@@ -141,7 +141,7 @@ func readFile(dir, name string) ([]byte, error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if here, _ := Exists(dir); !here {
-			return nil, fmt.Errorf("%s holds no cluster identity (%w): create a cluster with \"pharos init\" or join one with \"pharos join\"", dir, ErrMissing)
+			return nil, noIdentity(dir)
 		}
 		return nil, fault(dir, name, ErrMissing)
 	}
@@ -149,6 +149,11 @@ func readFile(dir, name string) ([]byte, error) {
 		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
 	return data, nil
+}
+
+// noIdentity is the error for a data directory without security files.
+func noIdentity(dir string) error {
+	return fmt.Errorf("%s holds no cluster identity (%w): create a cluster with \"pharos init\" or join one with \"pharos join\"", dir, ErrMissing)
 }
 
 // fault says which of a node's files is wrong, and what to do.

@@ -59,7 +59,9 @@ func stampOf(dir string) (stamp, error) {
 // Load reads the identity in dir and checks that its parts belong together and
 // are valid now. Errors wrap ErrMissing, ErrCorrupt, ErrMismatch or ErrExpired,
 // name the file and say what to do.
-func Load(dir string) (*Identity, error) {
+func Load(dir string) (*Identity, error) { return readSettled(dir, load) }
+
+func load(dir string) (*Identity, error) {
 	holds, parts, err := read(dir)
 	if err != nil {
 		return nil, err
@@ -124,7 +126,7 @@ func (h *held) newest() *x509.Certificate { return h.authorities[len(h.authoriti
 // AuthorityEnds returns when the newest CA certificate expires.
 func (id *Identity) AuthorityEnds() time.Time { return id.present().newest().NotAfter }
 
-// NotAfter returns when the node's present certificate expires. See Renew.
+// NotAfter returns when the node's present certificate expires. See RenewIfDue.
 func (id *Identity) NotAfter() time.Time {
 	return id.present().certificate.Leaf.NotAfter
 }

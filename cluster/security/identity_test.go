@@ -195,7 +195,7 @@ func TestExpiredCertificateIsRefusedAndRenewed(t *testing.T) {
 	if _, err := Load(dir); !errors.Is(err, ErrExpired) {
 		t.Fatalf("Load: %v, want ErrExpired", err)
 	}
-	if err := Renew(dir); err != nil {
+	if _, _, err := RenewIfDue(dir, time.Now().Add(nodeLife)); err != nil {
 		t.Fatal(err)
 	}
 	id, err := Load(dir)

@@ -152,6 +152,11 @@ func (s *JoinServer) admit(ctx context.Context, request joinRequest) (joinAnswer
 
 // answer returns what a new member gets.
 func (s *JoinServer) answer(node string, public *ecdsa.PublicKey) (joinAnswer, error) {
+	unlock, err := lock(s.identity.dir)
+	if err != nil {
+		return joinAnswer{}, err
+	}
+	defer unlock()
 	shared, err := readCommon(s.identity.dir)
 	if err != nil {
 		return joinAnswer{}, err

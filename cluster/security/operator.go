@@ -101,7 +101,7 @@ func NewOperator(dir, name string, role Role, life time.Duration) ([]byte, error
 	if life < time.Minute || life > MaxOperatorLife {
 		return nil, fmt.Errorf("the certificate's lifetime %v is invalid: it must be 1m to %v", life, MaxOperatorLife)
 	}
-	parts, err := readParts(dir)
+	parts, err := readSettled(dir, readParts)
 	if err != nil {
 		return nil, err
 	}

@@ -27,6 +27,11 @@ func keepOperator(dir string, cert *x509.Certificate) error {
 	if _, err := os.Lstat(path); err == nil {
 		return nil
 	}
+	unlock, err := lock(dir)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	return replace(path, encodeCertificate(cert.Raw))
 }
 

@@ -12,6 +12,11 @@ const renewBefore = nodeLife / 3
 // RenewIfDue renews the certificate of the node in dir if it expires soon or has expired. until
 // is when the certificate expires after the call.
 func RenewIfDue(dir string, now time.Time) (renewed bool, until time.Time, err error) {
+	unlock, err := lock(dir)
+	if err != nil {
+		return false, time.Time{}, err
+	}
+	defer unlock()
 	parts, err := readParts(dir)
 	if err != nil {
 		return false, time.Time{}, err
@@ -19,7 +24,7 @@ func RenewIfDue(dir string, now time.Time) (renewed bool, until time.Time, err e
 	if end := parts.nodeCert.NotAfter; now.Before(end.Add(-renewBefore)) || !end.Before(parts.ca.NotAfter) {
 		return false, end, nil // it is too early, or the CA expires at the same time
 	}
-	if err := Renew(dir); err != nil {
+	if err := renew(dir, parts); err != nil {
 		return false, time.Time{}, err
 	}
 	if parts, err = readParts(dir); err != nil {

@@ -68,6 +68,11 @@ func (id *Identity) Rotate(r fsm.Rotation) error {
 	if err != nil {
 		return fmt.Errorf("open the new secret: %w", err)
 	}
+	unlock, err := lock(id.dir)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	switch r.Secret {
 	case fsm.GossipKey:
 		err = id.rotateGossip([]byte(plain), r.Step)

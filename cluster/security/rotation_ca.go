@@ -91,7 +91,7 @@ func (id *Identity) rotateCA(next []byte, step fsm.Step) error {
 		if node, err := readParts(id.dir); err != nil {
 			return err
 		} else if !node.issuer.Equal(pair.Leaf) {
-			if err := Renew(id.dir); err != nil {
+			if err := renew(id.dir, node); err != nil {
 				return err
 			}
 		}
@@ -117,7 +117,7 @@ func (id *Identity) certificateForToken(hello *tls.ClientHelloInfo) (*tls.Certif
 		if hello.ServerName != caName(fingerprintOf(ca)) || bytes.Equal(ca.Raw, now.certificate.Certificate[1]) {
 			continue
 		}
-		shared, err := readCommon(id.dir)
+		shared, err := readSettled(id.dir, readCommon)
 		if err != nil {
 			return nil, err
 		}

@@ -17,7 +17,12 @@ func spareDir(dir string) string { return filepath.Join(Path(dir), "spare") }
 
 // KeepSpare brings the second copy of the cluster's files up to date, if these are undamaged.
 func KeepSpare(dir string) error {
-	files, err := ClusterFiles(dir)
+	unlock, err := lock(dir)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	files, err := readClusterFiles(dir)
 	if err != nil {
 		return err
 	}
@@ -45,6 +50,11 @@ func KeepSpare(dir string) error {
 // UseSpare puts the second copy of the cluster's files in the place of the first one, which is damaged.
 // If there is no copy that can be used, it changes nothing and returns an error.
 func UseSpare(dir string) error {
+	unlock, err := lock(dir)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	files := map[string][]byte{}
 	for _, name := range slices.Concat(clusterFiles, rotationFiles) {
 		data, err := os.ReadFile(filepath.Join(spareDir(dir), name))

@@ -100,7 +100,7 @@ func (id *Identity) certificateFor(hello *tls.ClientHelloInfo) (*tls.Certificate
 
 // makeWebCertificate makes a certificate like the node's own one for another name.
 func (id *Identity) makeWebCertificate(own *tls.Certificate, name string, now time.Time) (*tls.Certificate, error) {
-	parts, err := readParts(id.dir)
+	parts, err := readSettled(id.dir, readParts)
 	if err != nil {
 		return nil, err
 	}
