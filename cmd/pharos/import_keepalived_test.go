@@ -92,15 +92,7 @@ func TestTheImportedHookDropsWhatKeepalivedDrops(t *testing.T) {
 
 // importedHook returns the script that the comments of the document have.
 func importedHook(t *testing.T) (script string) {
-	draft := &convert.Draft{System: convert.ThisMachine{}}
-	if err := keepalived.Read(draft, convert.Source{Name: "keepalived.conf", Text: []byte(dropping)}); err != nil {
-		t.Fatal(err)
-	}
-	document, err := draft.Document(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for line := range strings.Lines(string(document)) {
+	for line := range strings.Lines(keepalivedDocument(t, dropping)) {
 		if rest := strings.TrimLeft(line, " #"); strings.HasPrefix(rest, "[ ") {
 			script += rest
 		}
@@ -205,4 +197,69 @@ func exchangeWith(t *testing.T, client *net.UDPConn, vip netip.Addr, expected bo
 	}
 	must(err)
 	return in, true
+}
+
+func keepalivedDocument(t *testing.T, text string) string {
+	t.Helper()
+	draft := &convert.Draft{System: convert.ThisMachine{}}
+	if err := keepalived.Read(draft, convert.Source{Name: "keepalived.conf", Text: []byte(text)}); err != nil {
+		t.Fatal(err)
+	}
+	document, err := draft.Document(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(document)
+}
+
+const mistypedNumbers = `global_defs {
+    script_user root
+    enable_script_security
+}
+vrrp_script ready {
+    script /usr/bin/true
+    interval 5000
+    fall 6;
+    rise 4times
+}
+vrrp_instance A {
+    interface node
+    virtual_router_id 1
+    preempt_delay 3000
+    virtual_ipaddress {
+        192.0.2.11
+    }
+    track_script {
+        ready weight -20;
+    }
+}
+`
+
+func TestTheImportReadsMistypedNumbersAsKeepalivedDoes(t *testing.T) {
+	t.Parallel()
+	s := sandbox.Enter(t)
+	if s == nil {
+		return
+	}
+	clientOnALink(t, nil)
+	file := filepath.Join(t.TempDir(), "keepalived.conf")
+	write(t, file, mistypedNumbers)
+	settings, document := s.KeepalivedSettings(file), keepalivedDocument(t, mistypedNumbers)
+	for _, c := range []struct {
+		theirs, ours string
+		want         bool
+	}{
+		{"Interval = 1 sec", "interval: 1s", true},
+		{"Fall = 6", "fall: 6", true},
+		{"Rise = 4", "rise: 4", true},
+		{"Preempt delay =", "preempt_delay:", false},
+		{"ready weight 0", "fail_open: false", false},
+	} {
+		if strings.Contains(settings, c.theirs) != c.want || strings.Contains(document, c.ours) != c.want {
+			t.Errorf("%q and %q must both appear: %t", c.theirs, c.ours, c.want)
+		}
+	}
+	if !strings.Contains(settings, "ready weight -20") || t.Failed() {
+		t.Errorf("keepalived has these settings:\n%s\nThe import has:\n%s", settings, document)
+	}
 }

@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"syscall"
 	"time"
 
@@ -53,6 +55,26 @@ func (s *Sandbox) Keepalived(file string) (end func()) {
 	return s.start(nil, filepath.Dir(file), "keepalived", "--dont-fork", "--log-console", "--vrrp", "--use-file", file)
 }
 
+// KeepalivedSettings returns what a running keepalived prints about the VRRP settings of a file. Its option
+// --config-test would not do, since that refuses values which it otherwise uses.
+func (s *Sandbox) KeepalivedSettings(file string) string {
+	s.t.Helper()
+	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	cmd := s.process(ctx, "keepalived", "--dont-fork", "--log-console", "--vrrp", "--dump-conf", "--use-file", file)
+	defer func() { cancel(); _ = cmd.Wait() }() // A signal ends it.
+	out, err := cmd.StderrPipe()
+	s.must(err)
+	s.must(cmd.Start())
+	var text strings.Builder
+	for lines := bufio.NewScanner(out); lines.Scan(); text.WriteString(lines.Text() + "\n") {
+		if strings.Contains(lines.Text(), "< Interfaces >") { // This heading follows the settings.
+			return text.String()
+		}
+	}
+	s.t.Fatalf("keepalived did not print its settings:\n%s", &text)
+	return ""
+}
+
 // Check has "haproxy" or "nginx" check a file. The error has the program's output.
 func (s *Sandbox) Check(program, file string) error {
 	s.t.Helper()
@@ -86,17 +108,24 @@ func (s *Sandbox) command(name string) []string {
 	return []string{path}
 }
 
-func (s *Sandbox) start(addresses []string, folder, program string, args ...string) func() {
+// process returns a command that ends with ctx, or with the test's process.
+func (s *Sandbox) process(ctx context.Context, program string, args ...string) *exec.Cmd {
 	s.t.Helper()
-	ctx, cancel := context.WithCancel(s.t.Context())
 	argv := append(s.command(program), args...)
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) // #nosec G204
-	cmd.Dir = folder
-	var out bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &out
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = 5 * time.Second
+	return cmd
+}
+
+func (s *Sandbox) start(addresses []string, folder, program string, args ...string) func() {
+	s.t.Helper()
+	ctx, cancel := context.WithCancel(s.t.Context())
+	cmd := s.process(ctx, program, args...)
+	cmd.Dir = folder
+	var out bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &out
 	s.must(cmd.Start())
 	ended := make(chan struct{})
 	go func() {

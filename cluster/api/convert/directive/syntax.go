@@ -106,6 +106,11 @@ type Mistake struct {
 	typo   bool // The word is close to a keyword.
 }
 
+// String returns the reason with its place.
+func (m Mistake) String() string {
+	return fmt.Sprintf("%s (line %d, column %d)", m.Reason, m.At.Line, m.At.Column)
+}
+
 // Check returns the first mistake in the words of a directive, or nil. The arguments begin at the index first.
 func (s *Syntax) Check(words []string, first int) *Mistake {
 	at, unmet := match(s.terms, words, first)
@@ -182,6 +187,6 @@ func (a *Account) SayMistakes(mistakes map[*Directive]*Mistake) {
 		if m.typo {
 			delete(a.results, d)
 		}
-		a.Say(d, convert.Lost, fmt.Sprintf("%s (line %d, column %d)", m.Reason, m.At.Line, m.At.Column))
+		a.Say(d, convert.Lost, m.String())
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
@@ -166,11 +165,9 @@ func (v *virtual) keys(d *directive.Directive, persistent bool) {
 // only runs the programs of quorum_up and quorum_down: the VIP stays, and so do the servers that are left.
 func (v *virtual) quorum(d *directive.Directive) {
 	for _, s := range d.All("quorum") {
-		weight, err := strconv.Atoi(s.Arg(1))
+		weight := int(amountOf(s))
 		weight += hysteresis(d, weight)
 		switch {
-		case err != nil || weight < 1:
-			v.Say(s, convert.NotNeeded, "the value is not a valid weight, so keepalived also ignores it")
 		case len(d.All("sorry_server")) == 0:
 			v.Say(s, convert.NotNeeded, "without a sorry_server, the remaining servers keep serving; set vips.min_healthy to move the VIP instead")
 		case slices.ContainsFunc(v.pool.Servers, func(o registry.Server) bool { return !o.Backup && weightOf(o) > 0 && weightOf(o) < weight }):
@@ -185,7 +182,7 @@ func (v *virtual) quorum(d *directive.Directive) {
 // keepalived keeps it below the quorum.
 func hysteresis(d *directive.Directive, quorum int) (weight int) {
 	for _, s := range d.All("hysteresis") {
-		weight, _ = strconv.Atoi(s.Arg(1))
+		weight = int(amountOf(s))
 	}
 	return max(0, min(weight, quorum-1))
 }

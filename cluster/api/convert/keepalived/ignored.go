@@ -9,7 +9,7 @@ import (
 
 var (
 	// ofSettings are the blocks that have settings, and no list of addresses or names.
-	ofSettings = slices.Concat(blocks, kinds, []string{"real_server", "url"})
+	ofSettings = slices.Concat(blocks, kinds, []string{"real_server", "url", "host"})
 	// named are the blocks of which the first one with a name counts.
 	named = []string{"vrrp_instance", "vrrp_script", "vrrp_track_process", "vrrp_sync_group", "virtual_server_group"}
 	// replacedBy has the settings that a later one of their block undoes.
@@ -45,6 +45,7 @@ func (c *converter) inEffect(all []*directive.Directive) (left []*directive.Dire
 // sift returns what counts of one block, and notes in whole what the blocks within it had.
 func (s sieve) sift(within string, all []*directive.Directive, whole map[*directive.Directive][]*directive.Directive) []*directive.Directive {
 	var left []*directive.Directive
+	all = slices.DeleteFunc(slices.Clone(all), func(d *directive.Directive) bool { return s.isMistyped(within, d) })
 	last := map[[2]string]int{} // by the name and the node
 	for i, d := range all {
 		last[[2]string{d.Name(), s.only[d]}] = i
@@ -59,7 +60,7 @@ func (s sieve) sift(within string, all []*directive.Directive, whole map[*direct
 			if !s.defined[[2]string{definedBy[within], name}] {
 				why = "this check is not defined above this line, so keepalived also ignores it"
 			}
-		case s.homes[name] != nil && !slices.Contains(s.homes[name], within):
+		case s.isMisplaced(within, name):
 			why = "this keyword is not valid in this block, so keepalived ignores it"
 		case replacedBy[name] != "" && last[[2]string{replacedBy[name], s.only[d]}] > i:
 			why = "a later " + replacedBy[name] + " overrides it"
@@ -78,4 +79,9 @@ func (s sieve) sift(within string, all []*directive.Directive, whole map[*direct
 		}
 	}
 	return left
+}
+
+// isMisplaced reports whether keepalived knows a keyword only in other blocks.
+func (s sieve) isMisplaced(within, name string) bool {
+	return s.homes[name] != nil && !slices.Contains(s.homes[name], within)
 }

@@ -4,12 +4,16 @@ package keepalived
 
 import (
 	"bytes"
+	"cmp"
+	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 // Format returns the format for the import command.
@@ -48,13 +52,20 @@ type converter struct {
 	blocks    map[*convert.VIP]*directive.Directive // the vrrp_instance of each VIP that the file has
 	hooked    map[string]bool                       // the lines of the script of vip_hooks that the file asks for
 	ownFlows  bool                                  // a listener has connections that end with their node
+
+	valueAt   map[*directive.Directive]convert.Position // as in parser
+	shortened map[*directive.Directive]string           // the notes for numbers that had text after them
+	unknown   int                                       // how many unknown keywords were reported
 }
 
 // Read adds what a file describes to a draft.
 func Read(draft *convert.Draft, file convert.Source) (err error) {
 	defer convert.StopAtBudget(&err)
 	account := &directive.Account{Budget: &draft.Budget}
-	p := &parser{draft: draft, account: account, variables: map[string]string{}, only: map[*directive.Directive]string{}, open: map[string]bool{file.Name: true}}
+	p := &parser{
+		draft: draft, account: account, variables: map[string]string{}, open: map[string]bool{file.Name: true},
+		only: map[*directive.Directive]string{}, valueAt: map[*directive.Directive]convert.Position{},
+	}
 	whole, err := p.parse(file)
 	if err != nil {
 		return err
@@ -66,6 +77,7 @@ func Read(draft *convert.Draft, file convert.Source) (err error) {
 		blocks: map[*convert.VIP]*directive.Directive{}, hooked: map[string]bool{},
 		links:    map[*directive.Directive][]string{},
 		together: map[string]*directive.Directive{}, vips: map[*directive.Directive][]*instance{},
+		valueAt: p.valueAt, shortened: map[*directive.Directive]string{},
 	}
 	all, restore := c.inEffect(whole)
 	for _, d := range all {
@@ -114,6 +126,9 @@ func Read(draft *convert.Draft, file convert.Source) (err error) {
 	c.syncDaemon(all)
 	c.otherGlobals()
 	c.forSomeNodes()
+	for d, note := range c.shortened {
+		c.Also(d, note)
+	}
 	restore()
 	c.Report(draft, whole, c.unsaid)
 	c.othersHooks()
@@ -178,5 +193,19 @@ func (c *converter) unsaid(d *directive.Directive) (convert.Outcome, string) {
 	if slices.Contains(placed, d.Name()) {
 		return convert.Lost, "the import does not support this keyword in this block"
 	}
-	return convert.NotNeeded, "keepalived does not know this keyword and ignores it"
+	return convert.NotNeeded, "keepalived does not know this keyword and ignores it" + c.suggestion(d.Name())
+}
+
+// suggestion names the keyword that was probably meant. It is empty if no keyword is close.
+func (c *converter) suggestion(word string) string {
+	const most = 100 // The search would be slow in a long file of another program.
+	if c.unknown++; c.unknown > most {
+		return ""
+	}
+	keywords := slices.Concat(placed, kinds, slices.Sorted(maps.Keys(notNeeded())), slices.Sorted(maps.Keys(notPossible())), []string{"priority", "script"})
+	near := cmp.Or(registry.Nearest(strings.ToLower(word), keywords), registry.Nearest(strings.ToUpper(word), kinds))
+	if near == "" || near == word {
+		return ""
+	}
+	return fmt.Sprintf(": did you mean %q?", near)
 }

@@ -20,7 +20,8 @@ type parser struct {
 	draft     *convert.Draft
 	account   *directive.Account
 	variables map[string]string
-	only      map[*directive.Directive]string // the nodes that read a directive, unless all do
+	only      map[*directive.Directive]string           // the nodes that read a directive, unless all do
+	valueAt   map[*directive.Directive]convert.Position // where the first argument is, or else the name
 	files     int
 	filled    int             // bytes of the variables' values so far
 	open      map[string]bool // files that are being read, so that one cannot include itself
@@ -113,6 +114,9 @@ func (p *parser) parse(file convert.Source) ([]*directive.Directive, error) {
 			p.limit(d, only)
 			waiting = nil
 			for len(words) > 0 && !words[0].is("{") && !words[0].is("}") {
+				if len(d.Words) < 2 {
+					p.valueAt[d] = words[0].at
+				}
 				d.Words = append(d.Words, words[0].text)
 				words = words[1:]
 			}

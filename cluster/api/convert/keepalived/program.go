@@ -1,6 +1,7 @@
 package keepalived
 
 import (
+	"bytes"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -15,13 +16,18 @@ var steers = convert.Pattern(`(?m)^[^#\n]*(\bipvsadm\b|\b(p?kill|killall|systemc
 
 var remarks = convert.Pattern(`(?m)(^|\s)#.*`)
 
+// runsArguments finds a program that runs the script in its arguments.
+var runsArguments = convert.Pattern(`(^|[/ ])((ba|da|k|z)?sh|python[\d.]*|perl|ruby|php|sudo|env|timeout) `)
+
 // textOf returns a command and the scripts that it names, without their comments. read says that all of them are here.
 func (c *converter) textOf(command string) (text string, read bool) {
 	text, read = command, true
-	for _, word := range wordsOf(command) {
+	for i, word := range wordsOf(command) {
 		if strings.HasPrefix(word, "/") && !strings.HasPrefix(word, "/dev/") {
 			script, err := c.draft.ReadFile(word)
-			if read = read && err == nil; len(script) < 1<<20 && !strings.ContainsRune(string(script), 0) {
+			// An argument may be a file with data, whose words say nothing about the command.
+			runs := i == 0 || bytes.HasPrefix(script, []byte("#!")) || runsArguments().MatchString(command)
+			if read = read && err == nil; runs && len(script) < 1<<20 && !strings.ContainsRune(string(script), 0) {
 				text += "\n" + remarks().ReplaceAllString(string(script), "")
 			}
 		}

@@ -232,7 +232,7 @@ func lowers(line, script *directive.Directive) bool {
 			weight = line.Arg(k + 1)
 		}
 	}
-	n, err := strconv.Atoi(weight)
+	n, err := strconv.Atoi(leadingInteger().FindString(weight))
 	return err == nil && n != 0
 }
 
@@ -247,6 +247,9 @@ func (c *converter) setAside(script *directive.Directive, why string) {
 // looksAfterBalancer reports whether a check is of the load balancer that Pharos replaces. A program is
 // judged by its text, if it can be read.
 func (c *converter) looksAfterBalancer(script *directive.Directive, command string) bool {
+	if testsFlagFile(command) {
+		return false
+	}
 	if text, _ := c.textOf(command); balancers().MatchString(text) || balancers().MatchString(script.Arg(1)) {
 		return true
 	}
@@ -259,6 +262,18 @@ func (c *converter) looksAfterBalancer(script *directive.Directive, command stri
 		}
 	}
 	return false
+}
+
+// fileTest finds the file in a command that only tests whether that file exists.
+var fileTest = convert.Pattern(`^(?:\S*sh -c ['"])?(?:! )?(?:\S*/)?(?:test|\[\[?) (?:! )?-[ef] ([^\s'"]+)(?: \]\]?)?(?: && exit [01] \|\| exit [01])?['"]?$`)
+
+// ofProgram finds the files that show whether a program runs or is installed. They go away with the old load balancer.
+var ofProgram = convert.Pattern(`\b(pid|sock|socket|stats?|lock|s?bin)\b|\.(cfg|conf)$`)
+
+// testsFlagFile reports whether a check looks for a file with which operators move the VIP, such as /etc/haproxy/maintenance.
+func testsFlagFile(command string) bool {
+	m := fileTest().FindStringSubmatch(command)
+	return m != nil && !ofProgram().MatchString(m[1])
 }
 
 // devTCP finds the port of a connection that a shell makes to its own machine.

@@ -1,6 +1,9 @@
 package keepalived
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestTracking(t *testing.T) {
 	script := func(name, lines string) string { return "vrrp_script " + name + " {;" + lines + ";};" }
@@ -51,4 +54,22 @@ func TestTrackedCommandsPassWhereTheyPassed(t *testing.T) {
 		{name: "another program of Apache", text: tracking("/opt/apache-zookeeper/ok"), has: []string{"command: [ok]"}},
 		{name: "nobody may not signal with pkill", text: tracking("pkill -0 smbd"), has: []string{"command: [pgrep, smbd]"}},
 	})
+}
+
+// Such checks were once dropped, because the name of a load balancer appears in them.
+func TestACheckOfSomethingOtherThanTheBalancerStays(t *testing.T) {
+	for command, stays := range map[string]bool{
+		"/usr/bin/test ! -f /etc/haproxy/maintenance":    true,
+		"[[ -f /etc/nginx/down ]] && exit 1 || exit 0":   true,
+		"/bin/sh -c '[ -e /etc/haproxy/enabled ]'":       true,
+		"/bin/ready --settings /etc/scripts/orchard.ini": true,
+		"/usr/bin/test -f /run/nginx/pid":                false,
+		"/usr/bin/test -f /run/haproxy.pid":              false,
+		"/usr/bin/test -e /run/haproxy/admin.sock":       false,
+	} {
+		document, _ := read(t, `vrrp_script a { script "`+command+`" };`+vrrp("track_script { a }"))
+		if got := strings.Contains(document, "command: ["); got != stays {
+			t.Errorf("%s becomes a check: %t, want %t\n%s", command, got, stays, document)
+		}
+	}
 }

@@ -300,17 +300,15 @@ func (v *virtual) servers(d *directive.Directive) {
 		v.names[s] = server.Name
 		v.Keep(s, &v.pool.Comments, fmt.Sprintf("servers[%d]", number))
 		settings := s.Block
-		if !server.Backup && len(s.All("weight")) == 0 {
+		if server.Backup {
+			settings = nil // A sorry_server has no block.
+		} else if len(s.All("weight")) == 0 {
 			settings = append(d.All("weight"), settings...)
 		}
 		for _, f := range settings {
 			switch f.Name() {
 			case "weight":
-				n, err := strconv.Atoi(f.Arg(1))
-				if err != nil || n < 0 {
-					v.Say(f, convert.Lost, "the value is not a valid number")
-					continue
-				}
+				n := int(amountOf(f))
 				server.Weight = &n
 				v.Say(f, convert.Converted, "")
 				v.Keep(f, &v.pool.Comments, fmt.Sprintf("servers[%d].weight", number))
@@ -324,9 +322,8 @@ func (v *virtual) servers(d *directive.Directive) {
 
 // threshold converts the limit of a server's connections.
 func (v *virtual) threshold(server *registry.Server, f *directive.Directive) {
-	n, err := strconv.Atoi(f.Arg(1))
-	switch {
-	case err != nil || n <= 0:
+	switch n := int(amountOf(f)); {
+	case n == 0:
 		v.Say(f, convert.NotNeeded, "this setting is turned off")
 	case f.Name() == "lthreshold":
 		v.Say(f, convert.Lost, "Pharos has no lower threshold: a server gets traffic again as soon as it is below servers.max_requests")

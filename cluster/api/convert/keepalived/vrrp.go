@@ -205,8 +205,11 @@ func (c *converter) address(line *directive.Directive) (a netip.Addr, dev string
 			dev = line.Arg(k + 1)
 		}
 	}
+	if dev != withoutMarks(dev) {
+		c.Say(line, convert.Lost, markInName)
+	}
 	c.Say(line, convert.Converted, note)
-	return a.Unmap(), dev, true
+	return a.Unmap(), withoutMarks(dev), true
 }
 
 // setInterface names the interface, if all addresses are on the same, in the files of all nodes.
@@ -242,11 +245,7 @@ func (c *converter) settings(i *instance, d *directive.Directive) {
 				c.Say(s, convert.NotNeeded, ofMaster+", and in strict mode")
 				continue
 			}
-			seconds, err := strconv.ParseFloat(s.Arg(1), 64)
-			if err != nil || !(seconds >= 0) {
-				c.Say(s, convert.Lost, "the value is not a number of seconds")
-				continue
-			}
+			seconds := amountOf(s)
 			delay := time.Duration(min(seconds, allowed.PreemptDelay.High.Seconds()) * float64(time.Second))
 			i.arp().PreemptDelay = &delay
 			c.Say(s, convert.Converted, "")
@@ -310,11 +309,8 @@ func says(d *directive.Directive, name, value string) bool {
 // interval converts advert_int. Its default of 1s has a silent node replaced after 3s, and the default of
 // Pharos is shorter. More than that is for slow links.
 func (c *converter) interval(i *instance, s *directive.Directive) {
-	seconds, err := strconv.ParseFloat(s.Arg(1), 64)
-	switch {
-	case err != nil || !(seconds > 0):
-		c.Say(s, convert.Lost, "the value is not a number of seconds")
-	case seconds == 1:
+	switch seconds := amountOf(s); seconds {
+	case 1:
 		c.Say(s, convert.NotNeeded, "an unresponsive node loses the VIP after only 250 ms; set vips.arp.lease to change this")
 	default:
 		i.arp().Lease = max(allowed.Lease.Low, time.Duration(min(3*seconds, allowed.Lease.High.Seconds())*1000)*time.Millisecond)
