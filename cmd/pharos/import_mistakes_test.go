@@ -28,6 +28,9 @@ var mistypedRules = map[string][]string{
 		"listen d ;; server s 192.0.2.1:80 <check|chek> backup",
 		"listen e ;; default-server on-marked-down <shutdown-sessions|shutdown> ;; server s 192.0.2.1:80",
 		"listen g ;; option httpchk ;; http-check send <uri|url> /health ;; server s 192.0.2.1:80 check",
+		"resolvers h ;; <nameserver|name-server> a 192.0.2.1:53 ;; listen h",
+		"resolvers i ;; nameserver a 192.0.2.1:53 ;; hold <valid|vaild> 10s ;; listen i",
+		"resolvers j ;; nameserver a 192.0.2.1:53 ;; hold valid <10s|ten> ;; listen j ;; server s a.example:80 resolvers j init-addr none",
 	},
 	"nginx": {
 		"location / { proxy_pass http://b<;|>\ndeny all; }",

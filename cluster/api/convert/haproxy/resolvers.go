@@ -83,6 +83,8 @@ func (c *converter) resolvers(name string) *registry.Resolvers {
 			r.HoldFailed = allowed.HoldFailed.Clamp(d)
 		case begins(line, "hold", "nx") && err == nil:
 			r.HoldMissing = allowed.HoldMissing.Clamp(d)
+		case (line.Words[0] == "timeout" || line.Words[0] == "hold") && err != nil:
+			c.account.Say(line, convert.Lost, err.Error())
 		case line.Words[0] != "parse-resolv-conf":
 			c.account.Say(line, convert.NotNeeded, "the resolver of Pharos has its own rule for this")
 			continue

@@ -76,24 +76,40 @@ var syntaxes = sync.OnceValue(func() map[string]*directive.Syntax {
 	})
 })
 
+// resolverSyntax describes all lines of a resolvers section, with their first words.
+var resolverSyntax = sync.OnceValue(func() *directive.Syntax {
+	return directive.Syntaxes(map[string]string{
+		"": "(nameserver NAME ADDRESS|hold (nx|other|refused|timeout|valid|obsolete) TIME|timeout (resolve|retry) TIME|parse-resolv-conf|" +
+			"(accepted_payload_size|resolve_retries|resolution_pool_size) NUMBER) [WORD]...",
+	}, nil)[""]
+})
+
 // checkSyntax notes the first mistake in a directive of a section. line is its text in the file.
 func (c *converter) checkSyntax(s *section, d *directive.Directive, line string) {
-	// Other sections use the same names with other arguments. An empty word ends the line for some directives, but not for all.
-	if !s.isMain() || slices.Contains(d.Words, "") {
+	syntax, first := syntaxOf(s, d)
+	// An empty word ends the line for some directives, but not for all.
+	if syntax == nil || slices.Contains(d.Words, "") {
 		return
 	}
-	for n := min(len(d.Words), 3); n > 0; n-- {
-		syntax := syntaxes()[strings.Join(d.Words[:n], " ")]
-		if syntax == nil {
-			continue
-		}
-		if m := syntax.Check(d.Words, n); m != nil {
-			m.At = d.At
-			m.At.Column = columnOf(d.Words[:m.Word+1], line)
-			c.mistakes[d] = m
-		}
-		return
+	if m := syntax.Check(d.Words, first); m != nil {
+		m.At = d.At
+		m.At.Column = columnOf(d.Words[:m.Word+1], line)
+		c.mistakes[d] = m
 	}
+}
+
+// syntaxOf returns the syntax of a directive, or nil, and the index of the first word that it describes.
+func syntaxOf(s *section, d *directive.Directive) (syntax *directive.Syntax, first int) {
+	if s.kind == "resolvers" {
+		return resolverSyntax(), 0
+	}
+	// The remaining sections use the same names with other arguments.
+	for n := min(len(d.Words), 3); n > 0 && s.isMain(); n-- {
+		if syntax := syntaxes()[strings.Join(d.Words[:n], " ")]; syntax != nil {
+			return syntax, n
+		}
+	}
+	return nil, 0
 }
 
 // columnOf returns where the last of the words begins. If the line spells that word with escapes or variables, it

@@ -67,7 +67,7 @@ func (p *parser) block(l *lexer, of *directive.Directive, depth int) ([]*directi
 				d = &directive.Directive{At: t.at, Comments: waiting}
 				waiting = nil
 			}
-			d.Words, p.places[d] = append(d.Words, p.environment(t.text)), append(p.places[d], t.at)
+			d.Words, p.places[d] = append(d.Words, foldVariables(p.environment(t.text))), append(p.places[d], t.at)
 		case t.kind == endOfFile && d != nil:
 			return nil, noSemicolon(d)
 		case t.kind == closeBrace && d != nil:
@@ -117,7 +117,7 @@ func (p *parser) block(l *lexer, of *directive.Directive, depth int) ([]*directi
 
 // inEnvironment finds a name that no variable of nginx has. Templates for containers have such names, and
 // get their values from the environment before nginx reads them.
-var inEnvironment = convert.Pattern(`\$\{?([A-Z][A-Z0-9_]*)\}?`)
+var inEnvironment = convert.Pattern(`\$\{?([A-Z][A-Z0-9_]*)\b\}?`)
 
 // unsetVariable returns the reason for a line in which such a name has got no value.
 func unsetVariable(name string) string {

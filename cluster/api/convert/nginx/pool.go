@@ -108,6 +108,9 @@ func (c *converter) pool(t target, kind string, d *directive.Directive, settings
 	if address := endpoint(t.host, port); address != "" {
 		p.Servers = []registry.Server{{Name: serverName(address, nil), Address: address}}
 		c.local(p.Pool, address, d, 0)
+		if strings.HasPrefix(kind, "tcp") && lacksPort(t.host) {
+			c.Say(d, convert.Lost, t.host+" is not an upstream and has no port: correct the name, or add the port")
+		}
 	} else {
 		c.Say(d, convert.Lost, t.host+" is neither an upstream nor a host")
 	}
@@ -129,6 +132,7 @@ func (c *converter) unused(u *directive.Directive) {
 		}
 	}
 	c.pool(target{scheme: "http", host: u.Arg(1)}, "http", u, func(*registry.Pool) {})
+	c.Also(u, "no converted line of this file uses this upstream: if one should, check how it spells the name")
 }
 
 // endpoint returns the address of a server, or "" if there is none.
@@ -166,6 +170,12 @@ func endpoint(s string, port int) registry.Endpoint {
 		return ""
 	}
 	return registry.Endpoint(host + ":" + strconv.Itoa(port))
+}
+
+// lacksPort reports whether an address needs a default port. A stream block has none.
+func lacksPort(address string) bool {
+	_, port, _ := net.SplitHostPort(address)
+	return port == "" && !strings.HasPrefix(address, "unix:")
 }
 
 // serverName names a server after its address. taken has the others of its pool.

@@ -26,6 +26,11 @@ func (c *converter) stream(at *scope) {
 	c.settle()
 	for _, d := range at.All("upstream") {
 		c.unused(d)
+		for _, s := range d.All("server") {
+			if lacksPort(s.Arg(1)) && !strings.Contains(s.String(), " service=") { // An SRV record has the port.
+				c.Say(s, convert.Lost, "a server in a stream block needs a port: add it")
+			}
+		}
 	}
 }
 

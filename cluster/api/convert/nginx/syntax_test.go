@@ -42,6 +42,9 @@ func TestAMistakeGetsItsPlaceAndReason(t *testing.T) {
 		"send_timeout 5sec;":            `"5sec" is not a time such as 500ms or 30s (line 2, column 14)`,
 		"client_max_body_size ${MOST};": "set the environment variable MOST",
 		"access_log off\n deny all;":    "a ; seems to be missing in front of deny (line 3, column 2)",
+
+		"} stream { server { listen 25; proxy_pass mail; }":                                   "mail is not an upstream and has no port",
+		"} stream { upstream a { server [2001:db8::1]; } server { listen 25; proxy_pass a; }": "needs a port",
 	} {
 		if document, _ := documentOf(t, "server {\n"+text+" }"); !strings.Contains(document, want) {
 			t.Errorf("%s: the document lacks %q:\n%s", text, want, document)
@@ -60,6 +63,28 @@ func TestUnusualLinesAreNoMistakes(t *testing.T) {
 	} {
 		if document, _ := documentOf(t, "server { "+text+" }"); strings.Contains(document, "Not possible") {
 			t.Errorf("%s has a loss:\n%s", text, document)
+		}
+	}
+}
+
+func TestVariablesMeanTheSameInAnyLetterCase(t *testing.T) {
+	for _, text := range []string{
+		"return 301 https://$Host$Request_URI;",
+		"location / { proxy_pass http://a; proxy_set_header host ${Http_Host}; proxy_set_header x-real-ip $Remote_Addr; }",
+		"location / { proxy_pass http://a; proxy_set_header x-forwarded-for $proxy_add_X_Forwarded_For; }",
+	} {
+		want, _ := documentOf(t, "server { "+strings.ToLower(text)+" }")
+		if got, _ := documentOf(t, "server { "+text+" }"); got != want {
+			t.Errorf("%s gives\n%s\nwant\n%s", text, got, want)
+		}
+	}
+}
+
+func TestAMistypedUpstreamGetsANote(t *testing.T) {
+	for name, want := range map[string]bool{"shop": false, "shpo": true} {
+		_, report := documentOf(t, "upstream shop { server 192.0.2.5; } server { location / { proxy_pass http://"+name+"; } }")
+		if got := strings.Contains(report, "check how it spells the name"); got != want {
+			t.Errorf("%s gets the note: %t, want %t", name, got, want)
 		}
 	}
 }

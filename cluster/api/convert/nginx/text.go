@@ -76,6 +76,29 @@ var direct = map[string]registry.Variable{
 	"upstream_addr": registry.VariableServer, "date_gmt": registry.VariableHTTPDate,
 }
 
+var (
+	// withCapital finds a variable that has a capital letter.
+	withCapital = convert.Pattern(`\$\{?\w*[A-Z]\w*`)
+	// ownVariables finds the names of nginx's own variables that are not in direct.
+	ownVariables = convert.Pattern(`^(scheme|https|is_args|request_uri|binary_remote_addr|server_(addr|name|port)|proxy_(host|port|add_x_forwarded_for)|http_\w+)$`)
+)
+
+// foldVariables writes nginx's own variables in lower case, since nginx ignores their letter case. A name without any
+// small letter stays: see inEnvironment.
+func foldVariables(word string) string {
+	if !strings.Contains(word, "$") {
+		return word
+	}
+	return withCapital().ReplaceAllStringFunc(word, func(found string) string {
+		lower := strings.ToLower(found)
+		name := strings.TrimLeft(lower, "${")
+		if _, known := direct[name]; found != strings.ToUpper(found) && (known || ownVariables().MatchString(name)) {
+			return lower
+		}
+		return found
+	})
+}
+
 // text returns a text of Pharos that means the same as one of nginx. In it, the character $ is $$, as in
 // a route that says variables: true. ok is false if a variable has no counterpart; then text is its name.
 func (v *values) text(s string) (text string, ok bool) {
