@@ -18,6 +18,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api"
 	"github.com/pharos-lb/pharos/cmd/pharos/top"
 	"github.com/pharos-lb/pharos/node/memory"
+	_ "github.com/pharos-lb/pharos/node/memory/startup" // It works before main begins.
 )
 
 const (
