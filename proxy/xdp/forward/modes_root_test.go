@@ -36,7 +36,11 @@ func TestClientsReachServers(t *testing.T) {
 					if !strings.HasPrefix(c.Seen, netip.AddrPortFrom(want, 0).String()[:len(netip.AddrPortFrom(want, 0).String())-1]) {
 						t.Errorf("%s sees the client as %s, want %s", c.Server, c.Seen, want)
 					}
-					for _, size := range []int{1, 1 << 20} {
+					large := 64 << 10
+					if servers[c.Server] == 1 { // Further connections take the same path, and emulated kernels are slow.
+						large = 1 << 20
+					}
+					for _, size := range []int{1, large} {
 						if err := c.Exchange(size); err != nil {
 							t.Errorf("%s by %s: %v", vip, c.Server, err)
 						}
