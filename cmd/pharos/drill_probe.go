@@ -131,6 +131,7 @@ func writeRecord(ctx context.Context, prober *traffic.Prober, w io.Writer) error
 	return nil
 }
 
+// drainRecord writes the lines in batches. If it waited for each one, the prober would have to wake a thread for each probe.
 func drainRecord(lines <-chan record.Line, w io.Writer) error {
 	out := bufio.NewWriterSize(w, 1<<16)
 	flush := time.NewTicker(flushEvery)
@@ -149,10 +150,11 @@ func drainRecord(lines <-chan record.Line, w io.Writer) error {
 			if _, err := out.Write(buf); err != nil {
 				return fmt.Errorf("write the record: %w", err)
 			}
-		case <-flush.C:
+		default:
 			if err := out.Flush(); err != nil {
 				return fmt.Errorf("write the record: %w", err)
 			}
+			<-flush.C
 		}
 	}
 }

@@ -328,7 +328,11 @@ func RouterNextHops(ctx context.Context, lab Lab, router string, vip netip.Addr)
 	if vip.Is6() {
 		family = "-6"
 	}
-	cmd := lab.Command(ctx, router, "ip", "-j", family, "route", "show", "exact", netip.PrefixFrom(vip, vip.BitLen()).String())
+	command := lab.Command
+	if own, ok := lab.(*netns.Lab); ok {
+		command = own.InNetwork
+	}
+	cmd := command(ctx, router, "ip", "-j", family, "route", "show", "exact", netip.PrefixFrom(vip, vip.BitLen()).String())
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

@@ -21,6 +21,16 @@ const mountScript = `mount --all --fstab "$1" || exit 125; shift; exec "$@"`
 // it. No other process stands in between, so signals and the end of ctx reach the program
 // itself. If the node is not known, the start fails with ErrNoNode.
 func (l *Lab) Command(ctx context.Context, node string, argv ...string) *exec.Cmd {
+	return l.command(ctx, node, len(l.state.Mounts[node]) > 0, argv)
+}
+
+// InNetwork is like Command, for a program that needs none of the files that the topology binds. It saves the three
+// programs that mount them.
+func (l *Lab) InNetwork(ctx context.Context, node string, argv ...string) *exec.Cmd {
+	return l.command(ctx, node, false, argv)
+}
+
+func (l *Lab) command(ctx context.Context, node string, mounts bool, argv []string) *exec.Cmd {
 	n, ok := l.topology.Node(node)
 	if !ok || len(argv) == 0 {
 		cmd := exec.CommandContext(ctx, "false")
@@ -30,7 +40,7 @@ func (l *Lab) Command(ctx context.Context, node string, argv ...string) *exec.Cm
 		return cmd
 	}
 	args := []string{"--net=" + l.NetnsPath(node), "--"}
-	if len(l.state.Mounts[node]) > 0 {
+	if mounts {
 		args = append(args, "unshare", "--mount", "--", "sh", "-c", mountScript, "sh", l.state.fstab(node))
 	}
 	cmd := exec.CommandContext(ctx, "nsenter", append(args, argv...)...)

@@ -24,10 +24,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const (
-	envInside  = "PHAROS_SANDBOX"         // has the test's name in the namespace of the load balancers
-	envServers = "PHAROS_SANDBOX_SERVERS" // has ports in the namespace of the servers
-)
+// envInside has the test's name in the process that runs in the sandbox.
+const envInside = "PHAROS_SANDBOX"
 
 // Sandbox is where a test runs.
 type Sandbox struct{ t *testing.T }
@@ -37,9 +35,6 @@ type Sandbox struct{ t *testing.T }
 // user namespaces are needed.
 func Enter(t *testing.T) *Sandbox {
 	t.Helper()
-	if ports := os.Getenv(envServers); ports != "" {
-		serve(strings.Fields(ports)) // until the process is ended
-	}
 	if os.Getenv(envInside) == t.Name() {
 		s := &Sandbox{t}
 		s.settle()
@@ -106,7 +101,7 @@ func (s *Sandbox) settle() {
 	}
 	s.must(unix.Mount("tmpfs", "/run", "tmpfs", 0, "mode=755"))
 	s.must(errors.Join(os.MkdirAll("/run/haproxy", 0o755), os.MkdirAll("/var/lib/haproxy", 0o755), os.MkdirAll("/var/log/nginx", 0o755)))
-	s.ip("link", "set", "lo", "up")
+	s.batch(nil, "link set lo up")
 }
 
 func (s *Sandbox) must(err error) {
@@ -116,12 +111,13 @@ func (s *Sandbox) must(err error) {
 	}
 }
 
-func (s *Sandbox) ip(args ...string) { s.t.Helper(); s.run("ip", args...) }
-
-func (s *Sandbox) run(program string, args ...string) {
+// batch runs commands of ip(8) in one process, with options that hold for all of them.
+func (s *Sandbox) batch(options []string, commands ...string) {
 	s.t.Helper()
-	if out, err := exec.CommandContext(s.t.Context(), program, args...).CombinedOutput(); err != nil {
-		s.t.Fatalf("%s %v: %v\n%s", program, args, err, out)
+	cmd := exec.CommandContext(s.t.Context(), "ip", append(options, "-batch", "-")...)
+	cmd.Stdin = strings.NewReader(strings.Join(commands, "\n"))
+	if out, err := cmd.CombinedOutput(); err != nil {
+		s.t.Fatalf("ip %v %q: %v\n%s", options, commands, err, out)
 	}
 }
 
@@ -130,7 +126,7 @@ func (s *Sandbox) Own(addresses ...netip.Addr) {
 	s.t.Helper()
 	for _, a := range addresses {
 		if !a.IsLoopback() && !a.IsUnspecified() {
-			s.ip("address", "replace", netip.PrefixFrom(a, a.BitLen()).String(), "dev", "lo")
+			s.batch(nil, "address replace "+netip.PrefixFrom(a, a.BitLen()).String()+" dev lo")
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package sandbox
 
 import (
-	"bufio"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -15,15 +14,15 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
-	"os/exec"
 	"regexp"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/miekg/dns"
+	"golang.org/x/sys/unix"
 )
 
 var (
@@ -82,69 +81,54 @@ func AddressOf(name string) netip.Addr {
 	return netip.AddrFrom4([4]byte{10, 200 | byte(sum>>16)&7, byte(sum >> 8), byte(sum)})
 }
 
+// startServers makes a network namespace that has every address, and answers there at these ports.
 func (s *Sandbox) startServers(ports []string) {
 	s.t.Helper()
-	cmd := exec.CommandContext(s.t.Context(), "/proc/self/exe", os.Args[1:]...)
-	cmd.Env = append(os.Environ(), envServers+"="+strings.Join(ports, " "))
-	cmd.Stderr = os.Stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
-	out, err := cmd.StdoutPipe()
-	s.must(err)
-	s.must(cmd.Start())
-	s.t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
+	s.inNewNetwork(func(balancers string) {
+		s.batch(nil, "link add balancers type veth peer name servers netns "+balancers, "link set lo up",
+			"address add 169.254.200.2/30 dev balancers", "address add fd00:200::2/126 dev balancers nodad", "link set balancers up")
+		for family, peer := range map[string]string{"-4": "169.254.200.1", "-6": "fd00:200::1"} {
+			// Each address is local but for the other end of the link. The kernel answers from addresses in
+			// the table local alone, so that one is looked at later.
+			s.batch([]string{family}, "rule add pref 1 to "+peer+" lookup main", "rule add pref 2 lookup local", "rule delete pref 0",
+				"route add local default dev lo table local")
+		}
+		s.listen(ports)
 	})
-	if line, err := bufio.NewReader(out).ReadString('\n'); line != "ready\n" {
-		s.t.Fatalf("the sandbox servers did not start: %q, %v", line, err)
-	}
-	pid := strconv.Itoa(cmd.Process.Pid)
-	there := func(args ...string) {
-		s.t.Helper()
-		s.run("nsenter", append([]string{"-t", pid, "-n", "ip"}, args...)...)
-	}
-	s.ip("link", "add", "servers", "type", "veth", "peer", "name", "balancers", "netns", pid)
-	s.ip("address", "add", "169.254.200.1/30", "dev", "servers")
-	s.ip("address", "add", "fd00:200::1/126", "dev", "servers", "nodad")
-	s.ip("link", "set", "servers", "up")
-	there("link", "set", "lo", "up")
-	there("address", "add", "169.254.200.2/30", "dev", "balancers")
-	there("address", "add", "fd00:200::2/126", "dev", "balancers", "nodad")
-	there("link", "set", "balancers", "up")
-	for family, peer := range map[string]string{"-4": "169.254.200.1", "-6": "fd00:200::1"} {
-		// Each address is local but for the other end of the link. The kernel answers from addresses in
-		// the table local alone, so that one is looked at later.
-		there(family, "rule", "add", "pref", "1", "to", peer, "lookup", "main")
-		there(family, "rule", "add", "pref", "2", "lookup", "local")
-		there(family, "rule", "delete", "pref", "0")
-		there(family, "route", "add", "local", "default", "dev", "lo", "table", "local")
-	}
-	s.ip("route", "add", "default", "via", "169.254.200.2")
-	s.ip("-6", "route", "add", "default", "via", "fd00:200::2")
+	s.batch(nil, "address add 169.254.200.1/30 dev servers", "address add fd00:200::1/126 dev servers nodad", "link set servers up",
+		"route add default via 169.254.200.2", "route add ::/0 via fd00:200::2")
 }
 
-// serve answers at ports of all addresses, and never returns.
-func serve(ports []string) {
-	fail := func(err error) {
-		fmt.Fprintln(os.Stderr, "servers of the sandbox:", err)
-		os.Exit(1)
-	}
+// inNewNetwork calls do on a thread in a new network namespace, with a path that stands for the sandbox's own one.
+// The sockets and commands of do are in the new namespace, which lasts as long as these sockets.
+func (s *Sandbox) inNewNetwork(do func(own string)) {
+	s.t.Helper()
+	runtime.LockOSThread() // If the test fails before the thread is back, no other goroutine gets it.
+	own, err := os.Open("/proc/thread-self/ns/net")
+	s.must(err)
+	defer own.Close()
+	s.must(unix.Unshare(unix.CLONE_NEWNET))
+	do(fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), own.Fd()))
+	s.must(unix.Setns(int(own.Fd()), unix.CLONE_NEWNET))
+	runtime.UnlockOSThread()
+}
+
+// listen starts servers at ports of all addresses, and a name server. They end with the process.
+func (s *Sandbox) listen(ports []string) {
+	s.t.Helper()
 	certificate, err := selfSigned()
-	if err != nil {
-		fail(err)
-	}
+	s.must(err)
 	server := &http.Server{Handler: http.HandlerFunc(introduce), ReadHeaderTimeout: time.Minute}
 	config := &tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS12}
 	for _, port := range ports {
 		l, err := net.Listen("tcp", ":"+port)
-		if err != nil {
-			fail(err)
-		}
-		go func() { fail(server.Serve(&either{Listener: l, config: config})) }()
+		s.must(err)
+		go func() { panic(server.Serve(&either{Listener: l, config: config})) }()
 	}
-	go func() { fail(nameServer("").ListenAndServe()) }()
-	fmt.Println("ready")
-	select {}
+	names := nameServer("")
+	names.PacketConn, err = net.ListenPacket(names.Net, names.Addr)
+	s.must(err)
+	go func() { panic(names.ActivateAndServe()) }()
 }
 
 // Header is the field in which a server says its address.

@@ -4,11 +4,13 @@ package dbtest
 import (
 	"bytes"
 	"context"
+	"io"
 	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -50,13 +52,45 @@ func New(t testing.TB, at netip.AddrPort) *Server {
 		}
 	}
 	s.DSN = "postgres://postgres@127.0.0.1:" + strconv.Itoa(int(s.port)) + "/postgres?sslmode=disable"
-	initdb := s.command(proxytest.Program(t, "initdb", "postgresql"), "--pgdata=data", "--username=postgres", "--auth=trust", "--no-sync", "--encoding=UTF8", "--locale=C")
-	if out, err := initdb.CombinedOutput(); err != nil {
-		t.Fatalf("initdb: %v\n%s", err, out)
-	}
+	s.makeData()
 	t.Cleanup(func() { s.Stop(syscall.SIGQUIT) })
 	s.Start()
 	return s
+}
+
+// template has the data of a new server as an archive. Unpacking it is much faster than initdb.
+var template struct {
+	sync.Mutex
+	file *os.File
+}
+
+// makeData makes the folder "data". Only the first server of a process runs initdb.
+func (s *Server) makeData() {
+	s.t.Helper()
+	template.Lock()
+	defer template.Unlock()
+	if template.file != nil {
+		if _, err := template.file.Seek(0, io.SeekStart); err != nil {
+			s.t.Fatal(err)
+		}
+		unpack := s.command("tar", "-xf", "-")
+		unpack.Stdin = template.file
+		s.run(unpack)
+		return
+	}
+	s.run(s.command(proxytest.Program(s.t, "initdb", "postgresql"), "--pgdata=data", "--username=postgres", "--auth=trust", "--no-sync", "--encoding=UTF8", "--locale=C"))
+	s.run(s.command("tar", "-cf", "data.tar", "data"))
+	var err error
+	if template.file, err = os.Open(filepath.Join(s.dir, "data.tar")); err != nil { // It stays open when the test removes its folder.
+		s.t.Fatal(err)
+	}
+}
+
+func (s *Server) run(cmd *exec.Cmd) {
+	s.t.Helper()
+	if out, err := cmd.CombinedOutput(); err != nil {
+		s.t.Fatalf("%v: %v\n%s", cmd.Args, err, out)
+	}
 }
 
 // Dir returns a new folder that the server may write to.
