@@ -28,6 +28,8 @@ TEST_BUILD := -ldflags=-w -trimpath -toolexec $(CURDIR)/bin/linkcache
 TESTS := bin/gotest -count 1 -vet=off $(TEST_BUILD) $(if $(PAUSE),-exec '$(CURDIR)/lab/presubmit/paused.sh $(PAUSE)') \
 	$(if $(STALL),-exec '$(CURDIR)/bin/stall $(STALL)')
 PLAIN_TESTS := CGO_ENABLED=0 $(TESTS)
+# Tests that only compute spent a third of their time on collecting garbage.
+COMPUTING_TESTS = GOGC=800 GOMEMLIMIT=2GiB RAPID_SEED=1 PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(PLAIN_TESTS) $(BESIDE_LABS)
 # The race detector allocates itself: these run without it.
 ALLOCATES := Allocat|CostNothing|HasMemoryFor
 # These tests only compute, and these packages start no goroutine. They run without it as well.
@@ -42,8 +44,12 @@ WITH_RACE = $(filter-out ./lab/endtoend,$(call having,(Test|Fuzz|Example).*))
 RACE_LEVEL := $(if $(shell /lib64/ld-linux-x86-64.so.2 --help 2>/dev/null | grep 'x86-64-v3 .supported'),GOAMD64=v3)
 # These libraries only compute on values of one call, or on values that never change. The race detector does not watch them.
 UNWATCHED := $(addprefix crypto/internal/fips140/,bigmod edwards25519/... mlkem nistec/... sha3) crypto/ecdh regexp/syntax \
-	golang.org/x/crypto/blowfish
-RACE_FLAGS := -race $(patsubst %,-gcflags=%=-race=false,$(UNWATCHED))
+	$(addprefix golang.org/x/crypto/,blowfish cryptobyte scrypt) $(addprefix github.com/goccy/go-yaml/,parser scanner token) \
+	debug/elf encoding/asn1 encoding/pem path/filepath internal/filepathlite regexp github.com/cilium/ebpf/asm \
+	github.com/petar-dambovaliev/aho-corasick
+# -race also checks each use of unsafe.Pointer. Only our own code and its system calls keep that check. The last pattern that matches counts.
+RACE_FLAGS := -race -gcflags=all=-d=checkptr=0 -gcflags=github.com/pharos-lb/pharos/...= -gcflags=golang.org/x/sys/...= \
+	$(patsubst %,-gcflags=%=-race=false,$(UNWATCHED))
 # By default, each process with the race detector sleeps for a second before it ends. It also maps its shadow memory anew
 # for each large buffer, which took up to a third of the time of the proxy's tests.
 RACE := $(RACE_LEVEL) GORACE='atexit_sleep_ms=0 clear_shadow_mmap_threshold=16777216 suppressions=$(CURDIR)/lab/presubmit/races.txt'
@@ -90,7 +96,8 @@ TEST_PACKAGES := $(DOCKER_PACKAGES) mmdebstrap e2fsprogs iptables gcc libc6-dev 
 
 # The routers of the next release of Debian, which tests run beside the installed ones.
 ROUTER_FROM := $(CURDIR)/bin/router-trixie
-LAB_TESTS   := PHAROS_REQUIRE_ROOT=$(if $(CI),1,) PHAROS_BIN=$(CURDIR)/$(BIN) PHAROS_ROUTER_FROM=$(ROUTER_FROM) $(PLAIN_TESTS)
+LAB_TESTS   := PHAROS_REQUIRE_ROOT=$(if $(CI),1,) PHAROS_BIN=$(CURDIR)/$(BIN) PHAROS_ROUTER_FROM=$(ROUTER_FROM) \
+	PHAROS_LINKCACHE=$(CURDIR)/bin/linkcache $(PLAIN_TESTS)
 # The newest HAProxy and nginx that Debian has, which `make bench` measures beside, and tests compare imported files with.
 PEERS := $(CURDIR)/bin/peers
 BESIDE_PEERS := DoTheSame|DoWhatNginxDoes
@@ -172,11 +179,11 @@ test-peers: bin/gotest $(PEERS)
 
 test-sequential: bin/gotest
 	@echo "tests of packages that start no goroutine"
-	@RAPID_SEED=1 PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(PLAIN_TESTS) $(BESIDE_LABS) $(SEQUENTIAL)
+	@$(COMPUTING_TESTS) $(SEQUENTIAL)
 
 test-norace: bin/gotest
 	@echo "tests of packages, without the race detector"
-	@RAPID_SEED=1 PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(PLAIN_TESTS) $(BESIDE_LABS) -run '($(ALLOCATES)|^($(COMPUTES))$$)' \
+	@$(COMPUTING_TESTS) -run '($(ALLOCATES)|^($(COMPUTES))$$)' \
 		$(call having,Test.*($(ALLOCATES)).*|$(COMPUTES))
 
 bin/gotest: $(wildcard lab/presubmit/gotest/*.go) | bin/linkcache $(if $(STALL),bin/stall)

@@ -41,11 +41,12 @@ func building(t *testing.T, build func()) {
 	build()
 }
 
-// longest are the tests that take about a minute or more. They begin before shorter ones of their kind, so that none of
+// longest are the tests that take about a minute or more. They begin before shorter ones, so that none of
 // them runs alone at the end.
 var longest = []string{
 	"TestDrillsOfACluster", "TestDrillMatrix", "TestDocker", "TestAlertsFireInTheirDrills", "TestAlertsFireInTheirDrillsOfCapacity",
 	"TestSystemd", "TestDrillsOfAClusterThatEndEarly", "TestDrillMatrixOfMachines", "TestDrillMatrixOfControl",
+	"TestDrillsOfAClustersRouter", "TestCluster", "TestTheManualsCluster", "TestTheManualsLabs", "TestARollingUpgrade",
 }
 
 // light are the tests whose labs mostly wait. Each takes at most half as much processor time in a second as a usual lab.
@@ -153,8 +154,8 @@ func beginNext() {
 			return -1
 		case w.patient && queue.room.fit() <= usualShares:
 			r = 4 // A small machine can run patient labs in pairs only if no others are left.
-		case w.light:
-			r = 2 // Light labs are saved for the gaps that the others leave.
+		case w.light && !w.long:
+			r = 2 // Short light labs are saved for the gaps that the others leave.
 		}
 		if !w.long {
 			r++
@@ -197,9 +198,9 @@ func busyTime() time.Duration {
 // that have ended. The column "nice" of /proc/stat would leave out their time in the kernel.
 func timeOfLowPriority() (sum time.Duration) {
 	own, _ := unix.Getpriority(unix.PRIO_PROCESS, 0) // The system call returns 20 minus the nice value.
-	files, _ := filepath.Glob("/proc/[0-9]*/stat")
-	for _, file := range files {
-		text, _ := os.ReadFile(file) // The process may have ended.
+	processes, _ := filepath.Glob("/proc/[0-9]*")    // With "/stat" in the pattern, Glob would list each of these folders.
+	for _, process := range processes {
+		text, _ := os.ReadFile(process + "/stat") // The process may have ended.
 		if nice, worked := niceAndTime(text); nice >= 20-own+10 {
 			sum += worked
 		}

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -44,6 +45,7 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+	debug.SetGCPercent(800) // The heap is small, and the clients of the tests under load make much garbage.
 	code := m.Run()
 	_ = os.RemoveAll(state) // it is in the temporary folder
 	os.Exit(code)

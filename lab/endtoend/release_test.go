@@ -71,6 +71,9 @@ func buildLater(t *testing.T) (binary string) {
 func buildIn(t *testing.T, source string, flags ...string) (binary string) {
 	t.Helper()
 	binary = filepath.Join(t.TempDir(), "pharos")
+	if linkcache := os.Getenv("PHAROS_LINKCACHE"); linkcache != "" {
+		flags = append(flags, "-toolexec", linkcache)
+	}
 	build := exec.Command("go", append([]string{"build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w", "-o", binary}, append(flags, "./cmd/pharos")...)...)
 	build.Dir, build.Env = source, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
