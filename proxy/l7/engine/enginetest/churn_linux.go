@@ -127,7 +127,8 @@ func testChurnDials(t *testing.T, e Engine) {
 			}
 			group.Go(func() {
 				defer func() { _ = c.Close() }()
-				_, _ = io.Copy(c, c)
+				// Between two sockets, io.Copy would use pipes, which stay open until Go has collected garbage twice.
+				_, _ = io.Copy(struct{ io.Writer }{c}, struct{ io.Reader }{c})
 			})
 		}
 	})
