@@ -367,6 +367,7 @@ func (o *office) told(node string) string {
 }
 
 func TestOneNodeAnswersForAVIP(t *testing.T) {
+	netnstest.NeedRoot(t)
 	o := newOffice(t)
 	o.ask("n1", func(ctx context.Context, c *api.Client) error {
 		_, err := c.Apply(ctx, &pharosv1.ApplyRequest{File: "cluster.yaml", Document: []byte(officeConfig), Wait: true, WaitTimeout: durationpb.New(patience)})

@@ -18,6 +18,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/registry"
 	"github.com/pharos-lb/pharos/proxy"
+	"github.com/pharos-lb/pharos/vip/netnstest"
 )
 
 // The log tells of a certificate from 14 days before its end, once a day. One that is renewed by itself counts only
@@ -58,6 +59,7 @@ func TestTheLogTellsOfCertificatesThatEnd(t *testing.T) {
 
 // The program of acme_dns gets what it has to do as arguments, and its last words are in the error.
 func TestTheProgramThatChangesTheDNS(t *testing.T) {
+	netnstest.NeedRoot(t)
 	dir := t.TempDir()
 	program := filepath.Join(dir, "acme-dns")
 	script := fmt.Sprintf("#!/bin/sh\necho \"$*\" >>%s/calls\n[ \"$1\" != cleanup ] || { echo the zone is locked >&2; exit 3; }\n", dir)

@@ -19,6 +19,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/security"
 	"github.com/pharos-lb/pharos/cluster/store"
+	"github.com/pharos-lb/pharos/vip/netnstest"
 )
 
 // begin runs a node until the test ends.
@@ -233,9 +234,7 @@ func asUser(t *testing.T, id int, do func()) {
 }
 
 func TestFilesOfAnotherUser(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("to be two users takes root")
-	}
+	netnstest.NeedRoot(t)
 	dir, _ := founded(t)
 	if err := os.Chmod(filepath.Dir(dir), 0o755); err != nil { // which testing made for itself alone
 		t.Fatal(err)

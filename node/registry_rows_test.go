@@ -20,6 +20,7 @@ import (
 	"github.com/pharos-lb/pharos/node/database"
 	"github.com/pharos-lb/pharos/node/database/dbtest"
 	"github.com/pharos-lb/pharos/node/resolve"
+	"github.com/pharos-lb/pharos/vip/netnstest"
 )
 
 // webFrom is a document with one pool, whose servers are in a database.
@@ -28,6 +29,7 @@ func webFrom(dsn string) string {
 }
 
 func TestTenThousandRows(t *testing.T) {
+	netnstest.NeedRoot(t)
 	db := dbtest.New(t, freeport.Local(t))
 	db.Do(tableSQL(t, "upstream_servers") + `INSERT INTO upstream_servers (pool_name, ip_address, port, health_status)
 		SELECT 'web', '10.1.' || n / 100 || '.' || n % 100, 80, 'HEALTHY' FROM generate_series(0, 9999) n`)
@@ -72,6 +74,7 @@ func TestTenThousandRows(t *testing.T) {
 
 // A backup differs in less than half of the servers, as one of last week mostly does.
 func TestARestoredDatabaseWaitsForAnOperator(t *testing.T) {
+	netnstest.NeedRoot(t)
 	db := dbtest.New(t, freeport.Local(t))
 	db.Do(tableSQL(t, "upstream_servers") + insertSQL("upstream_servers", "web", 1, 2, 3))
 	old, now := []string{"10.0.0.1:80", "10.0.0.2:80", "10.0.0.3:80"}, []string{"10.0.0.1:80", "10.0.0.2:80", "10.0.0.4:80"}
@@ -148,6 +151,7 @@ func TestWhichTablesCountAsRestored(t *testing.T) {
 // A new leader may compare the table with its state before it has applied the last entry of the old one. What that entry
 // did stayed until somebody changed the table.
 func TestALateEntryOfTheOldLeaderIsPutRight(t *testing.T) {
+	netnstest.NeedRoot(t)
 	db := dbtest.New(t, freeport.Local(t))
 	db.Do(tableSQL(t, "upstream_servers") + insertSQL("upstream_servers", "web", 1))
 	l := newLog(t, webFrom(db.DSN))

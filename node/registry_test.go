@@ -21,6 +21,7 @@ import (
 	"github.com/pharos-lb/pharos/lab/freeport"
 	"github.com/pharos-lb/pharos/node/database"
 	"github.com/pharos-lb/pharos/node/database/dbtest"
+	"github.com/pharos-lb/pharos/vip/netnstest"
 )
 
 // oneLog is a cluster without disks: a state that one of several nodes may change.
@@ -194,6 +195,7 @@ registry: {mode: source, postgres: "` + dsn + `"}
 }
 
 func TestTheClusterFollowsTheRegistry(t *testing.T) {
+	netnstest.NeedRoot(t)
 	db := dbtest.New(t, freeport.Local(t))
 	db.Do("CREATE SCHEMA other;" + tableSQL(t, "upstream_servers") + tableSQL(t, "other.servers") + insertSQL("upstream_servers", "web", 1, 2, 3, 4) + insertSQL("other.servers", "e-mail", 9))
 	l := newLog(t, rowsDocument(db.DSN))
@@ -291,6 +293,7 @@ func TestTheLeadGoesToALivingNode(t *testing.T) {
 
 // A leader that cannot reach the database makes way for a node that can, and that one keeps the lead.
 func TestALeaderWithoutTheDatabaseMakesWay(t *testing.T) {
+	netnstest.NeedRoot(t)
 	db := dbtest.New(t, freeport.Local(t))
 	db.Do("CREATE SCHEMA other;" + tableSQL(t, "upstream_servers") + tableSQL(t, "other.servers") + insertSQL("upstream_servers", "web", 1))
 	l := newLog(t, rowsDocument(db.DSN))

@@ -179,6 +179,7 @@ func (r *running) serves(want string) {
 // TestASuccessorThatDoesNotSucceed: at whichever step a successor gives up or
 // dies, the node has all back, serves, agrees, and can be upgraded again.
 func TestASuccessorThatDoesNotSucceed(t *testing.T) {
+	netnstest.NeedRoot(t)
 	r := runOne(t)
 	for _, step := range []string{"ready", "accepting", "leading", "done"} {
 		for _, how := range []string{"ends", "refuses"} {

@@ -12,6 +12,9 @@ import (
 
 const envInside = "PHAROS_TEST_IN_NAMESPACE"
 
+// envMapped is set if the process is root only within its user namespace.
+const envMapped = "PHAROS_TEST_MAPPED_ROOT"
+
 // Run must be called by a package's TestMain. It executes the test binary again
 // in a new network namespace and, without root, in a new user namespace. There it
 // calls prepare and runs the tests. If no namespace can be made, the tests run
@@ -30,6 +33,7 @@ func Run(m *testing.M, prepare func() error) {
 	cmd.Env = append(os.Environ(), envInside+"=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
 	if os.Geteuid() != 0 {
+		cmd.Env = append(cmd.Env, envMapped+"=1")
 		cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWUSER
 		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getuid(), Size: 1}}
 		cmd.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getgid(), Size: 1}}
@@ -63,6 +67,19 @@ func Need(t testing.TB) {
 		t.Fatal("needs a network namespace, and PHAROS_REQUIRE_ROOT=1 says that it must run")
 	}
 	t.Skip("needs a network namespace: root, or user namespaces")
+}
+
+// NeedRoot is like Need, for a test that needs the machine's own root. In a user namespace, a test cannot load
+// BPF programs or use a second user, and folders such as /tmp seem to belong to another user.
+func NeedRoot(t testing.TB) {
+	t.Helper()
+	if os.Geteuid() == 0 && os.Getenv(envMapped) == "" {
+		return
+	}
+	if os.Getenv("PHAROS_REQUIRE_ROOT") == "1" {
+		t.Fatal("needs root, and PHAROS_REQUIRE_ROOT=1 says that it must run")
+	}
+	t.Skip("needs root")
 }
 
 // IP runs ip(8). The test fails if the command fails.

@@ -31,14 +31,17 @@ const envInside = "PHAROS_SANDBOX"
 type Sandbox struct{ t *testing.T }
 
 // Enter runs the test that calls it again in namespaces of its own. There it returns the sandbox.
-// Outside it returns nil when the test has ended, and the caller must return as well. Without root,
-// user namespaces are needed.
+// Outside it returns nil when the test has ended, and the caller must return as well. Enter needs root:
+// in a user namespace, the test could not change its private copy of /etc.
 func Enter(t *testing.T) *Sandbox {
 	t.Helper()
 	if os.Getenv(envInside) == t.Name() {
 		s := &Sandbox{t}
 		s.settle()
 		return s
+	}
+	if os.Geteuid() != 0 {
+		unable(t, errors.New("the sandbox needs root"))
 	}
 	parts := strings.Split(t.Name(), "/")
 	for i, part := range parts {
@@ -47,11 +50,6 @@ func Enter(t *testing.T) *Sandbox {
 	cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run="+strings.Join(parts, "/"), "-test.count=1", "-test.timeout="+timeLeft(t).String())
 	cmd.Env = append(os.Environ(), envInside+"="+t.Name())
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
-	if os.Geteuid() != 0 {
-		cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWUSER
-		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getuid(), Size: 1}}
-		cmd.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getgid(), Size: 1}}
-	}
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	err := cmd.Run()
