@@ -28,7 +28,7 @@ TEST_BUILD := -ldflags=-w -trimpath -toolexec $(CURDIR)/bin/linkcache
 TESTS := bin/gotest -count 1 -vet=off $(TEST_BUILD) $(if $(PAUSE),-exec '$(CURDIR)/lab/presubmit/paused.sh $(PAUSE)') \
 	$(if $(STALL),-exec '$(CURDIR)/bin/stall $(STALL)')
 PLAIN_TESTS := CGO_ENABLED=0 $(TESTS)
-# Tests that only compute spent a third of their time on collecting garbage.
+# With fewer garbage collections, tests that only compute take about 30 % less CPU time.
 COMPUTING_TESTS = GOGC=800 GOMEMLIMIT=2GiB RAPID_SEED=1 PHAROS_REQUIRE_ROOT=$(if $(CI),1,) $(PLAIN_TESTS) $(BESIDE_LABS)
 # The race detector allocates itself: these run without it.
 ALLOCATES := Allocat|CostNothing|HasMemoryFor

@@ -37,7 +37,7 @@ func TestClientsReachServers(t *testing.T) {
 						t.Errorf("%s sees the client as %s, want %s", c.Server, c.Seen, want)
 					}
 					large := 64 << 10
-					if servers[c.Server] == 1 { // Further connections take the same path, and emulated kernels are slow.
+					if servers[c.Server] == 1 { // One MiB for each server is enough, and emulated kernels are slow.
 						large = 1 << 20
 					}
 					for _, size := range []int{1, large} {
