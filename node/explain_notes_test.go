@@ -41,6 +41,18 @@ func TestTheRateOfConnectionsIsExplained(t *testing.T) {
 	}
 }
 
+func TestRulesForAllConnectionsAreExplained(t *testing.T) {
+	e := newExplained(t)
+	_, at, ok := e.apply(t, "  - {name: web, vip: web, port: 80, protocol: http, pool: a, accept_rates: [{rate: 2.5}], trusted_sources: [10.0.0.0/8], direct_clients: refuse}\n")
+	if !ok {
+		t.Fatal("the configuration is refused")
+	}
+	notes := strings.Join(explainPath(e.Proxy, inquiryAt(t, at, "http://www.example.com/", "192.0.2.7")).GetNotes(), "\n")
+	if !strings.Contains(notes, "more than 2.5 a second") || !strings.Contains(notes, "192.0.2.7 must connect through a proxy") {
+		t.Errorf("the notes lack accept_rates or direct_clients:\n%s", notes)
+	}
+}
+
 // withLimit runs a test twice: with a limit at the listener, and with the same limit at a route.
 func withLimit(t *testing.T, limit string, test func(t *testing.T, e *explained, at netip.AddrPort)) {
 	for name, keys := range map[string]string{"listener": "pool: a, client_limit: " + limit, "route": "routes: [{name: all, pool: a, limits: [" + limit + "]}]"} {

@@ -69,6 +69,10 @@ func proxyListener(l registry.Listener, addresses []netip.Addr, line logLine) pr
 		Clients: clientLimits(l.ClientLimit), Openings: openings(l.ClientLimit), AcceptProxy: l.AcceptProxy,
 		Sources: sources.Lists{Allow: l.Allow, Deny: l.Deny, AllowFiles: l.AllowFiles, DenyFiles: l.DenyFiles},
 	}
+	out.RefusesDirect = l.DirectClients == registry.DirectClientsRefuse
+	for _, a := range l.AcceptRates {
+		out.AcceptRates = append(out.AcceptRates, shed.AcceptConfig(a))
+	}
 	for _, a := range addresses {
 		out.Addresses = append(out.Addresses, netip.AddrPortFrom(a, l.Port))
 	}

@@ -180,3 +180,32 @@ func TestASourceHashIsThatOfTheToldAddress(t *testing.T) {
 		t.Error("all clients came to one server: the address told counts for nothing")
 	}
 }
+
+func TestOnlyTheProxiesInFrontMayConnect(t *testing.T) {
+	elsewhere := []netip.Prefix{netip.MustParsePrefix("203.0.113.0/24")}
+	header := introduction(t, "203.0.113.1:1")
+	eachStream(t, func(t *testing.T, config Config) {
+		for name, tt := range map[string]struct {
+			accepted, trusted []netip.Prefix
+			prefix            []byte
+			served            bool
+		}{
+			"a proxy with a header":                   {loopback, nil, header, true},
+			"a direct client":                         {elsewhere, nil, nil, false},
+			"a client that names a proxy":             {elsewhere, nil, header, false},
+			"a trusted proxy":                         {nil, loopback, nil, true},
+			"a client beside a trusted proxy":         {nil, elsewhere, nil, false},
+			"a trusted proxy that skips the next one": {elsewhere, loopback, nil, false},
+		} {
+			l := &config.Listeners[0]
+			if tt.trusted != nil && !l.Protocol.web() {
+				continue
+			}
+			l.RefusesDirect, l.AcceptProxy, l.HTTP.Trusted = true, tt.accepted, tt.trusted
+			p := start(t, config)
+			if served := isServed(config, listening(p), tt.prefix); served != tt.served || served != (p.Status().Listeners[0].Refused == 0) {
+				t.Errorf("%s is served: %v; %+v", name, served, p.Status().Listeners[0])
+			}
+		}
+	})
+}

@@ -259,12 +259,14 @@ func (p *Proxy) commit(config Config, made parts) {
 	p.state.bindings = made.bindings
 	p.state.pools = p.applyPools(config.Pools, made)
 	p.state.listeners = make(map[string]*listener.Listener, len(config.Listeners))
+	p.state.acceptRates = acceptRates{}
 	var reloaded []reload.Part
 	for _, l := range config.Listeners {
 		owner := made.bindings[keyOf(l, 0)].owner
+		rates := p.state.acceptRates.add(&l, old.acceptRates)
 		if d := made.drafts[l.Name]; d != nil {
 			s := d.site(p.state.pools, owner.Site(), p.seed, p.zones)
-			s.Pacer = p.pacer(&d.listener, owner.Site())
+			s.Pacer, s.AcceptRates = p.pacer(&d.listener, owner.Site()), rates
 			owner.SetSite(s)
 			owner.Probed().SetSite(probedSite(owner.Site()))
 		}

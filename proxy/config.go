@@ -113,6 +113,8 @@ type Listener struct {
 	Clients *shed.ClientConfig
 	// Openings limits the rate of a client's new connections; nil means no limit. HTTP and HTTPS only.
 	Openings *shed.ClientConfig
+	// AcceptRates delay new connections that the limits for each client have let through. Not with UDP.
+	AcceptRates []shed.AcceptConfig
 	// Pace slows down a client that makes the others wait. Proxies in AcceptProxy or HTTP.Trusted,
 	// and clients that Clients exempts, are not slowed down. HTTP and HTTPS only.
 	Pace bool
@@ -122,6 +124,8 @@ type Listener struct {
 	// source address in the header is then used as the client's address everywhere.
 	// The header has no special meaning if it comes from a source that is not listed.
 	AcceptProxy []netip.Prefix
+	// RefusesDirect resets all connections that do not come from AcceptProxy or, if that is empty, from HTTP.Trusted.
+	RefusesDirect bool
 	// Sources are the networks whose clients are served, or refused. Behind a proxy in
 	// AcceptProxy or HTTP.Trusted, this is about the client that the proxy names.
 	Sources sources.Lists
@@ -319,6 +323,7 @@ type ListenerStatus struct {
 	Failed      uint64 // the part of Requests that the proxy itself refused or aborted
 	Cached      uint64 // the part of Requests that a cache answered
 	Paced       uint64 // HTTP requests that had to wait for their turn, since start
+	Delayed     uint64 // connections that had to wait for an accept rate, since start
 	Handshakes  uint64 // TLS handshakes that did not succeed, since start
 	Refused     uint64 // connections and flows of clients that Listener.Sources refuses, since start
 	// Unintroduced is the number, since start, of connections from sources in

@@ -194,6 +194,12 @@ func (s *explainer) explainAt(at port, q Inquiry) Explanation {
 			}
 		}
 	}
+	for _, a := range served.AcceptRates {
+		e.Notes = append(e.Notes, fmt.Sprintf("a new connection waits if all clients together open more than %g a second at this node (accept_rates)", a.Config().Rate))
+	}
+	if served.Bypasses(q.From) {
+		e.Notes = append(e.Notes, fmt.Sprintf("%s must connect through a proxy in front: its own connection is reset (direct_clients)", q.From))
+	}
 	if s.listeners[l.Name].Denied.Has(q.From) {
 		e.Refusal = fmt.Sprintf("%s is denied at all listeners for now: \"pharos deny\" shows why, and until when", q.From)
 		return e

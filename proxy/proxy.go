@@ -128,12 +128,13 @@ type Proxy struct {
 
 // state is the configuration being served, with its run-time objects.
 type state struct {
-	config    Config
-	listeners map[string]*listener.Listener
-	bindings  map[bindKey]*binding
-	pools     map[string]*servedPool
-	drain     drainState
-	warnings  []string // about certificates
+	config      Config
+	listeners   map[string]*listener.Listener
+	bindings    map[bindKey]*binding
+	acceptRates acceptRates
+	pools       map[string]*servedPool
+	drain       drainState
+	warnings    []string // about certificates
 }
 
 // New returns a Proxy, which does nothing until Run is called.

@@ -87,7 +87,7 @@ func serverTLS(l Listener, held *tls.Store) (*cryptotls.Config, error) {
 func (d *draft) site(pools map[string]*servedPool, before *site.Site, seed *shed.Seed, shared zones) *site.Site {
 	s := &site.Site{
 		Table: d.table, Facts: d.facts, TLS: d.tls, HTTP: d.listener.HTTP, AcceptProxy: d.listener.AcceptProxy,
-		Steps: d.listener.Steps, Unrouted: d.listener.Unrouted,
+		Steps: d.listener.Steps, Unrouted: d.listener.Unrouted, RefusesDirect: d.listener.RefusesDirect,
 	}
 	s.HTTP.Secure, s.HTTP.Paths = d.tls != nil, d.listener.Paths.Normalization
 	if c := d.listener.Clients; c != nil {

@@ -42,6 +42,7 @@ func (p *Proxy) status(servers bool) Status {
 			Failed:      r.Failed.Load(),
 			Cached:      r.Cached.Load(),
 			Paced:       r.Paced.Load(),
+			Delayed:     r.Delayed.Load(),
 			Handshakes:  r.Handshakes.Load(),
 
 			Refused:      r.Refused.Load(),

@@ -55,8 +55,12 @@ func (v *Validator) Edit(c Config, e Edit, open Opener, refusals ...Refusals) (C
 		before = &sized{checked, documentSize(c.Excerpt())}
 	}
 	// Many small edits must not make a document that is too large to be applied.
-	size := before.size.replace(r.replaced.Excerpt(), r.added[0].alone.Excerpt())
+	was, is := r.replaced.Excerpt(), r.added[0].alone.Excerpt()
+	size := before.size.replace(was, is)
 	next, ok := r.check(before.valid, open, refusals)
+	if ok && !sameZones(was, is) {
+		size = documentSize(next.config.Excerpt()) // A zone counts once, so other listeners matter too.
+	}
 	if !ok || size.Bytes > MaxDocument || size.marks > maxMarks {
 		return Config{}, Size{}, false
 	}

@@ -41,6 +41,14 @@ func (g *generator) listener(name, vip string, port uint16) Listener {
 	if len(l.TrustedSources) == 0 {
 		l.ClientAddressHeader = ""
 	}
+	if len(l.TrustedSources)+len(l.AcceptProxy) == 0 {
+		l.DirectClients = ""
+	}
+	for i := range l.AcceptRates {
+		if a := &l.AcceptRates[i]; a.Zone != "" { // Only equal rates of different listeners may share a zone.
+			*a = AcceptRate{Zone: fmt.Sprint("zone-", i), Rate: 2.5}
+		}
+	}
 	if h := l.HSTS; h != nil && h.Preload {
 		h.IncludeSubdomains, h.MaxAge = true, nil
 	}
@@ -96,7 +104,7 @@ func mendForwarding(c *Config) {
 		}
 		l.Allow, l.Deny, l.AllowFiles, l.DenyFiles = nil, nil, nil, nil
 		l.TLS, l.AcceptProxy, l.AccessLog, l.ClientLimit, l.Forward.Mode = nil, nil, nil, nil, ForwardNAT
-		l.FirstBytes, l.Datagrams = nil, nil
+		l.FirstBytes, l.Datagrams, l.AcceptRates, l.DirectClients = nil, nil, nil, ""
 		p := &c.Pools[slices.IndexFunc(c.Pools, func(p Pool) bool { return p.Name == l.Pool })]
 		*p = Pool{Name: p.Name, Balance: BalanceRoundRobin, HealthCheck: p.HealthCheck, Servers: p.Servers}
 		for j := range p.Servers {

@@ -98,6 +98,9 @@ type Listener struct {
 	Others *Others `json:"others" for:"tcp tls http https"`
 	// AcceptProxy are the sources that must begin with a PROXY protocol header.
 	AcceptProxy []netip.Prefix `json:"accept_proxy" for:"tcp tls http https" max:"1000"`
+	// DirectClients says what happens to clients that bypass the proxies in front. With refuse, only the sources in
+	// accept_proxy may connect or, without that key, those in trusted_sources. All other connections are reset.
+	DirectClients DirectClients `json:"direct_clients" default:"serve" for:"tcp tls http https" words:"serve refuse"`
 	// Allow are the networks whose clients are served; all others are refused then. With deny as well, the
 	// smallest network that contains the client decides, so that each list can have exceptions from the other;
 	// where both have the same network, deny wins. Behind proxies in accept_proxy or trusted_sources, the client
@@ -112,6 +115,9 @@ type Listener struct {
 	// DenyFiles are files with more networks for deny, in the same format as allow_files.
 	DenyFiles   []string     `json:"deny_files" format:"file" max:"16"`
 	ClientLimit *ClientLimit `json:"client_limit"`
+	// AcceptRates delay new connections beyond a rate. A connection passes them in this order, so list the listener's own
+	// rate before a zone that it shares.
+	AcceptRates []AcceptRate `json:"accept_rates" for:"tcp tls http https" max:"4"`
 	// Dataplane selects whether the process or the kernel carries the traffic to the servers. If the kernel does
 	// not support a setting, kernel refuses the configuration, and auto falls back to user.
 	Dataplane  Dataplane        `json:"dataplane" default:"user" for:"tcp udp" words:"user kernel auto"`
@@ -159,6 +165,12 @@ const (
 	WithoutTLSRefuse WithoutTLS = "refuse"
 	WithoutTLSServe  WithoutTLS = "serve"
 )
+
+// DirectClients says what happens to clients that bypass the proxies in front of a listener.
+type DirectClients string
+
+// DirectClientsRefuse resets the connections of such clients.
+const DirectClientsRefuse DirectClients = "refuse"
 
 // RouteOrder says which one of several routes that match a request applies.
 type RouteOrder string

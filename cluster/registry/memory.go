@@ -1,6 +1,9 @@
 package registry
 
-import "bytes"
+import (
+	"bytes"
+	"maps"
+)
 
 // These values give the memory that a node needs in total to apply documents of one size, one
 // after the other, and to start with them again. They were measured with nodes in control
@@ -20,8 +23,18 @@ func MemoryFor(doc []byte) uint64 {
 }
 
 // limits estimates how many limits of clients a document has, by the keys that only those have. A zone counts once.
-func limits(doc []byte) (all int) {
-	zones := map[string]bool{}
+func limits(doc []byte) int { return limitsAndZones(doc, map[string]bool{}) }
+
+// sameZones reports whether two documents name the same zones.
+func sameZones(a, b []byte) bool {
+	inA, inB := map[string]bool{}, map[string]bool{}
+	limitsAndZones(a, inA)
+	limitsAndZones(b, inB)
+	return maps.Equal(inA, inB)
+}
+
+// limitsAndZones is like limits, and adds the names of the zones to a set.
+func limitsAndZones(doc []byte, zones map[string]bool) (all int) {
 	for text := plainText(doc); ; {
 		before, rest, found := bytes.Cut(text, []byte(":"))
 		if !found {

@@ -53,6 +53,7 @@ func (c *checker) together(cfg Config) {
 	c.announcers(cfg)
 	c.minHealthy(cfg)
 	c.allLimits(cfg)
+	c.acceptZones(cfg)
 }
 
 // newChecker returns a checker that knows the names of a configuration.

@@ -89,6 +89,7 @@ func (c Config) obstacles(i int) Faults {
 	all.add(len(l.AcceptProxy) > 0, at+".accept_proxy", "needs the user-space proxy to read the header")
 	all.add(l.AccessLog != nil && *l.AccessLog, at+".access_log", "needs the user-space proxy to track the connections")
 	all.add(l.ClientLimit != nil, at+".client_limit", "needs the user-space proxy to count each client's connections")
+	all.add(len(l.AcceptRates) > 0, at+".accept_rates", "needs the user-space proxy to delay connections")
 	j := slices.IndexFunc(c.Pools, func(p Pool) bool { return p.Name == l.Pool })
 	if j < 0 {
 		return all.Faults

@@ -36,6 +36,9 @@ func (c *checker) listener(p string, l Listener) {
 	} else if strings.EqualFold(l.ClientAddressHeader, "Forwarded") {
 		c.add(p+".client_address_header", "is Forwarded, which has more than addresses: use a header such as X-Real-IP")
 	}
+	if l.DirectClients == DirectClientsRefuse && l.Protocol != ProtocolUDP && !c.has(p, "accept_proxy", l) && !c.has(p, "trusted_sources", l) {
+		c.add(p+".direct_clients", "is refuse, so nobody could connect: list the proxies in front in accept_proxy or, with HTTP, in trusted_sources")
+	}
 	if l.ClientLimit != nil {
 		c.clientLimit(p+".client_limit", l.Protocol, *l.ClientLimit)
 	}

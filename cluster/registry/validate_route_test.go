@@ -74,11 +74,25 @@ func TestTheLimitsOfAZoneMustAgree(t *testing.T) {
 }
 
 func TestLimitsOnNewConnections(t *testing.T) {
+	const twoInZone = "tcp, accept_rates: [{zone: z, rate: 5}]}, {name: b, vip: web, port: 81, pool: app, protocol: tcp, accept_rates: [{zone: z, "
 	for listener, want := range map[string]string{
 		"http, client_limit: {connection_rate: 5}":                            "",
 		"tcp, client_limit: {connection_rate: 5}":                             "connection_rate: works with http and https only",
 		"http, client_limit: {rate: 5, connection_burst: 5}":                  "connection_burst: works with connection_rate only",
 		"http, client_limit: {connection_rate: 0.001, connection_burst: 100}": "connection_burst: is 100, which takes more than a day",
+
+		"tcp, accept_rates: [{rate: 5}, {zone: z, rate: 9}]":          "",
+		"udp, accept_rates: [{rate: 5}]":                              "accept_rates: works with",
+		"tcp, accept_rates: [{burst: 5}]":                             "rate: is required",
+		"tcp, accept_rates: [{rate: 0}]":                              "rate: ",
+		"tcp, accept_rates: [{rate: 5}], dataplane: kernel":           "needs the user-space proxy to delay",
+		"tcp, accept_rates: [{zone: z, rate: 5}, {zone: z, rate: 5}]": "which this listener has already",
+		twoInZone + "rate: 5, burst: 5, timeout: 10s}]":               "",
+		twoInZone + "rate: 6}]":                                       "listeners[0].accept_rates[0] has other settings for this zone",
+
+		"tcp, direct_clients: refuse":                                 "nobody could connect",
+		"tcp, direct_clients: refuse, accept_proxy: [10.0.0.0/8]":     "",
+		"http, direct_clients: refuse, trusted_sources: [10.0.0.0/8]": "",
 	} {
 		_, err := Parse("f", []byte("vips: [{name: web, addresses: [198.51.100.1]}]\npools: [{name: app}]\nlisteners: [{name: a, vip: web, port: 80, pool: app, protocol: "+listener+"}]"))
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {

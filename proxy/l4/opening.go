@@ -77,7 +77,7 @@ const errNoHeader proxyproto.Error = "no PROXY protocol header"
 // introduced continues after the client's address is known.
 func (r *relay) introduced() {
 	r.l.Clients.Note(r.crew.number, r.source.Addr(), r.crew.loop.Now(), tally.Load{Connections: 1})
-	if f := r.site.Sources; r.l.Denied.Has(r.source.Addr()) || f != nil && !f.Admits(r.source.Addr()) {
+	if f := r.site.Sources; r.l.Denied.Has(r.source.Addr()) || r.site.Bypasses(r.client.conn.Peer().Addr()) || f != nil && !f.Admits(r.source.Addr()) {
 		r.l.Refused.Add(1)
 		r.cut(notAllowed)
 		return
@@ -94,6 +94,11 @@ func (r *relay) introduced() {
 			return
 		}
 	}
+	r.takeTurn()
+}
+
+// accepted continues after all limits of the listener have let the client through.
+func (r *relay) accepted() {
 	if r.front != nil {
 		r.shake()
 		return

@@ -9,6 +9,7 @@ const (
 	notAllowed               // the client's network is not served
 	clientRate               // the client opens connections too fast
 	clientConnections
+	acceptRate      // all clients together open connections too fast
 	badIntroduction // no PROXY protocol header, or a malformed one
 	noHello         // not TLS, or not in time
 	badHandshake    // the TLS handshake with the client has failed
@@ -33,6 +34,7 @@ var words = [...]string{
 	notAllowed:        "not-allowed",
 	clientRate:        "client-rate",
 	clientConnections: "client-connections",
+	acceptRate:        "accept-rate",
 	badIntroduction:   "bad-introduction",
 	noHello:           "no-hello",
 	badHandshake:      "bad-handshake",
@@ -55,7 +57,7 @@ var words = [...]string{
 // fault reports whether the connection failed by a fault of the node, its configuration or a server.
 func (r reason) fault() bool {
 	switch r {
-	case badHandshake, noRoute, poolFull, queueFull, queueTimeout, serversFull, noServer, connectFailed, connectTimeout, serverBroke, serverDown:
+	case acceptRate, badHandshake, noRoute, poolFull, queueFull, queueTimeout, serversFull, noServer, connectFailed, connectTimeout, serverBroke, serverDown:
 		return true
 	}
 	return false

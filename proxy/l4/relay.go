@@ -19,6 +19,7 @@ type phase uint8
 
 const (
 	awaitHeader phase = iota // waits for the PROXY header
+	delayed                  // waits for the listener's accept rates
 	awaitHello               // waits for the TLS ClientHello
 	shaking                  // the TLS handshake with the client is in progress
 	awaitFirst               // waits for the bytes that choose the pool
@@ -41,6 +42,7 @@ type relay struct {
 	proxied        netip.Addr     // address of the proxy that sent a PROXY header for source, if any
 	place          shed.ClientSlot
 	placed         bool       // place must be released
+	nextRate       uint8      // index in site.AcceptRates
 	front          *front     // nil: the listener does not end TLS
 	name           string     // server name that the client asks for
 	protocol       string     // the client and the proxy have agreed on it by ALPN; empty: none
@@ -100,7 +102,7 @@ func (s *side) Data(b []byte) {
 	case awaitHeader, awaitHello, awaitFirst:
 		r.listen(b)
 		return
-	case waiting, connecting:
+	case delayed, waiting, connecting:
 		if s == &r.client { // it came before the pause: package proxy had to read it first
 			r.said = append(r.said, b...)
 			s.bytes += int64(len(b))
@@ -188,7 +190,7 @@ func (s *side) EOF() {
 		s.eof = true // the server is told when it has got what the client said
 		s.r.readFirst(true)
 		return
-	case waiting, connecting:
+	case delayed, waiting, connecting:
 		if s == &s.r.client {
 			s.eof = true
 			return
@@ -277,7 +279,7 @@ func (r *relay) end(why reason) {
 	}
 	r.l.Open.Add(-1)
 	load := tally.Load{Bytes: uint64(r.client.bytes + r.server.bytes)}
-	if why == notAllowed || why == clientConnections || why == clientRate {
+	if why == notAllowed || why == clientConnections || why == clientRate || why == acceptRate {
 		load.Refusals = 1
 	}
 	r.l.Clients.Note(r.crew.number, r.source.Addr(), r.crew.loop.Now(), load)
@@ -307,6 +309,8 @@ func (r *relay) expired() {
 	switch r.phase {
 	case awaitHeader:
 		r.notIntroduced(errNoHeader)
+	case delayed:
+		r.takeTurn()
 	case awaitHello:
 		r.withoutHello()
 	case awaitFirst:

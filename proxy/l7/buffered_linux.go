@@ -35,6 +35,9 @@ func (w *worker) buffered() int {
 	for _, i := range w.introductions {
 		n += cap(i.in)
 	}
+	for d := range w.delays {
+		n += cap(d.in)
+	}
 	return n
 }
 

@@ -6,7 +6,6 @@ import (
 	"github.com/pharos-lb/pharos/proxy/l7/engine"
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/listener"
-	"github.com/pharos-lb/pharos/proxy/policy/shed"
 )
 
 // phase is where a session stands with its client.
@@ -41,10 +40,7 @@ type session struct {
 	active    time.Duration // when the client last sent or took anything
 	lingered  int           // bytes dropped while lingering
 
-	// clients counts the connections of each client, and place is this one's entry; nil:
-	// they are not counted.
-	place   shed.ClientSlot
-	clients *shed.ClientLimiter
+	slot clientSlot
 
 	m    *multiplex // not nil: the client speaks HTTP/2, and this handles all but the connection itself
 	x    exchange
@@ -339,9 +335,7 @@ func (s *session) leave() {
 	s.w.loop.Disarm(&s.timer)
 	s.w.forget(s)
 	s.w.dropPrivate(s.conn)
-	if s.clients != nil {
-		s.clients.Release(s.place)
-	}
+	s.slot.release()
 	if !s.l.Probe {
 		s.w.open.Add(-1)
 	}

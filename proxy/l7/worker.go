@@ -63,7 +63,8 @@ type worker struct {
 	sessions []*session
 	// introductions are the connections whose PROXY header has not come yet.
 	introductions []*introduction
-	warned        time.Duration // when one of them was logged last; 0: never
+	warned        time.Duration       // when one of them was logged last; 0: never
+	delays        map[*delay]struct{} // These connections wait for an accept rate.
 	tls           *secure.Loop
 	streams       []*stream // to be used again
 	shared2       *http2.Shared
@@ -112,6 +113,7 @@ func newWorker(s *shared, loop engine.Loop) *worker {
 		loop:           loop,
 		shared2:        &http2.Shared{Windows: s.windows, Now: loop.Now},
 		strikes:        strikes{},
+		delays:         make(map[*delay]struct{}),
 		mirrors:        make(map[*mirror]struct{}),
 		idle:           make(map[*pool.Server]*idleServers),
 		private:        make(map[engine.Conn][]*serverConn),
@@ -137,8 +139,12 @@ func unmapped(a netip.AddrPort) netip.AddrPort {
 
 // accept makes the handler of a new client connection of l.
 func (w *worker) accept(l *listener.Listener, conn engine.Conn) engine.Handler {
-	if l.Site().Introduces(conn.Peer().Addr()) {
+	switch at, peer := l.Site(), conn.Peer().Addr(); {
+	case at.Introduces(peer):
 		return w.introduce(l, conn)
+	case at.Bypasses(peer):
+		w.refuse(l, conn)
+		return nobody{}
 	}
 	return w.welcome(l, conn)
 }
@@ -156,16 +162,34 @@ func (w *worker) welcome(l *listener.Listener, conn engine.Conn) engine.Handler 
 			return w.turnAway(l, conn, "client-rate")
 		}
 	}
-	var place shed.ClientSlot
+	slot := clientSlot{of: at.Clients}
 	if at.Clients != nil {
 		var ok bool
-		if place, ok = at.Clients.Acquire(conn.Peer().Addr()); !ok {
+		if slot.place, ok = at.Clients.Acquire(conn.Peer().Addr()); !ok {
 			return w.turnAway(l, conn, "client-connections")
 		}
 	}
+	return w.takeTurn(l, conn, at.AcceptRates, slot)
+}
+
+// clientSlot counts a connection toward its client's limit.
+type clientSlot struct {
+	of    *shed.ClientLimiter // It is nil if the listener has no limit.
+	place shed.ClientSlot
+}
+
+func (s clientSlot) release() {
+	if s.of != nil {
+		s.of.Release(s.place)
+	}
+}
+
+// begin makes the handler of a connection that has passed all limits.
+func (w *worker) begin(l *listener.Listener, conn engine.Conn, slot clientSlot) engine.Handler {
+	at := l.Site()
 	if at.TLS == nil {
 		s := w.admit(l, conn)
-		s.place, s.clients = place, at.Clients
+		s.slot = slot
 		return s
 	}
 	return w.tls.Accept(conn, &secure.Acceptor{
@@ -174,7 +198,7 @@ func (w *worker) welcome(l *listener.Listener, conn engine.Conn) engine.Handler 
 		Accepted: func(c engine.Conn, state tls.ConnectionState) engine.Handler {
 			l.Secured(state.DidResume)
 			s := w.admit(l, c)
-			s.place, s.clients = place, at.Clients
+			s.slot = slot
 			if state.NegotiatedProtocol == "h2" {
 				s.beginHTTP2()
 				w.shared2.Flush()
@@ -189,9 +213,7 @@ func (w *worker) welcome(l *listener.Listener, conn engine.Conn) engine.Handler 
 			l.Handshakes.Add(1)
 			l.Ended.Add("bad-handshake")
 			l.Tally.Note(true, 0)
-			if at.Clients != nil {
-				at.Clients.Release(place)
-			}
+			slot.release()
 		},
 	})
 }
@@ -213,13 +235,19 @@ func (w *worker) serves(l *listener.Listener, at *site.Site, conn engine.Conn) b
 	if !l.Denied.Has(peer.Addr()) && (at.Sources == nil || at.HTTP.Trusts(peer.Addr()) || at.Sources.Admits(peer.Addr())) {
 		return true
 	}
+	w.refuse(l, conn)
+	return false
+}
+
+// refuse resets the connection of a peer that the listener does not allow.
+func (w *worker) refuse(l *listener.Listener, conn engine.Conn) {
+	peer := unmapped(conn.Peer())
 	l.Accepted.Add(1)
 	l.Refused.Add(1)
 	l.Ended.Add(sources.NotAllowed.Word)
 	l.Clients.Note(w.number, peer.Addr(), w.loop.Now(), tally.Load{Connections: 1, Refusals: 1})
 	w.recordConnection(l, peer, sources.NotAllowed)
 	w.loop.Post(conn.Abort) // it has no handler yet
-	return false
 }
 
 // nobody is the handler of a connection that was closed at once.
@@ -303,6 +331,10 @@ func (w *worker) abortAll() (cut, older int) {
 	}
 	for len(w.introductions) > 0 {
 		w.introductions[len(w.introductions)-1].close()
+	}
+	for d := range w.delays {
+		cut++ // Its client waits for an answer.
+		d.abort()
 	}
 	for m := range w.mirrors {
 		m.x.cancel()

@@ -42,6 +42,8 @@ type Listener struct {
 	Cached atomic.Uint64
 	// Paced counts HTTP requests that had to wait for their turn, since their client made the others wait.
 	Paced atomic.Uint64
+	// Delayed counts connections that had to wait for an accept rate.
+	Delayed atomic.Uint64
 	// Resumed counts TLS handshakes that resumed an earlier session, and Full the others
 	// that succeeded.
 	Resumed, Full atomic.Uint64

@@ -47,12 +47,16 @@ type Site struct {
 	Clients *shed.ClientLimiter
 	// Openings limits the rate of one client's new connections of HTTP; nil means no limit.
 	Openings *shed.ClientLimiter
+	// AcceptRates limit the rate of new connections of all clients together.
+	AcceptRates shed.AcceptRates
 	// Pacer slows down a client that makes the others wait; nil: no client is slowed down.
 	Pacer *pace.Pacer
 
 	// AcceptProxy lists the sources whose connections must begin with a PROXY protocol
 	// header.
 	AcceptProxy []netip.Prefix
+	// RefusesDirect is true if only the proxies in front may connect: see Bypasses.
+	RefusesDirect bool
 
 	TLS *tls.Config // TLS settings for clients; nil: no TLS
 
@@ -225,6 +229,18 @@ func (s *Site) Introduces(source netip.Addr) bool {
 		}
 	}
 	return false
+}
+
+// Bypasses reports whether a source must be refused because it is none of the proxies in front. With a PROXY header,
+// the trusted sources are further away, and may not connect by themselves.
+func (s *Site) Bypasses(source netip.Addr) bool {
+	switch {
+	case !s.RefusesDirect:
+		return false
+	case len(s.AcceptProxy) > 0:
+		return !s.Introduces(source)
+	}
+	return !s.HTTP.Trusts(source.Unmap())
 }
 
 // Trusts reports whether the forwarding fields of a source are trusted.

@@ -39,11 +39,13 @@ listeners:
     route_order: listed
     limits: {header_fields: 50, header_line: 4096, header_size: 8192, body: 1048576}
     accept_proxy: [10.0.0.0/8]
+    direct_clients: refuse
     allow: [192.0.2.0/24, 2001:db8::/32]
     deny: [192.0.2.7/32]
     allow_files: [/etc/pharos/office.txt]
     deny_files: [/etc/pharos/blocked.txt]
     client_limit: {key: header, name: X-User, without_key: unlimited, rate: 100, burst: 200, ban: 1m, refusal_status: 403, connections: 50, connection_rate: 10, connection_burst: 30, ipv6_prefix: 56, exempt: [10.9.0.0/16]}
+    accept_rates: [{zone: handshakes, rate: 500, burst: 100, timeout: 5s}]
     timeouts: {header: 5s, idle: 30s, exchange: 2m, tunnel: 30m}
     access_log: false
     error_pages:

@@ -210,6 +210,7 @@ listeners:
     greedy_clients: serve
     utf8_targets: true
     accept_proxy: ["10.0.0.0/8"]
+    direct_clients: refuse
     allow: ["192.0.2.0/24", "2001:db8::/32"]
     deny: ["192.0.2.7/32"]
     allow_files: [/etc/pharos/office.txt]
@@ -227,6 +228,8 @@ listeners:
       connection_burst: 30
       ipv6_prefix: 56
       exempt: ["10.9.0.0/16"]
+    accept_rates:
+      - {zone: handshakes, rate: 500, burst: 100, timeout: 5s}
     timeouts: {header: 5s, idle: 30s, exchange: 2m, tunnel: 30m}
     access_log: false
     error_pages:
