@@ -303,9 +303,10 @@ func (c *converter) redirectTo(s *section, line *directive.Directive, words []st
 		}}), nil
 	}
 	location, rest := args["location"], ""
-	if i := strings.LastIndex(location, "%["); i >= 0 && strings.HasSuffix(location, "]") {
-		if expression := location[i+2 : len(location)-1]; c.substitution(line, expression) != nil {
-			return c.redirectMoved(s, line, when, location[:i], expression, status)
+	bare, withQuery := strings.CutSuffix(location, "?%[query]")
+	if i := strings.LastIndex(bare, "%["); i >= 0 && strings.HasSuffix(bare, "]") && (!withQuery || strings.HasPrefix(bare[i:], "%[path,")) {
+		if expression := bare[i+2 : len(bare)-1]; c.substitution(line, expression) != nil {
+			return c.redirectMoved(s, line, when, bare[:i], expression, withQuery, status)
 		}
 	}
 	for _, whole := range []string{"%[capture.req.uri]", "%[url]", "%[pathq]", "%[path]%[query]", "%HU"} {

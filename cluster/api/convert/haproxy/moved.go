@@ -8,8 +8,8 @@ import (
 )
 
 // redirectMoved reads a redirect to the request's path, of which a part is replaced. Its location is before, and then
-// an expression such as path,regsub(^/old,/new).
-func (c *converter) redirectMoved(s *section, line *directive.Directive, when *formula, before, expression string, status int) ([]*rule, error) {
+// an expression such as path,regsub(^/old,/new). With withQuery, the request's query follows.
+func (c *converter) redirectMoved(s *section, line *directive.Directive, when *formula, before, expression string, withQuery bool, status int) ([]*rule, error) {
 	origin, err := c.format(s, before)
 	if err != nil {
 		return nil, err
@@ -20,6 +20,9 @@ func (c *converter) redirectMoved(s *section, line *directive.Directive, when *f
 	}
 	w := c.substitution(line, expression)
 	query := "?" // which takes the query away
+	if withQuery {
+		query = ""
+	}
 	if !strings.HasPrefix(expression, "path,") {
 		if strings.ContainsAny(w.regex, `$?(`) {
 			return nil, unable("a route can replace a part of the path, but not of the query")

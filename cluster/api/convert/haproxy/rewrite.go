@@ -196,6 +196,10 @@ func (w *rewriting) variant(t text) (v variant, all bool, err error) {
 		v, _, err = w.variant(text{how: begin, text: "/"})
 		return v, false, err
 	}
+	if literal, rest := literalOf(regex); t.how == end && rest == "$" && t.holds(literal) && !w.fold { // Likewise.
+		v, _, err = w.variant(text{how: begin, text: "/"})
+		return v, literal == t.text && !anchored && !t.fold, err
+	}
 	whole := regex == "(.*)" || regex == ".*" || regex == "(.*)$" || regex == ".*$"
 	literal, rest := literalOf(regex)
 	if rest == "/?" && strings.HasPrefix(t.text, literal+"/") {

@@ -72,7 +72,9 @@ func calls(s string) []call {
 			}
 		}
 	}
-	add(s[from:])
+	if from == 0 || from < len(s) { // HAProxy ignores a final comma.
+		add(s[from:])
+	}
 	return all
 }
 
