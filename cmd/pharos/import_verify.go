@@ -235,7 +235,7 @@ func (p *proof) findDoors(ctx context.Context, places []node.TrialListener) erro
 			d := &compare.Door{
 				Name: l.Name, Old: net.JoinHostPort(old.Hostname(), port), New: at[l.Name], TLS: string(l.Protocol) == "https", ProxyNew: true,
 				// A load balancer that expects the header of all expects it from this machine.
-				ProxyOld: slices.ContainsFunc(l.AcceptProxy, func(n netip.Prefix) bool { return n.Bits() == 0 }),
+				ProxyOld: slices.ContainsFunc(l.AcceptProxy, func(n netip.Prefix) bool { return n.Bits() == 0 || l.DirectClients == "refuse" }),
 				Local:    p.localClient(l),
 			}
 			chosen[l.Name] = true
@@ -271,7 +271,7 @@ func (p *proof) findDoors(ctx context.Context, places []node.TrialListener) erro
 func (p *proof) localClient(l api.Listener) netip.Addr {
 	for _, v := range p.config.VIPs {
 		for _, a := range v.Addresses {
-			if v.Name == l.VIP && slices.Contains(l.Allow, netip.PrefixFrom(a, a.BitLen())) {
+			if v.Name == l.VIP && slices.Contains(slices.Concat(l.Allow, l.TrustedSources), netip.PrefixFrom(a, a.BitLen())) {
 				return a
 			}
 		}

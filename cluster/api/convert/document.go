@@ -83,10 +83,7 @@ func (d *Draft) Config(vips []netip.Addr) (c registry.Config, comments map[strin
 			placed := l.Listener
 			placed.VIP = vip.Name
 			if l.Local {
-				placed.Allow = nil
-				for _, a := range vip.Addresses {
-					placed.Allow = append(placed.Allow, netip.PrefixFrom(a, a.BitLen()))
-				}
+				keepLocal(&placed, vip)
 			}
 			at := slices.Index(d.VIPs, vip)
 			c.VIPs[at].WithoutListener = false
@@ -95,6 +92,9 @@ func (d *Draft) Config(vips []netip.Addr) (c registry.Config, comments map[strin
 				placed.Name = d.name("listener", l.Name+"-"+vip.Name)
 			}
 			keep("listeners", len(c.Listeners), l.Comments)
+			if !l.Local && namesLoopback(&placed) {
+				keep("listeners", len(c.Listeners), Comments{"vip": {loopbackAdvice}})
+			}
 			c.Listeners = append(c.Listeners, placed)
 		}
 	}

@@ -19,3 +19,6 @@ func (d *Draft) JoinZone(l *registry.RouteLimit, name, constant string) (whole b
 	l.Zone = parts[counting]
 	return len(parts) == 1
 }
+
+// AddAcceptZone returns a new name for a zone of accept rates.
+func (d *Draft) AddAcceptZone(wished string) string { return d.name("accept zone", wished) }

@@ -197,9 +197,9 @@ func (c *converter) bindTerms(l *convert.Listener, b bind) {
 		return ""
 	}
 	switch {
-	case args["accept-proxy"] == nil || b.handed:
-	case b.local: // anybody could name the VIP in a header, and pass for a program on the nodes
-		c.account.Say(b.line, convert.Lost, "a listener restricted to programs on the nodes cannot also take client addresses from a PROXY header: set accept_proxy to the VIP, and list the clients in allow")
+	case args["accept-proxy"] == nil || b.handed || len(l.AcceptProxy) > 0:
+	case b.local:
+		l.AcceptProxy = convert.Everyone() // The document puts the VIP in its place.
 	default:
 		l.AcceptProxy = convert.Everyone()
 		c.account.Say(b.line, convert.Converted, "restrict accept_proxy to the networks of the proxies in front of Pharos")

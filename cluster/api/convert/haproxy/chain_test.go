@@ -40,7 +40,6 @@ func TestFrontendsBehindOthers(t *testing.T) {
 		{"it refuses some", door + passes + reject("{ src 10.2.0.0/16 }"), "", inward},
 		{"it is not told the clients", strings.Replace(door, " send-proxy", "", 1) + passes, "", inward},
 		{"the outer one reads HTTP", "defaults\n mode http\n" + door + inner, "", inward},
-		{"a program of the machine names clients", inner, `allow: ["203.0.113.1/32"]`, "a listener restricted to programs on the nodes cannot also take client addresses from a PROXY header"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if document, _ := checkConversion(t, tt.text, tt.has, tt.lost); strings.Contains(document, "accept_proxy: [") {

@@ -52,9 +52,11 @@ func (c *converter) frontend(s *section) {
 	}
 }
 
-// serve sets what a listener does with the clients of a frontend. If it could serve none, serve takes it out of
-// the draft, and returns false.
+// serve sets what the draft's last listener does with the clients of a frontend. If it could serve none, serve takes it
+// out of the draft, and returns false.
 func (c *converter) serve(s *section, l *convert.Listener, b bind) bool {
+	first := len(c.draft.Listeners) - 1
+	defer func() { c.frontendRate(s, c.draft.Listeners[first:]) }() // The listener may get others beside it.
 	if s.implied {
 		c.account.Say(s.head, convert.Converted, "no mode is set, but the rules need HTTP: this listener parses HTTP, while in HAProxy these rules match only if the request happens to have arrived")
 	}
@@ -77,10 +79,11 @@ func (c *converter) serve(s *section, l *convert.Listener, b bind) bool {
 	}
 	c.bindTerms(l, b)
 	c.httpTimeouts(s, l)
-	c.sources(s, l, b)
+	onProxies := c.sources(s, l, b)
 	l.Compress = c.compress(s)
 	l.Forwarded = s.last("option", "forwarded") != nil
 	c.routes(s, l, b)
+	c.onlyProxies(l, b, onProxies) // The routes have brought trusted_sources.
 	return true
 }
 

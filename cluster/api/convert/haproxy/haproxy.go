@@ -93,6 +93,8 @@ type converter struct {
 	webroots map[string]webroot // by the name of the service
 	noCORS   error              // why lua.cors has no counterpart; nil: it has one
 
+	rateZones map[*directive.Directive]string // See shareRate.
+
 	certificateBase, authorityBase string
 	certificates                   map[string]string // names in the document, by file
 	incomplete                     map[string]string // why certificates are, by name
@@ -108,7 +110,7 @@ func Read(draft *convert.Draft, file convert.Source) error {
 func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 	defer convert.StopAtBudget(&err)
 	c := &converter{
-		decoded: map[text]bool{}, mistakes: map[*directive.Directive]*directive.Mistake{},
+		decoded: map[text]bool{}, mistakes: map[*directive.Directive]*directive.Mistake{}, rateZones: map[*directive.Directive]string{},
 		members: map[*convert.Pool]*members{}, portless: map[*section]bool{}, forServer: map[chosen]*section{}, captures: map[*section][]*directive.Directive{},
 		pages: map[*section]map[int]*directive.Directive{}, lookups: map[string]*lookup{}, lists: map[string][]string{},
 		draft: draft, byName: map[string]*section{}, conditions: map[*directive.Directive]map[string]*formula{},
@@ -153,11 +155,13 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 	c.findLinks()
 	c.findVariables()
 	c.choosing = slices.DeleteFunc(slices.Clone(c.sections), func(s *section) bool { return s.last("use-server") == nil })
+	first := len(draft.Listeners)
 	for _, s := range c.sections {
 		if s.kind == "frontend" || s.kind == "listen" {
 			c.frontend(s)
 		}
 	}
+	c.globalRates(draft.Listeners[first:])
 	for _, s := range c.sections {
 		if s.kind == "backend" && c.hasServers(s) && !c.used[s] {
 			c.pool(s, s.http(), 0)

@@ -22,6 +22,7 @@ const (
 
 // unneeded has the directives that need no counterpart, by their first words. Longer ones count first.
 var unneeded = map[string]string{
+	"rate-limit sessions": totalRate, "maxconnrate": totalRate, "maxsessrate": totalRate, "maxsslrate": totalRate,
 	"log": logs, "no log": logs, "option httplog": logs, "option tcplog": logs, "option dontlognull": logs, "option dontlog-normal": logs,
 	"option log-separate-errors": logs, "option logasap": logs, "option log-health-checks": "each node logs changes of server health", "log-format": logs,
 	"log-format-sd": logs, "log-tag": logs, "log-send-hostname": logs, "error-log-format": logs, "capture": "use a route's log_fields to add values to the access log",
@@ -95,7 +96,7 @@ var unneeded = map[string]string{
 // Reasons why directives have no counterpart.
 const (
 	forwarding = "a listener can forward only to the servers of a pool, not to the client's original destination address"
-	totalRate  = "Pharos does not delay connections to enforce a rate: use the listener's client_limit for each client, or the pool's max_requests for all clients together"
+	totalRate  = "this limit applies to no listener"
 	trailers   = "Pharos has no setting that removes trailers"
 )
 
@@ -112,7 +113,6 @@ var impossible = map[string]string{
 	"option transparent": forwarding, "transparent": forwarding, "crt": "this line is not converted: add the certificate to the listener's tls.certificates",
 	"option checkcache":                 "Pharos does not block cacheable responses that set a cookie: use the route's response_rules to add Cache-Control",
 	"option http-drop-request-trailers": trailers, "option http-drop-response-trailers": trailers,
-	"rate-limit": totalRate, "maxconnrate": totalRate, "maxsessrate": totalRate, "maxsslrate": totalRate,
 }
 
 // unsaid says what became of a directive of which no part of the converter has said anything.
@@ -120,9 +120,6 @@ func (c *converter) unsaid(d *directive.Directive) (convert.Outcome, string) {
 	words := d.Words
 	if words[0] == "no" && len(words) > 1 {
 		return convert.NotNeeded, "this turns off a feature that Pharos does not have"
-	}
-	if impossible[words[0]] == totalRate && words[len(words)-1] == "0" {
-		return convert.NotNeeded, "0 means no limit"
 	}
 	if words[0] == "source" && len(words) == 2 && isAnySource(words[1]) {
 		return convert.NotNeeded, "this lets the kernel choose the source address, as Pharos does"

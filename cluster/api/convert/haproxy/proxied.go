@@ -2,15 +2,43 @@ package haproxy
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 // This file is about listeners behind another proxy. There, src and dst_port are what that proxy names, while fc_src and
 // fc_dst_port are those of the connection from it.
+
+// onlyProxies converts the rules that say which proxies in front may connect. The listener has their result in allow and
+// deny so far, but those lists would apply to the clients of the proxies. rules are all its rules on networks.
+func (c *converter) onlyProxies(l *convert.Listener, b bind, rules []admission) {
+	proxies := &l.AcceptProxy
+	if len(*proxies) == 0 {
+		proxies = &l.TrustedSources
+	}
+	seesOthers := func(r admission) bool { return !r.onProxy || len(l.AcceptProxy) > 0 && r.line.Arg(1) != "connection" }
+	isNoProxy := func(n netip.Prefix) bool {
+		return !slices.ContainsFunc(*proxies, func(p netip.Prefix) bool { return p.Bits() <= n.Bits() && p.Contains(n.Addr()) })
+	}
+	oneList := len(l.Deny) == 0 && len(l.Allow) > 0 && len(l.Allow) <= allowed.Proxies
+	if len(rules) > 0 && oneList && !b.handed && !slices.ContainsFunc(rules, seesOthers) && !slices.ContainsFunc(l.Allow, isNoProxy) {
+		*proxies, l.Allow, l.DirectClients = l.Allow, nil, registry.DirectClientsRefuse
+		return
+	}
+	for _, r := range rules {
+		if r.onProxy {
+			c.account.Say(r.line, convert.Lost, "HAProxy matches the address of the proxy in front here, but allow and deny match the client address that this proxy reports: "+restrictProxies)
+		}
+	}
+}
+
+const restrictProxies = "list the proxies in accept_proxy or trusted_sources, and set direct_clients: refuse"
 
 // hasPortMark reports whether a text has a port, which is known of each listener only.
 func hasPortMark(s string) bool {
@@ -77,7 +105,7 @@ func (c *converter) checkBeforeTrust(s *section, rules []*rule) {
 		}
 		asks := slices.ContainsFunc(rules, func(r *rule) bool { return r.line == line && mentions(r.when, client) })
 		if a := c.assigned[[2]*directive.Directive{s.head, line}]; asks || ofClient().MatchString(textOf(line)) || a.when != nil && mentions(a.when, client) {
-			c.account.Say(line, convert.Lost, "before set-src, src is the address of the proxy in front, but routes see the client address that this proxy reports: use a firewall to restrict which proxies may connect")
+			c.account.Say(line, convert.Lost, "before set-src, src is the address of the proxy in front, but routes see the client address that this proxy reports: "+restrictProxies)
 		}
 	}
 }

@@ -5,7 +5,6 @@ import "testing"
 func TestTheReportSaysWhatALineReallyDoes(t *testing.T) {
 	const own = "default_backend own\nbackend own\nserver s 192.0.2.8:80 maxconn 5\n"
 	checkWays(t, []way{
-		{name: "a rate for the process", rules: "global\nmaxconnrate 100", lost: "does not delay connections"},
 		{name: "no such rate", rules: "rate-limit sessions 0", note: "0 means no limit"},
 		{name: "a relay for syslog", rules: "log-forward logs\ndgram-bind :514", lost: "write a udp or tcp listener"},
 		{name: "the Data Plane API", rules: "program api\ncommand /usr/bin/dataplaneapi --port 5555", note: "only manages HAProxy"},

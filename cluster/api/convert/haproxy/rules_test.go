@@ -38,7 +38,6 @@ func TestLessUsualSpellings(t *testing.T) {
 			name: "a timeout that some requests go past", has: "response: 5s", lost: "write a route with its own pool",
 			rules: "default_backend own\nbackend own\ntimeout server 5s\nhttp-request allow if { path /a }\nhttp-request set-timeout server 10m\nserver s 192.0.2.9:80",
 		},
-		{name: "a limit for all clients together", rules: "rate-limit sessions 100", lost: "max_requests"},
 		{name: "an apostrophe of HAProxy 1.5", rules: "stats realm Bob's"},
 		{name: "a session that HAProxy 1.5 learnt", rules: "default_backend own\nbackend own\nappsession SID len 32 timeout 1h\nserver s 192.0.2.9:80", has: "cookie: SID-server"},
 		{name: "servers behind a redirect", rules: "listen old\nbind :81\nredirect scheme https\nserver s 192.0.2.9:80", has: "redirect_https"},

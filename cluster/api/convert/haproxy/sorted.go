@@ -157,7 +157,7 @@ func (o *sorting) readGuards(c *converter, s *section) (guarded, ok bool) {
 				return false, false
 			}
 			guarded, ok = guarded || mentions(when, sni), ok && o.note(when)
-			o.admissions, o.guards = append(o.admissions, admission{when, action == "accept"}), append(o.guards, line)
+			o.admissions, o.guards = append(o.admissions, admission{when: when, accepts: action == "accept"}), append(o.guards, line)
 		}
 	}
 	if !guarded && !ok { // They are on networks, and sources converts them.

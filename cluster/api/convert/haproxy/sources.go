@@ -15,8 +15,8 @@ import (
 // This file is about the rules of tcp-request, which say whom a listener serves.
 
 // sources says whom a listener serves. tcp-request accepts and rejects clients by the first rule that
-// holds. done are lines that have been converted otherwise.
-func (c *converter) sources(s *section, l *convert.Listener, b bind, done ...*directive.Directive) {
+// holds. done are lines that have been converted otherwise. The caller must pass the result to onlyProxies.
+func (c *converter) sources(s *section, l *convert.Listener, b bind, done ...*directive.Directive) (byNetwork []admission) {
 	rules := map[string][]admission{} // by their kind, such as connection: accept ends only those of its kind
 	c.expectProxy(s, l)
 	c.admissions(s, l, b, rules, done)
@@ -25,11 +25,15 @@ func (c *converter) sources(s *section, l *convert.Listener, b bind, done ...*di
 			c.admissions(to, l, b, rules, nil) // All clients get there.
 		}
 	}
+	for _, kind := range rules {
+		byNetwork = append(byNetwork, slices.DeleteFunc(slices.Clone(kind), func(r admission) bool { return !mentions(r.when, client) })...)
+	}
 	admit(l, rules)
 	// The lists stay whole. So apply refuses the document, and no client gets in that HAProxy has kept out.
 	if max(len(l.Allow), len(l.Deny)) > allowed.Networks {
 		c.account.Say(s.head, convert.Lost, fmt.Sprintf("allow and deny are limited to %d networks: move them to files on the nodes, and use allow_files and deny_files", allowed.Networks))
 	}
+	return byNetwork
 }
 
 // expectProxy makes accept_proxy of a rule that has clients of some networks send a PROXY header. No other rule for
@@ -156,17 +160,14 @@ func (c *converter) admissions(s *section, l *convert.Listener, b bind, rules ma
 			accepted[kind] = append(accepted[kind], when.atom.nets...)
 		}
 		before := rules[kind]
-		_, named := when.with(client, yes)
 		switch {
 		case len(before) > 0 && before[len(before)-1].when.op == always: // No client gets to this rule.
 		case !onlyNetworks(when):
 			c.account.Say(line, convert.Lost, "a listener can accept or refuse clients only by network: use allow and deny")
 			continue
 		default:
-			if len(named) > 0 && (line.Arg(1) == "connection" && len(l.AcceptProxy) > 0 || setsSource) {
-				c.account.Say(line, convert.Lost, "HAProxy matches the address of the proxy in front here, but allow and deny match the client address that this proxy reports: use a firewall to restrict which proxies may connect")
-			}
-			rules[kind] = append(before, admission{when, accepts})
+			onProxy := line.Arg(1) == "connection" && len(l.AcceptProxy) > 0 || setsSource
+			rules[kind] = append(before, admission{when: when, accepts: accepts, line: line, onProxy: onProxy})
 		}
 		c.account.Say(line, convert.Converted, "")
 		c.account.Keep(line, &l.Comments, "deny")
@@ -183,6 +184,8 @@ func rejectsRest(s *section) bool {
 type admission struct {
 	when    *formula
 	accepts bool
+	line    *directive.Directive
+	onProxy bool // The rule sees the address of a proxy in front, and not that of its client.
 }
 
 // onlyNetworks reports whether a condition depends on nothing but the client's address.
@@ -248,7 +251,7 @@ func inRuns(rules []admission) (runs []admission) {
 	var any []*formula
 	for i, r := range rules {
 		if any = append(any, r.when); i+1 == len(rules) || rules[i+1].accepts != r.accepts {
-			runs, any = append(runs, admission{join(or, any...), r.accepts}), nil
+			runs, any = append(runs, admission{when: join(or, any...), accepts: r.accepts}), nil
 		}
 	}
 	return runs

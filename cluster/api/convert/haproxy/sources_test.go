@@ -19,7 +19,6 @@ func TestTheFirstRuleOfEachKindSaysWhoIsServed(t *testing.T) {
 		{"accept ends only its kind", "connection accept if" + narrow + ";content reject if" + wide, "[] [10.0.0.0/8]", ""},
 		{"sessions", "session accept if" + wide + ";session reject", "[10.0.0.0/8] []", ""},
 		{"nobody", "connection reject", "[] [0.0.0.0/0 ::/0]", ""},
-		{"the proxy in front", "connection reject unless" + wide + "\nbind :81 accept-proxy", "[10.0.0.0/8] []", "the address of the proxy in front"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			_, draft := checkConversion(t, "listen l\nbind :80\nserver s 192.0.2.1:80\ntcp-request "+strings.ReplaceAll(tt.rules, ";", "\ntcp-request "), "", tt.lost)

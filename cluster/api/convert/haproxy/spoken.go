@@ -186,7 +186,7 @@ func (c *converter) twin(s *section, l *convert.Listener, b bind, name string) *
 	c.taken[fmt.Sprintf("%s %d", b.address, number)] = s
 	other := c.draft.AddListener(name)
 	other.At, other.Bind, other.Port, other.Protocol = b.line.At, b.address, uint16(number), registry.ProtocolTCP
-	other.Local = l.Local
+	other.Local, other.DirectClients = l.Local, l.DirectClients
 	other.AcceptProxy, other.Allow, other.Deny, other.ClientLimit = l.AcceptProxy, l.Allow, l.Deny, l.ClientLimit
 	other.Comments.Add("port", fmt.Sprintf("Clients arrive on port %d, through the listener %s. Every listener must also have its own port.", b.port, l.Name))
 	return other

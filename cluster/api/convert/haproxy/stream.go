@@ -20,7 +20,7 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 	before := len(c.draft.Listeners)
 	c.bindTerms(l, b)
 	given, guards := c.sortByName(s, b)
-	c.sources(s, l, b, guards...)
+	c.onlyProxies(l, b, c.sources(s, l, b, guards...))
 	sorted := given != nil
 	if !sorted {
 		for _, line := range s.lines() {

@@ -62,7 +62,7 @@ func union(all, more []netip.Prefix) []netip.Prefix {
 // rulesForProxies is for a server with rules on addresses. It reports if nginx applies these to the sender of a PROXY header.
 func (c *converter) rulesForProxies(socket *socket, v *server) {
 	if socket.listen.proxy && !v.believesProxyHeader() {
-		c.Say(socket.listen.from, convert.Lost, "in Pharos, address rules apply to the client in the PROXY header, not to the proxy that sends it: list the allowed proxies in accept_proxy")
+		c.Say(socket.listen.from, convert.Lost, "in Pharos, address rules apply to the client in the PROXY header, not to the proxy that sends it: list the allowed proxies in accept_proxy, and set direct_clients: refuse")
 	}
 }
 
@@ -97,6 +97,9 @@ func (s *site) trust(socket *socket) {
 		}
 		s.Say(d, convert.Converted, "Pharos trusts this header from proxies in private networks, which are listed in the listener's trusted_sources")
 		l.TrustedSources = union(l.TrustedSources, private())
+		if s.loopback[l] != nil {
+			l.TrustedSources = union(l.TrustedSources, []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")})
+		}
 	}
 }
 
@@ -122,7 +125,7 @@ func (c *converter) localListeners() {
 			continue
 		}
 		l.Bind, l.Local = "", true
-		c.Say(d, convert.Converted, "programs on the nodes must connect to the VIP, which is also their source address; allow blocks all other clients")
+		c.Say(d, convert.Converted, "programs on the nodes must connect to the VIP, which is also their source address; the listener refuses all other connections")
 		c.ownServers(l, d)
 	}
 }

@@ -174,6 +174,11 @@ func TestWhatTheComparisonWithNginxCannotShow(t *testing.T) {
 		{"a name that is not sent", "location / { proxy_ssl_name b; proxy_pass https://a; }", "tls: {insecure_skip_verify: true}"},
 		{"backups of one location", "location /a { error_page 502 = @b; proxy_pass http://a; } location / { proxy_pass http://a; } location @b { proxy_pass http://b; }", "pool: a-2"},
 		{"fields with underscores", "ignore_invalid_headers off; location / {" + pass + "}", "underscores: keep"},
+		{"a local program sends a PROXY header", "listen 127.0.0.1:81 proxy_protocol; location / {" + pass + "}", `accept_proxy: ["192.0.2.1/32"]` + "\n    direct_clients: refuse"},
+		{"a local program names its clients", "listen 127.0.0.1:81; set_real_ip_from 127.0.0.1; location / {" + pass + "}", `trusted_sources: ["192.0.2.1/32"]`},
+		{"a local program names the protocol", "listen 127.0.0.1:81; location / { proxy_set_header X-Forwarded-Proto $http_x_forwarded_proto;" + pass + "}", `trusted_sources: ["192.0.2.1/32"]`},
+		{"a rule for local programs", "listen 127.0.0.1:81; location /a { allow 127.0.0.1; deny all;" + pass + "}", `sources: ["127.0.0.1/32", "192.0.2.1/32"]`},
+		{"such a rule at a public port", "location /a { allow 127.0.0.1; deny all;" + pass + "}", "programs on the nodes connect from the VIP"},
 		{"a loopback address", "listen 127.0.0.1:81; listen [::1]:81; location / {" + pass + "}", `allow: ["192.0.2.1/32"]`},
 		{"an internal location that a rewrite leads to", "location / { rewrite ^ /in/a last; } location /in/ { internal;" + pass + "}", "direct requests for this location get 404"},
 	} {

@@ -4,6 +4,7 @@ vips:
     mode: arp
 listeners:
   - name: http-8082
+    # A rule below names a loopback address, but programs on the nodes connect from the VIP. Add the VIP there if the rule is meant for them.
     vip: vip-1
     port: 8082
     protocol: http

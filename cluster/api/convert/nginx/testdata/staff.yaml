@@ -10,6 +10,7 @@ certificates:
       (PRIVATE KEY)
 listeners:
   - name: https-8443
+    # A rule below names a loopback address, but programs on the nodes connect from the VIP. Add the VIP there if the rule is meant for them.
     vip: vip-1
     port: 8443
     protocol: https
