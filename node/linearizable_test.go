@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+	"google.golang.org/grpc"
 	grpccodes "google.golang.org/grpc/codes"
 
 	"github.com/pharos-lb/pharos/cluster/api"
@@ -395,7 +396,8 @@ func TestConfigurationsAreLinearizable(t *testing.T) {
 		t.Cleanup(func() { _ = client.Close() })
 		nodes = append(nodes, client)
 	}
-	if _, err := nodes[0].Apply(t.Context(), &pharosv1.ApplyRequest{Document: fmt.Appendf(nil, template, 0)}); err != nil {
+	// On a busy machine, the first connection can take longer than one attempt may.
+	if _, err := nodes[0].Apply(t.Context(), &pharosv1.ApplyRequest{Document: fmt.Appendf(nil, template, 0)}, grpc.WaitForReady(true)); err != nil {
 		t.Fatal(err)
 	}
 

@@ -113,8 +113,14 @@ func (e explained) Invoke(ctx context.Context, method string, args, reply any, o
 		switch {
 		case second == nil, c.done != nil && c.done(second):
 			return nil
-		case !errors.As(second, &answer) || !answer.Unreached:
+		case !errors.As(second, &answer):
 			return second
+		case answer.Unreached:
+		case answer.Uncertain, answer.Code == codes.InvalidArgument: // The first call was just as invalid.
+			return second
+		default:
+			// The node has refused only the second call. It may have lost its leader since the first one, for example.
+			return err
 		}
 	}
 }

@@ -57,6 +57,12 @@ func (u unreachedLeader) status() error {
 		"no leader in reach: %v; nothing was changed: check the firewalls and the MTU between them, or run the command on %s", u, u.name)
 }
 
+// notCaughtUp returns the error for a write on a node that has fallen behind the leader during the call.
+func notCaughtUp(node string) error {
+	return withDetail(codes.Unavailable, &pharosv1.NotLeader{},
+		"another change came first, and %s could not catch up with the leader in time; nothing was changed: try again, or run the command on another node", node)
+}
+
 func notLeader(address string) error {
 	return withDetail(codes.FailedPrecondition, &pharosv1.NotLeader{LeaderAddress: address}, "%v", ErrNotLeader)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -90,12 +91,16 @@ func (s *Server) once(ctx context.Context, c exactly) (fsm.Result, error) {
 	if b.again {
 		doubt, doubtfulBase = uncertain(errors.New("the connection was lost before the node answered")), math.MaxUint64
 	}
+	// If the client knows when the call began, it can repeat the call while this one still runs. Then a try without a
+	// search of the history could make the change twice.
+	mustSearch := b.known
 	state := s.cluster.State()
 	base := counted(c.method, state)
 	for first := true; ; first = false {
 		// No try is made if the history has the change already. So the first one there is that of this request.
 		if !first || b.again || b.known && base > b.since {
-			if now, ok := s.settled(ctx, doubt != nil); ok {
+			switch now, ok := s.settled(ctx, mustSearch || doubt != nil); {
+			case ok:
 				result, made, known := c.made(now, b)
 				switch {
 				case made:
@@ -108,11 +113,15 @@ func (s *Server) once(ctx context.Context, c exactly) (fsm.Result, error) {
 				// If there is a doubt left, the earlier try can only be carried out instead of the
 				// next one, which has the same base.
 				state, base = now, counted(c.method, now)
-			} else if doubt != nil {
+			case doubt != nil:
 				if leader, _ := s.cluster.Leader(); leader == "" {
 					doubt = uncertain(errLeaderLost)
 				}
 				return fsm.Result{}, doubt
+			case mustSearch:
+				return fsm.Result{}, notCaughtUp(s.identity.Name())
+			default:
+				b.since = base // No version up to this one is from this call.
 			}
 		}
 		if c.allowed != nil {
@@ -124,7 +133,7 @@ func (s *Server) once(ctx context.Context, c exactly) (fsm.Result, error) {
 		_, unknown := detailOf[*pharosv1.Uncertain](err)
 		switch {
 		case unknown:
-			doubt, doubtfulBase = err, base
+			doubt, doubtfulBase = err, max(doubtfulBase, base)
 		case err != nil && doubt != nil:
 			return result, doubt
 		case err != nil || !errors.Is(result.Err(), fsm.ErrConflict):
@@ -152,7 +161,10 @@ func (s *Server) overwrite(ctx context.Context, command fsm.Command, size int, a
 	return s.once(ctx, exactly{
 		method: pharosv1.Control_Apply_FullMethodName, allowed: allowed,
 		made: func(now fsm.State, b begun) (fsm.Result, bool, bool) {
-			version, made, known := madeSince(now, b, config)
+			if !b.known {
+				return fsm.Result{Version: now.Snapshot.Version, Revision: now.Revision}, madeLast(now, command), false
+			}
+			version, made, known := madeSince(now, b.since, config)
 			return fsm.Result{Version: version, Revision: now.Revision}, made, known
 		},
 		submit: func(base uint64) (fsm.Result, error) {
@@ -227,11 +239,8 @@ func (s *Server) settled(ctx context.Context, wait bool) (fsm.State, bool) {
 // madeSince returns the first version since a request began that has a configuration. A later one with the same
 // configuration is another caller's. If another caller has made the first one, it counts as well: a second one
 // would change nothing. known is false if the history does not go back so far.
-func madeSince(state fsm.State, b begun, config registry.Config) (version uint64, made, known bool) {
-	if !b.known {
-		return state.Snapshot.Version, state.Snapshot.Config.Equal(config), false
-	}
-	for v := state.Snapshot.Version; v > b.since; v-- {
+func madeSince(state fsm.State, since uint64, config registry.Config) (version uint64, made, known bool) {
+	for v := state.Snapshot.Version; v > since; v-- {
 		snapshot, err := state.Config(v)
 		if err != nil {
 			return version, made, made
@@ -241,4 +250,18 @@ func madeSince(state fsm.State, b begun, config registry.Config) (version uint64
 		}
 	}
 	return version, made, true
+}
+
+// madeLast reports whether the present version is that of a command, as far as the history tells. An equal configuration
+// is not enough: the command may have made an earlier version, to which somebody else has gone back.
+func madeLast(state fsm.State, command fsm.Command) bool {
+	if !state.Snapshot.Config.Equal(command.ApplyConfig.Config) {
+		return false
+	}
+	for _, r := range slices.Backward(state.History) {
+		if r.Undo != nil {
+			return r.By == command.By && (command.Note == nil || r.Comment == command.Note.Comment)
+		}
+	}
+	return true
 }

@@ -114,7 +114,10 @@ func (s *Server) onLeader(ctx context.Context, repeatable bool, once time.Durati
 				return uncertain(err)
 			}
 			giveUp = time.Now().Add(s.wait) // there was a leader, so another one will be elected
-		case !errors.Is(err, ErrNotLeader):
+		case errors.Is(err, ErrNotLeader):
+		case doubts > 0:
+			return uncertain(fmt.Errorf("the leader did not answer, and a second try failed: %s", status.Convert(err).Message()))
+		default:
 			return definite(err)
 		}
 		wait := time.NewTimer(min(delay/2+rand.N(delay), time.Until(giveUp)))
