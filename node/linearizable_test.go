@@ -385,7 +385,7 @@ func TestConfigurationsAreLinearizable(t *testing.T) {
 	if seed == 0 {
 		seed = rand.Uint64()
 	}
-	random := rand.New(rand.NewPCG(seed, 0))
+	random, interruptions := rand.New(rand.NewPCG(seed, 0)), rand.New(rand.NewPCG(0, seed))
 	cluster := newReplicas(t, 3)
 	var nodes []*api.Client
 	for _, name := range cluster.ordered {
@@ -428,6 +428,10 @@ func TestConfigurationsAreLinearizable(t *testing.T) {
 	requests := func(count int) {
 		for range count {
 			<-history.ended
+			// Without this, only the rare death of a node would make the clients repeat their calls.
+			if interruptions.IntN(8) == 0 {
+				cluster.clients[cluster.ordered[interruptions.IntN(len(cluster.ordered))]].interrupt()
+			}
 		}
 	}
 	for range faults {

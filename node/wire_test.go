@@ -68,11 +68,23 @@ func (l *wire) set(state wireState) {
 	close(l.changed)
 	l.changed = make(chan struct{})
 	if state.cut {
-		for conn := range l.conns {
-			_ = conn.Close()
-		}
-		clear(l.conns)
+		l.closeAll()
 	}
+}
+
+// interrupt closes the present connections, and allows new ones.
+func (l *wire) interrupt() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.closeAll()
+}
+
+// closeAll needs l.mu.
+func (l *wire) closeAll() {
+	for conn := range l.conns {
+		_ = conn.Close()
+	}
+	clear(l.conns)
 }
 
 // keep says whether a connection may stay open, and makes set close it when the wire is cut.
