@@ -99,7 +99,8 @@ type Listener struct {
 	// AcceptProxy are the sources that must begin with a PROXY protocol header.
 	AcceptProxy []netip.Prefix `json:"accept_proxy" for:"tcp tls http https" max:"1000"`
 	// DirectClients says what happens to clients that bypass the proxies in front. With refuse, only the sources in
-	// accept_proxy may connect or, without that key, those in trusted_sources. All other connections are reset.
+	// accept_proxy may connect or, without that key, those in trusted_sources. All other new connections are reset.
+	// Set it also on the listeners in others, since their own settings apply to their clients.
 	DirectClients DirectClients `json:"direct_clients" default:"serve" for:"tcp tls http https" words:"serve refuse"`
 	// Allow are the networks whose clients are served; all others are refused then. With deny as well, the
 	// smallest network that contains the client decides, so that each list can have exceptions from the other;

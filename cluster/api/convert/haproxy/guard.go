@@ -217,7 +217,9 @@ func (c *converter) trust(s *section, l *convert.Listener, line *directive.Direc
 		l.TrustedSources = unique(append(l.TrustedSources, when.atom.nets...))
 	} else if when.op == always {
 		l.TrustedSources = convert.Everyone()
-		note = "restrict trusted_sources to the networks of the proxies in front of Pharos"
+		if !l.Local { // A local listener trusts only its VIP.
+			note = "restrict trusted_sources to the networks of the proxies in front of Pharos"
+		}
 	} else {
 		return unable("trusted_sources can list only networks, not other conditions")
 	}

@@ -12,17 +12,18 @@ import (
 
 // Reasons why Pharos has no use for a directive.
 const (
-	process   = "this setting applies only to the HAProxy process"
-	logs      = "configure the access log in the node file and with access_log"
-	byItself  = "Pharos handles this automatically"
-	untouched = "no HTTP request reaches this line"
-	keptCase  = "Pharos keeps the letter case of HTTP/1.1 header names"
-	pooled    = "Pharos keeps connections open and reuses server connections"
+	process    = "this setting applies only to the HAProxy process"
+	logs       = "configure the access log in the node file and with access_log"
+	byItself   = "Pharos handles this automatically"
+	untouched  = "no HTTP request reaches this line"
+	keptCase   = "Pharos keeps the letter case of HTTP/1.1 header names"
+	pooled     = "Pharos keeps connections open and reuses server connections"
+	unusedRate = "this limit applies to no listener"
 )
 
 // unneeded has the directives that need no counterpart, by their first words. Longer ones count first.
 var unneeded = map[string]string{
-	"rate-limit sessions": totalRate, "maxconnrate": totalRate, "maxsessrate": totalRate, "maxsslrate": totalRate,
+	"rate-limit sessions": unusedRate, "maxconnrate": unusedRate, "maxsessrate": unusedRate, "maxsslrate": unusedRate,
 	"log": logs, "no log": logs, "option httplog": logs, "option tcplog": logs, "option dontlognull": logs, "option dontlog-normal": logs,
 	"option log-separate-errors": logs, "option logasap": logs, "option log-health-checks": "each node logs changes of server health", "log-format": logs,
 	"log-format-sd": logs, "log-tag": logs, "log-send-hostname": logs, "error-log-format": logs, "capture": "use a route's log_fields to add values to the access log",
@@ -96,7 +97,6 @@ var unneeded = map[string]string{
 // Reasons why directives have no counterpart.
 const (
 	forwarding = "a listener can forward only to the servers of a pool, not to the client's original destination address"
-	totalRate  = "this limit applies to no listener"
 	trailers   = "Pharos has no setting that removes trailers"
 )
 
