@@ -131,15 +131,18 @@ func (s *Server) once(ctx context.Context, c exactly) (fsm.Result, error) {
 		}
 		result, err := c.submit(base)
 		_, unknown := detailOf[*pharosv1.Uncertain](err)
+		reached := counted(c.method, fsm.State{Desired: fsm.Desired{Snapshot: registry.Snapshot{Version: result.Version}, Revision: result.Revision}})
+		// The change that came first may be the earlier try, whichever reason the refusal names.
+		overtaken := errors.Is(result.Err(), fsm.ErrConflict) || result.Err() != nil && doubt != nil && reached > base
 		switch {
 		case unknown:
 			doubt, doubtfulBase = err, max(doubtfulBase, base)
 		case err != nil && doubt != nil:
 			return result, doubt
-		case err != nil || !errors.Is(result.Err(), fsm.ErrConflict):
+		case err != nil || !overtaken:
 			return result, err
 		default: // another change came first
-			base = counted(c.method, fsm.State{Desired: fsm.Desired{Snapshot: registry.Snapshot{Version: result.Version}, Revision: result.Revision}})
+			base = reached
 			if !b.known {
 				b.since, b.known = base, true
 			}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -89,5 +90,24 @@ func TestARefusalDoesNotHideThatTheFirstCommandMayHaveWorked(t *testing.T) {
 	h.mu.Unlock()
 	if _, err := h.client(t, "n1", "n2").RevokeOperator(t.Context(), &pharosv1.RevokeOperatorRequest{Name: "ann", Force: true}); !errors.Is(err, ErrUncertain) {
 		t.Errorf("the operator was revoked, but the answer is: %v", err)
+	}
+}
+
+// The first try is carried out late, and a trial begins right after it. So the second try is refused because of the trial.
+func TestATrialDoesNotHideThatTheFirstTryHasWorked(t *testing.T) {
+	h := newHouse(t)
+	h.mu.Lock()
+	h.onSubmit = func(first fsm.Command) error {
+		h.onSubmit = func(fsm.Command) error {
+			h.onSubmit = nil
+			h.state, _ = h.state.Apply(first)
+			h.state.Trial = &fsm.Trial{ID: "t", Began: time.Now(), For: time.Hour, Expires: time.Now().Add(time.Hour)}
+			return nil
+		}
+		return ErrUncertain
+	}
+	h.mu.Unlock()
+	if answer, err := h.client(t, "n1", "n1").Apply(t.Context(), apply(onePool)); err != nil || answer.GetVersion() != 1 {
+		t.Errorf("the answer is version %d, %v; want version 1", answer.GetVersion(), err)
 	}
 }
