@@ -38,7 +38,7 @@ func TestNodesRunWhatTheClusterAgreesOn(t *testing.T) {
 		for range rapid.IntRange(1, 3).Draw(rt, "changes") {
 			spoil(rt, reflect.ValueOf(&c).Elem())
 		}
-		if len(new(registry.Validator).Validate(c, nil, func(c registry.Config) registry.Faults { return refusalsOf(c, nodes...) })) > 0 {
+		if len(new(registry.Validator).Validate(c, nil, func(c registry.Config) registry.Faults { return refusalsOf(c, proxy.Config.Faults, nodes...) })) > 0 {
 			return
 		}
 		agreed++

@@ -21,13 +21,15 @@ import (
 	"github.com/pharos-lb/pharos/bgp"
 	"github.com/pharos-lb/pharos/cluster/registry"
 	"github.com/pharos-lb/pharos/node/database"
+	"github.com/pharos-lb/pharos/proxy"
+	"github.com/pharos-lb/pharos/proxy/policy"
 	"github.com/pharos-lb/pharos/proxy/policy/sticky"
 )
 
 // Refusals returns the reasons why a node would refuse to run a configuration, whatever
 // addresses the node has. They come from the parts that would have to run it. Refusals does
 // not check certificates whose keys are sealed.
-func Refusals(c registry.Config) registry.Faults { return refusalsOf(c) }
+func Refusals(c registry.Config) registry.Faults { return refusalsOf(c, proxy.Config.Faults) }
 
 // EarlyRefusals returns Refusals for the document of a configuration. It begins at once on another processor, while
 // the caller writes the document and reads it again. If it finds a fault, the document itself is checked.
@@ -50,11 +52,14 @@ func EarlyRefusals(config registry.Config) registry.Refusals {
 
 // refusalsOf does the same as Refusals, and also checks the configuration with the addresses
 // of known nodes.
-func refusalsOf(c registry.Config, known ...Config) registry.Faults {
-	return slices.Concat(proxyRefusals(c), kernelRefusals(c), portRefusals(c, known), bfdRefusals(c), bgpRefusals(c, known), registryRefusals(c))
+func refusalsOf(c registry.Config, check proxyCheck, known ...Config) registry.Faults {
+	return slices.Concat(proxyRefusals(c, check), kernelRefusals(c), portRefusals(c, known), bfdRefusals(c), bgpRefusals(c, known), registryRefusals(c))
 }
 
-func proxyRefusals(c registry.Config) (faults registry.Faults) {
+// proxyCheck returns the reasons why the proxy would refuse a configuration.
+type proxyCheck func(proxy.Config) []*policy.Fault
+
+func proxyRefusals(c registry.Config, check proxyCheck) (faults registry.Faults) {
 	pc := proxyConfig(c)
 	for i, cert := range c.Certificates {
 		if cert.Sealed() || cert.Files != nil {
@@ -62,7 +67,7 @@ func proxyRefusals(c registry.Config) (faults registry.Faults) {
 		}
 	}
 	pc.CookieKeys = []sticky.Key{{1}} // any key will do for this check
-	for _, f := range pc.Faults() {
+	for _, f := range check(pc) {
 		path := portOf.ReplaceAllString(inDocument.Replace(f.Field), ".port")
 		var pool, k int
 		if _, err := fmt.Sscanf(path, "pools[%d].servers[%d]", &pool, &k); err == nil && k >= len(c.Pools[pool].Servers) { // see AllServers
@@ -105,7 +110,7 @@ func (n *Node) refusals(c registry.Config) registry.Faults {
 		}
 		known = append(known, other)
 	}
-	return refusalsOf(c, known...)
+	return refusalsOf(c, n.proxy.Faults, known...)
 }
 
 // standIn creates a certificate for listeners whose own certificate has a sealed key.

@@ -3,8 +3,11 @@ package node
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+
+	"pgregory.net/rapid"
 
 	"github.com/pharos-lb/pharos/cluster/registry"
 	"github.com/pharos-lb/pharos/proxy/xdp/forward"
@@ -56,5 +59,50 @@ func TestAChangeIsRefusedLikeTheWholeDocument(t *testing.T) {
 				t.Errorf("the error is %v, want one about %q", err, tt.want)
 			}
 		})
+	}
+}
+
+// Of a large listener, the refusals get only the routes that may compete with the new ones.
+func TestAChangedRouteIsRefusedAsInTheWholeListener(t *testing.T) {
+	base, err := registry.Parse("f", []byte("vips: [{name: a, addresses: [198.51.100.1]}]\npools: [{name: p}]\nlisteners: [{name: a, vip: a, port: 80, protocol: http, pool: p}]"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const fillers = 100
+	for i := range fillers {
+		base.Listeners[0].Routes = append(base.Listeners[0].Routes, registry.Route{Name: fmt.Sprint("f", i), Hosts: []string{fmt.Sprint("f", i, ".test")}, Pool: "p"})
+	}
+	hosts := rapid.SampledFrom([][]string{{"a.example"}, nil, {"b.example", "a.example"}, {"*.example"}, {"b.example"}})
+	paths := rapid.SampledFrom([]registry.Route{{}, {Path: "/"}, {PathRegex: "/a.*"}, {Path: "/a"}, {Methods: []string{"GET"}}})
+	orders := rapid.SampledFrom([]registry.RouteOrder{registry.RouteOrderListed, ""})
+	refused := 0
+	rapid.Check(t, func(rt *rapid.T) {
+		var v registry.Validator
+		c := base
+		for i := range 12 {
+			next, l := c, c.Listeners[0]
+			switch kind := rapid.IntRange(0, 4).Draw(rt, "kind"); {
+			case i == 0 || kind == 4:
+				l.RouteOrder = orders.Draw(rt, "order")
+			case kind == 3:
+				l.Routes = slices.Concat(l.Routes[:fillers], rapid.Permutation(l.Routes[fillers:]).Draw(rt, "routes"))
+			default:
+				r, at := paths.Draw(rt, "path"), rapid.IntRange(fillers, len(l.Routes)).Draw(rt, "place")
+				r.Name, r.Hosts, r.Pool = fmt.Sprint("r", i), hosts.Draw(rt, "hosts"), "p"
+				l.Routes = slices.Concat(l.Routes[:at], []registry.Route{r}, l.Routes[at:])
+			}
+			next.Listeners = []registry.Listener{l}
+			switch got, want := v.Validate(next, nil, Refusals), Refusals(next); {
+			case !slices.Equal(got, want):
+				rt.Fatalf("the faults are %v, want %v", got, want)
+			case len(want) == 0:
+				c = next
+			default:
+				refused++
+			}
+		}
+	})
+	if refused == 0 {
+		t.Error("no change was refused")
 	}
 }

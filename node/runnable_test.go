@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/pharos-lb/pharos/cluster/registry"
+	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/xdp/forward"
 )
 
@@ -108,7 +109,7 @@ pools: [{name: app, servers: [{name: s, address: "10.0.0.9:80"}]}]
 
 func TestTheWholeConfigurationIsRun(t *testing.T) {
 	c := full(t)
-	if faults := refusalsOf(c, Config{Name: "n1", Address: "10.0.0.1"}.WithDefaults()); len(faults) > 0 {
+	if faults := refusalsOf(c, proxy.Config.Faults, Config{Name: "n1", Address: "10.0.0.1"}.WithDefaults()); len(faults) > 0 {
 		t.Error(faults)
 	}
 }

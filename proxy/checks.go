@@ -134,29 +134,32 @@ func (w wantedCheck) key() checkKey { return checkKey{w.question, w.server} }
 // did not change continues. The first runs of new checks are spread over time, across all
 // pools.
 func (p *Proxy) applyChecks(config []Pool, served map[string]*servedPool, made map[way]*prober) {
-	servers := 0
+	unchecked := 0
 	for i := range config {
-		servers += len(config[i].Servers)
+		unchecked += max(len(config[i].Servers)-len(served[config[i].Name].checks), 0)
 	}
-	starts := make([]newCheck, 0, servers)
+	starts := make([]newCheck, 0, unchecked)
 	for _, c := range config {
 		s := served[c.Name]
-		wanted := make(map[*pool.Server]wantedCheck, len(c.Servers))
+		wanted, stays := map[*pool.Server]wantedCheck{}, make(map[*pool.Server]bool, len(s.checks))
 		for i, m := range s.pool.Members() {
-			if c.Check != nil && !m.Unchecked && m.State != health.Maintenance {
-				wanted[m.Server] = wantedCheck{made[way{c.Name, c.Servers[i].Connection}], checkedServer{m.Address, m.Host, c.Servers[i].CheckPort, c.Servers[i].CheckAddress}}
+			if c.Check == nil || m.Unchecked || m.State == health.Maintenance {
+				continue
+			}
+			b := wantedCheck{made[way{c.Name, c.Servers[i].Connection}], checkedServer{m.Address, m.Host, c.Servers[i].CheckPort, c.Servers[i].CheckAddress}}
+			if running := s.checks[m.Server]; running != nil && running.key == b.key() {
+				stays[m.Server] = true
+			} else {
+				wanted[m.Server] = b
 			}
 		}
 		for server, running := range s.checks {
-			if b := wanted[server]; b.prober == nil || running.key != b.key() {
+			if !stays[server] {
 				p.leaveCheck(running, server)
 				delete(s.checks, server)
 			}
 		}
 		for server, b := range wanted {
-			if s.checks[server] != nil {
-				continue
-			}
 			key := b.key()
 			if p.shared[key] == nil {
 				task, err := b.task(key.server)

@@ -13,11 +13,15 @@ import (
 // Faults returns every reason for which Apply would refuse the configuration on any node.
 // It builds the same objects as Apply, except sockets, and discards them. A caller can
 // thus validate a configuration before the cluster accepts it, without rules of its own.
-func (c Config) Faults() []*policy.Fault {
+func (c Config) Faults() []*policy.Fault { return c.faults(tls.NewStore(nil)) }
+
+// Faults is like Config.Faults, but it does not parse the certificates again that the proxy serves.
+func (p *Proxy) Faults(c Config) []*policy.Fault { return c.faults(p.certificates.Clone()) }
+
+func (c Config) faults(held *tls.Store) []*policy.Fault {
 	if err := c.Validate(); err != nil {
 		return faultsOf("", err)
 	}
-	held := tls.NewStore(nil)
 	if _, err := held.Load(c.Certificates); err != nil {
 		return faultsOf("", err) // listeners would only report the same certificates as missing
 	}

@@ -70,11 +70,12 @@ func (s *Server) apply(ctx context.Context, request *pharosv1.ApplyRequest, prep
 	if request.GetDryRun() {
 		config = withoutGuesses(ctx, config, present.Config)
 	}
-	response := &pharosv1.ApplyResponse{Version: present.Version, Changes: changes(present.Config, config), Warnings: config.Advice()}
+	response := &pharosv1.ApplyResponse{Version: present.Version, Warnings: config.Advice()}
 	if request.GetDryRun() {
 		if base := request.Base; base != nil && *base != present.Version {
 			return nil, refused(fsm.ErrConflict)
 		}
+		response.Changes = changes(present.Config, config)
 		return response, nil
 	}
 	command := fsm.Command{By: caller(ctx), Note: note, ApplyConfig: &fsm.ApplyConfig{Config: config, Base: request.Base}}
@@ -86,8 +87,8 @@ func (s *Server) apply(ctx context.Context, request *pharosv1.ApplyRequest, prep
 		return nil, refused(err)
 	}
 	release()
-	response.Version = result.Version
-	if request.GetWait() && result.Version > 0 { // every node starts with version 0
+	response.Version, response.Changes = result.Version, changes(present.Config, config) // The nodes apply the version meanwhile.
+	if request.GetWait() && result.Version > 0 {                                         // every node starts with version 0
 		response.Nodes = s.waitApplied(ctx, result.Revision, timeout)
 	}
 	return response, nil
@@ -163,8 +164,8 @@ func waitTimeout(asked *durationpb.Duration) (time.Duration, error) {
 // parse parses a document and encrypts its secrets, so that none is in clear text from here on.
 // It returns gRPC statuses as errors.
 func (s *Server) parse(ctx context.Context, file string, document []byte) (registry.Config, error) {
-	need := registry.MemoryFor(document)
-	if err := s.affordable(document, need); err != nil {
+	size := registry.DocumentSize(document)
+	if err := s.affordable(document, size.Memory); err != nil {
 		return registry.Config{}, err
 	}
 	if len(document) > alwaysRead {
@@ -176,7 +177,7 @@ func (s *Server) parse(ctx context.Context, file string, document []byte) (regis
 			return registry.Config{}, status.FromContextError(ctx.Err()).Err()
 		}
 		if s.expect != nil {
-			s.expect(need * heapShare / 100)
+			s.expect(size.Memory * heapShare / 100)
 		}
 	}
 	s.parser.Share(s.cluster.State().Snapshot.Config)
@@ -190,7 +191,7 @@ func (s *Server) parse(ctx context.Context, file string, document []byte) (regis
 	}
 	config = s.identity.SealLike(s.cluster.State().Snapshot.Config, config)
 	s.checked.Store(&config)
-	s.validator.Follow(&s.parser, config)
+	s.validator.Follow(&s.parser, config, size)
 	return config, nil
 }
 

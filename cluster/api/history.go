@@ -37,23 +37,35 @@ func (s *Server) readable(ctx context.Context, c fsm.Command) fsm.Command {
 	return c
 }
 
+// readsFinePatches reports whether all members can read fine patches, in the log and in snapshots.
+func (s *Server) readsFinePatches(ctx context.Context) bool {
+	return s.CanRead(ctx, s.cluster.State(), fsm.Command{Note: &fsm.Note{Fine: true}, EndDrill: &fsm.EndDrill{}}) == nil
+}
+
 // limited adds to the note of a command how much of the history stays. It is for the leader.
-func (s *Server) limited(state fsm.State, c fsm.Command, now time.Time) fsm.Command {
+func (s *Server) limited(ctx context.Context, state fsm.State, c fsm.Command, now time.Time) fsm.Command {
 	if c.Note == nil {
 		return c
 	}
 	note, limits := *c.Note, state.Snapshot.Config.EffectiveHistory()
+	measure := func(next registry.Config) {
+		undo := next.FinePatchTo(state.Snapshot.Config)
+		if undo.Fine() && !s.readsFinePatches(ctx) {
+			undo = next.PatchTo(state.Snapshot.Config)
+		}
+		note.Size, note.Fine = undo.Size(), undo.Fine()
+	}
 	if c.EndTrial != nil && c.EndTrial.Keep && state.Trial != nil {
 		if tried, err := state.Tried(); err == nil {
 			limits = tried.Snapshot.Config.EffectiveHistory()
-			note.Size = tried.Snapshot.Config.PatchTo(state.Snapshot.Config).Size()
+			measure(tried.Snapshot.Config)
 		}
 	}
 	if c.ApplyConfig != nil {
 		if next := c.ApplyConfig.Config; *limits.Versions > 0 || next.History != nil {
 			limits = next.EffectiveHistory()
 		} // else a cluster that goes back to the first release gets rid of the settings, too: it can read neither
-		note.Size = c.ApplyConfig.Config.PatchTo(state.Snapshot.Config).Size()
+		measure(c.ApplyConfig.Config)
 	}
 	// Other changes may be on their way, so the records are not counted unless some must go.
 	note.Keep = *limits.Versions

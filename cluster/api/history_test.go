@@ -144,7 +144,7 @@ func TestTheHistoryKeepsToItsLimits(t *testing.T) {
 		}
 		command := fsm.Command{Note: &fsm.Note{}, OperateServers: &fsm.OperateServers{}}
 		for after, kept := range map[time.Duration]int{time.Hour: want, 25 * time.Hour: min(want, 1)} {
-			if got := h.members["n1"].server.limited(state, command, time.Now().Add(after)).Note.Keep; got != kept {
+			if got := h.members["n1"].server.limited(t.Context(), state, command, time.Now().Add(after)).Note.Keep; got != kept {
 				t.Errorf("with %d versions, after %v %d records stay, with the new one", versions, after, got)
 			}
 		}
@@ -158,7 +158,7 @@ func TestChangesAtTheSameTimeAreAllKept(t *testing.T) {
 	before := h.state
 	for i := range uint64(2) {
 		command := fsm.Command{Note: &fsm.Note{}, ApplyConfig: &fsm.ApplyConfig{Config: registry.Config{Pools: []registry.Pool{{Name: fmt.Sprint("p", i)}}}}}
-		if _, err := (seat{h.quorum, "n1"}).Submit(t.Context(), h.members["n1"].server.limited(before, command, time.Now())); err != nil {
+		if _, err := (seat{h.quorum, "n1"}).Submit(t.Context(), h.members["n1"].server.limited(t.Context(), before, command, time.Now())); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -23,6 +23,9 @@ func (s *Server) Submit(ctx context.Context, request *pharosv1.SubmitRequest) (*
 	if err := s.leading(); err != nil {
 		return nil, err
 	}
+	if command, err = s.unpatched(command); err != nil {
+		return nil, err
+	}
 	command.At = time.Time{} // Cluster.Submit stamps it
 	result, err := s.propose(ctx, command)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 // leader checks this once, instead of the state machine on each node. propose returns errors of
 // Cluster, or statuses.
 func (s *Server) propose(ctx context.Context, command fsm.Command) (fsm.Result, error) {
-	command = s.limited(s.cluster.State(), s.readable(ctx, command), time.Now())
+	command = s.limited(ctx, s.cluster.State(), s.readable(ctx, command), time.Now())
 	if c := command.ApplyConfig; c != nil {
 		if secret := c.Config.Unsealed(); secret != "" {
 			return fsm.Result{}, status.Errorf(codes.InvalidArgument, "the key of %s is not encrypted, so it must not be written to the log", secret)
@@ -65,7 +65,10 @@ func (s *Server) faultsOf(c registry.Config) registry.Faults {
 // change came first. Then the whole configuration must be submitted, unless it is based on a version.
 func (s *Server) proposeChange(ctx context.Context, command fsm.Command) (result fsm.Result, done bool, err error) {
 	state, based := s.cluster.State(), command.ApplyConfig.Base != nil
-	change, ok := state.Change(*command.ApplyConfig)
+	change, ok := state.Change(*command.ApplyConfig, true)
+	if ok && change.Patch.Fine() && !s.readsFinePatches(ctx) {
+		change, ok = state.Change(*command.ApplyConfig, false)
+	}
 	if !ok {
 		return result, false, nil
 	}

@@ -45,9 +45,9 @@ func TestTheLeaderValidatesBeforeItProposes(t *testing.T) {
 	}
 }
 
-// large returns a document of about the given size in bytes. content is the size of the part
+// largeDocument returns a document of about the given size in bytes. content is the size of the part
 // that is not a comment.
-func large(bytes, content int) string {
+func largeDocument(bytes, content int) string {
 	body, comment := strings.Repeat("x", 60000), "# "+strings.Repeat("x", 60000)
 	var b strings.Builder
 	b.WriteString("vips: [{name: web, addresses: [198.51.100.1]}]\npools: [{name: web, servers: [{name: s, address: \"10.0.0.1:80\"}]}]\nlisteners:\n")
@@ -64,7 +64,7 @@ func large(bytes, content int) string {
 // follower, to the leader and back.
 func TestADocumentOfTheLargestSizeIsTakenByAnyNode(t *testing.T) {
 	h := newHouse(t, "n2")
-	text := large(registry.MaxDocument, 5<<20)
+	text := largeDocument(registry.MaxDocument, 5<<20)
 	if len(text) > registry.MaxDocument || len(text) < registry.MaxDocument*9/10 {
 		t.Fatalf("the document has %d bytes", len(text))
 	}

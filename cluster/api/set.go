@@ -53,11 +53,10 @@ func (s *Server) Set(ctx context.Context, request *pharosv1.SetRequest) (respons
 
 // edited returns a configuration after an edit, and the size of its document. It returns gRPC statuses as errors.
 func (s *Server) edited(ctx context.Context, present registry.Config, edit Edit) (registry.Config, int, error) {
-	if config, size, ok := s.validator.Edit(present, edit, s.identity.OpenSecret, s.refusals...); ok {
-		if _, has := s.leastMemory(); has == 0 || size.Memory <= has {
-			s.checked.Store(&config)
-			return config, size.Bytes, nil
-		}
+	_, memory := s.leastMemory()
+	if config, size, ok := s.validator.Edit(present, edit, memory, s.identity.OpenSecret, s.refusals...); ok {
+		s.checked.Store(&config)
+		return config, size.Bytes, nil
 	}
 	document, err := present.Edited(edit)
 	if unread := new(registry.ValueError); errors.As(err, &unread) {

@@ -75,11 +75,7 @@ func (s *Server) submitLarge(ctx context.Context, command fsm.Command, size int)
 			return err
 		},
 		func(ctx context.Context, conn *grpc.ClientConn) error {
-			encoded, err := fsm.EncodeCommand(command)
-			if err != nil {
-				return unencoded(err)
-			}
-			answer, err := pharosv1.NewPeerClient(conn).Submit(ctx, &pharosv1.SubmitRequest{Command: encoded})
+			answer, err := s.forward(ctx, pharosv1.NewPeerClient(conn), command)
 			if err != nil {
 				return err
 			}

@@ -24,16 +24,24 @@ type ChangeConfig struct {
 const largeConfig = 500
 
 // Change returns the ChangeConfig that does the same as an ApplyConfig in the state s. It returns
-// false if that is not worth while, or if the ApplyConfig is based on another version.
-func (s State) Change(c ApplyConfig) (*ChangeConfig, bool) {
+// false if that is not worth while, or if the ApplyConfig is based on another version. If fine is true, the patch may
+// be a fine one: see registry.Config.FinePatchTo.
+func (s State) Change(c ApplyConfig, fine bool) (*ChangeConfig, bool) {
 	if c.Base != nil && *c.Base != s.Snapshot.Version || size(s.Snapshot.Config) < largeConfig {
 		return nil, false
 	}
-	patch := s.Snapshot.Config.PatchTo(c.Config)
+	patch := patchOf(s.Snapshot.Config, c.Config, fine)
 	if size(registry.Config(patch.Objects)) > size(c.Config)/4 {
 		return nil, false
 	}
 	return &ChangeConfig{Of: s.Snapshot.Version, Patch: patch, Seed: c.Seed}, true
+}
+
+func patchOf(from, to registry.Config, fine bool) registry.Patch {
+	if fine {
+		return from.FinePatchTo(to)
+	}
+	return from.PatchTo(to)
 }
 
 // size returns the number of objects in a configuration.

@@ -35,7 +35,7 @@ func TestAChangeDoesTheSameAsTheWholeConfiguration(t *testing.T) {
 	}
 	to.Pools = append(to.Pools[1:], registry.Pool{Name: "new", Servers: []registry.Server{{Name: "s"}}})
 	apply := ApplyConfig{Config: to, Seed: []byte("b")}
-	change, ok := state.Change(apply)
+	change, ok := state.Change(apply, false)
 	if !ok {
 		t.Fatal("the whole configuration is submitted")
 	}
@@ -73,7 +73,7 @@ func TestOnlyLargeConfigurationsAreChangedInPart(t *testing.T) {
 	for pools, want := range map[int]bool{3: false, 30: true} {
 		from, to := parsed(t, pools)
 		state, _ := New().Apply(Command{At: noon, ApplyConfig: &ApplyConfig{Config: from}})
-		change, ok := state.Change(ApplyConfig{Config: to})
+		change, ok := state.Change(ApplyConfig{Config: to}, false)
 		if ok != want {
 			t.Errorf("%d pools: %v", pools, ok)
 		}
@@ -83,10 +83,10 @@ func TestOnlyLargeConfigurationsAreChangedInPart(t *testing.T) {
 		if lacks, err := Lacks(Released(), state, Command{At: noon, ChangeConfig: change}); err != nil || len(lacks) != 1 || lacks[0] != "command.change_config" {
 			t.Errorf("the release lacks %v, %v", lacks, err)
 		}
-		if _, ok := state.Change(ApplyConfig{Config: registry.Config{Pools: to.Pools[:1]}}); !ok {
+		if _, ok := state.Change(ApplyConfig{Config: registry.Config{Pools: to.Pools[:1]}}, false); !ok {
 			t.Error("the removal of nearly everything is no small change")
 		}
-		if _, ok := state.Change(ApplyConfig{Config: to, Base: ptr(uint64(9))}); ok {
+		if _, ok := state.Change(ApplyConfig{Config: to, Base: ptr(uint64(9))}, false); ok {
 			t.Error("a change of another version is made")
 		}
 	}
@@ -99,7 +99,7 @@ func BenchmarkChange(b *testing.B) {
 	state, _ := New().Apply(Command{At: time.Now(), ApplyConfig: &ApplyConfig{Config: from}})
 	b.ReportAllocs()
 	for b.Loop() {
-		change, ok := state.Change(ApplyConfig{Config: to})
+		change, ok := state.Change(ApplyConfig{Config: to}, false)
 		if !ok {
 			b.Fatal("the whole configuration is submitted")
 		}

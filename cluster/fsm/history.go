@@ -17,6 +17,8 @@ type Note struct {
 	Keep int `json:"keep"`
 	// Size is about how many bytes the record takes.
 	Size int `json:"size,omitempty"`
+	// Fine says that the record gets a fine patch: see registry.Config.FinePatchTo. All members must be able to read that.
+	Fine bool `json:"fine,omitempty"`
 }
 
 // Record is one change of the configuration, or of what operators have set for servers.
@@ -47,7 +49,7 @@ func (s State) record(next State, c Command, at time.Time) State {
 		operated.Base, r.Servers = nil, &operated
 	}
 	if next.Snapshot.Version != s.Snapshot.Version {
-		undo := next.Snapshot.Config.PatchTo(s.Snapshot.Config)
+		undo := patchOf(next.Snapshot.Config, s.Snapshot.Config, c.Note != nil && c.Note.Fine)
 		r.Undo = &undo
 	} else if r.Servers == nil {
 		return next // of shared keys, nothing can be shown

@@ -68,7 +68,46 @@ func fixture(t testing.TB, format int) State {
 	if format == 6 {
 		return s
 	}
-	return fixture7(t, s)
+	if s = fixture7(t, s); format == 7 {
+		return s
+	}
+	return fixture8(t, s)
+}
+
+func fixture8(t testing.TB, s State) State {
+	t.Helper()
+	s = applied(t, s, Command{At: noon.Add(time.Minute), EndTrial: &EndTrial{ID: s.Trial.ID}})
+	for first := 1; first <= 2; first++ {
+		cfg := s.Snapshot.Config.Clone()
+		l, p := &cfg.Listeners[0], &cfg.Pools[0]
+		l.Routes, p.Servers = nil, nil
+		for i := first; i < first+100; i++ {
+			n := strconv.Itoa(i)
+			l.Routes = append(l.Routes, registry.Route{Name: "r" + n, Path: "/" + n, Pool: "p"})
+			p.Servers = append(p.Servers, registry.Server{Name: "s" + n, Address: registry.Endpoint("10.0.0.1:" + n), Weight: ptr(1)})
+		}
+		s = applied(t, s, Command{At: noon.Add(time.Minute), Note: &Note{Keep: 10, Fine: true}, ApplyConfig: &ApplyConfig{Config: cfg}})
+	}
+	return s
+}
+
+// The history of format 7 has only whole objects. It goes on with fine patches, and needs no conversion.
+func TestAHistoryOfFormat7GoesOnInFormat8(t *testing.T) {
+	data, err := os.ReadFile("testdata/snapshot-7")
+	old, errOld := DecodeSnapshot(bytes.NewReader(data))
+	if err := errors.Join(err, errOld); err != nil {
+		t.Fatal(err)
+	}
+	s, err := DecodeSnapshot(bytes.NewReader(snapshotOf(t, fixture8(t, old))))
+	if err != nil || formatOf(s) != 8 {
+		t.Fatalf("the format is %d: %v", formatOf(s), err)
+	}
+	for version := old.Oldest(); version <= old.Snapshot.Version; version++ {
+		want, _ := old.Config(version)
+		if got, err := s.Config(version); err != nil || !got.Config.Equal(want.Config) {
+			t.Errorf("version %d has changed: %v", version, err)
+		}
+	}
 }
 
 func fixture7(t testing.TB, s State) State {

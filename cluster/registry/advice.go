@@ -8,22 +8,20 @@ import (
 
 // Advice lists what is valid in a configuration, but probably a mistake.
 func (c Config) Advice() (all []string) {
+	var users map[string][]*servedHosts
 	for _, cert := range c.Certificates {
 		if cert.ACME == nil {
 			continue
 		}
-		var users []Listener
-		for _, l := range c.Listeners {
-			if l.TLS != nil && slices.Contains(l.TLS.Certificates, cert.Name) {
-				users = append(users, l)
-			}
+		if users == nil {
+			users = c.hostsByCertificate()
 		}
-		if len(users) == 0 {
+		if len(users[cert.Name]) == 0 {
 			all = append(all, fmt.Sprintf("no listener has certificate %s: add it to tls.certificates of one", cert.Name))
 			continue
 		}
 		for _, domain := range cert.ACME.Domains {
-			if !slices.ContainsFunc(users, func(l Listener) bool { return l.serves(domain) }) {
+			if !slices.ContainsFunc(users[cert.Name], func(s *servedHosts) bool { return s.has(domain) }) {
 				all = append(all, fmt.Sprintf("certificate %s is for %s, but no listener that uses it serves that host: add a route, or remove the domain", cert.Name, domain))
 			}
 		}
@@ -31,16 +29,50 @@ func (c Config) Advice() (all []string) {
 	return all
 }
 
-// serves reports whether a listener may take requests for a host, which may be a wildcard.
-func (l Listener) serves(domain string) bool {
-	if l.Pool != "" {
+// servedHosts has the hosts for which a listener may take requests.
+type servedHosts struct {
+	all   bool
+	names map[string]bool // Some may be wildcards.
+}
+
+// hostsByCertificate returns the hosts of each listener that uses a certificate.
+func (c Config) hostsByCertificate() map[string][]*servedHosts {
+	users := map[string][]*servedHosts{}
+	for _, l := range c.Listeners {
+		if l.TLS == nil {
+			continue
+		}
+		s := &servedHosts{all: l.Pool != "", names: map[string]bool{}}
+		for i := range l.Routes {
+			r := &l.Routes[i]
+			s.all = s.all || len(r.Hosts) == 0 || r.HostRegex != ""
+			for _, host := range r.Hosts {
+				s.names[host] = true
+			}
+		}
+		for _, name := range l.TLS.Certificates {
+			users[name] = append(users[name], s)
+		}
+	}
+	return users
+}
+
+// has reports whether the listener may take requests for a domain, which may be a wildcard.
+func (s *servedHosts) has(domain string) bool {
+	if s.all || s.names[domain] {
 		return true
 	}
-	host := strings.Replace(domain, "*", "any", 1)
-	return slices.ContainsFunc(l.Routes, func(r Route) bool {
-		return len(r.Hosts) == 0 || r.HostRegex != "" || slices.ContainsFunc(r.Hosts, func(h string) bool {
-			suffix, wild := strings.CutPrefix(h, "*")
-			return h == host || wild && strings.HasSuffix(host, suffix) || strings.HasPrefix(domain, "*") && strings.HasSuffix(h, domain[1:])
-		})
-	})
+	for i := range len(domain) {
+		if domain[i] == '.' && s.names["*"+domain[i:]] {
+			return true
+		}
+	}
+	if suffix, wild := strings.CutPrefix(domain, "*"); wild {
+		for name := range s.names {
+			if strings.HasSuffix(name, suffix) {
+				return true
+			}
+		}
+	}
+	return false
 }

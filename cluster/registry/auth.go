@@ -176,7 +176,9 @@ func (c *checker) certificateAuth(p string, l Listener) {
 		}
 	}
 	refuse(p, l.Auth)
-	for i, r := range l.Routes {
-		refuse(element(p+".routes", i), r.Auth)
+	for i := range l.Routes {
+		if a := l.Routes[i].Auth; a != nil {
+			refuse(element(p+".routes", i), a)
+		}
 	}
 }

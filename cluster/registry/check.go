@@ -22,6 +22,7 @@ type checker struct {
 	regexps  map[string]int            // the number of groups in each valid pattern
 	states   int                       // the total number of states in all valid patterns
 	chains   map[string]parsedChain    // by their text: see chain
+	places   []int                     // These are the places of the newObject that is being checked.
 	faults   Faults
 }
 
@@ -42,6 +43,9 @@ func (c *checker) given(path string, v reflect.Value) bool {
 
 // sure reports whether a field could be read. If not, its value must not be checked.
 func (c *checker) sure(path string) bool { return c.doc == nil || !c.doc.unreadable(path) }
+
+// passed reports whether a child has passed the rules for a single child in an earlier configuration.
+func (c *checker) passed(child int) bool { return c.places != nil && c.places[child] >= 0 }
 
 // record checks the fields of a struct of the model, one by one.
 func (c *checker) record(path string, v reflect.Value) {
@@ -143,7 +147,12 @@ func (c *checker) list(path string, v reflect.Value, f *field) {
 		names = make(map[string]int, v.Len())
 	}
 	seen := map[any]int{}
+	children := f.typ == reflect.TypeFor[[]Route]() || f.typ == reflect.TypeFor[[]Server]()
 	for i := range v.Len() {
+		if children && c.passed(i) {
+			c.unique(path, "", v.Index(i).Field(named.index).String(), i, names)
+			continue
+		}
 		at, e := element(path, i), v.Index(i)
 		before := len(c.faults)
 		c.value(at, e, f)

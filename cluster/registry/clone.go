@@ -55,7 +55,7 @@ func separate(v reflect.Value) {
 		}
 		fields := recordOf(v.Type()).fields
 		for i := range fields {
-			if f := &fields[i]; f.refers || f.nested {
+			if f := &fields[i]; f.refers && !v.Field(f.index).IsNil() || f.nested && !f.refers {
 				separate(v.Field(f.index))
 			}
 		}

@@ -69,7 +69,9 @@ func fillRecord(v reflect.Value, all bool, protocol Protocol) {
 			f.set(to)
 			continue
 		}
-		fill(to, all, protocol)
+		if f.nested && !(f.refers && to.IsNil()) {
+			fill(to, all, protocol)
+		}
 	}
 	if d, ok := v.Addr().Interface().(dependent); ok {
 		d.fillIn(func(key string) bool { return v.Field(schema.byKey[key].index).IsZero() })

@@ -45,9 +45,10 @@ type Change struct {
 // routes match equally well, their order decides.
 func Diff(from, to Config) []Change {
 	from, to = apart(from, to)
+	orders := reordered(from.Listeners, to.Listeners)
+	from, to = withoutEqualChildren(from, to)
 	before, after := from.things(), to.things()
 	var all [][]Change
-	orders := reordered(from.Listeners, to.Listeners)
 	for _, kind := range []string{KindVIP, KindNeighbor, KindCertificate, KindListener, KindRoute, KindPool, KindServer, KindSteering, KindHistory, KindRegistry, KindAccessLog, KindTracing} {
 		changes := diffKind(kind, before[kind], after[kind])
 		if kind == KindListener {
@@ -66,6 +67,13 @@ func apart(from, to Config) (Config, Config) {
 	from.Certificates, to.Certificates = unshared(from.Certificates, to.Certificates)
 	from.Listeners, to.Listeners = unshared(from.Listeners, to.Listeners)
 	from.Pools, to.Pools = unshared(from.Pools, to.Pools)
+	return from, to
+}
+
+// withoutEqualChildren returns two configurations without the children that their large objects have in common.
+func withoutEqualChildren(from, to Config) (Config, Config) {
+	from.Listeners, to.Listeners = childrenApart(from.Listeners, to.Listeners, routeList)
+	from.Pools, to.Pools = childrenApart(from.Pools, to.Pools, serverList)
 	return from, to
 }
 
@@ -92,20 +100,17 @@ func unshared[T any](a, b []T) (restOfA, restOfB []T) {
 // reordered returns, by listener, the first route that now comes after a route that it came
 // before.
 func reordered(from, to []Listener) map[string]string {
-	places := map[string]map[string]int{}
-	for _, l := range from {
-		places[l.Name] = map[string]int{}
-		for i, r := range l.Routes {
-			places[l.Name][r.Name] = i
-		}
-	}
-	moved := map[string]string{}
+	before, moved := indexesByName(from), map[string]string{}
 	for _, l := range to {
-		last := -1
-		for _, r := range l.Routes {
-			place, ok := places[l.Name][r.Name]
+		at, known := before[l.Name]
+		if !known {
+			continue
+		}
+		places, last := indexesByName(from[at].Routes), -1
+		for i := range l.Routes {
+			place, ok := places[l.Routes[i].Name]
 			if ok && place < last {
-				moved[l.Name] = r.Name
+				moved[l.Name] = l.Routes[i].Name
 				break
 			}
 			if ok {

@@ -19,6 +19,10 @@ type Patch struct {
 	Certificates []Run `json:"certificates,omitempty"`
 	Listeners    []Run `json:"listeners,omitempty"`
 	Pools        []Run `json:"pools,omitempty"`
+	// These have the runs of the children of large listeners and pools, by the object's name. In Objects, such an
+	// object has only its new children: see FinePatchTo.
+	Routes  map[string][]Run `json:"routes,omitempty"`
+	Servers map[string][]Run `json:"servers,omitempty"`
 }
 
 // Run is a section of a list: elements that stay, and then new ones.
@@ -42,6 +46,10 @@ func (c Config) PatchTo(to Config) Patch {
 // Patched returns the configuration that results from a patch, which must have been made for c.
 // It shares the objects that have not changed with c.
 func (c Config) Patched(p Patch) (Config, error) {
+	p, err := p.whole(c)
+	if err != nil {
+		return c, err
+	}
 	c.Steering, c.History, c.Registry, c.AccessLog, c.Tracing = p.Objects.Steering, p.Objects.History, p.Objects.Registry, p.Objects.AccessLog, p.Objects.Tracing
 	return c, errors.Join(
 		patch(&c.VIPs, p.VIPs, p.Objects.VIPs), patch(&c.Neighbors, p.Neighbors, p.Objects.Neighbors),
@@ -53,39 +61,18 @@ func (c Config) Patched(p Patch) (Config, error) {
 // runsOf returns the runs that make one list from another, and the new elements. Elements are
 // identified by their names.
 func runsOf[T any](from, to []T) (runs []Run, fresh []T) {
-	named := nameOf(reflect.TypeFor[T]()).index
-	nameAt := func(v *T) string { return reflect.ValueOf(v).Elem().Field(named).String() }
-	var places map[string]int // the indexes of the elements of from; built only if the order has changed
-	next := 0                 // the element of from that probably comes next
-	for i := range to {
-		v := &to[i]
-		known := next < len(from) && (identical(&from[next], v) || nameAt(&from[next]) == nameAt(v))
-		if !known {
-			if places == nil {
-				places = make(map[string]int, len(from))
-				for i := range from {
-					places[nameAt(&from[i])] = i
-				}
-			}
-			if place, there := places[nameAt(v)]; there {
-				next, known = place, true
-			}
-		}
-		last := len(runs) - 1
-		switch {
-		case !known || !identical(&from[next], v) && !reflect.DeepEqual(&from[next], v):
+	for i, at := range placesIn(from, to) {
+		switch last := len(runs) - 1; {
+		case at < 0:
 			if last < 0 {
 				runs, last = append(runs, Run{}), 0
 			}
 			runs[last].New++
-			fresh = append(fresh, *v)
-		case last >= 0 && runs[last].New == 0 && runs[last].From+runs[last].Keep == next:
+			fresh = append(fresh, to[i])
+		case last >= 0 && runs[last].New == 0 && runs[last].From+runs[last].Keep == at:
 			runs[last].Keep++
 		default:
-			runs = append(runs, Run{From: next, Keep: 1})
-		}
-		if known {
-			next++
+			runs = append(runs, Run{From: at, Keep: 1})
 		}
 	}
 	switch {
@@ -153,7 +140,7 @@ func (p *Part) UnmarshalJSON(data []byte) error {
 
 // Size returns about how many bytes a patch takes in memory and on disk.
 func (p Patch) Size() int {
-	return sizeOf(reflect.ValueOf(p.Objects)) + 32*(len(p.VIPs)+len(p.Neighbors)+len(p.Certificates)+len(p.Listeners)+len(p.Pools))
+	return sizeOf(reflect.ValueOf(p))
 }
 
 func sizeOf(v reflect.Value) int {
@@ -174,6 +161,7 @@ func sizeOf(v reflect.Value) int {
 		if v.Type().Elem().Kind() == reflect.Uint8 {
 			return v.Len()
 		}
+		size = v.Len() * int(v.Type().Elem().Size()) // Empty fields take memory too, and a route has many.
 		for i := range v.Len() {
 			size += sizeOf(v.Index(i))
 		}

@@ -41,95 +41,109 @@ func (c Config) Edited(e Edit) ([]byte, error) {
 
 // Edit returns what ParseWith makes of c.Edited(e), but it reads and checks only the pool or listener that the edit
 // is about. It returns false for any other edit, and if anything is wrong. The caller must then take the whole document.
-func (v *Validator) Edit(c Config, e Edit, open Opener, refusals ...Refusals) (Config, Size, bool) {
-	r := editor{revision: revision{config: c}}
-	if !editIn(&r, e, "pools.", poolList) && !editIn(&r, e, "listeners.", listenerList) {
+// memory is that of the smallest node, or 0 if it is unknown.
+func (v *Validator) Edit(c Config, e Edit, memory uint64, open Opener, refusals ...Refusals) (Config, Size, bool) {
+	r := revision{config: c}
+	if !editIn(&r, e, "pools", poolList) && !editIn(&r, e, "listeners", listenerList) {
 		return Config{}, Size{}, false
 	}
-	before := v.edited.Load()
+	before := v.last.Load()
 	if before == nil || !before.config.Equal(c) {
 		checked, faults := v.validate(c, open, refusals)
 		if len(faults) > 0 {
 			return Config{}, Size{}, false
 		}
-		before = &sized{checked, documentSize(c.Excerpt())}
+		before = &checked
+	}
+	next, ok := r.check(valid{c, before.states}, open, refusals)
+	if !ok {
+		return Config{}, Size{}, false
 	}
 	// Many small edits must not make a document that is too large to be applied.
-	was, is := r.replaced.Excerpt(), r.added[0].alone.Excerpt()
-	size := before.size.replace(was, is)
-	next, ok := r.check(before.valid, open, refusals)
-	if ok && !sameZones(was, is) {
-		size = documentSize(next.config.Excerpt()) // A zone counts once, so other listeners matter too.
+	size := v.measured.Load().after(next.config)
+	if size.rough && !size.fits(2, memory) {
+		size = DocumentSize(next.config.Excerpt())
 	}
-	if !ok || size.Bytes > MaxDocument || size.marks > maxMarks {
+	if !size.fits(1, memory) {
 		return Config{}, Size{}, false
 	}
 	v.last.Store(&next)
-	v.edited.Store(&sized{next, size})
+	v.measured.Store(&sized{next.config, size})
 	return next.config, size, true
 }
 
-// Size says how large the document of a configuration is.
-type Size struct {
-	Bytes  int
-	Memory uint64 // See MemoryFor.
-	marks  int
-}
-
-type sized struct {
-	valid
-	size Size
-}
-
-func documentSize(doc []byte) Size {
-	s := Size{Bytes: len(doc), Memory: MemoryFor(doc)}
-	for _, b := range doc {
-		s.marks += int(isMark[b])
-	}
-	return s
-}
-
-// replace returns the size of the document after some of its lines were replaced.
-func (s Size) replace(old, by []byte) Size {
-	was, is := documentSize(old), documentSize(by)
-	return Size{s.Bytes + is.Bytes - was.Bytes, s.Memory + is.Memory - was.Memory, s.marks + is.marks - was.marks}
-}
-
-// editor makes a revision in which one object is replaced.
-type editor struct {
-	revision
-	replaced Config // It has the old object alone.
-}
-
 // editIn makes an edit whose path leads into an object of one list.
-func editIn[T any](r *editor, e Edit, prefix string, of func(*Config) *[]T) bool {
-	path, ok := strings.CutPrefix(e.Path, prefix)
+func editIn[T any](r *revision, e Edit, key string, of func(*Config) *[]T) bool {
+	path, ok := strings.CutPrefix(e.Path, key+".")
 	if !ok {
 		return false
 	}
 	list := slices.Clone(*of(&r.config))
-	names := make([]string, len(list))
-	for i := range list {
-		names[i] = nameIn(reflect.ValueOf(&list[i]).Elem())
-	}
-	at, _ := namedBy(path, names)
+	at, rest := namedBy(path, namesOf(reflect.ValueOf(list)))
 	if at < 0 {
 		return false
 	}
-	*of(&r.replaced) = []T{list[at]}
-	doc, err := r.replaced.Edited(e)
-	if err != nil {
-		return false
+	all := window{childKeys[key], 0, childrenOf(&list[at]).Len()}
+	few := all.around(e, rest, childrenOf(&list[at]))
+	one, ok := editObject(&list[at], e, few, of)
+	if !ok && few != all { // Perhaps the other children need new checks.
+		one, ok = editObject(&list[at], e, all, of)
 	}
-	root, ok := readSimple(bodyOf(doc), newComposer())
 	if !ok {
-		return false
-	}
-	one, ok := readObject(root)
-	if !ok || len(*of(&one.alone)) != 1 {
 		return false
 	}
 	list[at] = (*of(&one.alone))[0]
 	*of(&r.config) = list
 	return r.add(one)
+}
+
+// window is the range of an object's children that an edit writes and reads again.
+type window struct {
+	key      string
+	from, to int
+}
+
+// around narrows the window of all children to those that an edit needs. path begins within the object.
+// The window has two children, so that a removal leaves a list.
+func (w window) around(e Edit, path string, children reflect.Value) window {
+	key, rest, _ := strings.Cut(path, ".")
+	if w.to < manyChildren || path == "" || key == w.key && rest == "" && (e.Add == "" || e.Remove) {
+		return w
+	}
+	if at, _ := namedBy(rest, namesOf(children)); key == w.key && at >= 0 {
+		w.to = min(at+2, w.to)
+	}
+	w.from = w.to - 2
+	return w
+}
+
+// editObject returns an object after an edit. The children outside of the window stay as they are.
+func editObject[T any](object *T, e Edit, w window, of func(*Config) *[]T) (newObject, bool) {
+	var alone Config
+	*of(&alone) = []T{*object}
+	children := childrenOf(object)
+	childrenOf(&(*of(&alone))[0]).Set(children.Slice(w.from, w.to))
+	doc, err := alone.Edited(e)
+	if err != nil {
+		return newObject{}, false
+	}
+	root, ok := readSimple(bodyOf(doc), newComposer())
+	if !ok {
+		return newObject{}, false
+	}
+	if w.to-w.from < children.Len() {
+		kept := make([]node, children.Len(), children.Len()+1)
+		for i := range kept {
+			kept[i].kept = int32(i + 1)
+		}
+		list, _, _ := strings.Cut(e.Path, ".")
+		items := &root.under(list).items[0].under(w.key).items
+		*items = slices.Replace(kept, w.from, w.to, *items...)
+	}
+	return readObject(root, of, object)
+}
+
+// under returns the value of a key, which the mapping must have.
+func (n *node) under(key string) *node {
+	return &n.pairs[slices.IndexFunc(n.pairs, func(p pair) bool { return p.key == key })].value
 }

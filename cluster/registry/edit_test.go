@@ -19,8 +19,10 @@ func drawEdit(rt *rapid.T, c Config) Edit {
 		if len(next) == 0 {
 			break
 		}
-		if slices.Contains(next, "servers") && rapid.Bool().Draw(rt, "servers") {
-			next = []string{"servers"}
+		for _, key := range []string{"servers", "routes"} {
+			if slices.Contains(next, key) && rapid.Bool().Draw(rt, key) {
+				next = []string{key}
+			}
 		}
 		e.Path += "." + rapid.SampledFrom(next).Draw(rt, "step")
 	}
@@ -44,9 +46,12 @@ func TestAnEditOfOneObjectEqualsThatOfTheWholeDocument(t *testing.T) {
 		if err != nil {
 			rt.Fatal(err)
 		}
+		if rapid.Bool().Draw(rt, "large") {
+			c = genLarge(rt)
+		}
 		for range 8 {
 			e, before := drawEdit(rt, c), string(c.Excerpt())
-			got, size, ok := v.Edit(c, e, nil)
+			got, size, ok := v.Edit(c, e, 0, nil)
 			if string(c.Excerpt()) != before {
 				rt.Fatalf("%+v has changed the old configuration", e)
 			}
@@ -60,7 +65,7 @@ func TestAnEditOfOneObjectEqualsThatOfTheWholeDocument(t *testing.T) {
 			if c, err = Parse("f", doc); err != nil || !reflect.DeepEqual(got, c) {
 				rt.Fatalf("%+v gives another result in the whole document: %v", e, err)
 			}
-			if want := documentSize(c.Excerpt()); size != want {
+			if want := DocumentSize(c.Excerpt()); size != want {
 				rt.Fatalf("after %+v, the size is %+v, want %+v", e, size, want)
 			}
 			quick++
@@ -78,14 +83,14 @@ func TestAnEditAsksOnlyAboutItsObject(t *testing.T) {
 		t.Fatal(err)
 	}
 	var v Validator
-	v.Follow(&p, c)
+	v.Follow(&p, c, DocumentSize(c.Excerpt()))
 	var asked []Pool
 	e := Edit{Path: "pools.pool5.servers.s1.weight", Value: "7"}
-	got, _, ok := v.Edit(c, e, nil, func(part Config) Faults { asked = append(asked, part.Pools...); return nil })
+	got, _, ok := v.Edit(c, e, 0, nil, func(part Config) Faults { asked = append(asked, part.Pools...); return nil })
 	if !ok || len(asked) != 1 || *asked[0].Servers[1].Weight != 7 || !Same(&got.Pools[4], &c.Pools[4]) {
 		t.Fatalf("the edit was made: %t; the refusals got %d pools", ok, len(asked))
 	}
-	if _, _, ok := v.Edit(got, e, nil, func(Config) Faults { return Faults{{Message: "no node can run it"}} }); ok {
+	if _, _, ok := v.Edit(got, e, 0, nil, func(Config) Faults { return Faults{{Message: "no node can run it"}} }); ok {
 		t.Error("an edit was accepted although a node refuses it")
 	}
 }

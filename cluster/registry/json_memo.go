@@ -3,6 +3,7 @@ package registry
 import (
 	"bytes"
 	"reflect"
+	"strings"
 	"sync/atomic"
 	"unsafe"
 )
@@ -29,19 +30,20 @@ type table struct {
 
 // written is an object with its JSON. The object is a pointer to an element of a list.
 type written struct {
-	object any
-	text   string // after the key of its list
+	object   any
+	text     string   // after the key of its list
+	children []string // These parts of text are the children of a large object.
 }
 
 func newTable(objects int) table {
 	return table{byText: make(map[string]any, objects), byName: make(map[string]written, objects)}
 }
 
-// add remembers an object. text begins with the key of its list, so that objects of different
+// add remembers an object. Its name and its text begin with the key of its list, so that objects of different
 // kinds differ.
-func (t table) add(key, name string, object any, text string) {
-	t.byText[text] = object
-	t.byName[key+name] = written{object, text}
+func (t table) add(name string, w written) {
+	t.byText[w.text] = w.object
+	t.byName[name] = w
 }
 
 func (m *memo) load() generations {
@@ -89,16 +91,59 @@ func appendList[T any](parts []string, key string, list []T, known generations, 
 		is := reflect.ValueOf(v).Elem().Field(name.index).String()
 		w, object := find(known, key+is, v)
 		if object == nil {
-			if b, err = appendJSON(b[:len(key)], d.next(reflect.ValueOf(v).Elem())); err != nil {
+			own := *v // the caller may put another object into its list
+			if fresh = true; isLarge(v) {
+				w, err = writeLarge(key, &own, known.now.byName[key+is])
+			} else {
+				b, err = appendJSON(b[:len(key)], d.next(reflect.ValueOf(v).Elem()))
+				w = written{object: &own, text: string(b)}
+			}
+			if err != nil {
 				return nil, false, err
 			}
-			own := *v // the caller may put another object into its list
-			w.text, object, fresh = string(b), &own, true
 		}
-		next.add(key, is, object, w.text)
+		next.add(key+is, w)
 		parts = append(parts, w.text[len(key):])
 	}
 	return append(parts, "]"), fresh, nil
+}
+
+// writeLarge writes an object with many children. It takes the JSON of unchanged ones from an earlier version, which may be zero.
+func writeLarge[T any](key string, object *T, earlier written) (written, error) {
+	var places []int
+	if earlier.children != nil {
+		places = childPlaces(earlier.object, object)
+	}
+	children, d := childrenOf(object), new(describer)
+	texts := make([]string, children.Len())
+	var b []byte
+	for i := range texts {
+		if places != nil && places[i] >= 0 {
+			texts[i] = earlier.children[places[i]]
+			continue
+		}
+		var err error
+		if b, err = appendJSON(b[:0], d.next(children.Index(i))); err != nil {
+			return written{}, err
+		}
+		texts[i] = string(b)
+	}
+	const gap = "\x00" // JSON never has this byte, and a number is written as it is.
+	short := *object
+	childrenOf(&short).SetLen(1)
+	n := describe(reflect.ValueOf(short))
+	n.under(childKeys[key]).items[0] = node{kind: wholeKind, text: gap}
+	b, err := appendJSON([]byte(key), n)
+	if err != nil {
+		return written{}, err
+	}
+	head, tail, _ := strings.Cut(string(b), gap)
+	text, at := head+strings.Join(texts, ",")+tail, len(head)
+	for i, one := range texts { // Otherwise they would keep the earlier text in memory.
+		texts[i] = text[at : at+len(one)]
+		at += len(one) + len(",")
+	}
+	return written{object, text, texts}, nil
 }
 
 // identical reports whether two values have the same bytes. Then they share everything that

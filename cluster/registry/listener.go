@@ -406,12 +406,13 @@ type ListenerTimeouts struct {
 // the order of the document. It leaves out the pools of mirrors.
 func (l Listener) Pools() []string {
 	var names []string
-	seen := map[string]bool{"": true}
+	seen, last := map[string]bool{"": true}, ""
 	add := func(name string) {
-		if !seen[name] {
+		if name != last && !seen[name] { // Adjacent routes often have the same pool.
 			seen[name] = true
 			names = append(names, name)
 		}
+		last = name
 	}
 	add(l.Pool)
 	for _, s := range l.ServerNames {

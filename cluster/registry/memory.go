@@ -22,6 +22,8 @@ func MemoryFor(doc []byte) uint64 {
 	return memoryOfNode + memoryOfByte*uint64(len(doc)) + memoryOfValue*uint64(Values(doc)) + memoryOfLimit*uint64(limits(doc))
 }
 
+var limitKeys = []string{"rate", "connections", "requests", "zone"}
+
 // limits estimates how many limits of clients a document has, by the keys that only those have. A zone counts once.
 func limits(doc []byte) int { return limitsAndZones(doc, map[string]bool{}) }
 
@@ -36,13 +38,17 @@ func sameZones(a, b []byte) bool {
 // limitsAndZones is like limits, and adds the names of the zones to a set.
 func limitsAndZones(doc []byte, zones map[string]bool) (all int) {
 	for text := plainText(doc); ; {
-		before, rest, found := bytes.Cut(text, []byte(":"))
-		if !found {
+		colon := bytes.IndexByte(text, ':')
+		if colon < 0 {
 			return max(all, 0) // ACME also has a key zone.
 		}
+		before, rest := text[:colon], text[colon+1:]
 		text = rest
-		before, quoted := bytes.CutSuffix(before, []byte(`"`))
-		for _, key := range [...]string{"rate", "connections", "requests", "zone"} {
+		quoted := colon > 0 && before[colon-1] == '"'
+		if quoted {
+			before = before[:colon-1]
+		}
+		for _, key := range limitKeys {
 			at := len(before) - len(key) - 1
 			if at < 0 || before[at+1] != key[0] || string(before[at+1:]) != key {
 				continue

@@ -6,6 +6,7 @@ type node struct {
 	quoted bool   // for text: it cannot be mistaken for another type
 	secret bool   // for text: Diff must not show it
 	span   bool   // for text: it is a duration
+	kept   int32  // If it is not 0, the node stands for the child with this number in the earlier version of its object.
 	text   string // a scalar as written, or the value of a text
 	at     position
 	items  []node // the elements of a list

@@ -11,6 +11,33 @@ type objectName struct{ list, name string }
 // nameIn returns the name of an object.
 func nameIn(object reflect.Value) string { return object.Field(nameOf(object.Type()).index).String() }
 
+func nameAt[T any](object *T) string { return nameIn(reflect.ValueOf(object).Elem()) }
+
+// namesOf returns the names of the objects in a list.
+func namesOf(list reflect.Value) []string {
+	names, field := make([]string, list.Len()), nameOf(list.Type().Elem()).index
+	for i := range names {
+		names[i] = list.Index(i).Field(field).String()
+	}
+	return names
+}
+
+func indexesByName[T any](list []T) map[string]int {
+	indexes := make(map[string]int, len(list))
+	for i, name := range namesOf(reflect.ValueOf(list)) {
+		indexes[name] = i
+	}
+	return indexes
+}
+
+// named returns the object of a list that has a name, or nil.
+func named[T any](list []T, name string) *T {
+	if i := slices.Index(namesOf(reflect.ValueOf(list)), name); i >= 0 {
+		return &list[i]
+	}
+	return nil
+}
+
 // eachList calls visit for each of the top lists.
 func (c *Config) eachList(visit func(key string, list reflect.Value)) {
 	v := reflect.ValueOf(c).Elem()
@@ -77,27 +104,12 @@ func (c Config) only(wanted map[objectName]bool) Config {
 	return c
 }
 
-// equalsIn returns a function that finds the object of a list that equals another one. It returns nil if there is none.
-func equalsIn[T any](list []T) func(*T) *T {
-	name := func(v *T) string { return nameIn(reflect.ValueOf(v).Elem()) }
-	byName := make(map[string]*T, len(list))
-	for i := range list {
-		byName[name(&list[i])] = &list[i]
-	}
-	return func(v *T) *T {
-		if found := byName[name(v)]; found != nil && (identical(found, v) || reflect.DeepEqual(found, v)) {
-			return found
-		}
-		return nil
-	}
-}
-
 // sharedWith returns a copy of own that has the objects of others where they are equal.
 func sharedWith[T any](others, own []T) []T {
-	own, equal := slices.Clone(own), equalsIn(others)
-	for i := range own {
-		if other := equal(&own[i]); other != nil {
-			own[i] = *other
+	own = slices.Clone(own)
+	for i, at := range placesIn(others, own) {
+		if at >= 0 {
+			own[i] = others[at]
 		}
 	}
 	return own

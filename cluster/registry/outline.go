@@ -2,14 +2,13 @@ package registry
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"slices"
 )
 
 // outline is how a document is divided into the elements of its top lists, so that it can be
 // compared with another version without being parsed.
 type outline struct {
-	frame  [sha256.Size]byte // the hash of the lines outside of the pieces
+	frame  fingerprint // It covers the lines outside of the pieces.
 	pieces []piece
 }
 
@@ -17,7 +16,7 @@ type outline struct {
 type piece struct {
 	key      string // the key of the list
 	from, to int    // offsets in the body
-	sum      [sha256.Size]byte
+	sum      fingerprint
 }
 
 // body is the text of a document from its first key on, in UTF-8 and with the line ends of Unix.
@@ -51,7 +50,7 @@ func bodyOf(doc []byte) body {
 // block style. A text in quotes can mislead it, but not if readSimple can read the body.
 func outlineOf(doc []byte) (outline, bool) {
 	var o outline
-	frame := sha256.New()
+	var frame []byte
 	key, indent := "", -1
 	open := false // the last piece goes on
 	for at := 0; at < len(doc); {
@@ -86,12 +85,12 @@ func outlineOf(doc []byte) (outline, bool) {
 			key = "" // This is not a list in block style.
 		}
 		if !open {
-			frame.Write(line)
+			frame = append(frame, line...)
 		}
 		at = end
 	}
 	o.end(doc, len(doc))
-	frame.Sum(o.frame[:0])
+	o.frame = fingerprintOf(frame)
 	return o, true
 }
 
@@ -111,7 +110,7 @@ func (o *outline) end(doc []byte, at int) {
 	}
 	if p := &o.pieces[len(o.pieces)-1]; p.to == 0 {
 		p.to = at
-		p.sum = sha256.Sum256(doc[p.from:p.to])
+		p.sum = fingerprintOf(doc[p.from:p.to])
 	}
 }
 

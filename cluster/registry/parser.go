@@ -2,7 +2,6 @@ package registry
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"maps"
 	"reflect"
 	"slices"
@@ -20,13 +19,14 @@ type Parser struct {
 
 // accepted is a valid document, without its text.
 type accepted struct {
-	outline outline
+	outline  outline
+	children map[objectName]childNumbers
 	valid
 
 	anchors composer
 	// The body must stay the same up to its last anchor, since aliases depend on that part.
 	anchored    int
-	anchoredSum [sha256.Size]byte
+	anchoredSum fingerprint
 }
 
 // Parse does the same as ParseWith. The Config shares its unchanged objects with the last one.
@@ -44,15 +44,15 @@ func (p *Parser) Parse(open Opener, file string, doc []byte, refusals ...Refusal
 		}
 	}
 	// Whatever is unusual or wrong is left to parseWith, which knows the positions of all faults.
-	anchors := newComposer()
-	root, regular := readSimple(b, anchors)
+	anchors, children := newComposer(), map[objectName]childNumbers{}
+	root, regular := (&simple{composer: anchors, skipper: skipper{found: children}}).document(b)
 	if !regular || len(doc) < largeDocument {
 		root = node{}
 	}
 	config, states, err := parseWith(open, file, doc, root, refusals)
 	if err == nil && comparable && regular {
 		fixed := upToLastAnchor(b, anchors)
-		p.keep(&accepted{outline: is, valid: valid{config, states}, anchors: *anchors, anchored: len(fixed), anchoredSum: sha256.Sum256(fixed)})
+		p.keep(&accepted{outline: is, children: children, valid: valid{config, states}, anchors: *anchors, anchored: len(fixed), anchoredSum: fingerprintOf(fixed)})
 	}
 	return config, err
 }
@@ -93,11 +93,12 @@ func (a *accepted) follow(text []byte, is outline, open Opener, refusals []Refus
 	same := func(key string) bool {
 		return slices.EqualFunc(a.outline.of(key), is.of(key), func(a, b piece) bool { return a.sum == b.sum })
 	}
-	if is.frame != a.outline.frame || !same("vips") || !same("neighbors") || len(text) < a.anchored || sha256.Sum256(text[:a.anchored]) != a.anchoredSum {
+	if is.frame != a.outline.frame || !same("vips") || !same("neighbors") || len(text) < a.anchored || fingerprintOf(text[:a.anchored]) != a.anchoredSum {
 		return nil, false
 	}
 	r := reviser{before: a, next: *a, text: text, revision: revision{config: a.config}}
 	r.next.outline, r.next.anchors.anchors = is, maps.Clone(a.anchors.anchors)
+	r.next.children = maps.Clone(a.children)
 	ok := reviseList(&r, "certificates", certificateList) && reviseList(&r, "pools", poolList) && reviseList(&r, "listeners", listenerList)
 	if !ok {
 		return nil, false
@@ -124,18 +125,25 @@ func reviseList[T any](r *reviser, key string, of func(*Config) *[]T) bool {
 	if len(was) != len(old) || len(is) == 0 {
 		return false
 	}
-	places := make(map[[sha256.Size]byte]int, len(was))
+	places := make(map[fingerprint]int, len(was))
 	for i, p := range was {
 		places[p.sum] = i
 	}
+	maps.DeleteFunc(r.next.children, func(o objectName, _ childNumbers) bool { return o.list == key })
 	list := make([]T, len(is))
 	for i, p := range is {
 		if at, known := places[p.sum]; known {
 			list[i] = old[at]
+			if o := (objectName{key, nameAt(&old[at])}); r.before.children[o] != nil {
+				r.next.children[o] = r.before.children[o]
+			}
 			continue
 		}
-		one, ok := r.read(p)
-		if !ok || len(*of(&one.alone)) != 1 || !r.add(one) {
+		one, ok := readPiece(r, p, of, r.before.children)
+		if !ok { // Perhaps the old children need new checks.
+			one, ok = readPiece(r, p, of, nil)
+		}
+		if !ok || !r.add(one) {
 			return false
 		}
 		list[i] = (*of(&one.alone))[0]
@@ -144,22 +152,34 @@ func reviseList[T any](r *reviser, key string, of func(*Config) *[]T) bool {
 	return true
 }
 
-// read reads an object from its piece of the document.
-func (r *reviser) read(p piece) (one newObject, ok bool) {
-	c := &r.next.anchors
+// readPiece reads an object from its piece of the document, and skips the known children.
+func readPiece[T any](r *reviser, p piece, of func(*Config) *[]T, known map[objectName]childNumbers) (newObject, bool) {
+	s := simple{composer: &r.next.anchors, skipper: skipper{known: known, found: r.next.children}}
 	// The lines count from beyond the last anchor, so that a new anchor cannot have the position of an old one.
-	root, ok := readSimple(body{text: p.alone(r.text), above: MaxDocument}, c)
-	if !ok || p.from < r.next.anchored || len(c.anchors) > len(r.before.anchors.anchors) {
-		return one, false
+	root, ok := s.document(body{text: p.alone(r.text), above: MaxDocument})
+	if !ok || p.from < r.next.anchored || len(s.composer.anchors) > len(r.before.anchors.anchors) {
+		return newObject{}, false
 	}
-	return readObject(root)
+	var earlier *T
+	if names := root.pairs[0].value.names(); len(names) == 1 {
+		earlier = named(*of(&r.before.config), names[0])
+	}
+	return readObject(root, of, earlier)
 }
 
-// readObject reads a document that has only one object. It returns false if the whole document has to be read.
-func readObject(root node) (one newObject, ok bool) {
+// readObject reads a document that has only one object. earlier is the version of that object to which kept children
+// refer, or nil. It returns false if more has to be read.
+func readObject[T any](root node, of func(*Config) *[]T, earlier *T) (one newObject, ok bool) {
 	one.doc = newReader(root)
 	one.doc.fillIn = true
+	if earlier != nil {
+		one.doc.earlier = childrenOf(earlier)
+	}
 	one.doc.record("", root, reflect.ValueOf(&one.alone).Elem())
 	// The number of values that are left out is limited for the whole document.
-	return one, len(one.doc.faults) == 0 && len(one.doc.null) == 0
+	if len(one.doc.faults) > 0 || len(one.doc.null) > 0 || len(*of(&one.alone)) != 1 {
+		return one, false
+	}
+	one.places = one.doc.places
+	return one, one.places == nil || checksAlike(earlier, &(*of(&one.alone))[0])
 }

@@ -23,6 +23,9 @@ type reader struct {
 
 	asked   writtenRecord // the last result of certainly
 	askedAt string
+
+	earlier reflect.Value // Kept nodes stand for children of this list.
+	places  []int         // It has the index in earlier of each child, or -1. It is nil if none was kept.
 }
 
 func newReader(root node) *reader {
@@ -186,6 +189,14 @@ func (r *reader) list(path string, n node, to reflect.Value, f *field) {
 	}
 	all := reflect.MakeSlice(to.Type(), len(n.items), len(n.items))
 	for i, item := range n.items {
+		if item.kept > 0 && r.earlier.IsValid() {
+			if r.places == nil {
+				r.places = slices.Repeat([]int{-1}, len(n.items))
+			}
+			r.places[i] = int(item.kept - 1)
+			all.Index(i).Set(r.earlier.Index(r.places[i]))
+			continue
+		}
 		child := element(path, i)
 		if item.kind == nullKind {
 			r.wrong(child, item, "is empty: give it a value or remove it")

@@ -2,7 +2,6 @@ package registry
 
 import (
 	"reflect"
-	"slices"
 	"strings"
 	"sync/atomic"
 )
@@ -24,6 +23,9 @@ type revision struct {
 type newObject struct {
 	alone Config
 	doc   *reader // It is nil without a document.
+	// places has the index of each child in the valid version of the object, or -1 for a new child.
+	// If it is nil, all children need their checks.
+	places []int
 }
 
 func certificateList(c *Config) *[]Certificate { return &c.Certificates }
@@ -44,15 +46,15 @@ func (r *revision) check(before valid, open Opener, refusals []Refusals) (valid,
 	c := newChecker(r.config, nil, open)
 	c.states = before.states // An expression that has gone still counts, until a check of the whole.
 	for _, one := range r.added {
-		c.doc = one.doc
+		c.doc, c.places = one.doc, one.places
 		c.objects(one.alone)
 		c.forwarding(one.alone)
 	}
-	c.doc = nil
+	c.doc, c.places = nil, nil
 	ok := len(c.faults) == 0 && r.namesFit(before.config, c) && r.secretsOpen(open)
 	if ok {
 		c.together(r.config)
-		ok = len(c.faults) == 0 && len(refused(r.part(), refusals)) == 0
+		ok = len(c.faults) == 0 && len(refused(r.part(before.config), refusals)) == 0
 	}
 	return valid{r.config, c.states}, ok
 }
@@ -90,48 +92,11 @@ func (r *revision) secretsOpen(open Opener) bool {
 	return err == nil
 }
 
-// part returns the part of the configuration in which the new objects could make a node refuse it. Refusals must not
-// depend on anything else. The part has the settings, these objects, and all objects to which they refer:
-//
-//   - the new objects, and those that use a new certificate;
-//   - the neighbors and the listeners of the same VIP, if a listener is new, since they may need its port;
-//   - all listeners with dataplane kernel, if one of them or its pool is new, since they share the kernel's tables.
-func (r *revision) part() Config {
-	all, wanted, vips, certificates := r.config, map[objectName]bool{}, map[string]bool{}, false
-	for _, one := range r.added {
-		one.alone.eachObject(func(o objectName, _ reflect.Value) { wanted[o] = true })
-		for _, l := range one.alone.Listeners {
-			vips[l.VIP] = true
-		}
-		certificates = certificates || len(one.alone.Certificates) > 0
-	}
-	kernel := slices.ContainsFunc(all.Listeners, func(l Listener) bool {
-		return l.Dataplane == DataplaneKernel && (wanted[objectName{"listeners", l.Name}] || wanted[objectName{"pools", l.Pool}])
-	})
-	for _, l := range all.Listeners {
-		if vips[l.VIP] || kernel && l.Dataplane == DataplaneKernel {
-			wanted[objectName{"listeners", l.Name}] = true
-		}
-	}
-	all.eachObject(func(o objectName, v reflect.Value) {
-		if o.list == "neighbors" && len(vips) > 0 {
-			wanted[o] = true
-		} else if certificates {
-			references(v, "", func(to objectName) {
-				if to.list == "certificates" && wanted[to] {
-					wanted[o] = true
-				}
-			})
-		}
-	})
-	return all.only(wanted)
-}
-
 // Validator checks one configuration after the other. Like a Parser, it checks
 // only what differs from the last valid one. The zero Validator is ready for use, by any number of goroutines.
 type Validator struct {
-	last   atomic.Pointer[valid]
-	edited atomic.Pointer[sized] // This is the last result of Edit.
+	last     atomic.Pointer[valid]
+	measured atomic.Pointer[sized] // Edit computes the next size from this one.
 }
 
 // Validate returns the faults of a configuration, which must not be changed afterwards. It opens sealed keys to check
@@ -142,12 +107,15 @@ func (v *Validator) Validate(c Config, open Opener, refusals ...Refusals) Faults
 }
 
 // Follow takes over what a Parser has just checked, so that the next call need not check it again. c must be the
-// Parser's result, whose secrets may have been sealed since.
-func (v *Validator) Follow(p *Parser, c Config) {
+// Parser's result, whose secrets may have been sealed since. size is that of its document.
+func (v *Validator) Follow(p *Parser, c Config, size Size) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if last := p.last; last != nil && sameList(last.config.Listeners, c.Listeners) && sameList(last.config.Pools, c.Pools) {
 		v.last.Store(&valid{c, last.states})
+		if size.rough = true; last.anchors.added == 0 { // Aliases can make a document many times shorter.
+			v.measured.Store(&sized{c, size})
+		}
 	}
 }
 
@@ -176,13 +144,17 @@ func (v *Validator) validate(c Config, open Opener, refusals []Refusals) (valid,
 
 // addNew notes the objects of one list that an earlier configuration lacks. It returns false if there are too many.
 func addNew[T any](r *revision, before Config, of func(*Config) *[]T) bool {
-	is, was := *of(&r.config), equalsIn(*of(&before))
-	for i := range is {
-		if was(&is[i]) == nil {
-			var one newObject
-			if *of(&one.alone) = is[i : i+1]; !r.add(one) {
-				return false
-			}
+	is, was := *of(&r.config), *of(&before)
+	for i, at := range placesIn(was, is) {
+		if at >= 0 {
+			continue
+		}
+		var one newObject
+		if old := named(was, nameAt(&is[i])); old != nil && isLarge(old) && checksAlike(old, &is[i]) {
+			one.places = childPlaces(old, &is[i])
+		}
+		if *of(&one.alone) = is[i : i+1]; !r.add(one) {
+			return false
 		}
 	}
 	return true

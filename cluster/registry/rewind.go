@@ -16,6 +16,9 @@ func NewRewind(c Config) *Rewind {
 // Back goes back by one patch. It returns the parts of the two configurations in which they differ, or
 // more, so that Diff finds the same changes in them.
 func (r *Rewind) Back(p Patch) (before, after Config, err error) {
+	if p, err = p.whole(r.now); err != nil {
+		return Config{}, Config{}, err
+	}
 	before.Steering, before.History, before.Registry, before.AccessLog, before.Tracing = p.Objects.Steering, p.Objects.History, p.Objects.Registry, p.Objects.AccessLog, p.Objects.Tracing
 	after.Steering, after.History, after.Registry, after.AccessLog, after.Tracing = r.now.Steering, r.now.History, r.now.Registry, r.now.AccessLog, r.now.Tracing
 	r.now.Steering, r.now.History, r.now.Registry, r.now.AccessLog, r.now.Tracing = before.Steering, before.History, before.Registry, before.AccessLog, before.Tracing

@@ -134,7 +134,7 @@ type ErrorPool struct {
 }
 
 // sidePools returns the names of the pools that get requests besides those of Pool and Split.
-func (r Route) sidePools() []string {
+func (r *Route) sidePools() []string {
 	var names []string
 	if r.Mirror != nil {
 		names = append(names, r.Mirror.Pool)

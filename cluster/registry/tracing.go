@@ -135,8 +135,8 @@ func (c *checker) untraced(cfg Config) {
 		if l.Tracing != nil {
 			c.add(element("listeners", i)+".tracing", why)
 		}
-		for j, r := range l.Routes {
-			if r.Tracing != nil {
+		for j := range l.Routes {
+			if l.Routes[j].Tracing != nil {
 				c.add(element(element("listeners", i)+".routes", j)+".tracing", why)
 			}
 		}

@@ -155,7 +155,7 @@ func (c *checker) minHealthy(cfg Config) {
 	told := map[int]bool{}
 	for _, l := range cfg.Listeners {
 		i, known := c.known["vips"][l.VIP]
-		if !known || told[i] {
+		if !known || told[i] || cfg.VIPs[i].MinHealthy == 0 {
 			continue
 		}
 		for _, name := range l.Pools() {

@@ -48,8 +48,10 @@ func (c *checker) listener(p string, l Listener) {
 	c.auth(p+".auth", l.Auth)
 	c.certificateAuth(p, l)
 	c.waf(p+".waf", l.WAF)
-	for i, r := range l.Routes {
-		c.route(element(p+".routes", i), r, l.PathNormalization)
+	for i := range l.Routes {
+		if !c.passed(i) { // checksAlike must compare each setting that the check of a route depends on.
+			c.route(element(p+".routes", i), l.Routes[i], l.PathNormalization)
+		}
 	}
 }
 

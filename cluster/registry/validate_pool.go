@@ -26,6 +26,9 @@ func (c *checker) pool(p string, o Pool) {
 	}
 	if o.HealthCheck == nil && c.sure(p+".health_check") {
 		for i, s := range o.Servers {
+			if c.passed(i) {
+				continue
+			}
 			if s.Unchecked {
 				c.useless(element(p+".servers", i), s, "health_check only", "unchecked")
 			}
@@ -47,20 +50,17 @@ func (c *checker) pool(p string, o Pool) {
 }
 
 func (c *checker) servers(path string, servers []Server) {
-	owners := map[Endpoint]string{}
+	owners := make(map[Endpoint]string, len(servers))
 	for i, s := range servers {
-		p := element(path, i)
 		if s.CheckAddress.IsValid() || s.CheckHost != "" {
-			c.checkAddress(p, s)
+			c.checkAddress(element(path, i), s)
 		}
-		if notServerAddress(string(s.Address)) != "" {
-			continue
+		switch other, taken := owners[s.Address]; {
+		case !taken:
+			owners[s.Address] = s.Name
+		case notServerAddress(string(s.Address)) == "":
+			c.add(element(path, i)+".address", "%s is the address of server %s already", s.Address, quote(other))
 		}
-		if other, ok := owners[s.Address]; ok {
-			c.add(p+".address", "%s is the address of server %s already", s.Address, quote(other))
-			continue
-		}
-		owners[s.Address] = s.Name
 	}
 }
 

@@ -47,12 +47,7 @@ func (s *simple) byLibrary(from bookmark, isPair bool) node {
 		return node{}
 	}
 	s.cursor, s.composer.added = from.cursor, from.added
-	for s.nextLine() {
-		if s.column < from.column || s.column == from.column && (!isPair || !s.sees("-")) {
-			break
-		}
-	}
-	entry := from.tail[from.column : len(from.tail)-len(s.tail)]
+	entry := s.skipEntry(from, isPair)[from.column:]
 	if s.broken = s.passed > s.most || dependsOnContext(entry); s.broken {
 		return node{}
 	}
@@ -81,6 +76,16 @@ func (s *simple) byLibrary(from bookmark, isPair bool) node {
 	}
 	root.pairs = root.pairs[:1]
 	return root
+}
+
+// skipEntry goes from the first line of an entry to the line after it, and returns the lines of the entry.
+func (s *simple) skipEntry(from bookmark, isPair bool) []byte {
+	for s.nextLine() {
+		if s.column < from.column || s.column == from.column && (!isPair || !s.sees("-")) {
+			break
+		}
+	}
+	return from.tail[:len(from.tail)-len(s.tail)]
 }
 
 // dependsOnContext reports whether the library (goccy/go-yaml v1.19.2) may read an entry differently when it is alone.

@@ -26,6 +26,8 @@ const (
 // simple reads the simplest forms of YAML.
 type simple struct {
 	cursor
+	skipper
+	section  string // This is the present top key.
 	depth    int
 	spare    []byte // memory in which texts are put together
 	pairs    pairStack
@@ -96,7 +98,7 @@ func (s *simple) block() (n node, ok bool) {
 	}
 	defer func() { s.depth-- }()
 	if s.sees("- ") {
-		return s.list()
+		return s.list(s.item)
 	}
 	return s.mapping()
 }
@@ -111,7 +113,7 @@ func (s *simple) mapping() (node, bool) {
 		case !ok:
 		case s.atEnd():
 			if ok = s.nextLine() && (s.column > indent || s.column == indent && s.sees("- ")); ok {
-				p.value, ok = s.block()
+				p.value, ok = s.blockOf(p.key, s.pairs[outer:])
 			}
 		case s.sees(" |"):
 			p.value, ok = s.literal(indent)
@@ -139,20 +141,14 @@ func (s *simple) atEnd() bool {
 	return len(rest) == 0 || spaces > 0 && spaces < len(rest) && rest[spaces] == '#'
 }
 
-func (s *simple) list() (node, bool) {
+func (s *simple) list(read func(bookmark) (node, bool)) (node, bool) {
 	n, indent := node{kind: listKind, at: s.at()}, s.column
 	var few [64]node // on the stack, so that most lists are allocated only once
 	items := few[:0]
 	for from := s.mark(); s.column == indent && s.take("- "); from = s.mark() {
-		read := s.restOfLine
-		if end := s.wordEnd(); end < len(s.text) && s.text[end] == ':' && (end+1 == len(s.text) || s.text[end+1] == ' ') {
-			read = s.block
-		}
-		item, ok := read()
-		if !ok || s.column > indent {
-			if item, ok = s.itemByLibrary(from); !ok {
-				return n, false
-			}
+		item, ok := read(from)
+		if !ok {
+			return n, false
 		}
 		if len(items) == cap(items) {
 			items = slices.Grow(items, 2*len(items)) // append would copy a long list many times.
@@ -161,6 +157,18 @@ func (s *simple) list() (node, bool) {
 	}
 	n.items = append(n.items, items...)
 	return n, s.column < indent || !s.sees("-")
+}
+
+// item reads an item of a list, after its dash.
+func (s *simple) item(from bookmark) (node, bool) {
+	read := s.restOfLine
+	if end := s.wordEnd(); end < len(s.text) && s.text[end] == ':' && (end+1 == len(s.text) || s.text[end+1] == ' ') {
+		read = s.block
+	}
+	if item, ok := read(); ok && s.column <= from.column {
+		return item, true
+	}
+	return s.itemByLibrary(from)
 }
 
 // restOfLine reads a value with which its line ends. The caller refuses a next line that would continue it.

@@ -34,6 +34,9 @@ func sizedCases() []benchCase {
 		{operation: "weight", unit: "changes", most: 100 * time.Millisecond, tail: 100 * time.Millisecond, peak: 250e6},
 		{operation: "set", unit: "changes", most: 100 * time.Millisecond, tail: 100 * time.Millisecond, peak: 250e6},
 		{operation: "add-server", unit: "changes"},
+		{operation: "dense-change", unit: "changes"},
+		{operation: "dense-set", unit: "changes"},
+		{operation: "dense-route", unit: "changes"},
 		{operation: "diff", unit: "commands", most: 300 * time.Millisecond, within: 300 * time.Millisecond},
 		{operation: "status", unit: "commands", most: 300 * time.Millisecond, within: 300 * time.Millisecond},
 		{operation: "get", unit: "commands", most: 300 * time.Millisecond, within: 300 * time.Millisecond},
@@ -85,6 +88,9 @@ var operations = map[string]operation{
 	"weight":         {prepare: (*sized).applyWhole, run: (*sized).overrideWeight, times: 20},
 	"set":            {prepare: (*sized).applyWhole, run: (*sized).setWeight, times: 20},
 	"add-server":     {prepare: (*sized).applyWhole, run: (*sized).addServer, times: 20},
+	"dense-change":   {prepare: (*sized).applyDense, run: (*sized).changeServer, times: 20},
+	"dense-set":      {prepare: (*sized).applyDense, run: (*sized).setWeight, times: 20},
+	"dense-route":    {prepare: (*sized).applyDense, run: (*sized).changeRoute, times: 20},
 	"diff":           {prepare: (*sized).applyWhole, run: (*sized).diff, times: 5},
 	"status":         {prepare: (*sized).applyWhole, run: func(s *sized) error { return s.command("status") }, times: 5},
 	"get":            {prepare: (*sized).applyWhole, run: func(s *sized) error { return s.command("get", "-o", "yaml") }, times: 5},
@@ -123,6 +129,12 @@ func (s *sized) idle(p *Process) (time.Duration, error) {
 
 func (s *sized) applyWhole() error { return s.apply(s.document) }
 
+// applyDense puts all routes into one listener, and all servers into one pool.
+func (s *sized) applyDense() error {
+	s.document, s.pools = large.Dense(s.pools), 1
+	return s.applyWhole()
+}
+
 // applyKeepAlive lets the health checks keep their connections. None of these is old enough to be replaced during a turn.
 func (s *sized) applyKeepAlive() error {
 	return s.apply(bytes.ReplaceAll(s.document, []byte("health_check: {"), []byte("health_check: {keep_alive: 5m, ")))
@@ -136,6 +148,10 @@ func (s *sized) addPool() error {
 
 func (s *sized) changeServer() error {
 	return s.apply(large.WithWeight(s.document, s.pools, s.nextWeight()))
+}
+
+func (s *sized) changeRoute() error {
+	return s.apply(large.WithPath(s.document, fmt.Sprint("/new", s.nextWeight())))
 }
 
 func (s *sized) nextWeight() int {

@@ -175,15 +175,30 @@ func (p *Pool) Update(spec Spec) {
 		address        netip.AddrPort
 	}
 	old := p.view.Load()
-	known := make(map[identity]*Server, len(old.members))
-	for _, m := range old.members {
-		known[identity{m.ID, m.Name, m.Host, m.Address}] = m.Server
+	// Most servers keep their places in the list. Only the others have to be searched.
+	stays := func(i int) bool {
+		if i >= len(old.members) || i >= len(spec.Servers) {
+			return false
+		}
+		m, s := &old.members[i], &spec.Servers[i]
+		return identity{m.ID, m.Name, m.Host, m.Address} == identity{s.ID, s.Name, s.Host, s.Address}
+	}
+	known := map[identity]*Server{}
+	for i, m := range old.members {
+		if !stays(i) {
+			known[identity{m.ID, m.Name, m.Host, m.Address}] = m.Server
+		}
 	}
 	members := make([]Member, 0, len(spec.Servers))
-	for _, s := range spec.Servers {
-		id := identity{s.ID, s.Name, s.Host, s.Address}
-		server := known[id]
-		delete(known, id)
+	for i, s := range spec.Servers {
+		var server *Server
+		if stays(i) {
+			server = old.members[i].Server
+		} else {
+			id := identity{s.ID, s.Name, s.Host, s.Address}
+			server = known[id]
+			delete(known, id)
+		}
 		if server == nil {
 			server = newServer(s)
 			server.machine = health.New(spec.Health.Fall, spec.Health.Rise)

@@ -42,6 +42,13 @@ func NewStore(now func() time.Time) *Store {
 	return s
 }
 
+// Clone returns another store with the same certificates. Its Load need not parse these again.
+func (s *Store) Clone() *Store {
+	clone := &Store{now: s.now}
+	clone.snapshot.Store(s.snapshot.Load())
+	return clone
+}
+
 // Load replaces all certificates. If there are faults, it changes nothing and returns all of them, each as a
 // *policy.Fault with a path such as certificates[2].key. Warnings are in the order of the certificates. Load
 // keeps the certificates' data, which must not be changed afterwards.

@@ -36,9 +36,15 @@ const (
 // in proportion. All certificates have the same key, since creating keys takes most of the
 // time. The servers are addresses of the loopback interface, so that one process can stand for
 // all of them. Node n1 speaks with the neighbors.
-func Document(pools int) []byte {
+func Document(pools int) []byte { return document(pools, share, 1) }
+
+// Dense returns a configuration with the same routes, certificates and servers as Document, but in one listener and one pool.
+func Dense(pools int) []byte { return document(pools, pools, pools) }
+
+// document writes a configuration with a number of hosts, of which several may have the same listener or pool.
+func document(hosts, perListener, perPool int) []byte {
 	var b bytes.Buffer
-	groups := (pools + share - 1) / share
+	groups := (hosts + share - 1) / share
 	b.WriteString("vips:\n")
 	for i := range groups {
 		fmt.Fprintf(&b, "  - {name: vip%d, addresses: [198.18.%d.%d]}\n", i, i/250, i%250+1)
@@ -47,25 +53,28 @@ func Document(pools int) []byte {
 	for i := range groups {
 		fmt.Fprintf(&b, "  - {name: router%d, address: 127.2.%d.%d, asn: 65000, local_asn: 65010, nodes: [n1]}\n", i, i/250, i%250+1)
 	}
-	writeCertificates(&b, pools)
+	writeCertificates(&b, hosts)
 	b.WriteString("listeners:\n")
-	for i := range groups {
-		mine := make([]string, 0, share)
-		for p := i * share; p < min(pools, (i+1)*share); p++ {
-			mine = append(mine, fmt.Sprintf("cert%d", p))
+	for i := 0; i*perListener < hosts; i++ {
+		from, to := i*perListener, min(hosts, (i+1)*perListener)
+		var mine []string
+		for h := from; h < to; h++ {
+			mine = append(mine, fmt.Sprintf("cert%d", h))
 		}
 		fmt.Fprintf(&b, "  - name: web%d\n    vip: vip%d\n    port: 443\n    protocol: https\n    tls: {certificates: [%s]}\n    routes:\n", i, i, strings.Join(mine, ", "))
-		for p := i * share; p < min(pools, (i+1)*share); p++ {
+		for h := from; h < to; h++ {
 			for r := range each {
-				fmt.Fprintf(&b, "      - {name: route%d-%d, host: host%d.example.com, path: /service/%d, pool: pool%d}\n", p, r, p, r, p)
+				fmt.Fprintf(&b, "      - {name: route%d-%d, host: host%d.example.com, path: /service/%d, pool: pool%d}\n", h, r, h, r, h/perPool)
 			}
 		}
 	}
 	b.WriteString("pools:\n")
-	for p := range pools {
-		fmt.Fprintf(&b, "  - name: pool%d\n    health_check: {http: /healthz, interval: 2s}\n    servers:\n", p)
+	for h := range hosts {
+		if h%perPool == 0 {
+			fmt.Fprintf(&b, "  - name: pool%d\n    health_check: {http: /healthz, interval: 2s}\n    servers:\n", h/perPool)
+		}
 		for s := range each {
-			fmt.Fprintf(&b, "      - {name: s%d, address: %q, weight: 1}\n", s, Server(p, s))
+			fmt.Fprintf(&b, "      - {name: s%d, address: %q, weight: 1}\n", h%perPool*each+s, Server(h, s))
 		}
 	}
 	return b.Bytes()
@@ -89,6 +98,11 @@ func WithWeight(document []byte, pools, weight int) []byte {
 	head, rest, _ := bytes.Cut(document, fmt.Appendf(nil, "  - name: pool%d\n", pools/2))
 	changed := bytes.Replace(rest, []byte("weight: 1}"), fmt.Appendf(nil, "weight: %d}", weight), 1)
 	return append(fmt.Appendf(bytes.Clone(head), "  - name: pool%d\n", pools/2), changed...)
+}
+
+// WithPath returns a document of this package in which the first route has another path.
+func WithPath(document []byte, path string) []byte {
+	return bytes.Replace(document, []byte("path: /service/0,"), []byte("path: "+path+","), 1)
 }
 
 func writeCertificates(b *bytes.Buffer, count int) {

@@ -98,7 +98,7 @@ func (d *draft) add(i int, r Rule) {
 			h = &hostDraft{}
 			d.hosts[name] = h
 		}
-		entries := h.place(r)
+		entries := h.place(key)
 		for _, c := range conditions {
 			*entries = append(*entries, entry{condition: c, rule: int32(i)})
 		}
@@ -106,24 +106,24 @@ func (d *draft) add(i int, r Rule) {
 }
 
 // place returns the list to which the entries of a rule belong.
-func (h *hostDraft) place(r Rule) *[]entry {
-	switch {
-	case r.Path == "":
+func (h *hostDraft) place(key ruleKey) *[]entry {
+	switch key.kind {
+	case noPath:
 		return &h.rest
-	case r.PathKind == Regex:
-		i, known := h.byRegex[r.Path]
+	case Regex:
+		i, known := h.byRegex[key.path]
 		if !known {
 			if i = len(h.regexes); i == 0 {
 				h.byRegex = map[string]int{}
 			}
-			h.byRegex[r.Path] = i
-			h.regexes = append(h.regexes, patternDraft{regex: r.Path})
+			h.byRegex[key.path] = i
+			h.regexes = append(h.regexes, patternDraft{regex: key.path})
 		}
 		return &h.regexes[i].entries
 	}
 	n := &h.tree
-	if path := rulePath(r); path != "" {
-		for segment := range strings.SplitSeq(path[1:], "/") {
+	if key.path != "" {
+		for segment := range strings.SplitSeq(key.path[1:], "/") {
 			child := n.children[segment]
 			if child == nil {
 				child = &nodeDraft{}
@@ -135,7 +135,7 @@ func (h *hostDraft) place(r Rule) *[]entry {
 			n = child
 		}
 	}
-	if r.PathKind == Exact {
+	if key.kind == Exact {
 		return &n.exact
 	}
 	return &n.prefix
@@ -144,7 +144,7 @@ func (h *hostDraft) place(r Rule) *[]entry {
 // rulePath returns the normal form of a rule's path. Prefixes have no slash at
 // the end, so the prefix that matches every path is empty.
 func rulePath(r Rule) string {
-	path, _ := normalise(nil, []byte(r.Path), strict)
+	path, _ := normalise(make([]byte, 0, 128), []byte(r.Path), strict)
 	if r.PathKind != Exact {
 		return strings.TrimSuffix(string(path), "/")
 	}
@@ -177,6 +177,9 @@ func (d *draft) checkShadowed() {
 	}
 }
 
+// noPath is the kind in the key of a rule without a path.
+const noPath PathKind = "none"
+
 // ruleKey has the conditions of a rule at one host, in a canonical form.
 type ruleKey struct {
 	kind                   PathKind
@@ -188,7 +191,7 @@ func (r Rule) key() ruleKey {
 	kind, path := r.PathKind, r.Path
 	switch {
 	case path == "":
-		kind = "none"
+		kind = noPath
 	case kind != Regex:
 		if kind == "" {
 			kind = Prefix
@@ -303,6 +306,9 @@ func (l *layout) addWildcard(domain string, number uint32) {
 func (l *layout) addNode(d *nodeDraft, up uint32) uint32 {
 	number := uint32(len(l.t.nodes))
 	l.t.nodes = append(l.t.nodes, node{up: up, inner: len(d.children) > 0, exact: l.list(d.exact), prefix: l.list(d.prefix)})
+	if len(d.children) == 0 {
+		return number
+	}
 	if len(d.prefix) > 0 {
 		up = number
 	}
