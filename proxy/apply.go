@@ -1,13 +1,11 @@
 package proxy
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"net/netip"
 	"slices"
 	"sync/atomic"
-	"unsafe"
 
 	"github.com/pharos-lb/pharos/proxy/l4"
 	"github.com/pharos-lb/pharos/proxy/listener"
@@ -142,44 +140,6 @@ func (p *Proxy) build(whole Config) (made parts, err error) {
 	}
 	made.bindings, err = p.prepare(whole)
 	return made, err
-}
-
-// changedParts returns a configuration without the listeners and pools that are, in memory, the
-// same ones as in the served configuration. With thousands of routes and servers, it takes most of
-// the time of a change to make all of them anew.
-func (p *Proxy) changedParts(config Config) Config {
-	old := p.state.config
-	sameCertificate := func(a, b tls.Certificate) bool { return same(&a, &b) }
-	if !slices.EqualFunc(old.Certificates, config.Certificates, sameCertificate) ||
-		!slices.Equal(old.TicketKeys, config.TicketKeys) || !slices.Equal(old.CookieKeys, config.CookieKeys) {
-		return config // any part may use them
-	}
-	config.Listeners = changedIn(old.Listeners, config.Listeners, func(l *Listener) string { return l.Name })
-	config.Pools = changedIn(old.Pools, config.Pools, func(p *Pool) string { return p.Name })
-	return config
-}
-
-// changedIn returns the elements of a list that are not in the list before. Elements are
-// identified by their names.
-func changedIn[T any](before, now []T, name func(*T) string) []T {
-	known := make(map[string]*T, len(before))
-	for i := range before {
-		known[name(&before[i])] = &before[i]
-	}
-	var changed []T
-	for i := range now {
-		if old := known[name(&now[i])]; old == nil || !same(old, &now[i]) {
-			changed = append(changed, now[i])
-		}
-	}
-	return changed
-}
-
-// same reports whether two values have the same bytes, and so share all that they refer to. What
-// they refer to is not compared, since some of it may be in use.
-func same[T any](a, b *T) bool {
-	size := unsafe.Sizeof(*a)
-	return bytes.Equal(unsafe.Slice((*byte)(unsafe.Pointer(a)), size), unsafe.Slice((*byte)(unsafe.Pointer(b)), size))
 }
 
 // parts reports whether a listener that changes to next parts with the connections that it has: they speak

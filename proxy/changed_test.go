@@ -1,0 +1,40 @@
+package proxy
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/pharos-lb/pharos/proxy/tls"
+)
+
+func TestANewCertificateRebuildsOnlyItsUsers(t *testing.T) {
+	a, b := &tls.ClientConfig{Certificate: "a"}, &tls.ClientConfig{Certificate: "b"}
+	var p Proxy
+	p.state.config = Config{
+		Certificates: []tls.Certificate{{Name: "a"}, {Name: "b"}},
+		Listeners: []Listener{
+			{Name: "listener", TLS: &tls.ServerConfig{Certificates: []string{"b", "a"}}},
+			{Name: "other", TLS: &tls.ServerConfig{Certificates: []string{"b"}}},
+			{Name: "plain"},
+		},
+		Pools: []Pool{
+			{Name: "pool", TLS: a}, {Name: "check", CheckTLS: a}, {Name: "server", Servers: []Server{{}, {Connection: &Connection{TLS: a}}}}, {Name: "other", TLS: b},
+		},
+	}
+	kept := p.state.config.Certificates[1]
+	for name, certificates := range map[string][]tls.Certificate{"renewed": {{Name: "a", Chain: []byte("new")}, kept}, "removed": {kept}} {
+		next := p.state.config
+		next.Certificates = certificates
+		changed := p.changedParts(next)
+		var got []string
+		for _, l := range changed.Listeners {
+			got = append(got, l.Name)
+		}
+		for _, pool := range changed.Pools {
+			got = append(got, pool.Name)
+		}
+		if want := []string{"listener", "pool", "check", "server"}; !slices.Equal(got, want) {
+			t.Errorf("%s: the changed parts are %v, want %v", name, got, want)
+		}
+	}
+}
