@@ -189,7 +189,8 @@ func (s *Server) parse(ctx context.Context, file string, document []byte) (regis
 	case err != nil:
 		return registry.Config{}, status.Error(codes.InvalidArgument, err.Error())
 	}
-	config = s.identity.SealLike(s.cluster.State().Snapshot.Config, config)
+	present := s.cluster.State().Snapshot.Config
+	config = s.identity.SealLike(present, config).Sharing(present)
 	s.checked.Store(&config)
 	s.validator.Follow(&s.parser, config, size)
 	return config, nil

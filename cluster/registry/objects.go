@@ -104,13 +104,26 @@ func (c Config) only(wanted map[objectName]bool) Config {
 	return c
 }
 
-// sharedWith returns a copy of own that has the objects of others where they are equal.
+// Sharing returns an equal configuration that has the objects of another one where they are equal. That saves memory,
+// and makes comparisons of the two quick.
+func (c Config) Sharing(other Config) Config {
+	c.VIPs, c.Neighbors = sharedWith(other.VIPs, c.VIPs), sharedWith(other.Neighbors, c.Neighbors)
+	c.Certificates = sharedWith(other.Certificates, c.Certificates)
+	c.Listeners, c.Pools = sharedWith(other.Listeners, c.Listeners), sharedWith(other.Pools, c.Pools)
+	return c
+}
+
+// sharedWith returns own with the objects of others where they are equal. It makes a copy only if it has to replace one.
 func sharedWith[T any](others, own []T) []T {
-	own = slices.Clone(own)
+	shared := own
 	for i, at := range placesIn(others, own) {
-		if at >= 0 {
-			own[i] = others[at]
+		if at < 0 || identical(&own[i], &others[at]) {
+			continue
 		}
+		if sameList(shared, own) {
+			shared = slices.Clone(own)
+		}
+		shared[i] = others[at]
 	}
-	return own
+	return shared
 }

@@ -76,6 +76,9 @@ func outlineOf(doc []byte) (outline, bool) {
 			o.end(doc, at)
 			key, indent, open = "", -1, false
 			name, rest, _ := bytes.Cut(text, []byte(":"))
+			if len(name) > 2 && name[0] == '"' && name[len(name)-1] == '"' {
+				name = name[1 : len(name)-1]
+			}
 			if rest = bytes.TrimLeft(rest, " "); isList(string(name)) && (len(rest) == 0 || rest[0] == '#') {
 				key = string(name)
 			}

@@ -13,8 +13,9 @@ import (
 // reads and checks these alone. With 10,000 servers, this takes milliseconds instead of a
 // second. The zero Parser is ready for use, by any number of goroutines.
 type Parser struct {
-	mu   sync.Mutex
-	last *accepted // nil: no document that can be compared with the next
+	mu    sync.Mutex
+	state Config    // See Share.
+	last  *accepted // nil: no document that can be compared with the next
 }
 
 // accepted is a valid document, without its text.
@@ -25,20 +26,27 @@ type accepted struct {
 
 	anchors composer
 	// The body must stay the same up to its last anchor, since aliases depend on that part.
-	anchored    int
-	anchoredSum fingerprint
+	anchored     int
+	anchoredSum  fingerprint
+	anchorValues fingerprint // It also covers the lines after the last anchor that may belong to its value.
 }
 
 // Parse does the same as ParseWith. The Config shares its unchanged objects with the last one.
 // The refusals may get only a part of the configuration: see revision.part.
 func (p *Parser) Parse(open Opener, file string, doc []byte, refusals ...Refusals) (Config, error) {
-	p.mu.Lock()
-	last := p.last
-	p.mu.Unlock()
 	b := bodyOf(doc)
+	if blocks, ok := jsonAsBlocks(b.text); ok {
+		if config, err := p.Parse(open, file, blocks, refusals...); err == nil {
+			return config, nil
+		}
+	}
+	p.mu.Lock()
+	last, state := p.last, p.state
+	p.mu.Unlock()
 	is, comparable := outlineOf(b.text)
 	if comparable && last != nil {
 		if next, ok := last.follow(b.text, is, open, refusals); ok {
+			next.config = next.config.Sharing(state)
 			p.keep(next)
 			return next.config, nil
 		}
@@ -50,9 +58,13 @@ func (p *Parser) Parse(open Opener, file string, doc []byte, refusals ...Refusal
 		root = node{}
 	}
 	config, states, err := parseWith(open, file, doc, root, refusals)
+	config = config.Sharing(state)
 	if err == nil && comparable && regular {
 		fixed := upToLastAnchor(b, anchors)
-		p.keep(&accepted{outline: is, children: children, valid: valid{config, states}, anchors: *anchors, anchored: len(fixed), anchoredSum: fingerprintOf(fixed)})
+		p.keep(&accepted{
+			outline: is, children: children, valid: valid{config, states},
+			anchors: *anchors, anchored: len(fixed), anchoredSum: fingerprintOf(fixed), anchorValues: fingerprintOf(upToNextKey(b.text, len(fixed))),
+		})
 	}
 	return config, err
 }
@@ -69,14 +81,14 @@ func upToLastAnchor(b body, c *composer) []byte {
 	return b.text[:len(b.text)-len(rest)]
 }
 
-// Share makes the Parser use the listeners and pools of c in place of its own equal ones. A follower reads its state from
+// Share makes the Parser use the objects of c in place of its own equal ones. A follower reads its state from
 // the log, so it would otherwise have everything twice, and Diff would have to compare every field.
 func (p *Parser) Share(c Config) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.last != nil {
+	if p.state = c; p.last != nil {
 		next := *p.last
-		next.config.Listeners, next.config.Pools = sharedWith(c.Listeners, next.config.Listeners), sharedWith(c.Pools, next.config.Pools)
+		next.config = next.config.Sharing(c)
 		p.last = &next
 	}
 }
@@ -87,23 +99,27 @@ func (p *Parser) keep(a *accepted) {
 	p.last = a
 }
 
-// follow reads a body that differs from the accepted one only in some objects. It
-// returns false if there are other differences, or if anything is wrong.
+// follow reads a body that differs from the accepted one in some places. It returns false if the differences
+// are too many or concern an anchor, or if anything is wrong.
 func (a *accepted) follow(text []byte, is outline, open Opener, refusals []Refusals) (*accepted, bool) {
 	same := func(key string) bool {
 		return slices.EqualFunc(a.outline.of(key), is.of(key), func(a, b piece) bool { return a.sum == b.sum })
 	}
-	if is.frame != a.outline.frame || !same("vips") || !same("neighbors") || len(text) < a.anchored || fingerprintOf(text[:a.anchored]) != a.anchoredSum {
+	if len(text) < a.anchored || fingerprintOf(text[:a.anchored]) != a.anchoredSum {
 		return nil, false
 	}
 	r := reviser{before: a, next: *a, text: text, revision: revision{config: a.config}}
 	r.next.outline, r.next.anchors.anchors = is, maps.Clone(a.anchors.anchors)
 	r.next.children = maps.Clone(a.children)
+	if (is.frame != a.outline.frame || !same("vips") || !same("neighbors")) && !r.readFrame() {
+		return nil, false
+	}
 	ok := reviseList(&r, "certificates", certificateList) && reviseList(&r, "pools", poolList) && reviseList(&r, "listeners", listenerList)
 	if !ok {
 		return nil, false
 	}
 	next := r.next
+	next.anchorValues = fingerprintOf(upToNextKey(text, a.anchored))
 	next.valid, ok = r.check(a.valid, open, refusals)
 	return &next, ok
 }

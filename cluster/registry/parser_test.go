@@ -27,7 +27,7 @@ func TestAParserReadsChangesAsParseReadsTheWhole(t *testing.T) {
 		for range 8 {
 			was := p.last
 			next := doc
-			switch rapid.IntRange(0, 5).Draw(rt, "kind") {
+			switch rapid.IntRange(0, 6).Draw(rt, "kind") {
 			case 0:
 				c = exchanged(rt, c, other)
 				next = string(c.Excerpt())
@@ -39,6 +39,8 @@ func TestAParserReadsChangesAsParseReadsTheWhole(t *testing.T) {
 					rapid.SampledFrom([]string{"2", "", "false", "}", "'", " # ", "x", "\n"}).Draw(rt, "new"), rapid.IntRange(1, 3).Draw(rt, "times"))
 			case 3:
 				next += "# the end\n"
+			case 4:
+				next = string(reframed(rt, c, other).Excerpt())
 			default:
 				next = string(rearranged(rt, c, other).Excerpt())
 			}
@@ -182,7 +184,11 @@ func TestAParserSharesWhatHasNotChanged(t *testing.T) {
 		"from Windows": replace("vips:", "\uFEFFvips:", "\n", "\r\n"),
 		"comments":     replace("    servers:\n", "    # a &&\tb ...\n    servers: # Zürich\n"),
 		"an anchor":    replace("vips:", "x-check: &check "+check+"\nvips:", check, "*check"),
-		"a new stamp":  func(doc string) string { runs++; return fmt.Sprintf("# run %d\n%s", runs, doc) },
+		"quoted keys":  replace("pools:", `"pools":`, "name:", `"name":`),
+		"JSON": func(doc string) string {
+			return string(must(must(Parse("f", []byte(doc))).MarshalJSON())) + strings.Repeat(" ", largeDocument)
+		},
+		"a new stamp": func(doc string) string { runs++; return fmt.Sprintf("# run %d\n%s", runs, doc) },
 	}
 	changes := map[string]func(string) string{
 		"a server":    replace("127.1.0.51:", "127.9.0.51:"),
@@ -190,6 +196,9 @@ func TestAParserSharesWhatHasNotChanged(t *testing.T) {
 		"a new pool":  replace("pools:\n", "pools:\n"+strings.Replace(spare, "spare", "new", 1)),
 		"a pool less": replace(spare, ""),
 		"a new name":  replace("cert9", "renewed"),
+		"a VIP":       replace("198.18.0.2]", "198.18.0.3]"),
+		"a neighbor":  replace("127.2.0.1,", "127.2.0.9,"),
+		"a setting":   replace("pools:\n", "history: {versions: 7}\npools:\n  # a comment\n"),
 	}
 	doc := string(large.Document(10)) + spare
 	for form, save := range forms {
@@ -249,6 +258,44 @@ pools:
 			}
 		}
 	}
+}
+
+// Only the lines outside of the pools change here.
+func TestAParserFollowsTheFrame(t *testing.T) {
+	const pools = "pools:\n  - {name: a, timeouts: *quick}\n"
+	const doc = "x-quick: &quick\n  connect: 1s\nvips:\n  - {name: v, addresses: [198.18.0.1]}\n" + pools +
+		"listeners:\n  - {name: l, vip: v, port: 80, protocol: http, pool: a, tracing: {sample: 1}}\ntracing: {otlp: \"http://a:1\"}\n"
+	for _, change := range [][2]string{
+		{"1s", "2s"},
+		{"1s\n", "1s\n  unknown: 1\n"},
+		{pools, "x-slow: &quick {connect: 3s}\n" + pools},
+		{"name: v,", "name: w,"},
+		{"name: v,", "name: v, min_healthy: 2,"},
+		{"\ntracing:", "\nx-tracing:"},
+		{pools, pools + "pools:\n  - {name: b}\n"},
+		{pools, "pools: [{name: a}]\n"},
+		{pools, pools + "certificates: [{name: c}]\n"},
+		{pools, pools + "history: {age: 0s}\n"},
+		{pools, pools + "history:\n"},
+		{pools, "x-text: \"a\n" + pools + "x-end: b\"\n"},
+		{pools, pools + "pools: []\n"},
+	} {
+		var p Parser
+		for _, text := range []string{doc, strings.Replace(doc, change[0], change[1], 1), doc} {
+			want, wantErr := Parse("f", []byte(text))
+			if got, err := p.Parse(nil, "f", []byte(text)); p.last == nil || fmt.Sprint(err) != fmt.Sprint(wantErr) || !reflect.DeepEqual(got, want) {
+				t.Errorf("%q: got %v, want %v: %v", change, err, wantErr, Diff(want, got))
+			}
+		}
+	}
+}
+
+func TestAParserReadsLargeJSONAsParseDoes(t *testing.T) {
+	rapid.Check(t, func(rt *rapid.T) {
+		doc := strings.ReplaceAll(string(must(genConfig().Draw(rt, "config").MarshalJSON())), ":null", ":[]")
+		doc = strings.Replace(doc, `"port":`, `"port":`+rapid.SampledFrom([]string{"", "-", "1.", `1,"port":`}).Draw(rt, "slip"), 1)
+		sameReading(rt, t, new(Parser), doc+strings.Repeat(" ", largeDocument))
+	})
 }
 
 // with returns a copy of a list with another element at i.

@@ -12,11 +12,12 @@ type valid struct {
 	states int // the states of all regular expressions: at least as many as checker.states
 }
 
-// revision is a configuration that has the VIPs, the neighbors and the settings of a valid one, and most of its
-// other objects. It needs only a part of the checks.
+// revision is a configuration that has most certificates, listeners and pools of a valid one.
+// It needs only a part of the checks.
 type revision struct {
 	config Config
 	added  []newObject
+	frame  *reader // It has read the VIPs, the neighbors and the settings again. It may be nil.
 }
 
 // newObject is a certificate, a listener or a pool that the valid configuration does not have in this form.
@@ -45,18 +46,34 @@ func (r *revision) add(one newObject) bool {
 func (r *revision) check(before valid, open Opener, refusals []Refusals) (valid, bool) {
 	c := newChecker(r.config, nil, open)
 	c.states = before.states // An expression that has gone still counts, until a check of the whole.
+	sameFrame := reflect.DeepEqual(r.config.withObjectsOf(before.config), before.config)
+	if c.doc = r.frame; r.frame != nil || !sameFrame {
+		c.network(r.config)
+		c.together(r.config) // Some rules for the settings need their document.
+	}
 	for _, one := range r.added {
 		c.doc, c.places = one.doc, one.places
 		c.objects(one.alone)
 		c.forwarding(one.alone)
 	}
 	c.doc, c.places = nil, nil
-	ok := len(c.faults) == 0 && r.namesFit(before.config, c) && r.secretsOpen(open)
-	if ok {
-		c.together(r.config)
-		ok = len(c.faults) == 0 && len(refused(r.part(before.config), refusals)) == 0
+	if len(c.faults) > 0 || !r.namesFit(before.config, c) || !r.secretsOpen(open) {
+		return valid{}, false
 	}
-	return valid{r.config, c.states}, ok
+	if c.together(r.config); len(c.faults) > 0 {
+		return valid{}, false
+	}
+	part := r.config
+	if sameFrame {
+		part = r.part(before.config)
+	}
+	return valid{r.config, c.states}, len(refused(part, refusals)) == 0
+}
+
+// withObjectsOf returns c with the certificates, listeners and pools of another configuration.
+func (c Config) withObjectsOf(other Config) Config {
+	c.Certificates, c.Listeners, c.Pools = other.Certificates, other.Listeners, other.Pools
+	return c
 }
 
 // namesFit reports whether the objects have different names, are not too many, and refer to none that has gone.
@@ -122,9 +139,7 @@ func (v *Validator) Follow(p *Parser, c Config, size Size) {
 func (v *Validator) validate(c Config, open Opener, refusals []Refusals) (valid, Faults) {
 	if last := v.last.Load(); last != nil {
 		r, was := revision{config: c}, last.config
-		rest := c
-		rest.Certificates, rest.Listeners, rest.Pools = was.Certificates, was.Listeners, was.Pools
-		if reflect.DeepEqual(rest, was) && addNew(&r, was, certificateList) && addNew(&r, was, listenerList) && addNew(&r, was, poolList) {
+		if addNew(&r, was, certificateList) && addNew(&r, was, listenerList) && addNew(&r, was, poolList) {
 			if next, ok := r.check(*last, open, refusals); ok {
 				v.last.Store(&next)
 				return next, nil

@@ -23,6 +23,20 @@ func rearranged(rt *rapid.T, c, other Config) Config {
 	return c
 }
 
+// reframed returns a configuration with other VIPs, neighbors or settings.
+func reframed(rt *rapid.T, c, other Config) Config {
+	switch rapid.IntRange(0, 2).Draw(rt, "part") {
+	case 0:
+		c.VIPs = rearrangedList(rt, c.VIPs, other.VIPs)
+	case 1:
+		c.Neighbors = rearrangedList(rt, c.Neighbors, other.Neighbors)
+	default:
+		other.VIPs, other.Neighbors = c.VIPs, c.Neighbors
+		c = other.withObjectsOf(c)
+	}
+	return c
+}
+
 func rearrangedList[T any](rt *rapid.T, list, other []T) []T {
 	if len(list) == 0 {
 		return other
@@ -38,7 +52,7 @@ func TestAValidatorFindsTheFaultsOfTheWhole(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		var v Validator
 		c, other := genConfig().Draw(rt, "config"), genConfig().Draw(rt, "another configuration")
-		for _, next := range []Config{c, rearranged(rt, c, other), exchanged(rt, c, other), rearranged(rt, c, other), other} {
+		for _, next := range []Config{c, reframed(rt, c, other), rearranged(rt, c, other), exchanged(rt, c, other), rearranged(rt, c, other), other} {
 			if got, want := v.Validate(next, nil), next.Validate(); !reflect.DeepEqual(got, want) {
 				rt.Fatalf("the faults are %v, want %v", got, want)
 			}

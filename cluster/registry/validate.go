@@ -17,13 +17,18 @@ func validate(cfg Config, doc *reader, open Opener) Faults { return check(cfg, d
 // check does the same as validate, and returns the checker.
 func check(cfg Config, doc *reader, open Opener) *checker {
 	c := newChecker(cfg, doc, open)
+	c.network(cfg)
+	c.objects(cfg)
+	c.together(cfg)
+	return c
+}
+
+// network checks the VIPs and the neighbors.
+func (c *checker) network(cfg Config) {
 	c.section("vips", cfg)
 	c.vips(cfg.VIPs)
 	c.section("neighbors", cfg)
 	c.neighbors(cfg.Neighbors)
-	c.objects(cfg)
-	c.together(cfg)
-	return c
 }
 
 // objects checks each certificate, pool and listener by itself.

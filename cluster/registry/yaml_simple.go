@@ -162,7 +162,8 @@ func (s *simple) list(read func(bookmark) (node, bool)) (node, bool) {
 // item reads an item of a list, after its dash.
 func (s *simple) item(from bookmark) (node, bool) {
 	read := s.restOfLine
-	if end := s.wordEnd(); end < len(s.text) && s.text[end] == ':' && (end+1 == len(s.text) || s.text[end+1] == ' ') {
+	s.column += indentOf(s.text[s.column:]) // Ansible writes several spaces.
+	if end := s.keyEnd(); end < len(s.text) && s.text[end] == ':' && (end+1 == len(s.text) || s.text[end+1] == ' ') {
 		read = s.block
 	}
 	if item, ok := read(); ok && s.column <= from.column {
@@ -306,10 +307,22 @@ func (s *simple) flow(end string, element func() bool) bool {
 // key reads a key and its colon.
 func (s *simple) key() (pair, bool) {
 	p, from := pair{at: s.at()}, s.column
-	s.column = s.wordEnd()
-	p.key = string(s.text[from:s.column])
+	s.column = s.keyEnd()
+	p.key = strings.Trim(string(s.text[from:s.column]), `"`)
 	is, ok := kindOfWord(p.key)
 	return p, ok && is == textKind && s.take(":")
+}
+
+// keyEnd is like wordEnd, but the word may be in double quotes, as Terraform writes it.
+func (s *simple) keyEnd() int {
+	if !s.take(`"`) {
+		return s.wordEnd()
+	}
+	end := s.wordEnd()
+	if s.column--; end < len(s.text) && s.text[end] == '"' {
+		return end + 1
+	}
+	return s.column
 }
 
 // wordEnd returns the end of the characters from here on that have no meaning in YAML.

@@ -28,6 +28,9 @@ const simpleSample = `pools:
         # ... --- ...
       cut: |-
         three
+  -   "quoted": {"a": 1}
+      "list":
+      -  b
   - "q"
   - {regex: "a\\.b\\", body: "\"c\"\n", after: 1}
 `
