@@ -91,12 +91,12 @@ func (s *Server) History(_ context.Context, request *pharosv1.HistoryRequest) (*
 	limit := int(request.GetLimit())
 	for r, changed := range records(state) {
 		switch {
+		case request.Version != nil && r.Version < request.GetVersion():
+			return response, nil
 		case request.GetBeforeRevision() > 0 && r.Revision >= request.GetBeforeRevision(), request.Version != nil && r.Version != request.GetVersion():
 			continue
 		case limit > 0 && len(response.Records) == limit:
 			response.NextPageToken = strconv.FormatUint(response.Records[limit-1].GetRevision(), 10)
-			return response, nil
-		case request.Version != nil && r.Version < request.GetVersion():
 			return response, nil
 		}
 		response.Records = append(response.Records, recordView(r, changed()))
@@ -105,14 +105,14 @@ func (s *Server) History(_ context.Context, request *pharosv1.HistoryRequest) (*
 }
 
 // records returns the records of a history, the newest first, each with a function that lists its
-// changes.
+// changes. Before a gap in the history, the changes of the configuration are unknown.
 func records(state fsm.State) func(yield func(fsm.Record, func() []registry.Change) bool) {
 	return func(yield func(fsm.Record, func() []registry.Change) bool) {
-		rewind := registry.NewRewind(state.Snapshot.Config)
+		rewind, oldest := registry.NewRewind(state.Snapshot.Config), state.Oldest()
 		for i := len(state.History) - 1; i >= 0; i-- {
 			r := state.History[i]
 			var before, after registry.Config
-			if r.Undo != nil {
+			if r.Undo != nil && r.Version > oldest {
 				var err error
 				if before, after, err = rewind.Back(*r.Undo); err != nil {
 					return // the patches were made from these configurations, so this does not happen

@@ -254,3 +254,37 @@ func TestTheWayBackToTheFirstRelease(t *testing.T) {
 		t.Errorf("the next change is not in the history: %+v", state.History)
 	}
 }
+
+// After a restart, a node runs a newer version than its log has given it so far. "pharos recover" can store such a state.
+func TestAGapInTheHistoryGivesNoWrongVersion(t *testing.T) {
+	h := newHouse(t)
+	client := h.client(t, "n1", "n1")
+	for weight := 1; weight <= 5; weight++ {
+		mustApply(t, client, apply(weighted(weight)))
+	}
+	h.mu.Lock()
+	h.state.History = h.state.History[:3]
+	h.mu.Unlock()
+	for _, version := range []uint64{4, 2, 1} {
+		_, err := client.Apply(t.Context(), &pharosv1.ApplyRequest{OfVersion: &version})
+		failed(t, err, codes.NotFound, "another node")
+	}
+	before, _ := h.watch()
+	if reaches(before, 2) {
+		t.Error("a watch would resume across the gap")
+	}
+	mustApply(t, client, apply(weighted(6)))
+	history, err := client.History(t.Context(), &pharosv1.HistoryRequest{})
+	if err != nil || history.GetOldestVersion() != 5 || len(history.GetRecords()) != 4 {
+		t.Fatalf("the history is %v: %v", history, err)
+	}
+	for _, r := range history.GetRecords() {
+		if known := len(r.GetChanges()) > 0; known != (r.GetVersion() == 6) {
+			t.Errorf("version %d has the changes %v", r.GetVersion(), r.GetChanges())
+		}
+	}
+	mustApply(t, client, &pharosv1.ApplyRequest{OfVersion: new(uint64(5))})
+	if after, _ := h.watch(); !after.Snapshot.Config.Equal(before.Snapshot.Config) {
+		t.Error("the version after the gap was not restored")
+	}
+}

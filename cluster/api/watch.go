@@ -212,7 +212,9 @@ func agreedSince(state fsm.State, revision, version uint64) []*pharosv1.Event {
 
 // reaches says whether the history of a state has all changes since a revision.
 func reaches(state fsm.State, revision uint64) bool {
-	return revision >= state.Revision || state.Oldest() == 0 || len(state.History) > 0 && state.History[0].Revision <= revision+1
+	oldest := state.Oldest()
+	first := slices.IndexFunc(state.History, func(r fsm.Record) bool { return r.Version >= oldest }) // Earlier records are before a gap.
+	return revision >= state.Revision || oldest == 0 || first >= 0 && state.History[first].Revision <= revision+1
 }
 
 // Watch implements pharosv1.ControlServer.

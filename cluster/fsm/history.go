@@ -67,19 +67,25 @@ func (s State) record(next State, c Command, at time.Time) State {
 }
 
 // Oldest returns the version of the oldest configuration that Config can give.
+// The history may have a gap before it: a node that has just started runs a newer version than its log has given it
+// so far, and a recovery keeps that state. The patches before a gap do not fit the configurations after it.
 func (s State) Oldest() uint64 {
-	for _, r := range s.History {
-		if r.Undo != nil {
-			return r.Version - 1
+	version := s.Snapshot.Version
+	for i := len(s.History) - 1; i >= 0 && s.History[i].Version == version; i-- {
+		if s.History[i].Undo != nil {
+			version--
 		}
 	}
-	return s.Snapshot.Version
+	return version
 }
 
 // Config returns the configuration that a version had. The history must go back so far.
 func (s State) Config(version uint64) (registry.Snapshot, error) {
-	if version > s.Snapshot.Version || version < s.Oldest() {
-		return registry.Snapshot{}, fmt.Errorf("there is no version %d: the history has the versions %d to %d", version, s.Oldest(), s.Snapshot.Version)
+	switch oldest := s.Oldest(); {
+	case version < oldest && len(s.History) > 0 && s.History[0].Version < oldest:
+		return registry.Snapshot{}, fmt.Errorf("version %d cannot be restored, since this node's history has a gap before version %d: if the node has just started, try again or ask another node", version, oldest)
+	case version < oldest || version > s.Snapshot.Version:
+		return registry.Snapshot{}, fmt.Errorf("there is no version %d: the history has the versions %d to %d", version, oldest, s.Snapshot.Version)
 	}
 	now := s.Snapshot
 	for i := len(s.History) - 1; now.Version > version; i-- {

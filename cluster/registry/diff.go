@@ -103,7 +103,7 @@ func reordered(from, to []Listener) map[string]string {
 	before, moved := indexesByName(from), map[string]string{}
 	for _, l := range to {
 		at, known := before[l.Name]
-		if !known {
+		if !known || slices.Equal(namesOf(reflect.ValueOf(from[at].Routes)), namesOf(reflect.ValueOf(l.Routes))) {
 			continue
 		}
 		places, last := indexesByName(from[at].Routes), -1
