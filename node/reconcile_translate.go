@@ -27,8 +27,12 @@ func (t *translation) follow(d fsm.Desired, s secrets) (proxy.Config, error) {
 	certificates := places(was.Certificates, is.Certificates, func(c *registry.Certificate) string { return c.Name }, sameIssued(old.ACME, d.ACME))
 	pools := places(was.Pools, is.Pools, func(p *registry.Pool) string { return p.Name }, sameOperation(old.Servers, d.Servers))
 	sameSettings := reflect.DeepEqual(was.AccessLog, is.AccessLog) && reflect.DeepEqual(was.Tracing, is.Tracing)
-	listeners := places(was.Listeners, is.Listeners, func(l *registry.Listener) string { return l.Name }, func(*registry.Listener) bool {
-		return sameSettings && sameNetwork(registry.Config{VIPs: was.VIPs}, registry.Config{VIPs: is.VIPs}) // they have the addresses
+	moved := map[string]bool{} // These VIPs may have other addresses.
+	for _, v := range missing(is.VIPs, places(was.VIPs, is.VIPs, func(v *registry.VIP) string { return v.Name }, nil)) {
+		moved[v.Name] = true
+	}
+	listeners := places(was.Listeners, is.Listeners, func(l *registry.Listener) string { return l.Name }, func(l *registry.Listener) bool {
+		return sameSettings && !moved[l.VIP]
 	})
 	part := d
 	part.Snapshot.Config.Certificates = missing(is.Certificates, certificates)

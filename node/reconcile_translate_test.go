@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"maps"
 	"reflect"
 	"slices"
@@ -65,6 +66,21 @@ func TestATranslationFollowsEachChange(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestAChangedVIPLeavesTheListenersOfOthersAlone(t *testing.T) {
+	config, err := registry.Parse("large.yaml", large.Document(10))
+	var following translation
+	d := fsm.FromSnapshot(registry.Snapshot{Config: config})
+	before, errBefore := following.follow(d, &parts{})
+	d.Snapshot.Config.VIPs = []registry.VIP{config.VIPs[0], config.Clone().VIPs[1]}
+	after, errAfter := following.follow(d, &parts{})
+	if err := errors.Join(err, errBefore, errAfter); err != nil {
+		t.Fatal(err)
+	}
+	if !registry.Same(&before.Listeners[0], &after.Listeners[0]) {
+		t.Error("the listener of the other VIP was translated again")
+	}
 }
 
 // altered returns a copy of a list in which one element has changed.

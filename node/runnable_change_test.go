@@ -24,6 +24,7 @@ func TestAChangeIsRefusedLikeTheWholeDocument(t *testing.T) {
 	}
 	const vips = "vips:\n  - {name: a, addresses: [198.51.100.1]}\n  - {name: b, addresses: [198.51.100.2]}\n"
 	const pools = "pools:\n  - {name: p, servers: [{name: a, address: 10.0.0.1:80}]}\n"
+	const narrow, wide = "    - {name: narrow, host: a.example, path: /a, pool: p}\n", "    - {name: wide, host: a.example, pool: p}\n"
 	const neighbor = "neighbors:\n  - {name: r, address: 192.0.2.9, asn: 65000, local_asn: 65001, nodes: [n1], "
 	for _, tt := range []struct{ name, doc, from, to, want string }{
 		{
@@ -35,6 +36,10 @@ func TestAChangeIsRefusedLikeTheWholeDocument(t *testing.T) {
 			"port: 53", "port: 179", "passive neighbor",
 		},
 		{
+			"a neighbor that needs the port", neighbor + "med: 1}\nlisteners:\n  - {name: a, vip: a, port: 3784, protocol: udp, pool: p}\n",
+			"med: 1", "bfd: {}", "BFD packets",
+		},
+		{
 			"the kernel's tables", "listeners:\n" + repeat(forward.MaxServices, "  - {name: a%d, vip: a, port: %[1]d, protocol: tcp, pool: p, dataplane: kernel}\n") +
 				"  - {name: b, vip: b, port: 1, protocol: tcp, pool: p, dataplane: user}\n",
 			"dataplane: user", "dataplane: kernel", "no room",
@@ -43,6 +48,11 @@ func TestAChangeIsRefusedLikeTheWholeDocument(t *testing.T) {
 			"the limits of all routes", "listeners:\n  - {name: a, vip: a, port: 80, protocol: http, routes: [" + repeat(1000, "{name: r%d, path: /%[1]d, pool: p, limits: [{rate: 1}]}, ") +
 				"]}\n  - {name: b, vip: b, port: 80, protocol: http, routes: [{name: last, pool: p}]}\n",
 			"name: last", "name: last, limits: [{rate: 1}]", "limits that all routes",
+		},
+		{
+			"the order of routes", "listeners:\n  - name: a\n    vip: a\n    port: 80\n    protocol: http\n    route_order: listed\n    routes:\n" +
+				repeat(100, "    - {name: r%d, host: h%[1]d.example, pool: p}\n") + narrow + wide,
+			narrow + wide, wide + narrow, "can never match",
 		},
 		{"a key that a rotation has deleted", neighbor + "password: " + registry.SealedPrefix + strings.Repeat("A", 64) + "}\n", ":80", ":81", "password"},
 	} {

@@ -234,17 +234,21 @@ func TestAParserFollowsAnchors(t *testing.T) {
 	const doc = `x-quick: &quick
   connect: 1s
 pools:
-  - name: a
+  - name: &pool a
     servers: &servers
       - {name: a, address: 10.0.0.1:80}
     timeouts: *quick
   - {name: b, servers: *servers, timeouts: *quick}
   - {name: c, servers: *servers, timeouts: *quick}
+vips: [{name: v, addresses: [198.18.0.1]}]
+listeners:
+  - {name: l, vip: v, port: 80, protocol: http, pool: *pool}
 `
 	for _, change := range [][2]string{
 		{"1s", "2s"},
 		{":80", ":81"},
 		{"&servers", ""},
+		{"listeners:", "x-pool: &pool b\nlisteners:"},
 		{"*quick}", "&quick {connect: 3s}}"},
 		{"*quick}", "&other {connect: 3s}}"},
 		{"pools:\n", "pools:\n  - {name: d, servers: *servers}\n"},

@@ -55,8 +55,8 @@ func (r *revision) part(before Config) Config {
 	return part
 }
 
-// rivals returns the new routes of a listener, and those that may compete with them for a request. Only these can make
-// a route unreachable. It returns all routes if their order has changed, or a setting other than tls. was may be nil.
+// rivals returns the new or moved routes of a listener, and those that may compete with them for a request. Only these can make
+// a route unreachable. It returns all routes if a setting other than tls has changed. was may be nil.
 func rivals(was, is *Listener) []Route {
 	switch {
 	case was == nil:
@@ -77,7 +77,7 @@ func rivals(was, is *Listener) []Route {
 		switch r := &is.Routes[i]; {
 		case at > last:
 			last = at
-		case at >= 0 || general(r):
+		case general(r):
 			return is.Routes
 		default:
 			for _, host := range r.Hosts {
