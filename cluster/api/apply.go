@@ -70,12 +70,11 @@ func (s *Server) apply(ctx context.Context, request *pharosv1.ApplyRequest, prep
 	if request.GetDryRun() {
 		config = withoutGuesses(ctx, config, present.Config)
 	}
-	response := &pharosv1.ApplyResponse{Version: present.Version, Warnings: config.Advice()}
+	response := &pharosv1.ApplyResponse{Version: present.Version, Changes: changes(present.Config, config), Warnings: config.Advice()}
 	if request.GetDryRun() {
 		if base := request.Base; base != nil && *base != present.Version {
 			return nil, refused(fsm.ErrConflict)
 		}
-		response.Changes = changes(present.Config, config)
 		return response, nil
 	}
 	command := fsm.Command{By: caller(ctx), Note: note, ApplyConfig: &fsm.ApplyConfig{Config: config, Base: request.Base}}
@@ -87,8 +86,8 @@ func (s *Server) apply(ctx context.Context, request *pharosv1.ApplyRequest, prep
 		return nil, refused(err)
 	}
 	release()
-	response.Version, response.Changes = result.Version, changes(present.Config, config) // The nodes apply the version meanwhile.
-	if request.GetWait() && result.Version > 0 {                                         // every node starts with version 0
+	response.Version = result.Version
+	if request.GetWait() && result.Version > 0 { // every node starts with version 0
 		response.Nodes = s.waitApplied(ctx, result.Revision, timeout)
 	}
 	return response, nil

@@ -9,7 +9,7 @@ import (
 )
 
 // Parser reads one version of a document after the other. It does the same as ParseWith, but if
-// only some certificates, listeners or pools are new, gone or changed since the last valid document, it
+// only some objects, routes or servers are new, gone or changed since the last valid document, it
 // reads and checks these alone. With 10,000 servers, this takes milliseconds instead of a
 // second. The zero Parser is ready for use, by any number of goroutines.
 type Parser struct {
