@@ -223,6 +223,14 @@ func (c Config) check() registry.Faults {
 	return faults
 }
 
+// Unrestricted implements [registry.Restricting].
+func (c Config) Unrestricted(key string) string {
+	if key == "metrics_from" && c.Metrics != switchedOff {
+		return "clients of any network could read the metrics"
+	}
+	return ""
+}
+
 // parseHostPort takes an IP address and a port: names are refused, since a
 // node must be able to start while no name can be looked up.
 func parseHostPort(s string) (netip.AddrPort, error) {
