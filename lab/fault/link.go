@@ -54,33 +54,46 @@ func (l *Link) remember(ctx context.Context) error {
 		}
 	}
 	for _, family := range []string{"-4", "-6"} {
-		routes, err := l.ask(ctx, family, "-o", "route", "show", "table", "all", "dev", l.Device)
+		// Older versions of ip leave out routes with several next hops if they are asked for one interface.
+		routes, err := l.ask(ctx, family, "-o", "route", "show", "table", "all")
 		if err != nil {
 			return err
 		}
 		for line := range strings.Lines(routes) {
 			// The kernel and routing daemons add their own routes again by themselves.
 			byHand := !strings.Contains(line, " proto ") || strings.Contains(line, " proto static") || strings.Contains(line, " proto dhcp")
-			// A route with several next hops outlives the loss of one. Only newer versions of ip list it here.
-			if !byHand || strings.Contains(line, "nexthop ") {
+			if !byHand || !onlyThrough(l.Device, line) {
 				continue
 			}
 			to := &up
 			if strings.Contains(line, " via ") {
 				to = &byGateway
 			}
-			fmt.Fprintf(to, "route replace %s dev %s\n", routeArguments(family, line), l.Device)
+			fmt.Fprintf(to, "route replace %s\n", routeArguments(family, line))
 		}
 	}
 	l.up = up.String() + byGateway.String()
 	return nil
 }
 
+// onlyThrough reports whether all next hops of a route use an interface. The kernel keeps a route that has another next hop.
+func onlyThrough(device, route string) (only bool) {
+	words := strings.Fields(route)
+	for i := 1; i < len(words); i++ {
+		if words[i-1] == "dev" {
+			if only = words[i] == device; !only {
+				break
+			}
+		}
+	}
+	return only
+}
+
 // routeArguments turns a route that ip has printed into arguments that it accepts. At a word that it
 // does not understand, ip gives up the rest of a batch, even with -force.
 func routeArguments(family, line string) string {
 	var out []string
-	words := strings.Fields(line)
+	words := strings.Fields(strings.ReplaceAll(line, `\`, " ")) // With -o, ip prints a backslash before each next hop.
 	for i, word := range words {
 		before := ""
 		if i > 0 {

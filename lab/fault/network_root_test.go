@@ -264,6 +264,13 @@ func TestLinkComesBackWithAllItsRoutes(t *testing.T) {
 		"-6 route add default via fd08::2 table 7",
 		"-6 route add default dev eth1 table 8",
 		"-6 route add fd10::/64 via fd09::2 expires 3600",
+		// A route with several next hops goes only if all of them use the interface.
+		"link add other up type bridge",
+		"route add 10.9.0.3 dev eth1",
+		"route add 10.15.0.0/16 metric 5 nexthop via 10.9.0.2 weight 3 nexthop via 10.9.0.3",
+		"route add 10.16.0.0/16 nexthop via 10.9.0.2 nexthop dev other",
+		"-6 route add fd12::/64 table 7 nexthop via fd09::2 nexthop via fd09::3 weight 2",
+		"-6 route add fd13::/64 nexthop via fd09::2 nexthop via fe80::1 dev other",
 	} {
 		m.must(append([]string{"ip", "-n", m.here}, strings.Fields(command)...)...)
 	}
