@@ -77,7 +77,7 @@ func (s *shadow) requests(ctx context.Context, planned iter.Seq[compare.Request]
 // goes.
 func (p *proof) follow(ctx context.Context, cmd *cobra.Command, o compare.Options) error {
 	o.GiveUp = 0 // an old load balancer that restarts comes back
-	logged, err := p.logged(cmd.InOrStdin())
+	logged, err := p.logged(ctx, cmd.InOrStdin())
 	if err != nil {
 		return err
 	}
@@ -160,7 +160,11 @@ func (s *shadow) progress() string {
 // source returns a function that takes requests in until ctx ends.
 func (s *shadow) source(ctx context.Context, stdin io.Reader) (func() error, error) {
 	if s.shadow == "-" {
-		return func() error { return s.read(stdin) }, nil
+		return func() error {
+			in := logs.Interruptible(ctx, stdin)
+			defer in.Close()
+			return s.read(ctx, in)
+		}, nil
 	}
 	if _, port, err := net.SplitHostPort(s.shadow); err == nil {
 		if _, err := strconv.ParseUint(port, 10, 16); err == nil {
@@ -173,16 +177,12 @@ func (s *shadow) source(ctx context.Context, stdin io.Reader) (func() error, err
 	}
 	return func() error {
 		defer tail.Close()
-		err := s.read(tail)
-		if ctx.Err() != nil {
-			return nil
-		}
-		return err
+		return s.read(ctx, tail)
 	}, nil
 }
 
-// read takes in the requests of a log.
-func (s *shadow) read(in io.Reader) error {
+// read takes in the requests of a log. The end of ctx is no error.
+func (s *shadow) read(ctx context.Context, in io.Reader) error {
 	r, err := logs.NewReader(in)
 	s.log.Store(r)
 	for err == nil {
@@ -196,6 +196,9 @@ func (s *shadow) read(in io.Reader) error {
 				s.offer(request)
 			}
 		}
+	}
+	if ctx.Err() != nil {
+		return nil
 	}
 	return err
 }

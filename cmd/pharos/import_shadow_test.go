@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -145,5 +146,31 @@ func TestAShadowCountsItsLastRequest(t *testing.T) {
 	out, err := proveWith(ctx, t, strings.NewReader(haproxyLog("www", "/last")), &proofFlags{grace: time.Hour}, document, nil, append(flags, "--shadow=-")...)
 	if err != nil {
 		t.Errorf("%v:\n%s", err, out)
+	}
+}
+
+// With "tail -f access.log | pharos import", standard input never ends.
+func TestAComparisonEndsWhileItsInputStaysOpen(t *testing.T) {
+	t.Parallel()
+	for flag, want := range map[string]error{"--shadow=-": errUnlike, "--requests=-": context.Canceled} {
+		t.Run(flag, func(t *testing.T) {
+			t.Parallel()
+			ctx, cancel := context.WithCancel(t.Context())
+			in, log := io.Pipe()
+			defer log.Close()
+			go func() {
+				_, _ = io.WriteString(log, "half a line") // This returns when the command reads.
+				cancel()
+			}()
+			overdue := time.AfterFunc(time.Minute, func() { _ = log.Close() })
+			document, flags := selfServed(t, 200, "name: www, pool: app")
+			out, err := proveWith(ctx, t, in, &proofFlags{}, document, nil, append(flags, flag)...)
+			if !overdue.Stop() {
+				t.Error("the command waited for the end of its input")
+			}
+			if !errors.Is(err, want) {
+				t.Errorf("%v, want %v:\n%s", err, want, out)
+			}
+		})
 	}
 }

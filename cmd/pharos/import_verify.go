@@ -197,7 +197,7 @@ func (p *proof) compare(ctx context.Context, cmd *cobra.Command, o *options) err
 	if p.shadow != "" {
 		return p.follow(ctx, cmd, options)
 	}
-	logged, err := p.logged(cmd.InOrStdin())
+	logged, err := p.logged(ctx, cmd.InOrStdin())
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -21,10 +22,10 @@ import (
 // This file decides what the old load balancer and the new document are asked.
 
 // logged returns requests of the access logs that show most of what is in them.
-func (p *proof) logged(in io.Reader) (iter.Seq[logs.Line], error) {
+func (p *proof) logged(ctx context.Context, in io.Reader) (iter.Seq[logs.Line], error) {
 	var choice logs.Choice
 	for _, name := range p.requests {
-		found, err := p.readLog(name, in, &choice)
+		found, err := p.readLog(ctx, name, in, &choice)
 		if err != nil {
 			return nil, err
 		}
@@ -35,7 +36,7 @@ func (p *proof) logged(in io.Reader) (iter.Seq[logs.Line], error) {
 	return choice.Lines(), nil
 }
 
-func (p *proof) readLog(name string, in io.Reader, into *logs.Choice) (found int, err error) {
+func (p *proof) readLog(ctx context.Context, name string, in io.Reader, into *logs.Choice) (found int, err error) {
 	if name != "-" {
 		f, err := os.Open(name)
 		if err != nil {
@@ -44,7 +45,9 @@ func (p *proof) readLog(name string, in io.Reader, into *logs.Choice) (found int
 		defer f.Close()
 		in = f
 	}
-	r, err := logs.NewReader(in)
+	log := logs.Interruptible(ctx, in)
+	defer log.Close()
+	r, err := logs.NewReader(log)
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w", name, err)
 	}
