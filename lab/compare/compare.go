@@ -285,6 +285,7 @@ func (p *pair) ask(ctx context.Context, l *line, r Request, how func() call) (An
 				return Answer{}, err
 			}
 			if l == &p.old {
+				p.now.close() // Its PROXY header has named the client's earlier port.
 				p.client, p.server = l.client, l.server
 				if local := p.door.Local; local.IsValid() && l.client.Addr().IsLoopback() {
 					p.client, p.server = netip.AddrPortFrom(local, l.client.Port()), netip.AddrPortFrom(local, l.server.Port())

@@ -228,3 +228,30 @@ func TestARunEndsWithItsContext(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// The new load balancer learns the client's port when its connection begins. If it kept that connection while the old one
+// got another, a server that shows the port would seem to answer differently.
+func TestBothConnectionsBeginTogether(t *testing.T) {
+	numbering := func(closes bool) http.HandlerFunc {
+		var count atomic.Int64
+		var last atomic.Value
+		return func(w http.ResponseWriter, r *http.Request) {
+			// Each connection has its own value here, even if the kernel uses a port again.
+			if own := r.Context().Value(http.LocalAddrContextKey); last.Swap(own) != own {
+				count.Add(1)
+			}
+			if closes && r.URL.Path == "/close" {
+				w.Header().Set("Connection", "close")
+			}
+			fmt.Fprint(w, "connection ", count.Load())
+		}
+	}
+	d := door(t, numbering(true), numbering(false), false)
+	var got []string
+	err := Run(t.Context(), Options{Workers: 1, Timeout: time.Minute}, slices.Values([]Request{get(d, "/close"), get(d, "/a"), get(d, "/b")}), func(o Outcome) {
+		got = append(got, string(o.New.Body))
+	})
+	if want := []string{"connection 1", "connection 2", "connection 2"}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("the new load balancer answers %q, want %q: %v", got, want, err)
+	}
+}
