@@ -134,7 +134,7 @@ func TestAVIPIsAnsweredForOnlyWhileItIsServed(t *testing.T) {
 		r.thaw(t.Context())
 		wantJournal(t, p)
 
-		if _, err := r.Drain(t.Context(), false); err != nil {
+		if _, err := r.Drain(t.Context(), drainLasting); err != nil {
 			t.Fatal(err)
 		}
 		wantJournal(t, p, "begin drain", "answer [a unless another does]", "answer []", "listen []", "addresses []")

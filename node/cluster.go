@@ -160,11 +160,15 @@ func (a nodeAPI) WaitApplied(ctx context.Context, revision uint64) (applied uint
 	return applied, applyError, err
 }
 
-func (a nodeAPI) Drain(ctx context.Context, deadline time.Duration) (*pharosv1.DrainResponse, error) {
+func (a nodeAPI) Drain(ctx context.Context, deadline time.Duration, temporary bool) (*pharosv1.DrainResponse, error) {
+	kind := drainLasting
+	if temporary {
+		kind = drainTemporary
+	}
 	// The drain goes on if the client that asked for it disconnects.
 	drainCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deadline)
 	defer cancel()
-	result, err := a.n.reconciler.Drain(drainCtx, false)
+	result, err := a.n.reconciler.Drain(drainCtx, kind)
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +179,9 @@ func (a nodeAPI) Drain(ctx context.Context, deadline time.Duration) (*pharosv1.D
 	}, nil
 }
 
-func (a nodeAPI) Undrain(ctx context.Context) error { return a.n.reconciler.Undrain(ctx) }
+func (a nodeAPI) Undrain(ctx context.Context, onlyTemporary bool) error {
+	return a.n.reconciler.Undrain(ctx, onlyTemporary)
+}
 
 // status returns this node's status for the API.
 func (n *Node) status() *pharosv1.NodeStatusResponse {

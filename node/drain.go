@@ -11,6 +11,15 @@ import (
 // drainPoll is how often a drain checks the connections that are open and those that arrive.
 const drainPoll = 20 * time.Millisecond
 
+// drainKind says how a drain ends.
+type drainKind int
+
+const (
+	drainLasting   drainKind = iota // Only Undrain ends it.
+	drainTemporary                  // It is not written to disk, so it also ends with the process.
+	drainToStop                     // The process is about to end. The gates give that reason, and the drain cannot be undone.
+)
+
 // DrainResult is the result of a drain.
 type DrainResult struct {
 	InFlight  int           // requests, connections and flows that were open when the drain began
@@ -22,10 +31,8 @@ type DrainResult struct {
 }
 
 // Drain takes the node out of service, in the phases of DrainPhase. When ctx ends, it cuts
-// the connections that are still open, and then removes the addresses. stop means that the
-// process is about to end: then the gates give that as their reason, and the drain cannot be
-// undone.
-func (r *reconciler) Drain(ctx context.Context, stop bool) (DrainResult, error) {
+// the connections that are still open, and then removes the addresses.
+func (r *reconciler) Drain(ctx context.Context, kind drainKind) (DrainResult, error) {
 	start := time.Now()
 	if !r.drainUnderWay.CompareAndSwap(false, true) {
 		return DrainResult{}, errDrainUnderWay
@@ -33,7 +40,11 @@ func (r *reconciler) Drain(ctx context.Context, stop bool) (DrainResult, error) 
 	defer r.drainUnderWay.Store(false)
 	v := r.View()
 	if v.Drained {
-		return DrainResult{Took: time.Since(start)}, nil
+		var err error
+		if kind == drainLasting {
+			err = r.makeDrainLast(context.WithoutCancel(ctx))
+		}
+		return DrainResult{Took: time.Since(start)}, err
 	}
 	// The requests to the reconciler do not use ctx: a stop must withdraw the VIPs even if
 	// the time for the connections is over.
@@ -53,7 +64,7 @@ func (r *reconciler) Drain(ctx context.Context, stop bool) (DrainResult, error) 
 			result.Converged = ended
 		}
 		plan = next
-		if err := r.enter(unbound, plan.Phase, stop); err != nil {
+		if err := r.enter(unbound, plan.Phase, kind); err != nil {
 			return DrainResult{}, err
 		}
 	}
@@ -67,13 +78,24 @@ func (r *reconciler) Drain(ctx context.Context, stop bool) (DrainResult, error) 
 		}
 		r.setAddresses(nil)
 	})
-	if !stop {
+	if kind != drainToStop {
 		r.awaitFiles()
 	}
 	result.Took = time.Since(start)
 	r.logger.Info("node drained", "in_flight", result.InFlight, "lingered", result.Lingered, "shut", result.Shut, "converged", result.Converged,
 		"took", result.Took, "finished", result.Report.Finished, "cut", result.Report.Cut)
 	return result, err
+}
+
+// makeDrainLast turns a temporary drain into a lasting one.
+func (r *reconciler) makeDrainLast(ctx context.Context) error {
+	defer r.awaitFiles()
+	return r.do(ctx, func(context.Context) {
+		if r.temporary {
+			r.temporary = false
+			r.keepDraining()
+		}
+	})
 }
 
 // deadlineOf returns the deadline of ctx. It is zero if there is none.
@@ -117,17 +139,17 @@ func (r *reconciler) awaitPhase(ctx context.Context, plan drainPlan, flows int) 
 }
 
 // enter makes the change with which a phase begins. The reconciler's next step announces it.
-func (r *reconciler) enter(ctx context.Context, phase DrainPhase, stop bool) error {
+func (r *reconciler) enter(ctx context.Context, phase DrainPhase, kind drainKind) error {
 	switch phase {
 	case DrainShutting:
 		return r.do(ctx, func(context.Context) { r.leaving = true })
 	case DrainWithdrawn:
 		return r.do(ctx, func(context.Context) {
-			if stop {
+			if kind == drainToStop {
 				r.stopping = true
 				return
 			}
-			r.draining = true
+			r.draining, r.temporary = true, kind == drainTemporary
 			r.keepDraining()
 		})
 	}
@@ -135,8 +157,8 @@ func (r *reconciler) enter(ctx context.Context, phase DrainPhase, stop bool) err
 }
 
 // Undrain brings a drained node back into service. It restores listeners and addresses at
-// once. The node announces its VIPs when their gates open.
-func (r *reconciler) Undrain(ctx context.Context) error {
+// once. The node announces its VIPs when their gates open. With onlyTemporary, a lasting drain stays.
+func (r *reconciler) Undrain(ctx context.Context, onlyTemporary bool) error {
 	if !r.drainUnderWay.CompareAndSwap(false, true) {
 		return errDrainUnderWay
 	}
@@ -144,6 +166,7 @@ func (r *reconciler) Undrain(ctx context.Context) error {
 	var refused error
 	err := r.do(ctx, func(runCtx context.Context) {
 		switch {
+		case onlyTemporary && !r.temporary:
 		case r.draining && r.running != nil:
 			r.drained = false
 			r.setAddresses(vipAddresses(r.running.Snapshot.Config))

@@ -217,7 +217,7 @@ func TestADrainWaitsForTheKernelsFlows(t *testing.T) {
 		go func() {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			result, err := r.Drain(ctx, false)
+			result, err := r.Drain(ctx, drainLasting)
 			if err != nil {
 				t.Error(err)
 			}

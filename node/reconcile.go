@@ -105,6 +105,7 @@ type reconciler struct {
 	vipError  map[netip.Addr]string // This says why an address is not on the loopback interface.
 	placed    map[netip.Addr]bool   // An address maps to true if the last successful check found it on the interface.
 	draining  bool                  // an operator has drained the node, and has not undrained it yet
+	temporary bool                  // The last drain was of the kind drainTemporary.
 	drained   bool                  // the drain is over: no listeners, no addresses
 	stopping  bool
 	leaving   bool // the routes carry GRACEFUL_SHUTDOWN: see DrainShutting

@@ -97,7 +97,7 @@ func (r *reconciler) keep() {
 
 // keepDraining begins to write whether the node is drained, so that a drained node stays drained after a restart.
 func (r *reconciler) keepDraining() {
-	draining := r.draining
+	draining := r.draining && !r.temporary
 	r.files.put(fileOfDrain, func() {
 		if err := r.saveDraining(draining); err != nil {
 			r.logger.Error("could not save the drain state to disk: it will be lost on restart", "draining", draining, "error", err)

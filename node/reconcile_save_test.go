@@ -24,7 +24,7 @@ func TestAHungDiskDelaysNeitherChangesNorADrain(t *testing.T) {
 		if err := r.freeze(t.Context()); !errors.Is(err, errUnsaved) {
 			t.Errorf("an upgrade got the error %v, want a refusal because of the disk", err)
 		}
-		if _, err := r.Drain(t.Context(), false); err != nil || r.View().Gates["a"].Open || time.Since(began) > time.Minute {
+		if _, err := r.Drain(t.Context(), drainLasting); err != nil || r.View().Gates["a"].Open || time.Since(began) > time.Minute {
 			t.Errorf("the drain ended after %s with the error %v and the gate %+v", time.Since(began), err, r.View().Gates["a"])
 		}
 		time.Sleep(5 * time.Hour)
@@ -45,8 +45,41 @@ func TestAnUpgradeAndADrainWaitForASlowDisk(t *testing.T) {
 			t.Errorf("the next process finds the versions %v: %v", p.saved, err)
 		}
 		r.thaw(t.Context())
-		if _, err := r.Drain(t.Context(), false); err != nil || len(p.drained) != 1 {
+		if _, err := r.Drain(t.Context(), drainLasting); err != nil || len(p.drained) != 1 {
 			t.Errorf("the disk got the drain states %v: %v", p.drained, err)
 		}
 	})
+}
+
+func TestADrillsDrainNeitherLastsNorEndsThatOfAnOperator(t *testing.T) {
+	for name, tt := range map[string]struct {
+		drains []drainKind
+		lasts  bool
+	}{
+		"a drill alone":               {[]drainKind{drainTemporary}, false},
+		"an operator during a drill":  {[]drainKind{drainTemporary, drainLasting}, true},
+		"a drill after an operator":   {[]drainKind{drainLasting, drainTemporary}, true},
+		"a drill that never began it": {[]drainKind{drainLasting}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				p := newParts()
+				r := reconcilerFor(t, p, false)
+				r.Offer(oneVIP(1, "a"))
+				for _, kind := range tt.drains {
+					synctest.Wait()
+					if _, err := r.Drain(t.Context(), kind); err != nil {
+						t.Fatal(err)
+					}
+				}
+				if synctest.Wait(); !r.View().Drained || p.drained[len(p.drained)-1] != tt.lasts {
+					t.Errorf("drained: %v; the disk got the drain states %v", r.View().Drained, p.drained)
+				}
+				err := r.Undrain(t.Context(), true)
+				if synctest.Wait(); err != nil || r.View().Drained != tt.lasts {
+					t.Errorf("drained after the drill: %v, want %v: %v", r.View().Drained, tt.lasts, err)
+				}
+			})
+		})
+	}
 }

@@ -381,7 +381,7 @@ func TestDrainWithdrawsThenConvergesThenFinishesThenCloses(t *testing.T) {
 		p.take()
 		result := make(chan DrainResult, 1)
 		go func() {
-			res, err := r.Drain(t.Context(), false)
+			res, err := r.Drain(t.Context(), drainLasting)
 			if err != nil {
 				t.Error(err)
 			}
@@ -404,7 +404,7 @@ func TestDrainWithdrawsThenConvergesThenFinishesThenCloses(t *testing.T) {
 			p.mu.Unlock()
 		}
 		wantJournal(t, p)
-		if err := r.Undrain(t.Context()); !errors.Is(err, errDrainUnderWay) {
+		if err := r.Undrain(t.Context(), false); !errors.Is(err, errDrainUnderWay) {
 			t.Errorf("undrain in the middle: %v", err)
 		}
 		time.Sleep(convergeQuiet + drainPoll)
@@ -423,7 +423,7 @@ func TestDrainWithdrawsThenConvergesThenFinishesThenCloses(t *testing.T) {
 		if v := r.View(); v.Version != 2 {
 			t.Errorf("a drained node stayed at version %d", v.Version)
 		}
-		if err := r.Undrain(t.Context()); err != nil {
+		if err := r.Undrain(t.Context(), false); err != nil {
 			t.Fatal(err)
 		}
 		wantJournal(t, p, "addresses [198.51.100.1 198.51.100.2]", "listen [http-a http-b]", "announce [198.51.100.1/32 198.51.100.2/32]")
@@ -442,7 +442,7 @@ func TestDrainCutsAtTheDeadline(t *testing.T) {
 		r.Offer(oneVIP(1, "a"))
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
-		res, err := r.Drain(ctx, true)
+		res, err := r.Drain(ctx, drainToStop)
 		if err != nil || res.Report.Cut != 1 || res.Took != 5*time.Second || res.Lingered != 2500*time.Millisecond {
 			t.Errorf("result %+v, error %v", res, err)
 		}

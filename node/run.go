@@ -320,7 +320,7 @@ func (r *run) drain() error {
 	drained := make(chan error, 1)
 	go func() {
 		for {
-			_, err := r.reconciler.Drain(ctx, true)
+			_, err := r.reconciler.Drain(ctx, drainToStop)
 			if !errors.Is(err, errDrainUnderWay) || ctx.Err() != nil {
 				drained <- err
 				return

@@ -203,10 +203,10 @@ func TestASuccessorThatDoesNotSucceed(t *testing.T) {
 				if status := r.node.status(); len(status.Warnings) > 0 || status.Draining || !status.HasLeader {
 					t.Errorf("status: %v", status)
 				}
-				if _, err := r.node.reconciler.Drain(t.Context(), false); err != nil {
+				if _, err := r.node.reconciler.Drain(t.Context(), drainLasting); err != nil {
 					t.Errorf("it cannot be drained: %v", err)
 				}
-				if err := r.node.reconciler.Undrain(t.Context()); err != nil {
+				if err := r.node.reconciler.Undrain(t.Context(), false); err != nil {
 					t.Errorf("nor undrained: %v", err)
 				}
 			})
@@ -271,7 +271,7 @@ func TestADrainAndAnUpgradeExcludeEachOther(t *testing.T) {
 	if err := r.node.reconciler.freeze(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.node.reconciler.Drain(t.Context(), false); !errors.Is(err, errDrainUnderWay) {
+	if _, err := r.node.reconciler.Drain(t.Context(), drainLasting); !errors.Is(err, errDrainUnderWay) {
 		t.Errorf("a drain while an upgrade is under way: %v", err)
 	}
 	if err := r.node.reconciler.freeze(t.Context()); !errors.Is(err, errDrainUnderWay) {

@@ -336,7 +336,7 @@ func TestProbesRestWhileAnotherProcessHasTheSockets(t *testing.T) {
 		if _, paused := f.now(); paused {
 			t.Error("thawed, it does not go on")
 		}
-		if _, err := r.Drain(t.Context(), false); err != nil {
+		if _, err := r.Drain(t.Context(), drainLasting); err != nil {
 			t.Fatal(err)
 		}
 		if targets, _ := f.now(); len(targets) != 0 {

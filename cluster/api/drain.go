@@ -27,7 +27,7 @@ func (s *Server) Drain(ctx context.Context, request *pharosv1.DrainRequest) (res
 	if deadline < 0 || deadline > maxDrain {
 		return nil, status.Errorf(codes.InvalidArgument, "the drain deadline %v is invalid: it must be 0s to %v", deadline, maxDrain)
 	}
-	response, err = s.node.Drain(ctx, deadline)
+	response, err = s.node.Drain(ctx, deadline, request.GetTemporary())
 	if err != nil {
 		return nil, definite(err)
 	}
@@ -35,9 +35,9 @@ func (s *Server) Drain(ctx context.Context, request *pharosv1.DrainRequest) (res
 }
 
 // Undrain implements pharosv1.ControlServer.
-func (s *Server) Undrain(ctx context.Context, _ *pharosv1.UndrainRequest) (response *pharosv1.UndrainResponse, err error) {
+func (s *Server) Undrain(ctx context.Context, request *pharosv1.UndrainRequest) (response *pharosv1.UndrainResponse, err error) {
 	defer func() { s.audit(ctx, "undrain", err) }()
-	if err := s.node.Undrain(ctx); err != nil {
+	if err := s.node.Undrain(ctx, request.GetOnlyTemporary()); err != nil {
 		return nil, definite(err)
 	}
 	return &pharosv1.UndrainResponse{}, nil

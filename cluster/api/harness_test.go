@@ -309,7 +309,7 @@ func (n *fakeNode) WaitApplied(ctx context.Context, revision uint64) (uint64, st
 	}
 }
 
-func (n *fakeNode) Drain(_ context.Context, deadline time.Duration) (*pharosv1.DrainResponse, error) {
+func (n *fakeNode) Drain(_ context.Context, deadline time.Duration, _ bool) (*pharosv1.DrainResponse, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.stuck {
@@ -319,7 +319,7 @@ func (n *fakeNode) Drain(_ context.Context, deadline time.Duration) (*pharosv1.D
 	return &pharosv1.DrainResponse{Finished: 3, Cut: 1}, nil
 }
 
-func (n *fakeNode) Undrain(context.Context) error {
+func (n *fakeNode) Undrain(context.Context, bool) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.undrains++

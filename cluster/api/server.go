@@ -88,10 +88,10 @@ type Node interface {
 	// the error of ctx.
 	WaitApplied(ctx context.Context, revision uint64) (applied uint64, applyError string, err error)
 	// Drain withdraws the node's VIPs, lets the requests in flight finish until the deadline
-	// has passed, and closes the node's listeners.
-	Drain(ctx context.Context, deadline time.Duration) (*pharosv1.DrainResponse, error)
-	// Undrain reverses Drain.
-	Undrain(ctx context.Context) error
+	// has passed, and closes the node's listeners. A temporary drain ends with the node's process.
+	Drain(ctx context.Context, deadline time.Duration, temporary bool) (*pharosv1.DrainResponse, error)
+	// Undrain reverses Drain. With onlyTemporary, it leaves any other drain as it is.
+	Undrain(ctx context.Context, onlyTemporary bool) error
 	// Changes returns a channel that is closed when Status or the members may have changed.
 	Changes() <-chan struct{}
 	// Caches returns what the caches of the node's routes have.

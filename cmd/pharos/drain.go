@@ -54,6 +54,7 @@ func (o *options) askMember(cmd *cobra.Command, name string, allowance time.Dura
 
 func newDrainCommand(o *options) *cobra.Command {
 	var deadline time.Duration
+	var temporary bool
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
 		Short: "Take a node out of service and let in-flight requests finish",
@@ -73,7 +74,7 @@ deadline are cut, and counted. The node stays drained, even after a restart, unt
 				return usage(cmd, "--deadline %v: must be 0 or more", deadline)
 			}
 			return o.askMember(cmd, args[0], deadline, func(ctx context.Context, client *api.Client) error {
-				answer, err := client.Drain(ctx, &pharosv1.DrainRequest{Deadline: durationpb.New(deadline)})
+				answer, err := client.Drain(ctx, &pharosv1.DrainRequest{Deadline: durationpb.New(deadline), Temporary: temporary})
 				if err != nil {
 					return err
 				}
@@ -90,26 +91,37 @@ deadline are cut, and counted. The node stays drained, even after a restart, unt
 		},
 	}
 	cmd.Flags().DurationVar(&deadline, "deadline", 30*time.Second, "how long to wait for in-flight requests and connections, at most 24h")
+	cmd.Flags().BoolVar(&temporary, "temporary", false, "also end the drain when the node restarts or is upgraded")
+	cmd.Flags().Lookup("temporary").Hidden = true // It is for drills, as only-temporary is.
 	return cmd
 }
 
 func newUndrainCommand(o *options) *cobra.Command {
-	return &cobra.Command{
+	var request pharosv1.UndrainRequest
+	cmd := &cobra.Command{
 		Use:   "undrain NODE",
 		Short: "Bring a drained node back into service",
 		Args:  arguments(1, 1, "the NODE's name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return o.askMember(cmd, args[0], 0, func(ctx context.Context, client *api.Client) error {
-				if _, err := client.Undrain(ctx, &pharosv1.UndrainRequest{}); err != nil {
+				if _, err := client.Undrain(ctx, &request); err != nil {
 					return err
 				}
 				view := struct {
 					Node string `json:"node"`
 				}{args[0]}
 				return o.show(cmd, view, func(w io.Writer) {
+					if request.GetOnlyTemporary() {
+						fmt.Fprintf(w, "%s no longer has a temporary drain. \"pharos member list\" shows whether it has another one.\n", args[0])
+						return
+					}
 					fmt.Fprintf(w, "%s is no longer drained. It announces its VIPs as soon as it can serve them: \"pharos explain vip NAME\" shows whether it does.\n", args[0])
 				})
 			})
 		},
 	}
+	cmd.Flags().BoolVar(&request.OnlyTemporary, "only-temporary", false, "leave the node drained if somebody has drained it without --temporary")
+	// A node of the first release ignores this flag, so only drills use it, on their own node.
+	cmd.Flags().Lookup("only-temporary").Hidden = true
+	return cmd
 }

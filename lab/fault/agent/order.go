@@ -79,12 +79,12 @@ func (o order) injector() (fault.Injector, error) {
 		return o.guarded(&fault.Command{
 			InjectWith: func(ctx context.Context) *exec.Cmd {
 				limit := o.Drain + time.Minute
-				return exec.CommandContext(ctx, o.Binary, "--dir", o.Dir, "--timeout", limit.String(), "drain", o.Node, "--deadline", o.Drain.String())
+				return exec.CommandContext(ctx, o.Binary, "--dir", o.Dir, "--timeout", limit.String(), "drain", o.Node, "--temporary", "--deadline", o.Drain.String())
 			},
 			RevertWith: func(ctx context.Context) *exec.Cmd {
-				return exec.CommandContext(ctx, o.Binary, "--dir", o.Dir, "undrain", o.Node)
+				return exec.CommandContext(ctx, o.Binary, "--dir", o.Dir, "undrain", o.Node, "--only-temporary")
 			},
-		}, o.Binary, "--dir", o.Dir, "undrain", o.Node), nil
+		}, o.Binary, "--dir", o.Dir, "undrain", o.Node, "--only-temporary"), nil
 	case api.FaultSilence:
 		return o.loss(fault.Loss{})
 	case api.FaultBFDLoss:
