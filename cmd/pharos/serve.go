@@ -69,6 +69,9 @@ node, even in a container.`,
 			if !cmd.Flags().Changed("wait") {
 				wait = handover.Managed()
 			}
+			if process.Predecessor() == nil {
+				s.revertLeftover(ctx, *dir)
+			}
 			if wait && process.Predecessor() == nil {
 				if made, err := s.awaitNode(cmd.Context(), *dir, signals); err != nil || !made {
 					return err
@@ -99,6 +102,16 @@ node, even in a container.`,
 	cmd.Flags().StringVar(&level, "log-level", "info", "log messages of this level and above: debug, info, warn or error")
 	cmd.Flags().StringVar(&format, "log-format", "text", "text or json")
 	return cmd
+}
+
+// revertLeftover ends a drill's fault that has outlasted a restart of the machine. If that fails, the node still tries to start.
+func (s *serving) revertLeftover(ctx context.Context, dir string) {
+	switch found, err := agent.RevertLeftover(ctx, dir); {
+	case err != nil:
+		s.logger.Error("could not clean up after a drill that did not end in order: the next start tries again", "error", err)
+	case found:
+		s.logger.Warn("cleaned up after a drill that did not end in order")
+	}
 }
 
 // awaitNode waits until the node in dir can start. It returns false if a signal to stop

@@ -101,7 +101,7 @@ func (r *reader) seesThatItWorks() {
 	r.enter("client", "pharos docs", "operations")
 }
 
-// losesPowerInADrill leaves n3 as the drill "leave" does in the middle of its fault, and applies the manual's remedy.
+// losesPowerInADrill leaves n3 as the drill "leave" does in the middle of its fault, and sees that a start brings it back.
 // The test takes the drill's steps itself, since a real drill has two processes that would bring the node back.
 func (r *reader) losesPowerInADrill() {
 	r.stops("n3", syscall.SIGTERM)
@@ -111,10 +111,13 @@ func (r *reader) losesPowerInADrill() {
 	r.takesToken(r.enter("n1", "pharos token create"))
 	r.put("way-back.json", fmt.Sprintf(`{"Server": "%s:7443", "Token": %q, "Name": "n3", "Address": "%s:7443", "Left": true}`, hop1, r.manual.values["TOKEN"], hop3))
 	r.does("n3", `mkdir before-the-drill; mv "$PHAROS_DIR"/* way-back.json before-the-drill; mv before-the-drill "$PHAROS_DIR"`)
+	// A file refuses connections, as the socket of a killed holder does.
+	r.does("n3", `touch "$PHAROS_DIR/fault.sock"`)
 
-	r.does("n3", strings.Replace(r.manual.command(r.t, "drills", "pharos drill rejoin"), "/var/lib/pharos", `"$PHAROS_DIR"`, 1))
 	r.starts("n3")
 	r.awaitVoters(3)
+	r.does("n3", strings.Replace(r.manual.command(r.t, "drills", "pharos drill rejoin"), "/var/lib/pharos", `"$PHAROS_DIR"`, 1))
+	r.does("n3", `test ! -e "$PHAROS_DIR/before-the-drill"`)
 }
 
 // losesNodes has the cluster lose a log, a node, its majority, and at last all nodes.

@@ -12,16 +12,23 @@ import (
 // When the folder is removed, the node renews the certificate by itself.
 func ExpiredCertificate(binary, dir string, control uint16) Script {
 	dir = strings.TrimSuffix(dir, "/")
-	head := "d=" + quote(dir+"/security") + "\n"
 	return Script{
-		Break: head + fmt.Sprintf(`set -e
+		Break: securityOf(dir) + fmt.Sprintf(`set -e
 umask 077
 %s drill certificate --dir %s --life 1s >"$d/node.crt.ends"
 mkdir "$d/node.crt.new" "$d/node.crt.new/pharos-drill"
 mv "$d/node.crt.ends" "$d/node.crt"
 sleep 1.1
 ss -K state connected '( sport = :%d or dport = :%d )' >/dev/null`, quote(binary), quote(dir), control, control),
-		Mend: head + `rm -f "$d/node.crt.ends"
-[ ! -d "$d/node.crt.new" ] || rmdir "$d/node.crt.new/pharos-drill" "$d/node.crt.new"`,
+		Mend: AllowRenewal(dir),
 	}
 }
+
+// AllowRenewal returns the script that reverts ExpiredCertificate.
+func AllowRenewal(dir string) string {
+	return securityOf(dir) + `rm -f "$d/node.crt.ends"
+[ ! -d "$d/node.crt.new" ] || rm -r "$d/node.crt.new"`
+}
+
+// securityOf returns a line of a script that sets $d to the folder of a node's certificate.
+func securityOf(dir string) string { return "d=" + quote(dir+"/security") + "\n" }

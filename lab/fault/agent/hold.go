@@ -81,7 +81,8 @@ func Hold(ctx context.Context, text string) error {
 	if err != nil {
 		return fmt.Errorf("listen for the node: %w", err)
 	}
-	if err := os.Chmod(path, 0o600); err != nil {
+	// After a power loss, the socket tells RevertLeftover that there was a fault.
+	if err := errors.Join(os.Chmod(path, 0o600), dir.Sync()); err != nil {
 		return errors.Join(err, listener.Close())
 	}
 	h := newHeld(o, injector)

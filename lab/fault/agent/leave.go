@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -133,6 +134,13 @@ func (o order) findWay(ctx context.Context) (way wayBack, err error) {
 // node.
 func Rejoin(ctx context.Context, dir string) error {
 	kept := filepath.Join(dir, keptName)
+	// The fault's guard and a starting node may both call this, and the token works only once.
+	if lock, err := os.Open(kept); err == nil {
+		defer func() { _ = lock.Close() }()
+		if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
+			return fmt.Errorf("lock %s: %w", kept, err)
+		}
+	}
 	text, err := os.ReadFile(filepath.Join(kept, wayName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -177,7 +185,7 @@ func (w wayBack) giveBack(from, to string) error {
 		}
 	}
 	if err == nil {
-		err = os.WriteFile(from, text, 0o644)
+		err = replaceDurably(from, text, 0o644)
 	}
 	if err == nil {
 		err = os.Rename(from, to)
@@ -188,12 +196,29 @@ func (w wayBack) giveBack(from, to string) error {
 func (w wayBack) write(kept string) error {
 	text, err := json.Marshal(w)
 	if err == nil {
-		err = os.WriteFile(filepath.Join(kept, wayName), text, 0o600)
+		err = replaceDurably(filepath.Join(kept, wayName), text, 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("save the rejoin information: %w", err)
 	}
 	return nil
+}
+
+// replaceDurably writes a file so that a power loss leaves either its old or its new content.
+func replaceDurably(path string, text []byte, mode fs.FileMode) error {
+	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, mode)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(text)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	dir, err := os.Open(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	return errors.Join(os.Rename(f.Name(), path), dir.Sync(), dir.Close())
 }
 
 // move moves all files of a node from one folder to another. It leaves the holder's socket
@@ -204,7 +229,7 @@ func move(from, to string) error {
 		return fmt.Errorf("move the node's files away: %w", err)
 	}
 	for _, e := range entries {
-		if name := e.Name(); name != keptName && name != wayName && name != socketName {
+		if name := e.Name(); name != keptName && !strings.HasPrefix(name, wayName) && name != socketName {
 			if err := os.Rename(filepath.Join(from, name), filepath.Join(to, name)); err != nil {
 				return fmt.Errorf("move the node's files away: %w", err)
 			}
