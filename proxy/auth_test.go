@@ -21,6 +21,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/accesslog"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/proxytest"
+	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/step"
 	"github.com/pharos-lb/pharos/proxy/step/auth"
 )
@@ -119,6 +120,48 @@ func TestIdentityFieldsAreRemovedBeforeAnotherAuth(t *testing.T) {
 	got := curl(t, "-H", "X-User: root", "-H", "x-groups: admins", "-H", "X-Key: 7", "-H", "Authorization: Bearer a", "http://"+listening(p)+"/")
 	if want := "[owner of 7] [] [] [Bearer a]"; got != want {
 		t.Errorf("the server gets %s, want %s", got, want)
+	}
+}
+
+// variables shows some fields as a server sees them that follows CGI, such as PHP.
+func variables(r *http.Request) string {
+	all := map[string][]string{}
+	for name, values := range r.Header {
+		name = strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
+		all[name] = append(all[name], values...)
+	}
+	return fmt.Sprint(all["X_USER"], all["API_KEY"], all["X_ORIGINAL_METHOD"])
+}
+
+func TestAnUnderscoreDoesNotForgeAUser(t *testing.T) {
+	password := rand.Text()
+	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.MinCost)
+	if err != nil {
+		t.Fatal(err)
+	}
+	judge := webServer(t, func(w http.ResponseWriter, r *http.Request) { w.Header().Set("X-User", "saw "+variables(r)) })
+	forward := auth.NewForward(auth.Forward{URL: "http://" + judge.String(), Timeout: patience, Headers: []string{"X-User"}, User: "X-User"})
+	for _, tt := range []struct {
+		name        string
+		step        step.Step
+		underscores site.Underscores
+		want        string
+	}{
+		{"no login", auth.NewAnonymous("X-User"), site.KeepUnderscores, "[] [7] [PUT]"},
+		{"a password", auth.NewBasic("staff", map[string]string{"ann": string(hash)}, "X-User"), site.KeepUnderscores, "[ann] [7] [PUT]"},
+		{"another server", forward, site.KeepUnderscores, "[saw [] [7] [GET]] [7] [PUT]"},
+		{"a listener that drops such fields", forward, site.DropUnderscores, "[saw [] [] [GET]] [] []"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			config := oneListener(HTTP, Server{Name: "a", Weight: 1, Address: webServer(t, func(w http.ResponseWriter, r *http.Request) {
+				_, _ = io.WriteString(w, variables(r))
+			})})
+			config.Listeners[0].Unrouted, config.Listeners[0].HTTP.Underscores = []step.Step{tt.step}, tt.underscores
+			got := curl(t, "-u", "ann:"+password, "-H", "x_user: root", "-H", "api_key: 7", "-H", "X-Original_Method: PUT", "http://"+listening(start(t, config))+"/")
+			if got != tt.want {
+				t.Errorf("the server sees %s, want %s", got, tt.want)
+			}
+		})
 	}
 }
 

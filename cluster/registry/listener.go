@@ -194,7 +194,8 @@ const (
 )
 
 // Underscores says what happens to a header field whose name has an underscore. Servers that
-// turn such names into variables cannot distinguish an underscore from a hyphen.
+// turn such names into variables cannot distinguish an underscore from a hyphen. So with keep, a client can send them
+// X_Real_IP beside X-Real-IP. The fields in which auth names the user are removed in both spellings.
 type Underscores string
 
 // The values of Underscores.

@@ -6,6 +6,9 @@ import "github.com/pharos-lb/pharos/proxy/l7/http1"
 type Edits struct {
 	Set, Add []http1.Field
 	Remove   []string
+	// AnySpelling makes Set and Remove also drop X_User for X-User, and the reverse. It is for fields that a client must
+	// not forge, since many servers read both names as one.
+	AnySpelling bool
 	// Amend is for a change that depends on what earlier steps have left of the fields; nil: there is none. It
 	// works only in the edits of a response. It is given the fields as these and all earlier edits have made
 	// them, and returns those for the client. It may change the list, but not the bytes of a name or a value.
@@ -25,12 +28,12 @@ func (e *Edits) Empty() bool {
 // Drops reports whether a received field is removed.
 func (e *Edits) Drops(name []byte) bool {
 	for i := range e.Remove {
-		if http1.EqualNames(name, e.Remove[i]) {
+		if http1.EqualNames(name, e.Remove[i]) || e.AnySpelling && http1.SameVariable(name, e.Remove[i]) {
 			return true
 		}
 	}
 	for i := range e.Set {
-		if http1.EqualNames(name, e.Set[i].Name) {
+		if http1.EqualNames(name, e.Set[i].Name) || e.AnySpelling && http1.SameVariable(name, e.Set[i].Name) {
 			return true
 		}
 	}

@@ -183,6 +183,21 @@ func EqualFold(b []byte, lower string) bool {
 // ASCII letters.
 func EqualNames[A, B []byte | string](a A, b B) bool { return equalFold(a, b) }
 
+// SameVariable reports whether two field names become the same variable in a server that follows CGI. Such a server
+// ignores letter case, and reads a hyphen as an underscore (RFC 3875 section 4.1.18).
+func SameVariable[A, B []byte | string](a A, b B) bool {
+	if len(a) != len(b) {
+		return false
+	}
+	for i := range len(a) {
+		x, y := lower(a[i]), lower(b[i])
+		if x != y && (x != '-' || y != '_') && (x != '_' || y != '-') {
+			return false
+		}
+	}
+	return true
+}
+
 func equalFoldBytes(a, b []byte) bool { return equalFold(a, b) }
 
 func equalFold[A, B []byte | string](a A, b B) bool {

@@ -84,7 +84,7 @@ func read(value []byte) (name, password string, ok bool) {
 // identified lets a request of a user pass. The server gets the name in header, which replaces
 // what the client says.
 func identified(user, header string) step.Result {
-	return step.Result{User: user, RequestEdits: &step.Edits{Set: []http1.Field{step.Field(header, user)}}}
+	return step.Result{User: user, RequestEdits: &step.Edits{Set: []http1.Field{step.Field(header, user)}, AnySpelling: true}}
 }
 
 // Anonymous lets all requests pass. It removes the header fields that describe a user, since the server
@@ -93,7 +93,7 @@ type Anonymous struct{ edits step.Edits }
 
 // NewAnonymous returns the step that removes the fields with the given names.
 func NewAnonymous(headers ...string) *Anonymous {
-	return &Anonymous{edits: step.Edits{Remove: headers}}
+	return &Anonymous{edits: step.Edits{Remove: headers, AnySpelling: true}}
 }
 
 // Request implements [step.Step].

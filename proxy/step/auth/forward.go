@@ -1,8 +1,10 @@
 package auth
 
 import (
+	"bytes"
 	"context"
 	"io"
+	"maps"
 	"net/http"
 	"strings"
 	"time"
@@ -77,12 +79,19 @@ func (f *Forward) fields(r step.Request) http.Header {
 			h.Add(string(field.Name), string(field.Value))
 		}
 	}
+	// Only the listener knows whether fields with underscores are passed on. The client must not use that spelling for
+	// a field that proxies write.
+	for _, field := range r.Onward().Fields {
+		if field.Kind == http1.Underscore && http1.KindOf(bytes.ReplaceAll(field.Name, []byte("_"), []byte("-"))) == http1.Other {
+			h.Add(string(field.Name), string(field.Value))
+		}
+	}
 	h.Del("Accept-Encoding") // the client would get the body as it is
 	h.Del("If-None-Match")   // a condition is on what the client asks for
 	h.Del("If-Modified-Since")
 	h.Del("Range")
 	for _, name := range f.Headers {
-		h.Del(name) // the client cannot name itself
+		remove(h, name) // The client cannot name itself.
 	}
 	proto := "http"
 	if r.Secure() {
@@ -98,7 +107,11 @@ func (f *Forward) fields(r step.Request) http.Header {
 		// These are the names that examples for nginx use.
 		"X-Original-Method": string(r.Method()), "X-Original-Url": proto + "://" + host + string(r.Target()),
 	} {
+		remove(h, name)
 		h.Set(name, value)
+	}
+	for name := range f.RequestHeaders {
+		remove(h, name)
 	}
 	for name, text := range f.RequestHeaders {
 		if value := text.Field(r); value != "" {
@@ -110,10 +123,15 @@ func (f *Forward) fields(r step.Request) http.Header {
 	return h
 }
 
+// remove removes a field in each spelling that a server may take for it.
+func remove(h http.Header, name string) {
+	maps.DeleteFunc(h, func(other string, _ []string) bool { return http1.SameVariable(name, other) })
+}
+
 // answered does what the other server says.
 func (f *Forward) answered(r step.Request, res *http.Response, body []byte) step.Result {
 	if res.StatusCode >= 200 && res.StatusCode < 300 {
-		edits := &step.Edits{Remove: f.Headers}
+		edits := &step.Edits{Remove: f.Headers, AnySpelling: true}
 		for _, name := range f.Headers {
 			for _, value := range res.Header.Values(name) {
 				edits.Add = append(edits.Add, step.Field(name, value))
