@@ -135,6 +135,24 @@ func TestConditionsOnThePathWithItsQuery(t *testing.T) {
 	}
 }
 
+func TestTheProxyInFrontIsNotTakenForItsClient(t *testing.T) {
+	for text, want := range map[string]string{
+		`if ($realip_remote_addr = 10.0.0.1) { return 204; }`:                            "cannot match the address of the proxy in front",
+		`proxy_set_header X-Real-IP $realip_remote_addr;`:                                "$realip_remote_addr has no equivalent",
+		`proxy_set_header X-Peer $realip_remote_addr;`:                                   "$realip_remote_addr has no equivalent",
+		`proxy_set_header X-Forwarded-For "$http_x_forwarded_for, $realip_remote_addr";`: "always adds the address of the proxy in front",
+	} {
+		server := "server { " + text + " location / { proxy_pass http://192.0.2.9; } }"
+		document, report := documentOf(t, "set_real_ip_from 10.0.0.0/8; real_ip_header X-Forwarded-For; "+server)
+		if !strings.Contains(report, want) || strings.Contains(document, "client.address") || strings.Contains(document, "10.0.0.1/32") {
+			t.Errorf("%s: want %q, and no use of the client's address:\n%s\n%s", text, want, document, report)
+		}
+		if document, _ := documentOf(t, server); strings.Contains(document, "Not possible") {
+			t.Errorf("%s: without a proxy in front, both addresses are the same:\n%s", text, document)
+		}
+	}
+}
+
 func TestLimitsOfClientsStay(t *testing.T) {
 	document, _ := documentOf(t, "stream { limit_conn_zone $binary_remote_addr zone=a:1m; server { listen 25; limit_conn a 5; proxy_pass 192.0.2.9:25; } }\n"+
 		"http { large_client_header_buffers 4 32k; server { location / { proxy_pass http://192.0.2.9; } } }")

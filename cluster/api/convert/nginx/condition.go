@@ -202,6 +202,9 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		if e == nil && value == "" {
 			return nil, never, ""
 		}
+		if p.vars.namesProxy(name) {
+			return nil, uncertain, "routes cannot match the address of the proxy in front: to serve only its clients, set direct_clients: refuse"
+		}
 		networks := networksOf(e, value)
 		if networks == nil {
 			return nil, uncertain, "this condition on the client address cannot be converted: list the networks in routes.sources"

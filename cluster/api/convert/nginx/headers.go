@@ -56,8 +56,12 @@ func (s *site) setHeader(p place, r *registry.Route, d *directive.Directive, low
 	}
 	// Pharos passes these two on from a trusted source, while nginx overwrites them.
 	replaceable := s.mayTrust && (lower == "x-forwarded-host" || lower == "x-forwarded-proto")
-	if slices.Contains(always[lower], value) && !replaceable {
+	if slices.Contains(always[lower], value) && !replaceable && !p.vars.namesProxy(value[1:]) {
 		s.Say(d, convert.NotNeeded, "Pharos always sends this header")
+		return
+	}
+	if lower == "x-forwarded-for" && p.vars.realIP && !p.vars.proxied && strings.ReplaceAll(value, " ", "") == "$http_x_forwarded_for,$realip_remote_addr" {
+		s.Say(d, convert.NotNeeded, "Pharos always adds the address of the proxy in front to this header")
 		return
 	}
 	read, settled := p.vars.set[strings.TrimPrefix(value, "$")] // A set may have changed it, or the field has another spelling.

@@ -340,7 +340,9 @@ func (c *converter) hash(p *convert.Pool, d *directive.Directive) {
 		return slices.Contains([]string{"uri", "request_uri", "document_uri"}, one.variable)
 	}
 	switch {
-	case slices.Contains([]string{"remote_addr", "binary_remote_addr", "realip_remote_addr"}, name):
+	case name == "realip_remote_addr":
+		p.Balance, note = registry.BalanceSourceHash, "Pharos hashes the client's address even behind a trusted proxy, and "+otherHash
+	case name == "remote_addr" || name == "binary_remote_addr":
 		p.Balance = registry.BalanceSourceHash
 	case slices.ContainsFunc(pieces(d.Arg(1)), hasPath):
 		p.Balance, note = registry.BalanceURIHash, "Pharos hashes the path and the query, and "+otherHash

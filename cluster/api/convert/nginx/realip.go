@@ -14,6 +14,11 @@ const onlyForwardedFor = "this port takes the client's address from X-Forwarded-
 // forwardedFields has X-Forwarded-For, and the fields of the networks that send X-Forwarded-For as well.
 var forwardedFields = []string{"x-forwarded-for", "cf-connecting-ip", "true-client-ip", "fastly-client-ip"}
 
+// namesProxy reports whether a variable has the address of the proxy in front. Routes of Pharos know only that of its client.
+func (v *values) namesProxy(variable string) bool {
+	return v.realIP && variable == "realip_remote_addr"
+}
+
 // addressField returns the field from which nginx takes the address of a client, in lower case.
 func addressField(at *scope) string {
 	return strings.ToLower(cmp.Or(at.value("real_ip_header"), "X-Real-IP"))

@@ -56,6 +56,7 @@ type values struct {
 	port         uint16 // This is the listener's port.
 	secure       bool
 	proxied      bool // Clients begin with a PROXY header.
+	realIP       bool // The server has set_real_ip_from, so $realip_remote_addr can be a proxy's address.
 	serverName   string
 	upstream     string            // $proxy_host
 	upstreamPort string            // $proxy_port
@@ -147,7 +148,7 @@ func (v *values) variable(name string) (text string, known bool) {
 		return "", true
 	}
 	if same, found := direct[name]; found {
-		return "${" + string(same) + "}", true
+		return "${" + string(same) + "}", !v.namesProxy(name)
 	}
 	if n, err := strconv.Atoi(name); err == nil {
 		return "$" + name, n > 0 && n <= v.groups
