@@ -18,12 +18,22 @@ type Step struct {
 	MaxSize   int64  // bytes, of all responses of the route
 	MaxObject int64  // bytes, of one body
 	Lifetimes
+	Key    Key
+	Ignore Ignore
 	// Known says that the proxy knows who the users of the route are. Its responses are then treated as those
 	// to requests with Authorization.
 	Known bool
 	Store *Store // nil: that of the process
 
 	counts atomic.Pointer[tally] // nil: there was no request yet
+}
+
+// Ignore says which header fields a route's cache does not obey, against RFC 9111.
+type Ignore struct {
+	CacheControl, Expires bool // These are the fields of responses.
+	SetCookie             bool // The response is stored without this field.
+	Vary                  bool // Accept-Encoding still counts, since a client cannot read another coding.
+	Cookie                bool // Requests with cookies are treated like those without.
 }
 
 // patience is how long a request waits for the response to another one, and how old a request may
@@ -44,16 +54,17 @@ func (s *Step) request(r step.Request, until time.Time) step.Result {
 	case "OPTIONS", "TRACE": // they change nothing (RFC 9110 section 9.2.1)
 		return step.Result{}
 	default:
-		return step.Result{Responder: &change{store, string(appendKey(nil, s.Shelf, r, r.Onward()))}}
+		return step.Result{Responder: &change{store, string(s.appendKey(nil, r, r.Onward()))}}
 	}
 	q := read(r)
 	if q.foreign {
 		return step.Result{}
 	}
 	q.onward = r.Onward()
-	q.personal = q.personal || s.Known
+	q.personal = q.personal && !s.Key.hasHeader([]byte("authorization")) || s.Known
+	q.cookies = q.cookies && !s.Ignore.Cookie
 	now := time.Now()
-	hit, other, own := store.find(s, r, appendKey(r.Scratch(), s.Shelf, r, q.onward), &q, now, now.Before(until))
+	hit, other, own := store.find(s, r, s.appendKey(r.Scratch(), r, q.onward), &q, now, now.Before(until))
 	switch {
 	case hit != nil:
 		s.tally(store, r).hits.Add(1)

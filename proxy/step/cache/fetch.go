@@ -82,12 +82,18 @@ func (f *fetch) Instead(head *http1.Response) *step.Content {
 		f.refuse(head.Status)
 		e = &entry{status: f.old.status, body: f.old.body, born: now}
 		e.keep(renewed.Fields, now)
-		return e.content(&f.query, now, confirmed)
+	} else {
+		e.variant, e.body = string(appendVariant(nil, e.names, f.fields)), f.old.body
+		e.size += e.body.memory()
+		f.end(e)
 	}
-	e.variant, e.body = string(appendVariant(nil, e.names, f.fields)), f.old.body
-	e.size += e.body.memory()
-	f.end(e)
-	return e.content(&f.query, now, confirmed)
+	c := e.content(&f.query, now, confirmed)
+	for _, field := range head.Fields {
+		if field.Kind == http1.SetCookie { // No entry has a cookie, but this client must get its own.
+			c.Fields = append(c.Fields, http1.Field{Name: bytes.Clone(field.Name), Value: bytes.Clone(field.Value), Kind: field.Kind})
+		}
+	}
+	return c
 }
 
 const confirmed = "fwd=stale; fwd-status=304"

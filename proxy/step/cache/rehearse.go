@@ -13,8 +13,8 @@ func (s *Step) Rehearse(r step.Request) (step.Result, string) {
 	if store == nil {
 		store = Shared()
 	}
-	twin := store.twin(string(appendKey(nil, s.Shelf, r, r.Onward())))
-	own := &Step{Shelf: s.Shelf, MaxSize: s.MaxSize, MaxObject: s.MaxObject, Lifetimes: s.Lifetimes, Known: s.Known, Store: twin}
+	twin := store.twin(string(s.appendKey(nil, r, r.Onward())))
+	own := &Step{Shelf: s.Shelf, MaxSize: s.MaxSize, MaxObject: s.MaxObject, Lifetimes: s.Lifetimes, Key: s.Key, Ignore: s.Ignore, Known: s.Known, Store: twin}
 	result := own.request(r, time.Now()) // With this deadline, it waits for no other request.
 	switch {
 	case result.Content != nil:

@@ -107,34 +107,3 @@ func (q *query) has(e *entry) bool {
 }
 
 func opaque(tag []byte) []byte { return bytes.TrimPrefix(tag, []byte("W/")) }
-
-// appendKey appends what tells a request from those for other resources: where it came in, what
-// the client called the host, what the server is asked for, and what a trusted proxy in front says
-// of these.
-func appendKey(dst []byte, shelf string, r step.Request, onward step.Onward) []byte {
-	dst = append(append(dst, shelf...), 0)
-	for _, part := range [...][]byte{r.Host(), r.Port(), onward.Host, onward.Target} {
-		dst = append(append(dst, part...), 0)
-	}
-	for _, f := range onward.Fields { // others than trusted proxies are not believed
-		switch f.Kind {
-		case http1.ForwardedHost, http1.ForwardedProto, http1.ForwardedOther:
-			dst = append(append(append(append(dst, f.Name...), ':'), f.Value...), 0)
-		}
-	}
-	return dst
-}
-
-// appendVariant appends the values that a request has for the fields that Vary names (section
-// 4.1).
-func appendVariant(dst []byte, names []string, fields []http1.Field) []byte {
-	for _, name := range names {
-		for i := range fields {
-			if http1.EqualFold(fields[i].Name, name) {
-				dst = append(append(dst, fields[i].Value...), 1)
-			}
-		}
-		dst = append(dst, 0)
-	}
-	return dst
-}

@@ -52,21 +52,23 @@ func (s *Step) judge(head *http1.Response, personal, cookies bool, sent, now tim
 		f := &head.Fields[i]
 		switch f.Kind {
 		case http1.SetCookie: // it is for one client
-			return nil
+			if !s.Ignore.SetCookie {
+				return nil
+			}
 		case http1.Date:
 			dated, _ = date(f.Value)
 		}
 		switch name := f.Name; {
-		case http1.EqualFold(name, "cache-control"):
+		case http1.EqualFold(name, "cache-control") && !s.Ignore.CacheControl:
 			c.add(f.Value)
 		case http1.EqualFold(name, "age"):
 			age = seconds(f.Value)
-		case http1.EqualFold(name, "expires"):
+		case http1.EqualFold(name, "expires") && !s.Ignore.Expires:
 			expiring, expires = true, f.Value
 		case http1.EqualFold(name, "etag"), http1.EqualFold(name, "last-modified"):
 			validator = true
 		case http1.EqualFold(name, "vary"):
-			if !e.vary(f.Value) {
+			if !e.vary(f.Value, s.Ignore.Vary) {
 				return nil
 			}
 		}
@@ -96,6 +98,9 @@ func (s *Step) judge(head *http1.Response, personal, cookies bool, sent, now tim
 	e.late, e.onError = c.staleFor(c.staleWhile, s.StaleWhileRevalidate), c.staleFor(c.staleOnError, s.StaleIfError)
 	// Section 4.2.3.
 	e.born = now.Add(-max(now.Sub(dated), time.Duration(age)*time.Second+now.Sub(sent), 0))
+	if e.guessed && s.Ignore.CacheControl {
+		e.born = now // The Age of a cache behind this one would use up the route's lifetime.
+	}
 	if now.Sub(e.born) >= e.lifetime {
 		return nil
 	}
@@ -109,9 +114,12 @@ func (s *Step) judge(head *http1.Response, personal, cookies bool, sent, now tim
 }
 
 // vary takes up a field Vary, and reports whether the response suits other requests at all.
-func (e *entry) vary(value []byte) bool {
+func (e *entry) vary(value []byte, ignored bool) bool {
 	for one := range strings.SplitSeq(strings.ToLower(string(value)), ",") {
-		switch one = strings.TrimSpace(one); one {
+		if one = strings.TrimSpace(one); ignored && one != "accept-encoding" {
+			continue
+		}
+		switch one {
 		case "":
 		case "*", "x-forwarded-for", "x-real-ip", "forwarded", "via":
 			return false // the proxy writes these, for each client another one
@@ -136,7 +144,7 @@ func (e *entry) keep(fields []http1.Field, now time.Time) {
 	dated := false
 	for _, f := range fields {
 		switch f.Kind {
-		case http1.Connection, http1.HopByHop, http1.Dropped, http1.TransferEncoding, http1.ContentLength, http1.Upgrade:
+		case http1.Connection, http1.HopByHop, http1.Dropped, http1.TransferEncoding, http1.ContentLength, http1.Upgrade, http1.SetCookie:
 			continue
 		case http1.Date:
 			dated = true
@@ -226,9 +234,9 @@ func (e *entry) renewed(by *http1.Response) *http1.Response {
 }
 
 // describes reports whether a field belongs to a response with status 304 (RFC 9110 section
-// 15.4.5). Set-Cookie is never stored, but may come with a server's confirmation.
+// 15.4.5).
 func describes(name []byte) bool {
-	for _, one := range [...]string{"cache-control", "content-location", "date", "etag", "expires", "vary", "last-modified", "set-cookie"} {
+	for _, one := range [...]string{"cache-control", "content-location", "date", "etag", "expires", "vary", "last-modified"} {
 		if http1.EqualFold(name, one) {
 			return true
 		}

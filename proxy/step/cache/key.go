@@ -1,0 +1,85 @@
+package cache
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/step"
+)
+
+// Key names the header fields and cookies that a route adds to the key of its responses.
+type Key struct{ Headers, Cookies []string }
+
+func (k *Key) hasHeader(name []byte) bool {
+	return slices.ContainsFunc(k.Headers, func(own string) bool { return http1.SameVariable(own, name) })
+}
+
+// appendValues appends each field and cookie that a server may take for one of the key. If only the first one counted, a
+// client could send a second one, and so store a wrong response for other clients. A field has no byte 0 or 1.
+func (k *Key) appendValues(dst []byte, fields []http1.Field) []byte {
+	for _, name := range k.Headers {
+		for _, f := range fields {
+			if http1.SameVariable(f.Name, name) {
+				if !http1.EqualNames(f.Name, name) { // Other servers do not read this spelling.
+					dst = append(dst, f.Name...)
+				}
+				dst = append(append(append(dst, ':'), f.Value...), 1)
+			}
+		}
+		dst = append(dst, 0)
+	}
+	for _, name := range k.Cookies {
+		for _, f := range fields {
+			if http1.EqualFold(f.Name, "cookie") {
+				dst = appendCookies(dst, f.Value, name)
+			}
+		}
+		dst = append(dst, 0)
+	}
+	return dst
+}
+
+// appendCookies appends the cookies of a field that have a name, in any letter case.
+func appendCookies(dst, field []byte, name string) []byte {
+	for pair := range bytes.SplitSeq(field, []byte(";")) {
+		pair = bytes.Trim(pair, " \t")
+		if own, _, _ := bytes.Cut(pair, []byte("=")); http1.EqualNames(bytes.TrimSpace(own), name) {
+			dst = append(append(dst, pair...), 1)
+		}
+	}
+	return dst
+}
+
+// appendKey appends what tells a request from those for other resources: where it came in, what
+// the client called the host, what the server is asked for, and what a trusted proxy in front says
+// of these.
+func (s *Step) appendKey(dst []byte, r step.Request, onward step.Onward) []byte {
+	dst = append(append(dst, s.Shelf...), 0)
+	// An earlier step may have set one of these fields, or passed the client's value on under another name.
+	dst = s.Key.appendValues(s.Key.appendValues(dst, r.Fields()), onward.Fields)
+	for _, part := range [...][]byte{r.Host(), r.Port(), onward.Host, onward.Target} {
+		dst = append(append(dst, part...), 0)
+	}
+	for _, f := range onward.Fields { // others than trusted proxies are not believed
+		switch f.Kind {
+		case http1.ForwardedHost, http1.ForwardedProto, http1.ForwardedOther:
+			dst = append(append(append(append(dst, f.Name...), ':'), f.Value...), 0)
+		}
+	}
+	return dst
+}
+
+// appendVariant appends the values that a request has for the fields that Vary names (section
+// 4.1).
+func appendVariant(dst []byte, names []string, fields []http1.Field) []byte {
+	for _, name := range names {
+		for i := range fields {
+			if http1.EqualFold(fields[i].Name, name) {
+				dst = append(append(dst, fields[i].Value...), 1)
+			}
+		}
+		dst = append(dst, 0)
+	}
+	return dst
+}

@@ -1,0 +1,94 @@
+package cache
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/step"
+)
+
+// message returns the lines of a head whose fields are separated by |.
+func message(first, fields string) []string {
+	return append([]string{first}, strings.FieldsFunc(fields, func(r rune) bool { return r == '|' })...)
+}
+
+func TestARoutesKeyKeepsResponsesApart(t *testing.T) {
+	for _, tt := range []struct {
+		name, first, next string
+		hit               bool
+	}{
+		{"the same values in another order", "X-A: 1|X-B: 2|Cookie: lang=de; id=1", "Cookie: id=2|Cookie: lang=de|x-b: 2|x-a: 1", true},
+		{"another value", "X-A: 1", "X-A: 2", false},
+		{"the value in another field", "X-A: 1", "X-B: 1", false},
+		{"an empty field", "X-A:", "", false},
+		{"a second field", "X-A: 1|X-A: 2", "X-A: 1", false},
+		{"an underscore that the server reads", "X_A: 2", "", false},
+		{"an underscore that the server does not read", "X_A: 2", "X-A: 2", false},
+		{"another cookie", "Cookie: lang=de", "Cookie: lang=en", false},
+		{"a second cookie", "Cookie: lang=de; LANG =en", "Cookie: lang=de", false},
+		{"the same user", "Authorization: a", "Authorization: a", true},
+		{"another user", "Authorization: a", "Authorization: b", false},
+		{"a stranger", "Authorization: a", "", false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			s := newStep()
+			s.Key = Key{Headers: []string{"X-A", "X-B", "Authorization"}, Cookies: []string{"lang"}}
+			respond(t, s.Request(asks(t, message("GET /", tt.first)...)), "200 OK", "Cache-Control: max-age=86400")
+			if got := ask(t, s, message("GET /", tt.next)...); (got == "body") != tt.hit {
+				t.Errorf("the cache answers %q, want a hit: %v", got, tt.hit)
+			}
+		})
+	}
+}
+
+func TestTheKeyHasFieldsThatEarlierStepsSet(t *testing.T) {
+	s := newStep()
+	s.Key.Headers = []string{"X-User"}
+	as := func(user string) step.Result {
+		r := asks(t, "GET /")
+		r.onward = []http1.Field{step.Field("X-User", user)}
+		return s.Request(r)
+	}
+	respond(t, as("ann"), "200 OK", "Cache-Control: max-age=86400")
+	if ann, bob := answer(t, as("ann")), answer(t, as("bob")); ann != "body" || bob != "" {
+		t.Errorf("ann gets %q, and bob gets %q", ann, bob)
+	}
+}
+
+// No row is a hit unless its fields are ignored.
+func TestIgnoredFields(t *testing.T) {
+	all := Ignore{true, true, true, true, true}
+	for _, tt := range []struct {
+		name                  string
+		ignore                Ignore
+		first, response, next string
+		hit                   bool
+	}{
+		{"private", Ignore{CacheControl: true}, "", "Cache-Control: private, no-store|Age: 999999", "", true},
+		{"Expires still counts", Ignore{CacheControl: true}, "", "Cache-Control: private|Expires: 0", "", false},
+		{"Expires", Ignore{Expires: true}, "", "Expires: 0", "", true},
+		{"Set-Cookie", Ignore{SetCookie: true}, "", "Set-Cookie: id=1", "", true},
+		{"Vary", Ignore{Vary: true}, "A: 1", "Vary: A, *", "A: 2", true},
+		{"Cookie", Ignore{Cookie: true}, "Cookie: id=1", "", "Cookie: id=2", true},
+		{"the coding always counts", all, "Accept-Encoding: gzip", "Vary: Accept-Encoding", "", false},
+		{"Authorization always counts", all, "Authorization: a", "", "", false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			for ignore, hit := range map[Ignore]bool{{}: false, tt.ignore: tt.hit} {
+				s := newStep()
+				s.DefaultTTL, s.Ignore = 24*time.Hour, ignore
+				respond(t, s.Request(asks(t, message("GET /", tt.first)...)), message("200 OK", tt.response)...)
+				got := s.Request(asks(t, message("GET /", tt.next)...)).Content
+				if (got != nil) != hit {
+					t.Fatalf("with %+v, the cache answers %v, want a hit: %v", ignore, got, hit)
+				}
+				if hit && slices.ContainsFunc(got.Fields, func(f http1.Field) bool { return http1.EqualFold(f.Name, "set-cookie") }) {
+					t.Error("a client gets the cookie of another")
+				}
+			}
+		})
+	}
+}
