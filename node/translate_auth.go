@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"maps"
 	"slices"
 	"strings"
 
@@ -51,7 +52,7 @@ func authSteps(a, listener *registry.Auth) []step.Step {
 func identityFields(a *registry.Auth) []string {
 	names := []string{a.UserHeader}
 	if a.Forward != nil {
-		for _, name := range a.Forward.Headers {
+		for _, name := range slices.Concat(a.Forward.Headers, slices.Sorted(maps.Keys(a.Forward.ServerHeaders))) {
 			if !hasField(names, name) && !hasField(notIdentity, name) {
 				names = append(names, name)
 			}
@@ -87,6 +88,10 @@ func checkingSteps(a *registry.Auth) []step.Step {
 		for name, value := range a.Forward.RequestHeaders {
 			f.RequestHeaders[name] = text(value)
 		}
+		for _, name := range slices.Sorted(maps.Keys(a.Forward.ServerHeaders)) {
+			f.ServerHeaders = append(f.ServerHeaders, step.FieldText{Name: name, Value: text(a.Forward.ServerHeaders[name])})
+		}
+		f.ClientHeaders = a.Forward.ClientHeaders
 		return []step.Step{auth.NewForward(f)}
 	case a.Certificate != nil:
 		c := auth.Certificates{

@@ -57,19 +57,19 @@ func TestWhatARouteSaysOfUsersCounts(t *testing.T) {
 // Servers believe the fields that the listener's auth fills, on whichever route a request has come.
 func TestARouteWithItsOwnAuthRemovesTheListenersIdentityFields(t *testing.T) {
 	l := listenerOf(t, `
-    auth: {user_header: X-User, forward: {url: "http://10.0.0.5/verify", headers: [Groups, authorization, Cookie, X-Request-ID, x-user]}}
+    auth: {user_header: X-User, forward: {url: "http://10.0.0.5/verify", headers: [Groups, authorization, Cookie, X-Request-ID, x-user], server_headers: {Mail: "${auth.Email}"}}}
     routes:
       - {name: as-listener, path: /a, pool: app}
       - {name: open, path: /b, pool: app, auth: {enabled: false}}
       - {name: tokens, path: /c, pool: app, auth: {jwt: {keys: "http://10.0.0.5/keys"}}}
       - {name: same-user, path: /d, pool: app, auth: {user_header: x-user, jwt: {keys: "http://10.0.0.5/keys"}}}
-      - {name: same-fields, path: /e, pool: app, auth: {forward: {url: "http://10.0.0.6/verify", headers: [groups, X-User]}}}
+      - {name: same-fields, path: /e, pool: app, auth: {forward: {url: "http://10.0.0.6/verify", headers: [groups, X-User, mail]}}}
 `)
 	want := map[string][]string{
 		"as-listener": {"*auth.Forward"},
-		"open":        {"removes [X-User Groups]"},
-		"tokens":      {"removes [X-User Groups]", "*auth.JWT"},
-		"same-user":   {"removes [Groups]", "*auth.JWT"},
+		"open":        {"removes [X-User Groups Mail]"},
+		"tokens":      {"removes [X-User Groups Mail]", "*auth.JWT"},
+		"same-user":   {"removes [Groups Mail]", "*auth.JWT"},
 		"same-fields": {"*auth.Forward"},
 	}
 	got := map[string][]string{}

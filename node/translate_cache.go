@@ -26,7 +26,16 @@ func addCaches(out *proxy.Listener, l registry.Listener) {
 		known := asks != nil && *asks.Enabled || l.TLS != nil && l.TLS.ClientAuth != registry.ClientAuthNone
 		out.Routes[i].Steps = append(out.Routes[i].Steps, &cache.Step{
 			Shelf: shelf(l.Name, r), MaxSize: r.Cache.MaxSize, MaxObject: r.Cache.MaxObject, Lifetimes: lifetimes(r.Cache), Known: known,
+			Key: cache.Key{Headers: r.Cache.KeyHeaders, Cookies: r.Cache.KeyCookies}, Ignore: ignored(r.Cache),
 		})
+	}
+}
+
+func ignored(c *registry.Cache) cache.Ignore {
+	has := func(field registry.CacheField) bool { return slices.Contains(c.Ignore, field) }
+	return cache.Ignore{
+		CacheControl: has(registry.IgnoreCacheControl), Expires: has(registry.IgnoreExpires), SetCookie: has(registry.IgnoreSetCookie),
+		Vary: has(registry.IgnoreVary), Cookie: has(registry.IgnoreCookie),
 	}
 }
 

@@ -18,8 +18,8 @@ func TestACacheComesBehindAllOtherSteps(t *testing.T) {
     compress: {}
     auth: {forward: {url: "http://10.0.0.5/verify"}}
     routes:
-      - {name: a, path: /a, pool: app, cache: {}, rewrite: {host: inner}}
-      - {name: b, path: /b, pool: app, cache: {max_size: 100000, default_ttl: 5s, status_ttls: [{status: [404], ttl: 1s}], stale_if_error: 2s, stale_while_revalidate: 3s}, auth: {enabled: false}}
+      - {name: a, path: /a, pool: app, cache: {key_headers: [A], key_cookies: [b], ignore: [cache_control, set_cookie, cookie]}, rewrite: {host: inner}}
+      - {name: b, path: /b, pool: app, cache: {max_size: 100000, default_ttl: 5s, status_ttls: [{status: [404], ttl: 1s}], stale_if_error: 2s, stale_while_revalidate: 3s, ignore: [expires, vary]}, auth: {enabled: false}}
       - {name: c, path: /c, pool: app}
 `)
 	steps := l.Routes[0].Steps
@@ -39,6 +39,8 @@ func TestACacheComesBehindAllOtherSteps(t *testing.T) {
 	}
 	first.Shelf, second.Shelf = "", ""
 	want := []*cache.Step{{MaxSize: 64 << 20, MaxObject: 4 << 20, Known: true}, {MaxSize: 100000, MaxObject: 100000, Lifetimes: cache.Lifetimes{DefaultTTL: 5e9, ByStatus: map[int]time.Duration{404: 1e9}, StaleIfError: 2e9, StaleWhileRevalidate: 3e9}}}
+	want[0].Key = cache.Key{Headers: []string{"A"}, Cookies: []string{"b"}}
+	want[0].Ignore, want[1].Ignore = cache.Ignore{CacheControl: true, SetCookie: true, Cookie: true}, cache.Ignore{Expires: true, Vary: true}
 	if diff := cmp.Diff(want, []*cache.Step{first, second}, cmpopts.IgnoreUnexported(cache.Step{}), cmpopts.EquateEmpty()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

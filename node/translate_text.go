@@ -48,8 +48,25 @@ var variables = map[registry.Variable]step.Variable{
 	registry.VariableDate:           step.Date,
 	registry.VariableMilliseconds:   step.Milliseconds,
 	registry.VariableHTTPDate:       step.HTTPDate,
+	registry.VariableDecimalDate:    step.DecimalDate,
+	registry.VariableISODate:        step.ISODate,
+	registry.VariableHTTPVersion:    step.HTTPVersion,
 	registry.VariableHostGroup:      step.HostGroup,
 	registry.VariableGroup:          step.Group,
+	registry.VariableAuth:           step.AuthHeader,
+
+	registry.VariableCertificateStatus: step.CertificateStatus,
+	registry.VariableCertificateUsed:   step.CertificateUsed,
+	registry.VariableIssuer:            step.Issuer,
+	registry.VariableSlashedSubject:    step.SlashedSubject,
+	registry.VariableSlashedIssuer:     step.SlashedIssuer,
+	registry.VariableSerial:            step.Serial,
+	registry.VariableSHA1:              step.SHA1,
+	registry.VariableUpperSHA1:         step.UpperSHA1,
+	registry.VariableNotBefore:         step.NotBefore,
+	registry.VariableNotAfter:          step.NotAfter,
+	registry.VariableShortNotBefore:    step.ShortNotBefore,
+	registry.VariableShortNotAfter:     step.ShortNotAfter,
 }
 
 // text splits a template into literal text and variables. It has already been validated.

@@ -24,6 +24,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/step"
 	"github.com/pharos-lb/pharos/proxy/step/auth"
+	"github.com/pharos-lb/pharos/proxy/step/cache"
 )
 
 // telling answers with the name of the user, as the proxy names it.
@@ -162,6 +163,27 @@ func TestAnUnderscoreDoesNotForgeAUser(t *testing.T) {
 				t.Errorf("the server sees %s, want %s", got, tt.want)
 			}
 		})
+	}
+}
+
+func TestEachUserGetsTheOwnRenewedSessionWithACachedPage(t *testing.T) {
+	judge := webServer(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header()["Set-Cookie"] = []string{"a=" + r.Header.Get("X-Key"), "b=" + r.Header.Get("X-Key")}
+	})
+	config := oneListener(HTTP, Server{Name: "a", Weight: 1, Address: webServer(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Cache-Control", "public, max-age=86400")
+		_, _ = io.WriteString(w, "made for "+r.Header.Get("X-Key"))
+	})})
+	config.Listeners[0].Unrouted = []step.Step{
+		auth.NewForward(auth.Forward{URL: "http://" + judge.String(), Timeout: patience, ClientHeaders: []string{"Set-Cookie"}}),
+		&cache.Step{MaxSize: 1 << 20, MaxObject: 1 << 20, Known: true, Ignore: cache.Ignore{SetCookie: true}, Store: cache.NewStore(1 << 20)},
+	}
+	p := start(t, config)
+	for _, user := range []string{"ann", "bob"} {
+		got := curl(t, "-i", "-H", "X-Key: "+user, "http://"+listening(p)+"/")
+		if strings.Count(got, "Set-Cookie") != 2 || strings.Count(got, "="+user) != 2 || !strings.HasSuffix(got, "made for ann") {
+			t.Errorf("%s gets:\n%s", user, got)
+		}
 	}
 }
 

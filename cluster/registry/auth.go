@@ -61,8 +61,15 @@ type ForwardAuth struct {
 	// RequestHeaders are set in the request to the authentication server. Their values may have the variables of
 	// routes, except groups. A question mark before an empty ${query} at the end is left out. An empty value removes the field.
 	RequestHeaders map[string]string `json:"request_headers" keys:"header" max:"32"`
+	// ServerHeaders are set in the request to the pool's server, in place of the client's fields. Their values may have the
+	// same variables, and ${auth.NAME} for a field of the answer. An empty value removes the field.
+	ServerHeaders map[string]string `json:"server_headers" keys:"header" max:"32"`
+	// ClientHeaders are copied from the answer to the client's response, such as Set-Cookie for a renewed session. That
+	// holds for responses of servers, caches and files, and for the redirect of sign_in.
+	ClientHeaders []string `json:"client_headers" format:"header" max:"32"`
 	// SignIn is the address of a login page. If the authentication server answers 401, the client is redirected there
-	// with status 302. It may have the same variables. Their values are inserted as the client has sent them, without further encoding.
+	// with status 302. It may have the variables of server_headers, whose values are inserted without further encoding.
+	// With ${auth.Location} alone, the authentication server names the page. If it names none, the client gets its answer.
 	SignIn string `json:"sign_in"`
 }
 
@@ -96,12 +103,12 @@ func notHTTPURL(s string) string {
 }
 
 // signInStart matches the addresses that cannot become an open redirect. A path such as /${query.to} could become //other.example.
-var signInStart = compiledLater(`^(?:(?:https?|\$\{scheme\})://(?:[\w.:\[\]-]|\$\{(?:host|port)\})+(?:$|[/?]|\$\{path\})|/(?:$|[^/\\$\s]))`)
+var signInStart = compiledLater(`^(?:(?:https?|\$\{scheme\})://(?:[\w.:\[\]-]|\$\{(?:host|port)\})+(?:$|[/?]|\$\{path\})|/(?:$|[^/\\$\s])|\$\{auth\.[\w-]+\}$)`)
 
 // NotSignIn says why a text cannot be the SignIn of a ForwardAuth, or "".
 func NotSignIn(text string) string {
 	if !signInStart().MatchString(text) {
-		return "must begin like /login or https://login.example.com/: only ${scheme}, ${host} and ${port} may stand before the path"
+		return "must begin like /login or https://login.example.com/, or be ${auth.NAME}: only ${scheme}, ${host} and ${port} may stand before the path"
 	}
 	return ""
 }
@@ -152,7 +159,8 @@ func (c *checker) auth(p string, a *Auth) {
 	if f := a.Forward; f != nil {
 		t := texts{checker: c, groups: noGroups, hostGroups: noGroups}
 		t.fields(p+".forward.request_headers", f.RequestHeaders, early)
-		t.text(p+".forward.sign_in", f.SignIn, early, func(sample string) string { return cmp.Or(NotSignIn(f.SignIn), notHeaderValue(sample)) })
+		t.fields(p+".forward.server_headers", f.ServerHeaders, afterAuth)
+		t.text(p+".forward.sign_in", f.SignIn, afterAuth, func(sample string) string { return cmp.Or(NotSignIn(f.SignIn), notHeaderValue(sample)) })
 	}
 	if a.Basic != nil {
 		seen := map[string]int{}

@@ -7,7 +7,7 @@ import (
 
 // Cache stores responses in the memory of each node and serves them for as long as the server allows, as a
 // shared cache (RFC 9111). The caches of all routes together use at most a quarter of the node's memory; the
-// least recently used responses are evicted first. Responses with Set-Cookie are never stored. Responses to
+// least recently used responses are evicted first. Responses with Set-Cookie are not stored. Responses to
 // users identified by auth or a client certificate are stored only if Cache-Control has public, s-maxage or
 // must-revalidate. A response that depends on other cookies must be marked private, or name Cookie in Vary. If
 // a response is already being fetched for another client, a request waits for it for up to 5 s. If that client
@@ -39,7 +39,28 @@ type Cache struct {
 	StaleIfError time.Duration `json:"stale_if_error" range:"1s..8760h"`
 	// StaleWhileRevalidate does the same for stale-while-revalidate: clients get the stale response while one request fetches a new one.
 	StaleWhileRevalidate time.Duration `json:"stale_while_revalidate" range:"1s..8760h"`
+	// KeyHeaders get a stored response for each of their values, even if the server does not name them in Vary. With
+	// Authorization here, responses to requests with that field are stored too, unless the route has auth or client certificates.
+	// A request such as POST removes only the response for its own values.
+	KeyHeaders []string `json:"key_headers" format:"token" max:"16"`
+	// KeyCookies do the same for cookies. For responses that state no lifetime, add cookie to ignore.
+	KeyCookies []string `json:"key_cookies" format:"token" max:"16"`
+	// Ignore names the header fields that the cache does not obey. Use it only where all clients with one key may get the
+	// same response: otherwise one user gets the page of another.
+	Ignore []CacheField `json:"ignore" words:"cache_control expires set_cookie vary cookie"`
 }
+
+// CacheField is a header field that a cache can ignore.
+type CacheField string
+
+// The values of CacheField.
+const (
+	IgnoreCacheControl CacheField = "cache_control" // responses are stored even if they are private or no-store, and their age begins when they arrive
+	IgnoreExpires      CacheField = "expires"       // Expires gives no lifetime
+	IgnoreSetCookie    CacheField = "set_cookie"    // responses are stored without their cookies, which only the first client gets
+	IgnoreVary         CacheField = "vary"          // only Accept-Encoding counts in Vary
+	IgnoreCookie       CacheField = "cookie"        // default_ttl and status_ttls also apply to requests with cookies
+)
 
 // StatusTTL is the lifetime of responses that have one of some statuses, and do not state a lifetime themselves.
 type StatusTTL struct {

@@ -22,6 +22,7 @@ type place uint8
 
 const (
 	early      place = iota // no server has been chosen yet
+	afterAuth               // likewise, but the server of auth.forward has answered
 	toServer                // a header field of a request
 	fromServer              // a header field of a server's response
 )
@@ -130,6 +131,8 @@ func (t texts) text(p, s string, at place, not func(sample string) string) {
 			t.add(p, "has $%s, but the route has no path_regex with such a group", piece.Name)
 		case piece.Variable == VariableHostGroup && t.hostGroups < int(piece.Name[0]-'0'):
 			t.add(p, "has ${host.%s}, but the route has no host_regex with such a group", piece.Name)
+		case piece.Variable == VariableAuth && at != afterAuth:
+			t.add(p, "has ${auth.%s}, which is known in server_headers and sign_in of auth.forward only", piece.Name)
 		case piece.Variable == VariablePool && at < toServer:
 			t.add(p, "has ${pool}, which is known in request_headers, response_headers and success_headers only, and only within rewrite")
 		case strings.HasPrefix(string(piece.Variable), string(VariableServer)) && at < fromServer:

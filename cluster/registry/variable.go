@@ -37,17 +37,35 @@ const (
 	VariableServerAddress  Variable = "server.address"  // its IP address; a dash for a unix socket; not in the access log
 	VariableServerPort     Variable = "server.port"     // its port, likewise
 	VariableNode           Variable = "node"            // the name of the node that serves the request
+	VariableHTTPVersion    Variable = "http.version"    // HTTP/1.0, HTTP/1.1 or HTTP/2.0: the client's version
 	VariableTLSVersion     Variable = "tls.version"     // TLSv1.3; empty on http
 	VariableTLSCipher      Variable = "tls.cipher"      // TLS_AES_128_GCM_SHA256; empty on http
 
-	VariableSubject     Variable = "certificate.subject"     // the subject of the client's certificate (client_auth): CN=alice,O=Example; empty without one
+	VariableSubject     Variable = "certificate.subject"     // the subject of the client's certificate (client_auth), as OpenSSL writes it by RFC 2253: CN=alice,O=Example; empty without one
 	VariableCommonName  Variable = "certificate.common_name" // the CN of its subject: alice
 	VariableFingerprint Variable = "certificate.fingerprint" // its SHA-256, in 64 hexadecimal digits
 	VariablePEM         Variable = "certificate.pem"         // the certificate in PEM, percent-encoded
 	VariableDER         Variable = "certificate.der"         // the certificate in DER, as one line of base64
 
+	VariableCertificateStatus Variable = "certificate.status"           // SUCCESS if the client has sent a certificate, which is then valid, and NONE otherwise; empty on http
+	VariableCertificateUsed   Variable = "certificate.used"             // the same as 1 or 0
+	VariableIssuer            Variable = "certificate.issuer"           // its issuer, written like the subject
+	VariableSlashedSubject    Variable = "certificate.subject_slashes"  // its subject as HAProxy writes it: /O=Example/CN=alice; a slash within a value is not escaped
+	VariableSlashedIssuer     Variable = "certificate.issuer_slashes"   // its issuer, likewise
+	VariableSerial            Variable = "certificate.serial"           // its serial number, in hexadecimal digits: 0A1B
+	VariableSHA1              Variable = "certificate.sha1"             // its SHA-1, in 40 hexadecimal digits, for servers that know clients by it
+	VariableUpperSHA1         Variable = "certificate.sha1_upper"       // the same with capital letters
+	VariableNotBefore         Variable = "certificate.not_before"       // when it became valid, as nginx writes it: Dec 22 01:02:03 2026 GMT
+	VariableNotAfter          Variable = "certificate.not_after"        // when it expires, likewise
+	VariableShortNotBefore    Variable = "certificate.not_before_short" // when it became valid, as HAProxy writes it: 261222010203Z
+	VariableShortNotAfter     Variable = "certificate.not_after_short"  // when it expires, likewise
+
+	VariableAuth Variable = "auth.NAME" // the header fields of that name in the answer of auth.forward, joined by commas; only in its server_headers and sign_in
+
 	VariableDate         Variable = "date.unix"    // 1797901323: when the route took the request, in seconds since 1970; empty in the log of tcp, tls and udp
 	VariableMilliseconds Variable = "date.unix_ms" // 1797901323456: the same in milliseconds, as for X-Request-Start
+	VariableDecimalDate  Variable = "date.decimal" // 1797901323.456: the same in seconds, with three decimal places
+	VariableISODate      Variable = "date.iso"     // 2026-12-22T01:02:03+00:00: the same in the node's time zone
 	VariableHTTPDate     Variable = "date.http"    // the same in the format of the Date header: Tue, 22 Dec 2026 01:02:03 GMT
 
 	VariableHostGroup Variable = "host.1" // a group of host_regex, up to ${host.9}
@@ -59,8 +77,10 @@ func variables() []Variable {
 	return []Variable{
 		VariableClientAddress, VariableClientPort, VariableVIPAddress, VariableVIPPort, VariableMethod, VariableScheme, VariableHost, VariablePort, VariablePath, VariableNormalizedPath, VariableQuery,
 		VariableParameter, VariableHeader, VariableCookie, VariableRequestID, VariableTraceID, VariableListener, VariableRoute, VariablePool, VariableServer, VariableServerName, VariableServerAddress, VariableServerPort,
-		VariableNode, VariableTLSVersion, VariableTLSCipher, VariableSubject, VariableCommonName, VariableFingerprint, VariablePEM, VariableDER,
-		VariableDate, VariableMilliseconds, VariableHTTPDate, VariableHostGroup, VariableGroup,
+		VariableNode, VariableHTTPVersion, VariableTLSVersion, VariableTLSCipher, VariableSubject, VariableCommonName, VariableFingerprint, VariablePEM, VariableDER,
+		VariableCertificateStatus, VariableCertificateUsed, VariableIssuer, VariableSlashedSubject, VariableSlashedIssuer, VariableSerial,
+		VariableSHA1, VariableUpperSHA1, VariableNotBefore, VariableNotAfter, VariableShortNotBefore, VariableShortNotAfter, VariableAuth,
+		VariableDate, VariableMilliseconds, VariableDecimalDate, VariableISODate, VariableHTTPDate, VariableHostGroup, VariableGroup,
 	}
 }
 

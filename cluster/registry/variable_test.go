@@ -91,6 +91,8 @@ func TestTextsThatAreRefused(t *testing.T) {
 		{`path: /a, variables: true, redirect: {path: "/b?c", prefix: true}`, "4:114: listeners[0].routes[0].redirect.path: must not have a ? with prefix: the rest of the path would follow it"},
 		{`pool: app, auth: {forward: {sign_in: "/${query.to}", url: "http://a/"}}`, "4:107: listeners[0].routes[0].auth.forward.sign_in: must begin like /login"},
 		{`pool: app, auth: {forward: {sign_in: "https://a.example${query}", url: "http://a/"}}`, "4:107: listeners[0].routes[0].auth.forward.sign_in: must begin like /login"},
+		{`pool: app, auth: {forward: {sign_in: "${auth.To}${query}", url: "http://a/"}}`, "4:107: listeners[0].routes[0].auth.forward.sign_in: must begin like /login"},
+		{`pool: app, auth: {forward: {request_headers: {A: "${auth.A}"}, url: "http://a/"}}`, "4:119: listeners[0].routes[0].auth.forward.request_headers.A: has ${auth.A}, which is known in server_headers and sign_in"},
 		{`pool: app, auth: {forward: {sign_in: "/in?$1", url: "http://a/"}}`, "4:107: listeners[0].routes[0].auth.forward.sign_in: has a group of a regex"},
 		{`pool: app, auth: {forward: {request_headers: {X-A: "${pool}"}, url: "http://a/"}}`, "4:121: listeners[0].routes[0].auth.forward.request_headers.X-A: has ${pool}, which is known in"},
 		{`path: /a, pool: app, variables: true`, "4:102: listeners[0].routes[0].variables: works with redirect, respond or rewrite only"},

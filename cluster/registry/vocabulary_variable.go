@@ -18,11 +18,18 @@ func variablesTerm() Term {
 	return Term(`text words:"` + strings.Join(names, " ") + `"`)
 }
 
+// firstVariables are known to every build that has variables, even if it does not list them in its vocabulary.
+var firstVariables = []Variable{
+	VariableClientAddress, VariableClientPort, VariableMethod, VariableScheme, VariableHost, VariablePort, VariablePath, VariableQuery,
+	VariableParameter, VariableHeader, VariableCookie, VariableRequestID, VariableTraceID, VariableListener, VariableRoute, VariablePool, VariableServer,
+	VariableNode, VariableTLSVersion, VariableTLSCipher, VariableSubject, VariableFingerprint, VariablePEM, VariableHostGroup, VariableGroup,
+}
+
 // unknownVariables lists the variables of this build that one with the vocabulary v does not know.
 func (v Vocabulary) unknownVariables() []Variable {
 	term, listed := v[variablesRoot]
 	if !listed {
-		return []Variable{VariableVIPAddress, VariableVIPPort, VariableCommonName, VariableDER, VariableDate, VariableMilliseconds, VariableHTTPDate, VariableServerName, VariableServerAddress, VariableServerPort, VariableNormalizedPath} // no build without the term has these
+		return slices.DeleteFunc(variables(), func(one Variable) bool { return slices.Contains(firstVariables, one) })
 	}
 	known := strings.Fields(term.Tag("words"))
 	return slices.DeleteFunc(variables(), func(one Variable) bool { return slices.Contains(known, string(one)) })
@@ -38,7 +45,7 @@ func (c *comparison) variables(path, at string, n node) {
 	case configRoot + ".access_log":
 		keys = []string{"format", "add"}
 	case configRoot + ".listeners.auth.forward", configRoot + ".listeners.routes.auth.forward":
-		keys = []string{"request_headers", "sign_in"}
+		keys = []string{"request_headers", "server_headers", "sign_in"}
 	case configRoot + ".listeners.routes":
 		keys = []string{"log_fields"}
 		on := slices.ContainsFunc(n.pairs, func(p pair) bool { return p.key == "variables" && p.value.text == "true" })
@@ -62,7 +69,7 @@ func (c *comparison) texts(at string, n node) {
 	if !strings.Contains(n.text, "${") {
 		return
 	}
-	pieces, _ := ParseLogText(n.text) // This parser knows all variables. A text that it refuses has none.
+	pieces, _ := parseText(n.text, slices.Concat(variables(), logVariables())) // A text that is refused has no variables.
 	for _, piece := range pieces {
 		if slices.Contains(c.unknown, piece.Variable) {
 			c.tell(join(variablesRoot, string(piece.Variable)), at+" with ${"+string(piece.Variable)+"}")

@@ -1,6 +1,7 @@
 package step
 
 import (
+	"net/http"
 	"strings"
 
 	"github.com/pharos-lb/pharos/proxy/policy/route"
@@ -23,12 +24,17 @@ type filling struct {
 	read  route.Reading // the normalised path
 	match []int         // the match of the path's expression in read; nil: not computed yet
 	value []byte        // a reused buffer for the value of one variable
+
+	answer http.Header // It has the values of AuthHeader.
 }
 
 // Field returns a text without groups as the value of a header field. It leaves out the question mark before an empty
 // query at its end.
-func (t Text) Field(r Request) string {
-	f := filling{r: r, texts: &Texts{}}
+func (t Text) Field(r Request) string { return t.FieldWith(r, nil) }
+
+// FieldWith is like Field, for a text that can also have the header fields of an authentication server's answer.
+func (t Text) FieldWith(r Request, answer http.Header) string {
+	f := filling{r: r, texts: &Texts{}, answer: answer}
 	value := string(f.appendField(nil, t))
 	if len(t) > 0 && t[len(t)-1].Variable == Query && len(r.Query()) == 0 {
 		return strings.TrimSuffix(value, "?")

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/asn1"
 	"encoding/pem"
 	"net/netip"
 	"net/url"
@@ -30,6 +31,9 @@ func setting(t Text) *Rewrite {
 
 func TestVariables(t *testing.T) {
 	shown := &x509.Certificate{Raw: []byte(strings.Repeat("certificate", 9)), Subject: pkix.Name{CommonName: "al\r\nice", Organization: []string{"Example"}}}
+	name := shown.Subject.ToRDNSequence()
+	shown.Subject.FillFromRDNSequence(&name)
+	shown.RawSubject, _ = asn1.Marshal(name) // An error shows as an empty subject.
 	r := &asked{
 		host: "www.example", target: "/u/a%20b?id=4%2B2&q", secure: true,
 		headers: map[string]string{"x-user": "bob"}, cookies: map[string]string{"sid": "s1"},
@@ -38,7 +42,7 @@ func TestVariables(t *testing.T) {
 	for v, want := range map[Variable]string{
 		ClientAddress: "192.0.2.1", ClientPort: "50312", VIPAddress: "198.51.100.1", VIPPort: "8443", Method: "GET", Scheme: "https", Host: "www.example", Port: "443",
 		Path: "/u/a%20b", Query: "id=4%2B2&q", RequestID: "5f1d", ListenerName: "https", RouteName: "shop", NodeName: "n1",
-		TLSVersion: "TLSv1.3", TLSCipher: "TLS_AES_128_GCM_SHA256", Subject: "CN=al  ice,O=Example", CommonName: "al  ice", Group: "a%20b", HostGroup: "example",
+		TLSVersion: "TLSv1.3", TLSCipher: "TLS_AES_128_GCM_SHA256", Subject: `CN=al\0D\0Aice,O=Example`, SlashedSubject: "/O=Example/CN=al  ice", CommonName: "al  ice", Group: "a%20b", HostGroup: "example",
 		Fingerprint: "", PEM: "", // below
 	} {
 		edits := setting(of(v)).Request(r).RequestEdits

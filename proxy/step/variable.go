@@ -1,13 +1,10 @@
 package step
 
 import (
-	"crypto/sha256"
-	"crypto/tls"
-	"crypto/x509"
-	"encoding/base64"
 	"encoding/hex"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
@@ -52,9 +49,25 @@ const (
 	Fingerprint
 	PEM
 	DER
+	CertificateStatus
+	CertificateUsed
+	Issuer
+	SlashedSubject
+	SlashedIssuer
+	Serial
+	SHA1
+	UpperSHA1
+	NotBefore
+	NotAfter
+	ShortNotBefore
+	ShortNotAfter
+	AuthHeader // in a text for [Text.FieldWith]
 	Date
 	Milliseconds
 	HTTPDate
+	DecimalDate
+	ISODate
+	HTTPVersion
 	HostGroup
 	Group
 )
@@ -117,6 +130,8 @@ func (f *filling) appendValue(dst []byte, p *Piece) []byte {
 	case Cookie:
 		value, _ := r.Cookie(p.Text)
 		return append(dst, value...)
+	case AuthHeader:
+		return append(dst, strings.Join(f.answer.Values(p.Text), ", ")...)
 	case RequestID:
 		return append(dst, r.ID()...)
 	case TraceID:
@@ -139,6 +154,13 @@ func (f *filling) appendValue(dst []byte, p *Piece) []byte {
 		return strconv.AppendInt(dst, time.Now().UnixMilli(), 10)
 	case HTTPDate:
 		return time.Now().UTC().AppendFormat(dst, http.TimeFormat)
+	case DecimalDate:
+		now := time.Now()
+		return now.AppendFormat(strconv.AppendInt(dst, now.Unix(), 10), ".000")
+	case ISODate:
+		return time.Now().AppendFormat(dst, "2006-01-02T15:04:05-07:00")
+	case HTTPVersion:
+		return append(dst, r.Protocol()...)
 	case PoolName:
 		return append(dst, laterPool)
 	case ServerName:
@@ -159,47 +181,4 @@ func (f *filling) appendValue(dst []byte, p *Piece) []byte {
 		}
 	}
 	return dst
-}
-
-// appendTLS appends what is known of the client's TLS connection.
-func appendTLS(dst []byte, v Variable, state *tls.ConnectionState) []byte {
-	switch v {
-	case TLSVersion:
-		return append(append(dst, "TLSv1."...), byte('0'+state.Version-tls.VersionTLS10))
-	case TLSCipher:
-		return append(dst, tls.CipherSuiteName(state.CipherSuite)...)
-	}
-	if len(state.PeerCertificates) == 0 {
-		return dst
-	}
-	shown := state.PeerCertificates[0]
-	switch v {
-	case Subject:
-		return append(dst, shown.Subject.String()...)
-	case CommonName:
-		return append(dst, shown.Subject.CommonName...)
-	case Fingerprint:
-		sum := sha256.Sum256(shown.Raw)
-		return hex.AppendEncode(dst, sum[:])
-	case PEM:
-		return appendPEM(dst, shown)
-	case DER:
-		return base64.StdEncoding.AppendEncode(dst, shown.Raw)
-	}
-	return dst
-}
-
-// appendPEM appends a certificate in PEM, percent-encoded, as nginx's variable
-// ssl_client_escaped_cert has it.
-func appendPEM(dst []byte, c *x509.Certificate) []byte {
-	dst = append(dst, "-----BEGIN%20CERTIFICATE-----%0A"...)
-	var line [64]byte
-	for rest := c.Raw; len(rest) > 0; {
-		n := min(len(rest), 48)
-		base64.StdEncoding.Encode(line[:], rest[:n])
-		dst = appendEscaped(dst, line[:base64.StdEncoding.EncodedLen(n)], "")
-		dst = append(dst, "%0A"...)
-		rest = rest[n:]
-	}
-	return append(dst, "-----END%20CERTIFICATE-----%0A"...)
 }

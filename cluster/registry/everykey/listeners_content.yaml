@@ -34,6 +34,8 @@
             headers: [Remote-Groups]
             timeout: 2s
             request_headers: {X-Original-URI: "${path}?${query}"}
+            server_headers: {Authorization: "Bearer ${auth.X-Access-Token}"}
+            client_headers: [Set-Cookie]
             sign_in: "https://login.example.com/?next=${path}"
       - {name: api, path: /api, pool: app, auth: {jwt: {keys: "https://login.example.com/keys", issuer: "https://login.example.com", audience: [api], claim: email}}}
       - name: partners

@@ -26,8 +26,15 @@
               X-User-Fingerprint: ${certificate.fingerprint}
               X-User-Certificate: ${certificate.pem}
               X-User-DER: ${certificate.der}
+              X-User-Verified: ${certificate.status} ${certificate.used}
+              X-User-Issuer: ${certificate.issuer} ${certificate.serial}
+              X-User-Names: ${certificate.subject_slashes} ${certificate.issuer_slashes}
+              X-User-SHA1: ${certificate.sha1} ${certificate.sha1_upper}
+              X-User-Valid-From: ${certificate.not_before} ${certificate.not_before_short}
+              X-User-Valid-Until: ${certificate.not_after} ${certificate.not_after_short}
               X-Request-Start: t=${date.unix_ms}
               X-Received: ${date.http} (${date.unix})
+              X-Arrival: ${date.iso} ${date.decimal} ${http.version}
               X-Price: 5 $$
           response_headers:
             set:

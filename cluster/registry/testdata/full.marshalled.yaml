@@ -379,6 +379,8 @@ listeners:
             headers: [Remote-Groups]
             timeout: 2s
             request_headers: {X-Original-URI: "${path}?${query}"}
+            server_headers: {Authorization: "Bearer ${auth.X-Access-Token}"}
+            client_headers: [Set-Cookie]
             sign_in: "https://login.example.com/?next=${path}"
       - name: api
         path: /api
@@ -438,6 +440,7 @@ listeners:
           host: "${host}:${port}"
           request_headers:
             set:
+              X-Arrival: "${date.iso} ${date.decimal} ${http.version}"
               X-Browser: "${header.User-Agent}"
               X-Client: "${client.address}:${client.port}"
               X-Original-Port: "${vip.port}"
@@ -453,7 +456,13 @@ listeners:
               X-User-Certificate: "${certificate.pem}"
               X-User-DER: "${certificate.der}"
               X-User-Fingerprint: "${certificate.fingerprint}"
+              X-User-Issuer: "${certificate.issuer} ${certificate.serial}"
               X-User-Name: "${certificate.common_name}"
+              X-User-Names: "${certificate.subject_slashes} ${certificate.issuer_slashes}"
+              X-User-SHA1: "${certificate.sha1} ${certificate.sha1_upper}"
+              X-User-Valid-From: "${certificate.not_before} ${certificate.not_before_short}"
+              X-User-Valid-Until: "${certificate.not_after} ${certificate.not_after_short}"
+              X-User-Verified: "${certificate.status} ${certificate.used}"
           response_headers:
             set:
               X-Served-By: "${node} ${listener} ${route} ${pool} ${server} ${server.name} ${server.address} ${server.port}"
@@ -494,6 +503,14 @@ listeners:
         path: /news
         pool: app
         cache: {status_ttls: [{status: [200, 302], ttl: 10m}], stale_if_error: 1h, stale_while_revalidate: 1m}
+      - name: offers
+        path: /offers
+        pool: app
+        cache:
+          default_ttl: 1m
+          key_headers: [X-Tenant]
+          key_cookies: [language]
+          ignore: [cache_control, expires, cookie]
       - {name: ready, path: /ready, query_regex: "deep(&.*)?", respond: {status: 200}, needs: [{pool: app, servers: 2}]}
       - {name: escapes, raw: [{path_regex: ".*/\\.\\./.*"}, {target_regex: ".*%00.*"}], respond: {status: 403}}
       - {name: robots, headers: [{name: User-Agent, regex: ".*bot.*", compare: any}], respond: {status: 403}}

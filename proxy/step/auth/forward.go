@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,6 +25,10 @@ type Forward struct {
 	User string
 	// RequestHeaders are set in the request to the other server. An empty value removes the field.
 	RequestHeaders map[string]step.Text
+	// ServerHeaders go to the server as well, and take the place of Headers with the same names. An empty value removes the field.
+	ServerHeaders []step.FieldText
+	// ClientHeaders of the answer go to the client.
+	ClientHeaders []string
 	// SignIn is where a client is redirected if the other server answers 401. If it is empty, the client gets that answer.
 	SignIn    step.Text
 	transport *http.Transport
@@ -131,17 +136,16 @@ func remove(h http.Header, name string) {
 // answered does what the other server says.
 func (f *Forward) answered(r step.Request, res *http.Response, body []byte) step.Result {
 	if res.StatusCode >= 200 && res.StatusCode < 300 {
-		edits := &step.Edits{Remove: f.Headers, AnySpelling: true}
-		for _, name := range f.Headers {
-			for _, value := range res.Header.Values(name) {
-				edits.Add = append(edits.Add, step.Field(name, value))
+		return f.admit(r, res.Header)
+	}
+	if page := f.SignIn.FieldWith(r, res.Header); res.StatusCode == http.StatusUnauthorized && page != "" {
+		a := r.Answer(http.StatusFound)
+		a.Add("Location", page)
+		for _, field := range copied(res.Header, f.ClientHeaders) {
+			if !http1.EqualFold(field.Name, "location") {
+				a.Add(string(field.Name), string(field.Value))
 			}
 		}
-		return step.Result{User: res.Header.Get(f.User), RequestEdits: edits}
-	}
-	if res.StatusCode == http.StatusUnauthorized && len(f.SignIn) > 0 {
-		a := r.Answer(http.StatusFound)
-		a.Add("Location", f.SignIn.Field(r))
 		return step.Result{Answer: a}
 	}
 	a := r.Answer(res.StatusCode)
@@ -155,6 +159,37 @@ func (f *Forward) answered(r step.Request, res *http.Response, body []byte) step
 	}
 	a.Body = body
 	return step.Result{Answer: a}
+}
+
+// admit lets a request pass with the fields that come from the other server's answer.
+func (f *Forward) admit(r step.Request, answer http.Header) step.Result {
+	edits := &step.Edits{Remove: slices.Clip(f.Headers), Add: copied(answer, f.Headers), AnySpelling: true}
+	for _, h := range f.ServerHeaders {
+		edits.Remove = append(edits.Remove, h.Name)
+		edits.Add = slices.DeleteFunc(edits.Add, func(other http1.Field) bool { return http1.EqualNames(other.Name, h.Name) })
+		// HTTP/2 forbids white space around a value (RFC 9113 section 8.2.1).
+		if value := strings.Trim(h.Value.FieldWith(r, answer), " \t"); value != "" {
+			edits.Add = append(edits.Add, step.Field(h.Name, value))
+		}
+	}
+	result := step.Result{RequestEdits: edits}
+	if i := slices.IndexFunc(edits.Add, func(field http1.Field) bool { return http1.EqualNames(field.Name, f.User) }); i >= 0 {
+		result.User = string(edits.Add[i].Value)
+	}
+	if fields := copied(answer, f.ClientHeaders); fields != nil {
+		result.ResponseEdits = &step.Edits{Add: fields}
+	}
+	return result
+}
+
+// copied returns all fields of an answer that have one of the names.
+func copied(answer http.Header, names []string) (fields []http1.Field) {
+	for _, name := range names {
+		for _, value := range answer.Values(name) {
+			fields = append(fields, step.Field(name, value))
+		}
+	}
+	return fields
 }
 
 // ofConnection are the fields that the proxy writes itself.

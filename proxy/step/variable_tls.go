@@ -1,0 +1,90 @@
+package step
+
+import (
+	"crypto/sha1"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/hex"
+	"fmt"
+)
+
+// These are the formats in which nginx and HAProxy write the times of a certificate.
+const (
+	opensslTime = "Jan _2 15:04:05 2006 GMT"
+	shortTime   = "060102150405Z"
+)
+
+// appendTLS appends what is known of the client's TLS connection.
+func appendTLS(dst []byte, v Variable, state *tls.ConnectionState) []byte {
+	switch v {
+	case TLSVersion:
+		return append(append(dst, "TLSv1."...), byte('0'+state.Version-tls.VersionTLS10))
+	case TLSCipher:
+		return append(dst, tls.CipherSuiteName(state.CipherSuite)...)
+	}
+	if len(state.PeerCertificates) == 0 {
+		switch v {
+		case CertificateStatus:
+			return append(dst, "NONE"...)
+		case CertificateUsed:
+			return append(dst, '0')
+		}
+		return dst
+	}
+	shown := state.PeerCertificates[0]
+	switch v {
+	case Subject:
+		return appendName(dst, shown.RawSubject, shown.Subject.Names)
+	case Issuer:
+		return appendName(dst, shown.RawIssuer, shown.Issuer.Names)
+	case SlashedSubject:
+		return appendSlashedName(dst, shown.Subject.Names)
+	case SlashedIssuer:
+		return appendSlashedName(dst, shown.Issuer.Names)
+	case CertificateStatus: // An invalid certificate ends the handshake.
+		return append(dst, "SUCCESS"...)
+	case CertificateUsed:
+		return append(dst, '1')
+	case Serial:
+		return fmt.Appendf(dst, "%02X", shown.SerialNumber.Bytes())
+	case SHA1:
+		return fmt.Appendf(dst, "%x", sha1.Sum(shown.Raw))
+	case UpperSHA1:
+		return fmt.Appendf(dst, "%X", sha1.Sum(shown.Raw))
+	case NotBefore:
+		return shown.NotBefore.UTC().AppendFormat(dst, opensslTime)
+	case NotAfter:
+		return shown.NotAfter.UTC().AppendFormat(dst, opensslTime)
+	case ShortNotBefore:
+		return shown.NotBefore.UTC().AppendFormat(dst, shortTime)
+	case ShortNotAfter:
+		return shown.NotAfter.UTC().AppendFormat(dst, shortTime)
+	case CommonName:
+		return append(dst, shown.Subject.CommonName...)
+	case Fingerprint:
+		sum := sha256.Sum256(shown.Raw)
+		return hex.AppendEncode(dst, sum[:])
+	case PEM:
+		return appendPEM(dst, shown)
+	case DER:
+		return base64.StdEncoding.AppendEncode(dst, shown.Raw)
+	}
+	return dst
+}
+
+// appendPEM appends a certificate in PEM, percent-encoded, as nginx's variable
+// ssl_client_escaped_cert has it.
+func appendPEM(dst []byte, c *x509.Certificate) []byte {
+	dst = append(dst, "-----BEGIN%20CERTIFICATE-----%0A"...)
+	var line [64]byte
+	for rest := c.Raw; len(rest) > 0; {
+		n := min(len(rest), 48)
+		base64.StdEncoding.Encode(line[:], rest[:n])
+		dst = appendEscaped(dst, line[:base64.StdEncoding.EncodedLen(n)], "")
+		dst = append(dst, "%0A"...)
+		rest = rest[n:]
+	}
+	return append(dst, "-----END%20CERTIFICATE-----%0A"...)
+}
