@@ -41,7 +41,7 @@ func (c *converter) formatBody(s *section, text string, r *registry.Respond, for
 	switch {
 	case err != nil:
 		return err
-	case hasPortMark(body):
+	case hasMark(body):
 		return unable("this response body cannot be converted")
 	case !strings.Contains(strings.ReplaceAll(body, "$$", ""), "${"):
 		r.Body = strings.ReplaceAll(body, "$$", "$")
@@ -171,7 +171,7 @@ func (c *converter) content(s *section, args []string, r *registry.Respond, form
 			if reason := registry.Unfit("response_header", value); reason != "" {
 				return unable(value + " " + reason)
 			}
-			if err := fits("header_value", text); err != nil || hasPortMark(text) || len(r.Headers) == allowed.RespondHeaders {
+			if err := fits("header_value", text); err != nil || hasMark(text) || len(r.Headers) == allowed.RespondHeaders {
 				return unable("this header cannot be converted")
 			}
 			if r.Headers == nil {

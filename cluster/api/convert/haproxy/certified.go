@@ -141,19 +141,20 @@ func (c *changes) askForCertificate(r *registry.Route) {
 	}
 }
 
-// certificateValue returns the variable for an expression about the client's certificate, or "". One in another format
-// is better than none, since the server would otherwise believe a field that the client has sent.
-func (c *converter) certificateValue(expression string) string {
-	switch strings.ReplaceAll(expression, " ", "") {
-	case "ssl_c_s_dn(,0,rfc2253)":
-		return "${certificate.subject}"
-	case "ssl_c_der,sha2,hex,lower", "ssl_c_der,sha2(256),hex,lower":
-		return "${certificate.fingerprint}"
-	case "ssl_c_s_dn", "ssl_c_s_dn()":
-		c.partly = "servers receive the subject as CN=alice,O=Example instead of /O=Example/CN=alice: make sure that they accept this format"
-		return "${certificate.subject}"
-	case "ssl_c_der,base64":
-		return "${certificate.der}"
+// ofCertificate has the variables for expressions about the client's certificate.
+var ofCertificate = map[string]registry.Variable{
+	"ssl_c_s_dn": registry.VariableSlashedSubject, "ssl_c_s_dn(,0,rfc2253)": registry.VariableSubject,
+	"ssl_c_i_dn": registry.VariableSlashedIssuer, "ssl_c_i_dn(,0,rfc2253)": registry.VariableIssuer,
+	"ssl_c_der,sha2,hex,lower": registry.VariableFingerprint, "ssl_c_der,sha2(256),hex,lower": registry.VariableFingerprint,
+	"ssl_c_sha1,hex": registry.VariableUpperSHA1, "ssl_c_sha1,hex,lower": registry.VariableSHA1,
+	"ssl_c_notbefore": registry.VariableShortNotBefore, "ssl_c_notafter": registry.VariableShortNotAfter,
+	"ssl_c_der,base64": registry.VariableDER, "ssl_c_serial,hex": registry.VariableSerial, "ssl_c_used": registry.VariableCertificateUsed,
+}
+
+// certificateValue returns the text for an expression about the client's certificate, or "".
+func certificateValue(expression string) string {
+	if variable, known := ofCertificate[strings.ReplaceAll(strings.ReplaceAll(expression, " ", ""), "()", "")]; known {
+		return "${" + string(variable) + "}"
 	}
 	return ""
 }

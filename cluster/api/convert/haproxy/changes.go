@@ -188,6 +188,9 @@ func (c *converter) edit(s *section, how string, words []string, response bool) 
 			return action{}, "", err
 		}
 	}
+	if s.kind == "frontend" && !response && strings.Contains(value, "${pool}") { // Until HAProxy has chosen a backend, it gives the frontend's name for it.
+		value = strings.NewReplacer("$$", "$$", "${pool}", escape(s.name)).Replace(value)
+	}
 	return c.editSeen(how, name, value, response)
 }
 
@@ -250,7 +253,7 @@ func (c *converter) editTo(how, name, value string, response bool) (action, stri
 	if reason := registry.Unfit("header", name); reason != "" {
 		return action{}, "", unable(name + " " + reason)
 	}
-	if err := fits("header_value", withPorts(value, "80", "80")); how != "del" && err != nil {
+	if err := fits("header_value", fillMarks(value, "80", "80", true)); how != "del" && err != nil {
 		return action{}, "", err
 	}
 	if !response && key == "x-forwarded-for" && how == "del" {
@@ -271,7 +274,7 @@ func (c *converter) editTo(how, name, value string, response bool) (action, stri
 			c.request.forget(key) // Pharos sends just that.
 			return nil
 		}
-		value := c.builder.withPorts(value)
+		value := c.builder.fillMarks(value)
 		if response {
 			c.responses = append(c.responses, responseEdit{how: how, name: name, value: value})
 			return nil

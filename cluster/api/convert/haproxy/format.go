@@ -9,12 +9,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// These marks stand in texts for what is known of each listener only.
-const (
-	portMark    = "\x00port\x00"
-	ownPortMark = "\x00own port\x00"
-	schemeMark  = "${scheme}"
-)
+const schemeMark = "${scheme}"
 
 // variables are the samples that stand for a variable of Pharos.
 var variables = map[string]string{
@@ -22,14 +17,15 @@ var variables = map[string]string{
 	"unique-id": "${request.id}", "uuid": "${request.id}", "hostname": "${node}", "ssl_fc_protocol": "${tls.version}", "ssl_fc_cipher": "${tls.cipher}",
 	"srv_name": "${server.name}", "be_name": "${pool}", "fe_name": "${listener}", "dst_port": portMark, "fc_dst_port": ownPortMark,
 	"dst": "${vip.address}", "fc_src": "${client.address}", "fc_src_port": "${client.port}", "date": "${date.unix}",
-	"bc_dst": "${server.address}", "bc_dst_port": "${server.port}",
+	"bc_dst": "${server.address}", "bc_dst_port": "${server.port}", "ssl_fc": secureMark, "ssl_c_verify": verifyMark,
+	"capture.req.method": "${method}",
 }
 
 // short are HAProxy's log variables that stand for a variable of Pharos.
 var short = map[string]string{
 	"ci": "${client.address}", "cp": "${client.port}", "HM": "${method}", "HP": "${path}", "ID": "${request.id}", "H": "${node}", "s": "${server.name}",
 	"b": "${pool}", "f": "${listener}", "ft": "${listener}", "fi": "${vip.address}", "fp": portMark, "sslv": "${tls.version}", "sslc": "${tls.cipher}",
-	"Ts": "${date.unix}", "si": "${server.address}", "sp": "${server.port}",
+	"HV": "${http.version}", "Ts": "${date.unix}", "si": "${server.address}", "sp": "${server.port}",
 }
 
 // sentAlways has the header fields that servers get from Pharos in any case, with their values.
@@ -61,8 +57,16 @@ func (c *converter) format(s *section, text string) (string, error) {
 			text = rest
 			continue
 		}
-		if strings.HasPrefix(after, "{") { // flags such as {+Q}
-			_, after, _ = strings.Cut(after, "}")
+		if rest, found := strings.CutPrefix(after, "Ts.%ms"); found {
+			b.WriteString("${date.decimal}")
+			text = rest
+			continue
+		}
+		if strings.HasPrefix(after, "{") { // Flags such as {+Q} change only the short names, and not a sample in brackets.
+			var flags string
+			if flags, after, _ = strings.Cut(after, "}"); !strings.HasPrefix(after, "[") && strings.Contains(flags, "+") {
+				return "", unable("route variables have no flags such as " + flags + "}: write quotes as a part of the text")
+			}
 		}
 		if !strings.HasPrefix(after, "[") {
 			end := 0
@@ -132,7 +136,7 @@ func (c *converter) value(s *section, expression string) (string, error) {
 	if first.name == "ssl_c_s_dn" && len(all) == 1 && len(first.args) == 1 && strings.EqualFold(first.args[0], "cn") {
 		return "${certificate.common_name}", nil
 	}
-	if variable := c.certificateValue(expression); variable != "" {
+	if variable := certificateValue(expression); variable != "" {
 		return variable, nil
 	}
 	if first.name == "env" {

@@ -1,10 +1,8 @@
 package haproxy
 
 import (
-	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
@@ -39,25 +37,6 @@ func (c *converter) onlyProxies(l *convert.Listener, b bind, rules []admission) 
 }
 
 const restrictProxies = "list the proxies in accept_proxy or trusted_sources, and set direct_clients: refuse"
-
-// hasPortMark reports whether a text has a port, which is known of each listener only.
-func hasPortMark(s string) bool {
-	return strings.Contains(s, portMark) || strings.Contains(s, ownPortMark)
-}
-
-// withPorts puts texts in the places of dst_port and fc_dst_port.
-func withPorts(s, named, own string) string {
-	return strings.ReplaceAll(strings.ReplaceAll(s, portMark, named), ownPortMark, own)
-}
-
-// withPorts puts the listener's ports into a text.
-func (b *builder) withPorts(s string) string {
-	own := fmt.Sprint(b.bind.port)
-	if len(b.l.AcceptProxy) > 0 {
-		return withPorts(s, "${vip.port}", own)
-	}
-	return withPorts(s, own, own)
-}
 
 const namedPort = "with accept-proxy, dst_port is the port in the PROXY header, but Pharos compares the listener's own port"
 

@@ -167,7 +167,7 @@ const noVariables = unable("this header depends on the response and so needs res
 
 // hasVariables reports whether a text differs from request to request, or from listener to listener.
 func hasVariables(s string) bool {
-	return strings.Contains(strings.ReplaceAll(s, "$$", ""), "${") || hasPortMark(s)
+	return strings.Contains(strings.ReplaceAll(s, "$$", ""), "${") || hasMark(s)
 }
 
 // responseRules returns what response_headers can do of some changes, and the rules for the others.

@@ -270,6 +270,12 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 	switch {
 	case edit != "":
 		does, unneeded, err := c.edit(s, edit, args, false)
+		if err != nil && edit == "set" && len(args) > 1 && convert.Forgeable(args[0]) {
+			if removes, _, cannot := c.edit(s, "del", args[:1], false); cannot == nil {
+				c.account.Say(line, convert.Lost, err.Error()+convert.RemovedInstead)
+				return one(removes), nil
+			}
+		}
 		if err != nil || unneeded != "" && (does.edits == nil || !c.mattersToOthers(line) || does.edits.repeats(when)) {
 			c.account.Say(line, convert.NotNeeded, unneeded)
 			return nil, err

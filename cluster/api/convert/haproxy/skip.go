@@ -41,7 +41,7 @@ func (b *builder) skipBy(sieve *convert.Sieve[*rule], rules []*rule, keys []stri
 func (b *builder) presentHosts() []string {
 	for _, r := range slices.Backward(b.changes) {
 		if e := r.does.edits; e != nil && strings.EqualFold(e.name, string(host)) {
-			if e.how != "set" || strings.Contains(e.value, "$") || hasPortMark(e.value) {
+			if e.how != "set" || strings.Contains(e.value, "$") || hasMark(e.value) {
 				return nil
 			}
 			return []string{withoutPort(strings.ToLower(e.value))}

@@ -1,9 +1,7 @@
 package haproxy
 
 import (
-	"bytes"
 	"crypto/tls"
-	"encoding/pem"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -32,17 +30,17 @@ func (c *converter) certificate(name string) string {
 	made := c.draft.AddCertificate(strings.TrimSuffix(base, filepath.Ext(base)))
 	c.certificates[name] = made.Name
 	data, found, err := c.file(name)
-	chain, own := blocks(data)
+	chain, own := convert.Chain(data), convert.PrivateKey(data)
 	if beside := key; err == nil && beside != "" {
 		data, _, err = c.file(beside)
-		_, key = blocks(data)
+		key = convert.PrivateKey(data)
 	} else {
 		key = own
 	}
 	if err == nil && key == "" {
 		for _, beside := range []string{found + ".key", strings.TrimSuffix(found, filepath.Ext(found)) + ".key"} {
 			if more, _, second := c.file(beside); second == nil && key == "" {
-				_, key = blocks(more)
+				key = convert.PrivateKey(more)
 			}
 		}
 	}
@@ -84,25 +82,6 @@ func (c *converter) stored(name string) (chain, key string) {
 	return base("crt-base", wanted), ""
 }
 
-// blocks parts PEM into certificates and a key.
-func blocks(data []byte) (chain, key string) {
-	var certificates, keys bytes.Buffer
-	for {
-		block, rest := pem.Decode(data)
-		if block == nil {
-			return certificates.String(), keys.String()
-		}
-		data = rest
-		block.Headers = nil
-		switch {
-		case block.Type == "CERTIFICATE":
-			_ = pem.Encode(&certificates, block) // a buffer takes all
-		case strings.HasSuffix(block.Type, "PRIVATE KEY") && keys.Len() == 0:
-			_ = pem.Encode(&keys, block)
-		}
-	}
-}
-
 // certificatesOf reads what crt names: a file, or a directory with files.
 func (c *converter) certificatesOf(name string) []string {
 	whole := c.expand(name)
@@ -139,7 +118,7 @@ func (c *converter) authorities(name string, comments *convert.Comments, at stri
 		name = filepath.Join(c.authorityBase, name)
 	}
 	data, _, err := c.file(name)
-	chain, _ := blocks(data)
+	chain := convert.Certificates(data)
 	if err == nil && chain == "" {
 		err = fmt.Errorf("%s has no certificate", name)
 	}

@@ -26,6 +26,17 @@ func TestNobodyGetsInWhomNginxRefuses(t *testing.T) {
 			want: []string{"client_auth: optional", "hosts: [admin.example.com]\n        pool: 192.0.2.8\n        rewrite: {host: 192.0.2.8, reverse: true}\n        auth: {certificate: {}}"},
 		},
 		{
+			name: "the user's name comes only from a login",
+			text: "server { proxy_set_header X-Webauth-User $remote_user; location / { proxy_pass http://192.0.2.9; }\n" +
+				"location /a { auth_basic x; auth_basic_user_file a.htpasswd; proxy_pass http://192.0.2.9; } }",
+			want: []string{"user_header: X-Webauth-User", "remove: [X-Webauth-User]"}, never: "Not possible",
+		},
+		{
+			name: "a field whose value is lost",
+			text: "server { " + secure + "location / { proxy_set_header X-User $ssl_client_s_dn_legacy; proxy_pass http://192.0.2.9; } }",
+			want: []string{"remove: [X-User]"}, report: "no client can forge it",
+		},
+		{
 			name: "one location asks for a certificate",
 			text: "server { " + secure + "ssl_verify_client optional; ssl_client_certificate ca.crt; location / { proxy_pass http://192.0.2.9; }\n" +
 				"location /admin { if ($ssl_client_verify != SUCCESS) { return 403; } proxy_pass http://192.0.2.8; } }",

@@ -55,7 +55,7 @@ func (s *site) auth(at *scope, p place, r *registry.Route) {
 		}
 		return
 	}
-	t, why := parseTarget(pass.Arg(1))
+	t, why := parseTarget(s.authURL(l.scope, pass))
 	written := t.host
 	if u := s.upstreamNamed(t.host); u != nil && why == "" {
 		s.Say(u, convert.Converted, "")
@@ -75,42 +75,68 @@ func (s *site) auth(at *scope, p place, r *registry.Route) {
 		return
 	}
 	uri := ask.Arg(1)
-	if t.uri != "" {
+	if t.uri != "" && strings.Contains(pass.Arg(1), "$") { // With a variable, nginx takes this for the whole path.
+		uri = t.uri
+	} else if t.uri != "" {
 		uri = t.uri + strings.TrimPrefix(uri, l.prefix)
 	}
 	s.Say(ask, convert.Converted, "")
 	s.Say(pass, convert.Converted, "")
-	forward := &registry.ForwardAuth{URL: t.scheme + "://" + t.host + uri, RequestHeaders: s.authHeaders(l.scope, p.at(ownQuery(ask.Arg(1)))), SignIn: s.signIn(at, p)}
+	forward := &registry.ForwardAuth{URL: t.scheme + "://" + t.host + uri, RequestHeaders: s.authHeaders(l.scope, p.at(ownQuery(ask.Arg(1))))}
 	if !s.authHost(l.scope, p, pass, written, t.host) {
 		forward.URL = "" // Under another name, the server may answer from a site that admits everybody.
 	}
-	for _, d := range at.list("auth_request_set") {
-		name, fromAnswer := strings.CutPrefix(d.Arg(2), "$upstream_http_")
-		if !fromAnswer {
-			s.Say(d, convert.NotNeeded, "Pharos can use only the headers of the auth response")
-			continue
-		}
-		used := ""
-		for _, h := range at.list("proxy_set_header") {
-			if h.Arg(2) == d.Arg(1) {
-				used = h.Arg(1)
-				s.Say(h, convert.Converted, "")
-			}
-		}
-		switch {
-		case used == "":
-			s.Say(d, convert.NotNeeded, "this value is not sent to any server")
-		case !strings.EqualFold(used, headerName(name)):
-			s.Say(d, convert.Lost, "the server gets the header as "+headerName(name)+", not as "+used)
-			fallthrough
-		default:
-			s.Say(d, convert.Converted, "")
-			if s.Fits(d, "header", headerName(name)) && !slices.Contains(forward.Headers, headerName(name)) {
-				forward.Headers = append(forward.Headers, headerName(name))
-			}
-		}
+	s.serverHeaders(at, p, forward)
+	s.clientHeaders(at, at, p, forward)
+	forward.SignIn = s.signIn(at, p, forward)
+	for _, d := range l.All("proxy_redirect") {
+		s.Say(d, convert.Converted, "Pharos does not change the Location in the answer to an auth request")
 	}
 	r.Auth = &registry.Auth{Forward: forward}
+}
+
+// authURL returns the URL of the proxy_pass in an auth location, with the values of its variables if these are fixed. An auth
+// request runs the set directives of the server block again, and then those of its location.
+func (s *site) authURL(l *scope, pass *directive.Directive) string {
+	if !strings.Contains(pass.Arg(1), "$") {
+		return pass.Arg(1)
+	}
+	own := values{port: s.port, secure: s.secure, serverName: s.server.firstName(), set: map[string]string{}}
+	for _, d := range slices.Concat(s.server.All("set", "if"), l.All("set")) {
+		s.draft.Spend(d.At, 1)
+		for _, within := range d.All("set") {
+			own.set[strings.TrimPrefix(within.Arg(1), "$")] = unknown
+		}
+		if d.Name() == "set" {
+			text, ok := own.text(d.Arg(2))
+			if !ok {
+				text = unknown
+			}
+			own.set[strings.TrimPrefix(d.Arg(1), "$")] = text
+			s.Say(d, convert.Converted, "")
+		}
+	}
+	if url, ok := own.text(pass.Arg(1)); ok {
+		return url
+	}
+	return pass.Arg(1)
+}
+
+// requestBody reports a proxy_pass_request_body that is off. An auth location has it for the auth requests, which have no
+// body in Pharos either.
+func (s *site) requestBody(at *scope) {
+	d := at.get("proxy_pass_request_body")
+	if d == nil || !strings.EqualFold(d.Arg(1), "off") {
+		return
+	}
+	s.draft.Spend(d.At, len(s.authPaths))
+	for path := range s.authPaths {
+		if l := s.server.find(path); l != nil && l.Directive == at.Directive {
+			s.Say(d, convert.Converted, "auth requests have no body, but Pharos forwards that of a client which asks for this location itself")
+			return
+		}
+	}
+	s.Say(d, convert.Lost, "Pharos always forwards the request body")
 }
 
 // told has the header fields that the server of auth.forward gets anyway, with their values.
@@ -123,10 +149,7 @@ var told = map[string][]string{
 func (s *site) authHeaders(at *scope, p place) (fields map[string]string) {
 	for _, d := range at.list("proxy_set_header") {
 		name, value := strings.ToLower(d.Arg(1)), d.Arg(2)
-		if s.answered[value] {
-			value = "" // The variable gets its value only after the answer.
-		}
-		switch text, ok := p.authText(value); {
+		switch text, ok := s.beforeAnswer(p, value).authText(value); {
 		case slices.Contains(connection, name), slices.Contains(told[name], value):
 			s.Say(d, convert.NotNeeded, "the auth.forward server already receives this header")
 		case name == "host": // See authHost.
@@ -201,7 +224,7 @@ func (p place) authText(value string) (text string, ok bool) {
 }
 
 // signIn returns the address to which an error_page redirects the clients that auth_request answers with 401, or "".
-func (s *site) signIn(at *scope, p place) string {
+func (s *site) signIn(at *scope, p place, forward *registry.ForwardAuth) string {
 	d := pageFor(at, p, 401)
 	if d == nil || !s.redirectsErrors(d) {
 		return ""
@@ -210,16 +233,18 @@ func (s *site) signIn(at *scope, p place) string {
 	to, possible := d.Arg(len(d.Words)-1), !slices.Contains([]string{"301", "303", "307", "308"}, status)
 	if l := s.pageLocation(d); l != nil {
 		answer := l.own("return")
-		to, possible = answer.Arg(2), answer.Arg(1) == "302" && len(inOrder(l.Directive)) == 1 && len(l.All(fieldNames...)) == 0 && !isPath(to)
+		ownFields := slices.ContainsFunc(l.All(fieldNames...), func(d *directive.Directive) bool { return !s.copiesAnswer(at, p, d) })
+		to, possible = answer.Arg(2), answer.Arg(1) == "302" && len(inOrder(l.Directive)) == 1 && !ownFields && !isPath(to)
+		s.clientHeaders(at, l, p, forward)
 		s.Say(l.Directive, convert.Converted, "")
 		s.Say(answer, convert.Converted, "")
 	}
-	text, ok := p.authText(to)
+	text, ok := s.answerText(at, p, to)
 	if !possible || !ok || registry.NotSignIn(text) != "" {
 		s.Say(d, convert.Lost, "only a plain redirect with status 302 is converted: set auth.forward.sign_in")
 		return ""
 	}
-	s.Say(d, convert.Converted, "the redirect to the login page lacks the fields of add_header")
+	s.Say(d, convert.Converted, "the redirect to the login page has only those fields of add_header that come from the auth server")
 	s.followed[d] = true
 	return text
 }
@@ -229,7 +254,29 @@ func (s *site) redirectsErrors(d *directive.Directive) bool {
 	if l := s.pageLocation(d); l != nil {
 		return redirects(l)
 	}
-	return strings.Contains(d.Arg(len(d.Words)-1), "://")
+	to := d.Arg(len(d.Words) - 1)
+	return strings.Contains(to, "://") || s.answered[to]
+}
+
+const remoteUser = "$remote_user"
+
+// userHeader converts the fields in which servers get the name from auth_basic. nginx also fills them where nothing has
+// checked the password, so that a client can claim any name. Such routes remove them.
+func (s *site) userHeader(at *scope, p place, r *registry.Route) {
+	for _, d := range at.list("proxy_set_header") {
+		if d.Arg(2) != remoteUser || !convert.Forgeable(d.Arg(1)) {
+			continue
+		}
+		s.Say(d, convert.Converted, "servers get the name only where Pharos has checked its password")
+		if r.Auth != nil && r.Auth.Basic != nil && r.Auth.UserHeader == "" && p.before.Auth == nil {
+			r.Auth.UserHeader = d.Arg(1)
+			continue
+		}
+		r.Rewrite.RequestHeaders.Remove = withName(r.Rewrite.RequestHeaders.Remove, d.Arg(1))
+		if r.Auth != nil || p.before.Auth != nil {
+			s.Say(d, convert.Lost, "this route names the user only in its auth.user_header"+convert.RemovedInstead)
+		}
+	}
 }
 
 // users returns the users of a password file that Pharos can check.

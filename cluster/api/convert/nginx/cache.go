@@ -24,12 +24,13 @@ func (s *site) cache(at *scope, r *registry.Route) {
 	}
 	s.Say(d, convert.Converted, "Pharos caches in memory, not on disk")
 	s.Say(zone, convert.Converted, "Pharos caches in memory, not on disk")
-	s.cacheRules(at)
-	if !s.sharedKey(at) {
+	cache := &registry.Cache{}
+	if !s.cacheKey(at, r.Rewrite.RequestHeaders, cache) {
 		return
 	}
 	s.differences(at, whereCached)
-	r.Cache = &registry.Cache{}
+	r.Cache = cache
+	s.ignoredFields(at, cache)
 	s.lifetimes(at.list("proxy_cache_valid"), r.Cache)
 	s.useStale(at.get("proxy_cache_use_stale"), zone, r.Cache)
 	for _, word := range zone.Args() {
@@ -43,7 +44,10 @@ func (s *site) cache(at *scope, r *registry.Route) {
 
 // lifetimes converts proxy_cache_valid. The first line that has a status counts for it.
 func (s *site) lifetimes(all []*directive.Directive, to *registry.Cache) {
-	const note = "requests with cookies do not get responses that have only this lifetime"
+	note := "requests with cookies do not get responses that have only this lifetime"
+	if slices.Contains(to.Ignore, registry.IgnoreCookie) {
+		note = "as in nginx, this lifetime also applies to requests with cookies"
+	}
 	listed, complete := map[int]bool{}, false
 	for _, d := range all {
 		last := len(d.Words) - 1
@@ -104,35 +108,6 @@ func (s *site) useStale(d, zone *directive.Directive, to *registry.Cache) {
 		}
 	}
 	s.Say(d, convert.Converted, "a response may be stale for the zone's inactive time, unless its Cache-Control forbids that; stale_if_error covers all of 500, 502, 503 and 504")
-}
-
-// inEachKey are the variables that Pharos tells stored responses apart by, or that are the same for a route.
-var inEachKey = []string{"", "scheme", "host", "http_host", "proxy_host", "server_name", "server_port", "request_method", "request_uri", "uri", "is_args", "args", "query_string", "proxy_port", "slice_range"}
-
-// cacheRules reports what nginx stores otherwise than servers say.
-func (s *site) cacheRules(at *scope) {
-	for _, d := range at.list("proxy_ignore_headers") {
-		if slices.ContainsFunc(d.Args(), func(name string) bool { return !strings.HasPrefix(strings.ToLower(name), "x-accel-") }) {
-			s.Say(d, convert.Lost, "the cache always follows the servers' headers (RFC 9111): make the servers allow caching")
-		}
-	}
-}
-
-// sharedKey reports whether Pharos keeps apart all responses that proxy_cache_key does. If it does not, the route must have
-// no cache, since one client could get the response that was meant for another.
-func (s *site) sharedKey(at *scope) bool {
-	d := at.get("proxy_cache_key")
-	if d == nil {
-		return true
-	}
-	for _, one := range pieces(d.Arg(1)) {
-		if !slices.Contains(inEachKey, one.variable) && !strings.HasPrefix(one.variable, "arg_") {
-			s.Say(d, convert.Lost, "the cache key consists only of the URL and the headers in Vary: make the servers list in Vary the header that $"+one.variable+" comes from, and set cache on the route; until then, nothing is cached")
-			return false
-		}
-	}
-	s.Say(d, convert.Converted, "the cache key always has the host, the path and the whole query")
-	return true
 }
 
 // exception is one argument of proxy_cache_bypass or proxy_no_cache.
@@ -210,9 +185,7 @@ func (s *site) cacheFields(at *scope, p place, r *registry.Route) {
 			continue
 		}
 		add := func(word string, rule registry.ResponseRule) {
-			if rule.Add = map[string]string{d.Arg(1): before + word + after}; d.Arg(3) != "always" {
-				rule.Status = []int{200, 201, 204, 206, 301, 302, 303, 304, 307, 308} // The manual of add_header lists these.
-			}
+			rule.Add, rule.Status = map[string]string{d.Arg(1): before + word + after}, statusesFor(d)
 			r.Rewrite.ResponseRules = append(r.Rewrite.ResponseRules, rule)
 		}
 		if p.uncached {

@@ -51,7 +51,6 @@ var whereServed = []difference{
 
 // whereProxied applies to each location that has servers.
 var whereProxied = []difference{
-	{"proxy_pass_request_body", withAny("off"), convert.Lost, "Pharos always forwards the request body"},
 	{"proxy_pass_request_headers", withAny("off"), convert.Lost, notPossible["proxy_pass_request_headers"]},
 	{"proxy_store", withNone("off"), convert.Lost, "Pharos does not save responses as files: set cache on the route to keep them in memory"},
 	{"gunzip", withAny("on"), convert.Lost, "Pharos does not decompress responses for clients: make the servers follow the client's Accept-Encoding"},

@@ -23,7 +23,7 @@ func TestTheOutcomeDependsOnTheValueAndThePlace(t *testing.T) {
 		want             convert.Outcome
 		document         string // This must be in the document, or must not if it begins with an exclamation mark.
 	}{
-		{"a cache for each user", "proxy_cache_key $uri$cookie_id", "CACHE", lost, "!cache:"},
+		{"a cache for each address", "proxy_cache_key $uri$remote_addr", "CACHE", lost, "!cache:"},
 		{"a cache for all", "proxy_cache_key $host$request_uri", "CACHE", kept, "cache:"},
 		{"a key without a cache", "proxy_cache_key $cookie_id", "PROXY", idle, ""},
 		{"an exception by the response", "proxy_no_cache $upstream_http_x_private", "CACHE", lost, "!cache:"},

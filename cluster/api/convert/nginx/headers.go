@@ -77,14 +77,21 @@ func (s *site) setHeader(p place, r *registry.Route, d *directive.Directive, low
 		s.Say(d, convert.NotNeeded, "Pharos already forwards the client's headers")
 		return
 	}
-	if s.answered[value] {
-		return // see answeredHeaders
+	if s.usesAnswer(value) || value == remoteUser && convert.Forgeable(lower) {
+		return // See answeredHeaders and userHeader.
 	}
 	value, note := fieldValue(value)
 	text, ok := p.vars.text(inOneLine(value))
 	switch {
 	case !ok:
-		s.Say(d, convert.Lost, text+" has no equivalent in headers")
+		why := text + " has no equivalent in headers"
+		if name := inEnvironment().FindStringSubmatch(text); name != nil {
+			why = "set the environment variable " + name[1] + ", with the value used for nginx"
+		}
+		if convert.Forgeable(lower) && nameIn(e.Set, lower) == "" && len(e.Remove) < allowed.EditedHeaders {
+			e.Remove, why = withName(e.Remove, d.Arg(1)), why+convert.RemovedInstead
+		}
+		s.Say(d, convert.Lost, why)
 		return
 	case !isField(d.Arg(1), text):
 		s.Say(d, convert.Lost, "Pharos sets this header itself, or the header is not valid")
@@ -133,25 +140,6 @@ func fieldValue(value string) (changed, note string) {
 		note = "Pharos formats the time as in the Date header, while nginx uses an older format"
 	}
 	return changed, note
-}
-
-// answeredHeaders takes out the fields that nginx fills from the answer to auth_request, unless the route does the same.
-// Otherwise a client could send them, and servers believe them.
-func (s *site) answeredHeaders(at *scope, auth *registry.Auth, remove *[]string) {
-	asks := auth != nil && auth.Forward != nil
-	for _, d := range at.list("proxy_set_header") {
-		isIt := func(name string) bool { return strings.EqualFold(name, d.Arg(1)) }
-		if !s.answered[d.Arg(2)] || asks && slices.ContainsFunc(auth.Forward.Headers, isIt) {
-			continue
-		}
-		if isField(d.Arg(1), "") && !slices.ContainsFunc(*remove, isIt) {
-			*remove = append(*remove, d.Arg(1))
-		}
-		s.Say(d, convert.Converted, "Pharos removes this header on routes without auth_request")
-		if asks {
-			s.Say(d, convert.Lost, "headers from the auth response cannot be renamed: list them in auth.forward.headers")
-		}
-	}
 }
 
 // host converts the Host that servers get. Pharos passes on that of the client, and nginx that of

@@ -75,7 +75,8 @@ func (s *site) byMap(p place, m *directive.Directive, name string, each func(pla
 	}
 	otherwise := ""
 	s.Say(m, convert.Converted, "each value of the map gets its own route")
-	for _, entry := range inOrderOfEntries(m) {
+	entries := inOrderOfEntries(m)
+	for i, entry := range entries {
 		switch entry.Name() {
 		case "default":
 			otherwise = entry.Arg(1)
@@ -98,6 +99,9 @@ func (s *site) byMap(p place, m *directive.Directive, name string, each func(pla
 			s.resolved(t, entry.Arg(1), func(t place, value string) { each(t.with(map[string]string{name: value}).comesFrom(entry)) })
 		}
 		if f == every {
+			for _, later := range entries[i+1:] {
+				s.Say(later, convert.NotNeeded, "an earlier entry matches wherever this map is used")
+			}
 			return
 		}
 	}
@@ -135,7 +139,7 @@ func (s *site) withValues(at *scope, p place, texts []string, each func(place)) 
 		s.bySpellings(p, all, func(p place) { byQuery(at, p, all, each) })
 		return
 	}
-	s.byMap(p, s.maps["$"+name], name, func(p place) { s.withValues(at, p, texts, each) })
+	s.byMapForOwnResponses(at, p, name, func(p place) { s.withValues(at, p, texts, each) })
 }
 
 // resolved calls each with the value of a text of a map, which may have the variables of other maps.

@@ -38,6 +38,8 @@ type converter struct {
 	zones     map[string]*directive.Directive // It has limit_req_zone, limit_conn_zone and proxy_cache_path.
 	// answered has the variables of auth_request_set. settable has those of set, without the $.
 	answered, settable map[string]bool
+	ofResponses        map[string]string               // It has the field that a map reads, by its variable: see findResponseMaps.
+	authPaths          map[string]bool                 // These are the arguments of auth_request.
 	certificates       map[string]string               // It has the names of certificates, by their files.
 	followed           map[*directive.Directive]bool   // Routes implement these error_page directives.
 	late               map[*directive.Directive]string // A converted directive gets this note after all its other notes.
@@ -101,6 +103,7 @@ func Read(draft *convert.Draft, file convert.Source) (err error) {
 func (c *converter) context(block *directive.Directive) {
 	c.upstreams, c.maps, c.zones = map[string]*directive.Directive{}, map[string]*directive.Directive{}, map[string]*directive.Directive{}
 	c.pools, c.answered, c.settable = map[string]*pool{}, map[string]bool{}, map[string]bool{}
+	c.authPaths = map[string]bool{}
 	c.findVariables(block)
 	for _, d := range block.Block {
 		switch d.Name() {
@@ -124,12 +127,17 @@ func (c *converter) context(block *directive.Directive) {
 			}
 		}
 	}
+	c.findResponseMaps(block)
 }
 
-// findVariables notes the variables that directives set when they are carried out.
+// findVariables notes the variables that directives set when they are carried out, and the paths of auth requests.
 func (c *converter) findVariables(block *directive.Directive) {
 	for _, d := range block.Block {
 		switch d.Name() {
+		case "auth_request":
+			if isPath(d.Arg(1)) {
+				c.authPaths[d.Arg(1)] = true
+			}
 		case "auth_request_set":
 			c.answered[d.Arg(1)] = true
 		case "set":

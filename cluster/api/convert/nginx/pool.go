@@ -340,6 +340,8 @@ func (c *converter) hash(p *convert.Pool, d *directive.Directive) {
 		return slices.Contains([]string{"uri", "request_uri", "document_uri"}, one.variable)
 	}
 	switch {
+	case slices.Contains(pieces(d.Arg(1)), piece{variable: "msec"}) || slices.Contains(pieces(d.Arg(1)), piece{variable: "request_id"}):
+		p.Balance, note = registry.BalanceRoundRobin, "this key differs from request to request, so the servers get requests in turn"
 	case name == "realip_remote_addr":
 		p.Balance, note = registry.BalanceSourceHash, "Pharos hashes the client's address even behind a trusted proxy, and "+otherHash
 	case name == "remote_addr" || name == "binary_remote_addr":
@@ -440,7 +442,7 @@ func (c *converter) certificate(chain, key *directive.Directive) string {
 		name = cmp.Or(strings.Trim(filepath.Base(filepath.Dir(from)), "./"), name)
 	}
 	into := c.draft.AddCertificate(name)
-	into.Chain, into.Key = texts[0], registry.Secret(texts[1])
+	into.Chain, into.Key = convert.Chain([]byte(texts[0])), registry.Secret(convert.PrivateKey([]byte(texts[1])))
 	c.Say(chain, convert.Converted, "")
 	c.Say(key, convert.Converted, "")
 	c.Keep(chain, &into.Comments, "")

@@ -32,6 +32,7 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 	url := d.Arg(1)
 	p = p.comesFrom(d)
 	s.Say(d, convert.Converted, "")
+	p, byResponse := s.responseMaps(at, p)
 	if name := s.mapped(at, p, url); name != "" {
 		s.byMap(p, s.maps["$"+name], name, func(p place) { s.pass(at, p, d, asks) })
 		return
@@ -80,7 +81,7 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 	}
 	r := p.route()
 	r.Pool = pool.Name
-	r.Rewrite = &registry.Rewrite{}
+	r.Rewrite = &registry.Rewrite{ResponseRules: byResponse}
 	p.vars.upstream, p.vars.upstreamPort = t.host, "80"
 	if _, port, err := net.SplitHostPort(t.host); err == nil {
 		p.vars.upstreamPort = port
@@ -103,11 +104,13 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 		}
 	}
 	s.differences(at, whereProxied)
+	s.requestBody(at)
 	s.serversCharset(at, r.Rewrite)
 	s.substitute(at, p, &r)
 	s.mirror(at, &r)
 	s.common(at, p, &r, asks)
 	s.answeredHeaders(at, cmp.Or(r.Auth, p.before.Auth), &r.Rewrite.RequestHeaders.Remove)
+	s.userHeader(at, p, &r)
 	s.retries(at, &r)
 	if !p.uncached {
 		s.cache(at, &r)
@@ -310,7 +313,8 @@ func (c *converter) upstreamTLS(at *scope, host string) *registry.PoolTLS {
 				c.Say(d, convert.Lost, c.pathOf(d.Arg(1))+" cannot be read: "+reason(err)+": add it as tls.ca")
 				continue
 			}
-			t.CA = string(data)
+			// Without tls.ca, the pool would trust the system's authorities. So a wrong file stays, and the document's check names it.
+			t.CA = cmp.Or(convert.Certificates(data), string(data))
 		case "proxy_ssl_certificate":
 			t.Certificate = c.certificate(d, at.get("proxy_ssl_certificate_key"))
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
@@ -41,6 +42,9 @@ func (s *site) addedHeaders(at *scope, p place, status int, add func(name, value
 		switch {
 		case strings.Contains(d.Arg(2), cacheStatus): // See cacheFields.
 			s.Say(d, convert.NotNeeded, "no route with this header has a cache")
+			continue
+		case s.answered[d.Arg(2)] && p.before.Auth == nil && !s.settable[d.Arg(2)[1:]] && (!asksAnother(at) || s.copiesAnswer(at, p, d)): // See clientHeaders.
+			s.Say(d, convert.NotNeeded, "the variable is empty without auth_request")
 			continue
 		case slices.Contains(ownFields, strings.ToLower(d.Arg(1))):
 			s.Say(d, convert.NotNeeded, "Pharos sets this header itself")
@@ -132,27 +136,46 @@ func (s *site) expires(at *scope, p place, status int) (value string) {
 		return ""
 	}
 	word, _ := p.vars.text(expires.Arg(1))
+	value, ok := cacheControlOf(word)
+	switch {
+	case !ok:
+		s.Say(expires, convert.Lost, "this form of expires is not converted: set Cache-Control with max-age in seconds")
+	case value == "":
+		s.Say(expires, convert.Converted, "")
+	default:
+		s.Say(expires, convert.Converted, expiresNote)
+	}
+	return value
+}
+
+const expiresNote = "this becomes Cache-Control, which takes precedence over Expires"
+
+// cacheControlOf returns the value of Cache-Control for the argument of expires. It is empty if that changes nothing.
+func cacheControlOf(word string) (value string, ok bool) {
 	switch word {
 	case "off", "":
-		s.Say(expires, convert.Converted, "")
-		return ""
+		return "", true
 	case "epoch":
-		value = "no-cache"
+		return "no-cache", true
 	case "max":
-		value = "max-age=315360000"
-	default:
-		t, ok := duration(strings.TrimLeft(word, "+-"))
-		if !ok {
-			s.Say(expires, convert.Lost, "this form of expires is not converted: set Cache-Control with max-age in seconds")
-			return ""
-		}
-		value = "max-age=" + seconds(t)
-		if word[0] == '-' && t > 0 {
-			value = "no-cache"
-		}
+		return "max-age=315360000", true
 	}
-	s.Say(expires, convert.Converted, "this becomes Cache-Control, which takes precedence over Expires")
-	return value
+	switch t, ok := duration(strings.TrimLeft(word, "+-")); {
+	case !ok:
+		return "", false
+	case word[0] == '-' && t > 0:
+		return "no-cache", true
+	default:
+		return "max-age=" + seconds(t), true
+	}
+}
+
+// statusesFor returns the statuses to which an add_header or expires applies, as their manual lists them. nil stands for all.
+func statusesFor(d *directive.Directive) []int {
+	if d.Arg(3) == "always" {
+		return nil
+	}
+	return []int{200, 201, 204, 206, 301, 302, 303, 304, 307, 308}
 }
 
 // folds finds where a value goes on in the next line.
@@ -205,4 +228,17 @@ func nameIn(fields map[string]string, name string) string {
 		}
 	}
 	return ""
+}
+
+// listsName reports whether a list has the name of a field, in any letter case.
+func listsName(names []string, name string) bool {
+	return slices.ContainsFunc(names, func(known string) bool { return strings.EqualFold(known, name) })
+}
+
+// withName adds a name to a list that lacks it.
+func withName(names []string, name string) []string {
+	if listsName(names, name) {
+		return names
+	}
+	return append(names, name)
 }

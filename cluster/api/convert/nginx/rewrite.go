@@ -31,6 +31,9 @@ func (s *site) rewrite(at *scope, p *place, d *directive.Directive, rest []*dire
 	if f == uncertain && p.target != "" {
 		taken, f = p.matchingBefore(&s.overlaps, e)
 	}
+	if f == uncertain && !strings.Contains(d.Arg(2), "$") {
+		taken, f = p.matchingAll(&s.overlaps, e)
+	}
 	switch {
 	case f == uncertain && p.target != "":
 		s.Say(d, convert.Lost, "a path that is already rewritten cannot be rewritten again: combine both rewrites into one")
@@ -122,6 +125,22 @@ func (p place) matchingBefore(known *overlaps, e *expression) (place, fate) {
 	}
 	p = p.narrow(region{whole: regexp.QuoteMeta(from) + rest}, e, groups)
 	return p.with(map[string]string{"uri": unknown, "document_uri": unknown}), f // their group is gone
+}
+
+// matchingAll does the same for an expression that is found in any path, such as /(.*). The route needs no second
+// expression for it, as long as nothing uses its groups.
+func (p place) matchingAll(known *overlaps, e *expression) (place, fate) {
+	if _, _, f := (region{prefix: "/"}).and(known, e); f != every {
+		return p, uncertain
+	}
+	groups := map[string]string{}
+	for name := range e.names() {
+		groups[name] = unknown
+	}
+	for n := 1; n <= 9; n++ {
+		groups[strconv.Itoa(n)] = unknown
+	}
+	return p.with(groups), every
 }
 
 // rewritten returns the paths that the requests of a place have after their rewrite, or more than these.

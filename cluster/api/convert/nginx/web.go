@@ -390,5 +390,5 @@ func (c *converter) clientCertificates(at *scope, t *registry.ListenerTLS) {
 		return
 	}
 	c.Say(ca, convert.Converted, "")
-	t.ClientCA = string(data)
+	t.ClientCA = convert.Certificates(data)
 }

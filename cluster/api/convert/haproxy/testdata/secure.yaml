@@ -26,11 +26,10 @@ listeners:
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
     routes:
-      # Not possible: http-request set-header X-Client-DN %[ssl_c_s_dn]: servers receive the subject as CN=alice,O=Example instead of /O=Example/CN=alice: make sure that they accept this format
       - name: api
         pool: api
         variables: true
-        rewrite: {request_headers: {set: {X-Client-DN: "${certificate.subject}"}}}
+        rewrite: {request_headers: {set: {X-Client-DN: "${certificate.subject_slashes}"}}}
 pools:
   - name: api
     balance: header_hash

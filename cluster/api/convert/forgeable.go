@@ -1,0 +1,22 @@
+package convert
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// RemovedInstead ends the note of a lost line whose header field is Forgeable.
+const RemovedInstead = "; the route removes this header, so that no client can forge it"
+
+// Forgeable reports whether a route must remove a field of requests if the import cannot convert its new value. Servers may
+// trust a field that the old load balancer has always replaced. That does not hold for the fields that clients are
+// expected to send, and Pharos itself guards those that proxies write.
+func Forgeable(name string) bool {
+	name = strings.ToLower(name)
+	return name != "" && registry.Unfit("header", name) == "" && !slices.Contains([]string{
+		"host", "range", "cookie", "authorization", "origin", "referer", "user-agent", "content-type",
+		"forwarded", "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto", "x-real-ip",
+	}, name)
+}

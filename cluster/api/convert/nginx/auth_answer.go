@@ -1,0 +1,122 @@
+package nginx
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// This file converts the uses of auth_request_set, whose variables have parts of the auth server's answer.
+
+// asksAnother reports whether auth_request is on in a block.
+func asksAnother(at *scope) bool {
+	return at.get("auth_request") != nil && at.value("auth_request") != "off"
+}
+
+// usesAnswer reports whether a text has such a variable.
+func (s *site) usesAnswer(text string) bool {
+	return len(s.answered) > 0 && slices.ContainsFunc(pieces(text), func(p piece) bool { return s.answered["$"+p.variable] })
+}
+
+// beforeAnswer returns a place in which these variables of a text are empty, unless a set has given them a value.
+func (s *site) beforeAnswer(p place, text string) place {
+	for _, one := range pieces(text) {
+		if _, isSet := p.vars.set[one.variable]; !isSet && s.answered["$"+one.variable] {
+			p = p.with(map[string]string{one.variable: ""})
+		}
+	}
+	return p
+}
+
+// answerText is like authText, after the answer to the auth_request of a block. Only that block's auth_request_set run.
+func (s *site) answerText(at *scope, p place, value string) (text string, ok bool) {
+	used := pieces(value)
+	for _, d := range at.list("auth_request_set") {
+		s.Say(d, convert.NotNeeded, "no header or login page has this value")
+		name := strings.TrimPrefix(d.Arg(1), "$")
+		if !slices.Contains(used, piece{variable: name}) {
+			continue
+		}
+		s.Say(d, convert.Converted, "")
+		fields := map[string]string{}
+		for _, one := range pieces(d.Arg(2)) {
+			if field, found := strings.CutPrefix(strings.ToLower(one.variable), "upstream_http_"); found {
+				fields[one.variable] = "${auth." + headerName(field) + "}"
+			}
+		}
+		text, ok := p.with(fields).authText(d.Arg(2))
+		if !ok || s.usesAnswer(d.Arg(2)) {
+			text = unknown
+		}
+		p = p.with(map[string]string{name: text})
+	}
+	return s.beforeAnswer(p, value).authText(value)
+}
+
+// copiesAnswer reports whether a directive passes a field of the answer on, under the same name.
+func (s *site) copiesAnswer(at *scope, p place, d *directive.Directive) bool {
+	if !s.usesAnswer(d.Arg(2)) || !isField(d.Arg(1), "") {
+		return false
+	}
+	text, _ := s.answerText(at, p, d.Arg(2))
+	return strings.EqualFold(text, "${auth."+d.Arg(1)+"}")
+}
+
+// serverHeaders converts the fields for servers that come from the answer. answeredHeaders reports those that it leaves out.
+func (s *site) serverHeaders(at *scope, p place, to *registry.ForwardAuth) {
+	for _, d := range at.list("proxy_set_header") {
+		name := d.Arg(1)
+		if !s.usesAnswer(d.Arg(2)) || !isField(name, "") {
+			continue
+		}
+		text, ok := s.answerText(at, p, d.Arg(2))
+		// The auth server does not get the client's fields that are listed in headers, but it needs the credentials.
+		isCredential := listsName([]string{"Authorization", "Cookie"}, name)
+		switch {
+		case s.copiesAnswer(at, p, d) && !isCredential && len(to.Headers) < allowed.AuthHeaders:
+			to.Headers = withName(to.Headers, name)
+		case ok && len(to.ServerHeaders) < allowed.AuthHeaders:
+			set(&to.ServerHeaders, name, text)
+		default:
+			continue
+		}
+		s.Say(d, convert.Converted, "")
+	}
+}
+
+// clientHeaders converts the lines of add_header in a block that copy a field of the answer. at has the auth_request.
+func (s *site) clientHeaders(at, block *scope, p place, to *registry.ForwardAuth) {
+	for _, d := range block.list("add_header") {
+		switch {
+		case !s.copiesAnswer(at, p, d):
+		case len(to.ClientHeaders) == allowed.AuthHeaders:
+			s.Say(d, convert.Lost, "auth.forward.client_headers has no room for this header")
+		default:
+			to.ClientHeaders = withName(to.ClientHeaders, d.Arg(1))
+			s.Say(d, convert.Converted, "clients get each of these fields, with any status of the server and with the redirect to the login page")
+		}
+	}
+}
+
+// answeredHeaders takes out the fields that nginx fills from the answer, unless the route does the same.
+// Otherwise a client could send them, and servers believe them.
+func (s *site) answeredHeaders(at *scope, auth *registry.Auth, remove *[]string) {
+	asks := auth != nil && auth.Forward != nil
+	for _, d := range at.list("proxy_set_header") {
+		name := d.Arg(1)
+		if !s.usesAnswer(d.Arg(2)) || asks && (listsName(auth.Forward.Headers, name) || nameIn(auth.Forward.ServerHeaders, name) != "") {
+			continue
+		}
+		if isField(name, "") {
+			*remove = withName(*remove, name)
+		}
+		s.Say(d, convert.Converted, "Pharos removes this header on routes without auth_request")
+		if asks {
+			s.Say(d, convert.Lost, "this use of the auth response is not converted, so the route removes the header: set it in auth.forward.server_headers instead")
+		}
+	}
+}
