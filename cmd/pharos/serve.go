@@ -69,8 +69,10 @@ node, even in a container.`,
 			if !cmd.Flags().Changed("wait") {
 				wait = handover.Managed()
 			}
-			if process.Predecessor() == nil {
-				s.revertLeftover(ctx, *dir)
+			if !wait && process.Predecessor() == nil {
+				if err := s.revertLeftover(ctx, *dir); err != nil {
+					return err
+				}
 			}
 			if wait && process.Predecessor() == nil {
 				if made, err := s.awaitNode(cmd.Context(), *dir, signals); err != nil || !made {
@@ -104,16 +106,6 @@ node, even in a container.`,
 	return cmd
 }
 
-// revertLeftover ends a drill's fault that has outlasted a restart of the machine. If that fails, the node still tries to start.
-func (s *serving) revertLeftover(ctx context.Context, dir string) {
-	switch found, err := agent.RevertLeftover(ctx, dir); {
-	case err != nil:
-		s.logger.Error("could not clean up after a drill that did not end in order: the next start tries again", "error", err)
-	case found:
-		s.logger.Warn("cleaned up after a drill that did not end in order")
-	}
-}
-
 // awaitNode waits until the node in dir can start. It returns false if a signal to stop
 // comes first.
 func (s *serving) awaitNode(ctx context.Context, dir string, signals <-chan os.Signal) (made bool, err error) {
@@ -127,7 +119,10 @@ func (s *serving) awaitNode(ctx context.Context, dir string, signals <-chan os.S
 		s.logger.Info("waiting for "+missing, "dir", dir)
 		s.tellManager(missing)
 	}
-	go func() { ended <- node.Await(ctx, dir, tell) }()
+	go func() {
+		s.awaitRejoin(ctx, dir, tell)
+		ended <- node.Await(ctx, dir, tell)
+	}()
 	for {
 		select {
 		case err := <-ended:

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -13,6 +12,9 @@ import (
 
 	"github.com/pharos-lb/pharos/lab/fault"
 )
+
+// ErrAway means that the node cannot start before another call of RevertLeftover has succeeded.
+var ErrAway = errors.New("a drill has taken this node out of its cluster")
 
 // RevertLeftover reverts what a fault has left in a node's directory if its holder did not end in order, as after a power
 // loss. Call it before the node starts. found says whether there was such a holder. After an error, the next call tries again.
@@ -37,11 +39,17 @@ func RevertLeftover(ctx context.Context, dir string) (found bool, err error) {
 			return true, fmt.Errorf("remove the drill's files: %w: %s", err, bytes.TrimSpace(out))
 		}
 	}
-	// If there is a node file, an operator may have made a new node here. The old files must not replace it.
-	if _, err := os.Stat(filepath.Join(dir, nodeFile)); errors.Is(err, fs.ErrNotExist) {
+	if !madeAnew(dir) {
 		if err := Rejoin(ctx, dir); err != nil {
-			return true, err
+			return true, fmt.Errorf("%w: %w", ErrAway, err)
 		}
 	}
 	return true, os.Remove(path)
+}
+
+// madeAnew reports whether an operator has made a new node beside the files that a drill has moved away. These must not replace it.
+func madeAnew(dir string) bool {
+	_, now := os.Stat(filepath.Join(dir, nodeFile))
+	_, before := os.Stat(filepath.Join(dir, keptName, nodeFile))
+	return now == nil && before == nil
 }

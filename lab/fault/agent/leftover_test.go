@@ -23,6 +23,8 @@ func TestAStartRevertsWhatAPowerLossHasLeft(t *testing.T) {
 		{"a full disk", "killed", []string{filler, nodeFile}, []string{nodeFile}},
 		{"an expired certificate", "killed", []string{blocker, "security/node.crt"}, []string{"security/node.crt"}},
 		{"a node that was about to leave", "killed", []string{way, kept}, []string{nodeFile}},
+		{"a node that was still stopping", "killed", []string{way, nodeFile}, []string{nodeFile}},
+		{"a node that had a part of its files back", "killed", []string{way, keptName + "/raft/log.db", nodeFile}, []string{nodeFile, "raft/log.db"}},
 		{"a node that an operator has made anew", "killed", []string{way, kept, nodeFile}, []string{kept, way, nodeFile}},
 		{"a fault that goes on", "running", []string{filler}, []string{socketName, filler}},
 		{"a fault that a lab has injected", "none", []string{filler}, []string{filler}},
