@@ -46,7 +46,7 @@ type Cache struct {
 	// KeyCookies do the same for cookies. For responses that state no lifetime, add cookie to ignore.
 	KeyCookies []string `json:"key_cookies" format:"token" max:"16"`
 	// Ignore names the header fields that the cache does not obey. Use it only where all clients with one key may get the
-	// same response: otherwise one user gets the page of another.
+	// same response: otherwise one user gets the page of another. Servers can still prevent that by X-Accel-Expires: 0.
 	Ignore []CacheField `json:"ignore" words:"cache_control expires set_cookie vary cookie"`
 }
 

@@ -194,14 +194,13 @@ const (
 )
 
 // Underscores says what happens to a header field whose name has an underscore. Servers that
-// turn such names into variables cannot distinguish an underscore from a hyphen. So with keep, a client can send them
-// X_Real_IP beside X-Real-IP. The fields in which auth names the user are removed in both spellings.
+// turn such names into variables cannot distinguish an underscore from a hyphen.
 type Underscores string
 
 // The values of Underscores.
 const (
 	UnderscoresDrop   Underscores = "drop"
-	UnderscoresKeep   Underscores = "keep"
+	UnderscoresKeep   Underscores = "keep"   // many servers read a client's X_Real_IP as X-Real-IP; only the fields in which auth names the user are removed in both spellings
 	UnderscoresRefuse Underscores = "refuse" // the request is refused with 400
 )
 

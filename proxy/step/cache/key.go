@@ -40,12 +40,15 @@ func (k *Key) appendValues(dst []byte, fields []http1.Field) []byte {
 	return dst
 }
 
-// appendCookies appends the cookies of a field that have a name, in any letter case.
+// appendCookies appends the cookies of a field that have a name, in any letter case. Some servers also find a cookie
+// behind a comma or a space within another one.
 func appendCookies(dst, field []byte, name string) []byte {
 	for pair := range bytes.SplitSeq(field, []byte(";")) {
-		pair = bytes.Trim(pair, " \t")
-		if own, _, _ := bytes.Cut(pair, []byte("=")); http1.EqualNames(bytes.TrimSpace(own), name) {
-			dst = append(append(dst, pair...), 1)
+		for word := range bytes.FieldsFuncSeq(pair, func(r rune) bool { return r == '=' || r == ',' || r == ' ' || r == '\t' }) {
+			if http1.EqualNames(word, name) {
+				dst = append(append(dst, bytes.Trim(pair, " \t")...), 1)
+				break
+			}
 		}
 	}
 	return dst

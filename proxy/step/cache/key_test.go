@@ -29,6 +29,7 @@ func TestARoutesKeyKeepsResponsesApart(t *testing.T) {
 		{"an underscore that the server does not read", "X_A: 2", "X-A: 2", false},
 		{"another cookie", "Cookie: lang=de", "Cookie: lang=en", false},
 		{"a second cookie", "Cookie: lang=de; LANG =en", "Cookie: lang=de", false},
+		{"a cookie behind a comma", "Cookie: a=1, lang=de", "", false},
 		{"the same user", "Authorization: a", "Authorization: a", true},
 		{"another user", "Authorization: a", "Authorization: b", false},
 		{"a stranger", "Authorization: a", "", false},
@@ -73,6 +74,8 @@ func TestIgnoredFields(t *testing.T) {
 		{"Set-Cookie", Ignore{SetCookie: true}, "", "Set-Cookie: id=1", "", true},
 		{"Vary", Ignore{Vary: true}, "A: 1", "Vary: A, *", "A: 2", true},
 		{"Cookie", Ignore{Cookie: true}, "Cookie: id=1", "", "Cookie: id=2", true},
+		{"the server's last word", all, "", "Cache-Control: private|X-Accel-Expires: 0", "", false},
+		{"cookies still count", Ignore{CacheControl: true}, "Cookie: id=1", "Cache-Control: private|Expires: Fri, 01 Jan 2100 00:00:00 GMT", "", false},
 		{"the coding always counts", all, "Accept-Encoding: gzip", "Vary: Accept-Encoding", "", false},
 		{"Authorization always counts", all, "Authorization: a", "", "", false},
 	} {

@@ -61,6 +61,8 @@ func (s *Step) judge(head *http1.Response, personal, cookies bool, sent, now tim
 		switch name := f.Name; {
 		case http1.EqualFold(name, "cache-control") && !s.Ignore.CacheControl:
 			c.add(f.Value)
+		case s.Ignore != Ignore{} && http1.EqualFold(name, "x-accel-expires") && string(f.Value) == "0":
+			return nil // As with nginx, this is how a server protects a page if its other fields are ignored.
 		case http1.EqualFold(name, "age"):
 			age = seconds(f.Value)
 		case http1.EqualFold(name, "expires") && !s.Ignore.Expires:
@@ -88,6 +90,7 @@ func (s *Step) judge(head *http1.Response, personal, cookies bool, sent, now tim
 		e.lifetime = time.Duration(c.sharedMaxAge) * time.Second
 	case c.maxAge != unsaid:
 		e.lifetime = time.Duration(c.maxAge) * time.Second
+	case cookies && s.Ignore.CacheControl: // The server may have called it private, which Expires does not show.
 	case expiring:
 		if at, fine := date(expires); fine {
 			e.lifetime = at.Sub(dated)
