@@ -183,6 +183,9 @@ func (c *converter) value(s *section, expression string) (string, error) {
 // fits returns an error if a text, in the form that texts with variables have, cannot be in a field of
 // the document with that format.
 func fits(format, text string) error {
+	if hasMark(text) {
+		return unable("the listener's port and the state of TLS can stand only in a header: write the value itself")
+	}
 	if reason := convert.UnfitText(format, text); reason != "" {
 		return unable(reason)
 	}

@@ -273,6 +273,7 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 		if err != nil && edit == "set" && len(args) > 1 && convert.Forgeable(args[0]) {
 			if removes, _, cannot := c.edit(s, "del", args[:1], false); cannot == nil {
 				c.account.Say(line, convert.Lost, err.Error()+convert.RemovedInstead)
+				removes.edits = nil // Later rules must not take the field for absent, since that would drop a deny.
 				return one(removes), nil
 			}
 		}

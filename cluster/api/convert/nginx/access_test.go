@@ -32,9 +32,15 @@ func TestNobodyGetsInWhomNginxRefuses(t *testing.T) {
 			want: []string{"user_header: X-Webauth-User", "remove: [X-Webauth-User]"}, never: "Not possible",
 		},
 		{
+			name: "the auth location sets a variable for its request",
+			text: "server { set $role user; location = /q { internal; set $role admin; proxy_set_header X-Need $role; proxy_pass http://192.0.2.8; }\n" +
+				"location / { auth_request /q; proxy_pass http://192.0.2.9; } }",
+			want: []string{"X-Need: admin"},
+		},
+		{
 			name: "a field whose value is lost",
 			text: "server { " + secure + "location / { proxy_set_header X-User $ssl_client_s_dn_legacy; proxy_pass http://192.0.2.9; } }",
-			want: []string{"remove: [X-User]"}, report: "no client can forge it",
+			want: []string{"remove: [X-User]"}, report: "removes the client's header",
 		},
 		{
 			name: "one location asks for a certificate",

@@ -55,7 +55,8 @@ func (s *site) auth(at *scope, p place, r *registry.Route) {
 		}
 		return
 	}
-	t, why := parseTarget(s.authURL(l.scope, pass))
+	asking, url := s.authRequest(l.scope, p.at(ownQuery(ask.Arg(1))), pass)
+	t, why := parseTarget(url)
 	written := t.host
 	if u := s.upstreamNamed(t.host); u != nil && why == "" {
 		s.Say(u, convert.Converted, "")
@@ -82,8 +83,8 @@ func (s *site) auth(at *scope, p place, r *registry.Route) {
 	}
 	s.Say(ask, convert.Converted, "")
 	s.Say(pass, convert.Converted, "")
-	forward := &registry.ForwardAuth{URL: t.scheme + "://" + t.host + uri, RequestHeaders: s.authHeaders(l.scope, p.at(ownQuery(ask.Arg(1))))}
-	if !s.authHost(l.scope, p, pass, written, t.host) {
+	forward := &registry.ForwardAuth{URL: t.scheme + "://" + t.host + uri, RequestHeaders: s.authHeaders(l.scope, asking)}
+	if !s.authHost(l.scope, asking, pass, written, t.host) {
 		forward.URL = "" // Under another name, the server may answer from a site that admits everybody.
 	}
 	s.serverHeaders(at, p, forward)
@@ -95,31 +96,35 @@ func (s *site) auth(at *scope, p place, r *registry.Route) {
 	r.Auth = &registry.Auth{Forward: forward}
 }
 
-// authURL returns the URL of the proxy_pass in an auth location, with the values of its variables if these are fixed. An auth
-// request runs the set directives of the server block again, and then those of its location.
-func (s *site) authURL(l *scope, pass *directive.Directive) string {
-	if !strings.Contains(pass.Arg(1), "$") {
-		return pass.Arg(1)
-	}
-	own := values{port: s.port, secure: s.secure, serverName: s.server.firstName(), set: map[string]string{}}
-	for _, d := range slices.Concat(s.server.All("set", "if"), l.All("set")) {
+// authRequest returns the variables of an auth request, and the URL of its proxy_pass. Such a request runs the set directives
+// of the server block again, and then those of its location.
+func (s *site) authRequest(l *scope, p place, pass *directive.Directive) (asking place, url string) {
+	conditional := map[string]string{} // An if may decide otherwise for the auth request, so these variables cannot choose its server.
+	for _, d := range s.server.All("if") {
 		s.draft.Spend(d.At, 1)
 		for _, within := range d.All("set") {
-			own.set[strings.TrimPrefix(within.Arg(1), "$")] = unknown
-		}
-		if d.Name() == "set" {
-			text, ok := own.text(d.Arg(2))
-			if !ok {
-				text = unknown
-			}
-			own.set[strings.TrimPrefix(d.Arg(1), "$")] = text
-			s.Say(d, convert.Converted, "")
+			conditional[strings.TrimPrefix(within.Arg(1), "$")] = unknown
 		}
 	}
-	if url, ok := own.text(pass.Arg(1)); ok {
-		return url
+	ofServer := s.server.All("set")
+	for i, d := range slices.Concat(ofServer, l.All("set")) {
+		s.draft.Spend(d.At, 1+len(p.vars.set))
+		name := strings.TrimPrefix(d.Arg(1), "$")
+		text, ok := p.vars.text(d.Arg(2))
+		if i < len(ofServer) && (!ok || conditional[name] != "") {
+			continue // It keeps the value of the client's request.
+		}
+		if !ok {
+			text = unknown
+		}
+		p = p.with(map[string]string{name: text})
+		s.Say(d, convert.Converted, "")
 	}
-	return pass.Arg(1)
+	forURL := p.with(conditional)
+	if url, ok := forURL.vars.text(pass.Arg(1)); ok {
+		return p, url
+	}
+	return p, pass.Arg(1)
 }
 
 // requestBody reports a proxy_pass_request_body that is off. An auth location has it for the auth requests, which have no

@@ -36,7 +36,7 @@ func (s *site) beforeAnswer(p place, text string) place {
 func (s *site) answerText(at *scope, p place, value string) (text string, ok bool) {
 	used := pieces(value)
 	for _, d := range at.list("auth_request_set") {
-		s.Say(d, convert.NotNeeded, "no header or login page has this value")
+		s.Say(d, convert.NotNeeded, "no converted header or login page has this value")
 		name := strings.TrimPrefix(d.Arg(1), "$")
 		if !slices.Contains(used, piece{variable: name}) {
 			continue
@@ -93,6 +93,8 @@ func (s *site) clientHeaders(at, block *scope, p place, to *registry.ForwardAuth
 	for _, d := range block.list("add_header") {
 		switch {
 		case !s.copiesAnswer(at, p, d):
+		case block == at && slices.ContainsFunc(at.list("proxy_hide_header"), withAny(strings.ToLower(d.Arg(1)))):
+			s.Say(d, convert.Lost, "proxy_hide_header would also remove the auth server's field: make the servers leave it out instead")
 		case len(to.ClientHeaders) == allowed.AuthHeaders:
 			s.Say(d, convert.Lost, "auth.forward.client_headers has no room for this header")
 		default:
@@ -102,20 +104,27 @@ func (s *site) clientHeaders(at, block *scope, p place, to *registry.ForwardAuth
 	}
 }
 
-// answeredHeaders takes out the fields that nginx fills from the answer, unless the route does the same.
+// answeredHeaders sets or removes the fields that nginx fills from the answer, unless the route's auth does that.
 // Otherwise a client could send them, and servers believe them.
-func (s *site) answeredHeaders(at *scope, auth *registry.Auth, remove *[]string) {
+func (s *site) answeredHeaders(at *scope, p place, auth *registry.Auth, e *registry.HeaderEdit) {
 	asks := auth != nil && auth.Forward != nil
 	for _, d := range at.list("proxy_set_header") {
 		name := d.Arg(1)
 		if !s.usesAnswer(d.Arg(2)) || asks && (listsName(auth.Forward.Headers, name) || nameIn(auth.Forward.ServerHeaders, name) != "") {
 			continue
 		}
-		if isField(name, "") {
-			*remove = withName(*remove, name)
+		unanswered := s.beforeAnswer(p, d.Arg(2))
+		text, ok := unanswered.vars.text(d.Arg(2))
+		if text = inOneLine(text); !asks && ok && text != "" && isField(name, text) && len(e.Set) < allowed.EditedHeaders && !listsName(e.Remove, name) {
+			set(&e.Set, name, text)
+			s.Say(d, convert.Converted, "")
+			continue
+		}
+		if isField(name, "") && nameIn(e.Set, name) == "" {
+			e.Remove = withName(e.Remove, name)
 		}
 		s.Say(d, convert.Converted, "Pharos removes this header on routes without auth_request")
-		if asks {
+		if asks || text != "" {
 			s.Say(d, convert.Lost, "this use of the auth response is not converted, so the route removes the header: set it in auth.forward.server_headers instead")
 		}
 	}

@@ -124,11 +124,26 @@ func (s *site) exceptions(at *scope) []exception {
 	var all []exception
 	for _, d := range slices.Concat(at.list("proxy_cache_bypass"), at.list("proxy_no_cache")) {
 		s.Say(d, convert.Converted, "these requests get a separate route without a cache")
-		for _, text := range d.Args() {
+		for _, text := range apart(d.Args()) {
 			// No tunnel is stored anyway.
 			if text != "$http_upgrade" && !slices.ContainsFunc(all, func(e exception) bool { return e.text == text }) {
 				all = append(all, exception{d, text})
 			}
+		}
+	}
+	return all
+}
+
+// apart splits arguments such as $cookie_a$arg_b, which hold if the client has sent any of their parts.
+func apart(args []string) (all []string) {
+	for _, text := range args {
+		parts := pieces(text)
+		if len(parts) < 2 || slices.ContainsFunc(parts, func(p piece) bool { return !isSent(p.variable) }) {
+			all = append(all, text)
+			continue
+		}
+		for _, p := range parts {
+			all = append(all, "$"+p.variable)
 		}
 	}
 	return all
@@ -144,8 +159,13 @@ func (s *site) byExceptions(p place, all []exception, each func(p place, cached 
 		return
 	}
 	taken, negated, f, why := s.condition(p, &directive.Directive{Words: []string{"if", all[0].text}})
+	if parts := pieces(all[0].text); len(parts) > 1 {
+		why = "routes cannot match a text with several parts: write each variable as an argument of its own"
+	} else if p.lostSet && len(parts) == 1 && !isSent(parts[0].variable) {
+		why = "this variable may depend on an if or a map that is not converted: convert that by hand"
+	}
 	switch {
-	case f == uncertain:
+	case f == uncertain || why != "":
 		if strings.Contains(all[0].text, "$") {
 			s.Say(all[0].from, convert.Lost, why+"; until then, nothing is cached")
 		}

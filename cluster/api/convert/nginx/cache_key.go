@@ -106,8 +106,10 @@ func (s *site) ignoredFields(at *scope, to *registry.Cache) {
 			}
 		}
 	}
-	// nginx never looks at cookies by itself. The import follows it only where the file's author has thought of them, or overrules the servers.
-	if len(to.KeyCookies) > 0 || slices.Contains(to.KeyHeaders, "Cookie") || slices.Contains(to.Ignore, registry.IgnoreSetCookie) || slices.Contains(to.Ignore, registry.IgnoreCacheControl) {
+	// nginx never looks at cookies by itself. The import follows it only where the file's author has thought of them, or overrules
+	// the servers. Exceptions show that some clients get private pages, and routes may miss a spelling of their cookie.
+	meant := len(to.KeyCookies) > 0 || slices.Contains(to.KeyHeaders, "Cookie") || slices.Contains(to.Ignore, registry.IgnoreSetCookie) || slices.Contains(to.Ignore, registry.IgnoreCacheControl)
+	if meant && len(s.exceptions(at)) == 0 {
 		to.Ignore = append(to.Ignore, registry.IgnoreCookie)
 	}
 	slices.Sort(to.Ignore)

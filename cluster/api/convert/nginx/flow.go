@@ -114,6 +114,7 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 			if why != "" && f != uncertain {
 				s.Say(d, convert.Lost, why)
 			}
+			p.lostSet = p.lostSet || why != "" && d.Has("set")
 			inner := newScope(d, at)
 			if at.Name() == "if" { // Of several that hold, only the last one has its settings apply.
 				inner = newScope(d, at.up)

@@ -90,6 +90,7 @@ func (s *site) byMap(p place, m *directive.Directive, name string, each func(pla
 		taken, f, why := s.compareEntry(p, m, entry)
 		if f == uncertain || why != "" {
 			s.Say(entry, convert.Lost, why)
+			p.lostSet = true
 		}
 		s.Say(entry, convert.Converted, "")
 		if f == never || f == uncertain {

@@ -109,7 +109,7 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 	s.substitute(at, p, &r)
 	s.mirror(at, &r)
 	s.common(at, p, &r, asks)
-	s.answeredHeaders(at, cmp.Or(r.Auth, p.before.Auth), &r.Rewrite.RequestHeaders.Remove)
+	s.answeredHeaders(at, p, cmp.Or(r.Auth, p.before.Auth), &r.Rewrite.RequestHeaders)
 	s.userHeader(at, p, &r)
 	s.retries(at, &r)
 	if !p.uncached {

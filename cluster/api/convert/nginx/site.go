@@ -72,6 +72,7 @@ type place struct {
 	forValue    bool                 // The entry of a map is being compared for its value, and not for an if.
 	spelled     int                  // Routes have been doubled for the spellings of this many fields.
 	uncached    bool                 // proxy_cache_bypass or proxy_no_cache applies.
+	lostSet     bool                 // An if or an entry of a map was not converted, so variables may have wrong values.
 	entire      bool                 // After a rewrite with break, servers get all of the new path.
 	failed      bool                 // An error_page has led the request here. That happens only once.
 	inside      bool                 // nginx itself has led the request here, so internal does not refuse it.

@@ -390,5 +390,7 @@ func (c *converter) clientCertificates(at *scope, t *registry.ListenerTLS) {
 		return
 	}
 	c.Say(ca, convert.Converted, "")
-	t.ClientCA = convert.Certificates(data)
+	if t.ClientCA = convert.Certificates(data); t.ClientCA == "" {
+		c.Say(ca, convert.Lost, "the file has no plain certificate in PEM: convert it with openssl x509, and import again")
+	}
 }
