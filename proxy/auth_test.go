@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -30,6 +31,14 @@ import (
 // telling answers with the name of the user, as the proxy names it.
 func telling(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, strings.Join(r.Header.Values("X-User"), "+"))
+}
+
+// authServer keeps no connection open. The end of a test would wait for ten seconds until an idle one is closed.
+func authServer(t *testing.T, h http.HandlerFunc) netip.AddrPort {
+	return webServer(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Connection", "close")
+		h(w, r)
+	})
 }
 
 func TestUsersWithPasswords(t *testing.T) {
@@ -107,7 +116,7 @@ func TestUsersWithPasswords(t *testing.T) {
 
 // The step that removes identity fields leaves the next one free to read and to set the same names.
 func TestIdentityFieldsAreRemovedBeforeAnotherAuth(t *testing.T) {
-	judge := webServer(t, func(w http.ResponseWriter, r *http.Request) {
+	judge := authServer(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-User", "owner of "+r.Header.Get("X-Key"))
 	})
 	config := oneListener(HTTP, Server{Name: "a", Weight: 1, Address: webServer(t, func(w http.ResponseWriter, r *http.Request) {
@@ -140,7 +149,7 @@ func TestAnUnderscoreDoesNotForgeAUser(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	judge := webServer(t, func(w http.ResponseWriter, r *http.Request) { w.Header().Set("X-User", "saw "+variables(r)) })
+	judge := authServer(t, func(w http.ResponseWriter, r *http.Request) { w.Header().Set("X-User", "saw "+variables(r)) })
 	forward := auth.NewForward(auth.Forward{URL: "http://" + judge.String(), Timeout: patience, Headers: []string{"X-User"}, User: "X-User"})
 	for _, tt := range []struct {
 		name        string
@@ -167,7 +176,7 @@ func TestAnUnderscoreDoesNotForgeAUser(t *testing.T) {
 }
 
 func TestEachUserGetsTheOwnRenewedSessionWithACachedPage(t *testing.T) {
-	judge := webServer(t, func(w http.ResponseWriter, r *http.Request) {
+	judge := authServer(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header()["Set-Cookie"] = []string{"a=" + r.Header.Get("X-Key"), "b=" + r.Header.Get("X-Key")}
 	})
 	config := oneListener(HTTP, Server{Name: "a", Weight: 1, Address: webServer(t, func(w http.ResponseWriter, r *http.Request) {
