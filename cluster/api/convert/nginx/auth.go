@@ -277,7 +277,9 @@ func (s *site) userHeader(at *scope, p place, r *registry.Route) {
 			r.Auth.UserHeader = d.Arg(1)
 			continue
 		}
-		r.Rewrite.RequestHeaders.Remove = withName(r.Rewrite.RequestHeaders.Remove, d.Arg(1))
+		if e := &r.Rewrite.RequestHeaders; nameIn(e.Set, d.Arg(1)) == "" {
+			e.Remove = withName(e.Remove, d.Arg(1))
+		}
 		if r.Auth != nil || p.before.Auth != nil {
 			s.Say(d, convert.Lost, "this route names the user only in its auth.user_header"+convert.RemovedInstead)
 		}

@@ -75,8 +75,7 @@ func (s *site) byMap(p place, m *directive.Directive, name string, each func(pla
 	}
 	otherwise := ""
 	s.Say(m, convert.Converted, "each value of the map gets its own route")
-	entries := inOrderOfEntries(m)
-	for i, entry := range entries {
+	for _, entry := range inOrderOfEntries(m) {
 		switch entry.Name() {
 		case "default":
 			otherwise = entry.Arg(1)
@@ -100,9 +99,6 @@ func (s *site) byMap(p place, m *directive.Directive, name string, each func(pla
 			s.resolved(t, entry.Arg(1), func(t place, value string) { each(t.with(map[string]string{name: value}).comesFrom(entry)) })
 		}
 		if f == every {
-			for _, later := range entries[i+1:] {
-				s.Say(later, convert.NotNeeded, "an earlier entry matches wherever this map is used")
-			}
 			return
 		}
 	}
@@ -156,4 +152,17 @@ func (s *site) resolved(p place, text string, each func(p place, value string)) 
 		}
 		each(p, value)
 	})
+}
+
+// sayUnusedEntries reports the entries that the conversion of a map has not reached. They would otherwise count as unknown directives.
+func (c *converter) sayUnusedEntries(all []*directive.Directive) {
+	for _, d := range all {
+		if d.Name() != "map" {
+			c.sayUnusedEntries(d.Block)
+		} else if outcome, _ := c.Outcome(d); outcome == convert.Converted {
+			for _, entry := range d.Block {
+				c.Say(entry, convert.NotNeeded, "no converted directive reaches this entry")
+			}
+		}
+	}
 }

@@ -94,6 +94,7 @@ func Read(draft *convert.Draft, file convert.Source) (err error) {
 		c.Also(d, note)
 	}
 	c.sayRemarks()
+	c.sayUnusedEntries(all)
 	c.SayMistakes(p.mistakes)
 	c.Report(draft, all, c.unsaid)
 	return nil
