@@ -61,10 +61,10 @@ type ForwardAuth struct {
 	// RequestHeaders are set in the request to the authentication server. Their values may have the variables of
 	// routes, except groups. A question mark before an empty ${query} at the end is left out. An empty value removes the field.
 	RequestHeaders map[string]string `json:"request_headers" keys:"header" max:"32"`
-	// ServerHeaders are set in the request to the pool's server, in place of the client's fields. Their values may have the
+	// ServerHeaders are header fields for the request to the pool's server, in place of the client's fields. Their values may have the
 	// same variables, and ${auth.NAME} for a field of the answer. An empty value removes the field.
 	ServerHeaders map[string]string `json:"server_headers" keys:"header" max:"32"`
-	// ClientHeaders are copied from the answer to the client's response, such as Set-Cookie for a renewed session. That
+	// ClientHeaders are header fields that are copied from the answer to the client's response, such as Set-Cookie for a renewed session. That
 	// holds for responses of servers, caches and files, and for the redirect of sign_in.
 	ClientHeaders []string `json:"client_headers" format:"header" max:"32"`
 	// SignIn is the address of a login page. If the authentication server answers 401, the client is redirected there

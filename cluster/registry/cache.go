@@ -39,15 +39,15 @@ type Cache struct {
 	StaleIfError time.Duration `json:"stale_if_error" range:"1s..8760h"`
 	// StaleWhileRevalidate does the same for stale-while-revalidate: clients get the stale response while one request fetches a new one.
 	StaleWhileRevalidate time.Duration `json:"stale_while_revalidate" range:"1s..8760h"`
-	// KeyHeaders get a stored response for each of their values, even if the server does not name them in Vary. With
+	// KeyHeaders are request headers whose values get separate responses, even if the server does not name them in Vary. With
 	// Authorization here, responses to requests with that field are stored too, unless the route has auth or client certificates.
 	// A request such as POST removes only the response for its own values.
 	KeyHeaders []string `json:"key_headers" format:"token" max:"16"`
-	// KeyCookies do the same for cookies. For responses that state no lifetime, add cookie to ignore.
+	// KeyCookies are cookies whose values get separate responses. For responses that state no lifetime, add cookie to ignore.
 	KeyCookies []string `json:"key_cookies" format:"token" max:"16"`
 	// Ignore names the header fields that the cache does not obey. Use it only where all clients with one key may get the
 	// same response: otherwise one user gets the page of another. Servers can still prevent that by X-Accel-Expires: 0.
-	Ignore []CacheField `json:"ignore" words:"cache_control expires set_cookie vary cookie"`
+	Ignore []CacheField `json:"ignore" lists:"CacheField" words:"cache_control expires set_cookie vary cookie"`
 }
 
 // CacheField is a header field that a cache can ignore.
