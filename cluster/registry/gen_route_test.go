@@ -269,8 +269,10 @@ func (g *generator) mendAuth(a *Auth) {
 	case a.Forward == nil:
 		a.Enabled = new(bool)
 	default:
-		for name, value := range a.Forward.RequestHeaders {
-			a.Forward.RequestHeaders[name] = strings.ReplaceAll(value, "$", "$$")
+		for _, texts := range []map[string]string{a.Forward.RequestHeaders, a.Forward.ServerHeaders} {
+			for name, value := range texts {
+				texts[name] = strings.ReplaceAll(value, "$", "$$")
+			}
 		}
 	}
 }
