@@ -61,7 +61,7 @@ func (s *Step) request(r step.Request, until time.Time) step.Result {
 		return step.Result{}
 	}
 	q.onward = r.Onward()
-	q.personal = q.personal && !s.Key.hasHeader([]byte("authorization")) || s.Known
+	q.personal = q.personal && !s.Key.hasHeader("authorization") || s.Known
 	q.cookies = q.cookies && !s.Ignore.Cookie
 	now := time.Now()
 	hit, other, own := store.find(s, r, s.appendKey(r.Scratch(), r, q.onward), &q, now, now.Before(until))

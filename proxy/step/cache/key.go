@@ -11,7 +11,7 @@ import (
 // Key names the header fields and cookies that a route adds to the key of its responses.
 type Key struct{ Headers, Cookies []string }
 
-func (k *Key) hasHeader(name []byte) bool {
+func (k *Key) hasHeader(name string) bool {
 	return slices.ContainsFunc(k.Headers, func(own string) bool { return http1.SameVariable(own, name) })
 }
 
@@ -61,6 +61,9 @@ func (s *Step) appendKey(dst []byte, r step.Request, onward step.Onward) []byte 
 	dst = append(append(dst, s.Shelf...), 0)
 	// An earlier step may have set one of these fields, or passed the client's value on under another name.
 	dst = s.Key.appendValues(s.Key.appendValues(dst, r.Fields()), onward.Fields)
+	if s.Key.hasHeader("x-real-ip") || s.Key.hasHeader("x-forwarded-for") || s.Key.hasHeader("forwarded") {
+		dst = append(r.Client().AppendTo(dst), 0) // The proxy writes this address into these fields only after all steps.
+	}
 	for _, part := range [...][]byte{r.Host(), r.Port(), onward.Host, onward.Target} {
 		dst = append(append(dst, part...), 0)
 	}

@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -93,5 +94,25 @@ func TestIgnoredFields(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// from is a request of a certain client.
+type from struct {
+	request
+	client string
+}
+
+func (f from) Client() netip.Addr { return netip.MustParseAddr(f.client) }
+
+func TestAKeyWithTheClientsAddressKeepsClientsApart(t *testing.T) {
+	for _, name := range []string{"X-Real-IP", "x-forwarded-for", "Forwarded"} {
+		s := newStep()
+		s.Key.Headers = []string{name}
+		as := func(client string) step.Result { return s.Request(from{asks(t, "GET /"), client}) }
+		respond(t, as("192.0.2.1"), "200 OK", "Cache-Control: max-age=86400")
+		if same, other := answer(t, as("192.0.2.1")), answer(t, as("192.0.2.2")); same != "body" || other != "" {
+			t.Errorf("%s: the same client gets %q, and another one gets %q", name, same, other)
+		}
 	}
 }
