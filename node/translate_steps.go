@@ -40,6 +40,9 @@ func routeSteps(r registry.Route) []step.Step {
 		}
 		steps = append(steps, &step.LogFields{Texts: t})
 	}
+	if b := r.Bandwidth; b != nil {
+		steps = append(steps, &step.Bandwidth{Rate: b.Rate, After: b.After})
+	}
 	if w := r.Rewrite; w != nil {
 		steps = append(steps, rewrite(r, *w))
 		if len(w.ResponseRules) > 0 {

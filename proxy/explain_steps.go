@@ -35,6 +35,8 @@ func stepName(s step.Step) string {
 		return "allow and deny"
 	case *sources.Denied:
 		return "deny"
+	case *step.Bandwidth:
+		return "bandwidth"
 	case *step.FailurePages:
 		return "failure pages"
 	case *step.ServerPages:
@@ -95,6 +97,8 @@ func lookAtSteps(passed []l7.Passed) (all []StepLook) {
 // laterOf says what a step does that has its part in the response.
 func laterOf(s step.Step) string {
 	switch s := s.(type) {
+	case *step.Bandwidth:
+		return fmt.Sprintf("sends the response at up to %d bytes a second", s.Rate)
 	case *step.FailurePages:
 		return "has the page for " + anyStatus(slices.Collect(maps.Keys(s.Pages))) + " if no server answers"
 	case *step.ServerPages:

@@ -187,7 +187,7 @@ func (g *generator) mendRoute(r *Route, i int) {
 		r.Mirror, r.Rewrite, r.ErrorPages, r.RetryOn, r.ErrorPools, r.Cache, r.FailurePages = nil, nil, nil, nil, nil, nil, nil
 	}
 	if action == 2 || action == 3 {
-		r.Compress, r.WAF = nil, nil
+		r.Compress, r.WAF, r.Bandwidth = nil, nil, nil
 	}
 	if w := r.Rewrite; w != nil {
 		w.Reverse = w.Reverse && w.Path != "" && r.PathExact == "" && r.PathRegex == "" && !r.Variables

@@ -47,6 +47,8 @@ type Route struct {
 	LogFields map[string]string `json:"log_fields" keys:"name" max:"32"`
 
 	Limits []RouteLimit `json:"limits" max:"8"` // limits for each client of the route
+	// Bandwidth limits how fast each response is sent. It works with Pool, Split or Files.
+	Bandwidth *Bandwidth `json:"bandwidth"`
 
 	// Needs makes the route answer 503 while one of these pools has too few working servers, unless the first
 	// unmet need sets another action. With Respond, it makes a health endpoint that tells other systems whether
@@ -87,6 +89,14 @@ type Need struct {
 	// Respond is the answer while the need is not met, in place of 503: for example, a maintenance page. Its texts
 	// have no variables, and clients get it without auth.
 	Respond *Respond `json:"respond"`
+}
+
+// Bandwidth limits how fast a client gets the body of one response, after compression. Each response counts by itself,
+// so add a limit of requests in flight to bound a client. The server's connection stays busy until the client has nearly
+// all. Uploads and WebSockets have no limit.
+type Bandwidth struct {
+	Rate  int64 `json:"rate" required:"true" range:"1..1099511627776"` // bytes a second; those of the first second are sent at once
+	After int64 `json:"after" range:"0..1099511627776"`                // bytes at the beginning of a response that do not count
 }
 
 // Share is a pool's part of a split, by weight.

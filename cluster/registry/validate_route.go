@@ -39,7 +39,7 @@ func (c *checker) route(p string, r Route, paths PathNormalization) {
 			c.add(p+".files.fallback", "has no effect with a pool, which gets the requests that match no file")
 		}
 	} else if !forwards {
-		c.useless(p, &r, "pool, split or files only", "compress", "waf")
+		c.useless(p, &r, "pool, split or files only", "compress", "waf", "bandwidth")
 	}
 	if len(r.Split) > 0 {
 		c.split(p+".split", r.Split)

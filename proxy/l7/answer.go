@@ -142,7 +142,7 @@ func (a *answer) tellHeld() {
 	}
 	for _, r := range p.readers {
 		if r, ok := r.(step.HeldReader); ok {
-			r.Held(a.held)
+			r.Held(a.held || p.throttled())
 		}
 	}
 }

@@ -25,6 +25,7 @@ const (
 	judges
 	gathers
 	reads
+	throttles
 	allKinds
 )
 
@@ -34,7 +35,7 @@ func kinds(which int) (all []step.Step) {
 	pages.Add(404, step.Page{Type: "text/plain", Body: []byte("page")})
 	ready := make(chan struct{})
 	close(ready)
-	for i, s := range []step.Step{shouting{}, pages, &laborious{ready}, judging{}, &bodyReader{most: 3}, &readsBody{}} {
+	for i, s := range []step.Step{shouting{}, pages, &laborious{ready}, judging{}, &bodyReader{most: 3}, &readsBody{}, &step.Bandwidth{Rate: 3}} {
 		if which&(1<<i) != 0 {
 			all = append(all, s)
 		}
@@ -84,7 +85,7 @@ func (s *said) want(which int, method string) string {
 
 // Whatever steps do together, each client gets a response that is complete, and can send its next request.
 func TestStepsTogether(t *testing.T) {
-	for _, which := range []int{0, shouts, hasPage, changesSlowly, judges, gathers, reads, allKinds - 1} {
+	for _, which := range []int{0, shouts, hasPage, changesSlowly, judges, gathers, reads, throttles, throttles | shouts | judges, allKinds - 1 - throttles, allKinds - 1} {
 		for _, method := range []string{"GET", "HEAD", "POST"} {
 			for i := range saids {
 				for protocols := range 4 { // HTTP/1.1 or HTTP/2, on both sides
@@ -113,9 +114,13 @@ func together(t *testing.T, which int, method string, response *said, client2, s
 			say = r.sayer2(t)
 		}
 		say(t, method, response)
+		for i := 0; i < 20 && which&throttles != 0 && r.w.inFlight.Load() > 0; i++ {
+			r.loop.Advance(throttleEvery)
+			r.settle()
+		}
 		status, body, err := c.get(method)
 		if want := response.want(which, method); err != nil || status != response.status || body != want {
-			t.Errorf("steps %06b, HTTP/2 of the client: %v, of the server: %v, %s, %+v: status %d, %q, %v, want %q", which, client2, server2, method, response, status, body, err, want)
+			t.Errorf("steps %07b, HTTP/2 of the client: %v, of the server: %v, %s, %+v: status %d, %q, %v, want %q", which, client2, server2, method, response, status, body, err, want)
 		}
 	}
 	r.settled(t)

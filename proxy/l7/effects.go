@@ -21,7 +21,7 @@ type effects struct {
 
 	request, response bodies
 	recoded           bool     // a step changes the response's body, so its length is not known
-	offload           *offload // changes the response's body on a goroutine; nil: the loop changes it
+	offload           *offload // It holds the response's body for slow steps or a throttle; nil: each piece is sent at once.
 	responders        []step.Responder
 	enders            []step.Ender
 	fields            []step.Fields
@@ -45,6 +45,9 @@ type effects struct {
 const maxSpareEffects = 256
 
 func (w *worker) recycleEffects(p *effects) {
+	if p.throttled() {
+		w.loop.Disarm(&p.offload.throttle.timer)
+	}
 	if len(w.spareEffects) >= maxSpareEffects || p.offload != nil && p.offload.busy {
 		return
 	}
@@ -72,9 +75,10 @@ func (w *worker) recycleEffects(p *effects) {
 // respond shows the head of x's response to the steps that asked for it. It returns their status for the client, or 0.
 func (p *effects) respond(x *exchange, res *http1.Response) (status int) {
 	slow, always := false, false
+	var bandwidth *step.Bandwidth
 	for _, r := range p.responders {
 		wanted := r.Response(res)
-		status = cmp.Or(status, wanted.Status)
+		status, bandwidth = cmp.Or(status, wanted.Status), cmp.Or(bandwidth, wanted.Bandwidth)
 		if wanted.Edits != nil {
 			p.responseEdits = append(p.responseEdits, wanted.Edits)
 		}
@@ -90,28 +94,36 @@ func (p *effects) respond(x *exchange, res *http1.Response) (status int) {
 			p.readers = append(p.readers, wanted.Reader)
 		}
 	}
-	if len(p.response) == 0 {
-		return status
+	if len(p.response) > 0 {
+		p.recode(x, res, always)
 	}
+	limited := bandwidth != nil && (res.Body != http1.Length || res.ContentLength > bandwidth.Rate+bandwidth.After)
+	if res.Body != http1.NoBody && (slow || limited) {
+		p.offload = &offload{x: x, p: p, slow: slow}
+		if limited {
+			p.offload.limit(bandwidth)
+		}
+	}
+	return status
+}
+
+// recode prepares a response whose body steps want to change. always is as in [step.Response].
+func (p *effects) recode(x *exchange, res *http1.Response, always bool) {
 	p.recoded = true
 	if res.Body == http1.NoBody && (!always || x.request.isHead || res.Status == 204 || res.Status == 304) {
 		// Content-Length stays, unless it describes the body that a GET would return.
 		p.recoded = x.request.isHead || res.Status == 304
 		p.response.clear()
 		p.response = p.response[:0]
-		return status
+		return
 	}
 	res.Body = http1.Chunked
-	if slow {
-		p.offload = &offload{x: x, p: p}
-	}
-	return status
 }
 
 // needsBody reports whether steps take part in the response's body, so that it has to pass
 // through the process.
 func (p *effects) needsBody() bool {
-	return p != nil && (len(p.response)+len(p.readers) > 0 || p.judge != nil)
+	return p != nil && (len(p.response)+len(p.readers) > 0 || p.judge != nil || p.offload != nil)
 }
 
 // read shows a piece of the body to the steps that read it as the server sends it.

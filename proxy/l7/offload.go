@@ -8,17 +8,20 @@ import (
 
 // offload lets slow steps change the body of a response on a goroutine, so that the loop does not wait. Bytes that
 // arrive meanwhile form the next piece. The server is paused while bytes are pending, so this holds little more than
-// one read.
+// one read. A response with a limited bandwidth takes the same way, since it also outlasts the server's part.
 type offload struct {
 	x       *exchange
 	p       *effects
-	busy    bool   // a goroutine works
+	slow    bool   // The steps need a goroutine.
+	busy    bool   // a goroutine works, or its output waits for the throttle
 	posted  bool   // begin will be called
 	working int    // number of bytes that it works on
 	in      []byte // the bytes that have arrived meanwhile
 	spare   []byte // memory for in
 	ended   bool   // the body is complete, and only the trailer follows
 	trailer []http1.Field
+
+	throttle *throttle // It is nil if the bandwidth has no limit.
 }
 
 // newEfforts returns the semaphore that limits the goroutines which work on bodies.
@@ -64,6 +67,11 @@ func (a *offload) work() {
 	}
 	b, last, loop, efforts := a.in, a.ended, a.x.w.loop, a.x.w.efforts
 	a.busy, a.working, a.in = true, len(b), a.spare[:0]
+	if !a.slow {
+		out, refused := a.p.response.next(b, last)
+		loop.Post(func() { a.worked(b, out, last, refused) }) // The caller does not expect the exchange to end.
+		return
+	}
 	go func() {
 		efforts <- struct{}{}
 		out, refused := a.p.response.next(b, last)
@@ -84,6 +92,22 @@ func (a *offload) worked(b, out []byte, last bool, refused *step.Refusal) {
 		x.down.flush()
 		x.shed(refused.Status, refused.Reason, refused.RetryAfter)
 		return
+	}
+	a.send(out, last)
+}
+
+// send sends as much of out as the bandwidth allows, and goes on with the next piece if that was all.
+func (a *offload) send(out []byte, last bool) {
+	x := a.x
+	if a.throttle != nil {
+		a.busy, a.working = false, 0
+		if x.down.pending() == 0 {
+			x.watchdog.touch() // Neither the client nor the server has caused the wait.
+		}
+		if n := a.throttle.take(len(out), x.w.loop.Now()); n < len(out) {
+			a.postpone(out[n:], last)
+			out, last = out[:n], false
+		}
 	}
 	x.answer.bytes += int64(len(out))
 	if len(out) > 0 {

@@ -210,6 +210,8 @@ type Response struct {
 	Slow bool
 	// Always calls Body even if the server sent no body, provided that the response may have one.
 	Always bool
+	// Bandwidth limits how fast the client gets the body, as all steps have changed it; nil: there is no limit.
+	Bandwidth *Bandwidth
 	// Status is what the client gets in place of the server's status; 0: that stays. Other steps and the log see the server's.
 	Status int
 	// Fields are shown each field that the server sent and the client gets; nil: nothing changes.

@@ -8,6 +8,7 @@
       - {name: news, path: /news, pool: app, cache: {status_ttls: [{status: [200, 302], ttl: 10m}], stale_if_error: 1h, stale_while_revalidate: 1m}}
       - {name: offers, path: /offers, pool: app, cache: {default_ttl: 1m, key_headers: [X-Tenant], key_cookies: [language], ignore: [cache_control, expires, cookie]}}
       - {name: ready, path: /ready, query_regex: "deep(&.*)?", respond: {status: 200}, needs: [{pool: app, servers: 2}]}
+      - {name: videos, path: /videos, pool: app, bandwidth: {rate: 512000, after: 1048576}}
       - {name: escapes, raw: [{path_regex: '.*/\.\./.*'}, {target_regex: '.*%00.*'}], respond: {status: 403}}
       - {name: robots, headers: [{name: User-Agent, regex: '.*bot.*', compare: any}], respond: {status: 403}}
       - name: cart

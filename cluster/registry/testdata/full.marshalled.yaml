@@ -512,6 +512,7 @@ listeners:
           key_cookies: [language]
           ignore: [cache_control, expires, cookie]
       - {name: ready, path: /ready, query_regex: "deep(&.*)?", respond: {status: 200}, needs: [{pool: app, servers: 2}]}
+      - {name: videos, path: /videos, pool: app, bandwidth: {rate: 512000, after: 1048576}}
       - {name: escapes, raw: [{path_regex: ".*/\\.\\./.*"}, {target_regex: ".*%00.*"}], respond: {status: 403}}
       - {name: robots, headers: [{name: User-Agent, regex: ".*bot.*", compare: any}], respond: {status: 403}}
       - name: cart
