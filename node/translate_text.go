@@ -82,6 +82,14 @@ func text(s string) step.Text {
 	return out
 }
 
+// routeTemplate translates a text of a route's condition. It returns nil for an empty one.
+func routeTemplate(s string) route.Template {
+	if s == "" {
+		return nil
+	}
+	return &step.Template{Source: s, Text: text(s)}
+}
+
 // pieceOf translates a part of a text.
 func pieceOf(p registry.Piece) step.Piece {
 	v, known := variables[p.Variable]

@@ -1,6 +1,9 @@
 package registry
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Condition is a test of a header field, cookie or parameter. Without Value, Regex and Absent, it only has to
 // be present.
@@ -35,6 +38,42 @@ type RawCondition struct {
 	TargetRegex string `json:"target_regex" format:"regexp"` // RE2, matched against the whole path with its query, such as /a?b=1
 }
 
+// When is a test of a text with variables, which need no variables: true. It has at most one of Equals, Regex and
+// Percent. Without them, the text must not be empty. Variables keep the client's percent-encoding, and have only the first
+// field of a name. So use the route's other conditions to protect a path, or to refuse by a header.
+type When struct {
+	Text   string `json:"text" required:"true" max:"1024"` // such as ${certificate.common_name}; it cannot have groups of a regex, the route, the pool or the server
+	Equals string `json:"equals" max:"1024"`               // the text must be equal to this one, which may have variables too; two empty texts are equal
+	Regex  string `json:"regex" format:"regexp"`           // RE2, matched against the whole text
+	// Percent chooses this share of all texts by their hash. With ${cookie.user}, the same users are chosen on each node,
+	// and they stay chosen when you raise the number. Add a word to the text to choose other users.
+	Percent float64 `json:"percent" range:"(0..100"`
+	Not     bool    `json:"not"` // inverts the condition
+}
+
+// when checks the conditions on texts.
+func (c *checker) when(p string, all []When) {
+	t, anything := texts{checker: c}, func(string) string { return "" }
+	for i, w := range all {
+		at := element(p, i)
+		c.alone(at, &w, "equals", "regex", "percent")
+		c.anchored(at+".regex", w.Regex)
+		t.text(at+".text", w.Text, unrouted, anything)
+		t.text(at+".equals", w.Equals, unrouted, anything)
+		if w.Text != "" && !strings.Contains(strings.ReplaceAll(w.Text, "$$", ""), "$") {
+			c.add(at+".text", "has no variable, so it is the same for each request: write one, such as ${client.address}")
+		}
+		for _, key := range []string{"equals", "regex"} {
+			if w.Equals+w.Regex == "" && c.has(at, key, w) && c.sure(join(at, key)) {
+				c.add(join(at, key), "is empty: to test for an empty text, remove it and write not: true")
+			}
+		}
+		if first := slices.Index(all, w); first < i {
+			c.add(at, "repeats [%d]: remove it", first)
+		}
+	}
+}
+
 // requestConditions checks the lists of conditions of a route.
 func (c *checker) requestConditions(p string, r *Route) {
 	for i, h := range r.Headers {
@@ -52,6 +91,9 @@ func (c *checker) requestConditions(p string, r *Route) {
 	}
 	for i, q := range r.Query {
 		c.conditionWithoutItems(element(p+".query", i), q)
+	}
+	if len(r.When) > 0 {
+		c.when(p+".when", r.When)
 	}
 	for i, raw := range r.Raw {
 		at := element(p+".raw", i)

@@ -51,6 +51,15 @@ func (g *generator) mendRoute(r *Route, i int) {
 			r.Raw[j].TargetRegex = cmp.Or(raw.TargetRegex, ".*%00.*")
 		}
 	}
+	for j := range r.When {
+		w := &r.When[j]
+		w.Text = fmt.Sprintf("${client.address} %d", j)
+		if w.Equals != "" {
+			w.Equals, w.Regex, w.Percent = "$$ ${host}", "", 0
+		} else if w.Regex != "" {
+			w.Percent = 0
+		}
+	}
 	for _, conditions := range lists {
 		for j := range conditions {
 			k := &conditions[j]

@@ -269,7 +269,7 @@ func (g *generator) text(format string) string {
 		return rapid.SampledFrom([]string{g.text("host"), "a:8080", "a_b", "[2001:db8::1]", "[2001:db8::1]:80", "10.0.0.1:1"}).Draw(g.T, format)
 	case "name": // the name in a condition, which has no format, since a query parameter can have any name
 		return rapid.StringMatching(patterns["token"]).Draw(g.T, format)
-	case "value":
+	case "value", "text", "equals":
 		return rapid.StringMatching(`[!-~]([ -~é]{0,9}[!-~])?`).Draw(g.T, format)
 	case "body":
 		return rapid.OneOf(

@@ -55,12 +55,16 @@ func unrestricted(record any, key string) string {
 		if among("hosts", "host_regex") && len(v.Hosts) == 0 && v.HostRegex == "" ||
 			among("path", "path_exact", "path_regex") && v.Path+v.PathExact+v.PathRegex == "" ||
 			among("query", "query_regex") && len(v.Query) == 0 && v.QueryRegex == "" ||
-			among("methods", "headers", "cookies", "raw", "sources") {
+			among("methods", "headers", "cookies", "raw", "when", "sources") {
 			return "the route would match more requests"
 		}
 	case *Condition:
 		if among("value", "regex") && v.Value+v.Regex == "" && !v.Absent {
 			return "any value would match"
+		}
+	case *When:
+		if among("equals", "regex", "percent") && v.Equals+v.Regex == "" && v.Percent == 0 {
+			return "the condition would only test whether the text is empty"
 		}
 	case *ResponseRule:
 		if among("status", "headers") {

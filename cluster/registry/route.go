@@ -28,7 +28,8 @@ type Route struct {
 	Query     []Condition `json:"query" max:"16"` // parameters, percent-decoded
 	// QueryRegex is RE2, matched against the whole query as the client has sent it, without the question mark.
 	QueryRegex string         `json:"query_regex" format:"regexp"`
-	Raw        []RawCondition `json:"raw" max:"16"` // conditions on the path and the query before they are decoded; all must hold
+	Raw        []RawCondition `json:"raw" max:"16"`  // conditions on the path and the query before they are decoded; all must hold
+	When       []When         `json:"when" max:"16"` // conditions on texts with variables, such as the client's certificate; all must hold
 	Sources    []netip.Prefix `json:"sources" max:"1000"`
 
 	Pool     string    `json:"pool" ref:"pools"`

@@ -21,7 +21,8 @@ const noGroups = -2
 type place uint8
 
 const (
-	early      place = iota // no server has been chosen yet
+	unrouted   place = iota // no route has been chosen yet
+	early                   // no server has been chosen yet
 	afterAuth               // likewise, but the server of auth.forward has answered
 	toServer                // a header field of a request
 	fromServer              // a header field of a server's response
@@ -125,6 +126,8 @@ func (t texts) text(p, s string, at place, not func(sample string) string) {
 		}
 		sample += "1"
 		switch {
+		case at == unrouted && slices.Contains([]Variable{VariableGroup, VariableHostGroup, VariableRoute}, piece.Variable):
+			t.add(p, "has ${route} or a group of a regex, which is known only after the route is chosen: write ${path} or ${host}")
 		case (piece.Variable == VariableGroup || piece.Variable == VariableHostGroup) && t.groups == noGroups:
 			t.add(p, "has a group of a regex, which auth cannot use: write ${path} or ${host}")
 		case piece.Variable == VariableGroup && t.groups < int(piece.Name[0]-'0'):

@@ -46,6 +46,8 @@ func (c *comparison) variables(path, at string, n node) {
 		keys = []string{"format", "add"}
 	case configRoot + ".listeners.auth.forward", configRoot + ".listeners.routes.auth.forward":
 		keys = []string{"request_headers", "server_headers", "sign_in"}
+	case configRoot + ".listeners.routes.when":
+		keys = []string{"text", "equals"}
 	case configRoot + ".listeners.routes":
 		keys = []string{"log_fields"}
 		on := slices.ContainsFunc(n.pairs, func(p pair) bool { return p.key == "variables" && p.value.text == "true" })

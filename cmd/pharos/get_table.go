@@ -133,6 +133,7 @@ func otherConditions(r api.Route) []string {
 		{"cookies", len(r.Cookies)},
 		{"query", len(r.Query) + min(len(r.QueryRegex), 1)},
 		{"raw", len(r.Raw)},
+		{"when", len(r.When)},
 		{"sources", len(r.Sources)},
 	} {
 		if c.n > 0 {

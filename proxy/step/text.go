@@ -17,6 +17,20 @@ type Piece struct {
 	Group    int    // the number of a Group or HostGroup
 }
 
+// Template is a text without groups in a condition of a route.
+type Template struct {
+	Source string // The configuration has the text in this form.
+	Text   Text
+}
+
+// Append implements [route.Template]. r must be a [Request].
+func (t *Template) Append(dst []byte, r route.Request) []byte {
+	f := filling{r: r.(Request)}
+	return f.appendField(dst, t.Text)
+}
+
+func (t *Template) String() string { return t.Source }
+
 // filling is one request, whose values are filled in for variables.
 type filling struct {
 	r     Request

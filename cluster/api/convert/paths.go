@@ -20,7 +20,7 @@ func (l *Listener) ProtectsPaths() bool {
 			r.Rewrite != nil && r.Rewrite.Path != ""
 		handsOn = handsOn || r.Pool != "" || len(r.Split) > 0 || r.Files != nil && l.PathNormalization != registry.PathsMergeSlashes
 		takesAll = takesAll || r.Path+r.PathExact+r.PathRegex+r.HostRegex+r.QueryRegex == "" &&
-			len(r.Hosts)+len(r.Methods)+len(r.Headers)+len(r.Cookies)+len(r.Query)+len(r.Raw)+len(r.Sources) == 0
+			len(r.Hosts)+len(r.Methods)+len(r.Headers)+len(r.Cookies)+len(r.Query)+len(r.Raw)+len(r.When)+len(r.Sources) == 0
 	}
 	refusesRest := !takesAll && l.Pool == "" && l.RedirectHTTPS == nil
 	return l.ComparesPaths() && (handsOn || l.Pool != "") && (protects || refusesRest)

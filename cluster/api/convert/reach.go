@@ -30,8 +30,14 @@ func (r *Reach) Add(route *registry.Route) bool {
 		path = ""
 	}
 	rest := ""
-	if len(route.HostRegex)+len(route.Methods)+len(route.Headers)+len(route.Cookies)+len(route.Query)+len(route.QueryRegex)+len(route.Raw)+len(route.Sources) > 0 {
+	if len(route.HostRegex)+len(route.Methods)+len(route.Headers)+len(route.Cookies)+len(route.Query)+len(route.QueryRegex)+len(route.Raw)+len(route.When)+len(route.Sources) > 0 {
 		rest = fmt.Sprintf("%q %q %q %q %v", route.HostRegex, route.Methods, route.QueryRegex, route.Raw, route.Sources)
+		var when []string
+		for _, w := range route.When {
+			when = append(when, fmt.Sprintf(" %#v", w))
+		}
+		slices.Sort(when)
+		rest += strings.Join(when, "")
 		for i, conditions := range [][]registry.Condition{route.Headers, route.Cookies, route.Query} {
 			for _, c := range inOrder(conditions) {
 				rest += fmt.Sprintf(" %d%#v", i, c)

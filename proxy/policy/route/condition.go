@@ -16,6 +16,7 @@ type condition struct {
 	methods    []string
 	fields     []field // These are the header fields, the cookies and the parameters.
 	raw        []rawCondition
+	texts      []*textCondition
 	sources    *sources    // nil: any client
 	host       *dfa.Regexp // nil: any that the host of the rule matches
 	wholeQuery *dfa.Regexp // nil: any
@@ -55,6 +56,11 @@ func (c *condition) holds(r Request) bool {
 	}
 	for _, raw := range c.raw {
 		if !raw.regex.Match(raw.part.of(nil, r)) {
+			return false
+		}
+	}
+	for _, text := range c.texts {
+		if !text.holds(r) {
 			return false
 		}
 	}
@@ -142,7 +148,7 @@ func (d *draft) compileConditions(r Rule, key string) []*condition {
 	}
 	c := condition{
 		methods: r.Methods,
-		count:   len(r.Headers) + len(r.Cookies) + len(r.Query) + len(r.Raw),
+		count:   len(r.Headers) + len(r.Cookies) + len(r.Query) + len(r.Raw) + len(r.When),
 	}
 	for in, fields := range [...][]Field{inHeader: r.Headers, inCookie: r.Cookies, inParameter: r.Query} {
 		for _, f := range fields {
@@ -155,6 +161,9 @@ func (d *draft) compileConditions(r Rule, key string) []*condition {
 			part, regex = inTarget, raw.TargetRegex
 		}
 		c.raw = append(c.raw, rawCondition{part, dfa.MustCompile(Whole(regex))})
+	}
+	for _, w := range r.When {
+		c.texts = append(c.texts, compileWhen(w))
 	}
 	if len(r.Methods) > 0 {
 		c.count++
@@ -204,7 +213,7 @@ func compileField(f Field, in requestPart) field {
 // conditionKey returns the conditions of a rule, except host and path, in a
 // canonical form.
 func (r Rule) conditionKey() string {
-	if r.HostRegex == "" && r.QueryRegex == "" && len(r.Methods)+len(r.Headers)+len(r.Cookies)+len(r.Query)+len(r.Raw)+len(r.Sources) == 0 {
+	if r.HostRegex == "" && r.QueryRegex == "" && len(r.Methods)+len(r.Headers)+len(r.Cookies)+len(r.Query)+len(r.Raw)+len(r.When)+len(r.Sources) == 0 {
 		return "" // most rules have none, and to format that would take half of their time
 	}
 	fields := func(list []Field, canonical func(string) string) []string {
@@ -215,10 +224,15 @@ func (r Rule) conditionKey() string {
 		slices.Sort(all)
 		return all
 	}
+	var when []string
+	for _, w := range r.When {
+		when = append(when, w.says())
+	}
+	slices.Sort(when)
 	methods := slices.Clone(r.Methods)
 	slices.Sort(methods)
 	prefixes := slices.Clone(r.Sources)
 	slices.SortFunc(prefixes, netip.Prefix.Compare)
-	return fmt.Sprintf("%q %q %q %q %q %q %q %v", r.HostRegex, r.QueryRegex, r.Raw, methods, fields(r.Headers, strings.ToLower),
+	return fmt.Sprintf("%q %q %q %q %q %q %q %q %v", r.HostRegex, r.QueryRegex, r.Raw, when, methods, fields(r.Headers, strings.ToLower),
 		fields(r.Cookies, asIs), fields(r.Query, asIs), prefixes)
 }

@@ -27,7 +27,8 @@ type Rule struct {
 	Query []Field
 	// QueryRegex is RE2 that must match the whole query, as it was sent. It counts as one further condition.
 	QueryRegex string
-	Raw        []Raw // Each counts as one further condition, and all must hold.
+	Raw        []Raw  // Each counts as one further condition, and all must hold.
+	When       []When // These count like Raw.
 	// Sources are the clients' networks. IPv4 networks must not be written as
 	// IPv4-mapped IPv6.
 	Sources []netip.Prefix

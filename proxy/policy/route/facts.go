@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// Facts are the conditions on header fields and cookies that the rules of a listener have. They let the proxy
+// Facts are the conditions on header fields, cookies and texts that the rules of a listener have. They let the proxy
 // record which conditions a request meets without storing its values, which may be secret.
 type Facts struct {
 	names  []string // see FactName
-	fields []field
+	fields []interface{ holds(Request) bool }
 }
 
 // maxFacts is how many conditions fit into the result of Met. Further ones count as unknown.
@@ -23,6 +23,11 @@ func FactsOf(rules []Rule) *Facts {
 	for _, r := range rules {
 		f.add(r.Headers, inHeader)
 		f.add(r.Cookies, inCookie)
+		for _, w := range r.When {
+			if len(f.names) < maxFacts && !slices.Contains(f.names, w.factName()) {
+				f.names, f.fields = append(f.names, w.factName()), append(f.fields, compileWhen(w))
+			}
+		}
 	}
 	if len(f.names) == 0 {
 		return nil
@@ -39,7 +44,7 @@ func (f *Facts) add(conditions []Field, in requestPart) {
 		if slices.Contains(f.names, name) {
 			continue
 		}
-		f.names, f.fields = append(f.names, name), append(f.fields, compileField(c, in))
+		f.names, f.fields = append(f.names, name), append(f.fields, new(compileField(c, in)))
 	}
 }
 
@@ -69,7 +74,7 @@ func (f *Facts) Names(met uint64) (held, known []string) {
 	return held, f.names
 }
 
-// ByFacts returns a rule for requests of which only facts are known. Each condition on a header field or a cookie is
+// ByFacts returns a rule for requests of which only facts are known. Each condition on a header field, a cookie or a text is
 // replaced by one on a field with the name of the fact, whose value is 1. The rule is as specific as before.
 func ByFacts(r Rule) Rule {
 	var fields []Field
@@ -79,7 +84,10 @@ func ByFacts(r Rule) Rule {
 	for _, c := range r.Cookies {
 		fields = append(fields, Field{Name: factName(c, true), Value: "1"})
 	}
-	r.Headers, r.Cookies = fields, nil
+	for _, w := range r.When {
+		fields = append(fields, Field{Name: w.factName(), Value: "1"})
+	}
+	r.Headers, r.Cookies, r.When = fields, nil, nil
 	return r
 }
 
@@ -92,3 +100,6 @@ func factName(c Field, cookie bool) string {
 	_, _ = fmt.Fprintf(h, "%t %q=%q~%q%t%s", cookie, c.Name, c.Value, c.Regex, c.Absent, c.Compare)
 	return fmt.Sprintf("fact-%016x", h.Sum64())
 }
+
+// factName is like the function of this name. A field always has a name, so the two kinds do not meet.
+func (w When) factName() string { return factName(Field{Value: w.says()}, false) }

@@ -27,6 +27,9 @@ func (v *validator) rule(i int, r *Rule) {
 		v.regex(at, ".path_regex", raw.PathRegex)
 		v.regex(at, ".target_regex", raw.TargetRegex)
 	}
+	for j, w := range r.When {
+		v.regex(at, ".when["+strconv.Itoa(j)+"].regex", w.Regex)
+	}
 	v.fields(at, ".headers", r.Headers, isToken, strings.ToLower)
 	v.fields(at, ".cookies", r.Cookies, isToken, asIs)
 	v.fields(at, ".query", r.Query, nil, asIs)

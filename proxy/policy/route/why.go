@@ -83,6 +83,11 @@ func parts(r Rule) (all []part) {
 			add(Rule{Raw: []Raw{raw}}, "the raw path with its query does not match %s", raw.TargetRegex)
 		}
 	}
+	for _, w := range r.When {
+		opposite := w
+		opposite.Not = !w.Not
+		add(Rule{When: []When{w}}, "%s", opposite.says())
+	}
 	return all
 }
 

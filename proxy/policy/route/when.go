@@ -1,0 +1,92 @@
+package route
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+
+	"github.com/pharos-lb/pharos/proxy/policy/dfa"
+)
+
+// Template is a text with variables, which each request fills in.
+type Template interface {
+	// Append appends the text for a request.
+	Append(dst []byte, r Request) []byte
+	// String returns the text as the configuration has it.
+	String() string
+}
+
+// When is a condition on a text with variables. It has at most one of Equals, Regex and Percent. Without them, the text
+// must not be empty.
+type When struct {
+	Text    Template
+	Equals  Template
+	Regex   string  // This RE2 must match the whole text.
+	Percent float64 // The text's hash must be among the lowest so many percent.
+	Not     bool    // The condition holds for all other requests.
+}
+
+// says returns the condition as a sentence, which differs for conditions that differ.
+func (w When) says() string {
+	is, matches, filled := "is", "matches", "is not empty"
+	if w.Not {
+		is, matches, filled = "is not", "does not match", "is empty"
+	}
+	switch {
+	case w.Equals != nil:
+		return fmt.Sprintf("%q %s %q", w.Text, is, w.Equals)
+	case w.Regex != "":
+		return fmt.Sprintf("%q %s %s", w.Text, matches, w.Regex)
+	case w.Percent > 0:
+		return fmt.Sprintf("the hash of %q %s in the first %g %%", w.Text, is, w.Percent)
+	}
+	return fmt.Sprintf("%q %s", w.Text, filled)
+}
+
+// textCondition is a compiled When.
+type textCondition struct {
+	When
+	regex *dfa.Regexp
+}
+
+func compileWhen(w When) *textCondition {
+	c := &textCondition{When: w}
+	if w.Regex != "" {
+		c.regex = dfa.MustCompile(Whole(w.Regex))
+	}
+	return c
+}
+
+func (c *textCondition) holds(r Request) bool {
+	s := scratches.Get().(*scratch)
+	defer scratches.Put(s)
+	text := c.Text.Append(s.a[:0], r)
+	met := len(text) > 0
+	switch {
+	case c.Equals != nil:
+		met = bytes.Equal(text, c.Equals.Append(s.b[:0], r))
+	case c.regex != nil:
+		met = c.regex.Match(text)
+	case c.Percent > 0:
+		met = float64(murmur2(text)) < c.Percent/100*(1<<32)
+	}
+	return met != c.Not
+}
+
+// murmur2 is MurmurHash2 with the seed 0. nginx uses it for split_clients, so clients keep their group after a move.
+// It must never change, since nodes of different releases have to agree.
+func murmur2(b []byte) uint32 {
+	const multiplier = 0x5bd1e995
+	h := uint32(len(b))
+	for ; len(b) >= 4; b = b[4:] {
+		word := binary.LittleEndian.Uint32(b) * multiplier
+		h = h*multiplier ^ (word^word>>24)*multiplier
+	}
+	if len(b) > 0 {
+		var tail [4]byte
+		copy(tail[:], b)
+		h = (h ^ binary.LittleEndian.Uint32(tail[:])) * multiplier
+	}
+	h = (h ^ h>>13) * multiplier
+	return h ^ h>>15
+}
