@@ -55,6 +55,14 @@ var variables = map[registry.Variable]step.Variable{
 	registry.VariableGroup:          step.Group,
 	registry.VariableAuth:           step.AuthHeader,
 
+	registry.VariableServerStatus:        step.ServerStatus,
+	registry.VariableServerSeconds:       step.ServerSeconds,
+	registry.VariableConnectSeconds:      step.ConnectSeconds,
+	registry.VariableConnectMilliseconds: step.ConnectMilliseconds,
+	registry.VariableServerMilliseconds:  step.ServerMilliseconds,
+	registry.VariableDuration:            step.Duration,
+	registry.VariableResponseHeader:      step.ResponseHeader,
+
 	registry.VariableCertificateStatus: step.CertificateStatus,
 	registry.VariableCertificateUsed:   step.CertificateUsed,
 	registry.VariableIssuer:            step.Issuer,

@@ -119,7 +119,7 @@ func logVariables() []Variable {
 		}
 	}
 	ofHeaders := func(v Variable) bool {
-		return v == VariableServerName || v == VariableServerAddress || v == VariableServerPort || v == VariableAuth
+		return v.OfResponse() && v != VariableServer || v == VariableAuth
 	}
 	return append(append(all, VariableRouteField), slices.DeleteFunc(variables(), ofHeaders)...)
 }

@@ -138,7 +138,7 @@ func (t texts) text(p, s string, at place, not func(sample string) string) {
 			t.add(p, "has ${auth.%s}, which is known in server_headers and sign_in of auth.forward only", piece.Name)
 		case piece.Variable == VariablePool && at < toServer:
 			t.add(p, "has ${pool}, which is known in request_headers, response_headers and success_headers only, and only within rewrite")
-		case strings.HasPrefix(string(piece.Variable), string(VariableServer)) && at < fromServer:
+		case piece.Variable.OfResponse() && at < fromServer:
 			t.add(p, "has ${%s}, which is known in response_headers and success_headers only", piece.Variable)
 		}
 	}

@@ -60,6 +60,14 @@ const (
 	VariableShortNotBefore    Variable = "certificate.not_before_short" // when it became valid, as HAProxy writes it: 261222010203Z
 	VariableShortNotAfter     Variable = "certificate.not_after_short"  // when it expires, likewise
 
+	VariableServerStatus        Variable = "server.status"          // 200: the status that the server has sent; empty for a file or a response from the cache; this and the next six work in response_headers, success_headers and log_fields
+	VariableServerSeconds       Variable = "server.seconds"         // 0.012: the time from the choice of the last server to the head of its response; empty likewise
+	VariableConnectSeconds      Variable = "server.connect_seconds" // 0.001: the part of that time before the request was sent
+	VariableConnectMilliseconds Variable = "server.connect_ms"      // 1: the same in milliseconds
+	VariableServerMilliseconds  Variable = "server.wait_ms"         // 11: the rest of that time, in milliseconds
+	VariableDuration            Variable = "request.seconds"        // 0.013: the time from the head of the request to the head of the response, with queues and retries
+	VariableResponseHeader      Variable = "response.NAME"          // the first header field of that name in the response, before the route changes it: ${response.ETag}
+
 	VariableAuth Variable = "auth.NAME" // the header fields of that name in the answer of auth.forward, joined by commas; only in its server_headers and sign_in
 
 	VariableDate         Variable = "date.unix"    // 1797901323: when the route took the request, in seconds since 1970; empty in the log of tcp, tls and udp
@@ -79,9 +87,15 @@ func variables() []Variable {
 		VariableParameter, VariableHeader, VariableCookie, VariableRequestID, VariableTraceID, VariableListener, VariableRoute, VariablePool, VariableServer, VariableServerName, VariableServerAddress, VariableServerPort,
 		VariableNode, VariableHTTPVersion, VariableTLSVersion, VariableTLSCipher, VariableSubject, VariableCommonName, VariableFingerprint, VariablePEM, VariableDER,
 		VariableCertificateStatus, VariableCertificateUsed, VariableIssuer, VariableSlashedSubject, VariableSlashedIssuer, VariableSerial,
-		VariableSHA1, VariableUpperSHA1, VariableNotBefore, VariableNotAfter, VariableShortNotBefore, VariableShortNotAfter, VariableAuth,
+		VariableSHA1, VariableUpperSHA1, VariableNotBefore, VariableNotAfter, VariableShortNotBefore, VariableShortNotAfter,
+		VariableServerStatus, VariableServerSeconds, VariableConnectSeconds, VariableConnectMilliseconds, VariableServerMilliseconds, VariableDuration, VariableResponseHeader, VariableAuth,
 		VariableDate, VariableMilliseconds, VariableDecimalDate, VariableISODate, VariableHTTPDate, VariableHostGroup, VariableGroup,
 	}
+}
+
+// OfResponse reports whether a variable has a value only once the response has come.
+func (v Variable) OfResponse() bool {
+	return strings.HasPrefix(string(v), string(VariableServer)) || v == VariableDuration || v == VariableResponseHeader
 }
 
 // Piece is a part of a text: a variable, or literal text.

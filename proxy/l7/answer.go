@@ -194,9 +194,7 @@ func (a *answer) fieldsOut(res *http1.Response) []http1.Field {
 	recoded := false
 	if x.steps.effects != nil {
 		edits, recoded = x.steps.effects.responseEdits, x.steps.effects.recoded
-		if x.attempt.server != nil {
-			x.steps.effects.complete(x.admission.pool.Name(), x.attempt.server.Name, x.attempt.server.Address)
-		}
+		x.steps.effects.complete(x, res)
 	}
 	dated := false
 	x.bond.theirs = false
@@ -246,7 +244,9 @@ func (a *answer) fieldsOut(res *http1.Response) []http1.Field {
 		}
 	}
 	if len(edits) > 0 {
-		out = edits.appendAdded(out)
+		if out = edits.appendAdded(out); res.Status < 200 {
+			out = slices.DeleteFunc(out, step.Unfinished)
+		}
 	}
 	if x.steps.effects != nil && x.steps.effects.mark != nil && (res.Status >= 200 || res.Status == 101) {
 		for _, f := range x.steps.effects.mark.Set {

@@ -1,7 +1,6 @@
 package l7
 
 import (
-	"net/netip"
 	"os"
 	"strconv"
 	"sync"
@@ -45,9 +44,6 @@ func (a *answer) serve(c *step.Content) {
 	x.upload.dropGathered()
 	u := &content{x: x, c: c}
 	x.attempt.up = u
-	if x.steps.effects != nil {
-		x.steps.effects.complete("", "-", netip.AddrPort{}) // there is no server
-	}
 	if c.Cached {
 		x.l.Cached.Add(1)
 	}

@@ -2,9 +2,9 @@ package l7
 
 import (
 	"cmp"
-	"net/netip"
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
@@ -147,11 +147,37 @@ func (p *effects) end(o step.Outcome) {
 	}
 }
 
-// complete fills in the names that steps did not know; an empty server is not known yet.
-func (p *effects) complete(pool, server string, at netip.AddrPort) {
-	for _, e := range p.made[:p.lent] {
-		e.Complete(pool, server, at)
+// complete fills in the variables that steps did not know. Those about the response wait for the final one.
+func (p *effects) complete(x *exchange, res *http1.Response) {
+	if p.lent == 0 {
+		return
 	}
+	l := x.later()
+	l.Final, l.Fields = res.Status >= 200 || res.Status == 101, res.Fields
+	p.fillIn(&l)
+}
+
+func (p *effects) fillIn(l *step.Later) {
+	for _, e := range p.made[:p.lent] {
+		e.Complete(l)
+	}
+}
+
+// later returns the values of the variables about the server and its response.
+func (x *exchange) later() step.Later {
+	a := &x.attempt
+	l := step.Later{Server: "-", Final: true, Total: x.w.loop.Now() - x.began}
+	if x.admission.pool != nil {
+		l.Pool = x.admission.pool.Name()
+	}
+	if a.server == nil {
+		return l
+	}
+	l.Server, l.Address = a.server.Name, a.server.Address
+	if answered := cmp.Or(a.saidAt, x.answer.first); a.outcome == pool.OK {
+		l.Status, l.Connect, l.Wait = cmp.Or(a.said, x.answer.status), a.sent-a.began, answered-a.sent
+	}
+	return l
 }
 
 // edits are the changes of several steps to one head, in their order.

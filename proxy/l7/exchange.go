@@ -139,7 +139,7 @@ func (x *exchange) forward() {
 		x.bond.read(x, target)
 	}
 	if x.steps.effects != nil {
-		x.steps.effects.complete(target.Name(), "", netip.AddrPort{})
+		x.steps.effects.fillIn(&step.Later{Pool: target.Name()})
 	}
 	req := x.w.view.req
 	p := passage{http: &x.site.HTTP, steps: x.steps.effects, jar: x.bond.jar, peer: x.peer.Addr(), client: x.request.client, chunked: x.request.chunked}

@@ -1,7 +1,6 @@
 package l7
 
 import (
-	"cmp"
 	"net/netip"
 	"time"
 
@@ -79,12 +78,11 @@ func (ac *accounting) record(why reason) {
 	if x.admission.pool != nil {
 		r.Pool = x.admission.pool.Name()
 	}
-	var serverAt netip.AddrPort
 	if x.attempt.server != nil {
-		r.Server, serverAt = x.attempt.server.Name, x.attempt.server.Address
+		r.Server = x.attempt.server.Name
 	}
 	if x.steps.effects != nil && x.steps.effects.log != nil {
-		x.steps.effects.log.Complete(r.Pool, cmp.Or(r.Server, "-"), serverAt)
+		x.steps.effects.log.Complete(new(x.later()))
 		r.Fields = x.steps.effects.log.Set
 	}
 	if x.attempt.sent > 0 {

@@ -63,7 +63,7 @@ func (f *filling) appendField(dst []byte, t Text) []byte {
 		p := &t[i]
 		at := len(dst)
 		dst = f.appendValue(dst, p)
-		if p.Variable == Literal || p.Variable >= PoolName && p.Variable <= ServerPort {
+		if p.Variable == Literal || p.Variable.isLater() {
 			continue
 		}
 		for ; at < len(dst); at++ {

@@ -97,8 +97,8 @@ func TestNamesThatAreKnownLater(t *testing.T) {
 	r := &asked{target: "/"}
 	w.Request(r)
 	e := r.edits[0]
-	e.Complete("app", "", netip.AddrPort{})
-	e.Complete("app", "app1", netip.MustParseAddrPort("[2001:db8::1]:8080"))
+	e.Complete(&Later{Pool: "app"})
+	e.Complete(&Later{Pool: "app", Server: "app1", Address: netip.MustParseAddrPort("[2001:db8::1]:8080")})
 	if len(e.Add) != 2 || string(e.Add[0].Value) != "app/app1 2001:db8::1 8080" || string(e.Add[1].Value) != "1" {
 		t.Errorf("edits: %q", e.Add)
 	}
@@ -181,7 +181,7 @@ func TestClientsCannotBreakOut(t *testing.T) {
 		text := of(rapid.SampledFrom([]Variable{Parameter, Header, Cookie, Subject}).Draw(t, "variable"))
 		text[0].Text = map[Variable]string{Parameter: "f", Header: "h", Cookie: "c"}[text[0].Variable]
 		edits := setting(text).Request(r).RequestEdits
-		r.edits[0].Complete("pool", "server", netip.AddrPort{})
+		r.edits[0].Complete(&Later{Pool: "pool", Server: "server", Final: true})
 		for _, f := range edits.Set {
 			if i := strings.IndexFunc(string(f.Value), func(c rune) bool { return c < ' ' && c != '\t' || c == 0x7f }); i >= 0 {
 				t.Fatalf("the field is %q", f.Value)

@@ -1,11 +1,6 @@
 package step
 
 import (
-	"net/netip"
-	"strconv"
-	"strings"
-
-	"github.com/pharos-lb/pharos/proxy/endpoint"
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 )
@@ -104,55 +99,6 @@ func (e *Made) Put(name, value []byte) {
 func (e *Made) Join(other *Made) {
 	e.Set = append(e.Set, other.Set...)
 	e.later = e.later || other.later
-}
-
-// Complete fills in the names of the pool and the server, which were not known when a step made
-// the edits. If the server is not known yet, it is empty. at is its address, or zero if it has none.
-func (e *Made) Complete(pool, server string, at netip.AddrPort) {
-	if !e.later {
-		return
-	}
-	e.later = server == ""
-	for _, fields := range [...][]http1.Field{e.Set, e.Add} {
-		for i := range fields {
-			fields[i].Value = e.complete(fields[i].Value, pool, server, at)
-		}
-	}
-}
-
-func (e *Made) complete(value []byte, pool, server string, address netip.AddrPort) []byte {
-	at, found := len(e.text), false
-	for _, c := range value {
-		switch {
-		case c == laterPool:
-			e.text, found = append(e.text, pool...), true
-		case c == laterServer && server != "":
-			e.text, found = append(e.text, server...), true
-		case c == laterShortName && server != "":
-			name, _, _ := strings.Cut(server, "@")
-			e.text, found = append(e.text, name...), true
-		case (c == laterAddress || c == laterPort) && server != "":
-			e.text, found = appendPart(e.text, address, c == laterPort), true
-		default:
-			e.text = append(e.text, c)
-		}
-	}
-	if !found {
-		e.text = e.text[:at]
-		return value
-	}
-	return e.text[at:len(e.text):len(e.text)]
-}
-
-// appendPart appends the IP address or the port of a server. A server without one, such as a unix socket, gets a dash.
-func appendPart(dst []byte, at netip.AddrPort, port bool) []byte {
-	switch {
-	case !at.IsValid() || endpoint.Socket(at) != "":
-		return append(dst, '-')
-	case port:
-		return strconv.AppendUint(dst, uint64(at.Port()), 10)
-	}
-	return at.Addr().AppendTo(dst)
 }
 
 // Reset makes e empty, and keeps its memory, unless that is large.

@@ -41,6 +41,13 @@ const (
 	ServerShortName // ServerName without the @ and the address
 	ServerAddress
 	ServerPort
+	ServerStatus // This and the following ones, up to Duration, need the final response.
+	ResponseHeader
+	ServerSeconds
+	ServerMilliseconds
+	ConnectSeconds
+	ConnectMilliseconds
+	Duration
 	NodeName
 	TLSVersion
 	TLSCipher
@@ -70,16 +77,6 @@ const (
 	HTTPVersion
 	HostGroup
 	Group
-)
-
-// The pool and the server are known later than the other variables. Until then, these characters
-// stand for them, which no value can have.
-const (
-	laterPool      = 1
-	laterServer    = 2
-	laterShortName = 3
-	laterAddress   = 4
-	laterPort      = 5
 )
 
 // appendValue appends the value of a piece.
@@ -161,21 +158,14 @@ func (f *filling) appendValue(dst []byte, p *Piece) []byte {
 		return time.Now().AppendFormat(dst, "2006-01-02T15:04:05-07:00")
 	case HTTPVersion:
 		return append(dst, r.Protocol()...)
-	case PoolName:
-		return append(dst, laterPool)
-	case ServerName:
-		return append(dst, laterServer)
-	case ServerShortName:
-		return append(dst, laterShortName)
-	case ServerAddress:
-		return append(dst, laterAddress)
-	case ServerPort:
-		return append(dst, laterPort)
 	case HostGroup:
 		return append(dst, f.hostGroup(p.Group)...)
 	case Group:
 		return append(dst, f.group(p.Group)...)
 	default:
+		if p.Variable.isLater() {
+			return appendMark(dst, p)
+		}
 		if state := r.TLS(); state != nil {
 			return appendTLS(dst, p.Variable, state)
 		}

@@ -39,6 +39,8 @@
           response_headers:
             set:
               X-Served-By: ${node} ${listener} ${route} ${pool} ${server} ${server.name} ${server.address} ${server.port}
+              X-Timing: ${request.seconds} ${server.seconds} ${server.connect_seconds} ${server.connect_ms} ${server.wait_ms}
+              X-Upstream: ${server.status} ${response.Server}
       - {name: without-www, host_regex: "www[.](.+)", variables: true, redirect: {host: "${host.1}"}}
       - {name: hung-up, path: /wp-login.php, respond: {status: 444, close: true}}
       - name: limited
