@@ -1,6 +1,7 @@
 package convert
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/registry"
@@ -22,4 +23,13 @@ func UnfitText(format, text string) string {
 		return "the text " + reason
 	}
 	return ""
+}
+
+// NeedsResponse reports whether a text has a variable whose value comes only with a server's response.
+func NeedsResponse(text string) bool {
+	if !strings.Contains(text, "${") {
+		return false
+	}
+	pieces, _ := registry.ParseText(text)
+	return slices.ContainsFunc(pieces, func(p registry.Piece) bool { return p.Variable.OfResponse() })
 }

@@ -49,6 +49,10 @@ var (
 
 // These are for routes.
 var (
+	Bandwidth         = registry.RangeOf[registry.Bandwidth, int64]("Rate")
+	Unthrottled       = registry.RangeOf[registry.Bandwidth, int64]("After")
+	When              = registry.MaxOf[registry.Route]("When")
+	WhenText          = registry.MaxOf[registry.When]("Text", "Equals")
 	Hosts             = registry.MaxOf[registry.Route]("Hosts")
 	Sources           = registry.MaxOf[registry.Route]("Sources")
 	Conditions        = registry.MaxOf[registry.Route]("Headers", "Cookies", "Query")

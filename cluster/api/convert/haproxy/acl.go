@@ -170,8 +170,6 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 		return c.testVariable(s, words)
 	case "fc_rcvd_proxy":
 		return c.introduced(s)
-	case "req.ver", "req_ver", "capture.req.ver", "fc_http_major":
-		return nil, unable("routes cannot match the HTTP version: the listener's http2 setting controls whether clients may use HTTP/2")
 	}
 	if f, err := c.testCertificate(words); f != nil || err != nil {
 		return f, err
@@ -194,7 +192,12 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 	case all[0].name == "req.body_size" && (with.way == "" || with.way == "int"):
 		return ofBodySize(with.values)
 	case all[0].name == "ssl_c_s_dn":
-		return ofSubject(all[0].args, with)
+		if f, err := ofSubject(all[0].args, with); err == nil || !strings.EqualFold(words[0], "ssl_c_s_dn(cn)") && certificateValue(words[0]) == "" {
+			return f, err
+		}
+	}
+	if f, err := testConnection(words[0], with); f != nil || err != nil {
+		return f, err
 	}
 	if f, err := c.exceedsLookup(s, words[0], with); f != nil || err != nil {
 		return f, err

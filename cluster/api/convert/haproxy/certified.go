@@ -100,7 +100,10 @@ func (c *converter) testCertificate(words []string) (*formula, error) {
 func (b *builder) knownOfCertificates(a *atom) truth {
 	optional := b.l.TLS != nil && b.l.TLS.ClientAuth == registry.ClientAuthOptional
 	required := b.l.TLS != nil && b.l.TLS.ClientAuth == registry.ClientAuthRequire
-	if _, denied := b.assumed[a.key]; !denied && (a.on == certified && optional || a.on == certifiedAs && (optional || required)) {
+	if a.on == certified && optional || a.on == certifiedAs && (optional || required) {
+		if holds, known := b.assumed[a.key]; known {
+			return truthOf(holds)
+		}
 		return open
 	}
 	if a.on == certified && required || a.on == mayCertify && optional || a.on == asksCertificate && (optional || required) {

@@ -66,8 +66,8 @@ func TestConditionsThatAreNotTheSameForAllClients(t *testing.T) {
 		{name: "a third protocol", rules: bytes + tls + "use_backend vpn if !{ req.len 0 }\n" + pools, lost: "neither TLS nor HTTP"},
 		{name: "a protocol beside TLS and SSH", rules: bytes + tls + "use_backend vpn if { req.payload(0,3) -m str SSH }\n" + pools, has: "first_bytes"},
 	}
-	for _, version := range []string{"HTTP_1.0", "HTTP_1.1", "HTTP_2.0", "HTTP_3.0", "{ req.ver 1.1 }", "{ fc_http_major 2 }"} {
-		ways = append(ways, way{name: version, rules: "use_backend a if " + version, lost: "routes cannot match the HTTP version"})
+	for condition, version := range map[string]string{"HTTP_1.0": "1.0", "HTTP_2.0": "2.0", "{ req.ver 1.1 }": "1.1", "{ fc_http_major 2 }": "2.0"} {
+		ways = append(ways, way{name: condition, rules: "use_backend a if " + condition, has: "equals: HTTP/" + version})
 	}
 	checkWays(t, ways)
 }

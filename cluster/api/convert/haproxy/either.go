@@ -212,7 +212,7 @@ func (b *builder) join(line *directive.Directive, a *atom, p, other pending, con
 // withConditions returns a route with the conditions of another one.
 func withConditions(r, of registry.Route) registry.Route {
 	r.Hosts, r.HostRegex, r.Path, r.PathExact, r.PathRegex, r.Methods = of.Hosts, of.HostRegex, of.Path, of.PathExact, of.PathRegex, of.Methods
-	r.Headers, r.Cookies, r.Query, r.QueryRegex, r.Raw, r.Sources = of.Headers, of.Cookies, of.Query, of.QueryRegex, of.Raw, of.Sources
+	r.Headers, r.Cookies, r.Query, r.QueryRegex, r.Raw, r.When, r.Sources = of.Headers, of.Cookies, of.Query, of.QueryRegex, of.Raw, of.When, of.Sources
 	return r
 }
 

@@ -18,7 +18,7 @@ var variables = map[string]string{
 	"srv_name": "${server.name}", "be_name": "${pool}", "fe_name": "${listener}", "dst_port": portMark, "fc_dst_port": ownPortMark,
 	"dst": "${vip.address}", "fc_src": "${client.address}", "fc_src_port": "${client.port}", "date": "${date.unix}",
 	"bc_dst": "${server.address}", "bc_dst_port": "${server.port}", "ssl_fc": secureMark, "ssl_c_verify": verifyMark,
-	"capture.req.method": "${method}",
+	"capture.req.method": "${method}", "status": "${server.status}", "res.timer.hdr": "${server.wait_ms}", "bc.timer.connect": "${server.connect_ms}",
 }
 
 // short are HAProxy's log variables that stand for a variable of Pharos.
@@ -26,6 +26,7 @@ var short = map[string]string{
 	"ci": "${client.address}", "cp": "${client.port}", "HM": "${method}", "HP": "${path}", "ID": "${request.id}", "H": "${node}", "s": "${server.name}",
 	"b": "${pool}", "f": "${listener}", "ft": "${listener}", "fi": "${vip.address}", "fp": portMark, "sslv": "${tls.version}", "sslc": "${tls.cipher}",
 	"HV": "${http.version}", "Ts": "${date.unix}", "si": "${server.address}", "sp": "${server.port}",
+	"ST": "${server.status}", "Tr": "${server.wait_ms}", "Tc": "${server.connect_ms}",
 }
 
 // sentAlways has the header fields that servers get from Pharos in any case, with their values.
@@ -44,6 +45,9 @@ func (c *converter) format(s *section, text string) (string, error) {
 	for {
 		before, after, found := strings.Cut(text, "%")
 		b.WriteString(escape(before))
+		if !found && c.at != nil && c.at.Words[0] == "http-request" && convert.NeedsResponse(b.String()) {
+			return "", unable("Pharos applies rules for requests before it chooses the server: write a literal value, or use http-response")
+		}
 		if !found {
 			return b.String(), nil
 		}

@@ -18,7 +18,7 @@ type conditions struct {
 	queries      [][]text // the same
 	methods      []string // nil: any
 	nets         []netip.Prefix
-	atoms        []*atom // on header fields, cookies, parameters and the raw URL
+	atoms        []*atom // on header fields, cookies, parameters, the raw URL and variables
 }
 
 // and adds an atom, and returns new conditions. never reports that no request can meet them. The
@@ -79,7 +79,12 @@ func (c conditions) and(a *atom) (out conditions, never bool, err error) {
 			}
 		}
 		c.nets, never = apart(both), len(both) == 0
-	case field, cookie, query, rawPath, rawTarget:
+	case certified, certifiedAs:
+		if same := asVariable(a); same != nil {
+			return c.and(same)
+		}
+		return c, false, unable("routes cannot match on the organization alone: compare the whole ssl_c_s_dn")
+	case field, cookie, query, rawPath, rawTarget, connectionFact:
 		if never = c.known(a) == no; !slices.ContainsFunc(c.atoms, func(have *atom) bool { return have.key == a.key }) {
 			c.atoms = append(c.atoms[:len(c.atoms):len(c.atoms)], a)
 		}
@@ -146,7 +151,7 @@ func (c conditions) known(a *atom) truth {
 		case none:
 			return no
 		}
-	case field, cookie, query, rawPath, rawTarget:
+	case field, cookie, query, rawPath, rawTarget, connectionFact:
 		return c.knownOfValues(a, false)
 	}
 	for _, list := range lists {
@@ -176,6 +181,10 @@ func (c conditions) routes() []registry.Route {
 				r.Cookies = append(slices.Clip(r.Cookies), one)
 			case query:
 				r.Query = append(slices.Clip(r.Query), one)
+			case connectionFact:
+				if !slices.Contains(r.When, whenOf(one)) {
+					r.When = append(slices.Clip(r.When), whenOf(one))
+				}
 			case rawPath:
 				r.Raw = append(slices.Clip(r.Raw), registry.RawCondition{PathRegex: one.Regex + regexp.QuoteMeta(one.Value)})
 			case rawTarget:

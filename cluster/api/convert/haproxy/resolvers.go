@@ -13,6 +13,9 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
+// dockerResolver answers only in containers whose /etc/resolv.conf names it.
+const dockerResolver = "127.0.0.11:53"
+
 // lookUp sets where the host names of a pool's servers are looked up. HAProxy has that for each server, and a pool has it
 // once. all has the settings of the section's servers.
 func (c *converter) lookUp(s *section, p *convert.Pool, all map[*directive.Directive]settings, port uint16) {
@@ -38,7 +41,9 @@ func (c *converter) lookUp(s *section, p *convert.Pool, all map[*directive.Direc
 	p.Resolvers = c.resolvers(chosen.resolvers)
 	p.Resolvers.Family = chosen.family
 	for _, line := range named {
-		if all[line].resolvers != chosen.resolvers && len(p.Resolvers.Addresses)+len(p.Resolvers.Names) > 0 {
+		if all[line].resolvers == "" && len(p.Resolvers.Names) == 0 && slices.Equal(p.Resolvers.Addresses, []registry.Endpoint{dockerResolver}) {
+			c.account.Say(line, convert.Converted, "the pool asks Docker's name server for this name too, as the container's own resolver does")
+		} else if all[line].resolvers != chosen.resolvers && len(p.Resolvers.Addresses)+len(p.Resolvers.Names) > 0 {
 			c.account.Say(line, convert.Lost, "the pool resolves all its host names with the name servers of "+chosen.resolvers+": make sure that they can resolve this name, or use its IP address")
 		}
 	}

@@ -237,7 +237,7 @@ func (c *changes) ownResponse(code int) (h header) {
 			v, _ = e.when.value(func(a *atom) truth { return responds(a, code, nil) })
 		}
 		var err error
-		if v == open || v == yes && e.how == "replace" {
+		if v == open || v == yes && (e.how == "replace" || convert.NeedsResponse(e.value)) {
 			err = unable("this rule does not apply to routes that respond without a server: write the resulting values in their headers")
 		} else if v == yes {
 			err = h.edit(e.how, e.name, e.value)

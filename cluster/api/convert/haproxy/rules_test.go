@@ -135,7 +135,7 @@ func TestLessUsualTextsAndAnswers(t *testing.T) {
 		{name: "the host with the path", rules: "http-request set-header A %[base]", has: `A: "${header.Host}${path}"`},
 		{name: "the time", rules: "http-request set-header A %Ts%ms/%Ts/%[date()]/%[date,http_date]", has: "${date.unix_ms}/${date.unix}/${date.unix}/${date.http}"},
 		{name: "a later time", rules: "http-request set-header A %[date(60)]", lost: "has no equivalent route variable"},
-		{name: "no server is chosen yet", rules: "http-request set-header Host %[srv_name]", lost: "Pharos sets request headers before it chooses the server"},
+		{name: "no server is chosen yet", rules: "http-request set-header Host %[srv_name]", lost: "before it chooses the server"},
 		{name: "some proxies name the client", rules: "tcp-request connection expect-proxy layer4 if { src 10.0.0.0/8 }", has: "accept_proxy: ["},
 		{name: "a rule comes before that", rules: "tcp-request connection accept if { src 10.0.0.1 }\ntcp-request connection expect-proxy layer4", lost: "use accept_proxy"},
 		{name: "a backend closes connections", rules: "default_backend own\nbackend own\ntcp-request content reject if { src 10.0.0.0/8 }\nserver s 192.0.2.8:80", has: "close: true"},

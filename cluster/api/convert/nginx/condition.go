@@ -41,7 +41,10 @@ func (s *site) condition(p place, d *directive.Directive) (taken []place, negate
 	if len(words) == 3 && strings.HasSuffix(words[1], "=") && strings.Contains(words[2], "$") {
 		other, known := p.vars.text(words[2])
 		if !known || hasVariables(other, true) {
-			return nil, false, uncertain, "routes compare a part of the request only with a fixed text, not with another part"
+			if taken, f = s.compareText(p, words[0], "=", words[2]); f == uncertain {
+				why = "routes cannot compare these two parts of the request: see the key when for those that they can"
+			}
+			return taken, words[1] == "!=", f, why
 		}
 		words[2] = plain(other)
 	}
@@ -66,7 +69,9 @@ func (s *site) condition(p place, d *directive.Directive) (taken []place, negate
 		taken, f, why = s.compare(p, name, "~", neitherEmptyNorZero)
 	case len(words) == 1: // neither empty nor 0
 		taken, f, why = s.compare(p, name, "=", "")
-		negated = true
+		if negated = f != uncertain; !negated {
+			taken, f, why = s.compareAnyVariable(p, name, "~", neitherEmptyNorZero)
+		}
 	case len(words) == 3:
 		operator, not := strings.CutPrefix(words[1], "!")
 		if !slices.Contains([]string{"=", "~", "~*"}, operator) {
@@ -77,7 +82,7 @@ func (s *site) condition(p place, d *directive.Directive) (taken []place, negate
 			return taken, negated != not, f, why
 		}
 		negated = not
-		taken, f, why = s.compare(p, name, operator, words[2])
+		taken, f, why = s.compareAnyVariable(p, name, operator, words[2])
 	default:
 		return nil, false, uncertain, "this is not a valid nginx condition"
 	}
@@ -340,7 +345,7 @@ func fixed(text, operator, value string) fate {
 // byDefault compares a variable that a map sets. If the map's default matches, the places are those in
 // which the condition does not hold.
 func (s *site) byDefault(p place, m *directive.Directive, matches func(value string) bool) (taken []place, negated bool, f fate, why string) {
-	if m.Name() == "map" && slices.ContainsFunc(m.Block, func(entry *directive.Directive) bool { return strings.Contains(entry.Arg(1), "$") }) {
+	if m.Name() == "split_clients" || m.Name() == "map" && slices.ContainsFunc(m.Block, func(entry *directive.Directive) bool { return strings.Contains(entry.Arg(1), "$") }) {
 		return nil, false, uncertain, noSuchMap // Its values are not known before a request comes.
 	}
 	otherwise := ""

@@ -34,7 +34,7 @@ func (s *site) guard(at *scope, p place, then func(p place, asks bool)) {
 	if d := at.get("real_ip_header"); d != nil && len(at.list("set_real_ip_from")) > 0 && addressField(at) != addressField(s.server.scope) {
 		s.Say(d, convert.Lost, onlyForwardedFor)
 	}
-	var keys []string
+	keys := []string{at.value("limit_rate"), at.value("limit_rate_after")}
 	for _, d := range slices.Concat(at.list("limit_req"), at.list("limit_conn")) {
 		for _, word := range d.Args() {
 			if zone := s.zones[strings.TrimPrefix(word, "zone=")]; zone != nil {
@@ -209,6 +209,7 @@ func (s *site) common(at *scope, p place, r *registry.Route, asks bool) {
 		s.auth(at, p, r)
 	}
 	s.compress(at, r)
+	s.bandwidth(at, p, r)
 	s.differences(at, whereServed)
 	s.recursivePages(at)
 }

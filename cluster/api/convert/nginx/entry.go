@@ -14,8 +14,8 @@ const noSuchMap = "routes cannot match on this map: write its entries as route c
 // tries those one after the other.
 const maxFolded = 50
 
-// compareEntry returns the places in which the source of a map is what an entry asks for.
-func (s *site) compareEntry(p place, m, entry *directive.Directive) ([]place, fate, string) {
+// compareEntryByParts is like compareEntry, with the conditions that a route has for single parts of a request.
+func (s *site) compareEntryByParts(p place, m, entry *directive.Directive) ([]place, fate, string) {
 	operator, text := comparison(m, entry)
 	p.needsGroups = strings.Contains(entry.Arg(1), "$")
 	if value, ok := p.vars.text(m.Arg(1)); ok && !hasVariables(value, true) {

@@ -27,9 +27,6 @@ func inOrder(block *directive.Directive) []*directive.Directive {
 	return all
 }
 
-// acts has the variables that nginx itself acts on if they are set, with the nearest alternative.
-var acts = map[string]string{"$args": "setting $args is not converted: put the query in the route's rewrite.path", "$limit_rate": notPossible["limit_rate"]}
-
 // flow follows the steps of a block for the requests of a place. What an if or a rewrite takes away gets
 // routes of its own, which come first.
 func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next) {
@@ -61,13 +58,16 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 				s.byMap(p, s.maps["$"+name], name, func(p place) { s.flow(at, p, steps[i:], then) })
 				return
 			}
-			if why := acts[d.Arg(1)]; why != "" {
-				s.Say(d, convert.Lost, why)
+			if d.Arg(1) == "$args" {
+				s.Say(d, convert.Lost, "setting $args is not converted: put the query in the route's rewrite.path")
 			}
 			value, ok := p.vars.text(d.Arg(2))
 			if !ok {
 				// It is of no consequence unless somebody asks for it.
 				value = unknown
+			}
+			if _, fixed := size(value); d.Arg(1) == "$limit_rate" && !fixed {
+				s.Say(d, convert.Lost, noFixedRate)
 			}
 			s.Say(d, convert.Converted, "the import inserts the value wherever the variable is used")
 			if name := strings.TrimPrefix(d.Arg(1), "$"); i > 0 && steps[i-1].Name() == "set" {
@@ -220,6 +220,7 @@ func (s *site) returns(at *scope, p place, d *directive.Directive) {
 
 // respond makes the route of a return whose variables have their values.
 func (s *site) respond(at *scope, p place, d *directive.Directive) {
+	p.vars.response = noServer
 	first := d.Arg(1)
 	if p.files != nil && first != "404" {
 		s.Say(d, convert.Lost, noAnswerForMissing)

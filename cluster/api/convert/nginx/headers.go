@@ -28,6 +28,7 @@ var connection = []string{"connection", "upgrade", "content-length", "transfer-e
 
 // requestHeaders converts proxy_set_header.
 func (s *site) requestHeaders(at *scope, p place, r *registry.Route, pass *directive.Directive) {
+	p.vars.response = noServer
 	host := "$proxy_host"
 	var from *directive.Directive
 	name := "proxy_set_header"
@@ -138,6 +139,8 @@ func fieldValue(value string) (changed, note string) {
 		note = "this header contains only the client's address; X-Forwarded-For also lists the proxies"
 	} else if strings.Contains(value, "$date_gmt") {
 		note = "Pharos formats the time as in the Date header, while nginx uses an older format"
+	} else if strings.Contains(value, "$upstream_response_time") {
+		note = "Pharos sends the time until the head of the response, where nginx sends a dash"
 	}
 	return changed, note
 }

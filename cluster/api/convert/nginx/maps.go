@@ -33,7 +33,7 @@ func (s *site) mapVariable(p place, texts ...string) string {
 	for _, text := range texts {
 		for _, one := range pieces(text) {
 			_, set := p.vars.set[one.variable]
-			if m := s.maps["$"+one.variable]; m != nil && !set && (m.Name() == "map" || s.isForNetworks(m)) {
+			if m := s.maps["$"+one.variable]; m != nil && !set && (m.Name() != "geo" || s.isForNetworks(m)) {
 				return one.variable
 			}
 		}
@@ -71,6 +71,10 @@ func (s *site) byMap(p place, m *directive.Directive, name string, each func(pla
 	}
 	if source := s.mapVariable(p, m.Arg(1)); source != "" {
 		s.byMap(p, s.maps["$"+source], source, func(p place) { s.byMap(p, m, name, each) })
+		return
+	}
+	if m.Name() == "split_clients" {
+		s.byShares(p, m, name, each)
 		return
 	}
 	otherwise := ""
@@ -157,7 +161,7 @@ func (s *site) resolved(p place, text string, each func(p place, value string)) 
 // sayUnusedEntries reports the entries that the conversion of a map has not reached. They would otherwise count as unknown directives.
 func (c *converter) sayUnusedEntries(all []*directive.Directive) {
 	for _, d := range all {
-		if d.Name() != "map" {
+		if d.Name() != "map" && d.Name() != "split_clients" {
 			c.sayUnusedEntries(d.Block)
 		} else if outcome, _ := c.Outcome(d); outcome == convert.Converted {
 			for _, entry := range d.Block {

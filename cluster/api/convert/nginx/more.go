@@ -62,6 +62,7 @@ func (s *site) moreOfServers(at *scope, p place, e *registry.HeaderEdit) {
 
 // moreOfFiles reports those of these fields that files cannot have otherwise.
 func (s *site) moreOfFiles(at *scope, p place) {
+	p.vars.response = noServer
 	for _, f := range s.moreFields(at, p) {
 		if slices.Contains([]string{"content-type", "etag", "last-modified", "accept-ranges"}, strings.ToLower(f.name)) {
 			s.Say(f.from, convert.Lost, "Pharos derives this header from the file, so it cannot be changed")

@@ -110,7 +110,7 @@ func (c *converter) context(block *directive.Directive) {
 		switch d.Name() {
 		case "upstream":
 			c.upstreams[strings.ToLower(d.Arg(1))] = d
-		case "map", "geo":
+		case "map", "geo", "split_clients":
 			if len(d.Words) > 1 {
 				c.maps[d.Arg(len(d.Words)-1)] = d
 			}

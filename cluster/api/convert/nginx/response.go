@@ -14,6 +14,7 @@ import (
 
 // responseHeaders gives the fields of a response with a status that nginx makes itself.
 func (s *site) responseHeaders(at *scope, p place, status int, add func(name, value string)) {
+	p.vars.response = noServer
 	more := slices.DeleteFunc(s.moreFields(at, p), func(f moreField) bool {
 		return f.value == "" || strings.EqualFold(f.name, "Cache-Control") && s.expires(at, p, status) != "" // expires replaces it.
 	})
@@ -101,6 +102,7 @@ func (s *site) addedHeaders(at *scope, p place, status int, add func(name, value
 // word always.
 func (s *site) serversHeaders(at *scope, p place, w *registry.Rewrite) {
 	always := map[string]string{} // by the names in lower case
+	p.vars.response = aServer
 	s.moreOfServers(at, p, &w.ResponseHeaders)
 	for _, d := range at.list("add_header") {
 		if d.Arg(3) == "always" && !strings.EqualFold(d.Arg(1), hstsField) {

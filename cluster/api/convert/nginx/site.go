@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -60,6 +61,7 @@ type place struct {
 	// queryRegex is for the whole query, as the client has sent it.
 	queryRegex  string
 	raw         []registry.RawCondition
+	when        []registry.When
 	sources     []netip.Prefix
 	label       string // It names the location in the names of routes.
 	from        []*directive.Directive
@@ -131,7 +133,7 @@ func (p place) comesFrom(d *directive.Directive) place {
 // unless whole segments are meant, since nginx takes /apix for a location /api.
 func (p place) route() registry.Route {
 	r := registry.Route{
-		Hosts: p.hosts, HostRegex: p.hostRegex, Methods: p.methods, Headers: p.headers, Cookies: p.cookies, Query: p.query, QueryRegex: p.queryRegex, Raw: p.raw, Sources: p.sources,
+		Hosts: p.hosts, HostRegex: p.hostRegex, Methods: p.methods, Headers: p.headers, Cookies: p.cookies, Query: p.query, QueryRegex: p.queryRegex, Raw: p.raw, When: p.when, Sources: p.sources,
 	}
 	switch g := p.region; {
 	case g.all():
@@ -161,7 +163,9 @@ func (s *site) add(p place, r registry.Route) {
 	if !s.reach.Add(&r) {
 		return
 	}
-	s.byAddress[s.server] = s.byAddress[s.server] || len(r.Sources) > 0
+	s.byAddress[s.server] = s.byAddress[s.server] || len(r.Sources) > 0 || slices.ContainsFunc(r.When, func(w registry.When) bool {
+		return strings.Contains(w.Text+w.Equals, "${client.address}")
+	})
 	encodePaths(&r)
 	r.Auth = cmp.Or(r.Auth, p.before.Auth)
 	r.Limits = firstLimits(p.before.Limits, r.Limits)

@@ -184,7 +184,7 @@ func (c *converter) streamPool(v *server, l *convert.Listener, d *directive.Dire
 // serverNames converts a map from the name that a TLS client asks for to an upstream.
 func (c *converter) serverNames(l *convert.Listener, v *server, pass *directive.Directive) {
 	m := c.maps[pass.Arg(1)]
-	if m == nil || m.Arg(1) != "$ssl_preread_server_name" || l.Protocol != registry.ProtocolTLS {
+	if m == nil || m.Name() != "map" || m.Arg(1) != "$ssl_preread_server_name" || l.Protocol != registry.ProtocolTLS {
 		c.Say(pass, convert.Lost, "Pharos can route these connections by TLS server name (server_names) or by protocol (others), but not by this variable")
 		return
 	}

@@ -98,6 +98,8 @@ func (p *parser) checkSyntax(block []*directive.Directive) error {
 		case err != nil:
 		case d.Name() == "map":
 			err = checkMap(d)
+		case d.Name() == "split_clients":
+			err = checkSplit(d)
 		case d.Name() == "events" || slices.Contains(blocks, d.Name()):
 			err = p.checkSyntax(d.Block)
 		}
@@ -156,7 +158,7 @@ func fitsItsSyntax(words []string) bool {
 }
 
 func isDirective(name string) bool {
-	return slices.Contains(converted, name) || syntaxes()[name] != nil || name == "map" || name == "geo" || notPossible[name] != "" || whyNotNeeded(name) != ""
+	return slices.Contains(converted, name) || syntaxes()[name] != nil || name == "map" || name == "geo" || name == "split_clients" || notPossible[name] != "" || whyNotNeeded(name) != ""
 }
 
 func checkMap(d *directive.Directive) error {

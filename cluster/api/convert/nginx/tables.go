@@ -23,7 +23,7 @@ func (c *converter) unsaid(d *directive.Directive) (convert.Outcome, string) {
 	if strings.Contains(name, "_by_lua") || strings.HasPrefix(name, "lua_") || strings.HasPrefix(name, "js_") {
 		return convert.Lost, "Pharos does not run scripts: move the logic to a backend server"
 	}
-	if name == "map" || name == "geo" {
+	if name == "map" || name == "geo" || name == "split_clients" {
 		return convert.NotNeeded, "no converted directive uses this variable"
 	}
 	if alternative, known := notPossible[name]; known {
@@ -111,7 +111,7 @@ const forCookies = "this cookie rewrite is not converted: use rewrite.response_r
 
 // notPossible has the directives without a counterpart, with the nearest alternative.
 var notPossible = map[string]string{
-	"userid": "Pharos does not generate user ID cookies: use the pool's persistence.cookie for session persistence, or make a server set the cookie", "xslt_stylesheet": "Pharos does not have this feature: move it to a backend server", "proxy_limit_rate": "Pharos cannot limit the bandwidth of a response",
+	"userid": "Pharos does not generate user ID cookies: use the pool's persistence.cookie for session persistence, or make a server set the cookie", "xslt_stylesheet": "Pharos does not have this feature: move it to a backend server", "proxy_limit_rate": "Pharos limits only how fast clients get a response: set the route's bandwidth",
 	"geoip_city": "Pharos has no GeoIP lookup: look up the address on the backend server", "geoip_org": "Pharos has no GeoIP lookup: look up the address on the backend server", "valid_referers": noReferers,
 	"tunnel_pass": "Pharos is not a forward proxy", "grpc_bind": "Pharos cannot choose the source address: servers see the node's address",
 	"mail":            "Pharos is not a mail proxy: write a tcp listener for each port of the mail servers",
@@ -122,13 +122,12 @@ var notPossible = map[string]string{
 	"proxy_pass_request_headers": "Pharos forwards the client's headers: remove individual headers with rewrite.request_headers",
 	"proxy_ssl_crl":              "Pharos does not check server certificates for revocation",
 	"proxy_download_rate":        "Pharos cannot limit the bandwidth of a connection", "proxy_upload_rate": "Pharos cannot limit the bandwidth of a connection",
-	"ssl_ocsp":   "Pharos does not check client certificates with OCSP: use tls.client_crl_files",
-	"limit_rate": "Pharos cannot limit the bandwidth of a response", "limit_rate_after": "Pharos cannot limit the bandwidth of a response",
+	"ssl_ocsp":          "Pharos does not check client certificates with OCSP: use tls.client_crl_files",
 	"proxy_cookie_path": forCookies, "proxy_cookie_domain": forCookies, "proxy_cookie_flags": forCookies,
 	"proxy_redirect": "this proxy_redirect is not converted: use rewrite.reverse to change Location", "proxy_set_body": "Pharos cannot replace the request body: the client must send it", "mirror": "this mirror is not converted: set mirror on the route, with a pool",
-	"split_clients": "split_clients is not converted: use split on a route", "geoip_country": "Pharos has no GeoIP lookup: to block countries, list their networks in a file for deny_files",
-	"geoip2":      "Pharos has no GeoIP lookup: to block countries, list their networks in a file for deny_files",
-	"modsecurity": "ModSecurity settings are not converted: use the listener's waf, or a separate web application firewall", "modsecurity_rules_file": "see modsecurity", "perl_modules": "Pharos does not have this feature: move it to a backend server", "js_import": "Pharos does not have this feature: move it to a backend server",
+	"geoip_country": "Pharos has no GeoIP lookup: to block countries, list their networks in a file for deny_files",
+	"geoip2":        "Pharos has no GeoIP lookup: to block countries, list their networks in a file for deny_files",
+	"modsecurity":   "ModSecurity settings are not converted: use the listener's waf, or a separate web application firewall", "modsecurity_rules_file": "see modsecurity", "perl_modules": "Pharos does not have this feature: move it to a backend server", "js_import": "Pharos does not have this feature: move it to a backend server",
 	"secure_link": "Pharos cannot verify signed links: verify them on the backend server", "secure_link_md5": "Pharos cannot verify signed links: verify them on the backend server", "auth_jwt": "auth_jwt is not converted: set auth.jwt.keys to the URL of the keys", "auth_jwt_key_file": "auth_jwt is not converted: set auth.jwt.keys to the URL of the keys",
 	"add_trailer": "Pharos cannot add trailers: make the server send them", "random_index": "Pharos does not have this feature: move it to a backend server", "health_check": "this health check is not converted: set health_check on the pool", "match": "this health check is not converted: set health_check on the pool",
 	"more_clear_input_headers": "this directive is not converted: use the route's rewrite.request_headers", "more_set_input_headers": "this directive is not converted: use the route's rewrite.request_headers",
@@ -146,7 +145,7 @@ var converted = []string{
 	"merge_slashes", "set", "server", "listen", "server_name", "location", "upstream", "root", "alias", "try_files", "return", "rewrite", "if", "limit_except", "break", "include", "ssl_certificate", "ssl_certificate_key", "ssl_protocols",
 	"ssl_verify_client", "ssl_client_certificate", "ssl_trusted_certificate", "proxy_pass", "proxy_set_header", "proxy_hide_header", "proxy_connect_timeout", "proxy_read_timeout", "proxy_send_timeout",
 	"proxy_timeout", "proxy_next_upstream", "proxy_ssl_*", "proxy_ssl_server_name", "proxy_ssl_name", "proxy_ssl_verify", "proxy_ssl_trusted_certificate", "proxy_ssl_certificate", "proxy_ssl_certificate_key",
-	"add_header", "expires", "client_max_body_size", "client_body_timeout", "client_header_timeout", "send_timeout", "keepalive_timeout", "limit_req", "limit_conn", "limit_req_zone", "limit_conn_zone",
+	"add_header", "expires", "limit_rate", "limit_rate_after", "client_max_body_size", "client_body_timeout", "client_header_timeout", "send_timeout", "keepalive_timeout", "limit_req", "limit_conn", "limit_req_zone", "limit_conn_zone",
 	"proxy_cache", "proxy_cache_path", "auth_basic", "auth_basic_user_file", "auth_request", "auth_request_set", "allow", "deny", "set_real_ip_from", "underscores_in_headers", "autoindex", "gzip_types",
 	"gzip_min_length", "gzip_static", "brotli_static", "brotli", "brotli_types", "more_set_headers", "more_clear_headers", "error_page", "sub_filter", "sub_filter_once", "sub_filter_types", "sub_filter_last_modified", "proxy_protocol", "proxy_ssl", "ssl_preread", "grpc_pass", "grpc_set_header", "grpc_connect_timeout", "grpc_read_timeout",
 	"grpc_send_timeout", "grpc_hide_header", "grpc_next_upstream", "grpc_ssl_verify", "grpc_ssl_name", "grpc_ssl_server_name", "grpc_ssl_trusted_certificate", "grpc_ssl_certificate", "grpc_ssl_certificate_key", "stream", "http",

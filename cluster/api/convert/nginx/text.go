@@ -55,8 +55,9 @@ func pieces(s string) []piece {
 type values struct {
 	port         uint16 // This is the listener's port.
 	secure       bool
-	proxied      bool // Clients begin with a PROXY header.
-	realIP       bool // The server has set_real_ip_from, so $realip_remote_addr can be a proxy's address.
+	proxied      bool      // Clients begin with a PROXY header.
+	realIP       bool      // The server has set_real_ip_from, so $realip_remote_addr can be a proxy's address.
+	response     responder // It says whose response a text is for.
 	serverName   string
 	upstream     string            // $proxy_host
 	upstreamPort string            // $proxy_port
@@ -149,6 +150,9 @@ func (v *values) variable(name string) (text string, known bool) {
 	}
 	if !v.secure && strings.HasPrefix(name, "ssl_") {
 		return "", true
+	}
+	if text, known = v.response.variable(name); known {
+		return text, true
 	}
 	if same, found := direct[name]; found {
 		return "${" + string(same) + "}", !v.namesProxy(name)

@@ -123,6 +123,8 @@ func (s *site) defaultType(at *scope) {
 	const unknownFiles = "files without a known extension are sent as application/octet-stream"
 	switch d := at.get("default_type"); {
 	case d == nil || d.Arg(1) == "application/octet-stream" || isBuiltIn(strings.TrimPrefix(path.Ext(newLocationName(at.Directive).prefix), ".")):
+	case at.Arg(1) == "=" && at.own("alias") != nil && d.Arg(1) == "text/html" && path.Ext(at.value("alias")) == ".html":
+		s.Say(d, convert.NotNeeded, "Pharos takes the type from the name of the file")
 	case at.Name() == "location" && at.own("default_type") == d && d.Arg(1) != "text/plain":
 		s.Say(d, convert.Lost, unknownFiles+": give them an extension and list it in files.endings, or use respond with content_type")
 	default:

@@ -1,0 +1,39 @@
+package nginx
+
+import (
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// responder says who has answered when nginx fills in a text.
+type responder uint8
+
+const (
+	notKnown responder = iota // A map or a condition can be read before or after the response.
+	noServer                  // nginx answers by itself, or has not asked a server yet.
+	aServer
+)
+
+// ofUpstream has the variables for a server's response. nginx writes a header before it knows the time of the whole response.
+var ofUpstream = map[string]registry.Variable{
+	"upstream_addr": registry.VariableServer, "upstream_status": registry.VariableServerStatus, "upstream_connect_time": registry.VariableConnectSeconds,
+	"upstream_header_time": registry.VariableServerSeconds, "upstream_response_time": registry.VariableServerSeconds, "request_time": registry.VariableDuration,
+}
+
+// variable returns the text for a variable that depends on the response.
+func (r responder) variable(name string) (text string, known bool) {
+	same := string(ofUpstream[name])
+	if field, found := strings.CutPrefix(name, "upstream_http_"); found && isField(headerName(field), "") {
+		same = "response." + headerName(field)
+	}
+	switch {
+	case r == notKnown || same == "":
+		return "", false
+	case r == aServer:
+		return "${" + same + "}", true
+	case name == "request_time":
+		return "0.000", true // nginx reads its clock once for each event, so it sends the same.
+	}
+	return "", true
+}

@@ -1,0 +1,102 @@
+package nginx
+
+import (
+	"regexp"
+	"slices"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// This file uses the key when for the conditions that no other key of a route can have.
+
+var (
+	// afterRouting finds the groups of regexes, which have no value while the route is chosen.
+	afterRouting = convert.Pattern(`\$(?:\{?[1-9]|\{host\.)`)
+	// spelledOtherwise finds the variables of Pharos whose text can differ from that of nginx.
+	spelledOtherwise = convert.Pattern(`\$\{(?:path|port|tls\.cipher|date\.http|certificate\.pem|header\.cookie\})|\?\$\{query\}`)
+	// approximated has the variables of nginx that become a variable with a similar meaning.
+	approximated = []string{"ssl_server_name", "http_host", "proxy_protocol_addr"}
+)
+
+// maxTried is how many entries a map can have that become such conditions. A request tries them one after the other.
+const maxTried = 200
+
+// whenText returns a text of nginx as that of a condition. exact reports whether it always has nginx's value.
+func (s *site) whenText(p place, source string) (text string, ok, exact bool) {
+	text, ok = p.vars.text(source)
+	ok = ok && len(text) <= allowed.WhenText && len(p.when)+2 <= allowed.When && !afterRouting().MatchString(text) && !convert.NeedsResponse(text) &&
+		convert.UnfitText("header_value", "."+text+".") == ""
+	exact = ok && !spelledOtherwise().MatchString(text) && !slices.ContainsFunc(pieces(source), func(one piece) bool {
+		return slices.Contains(approximated, one.variable) || s.hasSpellings(one.variable)
+	})
+	return text, ok, exact
+}
+
+// meeting returns the part of a place in which a further condition holds.
+func (p place) meeting(w registry.When) (place, fate) {
+	if slices.Contains(p.when, w) {
+		return p, every
+	}
+	p.when = append(slices.Clip(p.when), w)
+	return p, some
+}
+
+// compareText is like compare, for a text with any variables. With =, value can have variables too.
+func (s *site) compareText(p place, source, operator, value string) ([]place, fate) {
+	text, _, exact := s.whenText(p, source)
+	w := registry.When{Text: text}
+	if operator == "=" {
+		other, _, alsoExact := s.whenText(p, value)
+		if w.Equals = other; !hasVariables(text, true) {
+			w.Text, w.Equals = other, text
+		}
+		w.Not, exact = w.Equals == "", exact && alsoExact
+	} else {
+		e, err := newExpression(value, operator == "~*")
+		if err != nil || len(e.whole) > registry.MaxPattern {
+			return nil, uncertain
+		}
+		w.Regex, p = e.whole, p.with(e.groupsOf(text))
+	}
+	if !exact || !hasVariables(w.Text, true) {
+		return nil, uncertain
+	}
+	p, f := p.meeting(w)
+	return []place{p}, f
+}
+
+// compareAnyVariable is like compare, and tries compareText where that fails.
+func (s *site) compareAnyVariable(p place, name, operator, value string) ([]place, fate, string) {
+	taken, f, why := s.compare(p, name, operator, value)
+	if f == uncertain {
+		if taken, f := s.compareText(p, "${"+name+"}", operator, value); f != uncertain {
+			return taken, f, ""
+		}
+	}
+	return taken, f, why
+}
+
+// compareEntry returns the places in which the source of a map is what an entry asks for.
+func (s *site) compareEntry(p place, m, entry *directive.Directive) ([]place, fate, string) {
+	taken, f, why := s.compareEntryByParts(p, m, entry)
+	if f != uncertain || len(m.Block) > maxTried {
+		return taken, f, why
+	}
+	before := len(p.when)
+	operator, value := comparison(m, entry)
+	if operator == "=" && value != "" {
+		operator, value = "~*", "^"+regexp.QuoteMeta(value)+"$" // A map ignores the letter case.
+	} else if text, ok, _ := s.whenText(p, m.Arg(1)); ok && operator != "=" && fixed("", operator, value) == every {
+		p, _ = p.meeting(registry.When{Text: text}) // A map tries no regex on an empty text.
+	}
+	if taken, f = s.compareText(p, m.Arg(1), operator, value); f == uncertain {
+		return nil, f, why
+	}
+	if len(taken[0].when) > before {
+		f = some
+	}
+	return taken, f, ""
+}
