@@ -90,7 +90,7 @@ func poolTLS(t *registry.PoolTLS) *tls.ClientConfig {
 	if t == nil {
 		return nil
 	}
-	c := &tls.ClientConfig{ServerName: t.ServerName, InsecureSkipVerify: t.InsecureSkipVerify, Certificate: t.Certificate, ALPN: t.ALPN}
+	c := &tls.ClientConfig{ServerName: t.ServerName, InsecureSkipVerify: t.InsecureSkipVerify, Certificate: t.Certificate, ALPN: t.ALPN, SendHost: t.SendHost}
 	if t.CA != "" {
 		c.CA = []byte(t.CA)
 	}

@@ -143,6 +143,6 @@ func (p *Proxy) newTerms(c Pool) (*pool.Terms, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.TLS = client
+	t.TLS, t.SendHost = client, c.TLS.SendHost
 	return &t, nil
 }

@@ -125,6 +125,8 @@ func mendUses(c *Config) {
 			for _, way := range p.connections("") {
 				if l.Protocol.HTTP() && way.TLS != nil && slices.Contains(used, p.Name) {
 					way.TLS.ALPN = nil
+				} else if way.TLS != nil && slices.Contains(used, p.Name) {
+					way.TLS.SendHost = false
 				}
 			}
 		}

@@ -161,6 +161,11 @@ type PoolTLS struct {
 	CA                 string `json:"ca" format:"certificates" max:"1048576"` // PEM; absent: the system's
 	InsecureSkipVerify bool   `json:"insecure_skip_verify"`
 	Certificate        string `json:"certificate" ref:"certificates"` // the client certificate for servers that ask for one; absent: none
+	// SendHost sends and verifies the name in the Host that the server gets, in place of ServerName. Use it for servers with
+	// many sites, such as an ingress controller. Each name has its own connections. Health checks, and requests for
+	// an IP address, still use ServerName. Clients choose the name, so a failed handshake does not count against a
+	// server: give the pool a health check. It works with http and https.
+	SendHost bool `json:"send_host"`
 	// ALPN are the protocols within TLS that servers of tcp listeners are offered (RFC 7301), in order of
 	// preference: PostgreSQL asks for postgresql where TLS begins at once, for example. With http and https, http2
 	// decides this. Absent: the protocol that the listener negotiated with its client, if any.

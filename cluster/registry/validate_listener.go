@@ -161,6 +161,9 @@ func (c *checker) usedBy(path string, p Pool, users []*Listener) {
 	for at, way := range p.connections(path) {
 		refuse(at, "http2", way.HTTP2, ProtocolUDP, ProtocolTLS, ProtocolTCP)
 		refuse(at, "tls", way.TLS != nil, ProtocolUDP, ProtocolTLS)
+		if way.TLS != nil && way.TLS.SendHost {
+			refuse(at+".tls", "send_host", true, ProtocolTCP)
+		}
 		refuse(at, "send_proxy", way.SendProxy != "", ProtocolUDP)
 		if i := slices.IndexFunc(users, func(l *Listener) bool { return l.Protocol.HTTP() }); i >= 0 && way.TLS != nil && c.has(at+".tls", "alpn", *way.TLS) {
 			c.add(at+".tls.alpn", "is for tcp listeners, and %s is %s: http2 says whether the servers are asked for HTTP/2", quote(users[i].Name), users[i].Protocol)

@@ -47,6 +47,7 @@ type attempt struct {
 	selection pool.Selection // the servers, in the order in which they are tried
 	server    *pool.Server   // the present server, one of whose slots the request holds; nil: none
 	terms     *pool.Terms    // TLS, HTTP version and timeouts for that server; nil while a step answers
+	name      string         // the server name for TLS; empty: that of the terms
 	up        upstream       // the connection or stream that carries the request; nil: none
 	began     time.Duration  // when it was chosen
 	sent      time.Duration  // when the request was sent to it
@@ -92,6 +93,9 @@ func (a *attempt) next() {
 	}
 	a.server, a.outcome = server, pool.Cancelled
 	a.terms = x.admission.pool.TermsOf(server)
+	if a.name = ""; a.terms.SendHost {
+		a.name = x.request.serverName()
+	}
 	x.watchdog.touch()
 	a.began = x.watchdog.moved
 	a.reach(false)
@@ -208,7 +212,12 @@ func (w *worker) connect(x *exchange, only bool, h engine.Handler) engine.Conn {
 		c.Send(greeting)
 		return c
 	}
-	return w.tls.DialAfter(greeting, server.Address, server.TLSConfig(t, only), h)
+	config := server.TLSConfig(t, only)
+	if name := x.attempt.name; name != "" {
+		config = config.Clone() // The copy shares the sessions, which are kept by name.
+		config.ServerName = name
+	}
+	return w.tls.DialAfter(greeting, server.Address, config, h)
 }
 
 // proxyHeader returns the PROXY protocol header, which tells the server the client's address. A mirrored request has

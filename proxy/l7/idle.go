@@ -70,11 +70,13 @@ func (w *worker) newestIdle(x *exchange) *serverConn {
 	if list == nil || list.newest == nil {
 		return nil
 	}
-	if u := list.newest; !u.isPrivate() || u.terms != x.attempt.terms {
+	if u := list.newest; u.terms != x.attempt.terms {
 		return u
+	} else if !u.isPrivate() {
+		return list.newestNamed(x.attempt.name)
 	}
 	for _, u := range slices.Backward(w.private[x.front]) {
-		if u.place.in == list {
+		if u.place.in == list && u.name == x.attempt.name {
 			return u
 		}
 	}

@@ -92,6 +92,9 @@ func (a *attempt) failed(u upstream, err error) {
 		x.fail(502, serverBroke)
 	case a.besides() && (u.open() || why != connectFailed && why != connectTimeout):
 		a.refuseSwitch()
+	case a.terms.SendHost && !u.open() && why != connectFailed && why != connectTimeout:
+		a.logFailure("the TLS handshake with a server failed for a request's host", err)
+		a.nameRefused(why)
 	case !u.open():
 		a.unmade = why
 		a.logFailure("connecting to a server failed", err)

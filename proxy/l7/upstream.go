@@ -15,6 +15,7 @@ type serverConn struct {
 	w      *worker
 	server *pool.Server
 	terms  *pool.Terms
+	name   string // see attempt
 	conn   engine.Conn
 	front  engine.Conn // the client's connection that it was made for
 	x      *exchange   // nil while idle
@@ -37,7 +38,7 @@ type serverConn struct {
 
 // dial begins a connection of HTTP/1.1 to x's server.
 func (w *worker) dial(x *exchange) *serverConn {
-	u := &serverConn{w: w, server: x.attempt.server, terms: x.attempt.terms, x: x, front: x.front}
+	u := &serverConn{w: w, server: x.attempt.server, terms: x.attempt.terms, name: x.attempt.name, x: x, front: x.front}
 	u.timer.Fire = u.expired
 	u.conn = w.connect(x, true, u)
 	w.loop.Arm(&u.timer, x.attempt.terms.Connect)

@@ -50,6 +50,7 @@ type mux struct {
 	w      *worker
 	server *pool.Server
 	terms  *pool.Terms
+	name   string // see attempt
 	conn   engine.Conn
 	h2     *http2.ClientConn // nil until the connection stands
 	one    *serverConn       // handles all events if the server chose HTTP/1.1; otherwise nil
@@ -111,14 +112,15 @@ func (w *worker) multiplexed(x *exchange, fresh bool) {
 			}
 		}
 		for _, m := range all.conns {
-			if m.room(all.single) {
+			if m.name == x.attempt.name && m.room(all.single) {
 				m.take(x)
 				return
 			}
 		}
+		all.makeRoom()
 	}
 	all := w.muxesOf(x.attempt.server)
-	m := &mux{w: w, server: x.attempt.server, terms: x.attempt.terms, ceiling: all.limit, silence: pingAfter}
+	m := &mux{w: w, server: x.attempt.server, terms: x.attempt.terms, name: x.attempt.name, ceiling: all.limit, silence: pingAfter}
 	m.timer.Fire = m.expired
 	all.conns = append(all.conns, m)
 	m.conn = w.connect(x, false, m)
@@ -198,7 +200,7 @@ func (m *mux) fallBack() {
 			x.upload.resume()
 			continue
 		}
-		u := &serverConn{w: w, server: m.server, terms: m.terms, conn: m.conn, x: x, front: x.front, opened: true, negotiated: true}
+		u := &serverConn{w: w, server: m.server, terms: m.terms, name: m.name, conn: m.conn, x: x, front: x.front, opened: true, negotiated: true}
 		u.timer.Fire = u.expired
 		m.one, x.attempt.up = u, u
 		x.attempt.opened()

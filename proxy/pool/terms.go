@@ -19,6 +19,8 @@ type Terms struct {
 	SendProxy int
 	// TellsTLS has a header of version 2 describe the client's TLS.
 	TellsTLS bool
+	// SendHost makes the host of each request the server name of TLS.
+	SendHost bool
 
 	Connect  time.Duration // limit for connecting to one server, including the TLS handshake; above 0
 	Response time.Duration // limit without traffic while waiting for the response's head; above 0

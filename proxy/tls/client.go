@@ -10,6 +10,9 @@ import (
 	"github.com/pharos-lb/pharos/proxy/policy"
 )
 
+// sessionsByHost is how many names keep their session with one server, if each request brings its name.
+const sessionsByHost = 64
+
 // Client makes the TLS configurations for the servers of one pool.
 type Client struct {
 	store  *Store
@@ -57,6 +60,9 @@ func (v *Client) Config(server netip.AddrPort, host string) *tls.Config {
 		ClientSessionCache:          tls.NewLRUClientSessionCache(1),
 		DynamicRecordSizingDisabled: true,
 		Time:                        v.store.now,
+	}
+	if v.config.SendHost {
+		c.ClientSessionCache = tls.NewLRUClientSessionCache(sessionsByHost)
 	}
 	if c.ServerName == "" {
 		c.ServerName = host

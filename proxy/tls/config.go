@@ -73,6 +73,7 @@ type ClientConfig struct {
 	InsecureSkipVerify bool   // causes a warning in the log
 	Certificate        string // name of the proxy's client certificate; empty: none
 	ALPN               []string
+	SendHost           bool // Connections for requests have the request's host in place of ServerName.
 }
 
 // ExpiryWarning is how long before a certificate expires the warnings begin.

@@ -53,7 +53,7 @@ pools:
       - {name: node_05, address: 10.0.2.10:8443, connection: {tls: {server_name: far.internal}, http2: true}}
   - name: shadow
     health_check: {grpc: ""}
-    tls: {insecure_skip_verify: true}
+    tls: {insecure_skip_verify: true, send_host: true}
     send_proxy: v2
     servers: [{name: a, address: 10.0.1.20:80}]
   - name: broker

@@ -672,7 +672,7 @@ pools:
   - name: shadow
     balance: round_robin
     health_check: {grpc: "", interval: 2s, timeout: 2s, fall: 3, rise: 5}
-    tls: {insecure_skip_verify: true}
+    tls: {insecure_skip_verify: true, send_host: true}
     send_proxy: v2
     servers:
       - {name: a, address: "10.0.1.20:80", weight: 1}

@@ -16,7 +16,7 @@ import (
 
 // speech has those settings of a server that have an effect on its connections. So equal ones mean the same.
 type speech struct {
-	secure, insecure, http2            bool
+	secure, insecure, http2, sendHost  bool
 	name, ca, certificate, alpn, proxy string
 }
 
@@ -32,6 +32,7 @@ func (o settings) speech(s *section, http bool) speech {
 	w.secure, w.insecure, w.name, w.certificate = true, o.insecure, o.name, o.certificate
 	if o.asked != "" {
 		w.name = cmp.Or(s.host, o.name, givenHost(s))
+		w.sendHost = http && s.host+givenHost(s) == "" && ofHost().MatchString(o.asked)
 	}
 	if !o.insecure && o.ca != "@system-ca" {
 		w.ca = o.ca
@@ -110,7 +111,10 @@ func (c *converter) connection(p *convert.Pool, w speech, at string) *registry.C
 	if !w.secure {
 		return made
 	}
-	made.TLS = &registry.PoolTLS{ServerName: w.name, InsecureSkipVerify: w.insecure}
+	made.TLS = &registry.PoolTLS{ServerName: w.name, InsecureSkipVerify: w.insecure, SendHost: w.sendHost}
+	if w.sendHost {
+		c.sendHost[p] = true
+	}
 	if w.ca != "" {
 		made.TLS.CA = c.authorities(w.ca, &p.Comments, at)
 	}

@@ -63,6 +63,7 @@ type converter struct {
 	unbound    map[*section]*section                     // It maps a backend to its copy without persistence.
 	forced     map[*directive.Directive]*section         // These copies have one server. The key is a server or use-server line.
 	hosted     map[*section]map[string]*section          // It has the copies of a backend for single hosts, by host.
+	sendHost   map[*convert.Pool]bool                    // Some servers of these pools have send_host.
 	links      map[string]link                           // The key is the socket.
 	pages      map[*section]map[int]*directive.Directive // See pageLine.
 	lookups    map[string]*lookup                        // The key is the expression.
@@ -120,7 +121,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 		certificates: map[string]string{}, incomplete: map[string]string{}, links: map[string]link{}, unbound: map[*section]*section{},
 		forced: map[*directive.Directive]*section{}, writers: map[string][]*directive.Directive{}, elsewhere: map[string]bool{},
 		assigned: map[[2]*directive.Directive]assignment{}, changed: map[string]string{}, shared: map[string]bool{}, raised: map[string]bool{},
-		written: map[*directive.Directive][]string{}, hosted: map[*section]map[string]*section{}, tokenKeys: map[*directive.Directive]string{},
+		written: map[*directive.Directive][]string{}, sendHost: map[*convert.Pool]bool{}, hosted: map[*section]map[string]*section{}, tokenKeys: map[*directive.Directive]string{},
 		raisers: map[*directive.Directive]*banRule{}, allows: map[*directive.Directive]*formula{}, untracked: map[*directive.Directive][]netip.Prefix{},
 	}
 	c.account.Budget = &draft.Budget

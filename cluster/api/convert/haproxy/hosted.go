@@ -8,8 +8,8 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 )
 
-// This file is about servers that get the host of the request as the server name of TLS. A pool has one such name, so
-// each host that a route names gets a pool of its own.
+// This file is about servers that get the host of the request as the server name of TLS. Each host that a route names gets a
+// pool of its own, so that health checks can verify that name too. Other requests go to a pool with send_host.
 
 // maxHosted is how many pools one backend may become.
 const maxHosted = 16
@@ -18,11 +18,32 @@ const maxHosted = 16
 var ofHost = convert.Pattern(`^(?:(?:req\.)?f?hdr\((?i:host)\)|(ssl_fc_sni))(?:,lower|,host_only|,field\(1,:\))*$`)
 
 // unnamed says why a server cannot get the server name that it got, or returns "".
-func (o settings) unnamed(s *section) string {
-	if o.asked == "" || !o.secure || s.host != "" || givenHost(s) != "" {
-		return ""
+func (o settings) unnamed(s *section, w speech) string {
+	switch {
+	case o.asked == "" || !o.secure || s.host != "" || givenHost(s) != "":
+	case !w.sendHost:
+		return otherName
+	case o.check && !o.insecure && o.checkName+o.name == "":
+		return "HAProxy's health checks verify no name here, but those of Pharos do: set tls.server_name to a name in the servers' certificates"
 	}
-	return "a pool has one fixed tls.server_name and cannot take it from the request: write a route with hosts, and a pool, for each name"
+	return ""
+}
+
+const otherName = "a pool sends a fixed tls.server_name, or with send_host the Host that its servers get: write a route and a pool for each name"
+
+// checkHandshakeName reports the lines by which servers get the name from the client's handshake, since they now get the host.
+func (b *builder) checkHandshakeName(s *section) {
+	fits := b.namesHost(s) != nil
+	for _, line := range s.named("server", "default-server", "server-template") {
+		if !strings.HasPrefix(places(line.Words, "sni")["sni"], "ssl_fc_sni") {
+			continue
+		}
+		if !fits {
+			b.c.account.Say(line, convert.Lost, otherName)
+		} else {
+			b.c.account.Say(line, convert.Converted, "servers get the request's host as the TLS server name, even if the client's handshake has another name")
+		}
+	}
 }
 
 // namesHost returns a line by which the servers of a backend get the host that the client has sent, or nil.
@@ -74,7 +95,11 @@ func (b *builder) endByHost(r *rule) bool {
 func (b *builder) poolOf(s *section) *convert.Pool {
 	c, all := b.c, b.hostsOf(s)
 	if len(all) != 1 || c.hosted[s][all[0]] == nil && len(c.hosted[s]) == maxHosted {
-		return c.pool(s, true, b.bind.port)
+		p := c.pool(s, true, b.bind.port)
+		if c.sendHost[p] {
+			b.checkHandshakeName(s)
+		}
+		return p
 	}
 	if c.hosted[s] == nil {
 		c.hosted[s] = map[string]*section{}

@@ -99,7 +99,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 			if lost == "" && common != nil {
 				lost = c.differs(s, *common, o, templates)
 			}
-			if lost = cmp.Or(lost, o.unnamed(s), o.unspeakable(w), o.unreachable(true)); lost != "" {
+			if lost = cmp.Or(lost, o.unnamed(s, w), o.unspeakable(w), o.unreachable(true)); lost != "" {
 				c.account.Say(line, convert.Lost, lost)
 			}
 			if common == nil || o.check && !checked {
@@ -116,7 +116,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 				lost = c.differs(s, *common, o, templates)
 			}
 			w := o.speech(s, http)
-			if lost = cmp.Or(lost, o.unnamed(s), o.unspeakable(w), o.unreachable(false)); lost != "" {
+			if lost = cmp.Or(lost, o.unnamed(s, w), o.unspeakable(w), o.unreachable(false)); lost != "" {
 				c.account.Say(line, convert.Lost, lost)
 			}
 			c.template(s, p, line, o)

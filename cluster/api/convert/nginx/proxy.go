@@ -233,7 +233,7 @@ func (s *site) httpPool(at *scope, t target, d *directive.Directive) *pool {
 	kind := t.scheme
 	secure := t.scheme == "https" || t.scheme == "grpcs"
 	if secure {
-		kind += tlsKind(at)
+		kind += fmt.Sprint(tlsKind(at), namesHost(at))
 		s.differences(at, whereServerTLS)
 	}
 	http2 := at.value("proxy_http_version") == "2"
@@ -267,6 +267,14 @@ func tlsKind(at *scope) (kind string) {
 		kind += " " + at.value(name)
 	}
 	return kind
+}
+
+// namesHost reports whether servers get the client's host both in Host and as the server name of TLS.
+func namesHost(at *scope) bool {
+	isHost := func(value string) bool { return beforeColon(value) == "$host" || beforeColon(value) == "$http_host" }
+	return isHost(at.value("proxy_ssl_name")) && slices.ContainsFunc(at.list("proxy_set_header"), func(d *directive.Directive) bool {
+		return strings.EqualFold(d.Arg(1), "Host") && isHost(d.Arg(2))
+	})
 }
 
 // triesOnce reports whether nginx asks no other server when one has failed.
@@ -303,9 +311,12 @@ func (c *converter) upstreamTLS(at *scope, host string) *registry.PoolTLS {
 			if !named || d.Arg(1) == "$proxy_host" {
 				continue
 			}
+			if t.SendHost = namesHost(at); t.SendHost {
+				continue
+			}
 			t.ServerName = cmp.Or(registryHost(strings.ToLower(d.Arg(1))), t.ServerName)
 			if !strings.EqualFold(t.ServerName, d.Arg(1)) {
-				c.Say(d, convert.Lost, "a pool uses one fixed TLS server name: set tls.server_name")
+				c.Say(d, convert.Lost, "a pool uses one fixed TLS server name, or the Host that its servers get: set tls.server_name or tls.send_host")
 			}
 		case "proxy_ssl_trusted_certificate":
 			data, err := c.draft.ReadFile(c.pathOf(d.Arg(1)))

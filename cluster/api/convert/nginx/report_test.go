@@ -174,6 +174,7 @@ func TestWhatTheComparisonWithNginxCannotShow(t *testing.T) {
 		{"the time of a session of udp", "} stream { server { listen 51820 udp; proxy_pass a:51820; }", "idle: 10m"},
 		{"two ways of TLS with tcp", "} stream { proxy_ssl on; server { listen 1; proxy_pass a:1; } server { listen 2; proxy_ssl_verify on; proxy_pass a:1; }", "tls: {server_name: a}"},
 		{"the name that is verified", "location / { proxy_ssl_verify on; proxy_pass https://a; } } upstream a { server 192.0.2.9:443; } server { listen 81;", "tls: {server_name: a}"},
+		{"the host as the name for TLS", "location / { proxy_ssl_server_name on; proxy_ssl_name $host; proxy_set_header Host $host; proxy_pass https://a; }", "send_host: true"},
 		{"a name that is not sent", "location / { proxy_ssl_name b; proxy_pass https://a; }", "tls: {insecure_skip_verify: true}"},
 		{"backups of one location", "location /a { error_page 502 = @b; proxy_pass http://a; } location / { proxy_pass http://a; } location @b { proxy_pass http://b; }", "pool: a-2"},
 		{"fields with underscores", "ignore_invalid_headers off; location / {" + pass + "}", "underscores: keep"},
