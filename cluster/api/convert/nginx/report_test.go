@@ -164,6 +164,7 @@ func TestWhatTheComparisonWithNginxCannotShow(t *testing.T) {
 		{"a bandwidth for some", "root /srv; limit_rate 1m; if ($arg_slow) { set $limit_rate 4k; }", "bandwidth: {rate: 4096}"},
 		{"a bandwidth by a map", "root /srv; limit_rate $rate; } map $arg_a $rate { 1 2k; default 0;", "bandwidth: {rate: 2048}"},
 		{"times of a response", "add_header X-A $request_time/$upstream_header_time; location / {" + pass + "}", "${request.seconds}/${server.seconds}"},
+		{"a type for one extension", `location ~* \.wasm$ { root /srv; types { application/wasm wasm; } default_type application/wasm; }`, "files: {root: /srv"},
 		{"a page without an ending", "location = /a { alias /srv/a.html; default_type text/html; }", "a.html"},
 		{"settings without an effect", "limit_rate 0; proxy_limit_rate 0; brotli_static on; location / {" + pass + "}", "0 means no limit"},
 		{"no second try", "location / { proxy_next_upstream off;" + pass + "}", "retry: {budget: -1}"},

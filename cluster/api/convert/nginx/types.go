@@ -75,6 +75,20 @@ func isBuiltIn(extension string) bool {
 	return false
 }
 
+var oneExtension = convert.Pattern(`^[^|]*\\\.([a-z0-9]+)\$$`)
+
+// onlyExtension returns the extension that all files of a location have, or "" if they can differ.
+func onlyExtension(at *scope) string {
+	switch m := oneExtension().FindStringSubmatch(at.Arg(2)); {
+	case at.Name() != "location" || at.Has("rewrite", "try_files"):
+	case at.Arg(1) == "=" && at.own("alias") != nil:
+		return strings.TrimPrefix(path.Ext(at.value("alias")), ".")
+	case strings.HasPrefix(at.Arg(1), "~") && m != nil && at.get("alias") == nil:
+		return m[1]
+	}
+	return ""
+}
+
 const byFileName = "Pharos derives the content type from the file name"
 
 // fileTypes reports where types and default_type give files other media types than Pharos does.
@@ -92,6 +106,9 @@ func (s *site) fileTypes(at *scope, f *registry.Files) {
 		s.sayEntries(block)
 		// A types block of a location replaces the list that it would inherit.
 		alone := at.Name() == "location" && at.own("types") == block && len(at.All("types", "include")) == 1
+		if only := onlyExtension(at); only != "" && slices.ContainsFunc(block.Block, withAny(only)) {
+			alone = false // No file of this location needs the inherited list.
+		}
 		if len(block.Block) == 0 || alone && !slices.ContainsFunc(block.Block, withAny("html")) {
 			if strings.HasPrefix(at.value("default_type"), "text/html") {
 				s.Say(block, convert.Lost, byFileName+": give pages the extension .html")
@@ -123,7 +140,7 @@ func (s *site) defaultType(at *scope) {
 	const unknownFiles = "files without a known extension are sent as application/octet-stream"
 	switch d := at.get("default_type"); {
 	case d == nil || d.Arg(1) == "application/octet-stream" || isBuiltIn(strings.TrimPrefix(path.Ext(newLocationName(at.Directive).prefix), ".")):
-	case at.Arg(1) == "=" && at.own("alias") != nil && d.Arg(1) == "text/html" && path.Ext(at.value("alias")) == ".html":
+	case slices.Contains(strings.Fields(builtIn[d.Arg(1)]), onlyExtension(at)):
 		s.Say(d, convert.NotNeeded, "Pharos takes the type from the name of the file")
 	case at.Name() == "location" && at.own("default_type") == d && d.Arg(1) != "text/plain":
 		s.Say(d, convert.Lost, unknownFiles+": give them an extension and list it in files.endings, or use respond with content_type")
