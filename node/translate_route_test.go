@@ -29,7 +29,8 @@ listeners:
 func TestRoutesThatDependOnTextsWithVariables(t *testing.T) {
 	pc := proxyConfig(parsed(t, whenDocument))
 	pc.Listeners[0].Addresses = []netip.AddrPort{netip.MustParseAddrPort("127.0.0.1:0")}
-	url := "http://" + serve(t, proxy.Options{Node: "n1"}, pc).Status().Listeners[0].Addresses[0].String()
+	p := serve(t, proxy.Options{Node: "n1"}, pc)
+	url := "http://" + p.Status().Listeners[0].Addresses[0].String()
 	status := func(target string) int {
 		res, err := http.Get(url + target)
 		if err != nil {
@@ -45,6 +46,10 @@ func TestRoutesThatDependOnTextsWithVariables(t *testing.T) {
 		if got := status(target); got != want {
 			t.Errorf("%.20s: the status is %d, want %d", target, got, want)
 		}
+	}
+	e, err := p.Explain(proxy.Inquiry{To: p.Status().Listeners[0].Addresses[0], From: netip.MustParseAddr("192.0.2.7"), Head: []byte("GET /?a=1&b=1 HTTP/1.1\r\nHost: a\r\n\r\n")})
+	if said := fmt.Sprint(e.Routes, e.Notes); err != nil || e.Route != "filled" || !strings.Contains(said, `"<${query.a}" is "<${query.b}"`) || !strings.Contains(said, "route joined tests") {
+		t.Errorf("the explanation has the route %q and says %s (%v)", e.Route, said, err)
 	}
 	chosen := 0
 	for user := range 200 {

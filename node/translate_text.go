@@ -65,6 +65,7 @@ var variables = map[registry.Variable]step.Variable{
 
 	registry.VariableCertificateStatus: step.CertificateStatus,
 	registry.VariableCertificateUsed:   step.CertificateUsed,
+	registry.VariableFirstCommonName:   step.FirstCommonName,
 	registry.VariableIssuer:            step.Issuer,
 	registry.VariableSlashedSubject:    step.SlashedSubject,
 	registry.VariableSlashedIssuer:     step.SlashedIssuer,

@@ -229,6 +229,7 @@ func (s *explainer) explainAt(at port, q Inquiry) Explanation {
 	}
 	e.Steps = lookAtSteps(e.Request.Passed)
 	s.explainRoute(&e, served, rehearser)
+	e.Notes = append(e.Notes, unknownToRehearsals(served.Rules)...)
 	if i := e.Request.Route; i >= 0 && e.Request.Pool != "" {
 		e.Notes = append(e.Notes, besideTargets(&served.Rules[i])...)
 	}
@@ -332,4 +333,19 @@ func (s *explainer) explainRoute(e *Explanation, at *site.Site, r *l7.Rehearser)
 	if e.Route == "" && e.Request.Pool != "" {
 		e.Targets = []Share{{e.Request.Pool, 1}}
 	}
+}
+
+// unknownToRehearsals returns a note if a route's condition needs a value that only a real request has.
+func unknownToRehearsals(rules []site.Rule) []string {
+	for i := range rules {
+		for _, w := range rules[i].Match.When {
+			texts := strings.ToLower(fmt.Sprint(w.Text, w.Equals))
+			for _, variable := range []string{"tls.", "certificate.", "http.version", "client.port", "request.id", "trace.id", "date."} {
+				if strings.Contains(texts, "${"+variable) {
+					return []string{fmt.Sprintf("a real request can take another route, since route %s tests %s: this explanation assumes HTTP/1.1, and has no values of TLS", rules[i].Name, w.Text)}
+				}
+			}
+		}
+	}
+	return nil
 }

@@ -72,6 +72,10 @@ func TestAnUnknownHostTakesNoServerOutOfItsPool(t *testing.T) {
 				switch hello.ServerName {
 				case "reset.example":
 					return nil, errors.Join(hello.Conn.(*net.TCPConn).SetLinger(0), hello.Conn.Close())
+				case "private.example":
+					open, err := hello.Conn.(*net.TCPConn).File() // The socket stays open, so no reset overtakes the alert.
+					t.Cleanup(func() { _ = open.Close() })
+					return &cryptotls.Config{Certificates: s.TLS.Certificates, ClientAuth: cryptotls.RequireAnyClientCert}, err
 				case "closed.example":
 					return nil, hello.Conn.Close()
 				case "alert.example", "":
@@ -80,17 +84,21 @@ func TestAnUnknownHostTakesNoServerOutOfItsPool(t *testing.T) {
 				return nil, nil
 			}
 		})
-		backup, _ := secureServer(t, tellServerName, nil) // Failures never take out the only server. Nobody trusts this one.
-		p, c := run(t, pooled(func(p *Pool) {
-			p.TLS = &tls.ClientConfig{CA: ca, SendHost: true}
-			p.FailClosed, p.Health.MaxFails, p.Health.FailTimeout = true, 1, time.Hour
-		}, one(address), Server{Name: "b", Address: backup, Weight: 1, Backup: true})), client(t)
-		for _, host := range []string{"uncertified.example", "alert.example", "closed.example", "reset.example", "192.0.2.1"} {
-			if got := askForHost(t, c, p, host); got[:3] != "502" {
-				t.Errorf("%s got %q, want 502", host, got)
-			}
-			if got := askForHost(t, c, p, "web.example"); got != "200 web.example" {
-				t.Fatalf("after %s, the server's own site got %q", host, got)
+		backup := plain2(t, tellServerName, nil) // Failures never take out the only server. This one speaks no TLS.
+		for terms, hosts := range map[*tls.ClientConfig][]string{
+			{SendHost: true, CA: ca}:                   {"uncertified.example", "alert.example", "closed.example", "reset.example", "192.0.2.1"},
+			{SendHost: true, InsecureSkipVerify: true}: {"private.example"},
+		} {
+			p, c := run(t, pooled(func(p *Pool) {
+				p.TLS, p.FailClosed, p.Health.MaxFails, p.Health.FailTimeout = terms, true, 1, time.Hour
+			}, one(address), Server{Name: "b", Address: backup, Weight: 1, Backup: true})), client(t)
+			for _, host := range hosts {
+				if got := askForHost(t, c, p, host); got[:3] != "502" {
+					t.Errorf("%s got %q, want 502", host, got)
+				}
+				if got := askForHost(t, c, p, "web.example"); got != "200 web.example" {
+					t.Fatalf("after %s, the server's own site got %q", host, got)
+				}
 			}
 		}
 	})

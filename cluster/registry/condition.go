@@ -38,7 +38,7 @@ type RawCondition struct {
 	TargetRegex string `json:"target_regex" format:"regexp"` // RE2, matched against the whole path with its query, such as /a?b=1
 }
 
-// When is a test of a text with variables, which need no variables: true. It has at most one of Equals, Regex and
+// When is a test of a text with variables. These work even without the route's key variables. It has at most one of Equals, Regex and
 // Percent. Without them, the text must not be empty. Variables keep the client's percent-encoding, and have only the first
 // field of a name. So use the route's other conditions to protect a path, or to refuse by a header.
 type When struct {

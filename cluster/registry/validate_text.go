@@ -139,7 +139,7 @@ func (t texts) text(p, s string, at place, not func(sample string) string) {
 		case piece.Variable == VariablePool && at < toServer:
 			t.add(p, "has ${pool}, which is known in request_headers, response_headers and success_headers only, and only within rewrite")
 		case piece.Variable.OfResponse() && at < fromServer:
-			t.add(p, "has ${%s}, which is known in response_headers and success_headers only", piece.Variable)
+			t.add(p, "has ${%s}, which is known in response_headers and success_headers only, and in log_fields", strings.Replace(string(piece.Variable), "NAME", piece.Name, 1))
 		}
 	}
 	if reason := not(sample); reason != "" {

@@ -41,11 +41,12 @@ const (
 	VariableTLSVersion     Variable = "tls.version"     // TLSv1.3; empty on http
 	VariableTLSCipher      Variable = "tls.cipher"      // TLS_AES_128_GCM_SHA256; empty on http
 
-	VariableSubject     Variable = "certificate.subject"     // the subject of the client's certificate (client_auth), as OpenSSL writes it by RFC 2253: CN=alice,O=Example; empty without one
-	VariableCommonName  Variable = "certificate.common_name" // the CN of its subject: alice
-	VariableFingerprint Variable = "certificate.fingerprint" // its SHA-256, in 64 hexadecimal digits
-	VariablePEM         Variable = "certificate.pem"         // the certificate in PEM, percent-encoded
-	VariableDER         Variable = "certificate.der"         // the certificate in DER, as one line of base64
+	VariableSubject         Variable = "certificate.subject"           // the subject of the client's certificate (client_auth), as OpenSSL writes it by RFC 2253: CN=alice,O=Example; empty without one
+	VariableCommonName      Variable = "certificate.common_name"       // the CN of its subject: alice; the last one if it has several
+	VariableFirstCommonName Variable = "certificate.first_common_name" // the first CN, which HAProxy reads: Users for /CN=Users/CN=alice
+	VariableFingerprint     Variable = "certificate.fingerprint"       // its SHA-256, in 64 hexadecimal digits
+	VariablePEM             Variable = "certificate.pem"               // the certificate in PEM, percent-encoded
+	VariableDER             Variable = "certificate.der"               // the certificate in DER, as one line of base64
 
 	VariableCertificateStatus Variable = "certificate.status"           // SUCCESS if the client has sent a certificate, which is then valid, and NONE otherwise; empty on http
 	VariableCertificateUsed   Variable = "certificate.used"             // the same as 1 or 0
@@ -85,7 +86,7 @@ func variables() []Variable {
 	return []Variable{
 		VariableClientAddress, VariableClientPort, VariableVIPAddress, VariableVIPPort, VariableMethod, VariableScheme, VariableHost, VariablePort, VariablePath, VariableNormalizedPath, VariableQuery,
 		VariableParameter, VariableHeader, VariableCookie, VariableRequestID, VariableTraceID, VariableListener, VariableRoute, VariablePool, VariableServer, VariableServerName, VariableServerAddress, VariableServerPort,
-		VariableNode, VariableHTTPVersion, VariableTLSVersion, VariableTLSCipher, VariableSubject, VariableCommonName, VariableFingerprint, VariablePEM, VariableDER,
+		VariableNode, VariableHTTPVersion, VariableTLSVersion, VariableTLSCipher, VariableSubject, VariableCommonName, VariableFirstCommonName, VariableFingerprint, VariablePEM, VariableDER,
 		VariableCertificateStatus, VariableCertificateUsed, VariableIssuer, VariableSlashedSubject, VariableSlashedIssuer, VariableSerial,
 		VariableSHA1, VariableUpperSHA1, VariableNotBefore, VariableNotAfter, VariableShortNotBefore, VariableShortNotAfter,
 		VariableServerStatus, VariableServerSeconds, VariableConnectSeconds, VariableConnectMilliseconds, VariableServerMilliseconds, VariableDuration, VariableResponseHeader, VariableAuth,

@@ -26,10 +26,10 @@ import (
 var certificateSites = map[string]struct{ site, header, variables string }{
 	"haproxy": {
 		"frontend f\n bind :443 ssl crt DIR/ca.pem ca-file DIR/ca.pem verify optional\n" +
-			" http-request set-header X-Shown 1 if { ssl_c_used }\n http-request set-header X-Other 1 if !{ ssl_c_s_dn(cn) alice }\n" +
+			" http-request set-header X-Shown 1 if { ssl_c_used }\n http-request set-header X-Other 1 if !{ ssl_c_s_dn(cn) Users }\n" +
 			" http-request set-header X-Like 1 if { ssl_c_s_dn(cn) -i -m beg AL } || { ssl_c_s_dn -m sub /DC=corp/ }\n" +
 			" http-request set-header X-Serial 1 if { ssl_c_serial,hex 0ABC } { ssl_fc_protocol TLSv1.3 }\n%s default_backend b\n", " http-request set-header X-%d <%%{+Q}[%s]>\n",
-		"ssl_fc ssl_c_used ssl_c_verify ssl_c_s_dn ssl_c_i_dn ssl_c_s_dn(,0,rfc2253) ssl_c_i_dn(,0,rfc2253) ssl_c_serial,hex " +
+		"ssl_fc ssl_c_used ssl_c_verify ssl_c_s_dn ssl_c_s_dn(cn) ssl_c_i_dn ssl_c_s_dn(,0,rfc2253) ssl_c_i_dn(,0,rfc2253) ssl_c_serial,hex " +
 			"ssl_c_sha1,hex ssl_c_sha1,hex,lower ssl_c_notbefore ssl_c_notafter ssl_c_der,base64 ssl_c_der,sha2,hex,lower",
 	},
 	"nginx": {

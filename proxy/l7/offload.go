@@ -69,7 +69,7 @@ func (a *offload) work() {
 	a.busy, a.working, a.in = true, len(b), a.spare[:0]
 	if !a.slow {
 		out, refused := a.p.response.next(b, last)
-		loop.Post(func() { a.worked(b, out, last, refused) }) // The caller does not expect the exchange to end.
+		loop.Post(func() { a.worked(b, out, last, refused) }) // It can end the exchange, which the caller still uses.
 		return
 	}
 	go func() {

@@ -76,6 +76,8 @@ func (a *attempt) failed(u upstream, err error) {
 	switch {
 	case why == serverCancelled:
 		a.outcome = pool.Cancelled
+	case why == tlsAlert && a.terms.SendHost: // With TLS 1.3, a site can refuse a connection after the handshake. See nameRefused.
+		a.outcome = pool.Cancelled
 	case why == connectTimeout, why == serverTimeout:
 		a.outcome = pool.TimedOut
 	case !u.open(), why == tlsAlert:

@@ -24,7 +24,7 @@ func (r *request) serverName() string {
 	return name
 }
 
-// newestNamed returns the most recent of the idle connections that has a name, or nil. Clients can invent names, so the
+// newestNamed returns the most recent of the idle connections that have this name, or nil. Clients can invent names, so the
 // search has a limit.
 func (list *idleServers) newestNamed(name string) *serverConn {
 	for u, left := list.newest, usualIdle; u != nil && left > 0; u, left = u.place.older, left-1 {

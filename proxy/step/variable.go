@@ -53,6 +53,7 @@ const (
 	TLSCipher
 	Subject
 	CommonName
+	FirstCommonName
 	Fingerprint
 	PEM
 	DER

@@ -35,9 +35,9 @@ type Later struct {
 	Final   bool          // The final response has begun, or there is none. The following fields need this.
 	Fields  []http1.Field // These are the fields of the response, before steps change them.
 	Status  int           // This is the server's status, or 0 if no server has answered.
-	Connect time.Duration // It took so long from the choice of the server until the request was sent.
-	Wait    time.Duration // It took so long from there until the head of the response came.
-	Total   time.Duration // It took so long from the head of the request to that of the response.
+	Connect time.Duration // This is the time from the choice of the server until the request was sent.
+	Wait    time.Duration // This is the time from there until the head of the response came.
+	Total   time.Duration // This is the time from the head of the request to that of the response.
 }
 
 // Complete fills in the variables that l has. A field that is empty then is left out.
@@ -74,7 +74,7 @@ func (e *Made) complete(value []byte, l *Later) []byte {
 			return slices.Clip(bytes.Trim(e.text[at:], " \t")) // RFC 9113 section 8.2.1
 		}
 		if mark, value, _ = bytes.Cut(mark, []byte(markEnd)); len(mark) == 0 {
-			continue // Other steps can join any bytes to the fields for the log.
+			continue // This is a stray control character in another step's field for the log.
 		}
 		if v := PoolName + Variable(mark[0]-'a'); v == PoolName || v <= ServerPort && l.Server != "" || l.Final {
 			e.text = l.appendValue(e.text, v, mark[1:])

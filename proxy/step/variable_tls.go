@@ -63,6 +63,13 @@ func appendTLS(dst []byte, v Variable, state *tls.ConnectionState) []byte {
 		return shown.NotAfter.UTC().AppendFormat(dst, shortTime)
 	case CommonName:
 		return append(dst, shown.Subject.CommonName...)
+	case FirstCommonName:
+		for _, attribute := range shown.Subject.Names {
+			if name, isText := attribute.Value.(string); isText && attribute.Type.Equal([]int{2, 5, 4, 3}) { // RFC 4519 section 2.3
+				return append(dst, name...)
+			}
+		}
+		return dst
 	case Fingerprint:
 		sum := sha256.Sum256(shown.Raw)
 		return hex.AppendEncode(dst, sum[:])

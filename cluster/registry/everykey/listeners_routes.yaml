@@ -23,6 +23,7 @@
               X-TLS: ${tls.version} ${tls.cipher}
               X-User: ${certificate.subject}
               X-User-Name: ${certificate.common_name}
+              X-First-CN: ${certificate.first_common_name}
               X-User-Fingerprint: ${certificate.fingerprint}
               X-User-Certificate: ${certificate.pem}
               X-User-DER: ${certificate.der}

@@ -443,6 +443,7 @@ listeners:
               X-Arrival: "${date.iso} ${date.decimal} ${http.version}"
               X-Browser: "${header.User-Agent}"
               X-Client: "${client.address}:${client.port}"
+              X-First-CN: "${certificate.first_common_name}"
               X-Original-Port: "${vip.port}"
               X-Original-To: "${vip.address}"
               X-Price: "5 $$"

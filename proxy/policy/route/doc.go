@@ -12,7 +12,7 @@
 //     first use for that host; then no path
 //  3. the number of further conditions, more first. All methods together count
 //     as one, all sources together as one, a regex for the host as one, and each
-//     header, cookie, query parameter and raw condition as one
+//     header, cookie, query parameter, raw condition and text as one
 //  4. the length of the source prefix that contains the client, longer first;
 //     rules without sources last
 //  5. the order in the configuration

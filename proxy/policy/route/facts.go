@@ -101,5 +101,5 @@ func factName(c Field, cookie bool) string {
 	return fmt.Sprintf("fact-%016x", h.Sum64())
 }
 
-// factName is like the function of this name. A field always has a name, so the two kinds do not meet.
+// factName returns the name of the condition's fact. It differs from those of fields, since a field always has a name.
 func (w When) factName() string { return factName(Field{Value: w.says()}, false) }

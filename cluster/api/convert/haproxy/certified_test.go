@@ -12,7 +12,7 @@ func TestRulesOnTheCertificatesOfClients(t *testing.T) {
 		{name: "an ending", rules: bind + "optional\nhttp-request deny unless { ssl_c_used } { ssl_c_s_dn(O) -m end Ltd }", has: `organizations: ["*Ltd"]`},
 		{name: "a name without TLS", rules: "http-request deny unless { ssl_c_s_dn(cn) a }", goes: map[string]string{"h/": "403"}},
 		{name: "clients without one pass", rules: bind + "optional\nhttp-request deny if { ssl_c_used } !{ ssl_c_s_dn(cn) a }", has: `{text: "${certificate.used}", equals: "1"}`},
-		{name: "a name is refused", rules: bind + "required\nhttp-request deny if { ssl_c_s_dn(cn) a }", has: `{text: "${certificate.common_name}", equals: a}`},
+		{name: "a name is refused", rules: bind + "required\nhttp-request deny if { ssl_c_s_dn(cn) a }", has: `{text: "${certificate.first_common_name}", equals: a}`},
 		{name: "an organization is refused", rules: bind + "required\nhttp-request deny if { ssl_c_s_dn(o) a }", lost: "the organization alone"},
 		{name: "an issuer without HTTP", rules: bind + "required\nmode tcp\ntcp-request content reject unless { ssl_c_i_dn /CN=a }", lost: "listener"},
 		{name: "a name with a star", rules: bind + "required\nhttp-request deny unless { ssl_c_s_dn(cn) *.example }", has: `equals: "*.example"`},

@@ -138,7 +138,7 @@ func (c *converter) value(s *section, expression string) (string, error) {
 		}
 	}
 	if first.name == "ssl_c_s_dn" && len(all) == 1 && len(first.args) == 1 && strings.EqualFold(first.args[0], "cn") {
-		return "${certificate.common_name}", nil
+		return "${certificate.first_common_name}", nil
 	}
 	if variable := certificateValue(expression); variable != "" {
 		return variable, nil

@@ -29,7 +29,7 @@ func (o settings) unnamed(s *section, w speech) string {
 	return ""
 }
 
-const otherName = "a pool sends a fixed tls.server_name, or with send_host the Host that its servers get: write a route and a pool for each name"
+const otherName = "a pool can send only a fixed tls.server_name or the request's host: write a route and a pool for each name"
 
 // checkHandshakeName reports the lines by which servers get the name from the client's handshake, since they now get the host.
 func (b *builder) checkHandshakeName(s *section) {

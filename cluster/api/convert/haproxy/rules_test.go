@@ -44,7 +44,7 @@ func TestLessUsualSpellings(t *testing.T) {
 		{name: "a variable that no rule uses", rules: "tcp-request content set-var(sess.a) src"},
 		{name: "two lengths", rules: "http-request deny if { req.hdr_cnt(content-length) gt 1 }", goes: map[string]string{"h/ Content-Length: 0": "rest"}},
 		{name: "fields by a part of their names", rules: "http-request del-header X-Inner- -m beg", lost: "a route can remove headers only by their exact names"},
-		{name: "the name in a certificate", rules: "http-request set-header X-A %{+Q}[ssl_c_s_dn(cn)]", has: `X-A: "${certificate.common_name}"`},
+		{name: "the name in a certificate", rules: "http-request set-header X-A %{+Q}[ssl_c_s_dn(cn)]", has: `X-A: "${certificate.first_common_name}"`},
 		{name: "another part of its subject", rules: "http-request set-header X-A %[ssl_c_s_dn(ou)]", lost: "has no equivalent route variable"},
 		{name: "a capture that cuts values", rules: "capture request header Origin len 8\nhttp-response set-header X-A %[capture.req.hdr(0)]", lost: "has no equivalent route variable"},
 		{name: "a capture of some requests", rules: "http-request capture req.hdr(Origin) len 64 if METH_GET\nhttp-response set-header X-A 1 if { capture.req.hdr(0) -m found }", lost: "all requests"},

@@ -12,7 +12,7 @@ import (
 // This file uses the key when for conditions on the client's connection, which no rule can change.
 
 // connectionFact is the subject of these conditions. atom.name has the variable of Pharos.
-const connectionFact subject = "the client's connection here"
+const connectionFact subject = "the client's connection"
 
 // testConnection reads a condition on the version of HTTP or TLS, or on the client's certificate. It returns nil for others.
 func testConnection(expression string, with comparison) (*formula, error) {
@@ -23,7 +23,7 @@ func testConnection(expression string, with comparison) (*formula, error) {
 	case "ssl_fc_protocol":
 		name = "${tls.version}"
 	case "ssl_c_s_dn(cn)":
-		name = "${certificate.common_name}"
+		name = "${certificate.first_common_name}"
 	case "ssl_c_used":
 		return nil, nil // It is a number, and testCertificate has read its usual forms.
 	}
@@ -81,7 +81,7 @@ func asVariable(a *atom) *atom {
 	if a.name != "cn" {
 		return nil
 	}
-	same := atom{on: connectionFact, name: "${certificate.common_name}"}
+	same := atom{on: connectionFact, name: "${certificate.first_common_name}"}
 	for _, t := range a.texts {
 		same.texts = append(same.texts, plainer(text{how: match, text: "^" + strings.ReplaceAll(regexp.QuoteMeta(t.text), `\*`, ".*") + "$"}))
 	}

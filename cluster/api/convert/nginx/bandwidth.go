@@ -1,6 +1,9 @@
 package nginx
 
 import (
+	"cmp"
+	"strings"
+
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
@@ -9,8 +12,34 @@ import (
 
 const noFixedRate = "a route needs a fixed number of bytes here: set its bandwidth"
 
+const oneBandwidth = "a route has one bandwidth for its files and its servers: write a route for the paths of the files"
+
+// isBuffered reports whether nginx buffers the responses of a location's servers. It limits the rate only then.
+func isBuffered(at *scope) bool {
+	location := at
+	for location.Name() == "if" || location.Name() == "limit_except" {
+		location = location.up
+	}
+	return !strings.EqualFold(at.value("proxy_buffering"), "off") && at.own("grpc_pass") == nil && location.own("grpc_pass") == nil
+}
+
+// checkBandwidths reports a location with files whose limit differs from that of the location behind it.
+func (s *site) checkBandwidths(files, behind *scope) {
+	for _, name := range []string{"limit_rate", "limit_rate_after"} {
+		if cmp.Or(files.value(name), "0") != cmp.Or(behind.value(name), "0") {
+			s.Say(cmp.Or(files.get(name), behind.get(name)), convert.Lost, oneBandwidth)
+		}
+	}
+}
+
 // bandwidth converts limit_rate and limit_rate_after. A value of $limit_rate takes precedence.
 func (s *site) bandwidth(at *scope, p place, r *registry.Route) {
+	if r.Pool != "" && !isBuffered(at) {
+		if d := at.get("limit_rate"); d != nil && p.files != nil && d.Arg(1) != "0" {
+			s.Say(d, convert.Lost, oneBandwidth)
+		}
+		return
+	}
 	rate := s.bytesOf(p, at.get("limit_rate"))
 	if n, ok := size(p.vars.set["limit_rate"]); ok {
 		rate = n

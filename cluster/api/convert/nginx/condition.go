@@ -41,8 +41,8 @@ func (s *site) condition(p place, d *directive.Directive) (taken []place, negate
 	if len(words) == 3 && strings.HasSuffix(words[1], "=") && strings.Contains(words[2], "$") {
 		other, known := p.vars.text(words[2])
 		if !known || hasVariables(other, true) {
-			if taken, f = s.compareText(p, words[0], "=", words[2]); f == uncertain {
-				why = "routes cannot compare these two parts of the request: see the key when for those that they can"
+			if taken, f = s.compareText(p, d, words[0], "=", words[2]); f == uncertain {
+				why = "one of these variables has no exact equivalent: write the condition by hand in routes.when"
 			}
 			return taken, words[1] == "!=", f, why
 		}
@@ -70,7 +70,7 @@ func (s *site) condition(p place, d *directive.Directive) (taken []place, negate
 	case len(words) == 1: // neither empty nor 0
 		taken, f, why = s.compare(p, name, "=", "")
 		if negated = f != uncertain; !negated {
-			taken, f, why = s.compareAnyVariable(p, name, "~", neitherEmptyNorZero)
+			taken, f, why = s.compareAnyVariable(p, d, name, "~", neitherEmptyNorZero)
 		}
 	case len(words) == 3:
 		operator, not := strings.CutPrefix(words[1], "!")
@@ -82,7 +82,7 @@ func (s *site) condition(p place, d *directive.Directive) (taken []place, negate
 			return taken, negated != not, f, why
 		}
 		negated = not
-		taken, f, why = s.compareAnyVariable(p, name, operator, words[2])
+		taken, f, why = s.compareAnyVariable(p, d, name, operator, words[2])
 	default:
 		return nil, false, uncertain, "this is not a valid nginx condition"
 	}

@@ -29,6 +29,9 @@ func (s *site) goOn(from, to *scope, p place, d *directive.Directive) {
 			s.Say(limit, convert.Lost, "in Pharos, this limit also counts requests for the files that nginx serves before it reaches this location: write a route without the limit for their paths")
 		}
 	}
+	if p.files != nil {
+		s.checkBandwidths(from, to)
+	}
 	p.inside, p.broken, p.entire = true, false, false
 	s.byMethods(to, p)
 }

@@ -24,7 +24,7 @@ var ofUpstream = map[string]registry.Variable{
 // variable returns the text for a variable that depends on the response.
 func (r responder) variable(name string) (text string, known bool) {
 	same := string(ofUpstream[name])
-	if field, found := strings.CutPrefix(name, "upstream_http_"); found && isField(headerName(field), "") {
+	if field, found := strings.CutPrefix(name, "upstream_http_"); found && isField(headerName(field), "") && (field != "set_cookie" || r != aServer) { // Only the first cookie would be copied.
 		same = "response." + headerName(field)
 	}
 	switch {

@@ -42,12 +42,12 @@ func (s *site) byShares(p place, m *directive.Directive, name string, each func(
 	text, ok, exact := s.whenText(p, withAddress(m.Arg(1)))
 	switch {
 	case !ok || !hasVariables(text, true) || len(m.Block) > maxTried:
-		s.Say(m, convert.Lost, "routes cannot choose clients by this text: use split, or when with percent")
+		s.Say(m, convert.Lost, "routes cannot choose clients by this text: use routes.split or routes.when.percent")
 		p.lostSet = true
 		each(p)
 		return
 	case exact && withAddress(m.Arg(1)) == m.Arg(1):
-		s.Say(m, convert.Converted, "each share gets its own route, and each client keeps its share")
+		s.Say(m, convert.Converted, "each share gets its own route, and each text gets the same share as with nginx")
 	default:
 		s.Say(m, convert.Converted, "each share gets its own route; a client may get another share than with nginx, since Pharos spells a variable differently")
 	}

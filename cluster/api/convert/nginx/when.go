@@ -3,6 +3,7 @@ package nginx
 import (
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
@@ -16,10 +17,13 @@ var (
 	// afterRouting finds the groups of regexes, which have no value while the route is chosen.
 	afterRouting = convert.Pattern(`\$(?:\{?[1-9]|\{host\.)`)
 	// spelledOtherwise finds the variables of Pharos whose text can differ from that of nginx.
-	spelledOtherwise = convert.Pattern(`\$\{(?:path|port|tls\.cipher|date\.http|certificate\.pem|header\.cookie\})|\?\$\{query\}`)
+	spelledOtherwise = convert.Pattern(`\$\{(?:path|port|tls\.cipher|date\.http|certificate\.pem|node|header\.(?:cookie|x-forwarded-for)\})|\?\$\{query\}`)
+	byName           = convert.Pattern(`\$\{(?:header|cookie|query)\.`) // It finds the parts that a client can send several times.
 	// approximated has the variables of nginx that become a variable with a similar meaning.
 	approximated = []string{"ssl_server_name", "http_host", "proxy_protocol_addr"}
 )
+
+const byNameNote = "the condition sees only the first header, cookie or parameter of a name; unlike in nginx, the names of cookies and parameters are case-sensitive, and those of parameters are decoded"
 
 // maxTried is how many entries a map can have that become such conditions. A request tries them one after the other.
 const maxTried = 200
@@ -30,7 +34,9 @@ func (s *site) whenText(p place, source string) (text string, ok, exact bool) {
 	ok = ok && len(text) <= allowed.WhenText && len(p.when)+2 <= allowed.When && !afterRouting().MatchString(text) && !convert.NeedsResponse(text) &&
 		convert.UnfitText("header_value", "."+text+".") == ""
 	exact = ok && !spelledOtherwise().MatchString(text) && !slices.ContainsFunc(pieces(source), func(one piece) bool {
-		return slices.Contains(approximated, one.variable) || s.hasSpellings(one.variable)
+		given := p.vars.set[one.variable] // A set or a map may have copied such a variable.
+		return slices.Contains(approximated, one.variable) || s.hasSpellings(one.variable) || strings.Contains(given, "${host}") ||
+			strings.Contains(given, "${client.address}") || s.underscores != nil && strings.Contains(given, "${header.")
 	})
 	return text, ok, exact
 }
@@ -45,7 +51,7 @@ func (p place) meeting(w registry.When) (place, fate) {
 }
 
 // compareText is like compare, for a text with any variables. With =, value can have variables too.
-func (s *site) compareText(p place, source, operator, value string) ([]place, fate) {
+func (s *site) compareText(p place, d *directive.Directive, source, operator, value string) ([]place, fate) {
 	text, _, exact := s.whenText(p, source)
 	w := registry.When{Text: text}
 	if operator == "=" {
@@ -64,15 +70,18 @@ func (s *site) compareText(p place, source, operator, value string) ([]place, fa
 	if !exact || !hasVariables(w.Text, true) {
 		return nil, uncertain
 	}
+	if byName().MatchString(w.Text + w.Equals) {
+		s.late[d] = byNameNote
+	}
 	p, f := p.meeting(w)
 	return []place{p}, f
 }
 
 // compareAnyVariable is like compare, and tries compareText where that fails.
-func (s *site) compareAnyVariable(p place, name, operator, value string) ([]place, fate, string) {
+func (s *site) compareAnyVariable(p place, d *directive.Directive, name, operator, value string) ([]place, fate, string) {
 	taken, f, why := s.compare(p, name, operator, value)
 	if f == uncertain {
-		if taken, f := s.compareText(p, "${"+name+"}", operator, value); f != uncertain {
+		if taken, f := s.compareText(p, d, "${"+name+"}", operator, value); f != uncertain {
 			return taken, f, ""
 		}
 	}
@@ -92,7 +101,7 @@ func (s *site) compareEntry(p place, m, entry *directive.Directive) ([]place, fa
 	} else if text, ok, _ := s.whenText(p, m.Arg(1)); ok && operator != "=" && fixed("", operator, value) == every {
 		p, _ = p.meeting(registry.When{Text: text}) // A map tries no regex on an empty text.
 	}
-	if taken, f = s.compareText(p, m.Arg(1), operator, value); f == uncertain {
+	if taken, f = s.compareText(p, entry, m.Arg(1), operator, value); f == uncertain {
 		return nil, f, why
 	}
 	if len(taken[0].when) > before {
