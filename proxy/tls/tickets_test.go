@@ -180,8 +180,8 @@ func TestSessionsAreBoundToTheListenersPolicy(t *testing.T) {
 			client.Certificates = []stdtls.Certificate{byClients}
 			checkResumed(t, "first", client, auth(RequireClientCert, clients), false)
 			d := checkResumed(t, "second", client, auth(RequireClientCert, clients), true)
-			if id, ok := ClientIdentity(d.atServer); !ok || id.Subject != "CN=leaf" {
-				t.Errorf("a resumed session has lost its client: %+v, %v", id, ok)
+			if got := verifiedClient(d); got != "CN=leaf" {
+				t.Errorf("a resumed session has lost its client: %q", got)
 			}
 		})
 	})
