@@ -199,6 +199,9 @@ func matches(mediaType []byte, pattern string) bool {
 	if !wild {
 		return http1.EqualFold(mediaType, pattern)
 	}
+	if strings.Contains(after, "*") { // This is rare, and may allocate.
+		return step.Like(strings.ToLower(string(mediaType)), strings.ToLower(pattern))
+	}
 	n := len(mediaType) - len(after)
 	return n >= len(before) && http1.EqualFold(mediaType[:len(before)], before) && http1.EqualFold(mediaType[n:], after)
 }

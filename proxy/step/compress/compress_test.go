@@ -228,3 +228,11 @@ func BenchmarkPage(b *testing.B) {
 		})
 	}
 }
+
+func TestEachStarInAMediaTypeStandsForAnyText(t *testing.T) {
+	for pattern, want := range map[string]bool{"*/*": true, "*/*+JSON": true, "application/*json*": true, "application/*": true, "*/*xml": false, "text/*l*": false} {
+		if got := matches([]byte("Application/ld+json"), pattern); got != want {
+			t.Errorf("%s matches: %v, want %v", pattern, got, want)
+		}
+	}
+}
