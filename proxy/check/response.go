@@ -74,7 +74,7 @@ func (a *response) readHead(head bool) (begun bool, err error) {
 		}
 		a.at += n
 		if a.head.Status >= 200 {
-			a.body.Reset(a.head.Body, a.head.ContentLength)
+			a.body.ResetFor(&a.head)
 			a.begun = true
 			return true, nil
 		}

@@ -57,6 +57,7 @@ var saids = []said{
 	{200, "Content-Length: 5\r\n", "hello", "hello", true, false},
 	{200, "Content-Length: 0\r\n", "", "", false, false},
 	{200, "Transfer-Encoding: chunked\r\n", "5\r\nhello\r\n0\r\n\r\n", "hello", true, false},
+	{200, "Transfer-Encoding: chunked\r\n", "5  \r\nhello\r\n0  \r\n\r\n", "hello", true, false},
 	{200, "Transfer-Encoding: chunked\r\n", "0\r\n\r\n", "", true, false},
 	{200, "", "hello", "hello", true, true},
 	{204, "", "", "", false, false},

@@ -174,7 +174,7 @@ func (u *serverConn) readHead(b []byte) (n int, fine bool) {
 		return 0, false
 	default:
 		u.reading, u.keep, u.untilEOF = true, res.KeepAlive, res.Body == http1.UntilEOF
-		u.res.Reset(res.Body, res.ContentLength)
+		u.res.ResetFor(res)
 		x.answer.head(res)
 	}
 	return n, true

@@ -11,14 +11,16 @@ type Body struct {
 	trailer []byte // the trailer section received so far
 	fields  []Field
 	done    bool
+	padded  bool // Blanks may follow the size of a chunk.
 }
 
 type chunkState uint8
 
 const (
-	chunkSize   chunkState = iota // in the digits of the chunk's size
-	chunkExt                      // in the chunk extensions, which are ignored
-	chunkSizeLF                   // after the CR of the size line
+	chunkSize    chunkState = iota // in the digits of the chunk's size
+	chunkPadding                   // in the blanks after the size
+	chunkExt                       // in the chunk extensions, which are ignored
+	chunkSizeLF                    // after the CR of the size line
 	chunkData
 	chunkDataCR
 	chunkDataLF
@@ -45,6 +47,13 @@ func (d *Body) Reset(framing Framing, length int64) {
 	case Chunked:
 		d.left = 0
 	}
+}
+
+// ResetFor prepares d for the body of a response. Some servers fill the size of a chunk up with blanks. RFC 9112
+// section 7.1 allows that only before an extension, but HAProxy and nginx accept it.
+func (d *Body) ResetFor(r *Response) {
+	d.Reset(r.Body, r.ContentLength)
+	d.padded = true
 }
 
 // Done reports whether the body has ended. It never returns true for a body
@@ -89,7 +98,7 @@ func (d *Body) nextChunked(b []byte) (data []byte, n int, err *Error) {
 	for n < len(b) {
 		c := b[n]
 		switch d.state {
-		case chunkSize:
+		case chunkSize, chunkPadding:
 			if err := d.sizeByte(c); err != nil {
 				return nil, n, err
 			}
@@ -142,7 +151,7 @@ func (d *Body) nextChunked(b []byte) (data []byte, n int, err *Error) {
 // sizeByte processes one byte of the chunk size (RFC 9112 section 7.1).
 func (d *Body) sizeByte(c byte) *Error {
 	switch {
-	case class[c]&isHex != 0:
+	case class[c]&isHex != 0 && d.state == chunkSize:
 		if d.line++; d.line > maxSizeDigits {
 			return ErrChunk
 		}
@@ -154,6 +163,9 @@ func (d *Body) sizeByte(c byte) *Error {
 		d.line++
 	case c == '\r':
 		d.state = chunkSizeLF
+	case d.padded && (c == ' ' || c == '\t') && d.line < maxSizeLine:
+		d.state = chunkPadding
+		d.line++
 	default:
 		return ErrChunk
 	}
