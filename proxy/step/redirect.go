@@ -52,6 +52,9 @@ func (d *Redirect) appendLocation(dst []byte, r Request) []byte {
 	if !other {
 		dst = append(dst, r.Host()...)
 	}
+	if len(dst) == at && scheme != came {
+		dst = appendVIP(dst, r)
+	}
 	switch {
 	case len(dst) == at && scheme == came:
 		dst = dst[:at-len(scheme)-len("://")] // the client names no host, as in HTTP/1.0, and stays where it is

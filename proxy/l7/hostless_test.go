@@ -1,0 +1,33 @@
+package l7
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/step"
+)
+
+func TestTheVIPStandsForTheMissingHostOfHTTP10(t *testing.T) {
+	for _, tt := range []struct{ addresses, host, location string }{
+		{"TCP4 192.0.2.7 198.51.100.1 999 80", "198.51.100.1", "https://198.51.100.1/a"},
+		{"TCP6 2001:db8::7 2001:db8::1 999 8080", "[2001:db8::1]:8080", "https://[2001:db8::1]/a"},
+	} {
+		request := "PROXY " + tt.addresses + "\r\nGET /a HTTP/1.0\r\n\r\n"
+		r := newRig()
+		r.serve(func(s *site.Site) { s.AcceptProxy = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0")} })
+		r.client().Write(request)
+		r.loop.Run()
+		if got := r.server(t, 0).Read(); !strings.Contains(got, "\r\nHost: "+tt.host+"\r\n") {
+			t.Errorf("the server got %q, want the host %s", got, tt.host)
+		}
+		r.serve(func(s *site.Site) { s.Steps = []step.Step{&step.Redirect{Status: 301, Scheme: "https"}} })
+		c := r.client()
+		c.Write(request)
+		r.loop.Run()
+		if got := c.Read(); !strings.Contains(got, "\r\nLocation: "+tt.location+"\r\n") {
+			t.Errorf("the client got %q, want a redirect to %s", got, tt.location)
+		}
+	}
+}
