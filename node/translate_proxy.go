@@ -142,7 +142,7 @@ func httpTerms(l registry.Listener) site.HTTP {
 	h := site.HTTP{
 		NoHTTP2: !*l.HTTP2, HalfClose: l.HalfClose, Trusted: l.TrustedSources, Forwarded: l.Forwarded, Via: l.Via,
 		AddressField: strings.ToLower(l.ClientAddressHeader),
-		Underscores:  site.Underscores(l.Underscores), WaitForBody: site.Bodies(l.WaitForBody),
+		Underscores:  site.Underscores(l.Underscores), WaitForBody: site.Bodies(l.WaitForBody), AddLength: l.AddContentLength,
 		Limits:  http1.Limits{Fields: l.Limits.HeaderFields, Line: l.Limits.HeaderLine, Head: l.Limits.HeaderSize, UTF8: l.UTF8Targets},
 		MaxBody: l.Limits.Body, Log: *l.AccessLog, Unreachable: l.UnreachableStatus,
 		Header: l.Timeouts.Header, Idle: l.Timeouts.Idle, Exchange: l.Timeouts.Exchange, Tunnel: l.Timeouts.Tunnel,
@@ -150,7 +150,7 @@ func httpTerms(l registry.Listener) site.HTTP {
 	if s := l.HSTS; s != nil {
 		h.HSTS = hsts(*s)
 	}
-	h.Pages = pagesByStatus(l.ErrorPages)
+	h.Pages, h.FailureHeaders = pagesByStatus(l.ErrorPages), failureHeaders(l.FailureHeaders, registry.Route{})
 	return h
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
+	"github.com/pharos-lb/pharos/proxy/site"
 )
 
 func proxyRoute(r registry.Route) proxy.Route {
@@ -14,6 +15,7 @@ func proxyRoute(r registry.Route) proxy.Route {
 		Hosts: r.Hosts, HostRegex: r.HostRegex, Methods: r.Methods, Sources: r.Sources,
 		Headers: conditions(r.Headers), Cookies: conditions(r.Cookies), Query: conditions(r.Query), QueryRegex: r.QueryRegex,
 	}}
+	out.Overrides = site.Overrides{MaxBody: r.MaxBody, AddLength: r.AddContentLength, FailureHeaders: failureHeaders(r.FailureHeaders, r)}
 	switch m := &out.Match; {
 	case r.PathExact != "":
 		m.Path, m.PathKind = r.PathExact, route.Exact

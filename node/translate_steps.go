@@ -178,3 +178,17 @@ func pagesByStatus(pages []registry.ErrorPage) map[int]step.Page {
 	}
 	return all
 }
+
+// failureHeaders translates the fields for errors, whose texts may have the groups of r. It returns nil if there are none.
+func failureHeaders(headers map[string]string, r registry.Route) *step.FailureHeaders {
+	if len(headers) == 0 {
+		return nil
+	}
+	fixed, texts := splitFields(headers, false)
+	out := &step.FailureHeaders{Fixed: step.Edits{Set: fields(fixed)}}
+	if len(texts) > 0 {
+		out.Texts = newTexts(r)
+		out.Texts.ResponseHeaders = texts
+	}
+	return out
+}

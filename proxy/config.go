@@ -184,6 +184,7 @@ type ServerName struct {
 type Route struct {
 	Name  string // unique in its listener
 	Match route.Rule
+	site.Overrides
 	// Limits apply to each client separately. Here, Connections limits the requests in flight, and counts them by Key.
 	Limits  []shed.ClientConfig
 	Steps   []step.Step

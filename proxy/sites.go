@@ -127,7 +127,7 @@ func (d *draft) site(pools map[string]*servedPool, before *site.Site, seed *shed
 	previous := rulesByName(before)
 	s.Rules = slices.Grow(s.Rules, len(d.listener.Routes))
 	for i, r := range d.listener.Routes {
-		rule := site.Rule{Name: r.Name, Match: r.Match, Steps: r.Steps, Split: d.splits[i], RetryOn: r.RetryOn}
+		rule := site.Rule{Name: r.Name, Match: r.Match, Steps: r.Steps, Overrides: r.Overrides, Split: d.splits[i], RetryOn: r.RetryOn}
 		var limiters []*shed.ClientLimiter
 		if was := previous[r.Name]; was != nil {
 			rule.Traffic, limiters = was.Traffic, was.Limits

@@ -76,6 +76,9 @@ func (g *generator) listener(name, vip string, port uint16) Listener {
 		}
 	}
 	withBodies(l.ErrorPages)
+	for name := range l.FailureHeaders {
+		l.FailureHeaders[name] = "5 $$ ${header.Origin}"
+	}
 	for i := range l.ErrorPages {
 		l.ErrorPages[i].Status = []int{400 + i, 500 + i}
 	}

@@ -90,6 +90,9 @@ func (g *generator) mendRoute(r *Route, i int) {
 			l.Zone = fmt.Sprintf("z%d-%.8x", i, sha256.Sum256([]byte(l.Counting())))
 		}
 	}
+	for name := range r.FailureHeaders {
+		r.FailureHeaders[name] = "5 $$ ${route}"
+	}
 	if len(r.LogFields) > 0 {
 		r.LogFields = map[string]string{genName().Draw(g.T, "log field"): "5 $$ ${client.address}"}
 	}
@@ -194,6 +197,7 @@ func (g *generator) mendRoute(r *Route, i int) {
 	}
 	if action > 1 {
 		r.Mirror, r.Rewrite, r.ErrorPages, r.RetryOn, r.ErrorPools, r.Cache, r.FailurePages = nil, nil, nil, nil, nil, nil, nil
+		r.AddContentLength = nil
 	}
 	if action == 2 || action == 3 {
 		r.Compress, r.WAF, r.Bandwidth = nil, nil, nil

@@ -48,6 +48,10 @@ type Route struct {
 	LogFields map[string]string `json:"log_fields" keys:"name" max:"32"`
 
 	Limits []RouteLimit `json:"limits" max:"8"` // limits for each client of the route
+	// MaxBody replaces the listener's limits.body, and may be higher or lower. It is in bytes, and 0 means unlimited.
+	MaxBody *int64 `json:"max_body" range:"0..1099511627776"`
+	// AddContentLength replaces the listener's add_content_length. It works with Pool or Split.
+	AddContentLength *bool `json:"add_content_length"`
 	// Bandwidth limits how fast each response is sent. It works with Pool, Split or Files.
 	Bandwidth *Bandwidth `json:"bandwidth"`
 
@@ -61,6 +65,9 @@ type Route struct {
 	// FailurePages replace the bodies of the errors that the proxy generates when no server of the route answers:
 	// 502, 503 or 504. They take precedence over the listener's error_pages.
 	FailurePages []ErrorPage `json:"failure_pages" max:"3"`
+	// FailureHeaders replace the listener's failure_headers once the route is chosen. So they are missing if the
+	// listener itself refuses a request, as client_limit does.
+	FailureHeaders map[string]string `json:"failure_headers" keys:"response_header" max:"64"`
 	// RetryOn are statuses after which a request is retried once on another server. This applies to idempotent
 	// requests without a body, such as GET, while the pool's retry budget lasts.
 	RetryOn []int `json:"retry_on" range:"400..599" max:"200"`

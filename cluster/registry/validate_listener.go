@@ -45,6 +45,7 @@ func (c *checker) listener(p string, l Listener) {
 	c.serverNames(p, l)
 	c.firstBytes(p, l)
 	c.errorPages(p+".error_pages", l.ErrorPages)
+	texts{checker: c}.fields(p+".failure_headers", l.FailureHeaders, unrouted)
 	c.auth(p+".auth", l.Auth)
 	c.certificateAuth(p, l)
 	c.waf(p+".waf", l.WAF)

@@ -26,7 +26,7 @@ func (c *checker) route(p string, r Route, paths PathNormalization) {
 	}
 	forwards := c.has(p, "pool", &r) || c.has(p, "split", &r)
 	if !forwards {
-		c.useless(p, &r, "pool or split only", "mirror", "rewrite", "error_pages", "failure_pages", "retry_on", "error_pools", "cache")
+		c.useless(p, &r, "pool or split only", "mirror", "rewrite", "error_pages", "failure_pages", "retry_on", "error_pools", "cache", "add_content_length")
 	}
 	if r.Auth != nil || r.Cache != nil || r.WAF != nil {
 		c.auth(p+".auth", r.Auth)

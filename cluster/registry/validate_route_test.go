@@ -23,6 +23,8 @@ func TestRoutesThatAreRefused(t *testing.T) {
 		{`redirect: {host: a.example}, retry_on: [503]`, "listeners[0].routes[0].retry_on: works with pool or split only"},
 		{`pool: app, failure_pages: [{status: [404]}]`, "listeners[0].routes[0].failure_pages[0].status[0]: is 404, must be 502, 503 or 504: for other statuses, use error_pages of the listener"},
 		{`redirect: {host: a.example}, failure_pages: [{status: [503]}]`, "listeners[0].routes[0].failure_pages: works with pool or split only"},
+		{`respond: {status: 200}, add_content_length: false`, "listeners[0].routes[0].add_content_length: works with pool or split only"},
+		{`respond: {status: 200}, failure_headers: {A: "${server}"}`, "listeners[0].routes[0].failure_headers.A: has ${server}, which is known in response_headers and success_headers only, and in log_fields"},
 		{`respond: {status: 200}, bandwidth: {rate: 1}`, "listeners[0].routes[0].bandwidth: works with pool, split or files only"},
 		{`pool: app, when: [{text: client.address}]`, "listeners[0].routes[0].when[0].text: has no variable"},
 		{`pool: app, path_regex: "/(.*)", when: [{text: $1}]`, "listeners[0].routes[0].when[0].text: has ${route} or a group of a regex"},

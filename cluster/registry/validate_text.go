@@ -40,11 +40,12 @@ func hasVariables(format string) bool {
 
 // texts checks all texts of a route that can have variables.
 func (c *checker) texts(p string, r Route) {
-	if !r.Variables && len(r.LogFields) == 0 {
+	if !r.Variables && len(r.LogFields)+len(r.FailureHeaders) == 0 {
 		return
 	}
 	t := texts{checker: c, groups: c.groupsOf(r.PathRegex), hostGroups: c.groupsOf(r.HostRegex)}
 	t.fields(p+".log_fields", r.LogFields, fromServer)
+	t.fields(p+".failure_headers", r.FailureHeaders, early)
 	if !r.Variables {
 		return
 	}

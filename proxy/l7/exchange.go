@@ -84,8 +84,11 @@ func (x *exchange) begin(req *http1.Request) {
 	if x.accounting.logs() {
 		x.accounting.note(req)
 	}
+	if h.FailureHeaders != nil {
+		x.steps.failure = h.FailureHeaders.For(v)
+	}
 	switch {
-	case h.MaxBody > 0 && req.Body == http1.Length && req.ContentLength > h.MaxBody:
+	case x.upload.announcesTooMuch(req) && !x.upload.routeDecides():
 		x.fail(413, requestTooLarge)
 		return
 	case h.Underscores == site.RefuseUnderscores && hasUnderscore(req):
@@ -122,6 +125,13 @@ func (x *exchange) route() {
 	steps := x.site.Unrouted
 	if rule != nil {
 		steps = rule.Steps
+		if rule.FailureHeaders != nil {
+			x.steps.failure = rule.FailureHeaders.For(&x.w.view)
+		}
+	}
+	if x.upload.announcesTooMuch(x.w.view.req) {
+		x.fail(413, requestTooLarge)
+		return
 	}
 	if x.steps.pass(steps) {
 		x.forward()
@@ -147,16 +157,20 @@ func (x *exchange) forward() {
 		p.protocol = req.Upgrade
 		x.request.replayable = false
 	}
-	waits, expects := x.upload.mustWait(req), req.Continue
+	measures := x.request.chunked && p.protocol == nil && x.upload.addsLength()
+	waits, expects := measures || x.upload.mustWait(req), req.Continue
 	req.Continue = expects && !waits // the server must not invite the body again
 	x.request.write(&x.w.view, &p)
 	x.request.key = target.Key(&x.w.view)
 	if x.rule != nil && x.rule.Mirror != nil {
 		startMirror(x)
 	}
-	if waits {
+	switch {
+	case measures:
+		x.upload.measure(target, expects)
+	case waits:
 		x.upload.await(target, expects)
-	} else if x.upload.ungather() {
+	case x.upload.ungather():
 		x.admission.enter(target)
 	}
 }
@@ -206,7 +220,7 @@ func (x *exchange) shed(status int, why reason, retryAfter int) {
 		x.answer.status = status
 	}
 	x.accounting.conclude(why)
-	challenge, id, encode, marks := "", "", x.steps.encoder(), x.steps.marks()
+	challenge, id, encode, marks, fields := "", "", x.steps.encoder(), x.steps.marks(), x.steps.failureFields()
 	if x.steps.effects != nil {
 		challenge, id = x.steps.effects.challenge, x.steps.effects.refusal
 	}
@@ -217,7 +231,7 @@ func (x *exchange) shed(status int, why reason, retryAfter int) {
 	}
 	if x.request.grpc {
 		a := x.w.grpcFailure(x, status, why)
-		a.Fields = append(a.Fields, marks...)
+		a.Fields = appendMissing(append(a.Fields, marks...), fields)
 		x.down.reply(a)
 		return
 	}
@@ -225,8 +239,8 @@ func (x *exchange) shed(status int, why reason, retryAfter int) {
 	if challenge != "" {
 		a.Add("WWW-Authenticate", challenge)
 	}
+	a.Fields = appendMissing(append(a.Fields, marks...), fields)
 	encode(a)
-	a.Fields = append(a.Fields, marks...)
 	x.down.reply(sized(a))
 }
 
@@ -241,10 +255,13 @@ func (x *exchange) reply(a *step.Answer) {
 		return
 	}
 	x.accounting.conclude(nil)
-	encode, marks := x.steps.encoder(), x.steps.marks()
+	a.Fields = append(a.Fields, x.steps.marks()...)
+	if a.Status >= 400 {
+		a.Fields = appendMissing(a.Fields, x.steps.failureFields())
+	}
+	encode := x.steps.encoder()
 	x.release()
 	encode(a)
-	a.Fields = append(a.Fields, marks...)
 	x.down.reply(sized(a))
 }
 
@@ -291,6 +308,7 @@ func (x *exchange) release() {
 	}
 	x.watchdog.disarm()
 	x.upload.dropGathered()
+	x.upload.uncount()
 	x.answer.dropInspection()
 	if !x.isCopy && !x.l.Probe {
 		x.w.inFlight.Add(-1)
@@ -308,7 +326,7 @@ func (x *exchange) release() {
 	}
 	if x.steps.effects != nil {
 		x.w.recycleEffects(x.steps.effects)
-		x.steps.effects = nil
+		x.steps.effects, x.steps.failure = nil, nil
 	}
 }
 

@@ -12,16 +12,17 @@ import (
 // gathering is the beginning of a request's body, which no server has got yet. A step wants to see
 // it first, or the listener waits for bodies. It goes on to the server with the request.
 type gathering struct {
-	x       *exchange
-	h       *held      // the step that waits; nil: the listener does
-	target  *pool.Pool // where the request goes if the listener waits
-	most    int        // gathering ends with the piece that reaches this length
-	wait    func(context.Context, []byte, bool) func(step.Request) step.Result
-	open    bool // more of the body is wanted
-	body    []byte
-	whole   bool
-	trailer []http1.Field
-	counted int64 // the bytes that were added to w.gathered
+	x        *exchange
+	h        *held      // the step that waits; nil: the listener does
+	target   *pool.Pool // where the request goes if the listener waits
+	most     int        // gathering ends with the piece that reaches this length
+	wait     func(context.Context, []byte, bool) func(step.Request) step.Result
+	open     bool // more of the body is wanted
+	body     []byte
+	whole    bool
+	trailer  []http1.Field
+	counted  int64 // the bytes that were added to w.gathered
+	measures bool  // The listener waits for the whole body: see measure.go.
 }
 
 // maxGathered limits the gathered bytes of all bodies together. Flow control does not limit them, since the clients
@@ -61,6 +62,10 @@ func (u *upload) invite() {
 
 // take takes a piece of the body.
 func (g *gathering) take(b []byte, done bool, trailer []http1.Field) {
+	if g.measures {
+		g.takeMeasured(b, done, trailer)
+		return
+	}
 	if g.h == nil && len(g.body)+len(b) > max(cap(g.body), enoughBody) {
 		// This piece ends the wait, so a slow client cannot hold the large buffer. forgetBody returns it.
 		g.body = append(g.x.w.bodies.Take(), g.body...)
@@ -95,7 +100,7 @@ func (u *upload) ungather() bool {
 	if g == nil {
 		return true
 	}
-	body, whole, trailer := g.body, g.whole, g.trailer
+	body, whole, trailer, measures := g.body, g.whole, g.trailer, g.measures
 	u.dropGathered()
 	if !x.request.withBody {
 		return true
@@ -107,6 +112,9 @@ func (u *upload) ungather() bool {
 	r := &x.request
 	r.done, r.late = whole, u.filterTrailer(trailer)
 	r.again = append(r.again[:0], b...)
+	if measures && whole && len(r.late) == 0 {
+		r.announceLength()
+	}
 	if x.mirror != nil {
 		x.mirror.feed(r.again, whole, r.late)
 	}
@@ -179,6 +187,7 @@ func (u *upload) arrived(target *pool.Pool) {
 func (u *upload) forgetBody() {
 	r := &u.x.request
 	used := r.again
+	u.uncount()
 	if r.again = reclaim(used); r.again == nil {
 		u.x.w.bodies.Give(used)
 	}

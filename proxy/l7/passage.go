@@ -147,7 +147,7 @@ func appendRequestHead(dst []byte, v *view, p *passage) []byte {
 	}
 	switch {
 	case p.chunked:
-		dst = append(dst, "Transfer-Encoding: chunked\r\n"...)
+		dst = append(dst, chunkedField...)
 	case req.HasLength():
 		dst = append(dst, "Content-Length: "...)
 		dst = strconv.AppendInt(dst, req.ContentLength, 10)

@@ -11,8 +11,9 @@ import (
 // pipeline leads a request through the steps of its listener and its route, and carries out their results.
 type pipeline struct {
 	x       *exchange
-	effects *effects // nil: no step has asked for anything
-	held    *held    // nil: the request does not wait for a step
+	effects *effects    // nil: no step has asked for anything
+	held    *held       // nil: the request does not wait for a step
+	failure *step.Edits // Its Set has the fields for the proxy's own errors; nil: there are none.
 }
 
 // pass shows the request in view to steps, and reports whether all let it pass at once.
@@ -212,4 +213,14 @@ func (pl *pipeline) marks() []http1.Field {
 	}
 	x.w.marked = append(x.w.marked[:0], pl.effects.mark.Set...)
 	return x.w.marked
+}
+
+// failureFields returns the fields for an error of the proxy's own. They are valid until the worker's next request.
+func (pl *pipeline) failureFields() []http1.Field {
+	if pl.failure == nil {
+		return nil
+	}
+	w := pl.x.w
+	w.failed = append(w.failed[:0], pl.failure.Set...)
+	return w.failed
 }

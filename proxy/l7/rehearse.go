@@ -66,6 +66,7 @@ type Rehearser struct {
 func NewRehearser(node, name string, of *site.Site) *Rehearser {
 	r := &Rehearser{loop: &stillLoop{}, at: new(site.Site)}
 	*r.at = *of
+	r.at.HTTP.WaitForBody, r.at.HTTP.AddLength = "", false // No body will come.
 	r.at.Steps, r.at.Unrouted = r.watched(of.Steps, false), r.watched(of.Unrouted, true)
 	closed := map[*pool.Pool]*pool.Pool{}
 	twin := func(p *pool.Pool) *pool.Pool {
@@ -78,6 +79,7 @@ func NewRehearser(node, name string, of *site.Site) *Rehearser {
 	r.at.Rules = make([]site.Rule, len(of.Rules))
 	for i, rule := range of.Rules {
 		own := site.Rule{Name: rule.Name, Match: rule.Match, Steps: r.watched(rule.Steps, true), Split: rule.Split}
+		own.MaxBody, own.FailureHeaders = rule.MaxBody, rule.FailureHeaders
 		for _, p := range rule.Targets {
 			own.Targets = append(own.Targets, twin(p))
 		}

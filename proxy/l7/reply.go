@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
@@ -115,6 +116,16 @@ func addProxyStatus(a *step.Answer, why reason) {
 	if why != nil && why.Kind != "" {
 		a.Add("Proxy-Status", "pharos; error=", why.Kind, "; details=\"", why.Word, "\"")
 	}
+}
+
+// appendMissing appends those of more that have a value, and whose names fields lacks.
+func appendMissing(fields, more []http1.Field) []http1.Field {
+	for _, f := range more {
+		if len(f.Value) > 0 && !slices.ContainsFunc(fields, func(have http1.Field) bool { return http1.EqualNames(have.Name, f.Name) }) {
+			fields = append(fields, f)
+		}
+	}
+	return fields
 }
 
 // sized finishes an answer, and adds the length of its body (RFC 9110 section 8.6).

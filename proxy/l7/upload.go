@@ -8,6 +8,28 @@ type upload struct {
 	x         *exchange
 	gathering *gathering // the part of the body that no server has got yet; nil: there is none
 	spare     *gathering // is reused for each body that the listener waits for; nil: there was none yet
+	measured  int64      // These bytes were added to w.measured.
+}
+
+// exceeds reports whether a body of this length is too long for the route, or for the listener until there is a route.
+func (u *upload) exceeds(length int64) bool {
+	x := u.x
+	most := x.site.HTTP.MaxBody
+	if x.rule != nil && x.rule.MaxBody != nil {
+		most = *x.rule.MaxBody
+	}
+	return most > 0 && length > most && !x.isCopy // A copy has no route, and its original was checked.
+}
+
+func (u *upload) announcesTooMuch(req *http1.Request) bool {
+	return req.Body == http1.Length && u.exceeds(req.ContentLength)
+}
+
+// routeDecides reports whether the request in view has a route that may accept a longer body than the listener, or that has
+// fields for the refusal. Other requests are refused before they count for any limit.
+func (u *upload) routeDecides() bool {
+	rule, _ := u.x.site.Find(&u.x.w.view)
+	return rule != nil && (rule.MaxBody != nil || rule.FailureHeaders != nil)
 }
 
 // ready reports whether a piece of the request's body can be written now. If not, down.more is called when it can.
@@ -25,7 +47,7 @@ func (u *upload) write(b []byte, done bool, trailer []http1.Field) {
 	x := u.x
 	r := &x.request
 	r.bytes += int64(len(b))
-	if most := x.site.HTTP.MaxBody; most > 0 && r.bytes > most {
+	if u.exceeds(r.bytes) {
 		x.fail(413, requestTooLarge)
 		return
 	}

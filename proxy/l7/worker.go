@@ -50,6 +50,7 @@ type shared struct {
 	reads    chan struct{} // bounds how many files are read at a time, since each takes a thread
 	open     atomic.Int64  // client connections
 	gathered atomic.Int64  // bytes of requests that steps look at before a server gets them
+	measured atomic.Int64  // bytes of memory for bodies that are held to learn their length
 	inFlight atomic.Int64  // requests and tunnels being served
 	surplus  surplusRoom
 	// generation counts the drains begun, to tell requests from before one.
@@ -93,6 +94,7 @@ type worker struct {
 	answer         step.Answer
 	fields         []http1.Field // the header fields of the response
 	marked         []http1.Field // the fields that steps add to the proxy's own response
+	failed         []http1.Field // the fields that a listener or a route adds to the proxy's own error
 	viaText        []byte
 	cookieText     []byte
 	sticky         sticky.Scratch

@@ -98,6 +98,8 @@ type HTTP struct {
 	HalfClose bool
 	// WaitForBody says which requests go to a server only when their body has come; empty: none.
 	WaitForBody Bodies
+	// AddLength waits for the whole of a body that has no length, so that the server gets Content-Length.
+	AddLength bool
 	// Trusted lists the sources whose forwarding header fields are trusted.
 	Trusted []netip.Prefix
 	// AddressField is the field, in lower case, whose last address is the client of a trusted source. It may be empty.
@@ -119,6 +121,8 @@ type HTTP struct {
 	HSTS []byte
 	// Pages replace the bodies of the proxy's own answers, by status.
 	Pages map[int]step.Page
+	// FailureHeaders are added to the proxy's own errors; nil: there are none.
+	FailureHeaders *step.FailureHeaders
 
 	Log bool // write to the access log
 	// LogFormat is how the lines are written; nil: JSON with the usual fields. It needs Noted, which are parts of
@@ -166,6 +170,7 @@ type Rule struct {
 	// Traffic measures the requests. Routes of one name keep it when the configuration changes.
 	Traffic *meter.Meter
 	Steps   []step.Step
+	Overrides
 
 	Limits  []*shed.ClientLimiter // Some of the Steps check these limiters.
 	RetryOn []int                 // the statuses of servers for which another server is asked
@@ -176,6 +181,13 @@ type Rule struct {
 	Split   *route.Split // nil: at most one target
 	Spares  []Spare      // the first one that is called for takes the place of Targets
 	Mirror  *Mirror
+}
+
+// Overrides are the settings of a route that replace those in [HTTP]. Where one is nil, the listener's applies.
+type Overrides struct {
+	MaxBody        *int64
+	AddLength      *bool
+	FailureHeaders *step.FailureHeaders
 }
 
 // Spare is a pool that gets the requests of a rule while fewer than Least servers of Needed work.

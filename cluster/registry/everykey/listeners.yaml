@@ -33,6 +33,8 @@ listeners:
     half_close: true
     unreachable_status: 503
     wait_for_body: always
+    add_content_length: true
+    failure_headers: {Access-Control-Allow-Origin: "https://www.example.com"}
     greedy_clients: serve
     utf8_targets: true
     path_normalization: merge_slashes

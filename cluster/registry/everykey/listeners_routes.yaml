@@ -55,6 +55,9 @@
         rewrite: {path: /, reverse: true, title_case: true}
         log_fields: {user: "${header.X-User}", tls: "${tls.version}"}
         retry_on: [502, 503]
+        max_body: 104857600
+        add_content_length: false
+        failure_headers: {X-Route: "${route}"}
         failure_pages:
           - {status: [502, 503], content_type: text/html, body: <h1>The shop is back soon</h1>, new_status: 503, headers: {Retry-After: "120"}}
         error_pools: [{status: [404], pool: shadow, path: /index.html}]

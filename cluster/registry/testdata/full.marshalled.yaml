@@ -207,6 +207,7 @@ listeners:
     limits: {header_fields: 50, header_line: 4096, header_size: 8192, body: 1048576}
     half_close: true
     wait_for_body: always
+    add_content_length: true
     greedy_clients: serve
     utf8_targets: true
     accept_proxy: ["10.0.0.0/8"]
@@ -238,6 +239,7 @@ listeners:
         body: |
           <h1>Sorry</h1>
           <p>We are back soon.</p>
+    failure_headers: {Access-Control-Allow-Origin: "https://www.example.com"}
     unreachable_status: 503
     path_normalization: merge_slashes
     route_order: listed
@@ -480,6 +482,8 @@ listeners:
           - {key: token, without_key: unlimited, rate: 10, burst: 20, status: [401, 403], ban: 10m, refusal_status: 503}
           - {key: header, name: X-User, requests: 5, ipv6_prefix: 56}
           - {zone: pages, key: all, per: [host, path], rate: 500}
+        max_body: 104857600
+        add_content_length: false
         error_pages:
           - {status: [500], content_type: text/html, body: "<h1>Sorry</h1>"}
         failure_pages:
@@ -488,6 +492,7 @@ listeners:
             body: "<h1>The shop is back soon</h1>"
             new_status: 503
             headers: {Retry-After: "120"}
+        failure_headers: {X-Route: "${route}"}
         retry_on: [502, 503]
         error_pools:
           - {status: [404], pool: shadow, path: /index.html}

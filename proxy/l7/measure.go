@@ -1,0 +1,70 @@
+package l7
+
+import (
+	"strconv"
+
+	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/pool"
+)
+
+// This file holds back a request whose body has no length, so that its server gets Content-Length. Beyond the limits,
+// the server gets chunks after all: most servers accept these, so that is better than a refusal.
+
+const (
+	// longestMeasured limits one body.
+	longestMeasured = 16 << 20
+	// maxMeasured limits the memory of all bodies together. It is separate from maxGathered, since slow uploads must not
+	// make the firewall see less of other requests.
+	maxMeasured = 128 << 20
+)
+
+// chunkedField is the last field in the head of a request without a length, unless that asks for an upgrade.
+const chunkedField = "Transfer-Encoding: chunked\r\n"
+
+// addsLength reports whether the route or the listener wants a length for this request.
+func (u *upload) addsLength() bool {
+	x := u.x
+	wanted := x.site.HTTP.AddLength
+	if x.rule != nil && x.rule.AddLength != nil {
+		wanted = *x.rule.AddLength
+	}
+	return wanted && !x.request.grpc
+}
+
+// measure is like await, but waits for the whole body. It goes on from the part that a step has seen.
+func (u *upload) measure(target *pool.Pool, expects bool) {
+	seen := u.gathering
+	u.dropGathered()
+	u.await(target, expects)
+	u.gathering.measures = true
+	if seen != nil {
+		u.gathering.take(seen.body, seen.whole, seen.trailer)
+	}
+}
+
+// takeMeasured takes a piece of such a body.
+func (g *gathering) takeMeasured(b []byte, done bool, trailer []http1.Field) {
+	u := &g.x.upload
+	g.body, g.whole, g.trailer = append(g.body, b...), done, cloneFields(g.trailer, trailer)
+	all := g.x.w.measured.Add(int64(cap(g.body)) - u.measured)
+	u.measured = int64(cap(g.body))
+	if done || len(g.body) > longestMeasured || len(g.body) > enoughBody && all > maxMeasured {
+		g.finish()
+	}
+}
+
+// uncount lets other requests use the memory of a measured body. The body counts until the response begins, since the
+// request keeps it in a queue and for another server.
+func (u *upload) uncount() {
+	if u.measured != 0 {
+		u.x.w.measured.Add(-u.measured)
+		u.measured = 0
+	}
+}
+
+// announceLength replaces chunkedField in the head by the length of again, which has the whole body.
+func (r *request) announceLength() {
+	r.head = append(r.head[:len(r.head)-len(chunkedField+"\r\n")], "Content-Length: "...)
+	r.head = append(strconv.AppendInt(r.head, int64(len(r.again)), 10), "\r\n\r\n"...)
+	r.chunked, r.withBody = false, len(r.again) > 0
+}
