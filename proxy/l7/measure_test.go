@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/pharos-lb/pharos/lab/bubble"
+	"github.com/pharos-lb/pharos/proxy/l7/engine/inmem"
 	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/step"
 )
@@ -104,5 +105,22 @@ func TestARehearsalDoesNotWaitForABody(t *testing.T) {
 		if got := NewRehearser("n1", "web", r.l.Site()).Play([]byte(head+"\r\n"), from, from.Addr()); got.Pool != r.pool.Name() {
 			t.Errorf("%q does not reach the pool: %+v", head, got)
 		}
+	}
+}
+
+func TestNoRequestWaitsBehindABodyThatTheServerHasNotRead(t *testing.T) {
+	r := addingLength(newRig())
+	r.loop.Accept = func(_ netip.AddrPort, p *inmem.Peer) error {
+		p.Limit(1000)
+		r.servers = append(r.servers, p)
+		return nil
+	}
+	c := r.client()
+	c.Write(unsized + "\r\n" + chunkOf(200_000) + lastChunk + get)
+	r.loop.Run()
+	r.server(t, 0).Write(reply)
+	r.loop.Run()
+	if got := r.server(t, 1).Read(); !strings.HasPrefix(got, "GET ") || !r.server(t, 0).Reset {
+		t.Errorf("the second connection got %q, and the first one was reset: %v", got, r.server(t, 0).Reset)
 	}
 }

@@ -291,6 +291,9 @@ func (u *serverConn) expired() {
 func (u *serverConn) finish(keep, whole bool) {
 	last := !keep
 	keep = keep && u.terms == u.x.admission.pool.TermsOf(u.server)
+	if r := &u.x.request; r.withBody && r.protocol == nil && u.conn.Pending() > maxAgain {
+		whole = false // A held body is sent in one piece. The next request must not wait behind the rest of it.
+	}
 	u.x = nil
 	switch {
 	case !whole:
