@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -60,12 +61,21 @@ func requestsInLine(line string) (all []compare.Request) {
 	parts, header := strings.Split(line, " | "), http.Header{}
 	for _, field := range parts[1:] {
 		name, value, _ := strings.Cut(field, ":")
+		if n, err := strconv.Atoi(strings.TrimSuffix(strings.TrimSpace(value), " letters")); err == nil && strings.HasSuffix(value, " letters") {
+			value = strings.Repeat("x", n)
+		}
 		header.Add(name, strings.TrimSpace(value))
 	}
-	host := cmp.Or(header.Get("Host"), "a.example")
-	header.Del("Host")
+	r := compare.Request{Method: "GET", Host: cmp.Or(header.Get("Host"), "a.example"), Header: header}
+	if body := header.Get("Body") + header.Get("Chunk"); body != "" {
+		r.Method, r.Body, r.Chunked = "POST", []byte(body), header.Get("Chunk") != ""
+	}
+	for _, name := range []string{"Host", "Body", "Chunk"} {
+		header.Del(name)
+	}
 	for target := range strings.FieldsSeq(parts[0]) {
-		all = append(all, compare.Request{Method: "GET", Host: host, Target: target, Header: header})
+		r.Target = target
+		all = append(all, r)
 	}
 	return all
 }
@@ -162,7 +172,7 @@ func (old oldBalancer) compare(t *testing.T, s *sandbox.Sandbox, rules []singleR
 	if err := errors.Join(os.MkdirAll(folder+"/www/a", 0o755), os.Chmod(filepath.Dir(folder), 0o755)); err != nil { // nginx reads files as nobody.
 		t.Fatal(err)
 	}
-	for name, text := range map[string]string{"index.html": "home", "e.html": "notice", "a/x.html": "secret", "a/index.html": "section"} {
+	for name, text := range map[string]string{"index.html": "home", "e.html": "notice", "a/x.html": "secret", "a/index.html": "section", "a.js": strings.Repeat("run();", 500)} {
 		write(t, folder+"/www/"+name, text)
 		if err := os.Chtimes(folder+"/www/"+name, time.Time{}, time.Unix(1e9, 0)); err != nil { // A new file has a weak ETag in Pharos.
 			t.Fatal(err)

@@ -34,6 +34,8 @@ type Request struct {
 	Target string // path and query, as they are sent
 	Header http.Header
 	Body   []byte
+	// Chunked sends a body without Content-Length, unless it is empty.
+	Chunked bool
 
 	Origin string // It tells people where the request comes from, such as "access.log:12".
 	Pool   string // The old load balancer's log names this pool. It is empty if the log names none.
@@ -121,6 +123,10 @@ func (r Request) append(dst []byte) []byte {
 	}
 	if r.Header.Get("Upgrade") != "" {
 		field("Connection", "Upgrade")
+	}
+	if r.Chunked && len(r.Body) > 0 {
+		field("Transfer-Encoding", "chunked")
+		return fmt.Appendf(dst, "\r\n%x\r\n%s\r\n0\r\n\r\n", len(r.Body), r.Body)
 	}
 	if len(r.Body) > 0 || r.Method == http.MethodPost || r.Method == http.MethodPut || r.Method == http.MethodPatch {
 		field("Content-Length", fmt.Sprint(len(r.Body)))

@@ -138,8 +138,15 @@ const Header = "X-Server"
 var unsaid = regexp.MustCompile(`^(?:X-Forwarded-.*|Forwarded|X-Real-Ip|Via|Connection|Accept-Encoding|X-Request-Id|Content-Length|Te)$`)
 
 // introduce answers with the server's address, and with the request as it has arrived. The parameters answer-status
-// and answer-field, such as answer-field=Location:/a, give the response a status and header fields.
+// and answer-field, such as answer-field=Location:/a, give the response a status and header fields. With
+// answer-nothing, the server closes the connection.
 func introduce(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Query().Has("answer-nothing") {
+		panic(http.ErrAbortHandler)
+	}
+	if r.ContentLength < 0 {
+		w.Header().Set("X-Chunked-Request", "yes")
+	}
 	at, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
 	w.Header().Set(Header, at.String())
 	w.Header().Set("Content-Type", "text/plain")

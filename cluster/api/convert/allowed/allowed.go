@@ -71,6 +71,7 @@ var (
 	InlineBody        = registry.MaxOf[registry.InlineFile]("Body")
 	Endings           = registry.MaxOf[registry.Files]("Endings")
 	EditedHeaders     = registry.MaxOf[registry.HeaderEdit]("Set", "Add", "Remove")
+	FailureHeaders    = registry.MaxOf[registry.Route]("FailureHeaders")
 	ResponseRules     = registry.MaxOf[registry.Rewrite]("ResponseRules")
 	FieldReplacements = registry.MaxOf[registry.ResponseRule]("Replace")
 	BodyReplacements  = registry.MaxOf[registry.BodyEdit]("Replace")

@@ -25,7 +25,7 @@ func TestBans(t *testing.T) {
 		{name: "the only backend raises it", rules: start + refuses + "default_backend c\n" + behind, has: ", rate: 3, burst: 30, ban: 10m}]"},
 		{name: "two frontends share the table", rules: start + refuses + raises + "frontend two\nbind :81\ndefault_backend a\n" + strings.Replace(start[len(table):], "src\n", "src table web\n", 1) + refuses + raises, has: banned},
 		{name: "nothing reads the counter", rules: start + raises, has: limited},
-		{name: "nothing reads what an action raises", rules: start + "http-request sc-inc-gpc0(0) if fast", has: "pool: rest\n    underscores: keep\n    unreachable_status"},
+		{name: "nothing reads what an action raises", rules: start + "http-request sc-inc-gpc0(0) if fast", has: "pool: rest\n    underscores: keep\n    limits: {header_line: 16384}\n    unreachable_status"},
 
 		{name: "one of several backends raises it", rules: start + refuses + "use_backend c if { path /c }\n" + behind, has: "ban: 10m", lost: "applies only to the requests that its limit covers"},
 		{name: "another frontend only reads it", rules: start + refuses + raises + "frontend two\nbind :81\ndefault_backend a\n" + refuses, has: banned, lost: "applies only to the requests that its limit covers"},

@@ -435,6 +435,7 @@ func (c *converter) routes(s *section, l *convert.Listener, at bind) {
 	if len(l.Routes) == 0 {
 		return
 	}
+	l.ShareFailureHeaders()
 	last := len(l.Routes) - 1
 	rest := l.Routes[last]
 	only := registry.Route{Name: rest.Name, Pool: rest.Pool}

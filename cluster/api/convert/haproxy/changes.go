@@ -139,6 +139,9 @@ func (h *header) texts() []string {
 func (c *changes) apply(r *registry.Route, path string) {
 	r.Limits, r.Auth = c.limits, c.auth
 	c.askForCertificate(r)
+	if r.Pool != "" || r.Auth != nil || len(r.Limits) > 0 {
+		c.failureHeaders(r)
+	}
 	if r.Pool == "" {
 		c.ownHeaders(r)
 		return

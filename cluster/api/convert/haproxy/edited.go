@@ -242,6 +242,25 @@ func inStages(rules []*rule, pool bool) []*rule {
 	return out
 }
 
+// failureHeaders gives the errors of a route the header fields of http-after-response. It leaves out a field that depends on
+// the response, since the errors have different statuses.
+func (c *changes) failureHeaders(r *registry.Route) {
+	var h header
+	for _, e := range c.responses {
+		if e.line == nil || e.line.Name() != "http-after-response" {
+			continue
+		}
+		if !e.plain() || h.edit(e.how, e.name, e.value) != nil {
+			h.forget(strings.ToLower(e.name))
+		}
+	}
+	for _, edits := range []map[string][2]string{h.set, h.add} {
+		for _, key := range slices.Sorted(maps.Keys(edits)) {
+			convert.AddFailureHeader(r, edits[key][0], edits[key][1])
+		}
+	}
+}
+
 // ownHeaders gives a route that answers by itself the header fields of http-after-response.
 func (c *changes) ownHeaders(r *registry.Route) {
 	var to *map[string]string

@@ -234,7 +234,7 @@ func withoutExtras(r registry.Route) registry.Route {
 	if w := r.Rewrite; w != nil && w.Path == "" && w.Host == "" {
 		r.Rewrite, r.Variables = nil, false
 	}
-	r.Compress, r.RetryOn = nil, nil
+	r.Compress, r.RetryOn, r.FailureHeaders = nil, nil, nil
 	return r
 }
 

@@ -195,5 +195,6 @@ func (c *converter) headerLimits(s *section, l *convert.Listener) {
 	}
 	l.Limits.HeaderFields = tuned("tune.http.maxhdr", 101, allowed.HeaderFields.High)
 	l.Limits.HeaderSize = tuned("tune.bufsize", allowed.HeaderSize.Default, allowed.HeaderSize.High)
-	l.Limits.HeaderLine = min(l.Limits.HeaderSize, allowed.HeaderLine.High)
+	// HAProxy limits only the whole head. A ticket of Kerberos or many cookies can exceed the usual limit for one line.
+	l.Limits.HeaderLine = min(max(l.Limits.HeaderSize, allowed.HeaderSize.Default), allowed.HeaderLine.High)
 }

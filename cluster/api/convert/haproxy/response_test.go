@@ -32,7 +32,7 @@ func TestRulesForResponsesDoNotSeeTheRequest(t *testing.T) {
 				document, draft := checkConversion(t, "listen web\nmode http\nbind :80\nserver s 192.0.2.1:80\nacl api path_beg /api/\nuse_backend a if api\n"+
 					"http-request set-var(txn.path) path\nhttp-request set-var(req.path) path\n"+kind+" set-header X-Marked 1 "+tt.condition+"\nbackend a\nmode http\nserver s 192.0.2.2:80\n", "", "")
 				l, got := draft.Listeners[0], some
-				if marked := strings.Count(document, "X-Marked:"); marked == 0 {
+				if marked := strings.Count(document, "set: {X-Marked:"); marked == 0 {
 					got = nobody
 				} else if marked == len(l.Routes) && l.Pool == "" {
 					got = all

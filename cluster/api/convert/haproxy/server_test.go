@@ -42,7 +42,7 @@ func TestServersAndBindsMeanWhatTheyMeanToHAProxy(t *testing.T) {
 		{name: "an address twice, with a default weight", rules: own + "default-server weight 10\nserver s 192.0.2.8:80\nserver t 192.0.2.8:80\nserver u 192.0.2.9:80", has: `"192.0.2.9:80", weight: 10}`},
 		{name: "a backup that is a primary too", rules: own + "server s 192.0.2.8:80 backup\nserver t 192.0.2.8:80", has: `"192.0.2.8:80", weight: 1}`},
 		{name: "a chosen server can be down", rules: own + "use-server s if { path /s }\nserver s 192.0.2.8:80 check\nserver t 192.0.2.9:80 maxconn 5", lost: "HAProxy sends them to the other servers"},
-		{name: "loopback before all addresses", rules: "listen both\nbind 127.0.0.1:81\nbind :81\nserver s 192.0.2.8:80", has: "port: 81\n    protocol: http\n    pool: both\n    underscores: keep\n    unreachable_status: 503\npools"},
+		{name: "loopback before all addresses", rules: "listen both\nbind 127.0.0.1:81\nbind :81\nserver s 192.0.2.8:80", has: "port: 81\n    protocol: http\n    pool: both\n    underscores: keep\n    limits: {header_line: 16384}\n    unreachable_status: 503\npools"},
 		{name: "one interface", rules: "bind :81 interface eth1", lost: "restricted to the interface eth1"},
 		{name: "the version of a bind", rules: "bind :443 ssl crt a.pem ssl-min-ver TLSv1.2\nglobal\nssl-default-bind-options ssl-min-ver TLSv1.3", has: "tls: {certificates: [a]}"},
 		{name: "an old version", rules: "bind :443 ssl crt a.pem ssl-min-ver TLSv1.0", note: "clients must use TLS 1.2 or later"},

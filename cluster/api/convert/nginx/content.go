@@ -235,7 +235,7 @@ func (s *site) compress(at *scope, r *registry.Route) {
 	}
 	if d := cmp.Or(at.get("gzip_types"), at.get("brotli_types")); d != nil {
 		s.Say(d, convert.Converted, "")
-		c.Types = mediaTypes(d)
+		c.Types = withTypesOfFiles(mediaTypes(d))
 	}
 	if d := at.get("gzip_min_length"); d != nil {
 		if n, ok := size(d.Arg(1)); ok && n > 0 {

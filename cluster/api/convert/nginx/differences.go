@@ -58,8 +58,7 @@ var whereProxied = []difference{
 	{"proxy_ignore_client_abort", withAny("on"), convert.Lost, "Pharos cancels a request when its client disconnects: the listener's half_close lets requests of HTTP/1.1 clients finish"},
 	{"proxy_force_ranges", withAny("on"), convert.Converted, "clients may get the whole response if the server does not support ranges"},
 	{"proxy_http_version", withAny("1.0"), convert.Converted, "servers get HTTP/1.1 requests"},
-	{"proxy_request_buffering", withAny("on"), convert.Converted, "Pharos streams request bodies, so servers get a chunked body without Content-Length"},
-	{"server_tokens", withNone("on", "build"), convert.Converted, "clients get the Server header of the backend servers: use rewrite.response_headers to remove it"},
+	{"proxy_request_buffering", withAny("on"), convert.Converted, "Pharos waits for the whole body only if that has no length and at most 16 MiB: see add_content_length"},
 }
 
 // whereRetried applies where a request or a connection may go to a second server.

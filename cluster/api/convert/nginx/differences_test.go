@@ -117,3 +117,15 @@ func TestTheOutcomeDependsOnTheValueAndThePlace(t *testing.T) {
 		})
 	}
 }
+
+func TestFieldsThatTheComparisonsWithNginxIgnore(t *testing.T) {
+	const pass = " location / { proxy_pass http://192.0.2.9; }"
+	checkConversions(t, []conversion{
+		{name: "versions are hidden", server: "server_tokens off;" + pass, want: []string{"remove: [Server]"}},
+		{name: "the server's name is passed", server: "server_tokens off; proxy_pass_header Server;" + pass, never: "remove:"},
+		{name: "a host without its port", server: "listen 8080; proxy_set_header X-Forwarded-Host $host;" + pass, want: []string{`X-Forwarded-Host: "${host}"`}},
+		// nginx then sends a length only if the whole body happens to be there.
+		{name: "streamed uploads", server: "proxy_request_buffering off; proxy_http_version 1.1;" + pass, never: "add_content_length"},
+		{name: "a host at the usual port", server: "proxy_set_header X-Forwarded-Host $host;" + pass, never: "X-Forwarded-Host:"},
+	})
+}

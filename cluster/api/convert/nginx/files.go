@@ -162,6 +162,7 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	}
 	r.Files = f
 	s.fileHeaders(at, p, f)
+	s.responseHeaders(at, p, 404, func(name, value string) { convert.AddFailureHeader(&r, name, value) })
 	if f.Fallback != "" && d == root {
 		// nginx looks for the location of the fallback, whose fields count.
 		if l := s.server.find(f.Fallback); l.Directive != at.Directive && len(l.All(fieldNames...)) > 0 {

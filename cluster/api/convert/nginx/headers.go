@@ -57,7 +57,8 @@ func (s *site) setHeader(p place, r *registry.Route, d *directive.Directive, low
 	}
 	// Pharos passes these two on from a trusted source, while nginx overwrites them.
 	replaceable := s.mayTrust && (lower == "x-forwarded-host" || lower == "x-forwarded-proto")
-	if slices.Contains(always[lower], value) && !replaceable && !p.vars.namesProxy(value[1:]) {
+	dropsPort := value == "$host" && p.vars.port != 80 && p.vars.port != 443
+	if slices.Contains(always[lower], value) && !replaceable && !dropsPort && !p.vars.namesProxy(value[1:]) {
 		s.Say(d, convert.NotNeeded, "Pharos always sends this header")
 		return
 	}

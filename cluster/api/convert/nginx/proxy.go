@@ -93,6 +93,8 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 	}
 	s.requestHeaders(at, p, &r, d)
 	s.serversHeaders(at, p, r.Rewrite)
+	copyToFailures(&r)
+	s.addLength(at, d, &r)
 	passes := at.list("proxy_pass_header")
 	for _, h := range at.list("proxy_hide_header") {
 		s.Say(h, convert.Converted, "")
@@ -103,6 +105,7 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 			r.Rewrite.ResponseHeaders.Remove = append(r.Rewrite.ResponseHeaders.Remove, name)
 		}
 	}
+	s.hideServer(at, d, &r.Rewrite.ResponseHeaders)
 	s.differences(at, whereProxied)
 	s.requestBody(at)
 	s.serversCharset(at, r.Rewrite)

@@ -250,7 +250,7 @@ func (s *site) sharedHSTS() {
 		if !found {
 			return
 		}
-		values, places = append(values, value), append(places, fields)
+		values, places = append(values, value), append(places, fields, r.FailureHeaders)
 	}
 	var hsts *registry.HSTS
 	for _, value := range values {
@@ -311,6 +311,9 @@ func tidy(r *registry.Route) {
 		if reflect.ValueOf(*w).IsZero() {
 			r.Rewrite = nil
 		}
+	}
+	if len(r.FailureHeaders) == 0 {
+		r.FailureHeaders = nil
 	}
 	if r.Redirect != nil && len(r.Redirect.Headers) == 0 {
 		r.Redirect.Headers = nil

@@ -11,7 +11,6 @@ const (
 	lineFeedNote = "in this server block's regexes, . matches a line feed (%0A) in the path, and $ does not match before a line feed"
 	accelNote    = "Pharos forwards X-Accel- response headers to clients, while nginx removes them: use rewrite.response_headers to remove them"
 	hiddenNote   = "file names that begin with a dot, other than .well-known, get 404 in this server block unless files.hidden is set"
-	alwaysNote   = "in this server block, add_header does not apply to responses that Pharos generates, such as 502 or 429"
 )
 
 const sentNote = "$request_uri is compared after its path is normalised, and an empty query counts as none, unless the route has a raw condition"

@@ -113,7 +113,6 @@ func TestWhatTheComparisonWithNginxCannotShow(t *testing.T) {
 		{"the present time", "location / { add_header Last-Modified $date_gmt;" + pass + "}", `Last-Modified: "${date.http}"`},
 		{"the path as it was sent", "if ($request_uri = /a) { return 410; }", sentNote},
 		{"files with a dot", "root /srv;", hiddenNote},
-		{"a field for all responses", "location / { add_header A b always;" + pass + "}", alwaysNote},
 		{"an alias without a slash", "location /a { alias /srv/b; }", "/ax and the like get 404"},
 		{"an index file by its name", "root /srv; location / { try_files $uri $uri/index.html =404; }", "a request for a directory without a trailing slash is redirected to the path with the slash"},
 		{"a group that has no slashes", "if ($request_uri ~ ^/(a|b)/.*) { return 403; }", "path_normalization: merge_slashes"},

@@ -104,11 +104,6 @@ func (s *site) serversHeaders(at *scope, p place, w *registry.Rewrite) {
 	always := map[string]string{} // by the names in lower case
 	p.vars.response = aServer
 	s.moreOfServers(at, p, &w.ResponseHeaders)
-	for _, d := range at.list("add_header") {
-		if d.Arg(3) == "always" && !strings.EqualFold(d.Arg(1), hstsField) {
-			s.remark(d, alwaysNote)
-		}
-	}
 	s.addedHeaders(at, p, 500, func(name, value string) {
 		set(&w.ResponseHeaders.Add, name, value)
 		always[strings.ToLower(name)] = value
@@ -129,6 +124,30 @@ func (s *site) serversHeaders(at *scope, p place, w *registry.Rewrite) {
 			set(fields, name, strings.Join(parts, ", "))
 		}
 	})
+}
+
+// copyToFailures gives a route's own errors the fields that the errors of its servers get.
+func copyToFailures(r *registry.Route) {
+	for _, fields := range []map[string]string{r.Rewrite.ResponseHeaders.Set, r.Rewrite.ResponseHeaders.Add} {
+		for _, name := range slices.Sorted(maps.Keys(fields)) {
+			convert.AddFailureHeader(r, name, fields[name])
+		}
+	}
+}
+
+// hideServer removes the servers' Server field if server_tokens shows that the operator hides versions. nginx always
+// replaces that field, unless it is told to pass it.
+func (s *site) hideServer(at *scope, pass *directive.Directive, e *registry.HeaderEdit) {
+	d := at.get("server_tokens")
+	if d == nil || withAny("on", "build")(d) || slices.ContainsFunc(at.list(pass.Name()+"_header"), withAny("server")) || nameIn(e.Set, "Server") != "" {
+		return
+	}
+	if len(e.Remove) >= allowed.EditedHeaders {
+		s.Say(d, convert.Lost, tooManyHeaders)
+		return
+	}
+	s.Say(d, convert.Converted, "")
+	e.Remove = withName(e.Remove, "Server")
 }
 
 // expires returns the value of Cache-Control that expires adds to responses with a status, if it does.

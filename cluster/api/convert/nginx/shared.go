@@ -59,6 +59,8 @@ func (s *site) headerLimits(v *server) {
 			raise(d, &l.HeaderLine, n, allowed.HeaderLine)
 			raise(d, &l.HeaderSize, min(n, int64(allowed.HeaderSize.High))*int64(count), allowed.HeaderSize)
 		}
+	} else {
+		l.HeaderSize = max(l.HeaderSize, 4*8<<10) // nginx has four buffers of 8 KiB by default.
 	}
 	if d := v.get("max_headers"); d != nil {
 		if n, err := number(d.Arg(1), 1, 1e9); err == nil {

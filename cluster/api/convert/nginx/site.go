@@ -27,14 +27,12 @@ type site struct {
 	names        convert.Names
 	reach        convert.Reach
 	kept         []keep
-	addressField string // See sharedAddressField.
-	mayTrust     bool   // The listener may get trusted sources, which is settled only after its routes are made.
-	// unlimited says that a location takes bodies of any length.
-	unlimited bool
-	byAddress map[*server]bool       // These servers have routes that match on the client's address.
-	passedOn  []*directive.Directive // These proxy_set_header lines pass on information from a proxy in front.
-	fromPath  []*directive.Directive // These directives pass on a part of the normalised path.
-	fromSent  []*directive.Directive // These directives use a group of $request_uri.
+	addressField string                 // See sharedAddressField.
+	mayTrust     bool                   // The listener may get trusted sources, which is settled only after its routes are made.
+	byAddress    map[*server]bool       // These servers have routes that match on the client's address.
+	passedOn     []*directive.Directive // These proxy_set_header lines pass on information from a proxy in front.
+	fromPath     []*directive.Directive // These directives pass on a part of the normalised path.
+	fromSent     []*directive.Directive // These directives use a group of $request_uri.
 	// keepsSlashes says that servers get a group of $request_uri, which is how nginx is made to keep %2F.
 	keepsSlashes bool
 
@@ -69,6 +67,7 @@ type place struct {
 	target      string               // Servers get this path, if a rewrite has changed it.
 	movedBy     *directive.Directive // This rewrite has changed the path, and no location has been searched for it yet.
 	entered     *location            // This location matched the path that the client sent. It is nil until one does.
+	maxBody     *int64               // This is the lowest limit of the locations that nginx has searched for the request. It is nil before the first.
 	sentGroups  bool                 // The groups of its regex come from $request_uri.
 	needsGroups bool                 // The if or the entry of a map that is being compared uses the groups of its expression.
 	forValue    bool                 // The entry of a map is being compared for its value, and not for an if.
@@ -167,6 +166,7 @@ func (s *site) add(p place, r registry.Route) {
 		return strings.Contains(w.Text+w.Equals, "${client.address}")
 	})
 	encodePaths(&r)
+	s.limitBody(p, &r)
 	r.Auth = cmp.Or(r.Auth, p.before.Auth)
 	r.Limits = firstLimits(p.before.Limits, r.Limits)
 	if s.secure && (s.server.certificate || p.certificate) {

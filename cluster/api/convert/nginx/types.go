@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -63,6 +64,16 @@ var builtIn = map[string]string{
 	"font/woff": "woff", "application/font-woff": "woff", "application/x-font-woff": "woff", "font/woff2": "woff2", "application/font-woff2": "woff2",
 	"font/ttf": "ttf", "application/x-font-ttf": "ttf", "font/otf": "otf", "font/opentype": "otf",
 	"application/zip": "zip", "application/gzip": "gz", "application/x-gzip": "gz", "video/mp4": "mp4", "video/webm": "webm", "audio/mpeg": "mp3", "audio/ogg": "ogg",
+}
+
+// withTypesOfFiles adds the media types that Pharos gives to files for which nginx's mime.types has one of these.
+func withTypesOfFiles(kinds []string) []string {
+	for _, pair := range [][2]string{{"application/javascript", "text/javascript"}, {"text/xml", "application/xml"}, {"image/x-icon", "image/vnd.microsoft.icon"}} {
+		if slices.Contains(kinds, pair[0]) && !slices.Contains(kinds, pair[1]) && len(kinds) < allowed.CompressedTypes {
+			kinds = append(kinds, pair[1])
+		}
+	}
+	return kinds
 }
 
 // isBuiltIn reports whether Pharos has a fixed media type for an extension.

@@ -93,6 +93,7 @@ func (c *converter) httpListener(socket *socket) {
 	s.skipper = newSkipper(&c.overlaps)
 	s.addressField = sharedAddressField(socket)
 	s.mayTrust = slices.ContainsFunc(socket.servers, (*server).mayTrust)
+	l.Limits.Body = s.longestBody(socket)
 	for _, named := range inOrderOfNames(socket.servers, socket.first) {
 		// The default server reads the fields that come before Host.
 		c.underscores = cmp.Or(named.server.keepsUnderscores(), socket.first.keepsUnderscores())
@@ -113,6 +114,8 @@ func (c *converter) httpListener(socket *socket) {
 	l.HTTP2 = c.turnedOff(socket, "http2", "Pharos offers HTTP/2 to all server blocks on this port, because not all of them turn it off")
 	l.AccessLog = c.turnedOff(socket, "access_log", "Pharos still logs these requests, because the log can be turned off only for a whole listener")
 	s.sharedHSTS()
+	l.ShareFailureHeaders()
+	s.shareAddedLength()
 	s.limitRoutes(socket.first.Directive)
 	s.simplify()
 	s.normalization(socket)
@@ -230,7 +233,6 @@ func (s *site) simplify() {
 // listenerSettings converts what applies to a whole listener, of each server in turn.
 func (s *site) listenerSettings(v *server) {
 	l := s.listener
-	s.bodies(v)
 	s.listenerPages(v.scope)
 	if d := v.get("keepalive_timeout"); d != nil {
 		if t, ok := duration(d.Arg(1)); ok && t > 0 {
@@ -250,34 +252,6 @@ func (s *site) listenerSettings(v *server) {
 			l.Underscores = registry.UnderscoresKeep
 			s.Say(d, convert.Converted, "")
 		}
-	}
-}
-
-// bodies sets how long a body may be: as long as the most generous location allows.
-func (s *site) bodies(v *server) {
-	longest, unlimited := int64(0), false
-	var visit func(at *scope)
-	visit = func(at *scope) {
-		most := int64(1 << 20) // nginx's default
-		if d := at.get("client_max_body_size"); d != nil {
-			if n, ok := size(d.Arg(1)); ok {
-				most = min(n, allowed.RequestBody.High)
-				s.Say(d, convert.Converted, "a listener has only one body size limit, so the largest limit of all locations is used")
-			}
-		}
-		unlimited = unlimited || most == 0
-		longest = max(longest, most)
-		for _, d := range at.All("location") {
-			visit(newScope(d, at))
-		}
-	}
-	visit(v.scope)
-	l := &s.listener.Limits
-	switch {
-	case unlimited || s.unlimited:
-		s.unlimited, l.Body = true, 0
-	default:
-		l.Body = max(l.Body, longest)
 	}
 }
 

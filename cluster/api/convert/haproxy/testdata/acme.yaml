@@ -16,6 +16,7 @@ listeners:
     protocol: http
     redirect_https: {port: 443, status: 301}
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 50s, exchange: 50s}
     unreachable_status: 503
     path_normalization: keep_slashes
@@ -27,6 +28,7 @@ listeners:
     protocol: https
     tls: {certificates: [orchard.example]}
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 50s, exchange: 50s}
     unreachable_status: 503
     routes:

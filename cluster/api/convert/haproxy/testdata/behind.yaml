@@ -11,6 +11,7 @@ listeners:
     trusted_sources: ["0.0.0.0/0", "::/0"]
     client_address_header: X-Forwarded-For
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
     route_order: listed
@@ -24,6 +25,7 @@ listeners:
     trusted_sources: ["0.0.0.0/0", "::/0"]
     client_address_header: X-Real-IP
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
     route_order: listed

@@ -40,6 +40,7 @@ listeners:
     pool: pages
     tls: {certificates: [orchard.example]}
     underscores: keep
+    limits: {header_line: 16384}
     deny: ["198.51.100.0/24"]
     timeouts: {idle: 1m, exchange: 1m}
     unreachable_status: 503

@@ -10,6 +10,7 @@ listeners:
     protocol: http
     pool: http_back
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 50s, exchange: 50s}
     unreachable_status: 503
 pools:

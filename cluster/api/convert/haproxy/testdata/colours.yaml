@@ -9,6 +9,7 @@ listeners:
     port: 80
     protocol: http
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 20s, exchange: 20s}
     unreachable_status: 503
     route_order: listed

@@ -8,6 +8,7 @@ listeners:
     port: 80
     protocol: http
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 5s, exchange: 5s}
     error_pages:
       - {status: [403], content_type: text/plain, body: "Keep out"}

@@ -10,6 +10,7 @@ listeners:
     protocol: http
     pool: site
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
     route_order: listed

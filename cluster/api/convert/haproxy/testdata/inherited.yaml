@@ -14,6 +14,7 @@ listeners:
     port: 80
     protocol: http
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 10m}
     unreachable_status: 503
     path_normalization: keep_slashes
@@ -27,6 +28,7 @@ listeners:
     protocol: https
     tls: {certificates: [orchard.example]}
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 10m}
     unreachable_status: 503
     path_normalization: keep_slashes

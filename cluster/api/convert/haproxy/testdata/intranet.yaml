@@ -11,6 +11,7 @@ listeners:
     protocol: http
     pool: pages
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
     path_normalization: keep_slashes

@@ -17,6 +17,7 @@ listeners:
     protocol: http
     pool: web
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 20s, exchange: 20s}
     unreachable_status: 503
     path_normalization: keep_slashes
@@ -28,6 +29,7 @@ listeners:
     port: 8080
     protocol: http
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 20s, exchange: 20s}
     unreachable_status: 503
     routes:
@@ -39,6 +41,7 @@ listeners:
     protocol: http
     pool: api
     underscores: keep
+    limits: {header_line: 16384}
     client_limit: {rate: 10, burst: 100, ban: 30m, refusal_status: 403, exempt: ["10.0.0.0/8"]}
     timeouts: {idle: 20s, exchange: 20s}
     unreachable_status: 503

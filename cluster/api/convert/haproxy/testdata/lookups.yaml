@@ -8,6 +8,7 @@ listeners:
     port: 80
     protocol: http
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
     path_normalization: keep_slashes

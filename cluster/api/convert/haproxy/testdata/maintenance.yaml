@@ -10,6 +10,7 @@ listeners:
     protocol: http
     pool: open
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 20s, exchange: 20s}
     unreachable_status: 503
     path_normalization: keep_slashes

@@ -9,6 +9,7 @@ listeners:
     port: 80
     protocol: http
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 30s}
     compress: {encodings: [gzip], types: [text/css, text/javascript, application/json]}
     unreachable_status: 503

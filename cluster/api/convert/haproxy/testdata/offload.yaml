@@ -11,6 +11,7 @@ listeners:
     protocol: http
     pool: app
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {header: 10s, idle: 10s, exchange: 1m}
     unreachable_status: 503
     path_normalization: keep_slashes

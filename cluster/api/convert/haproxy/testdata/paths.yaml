@@ -9,6 +9,7 @@ listeners:
     protocol: http
     pool: web
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 1m, exchange: 1m}
     unreachable_status: 503
     path_normalization: keep_slashes

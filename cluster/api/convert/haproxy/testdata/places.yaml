@@ -12,6 +12,7 @@ listeners:
     trusted_sources: ["198.51.100.0/24"]
     client_address_header: X-Forwarded-For
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
     path_normalization: keep_slashes

@@ -16,6 +16,7 @@ listeners:
     protocol: http
     redirect_https: {port: 443, status: 301}
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
     path_normalization: keep_slashes
@@ -35,6 +36,7 @@ listeners:
     pool: app
     tls: {certificates: [orchard.example]}
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
     path_normalization: keep_slashes

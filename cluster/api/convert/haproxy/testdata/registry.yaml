@@ -10,6 +10,7 @@ listeners:
     protocol: http
     pool: registry
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 5m, exchange: 5m}
     unreachable_status: 503
     path_normalization: keep_slashes

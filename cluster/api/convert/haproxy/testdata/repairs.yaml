@@ -9,6 +9,7 @@ listeners:
     port: 80
     protocol: http
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 10s, exchange: 10s}
     error_pages:
       - {status: [503], content_type: "text/html; charset=utf-8", body: "<h1>Sorry</h1>\n"}

@@ -16,6 +16,7 @@ listeners:
     protocol: http
     redirect_https: {port: 443, status: 301}
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
     path_normalization: keep_slashes
@@ -32,6 +33,7 @@ listeners:
       certificates: [orchard.example]
       ciphers: [TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256]
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
     path_normalization: keep_slashes

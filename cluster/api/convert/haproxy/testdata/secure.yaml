@@ -22,6 +22,7 @@ listeners:
       # This file must exist on every node, and its path must be absolute.
       client_crl_files: [/etc/haproxy/partners.crl]
     underscores: keep
+    limits: {header_line: 16384}
     accept_proxy: ["0.0.0.0/0", "::/0"]
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503

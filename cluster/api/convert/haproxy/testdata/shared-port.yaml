@@ -44,6 +44,7 @@ listeners:
     protocol: http
     redirect_https: {port: 443, status: 301}
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 1m, exchange: 1m}
   # HAProxy reads bytes here, and clients often get no answer.
   - name: forgotten
@@ -51,6 +52,7 @@ listeners:
     port: 8090
     protocol: http
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 1m, exchange: 1m}
     unreachable_status: 503
     path_normalization: keep_slashes

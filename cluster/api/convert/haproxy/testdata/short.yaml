@@ -10,6 +10,7 @@ listeners:
     protocol: http
     pool: shop
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 5s, exchange: 5s}
     unreachable_status: 503
     path_normalization: keep_slashes
@@ -85,6 +86,7 @@ listeners:
     port: 8080
     protocol: http
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 5s, exchange: 5s}
     unreachable_status: 503
     path_normalization: keep_slashes

@@ -10,6 +10,7 @@ listeners:
     protocol: http
     pool: pages
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {header: 15s, idle: 1s, exchange: 25s, tunnel: 1h}
     unreachable_status: 503
     path_normalization: keep_slashes

@@ -9,6 +9,7 @@ listeners:
     port: 80
     protocol: http
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 20s, exchange: 20s}
     unreachable_status: 503
     routes:
@@ -22,6 +23,7 @@ listeners:
     port: 3128
     protocol: http
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 20s, exchange: 20s}
     unreachable_status: 503
     routes:
@@ -35,6 +37,7 @@ listeners:
     protocol: http
     pool: pair
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 20s, exchange: 20s}
     error_pages:
       - {status: [503], content_type: "text/html; charset=utf-8", body: "<h1>Sorry</h1>\n"}

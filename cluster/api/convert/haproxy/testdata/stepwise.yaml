@@ -8,6 +8,7 @@ listeners:
     port: 80
     protocol: http
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 5s, exchange: 5s}
     unreachable_status: 503
     path_normalization: keep_slashes

@@ -15,6 +15,7 @@ listeners:
     protocol: http
     pool: pages
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
     path_normalization: keep_slashes
@@ -36,6 +37,7 @@ listeners:
     port: 8081
     protocol: http
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
     path_normalization: keep_slashes
@@ -73,6 +75,7 @@ listeners:
     protocol: http
     pool: pages
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
     path_normalization: keep_slashes
@@ -110,6 +113,7 @@ listeners:
       client_ca: |
         (CERTIFICATE)
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
     path_normalization: keep_slashes
@@ -136,6 +140,7 @@ listeners:
     pool: pages
     tls: {certificates: [orchard.example]}
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
     path_normalization: keep_slashes

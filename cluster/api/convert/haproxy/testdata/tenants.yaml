@@ -9,6 +9,7 @@ listeners:
     port: 80
     protocol: http
     underscores: keep
+    limits: {header_line: 16384}
     client_limit: {rate: 1000, burst: 10000}
     timeouts: {header: 10s, idle: 10s, exchange: 15m}
     compress: {encodings: [gzip], types: [text/html, text/plain]}

@@ -10,6 +10,7 @@ listeners:
     protocol: http
     pool: pages
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
     path_normalization: keep_slashes
@@ -74,6 +75,7 @@ listeners:
     protocol: http
     pool: pages
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
     path_normalization: keep_slashes
@@ -100,6 +102,7 @@ listeners:
     port: 8082
     protocol: http
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
     routes:

@@ -9,6 +9,7 @@ listeners:
     protocol: http
     pool: pages
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
     path_normalization: keep_slashes
@@ -29,6 +30,7 @@ listeners:
     port: 8081
     protocol: http
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
     path_normalization: keep_slashes
@@ -131,6 +133,7 @@ listeners:
     protocol: http
     pool: pages
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 30s, exchange: 30s}
     unreachable_status: 503
     path_normalization: keep_slashes

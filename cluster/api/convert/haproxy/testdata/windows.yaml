@@ -10,6 +10,7 @@ listeners:
     protocol: http
     pool: app
     underscores: keep
+    limits: {header_line: 16384}
     timeouts: {idle: 5s, exchange: 5s}
     unreachable_status: 503
 pools:

@@ -8,7 +8,7 @@ listeners:
     vip: vip-1
     port: 8241
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -67,7 +67,8 @@ listeners:
     vip: vip-1
     port: 8242
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -105,7 +106,8 @@ listeners:
     vip: vip-1
     port: 8243
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -147,7 +149,8 @@ listeners:
     vip: vip-1
     port: 8244
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -186,7 +189,8 @@ listeners:
     vip: vip-1
     port: 8245
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed

@@ -8,7 +8,8 @@ listeners:
     vip: vip-1
     port: 8231
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     routes:
@@ -23,7 +24,8 @@ listeners:
     vip: vip-1
     port: 8232
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -69,6 +71,9 @@ listeners:
         headers:
           - {name: Origin, regex: "(?i)https://old\\.example\\.com"}
         pool: shop
+        failure_headers:
+          Access-Control-Allow-Credentials: "true"
+          Access-Control-Allow-Origin: "https://www.example.com"
         rewrite:
           host: "shop:8080"
           reverse: true
@@ -80,6 +85,7 @@ listeners:
           - {name: Origin, regex: "https://.*\\.example\\.com"}
         pool: shop
         variables: true
+        failure_headers: {Access-Control-Allow-Credentials: "true", Access-Control-Allow-Origin: "${header.origin}"}
         rewrite:
           host: "shop:8080"
           reverse: true
@@ -105,7 +111,8 @@ listeners:
     vip: vip-1
     port: 8233
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -129,7 +136,8 @@ listeners:
     vip: vip-1
     port: 8234
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     routes:
@@ -143,7 +151,8 @@ listeners:
     vip: vip-1
     port: 8235
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed

@@ -15,7 +15,8 @@ listeners:
     protocol: http
     trusted_sources: ["198.51.100.0/24"]
     client_address_header: x-forwarded-for
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -26,6 +27,7 @@ listeners:
       - name: grpc.service
         path: /grpc.Service/
         pool: "192.0.2.81-50051"
+        add_content_length: false
         rewrite: {host: "192.0.2.81:50051", reverse: true}
       - {name: old, path_regex: "/old.*", pool: app, rewrite: {host: localhost, reverse: true}}
       - name: root
@@ -40,7 +42,8 @@ listeners:
     protocol: http
     trusted_sources: ["198.51.100.0/24"]
     client_address_header: x-forwarded-for
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -50,6 +53,7 @@ listeners:
       - name: grpc.service
         path: /grpc.Service/
         pool: "192.0.2.81-50051"
+        add_content_length: false
         rewrite: {host: "192.0.2.81:50051", reverse: true}
       - {name: old, path_regex: "/old.*", pool: app, rewrite: {host: localhost, reverse: true}}
       - name: root

@@ -8,7 +8,8 @@ listeners:
     vip: vip-1
     port: 8080
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     access_log: false
     path_normalization: merge_slashes
@@ -45,6 +46,7 @@ listeners:
         path_regex: "/graphql.*"
         pool: accounts
         variables: true
+        failure_headers: {Access-Control-Allow-Origin: "*"}
         retry_on: [502, 503]
         rewrite:
           host: "accounts:8081"

@@ -8,7 +8,8 @@ listeners:
     vip: vip-1
     port: 8301
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -60,7 +61,8 @@ listeners:
     vip: vip-1
     port: 8302
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: decode_slashes
     route_order: listed
@@ -81,7 +83,8 @@ listeners:
     vip: vip-1
     port: 8304
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -94,7 +97,8 @@ listeners:
     vip: vip-1
     port: 8305
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     routes:
@@ -105,7 +109,8 @@ listeners:
     vip: vip-1
     port: 8303
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed

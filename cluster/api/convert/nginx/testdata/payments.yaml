@@ -14,7 +14,8 @@ listeners:
     port: 443
     protocol: https
     tls: {certificates: [orchard.example]}
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     routes:

@@ -7,7 +7,8 @@ listeners:
     vip: vip-1
     port: 8083
     protocol: http
-    limits: {body: 4294967296}
+    limits: {header_size: 32768, body: 4294967296}
+    add_content_length: true
     utf8_targets: true
     timeouts: {idle: 5s}
     path_normalization: merge_slashes

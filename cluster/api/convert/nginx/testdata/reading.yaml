@@ -8,7 +8,8 @@ listeners:
     vip: vip-1
     port: 8221
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed

@@ -10,7 +10,8 @@ listeners:
     vip: vip-1
     port: 8241
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -34,7 +35,7 @@ listeners:
     vip: vip-1
     port: 8242
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
     utf8_targets: true
     path_normalization: merge_slashes
     routes:
@@ -44,7 +45,7 @@ listeners:
     vip: vip-1
     port: 8243
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
     utf8_targets: true
     path_normalization: merge_slashes
     routes:
@@ -55,7 +56,7 @@ listeners:
     vip: vip-1
     port: 8244
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
     utf8_targets: true
     path_normalization: merge_slashes
     routes:
@@ -66,7 +67,7 @@ listeners:
     vip: vip-1
     port: 8245
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
     utf8_targets: true
     path_normalization: merge_slashes
     routes:
@@ -77,7 +78,8 @@ listeners:
     vip: vip-1
     port: 8246
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -100,7 +102,8 @@ listeners:
     vip: vip-1
     port: 8247
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -139,7 +142,8 @@ listeners:
     vip: vip-1
     port: 8248
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -152,7 +156,7 @@ listeners:
     vip: vip-1
     port: 8249
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -168,7 +172,8 @@ listeners:
     vip: vip-1
     port: 8250
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed

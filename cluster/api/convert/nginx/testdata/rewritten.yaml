@@ -8,7 +8,8 @@ listeners:
     vip: vip-1
     port: 8211
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -62,7 +63,8 @@ listeners:
     vip: vip-1
     port: 8212
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -93,7 +95,7 @@ listeners:
     vip: vip-1
     port: 8213
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
     utf8_targets: true
     path_normalization: merge_slashes
     routes:
@@ -103,7 +105,7 @@ listeners:
     vip: vip-1
     port: 8214
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
     utf8_targets: true
     path_normalization: merge_slashes
     routes:
@@ -114,7 +116,8 @@ listeners:
     vip: vip-1
     port: 8215
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed

@@ -14,13 +14,13 @@ listeners:
     port: 80
     protocol: http
     redirect_https: {status: 301}
-    limits: {body: 20971520}
+    limits: {header_size: 32768, body: 20971520}
     utf8_targets: true
     timeouts: {idle: 1m5s}
     access_log: false
     compress:
       encodings: [gzip]
-      types: [text/html, text/plain, text/css, application/json, application/javascript, "image/svg+xml"]
+      types: [text/html, text/plain, text/css, application/json, application/javascript, "image/svg+xml", text/javascript]
       min_size: 20
     path_normalization: merge_slashes
     routes:
@@ -30,13 +30,14 @@ listeners:
     port: 443
     protocol: https
     tls: {certificates: [orchard.example]}
-    limits: {body: 20971520}
+    limits: {header_size: 32768, body: 20971520}
+    add_content_length: true
     utf8_targets: true
     timeouts: {idle: 1m5s, exchange: 24h, tunnel: 24h}
     access_log: false
     compress:
       encodings: [gzip]
-      types: [text/html, text/plain, text/css, application/json, application/javascript, "image/svg+xml"]
+      types: [text/html, text/plain, text/css, application/json, application/javascript, "image/svg+xml", text/javascript]
       min_size: 20
     path_normalization: merge_slashes
     route_order: listed
@@ -46,9 +47,11 @@ listeners:
         pool: app
         limits:
           - {zone: login, rate: 500, burst: 51, refusal_status: 503}
+        failure_headers: {Strict-Transport-Security: "max-age=31536000; includeSubDomains", X-Frame-Options: SAMEORIGIN}
         rewrite:
           response_headers:
             add: {Strict-Transport-Security: "max-age=31536000; includeSubDomains", X-Frame-Options: SAMEORIGIN}
+            remove: [Server]
       - name: "50x.html"
         path_exact: /50x.html
         respond:
@@ -64,9 +67,11 @@ listeners:
       - name: socket.io
         path: /socket.io/
         pool: app
+        failure_headers: {Strict-Transport-Security: "max-age=31536000; includeSubDomains", X-Frame-Options: SAMEORIGIN}
         rewrite:
           response_headers:
             add: {Strict-Transport-Security: "max-age=31536000; includeSubDomains", X-Frame-Options: SAMEORIGIN}
+            remove: [Server]
       - name: api-slash
         path_exact: /api
         redirect:
@@ -76,9 +81,11 @@ listeners:
       - name: api
         path: /api/
         pool: app
+        failure_headers: {Strict-Transport-Security: "max-age=31536000; includeSubDomains", X-Frame-Options: SAMEORIGIN}
         rewrite:
           response_headers:
             add: {Strict-Transport-Security: "max-age=31536000; includeSubDomains", X-Frame-Options: SAMEORIGIN}
+            remove: [Server]
       - name: js-css-png-jpe-g-svg-woff2
         path_regex: "(?i).*?\\.(js|css|png|jpe?g|svg|woff2?)"
         files: {root: /srv/shop, headers: {Cache-Control: "max-age=2592000", X-Kind: asset}}
@@ -87,6 +94,7 @@ listeners:
           root: /srv/shop
           fallback: /index.html
           headers: {Strict-Transport-Security: "max-age=31536000; includeSubDomains", X-Frame-Options: SAMEORIGIN}
+        failure_headers: {Strict-Transport-Security: "max-age=31536000; includeSubDomains", X-Frame-Options: SAMEORIGIN}
 pools:
   - name: app
     max_fails: 1

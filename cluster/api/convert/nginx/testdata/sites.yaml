@@ -15,7 +15,8 @@ listeners:
     vip: vip-1
     port: 8101
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -30,7 +31,7 @@ listeners:
     vip: vip-1
     port: 8102
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -41,7 +42,8 @@ listeners:
     vip: vip-1
     port: 8103
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -59,7 +61,8 @@ listeners:
     vip: vip-1
     port: 8104
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -74,7 +77,8 @@ listeners:
     vip: vip-1
     port: 8105
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -96,7 +100,8 @@ listeners:
     vip: vip-1
     port: 8106
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -116,6 +121,7 @@ listeners:
       - name: api-2
         path: /api/
         pool: catalog
+        failure_headers: {Access-Control-Allow-Origin: "*"}
         rewrite:
           path: /
           host: "catalog:8080"
@@ -126,7 +132,8 @@ listeners:
     vip: vip-1
     port: 8107
     protocol: http
-    limits: {body: 52428800}
+    limits: {header_size: 32768, body: 52428800}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -143,7 +150,7 @@ listeners:
     vip: vip-1
     port: 8108
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -155,7 +162,7 @@ listeners:
     vip: vip-1
     port: 8109
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
     utf8_targets: true
     path_normalization: merge_slashes
     routes:
@@ -165,7 +172,8 @@ listeners:
     vip: vip-1
     port: 8110
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     routes:
@@ -174,7 +182,8 @@ listeners:
     vip: vip-1
     port: 8111
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -203,7 +212,8 @@ listeners:
     vip: vip-1
     port: 8112
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -220,7 +230,7 @@ listeners:
     vip: vip-1
     port: 8113
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -234,7 +244,8 @@ listeners:
     vip: vip-1
     port: 8114
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -247,7 +258,7 @@ listeners:
     vip: vip-1
     port: 8115
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
     utf8_targets: true
     timeouts: {exchange: 1m30s}
     path_normalization: merge_slashes
@@ -257,7 +268,8 @@ listeners:
     vip: vip-1
     port: 8116
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -280,7 +292,8 @@ listeners:
     vip: vip-1
     port: 8117
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -297,7 +310,8 @@ listeners:
     vip: vip-1
     port: 8118
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     routes:
@@ -306,7 +320,8 @@ listeners:
     vip: vip-1
     port: 8119
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -317,7 +332,8 @@ listeners:
     vip: vip-1
     port: 8120
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -333,7 +349,8 @@ listeners:
     vip: vip-1
     port: 8121
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -347,7 +364,8 @@ listeners:
     vip: vip-1
     port: 8122
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -366,7 +384,8 @@ listeners:
     vip: vip-1
     port: 8123
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -380,8 +399,10 @@ listeners:
     protocol: https
     tls: {certificates: [secure]}
     hsts: {max_age: 17520h}
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
+    failure_headers: {X-Content-Type-Options: nosniff}
     path_normalization: merge_slashes
     routes:
       - {name: root, pool: origin, rewrite: {response_headers: {add: {X-Content-Type-Options: nosniff}}}}
@@ -390,7 +411,8 @@ listeners:
     vip: vip-1
     port: 8125
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     routes:
@@ -399,7 +421,8 @@ listeners:
     vip: vip-1
     port: 8126
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     timeouts: {exchange: 24h, tunnel: 24h}
     path_normalization: merge_slashes
@@ -411,7 +434,7 @@ listeners:
     vip: vip-1
     port: 8127
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -425,7 +448,8 @@ listeners:
     vip: vip-1
     port: 8128
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     routes:
@@ -435,7 +459,8 @@ listeners:
     vip: vip-1
     port: 8131
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -459,7 +484,7 @@ listeners:
     vip: vip-1
     port: 8132
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -474,19 +499,20 @@ listeners:
     vip: vip-1
     port: 8129
     protocol: http
-    limits: {body: 2147483648}
+    limits: {header_size: 32768, body: 2147483648}
     utf8_targets: true
     timeouts: {exchange: 10m}
     path_normalization: merge_slashes
     route_order: listed
     routes:
       - {name: upload, path_regex: "/upload.*", pool: uploads}
-      - {name: small, path_regex: "/small.*", pool: uploads}
+      - {name: small, path_regex: "/small.*", pool: uploads, max_body: 1048576, add_content_length: true}
   - name: http-8130
     vip: vip-1
     port: 8130
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed

@@ -8,7 +8,8 @@ listeners:
     vip: vip-1
     port: 80
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed
@@ -24,7 +25,8 @@ listeners:
     vip: vip-1
     port: 8090
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
+    add_content_length: true
     utf8_targets: true
     error_pages:
       - {status: [500, 502, 503, 504], content_type: text/plain, body: "closed for repairs\n"}
@@ -35,7 +37,7 @@ listeners:
     vip: vip-1
     port: 50051
     protocol: http
-    limits: {body: 1048576}
+    limits: {header_size: 32768, body: 1048576}
     utf8_targets: true
     timeouts: {exchange: 10m}
     path_normalization: merge_slashes

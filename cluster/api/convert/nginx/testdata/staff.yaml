@@ -15,6 +15,8 @@ listeners:
     port: 8443
     protocol: https
     tls: {certificates: [orchard.example]}
+    limits: {header_size: 32768}
+    add_content_length: true
     utf8_targets: true
     path_normalization: merge_slashes
     route_order: listed

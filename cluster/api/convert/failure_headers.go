@@ -1,0 +1,95 @@
+package convert
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// AddFailureHeader gives the errors of a route a field whose value is a text with variables. It leaves out fields that
+// describe another body, and values that an error may not have.
+func AddFailureHeader(r *registry.Route, name, value string) {
+	if value == "" || len(r.FailureHeaders) == allowed.FailureHeaders || registry.Unfit("response_header", name) != "" ||
+		slices.Contains([]string{"cache-control", "content-disposition", "content-encoding", "content-type"}, strings.ToLower(name)) {
+		return
+	}
+	if strings.Contains(value, "$") {
+		pieces, err := registry.ParseText(value)
+		if err != nil || slices.ContainsFunc(pieces, dependsOnRoute) {
+			return
+		}
+	}
+	for have := range r.FailureHeaders {
+		if strings.EqualFold(have, name) {
+			return
+		}
+	}
+	if r.FailureHeaders == nil {
+		r.FailureHeaders = map[string]string{}
+	}
+	r.FailureHeaders[name] = value
+}
+
+func dependsOnRoute(p registry.Piece) bool {
+	switch p.Variable {
+	case registry.VariablePool, registry.VariableRoute, registry.VariableGroup, registry.VariableHostGroup, registry.VariableAuth:
+		return true
+	}
+	return p.Variable.OfResponse()
+}
+
+// ShareFailureHeaders moves the most common failure_headers of the routes to the listener, unless a route without any
+// would then send fields that it must not.
+func (l *Listener) ShareFailureHeaders() {
+	var common map[string]string
+	lead := 0 // This is the majority vote of Boyer and Moore.
+	for i := range l.Routes {
+		switch own := l.Routes[i].FailureHeaders; {
+		case len(own) == 0:
+		case lead == 0:
+			common, lead = own, 1
+		case maps.Equal(own, common):
+			lead++
+		default:
+			lead--
+		}
+	}
+	if common == nil || l.Pool != "" {
+		return
+	}
+	for i := range l.Routes {
+		if r := &l.Routes[i]; len(r.FailureHeaders) == 0 && !mayInherit(r, common) {
+			return
+		}
+	}
+	l.FailureHeaders = common
+	for i := range l.Routes {
+		if r := &l.Routes[i]; maps.Equal(r.FailureHeaders, common) {
+			r.FailureHeaders = nil
+		}
+	}
+}
+
+// mayInherit reports whether a route has a fixed response that these fields would not change. Its 413 would get them, which
+// matters only for HSTS: a browser remembers that for the host.
+func mayInherit(r *registry.Route, fields map[string]string) bool {
+	var own map[string]string
+	switch {
+	case r.Redirect != nil:
+		own = r.Redirect.Headers
+	case r.Respond != nil:
+		own = r.Respond.Headers
+	default:
+		return false
+	}
+	fails := r.Respond != nil && r.Respond.Status >= 400 || r.Auth != nil || len(r.Limits)+len(r.Needs) > 0
+	for name := range fields {
+		if _, has := own[name]; !has && (fails || strings.EqualFold(name, "Strict-Transport-Security")) {
+			return false
+		}
+	}
+	return true
+}
