@@ -88,8 +88,9 @@ type Listener struct {
 	WaitForBody WaitForBody `json:"wait_for_body" default:"known_length" for:"http https" words:"known_length always never"`
 	// AddContentLength waits for the whole body of a request that has no length, and sends it with Content-Length, as nginx
 	// does. Some servers, such as Django with WSGI, read a chunked body as empty. This applies whatever wait_for_body says, so turn it
-	// off on routes whose clients stream. The body stays chunked for gRPC, for a mirror, if it has trailers, if it is longer
-	// than 16 MiB, or if it is longer than 16 KiB while such bodies take 128 MiB on the node.
+	// off on routes whose clients stream. The body stays chunked for gRPC, if it has trailers, if it is longer than 16 MiB, or if
+	// it is longer than 16 KiB while such bodies take 128 MiB on the node. The node logs the last two cases. A mirror's copy is
+	// always chunked.
 	AddContentLength bool `json:"add_content_length" for:"http https"`
 	// GreedyClients says what happens to a client that suddenly sends most of the requests, and makes the other clients wait twice
 	// as long as usual. With pace, its requests wait for their turn, and none is refused. With serve, it is served as fast as
@@ -135,10 +136,10 @@ type Listener struct {
 	Compress   *Compress        `json:"compress" for:"http https"`
 	WAF        *WAF             `json:"waf" for:"http https"`
 	ErrorPages []ErrorPage      `json:"error_pages" for:"http https" max:"100"` // replace the errors that the proxy itself generates
-	// FailureHeaders are added to the errors that the proxy itself generates, such as 401, 413, 429 and 502. With the fields
-	// of CORS, scripts in a browser can read these statuses. A field that the response already has stays as it is, such as
-	// Cache-Control. The values may have the variables of routes, and $ is written as $$. A request that cannot be parsed
-	// gets none of them.
+	// FailureHeaders are added to the errors that the proxy itself generates, such as 401, 413, 429 and 502. That includes
+	// respond and auth.forward with a status from 400 on. With the fields of CORS, scripts in a browser can read these statuses.
+	// A field that the response already has stays as it is, such as Cache-Control. The values may have the variables of routes,
+	// and $ is written as $$. A request that cannot be parsed gets none of these fields.
 	FailureHeaders map[string]string `json:"failure_headers" for:"http https" keys:"response_header" max:"64"`
 	// UnreachableStatus is the status that clients get if no connection to a server can be made. HAProxy answers
 	// 503 then. Without it, the status is 502, or 504 after the pool's connect timeout, as in nginx.

@@ -164,7 +164,7 @@ func (a *answer) switched(res *http1.Response) bool {
 	x := a.x
 	// The client speaks the new protocol once all of its request is sent (RFC 9110
 	// section 7.8).
-	if r := &x.request; len(r.protocol) == 0 || !r.done || !http1.EqualNames(res.Upgrade, r.protocol) {
+	if r := &x.request; len(r.protocol) == 0 || !x.upload.sent() || !http1.EqualNames(res.Upgrade, r.protocol) {
 		return false
 	}
 	x.become(tunnelling)

@@ -196,7 +196,7 @@ func (a *attempt) send() {
 	}
 	a.up.start(x.request.head)
 	if r := &x.request; r.withBody && (r.done || r.bytes > 0) {
-		a.up.body(r.again, r.done, r.late) // The part of the body that was sent before must be sent again.
+		x.upload.sendHeld(r.again) // The part of the body that was sent before must be sent again.
 	}
 }
 

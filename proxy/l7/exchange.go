@@ -277,14 +277,14 @@ func (x *exchange) cancel() {
 // complete ends the exchange after all of the response was passed on. keep says that,
 // judged by the response, the server's connection can carry another exchange.
 func (x *exchange) complete(keep bool) {
-	u := x.attempt.up
+	u, whole := x.attempt.up, x.upload.sent()
 	x.attempt.up = nil
 	if x.answer.inspection != nil || x.steps.effects != nil && x.steps.effects.offload != nil {
-		u.finish(keep, x.request.done)
+		u.finish(keep, whole)
 		return // steps have the rest of the body
 	}
 	x.succeed()
-	u.finish(keep, x.request.done)
+	u.finish(keep, whole)
 	x.down.done()
 }
 
@@ -308,6 +308,7 @@ func (x *exchange) release() {
 	}
 	x.watchdog.disarm()
 	x.upload.dropGathered()
+	x.upload.unsent = nil
 	x.upload.uncount()
 	x.answer.dropInspection()
 	if !x.isCopy && !x.l.Probe {

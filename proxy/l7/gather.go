@@ -63,7 +63,7 @@ func (u *upload) invite() {
 // take takes a piece of the body.
 func (g *gathering) take(b []byte, done bool, trailer []http1.Field) {
 	if g.measures {
-		g.takeMeasured(b, done, trailer)
+		g.x.upload.takeMeasured(b, done, trailer)
 		return
 	}
 	if g.h == nil && len(g.body)+len(b) > max(cap(g.body), enoughBody) {
@@ -100,7 +100,7 @@ func (u *upload) ungather() bool {
 	if g == nil {
 		return true
 	}
-	body, whole, trailer, measures := g.body, g.whole, g.trailer, g.measures
+	body, whole, trailer := g.body, g.whole, g.trailer
 	u.dropGathered()
 	if !x.request.withBody {
 		return true
@@ -112,9 +112,6 @@ func (u *upload) ungather() bool {
 	r := &x.request
 	r.done, r.late = whole, u.filterTrailer(trailer)
 	r.again = append(r.again[:0], b...)
-	if measures && whole && len(r.late) == 0 {
-		r.announceLength()
-	}
 	if x.mirror != nil {
 		x.mirror.feed(r.again, whole, r.late)
 	}
@@ -186,6 +183,10 @@ func (u *upload) arrived(target *pool.Pool) {
 // loop's next upload, since a connection must not keep it while it is idle.
 func (u *upload) forgetBody() {
 	r := &u.x.request
+	if len(u.unsent) > 0 { // The server has answered early, and still gets the rest.
+		r.again = nil
+		return
+	}
 	used := r.again
 	u.uncount()
 	if r.again = reclaim(used); r.again == nil {

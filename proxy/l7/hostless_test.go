@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/step"
 )
@@ -21,6 +22,13 @@ func TestTheVIPStandsForTheMissingHostOfHTTP10(t *testing.T) {
 		r.loop.Run()
 		if got := r.server(t, 0).Read(); !strings.Contains(got, "\r\nHost: "+tt.host+"\r\n") {
 			t.Errorf("the server got %q, want the host %s", got, tt.host)
+		}
+		vip, _ := splitPort([]byte(tt.host))
+		r.routes(t, site.Rule{Name: "closed", Match: route.Rule{Hosts: []string{string(vip)}}, Steps: []step.Step{&step.Respond{Status: 403}}})
+		r.client().Write(request)
+		r.loop.Run()
+		if got := r.server(t, 1).Read(); !strings.Contains(got, "\r\nHost: \r\n") {
+			t.Errorf("the server got %q, although a route refuses that host", got)
 		}
 		r.serve(func(s *site.Site) { s.Steps = []step.Step{&step.Redirect{Status: 301, Scheme: "https"}} })
 		c := r.client()

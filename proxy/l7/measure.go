@@ -2,6 +2,7 @@ package l7
 
 import (
 	"strconv"
+	"time"
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/pool"
@@ -42,19 +43,49 @@ func (u *upload) measure(target *pool.Pool, expects bool) {
 	}
 }
 
-// takeMeasured takes a piece of such a body.
-func (g *gathering) takeMeasured(b []byte, done bool, trailer []http1.Field) {
-	u := &g.x.upload
-	g.body, g.whole, g.trailer = append(g.body, b...), done, cloneFields(g.trailer, trailer)
-	all := g.x.w.measured.Add(int64(cap(g.body)) - u.measured)
+// takeMeasured takes a piece of such a body. Steps and the mirror get it at once, as if nothing were held.
+func (u *upload) takeMeasured(b []byte, done bool, trailer []http1.Field) {
+	x, g, r := u.x, u.gathering, &u.x.request
+	r.done, r.late = done, cloneFields(nil, u.filterTrailer(trailer))
+	b, passes := u.throughSteps(b, done)
+	if !passes {
+		return
+	}
+	if x.mirror != nil {
+		x.mirror.feed(b, done, r.late)
+	}
+	g.body = append(g.body, b...)
+	all := x.w.measured.Add(int64(cap(g.body)) - u.measured)
 	u.measured = int64(cap(g.body))
-	if done || len(g.body) > longestMeasured || len(g.body) > enoughBody && all > maxMeasured {
-		g.finish()
+	switch {
+	case done:
+	case len(g.body) > longestMeasured:
+		u.warn("the body is longer than 16 MiB")
+	case len(g.body) > enoughBody && all > maxMeasured:
+		u.warn("such bodies already take 128 MiB on this node")
+	default:
+		return
+	}
+	if r.again = g.body; done && len(r.late) == 0 {
+		r.announceLength()
+	}
+	target := g.target
+	u.dropGathered()
+	x.watchdog.disarm()
+	x.become(routing)
+	x.admission.enter(target)
+}
+
+// warn logs why a body stays chunked, at most once a minute for each loop.
+func (u *upload) warn(reason string) {
+	if w := u.x.w; w.loop.Now() >= w.mayWarnOfChunks {
+		w.mayWarnOfChunks = w.loop.Now() + time.Minute
+		w.log.Warn("a server gets a chunked body although add_content_length is set", "listener", u.x.l.Name, "reason", reason)
 	}
 }
 
-// uncount lets other requests use the memory of a measured body. The body counts until the response begins, since the
-// request keeps it in a queue and for another server.
+// uncount lets other requests use the memory of a measured body. The body counts until it is sent and the response
+// has begun, since the request keeps it for another server.
 func (u *upload) uncount() {
 	if u.measured != 0 {
 		u.x.w.measured.Add(-u.measured)

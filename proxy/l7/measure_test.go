@@ -2,9 +2,11 @@ package l7
 
 import (
 	"fmt"
+	"log/slog"
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pharos-lb/pharos/lab/bubble"
 	"github.com/pharos-lb/pharos/proxy/l7/engine/inmem"
@@ -80,10 +82,12 @@ func TestABodyThatIsTooLongToMeasureGoesOnInChunks(t *testing.T) {
 	if len(r.servers) > 0 || r.w.measured.Load() < longestMeasured {
 		t.Fatalf("at the limit, %d servers were asked, and %d bytes are counted", len(r.servers), r.w.measured.Load())
 	}
+	var log strings.Builder
+	r.w.log = slog.New(slog.NewTextHandler(&log, nil))
 	c.Write(chunkOf(1))
 	r.loop.Run()
-	if got := r.server(t, 0).Read(); !strings.Contains(got, chunkedField) {
-		t.Errorf("the server got %.300q", got)
+	if got := r.server(t, 0).Read(); !strings.Contains(got, chunkedField) || !strings.Contains(log.String(), "longer than 16 MiB") {
+		t.Errorf("the server got %.300q, and the log has %q", got, &log)
 	}
 	if r.settledLater(t, c); r.w.measured.Load() != 0 {
 		t.Error("memory is still counted after the client has gone")
@@ -108,19 +112,61 @@ func TestARehearsalDoesNotWaitForABody(t *testing.T) {
 	}
 }
 
-func TestNoRequestWaitsBehindABodyThatTheServerHasNotRead(t *testing.T) {
-	r := addingLength(newRig())
+// slowUpload sends a long body to a server that takes 100 KB for each of its reads.
+func slowUpload(t *testing.T, length int) (r *rig, client, server *inmem.Peer) {
+	r = addingLength(newRig())
 	r.loop.Accept = func(_ netip.AddrPort, p *inmem.Peer) error {
-		p.Limit(1000)
+		p.Limit(100_000)
 		r.servers = append(r.servers, p)
 		return nil
 	}
-	c := r.client()
-	c.Write(unsized + "\r\n" + chunkOf(200_000) + lastChunk + get)
+	client = r.client()
+	client.Write(unsized + "\r\n" + chunkOf(length) + lastChunk)
 	r.loop.Run()
-	r.server(t, 0).Write(reply)
+	return r, client, r.server(t, 0)
+}
+
+// The upload takes much longer than any timeout.
+func TestASlowServerGetsAHeldBodyInPieces(t *testing.T) {
+	const length = 4_000_000
+	for _, early := range []string{"", strings.TrimSuffix(reply, "ok")} {
+		r, client, server := slowUpload(t, length)
+		server.Write(early)
+		for got := 0; got < length; {
+			if server.Unsent() > heldPiece || got < length/2 && r.w.measured.Load() < length {
+				t.Fatalf("after %d bytes, the connection holds %d, and %d are counted", got, server.Unsent(), r.w.measured.Load())
+			}
+			n := strings.Count(server.Read(), "#")
+			if got += n; n == 0 {
+				t.Fatalf("the upload stops after %d bytes", got)
+			}
+			r.loop.Run()
+			r.loop.Advance(5 * time.Second)
+		}
+		server.Write(reply[len(early):])
+		r.loop.Run()
+		if got := client.Read(); !strings.HasSuffix(got, "\r\n\r\nok") || r.w.measured.Load() != 0 {
+			t.Errorf("the client got %q, and %d bytes are still counted", got, r.w.measured.Load())
+		}
+	}
+}
+
+func TestAServerThatHasAnsweredGetsNoMoreOfAHeldBody(t *testing.T) {
+	r, client, server := slowUpload(t, 1_000_000)
+	server.Write(reply)
+	client.Write(get)
 	r.loop.Run()
-	if got := r.server(t, 1).Read(); !strings.HasPrefix(got, "GET ") || !r.server(t, 0).Reset {
-		t.Errorf("the second connection got %q, and the first one was reset: %v", got, r.server(t, 0).Reset)
+	if got := r.server(t, 1).Read(); !strings.HasPrefix(got, "GET ") || !server.Reset || r.w.measured.Load() != 0 {
+		t.Errorf("the next connection got %q; the first one was reset: %v; %d bytes are counted", got, server.Reset, r.w.measured.Load())
+	}
+}
+
+func TestAMirrorDoesNotWaitForAHeldBody(t *testing.T) {
+	r := addingLength(newRig())
+	r.routes(t, site.Rule{Name: "all", Targets: r.targets(), Mirror: &site.Mirror{Pool: r.pool, Percent: 100}})
+	r.client().Write(unsized + "\r\n" + chunkOf(3))
+	r.loop.Run()
+	if got := r.server(t, 0).Read(); !strings.HasSuffix(got, chunkOf(3)) || len(r.servers) != 1 {
+		t.Errorf("the mirror got %q, and there are %d connections", got, len(r.servers))
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/policy/sticky"
 	"github.com/pharos-lb/pharos/proxy/site"
-	"github.com/pharos-lb/pharos/proxy/step"
 )
 
 // passage is how a request's head changes on its way to a server.
@@ -56,8 +55,8 @@ func appendRequestHead(dst []byte, v *view, p *passage) []byte {
 	}
 	dst = append(dst, " HTTP/1.1\r\nHost: "...)
 	dst = append(dst, host...)
-	if len(host) == 0 && req.Minor == 0 { // nginx serves HTTP/1.0 without a host, but refuses HTTP/1.1 with an empty one.
-		dst = step.AppendVIPAndPort(dst, v)
+	if len(host) == 0 && req.Minor == 0 {
+		dst = append(dst, v.defaultHost()...)
 	}
 	dst = append(dst, '\r', '\n')
 	trusted := len(h.Trusted) > 0 && h.Trusts(p.peer)

@@ -9,6 +9,7 @@ type upload struct {
 	gathering *gathering // the part of the body that no server has got yet; nil: there is none
 	spare     *gathering // is reused for each body that the listener waits for; nil: there was none yet
 	measured  int64      // These bytes were added to w.measured.
+	unsent    []byte     // The server has not been sent this part of a held body.
 }
 
 // exceeds reports whether a body of this length is too long for the route, or for the listener until there is a route.
@@ -38,8 +39,43 @@ func (u *upload) ready() bool {
 		return u.gathering.open
 	}
 	up := u.x.attempt.up
-	return up != nil && up.open() && up.pending() == 0
+	return up != nil && up.open() && up.pending() == 0 && len(u.unsent) == 0
 }
+
+// heldPiece is how much of a held body is sent at a time. So the connection keeps no second copy, and the watchdog
+// sees that a slow server makes progress.
+const heldPiece = 256 << 10
+
+// sendHeld sends as much of a held body as the server takes now.
+func (u *upload) sendHeld(b []byte) {
+	up, r := u.x.attempt.up, &u.x.request
+	for len(b) > heldPiece {
+		u.unsent = b[heldPiece:]
+		up.body(b[:heldPiece], false, nil)
+		if b = u.unsent; len(b) == 0 || u.x.attempt.up != up || up.pending() > 0 {
+			return // With HTTP/2, the call can also have sent the rest, or ended the exchange.
+		}
+	}
+	if u.unsent = nil; u.x.headSent() {
+		u.uncount()
+	}
+	up.body(b, r.done, r.late)
+}
+
+// drained is called when the server has taken all bytes that were pending.
+func (u *upload) drained() {
+	x := u.x
+	x.watchdog.touch()
+	if up := x.attempt.up; len(u.unsent) == 0 || up == nil || !up.open() {
+		x.down.more()
+		return
+	}
+	u.sendHeld(u.unsent)
+	u.resume()
+}
+
+// sent reports whether the server was sent all of the request.
+func (u *upload) sent() bool { return u.x.request.done && len(u.unsent) == 0 }
 
 // write passes a piece of the request's body on, and says whether it is the last one. It
 // may be called only while ready reports true.

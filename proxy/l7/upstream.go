@@ -235,8 +235,7 @@ func (u *serverConn) complete(keep bool) {
 // Drained implements [engine.Handler].
 func (u *serverConn) Drained() {
 	if u.x != nil && !u.gone {
-		u.x.watchdog.touch()
-		u.x.down.more()
+		u.x.upload.drained()
 	}
 }
 
@@ -291,9 +290,6 @@ func (u *serverConn) expired() {
 func (u *serverConn) finish(keep, whole bool) {
 	last := !keep
 	keep = keep && u.terms == u.x.admission.pool.TermsOf(u.server)
-	if r := &u.x.request; r.withBody && r.protocol == nil && u.conn.Pending() > maxAgain {
-		whole = false // A held body is sent in one piece. The next request must not wait behind the rest of it.
-	}
 	u.x = nil
 	switch {
 	case !whole:

@@ -25,10 +25,9 @@ type serverStream struct {
 
 	// These fields hold the part of the request's body that flow control has held back, and say whether it is the
 	// last part.
-	rest  []byte
-	taken int // This many bytes of rest were sent. They stay there, since rest can have megabytes.
-	last  bool
-	late  []http1.Field
+	rest []byte
+	last bool
+	late []http1.Field
 	// credit counts the bytes of the response that the client has not taken yet. The server's window gets them back
 	// only after that.
 	credit int
@@ -151,7 +150,7 @@ func (s *serverStream) tunnel([]byte) {}
 func (s *serverStream) closeTunnel()  {}
 func (s *serverStream) ended() bool   { return false }
 
-func (s *serverStream) pending() int { return len(s.rest) - s.taken }
+func (s *serverStream) pending() int { return len(s.rest) }
 func (s *serverStream) open() bool   { return s.hs != nil }
 
 // kept implements upstream. If the server has reset only this stream, the connection was not stale.
@@ -340,16 +339,16 @@ func (a *answers) Writable(hs *http2.Stream) {
 	if s == nil || len(s.rest) == 0 {
 		return
 	}
-	n := hs.WriteData(s.rest[s.taken:], s.last && len(s.late) == 0)
-	if s.taken += n; s.taken < len(s.rest) {
+	n := hs.WriteData(s.rest, s.last && len(s.late) == 0)
+	if n < len(s.rest) {
+		s.rest = s.rest[:copy(s.rest, s.rest[n:])]
 		return
 	}
-	s.rest, s.taken = s.rest[:0], 0
+	s.rest = s.rest[:0]
 	if len(s.late) > 0 {
 		hs.WriteTrailers(s.late)
 	}
-	s.x.watchdog.touch()
-	s.x.down.more()
+	s.x.upload.drained()
 }
 
 // GoAway implements [http2.ClientHandler].

@@ -95,16 +95,19 @@ type worker struct {
 	fields         []http1.Field // the header fields of the response
 	marked         []http1.Field // the fields that steps add to the proxy's own response
 	failed         []http1.Field // the fields that a listener or a route adds to the proxy's own error
-	viaText        []byte
-	cookieText     []byte
-	sticky         sticky.Scratch
-	dateText       []byte
-	dateUntil      time.Duration
-	wallTime       time.Time
-	wallAt         time.Duration
-	accessed       *accesslog.Buffer // nil: nothing is logged
-	logTimer       engine.Timer
-	recent         *recent.Sample // nil: requests are not remembered
+
+	mayWarnOfChunks time.Duration // See upload.warn.
+
+	viaText    []byte
+	cookieText []byte
+	sticky     sticky.Scratch
+	dateText   []byte
+	dateUntil  time.Duration
+	wallTime   time.Time
+	wallAt     time.Duration
+	accessed   *accesslog.Buffer // nil: nothing is logged
+	logTimer   engine.Timer
+	recent     *recent.Sample // nil: requests are not remembered
 
 	// out collects bytes for a client, and scratch for a server. Both are empty between callbacks.
 	out, scratch []byte

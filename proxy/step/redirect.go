@@ -53,7 +53,7 @@ func (d *Redirect) appendLocation(dst []byte, r Request) []byte {
 		dst = append(dst, r.Host()...)
 	}
 	if len(dst) == at && scheme != came {
-		dst = appendVIP(dst, r)
+		dst = AppendVIP(dst, r)
 	}
 	switch {
 	case len(dst) == at && scheme == came:
@@ -81,4 +81,14 @@ func (d *Redirect) appendLocation(dst []byte, r Request) []byte {
 		dst = append(dst, q...)
 	}
 	return dst
+}
+
+// AppendVIP appends the VIP in the form of a host. It stands for the host of a request that names none, as HTTP/1.0
+// allows (RFC 9112 section 3.3).
+func AppendVIP(dst []byte, r Request) []byte {
+	vip := r.VIP()
+	if vip.Is6() {
+		return append(vip.AppendTo(append(dst, '[')), ']')
+	}
+	return vip.AppendTo(dst)
 }

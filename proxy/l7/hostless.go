@@ -1,0 +1,29 @@
+package l7
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/step"
+)
+
+// defaultHost returns the host that a server gets for a request of HTTP/1.0 that names none. nginx serves such requests,
+// but refuses HTTP/1.1 with an empty host. The result is empty if the VIP's host has another route, since the request
+// would get past the rules of that route.
+func (v *view) defaultHost() []byte {
+	req := *v.req
+	req.Host = step.AppendVIP(nil, v)
+	if port := v.VIPPort(); port != 0 && (v.Secure() && port != 443 || !v.Secure() && port != 80) {
+		req.Host = strconv.AppendUint(append(req.Host, ':'), uint64(port), 10)
+	}
+	req.Fields = append(without(slices.Clone(req.Fields), nameHost), http1.Field{Name: nameHost, Value: req.Host})
+	var named view
+	named.set(&req, v.x)
+	if rule, fine := v.x.site.Find(&named); !fine || rule != v.x.rule {
+		return nil
+	}
+	return req.Host
+}
+
+var nameHost = []byte("Host")
