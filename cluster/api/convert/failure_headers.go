@@ -10,27 +10,28 @@ import (
 )
 
 // AddFailureHeader gives the errors of a route a field whose value is a text with variables. It leaves out fields that
-// describe another body, and values that an error may not have.
-func AddFailureHeader(r *registry.Route, name, value string) {
+// describe another body, and values that an error may not have. It reports whether the route has the field.
+func AddFailureHeader(r *registry.Route, name, value string) bool {
 	if value == "" || len(r.FailureHeaders) == allowed.FailureHeaders || registry.Unfit("response_header", name) != "" ||
 		slices.Contains([]string{"cache-control", "content-disposition", "content-encoding", "content-type"}, strings.ToLower(name)) {
-		return
+		return false
 	}
 	if strings.Contains(value, "$") {
 		pieces, err := registry.ParseText(value)
 		if err != nil || slices.ContainsFunc(pieces, dependsOnRoute) {
-			return
+			return false
 		}
 	}
 	for have := range r.FailureHeaders {
 		if strings.EqualFold(have, name) {
-			return
+			return false
 		}
 	}
 	if r.FailureHeaders == nil {
 		r.FailureHeaders = map[string]string{}
 	}
 	r.FailureHeaders[name] = value
+	return true
 }
 
 func dependsOnRoute(p registry.Piece) bool {

@@ -37,12 +37,19 @@ func (s *site) longestBody(socket *socket) int64 {
 }
 
 // bodyLimitIn returns the limit of requests that enter a location. nginx checks Content-Length after each search for a
-// location, except for an error page.
-func (s *site) bodyLimitIn(p place, l *location) *int64 {
-	if p.failed {
-		return p.maxBody
+// location, except for an error page. It does not search for a named location.
+func (s *site) bodyLimitIn(p place, l *scope) *int64 {
+	if p.maxBody == nil && !p.failed && strings.HasPrefix(l.Arg(1), "@") { // The server block has looked for a file.
+		p.maxBody = new(s.bodyLimit(s.server.scope))
 	}
-	if own := s.bodyLimit(l.scope); p.maxBody == nil || allowsMore(*p.maxBody, own) {
+	switch own := s.bodyLimit(l); {
+	case p.maxBody == nil:
+		return &own
+	case p.failed || strings.HasPrefix(l.Arg(1), "@"):
+		if d := l.own("client_max_body_size"); d != nil && own != *p.maxBody {
+			s.remark(d, "nginx applies this limit only to chunked bodies, so the route has the limit of the location that leads here")
+		}
+	case allowsMore(*p.maxBody, own):
 		return &own
 	}
 	return p.maxBody

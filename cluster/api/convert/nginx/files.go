@@ -77,6 +77,15 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	if alias != nil && at.up != nil && alias != at.own("alias") && at.own("root") != nil {
 		alias = nil
 	}
+	if namesOneFile(at, p) {
+		one := p
+		one.region = region{exact: p.region.prefix}
+		s.files(at, one, fallback, asks)
+		p.files, p.label = nil, p.label+"-outside"
+		s.answer(at, p, 404)
+		s.late[at.Directive] = "the alias is taken for a file, so longer paths get 404: if it is a directory, end both with a slash"
+		return
+	}
 	r := p.route()
 	f := &registry.Files{Fallback: fallback, Endings: p.endings, First: p.first, FirstOnly: p.firstOnly}
 	d := cmp.Or(alias, root)
@@ -162,7 +171,7 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	}
 	r.Files = f
 	s.fileHeaders(at, p, f)
-	s.responseHeaders(at, p, 404, func(name, value string) { convert.AddFailureHeader(&r, name, value) })
+	s.responseHeaders(at, p, 404, func(name, value string) { s.addToFailures(at, &r, name, value) })
 	if f.Fallback != "" && d == root {
 		// nginx looks for the location of the fallback, whose fields count.
 		if l := s.server.find(f.Fallback); l.Directive != at.Directive && len(l.All(fieldNames...)) > 0 {
@@ -202,6 +211,14 @@ func (s *site) notFound(at *scope, f *registry.Files, root *directive.Directive)
 	}
 }
 
+// namesOneFile reports whether the alias of a prefix location seems to be a file, as for location /robots.txt. The
+// import goes by the name, since it may run on a machine that lacks the files.
+func namesOneFile(at *scope, p place) bool {
+	d, prefix := at.own("alias"), p.region.prefix
+	return d != nil && prefix != "" && p.region == region{prefix: prefix} && prefix == newLocationName(at.Directive).prefix &&
+		!strings.HasSuffix(prefix, "/") && !strings.HasSuffix(d.Arg(1), prefix) && isBuiltIn(strings.TrimPrefix(path.Ext(d.Arg(1)), "."))
+}
+
 // alias finds the directory for a location whose path the names of files do not have. It reports whether
 // there is one.
 func (s *site) alias(at *scope, p place, r *registry.Route, f *registry.Files, d *directive.Directive) bool {
@@ -232,7 +249,9 @@ func (s *site) alias(at *scope, p place, r *registry.Route, f *registry.Files, d
 		f.Content = []registry.InlineFile{{Path: p.region.exact, Body: string(text)}}
 		return true
 	}
-	if p.region != (region{prefix: prefix}) || strings.HasSuffix(prefix, "/") != strings.HasSuffix(f.Root, "/") {
+	// A root suits both a file and a directory.
+	mayBeFile := strings.Contains(prefix, ".") && !strings.HasSuffix(prefix, "/")
+	if mayBeFile || p.region != (region{prefix: prefix}) || strings.HasSuffix(prefix, "/") != strings.HasSuffix(f.Root, "/") {
 		if rest, ends := strings.CutSuffix(strings.TrimRight(f.Root, "/"), strings.TrimRight(prefix, "/")); ends && prefix != "" {
 			f.Root = rest // the same as root
 			return true

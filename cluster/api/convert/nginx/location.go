@@ -192,7 +192,7 @@ func (s *site) enter(p place, l *location) {
 	if !p.inside && p.target == "" {
 		p.entered = l
 	}
-	p.maxBody = s.bodyLimitIn(p, l)
+	p.maxBody = s.bodyLimitIn(p, l.scope)
 	p.from = append(p.from[:len(p.from):len(p.from)], l.Directive)
 	if d := l.get("internal"); d != nil && !p.inside { // nginx refuses these before any step of the location.
 		s.Say(d, convert.Converted, "direct requests for this location get 404")

@@ -32,7 +32,7 @@ func (s *site) goOn(from, to *scope, p place, d *directive.Directive) {
 	if p.files != nil {
 		s.checkBandwidths(from, to)
 	}
-	p.inside, p.broken, p.entire = true, false, false
+	p.inside, p.broken, p.entire, p.maxBody = true, false, false, s.bodyLimitIn(p, to)
 	s.byMethods(to, p)
 }
 

@@ -93,7 +93,7 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 	}
 	s.requestHeaders(at, p, &r, d)
 	s.serversHeaders(at, p, r.Rewrite)
-	copyToFailures(&r)
+	s.copyToFailures(at, &r)
 	s.addLength(at, d, &r)
 	passes := at.list("proxy_pass_header")
 	for _, h := range at.list("proxy_hide_header") {

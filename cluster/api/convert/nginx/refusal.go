@@ -84,6 +84,7 @@ func (s *site) leadsOn(at *scope, p place, status int) bool {
 		s.redirect(at, p, d, redirectStatus(other), to, false)
 	case l != nil && strings.HasPrefix(to, "@") && (changes && other == "" || redirects(l)):
 		s.Say(l.Directive, convert.Converted, "")
+		p.maxBody = s.bodyLimitIn(p, l)
 		s.follow(l, p.comesFrom(l.Directive))
 	default:
 		return false

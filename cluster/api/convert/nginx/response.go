@@ -127,10 +127,22 @@ func (s *site) serversHeaders(at *scope, p place, w *registry.Rewrite) {
 }
 
 // copyToFailures gives a route's own errors the fields that the errors of its servers get.
-func copyToFailures(r *registry.Route) {
+func (s *site) copyToFailures(at *scope, r *registry.Route) {
 	for _, fields := range []map[string]string{r.Rewrite.ResponseHeaders.Set, r.Rewrite.ResponseHeaders.Add} {
 		for _, name := range slices.Sorted(maps.Keys(fields)) {
-			convert.AddFailureHeader(r, name, fields[name])
+			s.addToFailures(at, r, name, fields[name])
+		}
+	}
+}
+
+// addToFailures gives a route's own errors a field, or reports that they lack it.
+func (s *site) addToFailures(at *scope, r *registry.Route, name, value string) {
+	if convert.AddFailureHeader(r, name, value) {
+		return
+	}
+	for _, d := range at.list("add_header") {
+		if d.Arg(3) == "always" && strings.EqualFold(d.Arg(1), name) {
+			s.remark(d, "the errors that Pharos generates, such as 502 or 429, do not get this "+name)
 		}
 	}
 }

@@ -94,7 +94,7 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 	}
 	// What is looked for last has servers, or is a file or a status.
 	var then func(p place)
-	to, _, _ := strings.Cut(last, "?")
+	to, _, _ := strings.Cut(strings.TrimSuffix(last, "$is_args$args"), "?")
 	s.rewrittenAgain(d, to)
 	switch l := s.server.find(to); {
 	case strings.HasPrefix(last, "@"):

@@ -66,7 +66,7 @@ var builtIn = map[string]string{
 	"application/zip": "zip", "application/gzip": "gz", "application/x-gzip": "gz", "video/mp4": "mp4", "video/webm": "webm", "audio/mpeg": "mp3", "audio/ogg": "ogg",
 }
 
-// withTypesOfFiles adds the media types that Pharos gives to files for which nginx's mime.types has one of these.
+// withTypesOfFiles adds Pharos' own names of these media types. Otherwise it would not compress a file such as app.js.
 func withTypesOfFiles(kinds []string) []string {
 	for _, pair := range [][2]string{{"application/javascript", "text/javascript"}, {"text/xml", "application/xml"}, {"image/x-icon", "image/vnd.microsoft.icon"}} {
 		if slices.Contains(kinds, pair[0]) && !slices.Contains(kinds, pair[1]) && len(kinds) < allowed.CompressedTypes {
