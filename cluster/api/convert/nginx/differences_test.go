@@ -130,3 +130,18 @@ func TestFieldsThatTheComparisonsWithNginxIgnore(t *testing.T) {
 		{name: "a host at the usual port", server: "proxy_set_header X-Forwarded-Host $host;" + pass, never: "X-Forwarded-Host:"},
 	})
 }
+
+func TestHeaderChangesOfAnErrorLocation(t *testing.T) {
+	for _, intercept := range []string{"on", "off"} { // The servers become an error pool, or backups.
+		with := func(line string) string {
+			return "location / { proxy_pass http://192.0.2.8; proxy_set_header X-A 1; proxy_intercept_errors " + intercept +
+				"; error_page 502 = @b; } location @b { proxy_pass http://192.0.2.9; " + line + " }"
+		}
+		checkConversions(t, []conversion{
+			{name: "the same", server: with("proxy_set_header x-a 1; proxy_set_header X-Real-IP $remote_addr;")},
+			{name: "another value", server: with("proxy_set_header X-A 2;"), lost: "copy this line there"},
+			{name: "a removed password", server: with(`proxy_set_header Authorization "";`), lost: "copy this line there"},
+			{name: "a field of the response", server: with("add_header X-Spare 1;"), lost: "copy this line there"},
+		})
+	}
+}

@@ -116,7 +116,27 @@ func (s *site) mayFallBack(from, to *scope, d *directive.Directive) bool {
 			s.Say(limit, convert.Lost, "Pharos applies only the limits of the location in which the error occurs: move this limit there")
 		}
 	}
+	s.checkFallbackFields(from, to)
 	return true
+}
+
+// checkFallbackFields reports the changes of header fields that only the location of an error_page makes.
+func (s *site) checkFallbackFields(from, to *scope) {
+	for _, name := range []string{"proxy_set_header", "proxy_hide_header", "add_header", "expires"} {
+		for _, d := range to.list(name) {
+			field := strings.ToLower(d.Arg(1))
+			first := slices.DeleteFunc(slices.Clone(from.list(name)), func(o *directive.Directive) bool { return !strings.EqualFold(o.Arg(1), field) })
+			switch {
+			case slices.Contains(first, d): // Both inherit it.
+			case len(first) > 0 && first[0].Arg(2) == d.Arg(2):
+				s.Say(d, convert.Converted, "")
+			case name == "proxy_set_header" && (slices.Contains(connection, field) || len(first) == 0 && slices.Contains(always[field], d.Arg(2))):
+				s.Say(d, convert.NotNeeded, "Pharos sets this header itself")
+			default:
+				s.Say(d, convert.Lost, "after an error, Pharos keeps the header changes of the location in which the error occurs: copy this line there")
+			}
+		}
+	}
 }
 
 const noRedirect = "an error page can redirect only to a fixed address, and not for missing files: set error_pages to a page that links to the target"
