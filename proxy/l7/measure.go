@@ -84,7 +84,7 @@ func (u *upload) warn(reason string) {
 	}
 }
 
-// uncount lets other requests use the memory of a measured body. The body counts until it is sent and the response
+// uncount lets other requests use the memory of a measured body. A whole body counts until it is sent and the response
 // has begun, since the request keeps it for another server.
 func (u *upload) uncount() {
 	if u.measured != 0 {

@@ -89,7 +89,14 @@ func TestABodyThatIsTooLongToMeasureGoesOnInChunks(t *testing.T) {
 	if got := r.server(t, 0).Read(); !strings.Contains(got, chunkedField) || !strings.Contains(log.String(), "longer than 16 MiB") {
 		t.Errorf("the server got %.300q, and the log has %q", got, &log)
 	}
-	if r.settledLater(t, c); r.w.measured.Load() != 0 {
+	c.Write(chunkOf(1))
+	if r.loop.Run(); r.w.measured.Load() != 0 {
+		t.Error("memory is still counted while the rest is streamed")
+	}
+	other := r.client()
+	other.Write(unsized + "\r\n" + chunkOf(1000))
+	r.loop.Run()
+	if r.settledLater(t, c, other); r.w.measured.Load() != 0 {
 		t.Error("memory is still counted after the client has gone")
 	}
 }

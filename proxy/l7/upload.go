@@ -44,7 +44,7 @@ func (u *upload) ready() bool {
 
 // heldPiece is how much of a held body is sent at a time. So the connection keeps no second copy, and the watchdog
 // sees that a slow server makes progress.
-const heldPiece = 256 << 10
+const heldPiece = 128 << 10
 
 // sendHeld sends as much of a held body as the server takes now.
 func (u *upload) sendHeld(b []byte) {
@@ -52,8 +52,8 @@ func (u *upload) sendHeld(b []byte) {
 	for len(b) > heldPiece {
 		u.unsent = b[heldPiece:]
 		up.body(b[:heldPiece], false, nil)
-		if b = u.unsent; len(b) == 0 || u.x.attempt.up != up || up.pending() > 0 {
-			return // With HTTP/2, the call can also have sent the rest, or ended the exchange.
+		if b = u.unsent; up.pending() > 0 {
+			return
 		}
 	}
 	if u.unsent = nil; u.x.headSent() {
@@ -96,6 +96,10 @@ func (u *upload) write(b []byte, done bool, trailer []http1.Field) {
 	b, passes := u.throughSteps(b, done)
 	if !passes {
 		return
+	}
+	if u.measured != 0 { // The body was too long to hold. The rest may take hours, and other requests need the memory.
+		r.forgot = true
+		u.forgetBody()
 	}
 	if t := x.attempt.terms; t != nil && t.HTTP2 && !x.headSent() {
 		r.remember(b, trailer)
