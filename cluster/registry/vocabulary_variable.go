@@ -48,8 +48,10 @@ func (c *comparison) variables(path, at string, n node) {
 		keys = []string{"request_headers", "server_headers", "sign_in"}
 	case configRoot + ".listeners.routes.when":
 		keys = []string{"text", "equals"}
+	case configRoot + ".listeners":
+		keys = []string{"failure_headers"}
 	case configRoot + ".listeners.routes":
-		keys = []string{"log_fields"}
+		keys = []string{"log_fields", "failure_headers"}
 		on := slices.ContainsFunc(n.pairs, func(p pair) bool { return p.key == "variables" && p.value.text == "true" })
 		if on && c.theirs[join(path, "variables")] != "" {
 			keys = append(keys, "redirect", "respond", "rewrite")

@@ -18,6 +18,7 @@ func TestVariablesThatAnOlderBuildLacks(t *testing.T) {
 		{name: "a redirect", route: `variables: true, redirect: {host: "${vip.address}"}`, want: "listeners[0].routes[0].redirect.host with ${vip.address}"},
 		{name: "an answer", route: `variables: true, respond: {status: 200, body: "${vip.address}"}`, want: "listeners[0].routes[0].respond.body with ${vip.address}"},
 		{name: "a field of the log", route: `pool: app, log_fields: {to: "${vip.address}"}`, want: "listeners[0].routes[0].log_fields.to with ${vip.address}"},
+		{name: "a field of errors", route: `pool: app, failure_headers: {To: "${vip.address}"}`, want: "listeners[0].routes[0].failure_headers.To with ${vip.address}"},
 		{name: "a template of the log", route: "pool: app", log: `format: "${status} ${vip.address}"`, want: "access_log.format with ${vip.address}"},
 		{name: "a field of each line", route: "pool: app", log: `add: {to: "${vip.address}"}`, want: "access_log.add.to with ${vip.address}"},
 		{name: "the date", route: `pool: app, log_fields: {d: "${date.unix}"}`, want: "listeners[0].routes[0].log_fields.d with ${date.unix}"},
