@@ -139,9 +139,17 @@ func TestHeaderChangesOfAnErrorLocation(t *testing.T) {
 		}
 		checkConversions(t, []conversion{
 			{name: "the same", server: with("proxy_set_header x-a 1; proxy_set_header X-Real-IP $remote_addr;")},
+			{name: "none", server: with(""), note: "get this X-A too"},
 			{name: "another value", server: with("proxy_set_header X-A 2;"), lost: "copy this line there"},
 			{name: "a removed password", server: with(`proxy_set_header Authorization "";`), lost: "copy this line there"},
 			{name: "a field of the response", server: with("add_header X-Spare 1;"), lost: "copy this line there"},
 		})
 	}
+}
+
+func TestAMissingAliasWithAnExtensionMayBeAFileOrADirectory(t *testing.T) {
+	checkConversions(t, []conversion{{
+		name: "its neighbors stay private", server: "location /a.example { alias /missing/a.example; }",
+		want: []string{"path_exact: /a.example, files: {root: /missing}", "path: /a.example, files: {root: /missing/a.example}", `.*", respond: {status: 404`},
+	}})
 }

@@ -120,15 +120,20 @@ func (s *site) mayFallBack(from, to *scope, d *directive.Directive) bool {
 	return true
 }
 
-// checkFallbackFields reports the changes of header fields that only the location of an error_page makes.
+// checkFallbackFields reports the changes of header fields in which a location and that of its error_page differ.
 func (s *site) checkFallbackFields(from, to *scope) {
+	for _, d := range from.list("proxy_set_header") {
+		if !slices.ContainsFunc(to.list("proxy_set_header"), withAny(strings.ToLower(d.Arg(1)))) {
+			s.remark(d, "the servers of the error_page get this "+d.Arg(1)+" too, unlike in nginx")
+		}
+	}
 	for _, name := range []string{"proxy_set_header", "proxy_hide_header", "add_header", "expires"} {
 		for _, d := range to.list(name) {
 			field := strings.ToLower(d.Arg(1))
 			first := slices.DeleteFunc(slices.Clone(from.list(name)), func(o *directive.Directive) bool { return !strings.EqualFold(o.Arg(1), field) })
 			switch {
 			case slices.Contains(first, d): // Both inherit it.
-			case len(first) > 0 && first[0].Arg(2) == d.Arg(2):
+			case slices.ContainsFunc(first, func(o *directive.Directive) bool { return slices.Equal(o.From(2), d.From(2)) }):
 				s.Say(d, convert.Converted, "")
 			case name == "proxy_set_header" && (slices.Contains(connection, field) || len(first) == 0 && slices.Contains(always[field], d.Arg(2))):
 				s.Say(d, convert.NotNeeded, "Pharos sets this header itself")

@@ -77,14 +77,14 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	if alias != nil && at.up != nil && alias != at.own("alias") && at.own("root") != nil {
 		alias = nil
 	}
-	if namesOneFile(at, p) {
+	if may, sure := s.aliasIsFile(at, p); may {
 		one := p
 		one.region = region{exact: p.region.prefix}
-		s.files(at, one, fallback, asks)
-		p.files, p.label = nil, p.label+"-outside"
-		s.answer(at, p, 404)
-		s.late[at.Directive] = "the alias is taken for a file, so longer paths get 404: if it is a directory, end both with a slash"
-		return
+		if s.files(at, one, fallback, asks); sure {
+			p.files, p.label = nil, p.label+"-outside"
+			s.answer(at, p, 404)
+			return
+		}
 	}
 	r := p.route()
 	f := &registry.Files{Fallback: fallback, Endings: p.endings, First: p.first, FirstOnly: p.firstOnly}
@@ -211,12 +211,16 @@ func (s *site) notFound(at *scope, f *registry.Files, root *directive.Directive)
 	}
 }
 
-// namesOneFile reports whether the alias of a prefix location seems to be a file, as for location /robots.txt. The
-// import goes by the name, since it may run on a machine that lacks the files.
-func namesOneFile(at *scope, p place) bool {
+// aliasIsFile reports whether the alias of a prefix location may be one file, as for location /robots.txt. If this
+// machine lacks the file, only its extension suggests that, and it can still be a directory.
+func (s *site) aliasIsFile(at *scope, p place) (may, sure bool) {
 	d, prefix := at.own("alias"), p.region.prefix
-	return d != nil && prefix != "" && p.region == region{prefix: prefix} && prefix == newLocationName(at.Directive).prefix &&
-		!strings.HasSuffix(prefix, "/") && !strings.HasSuffix(d.Arg(1), prefix) && isBuiltIn(strings.TrimPrefix(path.Ext(d.Arg(1)), "."))
+	if d == nil || prefix == "" || strings.HasSuffix(prefix, "/") || p.region != (region{prefix: prefix}) ||
+		prefix != newLocationName(at.Directive).prefix || strings.Contains(d.Arg(1), "$") {
+		return false, false
+	}
+	_, err := s.draft.ReadFile(rootOf(d))
+	return err == nil || path.Ext(d.Arg(1)) != "", err == nil
 }
 
 // alias finds the directory for a location whose path the names of files do not have. It reports whether
@@ -249,9 +253,7 @@ func (s *site) alias(at *scope, p place, r *registry.Route, f *registry.Files, d
 		f.Content = []registry.InlineFile{{Path: p.region.exact, Body: string(text)}}
 		return true
 	}
-	// A root suits both a file and a directory.
-	mayBeFile := strings.Contains(prefix, ".") && !strings.HasSuffix(prefix, "/")
-	if mayBeFile || p.region != (region{prefix: prefix}) || strings.HasSuffix(prefix, "/") != strings.HasSuffix(f.Root, "/") {
+	if p.region != (region{prefix: prefix}) || strings.HasSuffix(prefix, "/") != strings.HasSuffix(f.Root, "/") {
 		if rest, ends := strings.CutSuffix(strings.TrimRight(f.Root, "/"), strings.TrimRight(prefix, "/")); ends && prefix != "" {
 			f.Root = rest // the same as root
 			return true
