@@ -46,6 +46,11 @@ func (r *reader) appliesConfigurations() {
 	r.asks("--compressed http://www.example.com/assets/site.css", "Content-Encoding", "color: teal")
 	r.does("n1", r.manual.command(r.t, "operations", "pharos cache purge --path"))
 
+	r.put("/srv/www/photo", strings.Repeat("x", 1<<20+1))
+	r.applies(r.document("failure_headers"))
+	r.asks("--data-binary @/srv/www/photo http://www.example.com/", " 413 ", "Access-Control-Allow-Origin: https://www.example.com")
+	r.asks("--data-binary @/srv/www/photo http://www.example.com/photos", " 200 ")
+
 	r.applies(r.document("client_limit"))
 	r.asks("http://www.example.com/staff", " 401 ")
 	r.asks("'http://www.example.com/login?[1-9]'", " 200 ", " 429 ")
