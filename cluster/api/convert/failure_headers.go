@@ -10,7 +10,7 @@ import (
 )
 
 // AddFailureHeader gives the errors of a route a field whose value is a text with variables. It leaves out fields that
-// describe another body, and values that an error may not have. It reports whether the route has the field.
+// describe another body, and values that an error may not have. It reports whether it has added the field.
 func AddFailureHeader(r *registry.Route, name, value string) bool {
 	if value == "" || len(r.FailureHeaders) == allowed.FailureHeaders || registry.Unfit("response_header", name) != "" ||
 		slices.Contains([]string{"cache-control", "content-disposition", "content-encoding", "content-type"}, strings.ToLower(name)) {
@@ -42,8 +42,8 @@ func dependsOnRoute(p registry.Piece) bool {
 	return p.Variable.OfResponse()
 }
 
-// ShareFailureHeaders moves the most common failure_headers of the routes to the listener, unless a route without any
-// would then send fields that it must not.
+// ShareFailureHeaders moves the failure_headers of some routes to the listener, unless other routes would then send fields
+// that they must not. If more than half of the routes with such fields have the same ones, it takes these.
 func (l *Listener) ShareFailureHeaders() {
 	var common map[string]string
 	lead := 0 // This is the majority vote of Boyer and Moore.
@@ -62,7 +62,7 @@ func (l *Listener) ShareFailureHeaders() {
 		return
 	}
 	for i := range l.Routes {
-		if r := &l.Routes[i]; len(r.FailureHeaders) == 0 && !mayInherit(r, common) {
+		if r := &l.Routes[i]; !mayShare(r, common) {
 			return
 		}
 	}
@@ -74,11 +74,13 @@ func (l *Listener) ShareFailureHeaders() {
 	}
 }
 
-// mayInherit reports whether a route has a fixed response that these fields would not change. Its 413 would get them, which
-// matters only for HSTS: a browser remembers that for the host.
-func mayInherit(r *registry.Route, fields map[string]string) bool {
-	var own map[string]string
+// mayShare reports whether a route allows its listener to have these fields. It does if it has its own, or a fixed response
+// that they would not change. Its clients still get them with early errors, such as 400. That matters only for HSTS, which a
+// browser remembers for the host.
+func mayShare(r *registry.Route, fields map[string]string) bool {
+	own := r.FailureHeaders
 	switch {
+	case len(own) > 0:
 	case r.Redirect != nil:
 		own = r.Redirect.Headers
 	case r.Respond != nil:
@@ -87,8 +89,8 @@ func mayInherit(r *registry.Route, fields map[string]string) bool {
 		return false
 	}
 	fails := r.Respond != nil && r.Respond.Status >= 400 || r.Auth != nil || len(r.Limits)+len(r.Needs) > 0
-	for name := range fields {
-		if _, has := own[name]; !has && (fails || strings.EqualFold(name, "Strict-Transport-Security")) {
+	for name, value := range fields {
+		if _, has := own[name]; !has && fails && len(r.FailureHeaders) == 0 || own[name] != value && strings.EqualFold(name, "Strict-Transport-Security") {
 			return false
 		}
 	}

@@ -153,3 +153,15 @@ func TestAMissingAliasWithAnExtensionMayBeAFileOrADirectory(t *testing.T) {
 		want: []string{"path_exact: /a.example, files: {root: /missing}", "path: /a.example, files: {root: /missing/a.example}", `.*", respond: {status: 404`},
 	}})
 }
+
+// The listener's fields apply before a route is chosen, so they reach the clients of all hosts.
+func TestHSTSOfOneSiteStaysOutOfTheListenersFailureHeaders(t *testing.T) {
+	const hsts = "add_header Strict-Transport-Security max-age=60 always; "
+	for other, shared := range map[string]bool{"": false, hsts: true} {
+		document, _ := documentOf(t, caseParts.Replace("http { server { server_name a.example; "+hsts+"location /a { PASS } location /b { PASS } PROXY }"+
+			" server { server_name b.example; add_header X-B 1 always; "+other+"PROXY } }"))
+		if got := strings.Contains(document, "\n    failure_headers: {Strict"); got != shared {
+			t.Errorf("the listener has HSTS: %v, want %v\n%s", got, shared, document)
+		}
+	}
+}
