@@ -30,6 +30,7 @@ type Trial struct {
 	proxy  *proxy.Proxy
 	names  *resolve.Resolver
 	routes trialRoutes
+	inner  map[netip.AddrPort]string // See addInnerListeners.
 
 	applying sync.Mutex // It keeps older addresses of host names from being applied after newer ones.
 }
@@ -55,7 +56,9 @@ func NewTrial(c registry.Config, logger *slog.Logger) (*Trial, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Trial{config: forTrial(c), logger: logger, proxy: p, names: resolve.New(resolve.Config{
+	c = forTrial(c)
+	inner := addInnerListeners(&c)
+	return &Trial{config: c, inner: inner, logger: logger, proxy: p, names: resolve.New(resolve.Config{
 		Lookup: resolve.NewSystem("/etc/hosts", "/etc/resolv.conf").Look, Save: func([]resolve.Known) {}, Logger: logger,
 	})}, nil
 }
@@ -121,7 +124,11 @@ func (t *Trial) Start(ctx context.Context) ([]TrialListener, error) {
 	patience, cancel := context.WithTimeout(ctx, trialPatience)
 	defer cancel()
 	t.names.Await(patience)
-	if err := t.apply(ctx); err != nil {
+	err := t.apply(ctx)
+	if err == nil && len(t.inner) > 0 {
+		err = t.apply(ctx) // The inner listeners have their ports now.
+	}
+	if err != nil {
 		return nil, err
 	}
 	for !t.checked() && patience.Err() == nil {
@@ -132,7 +139,9 @@ func (t *Trial) Start(ctx context.Context) ([]TrialListener, error) {
 	}
 	var all []TrialListener
 	for _, l := range t.proxy.Summary().Listeners {
-		all = append(all, TrialListener{l.Name, l.Addresses[0]})
+		if !strings.HasSuffix(l.Name, innerSuffix) {
+			all = append(all, TrialListener{l.Name, l.Addresses[0]})
+		}
 	}
 	return all, ctx.Err()
 }
@@ -149,11 +158,14 @@ func (t *Trial) apply(ctx context.Context) error {
 	var key sticky.Key
 	_, _ = rand.Read(key[:]) // never fails
 	pc.CookieKeys = []sticky.Key{key}
-	loopback := netip.AddrFrom4([4]byte{127, 0, 0, 1})
+	t.leadInward(pc.Pools)
 	for i := range pc.Listeners {
 		l := &pc.Listeners[i]
-		l.Addresses = []netip.AddrPort{netip.AddrPortFrom(loopback, 0)}
-		l.AcceptProxy, l.HTTP.Log = []netip.Prefix{netip.PrefixFrom(loopback, 32)}, false
+		l.Addresses, l.HTTP.Log = []netip.AddrPort{netip.AddrPortFrom(trialAddress, 0)}, false
+		if strings.HasSuffix(l.Name, innerSuffix) {
+			continue
+		}
+		l.AcceptProxy = []netip.Prefix{netip.PrefixFrom(trialAddress, 32)}
 		if !slices.Contains([]proxy.Protocol{proxy.HTTP, proxy.HTTPS}, l.Protocol) {
 			continue
 		}

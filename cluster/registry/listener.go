@@ -224,6 +224,9 @@ type GreedyClients string
 // GreedyClientsPace makes the requests of such a client wait for their turn.
 const GreedyClientsPace GreedyClients = "pace"
 
+// GreedyClientsServe serves them like all other clients.
+const GreedyClientsServe GreedyClients = "serve"
+
 // RequestID says where the IDs of requests come from.
 type RequestID string
 
@@ -411,39 +414,6 @@ type ListenerTimeouts struct {
 	Idle     time.Duration `json:"idle" range:"10ms..168h"`
 	Exchange time.Duration `json:"exchange" default:"60s" for:"http https" range:"10ms..168h"` // how long a request or response may make no progress
 	Tunnel   time.Duration `json:"tunnel" default:"1h" for:"http https" range:"10ms..168h"`    // how long an upgraded connection may carry no data
-}
-
-// Pools returns the names of the pools to which the listener sends requests, each once and in
-// the order of the document. It leaves out the pools of mirrors.
-func (l Listener) Pools() []string {
-	var names []string
-	seen, last := map[string]bool{"": true}, ""
-	add := func(name string) {
-		if name != last && !seen[name] { // Adjacent routes often have the same pool.
-			seen[name] = true
-			names = append(names, name)
-		}
-		last = name
-	}
-	add(l.Pool)
-	for _, s := range l.ServerNames {
-		add(s.Pool)
-	}
-	if l.FirstBytes != nil {
-		for _, r := range l.FirstBytes.Rules {
-			add(r.Pool)
-		}
-	}
-	for i := range l.Routes {
-		r := &l.Routes[i]
-		add(r.Pool)
-		for _, s := range r.Split {
-			if s.Weight > 0 {
-				add(s.Pool)
-			}
-		}
-	}
-	return names
 }
 
 func (l *Listener) resolve() {

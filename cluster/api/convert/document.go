@@ -50,6 +50,7 @@ func (d *Draft) Config(vips []netip.Addr) (c registry.Config, comments map[strin
 		d.Spend(l.At, cost*max(0, len(d.vipsOf(l))-1)) // Its converter has paid for the first VIP.
 	}
 
+	d.connectHops()
 	d.joinMachines()
 	comments = map[string][]string{"": d.Comments[""]}
 	keep := func(section string, index int, of Comments) {
@@ -92,7 +93,7 @@ func (d *Draft) Config(vips []netip.Addr) (c registry.Config, comments map[strin
 				placed.Name = d.name("listener", l.Name+"-"+vip.Name)
 			}
 			keep("listeners", len(c.Listeners), l.Comments)
-			if !l.Local && namesLoopback(&placed) {
+			if !l.Local && !l.hasHops && namesLoopback(&placed) {
 				keep("listeners", len(c.Listeners), Comments{"vip": {loopbackAdvice}})
 			}
 			c.Listeners = append(c.Listeners, placed)

@@ -29,6 +29,8 @@ type Draft struct {
 	names map[string]Names                // The key is the kind of object.
 	zones map[[2]string]map[string]string // See JoinZone.
 	read  int                             // It counts the bytes that were read from files.
+
+	connected bool // connectHops has run.
 }
 
 // Comments are lines above an object, by the path within it: "" for the object itself,
@@ -59,6 +61,8 @@ type Certificate struct {
 type Pool struct {
 	registry.Pool
 	Comments Comments
+
+	locals map[registry.Endpoint]Position // See NoteLocal.
 }
 
 // Listener is a listener in the making. Document chooses its VIP.
@@ -72,6 +76,12 @@ type Listener struct {
 	// Local is for a listener that only programs of its own machine can reach. It gets the VIP, and serves
 	// those alone who connect from that address, as these programs do.
 	Local bool
+	// Socket is where servers on the same machine reach the listener: a LocalSocket or an AnySocket. It is empty if they cannot.
+	Socket registry.Endpoint
+	// Inner is for a local listener that a server leads to. It gets another port if it needs one.
+	Inner bool
+
+	hasHops bool // Its rules for loopback addresses already apply to the VIP.
 }
 
 // AddVIP adds a VIP. It gets the wished name, or a similar one that is valid and free. The same is

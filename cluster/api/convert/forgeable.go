@@ -23,3 +23,8 @@ func Forgeable(name string) bool {
 		"forwarded", "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto", "x-real-ip",
 	}, name)
 }
+
+// IsFromProxies reports whether Pharos believes a field only if a trusted source sends it. The name is in lower case.
+func IsFromProxies(name string) bool {
+	return strings.HasPrefix(name, "x-forwarded-") || name == "x-real-ip"
+}

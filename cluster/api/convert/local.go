@@ -55,11 +55,5 @@ const loopbackAdvice = "A rule below names a loopback address, but programs on t
 
 // namesLoopback reports whether a listener has rules for clients with a loopback address.
 func namesLoopback(l *registry.Listener) bool {
-	has := func(list []netip.Prefix) bool { return slices.ContainsFunc(list, isLoopback) }
-	for i := range l.Routes {
-		if has(l.Routes[i].Sources) {
-			return true
-		}
-	}
-	return has(l.Allow) || has(l.AcceptProxy) || has(l.TrustedSources) || l.ClientLimit != nil && has(l.ClientLimit.Exempt)
+	return slices.ContainsFunc(l.Networks(), func(list *[]netip.Prefix) bool { return list != &l.Deny && slices.ContainsFunc(*list, isLoopback) })
 }

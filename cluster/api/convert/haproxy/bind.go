@@ -21,11 +21,12 @@ type bind struct {
 	address string // empty: all of the machine
 	port    uint16
 	tls     bool
-	words   []string     // behind the address
-	except  []netip.Addr // addresses that have binds of their own; see byDestination
-	local   bool         // for programs of its own machine alone
-	named   bool         // by a host name, which the VIPs stand in for
-	handed  bool         // its clients come from another listener, and cannot be handed on once more
+	words   []string          // behind the address
+	except  []netip.Addr      // addresses that have binds of their own; see byDestination
+	local   bool              // for programs of its own machine alone
+	named   bool              // by a host name, which the VIPs stand in for
+	socket  registry.Endpoint // See convert.Listener.
+	handed  bool              // its clients come from another listener, and cannot be handed on once more
 }
 
 // maxPorts limits how many ports the ranges of a file have together.
@@ -37,14 +38,10 @@ func (c *converter) binds(s *section) []bind {
 	var all []bind
 	add := func(line *directive.Directive, addresses string, words []string) {
 		for address := range strings.SplitSeq(c.expand(addresses), ",") {
-			if c.links[socketOf(address)].line == line {
-				continue // see handing
+			if c.links[c.socketOf(address)].line == line {
+				continue // See handing and serveLinks.
 			}
 			some, reason := addressesOf(address)
-			local := len(some) > 0 && some[0].local
-			if local && slices.ContainsFunc(some, func(b bind) bool { return c.leadsTo(b.port) }) {
-				reason = inward
-			}
 			switch {
 			case reason != "":
 				c.account.Say(line, convert.Lost, reason)
@@ -54,8 +51,8 @@ func (c *converter) binds(s *section) []bind {
 				continue
 			}
 			note := ""
-			if local {
-				note = "only programs on the nodes can reach this listener, and they must connect to the VIP"
+			if some[0].local {
+				note = onlyLocal
 			} else if some[0].named {
 				note = "the listener uses the VIPs: make sure that this host name resolves to them, and that everyone who can reach them may use this service"
 			}
@@ -89,6 +86,8 @@ func (c *converter) binds(s *section) []bind {
 	}
 	return all
 }
+
+const onlyLocal = "only programs on the nodes can reach this listener, and they must connect to the VIP"
 
 const byChance = "HAProxy distributes connections randomly between two binds on the same address, but Pharos gives all of them to the first"
 
@@ -169,7 +168,16 @@ func addressesOf(s string) (all []bind, reason string) {
 		return nil, fmt.Sprintf("each port becomes a listener, so a range can have at most %d ports: use a shorter one", maxPorts)
 	}
 	for n := first; n <= last; n++ {
-		all = append(all, bind{address: address, port: uint16(n), local: local, named: named})
+		b := bind{address: address, port: uint16(n), local: local, named: named}
+		switch {
+		case a.IsLoopback():
+			b.socket = convert.LocalSocket(registry.EndpointAt(netip.AddrPortFrom(a, b.port)))
+		case local:
+			b.socket = registry.Endpoint("127.0.0.1:" + strconv.Itoa(n))
+		case address == "" && !named:
+			b.socket = convert.AnySocket(b.port)
+		}
+		all = append(all, b)
 	}
 	return all, ""
 }
@@ -177,22 +185,6 @@ func addressesOf(s string) (all []bind, reason string) {
 // isHostName reports whether a text is the name of a host, and no address with a mistake.
 func isHostName(s string) bool {
 	return simpleHost().MatchString(strings.ToLower(s)) && s[0] != '*' && unicode.IsLetter(rune(s[strings.LastIndexByte(s, '.')+1]))
-}
-
-// leadsTo reports whether a server of the file is at a port of the load balancer's own machine.
-func (c *converter) leadsTo(port uint16) bool {
-	if c.localPorts == nil {
-		c.localPorts = map[string]bool{}
-		for _, s := range c.sections {
-			for _, line := range s.ownNamed("server") {
-				host, at, _ := strings.Cut(c.expand(line.Arg(2)), ":")
-				if a, err := netip.ParseAddr(host); host == "localhost" || err == nil && a.IsLoopback() {
-					c.localPorts[at] = true
-				}
-			}
-		}
-	}
-	return c.localPorts[strconv.Itoa(int(port))]
 }
 
 // bindWords are the words of a bind line that have an argument.

@@ -2,7 +2,7 @@ package haproxy
 
 import (
 	"fmt"
-	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -13,47 +13,71 @@ import (
 
 // This file is about frontends that get their clients from another frontend, through a socket of the same
 // machine. HAProxy needs that to pass some server names on unread, and to decrypt others. In Pharos, one listener
-// hands such clients to the other.
+// hands such clients to the other. Where that is not possible, the second frontend becomes a local listener, and the first
+// one connects to it: see hop.go in the package convert.
 
-// inward is why a socket between two frontends has no counterpart, if it has none.
-const inward = "a listener can pass connections to another listener only if it does not parse HTTP and one of the two terminates TLS: point the first frontend directly at the backend"
+// looksLocal leaves out lists, and addresses such as :80, which mean all addresses for a bind and 127.0.0.1 for a server.
+var looksLocal = convert.Pattern(`^(\w+@)?(/|127\.|localhost:|\[?::1]?:)[^,]*$`)
 
-// socketOf returns a text that is equal for a bind and a server at the same socket of the machine. It is empty for
+// socketOf returns an address that is equal for a bind and a server at the same socket of the machine. It is empty for
 // addresses that other machines can reach.
-func socketOf(address string) string {
-	address = strings.TrimPrefix(strings.TrimPrefix(address, "unix@"), "ipv4@")
-	if strings.HasPrefix(address, "/") || strings.HasPrefix(address, "abns") && strings.Contains(address, "@") {
-		return address
+func (c *converter) socketOf(address string) registry.Endpoint {
+	address = c.expand(address)
+	if kind, name, found := strings.Cut(address, "@"); found && strings.HasPrefix(kind, "abns") {
+		address = "/" + kind + "/" + url.PathEscape(name) // Servers cannot have abstract sockets, so a path stands in for one.
 	}
-	host, port, found := strings.Cut(address, ":")
-	if a, err := netip.ParseAddr(host); found && (host == "localhost" || err == nil && a.IsLoopback()) {
-		return "localhost:" + port
+	if !looksLocal().MatchString(address) {
+		return ""
 	}
-	return ""
+	at, _ := c.serverAddress(address, 0)
+	if root := c.global.last("chroot"); root != nil && at.Socket() != "" { // HAProxy binds before chroot, and connects after it.
+		if within, found := strings.CutPrefix(at.Socket(), strings.TrimSuffix(root.Arg(1), "/")+"/"); found {
+			at = registry.Endpoint("unix:/" + within)
+		}
+	}
+	return convert.LocalSocket(at)
 }
 
 // link is a bind at a socket that a server of the same file has.
 type link struct {
 	frontend *section
 	line     *directive.Directive
+	served   bool // It has a local listener.
 }
 
 // findLinks finds the links of all frontends.
 func (c *converter) findLinks() {
-	servers := map[string]bool{}
+	servers := map[registry.Endpoint]bool{}
 	for _, s := range c.sections {
 		for _, line := range s.own {
 			if line.Words[0] == "server" {
-				servers[socketOf(c.expand(line.Arg(2)))] = true
+				servers[c.socketOf(line.Arg(2))] = true
 			}
 		}
 	}
 	for _, s := range c.sections {
-		for _, line := range s.own {
-			if at := socketOf(c.expand(line.Arg(1))); line.Words[0] == "bind" && at != "" && servers[at] && !c.isStatistics(s) {
-				c.links[at] = link{s, line}
+		for _, line := range s.ownNamed("bind") {
+			if at := c.socketOf(line.Arg(1)); at != "" && servers[at] && !c.isStatistics(s) && !isDisabled(s) {
+				c.links[at] = link{frontend: s, line: line}
 			}
 		}
+	}
+}
+
+// serveLinks makes a local listener for each link that a pool leads to. Such a listener can add further pools.
+func (c *converter) serveLinks() {
+	for i := 0; i < len(c.hops); i++ {
+		socket := c.hops[i]
+		to := c.links[socket]
+		if to.served {
+			continue
+		}
+		to.served = true
+		c.links[socket] = to
+		words := to.line.From(2)
+		b := bind{line: to.line, port: socket.AddrPort().Port(), tls: slices.Contains(words, "ssl"), words: words, local: true, socket: socket}
+		c.account.Say(to.line, convert.Converted, onlyLocal)
+		c.listen(to.frontend, to.frontend.name, b).Inner = true
 	}
 }
 
@@ -66,7 +90,7 @@ func (c *converter) linkOf(backend *section, b bind) (link, bool) {
 	if len(servers) != 1 || backend.http() || slices.Contains(servers[0].Words, "ssl") {
 		return link{}, false
 	}
-	to, found := c.links[socketOf(c.expand(servers[0].Arg(2)))]
+	to, found := c.links[c.socketOf(servers[0].Arg(2))]
 	return to, found && slices.Contains(to.line.Words, "ssl") != b.tls
 }
 
@@ -77,7 +101,7 @@ func (c *converter) onward(backend *section) *section {
 		return backend
 	}
 	server := backend.last("server")
-	to, linked := c.links[socketOf(c.expand(server.Arg(2)))]
+	to, linked := c.links[c.socketOf(server.Arg(2))]
 	only := func(words []string, allowed ...string) bool {
 		return !slices.ContainsFunc(words, func(w string) bool { return !slices.Contains(allowed, w) })
 	}

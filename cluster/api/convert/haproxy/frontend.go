@@ -35,21 +35,30 @@ func (c *converter) frontend(s *section) {
 		}
 		return
 	}
-	c.account.Say(s.head, convert.Converted, "")
 	for i, b := range binds {
 		name := s.name
 		if i > 0 {
 			name = fmt.Sprintf("%s-%d", s.name, b.port)
 		}
-		c.draft.Spend(b.line.At, convert.CostOfListener+2*len(s.lines()))
-		l := c.draft.AddListener(name)
-		l.At, l.Bind, l.Port, l.Local = b.line.At, b.address, b.port, b.local
-		c.account.Keep(s.head, &l.Comments, "")
-		if b.line != s.head {
-			c.account.Keep(b.line, &l.Comments, "port")
-		}
-		c.serve(s, l, b)
+		c.listen(s, name, b)
 	}
+}
+
+// listen makes the listener for one bind of a frontend.
+func (c *converter) listen(s *section, name string, b bind) *convert.Listener {
+	c.draft.Spend(b.line.At, convert.CostOfListener+2*len(s.lines()))
+	l := c.draft.AddListener(name)
+	l.At, l.Bind, l.Port, l.Local = b.line.At, b.address, b.port, b.local
+	if b.address == "" { // byDestination gives copies of a bind their own addresses.
+		l.Socket = b.socket
+	}
+	c.account.Say(s.head, convert.Converted, "")
+	c.account.Keep(s.head, &l.Comments, "")
+	if b.line != s.head {
+		c.account.Keep(b.line, &l.Comments, "port")
+	}
+	c.serve(s, l, b)
+	return l
 }
 
 // serve sets what the draft's last listener does with the clients of a frontend. If it could serve none, serve takes it

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 // Format returns the format for the import command.
@@ -56,7 +57,6 @@ type converter struct {
 	forServer  map[chosen]*section                            // These are the copies for use-server.
 	readers    map[string]map[*section][]*directive.Directive // See readersOf.
 	captures   map[*section][]*directive.Directive            // These lines take the slots of captures.
-	localPorts map[string]bool                                // See leadsTo.
 	choosing   []*section                                     // These have a use-server.
 	members    map[*convert.Pool]*members
 	spares     map[*section]*section                     // It maps a backend to the section that provides its backup servers.
@@ -64,7 +64,8 @@ type converter struct {
 	forced     map[*directive.Directive]*section         // These copies have one server. The key is a server or use-server line.
 	hosted     map[*section]map[string]*section          // It has the copies of a backend for single hosts, by host.
 	sendHost   map[*convert.Pool]bool                    // Some servers of these pools have send_host.
-	links      map[string]link                           // The key is the socket.
+	links      map[registry.Endpoint]link                // The key is the socket.
+	hops       []registry.Endpoint                       // Pools have servers at these links.
 	pages      map[*section]map[int]*directive.Directive // See pageLine.
 	lookups    map[string]*lookup                        // The key is the expression.
 	lists      map[string][]string                       // It caches the results of the method patterns.
@@ -118,7 +119,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 		pages: map[*section]map[int]*directive.Directive{}, lookups: map[string]*lookup{}, lists: map[string][]string{},
 		draft: draft, byName: map[string]*section{}, conditions: map[*directive.Directive]map[string]*formula{},
 		rules: map[*section][]*rule{}, pools: map[poolKey]*convert.Pool{}, encrypts: map[string]*directive.Directive{}, spares: map[*section]*section{}, used: map[*section]bool{}, taken: map[string]*section{}, userlists: map[string][]string{},
-		certificates: map[string]string{}, incomplete: map[string]string{}, links: map[string]link{}, unbound: map[*section]*section{},
+		certificates: map[string]string{}, incomplete: map[string]string{}, links: map[registry.Endpoint]link{}, unbound: map[*section]*section{},
 		forced: map[*directive.Directive]*section{}, writers: map[string][]*directive.Directive{}, elsewhere: map[string]bool{},
 		assigned: map[[2]*directive.Directive]assignment{}, changed: map[string]string{}, shared: map[string]bool{}, raised: map[string]bool{},
 		written: map[*directive.Directive][]string{}, sendHost: map[*convert.Pool]bool{}, hosted: map[*section]map[string]*section{}, tokenKeys: map[*directive.Directive]string{},
@@ -164,12 +165,14 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 			c.frontend(s)
 		}
 	}
-	c.globalRates(draft.Listeners[first:])
+	c.serveLinks()
 	for _, s := range c.sections {
 		if s.kind == "backend" && c.hasServers(s) && !c.used[s] {
 			c.pool(s, s.http(), 0)
 		}
 	}
+	c.serveLinks()
+	c.globalRates(draft.Listeners[first:])
 	c.keepSessions()
 	c.settleBans()
 	c.settle()
@@ -183,7 +186,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 func (c *converter) settle() {
 	for _, to := range c.links {
 		if !c.said(to.line) {
-			c.account.Say(to.line, convert.Lost, inward)
+			c.account.Say(to.line, convert.Lost, "no converted line leads to this socket: add a listener for it, if other programs use it")
 		}
 	}
 	for _, s := range c.sections {

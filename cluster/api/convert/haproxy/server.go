@@ -242,8 +242,8 @@ var families = []string{"ipv4", "ipv6", "tcp", "tcp4", "tcp6"}
 // addServer adds the server of a line to a pool. port is that of the listener, for servers that have none.
 func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o settings, port uint16) {
 	address, reason := c.serverAddress(line.Arg(2), port)
-	if _, linked := c.links[socketOf(c.expand(line.Arg(2)))]; linked {
-		c.account.Say(line, convert.Lost, inward)
+	if socket := c.socketOf(line.Arg(2)); c.links[socket].line != nil {
+		address, reason, c.hops = socket, "", append(c.hops, socket)
 	}
 	if reason != "" {
 		c.account.Say(line, convert.Lost, reason)
@@ -284,8 +284,8 @@ func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o sett
 	}
 	s.Name = c.appendServer(p, s, wished)
 	note := ""
-	switch host, _, _ := strings.Cut(string(address), ":"); {
-	case address.AddrPort().Addr().IsLoopback() || host == "localhost" || host == "unix":
+	switch {
+	case p.NoteLocal(address, line.At):
 		note = "this address is local to each node: run the server on every node, or change the address"
 	case o.disabled && o.cookie != "" && p.Persistence != nil:
 		note = "the server gets weight 0 and a name that no cookie refers to, so it receives no new traffic"

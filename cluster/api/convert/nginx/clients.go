@@ -7,14 +7,11 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
-	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 // clientsOf says who connects to a listener, and whose PROXY header it believes.
 func (c *converter) clientsOf(l *convert.Listener, socket *socket) {
-	if a, err := netip.ParseAddr(socket.bind); err == nil && a.IsLoopback() {
-		c.loopback[l] = socket.listen.from
-	}
+	c.noteSocket(l, socket)
 	if !socket.listen.proxy {
 		return
 	}
@@ -40,6 +37,13 @@ func (c *converter) proxies(v *server, note string) []netip.Prefix {
 		network, err := netip.ParsePrefix(d.Arg(1))
 		if a, notNetwork := netip.ParseAddr(d.Arg(1)); notNetwork == nil {
 			network, err = netip.PrefixFrom(a, a.BitLen()), nil
+		}
+		if d.Arg(1) == "unix:" {
+			if !slices.ContainsFunc(v.listens, listen.isUnix) {
+				c.Say(d, convert.NotNeeded, "the server block has no unix socket")
+				continue
+			}
+			network, err = netip.MustParsePrefix("127.0.0.1/32"), nil // A unix socket is converted like a loopback address.
 		}
 		if err != nil {
 			c.Say(d, convert.Lost, "the value is not a valid network")
@@ -79,7 +83,7 @@ func passesOn(d *directive.Directive) bool {
 		return slices.ContainsFunc(d.Block, passesOn)
 	}
 	name := strings.ToLower(d.Arg(1))
-	return isFromProxies(name) && d.Arg(2) == "$http_"+strings.ReplaceAll(name, "-", "_")
+	return convert.IsFromProxies(name) && d.Arg(2) == "$http_"+strings.ReplaceAll(name, "-", "_")
 }
 
 // trust names the proxies whose header fields a listener believes. In nginx, each server has its own.
@@ -123,37 +127,5 @@ func (s *site) trust(socket *socket) {
 func private() []netip.Prefix {
 	return []netip.Prefix{
 		netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("172.16.0.0/12"), netip.MustParsePrefix("192.168.0.0/16"), netip.MustParsePrefix("fc00::/7"),
-	}
-}
-
-// localListeners moves what listens to a loopback address to the VIP, since a document has no other listeners.
-func (c *converter) localListeners() {
-	for _, l := range c.draft.Listeners {
-		d := c.loopback[l]
-		if d == nil {
-			continue
-		}
-		if slices.ContainsFunc(c.draft.Listeners, func(o *convert.Listener) bool {
-			return o.Port == l.Port && (o.Protocol == registry.ProtocolUDP) == (l.Protocol == registry.ProtocolUDP) && (c.loopback[o] == nil || o.Local)
-		}) {
-			c.Keep(d, &c.draft.Comments, "")
-			c.Say(d, convert.Lost, "this listener must move to the VIP, where another listener already uses this port: choose another port")
-			continue
-		}
-		l.Bind, l.Local = "", true
-		c.Say(d, convert.Converted, "programs on the nodes must connect to the VIP, which is also their source address; the listener refuses all other connections")
-		c.ownServers(l, d)
-	}
-}
-
-// ownServers reports if nginx sends requests to a loopback address of its own.
-func (c *converter) ownServers(l *convert.Listener, d *directive.Directive) {
-	for _, p := range c.draft.Pools {
-		for _, server := range p.Servers {
-			host, port := server.Address.Split()
-			if int(port) == int(l.Port) && (host == "localhost" || server.Address.AddrPort().Addr().IsLoopback()) {
-				c.Say(d, convert.Lost, "this listener moves to the VIP: use the VIP as the server address in the pool "+p.Name)
-			}
-		}
 	}
 }

@@ -18,11 +18,6 @@ var always = map[string][]string{
 	"x-forwarded-host":  {"$host", "$http_host"},
 }
 
-// isFromProxies reports whether Pharos believes a field only if a trusted source sends it. The name is in lower case.
-func isFromProxies(name string) bool {
-	return strings.HasPrefix(name, "x-forwarded-") || name == "x-real-ip"
-}
-
 // connection has the fields that belong to one connection.
 var connection = []string{"connection", "upgrade", "content-length", "transfer-encoding", "te", "keep-alive", "proxy-connection", "trailer", "http2-settings"}
 
@@ -72,7 +67,7 @@ func (s *site) setHeader(p place, r *registry.Route, d *directive.Directive, low
 			s.Say(d, convert.NotNeeded, "Pharos trusts this header if it comes from trusted_sources")
 			return
 		}
-		if isFromProxies(lower) {
+		if convert.IsFromProxies(lower) {
 			s.passedOn = append(s.passedOn, d) // see trust
 			return
 		}

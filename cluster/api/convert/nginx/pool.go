@@ -196,9 +196,9 @@ func serverName(address registry.Endpoint, taken []registry.Server) string {
 
 // local notes that a server is on the machine of nginx itself.
 func (c *converter) local(p *convert.Pool, address registry.Endpoint, d *directive.Directive, number int) {
-	if a := address.AddrPort(); a.IsValid() && a.Addr().IsLoopback() || address.Host() == "localhost" || address.Socket() != "" {
+	if p.NoteLocal(address, d.At) {
 		c.Say(d, convert.Converted, "this address is local to each node: if the server is on another machine, write its address")
-		p.Comments.Add(fmt.Sprintf("servers[%d]", number), "This address is local to each node. If the server is on another machine, write its address.")
+		p.Comments.Add(fmt.Sprintf("servers[%d]", number), convert.LocalAdvice)
 	}
 }
 

@@ -86,7 +86,7 @@ func TestWhatDiffersIsReported(t *testing.T) {
 		{"proxies of one server", "set_real_ip_from 10.0.0.0/8; } server { server_name a; deny 10.1.0.0/16; location / {" + pass + "}", "including a and its address rules"},
 		{"proxies of one location", "location / { set_real_ip_from 10.0.0.0/8;" + pass + "}", "list the networks in the listener's trusted_sources"},
 		{"a loopback address beside all others", "listen 127.0.0.1:80; return 204; } server { listen 80;", "choose another port"},
-		{"a server that is nginx itself", "listen 127.0.0.1:81; return 204; } server { location / { proxy_pass http://127.0.0.1:81; }", "this listener moves to the VIP"},
+		{"a server for UDP that is nginx itself", "} stream { server { listen 127.0.0.1:81 udp; proxy_pass a:53; } server { listen 53 udp; proxy_pass 127.0.0.1:81; }", "this listener moves to the VIP"},
 		{"TLS within TLS", `} stream { map $ssl_preread_server_name $to { default b:443; } server { listen 443; ssl_preread on; proxy_ssl on; proxy_pass $to; }`, "cannot encrypt it again"},
 		{"clients without a name for TLS", `} stream { map $ssl_preread_server_name $to { "" a:22; default b:443; } server { listen 443; ssl_preread on; proxy_pass $to; }`, "clients that send no server name go to the same pool as unknown names"},
 		{"two servers for one port of tcp", "} stream { server { listen 443; proxy_pass a:443; } server { listen 443; server_name b; proxy_pass b:443; }", "gets all connections"},

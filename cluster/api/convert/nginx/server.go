@@ -28,7 +28,7 @@ type server struct {
 // listen is what one listen directive says.
 type listen struct {
 	from          *directive.Directive
-	bind          string // "" for all addresses
+	bind          string // It is an address, a unix socket, or "" for all addresses.
 	port          uint16
 	secure, first bool
 	proxy, udp    bool
@@ -95,7 +95,13 @@ func parseListen(d *directive.Directive) (l listen, last uint16, why string) {
 		}
 	}
 	if strings.HasPrefix(where, "unix:") {
-		return l, 0, "Pharos cannot listen on a unix socket: use an address and a port"
+		if l.bind = string(endpoint(where, 0)); l.bind == "" {
+			return l, 0, noUnixSocket
+		}
+		if l.secure {
+			l.port = 443 // Redirects name no port here.
+		}
+		return l, l.port, ""
 	}
 	if name := inEnvironment().FindStringSubmatch(where); name != nil {
 		return l, 0, unsetVariable(name[1])

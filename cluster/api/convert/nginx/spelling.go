@@ -39,7 +39,7 @@ func (c *converter) hasSpellings(variable string) bool {
 
 // isWrittenByProxies reports whether a variable reads a field such as X-Forwarded-Proto, which proxies write with hyphens.
 func isWrittenByProxies(variable string) bool {
-	return isFromProxies(strings.ReplaceAll(strings.TrimPrefix(variable, "http_"), "_", "-"))
+	return convert.IsFromProxies(strings.ReplaceAll(strings.TrimPrefix(variable, "http_"), "_", "-"))
 }
 
 // spelledName writes api_key as Api_Key, and api-key as Api-Key.

@@ -1,0 +1,290 @@
+package convert
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"slices"
+
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// This file is about hops: servers that are really listeners of the same load balancer, at a loopback address or a unix
+// socket. Pharos listens only on VIPs. Each node has all VIPs on lo, so a connection to one stays within the node.
+
+// LocalAdvice is a comment for a local server. It is removed if the server turns out to be a hop.
+const LocalAdvice = "This address is local to each node. If the server is on another machine, write its address."
+
+// firstHopPort is above the ports that Linux usually gives to outgoing connections.
+const firstHopPort = 61001
+
+var localhost = netip.AddrFrom4([4]byte{127, 0, 0, 1})
+
+// LocalSocket returns one spelling for an address that only the machine itself can reach, and "" for other addresses.
+func LocalSocket(address registry.Endpoint) registry.Endpoint {
+	switch host, port := address.Split(); {
+	case host == "localhost" || address.AddrPort().Addr() == netip.IPv6Loopback():
+		return registry.EndpointAt(netip.AddrPortFrom(localhost, port))
+	case address.Socket() != "" || address.AddrPort().Addr().IsLoopback():
+		return address
+	}
+	return ""
+}
+
+// NoteLocal records the line of a server, so that the report can say if that server becomes a hop. It reports whether the
+// address is local.
+func (p *Pool) NoteLocal(address registry.Endpoint, at Position) bool {
+	if LocalSocket(address) == "" {
+		return false
+	}
+	if p.locals == nil {
+		p.locals = map[registry.Endpoint]Position{}
+	}
+	p.locals[address] = at
+	return true
+}
+
+// hop leads from a listener, through a server of one of its pools, to another listener.
+type hop struct {
+	from, to *Listener
+	pool     *Pool
+	server   int
+	was      registry.Endpoint // This is the server's address in the old file.
+}
+
+// hopper finds and connects the hops of a draft.
+type hopper struct {
+	*Draft
+	listeners map[string]*Listener
+	pools     map[string]*Pool
+	bySocket  map[registry.Endpoint]*Listener
+	byPort    map[uint16][]*Listener
+	lines     map[Position]int // The value is an index of Entries.
+
+	finished map[*Listener]bool // It is false while the search follows the hops of a listener.
+	into     map[*Listener][]hop
+	looping  map[*registry.Server]bool
+}
+
+// connectHops gives each hop the VIP and the port of its listener.
+func (d *Draft) connectHops() {
+	if d.connected {
+		return // A second search would not see the loops.
+	}
+	d.connected = true
+	h := newHopper(d)
+	h.choosePorts()
+	for _, local := range []bool{false, true} { // The search begins where clients enter, so a loop is cut at its last hop.
+		for _, l := range d.Listeners {
+			if l.Local == local {
+				h.follow(l)
+			}
+		}
+	}
+	for _, l := range d.Listeners {
+		if hops := slices.DeleteFunc(h.into[l], func(o hop) bool { return h.looping[&o.pool.Servers[o.server]] }); len(hops) > 0 {
+			h.connect(l, hops)
+		}
+	}
+}
+
+func newHopper(d *Draft) *hopper {
+	h := &hopper{
+		Draft: d, listeners: map[string]*Listener{}, pools: map[string]*Pool{}, bySocket: map[registry.Endpoint]*Listener{}, byPort: map[uint16][]*Listener{},
+		lines: map[Position]int{}, finished: map[*Listener]bool{}, into: map[*Listener][]hop{}, looping: map[*registry.Server]bool{},
+	}
+	for _, l := range d.Listeners {
+		h.listeners[l.Name] = l
+		if l.Protocol != registry.ProtocolUDP && len(d.vipsOf(l)) > 0 {
+			h.byPort[l.Port] = append(h.byPort[l.Port], l)
+			h.bySocket[l.Socket] = cmp.Or(h.bySocket[l.Socket], l)
+		}
+	}
+	for _, p := range d.Pools {
+		h.pools[p.Name] = p
+	}
+	for i, e := range d.Entries {
+		h.lines[e.At] = i
+	}
+	return h
+}
+
+// choosePorts finds ports for the inner listeners that had a unix socket, or whose port another listener has on the VIP.
+func (h *hopper) choosePorts() {
+	next := uint16(firstHopPort)
+	for _, l := range h.Listeners {
+		if !l.Inner || l.Socket.Socket() == "" && len(h.byPort[l.Port]) == 1 {
+			continue
+		}
+		for next != 0 && h.byPort[next] != nil { // If no port is left, the check of the document says so.
+			next++
+		}
+		h.byPort[l.Port] = slices.DeleteFunc(h.byPort[l.Port], func(o *Listener) bool { return o == l })
+		l.Port, h.byPort[next] = next, []*Listener{l}
+		l.Comments.Add("port", "This port replaces "+string(l.Socket)+".")
+	}
+}
+
+// listenerAt returns the listener that got the connections to an address, or nil. As in the kernel, a listener at the
+// address itself comes before one at all addresses.
+func (h *hopper) listenerAt(address registry.Endpoint) *Listener {
+	socket := LocalSocket(address)
+	if socket == "" {
+		return nil
+	}
+	return cmp.Or(h.bySocket[socket], h.bySocket[AnySocket(socket.AddrPort().Port())])
+}
+
+// AnySocket returns the Socket of a listener at all addresses.
+func AnySocket(port uint16) registry.Endpoint {
+	return registry.EndpointAt(netip.AddrPortFrom(netip.IPv4Unspecified(), port))
+}
+
+// withOthers returns a listener and those that serve some clients of its port.
+func (h *hopper) withOthers(l *Listener) []*Listener {
+	all := []*Listener{l}
+	for _, name := range l.OtherListeners() {
+		if other := h.listeners[name]; other != nil {
+			all = append(all, other)
+		}
+	}
+	return all
+}
+
+// follow collects the hops that the clients of a listener can take. It leaves out those that would close a loop, in which a
+// single request could use up the connections of a node.
+func (h *hopper) follow(l *Listener) {
+	if _, seen := h.finished[l]; seen || l.Protocol == registry.ProtocolUDP || l.InKernel() || len(h.vipsOf(l)) == 0 {
+		return
+	}
+	h.finished[l] = false
+	h.checkAuthURLs(l)
+	for _, from := range h.withOthers(l) {
+		for _, name := range from.AllPools() {
+			p := cmp.Or(h.pools[name], &Pool{})
+			h.Spend(l.At, 1+len(p.Servers)/4)
+			for i, s := range p.Servers {
+				to := h.listenerAt(s.Address)
+				if to == nil {
+					continue
+				}
+				o := hop{from, to, p, i, s.Address}
+				if finished, seen := h.finished[to]; seen && !finished {
+					h.cutLoop(o)
+					continue
+				}
+				h.into[to] = append(h.into[to], o)
+				h.follow(to)
+			}
+		}
+	}
+	h.finished[l] = true
+}
+
+// checkAuthURLs reports if a listener asks another one to authenticate requests. Such a URL also sets the host, so it stays.
+func (h *hopper) checkAuthURLs(l *Listener) {
+	for i := range l.Routes {
+		if a := l.Routes[i].Auth; a != nil && a.Forward != nil {
+			u, err := url.Parse(a.Forward.URL)
+			if err != nil {
+				continue
+			}
+			port := cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
+			if to := h.listenerAt(registry.Endpoint(net.JoinHostPort(u.Hostname(), port))); to != nil {
+				note := "this is the listener " + to.Name + ", which moves to the VIP: write the VIP or the real server into auth.forward.url"
+				h.Report(l.At, a.Forward.URL, Lost, note)
+				l.Comments.Add(fmt.Sprintf("routes[%d]", i), "Not possible: "+a.Forward.URL+": "+note)
+				return
+			}
+		}
+	}
+}
+
+// cutLoop keeps the address of a hop that would close a loop. If nothing can have ended that loop, the file must mean another
+// program at the same port, so nothing is lost.
+func (h *hopper) cutLoop(o hop) {
+	h.looping[&o.pool.Servers[o.server]] = true
+	h.Spend(o.from.At, len(o.from.Routes)/4)
+	mayEnd := func(r registry.Route) bool {
+		return len(r.Sources)+len(r.Headers)+len(r.Cookies)+len(r.When) > 0 || r.Rewrite != nil && r.Rewrite.Path+r.Rewrite.Host != ""
+	}
+	if o.from != o.to || slices.ContainsFunc(o.from.Routes, mayEnd) {
+		h.say(o, Lost, "this address leads back to the listener "+o.to.Name+", and the import makes no loops: use the pool of the real servers in this place")
+	}
+}
+
+// connect converts all hops to one listener.
+func (h *hopper) connect(to *Listener, hops []hop) {
+	vip, all := h.addressOf(to), h.withOthers(to)
+	parsed := !slices.ContainsFunc(hops, func(o hop) bool { return !o.from.Protocol.HTTP() })
+	refusal := ""
+	if !vip.IsValid() {
+		refusal = "other listeners have its port on all VIPs: give it a free port"
+	} else if slices.ContainsFunc(all, func(l *Listener) bool { return l.mistakesVIP(vip, parsed) }) {
+		refusal = "its address rules would see the VIP as the client: move these rules to the first listener"
+	}
+	if refusal != "" {
+		for _, o := range hops {
+			h.say(o, Lost, "this server is the listener "+to.Name+", but "+refusal+", and then use the VIP as the server's address")
+		}
+		return
+	}
+	for _, l := range all {
+		l.expectHops(vip, parsed)
+	}
+	for _, o := range hops {
+		s := &o.pool.Servers[o.server]
+		s.Address = registry.EndpointAt(netip.AddrPortFrom(vip, to.Port))
+		h.say(o, Converted, "this server is the listener "+to.Name+": each node connects to itself, at the VIP")
+		if check := o.pool.HealthCheck; check != nil && !s.Unchecked {
+			// A drained node has no VIPs. Its checks would fail, and it would answer 503 for a while when it is back.
+			s.Unchecked, s.CheckPort, s.CheckAddress, s.CheckHost = true, 0, netip.Addr{}, ""
+			if len(o.pool.Servers) > 1 && !onlyConnects(check) {
+				h.say(o, Lost, "this server is the listener "+to.Name+", which gets no health check: choose between the pools with the needs of a route")
+			}
+		}
+		h.Spend(to.At, 1+len(o.from.Routes)/4)
+		if o.dropsFields(vip) {
+			h.say(o, Lost, "the listener "+to.Name+" does not trust the X-Forwarded-* and X-Real-IP fields of "+o.from.Name+": set them again in its routes")
+		}
+	}
+}
+
+// onlyConnects reports whether a check passes whenever a port is open.
+func onlyConnects(c *registry.HealthCheck) bool {
+	return c.HTTP == "" && c.Port == 0 && !c.Address.IsValid() && len(c.Dialogue)+len(c.Command) == 0 &&
+		c.Postgres == nil && c.MySQL == nil && c.Redis == nil && c.SMTP == nil && c.LDAP == nil
+}
+
+// addressOf returns an address at which a listener will be. It is invalid if there is none.
+func (h *hopper) addressOf(l *Listener) netip.Addr {
+	for _, vip := range h.vipsOf(l) {
+		h.Spend(l.At, len(h.byPort[l.Port]))
+		taken := slices.ContainsFunc(h.byPort[l.Port], func(o *Listener) bool { return !o.everywhere() && h.vipsOf(o)[0] == vip })
+		if !taken && len(vip.Addresses) > 0 {
+			return vip.Addresses[0]
+		}
+	}
+	return netip.Addr{}
+}
+
+// say replaces what the report and the comments say of a hop's server. A loss that is already in the report stays there.
+func (h *hopper) say(o hop, outcome Outcome, note string) {
+	at, text := cmp.Or(o.pool.locals[o.was], o.to.At), string(o.was)
+	if i, found := h.lines[at]; found {
+		e := &h.Entries[i]
+		if text = e.Text; e.Outcome != Lost {
+			e.Outcome, e.Note = outcome, note
+		}
+	}
+	path, comment := fmt.Sprintf("servers[%d]", o.server), "This is the listener "+o.to.Name+". If its VIP changes, change this address too."
+	if outcome == Lost {
+		comment = "Not possible: " + text + ": " + note
+	}
+	if !slices.Contains(o.pool.Comments[path], comment) {
+		o.pool.Comments.Add(path, comment)
+		o.pool.Comments[path] = slices.DeleteFunc(o.pool.Comments[path], func(line string) bool { return line == LocalAdvice })
+	}
+}

@@ -1,0 +1,82 @@
+package convert
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// This file decides who the client is behind a hop. Such connections came from 127.0.0.1, and now come from the VIP. In all
+// functions, parsed means that only HTTP listeners lead there. Otherwise, a client can write X-Forwarded-For as it likes.
+
+// learnsClient reports whether a listener believes a hop about the client's address.
+func (l *Listener) learnsClient(parsed bool) bool {
+	return registry.Covers(l.AcceptProxy, localhost) || parsed && registry.Covers(l.TrustedSources, localhost)
+}
+
+// mistakesVIP reports whether a rule could treat connections from the VIP differently than the old ones. For example, a rule
+// for 10.0.0.0/8 would admit everybody who comes through a hop at 10.0.0.5.
+func (l *Listener) mistakesVIP(vip netip.Addr, parsed bool) bool {
+	onlyVIP := func(list *[]netip.Prefix) bool {
+		return registry.Covers(*list, vip) && !registry.Covers(*list, localhost)
+	}
+	if onlyVIP(&l.AcceptProxy) || l.Local && len(l.AcceptProxy) > 0 && !registry.Covers(l.AcceptProxy, localhost) {
+		return true
+	}
+	if l.learnsClient(parsed) {
+		return false
+	}
+	refused := registry.Covers(l.Deny, localhost) || len(l.Allow) > 0 && !registry.Covers(l.Allow, localhost)
+	return refused || l.hasOpaqueAddressRules() || slices.ContainsFunc(l.Networks(), onlyVIP) || l.Socket.Socket() != "" && len(l.Networks()) > 0
+}
+
+// hasOpaqueAddressRules reports whether a listener has rules on the client's address that are not in its Networks.
+func (l *Listener) hasOpaqueAddressRules() bool {
+	return len(l.AllowFiles)+len(l.DenyFiles) > 0 ||
+		slices.ContainsFunc(l.Routes, func(r registry.Route) bool {
+			return len(r.When) > 0 && strings.Contains(fmt.Sprint(r.When), "${client.")
+		})
+}
+
+// expectHops applies a listener's rules for 127.0.0.1 to the VIP. The old load balancer passed X-Forwarded-Proto and the like
+// on. So the listener trusts the hops, unless the real client's address would change the result of a rule or a limit.
+func (l *Listener) expectHops(vip netip.Addr, parsed bool) {
+	limited := l.ClientLimit != nil || slices.ContainsFunc(l.Routes, func(r registry.Route) bool { return len(r.Limits) > 0 })
+	if l.Protocol.HTTP() && parsed && !limited && len(l.Networks()) == 0 && !l.hasOpaqueAddressRules() {
+		l.TrustedSources = []netip.Prefix{netip.PrefixFrom(localhost, 32)}
+	}
+	if l.Protocol.HTTP() && !l.learnsClient(parsed) {
+		l.GreedyClients = registry.GreedyClientsServe // All clients together would look like a greedy one.
+	}
+	l.TreatAlike(localhost, vip)
+	l.hasHops = true
+}
+
+// dropsFields reports whether servers miss fields of the first listener, because the second one does not trust it.
+func (o hop) dropsFields(vip netip.Addr) bool {
+	if !o.from.Protocol.HTTP() || !o.to.Protocol.HTTP() {
+		return false
+	}
+	if len(o.to.AcceptProxy) == 0 {
+		return !registry.Covers(o.to.TrustedSources, vip)
+	}
+	// With the PROXY protocol, the second listener writes the same fields again, but it knows only its own scheme.
+	return o.from.Protocol != o.to.Protocol || len(o.from.TrustedSources) > 0 || slices.ContainsFunc(o.from.Routes, setsForwarded)
+}
+
+func setsForwarded(r registry.Route) bool {
+	if r.Rewrite == nil {
+		return false
+	}
+	for _, fields := range []map[string]string{r.Rewrite.RequestHeaders.Set, r.Rewrite.RequestHeaders.Add} {
+		for name := range fields {
+			if name = strings.ToLower(name); IsFromProxies(name) && name != "x-forwarded-for" {
+				return true
+			}
+		}
+	}
+	return false
+}

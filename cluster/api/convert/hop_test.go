@@ -1,0 +1,77 @@
+package convert_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/converttest"
+	"github.com/pharos-lb/pharos/cluster/api/convert/haproxy"
+	"github.com/pharos-lb/pharos/cluster/api/convert/nginx"
+)
+
+func TestServersThatAreListenersOfTheSameFile(t *testing.T) {
+	chain := func(mode, server, bind string) string {
+		return "listen door\nmode " + mode + "\nbind :80\nserver s " + server + "\nlisten inner\nmode http\nserver a 192.0.2.1:80\nbind " + bind + "\n"
+	}
+	stream := func(to, inner string) string {
+		return "stream { server { listen 203.0.113.1:81; proxy_pass " + to + "; } } http { server { " + inner + " location / { proxy_pass http://192.0.2.1; } } }"
+	}
+	const (
+		old, hop, moved = `address: "127.0.0.1:81"`, `address: "203.0.113.1:81"`, `address: "203.0.113.1:61001"`
+		office          = "http-request deny unless { src 203.0.113.0/24 }\n"
+	)
+	for _, tt := range []struct {
+		name, text string
+		parts      string // These are separated by |. The document must have each one, or lack it if it begins with !.
+		lost       string
+	}{
+		{"all addresses", chain("http", "localhost:81", ":81"), hop + `|"203.0.113.1/32"]|!direct_clients|!A rule below`, ""},
+		{"an abstract socket", chain("http", "abns@a", "abns@a"), moved + `|trusted_sources: ["203.0.113.1/32"]|direct_clients: refuse`, ""},
+		{"a socket within chroot", "global\nchroot /jail\n" + chain("http", "/a.sock", "/jail/a.sock"), moved, ""},
+		{"a port that is taken", chain("http", "127.0.0.1:80", "127.0.0.1:80"), moved + "|port: 80", ""},
+		{"another program at the port", chain("http", "127.0.0.1:81", "203.0.113.1:81"), old, ""},
+		{"another loopback address", chain("http", "127.0.0.1:81", "127.0.0.2:81"), old, ""},
+		{"clients write the fields", chain("tcp", "127.0.0.1:81", ":81"), hop + "|!trusted_sources|greedy_clients: serve", ""},
+		{"the VIP is in an allowed network", chain("tcp", "127.0.0.1:81", ":81") + office, old, "would see the VIP"},
+		{"PROXY names the client", chain("tcp", "127.0.0.1:81 send-proxy", "127.0.0.1:81 accept-proxy") + office, hop + `|accept_proxy: ["203.0.113.1/32"]`, ""},
+		{"a rule for loopback", chain("tcp", "127.0.0.1:81", ":81") + "http-request deny if { src 127.0.0.1 }\n", `sources: ["127.0.0.1/32", "203.0.113.1/32"]`, ""},
+		{"trust would change a rule", chain("http", "127.0.0.1:81", ":81") + "http-request deny unless { src 10.0.0.0/8 }\n", hop + "|!trusted_sources", "does not trust"},
+		{"a check of the port", chain("http", "127.0.0.1:81 check\nserver b 192.0.2.2:80 check", ":81"), hop + "|unchecked: true", ""},
+		{"a check that chooses", chain("http", "127.0.0.1:81 check\nserver b 192.0.2.2:80 check\noption httpchk", ":81"), hop, "no health check"},
+		{"a loop", chain("http", "127.0.0.1:81", ":81") + "server back 127.0.0.1:80\n", hop + `|"127.0.0.1:80"`, "makes no loops"},
+		{"an endless loop means another program", "listen a\nbind :81\nserver s 127.0.0.1:81\n", old, ""},
+		{"nginx at the same port", stream("127.0.0.1:81", "listen 127.0.0.1:81;"), moved + `|allow: ["203.0.113.1/32"]|!local to each node`, ""},
+		{"nginx trusts the network of the VIP", stream("127.0.0.1:82", "listen 82; set_real_ip_from 203.0.113.0/24;"), `"127.0.0.1:82"`, "would see the VIP"},
+		{"nginx has no VIP left", stream("127.0.0.1:81", "listen 81;"), old, "give it a free port"},
+		{"nginx trusts its unix socket", stream("unix:/a; proxy_protocol on", "listen unix:/a proxy_protocol; set_real_ip_from unix:; real_ip_header proxy_protocol;"), moved, ""},
+		{"nginx asks itself", stream("192.0.2.2:81", "listen 82; auth_request /a; location = /a { internal; proxy_pass http://localhost:82/b; }"), "localhost:82", "auth.forward.url"},
+		{"nginx serves other programs", stream("192.0.2.2:81", "listen unix:/a;"), "!protocol: http", "cannot listen on a unix socket"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			format := haproxy.Format()
+			if strings.HasPrefix(tt.name, "nginx") {
+				format = nginx.Format()
+			}
+			draft, err := converted(format, converttest.System{}, "file", tt.text)
+			if err != nil {
+				t.Fatal(err)
+			}
+			document, err := draft.Document(nil)
+			for part := range strings.SplitSeq(tt.parts, "|") {
+				if text, absent := strings.CutPrefix(part, "!"); strings.Contains(string(document), text) == absent {
+					t.Errorf("the document does not match %s (error: %v):\n%s", part, err, document)
+				}
+			}
+			lost := ""
+			for _, e := range draft.Entries {
+				if e.Outcome == convert.Lost {
+					lost += e.Note
+				}
+			}
+			if (lost == "") != (tt.lost == "") || !strings.Contains(lost, tt.lost) {
+				t.Errorf("the losses are %q, want %q", lost, tt.lost)
+			}
+		})
+	}
+}

@@ -1,0 +1,66 @@
+package nginx
+
+import (
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// This file is about server blocks at a loopback address or a unix socket.
+
+const noUnixSocket = "Pharos cannot listen on a unix socket: use an address and a port"
+
+func (l listen) isUnix() bool { return strings.HasPrefix(l.bind, "unix:") }
+
+// noteSocket records where servers on the same machine reach a listener.
+func (c *converter) noteSocket(l *convert.Listener, socket *socket) {
+	switch {
+	case socket.bind == "":
+		l.Socket = convert.AnySocket(socket.port)
+		return
+	case socket.listen.isUnix():
+		l.Socket, l.Bind = registry.Endpoint(socket.bind), "127.0.0.1" // With that address, it gets no VIP until localListeners moves it.
+	default:
+		l.Socket = convert.LocalSocket(registry.Endpoint(net.JoinHostPort(socket.bind, strconv.Itoa(int(socket.port)))))
+	}
+	if l.Socket != "" {
+		c.loopback[l] = socket.listen.from
+	}
+}
+
+// localListeners moves such listeners to the VIP, since a document has no other listeners.
+func (c *converter) localListeners() {
+	used := map[registry.Endpoint]bool{}
+	for _, p := range c.draft.Pools {
+		for _, server := range p.Servers {
+			used[convert.LocalSocket(server.Address)] = true
+		}
+	}
+	for _, l := range c.draft.Listeners {
+		d, udp := c.loopback[l], l.Protocol == registry.ProtocolUDP
+		if d == nil {
+			continue
+		}
+		hasPort := func(o *convert.Listener) bool {
+			return o.Port == l.Port && (o.Protocol == registry.ProtocolUDP) == udp && (c.loopback[o] == nil || o.Local && !o.Inner)
+		}
+		if l.Inner = used[l.Socket] && !udp; !l.Inner && (l.Socket.Socket() != "" || slices.ContainsFunc(c.draft.Listeners, hasPort)) {
+			why := "this listener must move to the VIP, where another listener already uses this port: choose another port"
+			if l.Socket.Socket() != "" {
+				why = noUnixSocket
+			}
+			c.Keep(d, &c.draft.Comments, "")
+			c.Say(d, convert.Lost, why)
+			continue
+		}
+		l.Bind, l.Local = "", true
+		c.Say(d, convert.Converted, "programs on the nodes must connect to the VIP, which is also their source address; the listener refuses all other connections")
+		if used[l.Socket] && udp {
+			c.Say(d, convert.Lost, "this listener moves to the VIP: use the VIP as the address of the servers that lead here")
+		}
+	}
+}
