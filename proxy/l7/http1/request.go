@@ -238,7 +238,7 @@ func (r *Request) frame() *Error {
 	}
 	r.Continue = false
 	for i := range r.Fields {
-		if r.Fields[i].Kind == Expect {
+		if r.Fields[i].Kind == Expect && len(r.Fields[i].Value) > 0 { // The list of expectations may be empty (RFC 9110 10.1.1).
 			if !EqualFold(r.Fields[i].Value, "100-continue") {
 				return ErrExpect
 			}

@@ -116,6 +116,7 @@ func TestRequestAccepted(t *testing.T) {
 		{"1.0 kept alive", "GET / HTTP/1.0\r\nConnection: keep-alive\r\n\r\n", Request{Method: []byte("GET"), Target: []byte("/")}, true},
 		{"length", "PUT / HTTP/1.1\r\nHost: x:80\r\nContent-Length: 007\r\n\r\n", Request{Method: []byte("PUT"), Target: []byte("/"), Host: []byte("x:80"), Body: Length, ContentLength: 7}, true},
 		{"length 0", "PUT / HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n", Request{Method: []byte("PUT"), Target: []byte("/"), Host: []byte("x")}, true},
+		{"no expectation", "POST / HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\nExpect:\r\n\r\n", Request{Method: []byte("POST"), Target: []byte("/"), Host: []byte("x"), Body: Chunked}, true},
 		{"chunked and continue", "POST / HTTP/1.1\r\nHost: [::1]:8080\r\nTransfer-Encoding: Chunked\r\nExpect: 100-Continue\r\n\r\n", Request{Method: []byte("POST"), Target: []byte("/"), Host: []byte("[::1]:8080"), Body: Chunked, Continue: true}, true},
 		{"absolute-form", "GET HTTP://Ex.com?q HTTP/1.1\r\nHost: eX.com\r\n\r\n", Request{Method: []byte("GET"), Target: []byte("/?q"), Host: []byte("Ex.com")}, true},
 		{"absolute-form of a server", "OPTIONS http://x HTTP/1.1\r\nHost: x\r\n\r\n", Request{Method: []byte("OPTIONS"), Target: []byte("*"), Host: []byte("x")}, true},

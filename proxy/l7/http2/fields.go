@@ -118,8 +118,10 @@ func (b *block) know(name, value string, f *http1.Field) bool {
 		}
 	case "expect":
 		f.Kind = http1.Expect
-		b.expect = true
-		b.magic = b.magic || !http1.EqualFold(f.Value, "100-continue")
+		if len(f.Value) > 0 { // The list of expectations may be empty (RFC 9110 10.1.1).
+			b.expect = true
+			b.magic = b.magic || !http1.EqualFold(f.Value, "100-continue")
+		}
 	case "cookie":
 		f.Kind = http1.Cookie
 		return b.addCookie(value)

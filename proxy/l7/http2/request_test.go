@@ -229,6 +229,17 @@ func TestKindsAndMarks(t *testing.T) {
 	}
 }
 
+func TestAnEmptyExpectAsksForNothing(t *testing.T) {
+	p := clientOf(t)
+	var got []string
+	h := &kindHandler{recorder: p.h, got: &got}
+	p.server.h, p.server.sh = h, h
+	p.want(p.feed(p.post(1, "expect: ")), nil)
+	if diff := cmp.Diff([]string{"expect Expect", "-1 false false"}, got); diff != "" {
+		t.Error(diff)
+	}
+}
+
 type kindHandler struct {
 	*recorder
 	got *[]string
