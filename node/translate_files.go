@@ -15,6 +15,7 @@ func filesStep(r registry.Route, f registry.Files) *files.Step {
 		Prefix: r.Path, Index: f.Index, Endings: f.Endings, Fallback: fileName(f.Fallback), NotFound: fileName(f.NotFound), First: fileName(f.First),
 		FirstOnly: f.FirstOnly, List: f.List, Hidden: f.Hidden, Headers: fields(f.Headers), FallbackHeaders: fields(f.FallbackHeaders), From: files.Directory(f.Root),
 	}
+	s.DefaultType = f.DefaultType
 	s.Pass = r.Pool != "" || len(r.Split) > 0
 	if s.Index == "none" {
 		s.Index = ""

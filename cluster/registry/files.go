@@ -32,6 +32,9 @@ type Files struct {
 	// Hidden also serves names that begin with a dot. Without it, .well-known is the only such name that is served
 	// (RFC 8615).
 	Hidden bool `json:"hidden"`
+	// DefaultType is the media type of files that have no extension, or one that neither Pharos nor the node's /etc/mime.types
+	// knows. Without it, they are sent as application/octet-stream.
+	DefaultType string `json:"default_type" format:"media_type"`
 	// Headers are added to responses with a file.
 	Headers map[string]string `json:"headers" keys:"response_header" format:"header_value" max:"64"`
 	// FallbackHeaders are added to responses with the fallback in place of Headers, such as Cache-Control:

@@ -173,7 +173,7 @@ func (old oldBalancer) compare(t *testing.T, s *sandbox.Sandbox, rules []singleR
 		t.Fatal(err)
 	}
 	for name, text := range map[string]string{
-		"index.html": "home", "e.html": "notice", "a/x.html": "secret", "a/index.html": "section", "a/x.gif": "GIF\xff", "a.js": strings.Repeat("run();", 500),
+		"index.html": "home", "e.html": "notice", "data": "{}", "a/x.html": "secret", "a/index.html": "section", "a/x.gif": "GIF\xff", "a.js": strings.Repeat("run();", 500),
 	} {
 		write(t, folder+"/www/"+name, text)
 		if err := os.Chtimes(folder+"/www/"+name, time.Time{}, time.Unix(1e9, 0)); err != nil { // A new file has a weak ETag in Pharos.

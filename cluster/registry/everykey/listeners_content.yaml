@@ -55,6 +55,6 @@
       - name: downloads
         path: /downloads
         files: {root: /srv/downloads, not_found: /404.html, endings: [.html], first: /maintenance.html, list: true}
-      - {name: notice, path: /notice, files: {root: /srv/www, first: /notice.html, first_only: true}}
+      - {name: notice, path: /notice, files: {root: /srv/www, first: /notice.html, first_only: true, default_type: text/plain}}
       - {name: robots, path_exact: /robots.txt, files: {content: [{path: /robots.txt, body: "User-agent: *\nDisallow: /\n"}]}}
       - {name: as-it-is, path: /secret, pool: app, compress: {enabled: false}, waf: {enabled: false}}

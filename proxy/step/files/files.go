@@ -25,7 +25,9 @@ type Step struct {
 	NotFound  string   // the file that is sent with this 404; empty: none
 	First     string   // the file that answers all requests as long as it is there; empty: none
 	FirstOnly bool     // No file is served by the path of a request.
-	List      bool     // a directory without an index file is answered with the names in it
+	// DefaultType is for files whose names tell no media type. If it is empty, they get application/octet-stream.
+	DefaultType string
+	List        bool // a directory without an index file is answered with the names in it
 	// Precompressed are the codings of which files may lie beside those that they are made of,
 	// as page.html.gz beside page.html.
 	Precompressed []compress.Coding

@@ -338,6 +338,31 @@ func TestFirstOnlyServesNoFileByItsPath(t *testing.T) {
 	}
 }
 
+func TestEachRouteOfADirectoryHasItsOwnDefaultType(t *testing.T) {
+	dir := Directory(site(t, map[string]string{"a": "{}", "a.png": "png"}))
+	for _, tt := range []struct{ set, path, want string }{
+		{"application/json", "/a", "application/json"},
+		{"", "/a", "application/octet-stream"},
+		{"text/plain", "/a", "text/plain"},
+		{"text/plain", "/a.png", "image/png"},
+	} {
+		r := request{method: http.MethodGet, target: tt.path}
+		result := (&Step{From: dir, DefaultType: tt.set}).Request(r)
+		if result.Wait != nil {
+			result = result.Wait(t.Context())(r)
+		}
+		got := ""
+		for _, f := range result.Content.Fields {
+			if string(f.Name) == "Content-Type" {
+				got += string(f.Value)
+			}
+		}
+		if got != tt.want {
+			t.Errorf("%+v: the type is %q", tt, got)
+		}
+	}
+}
+
 func TestTags(t *testing.T) {
 	dir := site(t, map[string]string{"a": "12"})
 	info, err := os.Stat(dir + "/a")

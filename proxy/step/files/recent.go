@@ -79,7 +79,7 @@ func (s *Step) open(name string) (*File, error) {
 		if _, err := f.Data.ReadAt(own.Text, 0); err != nil && !errors.Is(err, io.EOF) {
 			return f, nil // whoever reads it will say so
 		}
-		own.whole = headOf(&own, name, 0, nil).fields()
+		own.whole = headOf(&own, typeOf(name, ""), 0, nil).fields()
 	}
 	f.close()
 	recent.put(place{root, name}, kept{file: own, until: now.Add(recently)})

@@ -25,8 +25,8 @@ func (r *recorder) Write(b []byte) (int, error) { return len(b), nil }
 
 // headOf returns the head of the response with a file. The conditions of the request and its range
 // are those of net/http (RFC 9110 sections 13 and 14).
-func headOf(f *File, name string, coding compress.Coding, conditions http.Header) *recorder {
-	to := &recorder{header: http.Header{"Content-Type": {typeOf(name)}, "Etag": {f.Tag}}}
+func headOf(f *File, mediaType string, coding compress.Coding, conditions http.Header) *recorder {
+	to := &recorder{header: http.Header{"Content-Type": {mediaType}, "Etag": {f.Tag}}}
 	if coding != 0 {
 		to.header.Set("Content-Encoding", coding.String())
 	}
@@ -57,8 +57,8 @@ func (s *Step) respond(q *asked, f *File, name string, coding compress.Coding) s
 		q.fields.Del("Range") // for GET alone (section 14.2), and several ranges may be ignored
 	}
 	to, own := &recorder{status: http.StatusOK}, f.whole
-	if own == nil || coding != 0 || len(q.fields) > 0 {
-		to = headOf(f, name, coding, q.fields)
+	if own == nil || coding != 0 || len(q.fields) > 0 || s.DefaultType != "" { // All routes of a directory share f.whole.
+		to = headOf(f, typeOf(name, s.DefaultType), coding, q.fields)
 		own = to.fields()
 	}
 	var vary []http1.Field

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"mime"
 	"path"
 	"strings"
@@ -23,13 +24,10 @@ var types = map[string]string{
 
 // typeOf returns the media type of a file. It never looks into the file, since browsers would run
 // what a user has uploaded as a picture.
-func typeOf(name string) string {
+func typeOf(name, otherwise string) string {
 	ext := strings.ToLower(path.Ext(name))
 	if t, ok := types[ext]; ok {
 		return t
 	}
-	if t := mime.TypeByExtension(ext); t != "" {
-		return t
-	}
-	return "application/octet-stream"
+	return cmp.Or(mime.TypeByExtension(ext), otherwise, "application/octet-stream")
 }

@@ -177,8 +177,13 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 		if l := s.server.find(f.Fallback); l.Directive != at.Directive && len(l.All(fieldNames...)) > 0 {
 			var other registry.Files
 			s.fileHeaders(l.scope, p, &other)
+			s.checkSecondType(l.scope, f, &other)
 			f.FallbackHeaders = other.Headers
 		}
+	}
+	if p.files != nil {
+		s.checkSecondType(at, p.files, f)
+		f.DefaultType = p.files.DefaultType
 	}
 	if p.files != nil && p.target == "" {
 		r.Files = inTurn(*p.files, *f)

@@ -142,20 +142,31 @@ func (s *site) fileTypes(at *scope, f *registry.Files) {
 			}
 		}
 	}
-	s.defaultType(at)
+	s.defaultType(at, f)
 	s.charset(at)
 }
 
-// defaultType reports default_type for files. It is a loss where a location has chosen a type that clients act on.
-func (s *site) defaultType(at *scope) {
+// defaultType converts the default_type of a location with files. An inherited one is often meant for return. It is left
+// out, since nginx may know more extensions than a node does.
+func (s *site) defaultType(at *scope, f *registry.Files) {
 	const unknownFiles = "files without a known extension are sent as application/octet-stream"
 	switch d := at.get("default_type"); {
 	case d == nil || d.Arg(1) == "application/octet-stream" || isBuiltIn(strings.TrimPrefix(path.Ext(newLocationName(at.Directive).prefix), ".")):
 	case slices.Contains(strings.Fields(builtIn[d.Arg(1)]), onlyExtension(at)):
 		s.Say(d, convert.NotNeeded, "Pharos takes the type from the name of the file")
-	case at.Name() == "location" && at.own("default_type") == d && d.Arg(1) != "text/plain":
-		s.Say(d, convert.Lost, unknownFiles+": give them an extension and list it in files.endings, or use respond with content_type")
+	case at.Name() == "location" && at.own("default_type") == d:
+		if s.Fits(d, "media_type", d.Arg(1)) {
+			f.DefaultType = d.Arg(1)
+			s.Say(d, convert.Converted, "files with rare extensions also get this type, unless /etc/mime.types on each node lists them")
+		}
 	default:
 		s.Say(d, convert.Converted, unknownFiles)
+	}
+}
+
+// checkSecondType reports a location whose default_type is lost, because its files share a route with those of another one.
+func (s *site) checkSecondType(at *scope, first, second *registry.Files) {
+	if second.DefaultType != "" && second.DefaultType != first.DefaultType {
+		s.Say(at.get("default_type"), convert.Lost, "one route serves the files of this location and of the one that leads here: give both the same default_type")
 	}
 }

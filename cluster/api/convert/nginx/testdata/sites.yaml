@@ -36,7 +36,9 @@ listeners:
     path_normalization: merge_slashes
     route_order: listed
     routes:
-      - {name: well-known-acme-challenge, path_regex: "/\\.well-known/acme-challenge/.*", files: {root: /srv/acme}}
+      - name: well-known-acme-challenge
+        path_regex: "/\\.well-known/acme-challenge/.*"
+        files: {root: /srv/acme, default_type: text/plain}
       - {name: root, redirect: {scheme: https, host: pay.example, status: 301}}
   - name: http-8103
     vip: vip-1
