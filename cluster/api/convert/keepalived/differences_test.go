@@ -2,6 +2,9 @@ package keepalived
 
 import (
 	"testing"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/converttest"
 )
 
 func TestTheOutcomeDependsOnTheValue(t *testing.T) {
@@ -16,7 +19,8 @@ func TestTheOutcomeDependsOnTheValue(t *testing.T) {
 		{name: "a link that is not tracked", text: vrrp("dont_track_primary"), has: []string{"unlike keepalived"}},
 		{name: "a delay at the start", text: globals("vrrp_startup_delay 5"), has: []string{"does not wait"}},
 		{name: "no delay at the start", text: globals("vrrp_startup_delay 0"), lacks: []string{"does not wait"}},
-		{name: "traps", text: globals("enable_traps"), lost: []string{"enable_traps"}},
+		{name: "traps", text: globals("enable_traps; enable_snmp_vrrp"), lost: []string{"enable_traps", "enable_snmp_vrrp"}},
+		{name: "traps without SNMP", text: globals("enable_traps"), has: []string{"keepalived sends no traps"}},
 		{name: "a namespace for IPVS", text: vrrp("") + "net_namespace_ipvs a", lost: []string{"net_namespace_ipvs"}},
 		{name: "the flag for ports", text: servers("lb_algo sh; flag-2"), lost: []string{"flag-2"}},
 		{name: "a flag without a meaning", text: servers("lb_algo rr; flag-2")},
@@ -24,4 +28,25 @@ func TestTheOutcomeDependsOnTheValue(t *testing.T) {
 		{name: "a quorum that only two regain", text: servers("sorry_server 10.0.0.9 80; quorum 2; hysteresis 1"), lost: []string{"quorum"}},
 		{name: "a host for each server", text: vrrp("") + lvs(realServer("1 80", "virtualhost a.example"+page)+realServer("2 80", "virtualhost b.example"+page)), lost: []string{"HTTP_GET"}},
 	})
+}
+
+// withOptions is a machine whose files all have the same text.
+type withOptions struct {
+	converttest.System
+	text string
+}
+
+func (s withOptions) ReadFile(string) ([]byte, error) { return []byte(s.text), nil }
+
+func TestTheOptionsOfTheServiceCanTurnTrapsOn(t *testing.T) {
+	for options, want := range map[string]convert.Outcome{
+		`DAEMON_ARGS="--snmp"`: convert.Lost, "OPTIONS=-Dx\r\n": convert.Lost, `OPTIONS="-D -x"`: convert.Lost,
+		"# --snmp -x\nOPTIONS=-D": convert.NotNeeded, `OPTIONS="-X --snmp-agent-socket /a"`: convert.NotNeeded,
+	} {
+		draft := &convert.Draft{System: withOptions{text: options}}
+		err := Format().Read(draft, convert.Source{Name: "f", Text: []byte("global_defs {\nenable_traps\n}\n")})
+		if err != nil || draft.Entries[1].Outcome != want {
+			t.Errorf("%q: the report is %v (error: %v), want %q", options, draft.Entries, err, want)
+		}
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
@@ -155,13 +156,15 @@ func readNode(draft *convert.Draft, file convert.Source, checks nodeChecks) (err
 
 // otherGlobals reports those settings of global_defs that are about more than keepalived's own process.
 func (c *converter) otherGlobals() {
-	alternatives := notPossible()
+	alternatives, usesSNMP := notPossible(), sync.OnceValue(c.usesSNMP)
 	for _, s := range c.globals.Block {
 		outcome, note := difference(s)
 		switch _, said := c.Outcome(s); {
 		case said || isOff(s):
 		case note != "":
 			c.Say(s, outcome, note)
+		case s.Name() == "enable_traps" && !usesSNMP():
+			c.Say(s, convert.NotNeeded, "the import found nothing that turns SNMP on, so keepalived sends no traps; if it does run with --snmp, send alerts from vip_hooks")
 		case alternatives[s.Name()] != "":
 			c.Say(s, convert.Lost, alternatives[s.Name()])
 		case s.Name() == "notification_email":
