@@ -242,6 +242,9 @@ func reportImport(w io.Writer, form string, entries []convert.Entry) error {
 		}
 		fmt.Fprintf(out, "%s:%d: %s: %s%s\n", e.At.File, e.At.Line, e.Outcome, e.Text, note)
 	}
+	if warning := convert.AccessWarning(entries); warning != "" {
+		fmt.Fprintln(out, warning)
+	}
 	fmt.Fprintf(out, "%d converted, %d not needed, %d not possible\n", count[convert.Converted], count[convert.NotNeeded], count[convert.Lost])
 	return out.Flush()
 }

@@ -188,3 +188,19 @@ func TestAConversionThatDoesNotEndIsGivenUp(t *testing.T) {
 		})
 	}
 }
+
+func TestALostRefusalGetsAWarningInTheReportAndTheDocument(t *testing.T) {
+	const listen = "listen a\nmode http\nbind :80\nserver a 192.0.2.1:80\n"
+	for text, want := range map[string]int{
+		listen + "http-request deny if { lua.bad }\n":                                                                         2,
+		listen + "http-request deny if { path /a }\nhttp-request set-mark 1\n":                                                0,
+		"server {\nlisten 80;\nlocation / { proxy_pass http://192.0.2.1; }\nif ($geoip_country_code = XX) {\nreturn 403; } }": 2,
+	} {
+		file := filepath.Join(t.TempDir(), "old.conf")
+		write(t, file, text)
+		out, code := importing(t, file, "--vip=192.0.2.10", "--report=text")
+		if got := strings.Count(out, "Warning: the document may admit clients that these lines refused:"); code != 0 || got != want || strings.Count(out, "old.conf:5\n") != want {
+			t.Errorf("the exit code is %d, with %d warnings about line 5, want %d:\n%s", code, got, want, out)
+		}
+	}
+}

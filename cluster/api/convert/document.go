@@ -53,6 +53,9 @@ func (d *Draft) Config(vips []netip.Addr) (c registry.Config, comments map[strin
 	d.connectHops()
 	d.joinMachines()
 	comments = map[string][]string{"": d.Comments[""]}
+	if warning := AccessWarning(d.Entries); warning != "" {
+		comments[""] = append([]string{warning}, comments[""]...)
+	}
 	keep := func(section string, index int, of Comments) {
 		for path, lines := range of {
 			at := fmt.Sprintf("%s[%d]", section, index)

@@ -1,5 +1,10 @@
 package convert
 
+import (
+	"fmt"
+	"strings"
+)
+
 // Outcome says what became of a part of a configuration.
 type Outcome string
 
@@ -23,4 +28,30 @@ type Entry struct {
 // Report adds an entry to the report.
 func (d *Draft) Report(at Position, text string, outcome Outcome, note string) {
 	d.Entries = Append(d.Entries, Entry{at, text, outcome, note})
+}
+
+// InLostBlock is the note for the directives of a block that is not possible.
+const InLostBlock = "the enclosing block cannot be converted"
+
+// restricts finds the directives of HAProxy and nginx that commonly refuse clients.
+var restricts = Pattern(`^((http-request|tcp-request \w+) (deny|reject|tarpit|silent-drop|auth)|block|reqi?(deny|tarpit)|` +
+	`deny|auth_(basic|request|jwt)|access_by_lua\w*|js_access|modsecurity on|secure_link|ssl_verify_client|return (40[1345]|444|451))( |$)`)
+
+// AccessWarning names the lost lines that refuse clients, or returns "". Other losses soon show as failed requests, but
+// nobody notices a missing refusal.
+func AccessWarning(entries []Entry) string {
+	const most = 10
+	var places []string
+	for _, e := range entries {
+		if (e.Outcome == Lost || e.Note == InLostBlock) && restricts().MatchString(e.Text) {
+			places = append(places, fmt.Sprintf("%s:%d", e.At.File, e.At.Line))
+		}
+	}
+	if places = Distinct(places); len(places) == 0 {
+		return ""
+	}
+	if len(places) > most {
+		places = append(places[:most], fmt.Sprintf("and %d more", len(places)-most))
+	}
+	return "Warning: the document may admit clients that these lines refused: " + strings.Join(places, ", ")
 }

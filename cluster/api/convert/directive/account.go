@@ -98,7 +98,7 @@ func (r reporter) report(directives []*Directive, within place, of result) {
 		case of.outcome == convert.NotNeeded:
 			became = of
 		case of.outcome == convert.Lost:
-			became = result{convert.NotNeeded, "the enclosing block cannot be converted"}
+			became = result{convert.NotNeeded, convert.InLostBlock}
 		default:
 			became.outcome, became.note = r.unsaid(d)
 		}

@@ -92,6 +92,9 @@ func (c *converter) serve(s *section, l *convert.Listener, b bind) bool {
 	l.Compress = c.compress(s)
 	l.Forwarded = s.last("option", "forwarded") != nil
 	c.routes(s, l, b)
+	if line := s.last("stats", "uri"); line != nil {
+		c.account.Say(line, convert.NotNeeded, statistics+"; this path is now routed like any other, without the password of stats auth")
+	}
 	c.onlyProxies(l, b, onProxies) // The routes have brought trusted_sources.
 	return true
 }

@@ -101,6 +101,9 @@ func (s *site) indexLocations(at *scope, p place, f *registry.Files, root *direc
 		if i.isElsewhere(at) || i.isGuarded(at) && !followed {
 			s.sayIndexIsLost(at, i, root)
 		}
+		if fields && i.sample {
+			s.late[i.Directive] = "a request for a subdirectory gets its index file without the header fields of this location"
+		}
 		if followed && (fields || i.isGuarded(at)) {
 			one := p.at(strings.ReplaceAll(i.file, "$", "$$"))
 			one.region, one.label = region{exact: i.directory}, p.label+"-index"
