@@ -80,6 +80,8 @@ type Listener struct {
 	Socket registry.Endpoint
 	// Inner is for a local listener that a server leads to. It gets another port if it needs one.
 	Inner bool
+	// LoopbackDiffers says that connections to a loopback address had other rules than this listener has.
+	LoopbackDiffers bool
 
 	hasHops bool // Its rules for loopback addresses already apply to the VIP.
 }

@@ -25,7 +25,7 @@ var localhost = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 // LocalSocket returns one spelling for an address that only the machine itself can reach, and "" for other addresses.
 func LocalSocket(address registry.Endpoint) registry.Endpoint {
 	switch host, port := address.Split(); {
-	case host == "localhost" || address.AddrPort().Addr() == netip.IPv6Loopback():
+	case host == "localhost":
 		return registry.EndpointAt(netip.AddrPortFrom(localhost, port))
 	case address.Socket() != "" || address.AddrPort().Addr().IsLoopback():
 		return address
@@ -61,10 +61,12 @@ type hopper struct {
 	pools     map[string]*Pool
 	bySocket  map[registry.Endpoint]*Listener
 	byPort    map[uint16][]*Listener
-	lines     map[Position]int // The value is an index of Entries.
+	used      map[registry.Endpoint]bool // Servers have these addresses in the old files.
+	lines     map[Position]int           // The value is an index of Entries.
 
 	finished map[*Listener]bool // It is false while the search follows the hops of a listener.
 	into     map[*Listener][]hop
+	behind   map[*Listener]bool // These listeners serve the clients of a hop.
 	looping  map[*registry.Server]bool
 }
 
@@ -83,6 +85,11 @@ func (d *Draft) connectHops() {
 			}
 		}
 	}
+	for l := range h.into {
+		for _, one := range h.withOthers(l) {
+			h.behind[one] = true
+		}
+	}
 	for _, l := range d.Listeners {
 		if hops := slices.DeleteFunc(h.into[l], func(o hop) bool { return h.looping[&o.pool.Servers[o.server]] }); len(hops) > 0 {
 			h.connect(l, hops)
@@ -94,6 +101,7 @@ func newHopper(d *Draft) *hopper {
 	h := &hopper{
 		Draft: d, listeners: map[string]*Listener{}, pools: map[string]*Pool{}, bySocket: map[registry.Endpoint]*Listener{}, byPort: map[uint16][]*Listener{},
 		lines: map[Position]int{}, finished: map[*Listener]bool{}, into: map[*Listener][]hop{}, looping: map[*registry.Server]bool{},
+		used: map[registry.Endpoint]bool{}, behind: map[*Listener]bool{},
 	}
 	for _, l := range d.Listeners {
 		h.listeners[l.Name] = l
@@ -104,6 +112,9 @@ func newHopper(d *Draft) *hopper {
 	}
 	for _, p := range d.Pools {
 		h.pools[p.Name] = p
+		for _, s := range p.Servers {
+			h.used[s.Address] = true
+		}
 	}
 	for i, e := range d.Entries {
 		h.lines[e.At] = i
@@ -134,7 +145,15 @@ func (h *hopper) listenerAt(address registry.Endpoint) *Listener {
 	if socket == "" {
 		return nil
 	}
-	return cmp.Or(h.bySocket[socket], h.bySocket[AnySocket(socket.AddrPort().Port())])
+	return cmp.Or(h.bySocket[socket], h.bySocket[InIPv4(socket)], h.bySocket[AnySocket(socket.AddrPort().Port())])
+}
+
+// InIPv4 replaces ::1 by 127.0.0.1, since one listener often stands for both.
+func InIPv4(socket registry.Endpoint) registry.Endpoint {
+	if at := socket.AddrPort(); at.Addr() == netip.IPv6Loopback() {
+		return registry.EndpointAt(netip.AddrPortFrom(localhost, at.Port()))
+	}
+	return socket
 }
 
 // AnySocket returns the Socket of a listener at all addresses.
@@ -207,84 +226,11 @@ func (h *hopper) checkAuthURLs(l *Listener) {
 func (h *hopper) cutLoop(o hop) {
 	h.looping[&o.pool.Servers[o.server]] = true
 	h.Spend(o.from.At, len(o.from.Routes)/4)
+	byHost := slices.ContainsFunc(o.from.Routes, func(r registry.Route) bool { return len(r.Hosts) > 0 || r.HostRegex != "" })
 	mayEnd := func(r registry.Route) bool {
-		return len(r.Sources)+len(r.Headers)+len(r.Cookies)+len(r.When) > 0 || r.Rewrite != nil && r.Rewrite.Path+r.Rewrite.Host != ""
+		return len(r.Sources)+len(r.Headers)+len(r.Cookies)+len(r.When) > 0 || r.Rewrite != nil && (r.Rewrite.Path != "" || r.Rewrite.Host != "" && byHost)
 	}
 	if o.from != o.to || slices.ContainsFunc(o.from.Routes, mayEnd) {
 		h.say(o, Lost, "this address leads back to the listener "+o.to.Name+", and the import makes no loops: use the pool of the real servers in this place")
-	}
-}
-
-// connect converts all hops to one listener.
-func (h *hopper) connect(to *Listener, hops []hop) {
-	vip, all := h.addressOf(to), h.withOthers(to)
-	parsed := !slices.ContainsFunc(hops, func(o hop) bool { return !o.from.Protocol.HTTP() })
-	refusal := ""
-	if !vip.IsValid() {
-		refusal = "other listeners have its port on all VIPs: give it a free port"
-	} else if slices.ContainsFunc(all, func(l *Listener) bool { return l.mistakesVIP(vip, parsed) }) {
-		refusal = "its address rules would see the VIP as the client: move these rules to the first listener"
-	}
-	if refusal != "" {
-		for _, o := range hops {
-			h.say(o, Lost, "this server is the listener "+to.Name+", but "+refusal+", and then use the VIP as the server's address")
-		}
-		return
-	}
-	for _, l := range all {
-		l.expectHops(vip, parsed)
-	}
-	for _, o := range hops {
-		s := &o.pool.Servers[o.server]
-		s.Address = registry.EndpointAt(netip.AddrPortFrom(vip, to.Port))
-		h.say(o, Converted, "this server is the listener "+to.Name+": each node connects to itself, at the VIP")
-		if check := o.pool.HealthCheck; check != nil && !s.Unchecked {
-			// A drained node has no VIPs. Its checks would fail, and it would answer 503 for a while when it is back.
-			s.Unchecked, s.CheckPort, s.CheckAddress, s.CheckHost = true, 0, netip.Addr{}, ""
-			if len(o.pool.Servers) > 1 && !onlyConnects(check) {
-				h.say(o, Lost, "this server is the listener "+to.Name+", which gets no health check: choose between the pools with the needs of a route")
-			}
-		}
-		h.Spend(to.At, 1+len(o.from.Routes)/4)
-		if o.dropsFields(vip) {
-			h.say(o, Lost, "the listener "+to.Name+" does not trust the X-Forwarded-* and X-Real-IP fields of "+o.from.Name+": set them again in its routes")
-		}
-	}
-}
-
-// onlyConnects reports whether a check passes whenever a port is open.
-func onlyConnects(c *registry.HealthCheck) bool {
-	return c.HTTP == "" && c.Port == 0 && !c.Address.IsValid() && len(c.Dialogue)+len(c.Command) == 0 &&
-		c.Postgres == nil && c.MySQL == nil && c.Redis == nil && c.SMTP == nil && c.LDAP == nil
-}
-
-// addressOf returns an address at which a listener will be. It is invalid if there is none.
-func (h *hopper) addressOf(l *Listener) netip.Addr {
-	for _, vip := range h.vipsOf(l) {
-		h.Spend(l.At, len(h.byPort[l.Port]))
-		taken := slices.ContainsFunc(h.byPort[l.Port], func(o *Listener) bool { return !o.everywhere() && h.vipsOf(o)[0] == vip })
-		if !taken && len(vip.Addresses) > 0 {
-			return vip.Addresses[0]
-		}
-	}
-	return netip.Addr{}
-}
-
-// say replaces what the report and the comments say of a hop's server. A loss that is already in the report stays there.
-func (h *hopper) say(o hop, outcome Outcome, note string) {
-	at, text := cmp.Or(o.pool.locals[o.was], o.to.At), string(o.was)
-	if i, found := h.lines[at]; found {
-		e := &h.Entries[i]
-		if text = e.Text; e.Outcome != Lost {
-			e.Outcome, e.Note = outcome, note
-		}
-	}
-	path, comment := fmt.Sprintf("servers[%d]", o.server), "This is the listener "+o.to.Name+". If its VIP changes, change this address too."
-	if outcome == Lost {
-		comment = "Not possible: " + text + ": " + note
-	}
-	if !slices.Contains(o.pool.Comments[path], comment) {
-		o.pool.Comments.Add(path, comment)
-		o.pool.Comments[path] = slices.DeleteFunc(o.pool.Comments[path], func(line string) bool { return line == LocalAdvice })
 	}
 }

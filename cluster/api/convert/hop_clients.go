@@ -9,28 +9,39 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// This file decides who the client is behind a hop. Such connections came from 127.0.0.1, and now come from the VIP. In all
-// functions, parsed means that only HTTP listeners lead there. Otherwise, a client can write X-Forwarded-For as it likes.
+// This file decides who the client is behind a hop. Such connections came from 127.0.0.1, and now come from the VIP.
+
+// arrival describes all hops to one listener.
+type arrival struct {
+	vip     netip.Addr // This is their new source.
+	parsed  bool       // All come from HTTP listeners. Otherwise, a client can write X-Forwarded-For as it likes.
+	chained bool       // One follows another hop, so it may name the VIP as its client.
+	ipv6    bool       // One came from ::1.
+}
 
 // learnsClient reports whether a listener believes a hop about the client's address.
-func (l *Listener) learnsClient(parsed bool) bool {
-	return registry.Covers(l.AcceptProxy, localhost) || parsed && registry.Covers(l.TrustedSources, localhost)
+func (l *Listener) learnsClient(from arrival) bool {
+	return registry.Covers(l.AcceptProxy, localhost) || from.parsed && registry.Covers(l.TrustedSources, localhost)
 }
 
 // mistakesVIP reports whether a rule could treat connections from the VIP differently than the old ones. For example, a rule
 // for 10.0.0.0/8 would admit everybody who comes through a hop at 10.0.0.5.
-func (l *Listener) mistakesVIP(vip netip.Addr, parsed bool) bool {
-	onlyVIP := func(list *[]netip.Prefix) bool {
-		return registry.Covers(*list, vip) && !registry.Covers(*list, localhost)
+func (l *Listener) mistakesVIP(from arrival) bool {
+	differs := func(list *[]netip.Prefix) bool {
+		if registry.Covers(*list, localhost) {
+			return from.ipv6 && !registry.Covers(*list, netip.IPv6Loopback())
+		}
+		return registry.Covers(*list, from.vip) || slices.ContainsFunc(*list, meansLocal)
 	}
-	if onlyVIP(&l.AcceptProxy) || l.Local && len(l.AcceptProxy) > 0 && !registry.Covers(l.AcceptProxy, localhost) {
+	if differs(&l.AcceptProxy) || l.Local && len(l.AcceptProxy) > 0 && !registry.Covers(l.AcceptProxy, localhost) || len(l.AcceptProxy) == 0 && differs(&l.TrustedSources) {
 		return true
 	}
-	if l.learnsClient(parsed) {
+	if l.learnsClient(from) && !from.chained {
 		return false
 	}
 	refused := registry.Covers(l.Deny, localhost) || len(l.Allow) > 0 && !registry.Covers(l.Allow, localhost)
-	return refused || l.hasOpaqueAddressRules() || slices.ContainsFunc(l.Networks(), onlyVIP) || l.Socket.Socket() != "" && len(l.Networks()) > 0
+	hadNoAddress := l.Socket.Socket() != "" && !l.learnsClient(from)
+	return refused || l.hasOpaqueAddressRules() || slices.ContainsFunc(l.Networks(), differs) || hadNoAddress && len(l.Networks()) > 0
 }
 
 // hasOpaqueAddressRules reports whether a listener has rules on the client's address that are not in its Networks.
@@ -43,15 +54,15 @@ func (l *Listener) hasOpaqueAddressRules() bool {
 
 // expectHops applies a listener's rules for 127.0.0.1 to the VIP. The old load balancer passed X-Forwarded-Proto and the like
 // on. So the listener trusts the hops, unless the real client's address would change the result of a rule or a limit.
-func (l *Listener) expectHops(vip netip.Addr, parsed bool) {
+func (l *Listener) expectHops(from arrival) {
 	limited := l.ClientLimit != nil || slices.ContainsFunc(l.Routes, func(r registry.Route) bool { return len(r.Limits) > 0 })
-	if l.Protocol.HTTP() && parsed && !limited && len(l.Networks()) == 0 && !l.hasOpaqueAddressRules() {
+	if l.Protocol.HTTP() && from.parsed && !limited && len(l.Networks()) == 0 && !l.hasOpaqueAddressRules() {
 		l.TrustedSources = []netip.Prefix{netip.PrefixFrom(localhost, 32)}
 	}
-	if l.Protocol.HTTP() && !l.learnsClient(parsed) {
+	if l.Protocol.HTTP() && !l.learnsClient(from) {
 		l.GreedyClients = registry.GreedyClientsServe // All clients together would look like a greedy one.
 	}
-	l.TreatAlike(localhost, vip)
+	l.TreatAlike(localhost, from.vip)
 	l.hasHops = true
 }
 

@@ -28,7 +28,7 @@ func keepLocal(l *registry.Listener, vip *VIP) {
 	switch {
 	case len(l.AcceptProxy) > 0:
 		l.AcceptProxy, l.DirectClients = own, registry.DirectClientsRefuse
-	case slices.ContainsFunc(l.TrustedSources, func(n netip.Prefix) bool { return isLoopback(n) || n.Bits() == 0 }):
+	case slices.ContainsFunc(l.TrustedSources, meansLocal):
 		l.TrustedSources, l.DirectClients = own, registry.DirectClientsRefuse
 	default:
 		l.Allow, l.TrustedSources, l.ClientAddressHeader, l.DirectClients = own, nil, "", ""
@@ -36,6 +36,9 @@ func keepLocal(l *registry.Listener, vip *VIP) {
 }
 
 func isLoopback(n netip.Prefix) bool { return n.Addr().IsLoopback() }
+
+// meansLocal reports whether a network has some loopback address, of IPv4 or of IPv6.
+func meansLocal(n netip.Prefix) bool { return isLoopback(n) || n.Bits() == 0 }
 
 // withOwn adds the addresses of a VIP to a list that has a loopback address.
 func withOwn(list, own []netip.Prefix) []netip.Prefix {

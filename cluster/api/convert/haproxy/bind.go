@@ -27,6 +27,8 @@ type bind struct {
 	named   bool              // by a host name, which the VIPs stand in for
 	socket  registry.Endpoint // See convert.Listener.
 	handed  bool              // its clients come from another listener, and cannot be handed on once more
+
+	loopbackDiffers *bool // destined sets it when it drops a rule for a loopback address. It may be nil.
 }
 
 // maxPorts limits how many ports the ranges of a file have together.

@@ -2,6 +2,8 @@ package haproxy
 
 import (
 	"fmt"
+	"maps"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -47,17 +49,20 @@ type link struct {
 
 // findLinks finds the links of all frontends.
 func (c *converter) findLinks() {
-	servers := map[registry.Endpoint]bool{}
+	servers, hosts := map[registry.Endpoint]bool{}, map[netip.Addr]bool{}
 	for _, s := range c.sections {
 		for _, line := range s.own {
 			if line.Words[0] == "server" {
 				servers[c.socketOf(line.Arg(2))] = true
+				if host, err := netip.ParseAddr(c.expand(line.Arg(2))); err == nil {
+					hosts[host] = true // This server has the port that the client has used.
+				}
 			}
 		}
 	}
 	for _, s := range c.sections {
 		for _, line := range s.ownNamed("bind") {
-			if at := c.socketOf(line.Arg(1)); at != "" && servers[at] && !c.isStatistics(s) && !isDisabled(s) {
+			if at := c.socketOf(line.Arg(1)); at != "" && (servers[at] || hosts[at.AddrPort().Addr()]) && !c.isStatistics(s) && !isDisabled(s) {
 				c.links[at] = link{frontend: s, line: line}
 			}
 		}
@@ -79,6 +84,16 @@ func (c *converter) serveLinks() {
 		c.account.Say(to.line, convert.Converted, onlyLocal)
 		c.listen(to.frontend, to.frontend.name, b).Inner = true
 	}
+}
+
+// serveOtherLinks is for the links that no converted line leads to. Other programs may still use them.
+func (c *converter) serveOtherLinks() {
+	for _, socket := range slices.Sorted(maps.Keys(c.links)) {
+		if !c.said(c.links[socket].line) && socket.Socket() == "" {
+			c.hops = append(c.hops, socket)
+		}
+	}
+	c.serveLinks()
 }
 
 // linkOf returns the link that a backend leads to, if a listener with that bind can hand its clients over there.

@@ -76,6 +76,9 @@ func (b bind) destined(a *atom) truth {
 	}
 	for _, n := range a.nets {
 		loopback := n.Addr().IsLoopback() && (n.Bits() >= 8 && n.Addr().Is4() || n.IsSingleIP()) // no VIP is such an address
+		if loopback && b.loopbackDiffers != nil {
+			*b.loopbackDiffers = true
+		}
 		if !loopback && (!n.IsSingleIP() || !slices.Contains(b.except, n.Addr())) {
 			return open
 		}

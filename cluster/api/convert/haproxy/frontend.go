@@ -50,7 +50,7 @@ func (c *converter) listen(s *section, name string, b bind) *convert.Listener {
 	l := c.draft.AddListener(name)
 	l.At, l.Bind, l.Port, l.Local = b.line.At, b.address, b.port, b.local
 	if b.address == "" { // byDestination gives copies of a bind their own addresses.
-		l.Socket = b.socket
+		l.Socket, b.loopbackDiffers = b.socket, &l.LoopbackDiffers
 	}
 	c.account.Say(s.head, convert.Converted, "")
 	c.account.Keep(s.head, &l.Comments, "")

@@ -166,6 +166,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 		}
 	}
 	c.serveLinks()
+	c.serveOtherLinks()
 	for _, s := range c.sections {
 		if s.kind == "backend" && c.hasServers(s) && !c.used[s] {
 			c.pool(s, s.http(), 0)

@@ -242,7 +242,7 @@ var families = []string{"ipv4", "ipv6", "tcp", "tcp4", "tcp6"}
 // addServer adds the server of a line to a pool. port is that of the listener, for servers that have none.
 func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o settings, port uint16) {
 	address, reason := c.serverAddress(line.Arg(2), port)
-	if socket := c.socketOf(line.Arg(2)); c.links[socket].line != nil {
+	if socket := cmp.Or(c.socketOf(line.Arg(2)), convert.LocalSocket(address)); c.links[socket].line != nil {
 		address, reason, c.hops = socket, "", append(c.hops, socket)
 	}
 	if reason != "" {

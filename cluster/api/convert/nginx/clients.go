@@ -17,7 +17,7 @@ func (c *converter) clientsOf(l *convert.Listener, socket *socket) {
 	}
 	for _, v := range socket.servers {
 		if v.believesProxyHeader() {
-			l.AcceptProxy = union(l.AcceptProxy, c.proxies(v, "clients in these networks must send a PROXY header, and other clients must not"))
+			l.AcceptProxy = union(l.AcceptProxy, c.proxies(l, v, "clients in these networks must send a PROXY header, and other clients must not"))
 		}
 	}
 	if l.AcceptProxy == nil {
@@ -31,22 +31,18 @@ func (v *server) believesProxyHeader() bool {
 }
 
 // proxies returns the networks that a server believes about the address of a client.
-func (c *converter) proxies(v *server, note string) []netip.Prefix {
+func (c *converter) proxies(l *convert.Listener, v *server, note string) []netip.Prefix {
 	var all []netip.Prefix
 	for _, d := range v.list("set_real_ip_from") {
 		network, err := netip.ParsePrefix(d.Arg(1))
 		if a, notNetwork := netip.ParseAddr(d.Arg(1)); notNetwork == nil {
 			network, err = netip.PrefixFrom(a, a.BitLen()), nil
 		}
-		if d.Arg(1) == "unix:" {
-			if !slices.ContainsFunc(v.listens, listen.isUnix) {
-				c.Say(d, convert.NotNeeded, "the server block has no unix socket")
-				continue
-			}
+		if d.Arg(1) == "unix:" && l.Socket.Socket() != "" {
 			network, err = netip.MustParsePrefix("127.0.0.1/32"), nil // A unix socket is converted like a loopback address.
 		}
 		if err != nil {
-			c.Say(d, convert.Lost, "the value is not a valid network")
+			c.Say(d, convert.Lost, "the value is not a valid network for the listener "+l.Name)
 			continue
 		}
 		c.Say(d, convert.Converted, note)

@@ -2,6 +2,7 @@ package nginx
 
 import (
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,6 +20,9 @@ func (l listen) isUnix() bool { return strings.HasPrefix(l.bind, "unix:") }
 // noteSocket records where servers on the same machine reach a listener.
 func (c *converter) noteSocket(l *convert.Listener, socket *socket) {
 	switch {
+	case socket.bind == "" && socket.six && !slices.Contains(socket.listen.from.Words, "ipv6only=off"):
+		l.Socket = registry.EndpointAt(netip.AddrPortFrom(netip.IPv6Loopback(), socket.port)) // Another program can have 127.0.0.1.
+		return
 	case socket.bind == "":
 		l.Socket = convert.AnySocket(socket.port)
 		return
@@ -37,7 +41,7 @@ func (c *converter) localListeners() {
 	used := map[registry.Endpoint]bool{}
 	for _, p := range c.draft.Pools {
 		for _, server := range p.Servers {
-			used[convert.LocalSocket(server.Address)] = true
+			used[convert.InIPv4(convert.LocalSocket(server.Address))] = true
 		}
 	}
 	for _, l := range c.draft.Listeners {

@@ -44,7 +44,7 @@ func sharedAddressField(socket *socket) (field string) {
 // trustedProxies returns the proxies of a server that can be believed. A proxy that writes another field than the listener
 // reads may pass on whatever a client claims there, so it is not trusted where addresses decide about access.
 func (s *site) trustedProxies(v *server) []netip.Prefix {
-	all := union(nil, s.proxies(v, ""))
+	all := union(nil, s.proxies(s.listener, v, ""))
 	if all == nil {
 		return nil
 	}
@@ -79,7 +79,7 @@ func (s *site) withoutUnknownClients(rules []run) []run {
 	if len(rules) == 0 || rules[0].networks == nil || s.addressField != "" || v.believesProxyHeader() || slices.Contains(forwardedFields, addressField(v.scope)) {
 		return rules
 	}
-	if proxies := union(nil, s.proxies(v, "")); proxies != nil {
+	if proxies := union(nil, s.proxies(s.listener, v, "")); proxies != nil {
 		return append([]run{{networks: proxies}}, rules...)
 	}
 	return rules
