@@ -295,7 +295,7 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 		return one(action{allow: true}), nil
 	case name == "set-path" || name == "set-pathq" || name == "replace-path" || name == "replace-pathq" || name == "set-uri" || name == "replace-uri":
 		w, matches, err := c.rewriting(s, line, name, args)
-		if err == nil && strings.Contains(w.with, "://") {
+		if err == nil && strings.Contains(w.with, "://") && w.with[0] != '/' {
 			err = unable("Pharos sends servers a path, not an absolute URL: use rewrite.host and rewrite.path")
 		} else if err == nil && (strings.Contains("/"+w.with+"/", "/../") || strings.Contains("/"+w.with+"/", "/./")) {
 			err = unable("the new path cannot contain the segments . or ..")

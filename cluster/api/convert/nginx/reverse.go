@@ -50,6 +50,21 @@ func (s *site) reverse(at *scope, p place, r *registry.Route, pass *directive.Di
 		}
 	}
 	s.cookies(at, p, r)
+	s.sayOverridden(at)
+}
+
+// sayOverridden reports the lines of outer blocks that a location replaces. Another location may still use them.
+func (s *site) sayOverridden(at *scope) {
+	for _, name := range []string{"proxy_redirect", "proxy_cookie_domain", "proxy_cookie_path", "proxy_cookie_flags"} {
+		for block := at; block.up != nil; block = block.up {
+			if block.own(name) == nil {
+				continue
+			}
+			for _, d := range block.up.list(name) {
+				s.Say(d, convert.NotNeeded, "the locations have their own "+name)
+			}
+		}
+	}
 }
 
 // roughly converts a proxy_redirect whose texts differ from request to request, if rewrite.reverse has the same effect.
