@@ -108,7 +108,7 @@ func (c *converter) keepsChance() bool {
 
 // openAtom returns an atom of some kind on which the value of a formula still depends, or nil.
 func (f *formula) openAtom(known func(*atom) truth, circumstance bool) *atom {
-	if f.op == is && f.atom.isCircumstance() != circumstance {
+	if !f.hasAtom(circumstance) { // That is far cheaper to find out than the value.
 		return nil
 	}
 	if v, _ := f.value(known); v != open {
@@ -120,6 +120,14 @@ func (f *formula) openAtom(known func(*atom) truth, circumstance bool) *atom {
 		}
 	}
 	return f.atom
+}
+
+// hasAtom reports whether a formula has an atom that is a circumstance, or with false, one that is not.
+func (f *formula) hasAtom(circumstance bool) bool {
+	if f.op == is {
+		return f.atom.isCircumstance() == circumstance
+	}
+	return slices.ContainsFunc(f.parts, func(p *formula) bool { return p.hasAtom(circumstance) })
 }
 
 // pending is a route that is not in the listener yet.

@@ -34,6 +34,9 @@ const maxGrown = 50_000
 
 // asSent takes a condition back through the rewritings so far.
 func (b *builder) asSent(when *formula) *formula {
+	if len(b.changes) == 0 {
+		return when
+	}
 	asked := when.weight()
 	for _, r := range slices.Backward(b.changes) {
 		if w := r.does.replaces; w != nil && !w.leaves(when) && mentions(when, path, query, wholeQuery, rawPath, rawTarget) {

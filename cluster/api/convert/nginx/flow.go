@@ -101,6 +101,7 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 			if triesExpression(d) {
 				p = p.withEmptyGroups()
 			}
+			s.draft.Spend(d.At, 8)
 			taken, negated, f, why := s.condition(p, d)
 			if strings.Trim(strings.Join(d.Args(), ""), "()") == "$invalid_referer" {
 				taken, f, why = s.validReferers(at, p)
