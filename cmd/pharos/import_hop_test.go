@@ -28,7 +28,9 @@ frontend www
   bind *:81
   bind 127.0.0.1:83
 `, 1),
-	"nginx": strings.Replace(oldNginx, "    listen 80;\n", `    listen 192.0.2.10:80;
+	"nginx": strings.Replace(oldNginx, "  server {\n    listen 80;\n", `  proxy_http_version 1.0; # With 1.1, servers refuse the requests that name no host.
+  server {
+    listen 192.0.2.10:80;
     proxy_set_header Host $http_host;
     location / { proxy_pass http://127.0.0.1; }
     location /api/ { proxy_pass http://unix:/var/log/nginx/www.sock; }
@@ -39,7 +41,7 @@ frontend www
 `, 1),
 }
 
-func TestListenersBehindOthersAreCompared(t *testing.T) {
+func TestListenersBehindOthersDoTheSame(t *testing.T) {
 	t.Parallel()
 	for program, text := range hopConfigs {
 		t.Run(program, func(t *testing.T) {

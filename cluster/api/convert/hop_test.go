@@ -1,13 +1,17 @@
 package convert_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+
+	"pgregory.net/rapid"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/converttest"
 	"github.com/pharos-lb/pharos/cluster/api/convert/haproxy"
 	"github.com/pharos-lb/pharos/cluster/api/convert/nginx"
+	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 func TestServersThatAreListenersOfTheSameFile(t *testing.T) {
@@ -84,4 +88,42 @@ func TestServersThatAreListenersOfTheSameFile(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A loop would let one request use up the connections of a node.
+func TestNoFileMakesALoopOfHops(t *testing.T) {
+	sockets := []string{"127.0.0.1:80", "127.0.0.1:81", "127.0.0.2:81", "[::1]:81", ":80", ":82", "abns@a", "/a.sock"}
+	rapid.Check(t, func(t *rapid.T) {
+		one := func(of ...string) string { return rapid.SampledFrom(of).Draw(t, "word") }
+		text := ""
+		for i, socket := range rapid.Permutation(sockets).Draw(t, "sockets")[:5] {
+			text += fmt.Sprintf("listen l%d\nmode %s\nbind %s %s\n", i, one("http", "tcp"), socket, one("", "accept-proxy"))
+			for j := range rapid.IntRange(1, 2).Draw(t, "servers") {
+				text += fmt.Sprintf("server s%d %s %s\n", j, one(append(sockets, "127.0.0.2", "192.0.2.1:80")...), one("", "check", "send-proxy"))
+			}
+		}
+		draft, err := converted(haproxy.Format(), converttest.System{}, "file", text)
+		if err != nil {
+			t.Fatalf("%v\n%s", err, text)
+		}
+		servers, pools := map[string][]registry.Server{}, map[registry.Endpoint]string{}
+		for _, p := range draft.Pools {
+			servers[p.Name] = p.Servers
+		}
+		for _, l := range draft.Listeners {
+			pools[registry.Endpoint(fmt.Sprint("203.0.113.1:", l.Port))] = l.Pool
+		}
+		var follow func(pool string, hops int)
+		follow = func(pool string, hops int) {
+			if hops > len(pools)+1 {
+				t.Fatalf("the pool %s is in a loop:\n%s", pool, text)
+			}
+			for _, s := range servers[pool] {
+				follow(pools[s.Address], hops+1)
+			}
+		}
+		for _, pool := range pools {
+			follow(pool, 0)
+		}
+	})
 }
