@@ -32,7 +32,7 @@ func TestOpeningsThatAreLost(t *testing.T) {
 		{"a field or bytes without waiting", " use_backend a if { hdr(a) b } || { req.ssl_hello_type 1 }\n", "", "the listener's others setting distinguishes clients only by protocol"},
 		{"a protocol where no TLS ends", " use_backend a if { ssl_fc_alpn h2 }\n", "pool: b", ""},
 		{"a protocol that is not there", " use_backend a unless { ssl_fc_alpn h2 }\n", "", "ssl_fc_alpn"},
-		{"a time that HAProxy refuses", " timeout client 5000000000000ms\n", "", "is too long"},
+		{"a time that today's HAProxy refuses", " timeout client 5000000000000ms\n", "idle: ", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			checkConversion(t, "frontend f\n bind :443\n"+tt.rules+" default_backend b\nbackend a\n server s 192.0.2.1:1\nbackend b\n server s 192.0.2.2:1\n", tt.has, tt.lost)

@@ -2,6 +2,7 @@ package haproxy
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 
@@ -20,6 +21,10 @@ func (c *converter) timeout(s *section, name, old string) (time.Duration, *direc
 		return 0, nil
 	}
 	d, err := duration(line.Arg(value))
+	if errors.Is(err, errTooLong) { // Files for HAProxy 1 write such values for "no limit".
+		c.account.Say(line, convert.Converted, "this is longer than any timeout, so the document uses the longest one that Pharos allows")
+		return allowed.IdleTimeout.High, line
+	}
 	if err != nil {
 		c.account.Say(line, convert.Lost, err.Error())
 		return 0, nil

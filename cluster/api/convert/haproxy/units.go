@@ -1,11 +1,14 @@
 package haproxy
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
 )
+
+var errTooLong = errors.New("too long, and HAProxy also rejects more than 24 days: correct the value")
 
 // duration reads a time, in milliseconds if it has no unit. HAProxy ignores what follows the unit: 15min
 // and 30sec are allowed.
@@ -26,7 +29,7 @@ func duration(s string) (time.Duration, error) {
 		return 0, fmt.Errorf("%q is not a valid duration", s)
 	}
 	if n > int64(1000*24*time.Hour/unit) {
-		return 0, fmt.Errorf("%q is too long, and HAProxy also rejects more than 24 days: correct the value", s)
+		return 0, fmt.Errorf("%q is %w", s, errTooLong)
 	}
 	return time.Duration(n) * unit, nil
 }
