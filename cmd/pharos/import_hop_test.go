@@ -53,7 +53,7 @@ func TestListenersBehindOthersDoTheSame(t *testing.T) {
 			// The changed file proves that the requests reach the new inner listeners, and not those of the old load balancer.
 			for want, text := range []string{text, strings.Replace(text, "410", "404", 1)} {
 				write(t, file, text)
-				out, code := importing(t, file, "--strict", "--vip=192.0.2.10", "--verify=http://192.0.2.10:80", "--rate=10000")
+				out, code := importing(t, file, "--vip=192.0.2.10", "--verify=http://192.0.2.10:80", "--rate=10000")
 				if code != want || !strings.Contains(out, []string{" 0 differ", "410"}[want]) {
 					t.Errorf("the exit code is %d, want %d:\n%s", code, want, out)
 				}

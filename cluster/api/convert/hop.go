@@ -57,17 +57,21 @@ type hop struct {
 // hopper finds and connects the hops of a draft.
 type hopper struct {
 	*Draft
-	listeners map[string]*Listener
-	pools     map[string]*Pool
-	bySocket  map[registry.Endpoint]*Listener
-	byPort    map[uint16][]*Listener
-	used      map[registry.Endpoint]bool // Servers have these addresses in the old files.
-	lines     map[Position]int           // The value is an index of Entries.
+	listeners  map[string]*Listener
+	pools      map[string]*Pool
+	bySocket   map[registry.Endpoint]*Listener
+	byPort     map[uint16][]*Listener
+	used       map[registry.Endpoint]bool // Servers have these addresses in the old files.
+	needed     map[string]bool            // Routes depend on the health of these pools.
+	lostSource bool                       // Some servers were reached from a source address that the document lacks.
+	lines      map[Position]int           // The value is an index of Entries.
 
-	finished map[*Listener]bool // It is false while the search follows the hops of a listener.
-	into     map[*Listener][]hop
-	behind   map[*Listener]bool // These listeners serve the clients of a hop.
-	looping  map[*registry.Server]bool
+	finished  map[*Listener]bool // It is false while the search follows the hops of a listener.
+	order     []*Listener        // Each listener comes after those that it leads to.
+	into      map[*Listener][]hop
+	behind    map[*Listener]bool // These listeners serve the clients of a hop.
+	afterHTTP map[*Listener]bool // Some of these clients have passed an HTTP listener.
+	looping   map[*registry.Server]bool
 }
 
 // connectHops gives each hop the VIP and the port of its listener.
@@ -85,9 +89,11 @@ func (d *Draft) connectHops() {
 			}
 		}
 	}
-	for l := range h.into {
-		for _, one := range h.withOthers(l) {
-			h.behind[one] = true
+	for _, l := range slices.Backward(h.order) {
+		for _, o := range h.into[l] {
+			for _, one := range h.withOthers(l) {
+				h.behind[one], h.afterHTTP[one] = true, h.afterHTTP[one] || h.afterHTTP[o.from] || o.from.Protocol.HTTP()
+			}
 		}
 	}
 	for _, l := range d.Listeners {
@@ -97,14 +103,21 @@ func (d *Draft) connectHops() {
 	}
 }
 
+var setsSource = Pattern(`(^| )(source|proxy_bind|grpc_bind) `)
+
 func newHopper(d *Draft) *hopper {
 	h := &hopper{
 		Draft: d, listeners: map[string]*Listener{}, pools: map[string]*Pool{}, bySocket: map[registry.Endpoint]*Listener{}, byPort: map[uint16][]*Listener{},
 		lines: map[Position]int{}, finished: map[*Listener]bool{}, into: map[*Listener][]hop{}, looping: map[*registry.Server]bool{},
-		used: map[registry.Endpoint]bool{}, behind: map[*Listener]bool{},
+		used: map[registry.Endpoint]bool{}, behind: map[*Listener]bool{}, afterHTTP: map[*Listener]bool{}, needed: map[string]bool{},
 	}
 	for _, l := range d.Listeners {
 		h.listeners[l.Name] = l
+		for i := range l.Routes {
+			for _, need := range l.Routes[i].Needs {
+				h.needed[need.Pool] = true
+			}
+		}
 		if l.Protocol != registry.ProtocolUDP && len(d.vipsOf(l)) > 0 {
 			h.byPort[l.Port] = append(h.byPort[l.Port], l)
 			h.bySocket[l.Socket] = cmp.Or(h.bySocket[l.Socket], l)
@@ -118,6 +131,7 @@ func newHopper(d *Draft) *hopper {
 	}
 	for i, e := range d.Entries {
 		h.lines[e.At] = i
+		h.lostSource = h.lostSource || e.Outcome == Lost && setsSource().MatchString(e.Text)
 	}
 	return h
 }
@@ -199,7 +213,7 @@ func (h *hopper) follow(l *Listener) {
 			}
 		}
 	}
-	h.finished[l] = true
+	h.finished[l], h.order = true, append(h.order, l)
 }
 
 // checkAuthURLs reports if a listener asks another one to authenticate requests. Such a URL also sets the host, so it stays.

@@ -13,10 +13,12 @@ import (
 
 // arrival describes all hops to one listener.
 type arrival struct {
-	vip     netip.Addr // This is their new source.
-	parsed  bool       // All come from HTTP listeners. Otherwise, a client can write X-Forwarded-For as it likes.
-	chained bool       // One follows another hop, so it may name the VIP as its client.
-	ipv6    bool       // One came from ::1.
+	vip       netip.Addr // This is their new source.
+	parsed    bool       // All come from HTTP listeners. Otherwise, a client can write X-Forwarded-For as it likes.
+	chained   bool       // One follows another hop, so it may name the VIP as its client.
+	ipv6      bool       // One came from ::1.
+	rewritten bool       // One passes an HTTP listener, which writes X-Forwarded-For and X-Real-IP even if the old one did not.
+	unsure    bool       // One names a client that a header has reported, or may have had another source than 127.0.0.1.
 }
 
 // learnsClient reports whether a listener believes a hop about the client's address.
@@ -36,6 +38,9 @@ func (l *Listener) mistakesVIP(from arrival) bool {
 	if differs(&l.AcceptProxy) || l.Local && len(l.AcceptProxy) > 0 && !registry.Covers(l.AcceptProxy, localhost) || len(l.AcceptProxy) == 0 && differs(&l.TrustedSources) {
 		return true
 	}
+	if from.rewritten && slices.ContainsFunc(l.Routes, readsAddressField) || l.hasAddressRules() && (from.unsure || from.rewritten && len(l.TrustedSources) > 0) {
+		return true
+	}
 	if l.learnsClient(from) && !from.chained {
 		return false
 	}
@@ -44,12 +49,26 @@ func (l *Listener) mistakesVIP(from arrival) bool {
 	return refused || l.hasOpaqueAddressRules() || slices.ContainsFunc(l.Networks(), differs) || hadNoAddress && len(l.Networks()) > 0
 }
 
-// hasOpaqueAddressRules reports whether a listener has rules on the client's address that are not in its Networks.
+// hasAddressRules reports whether an address decides about access to a listener, or about its routes.
+func (l *Listener) hasAddressRules() bool {
+	return len(l.Allow)+len(l.Deny) > 0 || l.hasOpaqueAddressRules() || slices.ContainsFunc(l.Routes, func(r registry.Route) bool { return len(r.Sources) > 0 })
+}
+
+var (
+	addressVariable = Pattern(`\$\{(client|vip)\.`)
+	addressField    = Pattern(`(?i)x.forwarded.for|x.real.ip`)
+)
+
+// hasOpaqueAddressRules reports whether a listener has such rules that are not in its Networks.
 func (l *Listener) hasOpaqueAddressRules() bool {
 	return len(l.AllowFiles)+len(l.DenyFiles) > 0 ||
 		slices.ContainsFunc(l.Routes, func(r registry.Route) bool {
-			return len(r.When) > 0 && strings.Contains(fmt.Sprint(r.When), "${client.")
+			return len(r.When) > 0 && addressVariable().MatchString(fmt.Sprint(r.When))
 		})
+}
+
+func readsAddressField(r registry.Route) bool {
+	return len(r.Headers)+len(r.When) > 0 && addressField().MatchString(fmt.Sprint(r.Headers, r.When))
 }
 
 // expectHops applies a listener's rules for 127.0.0.1 to the VIP. The old load balancer passed X-Forwarded-Proto and the like
@@ -67,9 +86,9 @@ func (l *Listener) expectHops(from arrival) {
 }
 
 // dropsFields reports whether servers miss fields of the first listener, because the second one does not trust it.
-func (o hop) dropsFields(vip netip.Addr) bool {
+func (h *hopper) dropsFields(o hop, vip netip.Addr) bool {
 	if !o.from.Protocol.HTTP() || !o.to.Protocol.HTTP() {
-		return false
+		return o.to.Protocol.HTTP() && h.afterHTTP[o.from] && !registry.Covers(o.to.TrustedSources, vip)
 	}
 	if len(o.to.AcceptProxy) == 0 {
 		return !registry.Covers(o.to.TrustedSources, vip)

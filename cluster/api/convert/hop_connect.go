@@ -13,10 +13,11 @@ import (
 
 // connect converts all hops to one listener.
 func (h *hopper) connect(to *Listener, hops []hop) {
-	from := arrival{vip: h.addressOf(to), parsed: true}
+	from := arrival{vip: h.addressOf(to), parsed: true, rewritten: h.afterHTTP[to], unsure: h.lostSource}
 	for _, o := range hops {
 		from.parsed = from.parsed && o.from.Protocol.HTTP()
 		from.chained = from.chained || h.behind[o.from]
+		from.unsure = from.unsure || len(o.from.TrustedSources) > 0
 		from.ipv6 = from.ipv6 || o.was.AddrPort().Addr().Is6()
 	}
 	address, is := registry.EndpointAt(netip.AddrPortFrom(from.vip, to.Port)), "this server is the listener "+to.Name
@@ -42,16 +43,19 @@ func (h *hopper) connect(to *Listener, hops []hop) {
 		if check := o.pool.HealthCheck; check != nil && !s.Unchecked {
 			// A drained node has no VIPs. Its checks would fail, and it would answer 503 for a while when it is back.
 			s.Unchecked, s.CheckPort, s.CheckAddress, s.CheckHost = true, 0, netip.Addr{}, ""
-			if len(o.pool.Servers) > 1 && !onlyConnects(check) {
-				h.say(o, Lost, is+", which gets no health check: choose between the pools with routes.needs")
+			if (len(o.pool.Servers) > 1 || h.needed[o.pool.Name]) && !onlyConnects(check) {
+				h.say(o, Lost, is+", which gets no health check: let routes.needs name the pool of the real servers")
 			}
+		}
+		if tls := o.pool.ConnectionTo(*s).TLS; tls != nil && tls.ServerName == "" && !tls.InsecureSkipVerify && !tls.SendHost {
+			h.say(o, Lost, is+", whose certificate would have to name the VIP: set the pool's tls.server_name")
 		}
 		if _, known := drops[o.from]; !known {
 			h.Spend(to.At, len(o.from.Routes)/32)
-			drops[o.from] = o.dropsFields(from.vip)
+			drops[o.from] = h.dropsFields(o, from.vip)
 		}
 		if drops[o.from] {
-			h.say(o, Lost, is+", which does not trust the X-Forwarded-* and X-Real-IP fields of "+o.from.Name+": if servers need them, move its routes to that listener")
+			h.say(o, Lost, is+", which does not trust the X-Forwarded-* and X-Real-IP fields that it gets: if servers need them, move its routes to the first listener")
 		}
 	}
 }
@@ -66,7 +70,7 @@ func (h *hopper) refusal(to *Listener, from arrival, address registry.Endpoint) 
 	case to.LoopbackDiffers:
 		return "its rules for a loopback destination are lost: move these rules to the first listener"
 	case slices.ContainsFunc(h.withOthers(to), func(l *Listener) bool { return l.mistakesVIP(from) }):
-		return "its address rules would see the VIP as the client: move these rules to the first listener"
+		return "its address rules would see the VIP or another client than before: move these rules to the first listener"
 	}
 	return ""
 }

@@ -34,16 +34,18 @@ func (d *Draft) Report(at Position, text string, outcome Outcome, note string) {
 const InLostBlock = "the enclosing block cannot be converted"
 
 // restricts finds the directives of HAProxy and nginx that commonly refuse clients.
-var restricts = Pattern(`^((http-request|tcp-request \w+) (deny|reject|tarpit|silent-drop|auth)|block|reqi?(deny|tarpit)|` +
-	`deny|auth_(basic|request|jwt)|access_by_lua\w*|js_access|modsecurity on|secure_link|ssl_verify_client|return (40[1345]|444|451))( |$)`)
+var restricts = Pattern(`^((http-request|tcp-request \w+) (deny|reject|tarpit|silent-drop|auth|return status 4\d\d)|block|reqi?(deny|tarpit)|` +
+	`deny|internal|auth_(basic|request|jwt|ldap|pam)|access_by_lua\w*|js_access|modsecurity on|secure_link|ssl_verify_client|return (40[1345]|444|451))( |$)`)
 
-// AccessWarning names the lost lines that refuse clients, or returns "". Other losses soon show as failed requests, but
+var turnedOff = Pattern(`^\w+ off$`)
+
+// AccessWarning names the lost lines that refuse clients, or returns "". Many other losses show as failed requests, but
 // nobody notices a missing refusal.
 func AccessWarning(entries []Entry) string {
 	const most = 10
 	var places []string
 	for _, e := range entries {
-		if (e.Outcome == Lost || e.Note == InLostBlock) && restricts().MatchString(e.Text) {
+		if (e.Outcome == Lost || e.Note == InLostBlock) && restricts().MatchString(e.Text) && !turnedOff().MatchString(e.Text) {
 			places = append(places, fmt.Sprintf("%s:%d", e.At.File, e.At.Line))
 		}
 	}

@@ -74,6 +74,7 @@ func TestTheOutcomeDependsOnTheValueAndThePlace(t *testing.T) {
 		{"another type", "text/plain json", "root /srv; types { LINE }", lost, "!sandbox"},
 		{"the type of a text", "text/calendar ics", "types { LINE } location = /a.ics { return 200 a; }", kept, "text/calendar"},
 		{"files without extensions", "default_type application/json", "root /srv; location / { LINE }", kept, "default_type: application/json"},
+		{"the type of an outer location", "default_type application/json", "root /srv; location / { LINE location /a { } return 404; }", kept, "default_type: application/json"},
 		{"the type of a second location", "default_type text/html", "root /srv; location / { try_files $uri @b; } location @b { LINE try_files /page =404; }", lost, "!default_type: text"},
 		{"the usual default type", "default_type application/octet-stream", "root /srv;", idle, ""},
 		{"a listing for programs", "autoindex_format json", "root /srv; autoindex on;", lost, ""},

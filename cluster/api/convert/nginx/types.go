@@ -146,7 +146,7 @@ func (s *site) fileTypes(at *scope, f *registry.Files) {
 	s.charset(at)
 }
 
-// defaultType converts the default_type of a location with files. An inherited one is often meant for return. It is left
+// defaultType converts the default_type of a location with files. That of a server block is often meant for return. It is left
 // out, since nginx may know more extensions than a node does.
 func (s *site) defaultType(at *scope, f *registry.Files) {
 	const unknownFiles = "files without a known extension are sent as application/octet-stream"
@@ -154,7 +154,7 @@ func (s *site) defaultType(at *scope, f *registry.Files) {
 	case d == nil || d.Arg(1) == "application/octet-stream" || isBuiltIn(strings.TrimPrefix(path.Ext(newLocationName(at.Directive).prefix), ".")):
 	case slices.Contains(strings.Fields(builtIn[d.Arg(1)]), onlyExtension(at)):
 		s.Say(d, convert.NotNeeded, "Pharos takes the type from the name of the file")
-	case at.Name() == "location" && at.own("default_type") == d:
+	case isInLocation(at, d):
 		if s.Fits(d, "media_type", d.Arg(1)) {
 			f.DefaultType = d.Arg(1)
 			s.Say(d, convert.Converted, "files with rare extensions also get this type, unless /etc/mime.types on each node lists them")
@@ -162,6 +162,14 @@ func (s *site) defaultType(at *scope, f *registry.Files) {
 	default:
 		s.Say(d, convert.Converted, unknownFiles)
 	}
+}
+
+// isInLocation reports whether a directive that applies to a block stands in a location.
+func isInLocation(at *scope, d *directive.Directive) bool {
+	for at.up != nil && at.own(d.Name()) != d {
+		at = at.up
+	}
+	return at.Name() == "location"
 }
 
 // checkSecondType reports a location whose default_type is lost, because its files share a route with those of another one.
