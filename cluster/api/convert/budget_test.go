@@ -91,6 +91,7 @@ func sums() []shape {
 		{"renamed hosts", h, httpListen + "<http-request set-header Host n#.example if { hdr(host) -i h#.example }\n>"},
 		{"ports", h, "<frontend f#\nbind :#\ndefault_backend b#\nbackend b#\nserver a @:80 check\n>"},
 		{"local ports", h, "<listen f#\nbind 127.0.0.1:#\nserver a @:80 check\n>"},
+		{"frontends with one large backend", h, "<frontend f#\nbind :#\ndefault_backend b\n>backend b\n<server a# @:80\nserver b# @:81\nserver c# @:82\n>"},
 		{"hops", h, httpListen + "frontend f\nbind :81\n<use_backend b# if { hdr(host) h#.example }\n><backend b#\nserver a 127.0.0.1:80\n>"},
 		{"VIPs", h, "<listen f#\nbind @:80\nserver a @:81 check\n>"},
 		{"server blocks", n, "<server {\nserver_name h#.example;\nlocation / {\nproxy_pass http://@;\n}\n}\n>"},

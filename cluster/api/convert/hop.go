@@ -58,7 +58,7 @@ type hop struct {
 type hopper struct {
 	*Draft
 	listeners  map[string]*Listener
-	pools      map[string]*Pool
+	pools      map[string]*Pool // It has only the pools with a hop, so that other files pay nothing for the search.
 	bySocket   map[registry.Endpoint]*Listener
 	byPort     map[uint16][]*Listener
 	used       map[registry.Endpoint]bool // Servers have these addresses in the old files.
@@ -124,9 +124,11 @@ func newHopper(d *Draft) *hopper {
 		}
 	}
 	for _, p := range d.Pools {
-		h.pools[p.Name] = p
 		for _, s := range p.Servers {
 			h.used[s.Address] = true
+			if h.listenerAt(s.Address) != nil {
+				h.pools[p.Name] = p
+			}
 		}
 	}
 	for i, e := range d.Entries {
@@ -195,8 +197,11 @@ func (h *hopper) follow(l *Listener) {
 	h.finished[l] = false
 	h.checkAuthURLs(l)
 	for _, from := range h.withOthers(l) {
-		for _, name := range from.AllPools() {
-			p := cmp.Or(h.pools[name], &Pool{})
+		for _, name := range Distinct(from.AllPools()) {
+			p := h.pools[name]
+			if p == nil {
+				continue
+			}
 			h.Spend(l.At, 1+len(p.Servers)/4)
 			for i, s := range p.Servers {
 				to := h.listenerAt(s.Address)
