@@ -157,6 +157,9 @@ func (p *Proxy) applyChecks(config []Pool, served map[string]*servedPool, made m
 			if !stays[server] {
 				p.leaveCheck(running, server)
 				delete(s.checks, server)
+				if _, goesOn := wanted[server]; !goesOn {
+					s.drain(server, false) // The last result may have begun a drain after the pool's update, and no result would end it.
+				}
 			}
 		}
 		for server, b := range wanted {

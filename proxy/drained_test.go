@@ -128,3 +128,50 @@ func TestAServerThatBeginsWithADrain(t *testing.T) {
 		t.Errorf("it is %+v", s)
 	}
 }
+
+// Apply updates a pool before it ends the checks. A result between these steps must not drain the server for good.
+func TestTheLastResultOfACheckLeavesNoDrain(t *testing.T) {
+	for name, change := range map[string]func(*Pool){
+		"the pool loses its check": func(c *Pool) { c.Check = nil },
+		"the server is unchecked":  func(c *Pool) { c.Servers[0].Unchecked = true },
+		"the server is removed":    func(c *Pool) { c.Servers = c.Servers[1:] },
+	} {
+		t.Run(name, func(t *testing.T) {
+			var a, b atomic.Int64
+			config := oneListener(HTTP, leavingServer(t, "a", &a), leavingServer(t, "b", &b))
+			c := &config.Pools[0]
+			c.Check, c.Health = &check.Spec{Kind: check.KindHTTP, Path: "/alive"}, health.Config{Interval: time.Minute, Timeout: patience}
+			p := start(t, config)
+			proxytest.Eventually(t, "both are checked", func() bool { return p.Status().Pools[0].Checked })
+			served, both := p.state.pools[c.Name], c.Servers
+			server := served.pool.Members()[0].Server
+			running := served.checks[server]
+
+			c.Servers = slices.Clone(both)
+			change(c)
+			applied := make(chan error, 1)
+			func() {
+				running.mu.Lock() // A check holds this lock while it reports.
+				defer running.mu.Unlock()
+				go func() { applied <- p.Apply(t.Context(), config) }()
+				proxytest.Eventually(t, "the pool is updated", func() bool {
+					served.drains.turn.Lock()
+					defer served.drains.turn.Unlock()
+					first := served.pool.Members()[0]
+					return !served.pool.Checked() || first.Unchecked || first.Server != server
+				})
+				served.observe(server, check.Result{OK: true, Drains: true})
+			}()
+			if err := <-applied; err != nil {
+				t.Fatal(err)
+			}
+			if len(c.Servers) == 1 {
+				c.Servers = both
+				apply(t, p, config)
+			}
+			if state := served.pool.Members()[0].State; state != health.InService {
+				t.Errorf("the server is %s", state)
+			}
+		})
+	}
+}
