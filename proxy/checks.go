@@ -158,7 +158,7 @@ func (p *Proxy) applyChecks(config []Pool, served map[string]*servedPool, made m
 				p.leaveCheck(running, server)
 				delete(s.checks, server)
 				if _, goesOn := wanted[server]; !goesOn {
-					s.drain(server, false) // The last result may have begun a drain after the pool's update, and no result would end it.
+					s.drain(server, false) // No further result would end its drain.
 				}
 			}
 		}

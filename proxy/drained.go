@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -36,17 +35,6 @@ func (s *servedPool) update(spec pool.Spec) {
 	d.mu.Lock()
 	d.spec, d.changed = spec, false
 	d.spec.First = nil // they are for servers that join now
-	if !spec.Checked {
-		clear(d.servers) // no answer would end their drain
-	}
-	// A server that is no longer checked gives no answer either.
-	unchecked := map[string]bool{}
-	for i := range spec.Servers {
-		if spec.Servers[i].Unchecked {
-			unchecked[spec.Servers[i].Name] = true
-		}
-	}
-	maps.DeleteFunc(d.servers, func(server *pool.Server, _ bool) bool { return unchecked[server.Name] })
 	laid := d.lay(spec)
 	d.mu.Unlock()
 	s.pool.Update(laid)
