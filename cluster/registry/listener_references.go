@@ -63,12 +63,17 @@ func (l *Listener) OtherListeners() (names []string) {
 
 // TreatAlike adds an address to each list of networks that contains the address model. Copies of the listener stay as they are.
 func (l *Listener) TreatAlike(model, address netip.Addr) {
+	l.AddToNetworks(address, func(list *[]netip.Prefix) bool { return Covers(*list, model) })
+}
+
+// AddToNetworks adds an address to the chosen lists among Networks, unless they contain it. Copies of the listener stay as they are.
+func (l *Listener) AddToNetworks(address netip.Addr, chosen func(list *[]netip.Prefix) bool) {
 	l.Routes = slices.Clone(l.Routes)
 	if l.ClientLimit != nil {
 		l.ClientLimit = new(*l.ClientLimit)
 	}
 	for _, list := range l.Networks() {
-		if Covers(*list, model) && !Covers(*list, address) {
+		if chosen(list) && !Covers(*list, address) {
 			*list = append(slices.Clip(*list), netip.PrefixFrom(address, address.BitLen()))
 		}
 	}

@@ -89,8 +89,12 @@ func mayShare(r *registry.Route, fields map[string]string) bool {
 		return false
 	}
 	fails := r.Respond != nil && r.Respond.Status >= 400 || r.Auth != nil || len(r.Limits)+len(r.Needs) > 0
+	inherits := fails && len(r.FailureHeaders) == 0
 	for name, value := range fields {
-		if _, has := own[name]; !has && fails && len(r.FailureHeaders) == 0 || own[name] != value && strings.EqualFold(name, "Strict-Transport-Security") {
+		if _, has := own[name]; inherits && !has {
+			return false
+		}
+		if strings.EqualFold(name, "Strict-Transport-Security") && own[name] != value {
 			return false
 		}
 	}

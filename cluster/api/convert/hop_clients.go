@@ -29,16 +29,7 @@ func (l *Listener) learnsClient(from arrival) bool {
 // mistakesVIP reports whether a rule could treat connections from the VIP differently than the old ones. For example, a rule
 // for 10.0.0.0/8 would admit everybody who comes through a hop at 10.0.0.5.
 func (l *Listener) mistakesVIP(from arrival) bool {
-	differs := func(list *[]netip.Prefix) bool {
-		if registry.Covers(*list, localhost) {
-			return from.ipv6 && !registry.Covers(*list, netip.IPv6Loopback())
-		}
-		return registry.Covers(*list, from.vip) || slices.ContainsFunc(*list, meansLocal)
-	}
-	if differs(&l.AcceptProxy) || l.Local && len(l.AcceptProxy) > 0 && !registry.Covers(l.AcceptProxy, localhost) || len(l.AcceptProxy) == 0 && differs(&l.TrustedSources) {
-		return true
-	}
-	if from.rewritten && slices.ContainsFunc(l.Routes, readsAddressField) || l.hasAddressRules() && (from.unsure || from.rewritten && len(l.TrustedSources) > 0) {
+	if l.mistakesProxy(from) || l.readsOtherClient(from) {
 		return true
 	}
 	if l.learnsClient(from) && !from.chained {
@@ -46,7 +37,32 @@ func (l *Listener) mistakesVIP(from arrival) bool {
 	}
 	refused := registry.Covers(l.Deny, localhost) || len(l.Allow) > 0 && !registry.Covers(l.Allow, localhost)
 	hadNoAddress := l.Socket.Socket() != "" && !l.learnsClient(from)
-	return refused || l.hasOpaqueAddressRules() || slices.ContainsFunc(l.Networks(), differs) || hadNoAddress && len(l.Networks()) > 0
+	return refused || l.hasOpaqueAddressRules() || slices.ContainsFunc(l.Networks(), from.differsIn) || hadNoAddress && len(l.Networks()) > 0
+}
+
+// differsIn reports whether a list could give another result for the VIP than for the old source of the hops.
+func (from arrival) differsIn(list *[]netip.Prefix) bool {
+	if registry.Covers(*list, localhost) {
+		return from.ipv6 && !registry.Covers(*list, netip.IPv6Loopback())
+	}
+	return registry.Covers(*list, from.vip) || slices.ContainsFunc(*list, meansLocal)
+}
+
+// mistakesProxy reports whether the move to the VIP changes the listener's trust in the hops.
+func (l *Listener) mistakesProxy(from arrival) bool {
+	if len(l.AcceptProxy) == 0 {
+		return from.differsIn(&l.TrustedSources)
+	}
+	return from.differsIn(&l.AcceptProxy) || l.Local && !registry.Covers(l.AcceptProxy, localhost)
+}
+
+// readsOtherClient reports whether a rule reads a reported address that may differ from the old one.
+func (l *Listener) readsOtherClient(from arrival) bool {
+	if from.rewritten && slices.ContainsFunc(l.Routes, readsAddressField) {
+		return true
+	}
+	believesNewFields := from.rewritten && len(l.TrustedSources) > 0
+	return l.hasAddressRules() && (from.unsure || believesNewFields)
 }
 
 // hasAddressRules reports whether an address decides about access to a listener, or about its routes.

@@ -15,14 +15,7 @@ func keepLocal(l *registry.Listener, vip *VIP) {
 	var own []netip.Prefix
 	for _, a := range vip.Addresses {
 		own = append(own, netip.PrefixFrom(a, a.BitLen()))
-	}
-	l.Allow, l.Routes = withOwn(l.Allow, own), slices.Clone(l.Routes) // Each VIP has its own copy of the listener.
-	for i := range l.Routes {
-		l.Routes[i].Sources = withOwn(l.Routes[i].Sources, own)
-	}
-	if l.ClientLimit != nil {
-		l.ClientLimit = new(*l.ClientLimit)
-		l.ClientLimit.Exempt = withOwn(l.ClientLimit.Exempt, own)
+		l.AddToNetworks(a, func(list *[]netip.Prefix) bool { return list != &l.TrustedSources && admitsLoopback(l, list) })
 	}
 	// If the programs name other clients, allow would refuse these clients, and admit anybody who names the VIP.
 	switch {
@@ -40,17 +33,9 @@ func isLoopback(n netip.Prefix) bool { return n.Addr().IsLoopback() }
 // meansLocal reports whether a network has some loopback address, of IPv4 or of IPv6.
 func meansLocal(n netip.Prefix) bool { return isLoopback(n) || n.Bits() == 0 }
 
-// withOwn adds the addresses of a VIP to a list that has a loopback address.
-func withOwn(list, own []netip.Prefix) []netip.Prefix {
-	if !slices.ContainsFunc(list, isLoopback) {
-		return list
-	}
-	for _, address := range own {
-		if !slices.ContainsFunc(list, address.Overlaps) {
-			list = append(slices.Clip(list), address)
-		}
-	}
-	return list
+// admitsLoopback reports whether a list of the listener names a loopback address, and is not its deny list.
+func admitsLoopback(l *registry.Listener, list *[]netip.Prefix) bool {
+	return list != &l.Deny && slices.ContainsFunc(*list, isLoopback)
 }
 
 // For a public listener, the operator decides. The old rules may have kept out the machine's public address on purpose.
@@ -58,5 +43,5 @@ const loopbackAdvice = "A rule below names a loopback address, but programs on t
 
 // namesLoopback reports whether a listener has rules for clients with a loopback address.
 func namesLoopback(l *registry.Listener) bool {
-	return slices.ContainsFunc(l.Networks(), func(list *[]netip.Prefix) bool { return list != &l.Deny && slices.ContainsFunc(*list, isLoopback) })
+	return slices.ContainsFunc(l.Networks(), func(list *[]netip.Prefix) bool { return admitsLoopback(l, list) })
 }
