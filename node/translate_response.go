@@ -20,12 +20,16 @@ func responseRules(all []registry.ResponseRule) *step.ResponseRules {
 			Edits: edits(registry.HeaderEdit{Set: r.Set, Add: r.Add, Remove: r.Remove}),
 		}
 		for _, one := range r.Replace {
-			with := groupOrDollar.ReplaceAllStringFunc(one.With, func(s string) string { return groupName.ReplaceAllString(s, "$${$1}") })
-			rule.Replace = append(rule.Replace, step.FieldReplacement{Name: one.Field, Regex: dfa.MustCompile(route.Whole(one.Regex)), With: []byte(with)})
+			rule.Replace = append(rule.Replace, step.FieldReplacement{Name: one.Field, Regex: dfa.MustCompile(route.Whole(one.Regex)), With: []byte(expansion(one.With))})
 		}
 		out.Rules = append(out.Rules, rule)
 	}
 	return out
+}
+
+// expansion writes $1 as ${1}, since the package regexp would read $1a as one name.
+func expansion(with string) string {
+	return groupOrDollar.ReplaceAllStringFunc(with, func(s string) string { return groupName.ReplaceAllString(s, "$${$1}") })
 }
 
 // groupOrDollar also matches $$, so that a digit after it is not read as a group reference.

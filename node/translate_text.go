@@ -109,7 +109,40 @@ func pieceOf(p registry.Piece) step.Piece {
 	if p.Variable == registry.VariableGroup || p.Variable == registry.VariableHostGroup {
 		piece.Group = int(p.Name[0] - '0')
 	}
+	for _, f := range p.Filters {
+		piece.Filters = append(piece.Filters, filterOf(f))
+	}
 	return piece
+}
+
+// filterKinds maps the configuration's filters to those of the proxy.
+var filterKinds = map[registry.FilterName]step.FilterKind{
+	registry.FilterLower:      step.FilterLower,
+	registry.FilterUpper:      step.FilterUpper,
+	registry.FilterField:      step.FilterField,
+	registry.FilterWord:       step.FilterWord,
+	registry.FilterItem:       step.FilterItem,
+	registry.FilterCount:      step.FilterCount,
+	registry.FilterAddress:    step.FilterAddress,
+	registry.FilterReplace:    step.FilterReplace,
+	registry.FilterReplaceAll: step.FilterReplaceAll,
+	registry.FilterURLEncode:  step.FilterURLEncode,
+	registry.FilterURLDecode:  step.FilterURLDecode,
+	registry.FilterBase64:     step.FilterBase64,
+	registry.FilterDefault:    step.FilterDefault,
+}
+
+func filterOf(f registry.Filter) step.Filter {
+	out := step.Filter{Kind: filterKinds[f.Name], Position: f.Position}
+	switch {
+	case out.Kind == 0:
+		panic("the proxy does not know the filter " + f.Name)
+	case f.Replaces():
+		out.Regex, out.Text = dfa.MustCompile(f.Texts[0]), expansion(f.Texts[1])
+	case len(f.Texts) > 0:
+		out.Text = f.Texts[0]
+	}
+	return out
 }
 
 // newTexts returns an empty set of templates for a route, with its path and host regexes.

@@ -169,6 +169,8 @@ func (c *checker) logText(path, s string) {
 	}
 	for _, p := range pieces {
 		switch {
+		case len(p.Filters) > 0:
+			c.add(path, "has the filter %s, which works only in the texts of routes: use it in log_fields of the route", p.Filters[0].Name)
 		case p.Variable == VariableGroup:
 			c.add(path, "has $%s, a group of a route's path_regex: use it in log_fields of the route", p.Name)
 		case p.Variable == VariableHostGroup:

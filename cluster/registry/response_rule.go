@@ -37,13 +37,17 @@ func (c *checker) responseRule(p string, r ResponseRule) {
 		if err != nil || one.Regex == "" {
 			continue
 		}
-		at := element(p+".replace", i) + ".with"
-		for _, after := range strings.Split(strings.ReplaceAll(one.With, "$$", "."), "$")[1:] {
-			if after == "" || after[0] < '1' || after[0] > '9' {
-				c.add(at, "has a $ without a digit: write $1 to $9, or $$ for the character")
-			} else if n := int(after[0] - '0'); n > groups {
-				c.add(at, "has $%d, but regex has no such group", n)
-			}
+		c.replacement(element(p+".replace", i)+".with", one.With, groups)
+	}
+}
+
+// replacement checks a text that refers to the groups of a regex.
+func (c *checker) replacement(p, with string, groups int) {
+	for _, after := range strings.Split(strings.ReplaceAll(with, "$$", "."), "$")[1:] {
+		if after == "" || after[0] < '1' || after[0] > '9' {
+			c.add(p, "has a $ without a digit: write $1 to $9, or $$ for the character")
+		} else if n := int(after[0] - '0'); n > groups {
+			c.add(p, "has $%d, but regex has no such group", n)
 		}
 	}
 }

@@ -41,7 +41,9 @@ type Route struct {
 	// Variables says that the paths, hosts and header fields of Redirect, Respond and Rewrite may have the
 	// variables below, written as ${client.address}, and so may the body of Respond. The character $ is then
 	// written as $$. A header field whose value is empty is left out. Otherwise, such texts are used literally.
-	Variables bool `json:"variables" lists:"Variable"`
+	// Filters change a value, as in ${host | field 1 '.' | upper}. The second list below has them. They leave an empty
+	// value empty, except for count and default. Values of the pool, the server and the response cannot have filters.
+	Variables bool `json:"variables" lists:"Variable FilterName"`
 
 	// LogFields are added to each request's line in the access log, under fields. Their values may have the
 	// variables above, whatever Variables says.

@@ -51,7 +51,7 @@ func (c *checker) texts(p string, r Route) {
 	}
 	if d := r.Redirect; d != nil {
 		t.path(p+".redirect.path", d.Path)
-		if d.Prefix && strings.Contains(d.Path, "?") {
+		if pieces, _ := ParseText(d.Path); d.Prefix && slices.ContainsFunc(pieces, func(p Piece) bool { return strings.Contains(p.Text, "?") }) {
 			c.add(p+".redirect.path", "must not have a ? with prefix: the rest of the path would follow it")
 		}
 		t.text(p+".redirect.host", d.Host, early, notHost)
@@ -126,6 +126,7 @@ func (t texts) text(p, s string, at place, not func(sample string) string) {
 			continue
 		}
 		sample += "1"
+		t.filters(p, piece)
 		switch {
 		case at == unrouted && slices.Contains([]Variable{VariableGroup, VariableHostGroup, VariableRoute}, piece.Variable):
 			t.add(p, "has ${route} or a group of a regex, which is known only after the route is chosen: write ${path} or ${host}")

@@ -104,6 +104,7 @@ type Piece struct {
 	Text     string   // the text itself; empty if the piece is a variable
 	Variable Variable // empty: the piece is a text
 	Name     string   // the name of the parameter, header field or cookie, or the digit of a group
+	Filters  []Filter // They change the value, one after the other.
 }
 
 // ParseText splits a text into its pieces. The error says what is wrong with the text, and what would be right.
@@ -125,14 +126,16 @@ func parseText(s string, known []Variable) ([]Piece, error) {
 		if !found {
 			break
 		}
-		name := ""
+		var name string
+		var filters []Filter
+		var err error
 		switch {
 		case strings.HasPrefix(after, "$"):
 			text, s = text+"$", after[1:]
 			continue
 		case strings.HasPrefix(after, "{"):
-			if name, s, found = strings.Cut(after[1:], "}"); !found {
-				return nil, errors.New("has a ${ without a }: write $$ for the character $")
+			if name, filters, s, err = cutVariable(after[1:]); err != nil {
+				return nil, err
 			}
 		case after != "" && isGroup(after[:1]):
 			name, s = after[:1], after[1:]
@@ -144,6 +147,7 @@ func parseText(s string, known []Variable) ([]Piece, error) {
 			return nil, err
 		}
 		end()
+		p.Filters = filters
 		pieces = append(pieces, p)
 	}
 	end()

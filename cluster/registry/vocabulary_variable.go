@@ -10,9 +10,18 @@ import (
 // variablesRoot is the path of the term whose words are the variables that a build knows.
 const variablesRoot = "variables"
 
+// textWords returns the variables of this build, and its filters with a bar before them.
+func textWords() []Variable {
+	all := variables()
+	for _, name := range filterNames() {
+		all = append(all, Variable("|"+name))
+	}
+	return all
+}
+
 func variablesTerm() Term {
 	var names []string
-	for _, v := range variables() {
+	for _, v := range textWords() {
 		names = append(names, string(v))
 	}
 	return Term(`text words:"` + strings.Join(names, " ") + `"`)
@@ -25,14 +34,14 @@ var firstVariables = []Variable{
 	VariableNode, VariableTLSVersion, VariableTLSCipher, VariableSubject, VariableFingerprint, VariablePEM, VariableHostGroup, VariableGroup,
 }
 
-// unknownVariables lists the variables of this build that one with the vocabulary v does not know.
+// unknownVariables lists the variables and filters of this build that one with the vocabulary v does not know.
 func (v Vocabulary) unknownVariables() []Variable {
 	term, listed := v[variablesRoot]
 	if !listed {
-		return slices.DeleteFunc(variables(), func(one Variable) bool { return slices.Contains(firstVariables, one) })
+		return slices.DeleteFunc(textWords(), func(one Variable) bool { return slices.Contains(firstVariables, one) })
 	}
 	known := strings.Fields(term.Tag("words"))
-	return slices.DeleteFunc(variables(), func(one Variable) bool { return slices.Contains(known, string(one)) })
+	return slices.DeleteFunc(textWords(), func(one Variable) bool { return slices.Contains(known, string(one)) })
 }
 
 // variables looks for unknown variables in those keys of a mapping whose texts can have any.
@@ -77,6 +86,11 @@ func (c *comparison) texts(at string, n node) {
 	for _, piece := range pieces {
 		if slices.Contains(c.unknown, piece.Variable) {
 			c.tell(join(variablesRoot, string(piece.Variable)), at+" with ${"+string(piece.Variable)+"}")
+		}
+		for _, f := range piece.Filters {
+			if word := "|" + string(f.Name); slices.Contains(c.unknown, Variable(word)) {
+				c.tell(join(variablesRoot, word), at+" with the filter "+string(f.Name))
+			}
 		}
 	}
 }

@@ -26,6 +26,8 @@ func TestVariablesThatAnOlderBuildLacks(t *testing.T) {
 		{name: "a login page", route: `pool: app, auth: {forward: {url: "http://a/", sign_in: "/in?${vip.address}"}}`, want: "listeners[0].routes[0].auth.forward.sign_in with ${vip.address}"},
 		{name: "a login page that the auth server names", route: `pool: app, auth: {forward: {url: "http://a/", sign_in: "${auth.Location}"}}`, want: "listeners[0].routes[0].auth.forward.sign_in with ${auth.NAME}"},
 		{name: "a variable that logs lack", route: `pool: app, variables: true, rewrite: {response_headers: {set: {By: "${server.name}"}}}`, want: "listeners[0].routes[0].rewrite.response_headers.set.By with ${server.name}"},
+		{name: "a filter", route: `pool: app, log_fields: {h: "${host | upper}"}`, want: "listeners[0].routes[0].log_fields.h with the filter upper"},
+		{name: "a build that knows the filter", route: `pool: app, log_fields: {h: "${host | upper}"}`, theirs: variablesTerm()},
 		{name: "a text without variables", route: "pool: app, " + header},
 		{name: "the character $", route: `variables: true, respond: {status: 200, body: "$${vip.address}"}`},
 		{name: "an older variable", route: `pool: app, log_fields: {from: "${client.address}"}`},

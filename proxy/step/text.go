@@ -1,6 +1,7 @@
 package step
 
 import (
+	"bytes"
 	"net/http"
 	"strings"
 
@@ -13,8 +14,9 @@ type Text []Piece
 // Piece is a part of a Text.
 type Piece struct {
 	Variable Variable
-	Text     string // the text of a Literal; for a Parameter, Header or Cookie the name, that of a Header in lower case
-	Group    int    // the number of a Group or HostGroup
+	Text     string   // the text of a Literal; for a Parameter, Header or Cookie the name, that of a Header in lower case
+	Group    int      // the number of a Group or HostGroup
+	Filters  []Filter // They change the value, one after the other. Values that are known only later have none.
 }
 
 // Template is a text without groups in a condition of a route.
@@ -49,7 +51,7 @@ func (t Text) Field(r Request) string { return t.FieldWith(r, nil) }
 // FieldWith is like Field, for a text that can also have the header fields of an authentication server's answer.
 func (t Text) FieldWith(r Request, answer http.Header) string {
 	f := filling{r: r, texts: &Texts{}, answer: answer}
-	value := string(f.appendField(nil, t))
+	value := string(f.appendTrimmed(nil, t))
 	if len(t) > 0 && t[len(t)-1].Variable == Query && len(r.Query()) == 0 {
 		return strings.TrimSuffix(value, "?")
 	}
@@ -75,20 +77,34 @@ func (f *filling) appendField(dst []byte, t Text) []byte {
 	return dst
 }
 
+// appendTrimmed is like appendField, but leaves out white space at both ends (RFC 9113 section 8.2.1).
+func (f *filling) appendTrimmed(dst []byte, t Text) []byte {
+	at := len(dst)
+	dst = f.appendField(dst, t)
+	if len(dst) == at || dst[at] > ' ' && dst[len(dst)-1] > ' ' {
+		return dst
+	}
+	return append(dst[:at], bytes.Trim(dst[at:], " \t")...)
+}
+
 // appendHost appends the text as a host, with or without a port.
 func (f *filling) appendHost(dst []byte, t Text) []byte {
+	keep := ""
+	if len(t) == 1 { // One variable chooses the whole host anyway, so it may have a port or an IPv6 address.
+		keep = ":[]"
+	}
 	for i := range t {
 		p := &t[i]
-		if p.Variable == Literal || p.Variable == Host || p.Variable == HostGroup {
+		if p.Variable == Literal || (p.Variable == Host || p.Variable == HostGroup) && len(p.Filters) == 0 {
 			dst = f.appendValue(dst, p)
 			continue
 		}
 		f.value = f.appendValue(f.value[:0], p)
-		if p.Variable == VIPAddress && f.r.VIP().Is6() { // RFC 3986 section 3.2.2
+		if p.Variable == VIPAddress && f.r.VIP().Is6() && len(p.Filters) == 0 { // RFC 3986 section 3.2.2
 			dst = append(append(append(dst, '['), f.value...), ']')
 			continue
 		}
-		dst = appendEscaped(dst, f.value, "")
+		dst = appendEscaped(dst, f.value, keep)
 	}
 	return dst
 }
@@ -106,8 +122,10 @@ func (f *filling) appendTarget(dst []byte, t Text) (out []byte, query bool) {
 			continue
 		}
 		f.value = f.appendValue(f.value[:0], p)
-		fromPath := p.Variable == Path || p.Variable == NormalizedPath || p.Variable == Group
+		fromPath := p.Variable.isOfPath()
 		switch {
+		case len(p.Filters) > 0:
+			dst = appendFiltered(dst, f.value, p, query)
 		case query && p.Variable == Query:
 			dst = append(dst, f.value...)
 		case query && p.Variable == Parameter:
@@ -137,6 +155,49 @@ func (f *filling) appendTarget(dst []byte, t Text) (out []byte, query bool) {
 		dst[at] = '/'
 	}
 	return dst, query
+}
+
+func (v Variable) isOfPath() bool { return v == Path || v == NormalizedPath || v == Group }
+
+// appendFiltered appends a value to a path or a query after filters, which can have put any byte into it. It may
+// overwrite the value.
+func appendFiltered(dst, value []byte, p *Piece, query bool) []byte {
+	encoded := p.Variable.isOfPath() || p.Variable == Query || p.Variable == Parameter
+	structured := encoded // The client's own slashes and ampersands still mean what they did.
+	for i := range p.Filters {
+		switch kind := p.Filters[i].Kind; kind {
+		case FilterURLDecode, FilterBase64, FilterURLEncode:
+			encoded, structured = kind == FilterURLEncode, false
+		}
+	}
+	switch {
+	case query && structured && p.Variable == Query:
+		return appendEscaped(dst, value, inQuery+"+&=;?[]")
+	case query && encoded && p.Variable == Parameter:
+		return appendEscaped(dst, value, inQuery+"+")
+	case query && encoded:
+		return appendEscaped(dst, value, inQuery)
+	case query:
+		return appendEscaped(dst, value, "")
+	case structured && p.Variable.isOfPath() && !leadsUp(value):
+		return appendEscaped(dst, value, inQuery+"+&=;[]")
+	case encoded:
+		value = route.AppendDecoded(value[:0], value)
+	}
+	return appendEscaped(dst, withoutFolders(value), "")
+}
+
+// leadsUp reports whether a server could find a segment of dots in a part of a path. One dot counts too, since the
+// neighboring text could have the second one.
+func leadsUp(path []byte) bool {
+	var buffer [256]byte
+	for rest, more := route.AppendDecoded(buffer[:0], path), true; more; {
+		var segment []byte
+		if segment, rest, more = cutAtAny(rest, `/\;`, false); string(segment) == ".." || string(segment) == "." {
+			return true
+		}
+	}
+	return false
 }
 
 // emptyEnd reports whether nothing follows the last question mark or ampersand of a target: a text such as

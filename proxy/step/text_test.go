@@ -242,6 +242,8 @@ func BenchmarkRewrite(b *testing.B) {
 		{"variables", Rewrite{Texts: &Texts{RequestHeaders: []FieldText{
 			{Name: "X-A", Value: Text{{Variable: ClientAddress}, literal(":"), {Variable: ClientPort}}}, {Name: "X-B", Value: of(Header, "user-agent")},
 		}}}},
+		{"filters", *setting(Text{{Variable: Host, Filters: []Filter{{Kind: FilterField, Position: 1, Text: "."}, {Kind: FilterUpper}}}})},
+		{"regex", *setting(Text{{Variable: Host, Filters: []Filter{replacing(FilterReplace, `^www\.`, "")}}})},
 	} {
 		b.Run(bb.name, func(b *testing.B) {
 			r := &reused{}

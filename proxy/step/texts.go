@@ -46,7 +46,7 @@ func (t *Texts) addTo(a *Answer, r Request) {
 	f := t.filling(r)
 	for i := range t.ResponseHeaders {
 		field := &t.ResponseHeaders[i]
-		if value := f.appendField(r.Scratch(), field.Value); len(value) > 0 {
+		if value := f.appendTrimmed(r.Scratch(), field.Value); len(value) > 0 {
 			a.AddBytes(field.Name, value)
 		}
 	}
@@ -73,7 +73,7 @@ func (f *filling) made(texts []FieldText) *Made {
 		begin := len(e.text)
 		e.text = append(e.text, t.Name...)
 		at := len(e.text)
-		e.text = f.appendField(e.text, t.Value)
+		e.text = f.appendTrimmed(e.text, t.Value)
 		end := len(e.text)
 		field := http1.Field{Name: e.text[begin:at:at], Value: e.text[at:end:end]}
 		switch {

@@ -80,8 +80,8 @@ const (
 	Group
 )
 
-// appendValue appends the value of a piece.
-func (f *filling) appendValue(dst []byte, p *Piece) []byte {
+// appendUnfiltered appends the value of a piece before its filters.
+func (f *filling) appendUnfiltered(dst []byte, p *Piece) []byte {
 	r := f.r
 	switch p.Variable {
 	case Literal:

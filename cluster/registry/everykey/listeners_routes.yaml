@@ -19,6 +19,10 @@
               X-Request: ${request.id} ${method} ${scheme} ${path} ${path.normalized}
               X-Tenant: ${query.tenant}
               X-Session: ${cookie.session}
+              X-Shop: ${host | field 1 '.' | upper} ${path | word 2 '/' | lower | default 'home'}
+              X-Hops: ${header.X-Forwarded-For | count} ${header.X-Forwarded-For | item -1 | address}
+              X-Token: ${header.Authorization | replace '^Bearer ' '' | base64}
+              X-Search: ${query.q | url_decode | replace_all ' +' ' ' | url_encode}
               X-Browser: ${header.User-Agent}
               X-TLS: ${tls.version} ${tls.cipher}
               X-User: ${certificate.subject}

@@ -257,18 +257,25 @@ func (m model) table(out *bytes.Buffer, name string, examples yaml.MapSlice) err
 	return nil
 }
 
-// explain lists the words of a field, or of the type that its tag names, if their comments say
+// explain lists the words of a field, or of the one or two types that its tag names, if their comments say
 // what they mean.
 func (m model) explain(out *bytes.Buffer, key string, f *ast.Field) {
-	of, ok := f.Type.(*ast.Ident)
-	if other := tagOf(f).Get("lists"); other != "" {
-		of, ok = ast.NewIdent(other), true
+	types := strings.Fields(tagOf(f).Get("lists"))
+	if of, ok := f.Type.(*ast.Ident); ok && len(types) == 0 {
+		types = []string{of.Name}
 	}
-	if !ok || !slices.ContainsFunc(m.words[of.Name], func(w word) bool { return w.meaning != "" }) {
+	for _, name := range types {
+		listWords(out, key, m.words[name])
+		key += ", second list"
+	}
+}
+
+func listWords(out *bytes.Buffer, title string, all []word) {
+	if !slices.ContainsFunc(all, func(w word) bool { return w.meaning != "" }) {
 		return
 	}
-	fmt.Fprintf(out, "\n%s:\n\n", key)
-	for _, w := range m.words[of.Name] {
+	fmt.Fprintf(out, "\n%s:\n\n", title)
+	for _, w := range all {
 		if w.meaning != "" {
 			fmt.Fprintf(out, "- `%s`: %s\n", w.text, w.meaning)
 		} else {

@@ -91,7 +91,7 @@ func (v *values) next() (value []byte, ok bool) {
 				return value, true
 			}
 		case s.choice.items:
-			value, v.rest, v.more = cutItem(v.rest)
+			value, v.rest, v.more = CutItem(v.rest)
 			return bytes.Trim(value, " \t"), true
 		default:
 			v.more = false
@@ -114,8 +114,8 @@ func (v *values) fill() bool {
 	return v.more
 }
 
-// cutItem cuts a list at its first comma that is outside a quoted string (RFC 9110 section 5.6.4).
-func cutItem(list []byte) (item, rest []byte, found bool) {
+// CutItem cuts a list at its first comma that is outside a quoted string (RFC 9110 section 5.6.4).
+func CutItem(list []byte) (item, rest []byte, found bool) {
 	if bytes.IndexByte(list, ',') < 0 {
 		return list, nil, false
 	}

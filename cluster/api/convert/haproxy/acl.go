@@ -229,7 +229,7 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 		return &formula{op: never}, nil // No request has a field with such a name.
 	}
 	if err != nil {
-		return nil, err
+		return c.testFiltered(s, words[0], with, err)
 	}
 	if e.measure != "" && len(e.others) == 1 {
 		e.others, with.way = nil, cmp.Or(with.way, e.measure)
@@ -249,7 +249,7 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 		return c.firstPart(s, e, with.values, with.fold)
 	}
 	if len(e.others) > 0 {
-		return nil, unable(fmt.Sprintf("routes cannot match the result of the converter %s", e.others[0].name))
+		return c.testFiltered(s, words[0], with, unable("routes cannot match the result of the converter "+e.others[0].name))
 	}
 	fold, found, values := with.fold, with.way == "found", with.values
 	if err := e.compareBy(with); err != nil {
@@ -373,7 +373,7 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 		case "gt 0", "ge 1", "eq 1", "1": // with the last two, a field that comes twice counts as well
 			return newAtom(atom{on: field, name: e.name}), nil
 		}
-		return nil, unable("routes can test whether a header is present, but cannot count how often")
+		return c.ofCount(s, e, values)
 	}
 	if len(values) == 0 || found {
 		if e.on == host || e.on == path || e.on == method {

@@ -293,7 +293,7 @@ func (c *converter) redirectTo(s *section, line *directive.Directive, words []st
 		}
 		return one(action{answer: func(b *builder, r *registry.Route) string {
 			r.Redirect = &registry.Redirect{Scheme: scheme, Status: status}
-			if !b.bind.hasUsualPort() && b.bind.tls != (scheme == "https") {
+			if !b.bind.hasUsualPort() && b.bind.tls != (scheme == "https") && b.lastChange("host") == nil {
 				c.account.Say(line, convert.Converted, fmt.Sprintf("Pharos redirects to the default %s port, while HAProxy keeps the :%d that the client sent: set redirect.port for another port", scheme, b.bind.port))
 			}
 			if tail != "" {
@@ -341,12 +341,18 @@ func (c *converter) redirectTo(s *section, line *directive.Directive, words []st
 				return "redirect"
 			}}), nil
 		}
-		return nil, unable("the redirect target must be a host, a path or both")
 	}
-	if err := fits("header_value", to); err != nil || strings.ContainsFunc(to, func(r rune) bool { return r > '~' }) {
+	if err := fits("header_value", to+rest); err != nil || strings.ContainsFunc(to, func(r rune) bool { return r > '~' }) {
 		return nil, unable("the redirect target contains characters that are not allowed in Location")
 	}
-	return one(respond("redirect", registry.Respond{Status: status, Headers: map[string]string{"Location": to + rest}})), nil
+	answer := func(query string) action {
+		return respond("redirect", registry.Respond{Status: status, Headers: map[string]string{"Location": to + rest + query}})
+	}
+	if rest == "" || drop {
+		return one(answer("")), nil
+	}
+	hasQuery := newAtom(atom{on: wholeQuery, texts: []text{anyQuery}})
+	return append([]*rule{{line: line, when: join(and, when, hasQuery), does: answer("?${query}")}}, one(answer(""))...), nil
 }
 
 // moved returns a redirect to the same path and query below another address.

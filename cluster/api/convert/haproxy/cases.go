@@ -12,8 +12,8 @@ import (
 // that meet a condition, and one for the others.
 
 var (
-	// ofTarget finds the samples for the path with the query, which has a question mark only if there is a query.
-	ofTarget = convert.Pattern(`%\[(?:url|pathq|capture\.req\.uri)\]|%HU`)
+	// ofTarget finds the samples that end with the query, and have a question mark only if there is one.
+	ofTarget = convert.Pattern(`%\[(?:url|pathq|capture\.req\.uri)(?:,url_enc(?:\(\))?)?\]|%HU|%HQ|%\[baseq\]`)
 	// ofSecure finds those that say whether the client speaks TLS. Its groups are the two values, if it names them.
 	ofSecure = convert.Pattern(`%\[ssl_fc(?:,iif\(([\w.-]+),([\w.-]+)\))?\]`)
 )
@@ -26,8 +26,18 @@ func caseIn(line *directive.Directive, words []string) (sample string, when *for
 	if !redirects && (line.Words[0] != "http-request" || !slices.Contains([]string{"set-header", "add-header", "return"}, line.Arg(1))) {
 		return "", nil, "", ""
 	}
-	if at := ofTarget().FindStringIndex(all); at != nil && (!redirects || strings.Contains(all[:at[0]], "?")) {
-		return all[at[0]:at[1]], newAtom(atom{on: wholeQuery, texts: []text{anyQuery}}), "%[path]?%[query]", "%[path]"
+	if at := ofTarget().FindStringIndex(all); at != nil {
+		sample, when = all[at[0]:at[1]], newAtom(atom{on: wholeQuery, texts: []text{anyQuery}})
+		switch {
+		case sample == "%HQ" && line.Words[0] != "redirect":
+			return sample, when, "?%[query]", ""
+		case sample == "%[baseq]":
+			return sample, when, "%[base]?%[query]", "%[base]"
+		case strings.Contains(sample, "url_enc"):
+			return sample, when, "%[path,url_enc]%%3F%[query,url_enc]", "%[path,url_enc]"
+		case sample != "%HQ" && (!redirects || strings.Contains(all[:at[0]], "?")):
+			return sample, when, "%[path]?%[query]", "%[path]"
+		}
 	}
 	for _, m := range ofSecure().FindAllStringSubmatch(all, -1) {
 		if m[1] == "" {

@@ -23,7 +23,7 @@ func TestRulesOnTheCertificatesOfClients(t *testing.T) {
 		{name: "the subject", rules: "http-request set-header X-A %[ssl_c_s_dn(,0,rfc2253)]", has: "${certificate.subject}"},
 		{name: "the subject with slashes", rules: "http-request set-header X-A %[ssl_c_s_dn]", has: "${certificate.subject_slashes}"},
 		{name: "a value that is lost", rules: "http-request set-header X-A %[ssl_c_s_dn(ou)]", has: "remove: [X-A]", lost: "removes the client's header"},
-		{name: "a refusal behind it stays", rules: "http-request set-header X-A %[req.hdr(X-A),lower]\nhttp-request deny if { req.hdr(X-A) admin }", has: "status: 403", lost: "removes the client's header"},
+		{name: "a refusal behind it stays", rules: "http-request set-header X-A %[req.hdr(X-A),crc32]\nhttp-request deny if { req.hdr(X-A) admin }", has: "status: 403", lost: "removes the client's header"},
 		{name: "the fingerprint", rules: "http-request set-header X-A %[ssl_c_der,sha2(256),hex,lower]", has: "${certificate.fingerprint}"},
 		{name: "the whole certificate", rules: "http-request set-header X-A %[ssl_c_der,base64]", has: "${certificate.der}"},
 	})

@@ -197,13 +197,19 @@ func (f *formula) reads() (parts []string) {
 
 // changedBefore reports whether a rule before an http-request may have changed one of some parts of the request.
 func (c *converter) changedBefore(s *section, line *directive.Directive, parts []string) bool {
+	return c.changedWithin(s, s.lines()[:max(slices.Index(s.lines(), line), 0)], parts...)
+}
+
+// changedWithin reports whether some lines of a section, or the frontends that lead to it, may change one of the parts.
+func (c *converter) changedWithin(s *section, lines []*directive.Directive, parts ...string) bool {
 	if parts = slices.DeleteFunc(parts, func(part string) bool { return c.changed[part] == "" }); len(parts) == 0 {
 		return false
 	}
 	changes := func(d *directive.Directive) bool {
+		c.draft.Spend(s.head.At, 1)
 		return slices.ContainsFunc(changedBy(d), func(part string) bool { return slices.Contains(parts, part) })
 	}
-	return slices.ContainsFunc(s.lines()[:slices.Index(s.lines(), line)], changes) || s.kind != "frontend" &&
+	return slices.ContainsFunc(lines, changes) || s.kind != "frontend" &&
 		slices.ContainsFunc(c.sections, func(f *section) bool { return leadsTo(f, s) && slices.ContainsFunc(f.lines(), changes) })
 }
 

@@ -3,6 +3,7 @@ package haproxy
 import (
 	"encoding/base64"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -19,6 +20,7 @@ var variables = map[string]string{
 	"dst": "${vip.address}", "fc_src": "${client.address}", "fc_src_port": "${client.port}", "date": "${date.unix}",
 	"bc_dst": "${server.address}", "bc_dst_port": "${server.port}", "ssl_fc": secureMark, "ssl_c_verify": verifyMark,
 	"capture.req.method": "${method}", "status": "${server.status}", "res.timer.hdr": "${server.wait_ms}", "bc.timer.connect": "${server.connect_ms}",
+	"req.ver": "${http.version | field 2 '/'}",
 }
 
 // short are HAProxy's log variables that stand for a variable of Pharos.
@@ -27,6 +29,7 @@ var short = map[string]string{
 	"b": "${pool}", "f": "${listener}", "ft": "${listener}", "fi": "${vip.address}", "fp": portMark, "sslv": "${tls.version}", "sslc": "${tls.cipher}",
 	"HV": "${http.version}", "Ts": "${date.unix}", "si": "${server.address}", "sp": "${server.port}",
 	"ST": "${server.status}", "Tr": "${server.wait_ms}", "Tc": "${server.connect_ms}",
+	"T": "${date.http | replace '..., (..) (...) (....) (.*) GMT' '$1/$2/$3:$4 +0000'}",
 }
 
 // sentAlways has the header fields that servers get from Pharos in any case, with their values.
@@ -114,8 +117,24 @@ func closing(s string) int {
 	return -1
 }
 
-// value returns the variable that stands for a sample.
+// value returns the variable that stands for an expression, with filters if it needs some.
 func (c *converter) value(s *section, expression string) (string, error) {
+	value, err := c.plainValue(s, expression)
+	if err == nil {
+		return value, nil
+	}
+	if value, err = c.filtered(s, calls(expression)); err != nil {
+		return "", err
+	}
+	// In a new path, the import reads these characters as groups and as the beginning of the query.
+	if c.at != nil && slices.Contains(changedBy(c.at), "/") && strings.ContainsAny(value[1:], `\?$`) {
+		return "", unable("this regex cannot be converted in a path: write the route's rewrite.path with the filter replace")
+	}
+	return value, nil
+}
+
+// plainValue is like value, but makes no filters of converters.
+func (c *converter) plainValue(s *section, expression string) (string, error) {
 	all := calls(expression)
 	first := all[0]
 	if first.name == "ssl_fc" && len(all) == 2 && all[1].name == "iif" && len(all[1].args) == 2 && all[1].args[0] == "https" && all[1].args[1] == "http" {

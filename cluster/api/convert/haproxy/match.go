@@ -84,7 +84,7 @@ func (c conditions) and(a *atom) (out conditions, never bool, err error) {
 			return c.and(same)
 		}
 		return c, false, unable("routes cannot match on the organization alone: compare the whole ssl_c_s_dn")
-	case field, cookie, query, rawPath, rawTarget, connectionFact:
+	case field, cookie, query, rawPath, rawTarget, templated:
 		if never = c.known(a) == no; !slices.ContainsFunc(c.atoms, func(have *atom) bool { return have.key == a.key }) {
 			c.atoms = append(c.atoms[:len(c.atoms):len(c.atoms)], a)
 		}
@@ -151,7 +151,7 @@ func (c conditions) known(a *atom) truth {
 		case none:
 			return no
 		}
-	case field, cookie, query, rawPath, rawTarget, connectionFact:
+	case field, cookie, query, rawPath, rawTarget, templated:
 		return c.knownOfValues(a, false)
 	}
 	for _, list := range lists {
@@ -181,7 +181,7 @@ func (c conditions) routes() []registry.Route {
 				r.Cookies = append(slices.Clip(r.Cookies), one)
 			case query:
 				r.Query = append(slices.Clip(r.Query), one)
-			case connectionFact:
+			case templated:
 				if !slices.Contains(r.When, whenOf(one)) {
 					r.When = append(slices.Clip(r.When), whenOf(one))
 				}

@@ -53,10 +53,13 @@ func (c *converter) replaceField(s *section, line *directive.Directive, args []s
 			return "${header." + name + "}"
 		})
 	case key == "host" && strings.Contains(strings.ReplaceAll(regex, "(?:", ""), ":"):
-		return nil, noPortInHost
+		holds, derived = &formula{op: always}, true // Routes cannot match a port, but a filter sees it.
+		value, err = replacedByFilter(name, regex, value)
 	case !derived:
-	case key != "host" || strings.Contains(value, `\0`):
-		return nil, unable("a route can reuse the whole old value of a header, but not a part of it")
+	case key != "host":
+		value, err = replacedByFilter(name, regex, value)
+	case strings.Contains(value, `\0`):
+		return nil, unable("a route can reuse the groups of a regex, but not its whole match")
 	default:
 		groups = &text{how: whole, text: ".*?(?:" + regex + ").*"}
 		if strings.HasPrefix(regex, "^") && !convert.HasAlternatives(regex) {
@@ -70,6 +73,9 @@ func (c *converter) replaceField(s *section, line *directive.Directive, args []s
 			}
 			return "${host." + group[1:] + "}"
 		})
+	}
+	if err != nil {
+		return nil, err
 	}
 	does, unneeded, err := c.editSeen("set", name, value, false)
 	if err != nil || unneeded != "" && !c.mattersToOthers(line) {
@@ -91,6 +97,18 @@ func (c *converter) replaceField(s *section, line *directive.Directive, args []s
 		}
 	}
 	return []*rule{{line: line, when: join(and, when, holds), does: does}}, nil
+}
+
+// replacedByFilter returns the variable for the new value of a field. It keeps a value in which the regex is not found.
+func replacedByFilter(name, regex, with string) (string, error) {
+	if hasVariables(with) {
+		return "", unable("the filter replace cannot insert variables: write the header in the route's rewrite")
+	}
+	f, err := replacingFilter("^.*?(?:"+regex+").*", strings.ReplaceAll(with, "$$", "$"), "")
+	if err != nil {
+		return "", err
+	}
+	return withFilters("${header."+name+"}", f)
 }
 
 // derives says why a route cannot make the new value of a field of the old one. groups is the condition on the host
@@ -125,7 +143,7 @@ func (c *converter) readsLater(s *section, line *directive.Directive, key string
 }
 
 // fieldInText finds a header field of the request in the text of a rule. Its group is the name.
-var fieldInText = convert.Pattern(`(?i)%\[(?:req\.)?f?hdr\(([^,)]+)`)
+var fieldInText = convert.Pattern(`(?i)%\[(?:req\.)?f?hdr(?:_ip|_cnt)?\(([^,)]+)`)
 
 // readersOf returns the lines of each section that have a header field in their text.
 func (c *converter) readersOf(key string) map[*section][]*directive.Directive {

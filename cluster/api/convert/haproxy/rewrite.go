@@ -267,7 +267,7 @@ func (w *rewriting) constant(path string) (v variant, all bool, err error) {
 	if !found {
 		return v, false, nil
 	}
-	if !strings.HasPrefix(with, "${path}") {
+	if !strings.HasPrefix(with, "${path") {
 		with = "/" + strings.TrimPrefix(with, "/")
 	}
 	return variant{exact: path, path: with}, true, nil

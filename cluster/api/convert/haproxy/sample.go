@@ -109,7 +109,7 @@ var plain = map[string]subject{
 
 // named are the samples whose first argument names something.
 var named = map[string]subject{
-	"hdr": field, "fhdr": field, "req.hdr": field, "req.fhdr": field, "hdr_val": field, "req.hdr_val": field, "cook": cookie, "req.cook": cookie, "url_param": query, "urlp": query,
+	"hdr": field, "fhdr": field, "req.hdr": field, "req.fhdr": field, "hdr_val": field, "req.hdr_val": field, "cook": cookie, "req.cook": cookie, "cookie": cookie, "url_param": query, "urlp": query,
 	"http_auth": user, "http_auth_group": user, "nbsrv": down, "hdr_cnt": count, "req.hdr_cnt": count, "fhdr_cnt": count, "req.fhdr_cnt": count,
 }
 

@@ -31,6 +31,10 @@ func (e *sample) chooseValues(sampleName string, more []string) error {
 		if e.compare = registry.CompareAny; argument != "" && argument != "&" {
 			return unable("routes split a query only at &, and compare the names in their letter case: use the route's query_regex")
 		}
+	case count:
+		if !strings.HasSuffix(sampleName, "fhdr_cnt") {
+			e.compare = registry.CompareAnyItem
+		}
 	case field:
 		switch argument {
 		case "", "0":
@@ -56,7 +60,7 @@ func triesEach(c registry.Compare) bool {
 }
 
 // oneValue returns the value that stands for a sample outside an ACL. HAProxy takes the last one. But a route must test the
-// value that its variables pass on, which is the first one. Lists are the exception, since the import never passes on their items.
+// value that its variables pass on, which is the first one. Lists are the exception, since the import passes on their last item.
 func oneValue(name string, c registry.Compare) registry.Compare {
 	switch {
 	case !triesEach(c):

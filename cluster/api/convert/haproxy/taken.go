@@ -7,13 +7,14 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 // This file is about texts that take a part of the request which an earlier rule has changed.
 
 // sampled finds the samples in a text that read a part of the request. Its groups are set for the path, the query and a
 // cookie, and the last one is the name of a header field.
-var sampled = convert.Pattern(`%\[(?:(path|pathq|url|base)[,\]]|(query|url_param|urlp)\b|(?:req\.)?(?:(cook)|f?hdr\(([^,)]+)))`)
+var sampled = convert.Pattern(`%\[(?:(path|pathq|url|baseq?)[,\]]|(query|url_param|urlp)\b|(?:req\.)?(?:(cook)|f?hdr(?:_ip|_cnt)?\(([^,)]+)))`)
 
 // partsIn returns the parts of the request that a line puts into a text.
 func partsIn(line *directive.Directive) (parts []string) {
@@ -23,7 +24,7 @@ func partsIn(line *directive.Directive) (parts []string) {
 				parts = append(parts, part)
 			}
 		}
-		if m[1] == "base" {
+		if strings.HasPrefix(m[1], "base") {
 			parts = append(parts, "host")
 		}
 	}
@@ -66,12 +67,16 @@ func (b *builder) withEarlierValues(r *rule) *rule {
 	if r.does.asks != nil && r.does.asks.users != "" {
 		parts = append(parts, partOf(user, ""))
 	}
-	plain := e != nil && (r.line.Arg(1) == "set-header" || r.line.Arg(1) == "add-header") && !unchanging().MatchString(textOf(r.line))
+	plain := e != nil && (r.line.Arg(1) == "set-header" || r.line.Arg(1) == "add-header") && !unchanging().MatchString(textOf(r.line)) && !hasFilters(e.value)
 	values := map[string]string{}
 	for _, part := range parts {
 		before := b.lastChange(part)
 		if before == nil || before.line == r.line || part == "/" && r.does.replaces != nil {
 			continue // For rewritings in a row, see replace.
+		}
+		if moved := toNewHost(r, before.does.edits); moved != nil && part == "host" {
+			r = moved
+			continue
 		}
 		// Of a value with commas, HAProxy would take the last part.
 		if set := before.does.edits; plain && set != nil && set.how == "set" && set.value != "" && !strings.Contains(set.value, ",") &&
@@ -100,6 +105,29 @@ func (b *builder) withEarlierValues(r *rule) *rule {
 	}
 	out := *r
 	out.does = does
+	return &out
+}
+
+// toNewHost returns a redirect to another scheme with the host that an earlier rule has set. It returns nil for other rules.
+func toNewHost(r *rule, host *edited) *rule {
+	if host == nil || host.how != "set" || r.does.answer == nil || !slices.Contains(r.line.Words, "scheme") || slices.Contains(r.line.Words, "drop-query") {
+		return nil
+	}
+	to, ok := moved("//" + host.value)
+	if pieces, _ := registry.ParseText(host.value); len(pieces) == 1 && pieces[0].Variable != "" {
+		to, ok = registry.Redirect{Host: host.value}, true
+	}
+	if !ok {
+		return nil
+	}
+	out := *r
+	out.does.answer = func(b *builder, route *registry.Route) string {
+		name := r.does.answer(b, route)
+		if d := route.Redirect; d != nil {
+			d.Host, d.Port, route.Variables = to.Host, to.Port, route.Variables || hasVariables(to.Host)
+		}
+		return name
+	}
 	return &out
 }
 

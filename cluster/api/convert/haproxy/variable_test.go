@@ -69,6 +69,6 @@ func TestTextsDoNotTakeWhatRulesHaveChanged(t *testing.T) {
 		{name: "by a variable", rules: "http-request set-var(txn.h) hdr(host)\n" + host + "http-request set-header X-A %[var(txn.h)]", has: "${header.Host}"},
 		{name: "the path of a redirect", rules: "http-request replace-path ^/a/(.*) /\\1\nredirect scheme https", lost: changed},
 		{name: "a redirect of other paths", rules: "http-request replace-path ^/a/(.*) /c/\\1\nredirect scheme https if { path_beg /b/ }"},
-		{name: "the last value of a list", rules: "http-request set-header X-A %[hdr(x-forwarded-for)]", lost: "HAProxy uses one comma-separated value of this header"},
+		{name: "the last value of a list", rules: "http-request set-header X-A %[hdr(x-forwarded-for)]", has: "${header.x-forwarded-for | item -1}"},
 	})
 }

@@ -11,8 +11,8 @@ import (
 
 // This file uses the key when for conditions on the client's connection, which no rule can change.
 
-// connectionFact is the subject of these conditions. atom.name has the variable of Pharos.
-const connectionFact subject = "the client's connection"
+// templated is the subject of these conditions, and of those with filters. atom.name has the variable of Pharos.
+const templated subject = "a variable"
 
 // testConnection reads a condition on the version of HTTP or TLS, or on the client's certificate. It returns nil for others.
 func testConnection(expression string, with comparison) (*formula, error) {
@@ -30,14 +30,19 @@ func testConnection(expression string, with comparison) (*formula, error) {
 	if name == "" {
 		return nil, nil
 	}
+	return testText(name, with)
+}
+
+// testText makes a condition on the text of a variable.
+func testText(name string, with comparison) (*formula, error) {
 	if with.way == "found" {
-		return newAtom(atom{on: connectionFact, name: name}), nil
+		return newAtom(atom{on: templated, name: name}), nil
 	}
 	how, known := suffixes[cmp.Or(with.way, "str")]
 	if !known {
 		return nil, unable("routes cannot compare this value with -m " + with.way)
 	}
-	e := sample{on: connectionFact, name: name, how: how}
+	e := sample{on: templated, name: name, how: how}
 	texts, err := e.texts(with.values, with.fold)
 	if err != nil {
 		return nil, err
@@ -70,18 +75,18 @@ func ofVersion(sample string, with comparison) (*formula, error) {
 	if len(texts) == 0 {
 		return &formula{op: never}, nil
 	}
-	return newAtom(atom{on: connectionFact, name: "${http.version}", texts: texts}), nil
+	return newAtom(atom{on: templated, name: "${http.version}", texts: texts}), nil
 }
 
 // asVariable returns an atom about the client's certificate as one that a route can have, or nil.
 func asVariable(a *atom) *atom {
 	if a.on == certified {
-		return newAtom(atom{on: connectionFact, name: "${certificate.used}", texts: []text{{how: equal, text: "1"}}}).atom
+		return newAtom(atom{on: templated, name: "${certificate.used}", texts: []text{{how: equal, text: "1"}}}).atom
 	}
 	if a.name != "cn" {
 		return nil
 	}
-	same := atom{on: connectionFact, name: "${certificate.first_common_name}"}
+	same := atom{on: templated, name: "${certificate.first_common_name}"}
 	for _, t := range a.texts {
 		same.texts = append(same.texts, plainer(text{how: match, text: "^" + strings.ReplaceAll(regexp.QuoteMeta(t.text), `\*`, ".*") + "$"}))
 	}

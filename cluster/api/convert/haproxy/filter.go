@@ -1,0 +1,164 @@
+package haproxy
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// This file turns HAProxy's converters (section 7.3.1 of its manual) into the filters of a variable.
+
+// filtered returns the variable with filters that stands for an expression such as hdr(host),field(1,.).
+func (c *converter) filtered(s *section, all []call) (string, error) {
+	variable, filters, err := c.unfiltered(s, all[0])
+	for _, one := range all[1:] {
+		more, failure := filtersFor(one)
+		filters, err = append(filters, more...), cmp.Or(err, failure)
+	}
+	if err != nil {
+		return "", err
+	}
+	return withFilters(variable, filters...)
+}
+
+// unfiltered returns the variable for a sample, and the filters that choose among the values of a header field.
+func (c *converter) unfiltered(s *section, sample call) (variable string, filters []registry.Filter, err error) {
+	kind := strings.TrimPrefix(sample.name, "req.")
+	if !slices.Contains([]string{"hdr", "hdr_ip", "hdr_cnt"}, kind) || len(sample.args) == 0 || !isToken(sample.args[0]) {
+		expression := sample.name
+		if len(sample.args) > 0 {
+			expression += "(" + strings.Join(sample.args, ",") + ")"
+		}
+		variable, err = c.plainValue(s, expression)
+		return variable, nil, err
+	}
+	name := sample.args[0]
+	position, err := strconv.Atoi(cmp.Or(strings.Join(sample.args[1:], ","), "0"))
+	switch {
+	case err != nil || c.responds():
+		return "", nil, unable(sample.name + " has no equivalent route variable in this form or place")
+	case kind == "hdr_cnt":
+		filters = []registry.Filter{{Name: registry.FilterCount}}
+	case position != 0 || isList(name): // For other fields, see oneValue.
+		filters = []registry.Filter{{Name: registry.FilterItem, Position: cmp.Or(position, -1)}}
+	}
+	if kind == "hdr_ip" {
+		filters = append(filters, registry.Filter{Name: registry.FilterAddress})
+	}
+	return "${header." + name + "}", filters, nil
+}
+
+var plainFilters = map[string]registry.FilterName{
+	"lower": registry.FilterLower, "upper": registry.FilterUpper, "base64": registry.FilterBase64, "url_enc": registry.FilterURLEncode,
+}
+
+// filtersFor returns the filters that do what a converter does.
+func filtersFor(one call) ([]registry.Filter, error) {
+	switch args := one.args; {
+	case plainFilters[one.name] != "":
+		return []registry.Filter{{Name: plainFilters[one.name]}}, nil
+	case one.name == "url_dec" && slices.Equal(args, []string{"1"}):
+		return []registry.Filter{{Name: registry.FilterURLDecode}}, nil
+	case one.name == "url_dec" && len(args) == 0: // Without the argument, a plus sign stays.
+		return []registry.Filter{{Name: registry.FilterReplaceAll, Texts: []string{"[+]", "%2B"}}, {Name: registry.FilterURLDecode}}, nil
+	case (one.name == "field" || one.name == "word") && len(args) == 2:
+		if position, err := strconv.Atoi(args[0]); err == nil && position != 0 {
+			return []registry.Filter{{Name: registry.FilterName(one.name), Position: position, Texts: args[1:]}}, nil
+		}
+	case one.name == "regsub" && (len(args) == 2 || len(args) == 3):
+		f, err := replacingFilter(args[0], args[1], strings.Join(args[2:], ""))
+		return []registry.Filter{f}, err
+	}
+	return nil, unable(fmt.Sprintf("route variables have no filter for the converter %s in this form", one.name))
+}
+
+// replacingFilter returns the filter for a regex of HAProxy, a literal replacement with groups such as \1, and the flags of regsub.
+func replacingFilter(regex, with, flags string) (f registry.Filter, err error) {
+	t, err := inRE2(text{how: match, text: regex, fold: strings.Contains(flags, "i")})
+	if err != nil {
+		return f, err
+	}
+	if strings.Contains(regex, "(?!") || strings.Contains(regex, "(?=") { // inRE2 keeps what such a regex accepts, but not what it covers.
+		return f, unable("Pharos uses RE2 regexes, which do not support look-ahead")
+	}
+	if t.fold {
+		t.text = "(?i)" + t.text
+	}
+	if f.Name = registry.FilterReplace; strings.Contains(flags, "g") {
+		f.Name = registry.FilterReplaceAll
+		if empty, _ := regexp.MatchString(t.text, ""); empty {
+			return f, unable("this regex also matches an empty text, which Pharos replaces at other places: use + instead of *")
+		}
+	}
+	with = groupOf().ReplaceAllString(escape(with), "$$$1")
+	if strings.Contains(with, `\`) {
+		return f, unable(`a replacement can have a backslash only in \1 to \9`)
+	}
+	f.Texts = []string{t.text, with}
+	return f, nil
+}
+
+// withFilters adds filters to a text that is one variable.
+func withFilters(variable string, filters ...registry.Filter) (string, error) {
+	if pieces, _ := registry.ParseText(variable); len(pieces) != 1 || pieces[0].Variable == "" {
+		return "", unable("route variables cannot apply a converter to this sample")
+	}
+	for _, f := range filters {
+		variable = strings.TrimSuffix(variable, "}") + " | " + f.String() + "}"
+	}
+	pieces, err := registry.ParseText(variable)
+	if err != nil {
+		return "", unable("the text " + err.Error())
+	}
+	if reason := cmp.Or(registry.UnfitFilters(pieces[0]), registry.Unfit("header_value", variable)); reason != "" {
+		return "", unable("the text " + reason)
+	}
+	return variable, nil
+}
+
+// hasFilters reports whether a text has a variable with a filter.
+func hasFilters(text string) bool {
+	if !strings.Contains(text, " | ") {
+		return false
+	}
+	pieces, _ := registry.ParseText(text)
+	return slices.ContainsFunc(pieces, func(p registry.Piece) bool { return len(p.Filters) > 0 })
+}
+
+// oneValued finds the samples that have one value. For the others, an ACL tries each value, which a variable cannot do. The
+// groups are the path, the query, the host, and the name of another header field.
+var oneValued = convert.Pattern(`^(?:(path)|(query)|(?:req\.)?f?hdr\(((?i:host))\)|(?:req\.)?hdr\(([^,()]+),-?[1-9]\d*\)|method|src)(?:,|$)`)
+
+// testFiltered reads a condition on the result of converters. It returns the error otherwise if filters cannot express it.
+func (c *converter) testFiltered(s *section, expression string, with comparison, otherwise error) (*formula, error) {
+	m := oneValued().FindStringSubmatch(expression)
+	if m == nil || c.responds() || with.way == "found" || len(with.values) == 0 {
+		return nil, otherwise
+	}
+	part := cmp.Or(map[string]string{"path": "/", "query": "?"}[m[1]+m[2]], strings.ToLower(m[3]+m[4]))
+	if c.changedWithin(s, s.lines(), part) || c.normalizes && m[1]+m[2] != "" {
+		return nil, unable("a rule changes this part of the request, but the filters of routes see the value that the client sent")
+	}
+	variable, err := c.filtered(s, calls(expression))
+	// A client could make the result of replace_all empty, or hide a control character from the condition by url_decode.
+	if err != nil || len(variable) > maxTaken || strings.Contains(variable, "| replace_all") || strings.Contains(variable, "| url_decode") {
+		return nil, otherwise
+	}
+	return testText(variable, with)
+}
+
+// ofCount reads a condition such as hdr_cnt(range) gt 10.
+func (c *converter) ofCount(s *section, e sample, values []string) (*formula, error) {
+	variable, err := withFilters("${header."+e.name+"}", registry.Filter{Name: registry.FilterCount})
+	f, notNumber := above(sample{on: field}, values)
+	if err != nil || notNumber != nil || !splitsItems(e.compare) || c.responds() || c.changedWithin(s, s.lines(), strings.ToLower(e.name)) {
+		return nil, unable("routes can count only the comma-separated values of a request header that no rule changes, with eq, gt or ge")
+	}
+	return f.withAtoms(func(a *atom) { a.on, a.name = templated, variable }), nil
+}
