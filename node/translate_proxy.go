@@ -97,6 +97,9 @@ func proxyListener(l registry.Listener, addresses []netip.Addr, line logLine) pr
 		if l.Datagrams != nil {
 			out.Datagrams = site.Datagrams(*l.Datagrams)
 		}
+		for _, r := range l.ConnectionRoutes {
+			out.ConnectionRoutes = append(out.ConnectionRoutes, proxy.ConnectionRoute(r))
+		}
 		for _, n := range l.ServerNames {
 			out.ServerNames = append(out.ServerNames, proxy.ServerName(n))
 		}

@@ -187,7 +187,7 @@ func originOf(address string) string {
 func (p *Proxy) scene(l Listener) (*scene, error) {
 	secure := l.Protocol == HTTPS
 	l.TLS, l.Clients, l.Sources, l.Revoked, l.AcceptProxy, l.Steps, l.Others = nil, nil, sources.Lists{}, revoked.Config{}, nil, nil, Others{}
-	l.FirstBytes, l.Openings = nil, nil
+	l.ConnectionRoutes, l.FirstBytes, l.Openings = nil, nil, nil
 	l.Unrouted, l.Routes, l.Challenged = directing(l.Unrouted), slices.Clone(l.Routes), false
 	pools := map[string]*servedPool{}
 	name := func(name string) {

@@ -81,6 +81,8 @@ type Listener struct {
 	ServerNames []ServerName
 	// ServesWithoutTLS gives Pool the clients that send no ClientHello, which are refused otherwise. TLS only.
 	ServesWithoutTLS bool
+	// ConnectionRoutes come before ServerNames, FirstBytes and Pool, which may be empty then. TCP and TLS only.
+	ConnectionRoutes []ConnectionRoute
 	// FirstBytes selects the pool by what the client sends first; Pool may be empty then. TCP only.
 	FirstBytes *FirstBytes
 	// Datagrams ends flows before they are idle. UDP only.

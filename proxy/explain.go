@@ -259,7 +259,13 @@ func (s *explainer) explainStream(e *Explanation, l *Listener, at *site.Site, q 
 	if at.Stream.Names != nil {
 		to = at.Stream.Names.Find(strings.ToLower(q.Name))
 	}
-	if f := at.Stream.First; f != nil {
+	if i := at.Stream.Route(q.From, q.Name); i >= 0 {
+		e.Notes = append(e.Notes, fmt.Sprintf("number %d of connection_routes matches", i+1))
+		if to = at.Stream.Routes[i].Pool; to == nil {
+			e.Refusal = "a connection route closes the connection"
+			return
+		}
+	} else if f := at.Stream.First; f != nil {
 		e.Notes = append(e.Notes, "first_bytes chooses the pool: this is the choice for a connection that begins with this request")
 		if slices.ContainsFunc(f.Rules, func(r site.FirstRule) bool { return len(r.Protocols) > 0 }) {
 			e.Notes = append(e.Notes, "the client is assumed to offer no protocol by ALPN")
@@ -269,6 +275,10 @@ func (s *explainer) explainStream(e *Explanation, l *Listener, at *site.Site, q 
 			e.Refusal = "no rule of first_bytes matches, and the listener has no pool: the connection is closed"
 			return
 		}
+	}
+	if to == nil && at.Stream.Names == nil {
+		e.Refusal = "no connection route matches, and the listener has no pool: the connection is closed"
+		return
 	}
 	if to == nil {
 		e.Refusal = fmt.Sprintf("no pool matches the server name %s", cmp.Or(q.Name, "(the client sends none)"))

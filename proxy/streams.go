@@ -1,11 +1,15 @@
 package proxy
 
 import (
+	"net/netip"
 	"time"
 
+	"github.com/pharos-lb/pharos/proxy/policy/dfa"
+	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/sni"
+	"github.com/pharos-lb/pharos/proxy/sources"
 )
 
 // This file makes the settings of listeners that forward connections or flows
@@ -23,9 +27,36 @@ type FirstRule struct {
 	Pool string
 }
 
+// ConnectionRoute is [site.ConnectionRoute] as a configuration has it. Its regexes must be valid.
+type ConnectionRoute struct {
+	Sources, NotSources     []netip.Prefix
+	NameRegex, NotNameRegex string
+	Pool                    string // It is empty with Close.
+	Close                   bool
+}
+
+func (r ConnectionRoute) compile(pools map[string]*servedPool) site.ConnectionRoute {
+	whole := func(regex string) *dfa.Regexp {
+		if regex == "" {
+			return nil
+		}
+		return dfa.MustCompile(route.Whole(regex))
+	}
+	out := site.ConnectionRoute{
+		Sources: sources.NewSet(r.Sources), NotSources: sources.NewSet(r.NotSources), Name: whole(r.NameRegex), NotName: whole(r.NotNameRegex),
+	}
+	if !r.Close {
+		out.Pool = pools[r.Pool].pool
+	}
+	return out
+}
+
 // stream returns how the connections or flows of l are forwarded.
 func stream(l *Listener, pools map[string]*servedPool) site.Stream {
 	s := site.Stream{WithoutTLS: l.ServesWithoutTLS, Datagrams: l.Datagrams, Idle: l.Idle, Log: l.Log, LogFormat: l.LogFormat}
+	for _, r := range l.ConnectionRoutes {
+		s.Routes = append(s.Routes, r.compile(pools))
+	}
 	if f := l.FirstBytes; f != nil {
 		s.First = &site.FirstBytes{Wait: f.Wait}
 		for _, r := range f.Rules {

@@ -48,6 +48,11 @@ func (c Config) Validate() error {
 		for j, n := range l.ServerNames {
 			sendsTo(n.Pool, "server_names[%d].pool", j)
 		}
+		for j, r := range l.ConnectionRoutes {
+			if !r.Close {
+				sendsTo(r.Pool, "connection_routes[%d].pool", j)
+			}
+		}
 		if l.FirstBytes != nil {
 			for j, r := range l.FirstBytes.Rules {
 				sendsTo(r.Pool, "first_bytes.rules[%d].pool", j)

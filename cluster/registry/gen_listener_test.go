@@ -60,6 +60,15 @@ func (g *generator) listener(name, vip string, port uint16) Listener {
 			l.ServerNames[i].Names[j] = fmt.Sprintf("s%d-%d.example", i, j)
 		}
 	}
+	for i := range l.ConnectionRoutes {
+		r := &l.ConnectionRoutes[i]
+		if r.Close = r.Pool == ""; g.protocol == ProtocolTCP && l.TLS == nil {
+			r.NameRegex, r.NotNameRegex = "", ""
+		}
+		if r.NameRegex == "" && len(r.Sources) == 0 {
+			r.NotSources = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
+		}
+	}
 	if f := l.FirstBytes; f != nil {
 		for i := range f.Rules {
 			r := &f.Rules[i]
@@ -107,7 +116,7 @@ func mendForwarding(c *Config) {
 		}
 		l.Allow, l.Deny, l.AllowFiles, l.DenyFiles = nil, nil, nil, nil
 		l.TLS, l.AcceptProxy, l.AccessLog, l.ClientLimit, l.Forward.Mode = nil, nil, nil, nil, ForwardNAT
-		l.FirstBytes, l.Datagrams, l.AcceptRates, l.DirectClients = nil, nil, nil, ""
+		l.ConnectionRoutes, l.FirstBytes, l.Datagrams, l.AcceptRates, l.DirectClients = nil, nil, nil, nil, ""
 		p := &c.Pools[slices.IndexFunc(c.Pools, func(p Pool) bool { return p.Name == l.Pool })]
 		*p = Pool{Name: p.Name, Balance: BalanceRoundRobin, HealthCheck: p.HealthCheck, Servers: p.Servers}
 		for j := range p.Servers {

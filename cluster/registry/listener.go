@@ -42,6 +42,9 @@ type Listener struct {
 	// closed. On tls, it is also optional if Others handles encrypted connections.
 	Pool        string       `json:"pool" ref:"pools"`
 	ServerNames []ServerName `json:"server_names" for:"tls" max:"1000"`
+	// ConnectionRoutes are tried in their order, before ServerNames, FirstBytes and Pool. Pool may be absent then.
+	// They do not apply to the clients that Others hands to another listener.
+	ConnectionRoutes []ConnectionRoute `json:"connection_routes" for:"tcp tls" max:"1000"`
 	// WithoutTLS says what happens to clients that begin with another protocol, or send no complete ClientHello
 	// for 10 s. With serve, Pool gets them, so that SSH or a VPN can share the port. The listeners in Others take
 	// precedence.

@@ -23,6 +23,9 @@ func (l Listener) Pools() []string {
 	for _, s := range l.ServerNames {
 		add(s.Pool)
 	}
+	for _, r := range l.ConnectionRoutes {
+		add(r.Pool)
+	}
 	if l.FirstBytes != nil {
 		for _, r := range l.FirstBytes.Rules {
 			add(r.Pool)
@@ -68,7 +71,7 @@ func (l *Listener) TreatAlike(model, address netip.Addr) {
 
 // AddToNetworks adds an address to the chosen lists among Networks, unless they contain it. Copies of the listener stay as they are.
 func (l *Listener) AddToNetworks(address netip.Addr, chosen func(list *[]netip.Prefix) bool) {
-	l.Routes = slices.Clone(l.Routes)
+	l.Routes, l.ConnectionRoutes = slices.Clone(l.Routes), slices.Clone(l.ConnectionRoutes)
 	if l.ClientLimit != nil {
 		l.ClientLimit = new(*l.ClientLimit)
 	}
@@ -87,6 +90,9 @@ func (l *Listener) Networks() []*[]netip.Prefix {
 	}
 	for i := range l.Routes {
 		all = append(all, &l.Routes[i].Sources)
+	}
+	for i := range l.ConnectionRoutes {
+		all = append(all, &l.ConnectionRoutes[i].Sources, &l.ConnectionRoutes[i].NotSources)
 	}
 	return slices.DeleteFunc(all, func(list *[]netip.Prefix) bool { return len(*list) == 0 })
 }

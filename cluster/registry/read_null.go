@@ -58,6 +58,10 @@ func unrestricted(record any, key string) string {
 			among("methods", "headers", "cookies", "raw", "when", "sources") {
 			return "the route would match more requests"
 		}
+	case *ConnectionRoute:
+		if !among("pool", "close") {
+			return "the route would match more connections"
+		}
 	case *Condition:
 		if among("value", "regex") && v.Value+v.Regex == "" && !v.Absent {
 			return "any value would match"

@@ -30,6 +30,8 @@ func TestARestrictionWithoutAValueIsRefused(t *testing.T) {
 		fmt.Sprintf(inHTTP, "auth: {certificate: {%s}}"):                         "common_names organizations names fingerprints",
 		fmt.Sprintf(inHTTP, "waf: {exclude: [{rule: '942100', %s}]}"):            "parameter header cookie path",
 		fmt.Sprintf(inListener, "protocol: tcp, tls: {client_ca: x, %s}"):        "client_auth",
+
+		fmt.Sprintf(inListener, "protocol: tls, connection_routes: [{pool: p, %s}]"): "sources not_sources name_regex not_name_regex",
 	} {
 		for key := range strings.FieldsSeq(keys) {
 			doc := fmt.Sprintf(place, key+": ")

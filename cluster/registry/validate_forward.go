@@ -78,6 +78,7 @@ func (c Config) obstacles(i int) Faults {
 	var all obstacles
 	all.add(l.Others != nil, at+".others", "needs the user-space proxy to read the client's first bytes")
 	all.add(l.FirstBytes != nil, at+".first_bytes", "needs the user-space proxy to read the client's first bytes")
+	all.add(len(l.ConnectionRoutes) > 0, at+".connection_routes", "needs the user-space proxy to choose the pool")
 	all.add(l.Datagrams != nil, at+".datagrams", "needs the user-space proxy to count the datagrams")
 	all.add(l.TLS != nil, at+".tls", "needs the user-space proxy to decrypt")
 	for _, list := range []struct {

@@ -16,6 +16,7 @@ func (c *checker) listener(p string, l Listener) {
 		}
 	case c.has(p, "routes", l) && l.Protocol.HTTP(), c.has(p, "server_names", l) && l.Protocol == ProtocolTLS:
 	case l.Others.takesTLS() && l.Protocol == ProtocolTLS, l.FirstBytes != nil && l.Protocol == ProtocolTCP:
+	case len(l.ConnectionRoutes) > 0:
 	case !c.has(p, "pool", l):
 		c.add(p+".pool", "is required")
 	}
@@ -44,6 +45,7 @@ func (c *checker) listener(p string, l Listener) {
 	}
 	c.serverNames(p, l)
 	c.firstBytes(p, l)
+	c.connectionRoutes(p, l)
 	c.errorPages(p+".error_pages", l.ErrorPages)
 	texts{checker: c}.fields(p+".failure_headers", l.FailureHeaders, unrouted)
 	c.auth(p+".auth", l.Auth)

@@ -115,6 +115,9 @@ func (r *relay) accepted() {
 
 // begun continues when what comes next from the client is for the server.
 func (r *relay) begun() {
+	if r.routed() {
+		return
+	}
 	first := r.site.Stream.First
 	if first == nil {
 		r.found(r.site.Pool)
@@ -147,7 +150,9 @@ func (r *relay) readHello() {
 		r.withoutHello()
 		return
 	}
-	r.name = name
+	if r.name = name; r.routed() {
+		return
+	}
 	p := r.site.Stream.Names.Find(name)
 	if p == nil {
 		r.client.conn.Send(unrecognized)
@@ -160,11 +165,26 @@ func (r *relay) readHello() {
 
 // withoutHello continues with a client that speaks no TLS, or has not finished its ClientHello in time.
 func (r *relay) withoutHello() {
-	if r.site.Stream.WithoutTLS {
+	if !r.site.Stream.WithoutTLS {
+		r.cut(noHello)
+	} else if !r.routed() {
 		r.found(r.site.Pool)
-		return
 	}
-	r.cut(noHello)
+}
+
+// routed continues with the first connection route that takes the client, and reports whether there is one.
+func (r *relay) routed() bool {
+	i := r.site.Stream.Route(r.source.Addr(), r.name)
+	if i < 0 {
+		return false
+	}
+	if p := r.site.Stream.Routes[i].Pool; p != nil {
+		r.found(p)
+	} else {
+		r.l.Refused.Add(1)
+		r.cut(notAllowed)
+	}
+	return true
 }
 
 // found continues after the pool is known. No more data is read from the client

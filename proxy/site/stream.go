@@ -11,6 +11,8 @@ import (
 // Stream has the settings for connections and flows that are forwarded without
 // reading their requests.
 type Stream struct {
+	// Routes come before Names, First and Site.Pool.
+	Routes []ConnectionRoute
 	// Names selects the pool by the server name that a TLS client asks for. If
 	// Names is nil, the name is not read, and all connections go to Site.Pool.
 	// If the pool for a name is nil, the connection is refused.

@@ -9,31 +9,13 @@ import (
 
 // Denied has the clients that no listener serves for now. The zero value and nil have none. All
 // methods are safe for concurrent use.
-type Denied struct{ filter atomic.Pointer[Filter] }
+type Denied struct{ networks atomic.Pointer[Set] }
 
 // Set replaces the networks.
-func (d *Denied) Set(networks []netip.Prefix) {
-	if len(networks) == 0 {
-		d.filter.Store(nil)
-		return
-	}
-	var all lists
-	for _, p := range networks {
-		all.add(p.Addr(), lastOf(p), denied)
-	}
-	f := new(Filter)
-	f.set(all)
-	d.filter.Store(f)
-}
+func (d *Denied) Set(networks []netip.Prefix) { d.networks.Store(NewSet(networks)) }
 
 // Has reports whether a client is denied.
-func (d *Denied) Has(client netip.Addr) bool {
-	if d == nil {
-		return false
-	}
-	f := d.filter.Load()
-	return f != nil && !f.Admits(client)
-}
+func (d *Denied) Has(client netip.Addr) bool { return d != nil && d.networks.Load().Has(client) }
 
 // Request implements [step.Step], for clients behind a trusted proxy: they are known by their
 // requests only.

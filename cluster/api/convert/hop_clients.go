@@ -67,6 +67,9 @@ func (l *Listener) readsOtherClient(from arrival) bool {
 
 // hasAddressRules reports whether an address decides about access to a listener, or about its routes.
 func (l *Listener) hasAddressRules() bool {
+	if slices.ContainsFunc(l.ConnectionRoutes, func(r registry.ConnectionRoute) bool { return len(r.Sources)+len(r.NotSources) > 0 }) {
+		return true
+	}
 	return len(l.Allow)+len(l.Deny) > 0 || l.hasOpaqueAddressRules() || slices.ContainsFunc(l.Routes, func(r registry.Route) bool { return len(r.Sources) > 0 })
 }
 

@@ -98,6 +98,9 @@ listeners:
     protocol: tcp
     pool: plain
     tls: {certificates: [www], alpn: [mqtt]}
+    connection_routes:
+      - {name_regex: 'admin\..*', not_sources: [10.0.0.0/8], close: true}
+      - {sources: [10.1.0.0/16], not_name_regex: 'www\..*', pool: plain}
     first_bytes:
       wait: 2s
       rules:

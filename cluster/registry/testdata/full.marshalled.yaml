@@ -315,6 +315,9 @@ listeners:
     port: 8883
     protocol: tcp
     pool: plain
+    connection_routes:
+      - {not_sources: ["10.0.0.0/8"], name_regex: "admin\\..*", close: true}
+      - {sources: ["10.1.0.0/16"], not_name_regex: "www\\..*", pool: plain}
     first_bytes:
       wait: 2s
       rules:

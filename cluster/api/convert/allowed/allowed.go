@@ -25,6 +25,8 @@ var (
 	Routes            = registry.MaxOf[registry.Listener]("Routes")
 	Certificates      = registry.MaxOf[registry.ListenerTLS]("Certificates")
 	ServerNames       = registry.MaxOf[registry.ServerName]("Names")
+	ConnectionRoutes  = registry.MaxOf[registry.Listener]("ConnectionRoutes")
+	ConnectionSources = registry.MaxOf[registry.ConnectionRoute]("Sources", "NotSources")
 	OtherProtocols    = registry.MaxOf[registry.OtherProtocol]("Protocols")
 	OtherALPN         = registry.MaxOf[registry.Others]("ALPN")
 	FlowRequests      = registry.RangeOf[registry.Datagrams, int]("Requests")

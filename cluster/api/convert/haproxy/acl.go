@@ -376,6 +376,9 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 		return c.ofCount(s, e, values)
 	}
 	if len(values) == 0 || found {
+		if e.ofTLS && !s.http() { // With HTTP, the request's host stands in for the server name.
+			return newAtom(atom{on: host, texts: []text{anyName}}), nil
+		}
 		if e.on == host || e.on == path || e.on == method {
 			return &formula{op: always}, nil // each request has them
 		}

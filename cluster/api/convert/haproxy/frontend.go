@@ -71,7 +71,7 @@ func (c *converter) serve(s *section, l *convert.Listener, b bind) bool {
 	}
 	if !s.http() && !c.upgrades(s) {
 		c.stream(s, l, b)
-		nowhere := l.Pool == "" && len(l.ServerNames) == 0 && l.Others == nil && l.FirstBytes == nil && !l.Protocol.HTTP()
+		nowhere := l.Pool == "" && len(l.ServerNames)+len(l.ConnectionRoutes) == 0 && l.Others == nil && l.FirstBytes == nil && !l.Protocol.HTTP()
 		if nowhere && s.last("use_backend") == nil && s.last("default_backend") == nil && s.last("dispatch") == nil && (s.last("mode") == nil || s.last("mode").Arg(1) == "tcp") {
 			l.Pool = c.pool(s, false, b.port).Name
 			c.account.Say(s.head, convert.Converted, "this section has no servers: as in HAProxy, connections are accepted and closed")

@@ -24,11 +24,11 @@ func TestRegexesForServerNames(t *testing.T) {
 		{`^[a-z][a-z][a-z]\.com$`, ""},
 	} {
 		t.Run(tt.regex, func(t *testing.T) {
-			lost := ""
+			has := ""
 			if tt.want == "" {
-				lost = "a listener can choose the pool only by exact server names"
+				has = "name_regex:"
 			}
-			_, draft := checkConversion(t, "listen tls\nbind :443\nserver s 192.0.2.1:443\nuse_backend a if { req.ssl_sni -m reg "+tt.regex+" }\nbackend a\nserver s 192.0.2.2:443\n", "", lost)
+			_, draft := checkConversion(t, "listen tls\nbind :443\nserver s 192.0.2.1:443\nuse_backend a if { req.ssl_sni -m reg "+tt.regex+" }\nbackend a\nserver s 192.0.2.2:443\n", has, "")
 			got := ""
 			for _, to := range draft.Listeners[0].ServerNames {
 				got += strings.Join(to.Names, " ")

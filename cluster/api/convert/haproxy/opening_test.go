@@ -28,7 +28,7 @@ func TestOpeningsThatAreLost(t *testing.T) {
 		{"a part of a field", waits + " use_backend a if { hdr(upgrade) -m sub ssh }\n", "Upgrade: \".*ssh.*\"", ""},
 		{"a field in any case beside another", waits + " use_backend a if { hdr(a) -i b } { hdr(c) d }\n", "header_regexes: {C: d}", ""},
 		{"a field with two values", waits + " use_backend a if { hdr(a) b c }\n", "(b|c)", ""},
-		{"a field beside a path", waits + " use_backend a if { hdr(a) b } { path /c }\n", "", "a listener can choose the pool only by exact server names"},
+		{"a field beside a path", waits + " use_backend a if { hdr(a) b } { path /c }\n", "", "only exact server names"},
 		{"a field or bytes without waiting", " use_backend a if { hdr(a) b } || { req.ssl_hello_type 1 }\n", "", "the listener's others setting distinguishes clients only by protocol"},
 		{"a protocol where no TLS ends", " use_backend a if { ssl_fc_alpn h2 }\n", "pool: b", ""},
 		{"a protocol that is not there", " use_backend a unless { ssl_fc_alpn h2 }\n", "", "ssl_fc_alpn"},

@@ -8,7 +8,7 @@ import (
 func TestRulesOnTheServerNameBecomeLists(t *testing.T) {
 	const begin = "backend a\nserver s 192.0.2.1:1\nbackend b\nserver s 192.0.2.2:1\nbackend x.example\nserver s 192.0.2.3:1\nfrontend tls\nbind :443\ntcp-request inspect-delay 5s\n"
 	const guard = "tcp-request content reject unless { req.ssl_hello_type 1 }\n"
-	for _, tt := range []struct{ name, rules, want, lost string }{
+	for _, tt := range []struct{ name, rules, want, has, lost string }{
 		{
 			name: "an exception", want: "[{[x.example] b} {[*.example] a}] b",
 			rules: guard + "use_backend a if { req.ssl_sni -m end .example } !{ req.ssl_sni x.example }\ndefault_backend b",
@@ -23,11 +23,11 @@ func TestRulesOnTheServerNameBecomeLists(t *testing.T) {
 		{name: "the name is that of the backend", rules: guard + "use_backend %[req.ssl_sni,lower]\ndefault_backend b", want: "[{[x.example] x.example}] b"},
 		{name: "it only waits for the name", rules: "tcp-request content accept if { req.ssl_sni -m found }\nuse_backend a if { req.ssl_sni x.example }", want: "[{[x.example] a}] "},
 		{name: "it only waits for TLS", rules: "tcp-request content accept if { req.ssl_ver gt 0 }\nuse_backend a if { req.ssl_sni x.example }", want: "[{[x.example] a}] "},
-		{name: "no name is not another name", rules: "use_backend a if { req.ssl_sni -m found } !{ req.ssl_sni x.example }\ndefault_backend b", want: "[] b", lost: "a listener can choose the pool only by exact server names"},
-		{name: "a network beside the name", rules: "use_backend a if { req.ssl_sni x.example } { src 10.0.0.0/8 }\ndefault_backend b", want: "[] b", lost: "a listener can choose the pool only by exact server names"},
+		{name: "no name is not another name", rules: "use_backend a if { req.ssl_sni -m found } !{ req.ssl_sni x.example }\ndefault_backend b", want: "[] b", has: "connection_routes:"},
+		{name: "a network beside the name", rules: "use_backend a if { req.ssl_sni x.example } { src 10.0.0.0/8 }\ndefault_backend b", want: "[] b", has: "connection_routes:"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			document, draft := checkConversion(t, begin+tt.rules+"\n", "", tt.lost)
+			document, draft := checkConversion(t, begin+tt.rules+"\n", tt.has, tt.lost)
 			if l := draft.Listeners[0]; len(draft.Listeners) != 1 || fmt.Sprint(l.ServerNames, " ", l.Pool) != tt.want {
 				t.Errorf("want one listener with %s:\n%s", tt.want, document)
 			}

@@ -20,6 +20,9 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 	before := len(c.draft.Listeners)
 	c.bindTerms(l, b)
 	given, guards := c.sortByName(s, b)
+	if given == nil && c.routeConnections(s, l, b) {
+		return
+	}
 	e := c.sources(s, l, b, guards...)
 	c.onlyProxies(l, b, e.byNetwork())
 	sorted := given != nil
@@ -241,10 +244,10 @@ func serverNames(when *formula, ended bool) (names []string, reason string) {
 	if ended {
 		on = host
 	}
-	const other = "a listener can choose the pool only by exact server names, or by wildcards such as *.example.com"
+	const other = "together with the frontend's other rules, only exact server names and wildcards such as *.example.com are converted: write connection_routes"
 	if when.op != is || when.atom.on != on || when.atom.texts == nil {
 		if when.op == is && when.atom.on == client {
-			return nil, "a tcp listener cannot choose the pool by client address: use allow and deny to restrict its clients"
+			return nil, "the choice by the client's address is not converted together with the frontend's other rules: write connection_routes"
 		}
 		return nil, other
 	}
@@ -252,7 +255,7 @@ func serverNames(when *formula, ended bool) (names []string, reason string) {
 		if t.how == match {
 			some, exact := namesOf(t)
 			if names = append(names, some...); !exact || len(names) > allowed.ServerNames {
-				return nil, other + `: a regex must have a form such as ^(.+\.)?example\.com$, with \ before each dot`
+				return nil, other
 			}
 			continue
 		}
@@ -302,6 +305,9 @@ func (c *converter) refuseDoubleTLS(s *section, listeners []*convert.Listener, p
 	for _, l := range listeners {
 		if l.Protocol == registry.ProtocolTLS {
 			check(&l.Pool)
+			for i := range l.ConnectionRoutes {
+				check(&l.ConnectionRoutes[i].Pool)
+			}
 			for i := range l.ServerNames {
 				check(&l.ServerNames[i].Pool)
 			}

@@ -83,7 +83,7 @@ func (c *converter) streamTimeouts(s *section, l *convert.Listener, backends ...
 	client, _ := c.timeout(s, "client", "clitimeout")
 	if idle := c.quiet(client, backends); idle > 0 {
 		l.Timeouts.Idle = idle
-	} else if l.Pool != "" || len(l.ServerNames) > 0 {
+	} else if l.Pool != "" || len(l.ServerNames)+len(l.ConnectionRoutes) > 0 {
 		c.account.Say(s.head, convert.Converted, "without timeouts, HAProxy keeps an idle connection forever, but Pharos closes it after 1h: set the listener's timeouts.idle to change this")
 	}
 }

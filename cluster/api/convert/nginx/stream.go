@@ -3,6 +3,7 @@ package nginx
 import (
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -228,7 +229,7 @@ func (c *converter) serverNames(l *convert.Listener, v *server, pass *directive.
 			return n == "" || taken[n] || strings.HasPrefix(n, "[") || strings.Trim(n, "0123456789.") == ""
 		})
 		if len(names) == 0 {
-			c.Say(entry, convert.Lost, "server_names supports only exact names and wildcards such as *.example.com")
+			c.routeByName(l, v, m, entry)
 			continue
 		}
 		for _, n := range names {
@@ -244,6 +245,35 @@ func (c *converter) serverNames(l *convert.Listener, v *server, pass *directive.
 		l.ServerNames[at].Names = append(l.ServerNames[at].Names, names...)
 		c.Keep(entry, &l.Comments, fmt.Sprintf("server_names[%d]", at))
 	}
+}
+
+// routeByName makes a connection route of a map's entry that is no list of names. Routes come before server_names, so it
+// excepts the names that earlier entries have taken.
+func (c *converter) routeByName(l *convert.Listener, v *server, m, entry *directive.Directive) {
+	operator, text := comparison(m, entry)
+	e, err := newExpression(text, operator == "~*")
+	if operator == "=" || err != nil || entry.Arg(1) == "" || strings.Contains(entry.Arg(1), "$") {
+		c.Say(entry, convert.Lost, "a listener can match a host name, a wildcard or an RE2 regex, and needs a fixed pool for it")
+		return
+	}
+	var taken []string
+	for _, s := range l.ServerNames {
+		c.draft.Spend(entry.At, len(s.Names))
+		for _, name := range s.Names {
+			if name[0] == '*' || e.matches(name) {
+				taken = append(taken, strings.Replace(regexp.QuoteMeta(name), `\*`, ".+", 1))
+			}
+		}
+	}
+	r := registry.ConnectionRoute{NameRegex: e.whole, NotNameRegex: strings.Join(taken, "|")}
+	if max(len(r.NameRegex), len(r.NotNameRegex)) > registry.MaxPattern || len(l.ConnectionRoutes) == allowed.ConnectionRoutes {
+		c.Say(entry, convert.Lost, "this regex, or the list of entries before it, is too long for connection_routes: list its names")
+		return
+	}
+	c.Say(entry, convert.Converted, "")
+	c.Keep(entry, &l.Comments, fmt.Sprintf("connection_routes[%d]", len(l.ConnectionRoutes)))
+	r.Pool = c.streamPool(v, l, entry, entry.Arg(1))
+	l.ConnectionRoutes = append(l.ConnectionRoutes, r)
 }
 
 // wildcards finds expressions that mean the same as a name with a wildcard.

@@ -1,0 +1,238 @@
+package haproxy
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"reflect"
+	"slices"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// This file is about frontends for TCP that choose by the client's address, or by server names that no list can express.
+
+// connectionRules are the rules of such a frontend in HAProxy's order. Those without a backend close the connection.
+type connectionRules struct {
+	rules  []dividing             // The last one always holds.
+	guards []*directive.Directive // The rules stand for these lines of tcp-request too.
+	name   subject                // Conditions on the server name have this subject.
+	needed bool                   // allow, deny and server_names cannot express the rules.
+}
+
+// routeConnections gives a listener connection_routes if its frontend needs them, and reports whether it has done so.
+func (c *converter) routeConnections(s *section, l *convert.Listener, b bind) bool {
+	all := connectionRules{name: sni}
+	if b.tls {
+		all.name = host
+	}
+	if readsHTTP(s) || !all.readGuards(c, s, b) || !all.readChoices(c, s, b) || !all.needed {
+		return false
+	}
+	rules := reachable(all.rules, hello, yes)
+	plain := reachable(reachable(all.rules, hello, no), sni, no)
+	servesPlain := slices.ContainsFunc(plain, func(r dividing) bool { return r.to != nil })
+	same := func(x, y dividing) bool { return x.to == y.to && reflect.DeepEqual(x.when, y.when) }
+	if servesPlain && !slices.EqualFunc(plain, reachable(rules, sni, no), same) {
+		return false // Routes cannot tell a client without TLS from one without a name.
+	}
+	routes, origins, ok := c.connectionRoutesOf(rules[:len(rules)-1])
+	if !ok {
+		return false
+	}
+	c.onlyProxies(l, b, c.sources(s, l, b, all.guards...).byNetwork())
+	c.checkChosen(s, all.rules)
+	for _, r := range all.rules {
+		c.account.Say(r.line, convert.Converted, "")
+	}
+	for _, line := range all.guards {
+		c.account.Say(line, convert.Converted, "")
+	}
+	if byName := slices.ContainsFunc(rules, func(r dividing) bool { return mentions(r.when, sni) }); !b.tls && (byName || !servesPlain) {
+		if l.Protocol = registry.ProtocolTLS; servesPlain {
+			l.WithoutTLS = registry.WithoutTLSServe
+		}
+	}
+	l.ConnectionRoutes = routes
+	c.addPools(s, l, b, origins, rules[len(rules)-1].to)
+	return true
+}
+
+// addPools gives each connection route the pool of its rule, and the listener that of the backend rest, which may be nil.
+func (c *converter) addPools(s *section, l *convert.Listener, b bind, origins []dividing, rest *section) {
+	backends := []*section{rest}
+	for i, r := range origins {
+		if l.ConnectionRoutes[i].Close = r.to == nil; r.to != nil {
+			l.ConnectionRoutes[i].Pool, backends = c.pool(r.to, false, b.port).Name, append(backends, r.to)
+		}
+		c.account.Keep(r.line, &l.Comments, fmt.Sprintf("connection_routes[%d]", i))
+	}
+	if rest != nil || l.WithoutTLS != "" || len(origins) == 0 {
+		l.Pool = c.pool(cmp.Or(rest, s.closed()), false, b.port).Name
+	}
+	c.streamTimeouts(s, l, backends...)
+	c.refuseDoubleTLS(s, []*convert.Listener{l}, b.port)
+}
+
+// condition reads the condition of a line. It returns nil if that asks for more than a connection route knows.
+func (o *connectionRules) condition(c *converter, s *section, b bind, line *directive.Directive) *formula {
+	_, when, err := c.condition(s, line.Args())
+	if err != nil || c.partly != "" {
+		return nil
+	}
+	if when, _ = when.with(secure, truthOf(b.tls)); !b.handed && !slices.Contains(b.words, "accept-proxy") { // A PROXY header would name another port.
+		when = when.at(b)
+	}
+	if !when.onlyAbout(client, hello, o.name) || b.tls && mentions(when, hello) {
+		return nil
+	}
+	return when
+}
+
+// readGuards reads the rules of tcp-request content, if one of them refuses clients. It reports whether they fit.
+func (o *connectionRules) readGuards(c *converter, s *section, b bind) bool {
+	if s.last("tcp-request", "content", "reject") == nil && s.last("tcp-request", "content", "silent-drop") == nil {
+		return true
+	}
+	left := &formula{op: always} // No rule has accepted these clients.
+	for _, line := range s.named("tcp-request") {
+		if line.Arg(1) != "content" || !slices.Contains([]string{"accept", "reject", "silent-drop"}, line.Arg(2)) {
+			continue
+		}
+		when := o.condition(c, s, b, line)
+		if o.guards = append(o.guards, line); when == nil || left.size() > maxParts {
+			return false
+		}
+		if line.Arg(2) == "accept" {
+			left = join(and, left, negate(when))
+			continue
+		}
+		when = join(and, left, when)
+		o.rules, o.needed = append(o.rules, dividing{line: line, when: when}), o.needed || mentions(when, o.name)
+	}
+	return true
+}
+
+// readChoices reads the rules that choose a backend. It reports whether they fit.
+func (o *connectionRules) readChoices(c *converter, s *section, b bind) bool {
+	lines := s.named("use_backend")
+	if last := s.last("default_backend"); last != nil {
+		lines = append(slices.Clip(lines), last)
+	}
+	for _, line := range lines {
+		when, to := o.condition(c, s, b, line), c.backend(line.Arg(1))
+		if when == nil || to == nil || to.http() || c.spares[to] != nil {
+			return false
+		}
+		if ofTLS := speaks(when, hello); mentions(ofTLS, client, o.name) {
+			_, reason := serverNames(ofTLS, b.tls)
+			o.needed = o.needed || reason != ""
+		}
+		o.rules = append(o.rules, dividing{line, when, to})
+	}
+	rest := dividing{line: s.head, when: &formula{op: always}}
+	if s.kind == "listen" && c.hasServers(s) {
+		rest.to = s
+	}
+	o.rules = append(o.rules, rest)
+	return true
+}
+
+// reachable returns the rules that can decide if all atoms of a subject have one value.
+func reachable(rules []dividing, on subject, value truth) (out []dividing) {
+	for _, r := range rules {
+		if r.when, _ = r.when.with(on, value); r.when.op != never {
+			out = append(out, r)
+		}
+		if r.when.op == always {
+			break
+		}
+	}
+	return out
+}
+
+// connectionRoutesOf returns the conditions of some rules as routes, and the rule of each route.
+func (c *converter) connectionRoutesOf(rules []dividing) (routes []registry.ConnectionRoute, origins []dividing, ok bool) {
+	for _, r := range rules {
+		alternatives := conjunctions(r.when, true)
+		if alternatives == nil || len(routes)+len(alternatives) > allowed.ConnectionRoutes {
+			return nil, nil, false
+		}
+		c.draft.Spend(r.line.At, len(alternatives)*r.when.weight())
+		for _, one := range alternatives {
+			route, ok := connectionRouteOf(one)
+			if !ok {
+				return nil, nil, false
+			}
+			routes, origins = append(routes, route), append(origins, r)
+		}
+	}
+	return routes, origins, true
+}
+
+// conjunction says that some atoms hold, and that others do not.
+type conjunction struct{ holding, failing []*atom }
+
+// maxConjunctions limits the routes of one rule, since alternatives multiply.
+const maxConjunctions = 32
+
+// conjunctions returns the disjunctive normal form of a formula, or of its opposite. It returns nil if that is too long.
+func conjunctions(f *formula, holds bool) (all []conjunction) {
+	switch {
+	case f.op == is && holds:
+		return []conjunction{{holding: []*atom{f.atom}}}
+	case f.op == is:
+		return []conjunction{{failing: []*atom{f.atom}}}
+	case f.op == not:
+		return conjunctions(f.parts[0], !holds)
+	}
+	for _, part := range f.parts {
+		more := conjunctions(part, holds)
+		if all == nil || (f.op == or) == holds {
+			all = append(all, more...)
+		} else {
+			all = eachWithEach(all, more)
+		}
+		if more == nil || len(all) > maxConjunctions {
+			return nil
+		}
+	}
+	return all
+}
+
+func eachWithEach(first, second []conjunction) (all []conjunction) {
+	for _, x := range first {
+		for _, y := range second {
+			all = append(all, conjunction{slices.Concat(x.holding, y.holding), slices.Concat(x.failing, y.failing)})
+		}
+	}
+	return all
+}
+
+// connectionRouteOf reports false if the conjunction needs two lists of networks or two regexes, or too long ones.
+func connectionRouteOf(one conjunction) (r registry.ConnectionRoute, ok bool) {
+	r.Sources, r.NameRegex = unionOf(one.holding)
+	r.NotSources, r.NotNameRegex = unionOf(one.failing)
+	single := len(one.holding) < 2 || len(one.holding) == 2 && one.holding[0].on != one.holding[1].on
+	return r, single && max(len(r.Sources), len(r.NotSources)) <= allowed.ConnectionSources && max(len(r.NameRegex), len(r.NotNameRegex)) <= registry.MaxPattern
+}
+
+// anyName matches each client that sends a server name.
+var anyName = text{how: whole, text: ".+"}
+
+// unionOf returns all networks of some atoms, and one regex for all of their names.
+func unionOf(atoms []*atom) (networks []netip.Prefix, regex string) {
+	var names []text
+	for _, a := range atoms {
+		if networks, names = append(networks, a.nets...), append(names, a.texts...); a.on != client && a.texts == nil {
+			names = append(names, anyName)
+		}
+	}
+	if names != nil {
+		regex = regexOf(names, "")
+	}
+	return apart(networks), regex
+}
