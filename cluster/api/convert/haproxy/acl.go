@@ -185,6 +185,8 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 	case with.listed && len(with.values) == 0 && with.way != "found" && with.way != "bool":
 		return &formula{op: never}, nil
 	case len(all) > 1 || c.responding:
+	case all[0].name == "ssl_fc_has_early": // Pharos accepts no early data.
+		return with.decide("bool", "0")
 	case all[0].name == "rand" && (with.way == "" || with.way == "int"):
 		return c.ofChance(all[0].args, with.values)
 	case all[0].name == "srv_is_up" && (with.way == "" || with.way == "bool"):

@@ -281,6 +281,12 @@ func (b *builder) end(r *rule) {
 	}
 	if r.does.pool {
 		b.originalTo(r.does.servers, &changes)
+		if b.rewrittenByFilters(r, &changes) {
+			return
+		}
+		for _, line := range changes.entangled {
+			b.c.account.Say(line, convert.Lost, rewrittenTwice)
+		}
 		for _, w := range changes.rewrites {
 			if b.rewritten(r, &changes, w) {
 				return

@@ -21,7 +21,9 @@ type changes struct {
 	responses []responseEdit // They are in the order of the rules.
 	caching   caching
 	host      string
-	rewrites  []*rewriting
+	rewrites  []*rewriting             // The first one that matches does the work of all.
+	inOrder   []*rewriting             // These are the rewritings as the rules have them.
+	entangled []*directive.Directive   // These lines rewrite paths that an earlier one has rewritten, which rewrites cannot express.
 	reverse   *directive.Directive     // This line corrects the Location header. It is nil if no line does.
 	certified *directive.Directive     // This line refuses clients without a certificate. It is nil if no line does.
 	subject   registry.CertificateAuth // Client certificates must meet these requirements.
@@ -36,25 +38,26 @@ type changes struct {
 }
 
 // replace adds a rewriting. There can be several for different paths, or several that swap prefixes.
-func (c *changes) replace(w *rewriting) error {
+func (c *changes) replace(w *rewriting) {
 	if len(c.rewrites) == 0 && !w.sure && !w.mayMatch(c.builder.have.paths) {
-		return nil // Conditions of later rules have left none of its paths.
+		return // Conditions of later rules have left none of its paths.
 	}
-	if len(c.rewrites) == 0 {
+	if c.inOrder = append(c.inOrder, w); len(c.rewrites) == 0 {
 		c.rewrites = []*rewriting{w}
-		return nil
+		return
 	}
 	all, swaps := followedBy(c.rewrites, w, c.builder.have)
 	if swaps && len(all) <= maxSwaps {
 		c.rewrites = all
-		return nil
+		return
 	}
 	once := !swaps && !slices.ContainsFunc(c.rewrites, func(o *rewriting) bool { return !o.apart(w) })
 	if c.rewrites = append(c.rewrites, w); !once { // Paths that only one of them matches still get what they need.
-		return unable("a route can rewrite the path only once, and an earlier rule rewrites some of the same paths: begin both regexes with ^ and a literal prefix")
+		c.entangled = append(c.entangled, w.line)
 	}
-	return nil
 }
+
+const rewrittenTwice = "a route can rewrite the path only once, and an earlier rule rewrites some of the same paths: begin both regexes with ^ and a literal prefix"
 
 // header has changes of header fields, by their names in lower case.
 type header struct {

@@ -104,6 +104,11 @@ func replacingFilter(regex, with, flags string) (f registry.Filter, err error) {
 	return f, nil
 }
 
+// replacingWhole returns the filter that replaces a whole value if a regex is found in it.
+func replacingWhole(regex, with string) (registry.Filter, error) {
+	return replacingFilter("^.*?(?:"+regex+").*", with, "")
+}
+
 // withFilters adds filters to a text that is one variable.
 func withFilters(variable string, filters ...registry.Filter) (string, error) {
 	if pieces, _ := registry.ParseText(variable); len(pieces) != 1 || pieces[0].Variable == "" {

@@ -126,9 +126,12 @@ func (c *converter) value(s *section, expression string) (string, error) {
 	if value, err = c.filtered(s, calls(expression)); err != nil {
 		return "", err
 	}
+	if c.at == nil || !slices.Contains(changedBy(c.at), "/") {
+		return value, nil
+	}
 	// In a new path, the import reads these characters as groups and as the beginning of the query.
-	if c.at != nil && slices.Contains(changedBy(c.at), "/") && strings.ContainsAny(value[1:], `\?$`) {
-		return "", unable("this regex cannot be converted in a path: write the route's rewrite.path with the filter replace")
+	if strings.ContainsAny(value[1:], `\?$`) || slices.ContainsFunc(calls(expression)[1:], func(one call) bool { return !keepsPath(one) }) {
+		return "", unable("this converter cannot be converted in a path or a query: write the route's rewrite.path with filters")
 	}
 	return value, nil
 }

@@ -104,7 +104,7 @@ func replacedByFilter(name, regex, with string) (string, error) {
 	if hasVariables(with) {
 		return "", unable("the filter replace cannot insert variables: write the header in the route's rewrite")
 	}
-	f, err := replacingFilter("^.*?(?:"+regex+").*", strings.ReplaceAll(with, "$$", "$"), "")
+	f, err := replacingWhole(regex, strings.ReplaceAll(with, "$$", "$"))
 	if err != nil {
 		return "", err
 	}

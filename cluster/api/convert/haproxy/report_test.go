@@ -34,6 +34,8 @@ func TestRulesThatReplaceAResponse(t *testing.T) {
 		{name: "for all other statuses", rules: page + "if ! { status 404 }", lost: "only the statuses 400 to 599"},
 		{name: "with another status", rules: page + "if { status 403 }", has: "new_status: 404"},
 		{name: "twice for one status", rules: page + "if { status 404 }\nhttp-response deny deny_status 404 if { status 404 }", has: "gone"},
+		{name: "by a redirect", rules: "http-response redirect location /login code 303 if { status 401 }", has: "new_status: 303, headers: {Location: /login}"},
+		{name: "by a redirect with a cookie", rules: "http-response redirect location /login clear-cookie A= if { status 401 }", lost: "only to a fixed location"},
 		{name: "by the standard page", rules: "http-response return status 500 default-errorfiles if { status 500 }", has: "500 Internal Server Error"},
 		{name: "by a header", rules: "http-response deny if { res.hdr(x-a) -m found }", lost: "based only on its status"},
 	})

@@ -151,6 +151,9 @@ func replaced(name, regex, with string, shift int) (responseEdit, error) {
 		return responseEdit{}, noVariables
 	}
 	with = backReference().ReplaceAllStringFunc(with, func(s string) string {
+		if len(s) == 2 && strings.Contains("/.:;=-", s[1:]) { // HAProxy drops a backslash that has no meaning.
+			return s[1:]
+		}
 		if len(s) < 2 || s[1] < '1' || int(s[1]-'0')+2*shift > compiled.NumSubexp() || int(s[1]-'0')+shift > 9 {
 			err = unable(fmt.Sprintf("%s is not a capture group of the regex", s))
 			return s

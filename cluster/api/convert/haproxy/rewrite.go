@@ -23,11 +23,17 @@ type rewriting struct {
 
 	ofSent bool   // It takes the path as the client has sent it, whatever earlier rules have made of that.
 	swaps  []swap // They do the same with the requests at this point; nil: none do. See settled.
+
+	filters   []registry.Filter // They do the same with any path; nil: none do.
+	consulted bool              // The condition of a later rule depends on the new path.
 }
 
 // rewrite returns the action of a rewriting.
 func rewrite(w *rewriting) action {
-	return action{replaces: w, change: func(c *changes) error { return c.replace(w) }}
+	return action{replaces: w, change: func(c *changes) error {
+		c.replace(w)
+		return nil
+	}}
 }
 
 // mayMatch reports whether the regex may be found in a path that meets some conditions.

@@ -303,7 +303,7 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 		if err != nil {
 			return nil, err
 		}
-		when = join(and, when, matches)
+		when, w.filters = join(and, when, matches), pathFilters(name, args)
 		return one(rewrite(w)), nil
 	case name == "lua.cors":
 		return c.corsRequest(line, args, when)
@@ -343,6 +343,8 @@ func (c *converter) httpResponse(s *section, line *directive.Directive) ([]*rule
 		return nil, err
 	case words[0] == "return" || words[0] == "deny":
 		return c.serverPage(s, line, words, when)
+	case words[0] == "redirect":
+		return c.redirectOnError(s, line, words[1:], when)
 	case words[0] == "lua.cors":
 		return c.corsResponse(line, when)
 	case words[0] == "cache-store":

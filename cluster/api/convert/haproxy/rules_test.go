@@ -20,7 +20,7 @@ func TestLessUsualSpellings(t *testing.T) {
 		{name: "some versions of TLS", rules: "listen raw\nmode tcp\nbind :81\nuse_backend a if { req.ssl_ver 2:3.1 }\nserver s 192.0.2.8:22", lost: "req.ssl_ver"},
 		{name: "the one value of Location", rules: `http-response replace-value Location ^http://(.*)$ https://\1`, has: "field: Location"},
 		{name: "two lengths of a response", rules: "http-response deny if { res.hdr_cnt(content-length) gt 1 }"},
-		{name: "the condition leaves the case open", rules: "http-request set-path %[path,regsub(^/old/,/new/,i)]", lost: "a case-insensitive prefix rewrite is converted only if its condition matches the same prefix case-sensitively"},
+		{name: "the condition leaves the case open", rules: "http-request set-path %[path,regsub(^/old/,/new/,i)]", has: "| replace '(?i)^/old/' '/new/'}"},
 		{name: "each of several places is replaced", rules: "http-request set-path %[path,regsub(old,new,g)]", has: "${path | replace_all 'old' 'new'}"},
 		{name: "settings of sockets and of the process", rules: "backlog 4096\nglobal\nstrict-limits\nfd-hard-limit 5000"},
 		{

@@ -19,6 +19,13 @@ const untold subject = "untold"
 // conditionOf returns the condition of a rule as one on what the client has sent, and reports the rule if there is none.
 func (b *builder) conditionOf(r *rule) *formula {
 	sent := b.asSent(r.when)
+	if sent != r.when && mentions(r.when, path) {
+		for _, before := range b.changes {
+			if w := before.does.replaces; w != nil {
+				w.consulted = true
+			}
+		}
+	}
 	if sent == r.when || !mentions(sent, untold) {
 		return sent
 	}

@@ -71,7 +71,7 @@ func (c *converter) stick(s *section, p *convert.Pool, http bool) {
 // hashBy has a pool hash a part of requests, and reports whether it can.
 func hashBy(p *convert.Pool, e sample, http bool) bool {
 	switch {
-	case len(e.others) > 0 || e.on != client && !http:
+	case slices.ContainsFunc(e.others, mergesValues) || e.on != client && !http:
 		return false
 	case e.on == client:
 		p.Balance, p.Hash = registry.BalanceSourceHash, registry.Hash{}
@@ -89,6 +89,11 @@ func hashBy(p *convert.Pool, e sample, http bool) bool {
 		return false
 	}
 	return true
+}
+
+// mergesValues reports whether a converter is meant to give different values the same result. A digest is not.
+func mergesValues(one call) bool {
+	return !slices.Contains([]string{"sha1", "sha2", "crc32", "crc32c", "djb2", "sdbm", "wt6", "xxh3", "xxh32", "xxh64", "hex", "base64"}, one.name)
 }
 
 // partOfURI returns what balance uri hashes.

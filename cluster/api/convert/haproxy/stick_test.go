@@ -9,6 +9,8 @@ func TestWhatAPoolHashes(t *testing.T) {
 		{name: "a parameter", rules: own + "balance url_param user", has: "balance: query_hash\n    hash: {name: user}"},
 		{name: "one in the body", rules: own + "balance url_param user check_post", lost: "this algorithm is not supported"},
 		{name: "the host", rules: own + "balance hash req.hdr(host)", has: "hash: {name: Host}"},
+		{name: "a digest", rules: own + "stick on req.hdr(authorization),sha1", has: "hash: {name: authorization}"},
+		{name: "a part of a cookie", rules: own + "stick on cookie(id),field(1,.)", lost: "session persistence can use only"},
 		{name: "a table comes first", rules: own + "balance uri depth 1\nstick on urlp(id)", has: "hash: {name: id}"},
 	})
 }

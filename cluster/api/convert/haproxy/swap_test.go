@@ -40,7 +40,7 @@ func TestRulesSeeThePathThatEarlierOnesHaveMade(t *testing.T) {
 		},
 		{
 			name: "the second rule takes what the first has made", rules: "http-request replace-path ^/a/([0-9]+) /b/\\1\nhttp-request replace-path ^/b/(.*) /c/\\1",
-			lost: "a route can rewrite the path only once",
+			has: "'/c/$1'}",
 		},
 		{
 			name: "a prefix in any case", rules: "http-request set-path /app%[path] if { path_beg -i /shop/ }",
@@ -54,7 +54,8 @@ func TestRulesSeeThePathThatEarlierOnesHaveMade(t *testing.T) {
 			name: "a new query", rules: "http-request set-uri /new?k=1 if { path /old }\nuse_backend a if { query k=1 }",
 			goes: map[string]string{"h/old?k=2": "a /new?k=1", "h/x?k=1": "a", "h/x?k=2": "rest"},
 		},
-		{name: "no prefix", rules: strip + "http-request set-path %[path,regsub(x+,y)]", lost: "a route can rewrite the path only once"},
+		{name: "no prefix", rules: strip + "http-request set-path %[path,regsub(x+,y)]", has: "| replace 'x+' 'y'}"},
+		{name: "no filter for the second", rules: strip + "http-request set-path /%[hdr(host)]%[path]", lost: "a route can rewrite the path only once"},
 	})
 }
 

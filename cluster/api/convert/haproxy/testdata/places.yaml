@@ -26,13 +26,24 @@ listeners:
         path_regex: "(?s).*/old"
         respond: {status: 301, headers: {Location: "http://${header.Host}${path}/"}}
         variables: true
-      # Not possible: http-request replace-path /streaming/(.*) /\1: a route can rewrite the path only once, and an earlier rule rewrites some of the same paths: begin both regexes with ^ and a literal prefix
-      - {name: video, path_regex: "(?s)/api/streaming/(.*)", pool: video, rewrite: {path: "/$1"}}
-      - {name: video-2, path_regex: "(?s)/streaming(?:/.*?)??/api/streaming/(.*)", pool: video, rewrite: {path: "/$1"}}
-      - {name: video-3, path_regex: "(?s)/live.*?/api/streaming/(.*)", pool: video, rewrite: {path: "/$1"}}
-      - {name: video-4, path_regex: "(?s)/streaming/(.*)", pool: video, rewrite: {path: "/$1"}}
-      - {name: video-5, path_regex: "(?s)/live.*?/streaming/(.*)", pool: video, rewrite: {path: "/$1"}}
-      - {name: video-6, path_regex: "(?s)(/api/streaming/|/streaming/|/live).*", pool: video}
+      - name: video
+        path_regex: "(?s)(/api/streaming/.*)"
+        pool: video
+        variables: true
+        rewrite:
+          path: "${path.normalized | replace '^.*?(?:/api/streaming/(.*)).*' '/$1' | default '/' | replace '^.*?(?:/streaming/(.*)).*' '/$1'}"
+      - name: video-2
+        path_regex: "(?s)(/streaming/.*)"
+        pool: video
+        variables: true
+        rewrite:
+          path: "${path.normalized | replace '^.*?(?:/api/streaming/(.*)).*' '/$1' | default '/' | replace '^.*?(?:/streaming/(.*)).*' '/$1'}"
+      - name: video-3
+        path_regex: "(?s)(/live.*)"
+        pool: video
+        variables: true
+        rewrite:
+          path: "${path.normalized | replace '^.*?(?:/api/streaming/(.*)).*' '/$1' | default '/' | replace '^.*?(?:/streaming/(.*)).*' '/$1'}"
       - name: stable
         path_regex: "(?s)/v1/.*"
         pool: stable
