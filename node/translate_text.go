@@ -23,6 +23,7 @@ var variables = map[registry.Variable]step.Variable{
 	registry.VariableHost:           step.Host,
 	registry.VariablePort:           step.Port,
 	registry.VariableNormalizedPath: step.NormalizedPath,
+	registry.VariableDecodedPath:    step.DecodedPath,
 	registry.VariablePath:           step.Path,
 	registry.VariableQuery:          step.Query,
 	registry.VariableParameter:      step.Parameter,

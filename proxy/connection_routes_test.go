@@ -12,7 +12,7 @@ func TestTheChoiceByConnectionRoutesIsExplained(t *testing.T) {
 	pool, office := l.Pool, []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
 	l.Pool, l.ServerNames = "", []ServerName{{Names: []string{"admin.example"}, Pool: pool}}
 	l.ConnectionRoutes = []ConnectionRoute{
-		{NameRegex: `admin\.example`, NotSources: office, Close: true}, {Sources: office, NotNameRegex: ".*", Pool: pool}, {NameRegex: ".*example.?", Pool: pool},
+		{NameRegex: `ADMIN\.example`, NotSources: office, Close: true}, {Sources: office, NotNameRegex: ".*", Pool: pool}, {NameRegex: ".*example.?", Pool: pool},
 	}
 	p := start(t, config)
 	for _, tt := range []struct{ from, name, want string }{

@@ -40,7 +40,7 @@ func (r ConnectionRoute) compile(pools map[string]*servedPool) site.ConnectionRo
 		if regex == "" {
 			return nil
 		}
-		return dfa.MustCompile(route.Whole(regex))
+		return dfa.MustCompile(route.Whole("(?i)" + regex))
 	}
 	out := site.ConnectionRoute{
 		Sources: sources.NewSet(r.Sources), NotSources: sources.NewSet(r.NotSources), Name: whole(r.NameRegex), NotName: whole(r.NotNameRegex),

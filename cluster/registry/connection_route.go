@@ -7,12 +7,12 @@ import "net/netip"
 type ConnectionRoute struct {
 	Sources    []netip.Prefix `json:"sources" max:"1000"`     // the client must be in one of these networks; behind accept_proxy, the PROXY header names it
 	NotSources []netip.Prefix `json:"not_sources" max:"1000"` // the client must be in none of these networks
-	// NameRegex is RE2, matched against the whole server name in lower case and without a final dot. It never matches a
+	// NameRegex is RE2, matched against the whole server name without a final dot, in any letter case. It never matches a
 	// client that sends no name. It needs the protocol tls, or tcp with tls.
 	NameRegex    string `json:"name_regex" format:"regexp"`
-	NotNameRegex string `json:"not_name_regex" format:"regexp"` // like name_regex, but it must not match
-	Pool         string `json:"pool" ref:"pools"`
-	Close        bool   `json:"close"` // resets the connection, which counts as refused
+	NotNameRegex string `json:"not_name_regex" format:"regexp"` // like name_regex, but it must not match; so it holds for clients without a name
+	Pool         string `json:"pool" ref:"pools"`               // gets the connection
+	Close        bool   `json:"close"`                          // resets the connection, which counts as refused
 }
 
 // connectionRoutes refuses routes without a condition or a target, and names that the listener cannot read.

@@ -23,6 +23,7 @@ const (
 	VariablePort           Variable = "port"            // 443: the one in the request's Host, or that of the scheme
 	VariablePath           Variable = "path"            // /a%20b
 	VariableNormalizedPath Variable = "path.normalized" // /a/b for /a/./b, and with path_normalization: merge_slashes also for //a%2Fb
+	VariableDecodedPath    Variable = "path.decoded"    // /a/b for /%61/./b: the text that path_regex sees; use it in when, but not in a new path, where it loses its slashes
 	VariableQuery          Variable = "query"           // id=42&q=x, without the question mark
 	VariableParameter      Variable = "query.NAME"      // the first parameter of that name: with ${query.id}, 42
 	VariableHeader         Variable = "header.NAME"     // the first header field of that name in the request, as in ${header.User-Agent}
@@ -84,7 +85,7 @@ const (
 // variables lists all of them, in the order above.
 func variables() []Variable {
 	return []Variable{
-		VariableClientAddress, VariableClientPort, VariableVIPAddress, VariableVIPPort, VariableMethod, VariableScheme, VariableHost, VariablePort, VariablePath, VariableNormalizedPath, VariableQuery,
+		VariableClientAddress, VariableClientPort, VariableVIPAddress, VariableVIPPort, VariableMethod, VariableScheme, VariableHost, VariablePort, VariablePath, VariableNormalizedPath, VariableDecodedPath, VariableQuery,
 		VariableParameter, VariableHeader, VariableCookie, VariableRequestID, VariableTraceID, VariableListener, VariableRoute, VariablePool, VariableServer, VariableServerName, VariableServerAddress, VariableServerPort,
 		VariableNode, VariableHTTPVersion, VariableTLSVersion, VariableTLSCipher, VariableSubject, VariableCommonName, VariableFirstCommonName, VariableFingerprint, VariablePEM, VariableDER,
 		VariableCertificateStatus, VariableCertificateUsed, VariableIssuer, VariableSlashedSubject, VariableSlashedIssuer, VariableSerial,

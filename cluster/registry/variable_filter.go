@@ -18,7 +18,7 @@ const (
 	FilterField      FilterName = "field"       // field 2 '/' splits the value at each of the quoted characters, and takes the second part; -1 is the last one
 	FilterWord       FilterName = "word"        // is like field, but empty parts do not count
 	FilterItem       FilterName = "item"        // item -1 takes the last comma-separated value among all header fields of the name; it must follow header.NAME directly
-	FilterCount      FilterName = "count"       // gives the number of these values; it must follow header.NAME directly
+	FilterCount      FilterName = "count"       // gives the number of comma-separated values in all header fields of the name; it must follow header.NAME directly
 	FilterAddress    FilterName = "address"     // keeps an IP address without its port, and makes other values empty
 	FilterReplace    FilterName = "replace"     // replace '^Bearer (.*)' '$1' replaces the first match of an RE2 regex; $1 to $9 are its groups, and $$ is the character $; a value that would grow by more than 64 KiB becomes empty
 	FilterReplaceAll FilterName = "replace_all" // is like replace, for each match; a value with more than 256 matches becomes empty

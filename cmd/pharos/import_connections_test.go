@@ -64,7 +64,7 @@ func TestConnectionRoutesDoTheSame(t *testing.T) {
 
 	const stream = `load_module /usr/lib/nginx/modules/ngx_stream_module.so;
 		events {} stream { upstream a { server 192.0.2.21:443; } upstream b { server 192.0.2.22:443; }
-		map $ssl_preread_server_name $to { hostnames; ~^api a; ~api b; api2.example b; *.shop.example b; www.* a; }
+		map $ssl_preread_server_name $to { hostnames; ~^my ""; ~^api a; ~api b; api2.example b; *.shop.example b; www.* a; }
 		server { listen 2000 proxy_protocol; ssl_preread on; proxy_pass $to; } }`
 	file := t.TempDir() + "/nginx.conf"
 	write(t, file, stream)

@@ -103,7 +103,8 @@ func (r *relay) accepted() {
 		r.shake()
 		return
 	}
-	if r.site.Stream.Names == nil {
+	// A client that needs neither TLS nor a name may be waiting for its server to speak.
+	if s := &r.site.Stream; s.Names == nil || s.WithoutTLS && s.RoutesByAddress(r.source.Addr()) {
 		r.begun()
 		return
 	}

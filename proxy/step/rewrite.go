@@ -51,8 +51,13 @@ func (w *Rewrite) fillIn(r Request) Result {
 	case w.Path != "":
 		result.Target = w.appendTarget(r.Scratch(), r)
 	}
+	if f.dotted { // Each repair would give a path that no route has seen.
+		return Result{Refusal: Refusal{Status: 400, Reason: dottedPath}}
+	}
 	return result
 }
+
+var dottedPath = &Reason{Word: "unsafe-path", Kind: "http_request_error"}
 
 // appendRewritten appends the request's target with the text in place of its path, or of prefix,
 // if that is not empty. If the text has a query, it replaces the whole target.

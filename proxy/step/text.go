@@ -42,6 +42,7 @@ type filling struct {
 	value []byte        // a reused buffer for the value of one variable
 
 	answer http.Header // It has the values of AuthHeader.
+	dotted bool        // After its filters, a part of a path has had a segment of dots.
 }
 
 // Field returns a text without groups as the value of a header field. It leaves out the question mark before an empty
@@ -111,7 +112,7 @@ func (f *filling) appendHost(dst []byte, t Text) []byte {
 
 // appendTarget appends the text as a path, or with a question mark in it as a path and a query, and reports
 // which of the two. Client data from outside the path cannot lead to another folder, and no variable but Query
-// can add a parameter.
+// can add a parameter. A server must not get the result if it sets f.dotted.
 func (f *filling) appendTarget(dst []byte, t Text) (out []byte, query bool) {
 	at := len(dst)
 	for i := range t {
@@ -125,7 +126,7 @@ func (f *filling) appendTarget(dst []byte, t Text) (out []byte, query bool) {
 		fromPath := p.Variable.isOfPath()
 		switch {
 		case len(p.Filters) > 0:
-			dst = appendFiltered(dst, f.value, p, query)
+			dst = f.appendFiltered(dst, f.value, p, query)
 		case query && p.Variable == Query:
 			dst = append(dst, f.value...)
 		case query && p.Variable == Parameter:
@@ -161,7 +162,7 @@ func (v Variable) isOfPath() bool { return v == Path || v == NormalizedPath || v
 
 // appendFiltered appends a value to a path or a query after filters, which can have put any byte into it. It may
 // overwrite the value.
-func appendFiltered(dst, value []byte, p *Piece, query bool) []byte {
+func (f *filling) appendFiltered(dst, value []byte, p *Piece, query bool) []byte {
 	encoded := p.Variable.isOfPath() || p.Variable == Query || p.Variable == Parameter
 	structured := encoded // The client's own slashes and ampersands still mean what they did.
 	for i := range p.Filters {
@@ -179,7 +180,8 @@ func appendFiltered(dst, value []byte, p *Piece, query bool) []byte {
 		return appendEscaped(dst, value, inQuery)
 	case query:
 		return appendEscaped(dst, value, "")
-	case structured && p.Variable.isOfPath() && !leadsUp(value):
+	case structured && p.Variable.isOfPath():
+		f.dotted = f.dotted || hasDotSegment(value)
 		return appendEscaped(dst, value, inQuery+"+&=;[]")
 	case encoded:
 		value = route.AppendDecoded(value[:0], value)
@@ -187,9 +189,9 @@ func appendFiltered(dst, value []byte, p *Piece, query bool) []byte {
 	return appendEscaped(dst, withoutFolders(value), "")
 }
 
-// leadsUp reports whether a server could find a segment of dots in a part of a path. One dot counts too, since the
+// hasDotSegment reports whether a server could find a segment of dots in a part of a path. One dot counts too, since the
 // neighboring text could have the second one.
-func leadsUp(path []byte) bool {
+func hasDotSegment(path []byte) bool {
 	var buffer [256]byte
 	for rest, more := route.AppendDecoded(buffer[:0], path), true; more; {
 		var segment []byte

@@ -41,7 +41,7 @@ func TestVariables(t *testing.T) {
 	}
 	for v, want := range map[Variable]string{
 		ClientAddress: "192.0.2.1", ClientPort: "50312", VIPAddress: "198.51.100.1", VIPPort: "8443", Method: "GET", Scheme: "https", Host: "www.example", Port: "443",
-		Path: "/u/a%20b", Query: "id=4%2B2&q", RequestID: "5f1d", ListenerName: "https", RouteName: "shop", NodeName: "n1",
+		Path: "/u/a%20b", DecodedPath: "/u/a b", Query: "id=4%2B2&q", RequestID: "5f1d", ListenerName: "https", RouteName: "shop", NodeName: "n1",
 		TLSVersion: "TLSv1.3", TLSCipher: "TLS_AES_128_GCM_SHA256", Subject: `CN=al\0D\0Aice,O=Example`, SlashedSubject: "/O=Example/CN=al  ice", CommonName: "al  ice", Group: "a%20b", HostGroup: "example",
 		Fingerprint: "", PEM: "", // below
 	} {

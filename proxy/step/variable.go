@@ -28,6 +28,7 @@ const (
 	Port
 	Path
 	NormalizedPath
+	DecodedPath
 	Query
 	Parameter
 	Header
@@ -117,6 +118,8 @@ func (f *filling) appendUnfiltered(dst []byte, p *Piece) []byte {
 		return append(dst, r.Path()...)
 	case NormalizedPath:
 		return append(dst, f.reading().Sent(0)...)
+	case DecodedPath:
+		return append(dst, f.reading().Text...)
 	case Query:
 		return append(dst, r.Query()...)
 	case Parameter:

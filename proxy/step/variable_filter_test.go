@@ -101,10 +101,24 @@ func TestFiltersLetNoClientBreakOut(t *testing.T) {
 			Variable: rapid.SampledFrom([]Variable{Path, Parameter, Header}).Draw(t, "variable"), Text: "h",
 			Filters: rapid.SliceOfN(rapid.SampledFrom(filters), 1, 3).Draw(t, "filters"),
 		}
-		target := string((&Rewrite{Texts: &Texts{Path: Text{literal("/files/"), piece, literal("/end?one="), piece}}}).Request(r).Target)
+		result := (&Rewrite{Texts: &Texts{Path: Text{literal("/files/"), piece, literal("/end?one="), piece}}}).Request(r)
+		if result.Refusal.Status == 400 && piece.Variable == Path {
+			return
+		}
+		target := string(result.Target)
 		u, err := url.ParseRequestURI(target)
 		if err != nil || strings.ContainsAny(target, " #&") || !strings.HasPrefix(path.Clean(u.Path), "/files/") || path.Base(u.Path) != "end" {
 			t.Fatalf("the target is %q (error: %v)", target, err)
 		}
 	})
+}
+
+// Without its dot and its slashes, /./ad/min would become /admin, which another route may refuse.
+func TestAFilteredPathWithDotSegmentsIsRefused(t *testing.T) {
+	w := &Rewrite{Texts: &Texts{Path: Text{{Variable: Path, Filters: []Filter{{Kind: FilterLower}}}}}}
+	for target, want := range map[string]string{"/./ad/min": "", "/ad/min;.": "", "/a/%2E%2E%2Fb": "", "/A/.b/c..": "/a/.b/c.."} {
+		if got := w.Request(&asked{target: target}); string(got.Target) != want || (got.Refusal.Status == 400) != (want == "") {
+			t.Errorf("%s: got %q and the status %d, want %q", target, got.Target, got.Refusal.Status, want)
+		}
+	}
 }

@@ -19,7 +19,7 @@
               X-Request: ${request.id} ${method} ${scheme} ${path} ${path.normalized}
               X-Tenant: ${query.tenant}
               X-Session: ${cookie.session}
-              X-Shop: ${host | field 1 '.' | upper} ${path | word 2 '/' | lower | default 'home'}
+              X-Shop: ${host | field 1 '.' | upper} ${path.decoded | word 2 '/' | lower | default 'home'}
               X-Hops: ${header.X-Forwarded-For | count} ${header.X-Forwarded-For | item -1 | address}
               X-Token: ${header.Authorization | replace '^Bearer ' '' | base64}
               X-Search: ${query.q | url_decode | replace_all ' +' ' ' | url_encode}

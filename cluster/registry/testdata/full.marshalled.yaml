@@ -460,7 +460,7 @@ listeners:
               X-Request-Start: "t=${date.unix_ms}"
               X-Search: "${query.q | url_decode | replace_all ' +' ' ' | url_encode}"
               X-Session: "${cookie.session}"
-              X-Shop: "${host | field 1 '.' | upper} ${path | word 2 '/' | lower | default 'home'}"
+              X-Shop: "${host | field 1 '.' | upper} ${path.decoded | word 2 '/' | lower | default 'home'}"
               X-TLS: "${tls.version} ${tls.cipher}"
               X-Tenant: "${query.tenant}"
               X-Token: "${header.Authorization | replace '^Bearer ' '' | base64}"

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
@@ -198,6 +199,18 @@ func (c *converter) edit(s *section, how string, words []string, response bool) 
 		value = strings.NewReplacer("$$", "$$", "${pool}", escape(s.name)).Replace(value)
 	}
 	return c.editSeen(how, name, value, response)
+}
+
+// removeInstead reports a set-header as lost, and returns an action that keeps the client's own value from the servers.
+// ok is false if the field does not need that, or cannot be removed.
+func (c *converter) removeInstead(line *directive.Directive, name, reason string) (removes action, ok bool) {
+	removes, _, err := c.editSeen("del", strings.TrimSuffix(name, ":"), "", false)
+	if err != nil || !convert.Forgeable(name) {
+		return action{}, false
+	}
+	c.account.Say(line, convert.Lost, reason+convert.RemovedInstead)
+	removes.edits = nil // Later rules must not take the field for absent, since that would drop a deny.
+	return removes, true
 }
 
 // passesOn reports whether servers can get a client's value of a field that Pharos otherwise writes itself.

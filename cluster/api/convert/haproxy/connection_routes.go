@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
@@ -45,12 +46,7 @@ func (c *converter) routeConnections(s *section, l *convert.Listener, b bind) bo
 	}
 	c.onlyProxies(l, b, c.sources(s, l, b, all.guards...).byNetwork())
 	c.checkChosen(s, all.rules)
-	for _, r := range all.rules {
-		c.account.Say(r.line, convert.Converted, "")
-	}
-	for _, line := range all.guards {
-		c.account.Say(line, convert.Converted, "")
-	}
+	all.report(c, s)
 	if byName := slices.ContainsFunc(rules, func(r dividing) bool { return mentions(r.when, sni) }); !b.tls && (byName || !servesPlain) {
 		if l.Protocol = registry.ProtocolTLS; servesPlain {
 			l.WithoutTLS = registry.WithoutTLSServe
@@ -59,6 +55,20 @@ func (c *converter) routeConnections(s *section, l *convert.Listener, b bind) bo
 	l.ConnectionRoutes = routes
 	c.addPools(s, l, b, origins, rules[len(rules)-1].to)
 	return true
+}
+
+// report says that the lines are converted.
+func (o *connectionRules) report(c *converter, s *section) {
+	for _, r := range o.rules {
+		note := ""
+		if mentions(r.when, sni) && s.last("tcp-request", "inspect-delay") == nil {
+			note = "without inspect-delay, HAProxy sees the server name only if it happens to have arrived, but the listener waits up to 10s for it"
+		}
+		c.account.Say(r.line, convert.Converted, note)
+	}
+	for _, line := range o.guards {
+		c.account.Say(line, convert.Converted, "")
+	}
 }
 
 // addPools gives each connection route the pool of its rule, and the listener that of the backend rest, which may be nil.
@@ -89,12 +99,15 @@ func (o *connectionRules) condition(c *converter, s *section, b bind, line *dire
 	if !when.onlyAbout(client, hello, o.name) || b.tls && mentions(when, hello) {
 		return nil
 	}
+	if b.handed && mentions(when, client) { // HAProxy may have seen the first frontend's address here, and not the client's.
+		return nil
+	}
 	return when
 }
 
 // readGuards reads the rules of tcp-request content, if one of them refuses clients. It reports whether they fit.
 func (o *connectionRules) readGuards(c *converter, s *section, b bind) bool {
-	if s.last("tcp-request", "content", "reject") == nil && s.last("tcp-request", "content", "silent-drop") == nil {
+	if !refusesContent(s) {
 		return true
 	}
 	left := &formula{op: always} // No rule has accepted these clients.
@@ -124,7 +137,7 @@ func (o *connectionRules) readChoices(c *converter, s *section, b bind) bool {
 	}
 	for _, line := range lines {
 		when, to := o.condition(c, s, b, line), c.backend(line.Arg(1))
-		if when == nil || to == nil || to.http() || c.spares[to] != nil {
+		if when == nil || to == nil || !c.isPlainTarget(to, b) {
 			return false
 		}
 		if ofTLS := speaks(when, hello); mentions(ofTLS, client, o.name) {
@@ -139,6 +152,20 @@ func (o *connectionRules) readChoices(c *converter, s *section, b bind) bool {
 	}
 	o.rules = append(o.rules, rest)
 	return true
+}
+
+// isPlainTarget reports whether a pool does all that a backend does with connections.
+func (c *converter) isPlainTarget(to *section, b bind) bool {
+	_, linked := c.linkOf(to, b)
+	// Without a PROXY header, a hop may be impossible where the key others would work.
+	if linked && !slices.ContainsFunc(to.own, func(d *directive.Directive) bool { return strings.Contains(textOf(d), " send-proxy") }) {
+		return false
+	}
+	return !to.http() && c.spares[to] == nil && !refusesContent(to)
+}
+
+func refusesContent(s *section) bool {
+	return s.last("tcp-request", "content", "reject") != nil || s.last("tcp-request", "content", "silent-drop") != nil
 }
 
 // reachable returns the rules that can decide if all atoms of a subject have one value.

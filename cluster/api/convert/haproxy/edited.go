@@ -172,8 +172,15 @@ func (c *converter) noteParts(line *directive.Directive) {
 		c.shared[part] = c.shared[part] || c.changed[part] != "" && c.changed[part] != how
 		c.changed[part] = how
 	}
-	for _, m := range fieldsIn().FindAllStringSubmatch(textOf(line), -1) {
-		c.shared[strings.ToLower(m[1])] = true
+	text := textOf(line)
+	stores := slices.ContainsFunc([]string{"set-var", "capture ", ",map"}, func(s string) bool { return strings.Contains(text, s) }) ||
+		line.Words[0] == "use_backend" && strings.Contains(line.Arg(1), "%[")
+	if begins(line, "capture", "request", "header") {
+		c.takenOnce[strings.ToLower(line.Arg(3))] = true
+	}
+	for _, m := range fieldsIn().FindAllStringSubmatch(text, -1) {
+		name := strings.ToLower(m[1])
+		c.shared[name], c.takenOnce[name] = true, c.takenOnce[name] || stores
 	}
 }
 

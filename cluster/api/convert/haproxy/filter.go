@@ -17,12 +17,25 @@ import (
 // filtered returns the variable with filters that stands for an expression such as hdr(host),field(1,.).
 func (c *converter) filtered(s *section, all []call) (string, error) {
 	variable, filters, err := c.unfiltered(s, all[0])
-	for _, one := range all[1:] {
-		more, failure := filtersFor(one)
-		filters, err = append(filters, more...), cmp.Or(err, failure)
-	}
-	if err != nil {
+	switch {
+	case err != nil:
 		return "", err
+	case strings.HasSuffix(variable, ".address}") && len(all) > 1 && all[1].name == "base64":
+		return "", unable("HAProxy encodes the bytes of an address, but route variables have its text")
+	case variable == "${path}": // A route for /a also takes /b/../a, whose first segment must not be b.
+		variable = "${path.normalized}"
+	}
+	return withConverters(variable, all[1:], filters...)
+}
+
+// withConverters adds some filters to a variable, and then those for converters.
+func withConverters(variable string, converters []call, filters ...registry.Filter) (string, error) {
+	for _, one := range converters {
+		more, err := filtersFor(one)
+		if err != nil {
+			return "", err
+		}
+		filters = append(filters, more...)
 	}
 	return withFilters(variable, filters...)
 }
@@ -45,7 +58,8 @@ func (c *converter) unfiltered(s *section, sample call) (variable string, filter
 		return "", nil, unable(sample.name + " has no equivalent route variable in this form or place")
 	case kind == "hdr_cnt":
 		filters = []registry.Filter{{Name: registry.FilterCount}}
-	case position != 0 || isList(name): // For other fields, see oneValue.
+	case position == 0 && strings.EqualFold(name, "host"):
+	case position != 0 || isList(name) || !c.takenOnce[strings.ToLower(name)]: // For the other fields, see oneValue.
 		filters = []registry.Filter{{Name: registry.FilterItem, Position: cmp.Or(position, -1)}}
 	}
 	if kind == "hdr_ip" {
@@ -137,26 +151,41 @@ func hasFilters(text string) bool {
 }
 
 // oneValued finds the samples that have one value. For the others, an ACL tries each value, which a variable cannot do. The
-// groups are the path, the query, the host, and the name of another header field.
-var oneValued = convert.Pattern(`^(?:(path)|(query)|(?:req\.)?f?hdr\(((?i:host))\)|(?:req\.)?hdr\(([^,()]+),-?[1-9]\d*\)|method|src)(?:,|$)`)
+// groups are the path, the host, and the name of another header field.
+var oneValued = convert.Pattern(`^(?:(path)|(?:req\.)?f?hdr\(((?i:host))\)|(?:req\.)?hdr\(([^,()]+),-?[1-9]\d*\)|method|src)(?:,|$)`)
 
 // testFiltered reads a condition on the result of converters. It returns the error otherwise if filters cannot express it.
+// Like other conditions, it tests the decoded path and the host without its port, so another spelling cannot avoid it.
 func (c *converter) testFiltered(s *section, expression string, with comparison, otherwise error) (*formula, error) {
 	m := oneValued().FindStringSubmatch(expression)
 	if m == nil || c.responds() || with.way == "found" || len(with.values) == 0 {
 		return nil, otherwise
 	}
-	part := cmp.Or(map[string]string{"path": "/", "query": "?"}[m[1]+m[2]], strings.ToLower(m[3]+m[4]))
-	if c.changedWithin(s, s.lines(), part) || c.normalizes && m[1]+m[2] != "" {
+	all, part := calls(expression), strings.ToLower(m[2]+m[3])
+	written := strings.ReplaceAll(expression, "(1,:)", "") + " " + strings.Join(with.values, " ")
+	variable, err := c.filtered(s, all)
+	switch {
+	case m[1] != "" && needsSpelling().MatchString(written), m[2] != "" && strings.Contains(written, ":"):
+		return nil, otherwise
+	case m[1] != "":
+		variable, err = withConverters("${path.decoded}", all[1:])
+		part = "/"
+	case m[2] != "":
+		variable, err = withConverters("${host}", all[1:])
+		with.fold = true
+	}
+	if c.changedWithin(s, s.lines(), part) {
 		return nil, unable("a rule changes this part of the request, but the filters of routes see the value that the client sent")
 	}
-	variable, err := c.filtered(s, calls(expression))
 	// A client could make the result of replace_all empty, or hide a control character from the condition by url_decode.
 	if err != nil || len(variable) > maxTaken || strings.Contains(variable, "| replace_all") || strings.Contains(variable, "| url_decode") {
 		return nil, otherwise
 	}
 	return testText(variable, with)
 }
+
+// needsSpelling finds escapes and dot segments in a condition, which the decoded path does not have.
+var needsSpelling = convert.Pattern(`%|\.\\?\.|[ /]\\?\.(?:[ /]|$)`)
 
 // ofCount reads a condition such as hdr_cnt(range) gt 10.
 func (c *converter) ofCount(s *section, e sample, values []string) (*formula, error) {

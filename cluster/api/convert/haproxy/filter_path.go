@@ -29,7 +29,8 @@ func pathFilters(action string, args []string) []registry.Filter {
 	return nil
 }
 
-// filtersAround returns the filters for some converters, whose result stands between two texts. It returns nil if there are none such.
+// filtersAround returns the filters for some converters, whose result stands between two texts. It returns nil if a
+// converter has no usable filter.
 func filtersAround(before string, converters []call, after string) (all []registry.Filter) {
 	for _, one := range converters {
 		more, err := filtersFor(one)
@@ -46,7 +47,7 @@ func filtersAround(before string, converters []call, after string) (all []regist
 		registry.Filter{Name: registry.FilterDefault, Texts: []string{before + after}})
 }
 
-// keepsPath reports whether a route sends the result of a converter in a path as HAProxy does. It removes the slashes
+// keepsPath reports whether a route sends the result of a converter in a path as HAProxy does. A route removes the slashes
 // of a decoded value, and encodes a question mark.
 func keepsPath(one call) bool {
 	if one.name == "regsub" {

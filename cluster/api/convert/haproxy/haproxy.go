@@ -86,6 +86,7 @@ type converter struct {
 	elsewhere map[string]bool                        // Something other than a rule changes these variables.
 	assigned  map[[2]*directive.Directive]assignment // The key is the head of the section and the line.
 	changed   map[string]string                      // It maps a request part (see partOf) to the first words of a rule that changes it.
+	takenOnce map[string]bool                        // A variable, a capture, a map or the name of a backend takes these header fields.
 	shared    map[string]bool                        // A line reads these header fields, or lines change them in different ways.
 	raised    map[string]bool                        // It says for the counter kinds gpc and gpt whether anything changes them.
 
@@ -121,7 +122,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 		rules: map[*section][]*rule{}, pools: map[poolKey]*convert.Pool{}, encrypts: map[string]*directive.Directive{}, spares: map[*section]*section{}, used: map[*section]bool{}, taken: map[string]*section{}, userlists: map[string][]string{},
 		certificates: map[string]string{}, incomplete: map[string]string{}, links: map[registry.Endpoint]link{}, unbound: map[*section]*section{},
 		forced: map[*directive.Directive]*section{}, writers: map[string][]*directive.Directive{}, elsewhere: map[string]bool{},
-		assigned: map[[2]*directive.Directive]assignment{}, changed: map[string]string{}, shared: map[string]bool{}, raised: map[string]bool{},
+		assigned: map[[2]*directive.Directive]assignment{}, changed: map[string]string{}, shared: map[string]bool{}, takenOnce: map[string]bool{}, raised: map[string]bool{},
 		written: map[*directive.Directive][]string{}, sendHost: map[*convert.Pool]bool{}, hosted: map[*section]map[string]*section{}, tokenKeys: map[*directive.Directive]string{},
 		raisers: map[*directive.Directive]*banRule{}, allows: map[*directive.Directive]*formula{}, untracked: map[*directive.Directive][]netip.Prefix{},
 	}

@@ -303,7 +303,7 @@ func (c *converter) serverPage(s *section, line *directive.Directive, words []st
 // redirectOnError makes an error page of a redirect that replaces a server's response.
 func (c *converter) redirectOnError(s *section, line *directive.Directive, words []string, when *formula) ([]*rule, error) {
 	args := places(words, "location", "code")
-	if args["location"] == "" || len(words) != 2*len(args) {
+	if args["location"] == "" || strings.ContainsAny(args["location"], "%$") || len(words) != 2*len(args) {
 		return nil, unable("an error page can redirect only to a fixed location: use error_pages")
 	}
 	return c.serverPage(s, line, []string{"return", "status", cmp.Or(args["code"], "302"), "hdr", "Location", args["location"]}, when)

@@ -270,10 +270,8 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 	switch {
 	case edit != "":
 		does, unneeded, err := c.edit(s, edit, args, false)
-		if err != nil && edit == "set" && len(args) > 1 && convert.Forgeable(args[0]) {
-			if removes, _, cannot := c.edit(s, "del", args[:1], false); cannot == nil {
-				c.account.Say(line, convert.Lost, err.Error()+convert.RemovedInstead)
-				removes.edits = nil // Later rules must not take the field for absent, since that would drop a deny.
+		if err != nil && edit == "set" && len(args) > 1 {
+			if removes, ok := c.removeInstead(line, args[0], err.Error()); ok {
 				return one(removes), nil
 			}
 		}

@@ -21,7 +21,7 @@ func TestLessUsualSpellings(t *testing.T) {
 		{name: "the one value of Location", rules: `http-response replace-value Location ^http://(.*)$ https://\1`, has: "field: Location"},
 		{name: "two lengths of a response", rules: "http-response deny if { res.hdr_cnt(content-length) gt 1 }"},
 		{name: "the condition leaves the case open", rules: "http-request set-path %[path,regsub(^/old/,/new/,i)]", has: "| replace '(?i)^/old/' '/new/'}"},
-		{name: "each of several places is replaced", rules: "http-request set-path %[path,regsub(old,new,g)]", has: "${path | replace_all 'old' 'new'}"},
+		{name: "each of several places is replaced", rules: "http-request set-path %[path,regsub(old,new,g)]", has: "${path.normalized | replace_all 'old' 'new'}"},
 		{name: "settings of sockets and of the process", rules: "backlog 4096\nglobal\nstrict-limits\nfd-hard-limit 5000"},
 		{
 			name: "a limit that answers by return", has: "burst: 30",

@@ -154,6 +154,9 @@ func (c *converter) sample(s *section, expression string) (sample, error) {
 	e.early = e.ofTLS || name == "capture.req.uri"
 	e.number = strings.HasSuffix(name, "_val")
 	e.behind = plain[name] == payload && len(first.args) > 0 && first.args[0] != "0"
+	if name == "cookie" && c.responds() {
+		return e, unable("in a response rule, cookie reads Set-Cookie, which routes cannot do")
+	}
 	if name == "query" && len(first.args) > 0 {
 		return e, unable("query with an argument is not supported")
 	}

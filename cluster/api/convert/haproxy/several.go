@@ -60,7 +60,8 @@ func triesEach(c registry.Compare) bool {
 }
 
 // oneValue returns the value that stands for a sample outside an ACL. HAProxy takes the last one. But a route must test the
-// value that its variables pass on, which is the first one. Lists are the exception, since the import passes on their last item.
+// value that its variables pass on, which is the first one unless the sample has a position.
+// Lists are the exception, since the import passes on their last item.
 func oneValue(name string, c registry.Compare) registry.Compare {
 	switch {
 	case !triesEach(c):

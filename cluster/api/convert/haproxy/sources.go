@@ -164,7 +164,7 @@ func (c *converter) admissions(s *section, l *convert.Listener, b bind, e *entra
 			switch before := e.rules[o][kind]; {
 			case len(before) > 0 && before[len(before)-1].when.op == always: // No client gets to this rule.
 			case !onlyNetworks(when):
-				c.account.Say(line, convert.Lost, "a listener can accept or refuse clients only by network: use allow and deny")
+				c.account.Say(line, convert.Lost, "a listener can accept or refuse clients only by network, with allow and deny, or by server name, with connection_routes")
 			default:
 				e.rules[o][kind] = append(before, admission{when: when, accepts: accepts, line: line, onProxy: onProxy})
 			}

@@ -28,6 +28,9 @@ func partsIn(line *directive.Directive) (parts []string) {
 			parts = append(parts, "host")
 		}
 	}
+	if text := textOf(line); strings.Contains(text, "%HQ") || strings.Contains(text, "%[baseq") {
+		parts = append(parts, "?")
+	}
 	if words := line.Words[:min(len(line.Words), 3)]; slices.Contains(words, "redirect") {
 		switch {
 		case slices.Contains(words, "scheme"):
@@ -84,7 +87,13 @@ func (b *builder) withEarlierValues(r *rule) *rule {
 			values["${header."+part+"}"] = set.value
 			continue
 		}
-		b.c.account.Say(r.line, convert.Lost, fmt.Sprintf("this rule reads a value that line %d changes, but routes see the value that the client sent", before.line.At.Line))
+		reason := fmt.Sprintf("this rule reads a value that line %d changes, but routes see the value that the client sent", before.line.At.Line)
+		if e != nil && e.how == "set" && hasFilters(e.value) {
+			if removes, ok := b.c.removeInstead(r.line, e.name, reason); ok {
+				return &rule{line: r.line, when: r.when, does: removes}
+			}
+		}
+		b.c.account.Say(r.line, convert.Lost, reason)
 	}
 	if len(values) == 0 {
 		return r

@@ -4,7 +4,7 @@ import "testing"
 
 func TestConditionsMeanWhatTheyMeanToHAProxy(t *testing.T) {
 	checkWays(t, []way{
-		{name: "a converter is not passed over", rules: "use_backend a if { path,field(3,/) -m str api }", has: "${path | field 3 '/'}"},
+		{name: "a converter is not passed over", rules: "use_backend a if { path,field(3,/) -m str api }", has: "${path.decoded | field 3 '/'}"},
 		{name: "a map of clients is not passed over", rules: "http-request deny if { src,map_ip(lists/hosts.map) -m found }", lost: "is not a network"},
 		{
 			name: "a path in lower case", rules: "http-request deny if { path,lower -m beg /admin /Never }",

@@ -252,7 +252,7 @@ func (c *converter) serverNames(l *convert.Listener, v *server, pass *directive.
 func (c *converter) routeByName(l *convert.Listener, v *server, m, entry *directive.Directive) {
 	operator, text := comparison(m, entry)
 	e, err := newExpression(text, operator == "~*")
-	if operator == "=" || err != nil || entry.Arg(1) == "" || strings.Contains(entry.Arg(1), "$") {
+	if operator == "=" || err != nil || strings.Contains(entry.Arg(1), "$") {
 		c.Say(entry, convert.Lost, "a listener can match a host name, a wildcard or an RE2 regex, and needs a fixed pool for it")
 		return
 	}
@@ -272,7 +272,9 @@ func (c *converter) routeByName(l *convert.Listener, v *server, m, entry *direct
 	}
 	c.Say(entry, convert.Converted, "")
 	c.Keep(entry, &l.Comments, fmt.Sprintf("connection_routes[%d]", len(l.ConnectionRoutes)))
-	r.Pool = c.streamPool(v, l, entry, entry.Arg(1))
+	if r.Close = entry.Arg(1) == ""; !r.Close {
+		r.Pool = c.streamPool(v, l, entry, entry.Arg(1))
+	}
 	l.ConnectionRoutes = append(l.ConnectionRoutes, r)
 }
 
