@@ -28,7 +28,9 @@ func proxyRoute(r registry.Route) proxy.Route {
 		out.Match.Raw = append(out.Match.Raw, route.Raw(raw))
 	}
 	for _, w := range r.When {
-		out.Match.When = append(out.Match.When, route.When{Text: routeTemplate(w.Text), Equals: routeTemplate(w.Equals), Regex: w.Regex, Percent: w.Percent, Not: w.Not})
+		out.Match.When = append(out.Match.When, route.When{
+			Text: routeTemplate(w.Text), Equals: routeTemplate(w.Equals), Regex: w.Regex, Percent: w.Percent, Pool: w.Pool, Servers: max(w.Servers, 1), Not: w.Not,
+		})
 	}
 	for _, l := range r.Limits {
 		out.Limits = append(out.Limits, routeLimit(l))

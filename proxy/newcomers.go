@@ -155,11 +155,16 @@ func (p *Proxy) leastWorking(c Pool) int {
 	return 0
 }
 
-// neededServers returns the highest number of working servers that a route's [Need] names, by pool.
+// neededServers returns the highest number of working servers that a route's [Need] or condition names, by pool.
 func neededServers(listeners []Listener) map[string]int {
 	most := map[string]int{}
 	for _, l := range listeners {
 		for i := range l.Routes {
+			for _, w := range l.Routes[i].Match.When {
+				if w.Pool != "" {
+					most[w.Pool] = max(most[w.Pool], w.Servers)
+				}
+			}
 			for _, n := range l.Routes[i].Needs {
 				most[n.Pool] = max(most[n.Pool], n.Servers)
 			}

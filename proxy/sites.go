@@ -8,6 +8,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/meter"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
+	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/sources"
 	"github.com/pharos-lb/pharos/proxy/step"
@@ -124,6 +125,7 @@ func (d *draft) site(pools map[string]*servedPool, before *site.Site, seed *shed
 	if d.listener.Pool != "" {
 		s.Pool = pools[d.listener.Pool].pool
 	}
+	s.Watched = watchedPools(d.listener.Routes, pools)
 	previous := rulesByName(before)
 	s.Rules = slices.Grow(s.Rules, len(d.listener.Routes))
 	for i, r := range d.listener.Routes {
@@ -164,6 +166,19 @@ func (d *draft) site(pools map[string]*servedPool, before *site.Site, seed *shed
 		s.Rules = append(s.Rules, rule)
 	}
 	return s
+}
+
+// watchedPools returns the pools that the conditions of some routes test.
+func watchedPools(routes []Route, pools map[string]*servedPool) map[string]*pool.Pool {
+	all := map[string]*pool.Pool{}
+	for i := range routes {
+		for _, w := range routes[i].Match.When {
+			if w.Pool != "" {
+				all[w.Pool] = pools[w.Pool].pool
+			}
+		}
+	}
+	return all
 }
 
 // rulesByName returns the rules of a site by the names of their routes.

@@ -65,6 +65,11 @@ func (c Config) Validate() error {
 			for k, e := range r.ErrorPools {
 				sendsTo(e.Pool, "routes[%d].error_pools[%d].pool", j, k)
 			}
+			for k, w := range r.Match.When {
+				if w.Pool != "" {
+					sendsTo(w.Pool, "routes[%d].when[%d].pool", j, k)
+				}
+			}
 			for k, n := range r.Needs {
 				sendsTo(n.Pool, "routes[%d].needs[%d].pool", j, k)
 				if n.Spare != "" {

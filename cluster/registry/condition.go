@@ -38,24 +38,29 @@ type RawCondition struct {
 	TargetRegex string `json:"target_regex" format:"regexp"` // RE2, matched against the whole path with its query, such as /a?b=1
 }
 
-// When is a test of a text with variables. These work even without the route's key variables. It has at most one of Equals, Regex and
+// When is a test of a pool's health, or of a text with variables. These work even without the route's key variables. A text has at most one of Equals, Regex and
 // Percent. Without them, the text must not be empty. Variables keep the client's percent-encoding, and have only the first
 // field of a name. So use the route's other conditions to protect a path, or to refuse by a header.
 type When struct {
-	Text   string `json:"text" required:"true" max:"1024"` // such as ${certificate.common_name}; it cannot have groups of a regex, the route, the pool or the server
-	Equals string `json:"equals" max:"1024"`               // the text must be equal to this one, which may have variables too; two empty texts are equal
-	Regex  string `json:"regex" format:"regexp"`           // RE2, matched against the whole text
+	Text   string `json:"text" max:"1024"`       // such as ${certificate.common_name}; it cannot have groups of a regex, the route, the pool or the server
+	Equals string `json:"equals" max:"1024"`     // the text must be equal to this one, which may have variables too; two empty texts are equal
+	Regex  string `json:"regex" format:"regexp"` // RE2, matched against the whole text
 	// Percent chooses this share of all texts by their hash. With ${cookie.user}, the same users are chosen on each node,
 	// and they stay chosen when you raise the number. Add a word to the text to choose other users.
 	Percent float64 `json:"percent" range:"(0..100"`
-	Not     bool    `json:"not"` // inverts the condition
+	// Pool is tested instead of a text: enough of its servers must work, counted as in the route's needs. Otherwise, the
+	// request goes on to other routes, which can have their own rewrite, auth and limits.
+	Pool    string `json:"pool" ref:"pools"`
+	Servers int    `json:"servers" range:"1..1000"` // how many servers of the pool must work; default 1
+	Not     bool   `json:"not"`                     // inverts the condition
 }
 
-// when checks the conditions on texts.
+// when checks the conditions on texts and on pools.
 func (c *checker) when(p string, all []When) {
 	t, anything := texts{checker: c}, func(string) string { return "" }
 	for i, w := range all {
 		at := element(p, i)
+		c.whenSubject(at, w)
 		c.alone(at, &w, "equals", "regex", "percent")
 		c.anchored(at+".regex", w.Regex)
 		t.text(at+".text", w.Text, unrouted, anything)
@@ -71,6 +76,19 @@ func (c *checker) when(p string, all []When) {
 		if first := slices.Index(all, w); first < i {
 			c.add(at, "repeats [%d]: remove it", first)
 		}
+	}
+}
+
+// whenSubject checks that a condition has either a text or a pool, and only the keys for that.
+func (c *checker) whenSubject(p string, w When) {
+	if c.has(p, "pool", w) {
+		c.alone(p, &w, "pool", "text")
+		c.useless(p, w, "text only", "equals", "regex", "percent")
+		return
+	}
+	c.useless(p, w, "pool only", "servers")
+	if w.Text == "" && c.sure(p+".text") {
+		c.add(p+".text", "is required, unless the condition has a pool")
 	}
 }
 

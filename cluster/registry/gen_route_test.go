@@ -53,6 +53,10 @@ func (g *generator) mendRoute(r *Route, i int) {
 	}
 	for j := range r.When {
 		w := &r.When[j]
+		if w.Servers = 0; w.Pool != "" {
+			*w = When{Pool: w.Pool, Servers: j + 1, Not: w.Not}
+			continue
+		}
 		w.Text = fmt.Sprintf("${client.address} %d", j)
 		if w.Equals != "" {
 			w.Equals, w.Regex, w.Percent = "$$ ${host}", "", 0

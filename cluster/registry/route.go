@@ -29,7 +29,7 @@ type Route struct {
 	// QueryRegex is RE2, matched against the whole query as the client has sent it, without the question mark.
 	QueryRegex string         `json:"query_regex" format:"regexp"`
 	Raw        []RawCondition `json:"raw" max:"16"`  // conditions on the path and the query before they are decoded; all must hold
-	When       []When         `json:"when" max:"16"` // conditions on texts with variables, such as the client's certificate; all must hold
+	When       []When         `json:"when" max:"16"` // conditions on texts with variables, such as the client's certificate, or on the health of pools; all must hold
 	Sources    []netip.Prefix `json:"sources" max:"1000"`
 
 	Pool     string    `json:"pool" ref:"pools"`

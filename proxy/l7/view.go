@@ -30,11 +30,29 @@ type view struct {
 	scratch [8][512]byte
 	lent    int // This many buffers of scratch are in use.
 	tls     tls.ConnectionState
+	counted []poolCount // Conditions have asked for these pools.
+}
+
+type poolCount struct {
+	pool    string
+	working int
+}
+
+// Working implements [route.Pools].
+func (v *view) Working(pool string) int {
+	for _, c := range v.counted {
+		if c.pool == pool {
+			return c.working
+		}
+	}
+	working := v.x.site.Watched[pool].Working()
+	v.counted = append(v.counted, poolCount{pool, working})
+	return working
 }
 
 // set makes v the view of req, which is x's.
 func (v *view) set(req *http1.Request, x *exchange) {
-	v.req, v.x, v.lent = req, x, 0
+	v.req, v.x, v.lent, v.counted = req, x, 0, v.counted[:0]
 	v.path, v.query, _ = bytes.Cut(req.Target, question)
 	var host []byte
 	host, v.port = splitPort(req.Host)

@@ -26,10 +26,12 @@ import (
 type Site struct {
 	// Pool serves requests that match no route. If it is nil, they are answered with
 	// 404.
-	Pool  *pool.Pool
-	Table *route.Table // nil: no routes
-	Rules []Rule       // by the index that Table gives
-	Facts *route.Facts // the conditions of Rules on header fields and cookies; nil: there are none
+	Pool *pool.Pool
+	// Watched has the pools whose health the conditions of Rules test, by name.
+	Watched map[string]*pool.Pool
+	Table   *route.Table // nil: no routes
+	Rules   []Rule       // by the index that Table gives
+	Facts   *route.Facts // the conditions of Rules on header fields and cookies; nil: there are none
 
 	// Steps process each request before a route is selected, and Unrouted process the
 	// requests that match no route.

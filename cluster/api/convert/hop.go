@@ -114,6 +114,9 @@ func newHopper(d *Draft) *hopper {
 	for _, l := range d.Listeners {
 		h.listeners[l.Name] = l
 		for i := range l.Routes {
+			for _, when := range l.Routes[i].When {
+				h.needed[when.Pool] = true
+			}
 			for _, need := range l.Routes[i].Needs {
 				h.needed[need.Pool] = true
 			}

@@ -10,6 +10,7 @@
       - {name: ready, path: /ready, query_regex: "deep(&.*)?", respond: {status: 200}, needs: [{pool: app, servers: 2}]}
       - {name: videos, path: /videos, pool: app, bandwidth: {rate: 512000, after: 1048576}}
       - {name: beta, when: [{text: "${cookie.user}", percent: 5}, {text: "${http.version}", regex: "HTTP/2.*"}], pool: plain}
+      - {name: sorry, when: [{pool: app, servers: 2, not: true}], pool: plain, rewrite: {path: /sorry.html}}
       - {name: foreign, methods: [POST], when: [{text: "${header.Origin}", equals: "https://${host}", not: true}], respond: {status: 403}}
       - {name: escapes, raw: [{path_regex: '.*/\.\./.*'}, {target_regex: '.*%00.*'}], respond: {status: 403}}
       - {name: robots, headers: [{name: User-Agent, regex: '.*bot.*', compare: any}], respond: {status: 403}}

@@ -535,6 +535,7 @@ listeners:
           - {text: "${cookie.user}", percent: 5}
           - {text: "${http.version}", regex: "HTTP/2.*"}
         pool: plain
+      - {name: sorry, when: [{pool: app, servers: 2, not: true}], pool: plain, rewrite: {path: /sorry.html}}
       - name: foreign
         methods: [POST]
         when:

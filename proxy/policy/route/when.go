@@ -16,13 +16,22 @@ type Template interface {
 	String() string
 }
 
-// When is a condition on a text with variables. It has at most one of Equals, Regex and Percent. Without them, the text
+// Pools is what a Request must also be if a When has a Pool.
+type Pools interface {
+	// Working returns how many servers of a pool work. It must give one request the same number each time, or the
+	// request could miss a rule that protects it and still match a later one.
+	Working(pool string) int
+}
+
+// When is a condition on a pool, or on a text with variables. A text has at most one of Equals, Regex and Percent. Without them, the text
 // must not be empty.
 type When struct {
 	Text    Template
 	Equals  Template
 	Regex   string  // This RE2 must match the whole text.
 	Percent float64 // The text's hash must be among the lowest so many percent.
+	Pool    string  // If it is set, there is no Text.
+	Servers int     // At least so many servers of Pool must work.
 	Not     bool    // The condition holds for all other requests.
 }
 
@@ -33,6 +42,10 @@ func (w When) says() string {
 		is, matches, filled = "is not", "does not match", "is empty"
 	}
 	switch {
+	case w.Pool != "" && w.Not:
+		return fmt.Sprintf("the number of working servers in pool %s is below %d", w.Pool, w.Servers)
+	case w.Pool != "":
+		return fmt.Sprintf("the number of working servers in pool %s is at least %d", w.Pool, w.Servers)
 	case w.Equals != nil:
 		return fmt.Sprintf("%q %s %q", w.Text, is, w.Equals)
 	case w.Regex != "":
@@ -58,6 +71,9 @@ func compileWhen(w When) *textCondition {
 }
 
 func (c *textCondition) holds(r Request) bool {
+	if c.Pool != "" {
+		return (r.(Pools).Working(c.Pool) >= c.Servers) != c.Not
+	}
 	s := scratches.Get().(*scratch)
 	defer scratches.Put(s)
 	text := c.Text.Append(s.a[:0], r)

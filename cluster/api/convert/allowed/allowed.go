@@ -57,7 +57,7 @@ var (
 	WhenText          = registry.MaxOf[registry.When]("Text", "Equals")
 	Hosts             = registry.MaxOf[registry.Route]("Hosts")
 	Sources           = registry.MaxOf[registry.Route]("Sources")
-	Conditions        = registry.MaxOf[registry.Route]("Headers", "Cookies", "Query")
+	Conditions        = registry.MaxOf[registry.Route]("Headers", "Cookies", "Query", "When")
 	ConditionName     = registry.MaxOf[registry.Condition]("Name")
 	RouteLimits       = registry.MaxOf[registry.Route]("Limits")
 	ErrorPools        = registry.MaxOf[registry.Route]("ErrorPools")

@@ -163,6 +163,9 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 		}
 	}
 	all := calls(words[0])
+	if words[0] == "ssl_fc,not" && len(words) == 1 {
+		return negate(newAtom(atom{on: secure})), nil
+	}
 	switch all[0].name {
 	case "env":
 		return c.testEnvironment(all, words[1:])

@@ -16,7 +16,7 @@ import (
 )
 
 // This file is about conditions that are not on the request: how many servers work, and chance. The builder makes the routes
-// for both cases, and joins them: by needs, or by a split.
+// for both cases, and joins them: by needs or by a split, or else by a condition on the pool.
 
 // chance holds for a share of the requests. Its name is that fraction and, since each rule draws anew, the place of the rule.
 const chance subject = "rand"
@@ -155,7 +155,10 @@ func (b *builder) either(rules []*rule, a *atom) {
 	usual := b.supposing(rules, a, false)
 	joined, err := usual, error(unable("too many conditions depend on one another: write these routes by hand"))
 	if b.within < b.deepest {
-		joined, err = b.joinAll(rules[0].line, a, usual, b.supposing(rules, a, true))
+		other := b.supposing(rules, a, true)
+		if joined, err = b.joinAll(a, usual, other); err != nil && a.on != chance {
+			joined, err = b.oneBeforeTheOther(a, other, usual)
+		}
 	}
 	if err != nil {
 		b.c.account.Say(rules[0].line, convert.Lost, err.Error())
@@ -169,10 +172,24 @@ func (b *builder) either(rules []*rule, a *atom) {
 	}
 }
 
-const differently = unable("a route can choose another pool or a fixed response by server health or at random, but cannot apply different rules to each pool: write these routes by hand")
+// oneBeforeTheOther returns the routes for the time in which a backend has too few servers, each with that condition,
+// and then the usual ones.
+func (b *builder) oneBeforeTheOther(a *atom, short, usual []pending) ([]pending, error) {
+	_, need := b.needOf(a)
+	for i := range short {
+		r := &short[i].route
+		if len(r.When) == allowed.Conditions {
+			return nil, unable("a route cannot have another condition on the health of a pool: write these routes by hand")
+		}
+		r.When = append(slices.Clip(r.When), registry.When{Pool: need.Pool, Servers: need.Servers, Not: true})
+	}
+	return append(short, usual...), nil
+}
+
+const differently = unable("a route can choose another pool at random, but cannot apply different rules to each pool: write these routes by hand")
 
 // joinAll joins the routes for the case that an atom does not hold with those for the case that it does.
-func (b *builder) joinAll(line *directive.Directive, a *atom, usual, other []pending) (joined []pending, err error) {
+func (b *builder) joinAll(a *atom, usual, other []pending) (joined []pending, err error) {
 	paired := slices.EqualFunc(usual, other, func(x, y pending) bool { return reflect.DeepEqual(asked(x.route), asked(y.route)) })
 	if !paired && (min(len(usual), len(other)) != 1 || len(b.have.routes()) != 1) {
 		return nil, differently
@@ -183,9 +200,9 @@ func (b *builder) joinAll(line *directive.Directive, a *atom, usual, other []pen
 		if len(usual) < len(other) {
 			conditions = o.route
 		}
-		p, err := b.join(line, a, u, o, conditions, false)
+		p, err := b.join(a, u, o, conditions, false)
 		if err != nil && a.on != chance {
-			p, err = b.join(line, a, o, u, conditions, true)
+			p, err = b.join(a, o, u, conditions, true)
 			p.name = u.name
 		}
 		if err != nil {
@@ -198,7 +215,7 @@ func (b *builder) joinAll(line *directive.Directive, a *atom, usual, other []pen
 
 // join returns a route with some conditions that does what p does, and in the other case what other does. holds says that p is for
 // the case in which the atom holds.
-func (b *builder) join(line *directive.Directive, a *atom, p, other pending, conditions registry.Route, holds bool) (_ pending, err error) {
+func (b *builder) join(a *atom, p, other pending, conditions registry.Route, holds bool) (_ pending, err error) {
 	r := &p.route
 	if !reflect.DeepEqual(asked(*r), asked(conditions)) { // Its texts may have groups of the conditions that it gives up.
 		if r.Variables && r.HostRegex != conditions.HostRegex || r.Rewrite != nil && r.Rewrite.Path != "" || r.Redirect != nil && r.Redirect.Path != "" {
@@ -209,7 +226,7 @@ func (b *builder) join(line *directive.Directive, a *atom, p, other pending, con
 	if a.on == chance {
 		err = divided(r, other.route, a)
 	} else {
-		err = b.needing(line, r, other.route, a, holds)
+		err = b.needing(r, other.route, a, holds)
 	}
 	if p.lines = slices.Concat(p.lines, other.lines); p.servers != nil {
 		p.servers = slices.Concat(p.servers, other.servers)
@@ -237,40 +254,31 @@ func treatAlike(x, y registry.Route) bool {
 	return reflect.DeepEqual(x, y)
 }
 
-// withoutExtras returns a route without what makes no difference to who gets which target from which pool.
-func withoutExtras(r registry.Route) registry.Route {
-	if w := r.Rewrite; w != nil && w.Path == "" && w.Host == "" {
-		r.Rewrite, r.Variables = nil, false
-	}
-	r.Compress, r.RetryOn, r.FailureHeaders = nil, nil, nil
-	return r
-}
-
-// needing has a route do what another one does while a backend has too few servers, or with below while it has enough.
-func (b *builder) needing(line *directive.Directive, r *registry.Route, other registry.Route, a *atom, below bool) error {
+// needOf returns the backend of an atom on servers, and the need that is met unless the atom holds.
+func (b *builder) needOf(a *atom) (*section, registry.Need) {
 	name, number, _ := strings.Cut(a.name+" 1", " ")
 	number, _, _ = strings.Cut(number, " ")
 	least, _ := strconv.Atoi(number) // fewerThan has written it
 	to := b.c.backend(name)
-	need := registry.Need{Pool: b.c.pool(to, to.http(), b.bind.port).Name, Servers: least, Below: below}
+	return to, registry.Need{Pool: b.c.pool(to, to.http(), b.bind.port).Name, Servers: least}
+}
+
+// needing has a route do what another one does while a backend has too few servers, or with below while it has enough.
+func (b *builder) needing(r *registry.Route, other registry.Route, a *atom, below bool) error {
+	to, need := b.needOf(a)
+	need.Below = below
 	switch alike := treatAlike(*r, other); {
 	case alike && r.Pool == other.Pool && reflect.DeepEqual(r.Split, other.Split) && reflect.DeepEqual(r.Needs, other.Needs):
 		return nil
 	case len(other.Needs) > 0 || len(r.Needs) == allowed.Needs:
 		return differently
 	// The other route uses the pool that has no working server, so clients get 503.
-	case !below && other.Pool == need.Pool && least == 1 && other.Auth == nil && other.Cache == nil:
+	case !below && other.Pool == need.Pool && need.Servers == 1 && other.Auth == nil && other.Cache == nil:
 		if page := b.standard(to, 503); b.c.pageLine(to, 503) != nil {
 			need.Respond = &page
 		}
 	case alike && other.Pool != "":
 		need.SparePool = other.Pool
-	case other.Pool != "" && other.Pool != r.Pool && treatAlike(withoutExtras(*r), other):
-		need.SparePool = other.Pool
-		b.c.account.Say(line, convert.Converted, "the route uses the same header changes, compression and retries for the spare pool")
-	case other.Pool != "" && other.Pool != r.Pool && treatAlike(withoutExtras(*r), withoutExtras(other)):
-		need.SparePool = other.Pool // A route for the spare pool would apply its changes to all usual traffic, too.
-		b.c.account.Say(line, convert.Lost, "the spare pool gets these requests without its own header changes, compression and retries: make them on its servers")
 	case other.Respond != nil && !other.Variables && other.Auth == nil && reflect.DeepEqual(r.Limits, other.Limits):
 		need.Respond = other.Respond
 	default:

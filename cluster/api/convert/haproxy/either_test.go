@@ -6,10 +6,10 @@ import "testing"
 const withSpares = "frontend t\nmode tcp\nbind :81\nuse_backend far if { nbsrv(near) eq 0 }\ndefault_backend near\nbackend near\nmode tcp\nserver n 192.0.2.7:80\nbackend far\nmode tcp\n"
 
 func TestConditionsOnServersAndOnChance(t *testing.T) {
-	const other = "cannot apply different rules to each pool"
+	const short = "{pool: rest, servers: 1, not: true}"
 	checkWays(t, []way{
 		{name: "too few", rules: "use_backend a if { nbsrv(rest) lt 2 }", has: "pool: rest, needs: [{pool: rest, servers: 2, spare_pool: a}]"},
-		{name: "changes of the spare backend", rules: "use_backend c if { nbsrv(rest) eq 0 }\nbackend c\nserver s 192.0.2.9:80\nhttp-response set-header X-Sorry 1", has: "pool: rest, needs: [{pool: rest, servers: 1, spare_pool: c}]}", lost: "without its own header changes"},
+		{name: "changes of the spare backend", rules: "use_backend c if { nbsrv(rest) eq 0 }\nbackend c\nserver s 192.0.2.9:80\nhttp-response set-header X-Sorry 1", has: short},
 		{name: "while it works", rules: "use_backend a if { path /a } { nbsrv(a) gt 0 }", has: "needs: [{pool: a, servers: 1, spare_pool: rest}]"},
 		{name: "for later rules, too", rules: "use_backend a if { nbsrv(rest) eq 0 }\nuse_backend b if { path /b }", has: "pool: b, needs: [{pool: rest, servers: 1, spare_pool: a}]"},
 		{name: "the only server", rules: "use_backend a unless { srv_is_up(rest/s) }", has: "spare_pool: a"},
@@ -18,10 +18,11 @@ func TestConditionsOnServersAndOnChance(t *testing.T) {
 		{name: "a response", rules: "http-request return status 200 content-type text/plain string later if { nbsrv(rest) eq 0 }", has: "body: later"},
 		{name: "a path for monitors", rules: "http-request return status 200 if { path /up } { nbsrv(rest) gt 0 }", has: "needs: [{pool: rest, servers: 1}]"},
 		{name: "a rejection", rules: "tcp-request connection reject if { nbsrv(rest) lt 1 }", has: "close: true"},
-		{name: "fields for the usual pool", rules: "use_backend a if { nbsrv(own) eq 0 }\ndefault_backend own\nbackend own\nhttp-request set-header A b\nserver s 192.0.2.8:80", note: "for the spare pool"},
-		{name: "a field for that time", rules: "http-request set-header A b if { nbsrv(a) lt 2 }", lost: other},
-		{name: "another path for the spare", rules: "use_backend own if { nbsrv(rest) eq 0 }\nbackend own\nhttp-request set-path /sorry\nserver s 192.0.2.8:80", lost: other},
+		{name: "fields for the usual pool", rules: "use_backend a if { nbsrv(own) eq 0 }\ndefault_backend own\nbackend own\nhttp-request set-header A b\nserver s 192.0.2.8:80", has: "when: [{pool: own, servers: 1, not: true}], pool: a}"},
+		{name: "a field for that time", rules: "http-request set-header A b if { nbsrv(a) lt 2 }", has: "{pool: a, servers: 2, not: true}"},
+		{name: "another path for the spare", rules: "use_backend own if { nbsrv(rest) eq 0 }\nbackend own\nhttp-request set-path /sorry\nserver s 192.0.2.8:80", has: short},
 		{name: "a spare for the spare", rules: "use_backend a if { nbsrv(a) gt 0 }\nuse_backend b if { nbsrv(b) gt 0 }", has: "below: true, spare_pool: a}\n          - {pool: b, servers: 1, spare_pool: rest}"},
+		{name: "a share with its own path", rules: "use_backend own if { rand(2) 0 }\nbackend own\nhttp-request set-path /b\nserver s 192.0.2.8:80", lost: "cannot apply different rules to each pool"},
 		{name: "a share", rules: "use_backend a if { rand(100) lt 10 }", has: "split: [{pool: a, weight: 1}, {pool: rest, weight: 9}]"},
 		{name: "each rule draws", rules: "acl half rand(2) eq 0\nuse_backend a if half\nuse_backend b if half", has: "{pool: a, weight: 2}, {pool: b, weight: 1}, {pool: rest, weight: 1}"},
 		{name: "too fine a share", rules: "use_backend a if { rand(1000) lt 1 }", lost: "cannot express these shares exactly"},

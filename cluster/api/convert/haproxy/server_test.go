@@ -20,7 +20,7 @@ func TestServersAndBindsMeanWhatTheyMeanToHAProxy(t *testing.T) {
 		{name: "own fields of the PROXY header", rules: own + secure + " send-proxy-v2 set-proxy-v2-tlv-fmt(0xE1) %[src]", lost: "Pharos cannot add custom TLV fields to the PROXY header"},
 		{name: "no server can be down", rules: sticky + "\noption persist"},
 		{name: "one server of two redirects", rules: own + "server s 192.0.2.8:80\nserver t 192.0.2.9:80 redir http://a.example", lost: "only if all servers redirect to the same address"},
-		{name: "spares redirect", rules: "use_backend far if { nbsrv(rest) eq 0 }\nbackend far\nserver t 192.0.2.9:80 redir http://a.example", lost: "a route can choose another pool or a fixed response by server health or at random"},
+		{name: "spares redirect", rules: "use_backend far if { nbsrv(rest) eq 0 }\nbackend far\nserver t 192.0.2.9:80 redir http://a.example", has: "not: true"},
 		{name: "servers of no backend", rules: "use_backend a if { nbsrv(none) lt 1 }", lost: "there is no backend none"},
 		{name: "one server in clear", rules: own + secure + "\nserver t 192.0.2.9:80", has: `"192.0.2.9:80", weight: 1, connection: {}}`},
 		{name: "a name for each server", rules: own + secure + " sni str(s.example)\nserver t 192.0.2.9:443 ssl verify none sni str(t.example)", has: "server_name: t.example"},

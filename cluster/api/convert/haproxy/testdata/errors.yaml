@@ -29,36 +29,20 @@ listeners:
             </body></html>
           headers: {Cache-Control: no-cache}
       - {name: deny, path_exact: /private, respond: {status: 403, content_type: text/plain, body: "Keep out"}}
+      - {name: sorry, when: [{pool: app, servers: 1, not: true}], pool: sorry}
       # the shop is closed until spring
       - name: closed
         path_regex: "(?s)/closed.*"
-        pool: sorry
-        needs:
-          - pool: app
-            servers: 1
-            below: true
-            respond: {status: 503, content_type: text/html, body: "<h1>Closed</h1>\n"}
+        respond: {status: 503, content_type: text/html, body: "<h1>Closed</h1>\n"}
       - name: robots
         path_exact: /robots.txt
-        pool: sorry
-        needs:
-          - pool: app
-            servers: 1
-            below: true
-            respond: {status: 200, content_type: text/plain, body: "User-agent: *\n"}
+        respond: {status: 200, content_type: text/plain, body: "User-agent: *\n"}
       - name: deny-2
         methods: [PUT]
         headers:
           - {name: content-length, regex: ".*[1-9].*", compare: any_item}
-        pool: sorry
-        needs:
-          - {pool: app, servers: 1, below: true, respond: {status: 403, content_type: text/plain, body: "Keep out"}}
-      - name: app
-        pool: app
-        variables: true
-        needs:
-          - {pool: app, servers: 1, spare_pool: sorry}
-        rewrite: {request_headers: {add: {X-Client: "${client.address}"}}}
+        respond: {status: 403, content_type: text/plain, body: "Keep out"}
+      - {name: app, pool: app, variables: true, rewrite: {request_headers: {add: {X-Client: "${client.address}"}}}}
 pools:
   - name: app
     balance: round_robin
