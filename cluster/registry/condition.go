@@ -38,8 +38,8 @@ type RawCondition struct {
 	TargetRegex string `json:"target_regex" format:"regexp"` // RE2, matched against the whole path with its query, such as /a?b=1
 }
 
-// When is a test of a pool's health, or of a text with variables. These work even without the route's key variables. A text has at most one of Equals, Regex and
-// Percent. Without them, the text must not be empty. Variables keep the client's percent-encoding, and have only the first
+// When is a test of a pool's health, or of a text with variables. Variables work here even without the route's key variables. A text has at most one of Equals, Regex and
+// Percent. Without them, the text must not be empty. Most variables keep the client's percent-encoding, and have only the first
 // field of a name. So use the route's other conditions to protect a path, or to refuse by a header.
 type When struct {
 	Text   string `json:"text" max:"1024"`       // such as ${certificate.common_name}; it cannot have groups of a regex, the route, the pool or the server

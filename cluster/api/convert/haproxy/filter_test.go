@@ -1,6 +1,11 @@
 package haproxy
 
-import "testing"
+import (
+	"regexp"
+	"testing"
+
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
 
 // cmd/pharos/testdata/rules/haproxy-converters.txt compares filters with HAProxy. These rows are about the requests that
 // routes read differently on purpose.
@@ -21,4 +26,15 @@ func TestFiltersSeeWhatOtherConditionsSee(t *testing.T) {
 		{name: "the bytes of an address", rules: set + "%[src,base64]", lost: "the bytes of an address"},
 		{name: "the server's cookie", rules: "http-response set-header X-B %[cookie(a)]", lost: "no equivalent"},
 	})
+}
+
+func TestTheDateIsWrittenAsInHAProxy(t *testing.T) {
+	pieces, err := registry.ParseText(short["T"])
+	if err != nil {
+		t.Fatal(err)
+	}
+	texts := pieces[0].Filters[0].Texts
+	if got := regexp.MustCompile(texts[0]).ReplaceAllString("Sat, 02 Jan 2027 01:02:03 GMT", texts[1]); got != "02/Jan/2027:01:02:03 +0000" {
+		t.Errorf("got %q", got)
+	}
 }

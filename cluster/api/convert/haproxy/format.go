@@ -131,7 +131,7 @@ func (c *converter) value(s *section, expression string) (string, error) {
 	}
 	// In a new path, the import reads these characters as groups and as the beginning of the query.
 	if strings.ContainsAny(value[1:], `\?$`) || slices.ContainsFunc(calls(expression)[1:], func(one call) bool { return !keepsPath(one) }) {
-		return "", unable("this converter cannot be converted in a path or a query: write the route's rewrite.path with filters")
+		return "", unable("the import cannot apply this converter to a path or a query: write the route's rewrite.path with filters")
 	}
 	return value, nil
 }
