@@ -51,7 +51,7 @@ func (w *Rewrite) fillIn(r Request) Result {
 	case w.Path != "":
 		result.Target = w.appendTarget(r.Scratch(), r)
 	}
-	if f.dotted { // Each repair would give a path that no route has seen.
+	if f.dotted { // Removing the dots could give a path that another route refuses.
 		return Result{Refusal: Refusal{Status: 400, Reason: dottedPath}}
 	}
 	return result

@@ -42,7 +42,7 @@ type filling struct {
 	value []byte        // a reused buffer for the value of one variable
 
 	answer http.Header // It has the values of AuthHeader.
-	dotted bool        // After its filters, a part of a path has had a segment of dots.
+	dotted bool        // A filtered part of the new path has . or .. as a segment.
 }
 
 // Field returns a text without groups as the value of a header field. It leaves out the question mark before an empty

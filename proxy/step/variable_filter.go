@@ -100,7 +100,7 @@ func appendInOtherCase(dst, value []byte, first, last byte) []byte {
 	return dst
 }
 
-// addressIn returns the zero address if a text is no IP address, with or without a port.
+// addressIn returns the zero address if a text is not an IP address, with or without a port.
 func addressIn(text string) netip.Addr {
 	if a, err := netip.ParseAddr(text); err == nil {
 		return a

@@ -16,7 +16,7 @@ type Template interface {
 	String() string
 }
 
-// Pools is what a Request must also be if a When has a Pool.
+// Pools counts working servers. A Request must implement it if a When has a Pool.
 type Pools interface {
 	// Working returns how many servers of a pool work. It must give one request the same number each time, or the
 	// request could miss a rule that protects it and still match a later one.

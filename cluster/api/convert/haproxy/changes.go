@@ -22,9 +22,9 @@ type changes struct {
 	responses []responseEdit // They are in the order of the rules.
 	caching   caching
 	host      string
-	rewrites  []*rewriting             // The first one that matches does the work of all.
+	rewrites  []*rewriting             // Only the first one that matches a path applies to it.
 	inOrder   []*rewriting             // These are the rewritings as the rules have them.
-	entangled []*directive.Directive   // These lines rewrite paths that an earlier one has rewritten, which rewrites cannot express.
+	entangled []*directive.Directive   // These lines rewrite paths that an earlier one has rewritten, so they need filters.
 	reverse   *directive.Directive     // This line corrects the Location header. It is nil if no line does.
 	certified *directive.Directive     // This line refuses clients without a certificate. It is nil if no line does.
 	subject   registry.CertificateAuth // Client certificates must meet these requirements.

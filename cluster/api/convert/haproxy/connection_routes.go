@@ -71,7 +71,8 @@ func (o *connectionRules) report(c *converter, s *section) {
 	}
 }
 
-// addPools gives each connection route the pool of its rule, and the listener that of the backend rest, which may be nil.
+// addPools gives each connection route the pool of its rule, and the listener the pool of the default backend.
+// That backend is the argument rest, which may be nil.
 func (c *converter) addPools(s *section, l *convert.Listener, b bind, origins []dividing, rest *section) {
 	backends := []*section{rest}
 	for i, r := range origins {
@@ -105,7 +106,8 @@ func (o *connectionRules) condition(c *converter, s *section, b bind, line *dire
 	return when
 }
 
-// readGuards reads the rules of tcp-request content, if one of them refuses clients. It reports whether they fit.
+// readGuards reads the rules of tcp-request content, if one of them refuses clients. It reports whether
+// connection routes can express them.
 func (o *connectionRules) readGuards(c *converter, s *section, b bind) bool {
 	if !refusesContent(s) {
 		return true
@@ -129,7 +131,8 @@ func (o *connectionRules) readGuards(c *converter, s *section, b bind) bool {
 	return true
 }
 
-// readChoices reads the rules that choose a backend. It reports whether they fit.
+// readChoices reads the rules that choose a backend. It reports whether
+// connection routes can express them.
 func (o *connectionRules) readChoices(c *converter, s *section, b bind) bool {
 	lines := s.named("use_backend")
 	if last := s.last("default_backend"); last != nil {
@@ -157,7 +160,7 @@ func (o *connectionRules) readChoices(c *converter, s *section, b bind) bool {
 // isPlainTarget reports whether a pool does all that a backend does with connections.
 func (c *converter) isPlainTarget(to *section, b bind) bool {
 	_, linked := c.linkOf(to, b)
-	// Without a PROXY header, a hop may be impossible where the key others would work.
+	// Without a PROXY header, a hop may be impossible where listeners.others would work.
 	if linked && !slices.ContainsFunc(to.own, func(d *directive.Directive) bool { return strings.Contains(textOf(d), " send-proxy") }) {
 		return false
 	}

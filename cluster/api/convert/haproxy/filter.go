@@ -59,7 +59,7 @@ func (c *converter) unfiltered(s *section, sample call) (variable string, filter
 	case kind == "hdr_cnt":
 		filters = []registry.Filter{{Name: registry.FilterCount}}
 	case position == 0 && strings.EqualFold(name, "host"):
-	case position != 0 || isList(name) || !c.takenOnce[strings.ToLower(name)]: // For the other fields, see oneValue.
+	case position != 0 || isList(name) || !c.takenOnce[strings.ToLower(name)]: // Other fields give their first value: see oneValue.
 		filters = []registry.Filter{{Name: registry.FilterItem, Position: cmp.Or(position, -1)}}
 	}
 	if kind == "hdr_ip" {
@@ -98,7 +98,7 @@ func replacingFilter(regex, with, flags string) (f registry.Filter, err error) {
 	if err != nil {
 		return f, err
 	}
-	if strings.Contains(regex, "(?!") || strings.Contains(regex, "(?=") { // inRE2 keeps what such a regex accepts, but not what it covers.
+	if strings.Contains(regex, "(?!") || strings.Contains(regex, "(?=") { // inRE2 removes a look-ahead, which can make the match longer.
 		return f, unable("Pharos uses RE2 regexes, which do not support look-ahead")
 	}
 	if t.fold {
@@ -154,7 +154,7 @@ func hasFilters(text string) bool {
 // groups are the path, the host, and the name of another header field.
 var oneValued = convert.Pattern(`^(?:(path)|(?:req\.)?f?hdr\(((?i:host))\)|(?:req\.)?hdr\(([^,()]+),-?[1-9]\d*\)|method|src)(?:,|$)`)
 
-// testFiltered reads a condition on the result of converters. It returns the error otherwise if filters cannot express it.
+// testFiltered reads a condition on the result of converters. If filters cannot express it, it returns the given error.
 // Like other conditions, it tests the decoded path and the host without its port, so another spelling cannot avoid it.
 func (c *converter) testFiltered(s *section, expression string, with comparison, otherwise error) (*formula, error) {
 	m := oneValued().FindStringSubmatch(expression)

@@ -70,7 +70,7 @@ func (c *changes) filteredPath() string {
 		all = append(all, w.filters...)
 	}
 	path, err := withFilters("${path.normalized}", all...)
-	if err != nil || strings.Contains(path, "$$") { // apply would encode that.
+	if err != nil || strings.Contains(path, "$$") { // changes.apply would turn $$ into %24, even inside a filter.
 		return ""
 	}
 	return path

@@ -112,8 +112,7 @@ func mentions(when *formula, subjects ...subject) bool {
 // onlyWaits reports whether a line accepts clients by their first bytes where no rule refuses any. All it
 // does is to end the wait for these bytes.
 func (c *converter) onlyWaits(s *section, line *directive.Directive) bool {
-	if !begins(line, "tcp-request", "content", "accept") || s.http() || s.last("tcp-request", "content", "reject") != nil ||
-		s.last("tcp-request", "content", "silent-drop") != nil {
+	if !begins(line, "tcp-request", "content", "accept") || s.http() || refusesContent(s) {
 		return false
 	}
 	_, when, err := c.opening(s, line.From(2))

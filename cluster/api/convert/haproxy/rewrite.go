@@ -24,7 +24,7 @@ type rewriting struct {
 	ofSent bool   // It takes the path as the client has sent it, whatever earlier rules have made of that.
 	swaps  []swap // They do the same with the requests at this point; nil: none do. See settled.
 
-	filters   []registry.Filter // They do the same with any path; nil: none do.
+	filters   []registry.Filter // These filters do the same rewriting. The list is nil if no filters can.
 	consulted bool              // The condition of a later rule depends on the new path.
 }
 

@@ -247,8 +247,8 @@ func (c *converter) serverNames(l *convert.Listener, v *server, pass *directive.
 	}
 }
 
-// routeByName makes a connection route of a map's entry that is no list of names. Routes come before server_names, so it
-// excepts the names that earlier entries have taken.
+// routeByName makes a connection route of a map's entry that is not a list of names. Routes come before server_names, so it
+// excludes the names that earlier entries have taken.
 func (c *converter) routeByName(l *convert.Listener, v *server, m, entry *directive.Directive) {
 	operator, text := comparison(m, entry)
 	e, err := newExpression(text, operator == "~*")
