@@ -139,8 +139,13 @@ func (s *site) bootKernel(node string) {
 		s.t.Fatal(err)
 	}
 	defer log.Close()
+	library := filepath.Join(s.t.TempDir(), "xstate.so")
+	if out, err := exec.Command("gcc", "-O2", "-Wall", "-shared", "-fPIC", "-o", library, "testdata/kernel/xstate.c").CombinedOutput(); err != nil {
+		s.t.Fatalf("build the library for the kernel: %v\n%s", err, out)
+	}
 	cmd := exec.Command("nice", "-n", "-15", "linux.uml", "mem=512M", "quiet", "rootfstype=hostfs", "rootflags=/", "rw", "init="+init,
 		"con=null", "con0=null,fd:1", "eth0=tuntap,tap0", "DATA="+s.lab.NodeDir(node), "BINARY="+s.binary)
+	cmd.Env = append(os.Environ(), "LD_PRELOAD="+library)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if lost := s.inNetworkOf(node, func() { err = cmd.Start() }); lost != nil || err != nil {
