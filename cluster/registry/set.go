@@ -238,19 +238,3 @@ func typedValue(f *field, text string) (node, error) {
 	}
 	return read.pairs[0].value, nil
 }
-
-// Next returns what may follow a path, for the completion of commands: the keys of a record, or the
-// names of the elements of a list.
-func (c Config) Next(path string) []string {
-	root := describe(reflect.ValueOf(c))
-	at, err := root.find(path, true)
-	switch {
-	case err != nil || at.named != "":
-		return nil
-	case at.typ.Kind() == reflect.Struct && !isScalar(at.typ):
-		return keysOf(at.typ)
-	case at.typ.Kind() == reflect.Slice && hasNames(at.typ.Elem()):
-		return at.node.names()
-	}
-	return nil
-}

@@ -134,6 +134,26 @@ func TestWhatMayFollowAPath(t *testing.T) {
 	}
 }
 
+func TestTheSchemaGivesTheChoicesForAValue(t *testing.T) {
+	c, err := Parse("test", []byte(settable))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for path, want := range map[string][]string{
+		"listeners.http.protocol":       {"http", "https", "tcp", "tls", "udp"},
+		"listeners.http.pool":           {"app"},
+		"pools.app.servers.v1.2.backup": {"false", "true"},
+		"pools.app.servers.v1.2.weight": nil,
+		"pools.app":                     nil,
+		"pools.web.balance":             nil,
+		"":                              nil,
+	} {
+		if got := slices.Sorted(slices.Values(c.Choices(path))); !slices.Equal(got, want) {
+			t.Errorf("the choices for %q are %v, want %v", path, got, want)
+		}
+	}
+}
+
 func TestAValueOfTheWrongKindRemovesNothing(t *testing.T) {
 	c, err := Parse("test", []byte(settable))
 	if err != nil {

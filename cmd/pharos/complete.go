@@ -63,6 +63,38 @@ func (o *options) complete(cmd *cobra.Command, of names, there []string) (found 
 	return slices.DeleteFunc(found, func(name string) bool { return slices.Contains(there, name) }), cobra.ShellCompDirectiveNoFileComp
 }
 
+// completePath completes the path of a value, one step at a time.
+func (o *options) completePath(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
+	if len(args) > 0 {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	before := begun[:max(strings.LastIndexByte(begun, '.'), 0)]
+	found, directive := o.complete(cmd, func(ctx context.Context, client *api.Client) (paths []string, err error) {
+		snapshot, err := client.Config(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for _, step := range snapshot.Config.Next(before) {
+			if path := strings.TrimPrefix(before+"."+step, "."); strings.HasPrefix(path, begun) {
+				paths = append(paths, path)
+			}
+		}
+		return paths, nil
+	}, nil)
+	return found, directive | cobra.ShellCompDirectiveNoSpace
+}
+
+// completePathAndValue completes a path, and then the value for it.
+func (o *options) completePathAndValue(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
+	if len(args) != 1 {
+		return o.completePath(cmd, args, begun)
+	}
+	return o.complete(cmd, func(ctx context.Context, client *api.Client) ([]string, error) {
+		snapshot, err := client.Config(ctx)
+		return snapshot.Config.Choices(args[0]), err
+	}, nil)
+}
+
 func nodesOf(ctx context.Context, client *api.Client) (all []string, err error) {
 	answer, err := client.Members(ctx, &pharosv1.MembersRequest{})
 	for _, m := range answer.GetMembers() {

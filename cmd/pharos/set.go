@@ -30,7 +30,7 @@ A value is written as in a document: text needs no quotes, and a list has commas
   pharos set vips.web.addresses 192.0.2.1,192.0.2.2
   pharos set pools.app.servers.app4 '{address: "10.0.0.4:8080"}' -m "add capacity"`,
 		Args:              arguments(2, 2, "a PATH and a VALUE"),
-		ValidArgsFunction: o.completePath,
+		ValidArgsFunction: o.completePathAndValue,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return o.modify(cmd, flags, api.Edit{Path: args[0], Value: args[1]})
 		},
@@ -163,33 +163,4 @@ func withoutPositions(err error) error {
 		}
 	}
 	return err
-}
-
-// completePath completes the path of a value, one step at a time.
-func (o *options) completePath(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
-	if len(args) > 0 {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	var found []string
-	err := o.ask(cmd, 0, func(ctx context.Context, client *api.Client) error {
-		snapshot, err := client.Config(ctx)
-		if err != nil {
-			return err
-		}
-		before := ""
-		if i := strings.LastIndexByte(begun, '.'); i >= 0 {
-			before = begun[:i]
-		}
-		for _, step := range snapshot.Config.Next(before) {
-			path := strings.TrimPrefix(before+"."+step, ".")
-			if strings.HasPrefix(path, begun) {
-				found = append(found, path)
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, cobra.ShellCompDirectiveError
-	}
-	return found, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 }
