@@ -124,7 +124,7 @@ func TestWhatDependsOnTheServersAnswerIsExplained(t *testing.T) {
 	all := strings.Join(lines, "\n")
 	for _, want := range []string{
 		"after 502 or 503, another server is tried", "pool b gets a copy of 10 %", "in place of 404 or 410, pool c is asked for /index.html",
-		"error pages: replaces", "failure pages: has the page for 502, 503 or 504", "response rules: may change",
+		"error pages: replaces", "failure pages: sends the page for 502, 503 or 504", "response rules: may change",
 	} {
 		if !strings.Contains(all, want) {
 			t.Errorf("%q is not said:\n%s", want, all)

@@ -100,7 +100,7 @@ func laterOf(s step.Step) string {
 	case *step.Bandwidth:
 		return fmt.Sprintf("sends the response at up to %d bytes a second", s.Rate)
 	case *step.FailurePages:
-		return "has the page for " + anyStatus(slices.Collect(maps.Keys(s.Pages))) + " if no server answers"
+		return "sends the page for " + anyStatus(slices.Collect(maps.Keys(s.Pages))) + " if no server answers"
 	case *step.ServerPages:
 		return "replaces the bodies of some errors of servers"
 	case *step.ResponseRules:

@@ -272,7 +272,7 @@ func TestApplyNamesALeaderThatIsOutOfReach(t *testing.T) {
 	h.address["n1"] = freeport.Local(t).String()
 	h.mu.Unlock()
 	_, err := h.client(t, "n2", "n2").Apply(t.Context(), apply(document))
-	failed(t, err, codes.Unavailable, "n1 leads, but this node cannot connect to it", "nothing was changed")
+	failed(t, err, codes.Unavailable, "n1 is the leader, but this node cannot connect to it", "nothing was changed")
 }
 
 // A node that cannot write its log names this as the cause, and does not blame a missing

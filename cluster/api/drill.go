@@ -352,7 +352,7 @@ func (s *Server) injectHere(ctx context.Context, request *pharosv1.NodeFaultRequ
 	}
 	answer, err := s.faults.Inject(ctx, order)
 	if err != nil {
-		s.logger.Warn("fault refused", "fault", order.Kind, "by", order.By, "drill", order.Drill, "error", err)
+		s.logger.Warn("drill: this node refused to inject a fault", "fault", order.Kind, "by", order.By, "drill", order.Drill, "error", err)
 		return nil, err
 	}
 	s.logger.Warn("drill: a fault was injected into this node", "fault", order.Kind, "from", order.From, "servers", order.Servers, "for", order.For, "by", order.By, "drill", order.Drill)

@@ -46,7 +46,7 @@ func noLeader(version uint64, fault error) error {
 type unreachedLeader struct{ name, address string }
 
 func (u unreachedLeader) Error() string {
-	return fmt.Sprintf("%s leads, but this node cannot connect to it at %s", u.name, u.address)
+	return fmt.Sprintf("%s is the leader, but this node cannot connect to it at %s", u.name, u.address)
 }
 
 func (unreachedLeader) Unwrap() error { return ErrNotLeader }

@@ -84,7 +84,7 @@ func (s site) healthy() *pharosv1.Guard {
 		case m.GetDraining():
 			ill = append(ill, m.GetName()+" is drained")
 		case !m.GetReady():
-			ill = append(ill, m.GetName()+" does not announce all that it should")
+			ill = append(ill, m.GetName()+" does not announce all of its VIPs")
 		}
 	}
 	if len(ill) > 0 {

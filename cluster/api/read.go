@@ -65,11 +65,11 @@ func (s *Server) behind(ctx context.Context, revision uint64) string {
 		return printable(fmt.Sprintf("%s shows the last configuration that it received, version %d: %v", self, s.cluster.State().Snapshot.Version, fault))
 	}
 	if leader == "" {
-		return fmt.Sprintf("%s has no leader, since it cannot reach a majority of the members, or the one that leads them: it shows the last configuration that it received, version %d", self, s.cluster.State().Snapshot.Version)
+		return fmt.Sprintf("%s has no leader, since it cannot reach a majority of the members, or the leader: it shows the last configuration that it received, version %d", self, s.cluster.State().Snapshot.Version)
 	}
 	want, err := s.askAgreed(ctx, leader, address)
 	if err != nil && leader == self {
-		return fmt.Sprintf("%s leads, but a majority has not confirmed in time that version %d is the newest", self, s.cluster.State().Snapshot.Version)
+		return fmt.Sprintf("%s is the leader, but a majority has not confirmed in time that version %d is the newest", self, s.cluster.State().Snapshot.Version)
 	}
 	if err != nil {
 		return fmt.Sprintf("%s cannot ask the leader, %s, whether there is a version after %d", self, leader, s.cluster.State().Snapshot.Version)

@@ -149,7 +149,7 @@ func (s *Server) EndTrial(ctx context.Context, request *pharosv1.EndTrialRequest
 		}
 		id = state.Trial.ID
 	}
-	end := &fsm.EndTrial{ID: id, Keep: request.GetKeep(), Reason: caller(ctx) + " has taken it back"}
+	end := &fsm.EndTrial{ID: id, Keep: request.GetKeep(), Reason: caller(ctx) + " rolled it back"}
 	if end.Keep {
 		end.Reason = caller(ctx) + " has confirmed it"
 	}

@@ -90,7 +90,7 @@ func (r *roster) NotifyJoin(n *memberlist.Node) {
 		e.ClockKnown, e.ClockOffset, e.ClockError = false, 0, 0
 		r.logger.Info("member is alive", "member", n.Name, "address", e.Gossip)
 		if e.MetaError != "" {
-			r.logger.Warn("member's metadata is ignored", "member", n.Name, "reason", e.MetaError)
+			r.logger.Warn("a member's heartbeat data cannot be read, and is ignored", "member", n.Name, "reason", e.MetaError)
 		}
 	}
 	r.tell()
@@ -118,7 +118,7 @@ func (r *roster) NotifyUpdate(n *memberlist.Node) {
 		before = e.MetaError
 	}
 	if e := r.put(n); e.MetaError != "" && e.MetaError != before {
-		r.logger.Warn("member's metadata is ignored", "member", n.Name, "reason", e.MetaError)
+		r.logger.Warn("a member's heartbeat data cannot be read, and is ignored", "member", n.Name, "reason", e.MetaError)
 	}
 	r.tell()
 }

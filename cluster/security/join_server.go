@@ -72,7 +72,7 @@ func (s *JoinServer) Run(ctx context.Context, listener net.Listener) error {
 		default:
 			// The connection is closed and not queued, since its peer is unknown and could open
 			// many.
-			s.logger.Warn("join refused", "remote", conn.RemoteAddr().String(), "error", "too many at once")
+			s.logger.Warn("join refused", "remote", conn.RemoteAddr().String(), "error", "too many nodes are joining at the same time")
 			_ = conn.Close()
 			continue
 		}

@@ -78,7 +78,7 @@ func (h *hang) any() bool {
 // hangChanged takes this node out of Raft, or lets it return.
 func (s *Store) hangChanged(net *stream, hung bool) {
 	if hung {
-		s.cfg.Logger.Error("the disk hangs: this node takes no changes until it answers, but traffic is still served", "file", s.guard.file, "waited", hangLimit)
+		s.cfg.Logger.Error("the disk hangs: this node accepts no changes until the disk answers, but traffic is still served", "file", s.guard.file, "waited", hangLimit)
 		net.cut()
 	} else {
 		s.cfg.Logger.Info("the disk answers again", "file", s.guard.file)

@@ -87,7 +87,7 @@ func (s *Store) LeaveBehind(left LeftBehindError, compare func(fsm.State) (share
 		s.failure = &left
 	}
 	s.mu.Unlock()
-	s.cfg.Logger.Error("this node has taken another change before raft stopped", "error", &left)
+	s.cfg.Logger.Error("this node no longer belongs to the cluster, and applied another change before raft stopped", "error", &left)
 	return s.recordLeft(&left)
 }
 

@@ -259,10 +259,10 @@ func (s *Store) handOver() {
 	select {
 	case err := <-done:
 		if err != nil {
-			s.cfg.Logger.Info("leadership was not handed over", "error", err)
+			s.cfg.Logger.Info("could not transfer the leadership to another node", "error", err)
 		}
 	case <-time.After(2 * s.cfg.HeartbeatTimeout):
-		s.cfg.Logger.Info("leadership was not handed over", "error", "timed out")
+		s.cfg.Logger.Info("could not transfer the leadership to another node", "error", "timed out")
 	}
 }
 

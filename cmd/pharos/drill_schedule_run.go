@@ -118,7 +118,7 @@ func concludeScheduled(r *schedule.Report, d schedule.Drill, stdout []byte, stde
 		describeScheduled(r, d, document)
 		// If one of several runs breaks off, the report has only the runs before it. Then the exit code does not fit it.
 		if ended != nil && document.Valid && ended.ExitCode() != drillLimitBroken {
-			r.Reason = fmt.Sprintf("The drill broke off after run %d: %s. Until then: %s", len(document.Runs), cmp.Or(reason, err.Error()), r.Reason)
+			r.Reason = fmt.Sprintf("The drill stopped early, after run %d: %s. The result until then: %s", len(document.Runs), cmp.Or(reason, err.Error()), r.Reason)
 			if r.Outcome == schedule.Passed {
 				r.Outcome = schedule.Unfinished
 			}

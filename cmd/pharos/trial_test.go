@@ -54,7 +54,7 @@ func (c *control) BeginTrial(_ context.Context, r *pharosv1.BeginTrialRequest) (
 }
 
 func (c *control) EndTrial(_ context.Context, r *pharosv1.EndTrialRequest) (*pharosv1.EndTrialResponse, error) {
-	trial := &pharosv1.Trial{Id: "t1", State: api.TrialTakenBack, Version: 8, By: "operator ann", Reason: "operator bob has taken it back", EndedBy: "operator bob"}
+	trial := &pharosv1.Trial{Id: "t1", State: api.TrialTakenBack, Version: 8, By: "operator ann", Reason: "operator bob rolled it back", EndedBy: "operator bob"}
 	if r.GetKeep() {
 		trial.State, trial.Reason = api.TrialKept, "operator bob has confirmed it"
 	}

@@ -140,7 +140,7 @@ func (r *run) ill(ctx context.Context, site Attended) func() *excess {
 			return nil
 		}
 		return &excess{oracle.Check{
-			What: fmt.Sprintf("%d nodes stay healthy beside the broken one", least), At: time.Now(),
+			What: fmt.Sprintf("%d nodes other than the broken one stay healthy", least), At: time.Now(),
 			Wrong: fmt.Sprintf("only %d stayed healthy (%s), so the fault was reverted early", len(healthy), strings.Join(healthy, ", ")),
 		}}
 	}
@@ -156,7 +156,7 @@ func lostBy(probes []record.Probe) (lost int) {
 	return lost
 }
 
-func mostLost(most int) string { return fmt.Sprintf("clients lose %d requests at the most", most) }
+func mostLost(most int) string { return fmt.Sprintf("clients lose at most %d requests", most) }
 
 // whileAttended is whileBroken under the guards of Care. If they have ended it, early is true, and the fault has to
 // be reverted. What the fault was to bring about by then is not judged.

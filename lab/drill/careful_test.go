@@ -85,7 +85,7 @@ func TestTheFaultEndsWhenTooMuchIsLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	v := result.Verdict
-	if said := broke(v); s.fault.reverted != 1 || len(v.Invalid) > 0 || len(said) != 1 || !strings.Contains(said[0], "clients lose 5 requests at the most: ") || !strings.Contains(said[0], "reverted early") {
+	if said := broke(v); s.fault.reverted != 1 || len(v.Invalid) > 0 || len(said) != 1 || !strings.Contains(said[0], "clients lose at most 5 requests: ") || !strings.Contains(said[0], "reverted early") {
 		t.Errorf("reverted %d times, invalid %v, broken %v", s.fault.reverted, v.Invalid, v.Broken)
 	}
 }

@@ -107,7 +107,7 @@ func (l *Lab) startFRR(ctx context.Context, n topo.Node, programs []program) err
 	}
 	// FRR's own start script does the same with this file.
 	if out, err := l.Command(ctx, n.Name, "vtysh", "-b").CombinedOutput(); err != nil {
-		return fmt.Errorf("lab %s: have %s read %s: %w: %s", l.state.Name, n.Name, frrIntegrated, err, bytes.TrimSpace(out))
+		return fmt.Errorf("lab %s: make %s read %s: %w: %s", l.state.Name, n.Name, frrIntegrated, err, bytes.TrimSpace(out))
 	}
 	return nil
 }

@@ -168,7 +168,7 @@ func (j *job) resume(ctx context.Context) (rfc8555.Order, crypto.Signer, error) 
 	case ended(err): // the authority has forgotten it
 		return rfc8555.Order{}, nil, nil
 	case err != nil:
-		return rfc8555.Order{}, nil, fmt.Errorf("go on with the order: %w", err)
+		return rfc8555.Order{}, nil, fmt.Errorf("resume the order: %w", err)
 	case order.Status == rfc8555.StatusInvalid:
 		return rfc8555.Order{}, nil, nil
 	}
@@ -261,7 +261,7 @@ func (j *job) authorize(ctx context.Context, order rfc8555.Order) error {
 			continue // it was begun before
 		}
 		if _, err := j.auth.InitiateChallenge(ctx, j.auth.account, c); err != nil {
-			return fmt.Errorf("have %s checked: %w", open[i].IdentifierValue(), err)
+			return fmt.Errorf("ask the authority to validate %s: %w", open[i].IdentifierValue(), err)
 		}
 	}
 	for _, one := range open {

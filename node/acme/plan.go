@@ -17,13 +17,13 @@ import (
 
 // Why a certificate is ordered.
 const (
-	whyFirst   = "there is none yet"
+	whyFirst   = "it has not been issued yet"
 	whyDomains = "its domains have changed"
 	whyKey     = "its key type has changed"
 	whyMoved   = "the authority has changed"
 	whyAsked   = "an operator has asked for it"
-	whyAdvice  = "the authority has said when to renew it"
-	whyAge     = "it ends soon"
+	whyAdvice  = "the renewal time that the authority suggested has come"
+	whyAge     = "it expires soon"
 )
 
 // Due returns when a certificate has to be ordered, and why.

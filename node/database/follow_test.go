@@ -186,7 +186,7 @@ func TestOtherTables(t *testing.T) {
 	}
 	want := []string{
 		of("10.0.0.0/24", "80", `ip_address is "10.0.0.0/24", must be an IPv4 or IPv6 address`),
-		of("10.0.0.1/32", "80", "the pool has another row with the address 10.0.0.1:80, which counts"),
+		of("10.0.0.1/32", "80", "the pool has another row with the address 10.0.0.1:80, and that row is used"),
 		of("10.0.0.5/32", "80", `health_status is "unknown", must be HEALTHY, UNHEALTHY or DRAINING`),
 		of("10.0.0.6/32", "80", "weight is 257, must be 0 to 256"),
 		of("10.0.0.7/32", "-1", `port is "-1", must be 1 to 65535`),

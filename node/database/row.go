@@ -127,7 +127,7 @@ func sorted(table string, records []record, pools []string) (map[string]Source, 
 		at, row, err := r.row()
 		key := at.String()
 		if _, twice := source.Servers[key]; err == nil && twice {
-			err = fmt.Errorf("the pool has another row with the address %s, which counts", key)
+			err = fmt.Errorf("the pool has another row with the address %s, and that row is used", key)
 			at = netip.AddrPort{}
 		}
 		if err != nil {

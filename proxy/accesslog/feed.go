@@ -61,7 +61,7 @@ func (f *feed) run(ctx context.Context, logger *slog.Logger) {
 		}
 		f.ill(err)
 		if well && dropped == 0 { // otherwise tell says it
-			logger.Error("problem with the access log", "sink", f.name, "error", err)
+			logger.Error("could not write or rotate the access log", "sink", f.name, "error", err)
 		}
 		well = false
 	}

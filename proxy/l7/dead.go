@@ -7,7 +7,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/pool"
 )
 
-var errDown = errors.New("the server's checks have found it down")
+var errDown = errors.New("health checks found the server down")
 
 // Cut ends the connections to a server that is down, as if the server had broken them. A request
 // that may be sent again goes to another server. Cut returns at once.

@@ -87,7 +87,7 @@ func (a *attempt) failed(u upstream, err error) {
 		return
 	}
 	if why == serverMalformed || why == tlsAlert {
-		a.logFailure("a server broke the protocol", err)
+		a.logFailure("a server violated the HTTP protocol", err)
 	}
 	switch {
 	case x.state == tunnelling:

@@ -367,7 +367,7 @@ func (s *session) refuse(err *http1.Error) {
 }
 
 var (
-	errLate   = &http1.Error{Status: 408, Reason: "the head did not come in time"}
+	errLate   = &http1.Error{Status: 408, Reason: "the request headers did not arrive in time"}
 	errBlanks = &http1.Error{Status: 400, Reason: "too many empty lines before the request"}
 )
 

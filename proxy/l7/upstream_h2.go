@@ -255,7 +255,7 @@ func (m *mux) after(err *http2.Error) {
 	case m.gone:
 	case err != nil:
 		if muted, log := m.server.LogFailure(time.Now()); log {
-			m.w.log.Warn("a server broke the protocol", "server", m.server.Name, "address", endpoint.String(m.server.Address), "error", err, "not_logged", muted)
+			m.w.log.Warn("a server violated the HTTP protocol", "server", m.server.Name, "address", endpoint.String(m.server.Address), "error", err, "not_logged", muted)
 		}
 		m.leave() // the streams were told, and the GOAWAY is on its way
 	case len(m.streams) == 0 && (m.leaving || m.h2.Finished()):

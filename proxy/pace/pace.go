@@ -170,7 +170,7 @@ func (p *Pacer) judge(c *Client, length, now time.Duration) {
 		c.mostWaiting = enoughAnswers + int(2*(p.period.ownTime.Seconds()/length.Seconds()+rate*roundTrip.Seconds()))
 		c.helped, c.eager, c.seen = now, now, now
 		c.paced.Store(true)
-		p.log.Warn("one client makes the others wait, so its requests are paced", "client", c.address,
+		p.log.Warn("one client slows down the others, so its requests are delayed (pacing)", "client", c.address,
 			"requests_per_second", int(rate), "usual_of_all_clients", int(p.usual.rate()))
 	}
 }

@@ -198,10 +198,10 @@ func (p *Pool) learnPassive(s *Server, c *health.Config, sign health.Sign, now t
 		if !s.passive.Succeed(c.FailTimeout, now) {
 			return
 		}
-		p.log.Info("server takes requests again", "server", s.Name, "address", endpoint.String(s.Address))
+		p.log.Info("a server that had failed receives requests again", "server", s.Name, "address", endpoint.String(s.Address))
 	case s.passive.Fail(c.MaxFails, now):
 		s.why = fmt.Sprintf("%d failed requests", s.passive.Fails())
-		p.log.Warn("server takes no requests after failures", "server", s.Name, "address", endpoint.String(s.Address), "failures", s.passive.Fails(), "for", c.FailTimeout)
+		p.log.Warn("a server has failed too often, and receives no requests for a while", "server", s.Name, "address", endpoint.String(s.Address), "failures", s.passive.Fails(), "for", c.FailTimeout)
 	case !s.trying:
 		return
 	}

@@ -229,7 +229,7 @@ func (k *Keeper) Load(p Part) error {
 	s.problem.Store(nil)
 	inVain := s.incomplete && slices.EqualFunc(before, s.read, mark.same) // Such attempts must not fill the log.
 	if len(files) > 0 && !inVain {
-		k.log.Info("read files", "files", files, "entries", entries)
+		k.log.Info("loaded files that the configuration refers to", "files", files, "entries", entries)
 	}
 	return nil
 }

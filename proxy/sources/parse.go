@@ -44,7 +44,7 @@ func read(r io.Reader, to *lists, v verdict) error {
 			return &LineError{line, problem}
 		}
 		if to.len() == maxNetworks {
-			return &LineError{line, fmt.Sprintf("is one too many: the lists of a listener may have %d networks together", maxNetworks)}
+			return &LineError{line, fmt.Sprintf("exceeds the limit: the lists of a listener may have %d networks together", maxNetworks)}
 		}
 		to.add(first, last, v)
 	}

@@ -111,7 +111,7 @@ func (j *judge) tooSlow() *Reason {
 	for _, s := range j.h.Steps {
 		if took := s.Done.Sub(s.Began); s.Sudden > 0 && took > s.Sudden {
 			return &Reason{Code: FaultTooSlow, Message: fmt.Sprintf(
-				"%s, but the fault took %v to reach all nodes (the limit is %v), so others may still have been well; run the drill again when the machines are less busy",
+				"%s, but the fault took %v to reach all nodes (the limit is %v), so some nodes may not have had the fault yet; run the drill again when the machines are less busy",
 				j.v.Broken[0].Message, round(took), s.Sudden)}
 		}
 	}

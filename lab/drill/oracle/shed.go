@@ -55,5 +55,5 @@ func (d Shed) judge(j *judge, f span) (string, time.Duration, string, *Reason) {
 	if slowest > d.Within {
 		wrong = append(wrong, fmt.Sprintf("one waited for %v", round(slowest)))
 	}
-	return fmt.Sprintf("under too much load, %d %% are served, the others refused, and each knows within %v", d.Served, d.Within), from, strings.Join(wrong, ", "), nil
+	return fmt.Sprintf("under overload, %d %% of the requests are served, the others are refused, and each gets its answer within %v", d.Served, d.Within), from, strings.Join(wrong, ", "), nil
 }

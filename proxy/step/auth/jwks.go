@@ -104,7 +104,7 @@ func (s *keySet) fetch() (any, error) {
 	return nil, nil
 }
 
-var errTried = errors.New("the keys could not be fetched a moment ago")
+var errTried = errors.New("the last attempt to fetch the keys has just failed")
 
 func (s *keySet) get() ([]jose.JSONWebKey, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), fetchWithin)
