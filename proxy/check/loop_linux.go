@@ -21,7 +21,8 @@ type loop struct {
 	waiting        []*looped // checks that are due, while the bound is reached
 	waitingDown    []*looped
 
-	routine []*looped // checks of this round whose results are no news: see finish
+	routine []*looped    // These checks have results that are no news: see finish.
+	overdue engine.Timer // It runs while they wait for the checks in flight.
 
 	answers []*response // for reuse
 	request []byte      // the same
@@ -33,6 +34,7 @@ func newLoop(bound int) (*loop, error) {
 		return nil, err
 	}
 	l := &loop{engine: e, bound: bound, ended: make(chan struct{})}
+	l.overdue.Fire = l.reportRoutine
 	go func() {
 		defer close(l.ended)
 		if err := e.Run(l.endRound); err != nil {
@@ -44,12 +46,22 @@ func newLoop(bound int) (*loop, error) {
 
 // endRound is called after each round of the loop, and reports whether the loop is to end.
 func (l *loop) endRound() bool {
-	if len(l.routine) > 0 {
-		go l.report(slices.Clone(l.routine))
-		clear(l.routine)
-		l.routine = l.routine[:0]
+	switch {
+	case len(l.routine) == 0:
+	case l.inFlight == 0:
+		l.reportRoutine()
+	case !l.overdue.Armed():
+		l.engine.Arm(&l.overdue, 0) // A slow server delays the others only until the next tick.
 	}
 	return l.over
+}
+
+// reportRoutine reports the routine results that have collected.
+func (l *loop) reportRoutine() {
+	l.engine.Disarm(&l.overdue)
+	go l.report(slices.Clone(l.routine))
+	clear(l.routine)
+	l.routine = l.routine[:0]
 }
 
 // report passes on the results of some checks, and has the loop plan the next ones. It does not run
@@ -219,7 +231,7 @@ func (l *loop) takeAnswer() *response {
 
 // finish ends the check in flight with its result. Nearly all results say that a healthy server is
 // still healthy. A goroutine and a wake-up of the loop for each of them would take a tenth of a
-// check's time, so those of a round are reported together. Any other result may have its receiver
+// check's time, so they wait for the checks in flight, and are reported together. Any other result may have its receiver
 // write to the log or end connections, and gets a goroutine of its own, so that it delays no other.
 func (t *looped) finish(err error) {
 	l, passed := t.loop, t.result.OK

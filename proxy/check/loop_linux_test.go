@@ -1,6 +1,7 @@
 package check
 
 import (
+	"io"
 	"net"
 	"net/netip"
 	"sync"
@@ -117,4 +118,42 @@ func TestTheRequestOfACheckCompletesTheHandshake(t *testing.T) {
 		}
 	}
 	t.Errorf("in none of %d checks did the server get only the SYN and the request", checks)
+}
+
+// Routine results wait for the checks in flight, but not for long.
+func TestASilentServerDoesNotHoldBackTheResultsOfOthers(t *testing.T) {
+	silent, err := TaskOf(filled(Spec{Kind: KindHTTP}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := NewRunner(0)
+	defer r.Wait()
+	asked, reported := make(chan struct{}), make(chan struct{})
+	silent.Timeout, silent.Report = time.Hour, func(Result) Next { return Next{Wait: time.Hour} }
+	silent.Server = serve(t, func(c net.Conn) {
+		close(asked)
+		_, _ = io.Copy(io.Discard, c)
+	})
+	defer r.Start(silent).Stop()
+	<-asked
+
+	reports := 0
+	healthy, err := TaskOf(filled(Spec{}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	healthy.Server, healthy.Timeout = serve(t, func(net.Conn) {}), patience
+	healthy.Report = func(Result) Next {
+		if reports++; reports < 3 {
+			return Next{}
+		}
+		close(reported)
+		return Next{Wait: time.Hour}
+	}
+	defer r.Start(healthy).Stop()
+	select {
+	case <-reported:
+	case <-time.After(patience):
+		t.Fatal("the results still wait for the silent server")
+	}
 }
