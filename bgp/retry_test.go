@@ -1,6 +1,7 @@
 package bgp
 
 import (
+	"log/slog"
 	"net/netip"
 	"slices"
 	"strings"
@@ -192,6 +193,30 @@ func TestLongPausesEndTogetherAndKeepTheirJitter(t *testing.T) {
 		}
 		if len(seen) < 2 {
 			t.Errorf("a pause of %s has no jitter", pause)
+		}
+	}
+}
+
+func TestAttemptsThatFailAlikeAreNoNews(t *testing.T) {
+	var news []bool
+	s := newSession(params{}, transport{}, nil, nil, slog.New(slog.DiscardHandler), func(is bool) { news = append(news, is) })
+	attempt := func(reason string) []bool {
+		news = nil
+		s.setState(stateConnect)
+		s.setError(reason)
+		s.setState(stateActive)
+		return news
+	}
+	for i, tt := range []struct {
+		reason string
+		want   []bool
+	}{
+		{"refused", []bool{true, true, false}},
+		{"refused", []bool{false, false, false}},
+		{"unreachable", []bool{false, true, false}},
+	} {
+		if got := attempt(tt.reason); !slices.Equal(got, tt.want) {
+			t.Errorf("attempt %d made the news %v, want %v", i, got, tt.want)
 		}
 	}
 }

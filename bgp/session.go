@@ -66,7 +66,7 @@ type session struct {
 	engine  *engine
 	ports   *guard.Ports
 	log     *slog.Logger
-	changed func() // called after each change of the result of status
+	changed func(news bool) // called after each change of the result of status; see update
 
 	inherited *inheritance // session of the previous process; nil after it was continued; used only by run after start
 
@@ -97,7 +97,7 @@ type session struct {
 	watch watch         // guarded by mu
 }
 
-func newSession(p params, t transport, e *engine, ports *guard.Ports, log *slog.Logger, changed func()) *session {
+func newSession(p params, t transport, e *engine, ports *guard.Ports, log *slog.Logger, changed func(news bool)) *session {
 	return &session{
 		params: p, transport: t, engine: e, ports: ports, log: log, changed: changed, done: make(chan struct{}),
 		state: stateIdle, news: make(chan struct{}), hurry: make(chan struct{}, 1),
@@ -246,7 +246,7 @@ func (s *session) connectOnce(ctx context.Context) time.Duration {
 	stopping := s.stopping
 	s.tell()
 	s.mu.Unlock()
-	s.changed()
+	s.changed(true)
 	if established && stopping {
 		s.log.Info("BGP session ended", "reason", why.reason)
 	} else if established {
@@ -285,7 +285,7 @@ func (s *session) observe(l *link, f func(*observer)) {
 		}
 	}
 	if moved {
-		s.changed()
+		s.changed(true)
 	}
 }
 
@@ -363,11 +363,17 @@ func (s *session) complain() {
 
 func (s *session) update(f func()) {
 	s.mu.Lock()
+	state, reason := s.state, s.lastError
 	f()
+	// A session that cannot connect changes its state twice for each attempt. With hundreds of them, events would never end.
+	retries := connects(state) && connects(s.state) && s.lastError == reason
 	s.tell()
 	s.mu.Unlock()
-	s.changed()
+	s.changed(!retries)
 }
+
+// connects reports whether a session in this state tries to connect, or pauses between two attempts.
+func connects(state string) bool { return state == stateConnect || state == stateActive }
 
 // tell wakes the goroutines that wait in confirm. The caller holds mu.
 func (s *session) tell() {

@@ -190,7 +190,8 @@ func (s *Speaker) Status() []SessionStatus {
 }
 
 // Events returns a channel that receives a value when Status may have changed
-// since the last value was received. It is for one reader, and never closed.
+// since the last value was received. An attempt to connect that fails like the one before
+// causes no event. The channel is for one reader, and never closed.
 func (s *Speaker) Events() <-chan struct{} { return s.events }
 
 func (s *Speaker) notify() {
@@ -200,12 +201,14 @@ func (s *Speaker) notify() {
 	}
 }
 
-// changed is called by sessions after a change of their status.
-func (s *Speaker) changed() {
+// changed is called by sessions after a change of their status. Only news cause an event.
+func (s *Speaker) changed(news bool) {
 	if err := s.rewatch(); err != nil {
 		s.log.Error("could not update the BFD sessions after a BGP session changed", "error", err)
 	}
-	s.notify()
+	if news {
+		s.notify()
+	}
 }
 
 func (s *Speaker) list() []*session {

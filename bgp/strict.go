@@ -85,7 +85,7 @@ func (s *session) missed() {
 	s.mu.Unlock()
 	if begins {
 		s.sourceOf(s.params.router.Addr()) // BFD needs a local address, and no attempt to dial has chosen one.
-		s.changed()
+		s.changed(true)
 	}
 }
 

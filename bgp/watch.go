@@ -92,7 +92,7 @@ func (s *Speaker) watchChanged() {
 		s.notify()
 		return
 	}
-	s.changed() // the router may have ended a session that was kept for it
+	s.changed(true) // the router may have ended a session that was kept for it
 }
 
 // rewatch updates the peers of BFD. BFD with a neighbor may start when BGP is
