@@ -163,11 +163,8 @@ func waitTimeout(asked *durationpb.Duration) (time.Duration, error) {
 // parse parses a document and encrypts its secrets, so that none is in clear text from here on.
 // It returns gRPC statuses as errors.
 func (s *Server) parse(ctx context.Context, file string, document []byte) (registry.Config, error) {
-	size := registry.DocumentSize(document)
-	if err := s.affordable(document, size.Memory); err != nil {
-		return registry.Config{}, err
-	}
-	if len(document) > alwaysRead {
+	large := len(document) > alwaysRead
+	if large {
 		// Large documents are parsed one at a time, since most of their memory is needed here.
 		select {
 		case s.parsing <- struct{}{}:
@@ -175,12 +172,16 @@ func (s *Server) parse(ctx context.Context, file string, document []byte) (regis
 		case <-ctx.Done():
 			return registry.Config{}, status.FromContextError(ctx.Err()).Err()
 		}
-		if s.expect != nil {
-			s.expect(size.Memory * heapShare / 100)
-		}
+	}
+	scanned := s.parser.Scan(document)
+	if err := s.affordable(document, scanned.Size.Memory); err != nil {
+		return registry.Config{}, err
+	}
+	if large && s.expect != nil {
+		s.expect(scanned.Size.Memory * heapShare / 100)
 	}
 	s.parser.Share(s.cluster.State().Snapshot.Config)
-	config, err := s.parser.Parse(s.identity.OpenSecret, file, document, s.refusals...)
+	config, err := s.parser.ParseScanned(s.identity.OpenSecret, file, scanned, s.refusals...)
 	var faults registry.Faults
 	switch {
 	case errors.As(err, &faults):
@@ -191,7 +192,7 @@ func (s *Server) parse(ctx context.Context, file string, document []byte) (regis
 	present := s.cluster.State().Snapshot.Config
 	config = s.identity.SealLike(present, config).Sharing(present)
 	s.checked.Store(&config)
-	s.validator.Follow(&s.parser, config, size)
+	s.validator.Follow(&s.parser, config, scanned.Size)
 	return config, nil
 }
 

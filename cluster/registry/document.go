@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/bits"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -142,14 +141,8 @@ func badText(doc []byte) (Fault, bool) {
 		return Fault{Line: 1 + bytes.Count(doc[:begin], []byte("\n")), Column: 1 + utf8.RuneCount(doc[begin:at]), Message: message}, true
 	}
 	for i := 0; i < len(doc); {
-		if i+8 <= len(doc) {
-			i += printableOf(binary.LittleEndian.Uint64(doc[i:]))
-		}
-		if i == len(doc) {
-			break
-		}
-		if c := doc[i]; c >= ' ' && c <= '~' || c == '\n' {
-			i++
+		if i+8 <= len(doc) && allPlain(binary.LittleEndian.Uint64(doc[i:])) {
+			i += 8
 			continue
 		}
 		r, n := utf8.DecodeRune(doc[i:])
@@ -164,11 +157,12 @@ func badText(doc []byte) (Fault, bool) {
 	return Fault{}, false
 }
 
-// printableOf returns how many of eight bytes, from the lowest on, are printable ASCII.
-func printableOf(eight uint64) int {
+// allPlain reports whether each of eight bytes is printable ASCII or a line feed.
+func allPlain(eight uint64) bool {
 	const ones = 0x0101010101010101
-	// The highest bit of a byte is set if it is below ' ' or above '~'. Carries affect only higher bytes.
-	return bits.TrailingZeros64((eight|(eight-' '*ones)|(eight+ones))&(0x80*ones)) / 8
+	// Each sum sets the highest bit of those bytes that reach a value. If all bytes are ASCII, no sum carries into the next byte.
+	control, noFeed, del := ^(eight + (0x80-' ')*ones), (eight^'\n'*ones)+0x7f*ones, eight+ones
+	return (eight|control&noFeed|del)&(0x80*ones) == 0
 }
 
 // joinColons corrects an error of goccy/go-yaml v1.19.2. In a flow sequence inside a flow

@@ -18,29 +18,31 @@ const (
 
 // MemoryFor returns how much memory a node needs for a document, in bytes. It does not parse
 // the document, so it can be called before.
-func MemoryFor(doc []byte) uint64 {
-	return memoryOfNode + memoryOfByte*uint64(len(doc)) + memoryOfValue*uint64(Values(doc)) + memoryOfLimit*uint64(limits(doc))
+func MemoryFor(doc []byte) uint64 { return DocumentSize(doc).Memory }
+
+// memory returns how much memory a node needs for a document with these counts and a length in bytes.
+func (c counts) memory(length int) uint64 {
+	limits := max(c.limits, 0) // ACME also has a key zone.
+	return memoryOfNode + memoryOfByte*uint64(length) + memoryOfValue*uint64(c.values) + memoryOfLimit*uint64(limits)
 }
 
 var limitKeys = []string{"rate", "connections", "requests", "zone"}
 
-// limits estimates how many limits of clients a document has, by the keys that only those have. A zone counts once.
-func limits(doc []byte) int { return limitsAndZones(doc, map[string]bool{}) }
-
 // sameZones reports whether two documents name the same zones.
 func sameZones(a, b []byte) bool {
 	inA, inB := map[string]bool{}, map[string]bool{}
-	limitsAndZones(a, inA)
-	limitsAndZones(b, inB)
+	limitsIn(a, inA)
+	limitsIn(b, inB)
 	return maps.Equal(inA, inB)
 }
 
-// limitsAndZones is like limits, and adds the names of the zones to a set.
-func limitsAndZones(doc []byte, zones map[string]bool) (all int) {
-	for text := plainText(doc); ; {
+// limitsIn estimates how many limits of clients a text has, by the keys that only those have. It adds the names of
+// their zones to a set, and a zone that is there already does not count.
+func limitsIn(text []byte, zones map[string]bool) (all int) {
+	for {
 		colon := bytes.IndexByte(text, ':')
 		if colon < 0 {
-			return max(all, 0) // ACME also has a key zone.
+			return all
 		}
 		before, rest := text[:colon], text[colon+1:]
 		text = rest
@@ -79,9 +81,11 @@ func firstName(text []byte) string {
 // Values estimates how many values a document has: those of keys, and the elements of lists. In
 // flow style, which may occur anywhere, keys and elements have commas between them. The lines
 // of long texts, such as certificates, have neither keys nor commas.
-func Values(doc []byte) int {
+func Values(doc []byte) int { return valuesIn(plainText(doc)) }
+
+func valuesIn(text []byte) int {
 	all := 0
-	for line := range bytes.Lines(plainText(doc)) {
+	for line := range bytes.Lines(text) {
 		found := bytes.Count(line, []byte(","))
 		if found == 0 && bytes.HasPrefix(bytes.TrimLeft(line, " "), []byte("- ")) {
 			found = 1

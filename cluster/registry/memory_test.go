@@ -39,11 +39,11 @@ func TestMemoryForADocument(t *testing.T) {
 	if mib := (MemoryFor([]byte(limited)) - MemoryFor([]byte(free))) >> 20; mib != 195 {
 		t.Errorf("1,000 limits of clients take %d MiB", mib)
 	}
-	if n := limits([]byte(`[{zone: a, rate: 1}, {"rate":1,"zone":"a"}, {zone: b, rate: 1}]`)); n != 2 {
+	if n := limitsIn([]byte(`[{zone: a, rate: 1}, {"rate":1,"zone":"a"}, {zone: b, rate: 1}]`), map[string]bool{}); n != 2 {
 		t.Errorf("two zones count as %d limits", n)
 	}
 	for _, doc := range []string{"client_limit: {connections: 5}", "client_limit:\n  connections: 5", `{"client_limit":{"connections":5}}`, "limits:\n- requests: 5"} {
-		if n := limits([]byte(doc)); n != 1 {
+		if n := limitsIn([]byte(doc), map[string]bool{}); n != 1 {
 			t.Errorf("%q has %d limits, want 1", doc, n)
 		}
 	}

@@ -17,12 +17,14 @@ type piece struct {
 	key      string // the key of the list
 	from, to int    // offsets in the body
 	sum      fingerprint
+	counts   counts // They are zero if they are not known, or if they depend on other pieces.
 }
 
 // body is the text of a document from its first key on, in UTF-8 and with the line ends of Unix.
 type body struct {
 	text  []byte
-	above int // This many lines come before it. They have only comments, and perhaps the marker ---.
+	head  []byte // These lines come before it. They have only comments, and perhaps the marker ---.
+	above int    // This is their number.
 }
 
 // bodyOf returns the body of a document. It is empty if readDocument has to report a fault in the text.
@@ -30,7 +32,8 @@ func bodyOf(doc []byte) body {
 	if len(doc) > MaxDocument {
 		return body{}
 	}
-	b := body{text: plainText(doc)}
+	whole := plainText(doc)
+	b := body{text: whole}
 	if _, bad := badText(b.text); bad {
 		return body{}
 	}
@@ -43,6 +46,7 @@ func bodyOf(doc []byte) body {
 		}
 		b.text, b.above = b.text[len(line):], b.above+1
 	}
+	b.head = whole[:len(whole)-len(b.text)]
 	return b
 }
 

@@ -21,6 +21,7 @@ type Parser struct {
 // accepted is a valid document, without its text.
 type accepted struct {
 	outline  outline
+	lines    int
 	children map[objectName]childNumbers
 	valid
 
@@ -34,7 +35,12 @@ type accepted struct {
 // Parse does the same as ParseWith. The Config shares its unchanged objects with the last one.
 // The refusals may get only a part of the configuration: see revision.part.
 func (p *Parser) Parse(open Opener, file string, doc []byte, refusals ...Refusals) (Config, error) {
-	b := bodyOf(doc)
+	return p.ParseScanned(open, file, p.Scan(doc), refusals...)
+}
+
+// ParseScanned does the same as Parse, with the result of Scan.
+func (p *Parser) ParseScanned(open Opener, file string, s Scanned, refusals ...Refusals) (Config, error) {
+	doc, b := s.doc, s.body
 	if blocks, ok := jsonAsBlocks(b.text); ok {
 		if config, err := p.Parse(open, file, blocks, refusals...); err == nil {
 			return config, nil
@@ -43,10 +49,10 @@ func (p *Parser) Parse(open Opener, file string, doc []byte, refusals ...Refusal
 	p.mu.Lock()
 	last, state := p.last, p.state
 	p.mu.Unlock()
-	is, comparable := outlineOf(b.text)
+	is, comparable := s.outline()
 	if comparable && last != nil {
 		if next, ok := last.follow(b.text, is, open, refusals); ok {
-			next.config = next.config.Sharing(state)
+			next.config, next.lines = next.config.Sharing(state), s.lines
 			p.keep(next)
 			return next.config, nil
 		}
@@ -62,7 +68,7 @@ func (p *Parser) Parse(open Opener, file string, doc []byte, refusals ...Refusal
 	if err == nil && comparable && regular {
 		fixed := upToLastAnchor(b, anchors)
 		p.keep(&accepted{
-			outline: is, children: children, valid: valid{config, states},
+			outline: is, lines: s.lines, children: children, valid: valid{config, states},
 			anchors: *anchors, anchored: len(fixed), anchoredSum: fingerprintOf(fixed), anchorValues: fingerprintOf(upToNextKey(b.text, len(fixed))),
 		})
 	}

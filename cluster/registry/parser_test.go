@@ -73,7 +73,11 @@ func write(t *testing.T, c Config) string {
 func sameReading(rt *rapid.T, t *testing.T, p *Parser, doc string) bool {
 	t.Helper()
 	want, wantErr := Parse("f", []byte(doc))
-	got, err := p.Parse(nil, "f", []byte(doc))
+	scanned := p.Scan([]byte(doc))
+	if want := DocumentSize([]byte(doc)); scanned.Size != want {
+		rt.Fatalf("the size is %+v, and should be %+v, of the document\n%s", scanned.Size, want, doc)
+	}
+	got, err := p.ParseScanned(nil, "f", scanned)
 	if fmt.Sprint(err) != fmt.Sprint(wantErr) {
 		rt.Fatalf("the error is\n%v\nand should be\n%v\nof the document\n%s", err, wantErr, doc)
 	}

@@ -9,12 +9,27 @@ type Size struct {
 }
 
 // DocumentSize measures a document without parsing it.
-func DocumentSize(doc []byte) Size {
+func DocumentSize(doc []byte) Size { return countsOf(plainText(doc), map[string]bool{}).size(len(doc)) }
+
+// counts has the numbers that decide the size of a document. The counts of its lines add up to those of the whole.
+type counts struct{ marks, values, limits int }
+
+// countsOf counts in some whole lines of plain text. zones has the zones of the lines that were counted before.
+func countsOf(text []byte, zones map[string]bool) counts {
 	marks := 0
-	for _, b := range doc {
+	for _, b := range text {
 		marks += int(isMark[b])
 	}
-	return Size{Bytes: len(doc), Memory: MemoryFor(doc), marks: marks}
+	return counts{marks, valuesIn(text), limitsIn(text, zones)}
+}
+
+func (c counts) plus(other counts) counts {
+	return counts{c.marks + other.marks, c.values + other.values, c.limits + other.limits}
+}
+
+// size returns the size of a document with these counts and a length in bytes.
+func (c counts) size(length int) Size {
+	return Size{Bytes: length, Memory: c.memory(length), marks: c.marks}
 }
 
 // fits reports whether a document of several times this size can be applied. memory is 0 if it is unknown.
