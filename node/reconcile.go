@@ -342,6 +342,12 @@ func (r *reconciler) carryOut(ctx context.Context, desired fsm.Desired) error {
 		before = vipAddresses(r.running.Snapshot.Config)
 	}
 	after := vipAddresses(snap.Config)
+	if r.running != nil && slices.Equal(before, after) {
+		if !r.drained {
+			r.mendAddresses() // Unlike setAddresses, it reads hundreds of addresses only if one has changed.
+		}
+		return r.serve(ctx, desired)
+	}
 	gone := func(a netip.Addr) bool { return !slices.Contains(after, a) }
 	removes := slices.ContainsFunc(before, gone)
 	if removes {

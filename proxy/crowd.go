@@ -64,7 +64,8 @@ func eachLimiter(l *listener.Listener, f func(l *shed.ClientLimiter, route strin
 	if s.Openings != nil {
 		f(s.Openings, "", 1)
 	}
-	for _, r := range s.Rules {
+	for k := range s.Rules {
+		r := &s.Rules[k]
 		for i, limiter := range r.Limits {
 			f(limiter, r.Name, i+1)
 		}

@@ -281,8 +281,8 @@ func firewalls(l *Listener) (all []*waf.Step) {
 		}
 	}
 	note(l.Unrouted)
-	for _, r := range l.Routes {
-		note(r.Steps)
+	for i := range l.Routes {
+		note(l.Routes[i].Steps)
 	}
 	return all
 }

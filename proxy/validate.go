@@ -58,7 +58,8 @@ func (c Config) Validate() error {
 				sendsTo(r.Pool, "first_bytes.rules[%d].pool", j)
 			}
 		}
-		for j, r := range l.Routes {
+		for j := range l.Routes {
+			r := &l.Routes[j]
 			for k, t := range r.Targets {
 				sendsTo(t.Pool, "routes[%d].targets[%d].pool", j, k)
 			}
