@@ -55,6 +55,11 @@ func Settle() error {
 	if err := os.WriteFile("/proc/sys/net/ipv4/tcp_max_tw_buckets", []byte("4096"), 0); err != nil {
 		return fmt.Errorf("limit the ports in TIME-WAIT: %w", err)
 	}
+	// BBR paces large transfers with timers, which made them up to three times as dear and hid the proxies' own cost. Reno paces
+	// as little as CUBIC, and it is the only algorithm that each kernel allows in a namespace (tcp(7), tcp_allowed_congestion_control).
+	if err := os.WriteFile("/proc/sys/net/ipv4/tcp_congestion_control", []byte("reno"), 0); err != nil {
+		return fmt.Errorf("choose the congestion control: %w", err)
+	}
 	// Use package syscall here, not unix. Go resets the limit of its child processes to the
 	// original one, unless it was changed by syscall.Setrlimit.
 	var limit syscall.Rlimit
