@@ -170,7 +170,8 @@ http {
 	}
 	s.WriteString("    location / { proxy_pass http://p0; }\n  }\n  upstream g {\n")
 	for _, port := range grpcBackends {
-		fmt.Fprintf(&s, "    server 127.0.0.1:%d;\n", port)
+		// Servers cancel the calls that the end of the warm-up interrupts. By default, nginx then gives those servers no calls for 10 s.
+		fmt.Fprintf(&s, "    server 127.0.0.1:%d max_fails=0;\n", port)
 	}
 	fmt.Fprintf(&s, "    keepalive 256; keepalive_requests 1000000000;\n  }\n  server {\n    listen %s:%d backlog=4096 http2;\n    location / { grpc_pass grpc://g; }\n  }\n}\nstream {\n  upstream t {\n", b.vip, grpcPort)
 	for _, port := range backends {
