@@ -201,7 +201,7 @@ func (s *Speaker) notify() {
 	}
 }
 
-// changed is called by sessions after a change of their status. Only news cause an event.
+// changed is called by sessions after a change of their status. It sends an event only if news is true.
 func (s *Speaker) changed(news bool) {
 	if err := s.rewatch(); err != nil {
 		s.log.Error("could not update the BFD sessions after a BGP session changed", "error", err)

@@ -24,7 +24,7 @@ type piece struct {
 type body struct {
 	text  []byte
 	head  []byte // These lines come before it. They have only comments, and perhaps the marker ---.
-	above int    // This is their number.
+	above int    // This is the number of the lines in head.
 }
 
 // bodyOf returns the body of a document. It is empty if readDocument has to report a fault in the text.

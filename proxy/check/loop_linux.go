@@ -231,8 +231,8 @@ func (l *loop) takeAnswer() *response {
 
 // finish ends the check in flight with its result. Nearly all results say that a healthy server is
 // still healthy. A goroutine and a wake-up of the loop for each of them would take a tenth of a
-// check's time, so they wait for the checks in flight, and are reported together. Any other result may have its receiver
-// write to the log or end connections, and gets a goroutine of its own, so that it delays no other.
+// check's time, so they wait for the checks in flight, and are reported together. Any other result may have
+// its receiver write to the log or end connections, and gets a goroutine of its own, so that it delays no other.
 func (t *looped) finish(err error) {
 	l, passed := t.loop, t.result.OK
 	t.result = resultOf(t.attempt.spec.located(t.attempt.server, err), time.Now())
