@@ -9,21 +9,21 @@ import (
 	"strings"
 )
 
-// manual is the folder of the pages for readers. Comments may name those without it.
+// manual is the folder of the manual's pages. Comments may cite these pages without the folder.
 const manual = "cmd/pharos/docs"
 
 var (
-	// chapterOf is a chapter that a comment cites: architecture.md, "Ports".
+	// chapterOf matches the citation of a chapter in a comment, such as architecture.md, "Ports".
 	chapterOf = regexp.MustCompile(`([\w./-]+\.md), "([^"]+)"`)
-	// linked is a link of a document to another one, or to one of its headings.
+	// linked matches a Markdown link to another document or to a heading.
 	linked      = regexp.MustCompile(`\]\(([\w./-]+\.md)?(#[\w-]+)?\)`)
 	commentLine = regexp.MustCompile(`\n\s*// ?`)
 	headingLine = regexp.MustCompile(`(?m)^#+ +(.+)$`)
 	notInAnchor = regexp.MustCompile(`[^\w -]`)
 )
 
-// Citations wants each chapter that a comment cites, and each page and heading that a
-// document links to, to be there.
+// Citations checks that each chapter that a comment cites exists. It checks the same for the pages
+// and headings that documents link to.
 func Citations(root string) (Report, error) {
 	var r Report
 	sources, err := readSources(root)
@@ -78,7 +78,7 @@ func (r *Report) links(root, name, text string) {
 	}
 }
 
-// page reads a document that is named from a folder, or one of the manual.
+// page reads a document. It looks for the name in the given folder, and in the manual's folder.
 func page(root, folder, name string) (text string, ok bool) {
 	for _, at := range []string{path.Join(folder, name), path.Join(manual, name)} {
 		if b, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(at))); err == nil {
@@ -97,7 +97,7 @@ func hasHeading(text string, is func(heading string) bool) bool {
 	return false
 }
 
-// anchorOf is the name that a heading has in links.
+// anchorOf returns the name by which links refer to a heading.
 func anchorOf(heading string) string {
 	return strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(heading), ""), " ", "-")
 }

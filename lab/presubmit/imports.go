@@ -10,9 +10,8 @@ import (
 	"strings"
 )
 
-// mayImport says, for each top-level folder, what else of this module its
-// packages may import (architecture.md, "Imports"). A name stands for the folder and
-// all below it.
+// mayImport lists, for each top-level folder, the other folders of this module that its packages
+// may import (architecture.md, "Imports"). A name stands for the folder and all below it.
 func mayImport() map[string][]string {
 	return map[string][]string{
 		"cmd":     {"node", "cluster/api", "lab"},
@@ -25,20 +24,20 @@ func mayImport() map[string][]string {
 	}
 }
 
-// forTests lists what the tests of every folder may import besides.
+// forTests lists further packages that the tests of every folder may import.
 func forTests() []string {
 	return []string{"lab/browser", "lab/bubble", "lab/crash", "lab/freeport", "lab/pebble"}
 }
 
-// pure are the packages that decide and do not act: their code, tests aside,
-// must do without these imports.
+// pure lists the packages that only make decisions and do no I/O. Only their tests may use the
+// forbidden imports.
 func pure() (folders, forbidden []string) {
 	return []string{"cluster/registry", "cluster/fsm", "cluster/canary", "proxy/policy", "vip/owner", "lab/drill/oracle"},
 		[]string{"net/http", "os", "os/exec", "syscall", "log", "log/slog", "golang.org/x/sys/unix"}
 }
 
-// Imports holds each package to mayImport, the pure ones to doing no I/O, and
-// GoBGP to one file.
+// Imports checks that each package follows mayImport, that the pure packages do no I/O, and that
+// only one file imports GoBGP.
 func Imports(root string) (Report, error) {
 	var r Report
 	sources, err := readSources(root)
@@ -81,8 +80,8 @@ func Imports(root string) (Report, error) {
 
 var opensSockets = regexp.MustCompile(`^(Dial|Listen|Lookup|Resolve|Interface|File)|^(Dialer|Resolver|DefaultResolver)$`)
 
-// socketsOf finds what a file uses of package net beyond parsing and printing
-// addresses.
+// socketsOf returns the names from package net that a file uses, except those that only parse or
+// print addresses.
 func socketsOf(s source) []string {
 	file, err := parser.ParseFile(token.NewFileSet(), s.path, s.data, 0)
 	if err != nil {

@@ -10,13 +10,13 @@ import (
 	"strings"
 )
 
-// Interfaces lists what scripts, dashboards and other programs hold on to, a line each:
-// commands and their flags, calls and messages of the API, what `-o json` prints, metrics,
-// and the keys of the node file. Keys of the configuration have a test of their own in
-// package fsm, since nodes of several releases read them.
+// Interfaces lists the interfaces on which scripts, dashboards and other programs rely, one on each
+// line: commands and their flags, calls and messages of the API, what `-o json` prints, metrics,
+// and the keys of the node file. Keys of the configuration have a test of their own in package fsm,
+// since nodes of several releases read them.
 //
-// It reads what other tests keep true: the program's help, pharos.proto, and the golden
-// files of the commands and the metrics.
+// It reads sources that other tests keep up to date: the program's help, pharos.proto, and the
+// golden files of the commands and the metrics.
 func Interfaces(root string, help Help) ([]string, error) {
 	var all []string
 	if err := commandInterfaces(&all, help, nil); err != nil {
@@ -73,7 +73,7 @@ func commandInterfaces(all *[]string, help Help, words []string) error {
 	}
 	for _, sub := range h.subcommands {
 		if sub == "help" || sub == "completion" {
-			continue // cobra's own
+			continue // cobra adds these by itself
 		}
 		if err := commandInterfaces(all, help, append(slices.Clone(words), sub)); err != nil {
 			return err
@@ -97,7 +97,7 @@ func protoInterfaces(_, text string) (all []string, err error) {
 		} else if m := protoRPC.FindStringSubmatch(line); m != nil {
 			all = append(all, fmt.Sprintf("rpc %s.%s %s -> %s", block, m[1], m[2], m[3]))
 		} else if m := protoField.FindStringSubmatch(line); m != nil {
-			// An optional field is read and written as one that is not.
+			// The word optional does not change how a field is read and written.
 			all = append(all, fmt.Sprintf("field %s.%s %s%s = %s", block, m[3], strings.Replace(m[1], "optional ", "", 1), m[2], m[4]))
 		} else if m := protoValue.FindStringSubmatch(line); m != nil {
 			all = append(all, fmt.Sprintf("value %s.%s = %s", block, m[1], m[2]))
@@ -106,8 +106,8 @@ func protoInterfaces(_, text string) (all []string, err error) {
 	return all, nil
 }
 
-// jsonInterfaces lists the fields of a golden file, which has command lines and exit codes
-// around what they print.
+// jsonInterfaces lists the fields of a golden file, in which the JSON stands between command lines
+// and exit codes.
 func jsonInterfaces(name, text string) (all []string, err error) {
 	var walk func(at string, v any)
 	walk = func(at string, v any) {
@@ -130,7 +130,7 @@ func jsonInterfaces(name, text string) (all []string, err error) {
 		case bool:
 			kind = "boolean"
 		}
-		if kind != "null" { // it has some type, which another example tells
+		if kind != "null" { // null has no type; another example shows the field's type
 			all = append(all, fmt.Sprintf("json %s %s", at, kind))
 		}
 	}

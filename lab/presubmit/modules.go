@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// pinned are the modules whose version is a decision (architecture.md, "Decisions"):
-// newer ones do not build together, or need what GoBGP v3 is kept from.
+// pinned lists the modules whose versions were chosen on purpose (architecture.md, "Decisions").
+// Newer versions do not build together, or need dependencies with which GoBGP v3 does not work.
 func pinned() map[string]string {
 	return map[string]string{
 		"github.com/osrg/gobgp/v3":            "v3.37.0",
@@ -21,8 +21,8 @@ func pinned() map[string]string {
 	}
 }
 
-// Modules wants go.mod to name this module, to replace nothing, to have the
-// pinned versions, and to have every requirement's hash in go.sum.
+// Modules checks that go.mod names this module, replaces nothing and has the pinned versions, and
+// that go.sum has the hash of each requirement.
 func Modules(root string) (Report, error) {
 	var r Report
 	cmd := exec.Command("go", "mod", "edit", "-json", filepath.Join(root, "go.mod"))

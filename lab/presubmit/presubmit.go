@@ -1,7 +1,6 @@
-// Package presubmit holds the tests of the architecture: which package may
-// import which, where files may lie, how long they may grow, and whether the
-// README's commands exist. Each rule is a function of a source tree, so that
-// its own test can show it a tree that breaks it.
+// Package presubmit holds the tests of the architecture: which package may import which, where
+// files may lie, how long they may grow, and whether the README's commands exist. Each rule is a
+// function of a source tree, so that a test can run it on a tree that breaks the rule.
 package presubmit
 
 import (
@@ -24,8 +23,7 @@ import (
 // module is the path of this repository's module.
 const module = "github.com/pharos-lb/pharos"
 
-// maxLines is how long a file may be that nobody generates (STYLE: files are
-// rooms).
+// maxLines limits the length of files that are not generated, so that each file keeps to one job.
 const maxLines = 600
 
 // Report is what a rule found.
@@ -112,8 +110,8 @@ func readSources(root string) ([]source, error) {
 	return sources, err
 }
 
-// PackageComments wants a comment on each package, in a file that is not a
-// test. Packages that are generated as a whole are left out.
+// PackageComments checks that each package has a comment in a file that is not a test. Packages
+// that are generated as a whole are left out.
 func PackageComments(root string) (Report, error) {
 	var r Report
 	sources, err := readSources(root)
@@ -136,7 +134,7 @@ func PackageComments(root string) (Report, error) {
 	return r, nil
 }
 
-// FileLengths wants no file over 600 lines, unless it is generated.
+// FileLengths checks that no file has more than maxLines lines, unless it is generated.
 func FileLengths(root string) (Report, error) {
 	var r Report
 	sources, err := readSources(root)
@@ -161,8 +159,8 @@ var (
 	topFiles   = []string{"go.mod", "go.sum", "Makefile", "README.md", "CHANGELOG.md", "LICENSE"}
 )
 
-// Layout wants nothing else at the top than the fixed folders and files, what
-// .gitignore names there aside; and, once there is a program, all the files.
+// Layout checks that the top level has only the fixed folders and files, and the names in
+// .gitignore. If the tree has a program, all fixed files must exist.
 func Layout(root string) (Report, error) {
 	var r Report
 	entries, err := os.ReadDir(root)
@@ -199,7 +197,7 @@ func Layout(root string) (Report, error) {
 	return r, nil
 }
 
-// hasProgram says whether the tree has come as far as a program to describe.
+// hasProgram reports whether the tree contains the program.
 func hasProgram(root string) bool {
 	_, err := os.Stat(filepath.Join(root, "cmd", "pharos", "main.go"))
 	return err == nil

@@ -12,13 +12,12 @@ import (
 	"strings"
 )
 
-// Help prints the help of a pharos command, given as its words after
-// "pharos": none for the program itself.
+// Help returns the help text of a pharos command. Its arguments are the words after "pharos";
+// without any, it returns the main help.
 type Help func(words ...string) (string, error)
 
-// Readme holds the commands in the ```sh and ```console blocks of README.md, and of all
-// other Markdown files, to what exists: targets of the Makefile, and subcommands and
-// flags of pharos.
+// Readme checks the commands in the ```sh and ```console blocks of all Markdown files. Each make
+// target, and each subcommand and flag of pharos, must exist.
 func Readme(root string, help Help) (Report, error) {
 	var r Report
 	if _, err := os.Stat(filepath.Join(root, "README.md")); err != nil {
@@ -50,7 +49,7 @@ func Readme(root string, help Help) (Report, error) {
 	})
 }
 
-// commands checks those of one document.
+// commands checks the commands of one document.
 func (r *Report) commands(name, text string, targets []string, help Help) error {
 	for _, c := range shellCommands(text) {
 		c = c.bare()
@@ -97,9 +96,9 @@ func (c command) bare() command {
 	return c
 }
 
-// shellCommands finds the commands in the shell snippets of a Markdown text. In
-// a ```sh block every line is one; in a ```console block those after a prompt,
-// "$ " or "# ", and the rest is output.
+// shellCommands finds the commands in the shell snippets of a Markdown text. In a ```sh block, each
+// line is a command. In a ```console block, only the lines that begin with the prompt "$ " or "# "
+// are commands.
 func shellCommands(text string) []command {
 	var commands []command
 	language, inBlock := "", false
@@ -176,7 +175,7 @@ func simpleCommands(line string) [][]string {
 			return commands
 		case c == ' ' || c == '\t':
 			endWord()
-		case slices.Contains(separators, string(c)): // && and || are two of them
+		case slices.Contains(separators, string(c)): // && and || count as two separators each
 			endCommand()
 		default:
 			word.WriteRune(c)

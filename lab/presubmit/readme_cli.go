@@ -7,18 +7,17 @@ import (
 	"strings"
 )
 
-// The parts of a command's help that tell what exists, as cobra and pflag lay
-// them out.
+// These patterns find the subcommands and flags in a help text of cobra and pflag.
 var (
-	// One space is all that follows the longest name of a list.
+	// Only one space follows the longest name of a list.
 	subcommandLine = regexp.MustCompile(`^  ([a-z][a-z0-9-]*)(?: |$)`)
 	flagLine       = regexp.MustCompile(`^ +(?:-(\w), )?--([a-zA-Z][\w-]*)(?:\[=\S*\])?( \S+)?(?: {2,}|$)`)
 )
 
-// commandHelp is what a help text says of its command.
+// commandHelp has the subcommands and flags that a help text lists.
 type commandHelp struct {
 	subcommands []string
-	flags       map[string]bool // by "--name" and "-n": takes a value
+	flags       map[string]bool // The keys are "--name" and "-n". The value is true if the flag takes a value.
 }
 
 func parseHelp(text string) commandHelp {
@@ -48,7 +47,7 @@ func parseHelp(text string) commandHelp {
 	return h
 }
 
-// checkPharos walks a command line down the program's own help.
+// checkPharos checks each word of a command line against the program's help texts.
 func checkPharos(args []string, help Help) ([]string, error) {
 	var faults, at []string
 	text, err := help()
@@ -61,7 +60,7 @@ func checkPharos(args []string, help Help) ([]string, error) {
 		arg := args[i]
 		switch {
 		case arg == "--":
-			// What follows is another command's; one of ours is held to the same.
+			// The remaining words are another command. If that is a pharos command, it is checked too.
 			if rest := args[i+1:]; len(rest) > 0 && rest[0] == "pharos" {
 				inner, err := checkPharos(rest[1:], help)
 				return append(faults, inner...), err
@@ -81,7 +80,7 @@ func checkPharos(args []string, help Help) ([]string, error) {
 			}
 		case descending && len(known.subcommands) > 0:
 			if !slices.Contains(known.subcommands, arg) {
-				// A command's flags can only be judged where the command is known.
+				// Flags can be checked only if the command is known.
 				return append(faults, fmt.Sprintf("pharos %shas no command %q", prefix(at), arg)), nil
 			}
 			at = append(at, arg)

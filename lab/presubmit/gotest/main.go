@@ -1,7 +1,7 @@
-// Command gotest runs "go test" with the arguments that it is given, says of each package, or of each test where there
-// is one package, how it went and how many there are, and repeats at the end why tests failed, and how to run each alone.
-// After pages of the logs of a lab's machines, a log that is cut short should still end with what matters.
-// "gotest -summary FILE" does the same for all runs that have added their results to that file.
+// Command gotest runs "go test" with its arguments and shows the progress. It prints the result of each package, or of
+// each test if there is only one package. At the end, it repeats why tests failed and how to run each one alone, because
+// the logs of a lab fill many pages and CI may keep only the end. "gotest -summary FILE" does the same for all runs that
+// have added their results to that file.
 package main
 
 import (
@@ -54,7 +54,7 @@ func run(args []string) (code int, err error) {
 	return cmd.ProcessState.ExitCode(), err
 }
 
-// ended leaves out the error of a command that says by its exit code that tests failed.
+// ended ignores the error of a command if its exit code only says that tests failed.
 func ended(err error) error {
 	var exit *exec.ExitError
 	if errors.As(err, &exit) {
@@ -63,7 +63,7 @@ func ended(err error) error {
 	return err
 }
 
-// toRun gives the packages of the arguments that have tests; of a single one, its tests.
+// toRun returns the packages that the arguments name and that have tests. If there is only one package, it returns its tests.
 func toRun(args []string) ([]string, error) {
 	var of []string
 	for _, a := range args {
@@ -75,12 +75,12 @@ func toRun(args []string) ([]string, error) {
 	if err != nil || len(packages) != 1 {
 		return packages, err
 	}
-	// The same arguments, so that what is built for this is what runs.
+	// The same arguments are used, so that the real run can reuse this build.
 	tests, err := lines("go", append(append([]string{"test"}, args...), "-list", pattern(args))...)
 	return withoutSkipped(tests, args), err
 }
 
-// pattern is of the tests, not of their parts, that the arguments want run.
+// pattern returns the part of the flag -run that selects tests, without the part for subtests.
 func pattern(args []string) string {
 	top, _, _ := strings.Cut(valueOf(args, "-run"), "/")
 	return cmp.Or(top, ".")

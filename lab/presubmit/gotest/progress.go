@@ -80,7 +80,7 @@ func (p *progress) add(e event) {
 		p.paused[e.name()] = e.Action == "pause"
 	case "attr":
 		if e.Key == "waited" {
-			p.waited[e.name()], _ = time.ParseDuration(e.Value) // Another text counts as no wait.
+			p.waited[e.name()], _ = time.ParseDuration(e.Value) // A text that is not a duration counts as no wait.
 		}
 	case "pass", "skip", "fail":
 		e.Elapsed = max(0, e.Elapsed-p.waited[e.name()].Seconds())
@@ -89,7 +89,7 @@ func (p *progress) add(e event) {
 	}
 }
 
-// ended tells of a package or a test. One that failed shows all that it wrote.
+// ended reports the result of a package or a test. After a failure, it also prints the whole output.
 func (p *progress) ended(e event) {
 	if e.Test != "" {
 		p.counts[e.Action]++
@@ -118,7 +118,7 @@ func (p *progress) ended(e event) {
 	fmt.Fprintf(p.w, "%6s %12s  %-4s %s (%.1fs)%s\n", p.now().Sub(p.began).Round(time.Second), place, e.Action, name, e.Elapsed, p.verdict(e))
 }
 
-// verdict is the one line that a part of a test says though it passed.
+// verdict matches the one line of a subtest that is shown even if the subtest passes.
 func (p *progress) verdict(e event) string {
 	said := p.said.said[e.name()]
 	if e.Action == "fail" || len(said) != 1 || !strings.Contains(e.Test, "/") {

@@ -10,10 +10,10 @@ import (
 // longest is how many lines one message may have.
 const longest = 20
 
-// message is the first line of what a test says by t.Error and the like.
+// message matches the first line of a message from t.Error or a similar method.
 var message = regexp.MustCompile(`^ +\w+\.go:\d+: `)
 
-// reasons are what tests have said by t.Error and the like, by the name of the test: its package, and its own.
+// reasons collects the messages from t.Error and similar methods, by package and test name.
 type reasons struct {
 	said map[string][]string
 	left map[string]int // lines that the message may still have
@@ -33,7 +33,7 @@ func (r reasons) add(test, output string) {
 	}
 }
 
-// print writes what a test has said that failed, and the command that runs it alone.
+// print writes the messages of a failed test, and the command that runs it alone.
 func (r reasons) print(w io.Writer, of, test string) {
 	if said := r.said[of+" "+test]; len(said) > 0 {
 		fmt.Fprintf(w, "%s %s:\n%s    to run it alone: %s\n", of, test, strings.Join(said, ""), alone(of, test))
@@ -42,7 +42,7 @@ func (r reasons) print(w io.Writer, of, test string) {
 
 const module = "github.com/pharos-lb/pharos/"
 
-// alone is the command that runs a test, without the others of its package.
+// alone returns the command that runs only this test.
 func alone(of, test string) string {
 	levels := strings.Split(test, "/")
 	for i, name := range levels {

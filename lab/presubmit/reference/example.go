@@ -45,14 +45,14 @@ func readExamples(document []byte) (all yaml.MapSlice, err error) {
 // place is where a record stands in the document with the examples.
 type place struct {
 	path []string
-	// mappings has the one mapping that stands there, or the whole list if the record has no others in it. Such lists
-	// are short, and their elements belong together, as the steps of a dialogue do.
+	// mappings has the mapping at this place. If the record contains no other records, it has the whole list. Such
+	// lists are short, and their elements belong together, as the steps of a dialogue do.
 	mappings []yaml.MapSlice
-	// wrap puts mappings where these stand, in a document that has nothing else.
+	// wrap returns a document that has only the given mappings, at this place.
 	wrap func([]yaml.MapSlice) any
 }
 
-// places lists where the record wanted stands in a place of another record, in the order of the document.
+// places lists the occurrences of the wanted record within one occurrence of another record, in the order of the document.
 func (m model) places(wanted, record string, at place) []place {
 	if record == wanted {
 		return []place{at}
@@ -166,7 +166,7 @@ func (q quoted) MarshalYAML() ([]byte, error) { return []byte(strconv.Quote(stri
 // pemBody finds the first line of a certificate or key, and the base64 after it, which tells a reader nothing.
 var pemBody = regexp.MustCompile(`(-----BEGIN .*-----\n)[^-]+`)
 
-// recordAt names the record that a key of another one leads to; "": none.
+// recordAt returns the name of the record that a key contains, or "" if it contains none.
 func (m model) recordAt(record string, key any) string {
 	if f := m.field(record, key); f != nil {
 		return m.recordIn(f.Type)
@@ -174,7 +174,7 @@ func (m model) recordAt(record string, key any) string {
 	return ""
 }
 
-// field returns the field of a key; nil: the record has none.
+// field returns the field of a key, or nil if the record has no such key.
 func (m model) field(record string, key any) *ast.Field {
 	for _, f := range m.fields(record) {
 		if tagOf(f).Get("json") == key {

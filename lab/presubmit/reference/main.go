@@ -1,6 +1,6 @@
-// Command reference prints the reference of the configuration, or of the node file, in
-// Markdown, from the model's source: its comments say what a key means, its tags what it
-// takes. Examples are parts of a document that the model's own tests read.
+// Command reference prints the reference of the configuration, or of the node file, in Markdown,
+// from the model's source: the comments give the meaning of each key, and the tags give its allowed
+// values. Examples are parts of a document that the model's own tests read.
 package main
 
 import (
@@ -125,7 +125,7 @@ func (m model) readType(t *ast.TypeSpec, g *ast.GenDecl) {
 	}
 }
 
-// readWord takes in a constant of a type of text.
+// readWord records a constant of a string type as an allowed value.
 func (m model) readWord(v *ast.ValueSpec) {
 	of, ok := v.Type.(*ast.Ident)
 	if !ok || len(v.Values) != 1 {
@@ -166,7 +166,7 @@ Settings that apply to only one node are in pharos.yaml in its data directory, /
 ` + "`pharos join`" + ` write it; ` + "`pharos upgrade`" + ` applies your changes to the running node.`
 )
 
-// reachable lists a record and those in it, each once, outer ones first.
+// reachable lists a record and all records that it contains. Each appears once, and outer records come first.
 func (m model) reachable(name string, path, seen []string) []string {
 	if slices.Contains(seen, name) {
 		return seen
@@ -185,7 +185,7 @@ func (m model) fields(record string) []*ast.Field {
 	return m.records[record].Type.(*ast.StructType).Fields.List
 }
 
-// heading is what a record's section is called: where in the document it stands.
+// heading returns the title of a record's section, which is the record's path in the document.
 func (m model) heading(name string) string {
 	if len(m.paths[name]) == 0 {
 		return "All"
@@ -196,7 +196,7 @@ func (m model) heading(name string) string {
 // anchor is the link to a heading.
 func anchor(heading string) string { return strings.ToLower(strings.ReplaceAll(heading, ".", "")) }
 
-// recordIn names the record that a field holds, some of or by a pointer; "": none.
+// recordIn returns the name of the record in a field, also if the field is a list or a pointer. It returns "" if there is none.
 func (m model) recordIn(e ast.Expr) string {
 	switch t := e.(type) {
 	case *ast.StarExpr:
@@ -219,7 +219,7 @@ func (m model) table(out *bytes.Buffer, name string, examples yaml.MapSlice) err
 	words := func(s string) string { return m.inWords(inWords, s) }
 	doc = upper(strings.TrimPrefix(strings.TrimPrefix(doc, name+" is "), name+" "))
 	fmt.Fprintf(out, "\n## %s\n\n", m.heading(name))
-	if len(m.paths[name]) > 0 { // else the introduction says it
+	if len(m.paths[name]) > 0 { // otherwise, the introduction has this text
 		fmt.Fprintf(out, "%s\n\n", words(doc))
 	}
 	texts, err := m.examples(examples, name)
@@ -284,11 +284,11 @@ func listWords(out *bytes.Buffer, title string, all []word) {
 	}
 }
 
-// compound finds the names that no text for people has.
+// compound matches Go names that are not English words, and so must not appear in the reference.
 var compound = regexp.MustCompile(`[a-z0-9][A-Z]`)
 
-// renamer turns names of other records' fields, and of types, into what documents call them:
-// those that no English word is.
+// renamer replaces the Go names of types and of other records' fields with their keys. It leaves
+// names alone that are also English words.
 func (m model) renamer(records []string) *strings.Replacer {
 	var pairs []string
 	add := func(name, text string) {
@@ -328,7 +328,7 @@ func tagOf(f *ast.Field) reflect.StructTag {
 	return reflect.StructTag(must(strconv.Unquote(f.Tag.Value)))
 }
 
-// meaning is what the comments on a field say.
+// meaning returns the text of a field's comments.
 func meaning(f *ast.Field) string {
 	text := sentence(f.Doc.Text() + " " + f.Comment.Text())
 	// A comment in Go begins with the name; in a table the key stands before it.
@@ -340,14 +340,14 @@ func meaning(f *ast.Field) string {
 	return upper(strings.TrimPrefix(text, f.Names[0].Name+" "))
 }
 
-// summary is the first sentence of what a record's comment says.
+// summary returns the first sentence of a record's comment.
 func summary(record *ast.TypeSpec) string {
 	text, _, _ := strings.Cut(sentence(record.Doc.Text()), ". ")
 	text = strings.TrimPrefix(strings.TrimPrefix(text, record.Name.Name+" "), "is ")
 	return upper(strings.TrimSuffix(text, "."))
 }
 
-// takes says what a value may be.
+// takes describes the allowed values of a field.
 func takes(e ast.Expr, tag reflect.StructTag) string {
 	var parts []string
 	add := func(format, value string) {
@@ -410,10 +410,10 @@ func kind(e ast.Expr) string {
 	return ""
 }
 
-// said finds what a comment says of the default.
+// said matches the sentence of a comment that names the default.
 var said = regexp.MustCompile(`(?:^|[ ;,] ?)(?:[Dd]efault:? |[Aa]bsent: )((?:[^.;]|\.\S)+)[.;]?`)
 
-// withoutDefault takes what a comment says of the default out of it: it has a column.
+// withoutDefault removes the default from a comment, since the table has a separate column for it.
 func withoutDefault(text string) (rest, absent string) {
 	m := said.FindStringSubmatchIndex(text)
 	if m == nil {
@@ -456,7 +456,7 @@ func cell(s string) string { return strings.ReplaceAll(s, "|", `\|`) }
 
 func must(s string, err error) string {
 	if err != nil {
-		panic(err) // the compiler has read it
+		panic(err) // The compiler has accepted this text, so this cannot happen.
 	}
 	return s
 }
