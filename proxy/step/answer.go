@@ -17,7 +17,7 @@ type Answer struct {
 	text []byte
 }
 
-// Reset makes a an answer without fields and body.
+// Reset clears the fields and the body of the answer.
 func (a *Answer) Reset(status int) {
 	*a = Answer{Status: status, Fields: a.Fields[:0], text: a.text[:0]}
 }

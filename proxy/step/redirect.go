@@ -15,7 +15,7 @@ type Redirect struct {
 	// Port is the port of the new URL. With 0, the request's port is kept, unless the scheme or host changes: then
 	// the URL has no port.
 	Port   uint16
-	Path   string // replaces the path, or the part that Prefix is
+	Path   string // replaces the path, or only its Prefix
 	Prefix string // the route's path, if Path replaces that alone
 
 	Headers []http1.Field // added to the response

@@ -17,7 +17,7 @@ type Reverse struct {
 	Host   string // the host that servers get, with or without a port; empty: the client's
 }
 
-// reversal is the response to one request.
+// reversal translates the response to one request.
 type reversal struct {
 	*Reverse
 	host []byte // the host that the server got

@@ -14,7 +14,7 @@ import (
 type Basic struct {
 	realm   string            // as a quoted string (RFC 9110 section 5.6.4)
 	users   map[string]string // hashes by name
-	decoy   string            // the hash for names that nobody has
+	decoy   string            // unknown names are checked against this hash
 	header  string            // tells the server the name
 	refused step.Refusal
 }
@@ -39,7 +39,7 @@ var (
 	tooMany = step.Refusal{Status: http.StatusServiceUnavailable, Reason: busy, RetryAfter: 1}
 )
 
-// proven are the credentials that any step of this process has found right.
+// proven caches the credentials that any step of this process has verified.
 var proven = newMemory()
 
 // Request implements [step.Step].
@@ -51,7 +51,7 @@ func (b *Basic) Request(r step.Request) step.Result {
 	}
 	hash, known := b.users[name]
 	if !known {
-		hash = b.decoy // so that the time does not tell which names there are
+		hash = b.decoy // so that the response time does not reveal which names exist
 	}
 	c := proven.of(name, password, hash)
 	if known && proven.has(c) {
@@ -81,8 +81,8 @@ func read(value []byte) (name, password string, ok bool) {
 	return strings.Cut(string(text), ":")
 }
 
-// identified lets a request of a user pass. The server gets the name in header, which replaces
-// what the client says.
+// identified lets a request of a user pass. The server gets the name in header, which replaces any
+// value from the client.
 func identified(user, header string) step.Result {
 	return step.Result{User: user, RequestEdits: &step.Edits{Set: []http1.Field{step.Field(header, user)}, AnySpelling: true}}
 }

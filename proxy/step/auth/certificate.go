@@ -34,7 +34,7 @@ func (c *Certificates) Request(r step.Request) step.Result {
 	}
 	shown := state.VerifiedChains[0][0]
 	user := userOf(shown)
-	// A name with a line break could add a field to what the server gets.
+	// A name with a line break could add a header field to the server's request.
 	if !c.fits(shown) || strings.ContainsFunc(user, unicode.IsControl) {
 		return step.Result{Refusal: notAllowed}
 	}

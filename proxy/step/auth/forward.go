@@ -19,9 +19,9 @@ import (
 type Forward struct {
 	URL     string
 	Timeout time.Duration
-	// Headers of the answer go to the server, in the place of the client's.
+	// Headers are copied from the answer to the server's request, and replace the client's fields.
 	Headers []string
-	// User is the one of them that names the user.
+	// User is the field in Headers that names the user.
 	User string
 	// RequestHeaders are set in the request to the other server. An empty value removes the field.
 	RequestHeaders map[string]step.Text
@@ -40,7 +40,7 @@ func NewForward(f Forward) *Forward {
 	return &f
 }
 
-// maxAnswer bounds what a client gets of a refusal.
+// maxAnswer limits the size of a refusal that is passed to the client.
 const maxAnswer = 64 << 10
 
 var unanswered = &step.Reason{Word: "auth-unanswered", Kind: "proxy_internal_error"}
@@ -56,7 +56,7 @@ func (f *Forward) Request(r step.Request) step.Result {
 			return refuse
 		}
 		req.Header = fields
-		// RoundTrip does not follow redirects. They are for the client, which they send to log in.
+		// RoundTrip does not follow redirects. They are meant for the client, and lead it to the login page.
 		res, err := f.transport.RoundTrip(req)
 		if err != nil {
 			return refuse
@@ -70,12 +70,12 @@ func (f *Forward) Request(r step.Request) step.Result {
 	}}
 }
 
-// refuse lets nobody pass whom nobody has vouched for.
+// refuse rejects a request for which the authentication server gave no usable answer.
 func refuse(step.Request) step.Result {
 	return step.Result{Refusal: step.Refusal{Status: http.StatusServiceUnavailable, Reason: unanswered, RetryAfter: 1}}
 }
 
-// fields are what the other server is told: the client's fields, and what it asks for.
+// fields returns the header for the authentication server. It has the client's fields, and fields that describe the request.
 func (f *Forward) fields(r step.Request) http.Header {
 	h := http.Header{}
 	for _, field := range r.Fields() {
@@ -91,12 +91,12 @@ func (f *Forward) fields(r step.Request) http.Header {
 			h.Add(string(field.Name), string(field.Value))
 		}
 	}
-	h.Del("Accept-Encoding") // the client would get the body as it is
-	h.Del("If-None-Match")   // a condition is on what the client asks for
+	h.Del("Accept-Encoding") // the answer's body is passed to the client without decoding
+	h.Del("If-None-Match")   // conditions refer to the client's resource, not to the authentication server's answer
 	h.Del("If-Modified-Since")
 	h.Del("Range")
 	for _, name := range f.Headers {
-		remove(h, name) // The client cannot name itself.
+		remove(h, name) // The client must not supply the fields that identify it.
 	}
 	proto := "http"
 	if r.Secure() {
@@ -133,7 +133,7 @@ func remove(h http.Header, name string) {
 	maps.DeleteFunc(h, func(other string, _ []string) bool { return http1.SameVariable(name, other) })
 }
 
-// answered does what the other server says.
+// answered admits or refuses the request, depending on the authentication server's answer.
 func (f *Forward) answered(r step.Request, res *http.Response, body []byte) step.Result {
 	if res.StatusCode >= 200 && res.StatusCode < 300 {
 		return f.admit(r, res.Header)
@@ -192,7 +192,7 @@ func copied(answer http.Header, names []string) (fields []http1.Field) {
 	return fields
 }
 
-// ofConnection are the fields that the proxy writes itself.
+// ofConnection lists the fields that the proxy writes itself.
 var ofConnection = map[string]bool{
 	"connection": true, "keep-alive": true, "proxy-connection": true, "transfer-encoding": true, "upgrade": true, "trailer": true, "te": true,
 	"content-length": true, "date": true, "strict-transport-security": true,

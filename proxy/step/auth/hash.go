@@ -10,8 +10,8 @@ import (
 	"golang.org/x/crypto/bcrypt"
 )
 
-// matches reports whether a hash is that of a password. It takes the hashes that htpasswd makes
-// with a salt: bcrypt, apr1, and SHA-256 and SHA-512 of crypt(3). Most take milliseconds.
+// matches reports whether a password matches a hash. It accepts the salted hashes that htpasswd
+// makes: bcrypt, apr1, and SHA-256 and SHA-512 of crypt(3). Most take milliseconds.
 func matches(hash, password string) bool {
 	if strings.HasPrefix(hash, "$2") {
 		return bcrypt.CompareHashAndPassword([]byte(hash), []byte(password)) == nil

@@ -17,19 +17,18 @@ import (
 )
 
 const (
-	// refreshEvery is how old keys get before they are fetched again, as those that were
-	// withdrawn must go.
+	// refreshEvery is how often the keys are fetched again, so that withdrawn keys stop working.
 	refreshEvery = 10 * time.Minute
-	// fetchEvery bounds how often tokens with unknown keys have them fetched: anybody can make
+	// fetchEvery limits how often a token with an unknown key causes a fetch, since anybody can make
 	// such tokens.
 	fetchEvery = time.Second
-	// fetchWithin bounds one fetch, and maxKeys the size of its answer.
+	// fetchWithin is the timeout of one fetch, and maxKeys limits the size of its answer.
 	fetchWithin = 5 * time.Second
 	maxKeys     = 1 << 20
 )
 
-// keySet has the keys of those who issue tokens (RFC 7517 section 5). A new key is fetched with
-// the first token that names it.
+// keySet has the keys of an issuer of tokens (RFC 7517 section 5). A new key is fetched with the
+// first token that names it.
 type keySet struct {
 	url       string
 	transport *http.Transport
@@ -63,12 +62,12 @@ func (s *keySet) find(id string) ([]jose.JSONWebKey, error) {
 		}
 		found, _ = s.match(id)
 	case age > refreshEvery:
-		s.flight.DoChan("", s.fetch) // meanwhile, those at hand still serve
+		s.flight.DoChan("", s.fetch) // the cached keys stay in use meanwhile
 	}
 	return found, nil
 }
 
-// match returns the keys with an ID, and how old they are; -1: there never were any.
+// match returns the keys with an ID, and their age. The age is -1 if no fetch has succeeded yet.
 func (s *keySet) match(id string) (found []jose.JSONWebKey, age time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -130,8 +129,8 @@ func (s *keySet) get() ([]jose.JSONWebKey, error) {
 	var keys []jose.JSONWebKey
 	for _, text := range set.Keys {
 		var k jose.JSONWebKey
-		// Keys of other kinds and uses are left out (RFC 7517 section 5). Those that anybody could
-		// sign with must never be taken: what is published is no secret.
+		// Keys of other kinds and uses are left out (RFC 7517 section 5). Symmetric keys are never
+		// accepted, since anybody could sign with a published one.
 		if k.UnmarshalJSON(text) == nil && k.Valid() && k.IsPublic() && (k.Use == "" || k.Use == "sig") {
 			keys = append(keys, k)
 		}

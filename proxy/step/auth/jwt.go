@@ -16,11 +16,11 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
-// Tokens says which tokens are good, and whom they name.
+// Tokens says which tokens are accepted, and which claim names the user.
 type Tokens struct {
 	Keys       string             // the address of the issuer's keys
 	PublicKeys []crypto.PublicKey // the issuer's keys themselves, in place of Keys
-	Issuer     string             // empty: any whose keys these are
+	Issuer     string             // empty: any issuer that signs with these keys
 	Audience   []string           // one of them must be the token's, and * stands for any; empty: the token must have none
 	Claim      string             // names the user
 	Header     string             // tells the server the name
@@ -35,13 +35,13 @@ type JWT struct {
 	proven map[credentials]identity
 }
 
-// identity is who has shown a token.
+// identity is the user that a token names.
 type identity struct {
 	user  string
 	until time.Time
 }
 
-// provenFor is how long a token is not looked at again. Its key may be withdrawn meanwhile.
+// provenFor is how long a verified token is cached. The time is limited because its key may be withdrawn.
 const provenFor = 5 * time.Minute
 
 // NewJWT returns the step for tokens.
@@ -49,7 +49,7 @@ func NewJWT(t Tokens) *JWT {
 	return &JWT{Tokens: t, proven: map[credentials]identity{}, keys: keysAt(t.Keys)}
 }
 
-// signatures are those with a public key: the others would need a secret.
+// signatures lists the algorithms that use a public key. The others would need a shared secret.
 var signatures = []jose.SignatureAlgorithm{
 	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
 }
@@ -78,7 +78,7 @@ func (j *JWT) Request(r step.Request) step.Result {
 	return inTurn(func() (func() step.Result, step.Refusal) { return j.check(token, c) })
 }
 
-// check fetches the key for a token if need be, and returns what verifies it.
+// check fetches the key for a token if necessary, and returns the function that verifies the token.
 func (j *JWT) check(token string, c credentials) (verify func() step.Result, refused step.Refusal) {
 	parsed, err := jwt.ParseSigned(token, signatures)
 	if err != nil {
@@ -123,7 +123,7 @@ func (j *JWT) verify(token *jwt.JSONWebToken, key jose.JSONWebKey) (identity, bo
 		return identity{}, false
 	}
 	user, _ := all[j.Claim].(string)
-	// Many issuers let users choose their names, and one with a line break could add a field to what the server gets.
+	// Many issuers let users choose their names, and a name with a line break could add a header field to the server's request.
 	if claims.Expiry == nil || claims.ValidateWithLeeway(expected, jwt.DefaultLeeway) != nil || user == "" || strings.ContainsFunc(user, unicode.IsControl) {
 		return identity{}, false
 	}

@@ -11,13 +11,13 @@ import (
 // maxProven bounds how many credentials are remembered.
 const maxProven = 4096
 
-// credentials stand for a name, a password and the hash that the password has matched. The key
-// is of this process alone, so they tell nobody anything.
+// credentials is a keyed hash of a name, a password and the hash that the password has matched.
+// Only this process knows the key, so the value reveals nothing.
 type credentials [sha256.Size]byte
 
-// memory remembers which credentials were right, so that only a user's first request has to
-// wait for the hash. It outlives a change of the configuration: who is no longer in that, or has
-// another hash there, is not found.
+// memory remembers which credentials were right, so that only a user's first request has to wait
+// for the hash. It is kept when the configuration changes. The entry of a user who was removed, or
+// who has a new hash, no longer matches.
 type memory struct {
 	key    [32]byte
 	mu     sync.RWMutex

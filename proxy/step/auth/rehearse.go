@@ -9,8 +9,8 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
-// Rehearse implements [step.Rehearser]. It does not check the password: rehearsals are in no log and under no limit, so
-// whoever may ask for them could guess without being noticed.
+// Rehearse implements [step.Rehearser]. It does not check the password: rehearsals are neither logged nor limited, so
+// they could be used to guess passwords unnoticed.
 func (b *Basic) Rehearse(r step.Request) (step.Result, string) {
 	value, _ := r.Header("authorization")
 	name, _, ok := read(value)
@@ -25,7 +25,7 @@ func (f *Forward) Rehearse(step.Request) (step.Result, string) {
 	return step.Result{}, f.URL + " decides, but was not asked, so it is assumed to agree"
 }
 
-// Rehearse implements [step.Rehearser]. It uses the keys that are here, and fetches none.
+// Rehearse implements [step.Rehearser]. It uses the cached keys, and fetches none.
 func (j *JWT) Rehearse(r step.Request) (step.Result, string) {
 	j.keys.mu.Lock()
 	keys := &keySet{url: j.keys.url, transport: offline, keys: j.keys.keys, fetched: j.keys.fetched}
@@ -41,7 +41,7 @@ func (j *JWT) Rehearse(r step.Request) (step.Result, string) {
 	return result, ""
 }
 
-// offline is for those who must not ask anybody.
+// offline is used by rehearsals, which must not contact other servers.
 var offline = &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
 	return nil, errors.New("no other server is asked when a request is only explained")
 }}

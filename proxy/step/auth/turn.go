@@ -8,9 +8,9 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
-// checks are the passwords and tokens that are being checked, at most one for each processor but
-// one, which stays for the event loops. waiting counts those that wait for that as well, of which
-// there are at most maxWaiting: others are told to come back.
+// checks limits how many passwords and tokens are verified at a time, so that one processor stays
+// free for the event loops. waiting counts the running checks and those that wait for their turn.
+// Beyond maxWaiting, clients are told to try again later.
 var (
 	checks  = make(chan struct{}, cores.BesideLoops())
 	waiting atomic.Int64
@@ -18,8 +18,8 @@ var (
 
 const maxWaiting = 500
 
-// inTurn has a request wait for a check that takes a processor long. prepare may wait for
-// others, and returns the check, or a refusal.
+// inTurn makes a request wait for a check that needs much CPU time. prepare may wait for other
+// servers, and returns the check or a refusal.
 func inTurn(prepare func() (func() step.Result, step.Refusal)) step.Result {
 	if waiting.Load() >= maxWaiting {
 		return step.Result{Refusal: tooMany}

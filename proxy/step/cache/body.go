@@ -2,7 +2,7 @@ package cache
 
 import "io"
 
-// chunk is how much memory a body gets at a time. A short body gets what it needs.
+// chunk is how much memory a body gets at a time. A short body gets only as much as it needs.
 const chunk = 64 << 10
 
 // body is a response's body in pieces: all but the last one have the length of a chunk.

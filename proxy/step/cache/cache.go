@@ -1,6 +1,6 @@
-// Package cache is the step that answers from memory what a server has answered before: a shared
-// cache (RFC 9111). It uses a response whose time is over only while it asks for a new one, or in the place
-// of an error, if the server or the route allows that (RFC 5861).
+// Package cache is the step that stores responses in memory and serves them again, as a shared cache (RFC
+// 9111). If the server or the route allows it, the cache serves a stale response while it fetches a new
+// one, or in place of an error (RFC 5861).
 package cache
 
 import (
@@ -14,7 +14,7 @@ import (
 
 // Step is the cache of one route.
 type Step struct {
-	Shelf     string // names the route, as it is configured now: no other one gets its responses
+	Shelf     string // It identifies the route with its present settings. No other route gets its responses.
 	MaxSize   int64  // bytes, of all responses of the route
 	MaxObject int64  // bytes, of one body
 	Lifetimes
@@ -23,7 +23,7 @@ type Step struct {
 	// Known says that the proxy knows who the users of the route are. Its responses are then treated as those
 	// to requests with Authorization.
 	Known bool
-	Store *Store // nil: that of the process
+	Store *Store // nil: the shared store of the process
 
 	counts atomic.Pointer[tally] // nil: there was no request yet
 }
@@ -43,7 +43,7 @@ const patience = 5 * time.Second
 // Request implements [step.Step].
 func (s *Step) Request(r step.Request) step.Result { return s.request(r, time.Now().Add(patience)) }
 
-// request lets a request wait until a time.
+// request implements Request, with a deadline for the wait for other requests.
 func (s *Step) request(r step.Request, until time.Time) step.Result {
 	store := s.Store
 	if store == nil {
@@ -101,14 +101,14 @@ func (s *Step) tally(store *Store, r step.Request) *tally {
 	return t
 }
 
-// note has the access log say what the cache did.
+// note adds the cache's result to the access log.
 func note(r step.Request, what string) *step.Made {
 	log := r.Edits()
 	log.Set = append(log.Set, step.Field("cache", what))
 	return log
 }
 
-// notStored is section 5.2.1.7.
+// notStored is the refusal for only-if-cached (section 5.2.1.7).
 var notStored = step.Refusal{Status: 504, Reason: &step.Reason{Word: "not-cached"}}
 
 // change is a request that may change a resource (section 4.4).

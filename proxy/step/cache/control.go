@@ -8,7 +8,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 )
 
-// control is what Cache-Control says in a request or a response (RFC 9111 section 5.2).
+// control has the directives of Cache-Control in a request or a response (RFC 9111 section 5.2).
 type control struct {
 	said                                            bool
 	noStore, noCache, private, public, onlyIfCached bool
@@ -23,8 +23,8 @@ func noControl() control {
 	return control{maxAge: unsaid, sharedMaxAge: unsaid, minFresh: unsaid, staleWhile: unsaid, staleOnError: unsaid}
 }
 
-// add takes up one field. Directives that name fields, as in private="X-User", count for the
-// whole response, which sections 5.2.2.4 and 5.2.2.7 allow.
+// add parses one Cache-Control field. Directives that name fields, as in private="X-User", count
+// for the whole response, which sections 5.2.2.4 and 5.2.2.7 allow.
 func (c *control) add(value []byte) {
 	c.said = true
 	for len(value) > 0 {
@@ -76,7 +76,7 @@ func cutElement(list []byte) (element, rest []byte) {
 	return list, nil
 }
 
-// seconds reads a number of seconds (section 1.2.2). What cannot be read is 0, so that the
+// seconds reads a number of seconds (section 1.2.2). An invalid number counts as 0, so that the
 // response counts as stale (section 4.2.1).
 func seconds(text []byte) int64 {
 	text = bytes.Trim(text, " \t\"")

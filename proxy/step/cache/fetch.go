@@ -27,17 +27,17 @@ type fetch struct {
 	spare *entry // This stored response may be served in place of an error. It is nil if there is none.
 
 	entry *entry // This is the response that is being read. It is nil while none is.
-	over  bool   // the store knows how it ended
-	// failed: the server has failed, so a response without an error is from another pool, which stands in for it.
+	over  bool   // the store has been told that the fetch has ended
+	// failed is true if the server has failed. A later successful response then comes from an error pool.
 	failed bool
 
-	// The store has these, under its lock.
+	// The store's lock guards the following fields.
 	void     bool     // the resource has changed meanwhile, or was purged
 	purged   []string // tags that were purged meanwhile
 	reserved int64    // memory for the body
 }
 
-// keep copies the request's fields, of which the response says later which ones matter.
+// keep copies all fields of the request, since only the response's Vary will say which ones matter.
 func (f *fetch) keep(fields []http1.Field) {
 	f.fields = make([]http1.Field, len(fields))
 	for i := range fields {
@@ -45,8 +45,9 @@ func (f *fetch) keep(fields []http1.Field) {
 	}
 }
 
-// conditions has the server send the whole response, although this client may have it already,
-// unless it is the one that is stored (section 4.3.1).
+// conditions replaces the client's conditional fields with those for the stored response, if there
+// is one (section 4.3.1). Otherwise, the server could answer 304 for a response that the cache
+// lacks.
 func (f *fetch) conditions() *step.Edits {
 	e := f.old
 	switch {
@@ -58,7 +59,7 @@ func (f *fetch) conditions() *step.Edits {
 	return &step.Edits{Remove: whole.Remove, Set: []http1.Field{step.Field("If-Modified-Since", e.modified.UTC().Format(http.TimeFormat))}}
 }
 
-// whole takes out what the client says that it has.
+// whole removes the client's conditional fields.
 var whole = &step.Edits{Remove: []string{"If-None-Match", "If-Modified-Since"}}
 
 // Instead implements [step.Substitute].
@@ -77,7 +78,7 @@ func (f *fetch) Instead(head *http1.Response) *step.Content {
 	}
 	renewed := f.old.renewed(head) // section 4.3.3
 	e := f.step.judge(renewed, f.query.personal, f.query.cookies, f.sent, now)
-	if e == nil { // it is right for this client, but no longer for others
+	if e == nil { // the response is valid for this client, but may no longer be shared
 		f.store.invalidate(f.page.key)
 		f.refuse(head.Status)
 		e = &entry{status: f.old.status, body: f.old.body, born: now}
@@ -106,9 +107,9 @@ func fails(status int) bool {
 // Response implements [step.Responder].
 func (f *fetch) Response(head *http1.Response) step.Response {
 	if f.over {
-		return step.Response{} // the response is the store's
+		return step.Response{} // this response came from the store
 	}
-	if f.failed && !fails(head.Status) { // it must not stay longer than the failure
+	if f.failed && !fails(head.Status) { // an error pool's response must not be served after the server has recovered
 		f.refuse(http.StatusBadGateway)
 		return step.Response{Edits: missed}
 	}
@@ -150,7 +151,7 @@ func (f *fetch) Read(piece []byte, last bool) {
 	}
 }
 
-// refuse notes that the response is not for all, or too long.
+// refuse records that the response cannot be stored, because it is private or too long.
 func (f *fetch) refuse(status int) {
 	e := &entry{refused: true, class: f.variant[0], born: time.Now(), lifetime: refusedFor, place: place{size: overhead}}
 	if status >= 500 {
@@ -169,7 +170,7 @@ func (f *fetch) end(e *entry) {
 
 // End implements [step.Ender]. A response that broke off is not stored.
 func (f *fetch) End(o step.Outcome) {
-	if !f.over && f.entry == nil && o.Status >= 500 { // the proxy's own: no server could be asked
+	if !f.over && f.entry == nil && o.Status >= 500 { // the proxy generated the error, since it could reach no server
 		f.refuse(o.Status)
 		return
 	}

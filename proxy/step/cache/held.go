@@ -6,7 +6,7 @@ import "time"
 // A shorter time would send more requests to the servers, since most clients are slower than a server.
 const heldFor = 500 * time.Millisecond
 
-// hold measures how long a client has delayed a fetch. Other goroutines than the fetch's loop only use over.
+// hold measures how long a client has delayed a fetch. Goroutines other than the fetch's loop use only the field over.
 type hold struct {
 	over  chan struct{} // It is closed after heldFor.
 	timer *time.Timer   // It is nil while the client keeps up.

@@ -54,9 +54,9 @@ func appendCookies(dst, field []byte, name string) []byte {
 	return dst
 }
 
-// appendKey appends what tells a request from those for other resources: where it came in, what
-// the client called the host, what the server is asked for, and what a trusted proxy in front says
-// of these.
+// appendKey appends the cache key of a request. The key says where the request arrived, which host
+// the client named, and which target the server gets. It includes the forwarding fields of a
+// trusted proxy in front.
 func (s *Step) appendKey(dst []byte, r step.Request, onward step.Onward) []byte {
 	dst = append(append(dst, s.Shelf...), 0)
 	// An earlier step may have set one of these fields, or passed the client's value on under another name.
@@ -67,7 +67,7 @@ func (s *Step) appendKey(dst []byte, r step.Request, onward step.Onward) []byte 
 	for _, part := range [...][]byte{r.Host(), r.Port(), onward.Host, onward.Target} {
 		dst = append(append(dst, part...), 0)
 	}
-	for _, f := range onward.Fields { // others than trusted proxies are not believed
+	for _, f := range onward.Fields { // these fields count only if a trusted proxy has sent them
 		switch f.Kind {
 		case http1.ForwardedHost, http1.ForwardedProto, http1.ForwardedOther:
 			dst = append(append(append(append(dst, f.Name...), ':'), f.Value...), 0)

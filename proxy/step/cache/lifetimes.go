@@ -21,8 +21,8 @@ func (l *Lifetimes) guess(status int) time.Duration {
 	return l.DefaultTTL
 }
 
-// heuristic reports whether a response may be stored that does not say for how long (RFC 9110
-// section 15.1).
+// heuristic reports whether a response with this status may be stored without an explicit lifetime
+// (RFC 9110 section 15.1).
 func heuristic(status int) bool {
 	switch status {
 	case 200, 203, 204, 300, 301, 308, 404, 405, 410, 414, 501:

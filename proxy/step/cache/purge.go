@@ -12,24 +12,23 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
-// Purge says which responses an operator wants removed. Each field narrows that; the zero value
-// stands for all of them.
+// Purge says which responses an operator wants removed. Each field narrows the selection, and the
+// zero value selects all responses.
 type Purge struct {
 	Listener, Route string // names; empty: any
-	// Host and Path are those that clients ask for, whatever the server gets of them. A * in them
-	// stands for any text. A path without a question mark stands for all its queries.
+	// Host and Path are matched against the client's request, before any rewrite. A * in them stands
+	// for any text. A path without a question mark stands for all its queries.
 	Host, Path string
-	// Tags are what servers have given responses in the fields Cache-Tag (with commas between
-	// them) and Surrogate-Key (with blanks). A response with one of them is removed. Their case
-	// does not matter.
+	// Servers set Tags in the fields Cache-Tag (separated by commas) and Surrogate-Key (separated by
+	// spaces). A response with one of them is removed. Their case does not matter.
 	Tags []string
 }
 
-// breath is how many resources a purge looks at before requests have their turn.
+// breath is how many resources a purge checks before it releases the lock for requests.
 const breath = 64
 
-// Purge removes responses, and returns how many there were, and how many bytes they took. Those
-// that are on their way from a server will not be stored.
+// Purge removes responses, and returns how many there were, and how many bytes they took. Matching
+// responses that are being fetched will not be stored.
 func (st *Store) Purge(p Purge) (removed int, size int64) {
 	p.Host, p.Path = strings.ToLower(p.Host), clean(p.Path)
 	st.mu.Lock()
@@ -55,8 +54,8 @@ func (st *Store) Purge(p Purge) (removed int, size int64) {
 			}
 		}
 		if seen++; seen%breath == 0 {
-			// Requests may change the map now, which a range over it allows. A resource that they
-			// remove and add again may be left out: the purge is known to them until it ends.
+			// Requests may change the map now, which a range over it allows. The loop may miss a resource
+			// that they remove and add again. That is safe, since requests obey the purge until it ends.
 			st.mu.Unlock()
 			runtime.Gosched()
 			st.mu.Lock()
@@ -65,7 +64,7 @@ func (st *Store) Purge(p Purge) (removed int, size int64) {
 	return removed, size
 }
 
-// meets reports whether a purge is about a resource, and perhaps only about some of its responses.
+// meets reports whether a purge applies to a resource. Its tags may still exclude some of the responses.
 func (p *Purge) meets(one *page) bool {
 	return (p.Listener == "" || p.Listener == one.of.Listener) && (p.Route == "" || p.Route == one.of.Name) &&
 		(p.Host == "" || step.Like(one.host, p.Host)) && (p.Path == "" || p.onPath(one.target))
@@ -96,7 +95,7 @@ func clean(target string) string {
 	return at
 }
 
-// hits reports whether a purge removes a response to one of the requests that it is about.
+// hits reports whether a purge removes this response of a resource to which it applies.
 func (p *Purge) hits(e *entry) bool { return len(p.Tags) == 0 || e.tagged(p.Tags) }
 
 // tagged reports whether a server has given a response one of some tags.
@@ -126,8 +125,8 @@ func (e *entry) tagged(tags []string) bool {
 // maxPurged bounds how many tags a fetch remembers. Beyond that, its response is not stored.
 const maxPurged = 1000
 
-// purge has the response to a request that is on its way not stored; with tags, if it has one of
-// them. The caller has the store's lock.
+// purge prevents the response of a running fetch from being stored. With tags, this applies only if
+// the response has one of them. The caller has the store's lock.
 func (f *fetch) purge(tags []string) {
 	if f.purged = append(f.purged, tags...); len(tags) == 0 || len(f.purged) > maxPurged {
 		f.void, f.purged = true, nil

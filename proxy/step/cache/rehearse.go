@@ -7,7 +7,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
-// Rehearse implements [step.Rehearser]. It asks a copy of the part of the store that matters.
+// Rehearse implements [step.Rehearser]. It uses a copy of the store that has only the requested resource.
 func (s *Step) Rehearse(r step.Request) (step.Result, string) {
 	store := s.Store
 	if store == nil {
@@ -27,7 +27,7 @@ func (s *Step) Rehearse(r step.Request) (step.Result, string) {
 	return step.Result{RequestEdits: result.RequestEdits}, "it does not have the response"
 }
 
-// twin returns a store with what is known of one resource.
+// twin returns a new store with the entries of one resource.
 func (st *Store) twin(key string) *Store {
 	st.mu.Lock()
 	defer st.mu.Unlock()

@@ -8,12 +8,12 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
-// query is what a request says that matters to a cache.
+// query has the properties of a request that matter to a cache.
 type query struct {
 	control
 	head        bool
-	foreign     bool // the cache takes no part: it asks for a part, has a body, or changes protocols
-	personal    bool // it says who the user is, other than by a cookie
+	foreign     bool // the request bypasses the cache: it asks for a range, has a body, or switches protocols
+	personal    bool // the request identifies its user by other means than a cookie
 	cookies     bool
 	conditional bool
 	noneMatch   []byte // If-None-Match
@@ -54,8 +54,8 @@ func read(r step.Request) query {
 	return q
 }
 
-// takes reports whether the client may get a stored response (sections 4 and 5.2.1) for
-// so long after its lifetime.
+// takes reports whether the client may get a stored response, which may be stale by at most the
+// given time (sections 4 and 5.2.1).
 func (q *query) takes(e *entry, now time.Time, late time.Duration) bool {
 	age := now.Sub(e.born)
 	switch {
@@ -67,13 +67,13 @@ func (q *query) takes(e *entry, now time.Time, late time.Duration) bool {
 	return q.may(e)
 }
 
-// may reports whether a response is for such clients at all. If the server was asked by somebody
-// whom it did not know, it may have another response for those that it knows.
+// may reports whether a response suits this kind of client. A server that answered an anonymous
+// request may have another response for authenticated users.
 func (q *query) may(e *entry) bool {
 	return (!q.personal || e.forUsers) && (!q.cookies || !e.guessed)
 }
 
-// class tells apart requests to which servers often respond in another way.
+// class separates the kinds of requests to which servers often respond differently.
 func (q *query) class() byte {
 	switch {
 	case q.personal:

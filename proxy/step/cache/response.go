@@ -18,7 +18,7 @@ type entry struct {
 	names    []string // These are the field names that Vary lists, in lower case.
 	variant  string   // their values in the request
 	status   int
-	fields   []http1.Field // without those of one connection, and without Age
+	fields   []http1.Field // without hop-by-hop fields and without Age
 	tag      []byte
 	modified time.Time // zero: unknown
 	body     body
@@ -39,8 +39,8 @@ type entry struct {
 	place // in the store
 }
 
-// judge returns the entry for the response to a request that was sent at a time; nil: it must not
-// be stored (sections 3 and 3.5).
+// judge returns the entry for a response, given the time at which its request was sent. It returns
+// nil if the response must not be stored (sections 3 and 3.5).
 func (s *Step) judge(head *http1.Response, personal, cookies bool, sent, now time.Time) *entry {
 	e := &entry{status: head.Status}
 	c := noControl()
@@ -51,7 +51,7 @@ func (s *Step) judge(head *http1.Response, personal, cookies bool, sent, now tim
 	for i := range head.Fields {
 		f := &head.Fields[i]
 		switch f.Kind {
-		case http1.SetCookie: // it is for one client
+		case http1.SetCookie: // the response is private
 			if !s.Ignore.SetCookie {
 				return nil
 			}
@@ -82,7 +82,7 @@ func (s *Step) judge(head *http1.Response, personal, cookies bool, sent, now tim
 	switch {
 	case c.noStore, c.private, c.noCache, personal && !e.forUsers,
 		head.Status < 200, head.Status == 206, head.Status == 304,
-		head.Body == http1.UntilEOF: // nobody knows whether all of it came (section 3.3)
+		head.Body == http1.UntilEOF: // a truncated body could not be detected (section 3.3)
 		return nil
 	}
 	switch { // section 4.2.1
@@ -116,7 +116,7 @@ func (s *Step) judge(head *http1.Response, personal, cookies bool, sent, now tim
 	return e
 }
 
-// vary takes up a field Vary, and reports whether the response suits other requests at all.
+// vary parses a Vary field, and reports whether the response suits other requests at all.
 func (e *entry) vary(value []byte, ignored bool) bool {
 	for one := range strings.SplitSeq(strings.ToLower(string(value)), ",") {
 		if one = strings.TrimSpace(one); ignored && one != "accept-encoding" {
@@ -125,7 +125,7 @@ func (e *entry) vary(value []byte, ignored bool) bool {
 		switch one {
 		case "":
 		case "*", "x-forwarded-for", "x-real-ip", "forwarded", "via":
-			return false // the proxy writes these, for each client another one
+			return false // the proxy writes these fields, with a different value for each client
 		default:
 			e.names = append(e.names, one)
 		}
@@ -179,8 +179,8 @@ func date(value []byte) (time.Time, bool) {
 	return t, err == nil
 }
 
-// content returns the response for a client. forwarded says why a server was asked nevertheless, in
-// the words of RFC 9211 section 2; empty: none was.
+// content returns the response for a client. If a server was asked, forwarded gives the reason in
+// the words of RFC 9211 section 2. Otherwise it is empty.
 func (e *entry) content(q *query, now time.Time, forwarded string) *step.Content {
 	age := now.Sub(e.born)
 	c := &step.Content{Cached: forwarded == "", Status: e.status, Fields: make([]http1.Field, 0, len(e.fields)+2)}
@@ -216,8 +216,8 @@ func appendSeconds(dst []byte, d time.Duration) []byte {
 
 var nameAge, nameStatus = []byte("Age"), []byte("Cache-Status")
 
-// renewed returns e as the server has confirmed it by a response with status 304: the fields of
-// that take the place of those with the same names (section 3.2).
+// renewed returns e after a 304 response has confirmed it. The fields of that response replace the
+// stored fields with the same names (section 3.2).
 func (e *entry) renewed(by *http1.Response) *http1.Response {
 	var fields []http1.Field
 	for _, f := range by.Fields {

@@ -25,7 +25,7 @@ type Store struct {
 	purges  []*Purge // These purges have begun and not ended yet.
 }
 
-// page is all that is known of one resource.
+// page has the stored responses and the running fetches of one resource.
 type page struct {
 	key     string
 	of      Route
@@ -53,19 +53,19 @@ type place struct {
 }
 
 const (
-	// overhead is about what an entry takes beside its texts and its body.
+	// overhead estimates the memory of an entry without its texts and its body.
 	overhead = 1 << 10
 	// maxVariants bounds how many responses of one resource are kept, since each request
 	// compares itself with them.
 	maxVariants = 16
-	// refusedFor is how long it is remembered that a response was not for all, so that nobody
-	// waits for the next one.
+	// refusedFor is how long the store remembers that a response could not be shared. During this
+	// time, requests do not wait for each other.
 	refusedFor = 2 * time.Minute
 	// failedFor is the same for errors of servers.
 	failedFor = time.Second
 )
 
-// NewStore returns a store that takes so many bytes at most.
+// NewStore returns a store that uses at most the given number of bytes.
 func NewStore(most int64) *Store {
 	return &Store{most: most, pages: map[string]*page{}, shelves: map[string]*shelf{}, tallies: map[Route]*tally{}}
 }
@@ -79,9 +79,9 @@ var Shared = sync.OnceValue(func() *Store {
 	return NewStore(1 << 30)
 })
 
-// find looks for what a request can have: a response, or another request's fetch to wait for.
-// If there is neither, it may begin a fetch of its own, which the caller makes; if that is nil
-// as well, the request goes to a server, and its response is not stored.
+// find returns a stored response for a request, or another request's fetch to wait for. If there is
+// neither, it may return a new fetch, which the caller must perform. If all results are nil, the
+// request goes to a server, and its response is not stored.
 func (st *Store) find(s *Step, r step.Request, key []byte, q *query, now time.Time, waits bool) (hit *entry, other, own *fetch) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -177,7 +177,7 @@ func (st *Store) room(n int64) bool {
 	return true
 }
 
-// finish ends a fetch, and keeps what it has brought; nil: nothing. Those that wait for it go on.
+// finish ends a fetch, and stores its entry unless that is nil. The requests that wait for the fetch continue.
 func (st *Store) finish(f *fetch, e *entry) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -194,7 +194,7 @@ func (st *Store) finish(f *fetch, e *entry) {
 
 func (st *Store) put(f *fetch, e *entry) {
 	s, p := f.step, f.page
-	for _, old := range slices.Clone(p.entries) { // it takes the place of the one before
+	for _, old := range slices.Clone(p.entries) { // the new entry replaces the previous one
 		same := old.refused == e.refused && old.class == e.class && old.variant == e.variant && slices.Equal(old.names, e.names)
 		if same || old.refused && old.class == f.variant[0] {
 			st.remove(old)
@@ -247,15 +247,15 @@ func (st *Store) remove(e *entry) {
 	st.tidy(e.page)
 }
 
-// tidy forgets a page of which nothing is left.
+// tidy removes a page that is empty.
 func (st *Store) tidy(p *page) {
 	if len(p.entries)+len(p.fetches) == 0 {
 		delete(st.pages, p.key)
 	}
 }
 
-// invalidate removes what is stored of a resource, and has responses that are on their way not
-// stored (section 4.4).
+// invalidate removes the stored responses of a resource, and prevents its running fetches from
+// being stored (section 4.4).
 func (st *Store) invalidate(key string) {
 	st.mu.Lock()
 	defer st.mu.Unlock()

@@ -11,11 +11,11 @@ type Route struct{ Listener, Name string }
 
 func routeOf(n step.Names) Route { return Route{n.Listener, n.Route} }
 
-// Usage is what a cache has, and what it has done since the process started.
+// Usage has the size of a cache, and its counters since the process started.
 type Usage struct {
 	Entries      int
 	Bytes        int64
-	Hits, Misses uint64 // requests that it has answered, and those that a server had to
+	Hits, Misses uint64 // requests that the cache has answered, and requests that went to a server
 }
 
 // tally counts the requests of one route.

@@ -6,9 +6,9 @@ import (
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 )
 
-// Choose returns the content coding for a client that sent accept in Accept-Encoding (RFC
-// 9110 section 12.5.3): the one with the highest weight, and of several the first in
-// ours. It returns 0 if the client prefers the response as it is, or named none of ours.
+// Choose returns the content coding for a client that sent accept in Accept-Encoding (RFC 9110
+// section 12.5.3): the one with the highest weight. Among equal weights, the order of ours decides.
+// It returns 0 if the client prefers an uncompressed response, or accepts none of our codings.
 func Choose(accept []byte, ours []Coding) Coding {
 	weights := [codings]int{}
 	for i := range weights {

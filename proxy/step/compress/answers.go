@@ -7,8 +7,8 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
-// Answers is the step that compresses texts of the configuration: what routes respond, and the
-// pages of a listener for errors. Each text is compressed once.
+// Answers is the step that compresses texts of the configuration: the fixed responses of routes,
+// and the error pages of a listener. Each text is compressed once.
 type Answers struct {
 	step   *Step
 	texts  map[*byte]*text // by the address of the first byte, which tells texts apart at once

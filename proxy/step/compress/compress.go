@@ -16,7 +16,7 @@ type Step struct {
 	Codings []Coding // in the order in which they are preferred
 	Types   []string // media types in lower case, each with at most one *
 	MinSize int64    // A body with fewer bytes is not compressed. A body of unknown size is compressed.
-	// Pages are what steps before this one put in the place of servers' bodies, by status.
+	// Pages describes, by status, the pages with which earlier steps replace the servers' bodies.
 	Pages map[int]Page
 }
 
@@ -49,7 +49,7 @@ func (s *Step) choose(r step.Request) Coding {
 // asIs is the step for a client that gets no compressed response.
 type asIs Step
 
-// Response implements [step.Responder]. Caches must know that others may get another one.
+// Response implements [step.Responder]. It adds Vary, since other clients may get a compressed response.
 func (s *asIs) Response(head *http1.Response) step.Response {
 	f := (*Step)(s).facts(head)
 	if !(*Step)(s).takes(head.Status, &f) {
@@ -58,7 +58,7 @@ func (s *asIs) Response(head *http1.Response) step.Response {
 	return step.Response{Edits: uncompressed}
 }
 
-// response is one that may be compressed.
+// response is a response that may be compressed.
 type response struct {
 	*Step
 	coding Coding
@@ -82,7 +82,7 @@ var (
 // Response implements [step.Responder].
 func (r *response) Response(head *http1.Response) step.Response {
 	if head.Status == 304 && r.weak {
-		// The client has the tag as the compressed response had it (RFC 9110 section 15.4.5).
+		// The client has the weak tag of the compressed response, so the 304 must have that tag too (RFC 9110 section 15.4.5).
 		return step.Response{Edits: notModified}
 	}
 	if f := r.facts(head); !r.takes(head.Status, &f) {
@@ -96,8 +96,7 @@ func (r *response) Response(head *http1.Response) step.Response {
 	return step.Response{Edits: &compressed[r.coding], Body: &body{coding: r.coding}, Slow: true}
 }
 
-// acceptRanges is removed: the server knows ranges of the body that it has sent, and not of
-// what the client gets.
+// acceptRanges is removed, since the server's ranges refer to the uncompressed body.
 var acceptRanges = []string{"Accept-Ranges"}
 
 // End implements [step.Ender].
@@ -134,14 +133,14 @@ func weakenAndVary(fields []http1.Field) []http1.Field {
 	return vary(fields)
 }
 
-// facts are what the fields of a response say that matters here.
+// facts has the properties of a response that decide whether it is compressed.
 type facts struct {
 	mediaType []byte
 	length    int64 // -1: unknown
 	fixed     bool  // the body must stay as it is
 }
 
-// facts returns the facts of what the client would get.
+// facts returns the facts of the response that the client would get.
 func (s *Step) facts(head *http1.Response) facts {
 	if page, replaced := s.Pages[head.Status]; replaced {
 		mediaType, _, _ := strings.Cut(page.Type, ";")
@@ -167,7 +166,7 @@ func read(fields []http1.Field) facts {
 		case http1.EqualFold(name, "cache-control"):
 			f.fixed = f.fixed || lists(value, "no-transform") // RFC 9110 section 7.7
 		case http1.EqualFold(name, "content-range"),
-			// Their digests are those of the body as it is (RFC 9530).
+			// These fields have digests of the uncompressed body (RFC 9530).
 			http1.EqualFold(name, "content-digest"), http1.EqualFold(name, "repr-digest"), http1.EqualFold(name, "digest"), http1.EqualFold(name, "content-md5"):
 			f.fixed = true
 		}

@@ -36,7 +36,7 @@ func Parse(name string) Coding {
 	return 0
 }
 
-// encoder is what the libraries have in common.
+// encoder is the interface that the compression libraries have in common.
 type encoder interface {
 	io.WriteCloser
 	Flush() error
@@ -47,21 +47,20 @@ type encoder interface {
 // needs up to 2 MiB. Those beyond it are sent as they are.
 const maxOpen = 256
 
-// encoders are those of the process: open is how many responses have one, or may take one.
+// encoders has the encoders of the process. Its field open counts the responses that have one, or may take one.
 var encoders struct {
 	open atomic.Int64
 	idle [codings]sync.Pool
 }
 
-// newEncoder makes an encoder. The levels are those beyond which the size hardly falls,
-// while the work doubles.
+// newEncoder makes an encoder. Higher levels would double the work, and hardly reduce the size.
 func newEncoder(c Coding) encoder {
 	switch c {
 	case Brotli:
 		return brotli.NewWriterLevel(nil, 5)
 	case Zstd:
-		// Without goroutines of its own. The window keeps the memory small, here and at the
-		// client (RFC 9659 allows 8 MiB).
+		// The encoder starts no goroutines. The window keeps the memory small, here and at the client
+		// (RFC 9659 allows 8 MiB).
 		e, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithLowerEncoderMem(true), zstd.WithWindowSize(128<<10))
 		if err != nil {
 			panic(err) // an option is wrong
@@ -82,7 +81,7 @@ type body struct {
 	out     sink
 }
 
-// sink is what an encoder writes to.
+// sink collects the output of an encoder.
 type sink []byte
 
 func (s *sink) Write(b []byte) (int, error) {
@@ -90,8 +89,8 @@ func (s *sink) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Next implements [step.Body]. What has come goes on at once, so that events and slow pages
-// reach the client when the server sends them.
+// Next implements [step.Body]. It flushes each piece at once, so that events and slow pages reach
+// the client when the server sends them.
 func (b *body) Next(dst, piece []byte, last bool) ([]byte, *step.Refusal) {
 	idle := &encoders.idle[b.coding]
 	b.out = dst
@@ -114,7 +113,7 @@ func (b *body) Next(dst, piece []byte, last bool) ([]byte, *step.Refusal) {
 	default:
 		err = b.encoder.Flush()
 	}
-	if err != nil { // the sink has none, so it is a fault of the library
+	if err != nil { // the sink never fails, so this is a fault of the library
 		return dst, &step.Refusal{Status: 500, Reason: failed}
 	}
 	dst, b.out = b.out, nil

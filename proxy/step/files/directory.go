@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// Directory is a [Store] of the files below a directory of this node. Nothing leads out of it:
-// neither a name nor a symbolic link. The directory is opened for each request, so that a
-// symbolic link to it can be changed to another release.
+// Directory is a [Store] of the files below a directory of this node. Neither a name nor a symbolic
+// link can lead out of the directory. The directory is opened for each request, so that a symbolic
+// link to it can be changed to another release.
 type Directory string
 
 var errRoot = errors.New("the directory with the files cannot be opened")
@@ -41,9 +41,9 @@ func (d Directory) Open(name string) (*File, error) {
 	}, nil
 }
 
-// tagOf makes the entity tag of a file. It is the same on all nodes that have the file with its
-// time, of which copies keep the seconds. A file that has just changed may do so again within
-// the same second, so its tag is a weak one (RFC 9110 section 8.8.1).
+// tagOf makes the entity tag of a file. It uses whole seconds of the modification time, which
+// copies preserve, so it is the same on all nodes. A file that has just changed may do so again
+// within the same second, so its tag is a weak one (RFC 9110 section 8.8.1).
 func tagOf(info fs.FileInfo, now time.Time) string {
 	tag := fmt.Sprintf(`"%x-%x"`, info.ModTime().Unix(), info.Size())
 	if now.Sub(info.ModTime()) < 2*time.Second {

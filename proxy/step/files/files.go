@@ -20,7 +20,7 @@ import (
 type Step struct {
 	Prefix    string   // the route's path, which the names of files do not have; empty: none
 	Index     string   // the file for a directory; empty: none
-	Endings   []string // are added to names that no file has
+	Endings   []string // suffixes to try if a name matches no file
 	Fallback  string   // the file for names that no file has; empty: they get 404
 	NotFound  string   // the file that is sent with this 404; empty: none
 	First     string   // the file that answers all requests as long as it is there; empty: none
@@ -28,15 +28,15 @@ type Step struct {
 	// DefaultType is for files whose names tell no media type. If it is empty, they get application/octet-stream.
 	DefaultType string
 	List        bool // a directory without an index file is answered with the names in it
-	// Precompressed are the codings of which files may lie beside those that they are made of,
-	// as page.html.gz beside page.html.
+	// Precompressed lists the codings for which the step looks for a compressed copy, such as
+	// page.html.gz beside page.html.
 	Precompressed []compress.Coding
 	// Hidden says that files and directories whose names begin with a dot are served.
 	Hidden  bool
 	Headers []http1.Field // added to responses with a file
 	// FallbackHeaders are added to those with Fallback in place of Headers; nil: there are no others.
 	FallbackHeaders []http1.Field
-	// Pass lets requests pass that no file is for, to a server.
+	// Pass sends requests that match no file to a server.
 	Pass bool
 	From Store
 }
@@ -62,7 +62,7 @@ type File struct {
 	whole []http1.Field
 }
 
-// conditions are the fields of a request of which the response depends.
+// conditions lists the request fields on which the response depends.
 var conditions = [...]string{"if-match", "if-unmodified-since", "if-none-match", "if-modified-since", "if-range", "range"}
 
 // asked is a request, kept until its file has been opened.
@@ -101,7 +101,7 @@ func (s *Step) Request(r step.Request) step.Result {
 	q.query = string(r.Target()[len(q.path):])
 	if r.Normalization().DecodesSlashes() {
 		q.path = string(read.Sent(0))
-		q.name = strings.ReplaceAll(name, "%25", "%") // no other encoding is left that this could be taken for
+		q.name = strings.ReplaceAll(name, "%25", "%") // all other escapes are decoded already, so this one is not ambiguous
 	}
 	q.directory = strings.HasSuffix(q.path, "/")
 	if len(s.Precompressed) > 0 {

@@ -26,8 +26,8 @@ type lister interface {
 	List(name string) ([]fs.FileInfo, error)
 }
 
-// List implements lister. What a symbolic link leads to counts, and a link that leads out of the root is
-// left out.
+// List implements lister. It describes a symbolic link by its target, and a link that leads out of the
+// root is left out.
 func (d Directory) List(name string) ([]fs.FileInfo, error) {
 	root, err := os.OpenRoot(string(d))
 	if err != nil {
@@ -59,7 +59,7 @@ func (r *remembered) List(string) ([]fs.FileInfo, error) {
 	return nil, fs.ErrNotExist
 }
 
-// listed answers a request with what is in a directory.
+// listed answers a request with the listing of a directory.
 func (s *Step) listed(q *asked) step.Result {
 	from, ok := s.From.(lister)
 	if !ok {

@@ -20,10 +20,10 @@ import (
 // opening bounds how many requests wait for a disk at a time, since each takes a thread.
 var opening = make(chan struct{}, 64)
 
-// inMemory is how much of a file is read as it is opened.
+// inMemory is how many bytes of a file are read when it is opened.
 const inMemory = 64 << 10
 
-// find returns what says how the request goes on.
+// find opens the file, and returns the function that gives the step's result.
 func (s *Step) find(ctx context.Context, q *asked) func(step.Request) step.Result {
 	select {
 	case opening <- struct{}{}:
@@ -69,7 +69,7 @@ var errSlash = errors.New("a directory's path ends in a slash")
 // errList says that the names in a directory are the answer.
 var errList = errors.New("the directory has no index file")
 
-// missing answers a request that no file is for with a page that says so.
+// missing answers a request that matches no file with the page NotFound.
 func (s *Step) missing(q *asked) step.Result {
 	f, err := s.openFile(s.NotFound)
 	if err != nil {
@@ -159,7 +159,7 @@ func (s *Step) openFile(name string) (*File, error) {
 	return f, err
 }
 
-// smaller returns the compressed file beside f that the client likes best, or f.
+// smaller returns the compressed copy of f that the client prefers, or f itself.
 func (s *Step) smaller(f *File, name string, accept []byte) (*File, compress.Coding) {
 	left := slices.Clone(s.Precompressed)
 	for {
@@ -177,7 +177,7 @@ func (s *Step) smaller(f *File, name string, accept []byte) (*File, compress.Cod
 
 var suffixes = map[compress.Coding]string{compress.Gzip: ".gz", compress.Brotli: ".br", compress.Zstd: ".zst"}
 
-// refusal is what the client gets if there is no file for it.
+// refusal returns the refusal for a file that could not be opened.
 func refusal(err error) step.Refusal {
 	var cause syscall.Errno
 	switch {
@@ -186,10 +186,10 @@ func refusal(err error) step.Refusal {
 	case errors.Is(err, errRoot), errors.As(err, &cause) && !slices.Contains(absent, cause):
 		return step.Refusal{Status: http.StatusInternalServerError, Reason: unreadable}
 	}
-	return notFound // also for what leads out of the root
+	return notFound // this includes names that lead out of the root
 }
 
-// absent are the errors for names that no file has.
+// absent lists the errors that mean that a file does not exist.
 var absent = []syscall.Errno{syscall.ENOENT, syscall.ENOTDIR, syscall.ELOOP, syscall.ENAMETOOLONG}
 
 var (

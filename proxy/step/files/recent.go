@@ -11,15 +11,15 @@ import (
 )
 
 const (
-	// recently is how long a small file is answered from memory before it is looked for again. So a
-	// change counts after this time at the latest.
+	// recently is how long a small file is served from memory before it is read again. A changed file
+	// thus takes effect within this time.
 	recently = time.Second
 	// mostRecent bounds the memory for such files, in bytes of their contents and names.
 	mostRecent = 16 << 20
 )
 
-// recent has the small files that requests have had lately, by directory and name. An answer from here
-// needs no disk, so the event loop gives it itself.
+// recent caches the small files that were requested lately, by directory and name. These need no disk
+// access, so the event loop serves them itself.
 var recent = shelf{found: map[place]kept{}}
 
 type shelf struct {
@@ -77,7 +77,7 @@ func (s *Step) open(name string) (*File, error) {
 	if !f.Directory {
 		own.Text = make([]byte, f.Size)
 		if _, err := f.Data.ReadAt(own.Text, 0); err != nil && !errors.Is(err, io.EOF) {
-			return f, nil // whoever reads it will say so
+			return f, nil // the caller's own read will report the error
 		}
 		own.whole = headOf(&own, typeOf(name, ""), 0, nil).fields()
 	}
@@ -86,11 +86,11 @@ func (s *Step) open(name string) (*File, error) {
 	return &own, nil
 }
 
-// remembered is a Store of what is kept of a directory.
+// remembered is a Store that has only the cached files of a directory.
 type remembered struct {
 	root   Directory
 	now    time.Time
-	missed bool // something was asked for that is not kept
+	missed bool // a requested file was not in the cache
 }
 
 // Open implements [Store].
@@ -103,7 +103,7 @@ func (r *remembered) Open(name string) (*File, error) {
 	return nil, fs.ErrNotExist
 }
 
-// atOnce answers a request by what is kept. It returns nil if that is not enough.
+// atOnce answers a request from the cached files. It returns nil if the disk is needed.
 func (s *Step) atOnce(q *asked) func(step.Request) step.Result {
 	root, ok := s.From.(Directory)
 	if !ok {

@@ -13,7 +13,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step/compress"
 )
 
-// recorder is the head that net/http makes.
+// recorder records the response head that net/http writes.
 type recorder struct {
 	header http.Header
 	status int
@@ -23,14 +23,14 @@ func (r *recorder) Header() http.Header         { return r.header }
 func (r *recorder) WriteHeader(status int)      { r.status = status }
 func (r *recorder) Write(b []byte) (int, error) { return len(b), nil }
 
-// headOf returns the head of the response with a file. The conditions of the request and its range
-// are those of net/http (RFC 9110 sections 13 and 14).
+// headOf returns the head of the response with a file. Package net/http evaluates the request's
+// conditions and its range (RFC 9110 sections 13 and 14).
 func headOf(f *File, mediaType string, coding compress.Coding, conditions http.Header) *recorder {
 	to := &recorder{header: http.Header{"Content-Type": {mediaType}, "Etag": {f.Tag}}}
 	if coding != 0 {
 		to.header.Set("Content-Encoding", coding.String())
 	}
-	// By HEAD it makes the head alone.
+	// With the method HEAD, net/http writes no body.
 	http.ServeContent(to, &http.Request{Method: http.MethodHead, Header: conditions}, "", f.Modified, io.NewSectionReader(nil, 0, f.Size))
 	return to
 }
@@ -54,7 +54,7 @@ var varies = []http1.Field{step.Field("Vary", "Accept-Encoding")}
 // respond makes the response of a file.
 func (s *Step) respond(q *asked, f *File, name string, coding compress.Coding) step.Result {
 	if q.head || strings.Contains(q.fields.Get("Range"), ",") {
-		q.fields.Del("Range") // for GET alone (section 14.2), and several ranges may be ignored
+		q.fields.Del("Range") // Range applies only to GET (section 14.2), and a request for several ranges may be ignored
 	}
 	to, own := &recorder{status: http.StatusOK}, f.whole
 	if own == nil || coding != 0 || len(q.fields) > 0 || s.DefaultType != "" { // All routes of a directory share f.whole.

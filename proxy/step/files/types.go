@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// types are the media types of what sites consist of. They do not depend on what is installed
-// on a node.
+// types has the media types of the files that are common on web sites. They do not depend on what
+// is installed on a node.
 var types = map[string]string{
 	".html": "text/html; charset=utf-8", ".htm": "text/html; charset=utf-8", ".css": "text/css; charset=utf-8",
 	".js": "text/javascript; charset=utf-8", ".mjs": "text/javascript; charset=utf-8", // RFC 9239
@@ -22,8 +22,8 @@ var types = map[string]string{
 	".mp4": "video/mp4", ".webm": "video/webm", ".mp3": "audio/mpeg", ".ogg": "audio/ogg",
 }
 
-// typeOf returns the media type of a file. It never looks into the file, since browsers would run
-// what a user has uploaded as a picture.
+// typeOf returns the media type of a file. It never guesses from the content, since browsers would
+// then run a script that a user has uploaded as a picture.
 func typeOf(name, otherwise string) string {
 	ext := strings.ToLower(path.Ext(name))
 	if t, ok := types[ext]; ok {

@@ -13,17 +13,17 @@ type body struct {
 	held  []byte // the end of the last piece
 	lower []byte // This is a lower-case copy of the data, for case-insensitive searches.
 	found []int  // where each text is found next
-	done  []bool // the texts that are replaced once, and were
+	done  []bool // the texts with Once that were already replaced
 }
 
-// unsearched and nowhere are places of a text.
+// unsearched and nowhere are special positions: a text was not searched for yet, or was not found.
 const (
 	unsearched = -1
 	nowhere    = int(^uint(0) >> 1)
 )
 
-// Next implements [step.Body]. The text that begins first is replaced, and of several at one place,
-// the first in the configuration. What was put in is not searched again.
+// Next implements [step.Body]. The earliest match is replaced. If several texts match at one
+// position, the first in the configuration wins. Inserted text is not searched again.
 func (b *body) Next(dst, piece []byte, last bool) ([]byte, *step.Refusal) {
 	if b.found == nil {
 		b.found, b.done = make([]int, len(b.step.texts)), make([]bool, len(b.step.texts))
@@ -58,7 +58,7 @@ func (b *body) Next(dst, piece []byte, last bool) ([]byte, *step.Refusal) {
 	}
 }
 
-// in returns what is searched for a text.
+// in returns the data in which a text is searched: the original or its lower-case copy.
 func (b *body) in(all []byte, t *text) []byte {
 	if t.anyCase {
 		return b.lower
@@ -88,8 +88,8 @@ func (b *body) next(all []byte, at int) (which, place int) {
 	return which, place
 }
 
-// begun returns the first place from which on all may be the beginning of a text, and the number of
-// that. If there is none, it returns the end.
+// begun returns the first position at which the rest of the data may be the beginning of a text,
+// and the index of that text. If there is none, it returns the end of the data.
 func (b *body) begun(all []byte, at int) (place, which int) {
 	for place = max(at, len(all)-b.step.longest+1); place < len(all); place++ {
 		if !b.step.begins[all[place]] {

@@ -52,7 +52,7 @@ func New(types []string, texts []Text) *Step {
 	return s
 }
 
-// Request implements [step.Step]. The server must not compress what is to be changed.
+// Request implements [step.Step]. It asks the server not to compress, since a compressed body cannot be changed.
 func (s *Step) Request(step.Request) step.Result {
 	return step.Result{Responder: s, RequestEdits: plain}
 }
@@ -73,7 +73,7 @@ func (s *Step) Response(head *http1.Response) step.Response {
 			value, _, _ = bytes.Cut(value, []byte(";"))
 			fits = s.has(strings.ToLower(string(bytes.TrimSpace(value))))
 		case http1.EqualFold(name, "content-encoding") && !http1.EqualFold(value, "identity"):
-			return step.Response{} // the server compresses it all the same
+			return step.Response{} // the server has compressed the body anyway
 		}
 	}
 	if !fits {
@@ -92,6 +92,6 @@ func (s *Step) has(mediaType string) bool {
 	return false
 }
 
-// changed takes out what the server says of the bytes that it has sent. If clients could ask whether those
-// have changed, they would go on with what they got before a replacement was configured.
+// changed removes the fields that describe the server's original body. With its validators, clients would
+// keep a copy from before the replacement was configured.
 var changed = &step.Edits{Remove: []string{"ETag", "Last-Modified", "Accept-Ranges", "Content-MD5", "Digest", "Content-Digest", "Repr-Digest"}}

@@ -11,8 +11,8 @@ const (
 	Batch = 256
 )
 
-// Queue has requests that have ended, until somebody takes them. It never makes a request wait: what does not fit
-// is dropped, and counted.
+// Queue holds finished requests until the exporter takes them. It never makes a request wait: a request that does
+// not fit is dropped and counted.
 type Queue struct {
 	mu      sync.Mutex
 	all     []*Request
@@ -57,7 +57,7 @@ func (q *Queue) Take() []*Request {
 	return taken
 }
 
-// Full has an element when a Batch has come together.
+// Full returns a channel that receives a value when a whole Batch is ready.
 func (q *Queue) Full() <-chan struct{} { return q.full }
 
 // Dropped returns how many spans found no place, since start.

@@ -49,7 +49,7 @@ type Wait struct {
 	From, Until time.Duration
 }
 
-// Try is how the request fared at one server, whose parent it is.
+// Try is one attempt at a server. Its span is the parent of the server's spans.
 type Try struct {
 	ID     tracecontext.SpanID
 	Method string
@@ -61,14 +61,14 @@ type Try struct {
 const (
 	// maxTries bounds the attempts of one request that are recorded. It may go through a whole pool of dead servers.
 	maxTries = 16
-	// maxText bounds what a client sends, in bytes.
+	// maxText limits the recorded length of each text from a client, in bytes.
 	maxText = 2048
 )
 
 // cut copies a text, and leaves out what is beyond the limit.
 func cut(b []byte) string { return string(b[:min(len(b), maxText)]) }
 
-// describe returns what is known of a request when it has come.
+// describe returns the properties of a request that are known when its head has arrived.
 func (s *Step) describe(r step.Request) Request {
 	agent, _ := r.Header("user-agent")
 	q := Request{

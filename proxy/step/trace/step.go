@@ -1,6 +1,6 @@
 // Package trace is the step that traces requests. For each request that is sampled it makes a [Request], which
-// has all that the spans of the request need, and puts it into a [Queue]. Who sends them from there is not its
-// business.
+// has all that the spans of the request need, and puts it into a [Queue]. Another package exports them from
+// there.
 package trace
 
 import (
@@ -11,7 +11,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
-// Callers are those whose decision counts whether a request is sampled.
+// Callers selects the clients whose sampling decision is followed.
 type Callers uint8
 
 // The values of Callers.
@@ -23,14 +23,14 @@ const (
 
 // Step traces the requests of one route.
 //
-// The trace that a request belongs to goes on, whoever began it. The decision of a caller counts if Callers says
-// so, and else the route's own share. What is not sampled then goes on as it came, so that the spans of the caller
-// and of the server stay connected.
+// A request always stays in the trace that its caller began. The caller decides about sampling if Callers allows
+// it; otherwise, the route's share decides. A request that is not sampled keeps its trace context unchanged, so
+// that the spans of the caller and of the server stay connected.
 type Step struct {
 	Sample  tracecontext.Share
 	Callers Callers
 	Route   string // the path that the route is for, for http.route; empty: it has none
-	Named   bool   // others are told the id of the request
+	Named   bool   // the listener sends the request's ID to the server and the client
 	Into    *Queue
 }
 
@@ -57,12 +57,12 @@ func (s *Step) Request(r step.Request) step.Result {
 	if continues {
 		return step.Result{}
 	}
-	if !found && !stated { // as most requests come
+	if !found && !stated { // most requests have no trace context
 		return step.Result{Add: http1.Field{Name: nameParent, Value: parent.Append(r.Scratch())}}
 	}
 	edits := r.Edits()
 	put(edits, parent)
-	edits.Remove = append(edits.Remove, string(nameState)) // it belongs to what cannot be read
+	edits.Remove = append(edits.Remove, string(nameState)) // tracestate belongs to the invalid traceparent
 	return step.Result{RequestEdits: &edits.Edits}
 }
 
@@ -98,7 +98,7 @@ func state(fields []http1.Field) []byte {
 	return tracecontext.State(values...)
 }
 
-// record begins to record a request. continues says that parent came with it, and else it is new.
+// record begins to record a request. continues is true if parent came with the request, and false if the trace is new.
 func (s *Step) record(r step.Request, parent tracecontext.Parent, continues, stated bool) step.Result {
 	q := &recording{into: s.Into, Request: s.describe(r)}
 	q.Trace, q.ID, q.next = parent.Trace, parent.Span, tracecontext.NewSpan()

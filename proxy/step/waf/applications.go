@@ -1,7 +1,7 @@
 package waf
 
-// applications has exclusions for what some applications are meant to get, and what the rules take for attacks:
-// texts with markup, and passwords. Their names are the values of applications in the configuration.
+// applications has exclusions for legitimate input that the rules mistake for attacks: texts with markup, and
+// passwords. Its keys are the values of applications in the configuration.
 var applications = map[string][]Exclusion{
 	"wordpress": {
 		// The editor sends posts as HTML, and changes them by PUT in a POST.
@@ -32,13 +32,13 @@ var applications = map[string][]Exclusion{
 	},
 }
 
-// markup are the tags of rules that HTML, wiki text and samples of code meet.
+// markup lists the tags of the rules that match HTML, wiki text and samples of code.
 var markup = []string{"attack-xss", "attack-sqli", "attack-rce", "attack-lfi", "attack-rfi", "attack-injection-php", "attack-injection-generic"}
 
-// anything are the tags of all rules that look for attacks in a value.
+// anything lists the tags of all rules that look for attacks in a value.
 var anything = append([]string{"attack-injection-java", "attack-protocol"}, markup...)
 
-// exclusions returns those of the operator, and those for applications.
+// exclusions returns the operator's exclusions together with those for the applications.
 func (t *Terms) exclusions() []Exclusion {
 	all := t.Exclusions[:len(t.Exclusions):len(t.Exclusions)]
 	for _, name := range t.Applications {

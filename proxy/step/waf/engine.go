@@ -24,9 +24,9 @@ import (
 type engine struct {
 	text string
 	waf  coraza.WAF
-	// alone matches the paths of requests that must not be looked at by the same coraza.WAF at the same time:
-	// coraza keeps the exceptions of a request for single parameters where another request finds them. nil:
-	// there are no such requests.
+	// alone matches the paths of requests that need a coraza.WAF for themselves. Coraza stores a request's
+	// exclusions of single parameters in shared memory, where they would affect concurrent requests. It is
+	// nil if there are no such paths.
 	alone *regexp.Regexp
 
 	spares chan coraza.WAF // for requests that must be alone, one for each processor at most
@@ -34,7 +34,7 @@ type engine struct {
 	making atomic.Bool     // another one is being compiled
 }
 
-// extend registers what coraza is to do in another way.
+// extend registers this package's replacements for coraza's operators and body processors.
 var extend = sync.OnceFunc(func() {
 	plugins.RegisterOperator("rx", newExpression)
 	plugins.RegisterBodyProcessor("multipart", func() plugintypes.BodyProcessor { return form{} })
@@ -71,7 +71,8 @@ func (e *engine) prepare() error {
 	return nil
 }
 
-// prepareMore has another one compiled beside the requests, whose time is short, unless there are enough.
+// prepareMore compiles another coraza.WAF in the background, unless there are enough. A request has too little time to do this
+// itself.
 func (e *engine) prepareMore() {
 	if int(e.made.Load()) == cap(e.spares) || !e.making.CompareAndSwap(false, true) {
 		return
@@ -91,7 +92,7 @@ func release(w coraza.WAF) {
 	}
 }
 
-// take returns a WAF for a request, and what gives it back. It may wait for other requests, at most until ctx ends.
+// take returns a WAF for a request, and a function that releases it. It may wait for other requests, at most until ctx ends.
 func (e *engine) take(ctx context.Context, path string) (coraza.WAF, func(), error) {
 	if e.alone == nil || !e.alone.MatchString(widen(path)) { // patterns name bytes
 		return e.waf, func() {}, nil
@@ -110,24 +111,24 @@ func (e *engine) take(ctx context.Context, path string) (coraza.WAF, func(), err
 	return w, func() { e.spares <- w }, nil
 }
 
-// running has the inspections under way, by their transactions, which is all that an operator knows.
+// running maps each transaction to its inspection, since an operator such as @rx gets only the transaction.
 var running sync.Map // plugintypes.TransactionState -> *inspection
 
-// inspection is the time of one transaction.
+// inspection tracks the time limit of one transaction.
 type inspection struct {
 	over    atomic.Bool
-	skipped bool // a rule was not asked, since the time was over
-	worked  int  // bytes that were looked at since others had their turn
+	skipped bool // a rule was skipped because the time was over
+	worked  int  // bytes that were inspected since the goroutine last yielded
 	// sure is what the rules had found when the time was over, if that was enough to refuse the request.
 	sure []types.MatchedRule
 }
 
-// turn is how many bytes are looked at before others have their turn: event loops, and all else that a
-// node does. It takes some 0.1 ms, and Go's scheduler would let them wait for 10.
+// turn is how many bytes are inspected before the goroutine yields to the event loops and the node's
+// other work. That takes about 0.1 ms, while Go's scheduler would preempt it only after 10 ms.
 const turn = 16 << 10
 
-// tooLate reports whether the time for a transaction is over, before a rule looks at a text of n bytes. Then the
-// rest of the rules need not be asked.
+// tooLate reports whether the time for a transaction is over, before a rule looks at a text of n bytes. If so,
+// the remaining rules are skipped.
 func tooLate(tx plugintypes.TransactionState, n int) bool {
 	one, known := running.Load(tx)
 	if !known {
@@ -168,14 +169,14 @@ func enough(tx plugintypes.TransactionState) bool {
 	return false
 }
 
-// findings are what the rules say of a request.
+// findings is the result of the rules for a request.
 type findings struct {
 	stop  *types.Interruption // nil: they let it pass
 	rules []types.MatchedRule
-	late  bool // the time was over before all rules were asked
+	late  bool // the time was over before all rules had run
 }
 
-// inspect asks the rules about a request, or about the response to it if there is one.
+// inspect runs the rules on a request, or on its response if there is one.
 func (e *engine) inspect(ctx context.Context, q *request) (found findings, err error) {
 	w, done, err := e.take(ctx, q.decodedPath())
 	if err != nil {
@@ -189,7 +190,7 @@ func (e *engine) inspect(ctx context.Context, q *request) (found findings, err e
 	defer func() {
 		stop()
 		running.Delete(tx)
-		_ = tx.Close() // it fails if it cannot remove files, and has none
+		_ = tx.Close() // Close fails only if it cannot remove temporary files, and there are none.
 		done()
 	}()
 	if q.response == nil {
@@ -226,13 +227,13 @@ func examine(tx types.Transaction, q *request) (*types.Interruption, error) {
 	return tx.ProcessRequestBody()
 }
 
-// examineResponse is examine for the response to a request, of which the rules have seen the rest.
+// examineResponse is like examine, but for the response. The rules have already inspected the request.
 func examineResponse(tx types.Transaction, q *request) (*types.Interruption, error) {
 	tx.ProcessConnection(q.client, q.port, "", 0)
 	tx.ProcessURI(q.path(), q.method, q.protocol)
 	tx.SetServerName(q.host)
 	if stop := tx.ProcessRequestHeaders(); stop != nil {
-		return nil, nil // it is the request that an own rule stops
+		return nil, nil // one of the operator's rules has stopped the request, not the response
 	}
 	if stop, err := tx.ProcessRequestBody(); stop != nil || err != nil {
 		return nil, err

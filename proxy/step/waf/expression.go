@@ -9,16 +9,16 @@ import (
 	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 )
 
-// expression is the operator @rx. It does what that of package coraza does, in a tenth of the time: most
-// expressions match nothing, and package dfa says so quickly. $ is the end of the text and not of a line, as
-// the rule set expects it.
+// expression is the operator @rx. It gives the same results as coraza's own operator, in a tenth of the
+// time: most expressions match nothing, and package dfa says so quickly. $ is the end of the text and not of
+// a line, as the rule set expects it.
 type expression struct {
 	regexp *regexp.Regexp
 	dfa    *dfa.Matcher
-	bytes  bool // it has bytes that are no characters, so each byte of a text counts as one
+	bytes  bool // the expression has bytes that are not UTF-8, so it matches a text byte by byte
 }
 
-// highByte finds expressions with bytes that are no characters.
+// highByte finds expressions with bytes that are not UTF-8.
 var highByte = regexp.MustCompile(`\\x(?:[89a-fA-F][0-9a-fA-F]|\{[89a-fA-F][0-9a-fA-F]\})`)
 
 func newExpression(o plugintypes.OperatorOptions) (plugintypes.Operator, error) {
@@ -37,7 +37,7 @@ func newExpression(o plugintypes.OperatorOptions) (plugintypes.Operator, error) 
 	}
 	made, err := any(nil), error(nil)
 	if o.Memoizer != nil {
-		made, err = o.Memoizer.Do("pharos "+text, compile) // rule sets share what is equal
+		made, err = o.Memoizer.Do("pharos "+text, compile) // rule sets share equal expressions
 	} else {
 		made, err = compile()
 	}
@@ -79,7 +79,7 @@ func (x *expression) Evaluate(tx plugintypes.TransactionState, text string) bool
 	return found != nil
 }
 
-// widen makes a character of each byte.
+// widen converts each byte into one character.
 func widen(s string) string {
 	high := 0
 	for i := range len(s) {

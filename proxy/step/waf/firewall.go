@@ -14,16 +14,16 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
-// Firewall is what all steps of a process share: the rule sets, the processors, and what was found.
+// Firewall has the state that all steps of a process share: the rule sets, the limit on processors, and the findings.
 type Firewall struct {
-	slots chan struct{} // one for each request that is looked at
-	// turns has one for each request that has ended, and has a slot or is next to get one. The others wait here, so
-	// that a request whose client waits is not behind all of them until its time is over.
+	slots chan struct{} // one for each request that is being inspected
+	// turns limits how many finished requests compete for slots. The other finished requests wait here, so that
+	// they cannot delay a request whose client waits for the verdict.
 	turns   chan struct{}
-	waiting atomic.Int64 // requests that have ended, and are still to be looked at
+	waiting atomic.Int64 // finished requests that have not been inspected yet
 	bytes   atomic.Int64 // This counts the body bytes that are kept for requests that do not wait for their check.
 
-	making  sync.Mutex        // held for as long as a rule set takes to compile, so no request needs it
+	making  sync.Mutex        // It is held while a rule set compiles, so requests must not take it.
 	engines inuse.Map[engine] // by their texts
 
 	mu      sync.Mutex
@@ -31,8 +31,8 @@ type Firewall struct {
 	report  report
 }
 
-// The limits for requests that do not wait for the rules. Beyond maxWaiting, they are not looked at, and beyond
-// maxBytes not all of their bodies are.
+// These limits apply to requests that do not wait for the rules. Beyond maxWaiting, requests are not inspected.
+// Beyond maxBytes, only a part of their bodies is inspected.
 const (
 	maxWaiting = 2000
 	maxBytes   = 128 << 20
@@ -57,7 +57,7 @@ func (f *Firewall) engine(text string, alone *regexp.Regexp) (*engine, error) {
 	return f.engines.Get(text, func() (*engine, error) { return newEngine(text, alone) })
 }
 
-// Route names a route whose requests are looked at.
+// Route names a route whose requests are inspected.
 type Route struct{ Listener, Name string }
 
 // tally counts the requests of one route.
@@ -66,11 +66,11 @@ type tally struct {
 	nanoseconds                          atomic.Uint64
 }
 
-// Usage is what the rules have done for a route since the process started.
+// Usage has the counters of a route since the process started.
 type Usage struct {
 	Checked, Matched, Blocked uint64
-	// Cut are requests whose bodies were longer than the rules may see, and Late those for which the time
-	// was over before all rules were asked.
+	// Cut counts requests whose bodies exceeded the limit. Late counts requests whose time was over
+	// before all rules had run.
 	Cut, Late uint64
 	Time      time.Duration // This is the total time that the checks of all requests took.
 }
@@ -100,7 +100,7 @@ func (f *Firewall) tally(r Route) *tally {
 	return t
 }
 
-// verdict is what becomes of a request.
+// verdict says whether a request passes.
 type verdict struct {
 	status   int // 0: it passes
 	location string
@@ -109,13 +109,13 @@ type verdict struct {
 
 func (v *verdict) refuses() bool { return v.status != 0 }
 
-// judge looks at a request, counts it, and reports what was found. It waits for a processor, at most until
+// judge inspects a request, counts it, and reports the findings. It waits for a processor, at most until
 // ctx ends.
 func (f *Firewall) judge(ctx context.Context, s *Step, q *request) (v verdict) {
 	t := f.tally(Route{q.listener, q.route})
 	cut := !q.whole
 	if cut && len(q.body) < s.MaxBody {
-		q.body = nil // too little came to tell what is wrong with it
+		q.body = nil // the body is incomplete, so the rules cannot judge it
 	}
 	var found findings
 	select {
@@ -125,7 +125,7 @@ func (f *Firewall) judge(ctx context.Context, s *Step, q *request) (v verdict) {
 		found = inspect(inTime, s, q)
 		cancel()
 		t.nanoseconds.Add(uint64(time.Since(began)))
-		if q.response == nil { // a response is a part of its request
+		if q.response == nil { // a response is not counted separately from its request
 			t.checked.Add(1)
 		}
 		<-f.slots
@@ -163,7 +163,7 @@ func (f *Firewall) judge(ctx context.Context, s *Step, q *request) (v verdict) {
 	return v
 }
 
-// inspect asks the rules about a request. A fault in them must not end the process.
+// inspect runs the rules on a request. A panic in them must not end the process.
 func inspect(ctx context.Context, s *Step, q *request) (found findings) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -182,8 +182,8 @@ func inspect(ctx context.Context, s *Step, q *request) (found findings) {
 	return found
 }
 
-// later has work for a request done beside the loops, when there is a processor. It reports false if too much
-// waits already. The context of the work ends after queueTime.
+// later runs the work for a request in the background, when a processor is free. It reports false if too many
+// requests are already waiting. The context of the work ends after queueTime.
 func (f *Firewall) later(q *request, work func(context.Context)) bool {
 	if f.waiting.Add(1) > maxWaiting {
 		f.waiting.Add(-1)

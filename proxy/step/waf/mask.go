@@ -11,12 +11,12 @@ var secretName = regexp.MustCompile(`(?i)pass|pwd|secret|token|auth|credential|s
 // secretPair finds such names in a text, with their values: in forms, JSON and XML.
 var secretPair = regexp.MustCompile(`(?i)([a-z0-9_.\-\[\]%]*(?:pass|pwd|secret|token|auth|credential|session|sid|csrf|xsrf|nonce|api.?key|signature|otp|card|jwt)[a-z0-9_.\-\[\]%]*["']?\s*(?:[=:]|%3[ad]|>)\s*["']?)([^&;,"'<\s]+)`)
 
-// longSecret finds what looks like a key or a token wherever it is.
+// longSecret finds any text that looks like a key or a token.
 var longSecret = regexp.MustCompile(`(?i)\b(?:bearer|basic)\s+[a-z0-9+/=._~-]+|\beyJ[A-Za-z0-9_-]+\.[A-Za-z0-9_.-]+|\b[0-9a-f]{32,}\b|\b(?:\d[ -]?){13,19}\b`)
 
 const mask = "***"
 
-// masked returns the value of a variable without what may be a secret.
+// masked returns the value of a variable with possible secrets hidden.
 func masked(variable, key, value string) string {
 	switch {
 	case variable == "REQUEST_COOKIES", secretName.MatchString(key):

@@ -13,8 +13,8 @@ import (
 	"github.com/corazawaf/coraza/v3/experimental/plugins/plugintypes"
 )
 
-// form reads bodies of multipart/form-data (RFC 7578). That of package coraza writes each file to the disk,
-// which must not decide whether a node serves.
+// form reads bodies of multipart/form-data (RFC 7578). Coraza's own processor writes each file to the disk,
+// so a full disk would stop the node from serving.
 type form struct{}
 
 var errNotMultipart = errors.New("the body is not multipart")
@@ -30,7 +30,7 @@ func (form) ProcessRequest(body io.Reader, v plugintypes.TransactionVariables, o
 		strict()
 		return err
 	}
-	cut := v.InboundDataError().Get() == "1" // the proxy has kept the beginning alone
+	cut := v.InboundDataError().Get() == "1" // the proxy has kept only the beginning of the body
 	all := 0
 	for r := multipart.NewReader(body, parameters["boundary"]); ; {
 		part, err := r.NextRawPart()
@@ -58,7 +58,7 @@ func (form) ProcessRequest(body io.Reader, v plugintypes.TransactionVariables, o
 // readPart gives the rules one field or file of a form, and returns its length.
 func readPart(part *multipart.Part, v plugintypes.TransactionVariables, strict func()) (size int, err error) {
 	disposition, parameters, malformed := mime.ParseMediaType(part.Header.Get("Content-Disposition"))
-	// Servers read such a header in different ways, so the rules could see another name than they.
+	// Servers read such a header in different ways, so the rules could see a different name than the server does.
 	if malformed != nil || disposition != "form-data" || strings.Contains(part.Header.Get("Content-Disposition"), "*=") {
 		strict()
 	}

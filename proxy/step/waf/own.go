@@ -49,7 +49,7 @@ func (s *statement) late() bool {
 // removes reports whether the statement removes rules. Unlike an update, it may name rules that are not there.
 func (s *statement) removes() bool { return strings.HasPrefix(s.word(), "secruleremove") }
 
-// settings says what stands in the place of directives that are about more than rules.
+// settings names the replacement for each directive that configures the engine and not a rule.
 var settings = map[string]string{
 	"secruleengine":              "write mode",
 	"secrequestbodyaccess":       "bodies are always inspected",
@@ -133,10 +133,10 @@ func (s *statement) check(next *statement) error {
 	return nil
 }
 
-// wrapping is what coraza puts before the reason of an error.
+// wrapping matches the prefixes that coraza puts before the reason of an error.
 var wrapping = regexp.MustCompile(`^(?:invalid WAF config from string: )?(?:failed to compile the directive "[^"]*": )?`)
 
-// blame finds the statement with which a rule set cannot be compiled, whose error is err, and returns why.
+// blame finds the statement that made a rule set fail to compile with err, and returns that statement's error.
 func (t *Terms) blame(own []statement, err error) error {
 	reason := func(err error) string { return wrapping.ReplaceAllString(err.Error(), "") }
 	n := sort.Search(len(own), func(i int) bool {
@@ -152,7 +152,7 @@ func (t *Terms) blame(own []statement, err error) error {
 	return own[n].fault(errors.New(reason(err)))
 }
 
-// fault adds to an error where the statement is.
+// fault adds the position of the statement to an error.
 func (s *statement) fault(err error) error {
 	if s.file != "" {
 		return fmt.Errorf("line %d of %s: %w", s.line, s.file, err)

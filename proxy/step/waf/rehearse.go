@@ -7,8 +7,8 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
-// Rehearse implements [step.Rehearser]. The rules see the request without its body, and a firewall that nobody asks
-// gets the report.
+// Rehearse implements [step.Rehearser]. The rules see the request without its body, and the findings go to a
+// private firewall that is then discarded.
 func (s *Step) Rehearse(r step.Request) (step.Result, string) {
 	apart := &Firewall{slots: make(chan struct{}, 1), tallies: map[Route]*tally{}, report: newReport()}
 	q := ask(r)

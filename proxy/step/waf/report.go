@@ -17,10 +17,10 @@ import (
 type Hit struct {
 	Rule    int    // 0: it was a limit
 	Message string // This is the rule's description of such requests.
-	// Where is the part of the request, such as "parameter q", and Value the beginning of what it had. Secrets
-	// are masked.
+	// Where is the part of the request, such as "parameter q", and Value is the beginning of its content.
+	// Secrets are masked.
 	Where, Value string
-	// Exclusion is what the configuration needs to let such requests pass; empty: a limit decides.
+	// Exclusion is the configuration that would let such requests pass. It is empty if a limit refused the request.
 	Exclusion string
 }
 
@@ -127,7 +127,7 @@ func (f *Firewall) Findings() []Finding {
 	return out
 }
 
-// Event returns the request that was given an id, if it is one of the last.
+// Event returns the request with this ID, if it is among the recent ones.
 func (f *Firewall) Event(id string) (Event, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -137,8 +137,8 @@ func (f *Firewall) Event(id string) (Event, bool) {
 	return Event{}, false
 }
 
-// hits lists the rules for which a request was refused. Those that only count what others have found are left
-// out.
+// hits lists the rules for which a request was refused. It leaves out the rules that only add up the scores
+// of other rules.
 func hits(found findings, path string) (all []Hit) {
 	for _, m := range found.rules {
 		switch id := m.Rule().ID(); {
@@ -150,7 +150,7 @@ func hits(found findings, path string) (all []Hit) {
 	return all[:min(len(all), maxHits)]
 }
 
-// hitsOf describes what a rule has met: each part of the request that an exclusion can name, or the first one.
+// hitsOf describes what a rule has matched: each part of the request that an exclusion can name, or the first one.
 func hitsOf(m types.MatchedRule, path string) (all []Hit) {
 	begin := Hit{Rule: m.Rule().ID(), Message: visible(m.Message())}
 	data, chained, seen := m.MatchedDatas(), false, map[string]bool{}
@@ -179,8 +179,8 @@ func hitsOf(m types.MatchedRule, path string) (all []Hit) {
 	return []Hit{begin}
 }
 
-// pathPattern returns what an exclusion must have to match a path. A * stands for the end of a long one, and for
-// what a document cannot have.
+// pathPattern returns the pattern by which an exclusion matches a path. A * replaces the end of a long path, and
+// characters that a document cannot have.
 func pathPattern(path string) string {
 	if len(path) > maxText {
 		path = path[:maxText] + "*"
@@ -220,7 +220,8 @@ func scalar(s string) string {
 	return s
 }
 
-// visible returns the beginning of a text without what a terminal would carry out. Clients choose the names of parameters.
+// visible returns the beginning of a text without control characters. Clients choose the names of parameters, and must not
+// control the operator's terminal.
 func visible(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {

@@ -10,7 +10,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
-// request is what the rules see of a request. It is a copy, since the client's bytes are gone by then.
+// request has the parts of a request that the rules inspect. It is a copy, since the client's buffer is reused before they run.
 type request struct {
 	at                       time.Time
 	id, listener, route      string
@@ -21,14 +21,14 @@ type request struct {
 	fields                   []field
 
 	body  []byte
-	whole bool // nothing is missing of the body
+	whole bool // the body is complete
 
-	response *response // nil: the rules are asked about the request
+	response *response // nil: the rules inspect the request, not a response
 }
 
 type field struct{ name, value string }
 
-// response is what the rules see of a response.
+// response has the parts of a response that the rules inspect.
 type response struct {
 	status int
 	fields []field
@@ -83,7 +83,7 @@ func ask(r step.Request) *request {
 		q.fields = append(q.fields, field{name, string(f.Value)})
 	}
 	if host, ok := r.Header("host"); ok && !named {
-		q.fields = append(q.fields, field{"Host", string(host)}) // HTTP/2 names it in another way
+		q.fields = append(q.fields, field{"Host", string(host)}) // HTTP/2 sends the host as :authority, but the rules expect Host
 	}
 	return q
 }

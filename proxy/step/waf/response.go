@@ -7,7 +7,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
-// responseJudge has the response to one request looked at before the client gets it.
+// responseJudge inspects the response to one request before the client gets it.
 type responseJudge struct {
 	step *Step
 	q    *request

@@ -13,24 +13,24 @@ import (
 	"github.com/pharos-lb/pharos/proxy/reload"
 )
 
-// Rules are the rule set of some [Terms]. They follow the files of the operator.
+// Rules is the rule set for some [Terms]. It is compiled again when the operator's files change.
 type Rules struct {
 	terms  Terms
 	log    *slog.Logger
 	engine atomic.Pointer[engine] // for requests
-	// responses is the engine for responses. It has no rules for requests, so that these are asked once.
+	// responses is the engine for responses. It has no rules for requests, so that those run only once.
 	responses atomic.Pointer[engine]
 	reload.State
 }
 
-// Load returns the rules for terms: those that are in use, or new ones. It fails if a file cannot be read,
-// and never could before.
+// Load returns the rules for terms, and reuses them if they are already loaded. It fails if a file cannot
+// be read and has no last good version.
 func Load(k *reload.Keeper, log *slog.Logger, t Terms) (*Rules, error) {
 	return reload.Share(k, &Rules{terms: t, log: log}, func(r *Rules) bool { return reflect.DeepEqual(r.terms, t) })
 }
 
-// Validate checks terms. It does not read files, which each node has of its own, so what may name a rule of
-// a file is left to [Rules.Make]. The error has a [*policy.Fault] for each fault.
+// Validate checks terms. It does not read files, since each node has its own. So [Rules.Make] checks the
+// settings that may name a rule of a file. The error has a [*policy.Fault] for each fault.
 func (t Terms) Validate() error {
 	own := statements(t.Own)
 	if len(t.Files) > 0 {
@@ -104,7 +104,7 @@ func (r *Rules) build(own []statement) error {
 	return nil
 }
 
-// check returns what is wrong with statements by themselves.
+// check returns the faults that each statement has on its own.
 func check(own []statement) error {
 	var all []error
 	for i := range own {

@@ -18,7 +18,7 @@ import (
 type known struct {
 	ids       []int
 	tags      map[string][]int
-	variables map[int][]variable // For each rule, it has those of all links of its chain.
+	variables map[int][]variable // For each rule, it has the variables of all links of the rule's chain.
 }
 
 var (

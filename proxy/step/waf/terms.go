@@ -8,29 +8,29 @@ import (
 	"unicode/utf8"
 )
 
-// Terms are what a rule set is made of. Equal ones share it.
+// Terms has the settings from which a rule set is compiled. Equal Terms share one rule set.
 type Terms struct {
 	Paranoia   int // 1 to 4
 	Exclusions []Exclusion
-	// Applications are those behind the proxy, for which exclusions are known: wordpress and mediawiki.
+	// Applications names the applications behind the proxy that have built-in exclusions: wordpress and mediawiki.
 	Applications []string
 	Own          string   // rules of the operator, in SecLang
 	Files        []string // These files on the node have more rules of the operator.
 	Responses    bool     // rules look at responses, too
-	MaxBody      int      // bytes of a body that they see
+	MaxBody      int      // how many bytes of a body the rules inspect
 }
 
-// Exclusion keeps rules from a part of the requests. A * in its texts stands for any text.
+// Exclusion turns rules off for some requests, or for a part of them. A * in its texts stands for any text.
 type Exclusion struct {
 	Rules []string // numbers such as 942100, and ranges such as 942100-942199
 	Tags  []string
-	// One of these keeps the rules from a part of the request alone.
+	// If one of these is set, the rules skip only that part of the request.
 	Parameter, Header, Cookie string
 	Path                      string // empty: all paths
 }
 
-// base has what the recommended configuration of coraza has, for the proxy. A body that the proxy has cut is
-// not held against its client.
+// base is coraza's recommended configuration, adapted to the proxy. A body that the proxy has truncated does
+// not count as malformed.
 const base = `
 SecRuleEngine On
 SecAuditEngine Off
@@ -51,7 +51,7 @@ SecRule ARGUMENTS_LIMIT_REACHED "@eq 1" "id:200005,phase:2,t:none,log,deny,statu
 Include @crs-setup.conf.example
 `
 
-// The numbers of rules that are made here. Those of the rule set are below, and others choose low ones.
+// These are the numbers of the rules that this package generates. The core rule set and operators use lower numbers.
 const firstMade = 990_000_000
 
 // firstForResponses begins the numbers of the rules that look at responses.
@@ -69,7 +69,7 @@ func (t *Terms) text(own []statement, responses bool) string {
 		var actions string
 		if e.Path != "" || !e.partial() {
 			actions = e.controls()
-		} else if i < len(t.Exclusions) && !responses { // No chain takes what the known applications get for an attack.
+		} else if i < len(t.Exclusions) && !responses { // No chain of rules mistakes the input of the known applications for an attack.
 			actions, _ = rules.laterLinks(&e)
 		}
 		// These rules stay in the rule set, since a later update of a removed rule would fail.
@@ -106,7 +106,7 @@ func (t *Terms) text(own []statement, responses bool) string {
 	return b.String()
 }
 
-// partial reports whether the exclusion is for a part of the request alone.
+// partial reports whether the exclusion applies to only one part of the request.
 func (e *Exclusion) partial() bool { return e.Parameter+e.Header+e.Cookie != "" }
 
 // part returns the kind of the excluded part of the request, as kindOf has it, and its name in lower case.
@@ -142,7 +142,7 @@ func (e *Exclusion) targets() (all []string) {
 	return all
 }
 
-// controls returns the actions of a rule that excludes for the requests that it matches.
+// controls returns the actions by which a rule applies the exclusion to the requests that it matches.
 func (e *Exclusion) controls() string {
 	var b strings.Builder
 	control := func(kind, value string) {
@@ -163,7 +163,7 @@ func (e *Exclusion) controls() string {
 	return b.String()
 }
 
-// updates returns directives that exclude for all requests. They change only the first link of a chain.
+// updates returns directives that apply the exclusion to all requests. They change only the first link of a chain.
 func (e *Exclusion) updates(rules *known) string {
 	var b strings.Builder
 	for _, id := range rules.chosen(e) {

@@ -1,9 +1,10 @@
 // Package waf is the step that looks for attacks in requests and responses: a web application firewall. The
 // rules are those of the OWASP core rule set and of the operator, and package coraza carries them out.
 //
-// A request takes the rules about a millisecond, and a long form much more. So they run beside the event
-// loops, for only as many requests at a time as leave them a processor. With [Config.Block], the request
-// waits for the verdict. Otherwise, it goes on at once, and what is known of it is looked at later.
+// The rules need about a millisecond for a request, and much more for a long form. So they run outside
+// the event loops, and the number of concurrent inspections is limited to leave the loops a processor.
+// With [Config.Block], the request waits for the verdict. Otherwise, it goes on at once, and a copy is
+// inspected later.
 package waf
 
 import (
@@ -18,7 +19,7 @@ import (
 // Config says what a [Step] does.
 type Config struct {
 	Terms
-	// Block refuses what the rules would refuse. Otherwise, it is only reported.
+	// Block refuses the requests that the rules classify as attacks. Otherwise, these are only reported.
 	Block bool
 	// MaxTime limits how long a request may wait for the rules and be looked at. At this limit, and for a body
 	// that is longer than Terms.MaxBody, BlockBeyond says whether the request is refused.
@@ -40,7 +41,7 @@ type Step struct {
 	firewall *Firewall
 }
 
-// Use has the step apply loaded rules.
+// Use makes the step apply these loaded rules.
 func (s *Step) Use(r *Rules) { s.Rules, s.firewall = r, Shared() }
 
 // Request implements [step.Step].
@@ -75,12 +76,12 @@ func (s *Step) Request(r step.Request) step.Result {
 // uncompressed asks servers for responses that the rules can read.
 var uncompressed = &step.Edits{Remove: []string{"Accept-Encoding"}}
 
-// named is what the access log gets of a refused request.
+// named returns the access log's fields for a refused request.
 func named(q *request) *step.Made {
 	return &step.Made{Edits: step.Edits{Set: []http1.Field{step.Field("waf_id", q.id)}}}
 }
 
-// act does what the verdict on a request asks for.
+// act turns the verdict on a request into the step's result.
 func (s *Step) act(r step.Request, q *request, v verdict) step.Result {
 	if !v.refuses() {
 		out := step.Result{}

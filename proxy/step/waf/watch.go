@@ -8,8 +8,8 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
-// watch keeps what passes of one request, to have it looked at when the request has ended. It never holds
-// anything up.
+// watch copies one request as it passes, so that the rules can inspect it after it has ended. It never
+// delays the request.
 type watch struct {
 	step     *Step
 	q        *request
@@ -27,7 +27,7 @@ func (w *watch) Read(piece []byte, last bool) {
 	w.q.body, w.q.whole = w.keep(w.q.body, piece, w.q.whole)
 }
 
-// keep appends a piece to a body, up to the limits. whole says whether nothing is missing of it.
+// keep appends a piece to a body, up to the limits. whole says whether the body is still complete.
 func (w *watch) keep(body, piece []byte, whole bool) ([]byte, bool) {
 	room := w.step.MaxBody - len(body)
 	if w.step.firewall.bytes.Load() > maxBytes {

@@ -12,7 +12,7 @@ import (
 	"sync"
 )
 
-// Sealer encrypts what is kept of private keys on disk.
+// Sealer encrypts the copies of private keys that are kept on disk.
 type Sealer interface {
 	SealSecret(purpose, plain string) string
 	OpenSecret(purpose, sealed string) (string, error)
@@ -114,7 +114,7 @@ func (c *Copies) Renew() error {
 	return nil
 }
 
-// Forget removes the copies of all other parts than those.
+// Forget removes all copies except those of the given parts.
 func (c *Copies) Forget(others []*Part) {
 	if c == nil {
 		return

@@ -23,8 +23,8 @@ type Part struct {
 	warnings []string
 }
 
-// New returns a Part without pairs: have it made by [reload.Keeper.Load]. changed is called when the pairs have
-// changed later.
+// New returns a Part without pairs. Pass it to [reload.Keeper.Load] to read them. changed is called when the
+// pairs have changed later.
 func New(s Source, copies *Copies, changed func()) *Part {
 	return &Part{source: s, copies: copies, changed: changed}
 }
@@ -62,8 +62,8 @@ func (p *Part) Files() []string {
 	return all
 }
 
-// Make implements a method of [reload.Part]. A pair of a directory that is broken stays as it was. The files are
-// not read by the function that it gets, since that keeps copies in clear text.
+// Make implements a method of [reload.Part]. A pair of a directory that is broken stays as it was. Make does not
+// use the read function that it is given, since that function keeps copies in clear text.
 func (p *Part) Make(reload.Read) (entries int, err error) {
 	p.mu.Lock()
 	before := p.present

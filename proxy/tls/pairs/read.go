@@ -84,7 +84,7 @@ const (
 // place is where one pair is.
 type place struct{ name, chain, key string }
 
-// maxFile bounds what is read of a file.
+// maxFile limits how many bytes of a file are read.
 const maxFile = 1 << 20
 
 func readFile(path string) ([]byte, error) {
@@ -123,8 +123,8 @@ func (p place) check(pair Pair) error {
 	if _, err := cryptotls.X509KeyPair(pair.Chain, pair.Key); err != nil {
 		return fmt.Errorf("%s and %s do not belong together: %s", p.chain, p.key, strings.TrimPrefix(err.Error(), "tls: "))
 	}
-	// Package crypto/tls looks only at the first certificate. One that the proxy refuses later would
-	// have it refuse every change of the configuration.
+	// Package crypto/tls looks only at the first certificate. The proxy checks the whole chain, and a
+	// chain that it refused later would block every change of the configuration.
 	if err := (tls.Certificate{Chain: pair.Chain, Key: pair.Key}).Check(); err != nil {
 		return fmt.Errorf("%s and %s cannot be used: %s", p.chain, p.key, strings.ReplaceAll(err.Error(), "\n", "; "))
 	}

@@ -32,11 +32,11 @@ func serialOf(n *big.Int) (s serial) {
 type list struct {
 	made, next time.Time // thisUpdate and nextUpdate; next may be zero
 	scope      string    // see [point]: authorities may split their lists; empty: it has all certificates
-	clients    bool      // it has certificates that are no authority's
+	clients    bool      // it covers certificates of clients, and not only of authorities
 	revoked    map[serial]struct{}
 }
 
-// point is the extension by which a list says what it has (RFC 5280 section 5.2.5).
+// point is the extension that says which certificates a list covers (RFC 5280 section 5.2.5).
 type point struct {
 	Name       asn1.RawValue  `asn1:"optional,tag:0"`
 	Users      bool           `asn1:"optional,tag:1"`

@@ -29,10 +29,10 @@ type Config struct {
 // Empty reports whether there are none, so that no certificate counts as revoked.
 func (c Config) Empty() bool { return len(c.PEM)+len(c.Files) == 0 }
 
-// Lists are the revocation lists of a listener. A client's certificate is good if the authority
-// that has issued it has a list, and no list has it or one of the authorities above it. A list
-// whose next update is overdue stays in use, with a warning: else all clients would be refused at
-// once when somebody forgets to make a new one.
+// Lists are the revocation lists of a listener. A client's certificate is accepted if its issuer
+// has a list, and no list revokes the certificate or one of the authorities above it. A list whose
+// next update is overdue stays in use, with a warning: else all clients would be refused at once
+// when somebody forgets to make a new one.
 type Lists struct {
 	config      Config
 	ca          []byte
@@ -43,7 +43,7 @@ type Lists struct {
 	reload.State
 }
 
-// version is what the lists say at one time.
+// version is a snapshot of the lists.
 type version struct {
 	lists  [][]*list           // by the numbers of authorities
 	barred []*x509.Certificate // No chain may end in one of these authorities.
@@ -52,9 +52,9 @@ type version struct {
 // maxFile bounds the memory for reading a list. It has some 400,000 certificates then.
 const maxFile = 16 << 20
 
-// New returns the lists of a listener whose clients must have certificates of the authorities in ca, in
-// PEM: those that are in use, or new ones. It fails if a file cannot be read completely, and never
-// could before.
+// New returns the lists of a listener, and reuses them if they are already loaded. ca has the
+// authorities for its clients, in PEM. New fails if a file cannot be read completely and has no last
+// good version.
 func New(k *reload.Keeper, log *slog.Logger, ca []byte, c Config) (*Lists, error) {
 	return reload.Share(k, newLists(log, ca, c), func(l *Lists) bool {
 		return bytes.Equal(l.ca, ca) && bytes.Equal(l.config.PEM, c.PEM) && slices.Equal(l.config.Files, c.Files)
@@ -71,8 +71,8 @@ func newLists(log *slog.Logger, ca []byte, c Config) *Lists {
 	return l
 }
 
-// Validate checks the lists in the configuration. It does not read files, which each node has of
-// its own. The error is a *policy.Fault.
+// Validate checks the lists in the configuration. It does not read files, since each node has its
+// own. The error is a *policy.Fault.
 func (c Config) Validate(ca []byte) error {
 	c.Files = nil
 	if c.Empty() {
@@ -216,7 +216,7 @@ var (
 func (l *Lists) Verify(state tls.ConnectionState) error {
 	err := l.check(&state)
 	if err != nil {
-		// Somebody who comes again and again must not fill the log.
+		// A client that keeps reconnecting must not fill the log.
 		if now := time.Now().Unix(); l.logged.Swap(now) != now {
 			shown := state.PeerCertificates[0]
 			l.log.Warn("refused the certificate of a client", "subject", shown.Subject.String(), "issuer", shown.Issuer.String(), "serial", shown.SerialNumber.Text(16), "reason", err)
@@ -264,7 +264,7 @@ func (l *Lists) checkChain(chain []*x509.Certificate) error {
 // Revoked is the reason for which a request is refused.
 var Revoked = &step.Reason{Word: "certificate-revoked", Kind: "http_request_denied"}
 
-// Request implements [step.Step]: connections may be from before a list changed.
+// Request implements [step.Step]: it checks each request, since a list may have changed after the handshake.
 func (l *Lists) Request(r step.Request) step.Result {
 	if state := r.TLS(); state != nil && l.check(state) != nil {
 		return step.Result{Refusal: step.Refusal{Status: 403, Reason: Revoked}}
