@@ -34,8 +34,8 @@ type Neighbor struct {
 	// Password is the key for signing the TCP segments of the session (TCP-MD5, RFC
 	// 2385). If it is empty, they are not signed.
 	Password guard.Password
-	// TTLSecurity is the maximum number of hops to the router, 1 to 254 (RFC 5082). 0
-	// means no limit. Not with Multihop.
+	// TTLSecurity is the maximum number of hops to the router, 1 to 254 (RFC 5082). 0 means no limit.
+	// It cannot be combined with Multihop.
 	TTLSecurity int
 	// Multihop is the TTL of sent packets. 0 means 255.
 	Multihop int

@@ -39,7 +39,7 @@ func (t transport) patience() time.Duration {
 type entry struct {
 	mu    sync.Mutex
 	door  *guard.Door // nil: none
-	terms guard.Terms // terms with which the door was opened
+	terms guard.Terms // the transport settings with which the door was opened
 }
 
 // terms returns the present transport settings.

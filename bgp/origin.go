@@ -15,9 +15,8 @@ type origin struct {
 	failed int        // consecutive failed attempts for which the address may be the reason
 }
 
-// otherEach is the interval of attempts with an address other than the proven
-// one, since the neighbor's address may have been changed on the router: one in
-// otherEach attempts uses another address.
+// One in otherEach attempts uses another address than the one that last worked, since the operator
+// may have changed this node's address on the router.
 const otherEach = 4
 
 // pick returns the address for the next attempt. If it is invalid, the kernel

@@ -27,11 +27,10 @@ type step struct {
 // new route replaces the old one (RFC 4271 3.1), so the router always has a
 // route.
 //
-// Withdrawals come before announcements, so that a prefix that is no longer
-// served stops getting traffic first, even if a later step fails. An exception
-// are announcements that overlap a withdrawn prefix, for example when an
-// aggregate is split. They come first, so that the addresses in both prefixes
-// always have a route.
+// Withdrawals come before announcements, so that a prefix that is no longer served stops getting
+// traffic first, even if a later step fails. Announcements that overlap a withdrawn prefix are an
+// exception, for example when an aggregate is split. They come first, so that the addresses in both
+// prefixes always have a route.
 func plan(announced map[netip.Prefix]Route, desired []Route) []step {
 	wanted := make(map[netip.Prefix]bool, len(desired))
 	for _, r := range desired {

@@ -39,7 +39,7 @@ const retryStep = 100 * time.Millisecond
 
 // jittered returns a random time of 75 to 100 % of a pause that begins now (RFC 4271 10).
 func jittered(pause time.Duration, now time.Time) time.Duration {
-	if pause/4 < 2*retryStep { // There would be no choice between steps.
+	if pause/4 < 2*retryStep { // The range is too short to contain several steps to choose from.
 		return pause - rand.N(pause/4+1)
 	}
 	d := pause - rand.N(pause/4-retryStep+1)

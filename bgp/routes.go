@@ -35,7 +35,7 @@ func (all routeSets) of(routes []Route) routeSet {
 	return all[id]
 }
 
-// after returns the routes that there are after some steps.
+// after returns the routes that result from some steps.
 func (set routeSet) after(steps []step) routeSet {
 	next := make(routeSet, len(set))
 	maps.Copy(next, set)
@@ -49,7 +49,7 @@ func (set routeSet) after(steps []step) routeSet {
 	return next
 }
 
-// follow makes these the routes of the session. It returns receipts for the changes that an
+// follow replaces the routes of the session. It returns receipts for the changes that an
 // established session will send at once. On an error, the earlier changes stay in effect and are
 // recorded in s.routes.
 func (s *session) follow(desired []Route, sets routeSets) (receipts []receipt, err error) {

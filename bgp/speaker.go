@@ -182,7 +182,7 @@ func (s *Speaker) Status() []SessionStatus {
 	for i, session := range sessions {
 		all[i], spoken[i] = session.status(), session.speaking()
 		if st, ok := s.bfd.Status(all[i].Neighbor); ok {
-			all[i].BFD = new(st) // the address of st would allocate for sessions without BFD, too
+			all[i].BFD = new(st) // taking the address of st would allocate even for sessions without BFD
 		}
 	}
 	divide(all, spoken)

@@ -101,7 +101,7 @@ func (s *Speaker) rewatch() error {
 	s.watchMu.Lock()
 	defer s.watchMu.Unlock()
 	if len(s.wanted)+len(s.parting)+len(s.watched) == 0 {
-		return nil // each attempt of each session comes here
+		return nil // this must be cheap, since each attempt of each session calls rewatch
 	}
 	sessions := make(map[string]*session, len(s.list()))
 	for _, session := range s.list() {

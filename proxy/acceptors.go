@@ -26,7 +26,8 @@ func (p *Proxy) newAcceptor(b *binding) (acceptor, error) {
 func (p *Proxy) adopt(fd int, b *binding) { p.http.Adopt(fd, p.accept(b)) }
 
 // accept returns the function that makes handlers for the connections of a binding. If other
-// listeners serve some of its clients, these are sorted first. Probes are about the binding.
+// listeners serve some of its clients, these are sorted first. A probe always tests the binding's
+// own listener.
 func (p *Proxy) accept(b *binding) site.Accept {
 	own := p.serving(b)
 	return func(loop engine.Loop, c engine.Conn) engine.Handler {
@@ -37,7 +38,7 @@ func (p *Proxy) accept(b *binding) site.Accept {
 	}
 }
 
-// serving returns the same for clients that are known to be for this listener.
+// serving is like accept, but for clients that are known to belong to this listener.
 func (p *Proxy) serving(b *binding) site.Accept {
 	if b.protocol.web() {
 		return p.sessions(b.owner)

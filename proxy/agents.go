@@ -21,13 +21,13 @@ type Agent struct {
 	Send     string
 }
 
-// agentCall has all that the calls to one agent depend on.
+// agentCall has all settings for the calls to one agent.
 type agentCall struct {
 	Agent
 	at netip.Addr // zero: the server's address
 }
 
-// askedAgent is the agent of one server, which is asked until stop.
+// askedAgent is the agent of one server. The proxy calls it regularly until stop is called.
 type askedAgent struct {
 	call   agentCall
 	task   *check.Running
@@ -65,8 +65,8 @@ func (p *Proxy) applyAgents(c Pool, s *servedPool) {
 	}
 }
 
-// replace stops a, which may be nil, and returns its successor. That keeps the advice if it calls the same agent, since only
-// this agent can take it back.
+// replace stops a, which may be nil, and returns its successor. The successor keeps the last advice if it calls the same
+// agent, since only this agent can revoke the advice.
 func (a *askedAgent) replace(call agentCall) *askedAgent {
 	next := &askedAgent{call: call}
 	if a == nil {

@@ -143,9 +143,9 @@ func (p *Proxy) build(whole Config) (made parts, err error) {
 	return made, err
 }
 
-// parts reports whether a listener that changes to next parts with the connections that it has: they speak
-// another protocol, and need the settings for it until they end, or their clients have shown no
-// certificate, which is required from now on, or one whose authority may no longer be trusted.
+// parts reports whether a listener must give up its connections when it changes to next. That is necessary
+// if the protocol changes, since the connections need the old settings until they end. It is also
+// necessary if client certificates become required, or if one of their authorities is no longer trusted.
 func (l *Listener) parts(next *Listener) bool {
 	requires := func(l *Listener) bool { return l.TLS != nil && l.TLS.ClientAuth == tls.RequireClientCert }
 	return l.Protocol != next.Protocol || requires(next) && !requires(l) || l.TLS != nil && next.TLS != nil && next.TLS.Distrusts(*l.TLS)
@@ -354,8 +354,8 @@ func (p *Proxy) applyPools(config []Pool, made parts) map[string]*servedPool {
 		spec.CutBackups = c.Check != nil && c.Check.CutBackups
 		spec.Servers = make([]pool.ServerSpec, 0, len(c.Servers))
 		for _, server := range c.Servers {
-			// Each server gets its terms, also if they are the pool's. Otherwise one whose TLS moves from
-			// the pool to itself would be spoken to in clear between the two calls below.
+			// Each server gets its own connection settings, even if they equal the pool's. Otherwise, if TLS
+			// moves from the pool to a server, that server would get clear text between the two calls below.
 			spec.Servers = append(spec.Servers, pool.ServerSpec{
 				ID: server.ID, Name: server.Name, Address: server.Address, Host: server.Host, Weight: server.Weight, Backup: server.Backup,
 				Unchecked: server.Unchecked, State: server.State, Created: server.Created, MaxInFlight: server.MaxInFlight,

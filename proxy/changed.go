@@ -9,8 +9,8 @@ import (
 )
 
 // changedParts returns a configuration without the listeners and pools that are, in memory, the
-// same ones as in the served configuration. With thousands of routes and servers, it takes most of
-// the time of a change to make all of them anew.
+// same ones as in the served configuration. With thousands of routes and servers, rebuilding all of
+// them would take most of the time of a change.
 func (p *Proxy) changedParts(config Config) Config {
 	old := p.state.config
 	if !slices.Equal(old.TicketKeys, config.TicketKeys) || !slices.Equal(old.CookieKeys, config.CookieKeys) {
@@ -47,8 +47,8 @@ func changedIn[T any](before, now []T, name func(*T) string, affected func(*T) b
 	return changed
 }
 
-// same reports whether two values have the same bytes, and so share all that they refer to. What
-// they refer to is not compared, since some of it may be in use.
+// same reports whether two values have the same bytes, and so share all that they refer to. It does
+// not follow their pointers, since other goroutines may be using that memory.
 func same[T any](a, b *T) bool {
 	size := unsafe.Sizeof(*a)
 	return bytes.Equal(unsafe.Slice((*byte)(unsafe.Pointer(a)), size), unsafe.Slice((*byte)(unsafe.Pointer(b)), size))

@@ -57,9 +57,9 @@ func followsTerms(c Pool) bool {
 	return c.TLS != nil && c.CheckTLS == nil || c.SendProxy != ""
 }
 
-// task returns the check of a server, without its times. Its connection begins as connections
-// for requests do: with the pool's TLS, unless the check has its own, and with a PROXY header,
-// which says that the connection has no client.
+// task returns the check of a server, without its intervals and timeout. Its connection begins as
+// connections for requests do: with the pool's TLS, unless the check has its own, and with a PROXY
+// header, which says that the connection has no client.
 func (b *prober) task(server checkedServer) (check.Task, error) {
 	task, err := b.taskOf(server)
 	task.Server = server.address
@@ -75,7 +75,7 @@ func (b *prober) taskOf(server checkedServer) (check.Task, error) {
 	elsewhere := spec.Elsewhere()
 	target, host := spec.Target(server.address), server.host
 	if spec.Address.IsValid() {
-		host = "" // the name is not that of this address
+		host = "" // the server's host name does not belong to this address
 	}
 	// Containers have names with underscores, for which Tomcat and Django answer 400.
 	if spec.Host == "" && host != "" && !strings.Contains(host, "_") {

@@ -9,11 +9,11 @@ import (
 	"github.com/pharos-lb/pharos/proxy/tally"
 )
 
-// TopClients returns who causes the most load now, at most n clients.
+// TopClients returns up to n clients that cause the most load now.
 func (p *Proxy) TopClients(n int) []tally.ClientRate { return p.clients.Top(clock.Now(), n) }
 
-// pacer returns the pacer for a listener, or nil if it has none. It keeps that of the previous
-// site, which knows what is usual.
+// pacer returns the pacer for a listener, or nil if it has none. It reuses the pacer of the
+// previous site, which has measured the usual load.
 func (p *Proxy) pacer(l *Listener, before *site.Site) *pace.Pacer {
 	if !l.Pace {
 		return nil

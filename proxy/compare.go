@@ -45,8 +45,8 @@ func (d Destination) elsewhere(o Destination) bool {
 }
 
 // Compare returns which requests of the last hour another configuration would send elsewhere, and how many requests it
-// looked at. Both configurations are asked by rehearsals of their routes, redirects, responses and rewrites. Limits,
-// users and the state of servers do not matter.
+// looked at. It simulates each request with the routes, redirects, responses and rewrites of both configurations.
+// Limits, users and the state of servers do not matter.
 func (p *Proxy) Compare(next Config) (moves []Move, looked uint64, err error) {
 	if !p.running() {
 		return nil, 0, nil
@@ -61,7 +61,7 @@ func (p *Proxy) Compare(next Config) (moves []Move, looked uint64, err error) {
 			continue // the listener is gone already
 		}
 		looked += r.Count
-		vip := present.Listeners[i].Addresses[0].Addr() // it is not kept which one the client has asked
+		vip := present.Listeners[i].Addresses[0].Addr() // the record does not say which address the client connected to
 		was, _, err := before.play(i, r, vip, false)
 		if err != nil {
 			return nil, 0, err
@@ -97,22 +97,22 @@ func heir(l Listener, all []Listener) int {
 	return -1
 }
 
-// stage plays requests to the listeners of a configuration that need not be served.
+// stage simulates requests to the listeners of a configuration, which need not be the served one.
 type stage struct {
 	p   *Proxy
 	of  []Listener
 	set map[int]*scene
 }
 
-// scene is one listener on a stage.
+// scene is one simulated listener.
 type scene struct {
 	*l7.Rehearser
 	site  *site.Site
 	facts []string // the names of all conditions on header fields and cookies
 }
 
-// play returns where a request goes that comes to a listener. open says that a condition of its routes is unknown: then
-// it counts as met if met is true.
+// play returns the destination of a request to a listener. The result open is true if the outcome of a route's
+// condition is unknown; the parameter met then decides that condition.
 func (s *stage) play(i int, r recent.Request, vip netip.Addr, met bool) (to Destination, open bool, err error) {
 	if i < 0 {
 		return Destination{Answer: "no listener has the address"}, false, nil
@@ -183,7 +183,7 @@ func originOf(address string) string {
 	return scheme + "://" + host
 }
 
-// scene makes the site of a listener of which only matters where requests go.
+// scene builds a listener's site with only the parts that decide where requests go.
 func (p *Proxy) scene(l Listener) (*scene, error) {
 	secure := l.Protocol == HTTPS
 	l.TLS, l.Clients, l.Sources, l.Revoked, l.AcceptProxy, l.Steps, l.Others = nil, nil, sources.Lists{}, revoked.Config{}, nil, nil, Others{}
@@ -229,7 +229,7 @@ func directing(steps []step.Step) (out []step.Step) {
 			out = append(out, s)
 		case *files.Step:
 			if !s.Pass {
-				out = append(out, &step.Respond{Status: 200}) // whichever file it is
+				out = append(out, &step.Respond{Status: 200}) // the name of the file does not matter
 			}
 		}
 	}

@@ -47,8 +47,8 @@ type Config struct {
 
 // Challenges are answers for certificate authorities that check whether a domain is served here.
 type Challenges struct {
-	HTTP map[string]string // by token; listeners with Challenged give them
-	TLS  []tls.Challenge   // all listeners with TLS give them
+	HTTP map[string]string // by token; listeners with Challenged send them
+	TLS  []tls.Challenge   // all listeners with TLS send them
 }
 
 // Protocol is the protocol that a listener speaks with its clients.
@@ -93,7 +93,7 @@ type Listener struct {
 	// Log writes each connection or flow to the access log when it ends. TCP, TLS and
 	// UDP only; for HTTP, set HTTP.Log.
 	Log bool
-	// LogFormat is how the lines are written, likewise.
+	// LogFormat is the format of those lines. TCP, TLS and UDP only.
 	LogFormat *accesslog.Format
 
 	Routes []Route // HTTP and HTTPS only
@@ -106,7 +106,7 @@ type Listener struct {
 	// requests that match no route, before they go to Pool. HTTP and HTTPS only.
 	Steps, Unrouted []step.Step
 	HTTP            site.HTTP // HTTP and HTTPS only. The proxy sets Secure and Paths
-	// Challenged has the listener answer Challenges.HTTP, before all else that it does with requests. HTTP
+	// Challenged makes the listener answer Challenges.HTTP, before any other step sees the request. HTTP
 	// only.
 	Challenged bool
 	// Clients limits what one client may do; nil means no limit. For TCP, TLS and
@@ -143,14 +143,15 @@ type Listener struct {
 }
 
 // Others has the names of listeners in the same Config for clients that begin with TLS, with an
-// HTTP request, or with something else. Clients that say nothing for a second, since they wait
-// for the server, are among the last. Clients for whom a name is empty stay with their listener.
+// HTTP request, or with something else. Clients that send nothing for a second, since they wait for
+// the server, count as something else. If the name for a kind of client is empty, these clients
+// stay with the first listener.
 type Others struct {
 	TLS, HTTP, TCP string
-	// ServerNames take clients of TLS by the name that they ask for, which is looked up as that of a ServerName is.
-	// The listener's own ServerNames are looked up with them. TLS is for all other names.
+	// ServerNames choose a listener by the server name that a TLS client asks for. They are matched together with
+	// the listener's own ServerNames, and by the same rules. The field TLS applies to all other names.
 	ServerNames []OtherName
-	// ALPN take clients of TLS by a protocol that they offer, in this order and before all names.
+	// ALPN chooses a listener by a protocol that a TLS client offers. Its entries are tried in order, before all server names.
 	ALPN []OtherProtocol
 }
 
@@ -195,7 +196,7 @@ type Route struct {
 	// RetryOn are the statuses for which a request goes to another server, if it can be sent
 	// again and the pool's retry budget allows it.
 	RetryOn []int
-	// ErrorPools are asked in place of the targets, by the status that a client would get.
+	// ErrorPools answer in place of the targets. The status that the client would otherwise get selects the pool.
 	ErrorPools []ErrorPool
 	Needs      []Need // The first one that is not met says what becomes of requests.
 }
@@ -204,13 +205,13 @@ type Route struct {
 type Need struct {
 	Pool    string
 	Servers int
-	Below   bool // It is met while fewer servers work, and not while as many do.
+	Below   bool // It inverts the need, which is then met only while fewer servers work.
 	// While the need is not met, the pool Spare gets the requests, or Respond answers them. Without both, they get 503.
 	Spare   string
 	Respond *step.Respond
 }
 
-// ErrorPool is a pool that is asked for some statuses.
+// ErrorPool is a pool that gets a request again after certain statuses.
 type ErrorPool struct {
 	Status []int
 	Pool   string
@@ -247,7 +248,7 @@ type Pool struct {
 	// the pool then tries all servers except those that are draining or under
 	// maintenance.
 	FailClosed bool
-	// AllBackups spreads the work over all usable backups, where otherwise the first one has it all.
+	// AllBackups spreads the work over all usable backups. Otherwise, the first one gets all of it.
 	AllBackups bool
 	// Persistence uses a cookie to send an HTTP client to the same server each time,
 	// as long as that server is healthy and not under maintenance. nil turns this
@@ -281,8 +282,8 @@ type Server struct {
 	Weight       int    // 0 to 256; a server with weight 0 gets no new requests
 	Backup       bool
 	Unchecked    bool       // the pool's check leaves it out, and it counts as healthy
-	CheckPort    uint16     // in place of the port of the pool's check; 0: that one
-	CheckAddress netip.Addr // the same for its address; zero: that one
+	CheckPort    uint16     // overrides the port of the pool's check, unless it is 0
+	CheckAddress netip.Addr // overrides the address of the pool's check, unless it is zero
 	State        health.Admin
 	Created      time.Time // zero: not known
 	MaxInFlight  int       // limit of concurrent requests or connections from this node; 0: no limit
@@ -300,7 +301,7 @@ type Status struct {
 	Connections int      // client connections open now, on all listeners
 	InFlight    int      // HTTP requests, TCP connections and UDP flows being served now
 	Warnings    []string // for example, certificates that expire soon
-	// Certificates has the ends of all that clients can trust.
+	// Certificates has the expiry times of all certificates that clients can trust.
 	Certificates []CertificateStatus
 	Datagrams    DatagramStatus
 }

@@ -11,7 +11,7 @@ import (
 // Crowd says with which nodes the limits of clients and servers are shared.
 type Crowd struct {
 	shed.Crowd
-	// Seed is a secret that all nodes have. From it and its address, they compute the same key of a client.
+	// Seed is a secret that all nodes have. From this secret and a client's address, all nodes compute the same key for the client.
 	Seed [16]byte
 }
 
@@ -28,7 +28,8 @@ func (p *Proxy) Share(c Crowd) {
 // Talk passes messages about limits between this proxy and those of the other nodes.
 func (p *Proxy) Talk() *crowd.Talk { return p.talk }
 
-// converse has all limits of the served configuration take part, and forgets the zones that no route has. The caller holds p.mu.
+// converse shares all limits of the served configuration with the other nodes, and removes the zones that no route uses. The
+// caller holds p.mu.
 func (p *Proxy) converse() {
 	parties := make(map[uint32]crowd.Party)
 	clear(p.zones)

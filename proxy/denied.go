@@ -2,7 +2,7 @@ package proxy
 
 import "net/netip"
 
-// Deny has no listener serve clients of these networks from now on, and ends their connections. It
+// Deny makes all listeners refuse the clients of these networks, and ends their connections. It
 // replaces the networks of the last call.
 func (p *Proxy) Deny(networks []netip.Prefix) {
 	p.denied.Set(networks)

@@ -119,7 +119,7 @@ func (p *Proxy) finishConnections(ctx context.Context) (cut, older int) {
 	p.mu.RLock()
 	since := p.state.drain.since
 	p.mu.RUnlock()
-	// These clients soon show which listener they are for, or count as silent.
+	// These clients soon send the bytes that choose their listener, or the wait for those bytes times out.
 	for p.unsorted.Load() > 0 && ctx.Err() == nil {
 		select {
 		case <-time.After(silence / 20):

@@ -12,9 +12,9 @@ import (
 )
 
 // A server can ask for no new work by the answer to its check, as with HAProxy's "http-check
-// disable-on-404". The proxy then treats it as if an operator drained it, and also checks it on.
-// An operator's own setting stays beside this one, so the server gets new work again when
-// neither of them drains it.
+// disable-on-404". The proxy then treats it as if an operator drained it, and continues to check
+// it. An operator's drain is kept separately, so the server gets new work again only when both
+// drains have ended.
 
 // drains has the servers of a pool that drain because of their checks. The zero value has none.
 type drains struct {
@@ -27,14 +27,14 @@ type drains struct {
 	changed bool // the pool has not been told of a change yet
 }
 
-// update gives the pool a new configuration, in which the servers that drain go on to do so.
+// update gives the pool a new configuration, in which the draining servers continue to drain.
 func (s *servedPool) update(spec pool.Spec) {
 	d := &s.drains
 	d.turn.Lock()
 	defer d.turn.Unlock()
 	d.mu.Lock()
 	d.spec, d.changed = spec, false
-	d.spec.First = nil // they are for servers that join now
+	d.spec.First = nil // these first check results apply only to servers that join now
 	laid := d.lay(spec)
 	d.mu.Unlock()
 	s.pool.Update(laid)

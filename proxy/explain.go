@@ -33,7 +33,7 @@ type Explanation struct {
 	Protocol Protocol
 	Address  netip.AddrPort
 	Beside   []string // other listeners that have the port, with their addresses
-	// Refusal says why the client gets no answer at all; empty: it gets one.
+	// Refusal says why the client gets no answer at all. It is empty if the client gets an answer.
 	Refusal string
 	Notes   []string // These are further remarks that matter for the request.
 
@@ -56,7 +56,7 @@ type Share struct {
 type RouteLook struct {
 	Name  string
 	Taken bool
-	Why   string // it is not taken
+	Why   string // why the route does not take the request
 }
 
 // port is a listener with one of its addresses.
@@ -74,7 +74,7 @@ func (p *Proxy) Explain(q Inquiry) (Explanation, error) {
 	return at.explain(q)
 }
 
-// explainer has what is served at one moment. Its maps are replaced by a change of the configuration, and not changed.
+// explainer is a snapshot of the served configuration. A change of the configuration replaces its maps, and never modifies them.
 type explainer struct {
 	node      string
 	config    Config
@@ -137,7 +137,7 @@ func speaks(l *Listener, scheme string) bool {
 	return scheme == "" && l.Protocol.web() || string(l.Protocol) == scheme || l.Others.any()
 }
 
-// nobodyAt says that no listener has an address, and which ones there are.
+// nobodyAt reports that no listener has the address, and lists the addresses that do have one.
 func (s *explainer) nobodyAt(to netip.AddrPort) error {
 	var have []string
 	for _, l := range s.config.Listeners {
@@ -233,7 +233,7 @@ func (s *explainer) explainAt(at port, q Inquiry) Explanation {
 	if i := e.Request.Route; i >= 0 && e.Request.Pool != "" {
 		e.Notes = append(e.Notes, besideTargets(&served.Rules[i])...)
 	}
-	if to := s.pools[e.Request.Pool]; to != nil { // the configuration may just have changed, and the pool be a new one
+	if to := s.pools[e.Request.Pool]; to != nil { // the pool may be missing here if the configuration has just changed
 		e.Servers = to.pool.Outlook(e.Request.Key, e.Request.Bound, clock.Now())
 		e.Notes = append(e.Notes, crowdedness(to.pool)...)
 	}

@@ -12,7 +12,7 @@ import (
 
 // This file has the notes on what an inquiry cannot show, since it depends on the client's handshake or the server's answer.
 
-// takenByProtocol says which clients of TLS another listener takes by what they offer.
+// takenByProtocol names the listeners that take TLS clients because of their ALPN protocols.
 func takenByProtocol(l *Listener) (notes []string) {
 	for _, n := range l.Others.ALPN {
 		notes = append(notes, fmt.Sprintf("listener %s hands clients that offer %s by ALPN to listener %s: this client is assumed not to offer that",
@@ -21,7 +21,7 @@ func takenByProtocol(l *Listener) (notes []string) {
 	return notes
 }
 
-// besideTargets says who else gets a request of a route.
+// besideTargets names the other pools that may get a request of a route.
 func besideTargets(rule *site.Rule) (notes []string) {
 	if len(rule.RetryOn) > 0 {
 		notes = append(notes, fmt.Sprintf("after %s, another server is tried, if the request can be sent again (retry_on)", anyStatus(rule.RetryOn)))

@@ -94,7 +94,7 @@ func lookAtSteps(passed []l7.Passed) (all []StepLook) {
 	return all
 }
 
-// laterOf says what a step does that has its part in the response.
+// laterOf describes a step that acts on the response.
 func laterOf(s step.Step) string {
 	switch s := s.(type) {
 	case *step.Bandwidth:
@@ -109,7 +109,8 @@ func laterOf(s step.Step) string {
 	return ""
 }
 
-// changesOf says what the server gets in another way. It names header fields without their values, which may be secrets.
+// changesOf describes how a step changes the request for the server. It names header fields without their values, which may be
+// secrets.
 func changesOf(r *step.Result) string {
 	var all []string
 	if len(r.Target) > 0 {

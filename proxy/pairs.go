@@ -50,11 +50,11 @@ func (p *Proxy) readPairs(config Config) ([]tls.Certificate, error) {
 	return all, nil
 }
 
-// pairsPatience bounds the wait of new certificates for a change of the configuration that is under way. That
-// change reads them itself.
+// pairsPatience limits how long new certificates wait for a running change of the configuration. That change
+// reads the files itself.
 const pairsPatience = time.Minute
 
-// takePairs has new connections get certificates whose files have changed.
+// takePairs makes new connections use the certificates whose files have changed.
 func (p *Proxy) takePairs() {
 	ctx, cancel := context.WithTimeout(context.Background(), pairsPatience)
 	defer cancel()

@@ -19,7 +19,7 @@ type usage struct {
 
 	// Only Beat uses these.
 	cpu, at   time.Duration // This is the last reading, and its time.
-	waited    time.Duration // The thread had waited so long for a processor at that time. It is 0 if this was not read.
+	waited    time.Duration // This is how long the thread had waited for a processor until then. It is 0 if this was not read.
 	busyUntil time.Duration
 }
 

@@ -68,7 +68,7 @@ type sharedCheck struct {
 	mu      sync.Mutex
 	members []checkMember // usually one, for which a map would take ten times the memory
 	last    check.Result
-	known   bool     // last is a result
+	known   bool     // the field last has a result
 	random  rand.PCG // The checks of a batch draw the same numbers.
 
 	unmade     func(netip.AddrPort, check.Result) // logs a check that could not be made
@@ -174,7 +174,7 @@ func (c *sharedCheck) report(r check.Result) check.Next {
 		wasDown := c.cut != nil && server.Health().State == health.Unhealthy
 		wait, down := p.observe(server, r)
 		if c.cut != nil && down && server.InFlight.Load() > 0 && !(wasDown && p.pool.Tier() == balance.FailOpen) {
-			// Later results do this as well, for connections that were on their way before. But
+			// Later results cut connections too, since some may have been opening during the first cut. But
 			// a pool that fails open sends clients to servers that are down on purpose.
 			c.cut(server)
 		}

@@ -190,8 +190,8 @@ func rulesByName(s *site.Site) map[string]*site.Rule {
 	return all
 }
 
-// behindTellers returns the place behind the steps that tell of requests. Steps that refuse some belong there, so that these
-// are told of, too.
+// behindTellers returns the index after the steps that log and trace requests. Steps that refuse requests go there, so that
+// refused requests are logged and traced too.
 func behindTellers(steps []step.Step) (at int) {
 	for i, s := range steps {
 		switch s.(type) {
@@ -287,8 +287,8 @@ func firewalls(l *Listener) (all []*waf.Step) {
 	return all
 }
 
-// revocations makes the revocation lists of a listener, and has its TLS obey them. It returns nil
-// if there are none.
+// revocations makes the revocation lists of a listener, and makes its TLS configuration enforce
+// them. It returns nil if there are none.
 func (p *Proxy) revocations(l *Listener) (*revoked.Lists, error) {
 	if l.TLS == nil || l.Revoked.Empty() {
 		return nil, nil

@@ -13,9 +13,9 @@ import (
 	"github.com/pharos-lb/pharos/proxy/sni"
 )
 
-// This file hands clients that speak another protocol than their listener to the listener for
-// it, and clients of TLS to the listener for their server name. The first bytes of a client decide.
-// TLS and HTTP clients always speak first; of others, some wait for the server.
+// This file passes a client to another listener, depending on its protocol or its TLS server name.
+// The client's first bytes decide. TLS and HTTP clients always send first, but some other clients
+// wait for the server.
 
 // withOthers returns a copy of a listener's site that hands clients to its other listeners.
 // These may have another protocol than before, even if the listener itself has not changed.
@@ -62,7 +62,7 @@ func takersOfTLS[T any](l *Listener, of func(listener string) T) *sni.Names[T] {
 }
 
 const (
-	// silence is how long a client may say nothing before it counts as one that waits for the server.
+	// silence is how long a client may send nothing before the proxy assumes that it waits for the server.
 	silence = time.Second
 	// slowest is how long a client may take to say which server name it asks for.
 	slowest = 10 * time.Second
@@ -83,7 +83,7 @@ type sorting struct {
 	gone  bool
 }
 
-// sortClient begins to listen to a client. open counts such clients.
+// sortClient begins to read a client's first bytes. open counts the clients in this state.
 func sortClient(loop engine.Loop, c engine.Conn, at *site.Site, own site.Accept, open *atomic.Int64) engine.Handler {
 	s := &sorting{loop: loop, conn: c, at: at, own: own, open: open}
 	s.timer.Fire = s.late
@@ -133,7 +133,7 @@ func (s *sorting) giveByName(hello []byte) {
 	}
 }
 
-// hand gives the client to a listener, with all that it has said.
+// hand passes the client to a listener, with all bytes that it has sent.
 func (s *sorting) hand(accept site.Accept) {
 	s.loop.Disarm(&s.timer)
 	s.next = accept(s.loop, s.conn)
@@ -173,7 +173,7 @@ func (s *sorting) Data(b []byte) {
 	switch p, sure := speechOf(first); {
 	case p == speaksTLS && s.at.ByName != nil:
 		s.giveByName(first)
-	case sure, s.at.Stream.First != nil && s.at.Others[speaksHTTP] == nil && s.at.Others[speaksElse] == nil: // it stays in any case
+	case sure, s.at.Stream.First != nil && s.at.Others[speaksHTTP] == nil && s.at.Others[speaksElse] == nil: // the client stays with this listener, whatever it sends next
 		s.give(p)
 	}
 }
@@ -208,7 +208,8 @@ func (s *sorting) Closed(err error) {
 	}
 }
 
-// Spliced implements [engine.SpliceHandler]. Only a handler that is one begins to splice.
+// Spliced implements [engine.SpliceHandler]. It is called only if the next handler implements that interface too, since no other
+// one begins to splice.
 func (s *sorting) Spliced(n int) (more bool) {
 	h, ok := s.next.(engine.SpliceHandler)
 	return ok && h.Spliced(n)

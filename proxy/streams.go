@@ -21,7 +21,7 @@ type FirstBytes struct {
 	Rules []FirstRule
 }
 
-// FirstRule leads the clients that show a sign to a pool of the same Config.
+// FirstRule sends the clients whose first bytes match to a pool of the same Config.
 type FirstRule struct {
 	Sign site.Sign
 	Pool string

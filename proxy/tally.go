@@ -2,17 +2,17 @@ package proxy
 
 import "github.com/pharos-lb/pharos/proxy/tally"
 
-// Tallies has what became of requests and connections since [Proxy.BeginTallies], by name.
+// Tallies has the outcomes of requests and connections since [Proxy.BeginTallies], by name.
 type Tallies struct {
 	Listeners map[string]tally.Counts // These count the results that clients got.
 	Pools     map[string]tally.Counts // These count the results from servers, including attempts that were retried elsewhere.
 }
 
-// BeginTallies counts from now on what becomes of requests and connections, for the listeners and pools
-// of the last applied configuration.
+// BeginTallies begins to count the outcomes of requests and connections, for the listeners and pools of
+// the last applied configuration.
 func (p *Proxy) BeginTallies() { p.eachTally((*tally.Tally).Begin) }
 
-// EndTallies ends what BeginTallies has begun.
+// EndTallies stops the counting that BeginTallies began.
 func (p *Proxy) EndTallies() { p.eachTally((*tally.Tally).End) }
 
 func (p *Proxy) eachTally(do func(*tally.Tally)) {

@@ -7,14 +7,14 @@ import (
 	"github.com/pharos-lb/pharos/proxy/meter"
 )
 
-// Traffic is what was measured since the start, for metrics. Listeners, routes and pools are those of the
+// Traffic has the measurements since the start, for metrics. Listeners, routes and pools are those of the
 // last applied configuration.
 type Traffic struct {
 	Listeners []ListenerTraffic
 	Pools     []PoolTraffic
 }
 
-// ListenerTraffic is what the clients of a listener got.
+// ListenerTraffic has the measurements of a listener, as its clients saw them.
 type ListenerTraffic struct {
 	Name string
 	meter.Counts
@@ -24,13 +24,13 @@ type ListenerTraffic struct {
 	Routes        []RouteTraffic // without those that had no requests
 }
 
-// RouteTraffic is what the clients of a route got.
+// RouteTraffic has the measurements of a route, as its clients saw them.
 type RouteTraffic struct {
 	Name string
 	meter.Counts
 }
 
-// PoolTraffic is what the servers of a pool did, with attempts that were repeated elsewhere.
+// PoolTraffic has the measurements of a pool's servers, including attempts that were retried elsewhere.
 type PoolTraffic struct {
 	Name string
 	meter.Counts
@@ -40,10 +40,10 @@ type PoolTraffic struct {
 	InFlight, Limit int // requests and connections that the pool has taken, and may take; 0: no limit
 	Waiting         int // those that wait until the pool takes them
 	Waited          uint64
-	WaitedFor       time.Duration // the time that Waited have waited together
+	WaitedFor       time.Duration // the total waiting time of the requests that Waited counts
 }
 
-// Traffic returns what was measured.
+// Traffic returns the measurements since the start.
 func (p *Proxy) Traffic() Traffic {
 	p.mu.RLock()
 	defer p.mu.RUnlock()

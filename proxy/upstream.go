@@ -15,7 +15,7 @@ import (
 const (
 	ProxyV1    = "v1"
 	ProxyV2    = "v2"
-	ProxyV2TLS = "v2_tls" // with what is known of the client's TLS
+	ProxyV2TLS = "v2_tls" // it also describes the client's TLS connection
 )
 
 // PoolTimeouts limit how long the proxy waits for a server. All are above 0.
@@ -32,7 +32,7 @@ func sameTerms(a, b Pool) bool {
 	return a.HTTP2 == b.HTTP2 && a.SendProxy == b.SendProxy && a.Timeouts == b.Timeouts && reflect.DeepEqual(a.TLS, b.TLS)
 }
 
-// Connection has what a server has in place of the fields of these names in its Pool.
+// Connection overrides the fields of the same names in a Pool, for one server.
 type Connection struct {
 	TLS       *tls.ClientConfig
 	HTTP2     bool
@@ -47,7 +47,7 @@ func (c Pool) with(own *Connection) Pool {
 	return c
 }
 
-// way identifies the servers of a pool that are spoken to alike.
+// way identifies the servers of a pool that have the same connection settings.
 type way struct {
 	pool string
 	own  *Connection // nil: as the pool says

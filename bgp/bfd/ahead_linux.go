@@ -22,8 +22,8 @@ const (
 	// thread was up to 367 ms late on two cores when a new process took over at
 	// load 12. A process that hangs is also detected later by this time.
 	horizon = 500 * time.Millisecond
-	// aheadOf is the maximum number of packets of a session that the kernel has.
-	// With intervals of at least 21 ms, they last for the whole horizon.
+	// aheadOf is the maximum number of packets of one session that wait in the kernel. With intervals
+	// of at least 21 ms, they last for the whole horizon.
 	aheadOf = 32
 )
 
@@ -53,8 +53,7 @@ func (a *ahead) oldest() *slot { return &a.slots[a.first] }
 
 func (a *ahead) newest() *slot { return &a.slots[(a.first+a.count-1)%aheadOf] }
 
-// fits reports whether the packets that the kernel has are those that the session
-// would send.
+// fits reports whether the packets that wait in the kernel still match what the session would send.
 func (a *ahead) fits(m *Machine, now time.Time) bool {
 	if a.count == 0 {
 		return true
@@ -162,7 +161,7 @@ func (l *loop) takeBack(s *session, now time.Time) {
 	}
 }
 
-// reap processes the results of the packets that the kernel had.
+// reap processes the kernel's completions for the packets that were passed ahead.
 func (l *loop) reap(now time.Time) {
 	for c, ok := l.ring.next(); ok; c, ok = l.ring.next() {
 		if c.userData%2 != 0 { // even numbers are timeouts or their removals
@@ -187,8 +186,8 @@ func (l *loop) completed(c cqe, now time.Time) {
 	}
 }
 
-// has reports whether the packet with this id is one of the session. It checks
-// all slots, since the ids of the sessions' packets are interleaved.
+// has reports whether the packet with this id belongs to the session. It checks all slots, since
+// the ids of the sessions' packets are interleaved.
 func (a *ahead) has(id uint64) bool {
 	for i := range a.count {
 		if a.slots[(a.first+i)%aheadOf].id == id {

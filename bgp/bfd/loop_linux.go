@@ -12,10 +12,9 @@ import (
 )
 
 const (
-	// batch is the maximum number of packets that are received before the timers are
-	// checked again. After a full batch, nothing is received for the time rest. A flood
-	// that passes the filter can thus use only a limited share of a core, and does not
-	// delay sent packets.
+	// batch is the maximum number of packets that are received before the timers are checked again.
+	// After a full batch, the loop stops receiving for the duration of the constant rest. A flood that
+	// passes the filter can thus use only a limited share of a core, and does not delay sent packets.
 	batch = 64
 	rest  = time.Millisecond
 	// reopenEach is the time between two attempts to open a socket.
@@ -414,7 +413,7 @@ func (l *loop) farewell(s *session, now time.Time) {
 	l.advance(s, now)
 }
 
-// drop removes sessions whose farewell is over.
+// drop removes the ending sessions whose peers have been notified for long enough.
 func (l *loop) drop(now time.Time) {
 	l.order = slices.DeleteFunc(l.order, func(s *session) bool {
 		over := !s.until.IsZero() && !now.Before(s.until)
@@ -446,7 +445,7 @@ func (l *loop) tell() {
 	}
 }
 
-// detach ends everything except sending to these peers.
+// detach makes the loop only send packets, and only to these peers.
 func (l *loop) detach(peers []string) []Handover {
 	l.detached = true
 	l.reopenAt = time.Time{}

@@ -87,7 +87,7 @@ const (
 	flagMultipoint    = 1 << 0
 )
 
-// Why a packet is dropped (RFC 5880 6.8.6).
+// These errors say why a packet is dropped (RFC 5880 6.8.6).
 var (
 	errShort         = errors.New("it is shorter than its length field says, or too short for a control packet")
 	errVersion       = errors.New("its version is not 1")

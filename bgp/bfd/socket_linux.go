@@ -57,7 +57,7 @@ func (s source) sockaddr(port uint16) unix.Sockaddr {
 	return &unix.SockaddrInet6{Port: int(port), Addr: s.addr.As16(), ZoneId: s.scope}
 }
 
-// rawSockaddr is like sockaddr, but writes the address in the kernel's format to to.
+// rawSockaddr is like sockaddr, but it writes the address into a buffer, in the kernel's format.
 func (s source) rawSockaddr(port uint16, to *unix.RawSockaddrInet6) (length uint32) {
 	network := binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, port))
 	if s.addr.Is4() {
@@ -76,9 +76,9 @@ func unspecified(ipv4 bool) netip.Addr {
 	return netip.IPv6Unspecified()
 }
 
-// openSender opens the socket on which one session sends. It is bound to from and to port, or
-// to a random port if port is 0. While one process takes over from another, both can use the
-// same port, since nothing is received on it.
+// openSender opens the socket on which one session sends. It binds the socket to the given source
+// address and port, or to a random port if port is 0. While one process takes over from another,
+// both can use the same port, since nothing is received on it.
 func openSender(from netip.Addr, port uint16, random *rand.Rand) (fd int, bound uint16, err error) {
 	ipv4 := from.Is4()
 	family := unix.AF_INET6

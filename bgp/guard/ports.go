@@ -39,9 +39,9 @@ type Door struct {
 	came  chan *net.TCPConn // has room for one value, the router's newest connection
 }
 
-// Listen allows the router in the terms to connect to a local address and port
-// until the door is closed. An unspecified address means all addresses of its
-// family. A router can have only one door for each local address and port.
+// Listen allows the router that the Terms name to connect to a local address and port until the
+// door is closed. An unspecified address means all addresses of its family. A router can have only
+// one door for each local address and port.
 func (p *Ports) Listen(local netip.AddrPort, t Terms) (*Door, error) {
 	d, err := p.enter(local, t)
 	if err != nil && d != nil {
@@ -183,9 +183,8 @@ func (d *Door) Came() <-chan *net.TCPConn { return d.came }
 // connected.
 func (d *Door) Suspicion() string { return d.terms.Suspicion() }
 
-// Close ends accepting connections from the router, and closes a connection
-// that was not received yet. It returns after all goroutines of the door have
-// ended.
+// Close stops accepting connections from the router, and closes a connection that was not received
+// yet. It returns after all goroutines of the door have ended.
 func (d *Door) Close() { d.ports.leave(d) }
 
 func (p *Ports) leave(d *Door) {

@@ -57,9 +57,9 @@ type candidate struct {
 // loopback is the index of the interface lo (LOOPBACK_IFINDEX of the kernel).
 const loopback = 1
 
-// candidateOf converts an address of this node to a candidate. It returns false
-// if the address is not suitable. Other addresses than own ones on lo are VIPs,
-// which are not suitable because the router's answers might go to another node.
+// candidateOf converts an address of this node to a candidate. It returns false if the address is
+// not suitable. An address on lo that is not in the node's configuration is a VIP. It is not
+// suitable, because the router's answers might go to another node.
 func candidateOf(a netlink.Addr, outgoing int, own []netip.Addr) (candidate, bool) {
 	ip, ok := netip.AddrFromSlice(a.IP)
 	ones, _ := a.Mask.Size()

@@ -31,9 +31,8 @@ func (p Password) Format(f fmt.State, _ rune) {
 type Terms struct {
 	Router   netip.Addr
 	Password Password
-	// TTLSecurity is the maximum number of hops to the router, 1 to 254 (GTSM,
-	// RFC 5082 3). The kernel drops packets from farther away. 0 means no limit.
-	// Not with Multihop.
+	// TTLSecurity is the maximum number of hops to the router, 1 to 254 (GTSM, RFC 5082 3). The kernel
+	// drops packets from farther away. 0 means no limit. It cannot be combined with Multihop.
 	TTLSecurity int
 	// Multihop is the TTL of sent packets. 0 means 255, which routers with TTL
 	// security require and all others accept.

@@ -14,8 +14,8 @@ import (
 // consist mostly of base64, which has few marks. 10,000 routes have 300,000.
 const maxMarks = 2 << 20
 
-// tooManyMarks reports whether a document has more than maxMarks marks, and where the first one
-// too many is.
+// tooManyMarks reports whether a document has more than maxMarks marks, and returns the position of
+// the first mark beyond the limit.
 func tooManyMarks(doc []byte) (position, bool) {
 	// Spaces are not marks, and counting them is very fast.
 	if len(doc)-bytes.Count(doc, []byte(" ")) <= maxMarks {

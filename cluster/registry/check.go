@@ -21,7 +21,7 @@ type checker struct {
 	expands  bool                      // the route that is being checked says variables: true
 	regexps  map[string]int            // the number of groups in each valid pattern
 	states   int                       // the total number of states in all valid patterns
-	chains   map[string]parsedChain    // by their text: see chain
+	chains   map[string]parsedChain    // parsed certificate chains, by their text
 	places   []int                     // These are the places of the newObject that is being checked.
 	faults   Faults
 }
@@ -32,7 +32,7 @@ func (c *checker) add(path, format string, args ...any) {
 	}
 }
 
-// given reports whether a field was written, or without a document whether it
+// given reports whether the document has a field. Without a document, it reports whether the field
 // has a value.
 func (c *checker) given(path string, v reflect.Value) bool {
 	if c.doc != nil {

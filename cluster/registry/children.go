@@ -8,16 +8,16 @@ import (
 // The children of a listener are its routes, and those of a pool are its servers. One object may have 10,000 of them,
 // and a change usually concerns only a few. So the others are not read, checked, compared or stored again.
 
-// manyChildren is the number from which the children of an object are handled one by one.
+// If an object has at least manyChildren children, they are handled one by one.
 const manyChildren = 100
 
-// childKeys has the key of the children, by the top list of their objects.
+// childKeys maps the key of a top-level list to the key under which its objects keep their children.
 var childKeys = map[string]string{"listeners": "routes", "pools": "servers"}
 
 func routeList(l *Listener) *[]Route { return &l.Routes }
 func serverList(p *Pool) *[]Server   { return &p.Servers }
 
-// childrenOf returns the list of children in an object, to which it gets a pointer. Other objects give an empty list.
+// childrenOf takes a pointer to an object and returns its children. The list is empty unless the object is a listener or a pool.
 func childrenOf(object any) reflect.Value {
 	switch o := object.(type) {
 	case *Listener:
@@ -66,7 +66,7 @@ func childPlaces(was, is any) []int {
 func placesIn[T any](was, is []T) []int {
 	places := make([]int, len(is))
 	var indexes map[string]int // It is built only if the order has changed.
-	next := 0                  // This element of was probably comes next.
+	next := 0                  // This is the index in the earlier list at which the next match is most likely.
 	for i := range is {
 		v := &is[i]
 		if next < len(was) && identical(&was[next], v) {

@@ -48,7 +48,7 @@ func Diff(from, to Config) []Change {
 	return diff(from, to, reorderedServers(from.Pools, to.Pools))
 }
 
-// diff is Diff for configurations that are apart. servers is the result of reorderedServers.
+// diff is like Diff, but it takes the results of the function apart. servers is the result of reorderedServers.
 func diff(from, to Config, servers map[string]string) []Change {
 	routes := reorderedRoutes(from.Listeners, to.Listeners)
 	from, to = withoutEqualChildren(from, to)
@@ -85,8 +85,8 @@ func withoutEqualChildren(from, to Config) (Config, Config) {
 	return from, to
 }
 
-// unshared returns two lists without the identical elements at their beginnings and ends and, if
-// they are of one length, without those in the same places.
+// unshared removes the identical elements from the beginnings and ends of two lists. If the lists
+// have the same length, it also removes the identical elements at equal indexes.
 func unshared[T any](a, b []T) (restOfA, restOfB []T) {
 	for len(a) > 0 && len(b) > 0 && identical(&a[0], &b[0]) {
 		a, b = a[1:], b[1:]

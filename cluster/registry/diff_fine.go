@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// FinePatchTo is like PatchTo, but of a large listener or pool, the patch has only the children that are new or have changed.
+// FinePatchTo is like PatchTo, but for a large listener or pool, the patch has only the new or changed children.
 func (c Config) FinePatchTo(to Config) Patch {
 	p := c.PatchTo(to)
 	p.Routes = dropKnownChildren(c.Listeners, p.Objects.Listeners, routeList)

@@ -6,8 +6,7 @@ import (
 	"slices"
 )
 
-// reorderedRoutes returns, by listener, the first route that now comes after a route that it came
-// before.
+// reorderedRoutes returns, for each listener, the first route that has moved behind another route.
 func reorderedRoutes(from, to []Listener) map[string]string {
 	before, moved := indexesByName(from), map[string]string{}
 	for _, l := range to {
@@ -30,8 +29,8 @@ func reorderedRoutes(from, to []Listener) map[string]string {
 	return moved
 }
 
-// reorderedServers returns, by pool, the first server that now comes after a server that it came
-// before, if their order decides where traffic goes. A primary never competes with a backup.
+// reorderedServers returns, for each pool, the first server that has moved behind another server,
+// if their order decides where traffic goes. A primary never competes with a backup.
 func reorderedServers(from, to []Pool) map[string]string {
 	before, moved := indexesByName(from), map[string]string{}
 	for i := range to {

@@ -13,7 +13,7 @@ type Patch struct {
 	// Objects has the new objects of each list, in the order in which the runs place them, and
 	// all settings.
 	Objects Part `json:"objects"`
-	// The lists of the other configuration. A list without runs has not changed.
+	// These runs build the lists of the new configuration. A list without runs has not changed.
 	VIPs         []Run `json:"vips,omitempty"`
 	Neighbors    []Run `json:"neighbors,omitempty"`
 	Certificates []Run `json:"certificates,omitempty"`

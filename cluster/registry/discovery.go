@@ -106,7 +106,7 @@ func (f ServersFrom) where() Endpoint {
 	return f.DNS
 }
 
-// resolved reports whether the number of the pool's servers is known to nodes only.
+// resolved reports whether only the running nodes know how many servers the pool has.
 func (p Pool) resolved() bool {
 	return p.ServersFrom != nil || len(p.ServersByDNS) > 0 || slices.ContainsFunc(p.Servers, func(s Server) bool { return s.Address.Host() != "" || s.CheckHost != "" })
 }

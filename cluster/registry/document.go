@@ -48,7 +48,7 @@ func withoutOwnKeys(root node) node {
 	return root
 }
 
-// read has the library read a text that has passed the checks of readDocument.
+// read uses the YAML library to read a text that has passed the checks of readDocument.
 func (c *composer) read(doc []byte) (root node, faults Faults) {
 	// The library reads the input of operators and of clients of the API. If it panics on
 	// unusual input, the input is refused and the node continues.

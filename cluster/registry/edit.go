@@ -39,9 +39,9 @@ func (c Config) Edited(e Edit) ([]byte, error) {
 	return root.document(), nil
 }
 
-// Edit returns what ParseWith makes of c.Edited(e), but it reads and checks only the pool or listener that the edit
-// is about. It returns false for any other edit, and if anything is wrong. The caller must then take the whole document.
-// memory is that of the smallest node, or 0 if it is unknown.
+// Edit returns the same result as ParseWith for c.Edited(e), but it reads and checks only the edited pool or listener.
+// It returns false for any other edit, and if anything is wrong. The caller must then take the whole document. memory is
+// that of the smallest node, or 0 if it is unknown.
 func (v *Validator) Edit(c Config, e Edit, memory uint64, open Opener, refusals ...Refusals) (Config, Size, bool) {
 	r := revision{config: c}
 	if !editIn(&r, e, "pools", poolList) && !editIn(&r, e, "listeners", listenerList) {

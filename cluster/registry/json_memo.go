@@ -24,7 +24,7 @@ type generations struct{ now, before table }
 
 // table has the objects of one configuration.
 type table struct {
-	byText map[string]any // the object by its JSON, after the key of its list
+	byText map[string]any // The map's key is the key of the object's list, followed by the object's JSON.
 	byName map[string]written
 }
 
@@ -160,9 +160,9 @@ func readKnown(data []byte) (Config, bool) {
 	return c, ok && len(rest) == 0
 }
 
-// CutJSON reads the configuration with which a text begins, and returns the rest. It saves the three times
-// that encoding/json goes through several MB before it calls UnmarshalJSON. It returns false for anything
-// unusual or wrong: then UnmarshalJSON can report the reason.
+// CutJSON reads the configuration with which a text begins, and returns the rest. It is faster than
+// encoding/json, which scans several MB three times before it calls UnmarshalJSON. It returns false for
+// anything unusual or wrong: then UnmarshalJSON can report the reason.
 func CutJSON(data []byte) (c Config, rest []byte, ok bool) {
 	s := jsonScanner{data: data}
 	c, ok = s.config()

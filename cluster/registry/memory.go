@@ -11,7 +11,7 @@ import (
 const (
 	memoryOfNode  = 60 << 20
 	memoryOfByte  = 24
-	memoryOfValue = 2560 // most of it while the YAML is read
+	memoryOfValue = 2560 // Most of this memory is needed only while the YAML is read.
 	// memoryOfLimit is the size of the table of counters that each client limit has.
 	memoryOfLimit = 200 << 10
 )
@@ -36,8 +36,8 @@ func sameZones(a, b []byte) bool {
 	return maps.Equal(inA, inB)
 }
 
-// limitsIn estimates how many limits of clients a text has, by the keys that only those have. It adds the names of
-// their zones to a set, and a zone that is there already does not count.
+// limitsIn estimates how many client limits a text has, by counting the keys that occur only in limits. It adds
+// the names of their zones to a set, and does not count a zone that is already in the set.
 func limitsIn(text []byte, zones map[string]bool) (all int) {
 	for {
 		colon := bytes.IndexByte(text, ':')
@@ -90,7 +90,7 @@ func valuesIn(text []byte) int {
 		if found == 0 && bytes.HasPrefix(bytes.TrimLeft(line, " "), []byte("- ")) {
 			found = 1
 		}
-		if bytes.Count(line, []byte(":")) > found { // much faster than to count the keys
+		if bytes.Count(line, []byte(":")) > found { // This test is much faster than counting the keys.
 			found = max(found, keysIn(line))
 		}
 		all += found

@@ -113,7 +113,8 @@ func (c Config) Sharing(other Config) Config {
 	return c
 }
 
-// sharedWith returns own with the objects of others where they are equal. It makes a copy only if it has to replace one.
+// sharedWith replaces each object of the list own with the equal object of the list others, if there is one. It makes a copy only
+// if it has to replace one.
 func sharedWith[T any](others, own []T) []T {
 	shared := own
 	for i, at := range placesIn(others, own) {

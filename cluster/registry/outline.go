@@ -50,8 +50,9 @@ func bodyOf(doc []byte) body {
 	return b
 }
 
-// outlineOf divides the body of a document by the indentation of its lines. It returns false if they do not fit
-// block style. A text in quotes can mislead it, but not if readSimple can read the body.
+// outlineOf divides the body of a document by the indentation of its lines. It returns false if the lines are
+// not in block style. A quoted text of several lines can make the result wrong, but readSimple refuses such a
+// body.
 func outlineOf(doc []byte) (outline, bool) {
 	var o outline
 	var frame []byte

@@ -8,7 +8,7 @@ import (
 // jsonAsBlocks returns a large document of JSON in the block style of YAML, of which a Parser reads only the changes.
 // The positions of its faults mean nothing to the user.
 func jsonAsBlocks(text []byte) ([]byte, bool) {
-	// The YAML library has the last word on tabs and on these rare escapes.
+	// A document with tabs or with these rare escapes is left to the YAML library.
 	has := func(part string) bool { return bytes.Contains(text, []byte(part)) }
 	if len(text) < largeDocument || text[0] != '{' || slices.ContainsFunc([]string{"\t", `\/`, `\ud`, `\uD`}, has) {
 		return nil, false

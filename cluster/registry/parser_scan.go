@@ -12,12 +12,12 @@ type Scanned struct {
 	doc   []byte
 	body  body
 	lines int
-	// outline divides the body, and counts in its pieces. It does that only once, and returns false if outlineOf does.
+	// outline divides the body into pieces, and measures each piece. It does that only once, and returns false if outlineOf does.
 	outline func() (outline, bool)
 }
 
-// Scan measures a document, so that the caller can refuse one for which there is too little memory. It counts only
-// in the pieces that the last valid document did not have.
+// Scan measures a document, so that the caller can refuse one for which there is too little memory. It measures
+// only the pieces that the last valid document did not have.
 func (p *Parser) Scan(doc []byte) Scanned {
 	p.mu.Lock()
 	last := p.last

@@ -78,9 +78,9 @@ func (r *reader) missing(path string) bool {
 	return !there || r.null[path]
 }
 
-// certainly returns the record at path, if its fields alone say which ones have values. That is not so
-// if a value is empty, or after a fault: an unknown key with a dot may look like a field of another
-// record. r may be nil.
+// certainly returns the record at path, if its bit mask fields reliably shows which fields have
+// values. The mask is not reliable if a value is empty, or after a fault: an unknown key with a dot
+// may look like a field of another record. r may be nil.
 func (r *reader) certainly(path string) (writtenRecord, bool) {
 	if r == nil || len(r.faults) > 0 {
 		return writtenRecord{}, false

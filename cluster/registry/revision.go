@@ -17,7 +17,7 @@ type valid struct {
 type revision struct {
 	config Config
 	added  []newObject
-	frame  *reader // It has read the VIPs, the neighbors and the settings again. It may be nil.
+	frame  *reader // This reader has read the VIPs, the neighbors and the settings again. It may be nil.
 }
 
 // newObject is a certificate, a listener or a pool that the valid configuration does not have in this form.
@@ -45,7 +45,7 @@ func (r *revision) add(one newObject) bool {
 // check returns false if the revision may have a fault. The caller then checks it as a whole, for the right message.
 func (r *revision) check(before valid, open Opener, refusals []Refusals) (valid, bool) {
 	c := newChecker(r.config, nil, open)
-	c.states = before.states // An expression that has gone still counts, until a check of the whole.
+	c.states = before.states // A removed regex still counts until the whole configuration is checked again.
 	sameFrame := reflect.DeepEqual(r.config.withObjectsOf(before.config), before.config)
 	if c.doc = r.frame; r.frame != nil || !sameFrame {
 		c.network(r.config)
@@ -76,7 +76,7 @@ func (c Config) withObjectsOf(other Config) Config {
 	return c
 }
 
-// namesFit reports whether the objects have different names, are not too many, and refer to none that has gone.
+// namesFit reports whether the objects have different names, are not too many, and refer to no removed object.
 func (r *revision) namesFit(before Config, c *checker) bool {
 	now := reflect.ValueOf(&r.config).Elem()
 	for key, names := range c.known {

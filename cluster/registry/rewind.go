@@ -13,8 +13,8 @@ func NewRewind(c Config) *Rewind {
 	return &Rewind{now: c}
 }
 
-// Back goes back by one patch. It returns the parts of the two configurations in which they differ, or
-// more, so that Diff finds the same changes in them.
+// Back goes back by one patch. It returns parts of the two configurations that contain all
+// differences, so that Diff finds the same changes in these parts as in the whole.
 func (r *Rewind) Back(p Patch) (before, after Config, err error) {
 	if p, err = p.whole(r.now); err != nil {
 		return Config{}, Config{}, err

@@ -31,7 +31,7 @@ type ValueError struct {
 
 func (e *ValueError) Error() string { return e.Path + ": " + e.Err.Error() }
 
-// set puts a value into the spot that a path has led to.
+// set stores a value in the node that a path names.
 func (at spot) set(path, value string) error {
 	n, err := typedValue(at.field, value)
 	if err != nil {

@@ -14,7 +14,7 @@ func DocumentSize(doc []byte) Size { return countsOf(plainText(doc), map[string]
 // counts has the numbers that decide the size of a document. The counts of its lines add up to those of the whole.
 type counts struct{ marks, values, limits int }
 
-// countsOf counts in some whole lines of plain text. zones has the zones of the lines that were counted before.
+// countsOf returns the counts for some whole lines of plain text. zones has the zones of the lines that were counted before.
 func countsOf(text []byte, zones map[string]bool) counts {
 	marks := 0
 	for _, b := range text {

@@ -116,8 +116,8 @@ func (c *checker) settings(cfg Config) {
 	}
 }
 
-// has reports whether the field of that key of a struct was written, or has a
-// value, and could be read. record may be a pointer, which saves a copy.
+// has reports whether a struct's field with this key was given and could be read. record may be a
+// pointer, which saves a copy.
 func (c *checker) has(path, key string, record any) bool {
 	if written, certain := c.doc.certainly(path); certain {
 		if f := written.schema.byKey[key]; f != nil && f.key == key {

@@ -30,8 +30,8 @@ func (c *checker) vipGroups(vips []VIP) {
 	}
 }
 
-// apart returns the key because of which two VIPs of a group could be at different nodes, or "".
-// i is the place of v.
+// apart returns the key whose values could put two VIPs of a group on different nodes, or "". i is
+// the index of v.
 func (c *checker) apart(i int, v, other VIP) string {
 	p := element("vips", i)
 	sorted := func(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }

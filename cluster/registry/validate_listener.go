@@ -124,7 +124,7 @@ func (c *checker) clientRate(p string, limit any, rate float64, burst int, key s
 	}
 }
 
-// comesBack refuses a burst that a rate takes too long to fill.
+// comesBack refuses a burst that would take too long to refill at the given rate.
 func (c *checker) comesBack(p string, rate float64, burst int) {
 	if rate > 0 && float64(burst)/rate > 24*60*60 {
 		c.add(p, "is %d, which takes more than a day to refill at a rate of %v", burst, rate)

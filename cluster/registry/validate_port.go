@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// ports refuses listeners on a port that another one has. UDP has ports of its own. No two VIPs
-// have an address in common, so the listeners of one VIP can be compared by their port alone.
+// ports refuses a listener whose port is used by another listener. UDP has ports of its own. No two
+// VIPs have an address in common, so the listeners of one VIP can be compared by their port alone.
 func (c *checker) ports(cfg Config) {
 	type socket struct {
 		vip  string
@@ -29,7 +29,7 @@ func (c *checker) ports(cfg Config) {
 	}
 }
 
-// taker is a listener that Others names, with what kind of listener it must be.
+// taker is a listener that Others names, together with the kind of listener that is required there.
 type taker struct {
 	key, name, what string
 	fits            func(Listener) bool

@@ -108,8 +108,8 @@ func (t texts) path(p, s string) {
 	})
 }
 
-// text checks one text. If its variables are valid, the function not checks the text with a digit in place of
-// each of them, and says what is wrong with it.
+// text checks one text. If its variables are valid, it replaces each of them with a digit, and passes the
+// result to the check in the parameter "not".
 func (t texts) text(p, s string, at place, not func(sample string) string) {
 	if s == "" {
 		return

@@ -28,7 +28,7 @@ func (c *checker) vips(vips []VIP) {
 	}
 }
 
-// service checks the settings for a VIP of another service than the proxy.
+// service checks the settings of a VIP that belongs to another service on the nodes, and not to the proxy.
 func (c *checker) service(p string, v VIP) {
 	if v.Check == nil {
 		return

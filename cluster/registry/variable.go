@@ -158,7 +158,7 @@ func parseText(s string, known []Variable) ([]Piece, error) {
 // isGroup reports whether a name is the digit of a group.
 func isGroup(name string) bool { return len(name) == 1 && name[0] >= '1' && name[0] <= '9' }
 
-// variableNamed returns the one of the known variables that stands in braces.
+// variableNamed looks up the name between the braces among the known variables.
 func variableNamed(name string, known []Variable) (Piece, error) {
 	lower := Variable(strings.ToLower(name))
 	if isGroup(name) {

@@ -32,7 +32,7 @@ const (
 	recordType  Term = "keys"          // a mapping of known keys
 	recordsType Term = "list of keys"  // a list of those
 	namedType   Term = "names of keys" // a mapping of names to those
-	// configType stands for a whole configuration, whose terms begin again.
+	// configType stands for a whole configuration. The paths of its terms begin at configRoot.
 	configType Term = "configuration"
 )
 
@@ -178,7 +178,7 @@ func ParseVocabulary(lines []string) (Vocabulary, error) {
 // comparison finds the parts of a value from this build that another build cannot read.
 type comparison struct {
 	own, theirs Vocabulary
-	needs       map[string][]string // keys that only the other build must have, by the path of what holds them
+	needs       map[string][]string // keys that only the other build requires, by the path of their record
 	protocol    string              // the protocol of the listener that is being compared
 	told        map[string]bool     // the paths of terms that were already reported: a thousand routes may use the same new key
 	unknown     []Variable          // variables that only this build has
@@ -241,7 +241,7 @@ func (c *comparison) value(path, at string, n node) {
 		c.record(configRoot, "", n)
 		return
 	}
-	same := own == theirs // then a value that this build has checked is valid there too
+	same := own == theirs // With equal terms, a value that is valid in this build is valid in the other build too.
 	switch typ := theirs.typ(); {
 	case theirs == "":
 		c.tell(path, at)

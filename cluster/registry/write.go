@@ -58,7 +58,7 @@ func (d *describer) record(v reflect.Value) node {
 func describeValue(v reflect.Value, f *field) node { return (*describer)(nil).value(v, f) }
 
 func (d *describer) value(v reflect.Value, f *field) node {
-	var known any // Interface copies the value, so it is asked only where the type may be one of these
+	var known any // The method Interface copies the value, so it is called only if the type may be one of these.
 	if k := v.Kind(); k == reflect.Int64 || f.statuses || v.Type() == reflect.TypeFor[[]byte]() || k == reflect.Struct && isScalar(v.Type()) {
 		known = v.Interface()
 	}

@@ -22,8 +22,8 @@ const maxExtraWork = 1 << 25
 // in double quotes, and for each < in a row of them. The estimate may be too high, since there are no tokens yet.
 func (c *composer) tooSlow(doc []byte) (Fault, bool) {
 	const (
-		free     = 16 // So many repetitions are still proportional.
-		searches = 16 // So many characters are searched in the time of one conversion.
+		free     = 16 // Up to this many repetitions do not count as extra work.
+		searches = 16 // The scanner searches this many characters in the time of one conversion.
 	)
 	block := textBlock{tabs: bytes.IndexByte(doc, '\t') >= 0}
 	number, empty := 0, 0
@@ -94,7 +94,7 @@ func (b *textBlock) begin(before, after []byte) {
 
 // badEscape finds the first escape \x, \u or \U in double quotes whose digits are not valid (YAML 1.2.2 5.7). The scanner
 // takes any characters for digits, and its tokens do not have them. Only the scanner knows what is in double quotes, so it
-// gets a copy in which each suspect is an escape that it refuses. Hardly any document has a suspect.
+// gets a copy in which each suspicious escape is replaced by one that it refuses. Hardly any document has such an escape.
 func badEscape(doc []byte) (Fault, bool) {
 	const unknown = '\x01' // badText has made sure that the document does not have it.
 	var marked []byte

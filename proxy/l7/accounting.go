@@ -85,7 +85,7 @@ func (ac *accounting) measure(why reason) {
 		r.First = cmp.Or(x.answer.first, now) - x.began
 	}
 	if r.Status == 101 {
-		r.Total = meter.Unknown // a tunnel lasts as long as its client likes
+		r.Total = meter.Unknown // the client decides how long a tunnel lasts, so its duration is no measure of latency
 	}
 	x.l.Traffic.Request(x.w.number, &r)
 	if x.rule != nil && x.rule.Traffic != nil {
@@ -111,8 +111,8 @@ func (a *attempt) measure(o *pool.Outcome) {
 	a.server.Traffic.Request(&r)
 }
 
-// refused counts and logs a request that could not be read, or was refused before anything
-// was known of it.
+// refused counts and logs a request that could not be read, or that was refused before its head was
+// parsed.
 func (w *worker) refused(l *listener.Listener, peer netip.AddrPort, status int, detail, protocol string) {
 	l.Requests.Add(1)
 	l.Failed.Add(1)

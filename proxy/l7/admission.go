@@ -8,7 +8,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/pool"
 )
 
-// admission is an exchange's place among the requests that its pool takes at a time.
+// admission tracks an exchange's slot in its pool, which limits the requests in flight.
 type admission struct {
 	x        *exchange
 	pool     *pool.Pool    // nil: not chosen
@@ -26,7 +26,7 @@ func (a *admission) enter(target *pool.Pool) {
 	target.Requested(now)
 	waiter := &x.waiter
 	if x.isCopy {
-		waiter = nil // a copy does not wait
+		waiter = nil // a mirrored request never waits in the queue
 	} else if waiter.Wake == nil {
 		waiter.Wake = a.wake
 	}
@@ -96,8 +96,8 @@ func (a *admission) expired() {
 	a.x.upload.resume()
 }
 
-// leaveQueue gives the place in the queue up, and reports shed.Admitted if the request
-// has got its slot before.
+// leaveQueue takes the request out of the queue. It returns shed.Admitted if the request has
+// already got a slot.
 func (a *admission) leaveQueue() shed.Verdict {
 	if !a.inQueue {
 		return shed.Canceled

@@ -180,7 +180,7 @@ type outFraming uint8
 
 const (
 	asIs     outFraming = iota // none, or as long as Content-Length says
-	chunked                    // chunked anew
+	chunked                    // the proxy encodes the body in chunks
 	untilEnd                   // until the connection ends, for HTTP/1.0
 	empty                      // there is no body, and the HTTP/2 server has sent no Content-Length
 )
@@ -268,7 +268,7 @@ var (
 	nameHSTS = []byte("Strict-Transport-Security")
 )
 
-// date is the value of Date now (RFC 9110 section 6.6.1), made anew once a
+// date returns the current value of Date (RFC 9110 section 6.6.1). It formats the value only once a
 // second.
 func (w *worker) date() []byte {
 	if now := w.loop.Now(); len(w.dateText) == 0 || now >= w.dateUntil {

@@ -11,9 +11,8 @@ import (
 	"github.com/pharos-lb/pharos/proxy/proxyproto"
 )
 
-// upstream is where an exchange's request goes: an HTTP/1.1 connection to a
-// server, or one stream of an HTTP/2 connection. It tells the exchange's attempt and
-// its answer what comes of it.
+// upstream is where an exchange's request goes: an HTTP/1.1 connection to a server, or one stream
+// of an HTTP/2 connection. It reports its events to the exchange's attempt and answer.
 type upstream interface {
 	// start sends the request's head, given as HTTP/1.1.
 	start(head []byte)
@@ -52,8 +51,8 @@ type attempt struct {
 	began     time.Duration  // when it was chosen
 	sent      time.Duration  // when the request was sent to it
 	outcome   pool.OutcomeKind
-	// said and saidAt are the status of a response that a step looks at before the client gets it, and when it came;
-	// 0: see answer.
+	// said is the status of a response that a step inspects before the client gets it, and saidAt is when it came.
+	// If said is 0, the answer has these values.
 	said   int
 	saidAt time.Duration
 
@@ -68,9 +67,9 @@ type attempt struct {
 	sends     int    // with a witness: how often the request was sent to the present server
 }
 
-// freshEnough is how long a kept connection may have been idle to carry a
-// request that cannot be sent again: the longer, the likelier the server is
-// closing it at this moment.
+// freshEnough is how long a kept connection may have been idle and still carry a request that
+// cannot be sent again. After a longer time, the server is more likely to be closing the connection
+// just now.
 const freshEnough = time.Second
 
 // next sends the request to the next server that may take it.
@@ -114,7 +113,7 @@ func (a *attempt) nextServer() *pool.Server {
 	}
 }
 
-// leaveServer gives the server's slot back, and tells how it went.
+// leaveServer releases the server's slot, and reports the outcome to the pool.
 func (a *attempt) leaveServer() {
 	if a.server == nil {
 		return
@@ -200,7 +199,7 @@ func (a *attempt) send() {
 	}
 }
 
-// connect opens a connection to x's server. If only is set, TLS offers only HTTP/1.1.
+// connect opens a connection to x's server. If the parameter "only" is true, the TLS handshake offers only HTTP/1.1.
 func (w *worker) connect(x *exchange, only bool, h engine.Handler) engine.Conn {
 	t, server := x.attempt.terms, x.attempt.server
 	var greeting []byte

@@ -18,8 +18,7 @@ type multiplex struct {
 	leaving bool      // GOAWAY was sent
 }
 
-// beginHTTP2 makes the session one of HTTP/2, from the connection's first byte
-// on.
+// beginHTTP2 switches the session to HTTP/2, beginning with the connection's first byte.
 func (s *session) beginHTTP2() {
 	config := http2.ServerConfig(s.l.Site().HTTP.Limits)
 	config.Strikes = s.w.strikes.of(s.x.peer.Addr(), s.w.loop.Now())
@@ -30,7 +29,7 @@ func (s *session) beginHTTP2() {
 	s.w.loop.Arm(&s.timer, s.l.Site().HTTP.Header)
 }
 
-// preface reports whether b begins as HTTP/2 does, and whether it is certain.
+// preface reports whether b begins like the HTTP/2 preface, and whether b is long enough to be sure.
 func preface(b []byte) (is, sure bool) {
 	n := min(len(b), len(http2.Preface))
 	return string(b[:n]) == http2.Preface[:n], n == len(http2.Preface) || string(b[:n]) != http2.Preface[:n]
@@ -50,7 +49,7 @@ func (m *multiplex) after(err *http2.Error) {
 	switch {
 	case s.gone:
 	case err != nil:
-		// A trusted proxy stands for many clients, who must not pay for one of them.
+		// A trusted proxy carries many clients, so its connection is not closed because of one bad client.
 		if (err == http2.ErrResets || err == http2.ErrProvoked) && !s.l.Site().HTTP.Trusts(s.x.peer.Addr()) {
 			m.w.strikes.add(s.x.peer.Addr(), m.w.loop.Now())
 		}
@@ -60,7 +59,7 @@ func (m *multiplex) after(err *http2.Error) {
 		s.linger() // the GOAWAY is on its way
 	case s.phase == lingering:
 	case m.h2.Finished():
-		s.linger() // frames that are still on their way would have the kernel reset the connection
+		s.linger() // after a close, frames that are still on their way would make the kernel reset the connection
 	case len(m.streams) == 0 && !s.timer.Armed():
 		m.w.loop.Arm(&s.timer, s.l.Site().HTTP.Idle)
 	}
@@ -78,8 +77,8 @@ func (m *multiplex) drained() {
 	m.w.flushStreams()
 }
 
-// sendAway sends GOAWAY, so that the client takes its next requests elsewhere. again repeats that for a client that
-// has not answered.
+// sendAway sends GOAWAY, so that the client takes its next requests elsewhere. If again is true, it repeats the
+// GOAWAY for a client that has not answered.
 func (m *multiplex) sendAway(again bool) {
 	if !m.leaving || again {
 		m.leaving = true
@@ -191,8 +190,7 @@ func (w *worker) takeStream() *stream {
 // maxSpareStreams limits the unused streams that a loop keeps.
 const maxSpareStreams = 256
 
-// forget takes the stream out, and keeps it for another. The exchange has
-// ended.
+// forget removes the stream from its connection, and keeps it for reuse. The exchange has ended.
 func (t *stream) forget() {
 	m := t.m
 	end := len(m.streams) - 1
@@ -235,8 +233,8 @@ func (t *stream) receive(b []byte, end bool, trailer []http1.Field) {
 	t.pass(b, len(b), trailer)
 }
 
-// pass gives the server a piece of the body, and the client its window once
-// the server has taken it.
+// pass sends a piece of the body to the server. Once the server has taken it, pass returns the flow
+// control credit to the client.
 func (t *stream) pass(b []byte, credit int, trailer []http1.Field) {
 	hs := t.hs
 	t.x.watchdog.touch()
@@ -268,7 +266,7 @@ func (t *stream) more() {
 	t.flushOutside()
 }
 
-// flushOutside sends what was queued, in case nobody else does.
+// flushOutside sends the queued frames, since no other flush may follow.
 func (t *stream) flushOutside() {
 	if t.m != nil {
 		t.m.w.flushStreams()
@@ -298,7 +296,7 @@ func (t *stream) data(b []byte) {
 	t.held = b
 }
 
-// push writes what the windows let through, and keeps the rest.
+// push writes as much as flow control allows, and keeps the rest.
 func (t *stream) push(b []byte, end bool) {
 	if len(t.rest) == 0 {
 		n := t.hs.WriteData(b, end)
@@ -363,7 +361,7 @@ func (t *stream) writable() {
 	t.resumed()
 }
 
-// resumed lets the server go on if the client has taken all.
+// resumed continues to read from the server if the client has taken all pending bytes.
 func (t *stream) resumed() {
 	if t.hs != nil && t.x.active() && len(t.rest) == 0 {
 		t.x.answer.drained()
@@ -413,8 +411,8 @@ func (t *stream) cut(why reason) {
 // done implements downstream.
 func (t *stream) done() {
 	if len(t.rest) > 0 || !t.ended {
-		// The response is complete, but not yet with the client, who may never
-		// open its windows.
+		// The response is complete, but the client has not got all of it, and may never grant more flow
+		// control credit.
 		t.after = true
 		t.x.watchdog.arm(t.x.site.HTTP.Exchange)
 		return

@@ -98,7 +98,7 @@ func (u *content) end() {
 	}
 }
 
-// next sends the next piece, if the client has taken all before.
+// next sends the next piece, if the client has taken all earlier ones.
 func (u *content) next() {
 	switch {
 	case u.x == nil || u.busy:
@@ -165,7 +165,7 @@ func (u *content) mustWait(b []byte) bool {
 	return len(b) >= engine.BulkFrom && u.x != nil && u.x.w.turns != nil && u.x.w.turns.Congested()
 }
 
-// got passes on what was read.
+// got sends a piece that was read from the file.
 func (u *content) got(b []byte, err error) {
 	u.busy = false
 	switch {

@@ -37,7 +37,7 @@ func (w *worker) cut(server *pool.Server) {
 		if u.gone || u.x == nil {
 			continue // closing another connection has closed this one
 		}
-		u.x.attempt.retried = true // not on a new connection to the same server
+		u.x.attempt.retried = true // this prevents a retry on a new connection to the same server
 		u.conn.Abort()
 		u.Closed(errDown)
 	}

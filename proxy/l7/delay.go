@@ -18,7 +18,7 @@ type delay struct {
 	timer    engine.Timer
 	next     engine.Handler // It is nil while the connection waits.
 
-	// The handlers before this one may have read bytes, and even the client's end, before the pause.
+	// The handlers before this one may have read bytes, and even the client's EOF, before the pause.
 	in  []byte
 	eof bool
 }

@@ -26,7 +26,7 @@ type downstream interface {
 	protocol() string
 	// pending is the number of bytes that the client has not taken yet.
 	pending() int
-	// direct is the client's connection, if it takes the body as it is; else nil.
+	// direct returns the client's connection if the body can be written to it unchanged, and nil otherwise.
 	direct() engine.Conn
 	// more says that the server takes more of the request's body.
 	more()

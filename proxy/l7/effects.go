@@ -37,7 +37,7 @@ type effects struct {
 	log       *step.Made // fields for the access log; nil: none
 
 	id   []byte       // the request's ID; empty: no step has asked for it
-	made []*step.Made // edits that steps have made for this request; the first lent of them are in use
+	made []*step.Made // edits that steps have made for this request; the field lent says how many are in use
 	lent int
 }
 
@@ -147,7 +147,8 @@ func (p *effects) end(o step.Outcome) {
 	}
 }
 
-// complete fills in the variables that steps did not know. Those about the response wait for the final one.
+// complete fills in the variables that steps did not know. Variables about the response are filled in only for the final
+// response.
 func (p *effects) complete(x *exchange, res *http1.Response) {
 	if p.lent == 0 {
 		return
@@ -211,11 +212,11 @@ func (e edits) appendAdded(out []http1.Field) []http1.Field {
 	return out
 }
 
-// bodies are the steps that one body goes through.
+// bodies lists the steps that transform one body.
 type bodies []through
 
-// through is a step that a body goes through. Each piece gets another buffer than the
-// one before, which the connection may still hold.
+// through is a step that transforms a body. It alternates between buffers, since the connection may
+// still hold the buffer of the previous piece.
 type through struct {
 	body step.Body
 	out  [2][]byte

@@ -35,11 +35,11 @@ type exchange struct {
 	progress
 }
 
-// progress is how far an exchange has come.
+// progress has the fields of an exchange that are cleared for each request.
 type progress struct {
 	state      state
 	isCopy     bool       // it mirrors another request, and is neither counted nor logged
-	mirror     *mirror    // its own copy; nil: none
+	mirror     *mirror    // the mirrored copy of this request; nil: none
 	site       *site.Site // the listener's site at the time when the request came
 	rule       *site.Rule // nil: no route takes it, or none was looked for yet
 	routed     bool       // the search for a route is done
@@ -205,8 +205,8 @@ func (x *exchange) headSent() bool { return x.state >= responding }
 // begun. In that case, the response is aborted.
 func (x *exchange) fail(status int, why reason) { x.shed(status, why, 0) }
 
-// shed is fail, and also tells the client after how many seconds to try again; 0: the
-// client is told nothing.
+// shed is like fail, but it also sends Retry-After with this number of seconds, unless the number
+// is 0.
 func (x *exchange) shed(status int, why reason, retryAfter int) {
 	if status >= 500 {
 		x.attempt.witnessed(why)
@@ -281,7 +281,7 @@ func (x *exchange) complete(keep bool) {
 	x.attempt.up = nil
 	if x.answer.inspection != nil || x.steps.effects != nil && x.steps.effects.offload != nil {
 		u.finish(keep, whole)
-		return // steps have the rest of the body
+		return // the steps are still working on the rest of the body
 	}
 	x.succeed()
 	u.finish(keep, whole)

@@ -5,8 +5,8 @@ import (
 	"github.com/pharos-lb/pharos/proxy/pool"
 )
 
-// replaced asks the step that may have a better response than res, the server's, and sends that.
-// It reports false if there is none. res is nil if no server has responded. whole says that all of
+// replaced asks a step for a response that replaces the server's response res, and sends it. It
+// reports false if the step has none. res is nil if no server has responded. whole says that all of
 // the response has come, and that the server's connection can carry another exchange.
 func (a *attempt) replaced(res *http1.Response, whole bool) bool {
 	x := a.x
@@ -49,7 +49,7 @@ func (a *attempt) diverted(status int, answered bool) bool {
 		return false
 	}
 	if !answered && x.state == awaiting && !x.request.replayable {
-		return false // the server may have done what was asked for
+		return false // the server may have processed the request already
 	}
 	x.diverted = true
 	if answered {
@@ -63,12 +63,12 @@ func (a *attempt) diverted(status int, answered bool) bool {
 		u.abort()
 	}
 	x.admission.leave()
-	x.bond = bond{} // sessions are those of the route's own pool
+	x.bond = bond{} // persistence applies only to the route's own pool
 	if other.Path != "" {
 		x.request.ask(other.Path)
 	}
 	if p := x.steps.effects; p != nil && p.substitute != nil {
-		// The conditions are the step's, which is not asked again. So a 304 would go to a client that has nothing.
+		// A step added the conditional fields, but it will not see this response. So a 304 would reach a client without a copy.
 		x.request.head = unconditional.dropLines(x.request.head)
 	}
 	x.admission.enter(other.Pool)

@@ -29,7 +29,7 @@ type gathering struct {
 // have got their windows back. Beyond this limit, steps see less of a body than they ask for.
 const maxGathered = 256 << 20
 
-// gather has the request in view wait until a step has seen its body.
+// gather makes the request in view wait until a step has seen its body.
 func (u *upload) gather(want *step.Gather, rest []step.Step) {
 	x := u.x
 	g := u.gathering
@@ -45,7 +45,7 @@ func (u *upload) gather(want *step.Gather, rest []step.Step) {
 		return
 	}
 	if expects {
-		g.h.request.Continue = false // the server must not say it again
+		g.h.request.Continue = false // the server must not send a second "100 Continue"
 		u.invite()
 	}
 }
@@ -78,7 +78,7 @@ func (g *gathering) take(b []byte, done bool, trailer []http1.Field) {
 	}
 }
 
-// finish shows the step what has come, or lets the request go to its pool.
+// finish passes the gathered body to the step, or lets the request go to its pool.
 func (g *gathering) finish() {
 	g.open = false
 	if g.h == nil {
@@ -153,7 +153,7 @@ func (u *upload) mustWait(req *http1.Request) bool {
 	return false
 }
 
-// await has the request, whose head was written, wait for its body before it enters target.
+// await makes the request wait for its body before it enters the pool target. Its head must have been written.
 func (u *upload) await(target *pool.Pool, expects bool) {
 	x := u.x
 	if u.spare == nil {

@@ -72,8 +72,8 @@ func isGRPC(req *http1.Request) bool {
 	return false
 }
 
-// grpcFailure is failure for a call of gRPC. The access log shows the status
-// that it stands for.
+// grpcFailure is like failure, but for a gRPC call. The access log shows the equivalent HTTP
+// status.
 func (w *worker) grpcFailure(x *exchange, status int, why reason) *step.Answer {
 	a := w.newAnswer(200, &x.site.HTTP)
 	a.Add("Content-Type", grpcType)
@@ -81,7 +81,7 @@ func (w *worker) grpcFailure(x *exchange, status int, why reason) *step.Answer {
 	a.AddInt("grpc-status", int(grpcStatusOf(status, why)))
 	a.Add("grpc-message", "pharos: ", why.String())
 	if x.request.spoken == "HTTP/2.0" {
-		return a // the head is the end, and needs no length
+		return a // the response ends with its head, so it needs no length
 	}
 	return sized(a)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
-// inspection is a response that the client does not get before a step has looked at its beginning.
+// inspection holds a response back until a step has inspected its beginning.
 type inspection struct {
 	x       *exchange
 	look    step.Look
@@ -72,7 +72,7 @@ func (t *inspection) pending() int {
 	return 0
 }
 
-// ask has the step look at what has come.
+// ask passes the received part of the response to the step.
 func (t *inspection) ask() {
 	if t.asked {
 		return

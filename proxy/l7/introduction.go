@@ -67,7 +67,7 @@ func (i *introduction) Data(b []byte) {
 	}
 	h, n, err := proxyproto.Parse(b)
 	if err == nil && h.Datagram {
-		err = proxyproto.ErrFamily // this is no datagram
+		err = proxyproto.ErrFamily // a header for datagrams is not valid on a TCP connection
 	}
 	switch {
 	case err != nil:
@@ -140,7 +140,7 @@ func (i *introduction) close() {
 	}
 }
 
-// forget takes the introduction out of the list: it is over.
+// forget removes a finished introduction from the loop's list.
 func (i *introduction) forget() {
 	w := i.w
 	i.gone = true

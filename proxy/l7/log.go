@@ -13,7 +13,7 @@ import (
 // before the request ends.
 type asked struct {
 	text                       []byte // method, host, target and agent, one behind the other
-	method, host, target, name int    // the end of each in text
+	method, host, target, name int    // the offset in text at which each part ends
 }
 
 // keep copies what the log needs of req. User agents are cut at 256 bytes.

@@ -19,7 +19,7 @@ const (
 	maxMeasured = 128 << 20
 )
 
-// chunkedField is the last field in the head of a request without a length, unless that asks for an upgrade.
+// chunkedField is the last field in the head of a request without a length, unless the request asks for an upgrade.
 const chunkedField = "Transfer-Encoding: chunked\r\n"
 
 // addsLength reports whether the route or the listener wants a length for this request.
@@ -93,7 +93,7 @@ func (u *upload) uncount() {
 	}
 }
 
-// announceLength replaces chunkedField in the head by the length of again, which has the whole body.
+// announceLength replaces chunkedField in the head with Content-Length. The request's field again must hold the whole body.
 func (r *request) announceLength() {
 	r.head = append(r.head[:len(r.head)-len(chunkedField+"\r\n")], "Content-Length: "...)
 	r.head = append(strconv.AppendInt(r.head, int64(len(r.again)), 10), "\r\n\r\n"...)

@@ -13,7 +13,7 @@ import (
 // peers send faster than the data is read.
 const windowShare = 16
 
-// memory is how much this process may have, in bytes: the machine's, or the least limit of
+// memory returns how many bytes this process may use: the machine's memory, or the lowest limit of
 // its control groups (memory.max of cgroups v2).
 func memory() int64 {
 	all := int64(1 << 30)
@@ -29,7 +29,7 @@ func memory() int64 {
 }
 
 // leastLimit returns the lowest limit of the process's control group and its parents. If none has a limit, it
-// returns otherwise.
+// returns the parameter "otherwise".
 func leastLimit(root, own string, otherwise int64) int64 {
 	for line := range strings.Lines(own) {
 		group, ok := strings.CutPrefix(strings.TrimSpace(line), "0::")

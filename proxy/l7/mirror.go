@@ -16,8 +16,8 @@ type mirror struct {
 	whole bool   // the body is complete
 }
 
-// maxMirror bounds what is kept of a body for a slow mirror, and maxMirrors
-// the copies in flight on one loop.
+// maxMirror limits the bytes of a body that are buffered for a slow mirror. maxMirrors limits the
+// copies in flight on one loop.
 const (
 	maxMirror  = 64 << 10
 	maxMirrors = 1000
@@ -53,7 +53,7 @@ func (c *mirror) feed(b []byte, done bool, trailer []http1.Field) {
 	}
 }
 
-// drop gives the copy up: the original's client left in the middle of the body.
+// drop cancels the copy because the client has disconnected in the middle of the body.
 func (c *mirror) drop() {
 	if c.x.active() && !c.x.request.done && !c.whole {
 		c.x.cancel()
@@ -76,7 +76,7 @@ func (c *mirror) more() {
 	c.x.upload.write(b, c.whole, nil)
 }
 
-// The response goes nowhere.
+// The following methods discard the response.
 
 func (c *mirror) interim(*http1.Response)  {}
 func (c *mirror) head(*http1.Response)     {}

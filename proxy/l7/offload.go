@@ -8,7 +8,8 @@ import (
 
 // offload lets slow steps change the body of a response on a goroutine, so that the loop does not wait. Bytes that
 // arrive meanwhile form the next piece. The server is paused while bytes are pending, so this holds little more than
-// one read. A response with a limited bandwidth takes the same way, since it also outlasts the server's part.
+// one read. A response with a limited bandwidth uses offload too, since it also continues after the server has
+// finished.
 type offload struct {
 	x       *exchange
 	p       *effects
@@ -80,7 +81,7 @@ func (a *offload) work() {
 	}()
 }
 
-// worked sends out, which the steps have made from b, to the client.
+// worked sends the steps' output to the client. The parameter b is their input.
 func (a *offload) worked(b, out []byte, last bool, refused *step.Refusal) {
 	x := a.x
 	a.busy, a.working, a.spare = false, 0, reclaimScratch(b)

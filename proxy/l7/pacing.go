@@ -6,8 +6,8 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
-// paced has the request in view wait for its turn, if its client makes the others wait. It
-// reports whether it does.
+// paced delays the request in view if its client slows other clients down. It reports whether the
+// request waits.
 func (pl *pipeline) paced() bool {
 	x := pl.x
 	if x.site.Pacer == nil {
@@ -18,7 +18,7 @@ func (pl *pipeline) paced() bool {
 		return false
 	}
 	x.l.Paced.Add(1)
-	longest := x.site.HTTP.Exchange / 2 // pacing makes no request fail
+	longest := x.site.HTTP.Exchange / 2 // pacing must never cause a timeout
 	pl.hold(func(ctx context.Context) func(step.Request) step.Result {
 		ctx, cancel := context.WithTimeout(ctx, longest)
 		defer cancel()

@@ -16,12 +16,11 @@ import (
 type passage struct {
 	http    *site.HTTP
 	steps   *effects    // the steps' changes to the head; nil: none
-	jar     *sticky.Jar // its cookie is not passed on; nil: there is none
+	jar     *sticky.Jar // the server does not get this jar's cookie; nil: there is none
 	peer    netip.Addr  // the other end of the client's connection
-	client  netip.Addr  // the client that the connection speaks for
+	client  netip.Addr  // the real client, which a trusted proxy may have named
 	chunked bool        // the body has no length in advance
-	// protocol is what the client asks to switch to; nil: nothing that is
-	// passed on.
+	// protocol is the value of the client's Upgrade. It is nil if no upgrade is forwarded.
 	protocol []byte
 }
 
@@ -160,8 +159,8 @@ func appendRequestHead(dst []byte, v *view, p *passage) []byte {
 	return append(dst, '\r', '\n')
 }
 
-// dropLines takes the fields that are replaced or removed out of whole lines of a head, in place. A route that sets
-// X-Forwarded-Proto means the field that the proxy writes as well: a server would not know which of two to believe.
+// dropLines deletes the lines of replaced or removed fields from a head, in place. This includes the proxy's own
+// fields: if a route sets X-Forwarded-Proto, the server must not get two values.
 func (e edits) dropLines(lines []byte) []byte {
 	kept := lines[:0]
 	for line := range bytes.Lines(lines) {
@@ -193,8 +192,8 @@ func appendList(dst []byte, req *http1.Request, kind http1.Kind) []byte {
 	return dst
 }
 
-// appendForwarded appends the field of RFC 7239 section 4, and continues what
-// a trusted source began.
+// appendForwarded appends the field of RFC 7239 section 4, after the elements that a trusted source
+// has sent.
 func appendForwarded(dst []byte, req *http1.Request, p *passage, began bool) []byte {
 	dst = append(dst, "Forwarded: "...)
 	if began {

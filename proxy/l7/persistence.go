@@ -11,8 +11,8 @@ import (
 // bond binds a request to a server by the pool's persistence cookie. Package sticky defines the cookie.
 type bond struct {
 	jar *sticky.Jar // nil: the pool does not keep sessions
-	// server is where the client's session is; nil: it has none, or that
-	// server does not take its work any more.
+	// server has the client's session. It is nil if the client has no session, or if that server is no
+	// longer available.
 	server *pool.Server
 	right  bool      // the client's cookie names that server, and needs no renewal
 	first  time.Time // when the session began; zero: it begins
@@ -20,7 +20,7 @@ type bond struct {
 	theirs bool      // the server has set the cookie itself, and the pool allows that
 
 	goes     bool // the client has the cookie of an existing session
-	unusable bool // it has a cookie that is of no use
+	unusable bool // the client's cookie is forged, expired or malformed
 }
 
 // read reads the cookie of the request in view, which is x's.

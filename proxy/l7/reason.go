@@ -2,7 +2,7 @@ package l7
 
 import "github.com/pharos-lb/pharos/proxy/step"
 
-// reason says why the proxy answered itself, or cut a response short; nil: it did not.
+// reason says why the proxy itself answered a request, or aborted a response. It is nil if neither happened.
 type reason = *step.Reason
 
 // The reasons of the proxy itself. Steps have their own.
@@ -33,7 +33,7 @@ var (
 	unused           = &step.Reason{Word: "idle"}        // ends a tunnel or a call of gRPC, and appears only in the log
 )
 
-// blameless reports whether an exchange that ends for this reason says nothing against the proxy or the server.
+// blameless reports whether this reason is the fault of neither the proxy nor the server.
 func blameless(why reason) bool { return why == clientGone || why == unused }
 
 // refusal returns the reason for a status with which the parser refuses a request.

@@ -50,9 +50,9 @@ type Passed struct {
 	Routed bool // it belongs to the route, and not to the listener
 }
 
-// Rehearser plays requests to a site without sending anything, and without a trace in limits, counters and logs. The
-// requests go through the same code as those of clients, on a loop that has no connections. The steps are asked by
-// [step.Rehearse], and the pools are closed ones. It is for one goroutine.
+// Rehearser simulates requests to a site. It sends nothing, and does not change limits, counters or logs. The
+// requests go through the same code as those of clients, on a loop that has no connections. It calls the steps
+// through [step.Rehearse], and its pools have no usable servers. It is not safe for concurrent use.
 type Rehearser struct {
 	w    *worker
 	l    *listener.Listener
@@ -141,7 +141,7 @@ func (r *Rehearser) Read() bool          { return r.w.view.x != nil }
 func (r *Rehearser) Routed() bool        { return r.x.routed }
 func (r *Rehearser) View() route.Request { return &r.w.view }
 
-// watched returns steps that note what the given ones want.
+// watched wraps steps so that their results are recorded.
 func (r *Rehearser) watched(steps []step.Step, routed bool) []step.Step {
 	out := make([]step.Step, len(steps))
 	for i, s := range steps {
@@ -159,7 +159,7 @@ type watchedStep struct {
 // stepPatience limits the time that a step may take to check a password or to open a file.
 const stepPatience = time.Second
 
-// Request implements [step.Step]. What other steps do beside the loop happens here at once.
+// Request implements [step.Step]. It runs a step's slow work at once, and not on another goroutine.
 func (s watchedStep) Request(q step.Request) step.Result {
 	result, note := step.Rehearse(s.Step, q)
 	ctx, cancel := context.WithTimeout(context.Background(), stepPatience)
@@ -198,7 +198,7 @@ func (*stillLoop) Arm(*engine.Timer, time.Duration) {}
 func (*stillLoop) Disarm(*engine.Timer)             {}
 func (*stillLoop) Post(func()) bool                 { return true }
 
-// visitor is a connection of which only the other end matters.
+// visitor is a simulated connection that only knows the client's address.
 type visitor struct {
 	engine.Conn
 	peer netip.AddrPort

@@ -118,7 +118,7 @@ func addProxyStatus(a *step.Answer, why reason) {
 	}
 }
 
-// appendMissing appends those of more that have a value, and whose names fields lacks.
+// appendMissing appends each field of more that has a value, unless the list already has a field with that name.
 func appendMissing(fields, more []http1.Field) []http1.Field {
 	for _, f := range more {
 		if len(f.Value) > 0 && !slices.ContainsFunc(fields, func(have http1.Field) bool { return http1.EqualNames(have.Name, f.Name) }) {

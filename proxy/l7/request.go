@@ -36,7 +36,7 @@ type requestFacts struct {
 	key    uint64        // the hash by which a server is chosen
 	bytes  int64         // length of the body so far, as the client sent it
 	done   bool          // all of the request was passed on
-	forgot bool          // again does not have all of the body that was sent
+	forgot bool          // the buffer again lacks a part of the body that was sent
 	late   []http1.Field // the trailers that were sent
 }
 
@@ -58,7 +58,7 @@ func (r *request) add(f *http1.Field) {
 	r.addedName, r.added = f.Name, append(r.added[:0], f.Value...)
 }
 
-// appendAdded appends what add was given to a list of fields.
+// appendAdded appends the field that was passed to add to a list of fields.
 func (r *request) appendAdded(fields []http1.Field, e edits) []http1.Field {
 	if r.addedName == nil || e.drop(r.addedName) {
 		return fields
@@ -77,7 +77,7 @@ func idempotent(method []byte) bool {
 
 // write builds the head for the server from the request in view.
 func (r *request) write(v *view, p *passage) {
-	r.head = appendRequestHead(slices.Grow(r.head[:0], 256), v, p) // a new connection would enlarge it five times
+	r.head = appendRequestHead(slices.Grow(r.head[:0], 256), v, p) // otherwise, append would grow the buffer five times on each new connection
 	if n := len(p.protocol); n > 0 {
 		end := len(r.head) - len("\r\n\r\n")
 		r.protocol = r.head[end-n : end]

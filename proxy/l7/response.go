@@ -9,8 +9,8 @@ import (
 // This file writes responses in HTTP/1.1. The parts of a response are collected in the worker's buffer, so that one
 // system call sends them.
 
-// gather is how much of a body is copied behind a head, instead of being sent
-// in place.
+// gather is how many bytes of a body are copied behind the head, so that one system call sends
+// both.
 const gather = 16 << 10
 
 // interim implements downstream. HTTP/1.0 knows no informational responses.
@@ -32,8 +32,8 @@ func (s *session) head(res *http1.Response) {
 			s.framing, s.closeAfter = untilEnd, true
 		}
 	}
-	// A server that answers before it has read all ends the exchange early:
-	// the rest of the request must not be taken for another.
+	// If the server answers before it has read the whole request, the connection must close.
+	// Otherwise, the rest of the body could be read as a new request.
 	s.closeAfter = s.closeAfter || !s.x.request.done || s.l.Closing()
 	s.w.out = appendHead(s.w.out, res.Status, res.Reason, s.x.answer.fieldsOut(res), s.framing, s.connection())
 }

@@ -66,8 +66,8 @@ func statusOf(why reason, h *site.HTTP) int {
 	return 502
 }
 
-// failed is called when the connection to the server, u, could not be made, or broke. It was
-// dropped before.
+// failed is called when the connection u to the server could not be made, or broke. The caller has
+// already dropped u.
 func (a *attempt) failed(u upstream, err error) {
 	x := a.x
 	a.up = nil
@@ -137,7 +137,7 @@ func (a *attempt) declines(res *http1.Response) bool {
 	}
 	a.elsewhere = true
 	a.outcome = pool.OK
-	x.answer.status, x.answer.first = res.Status, x.w.loop.Now() // for the server's record
+	x.answer.status, x.answer.first = res.Status, x.w.loop.Now() // The server's statistics need this status.
 	a.leaveServer()
 	x.answer.status, x.answer.first = 0, 0
 	u := a.up
@@ -171,7 +171,7 @@ func (a *attempt) refused() {
 	case x.answer.begun || x.request.forgot:
 		x.fail(503, serverRefused)
 	case a.refusals < refusalsHere, a.refusals < maxRefusals && len(x.admission.pool.Members()) == 1:
-		a.reach(false) // the connection that it was on takes no more
+		a.reach(false) // the previous connection takes no more requests, so another one is used
 	case a.refusals == refusalsHere:
 		a.outcome = pool.Broken
 		a.unmade = serverRefused

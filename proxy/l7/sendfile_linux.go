@@ -10,9 +10,9 @@ import (
 type sendOutcome uint8
 
 const (
-	sendDone    sendOutcome = iota // all that was asked for, or all that there is
+	sendDone    sendOutcome = iota // it has sent the requested bytes, or reached the end of the file
 	sendFull                       // the receiver takes no more now
-	sendRefused                    // it does not send this file, or to this receiver
+	sendRefused                    // it does not support this file or this receiver
 )
 
 // sendFile sends up to most bytes of a file, from an offset, to the non-blocking socket to. It then closes that
@@ -34,7 +34,7 @@ func sendFile(to int, file *os.File, offset, most int64) (sent int64, why sendOu
 				why = sendFull
 				return
 			case err != nil || n == 0:
-				why = sendRefused // reading and sending the rest tells what is wrong
+				why = sendRefused // the caller then copies the rest, which reports the real error
 				return
 			}
 			sent += int64(n)

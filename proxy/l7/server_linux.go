@@ -31,7 +31,7 @@ type Server struct {
 	ending  atomic.Bool
 }
 
-// Option is a choice that New leaves to its caller.
+// Option is an optional setting for New.
 type Option func(*options)
 
 type options struct {
@@ -40,13 +40,13 @@ type options struct {
 	node   string
 }
 
-// WithEngine says which engine moves the bytes; choice.Auto without it.
+// WithEngine selects the I/O engine. The default is choice.Auto.
 func WithEngine(k choice.Kind) Option { return func(o *options) { o.engine = k } }
 
-// WithAccessLog has requests logged; without it, none are.
+// WithAccessLog turns on the access log. By default, no request is logged.
 func WithAccessLog(l *accesslog.Log) Option { return func(o *options) { o.access = l } }
 
-// WithNode says what the node is called, for texts with variables.
+// WithNode sets the node's name, for texts with variables.
 func WithNode(name string) Option { return func(o *options) { o.node = name } }
 
 // New returns a server with the given number of loops, at least 1. It fails if the chosen engine does not work here.
@@ -82,9 +82,8 @@ func (s *Server) Engine() (name string, refused error) {
 	return string(s.engine.Engine), s.engine.Refused
 }
 
-// Run runs the loops until ctx ends, or one fails, which ends all. Then it
-// resets the connections that are left, and returns when all is closed.
-// Acceptors must be stopped before ctx ends.
+// Run runs the loops until ctx ends or one loop fails. Then it resets the remaining connections,
+// and returns when all of them are closed. Acceptors must be stopped before ctx ends.
 func (s *Server) Run(ctx context.Context) error {
 	errs := make([]error, len(s.loops))
 	var running sync.WaitGroup
@@ -163,8 +162,8 @@ func (s *Server) InFlight() int { return int(s.inFlight.Load()) }
 // Mark begins a new generation of requests. Drain reports how many of the older requests it has cut.
 func (s *Server) Mark() { s.generation.Add(1) }
 
-// CloseIdle closes the connections of clients whose listener is closing, soon, if
-// they have been idle for as long as quiet.
+// CloseIdle makes the loops close the client connections of closing listeners that have been idle
+// for the duration quiet. It returns at once.
 func (s *Server) CloseIdle(quiet time.Duration) { s.closeIdle(false, quiet) }
 
 func (s *Server) closeIdle(unused bool, quiet time.Duration) {
@@ -173,10 +172,10 @@ func (s *Server) closeIdle(unused bool, quiet time.Duration) {
 	}
 }
 
-// AwaitQuiet waits until all client connections are closed or ctx ends. Unlike
-// Drain it cuts nothing, and closes only connections that have been idle for as
-// long as quiet: clients that go on asking are sent away with a response.
-// Every listener must be closing, and every acceptor stopped.
+// AwaitQuiet waits until all client connections are closed or ctx ends. Unlike Drain, it aborts no
+// request, and closes only connections that have been idle for the duration quiet. Active clients
+// are asked to disconnect in their next response. Every listener must be closing, and every
+// acceptor stopped.
 func (s *Server) AwaitQuiet(ctx context.Context, quiet time.Duration) {
 	s.settle()
 	look := time.NewTicker(50 * time.Millisecond)
@@ -229,8 +228,8 @@ func (s *Server) abortAll() (cut, older int) {
 	return cut, older
 }
 
-// settle waits until the loops have run what was posted before: connections
-// may be on their way from one to another.
+// settle waits until the loops have run all posted functions, since a connection may be moving from
+// one loop to another.
 func (s *Server) settle() {
 	ran := make(chan struct{}, len(s.loops))
 	waiting := 0

@@ -8,7 +8,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/listener"
 )
 
-// phase is where a session stands with its client.
+// phase says what a session expects from its client next.
 type phase uint8
 
 const (
@@ -42,13 +42,13 @@ type session struct {
 
 	slot clientSlot
 
-	m    *multiplex // not nil: the client speaks HTTP/2, and this handles all but the connection itself
+	m    *multiplex // It is set if the client speaks HTTP/2, and then handles the requests.
 	x    exchange
 	body http1.Body // parses the request's body
 	turn
 }
 
-// turn is what a session knows of one request.
+// turn has the session's state for one request.
 type turn struct {
 	client10   bool // the client speaks HTTP/1.0
 	closeAfter bool // the connection ends after the response
@@ -64,7 +64,7 @@ const maxAhead = 16 << 10
 const maxBlanks = 100
 
 const (
-	// maxLinger bounds what is dropped while lingering.
+	// maxLinger limits how many bytes of input are dropped while lingering.
 	maxLinger = 1 << 20
 	// floodLinger is the same for a client that is sent away for a flood, and will not stop by itself.
 	floodLinger = 64 << 10
@@ -358,8 +358,8 @@ func (s *session) expired() {
 	}
 }
 
-// refuse answers a request that was not understood, or not completed, and
-// ends the connection: where the next request begins is unknown.
+// refuse answers a malformed or incomplete request. It then ends the connection, since the start of
+// the next request is unknown.
 func (s *session) refuse(err *http1.Error) {
 	s.w.refused(s.l, s.x.peer, err.Status, err.Reason, "HTTP/1.1")
 	s.turn = turn{closeAfter: true}
@@ -399,8 +399,8 @@ func (s *session) next() {
 	}
 	s.phase = awaitHead
 	s.x.reclaim()
-	// A listener that has begun to close since the head was sent changes nothing:
-	// the client was told that the connection stays, and may be using it.
+	// The connection stays open even if the listener began to close after the head was sent. That head
+	// told the client to keep the connection, and the client may be using it.
 	if s.clientEOF && len(s.in) == 0 && !s.advancing {
 		s.conn.Close()
 		s.leave()

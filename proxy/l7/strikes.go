@@ -9,8 +9,8 @@ import (
 
 const (
 	strikeTime  = 30 * time.Second // Floods count against a client for this long after its last one.
-	mostStrikes = 16               // more make no difference
-	mostStruck  = 4096             // clients that are remembered
+	mostStrikes = 16               // further strikes have no effect
+	mostStruck  = 4096             // the maximum number of remembered clients
 )
 
 // strikes remembers which clients have flooded an event loop with useless work by HTTP/2, so that they do not
@@ -22,7 +22,7 @@ type struck struct {
 	until time.Duration
 }
 
-// of returns how often a client has flooded of late.
+// of returns how many floods a client has caused recently.
 func (s strikes) of(client netip.Addr, now time.Duration) int {
 	if len(s) == 0 {
 		return 0

@@ -7,7 +7,7 @@ import "github.com/pharos-lb/pharos/proxy/l7/http1"
 type upload struct {
 	x         *exchange
 	gathering *gathering // the part of the body that no server has got yet; nil: there is none
-	spare     *gathering // is reused for each body that the listener waits for; nil: there was none yet
+	spare     *gathering // It is reused for each body that the listener waits for, and is nil before the first one.
 	measured  int64      // These bytes were added to w.measured.
 	unsent    []byte     // The server has not been sent this part of a held body.
 }
@@ -143,8 +143,8 @@ func (u *upload) throughSteps(b []byte, done bool) (out []byte, passes bool) {
 	return out, true
 }
 
-// resume asks the client's connection for the request's body. It is needed where the request
-// was sent to a server later than it came, since the body may have come meanwhile.
+// resume asks the client's connection for the request's body. It is needed if the request had to
+// wait before it went to a server, since the body may have come meanwhile.
 func (u *upload) resume() {
 	if u.x.active() && u.ready() {
 		u.x.down.more()

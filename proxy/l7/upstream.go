@@ -24,12 +24,12 @@ type serverConn struct {
 	opened bool
 	reused bool // it has carried an exchange before the present one
 	gone   bool
-	// negotiated: the server chose HTTP/1.1 where it might have had HTTP/2.
+	// negotiated is true if the server chose HTTP/1.1 although HTTP/2 was offered.
 	negotiated bool
 	since      time.Duration // idle since
 	place      idlePlace
 
-	reading   bool // the head was read, body comes
+	reading   bool // the head was read, and the body follows
 	keep      bool // the server keeps the connection
 	untilEOF  bool // the body ends when the connection closes
 	serverEOF bool // a tunnel: the server has closed its side
@@ -180,8 +180,8 @@ func (u *serverConn) readHead(b []byte) (n int, fine bool) {
 	return n, true
 }
 
-// pushBack sends what has come to the client, and stops reading from the server as long
-// as the client does not take it.
+// pushBack sends the received bytes to the client, and stops reading from the server until the
+// client has taken them.
 func (u *serverConn) pushBack() {
 	u.x.down.flush()
 	if u.x != nil && u.x.answer.pending() > 0 {
@@ -193,8 +193,8 @@ func (u *serverConn) pushBack() {
 const (
 	// spliceFrom is the least number of remaining bytes for which splice(2) is used.
 	spliceFrom = 256 << 10
-	// spliceRest is how much of its end passes through the process, which thus sees
-	// whether the server sends more than it has announced.
+	// spliceRest is how many bytes at the end of a body are not spliced. By reading them, the proxy
+	// notices if the server sends more than it has announced.
 	spliceRest = 16 << 10
 )
 

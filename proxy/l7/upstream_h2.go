@@ -12,8 +12,8 @@ import (
 	"github.com/pharos-lb/pharos/proxy/pool"
 )
 
-// muxes is the HTTP/2 connections of one loop to one server, the oldest first:
-// they fill up in this order, so that those that are not needed become idle.
+// muxes has the HTTP/2 connections of one loop to one server, the oldest first. Requests fill them
+// in this order, so that surplus connections become idle.
 type muxes struct {
 	conns []*mux
 	// single says that the server chose HTTP/1.1 in its last ALPN, so each connection carries one request at a time.
@@ -52,7 +52,7 @@ type mux struct {
 	terms  *pool.Terms
 	name   string // see attempt
 	conn   engine.Conn
-	h2     *http2.ClientConn // nil until the connection stands
+	h2     *http2.ClientConn // nil until the connection is established
 	one    *serverConn       // handles all events if the server chose HTTP/1.1; otherwise nil
 	timer  engine.Timer
 
@@ -67,10 +67,10 @@ type mux struct {
 	failure error // This says why the connection broke. It is nil if the proxy closed it.
 
 	idle time.Duration // when it became idle
-	last time.Duration // when anything came last
+	last time.Duration // when the server last sent anything
 
 	// A connection that is silent for long gets a PING (RFC 9113 section 6.7).
-	moved   time.Duration // when a response moved last
+	moved   time.Duration // when a response last made progress
 	silence time.Duration // The connection may be silent for this long before it gets a PING.
 	asked   time.Duration // when the last PING was sent
 	asking  bool
@@ -141,8 +141,7 @@ func (m *mux) room(single bool) bool {
 	return len(m.streams) < min(maxWaiting, m.ceiling)
 }
 
-// take makes a stream for x's request, which begins at once if the connection
-// stands.
+// take makes a stream for x's request, which begins at once if the connection is established.
 func (m *mux) take(x *exchange) {
 	s := m.w.takeServerStream()
 	s.m, s.x, s.index, s.reused = m, x, len(m.streams), m.served

@@ -45,8 +45,8 @@ func (all *muxes) makeRoom() {
 	}
 }
 
-// nameRefused goes on after a handshake has failed, perhaps only for this name. A client must not be able to take a server
-// out of the pool that way, or to cause a handshake with each server.
+// nameRefused handles a failed handshake, which may have failed only because of this server name. A client must not be
+// able to take a server out of the pool that way, or to cause a handshake with each server.
 func (a *attempt) nameRefused(why reason) {
 	a.outcome, a.unmade = pool.Cancelled, why
 	if a.elsewhere {

@@ -16,7 +16,7 @@ import (
 // upstream.
 type serverStream struct {
 	m     *mux
-	hs    *http2.Stream // nil until the connection stands
+	hs    *http2.Stream // nil until the connection is established
 	x     *exchange     // nil: it has ended
 	index int           // in m.streams
 
@@ -73,7 +73,7 @@ func (s *serverStream) detach() {
 	}
 	m.idle = m.w.loop.Now()
 	if m.leaving {
-		m.w.loop.Arm(&m.timer, 0) // not now: the connection may be on the stack
+		m.w.loop.Arm(&m.timer, 0) // it waits for the timer, since a method of the connection may be running
 		return
 	}
 	m.w.loop.Arm(&m.timer, min(m.terms.Idle, pingAfter))
@@ -95,7 +95,7 @@ func (s *serverStream) start(head []byte) {
 		req.Scheme = schemeHTTPS
 	}
 	if s.hs = s.m.h2.NewStream(req, r.Body == http1.NoBody); s.hs == nil {
-		s.refuse() // there was room
+		s.refuse() // the connection had room for the stream when it was chosen
 		return
 	}
 	s.hs.User = s
@@ -129,7 +129,7 @@ func (s *serverStream) body(b []byte, done bool, trailer []http1.Field) {
 	s.m.w.flushStreams()
 }
 
-// push sends what the windows let through, and keeps the rest.
+// push sends as much as flow control allows, and keeps the rest.
 func (s *serverStream) push(b []byte) {
 	end := s.last && len(s.late) == 0
 	if len(s.rest) == 0 {
@@ -144,7 +144,7 @@ func (s *serverStream) push(b []byte) {
 	}
 }
 
-// Nothing switches protocols here.
+// The tunnel methods do nothing, since HTTP/2 has no Upgrade.
 
 func (s *serverStream) tunnel([]byte) {}
 func (s *serverStream) closeTunnel()  {}
@@ -185,7 +185,7 @@ func (s *serverStream) abort() {
 	if s.hs != nil {
 		s.hs.Reset(http2.Cancel)
 		if s.x.attempt.outcome == pool.TimedOut && w.loop.Now()-m.last >= m.terms.Response {
-			m.leaving = true // it may be dead: the next request had better not wait there
+			m.leaving = true // the connection may be dead, so the next request should not use it
 		}
 	}
 	s.detach()
@@ -204,7 +204,7 @@ func (s *serverStream) failed(err error) {
 // refused is called when the server says that it did nothing with the request.
 func (s *serverStream) refused() {
 	w, m, x := s.m.w, s.m, s.x
-	m.learn() // before it is decided where this one goes next
+	m.learn() // this must happen before the request's next connection is chosen
 	s.detach()
 	if m.ceiling = len(m.streams); m.ceiling == 0 {
 		m.leaving = true // a connection that refuses its only stream will refuse later ones too
@@ -246,8 +246,8 @@ func (a *answers) Response(hs *http2.Stream, res *http2.Response, end bool) {
 	ended := end || res.Status < 200 || x.request.isHead || res.Status == 204 || res.Status == 304
 	r.Make(res.Status, w.reason, res.Fields, res.ContentLength, ended)
 	if res.Status < 200 {
-		// HTTP/2 has no flow control for them. So a client that does not read does not get
-		// those that come while much is pending.
+		// HTTP/2 has no flow control for interim responses. So they are dropped while the client has many
+		// unread bytes.
 		if x.down.pending() <= maxAhead {
 			x.answer.interim(r)
 		}

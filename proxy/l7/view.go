@@ -20,8 +20,8 @@ import (
 type view struct {
 	x           *exchange
 	req         *http1.Request
-	host        []byte // in hostBuf, or of its own if it is longer
-	port        []byte // as the client named it; empty: it did not
+	host        []byte // It is stored in hostBuf, or allocated if it is longer.
+	port        []byte // the port in the client's Host; empty: there is none
 	path, query []byte
 	hostBuf     [256]byte // a name has at most 253 characters (RFC 1035 section 2.3.4)
 
@@ -50,7 +50,7 @@ func (v *view) Working(pool string) int {
 	return working
 }
 
-// set makes v the view of req, which is x's.
+// set fills v with req, the request of the exchange x.
 func (v *view) set(req *http1.Request, x *exchange) {
 	v.req, v.x, v.lent, v.counted = req, x, 0, v.counted[:0]
 	v.path, v.query, _ = bytes.Cut(req.Target, question)
@@ -71,8 +71,8 @@ func (v *view) set(req *http1.Request, x *exchange) {
 
 var question = []byte("?")
 
-// splitPort cuts the port off an authority, and the dot that makes a name
-// absolute.
+// splitPort separates the host and the port of an authority. It also removes a final dot from the
+// host.
 func splitPort(authority []byte) (host, port []byte) {
 	host = authority
 	if i := bytes.LastIndexByte(host, ':'); i >= 0 && bytes.IndexByte(host[i:], ']') < 0 {
@@ -107,7 +107,7 @@ func (v *view) Secure() bool                   { return v.x.site.HTTP.Secure }
 func (v *view) Now() time.Duration             { return v.x.w.loop.Now() }
 func (v *view) Answer(status int) *step.Answer { return v.x.w.newAnswer(status, &v.x.site.HTTP) }
 
-// Scratch lends a part of the worker's memory. What does not fit is allocated by append.
+// Scratch lends a buffer of the worker. If the caller needs more room, append allocates it.
 func (v *view) Scratch() []byte {
 	if v.lent == len(v.scratch) {
 		return nil

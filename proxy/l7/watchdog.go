@@ -18,14 +18,14 @@ type watchdog struct {
 func (d *watchdog) arm(after time.Duration) { d.x.w.loop.Arm(&d.timer, after) }
 func (d *watchdog) disarm()                 { d.x.w.loop.Disarm(&d.timer) }
 
-// touch notes that a byte was sent or received, which puts timeouts off.
+// touch records that a byte was sent or received, which restarts the timeouts.
 func (d *watchdog) touch() { d.moved = d.x.w.loop.Now() }
 
 // timeout returns how long the exchange may stand still in its present state, and the reason for which it ends then,
 // unless its client has stopped reading.
 //
-// A call of gRPC that has begun is like a tunnel: either side may be silent for
-// long, and the deadline is the client's.
+// A gRPC call that has begun is like a tunnel: either side may be silent for a long time, and the
+// client sets the deadline.
 func (d *watchdog) timeout() (limit time.Duration, why reason) {
 	x := d.x
 	h := &x.site.HTTP

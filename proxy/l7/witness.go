@@ -9,7 +9,7 @@ import (
 
 // This file tells a step that traces requests about their time in the queue and about each attempt.
 
-// witnessed tells the witness what became of the request at the present server, once. why is the reason if it
+// witnessed reports the outcome at the present server to the witness, at most once. why is the reason if it
 // failed there.
 func (a *attempt) witnessed(why reason) {
 	x := a.x

@@ -44,8 +44,8 @@ type shared struct {
 	timeouts   Timeouts
 	// windows is the memory budget from which HTTP/2 flow-control windows grow.
 	windows *http2.Windows
-	// efforts bounds how many bodies are changed at a time beside the loops, so that these
-	// do not wait for a processor.
+	// efforts limits how many goroutines transform bodies at a time, so that the loops do not wait for
+	// a processor.
 	efforts  chan struct{}
 	reads    chan struct{} // bounds how many files are read at a time, since each takes a thread
 	open     atomic.Int64  // client connections
@@ -53,7 +53,7 @@ type shared struct {
 	measured atomic.Int64  // bytes of memory for bodies that are held to learn their length
 	inFlight atomic.Int64  // requests and tunnels being served
 	surplus  surplusRoom
-	// generation counts the drains begun, to tell requests from before one.
+	// generation counts the drains that have begun. It shows which requests are older than a drain.
 	generation atomic.Uint32
 }
 
@@ -86,7 +86,7 @@ type worker struct {
 	// One of each is enough, since no parsed message outlives a callback.
 	request        http1.Request
 	response       http1.Response
-	outgoing       http1.Request // is read again for a server of HTTP/2
+	outgoing       http1.Request // the request's head, parsed again for an HTTP/2 server
 	outgoing2      http2.Request
 	reason         []byte // the reason phrase for an HTTP/2 response
 	responseLimits http1.Limits
@@ -256,7 +256,7 @@ func (w *worker) refuse(l *listener.Listener, conn engine.Conn) {
 	w.loop.Post(conn.Abort) // it has no handler yet
 }
 
-// nobody is the handler of a connection that was closed at once.
+// The type nobody is the handler of a connection that was closed at once.
 type nobody struct{}
 
 func (nobody) Opened()      {}
@@ -318,8 +318,8 @@ func (w *worker) closeIdle(unused bool, quiet time.Duration) {
 	}
 }
 
-// abortAll resets all connections, and returns how many requests were in
-// flight, and how many of these since before the present generation.
+// abortAll resets all connections. It returns how many requests were in flight, and how many of
+// them began before the present generation.
 func (w *worker) abortAll() (cut, older int) {
 	for len(w.sessions) > 0 {
 		s := w.sessions[len(w.sessions)-1]
@@ -384,7 +384,7 @@ func (w *worker) stop() {
 	}
 }
 
-// reclaimScratch is reclaim for the buffers of a worker, which may be larger.
+// reclaimScratch is like reclaim, but for the buffers of a worker, which may be larger.
 func reclaimScratch(b []byte) []byte {
 	if cap(b) > 256<<10 {
 		return nil

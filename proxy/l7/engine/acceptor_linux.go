@@ -66,8 +66,8 @@ func (a *Acceptor) Stop() {
 	_ = unix.Close(a.fd)
 }
 
-// slack is how many more connections than another loop a loop may have before
-// it passes new ones to that loop. Passing a connection costs a wake-up.
+// A loop passes new connections to another loop only if it has more than slack connections above
+// that loop. Passing a connection costs a wake-up.
 const slack = 4
 
 // give assigns a new connection to a loop with few connections. The kernel

@@ -93,9 +93,9 @@ type Handler interface {
 // Socket is an optional interface of a Conn. It lets the system send a file, which may have
 // to wait for a disk.
 type Socket interface {
-	// Duplicate returns another descriptor of the connection's socket, which the caller must
-	// close. As long as Pending is 0 and nobody calls Send, another goroutine may send by it.
-	// It does not block: what the system does not accept is not sent.
+	// Duplicate returns another descriptor of the connection's socket, which the caller must close. As
+	// long as Pending is 0 and nobody calls Send, another goroutine may write to it. The descriptor
+	// does not block, so a write may send only a part.
 	Duplicate() (fd int, err error)
 }
 

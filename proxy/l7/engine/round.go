@@ -1,6 +1,6 @@
 package engine
 
-// This file has the common parts of what the loops do at the end of a round.
+// This file has the work that both engines do at the end of a round.
 
 // Failures is the list of handlers whose method Closed must be called because
 // their connections have failed. This is delayed until the end of the round,

@@ -10,11 +10,11 @@ const (
 	ReadSize = 64 << 10
 	// BulkFrom is the size from which a piece of data counts as part of a bulk transfer.
 	BulkFrom = 32 << 10
-	// A round moves so many bytes of bulk transfers before the others have to wait for their turns.
+	// A round moves this many bytes of bulk transfers before further bulk transfers must wait for their turns.
 	bulkAtOnce = 1 << 20
-	// Splicing moves about so many bytes in the time in which TLS moves one.
+	// Splicing moves about this many bytes in the time that TLS needs for one byte.
 	splicedPerByte = 4
-	// A transfer is new until it has moved so many bytes.
+	// A transfer counts as new until it has moved this many bytes.
 	newTransfer = 256 << 10
 	// In each round, waiting bulk transfers get half as much time as the loop's other work has taken, within these limits.
 	// Their turns cause some of that work, so with a larger share each round would be longer than the one before.
@@ -34,7 +34,7 @@ type Turns struct {
 	bulk    [2][]Waiter // The first queue has the new transfers, and the second one the others.
 	next    int         // This queue of bulk gets the next turn.
 	serving bool        // A bulk transfer has its turn.
-	moved   int         // Bulk transfers have moved so many bytes in this round.
+	moved   int         // Bulk transfers have moved this many bytes in this round.
 	left    time.Time   // At this time Run left bulk transfers waiting. It is zero if Run served all.
 }
 

@@ -10,8 +10,8 @@ func AppendField(dst, name, value []byte) []byte {
 	return append(dst, '\r', '\n')
 }
 
-// AppendChunk appends data as one chunk (RFC 9112 section 7.1); It appends
-// nothing if data is empty, because an empty chunk would end the body.
+// AppendChunk appends data as one chunk (RFC 9112 section 7.1). It appends nothing if data is
+// empty, because an empty chunk would end the body.
 func AppendChunk(dst, data []byte) []byte {
 	if len(data) == 0 {
 		return dst

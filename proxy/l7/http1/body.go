@@ -69,7 +69,7 @@ func (d *Body) Left() int64 {
 	return d.left
 }
 
-// Skip notes that n bytes have passed without Next, less than Left.
+// Skip records that n bytes of the body have passed without a call of Next. n must be less than Left.
 func (d *Body) Skip(n int) { d.left -= int64(n) }
 
 // Next reads the next part of the body from b. data refers to b and may be

@@ -43,10 +43,10 @@ func (s *Stream) consumed(n int) {
 	c.giveBack(n)
 }
 
-// giveBack does the same for the connection's window. Paused streams may hold so
-// much of it that half can never be returned. So when the peer is running short,
-// it gets the credit as soon as that at least doubles what it has left, and is
-// enough for a full frame. Each DATA frame leads here, if only with n of 0.
+// giveBack does the same for the connection's window. Paused streams may hold so much of it that
+// half can never be returned. So a peer whose window is nearly used up gets the credit earlier: as
+// soon as the credit at least doubles its window, and is enough for a full frame. giveBack is
+// called for each DATA frame, even if n is 0.
 func (c *conn) giveBack(n int) {
 	c.credit += c.keepBack(n)
 	short := c.recvWindow < c.config.ConnWindow/4 && c.credit >= max(c.recvWindow, maxFrame)

@@ -64,7 +64,7 @@ type growth struct {
 	known  int           // the largest window that was needed; new streams get it at once
 
 	dialled time.Duration // At this time the SETTINGS were sent to a server. It is 0 for a client, and after the answer.
-	empty   time.Duration // The answer took so long. It is 0 if that is unknown.
+	empty   time.Duration // This is how long the answer to the SETTINGS took. It is 0 if that is unknown.
 
 	// extra is how much the connection's window exceeds its configured size. surplus is the
 	// part of extra that no stream needs any more; it is not returned to the peer.

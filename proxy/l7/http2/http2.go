@@ -53,9 +53,9 @@ type Config struct {
 	// 65,535, the protocol's default, to 2^30. They grow on paths with a higher
 	// capacity, see Shared.Windows.
 	StreamWindow, ConnWindow int
-	// Strikes is how many connections of the same client have lately ended since it reset too many streams, or
-	// provoked resets. Each halves what this one may do before it ends, so that a client gains nothing by
-	// connecting again.
+	// Strikes is how many connections of the same client were closed recently because it reset too many
+	// streams, or provoked resets. Each strike halves this connection's allowance, so that a client gains
+	// nothing by connecting again.
 	Strikes int
 }
 
@@ -167,8 +167,8 @@ type Request struct {
 	// HopByHop, Upgrade, Dropped. All others are sent unchanged. The caller must decide
 	// about fields of the kind Underscore and the Forwarded kinds.
 	Fields []http1.Field
-	// ContentLength is the value of the field of that name; -1 without one.
-	// When sent, the field counts, not this.
+	// ContentLength is the value of the field of that name; -1 without one. When a request is sent,
+	// the value in Fields is used, and this one is ignored.
 	ContentLength int64
 	// Trailers is true if the TE field says that the sender accepts trailers. If it is
 	// true in a sent request, a TE field is added.

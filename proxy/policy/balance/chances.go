@@ -5,13 +5,13 @@ import "time"
 // draws is how often Chances asks an algorithm that chooses at random.
 const draws = 4096
 
-// Chances returns for each of the members that a picker was made for how likely the next request with a key goes to it.
-// It asks the picker itself, and uses up no turn.
+// Chances returns, for each member of a picker, the probability that it gets the next request with this key. It asks
+// the picker itself, and uses up no turn.
 func Chances(p Picker, key uint64, now time.Duration, members int) []float64 {
 	n := draws
 	switch own := p.(type) {
 	case *RoundRobin:
-		p, n = &RoundRobin{order: own.order}, len(own.order) // a whole cycle of a copy
+		p, n = &RoundRobin{order: own.order}, len(own.order) // A copy of the picker runs through one whole cycle.
 	case *hashed:
 		n = 1
 	}

@@ -18,11 +18,11 @@ import (
 // Matcher matches one expression. Several goroutines may use it at the same time.
 type Matcher struct {
 	prog *syntax.Prog
-	// start are the instructions with which a match begins at the beginning of the text, and again those
-	// with which it begins elsewhere.
+	// The field start has the first instructions of a match at the beginning of the text. The field
+	// again has them for any other position.
 	start, again []uint32
 
-	// Characters between which no instruction makes a difference are a class.
+	// Characters that all instructions treat alike form a class.
 	bounds []rune                // the first character of each class
 	ascii  [utf8.RuneSelf]uint16 // the classes of the most common characters
 
@@ -30,8 +30,8 @@ type Matcher struct {
 	memory *budget // It counts the bytes of the states. It may be nil.
 }
 
-// costly is the number of new states for one text from which they must be few for its length. Otherwise,
-// making them takes longer than package regexp.
+// Once a text has needed costly new states, further ones must be rare in proportion to its length.
+// Otherwise, making them would take longer than using package regexp.
 const costly = 500
 
 // New returns a matcher for an expression in the syntax of package regexp.

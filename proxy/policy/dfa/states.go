@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 )
 
-// states are those that were made so far. When they take too much memory, all are forgotten.
+// states has the automaton's states that were made so far. When they take too much memory, all are dropped.
 type states struct {
 	first *state // before the first character
 
@@ -55,8 +55,8 @@ func (m *Matcher) newStates() *states {
 	return s
 }
 
-// follow adds to set the instructions that can be reached from pc, and that need to know a character or what
-// is around them. It skips the instructions that are marked in seen, and marks those that it visits.
+// follow adds to set the instructions that can be reached from pc, and that test a character or an assertion
+// such as \b. It skips the instructions that are marked in seen, and marks those that it visits.
 func (m *Matcher) follow(set []uint32, pc uint32, seen []bool) []uint32 {
 	if seen[pc] {
 		return set
@@ -113,7 +113,7 @@ func (m *Matcher) state(s *states, pcs []uint32, before rune) *state {
 	return made
 }
 
-// kindOf returns a character that is to \b, ^ and $ what r is.
+// kindOf returns a representative character that \b, ^ and $ treat in the same way as r.
 func kindOf(r rune) rune {
 	switch {
 	case r == nothing || r == '\n':
@@ -160,7 +160,7 @@ func (m *Matcher) step(s *states, from *state, class int) *state {
 	return to
 }
 
-// satisfied returns the instructions that see the next character, where what is around them is known.
+// satisfied evaluates the assertions between two characters, and returns the instructions that then test the next character.
 func (m *Matcher) satisfied(pcs []uint32, around syntax.EmptyOp) (out []uint32) {
 	seen := m.unseen()
 	for _, pc := range pcs {

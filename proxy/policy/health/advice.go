@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Advice is what the agent of a server has said so far. The zero value changes nothing.
+// Advice has the settings that the agent of a server has sent so far. The zero value changes nothing.
 type Advice struct {
 	Admin Admin  // set by drain and maint, and cleared by ready
 	Down  string // the word by which the agent has taken the server out, with its description; empty: it has not
@@ -25,8 +25,8 @@ const (
 	maxDescription = 100
 )
 
-// With returns the advice after a line of the agent. The words are those of HAProxy's agent-check. What the line
-// does not name stays as it is, and unknown words are ignored.
+// With returns the advice after a line of the agent. The words are those of HAProxy's agent-check. Settings that
+// the line does not name stay unchanged, and unknown words are ignored.
 func (a Advice) With(line string) Advice {
 	line, description, _ := strings.Cut(line, "#")
 	for _, word := range strings.FieldsFunc(strings.ToLower(line), func(r rune) bool { return r == ' ' || r == '\t' || r == ',' }) {

@@ -2,8 +2,8 @@ package health
 
 import "time"
 
-// Config has the settings that decide whether a server gets requests, and how
-// many. All fields must be set, but for those that turn something off.
+// Config has the settings that decide whether a server gets requests, and how many. All fields must
+// be set, except those in which zero turns a feature off.
 type Config struct {
 	// Fall is the number of consecutive failed checks after which a server is
 	// unhealthy, and Rise the number of consecutive successful checks after

@@ -97,7 +97,8 @@ func newBlock(n int, cluesOf func(int, []clue) []clue) (b block) {
 	return b
 }
 
-// rarest returns the trigram of some clues that the fewest others have. The tally is nil if none is worth an index.
+// rarest returns the trigram of an item's clues that occurs in the fewest other items. The tally is nil if no trigram is worth an
+// index.
 func rarest(clues []clue, tallies map[subject]*tally) (of *tally, best trigram) {
 	least := math.MaxInt
 	for _, c := range clues {

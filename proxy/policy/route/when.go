@@ -29,9 +29,9 @@ type When struct {
 	Text    Template
 	Equals  Template
 	Regex   string  // This RE2 must match the whole text.
-	Percent float64 // The text's hash must be among the lowest so many percent.
+	Percent float64 // The text's hash must be in the lowest part of its range, of this size in percent.
 	Pool    string  // If it is set, there is no Text.
-	Servers int     // At least so many servers of Pool must work.
+	Servers int     // At least this many servers of Pool must work.
 	Not     bool    // The condition holds for all other requests.
 }
 

@@ -10,7 +10,7 @@ import "time"
 // The node that bans a client tells the others. It tells them again when it hears that the client
 // spends tokens at another node, since that one has missed the message, or has started later.
 
-// banShare is for how many clients of Table there is room for one ban.
+// The table of bans has one entry for every banShare clients of ClientConfig.Table.
 const banShare = 4
 
 // tuneBans sets how long bans last. A shorter time ends the present bans. The caller holds l.mu.

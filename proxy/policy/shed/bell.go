@@ -2,8 +2,8 @@ package shed
 
 import "sync/atomic"
 
-// Bell wakes the goroutine that tells the other nodes what clients do here. While it is rung
-// and not yet heard, ringing it again costs one atomic load.
+// Bell wakes the goroutine that reports this node's clients to the other nodes. Until that
+// goroutine calls Hush, a further Ring costs only one atomic load.
 type Bell struct {
 	rung atomic.Bool
 	c    chan struct{}

@@ -27,7 +27,7 @@ import (
 // servers refuse if they are unknown. Over TCP, a client cannot invent addresses,
 // provided that forwarding fields are trusted only from trusted peers.
 type ClientLimiter struct {
-	config ClientConfig // guarded by mu, but for what Retune does not change
+	config ClientConfig // guarded by mu, except for the fields that Retune does not change
 	name   string       // name of the field, in lower case, or of the cookie
 	seed   *Seed
 	sharedState
@@ -39,7 +39,7 @@ type ClientLimiter struct {
 
 	bans atomic.Pointer[rates] // nil: the limit bans nobody; see ban.go
 
-	exempt atomic.Pointer[[]netip.Prefix] // nil: nobody is
+	exempt atomic.Pointer[[]netip.Prefix] // nil: no client is exempt
 
 	limited, uncounted            atomic.Uint64
 	refused, uncountedConnections atomic.Uint64
@@ -122,7 +122,8 @@ func (l *ClientLimiter) Allow(key uint64, now time.Duration) (ok bool, wait time
 	return true, 0
 }
 
-// Peek is Allow, but takes no token. It is for limits with Statuses, where only the end of a request shows whether it counts.
+// Peek is like Allow, but it takes no token. It is for limits with Statuses, where only the end of a request shows whether it
+// counts.
 func (l *ClientLimiter) Peek(key uint64, now time.Duration) (ok bool, wait time.Duration) {
 	r := l.rates.Load()
 	if r == nil || key == exemptKey {

@@ -8,21 +8,21 @@ import (
 	"time"
 )
 
-// The limits of clients hold for all nodes together. No request waits for that. Each node
-// decides by what it knows, and tells the others afterwards, within milliseconds, of the
-// clients that are near a limit:
+// The limits of clients hold for all nodes together. No request waits for another node. Each node
+// decides by its own counts, and within milliseconds it reports the clients that are near a limit
+// to the others:
 //
 //   - Of a rate, it tells the tokens that a client has spent here. The others take them from
 //     their own buckets, if necessary before they are there. What a client gets too much
 //     through several nodes at one moment, it thus lacks later, and on average the rate is exact.
 //   - Of connections, it tells how many are open here.
 //
-// A client that has used little is not talked about. If it has used less than a quarter of its
-// limit in all, spread evenly, no node says a word. As soon as one node does, the others add what they
-// have kept for themselves.
+// Nodes do not report a client that has used little. If it has used less than a quarter of its limit
+// in total, spread evenly, no node sends a message. As soon as one node reports the client, the others
+// report their counts too.
 //
-// Messages may get lost. Each has the level of the bucket as well, and numbers of connections
-// are repeated.
+// Messages may get lost. So each message also has the level of the bucket, and nodes repeat their
+// numbers of connections.
 
 // Crowd says which nodes share the limits.
 type Crowd struct {
@@ -49,7 +49,7 @@ func (c Crowd) part(limit int) int {
 	return max(int(math.Round(c.share(float64(limit)))), 1)
 }
 
-// News is what a node tells the others of one client or server.
+// News is one node's report to the others about a client or a server.
 type News struct {
 	Key uint64
 
@@ -57,7 +57,8 @@ type News struct {
 	Level float64 // tokens that it has used in all, as far as known here
 
 	Open int // requests or connections in flight here, if Spent is 0
-	// Wants says of a server that this node could use more. Of a client it says that it is banned, for Open milliseconds.
+	// For a server, Wants says that this node could use more slots. For a client, it says that the client is banned for Open
+	// milliseconds.
 	Wants bool
 }
 
@@ -70,14 +71,14 @@ const (
 	repeatOpen = time.Second
 	forgetOpen = 3 * time.Second // Another node's count expires after this time, unless it is repeated.
 
-	// mostNews is how many news of clients' tokens a node tells in a second. If there are more, it
-	// tells only of those that are nearer to the limit.
+	// mostNews is how many reports about clients' tokens a node sends in a second. If there are more,
+	// it reports only the clients that are nearer to the limit.
 	mostNews = 4000
 
-	quiet = 4 // the first part of a limit, divided by this and the number of nodes, is not told
+	quiet = 4 // a node reports nothing until a client has used limit / (quiet x number of nodes)
 )
 
-// crowded is what a ClientLimiter needs beside other nodes.
+// crowded has the state that a ClientLimiter needs only if it shares its limits with other nodes.
 type crowded struct {
 	bell *Bell
 
@@ -172,8 +173,8 @@ func (l *ClientLimiter) Tell(now time.Duration, say func(News)) (again time.Dura
 	return l.tellOpen(s, now, say)
 }
 
-// choose has the node talk about fewer clients if there are too many, and about more if there
-// are few. The caller holds l.mu.
+// choose makes the node report fewer clients if there are too many reports, and more if there are
+// few. The caller holds l.mu.
 func (l *ClientLimiter) choose(n int, lost bool, now time.Duration) {
 	l.said += n
 	length := now - l.since
@@ -279,7 +280,7 @@ func (l *ClientLimiter) Hear(node string, news News, now time.Duration) {
 	s.bell.Ring() // The bell starts the polling that lets this count expire.
 }
 
-// Forget drops what a node has told that is gone.
+// Forget drops the reports of a node that is gone.
 func (l *ClientLimiter) Forget(node string, now time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -296,7 +297,7 @@ func (l *ClientLimiter) Forget(node string, now time.Duration) {
 type sharedState struct {
 	mu     sync.Mutex
 	crowd  Crowd
-	coarse float64 // at least 1; above, fewer clients are told of
+	coarse float64 // It is at least 1. With a higher value, fewer clients are reported.
 
 	said   int // news of tokens since then
 	since  time.Duration

@@ -23,9 +23,9 @@ func (d demand) swing() float64 { return math.Sqrt(d.mean + 0.1) }
 // leave less of a limit unused, and make the peaks above it higher.
 const (
 	overbook = 2    // for each slot that is unused on average, this many are given out beyond the limit
-	roomy    = 1.3  // from this many unused slots on, loose applies
+	roomy    = 1.3  // loose applies if at least this many slots are unused
 	loose    = 0.75 // each node may take this part of what is unused on average, since they rarely do so together
-	yielding = 0.25 // this part of what nodes have above an equal share goes to those that want more
+	yielding = 0.25 // nodes give this part of their slots above an equal share to the nodes that want more
 )
 
 // partOf returns how much of a limit the node at position self may use, or [NoRoom]. all is sorted by name.
@@ -40,8 +40,8 @@ func partOf(limit int, all []demand, self int) int {
 	left := limit - (open - own.open)
 	switch {
 	case left <= 0 && held && limit >= len(all):
-		// The others have it all, and not only for a moment. With fewer slots than nodes,
-		// each node keeps one, or it might refuse its clients for ever.
+		// The other nodes use the whole limit, and have done so for some time. With fewer slots than
+		// nodes, each node keeps one, or it might refuse its clients for ever.
 		return NoRoom
 	case open > limit:
 		// If each node made up for the whole excess, they would all swing between too little and too much.

@@ -2,8 +2,8 @@ package shed
 
 import "net/netip"
 
-// Client returns the address that stands for all that the client at address can have: a client
-// of IPv6 has a whole /64 to choose from.
+// Client returns one address that stands for all addresses of a client. An IPv6 client can use any
+// address of its /64.
 func Client(address netip.Addr) netip.Addr {
 	address = address.Unmap().WithZone("")
 	if address.Is6() {
@@ -118,8 +118,8 @@ func (s *lanes) next() *Waiter {
 	return l.first
 }
 
-// greedyShare is the part of a queue that a client can have without losing a place to others:
-// one in so many. In an overload by many clients, nobody is pushed out.
+// A client can have 1/greedyShare of a queue without losing a place to others. In an overload by
+// many clients, nobody is pushed out.
 const greedyShare = 10
 
 // yielding returns the waiter that must give its place in a full queue to w, or nil. It is the

@@ -2,11 +2,11 @@ package shed
 
 import "sync/atomic"
 
-// ledger has a number for each of a few thousand keys. It is for news of the clients that are
-// near a limit, not for all of them: a key that finds no place is left out. All methods are
-// safe for concurrent use, and none locks. If two callers enter a new key at the same time, it
-// may have two places, or a place may get a number that is of the key before. Both cost
-// a few tokens of one client.
+// ledger has a number for each of a few thousand keys. It is for news of the clients that are near
+// a limit, not for all of them: a key that finds no place is left out. All methods are safe for
+// concurrent use, and none locks. If two callers enter a new key at the same time, it may have two
+// places, or a place may get a number that belongs to its previous key. Both cost a few tokens of
+// one client.
 type ledger struct {
 	places [ledgerSize]place
 	lost   atomic.Bool // a key has found no place

@@ -114,7 +114,7 @@ const (
 	noEntry // all possible entries of the key are used by other keys
 )
 
-// onTheWay is how long a message may take. Its level is that much too high when it comes.
+// onTheWay is how long a message may take. When it arrives, the bucket has refilled for that long, so its level is too high.
 const onTheWay = int64(20 * time.Millisecond)
 
 // slack is the maximum difference between the times of two callers.
@@ -136,7 +136,7 @@ func (r *rates) wait(key uint64, now time.Duration) time.Duration {
 	return time.Duration(max(e.used()+p.interval-p.depth, 0))
 }
 
-// takeUpTo is take. With debt, it also takes tokens that are not there yet.
+// takeUpTo implements take. With debt, it also takes tokens that the bucket does not have yet.
 func (r *rates) takeUpTo(key uint64, now time.Duration, debt bool) (o outcome, wait time.Duration, news int64) {
 	p := r.pace.Load()
 	if p == nil {

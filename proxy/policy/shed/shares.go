@@ -37,8 +37,8 @@ const (
 	// that moves to another node too slowly. With shorter ones, they swing.
 	settle = 200 * time.Millisecond
 	habit  = 500 * time.Millisecond
-	// confirm is after which time a change is told once more. If the message got lost, slots would
-	// otherwise be unused or given twice for seconds.
+	// A node repeats the report of a change after the time confirm. Otherwise, a lost message would
+	// leave slots unused, or assigned twice, for seconds.
 	confirm = 50 * time.Millisecond
 )
 
@@ -101,7 +101,7 @@ func (s *Shares) Part(key uint64, limit int, self string) int {
 	return partOf(limit, slices.Insert(all, at, k.own.demand), at)
 }
 
-// Notable returns from how many requests in flight on the other nodes have to be told.
+// Notable returns the lowest number of requests in flight that this node must report to the others.
 func (s *Shares) Notable(limit int) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -168,8 +168,8 @@ func (s *Shares) Hear(node string, news News, now time.Duration) {
 	d.open, d.wants, d.at = news.Open, news.Wants, now
 }
 
-// Forget drops what other nodes have not repeated, and all that node has told. It also drops servers that nobody has
-// used since, which may have left the configuration.
+// Forget drops the reports that other nodes have not repeated, and all reports of the given node. It also drops
+// servers that nobody has used since, which may have left the configuration.
 func (s *Shares) Forget(node string, now time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

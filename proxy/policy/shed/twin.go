@@ -42,8 +42,8 @@ func (l *ClientLimiter) open(t *connections, key uint64) int {
 	return n
 }
 
-// Twin returns a limiter that treats the client with a key as l would now. What is asked of it does not change l, and
-// no other node hears of it.
+// Twin returns a limiter that treats the client with a key as l would now. Calls on the twin do not change l, and are
+// not reported to other nodes.
 func (l *ClientLimiter) Twin(key uint64, now time.Duration) *ClientLimiter {
 	l.mu.Lock()
 	twin := &ClientLimiter{config: l.config, name: l.name, seed: l.seed}

@@ -9,12 +9,11 @@ import (
 const (
 	maxMembers = 32
 	maxState   = 512 // characters
-	longMember = 128 // characters; members above it go first
+	longMember = 128 // characters; longer members are dropped first
 )
 
 // State combines the values of all fields tracestate into one, within the limits. The result is empty if there is
-// nothing to pass on. A member that the specification does not allow makes the whole useless, and is passed on to
-// nobody.
+// nothing to pass on. If one member is invalid, the whole value is dropped.
 func State(values ...[]byte) []byte {
 	var members [][]byte
 	for _, v := range values {

@@ -17,7 +17,7 @@ type SpanID [8]byte
 // Flags are the trace-flags.
 type Flags byte
 
-// The flags that are defined. Others must be 0 in what is sent.
+// The flags that are defined. All other bits must be 0 in a value that is sent.
 const (
 	Sampled Flags = 1 << iota // the caller may have recorded the trace
 	Random                    // at least the last 7 bytes of the trace's id are random
@@ -33,8 +33,8 @@ type Parent struct {
 // Length is the length of the value in version 00.
 const Length = len("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01")
 
-// Parse reads a value. It reports false if the value must be ignored. Of versions above 00, it reads what these
-// have in common with it (section "Versioning of traceparent").
+// Parse reads a value. It reports false if the value must be ignored. For a version above 00, it reads the
+// fields that version 00 also has (section "Versioning of traceparent").
 func Parse(value []byte) (p Parent, ok bool) {
 	if len(value) < Length || value[2] != '-' || value[35] != '-' || value[52] != '-' {
 		return Parent{}, false
@@ -105,7 +105,7 @@ type Share uint64
 // ShareOf returns the share for a number from 0, none, to 1, all.
 func ShareOf(f float64) Share { return Share(f * (1 << 56)) }
 
-// Has reports whether a trace is in the share. All who ask of one trace get the same answer.
+// Has reports whether a trace is in the share. All callers get the same answer for the same trace.
 func (s Share) Has(id TraceID) bool {
 	return binary.BigEndian.Uint64(id[8:])&(1<<56-1) >= 1<<56-uint64(s)
 }

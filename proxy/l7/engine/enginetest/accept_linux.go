@@ -206,7 +206,7 @@ func testAcceptNoDescriptor(t *testing.T, e Engine) {
 		default:
 		}
 	})
-	// A socket made before the limit, connected after it.
+	// This socket is made before the limit is lowered, and connects afterwards.
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		t.Fatal(err)

@@ -180,7 +180,7 @@ func testManyIdle(t *testing.T, e Engine) {
 		}
 		conns[i] = c
 	}
-	// All at once, and more than the loop has buffers for.
+	// All clients send at once, and they send more than fits into the loop's buffers.
 	b := make([]byte, 20_000)
 	for _, c := range conns {
 		if _, err := c.Write(b); err != nil {

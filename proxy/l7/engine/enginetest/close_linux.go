@@ -55,8 +55,8 @@ func testCloseAfterSend(t *testing.T, e Engine) {
 	}, nil)
 }
 
-// testCloseWithUnread closes while data of the peer waits in the kernel, which then resets the
-// connection, and drops what it has not sent.
+// testCloseWithUnread closes a connection that has unread data. The kernel then resets the
+// connection, and drops its unsent data.
 func testCloseWithUnread(t *testing.T, e Engine) {
 	l, c := e.start(t), newCheck(t)
 	peer := l.adoptedWith(c, func(int) { c.Pause() })
@@ -239,7 +239,7 @@ func testAnswerBeforeReset(t *testing.T, e Engine) {
 			got := ""
 			held, free := make(chan struct{}), make(chan struct{})
 			l.do(func() { c.data = func(b []byte) { got += string(b) } })
-			l.Post(func() { // is held up while the peer answers and resets
+			l.Post(func() { // this blocks the loop while the peer answers and resets the connection
 				close(held)
 				<-free
 				c.Send(make([]byte, size))
@@ -298,7 +298,7 @@ func testClosedInTheEnd(t *testing.T, e Engine) {
 		l.Post(func() {
 			close(held)
 			<-free
-			c.inside = true // a callback from within is seen
+			c.inside = true // the test then notices a callback during this call
 			for range 3 {
 				c.Send(make([]byte, 100_000))
 				c.Send([]byte("small"))

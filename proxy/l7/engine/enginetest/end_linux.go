@@ -28,7 +28,7 @@ func closeAll(c net.Conn)  { _ = c.Close() }
 func closeHalf(c net.Conn) { _ = c.(interface{ CloseWrite() error }).CloseWrite() }
 
 // together returns a test in which a peer on this network sends its last bytes and calls end, while
-// the loop cannot look. resets says that the handler must be told of a reset, and not of an EOF.
+// the loop is blocked. resets says that the handler must be told of a reset, and not of an EOF.
 func together(network string, end func(net.Conn), resets bool) func(*testing.T, Engine) {
 	const last = "the last bytes"
 	return func(t *testing.T, e Engine) {

@@ -26,7 +26,7 @@ var loopTests = map[string]func(*testing.T, Engine){
 func testPost(t *testing.T, e Engine) {
 	l := e.start(t)
 	const posters, each = 16, 500
-	next := make([]int, posters) // the loop's: the race detector sees to it
+	next := make([]int, posters) // only the loop uses it, which the race detector checks
 	var group sync.WaitGroup
 	for p := range posters {
 		group.Go(func() {
@@ -55,7 +55,7 @@ func testPost(t *testing.T, e Engine) {
 func testPostWakes(t *testing.T, e Engine) {
 	l := e.start(t)
 	for range 20 {
-		// Each time the loop has gone to sleep, or is about to.
+		// Each of these posts comes when the loop sleeps, or is about to sleep.
 		l.do(func() {})
 		l.settle()
 	}

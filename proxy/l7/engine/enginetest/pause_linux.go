@@ -144,8 +144,8 @@ func testPauseBounds(t *testing.T, e Engine) {
 	}, nil)
 }
 
-// testPauseIdle does what happens to an idle connection to a server that is
-// kept for reuse.
+// testPauseIdle pauses and resumes a connection as the proxy does when it keeps the connection for
+// reuse.
 func testPauseIdle(t *testing.T, e Engine) {
 	both(t, e, func(t *testing.T, l *loop, c *check, peer *net.TCPConn) {
 		came := make(chan string, 10)

@@ -17,8 +17,8 @@ import (
 	"github.com/pharos-lb/pharos/proxy/l7/engine/splice"
 )
 
-// joint passes on what one connection receives to another one. It splices from
-// the first byte on if the system allows it.
+// joint forwards the data of one connection to another connection. It splices from the first byte
+// on if the system allows it.
 type joint struct {
 	from, to        engine.Conn
 	most            int64 // limit of each SpliceTo; 0: none

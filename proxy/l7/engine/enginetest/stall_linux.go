@@ -57,8 +57,8 @@ type source struct{ *check }
 // Spliced implements [engine.SpliceHandler].
 func (source) Spliced(int) bool { return true }
 
-// spliced returns two connections, of which from is spliced to "to", and their peers. What from does
-// not splice, it copies.
+// spliced returns two connections and their peers. The first connection is spliced to the second,
+// and copies the data that it cannot splice.
 func (l *loop) spliced() (from, to *check, sender, receiver *net.TCPConn) {
 	l.t.Helper()
 	from, to = newCheck(l.t), newCheck(l.t)

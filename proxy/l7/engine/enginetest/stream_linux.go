@@ -116,7 +116,7 @@ func testRelay(t *testing.T, e Engine) {
 		client, server := newCheck(t), newCheck(t)
 		relay(t, client, server, held)
 		relay(t, server, client, held)
-		// Neither is read from until the other end stands.
+		// Neither connection is read until both are established.
 		ln, addr := listen(t)
 		from := l.adoptedPaused(client)
 		l.do(func() { server.Conn = l.Dial(addr, server) })
@@ -139,7 +139,7 @@ func testRelay(t *testing.T, e Engine) {
 	group.Wait()
 }
 
-// adoptedPaused is adopted, with a handler that pauses as it is made.
+// adoptedPaused is like adopted, but its handler pauses the connection at once.
 func (l *loop) adoptedPaused(c *check) *net.TCPConn {
 	return l.adoptedWith(c, func(int) { c.Pause() })
 }

@@ -186,7 +186,7 @@ func (l *Loop) take(c *conn, a *acceptor) int {
 	return i
 }
 
-// register has the events of a descriptor go to the owner of a slot.
+// register makes epoll report the events of a descriptor to the owner of a slot.
 func (l *Loop) register(slot, fd int, events uint32) error {
 	ev := unix.EpollEvent{Events: events, Fd: int32(slot), Pad: int32(l.slots[slot].generation)}
 	return os.NewSyscallError("epoll_ctl", unix.EpollCtl(l.epfd, unix.EPOLL_CTL_ADD, fd, &ev))
@@ -270,9 +270,9 @@ func (l *Loop) Dial(address netip.AddrPort, h engine.Handler) engine.Conn {
 }
 
 // DialOnce does the same as Dial, for a connection that sends one small message at a time, and whose
-// handler has its own timeouts. It costs less, since the kernel's defaults do for it. sends promises
-// that the handler sends its message as soon as the connection is open. Such a connection may take a source
-// port that Dial leaves free.
+// handler has its own timeouts. It costs less, since it keeps the kernel's default socket options. sends
+// promises that the handler sends its message as soon as the connection is open. Such a connection may take
+// a source port that Dial leaves free.
 //
 // Each connection gets a new socket. Reusing one (AF_UNSPEC in connect(2)) saved a sixth of the cost of health checks. But Linux
 // then continues its sequence numbers, against RFC 9293 section 3.4.1, and a server in TIME-WAIT may refuse such a SYN.

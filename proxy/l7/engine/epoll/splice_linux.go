@@ -30,8 +30,8 @@ func (c *conn) unsplice() {
 	c.stream.Drop(&c.loop.pipes)
 }
 
-// orphan continues without the receiver, which has ended. No new edge comes for
-// what the socket has already.
+// orphan continues without the receiver, which has ended. epoll reports no new edge for data that
+// the socket has already received.
 func (c *conn) orphan() {
 	c.unsplice()
 	c.loop.later(c)

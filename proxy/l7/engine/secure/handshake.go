@@ -38,8 +38,8 @@ type handshake struct {
 	accept  *Acceptor // nil: the connection was dialled
 	timer   engine.Timer
 	since   time.Duration
-	queued  time.Duration // At this time it asked for its latest turn.
-	delayed time.Duration // It has waited so long for its turns, since the last call of Prolong.
+	queued  time.Duration // This is when the handshake asked for its latest turn.
+	delayed time.Duration // This is how long the handshake has waited for turns since the last call of Prolong.
 	timed   bool          // the timer is running, and the result will be counted
 
 	silence, place links // links in loop.silent, and in a list of turns
@@ -114,7 +114,7 @@ func (h *handshake) end() {
 	h.c.loop.turns.ready(h)
 }
 
-// give ends the handshake, which has begun, with an error.
+// give aborts a handshake that has begun, with an error.
 func (h *handshake) give(cause error) {
 	h.cause = cause
 	h.c.loop.turns.drop(h)

@@ -8,8 +8,8 @@ import (
 
 // Limits limit the handshakes of a process. Zero fields take their defaults.
 type Limits struct {
-	// Timeout is the maximum duration of an accepted handshake, from the beginning of the
-	// connection. A dialled one may wait so long for its first turn. Default 10 s.
+	// Timeout is the maximum duration of an accepted handshake, from the beginning of the connection.
+	// It also limits how long a dialled handshake waits for its first turn. Default 10 s.
 	Timeout time.Duration
 	// Begun is how many handshakes may be in progress; most of them wait for
 	// their peers. Each needs about 20 KiB. If the limit is reached and another
@@ -35,7 +35,7 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// Handshakes has what the handshakes of all loops of a process share.
+// Handshakes has the limits and counters that all loops of a process share.
 type Handshakes struct {
 	limits  Limits
 	counts  Counts

@@ -210,7 +210,7 @@ func (c *conn) Abort() {
 	}
 	c.handler = nil
 	if b := c.revoke(); len(b) > 0 {
-		_, _ = socket.Send(c.fd, b) // Pending did not count it, so the caller takes it for sent
+		_, _ = socket.Send(c.fd, b) // Pending did not count this data, so the caller assumes that it was sent
 	}
 	if c.fd >= 0 {
 		socket.ResetOnClose(c.fd)

@@ -17,7 +17,7 @@ func (c *conn) dialSocket() {
 	err := unix.Connect(c.fd, socket.Sockaddr(c.peer))
 	switch {
 	case err == nil:
-		// The handler hears of it as with TCP, in the next round.
+		// The handler gets the result in the next round, as it does with TCP.
 		c.loop.push(sqe{opcode: opNop, userData: c.loop.data(kindConnect, c.slot)})
 	case errors.Is(err, unix.EAGAIN):
 		c.timer.Fire = c.expired

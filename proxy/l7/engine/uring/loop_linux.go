@@ -55,7 +55,7 @@ type Loop struct {
 	spares  engine.Spares
 	pipes   splice.Pipes
 	stashed int // The stashes of all connections take this many bytes together.
-	// A new connection gets so many single receives, since its first message may be a bulk transfer.
+	// A new connection gets this many single receives, since its first message may be a bulk transfer.
 	firstSingles uint8
 
 	keepAlives socket.KeepAlives
