@@ -69,6 +69,8 @@ type Result struct {
 	Ours   float64 `json:"ratio_of_pharos,omitempty"`
 	// Error is the standard error of Ours. Only interleaved rounds give one.
 	Error float64 `json:"ratio_standard_error,omitempty"`
+
+	allUnits int // This counts the units of all turns, as Failed does.
 }
 
 // Outcome is the result of one case.
@@ -77,7 +79,7 @@ type Outcome struct {
 	Unit    string   `json:"unit"`
 	Limit   float64  `json:"limit,omitempty"` // limit of Pharos' ratio to the better of the others; 0: none
 	Results []Result `json:"results"`
-	Faults  []string `json:"faults,omitempty"` // goals that Pharos has missed
+	Faults  []string `json:"faults,omitempty"` // goals that Pharos has missed, and comparisons that are not valid
 }
 
 // Run makes all measurements. It must be called inside the namespaces that Enter creates.
@@ -216,6 +218,7 @@ func middle(proxy string, turns []Sample) Result {
 		r.Rate = float64(m.Units) / m.Took.Seconds()
 	}
 	for _, s := range turns {
+		r.allUnits += s.Units
 		r.Failed += s.Failed
 		r.Why = cmp.Or(r.Why, s.Why)
 	}
@@ -253,6 +256,13 @@ func (o *Outcome) judge(c benchCase) {
 	}
 	if ours.Failed > 0 {
 		o.Faults = append(o.Faults, strings.TrimSuffix(fmt.Sprintf("%d %s failed: %s", ours.Failed, c.unit, ours.Why), ": "))
+	}
+	for _, r := range others {
+		// An error does not cost a proxy the same as real work. Up to 1 % of failures hardly change the ratio.
+		if r.Failed*100 > r.allUnits {
+			fault := fmt.Sprintf("the comparison with %s is not valid, since %d of its %d %s failed: %s", r.Proxy, r.Failed, r.allUnits, c.unit, r.Why)
+			o.Faults = append(o.Faults, strings.TrimSuffix(fault, ": "))
+		}
 	}
 	if c.idle > 0 && ours.Memory > c.memoryGoal() {
 		o.Faults = append(o.Faults, fmt.Sprintf("each connection takes %d bytes, and the goal is %d", ours.Memory, c.memoryGoal()))

@@ -101,6 +101,23 @@ func TestJudge(t *testing.T) {
 	}
 }
 
+// nginx once answered 502 for whole turns, and the table showed the cost of these errors as that of calls.
+func TestAPeerThatFailsIsNoMeasure(t *testing.T) {
+	for failed, want := range map[int][]string{
+		20: nil,
+		21: {"the comparison with nginx is not valid, since 21 of its 2000 calls failed: status 502"},
+	} {
+		o := Outcome{Results: []Result{
+			middle("pharos", []Sample{{Units: 1000, CPU: time.Second}}),
+			middle("nginx", []Sample{{Units: 1000, CPU: time.Second}, {Units: 1000, CPU: time.Second, Failed: failed, Why: "status 502"}}),
+		}}
+		o.judge(benchCase{unit: "calls"})
+		if diff := cmp.Diff(want, o.Faults); diff != "" {
+			t.Errorf("%d failures (-want +got):\n%s", failed, diff)
+		}
+	}
+}
+
 // The goals are ratios to HAProxy, so another build of Pharos is held to none.
 func TestAnotherBuildIsCompared(t *testing.T) {
 	o := Outcome{Results: []Result{{Proxy: "pharos", CPU: 102}, {Proxy: beside, CPU: 100}}}
@@ -116,8 +133,8 @@ func TestTheMiddleTurnCounts(t *testing.T) {
 		{Units: 2, CPU: 2, P50: 3, P99: 20, Failed: 1, Why: "a"},
 		{Units: 1, CPU: 5, P50: 1, P99: 90, Took: time.Second, Failed: 2},
 	})
-	want := Result{Proxy: "x", P50: 2, P99: 20, CPU: 5, Low: 1, High: 9, Rate: 1, Failed: 3, Why: "a", Units: 1}
-	if diff := cmp.Diff(want, got); diff != "" {
+	want := Result{Proxy: "x", P50: 2, P99: 20, CPU: 5, Low: 1, High: 9, Rate: 1, Failed: 3, Why: "a", Units: 1, allUnits: 4}
+	if diff := cmp.Diff(want, got, cmp.AllowUnexported(Result{})); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
