@@ -41,7 +41,7 @@ type Listener struct {
 	// server names or RedirectHTTPS. Without it, unmatched requests get 404, and unmatched connections on tls are
 	// closed. On tls, it is also optional if Others handles encrypted connections.
 	Pool        string       `json:"pool" ref:"pools"`
-	ServerNames []ServerName `json:"server_names" for:"tls" max:"1000"`
+	ServerNames []ServerName `json:"server_names" for:"tls" max:"10000"`
 	// ConnectionRoutes are tried in their order, before ServerNames, FirstBytes and Pool. Pool may be absent then.
 	// They do not apply to the clients that Others hands to another listener.
 	ConnectionRoutes []ConnectionRoute `json:"connection_routes" for:"tcp tls" max:"1000"`
@@ -247,7 +247,7 @@ type Others struct {
 	// ServerNames choose a listener by the server name (SNI) that an encrypted connection asks for. So one port
 	// can pass some names on unread, and decrypt others. As in the listener's own server_names, which
 	// count as well, a whole name comes before wildcards, and a longer wildcard before a shorter one.
-	ServerNames []OtherName `json:"server_names" max:"1000"`
+	ServerNames []OtherName `json:"server_names" max:"10000"`
 	// ALPN choose a listener by a protocol that an encrypted connection offers (RFC 7301), such as acme-tls/1.
 	// The first entry that matches applies, and comes before all server names.
 	ALPN []OtherProtocol `json:"alpn" max:"32"`
