@@ -193,6 +193,8 @@ func TestALostRefusalGetsAWarningInTheReportAndTheDocument(t *testing.T) {
 	const listen = "listen a\nmode http\nbind :80\nserver a 192.0.2.1:80\n"
 	for text, want := range map[string]int{
 		listen + "http-request deny if { lua.bad }\n":                                                                         2,
+		listen + "use_backend no if { lua.bad }\nbackend no\nmode http\nhttp-request deny\n":                                  2,
+		listen + "use_backend up if { lua.bad }\nbackend up\nmode http\nhttp-request return status 200\n":                     0,
 		listen + "http-request deny if { path /a }\nhttp-request set-mark 1\n":                                                0,
 		"server {\nlisten 80;\nlocation / { proxy_pass http://192.0.2.1; }\nif ($geoip_country_code = XX) {\nreturn 403; } }": 2,
 	} {

@@ -19,7 +19,8 @@ const (
 	httpListen = "defaults\nmode http\nlisten web\nbind :80\nserver a 192.0.2.1:80\n"
 	hosting    = httpListen + "<acl a# hdr(host) -i h#.example www.h#.example\nhttp-request set-header X-A a# if a#\n><http-request deny if a# { path_beg /admin/ } !{ src @ }\n>" +
 		"<use_backend b# if a#\n><backend b#\nserver a @:80\n>"
-	toServer = "location /p#/ { proxy_pass http://192.0.2.1; }\n"
+	tlsListen = "defaults\nmode tcp\nlisten web\nbind :443\ntcp-request inspect-delay 5s\nserver a 192.0.2.1:443\n"
+	toServer  = "location /p#/ { proxy_pass http://192.0.2.1; }\n"
 )
 
 // shape is a configuration whose parts between < and > are repeated. In those, # is a number, and @ is an address.
@@ -83,7 +84,7 @@ func products() []shape {
 // sums returns shapes whose work grows with their length, as that of large real files does.
 func sums() []shape {
 	h, n, k := haproxy.Format(), nginx.Format(), keepalived.Format()
-	return []shape{
+	return append(connectionRules(), []shape{
 		{"servers", h, httpListen + "<server s# @:80 check\n>"},
 		{"hosts", h, httpListen + "<acl a# hdr(host) -i h#.example\nuse_backend b# if a#\n><backend b#\nhttp-request set-header X-A a#\nserver a @:80\n>"},
 		{"rules of each host", h, hosting},
@@ -95,6 +96,7 @@ func sums() []shape {
 		{"hops", h, httpListen + "frontend f\nbind :81\n<use_backend b# if { hdr(host) h#.example }\n><backend b#\nserver a 127.0.0.1:80\n>"},
 		{"VIPs", h, "<listen f#\nbind @:80\nserver a @:81 check\n>"},
 		{"server blocks", n, "<server {\nserver_name h#.example;\nlocation / {\nproxy_pass http://@;\n}\n}\n>"},
+		{"servers of an upstream", n, "upstream u { <server @:80;\n> } server { location / { proxy_pass http://u; } }"},
 		{"variables", n, "server { <set $a# a; set $b# b;\n> return 200; }"},
 		{"rewrites that follow each other", n, "server { <rewrite ^/p#/(.*) /n#/$1;\n> return 200; }"},
 		{"rewrites that break", n, "server { <rewrite ^/p#$ /n# break;\n> location / { proxy_pass http://192.0.2.1; } }"},
@@ -103,6 +105,22 @@ func sums() []shape {
 		{"streams", n, "stream { <server {\nlisten #;\nproxy_pass @:80;\n}\n> }"},
 		{"instances", k, "<vrrp_instance i# {\ninterface eth0\nvirtual_ipaddress {\n@\n}\n}\n>"},
 		{"virtual servers", k, "<virtual_server @ 80 {\nreal_server 192.0.2.1 81 {\nTCP_CHECK {\n}\n}\n}\n>"},
+	}...)
+}
+
+// connectionRules returns shapes in which one listener for TCP has a long list of server names or networks.
+func connectionRules() []shape {
+	h, n := haproxy.Format(), nginx.Format()
+	const backend, preread = "backend b\nserver a 192.0.2.2:443\n", "server { listen 443; ssl_preread on; proxy_pass $to; } }"
+	return []shape{
+		{"server names and backends", h, tlsListen + "<use_backend b# if { req.ssl_sni -i h#.example }\n><backend b#\nserver a @:443\n>"},
+		{"server names of one backend", h, tlsListen + "<use_backend b if { req.ssl_sni -i h#.example }\n>" + backend},
+		{"server names of one ACL", h, tlsListen + "<acl a req.ssl_sni -i h#.example\n>use_backend b if a\n" + backend},
+		{"server names after the handshake", h, strings.Replace(tlsListen, ":443", ":443 ssl crt /etc/site.pem", 1) + "<use_backend b if { ssl_fc_sni -i h#.example }\n>" + backend},
+		{"server names with an exception", h, tlsListen + "use_backend b if { req.ssl_sni -m end .test } !{ req.ssl_sni www.test }\n<use_backend b if { req.ssl_sni -i h#.example }\n>" + backend},
+		{"networks of one ACL", h, tlsListen + "<acl a src @\n>use_backend b if a\n" + backend},
+		{"server names and upstreams", n, "stream { map $ssl_preread_server_name $to { <h#.example @:443;\n> } " + preread},
+		{"server names of one upstream", n, "stream { map $ssl_preread_server_name $to { <h#.example 192.0.2.2:443;\n> } " + preread},
 	}
 }
 
@@ -141,6 +159,28 @@ func TestAThousandHostsWithTheirOwnRulesConvertWhole(t *testing.T) {
 		if refuses := i%3 == 1; r.Hosts[0] != "h"+name+".example" || refuses != (r.Respond != nil) || !refuses && r.Pool != "b"+name {
 			t.Fatalf("route %d is %+v", i, r)
 		}
+	}
+}
+
+// These files once gave documents that apply refused, although the report named no loss.
+func TestLongListsForConnectionsConvertWhole(t *testing.T) {
+	for _, s := range connectionRules() {
+		t.Run(s.name, func(t *testing.T) {
+			text := s.with(3300) // Each shape then has more than 1,000 names or networks.
+			draft, err := converted(s.format, converttest.System{}, "file", text)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if i := slices.IndexFunc(draft.Entries, func(e convert.Entry) bool { return e.Outcome == convert.Lost }); i >= 0 {
+				t.Fatalf("a line is lost: %v", draft.Entries[i])
+			}
+			document, err := draft.Document(nil)
+			for _, item := range []string{".example", "10."} {
+				if got, want := strings.Count(string(document), item), strings.Count(text, item); err != nil || got < want {
+					t.Errorf("the document has %q %d times, want at least %d; error: %v", item, got, want, err)
+				}
+			}
+		})
 	}
 }
 

@@ -43,7 +43,7 @@ func (d *Draft) Config(vips []netip.Addr) (c registry.Config, comments map[strin
 	}
 
 	for _, l := range d.Listeners {
-		cost := CostOfListener + len(l.Allow) + len(l.Deny)
+		cost := CostOfListener + len(l.Allow) + len(l.Deny) + len(l.ServerNames)
 		for i := range l.Routes {
 			cost += CostOf(&l.Routes[i])
 		}
@@ -84,7 +84,7 @@ func (d *Draft) Config(vips []netip.Addr) (c registry.Config, comments map[strin
 			if other := ports[portOf(vip, l)]; other != nil && other != l && (l.everywhere() || l.sameAs(other)) {
 				continue // the listener for this address alone takes its clients
 			}
-			placed := l.Listener
+			placed := withShortNameLists(l.Listener)
 			placed.VIP = vip.Name
 			if l.Local {
 				keepLocal(&placed, vip)

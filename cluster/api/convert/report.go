@@ -23,11 +23,13 @@ type Entry struct {
 	// Note is the reason if the directive is not needed, the nearest alternative if it is not
 	// possible, and what to know otherwise. It may be empty if the directive is converted.
 	Note string
+	// Refuses is true if the directive refuses clients, although its own text does not show that.
+	Refuses bool
 }
 
 // Report adds an entry to the report.
 func (d *Draft) Report(at Position, text string, outcome Outcome, note string) {
-	d.Entries = Append(d.Entries, Entry{at, text, outcome, note})
+	d.Entries = Append(d.Entries, Entry{At: at, Text: text, Outcome: outcome, Note: note})
 }
 
 // InLostBlock is the note for the directives of a block that is not possible.
@@ -39,13 +41,18 @@ var restricts = Pattern(`^((http-request|tcp-request \w+) (deny|reject|tarpit|si
 
 var turnedOff = Pattern(`^\w+ off$`)
 
+// Restricts reports whether the text of a directive shows that it refuses clients.
+func Restricts(text string) bool {
+	return restricts().MatchString(text) && !turnedOff().MatchString(text)
+}
+
 // AccessWarning names the lost lines that refuse clients, or returns "". Many other losses show as failed requests, but
 // nobody notices a missing refusal.
 func AccessWarning(entries []Entry) string {
 	const most = 10
 	var places []string
 	for _, e := range entries {
-		if (e.Outcome == Lost || e.Note == InLostBlock) && restricts().MatchString(e.Text) && !turnedOff().MatchString(e.Text) {
+		if (e.Outcome == Lost || e.Note == InLostBlock) && (e.Refuses || Restricts(e.Text)) {
 			places = append(places, fmt.Sprintf("%s:%d", e.At.File, e.At.Line))
 		}
 	}

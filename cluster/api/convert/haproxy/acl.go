@@ -334,7 +334,15 @@ func (c *converter) compare(s *section, e sample, values []string, fold, found b
 	switch e.on {
 	case "always_true":
 		return &formula{op: always}, nil
-	case secure, hello, asks:
+	case hello:
+		if !found && len(values) > 0 {
+			// A client always begins with the type 1, ClientHello (RFC 8446 section 4).
+			if holds, err := meetsNumbers(1, values); !holds {
+				return &formula{op: never}, err
+			}
+		}
+		fallthrough
+	case secure, asks:
 		return newAtom(atom{on: e.on, name: e.name}), nil
 	case user: // http_auth_group names the groups as well
 		return newAtom(atom{on: user, name: strings.Join(append([]string{e.name}, values...), " ")}), nil

@@ -197,10 +197,24 @@ func (c *converter) connectionRoutesOf(rules []dividing) (routes []registry.Conn
 			if !ok {
 				return nil, nil, false
 			}
-			routes, origins = append(routes, route), append(origins, r)
+			for _, part := range withShortSources(route) {
+				routes, origins = append(routes, part), append(origins, r)
+			}
 		}
 	}
-	return routes, origins, true
+	return routes, origins, len(routes) <= allowed.ConnectionRoutes
+}
+
+// withShortSources splits a route whose list of networks is too long, as that of a country is.
+func withShortSources(r registry.ConnectionRoute) (parts []registry.ConnectionRoute) {
+	if len(r.Sources) == 0 {
+		return []registry.ConnectionRoute{r}
+	}
+	for some := range slices.Chunk(r.Sources, allowed.ConnectionSources) {
+		r.Sources = some
+		parts = append(parts, r)
+	}
+	return parts
 }
 
 // conjunction says that some atoms hold, and that others do not.
@@ -242,12 +256,13 @@ func eachWithEach(first, second []conjunction) (all []conjunction) {
 	return all
 }
 
-// connectionRouteOf reports false if the conjunction needs two lists of networks or two regexes, or too long ones.
+// connectionRouteOf reports false if the conjunction needs two lists of networks or two regexes. It also does so if a
+// regex or the list of excluded networks is too long.
 func connectionRouteOf(one conjunction) (r registry.ConnectionRoute, ok bool) {
 	r.Sources, r.NameRegex = unionOf(one.holding)
 	r.NotSources, r.NotNameRegex = unionOf(one.failing)
 	single := len(one.holding) < 2 || len(one.holding) == 2 && one.holding[0].on != one.holding[1].on
-	return r, single && max(len(r.Sources), len(r.NotSources)) <= allowed.ConnectionSources && max(len(r.NameRegex), len(r.NotNameRegex)) <= registry.MaxPattern
+	return r, single && len(r.NotSources) <= allowed.ConnectionSources && max(len(r.NameRegex), len(r.NotNameRegex)) <= registry.MaxPattern
 }
 
 // anyName matches each client that sends a server name.
@@ -262,7 +277,7 @@ func unionOf(atoms []*atom) (networks []netip.Prefix, regex string) {
 		}
 	}
 	if names != nil {
-		regex = regexOf(names, "")
+		regex = convert.NameRegex(regexOf(names, ""))
 	}
 	return apart(networks), regex
 }

@@ -5,6 +5,21 @@ import (
 	"testing"
 )
 
+// Each of these rules once took all clients of TLS, although HAProxy gives it none.
+func TestRulesThatNoClientHelloMeets(t *testing.T) {
+	const begin = "backend a\nserver s 192.0.2.1:1\nbackend b\nserver s 192.0.2.2:1\nfrontend f\nbind :443\ntcp-request inspect-delay 5s\ndefault_backend a\n"
+	for condition, takes := range map[string]bool{
+		"req.ssl_hello_type 1": true, "req.ssl_hello_type gt 0": true, "req.ssl_hello_type 1:2": true, "req.ssl_hello_type -m found": true,
+		"req.ssl_hello_type 2": false, "req.ssl_hello_type 2:": false,
+	} {
+		if document, _ := checkConversion(t, begin+"use_backend b if { "+condition+" }\n", "pool: a", ""); strings.Contains(document, "pool: b") != takes {
+			t.Errorf("%s: the document is wrong about whether the backend b gets clients:\n%s", condition, document)
+		}
+	}
+	checkConversion(t, begin+"use_backend b if { req.ssl_sni -m reg ^[A-Z] }\n", `name_regex: "(?-i)[A-Z].*"`, "")
+	checkConversion(t, begin+"use_backend b if { req.ssl_sni -i -m reg ^[A-Z] }\n", `name_regex: "(?i)[A-Z].*"`, "")
+}
+
 func TestConnectionRoutesThatWouldDoHarmAreNotMade(t *testing.T) {
 	const begin = "backend a\nserver s 192.0.2.1:1\nfrontend f\nbind :443\ntcp-request inspect-delay 5s\ndefault_backend a\n"
 	for name, rules := range map[string]string{

@@ -96,13 +96,21 @@ func (with comparison) decide(sample, value string) (*formula, error) {
 	return &formula{op: never}, nil
 }
 
-// meetsNumbers reports whether a number meets patterns such as 1 2, or gt 5.
+// meetsNumbers reports whether a number meets patterns such as 1 2, gt 5, or 1:5.
 func meetsNumbers(number int, values []string) (bool, error) {
 	how, holds := "eq", false
 	for _, v := range values {
 		if slices.Contains([]string{"eq", "ge", "gt", "le", "lt"}, v) {
 			how = v
 			continue
+		}
+		if from, to, ranged := strings.Cut(v, ":"); ranged {
+			low, errLow := strconv.Atoi(cmp.Or(from, "0"))
+			high, errHigh := strconv.Atoi(cmp.Or(to, strconv.Itoa(number)))
+			if errLow == nil && errHigh == nil {
+				holds = holds || low <= number && number <= high
+				continue
+			}
 		}
 		n, err := strconv.Atoi(v)
 		if err != nil {

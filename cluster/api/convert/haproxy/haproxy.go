@@ -96,6 +96,8 @@ type converter struct {
 	webroots map[string]webroot // The key is the name of the service.
 	noCORS   error              // It says why lua.cors cannot be converted. It is nil if it can.
 
+	lastTwin map[string]int // It has the port of the last twin of each bind, where the search for a free port goes on.
+
 	rateZones map[*directive.Directive]string // See shareRate.
 
 	listsNoted map[*directive.Directive]bool // These binds have the notes about their crt-lists.
@@ -117,7 +119,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 	c := &converter{
 		decoded: map[text]bool{}, mistakes: map[*directive.Directive]*directive.Mistake{}, rateZones: map[*directive.Directive]string{}, listsNoted: map[*directive.Directive]bool{},
 		members: map[*convert.Pool]*members{}, portless: map[*section]bool{}, forServer: map[chosen]*section{}, captures: map[*section][]*directive.Directive{},
-		pages: map[*section]map[int]*directive.Directive{}, lookups: map[string]*lookup{}, lists: map[string][]string{},
+		lastTwin: map[string]int{}, pages: map[*section]map[int]*directive.Directive{}, lookups: map[string]*lookup{}, lists: map[string][]string{},
 		draft: draft, byName: map[string]*section{}, conditions: map[*directive.Directive]map[string]*formula{},
 		rules: map[*section][]*rule{}, pools: map[poolKey]*convert.Pool{}, encrypts: map[string]*directive.Directive{}, spares: map[*section]*section{}, used: map[*section]bool{}, taken: map[string]*section{}, userlists: map[string][]string{},
 		certificates: map[string]string{}, incomplete: map[string]string{}, links: map[registry.Endpoint]link{}, unbound: map[*section]*section{},
@@ -181,6 +183,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 	c.account.SayMistakes(c.mistakes)
 	c.account.Report(draft, c.heads, c.unsaid)
 	c.excuseUnreached()
+	c.markRefusals()
 	return nil
 }
 

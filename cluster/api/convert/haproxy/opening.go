@@ -268,7 +268,7 @@ func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
 		races bool // It asks for the request, and no rule waits for that.
 	}
 	var choices []choice
-	var served []registry.ServerName
+	served := convert.ServerNames{}
 	var secured *section // the backend of clients of TLS, if it is another frontend
 	needed, count, likeTLS := b.tls, 0, false
 	unspoken := false // there may be no rule left, where the listener agrees on none of the protocols
@@ -284,8 +284,8 @@ func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
 		to := c.onward(c.backend(words[0]))
 		// Server names come before all bytes in a listener, so no rule before them may take a client of TLS.
 		if names := exactNames(when); names != nil && !b.tls && !b.handed && !likeTLS && secured == nil {
-			names = slices.DeleteFunc(names, func(name string) bool { return isServed(served, name) })
-			served = append(served, registry.ServerName{Names: names})
+			names = slices.DeleteFunc(names, served.Covers)
+			served.Add(names)
 			choices = append(choices, choice{line: line, to: to, names: names})
 			continue
 		}

@@ -308,6 +308,9 @@ func (c *converter) serverAddress(s string, port uint16) (address registry.Endpo
 		if !slices.Contains(families, kind) && kind != "unix" {
 			return "", "a server address must be an IP address, a host name or a unix socket, not " + kind + "@: make the server listen on a port"
 		}
+		if kind == "unix" && !strings.HasPrefix(rest, "/") {
+			return "", fmt.Sprintf("the path %q depends on HAProxy's working directory: write the absolute path of the socket", rest)
+		}
 		s = rest
 	}
 	if strings.HasPrefix(s, "/") {

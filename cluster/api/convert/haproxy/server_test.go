@@ -129,3 +129,8 @@ func TestLessUsualServersAndBinds(t *testing.T) {
 		{name: "a port with TLS and without", rules: "bind :80 ssl crt a.pem", lost: "is bound both with and without TLS"},
 	})
 }
+
+// The path was once taken for a host name.
+func TestASocketWithARelativePathIsLost(t *testing.T) {
+	checkConversion(t, "listen a\nbind :80\nserver s unix@b.sock\nserver t 192.0.2.1:80\n", "", "write the absolute path of the socket")
+}

@@ -15,7 +15,7 @@ import (
 // have exceptions, refuse clients, or take the backend from a map. The names in the rules part all clients into classes.
 // The rules are followed for each class, which gives a list that a listener can have.
 
-// maxSorting bounds the work, as the product of classes and rules.
+// maxSorting limits the work, which is counted in comparisons of names.
 const maxSorting = 1 << 22
 
 // unnamed is a server name that no rule has.
@@ -27,7 +27,9 @@ type sorting struct {
 	guards     []*directive.Directive // the lines of admissions
 	rules      []dividing             // The last one holds for all clients. A backend is nil if they are closed.
 	names      map[*atom][]string
-	origins    map[*section]*section // the backends of the copies that use-server needs
+	sets       map[*atom]convert.ServerNames // It has the same as names, for quick comparisons.
+	origins    map[*section]*section         // the backends of the copies that use-server needs
+	work       int
 }
 
 // sortByName returns rules with plain lists of names in place of those of a frontend, and the lines of tcp-request that they
@@ -36,18 +38,16 @@ func (c *converter) sortByName(s *section, b bind) (plain []dividing, guards []*
 	if b.tls || b.handed {
 		return nil, nil
 	}
-	o := &sorting{names: map[*atom][]string{}, origins: map[*section]*section{}}
+	o := &sorting{names: map[*atom][]string{}, sets: map[*atom]convert.ServerNames{}, origins: map[*section]*section{}}
 	mixed, ok := o.read(c, s)
-	classes := map[string]bool{}
+	classes := convert.ServerNames{}
 	for _, names := range o.names {
-		for _, name := range names {
-			classes[name] = true
-		}
+		classes.Add(names)
 	}
-	if !ok || !mixed || len(classes) == 0 || len(classes)*(len(o.rules)+len(o.admissions)) > maxSorting {
+	if !ok || !mixed || len(classes) == 0 {
 		return nil, nil
 	}
-	rest := o.follow(unnamed, true)
+	index, rest := o.index(classes), o.follow(unnamed, true)
 	if rest.to != o.follow("", true).to {
 		return nil, nil // A listener has one pool for other names and for none.
 	}
@@ -59,12 +59,14 @@ func (c *converter) sortByName(s *section, b bind) (plain []dividing, guards []*
 		rank := func(name string) int { return strings.Count(name, "*") * (1000 - len(name)) }
 		return cmp.Or(rank(x)-rank(y), strings.Compare(x, y))
 	})
-	wildcards := slices.DeleteFunc(slices.Clone(sorted), func(name string) bool { return name[0] != '*' })
 	closed := s.closed()
 	for _, name := range sorted {
-		r, around := o.follow(name, true), rest
-		if i := slices.IndexFunc(wildcards, func(w string) bool { return w != name && covers(w, name) }); i >= 0 {
-			around = o.follow(wildcards[i], true)
+		if o.work > maxSorting {
+			return nil, nil
+		}
+		r, around := index.follow(name), rest
+		if wildcard := classes.Above(name); wildcard != "" {
+			around = index.follow(wildcard)
 		}
 		if r.to == around.to {
 			continue
@@ -174,25 +176,21 @@ func (o *sorting) note(f *formula) bool {
 		return !slices.ContainsFunc(f.parts, func(p *formula) bool { return !o.note(p) })
 	case f.atom.on != sni:
 		return f.atom.on == hello
-	case f.atom.texts == nil:
+	case f.atom.texts == nil || o.names[f.atom] != nil:
 		return true
 	}
-	o.names[f.atom] = exactNames(f)
+	o.names[f.atom], o.sets[f.atom] = exactNames(f), convert.ServerNames{}
+	o.sets[f.atom].Add(o.names[f.atom])
 	return o.names[f.atom] != nil
-}
-
-// covers reports whether a name or wildcard stands for all that another one does.
-func covers(wide, name string) bool {
-	return wide == name || wide[0] == '*' && strings.HasSuffix(name, wide[1:])
 }
 
 // holds reports whether the clients of a class meet a condition. name is empty for those without one.
 func (o *sorting) holds(f *formula, name string, secure bool) bool {
 	v, _ := f.value(func(a *atom) truth {
-		if a.on == hello {
+		if o.work++; a.on == hello {
 			return truthOf(secure)
 		}
-		return truthOf(name != "" && (a.texts == nil || slices.ContainsFunc(o.names[a], func(wide string) bool { return covers(wide, name) })))
+		return truthOf(name != "" && (a.texts == nil || o.sets[a].Covers(name)))
 	})
 	return v == yes
 }
@@ -200,8 +198,14 @@ func (o *sorting) holds(f *formula, name string, secure bool) bool {
 // follow returns the rule that decides on the clients of a class.
 func (o *sorting) follow(name string, secure bool) dividing {
 	holds := func(f *formula) bool { return o.holds(f, name, secure) }
-	if i := slices.IndexFunc(o.admissions, func(r admission) bool { return holds(r.when) }); i >= 0 && !o.admissions[i].accepts {
-		return dividing{line: o.guards[i]}
+	guard := slices.IndexFunc(o.admissions, func(r admission) bool { return holds(r.when) })
+	return o.decision(guard, slices.IndexFunc(o.rules, func(r dividing) bool { return holds(r.when) }))
+}
+
+// decision returns the rule that decides, given the first admission and the first rule that hold. guard may be -1.
+func (o *sorting) decision(guard, rule int) dividing {
+	if guard >= 0 && !o.admissions[guard].accepts {
+		return dividing{line: o.guards[guard]}
 	}
-	return o.rules[slices.IndexFunc(o.rules, func(r dividing) bool { return holds(r.when) })]
+	return o.rules[rule]
 }

@@ -2,7 +2,11 @@ package haproxy
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"testing"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 )
 
 func TestRulesOnTheServerNameBecomeLists(t *testing.T) {
@@ -32,5 +36,50 @@ func TestRulesOnTheServerNameBecomeLists(t *testing.T) {
 				t.Errorf("want one listener with %s:\n%s", tt.want, document)
 			}
 		})
+	}
+}
+
+func TestTheIndexFindsTheSameRuleAsTheList(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	texts := []text{{how: end, text: ".example"}, {how: end, text: ".b.example"}, {how: end, text: ".c.b.example"}}
+	for _, name := range []string{"a.example", "b.example", "a.b.example", "a.c.b.example", "a.test"} {
+		texts = append(texts, text{how: equal, text: name})
+	}
+	var condition func(depth int) *formula
+	condition = func(depth int) *formula {
+		switch kind := random.IntN(5); {
+		case depth == 0 || kind < 2:
+			return newAtom(atom{on: sni, texts: []text{texts[random.IntN(len(texts))]}})
+		case kind == 2:
+			return negate(condition(depth - 1))
+		case kind == 3:
+			return join(and, condition(depth-1), condition(depth-1))
+		}
+		return join(or, condition(depth-1), condition(depth-1))
+	}
+	for round := range 500 {
+		o := &sorting{names: map[*atom][]string{}, sets: map[*atom]convert.ServerNames{}}
+		for range random.IntN(8) {
+			when := condition(2)
+			if !o.note(when) {
+				t.Fatalf("round %d: a condition is not a list of names", round)
+			}
+			if random.IntN(3) > 0 {
+				o.rules = append(o.rules, dividing{line: new(directive.Directive), when: when})
+				continue
+			}
+			o.admissions, o.guards = append(o.admissions, admission{when: when, accepts: random.IntN(2) == 0}), append(o.guards, new(directive.Directive))
+		}
+		o.rules = append(o.rules, dividing{line: new(directive.Directive), when: &formula{op: always}})
+		classes := convert.ServerNames{}
+		for _, names := range o.names {
+			classes.Add(names)
+		}
+		index := o.index(classes)
+		for name := range classes {
+			if index.follow(name) != o.follow(name, true) {
+				t.Fatalf("round %d: the index finds another rule for %s", round, name)
+			}
+		}
 	}
 }

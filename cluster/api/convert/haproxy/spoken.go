@@ -182,10 +182,12 @@ func (c *converter) keepBeside(line *directive.Directive, l *convert.Listener, a
 // twin adds a listener for some clients of another one's port. It needs a port of its own, which is the
 // first free one from 10000 above.
 func (c *converter) twin(s *section, l *convert.Listener, b bind, name string) *convert.Listener {
-	number := 10000 + int(b.port)%50000
+	from := fmt.Sprintf("%s %d", b.address, b.port)
+	number := max(10000+int(b.port)%50000, c.lastTwin[from])
 	for c.taken[fmt.Sprintf("%s %d", b.address, number)] != nil {
 		number++
 	}
+	c.lastTwin[from] = number
 	c.taken[fmt.Sprintf("%s %d", b.address, number)] = s
 	other := c.draft.AddListener(name)
 	other.At, other.Bind, other.Port, other.Protocol = b.line.At, b.address, uint16(number), registry.ProtocolTCP

@@ -40,7 +40,8 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 	var rest *section
 	var rules, onServers []dividing
 	var byName []*section
-	var served []registry.ServerName // by pools and by other listeners
+	served := convert.ServerNames{} // by pools and by other listeners
+	readsRequests := readsHTTP(s)
 	h := &handing{converter: c, from: s, l: l, bind: b, made: map[*section]string{}}
 	isLinked := func(to *section) bool {
 		_, linked := c.linkOf(to, b)
@@ -52,7 +53,7 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 		}
 		line, when, to := r.line, r.when, c.onward(r.to)
 		when, _ = when.with(secure, truthOf(b.tls))
-		if rest, names := when.with(host, no); !b.tls && len(names) > 0 && !readsHTTP(s) && !slices.ContainsFunc(names, func(a *atom) bool { return !a.early }) {
+		if rest, names := when.with(host, no); !b.tls && len(names) > 0 && !readsRequests && !slices.ContainsFunc(names, func(a *atom) bool { return !a.early }) {
 			when = rest
 			c.account.Say(line, convert.Converted, fmt.Sprintf("port %d does not terminate TLS, so ssl_fc_sni matches no client there, as in HAProxy", b.port))
 		}
@@ -83,7 +84,7 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 			c.account.Say(line, convert.Converted, "")
 			continue
 		}
-		names, reason := serverNames(when, b.tls && !readsHTTP(s))
+		names, reason := serverNames(when, b.tls && !readsRequests)
 		if reason == "" && len(onServers) > 0 {
 			c.cannotSpare(onServers, nil) // They would count for the clients of this rule, too.
 		}
@@ -98,12 +99,12 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 		if slices.ContainsFunc(when.atom.texts, func(t text) bool { return t.how == end && t.text[0] != '.' || t.how == contain }) {
 			note = "this matches the domain and its subdomains: a name such as my" + strings.TrimPrefix(names[0], "*.") + " does not match"
 		}
-		c.draft.Spend(line.At, len(names)*len(served)/workOfUnit)
-		names = slices.DeleteFunc(names, func(name string) bool { return isServed(served, name) })
+		c.draft.Spend(line.At, len(names))
+		names = slices.DeleteFunc(names, served.Covers)
 		if c.account.Say(line, convert.Converted, note); len(names) == 0 {
 			continue
 		}
-		if served = append(served, registry.ServerName{Names: names}); b.tls || isLinked(to) {
+		if served.Add(names); b.tls || isLinked(to) {
 			if name := h.listener(to); name != "" {
 				h.others.ServerNames = append(h.others.ServerNames, registry.OtherName{Names: names, Listener: name})
 				c.account.Keep(line, &l.Comments, fmt.Sprintf("others.server_names[%d]", len(h.others.ServerNames)-1))
@@ -277,18 +278,6 @@ func serverNames(when *formula, ended bool) (names []string, reason string) {
 		names = append(names, name)
 	}
 	return distinct(names), ""
-}
-
-// isServed reports whether an earlier pool takes a name.
-func isServed(before []registry.ServerName, name string) bool {
-	for _, s := range before {
-		for _, have := range s.Names {
-			if have == name || strings.HasPrefix(have, "*.") && strings.HasSuffix(name, have[1:]) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // refuseDoubleTLS closes the clients whose TLS would be passed on to servers with the option ssl. HAProxy encrypts their

@@ -92,10 +92,11 @@ func (s *site) spares(at *scope, p *pool, first *directive.Directive) {
 		if other == p {
 			continue
 		}
+		servers := membersOf(p.Pool)
 		for _, spare := range other.Servers {
-			if !slices.ContainsFunc(p.Servers, func(have registry.Server) bool { return have.Address == spare.Address }) {
-				spare.Backup, spare.Name = true, serverName(spare.Address, p.Servers)
-				addServer(p.Pool, spare)
+			if _, has := servers.byAddress[spare.Address]; !has {
+				spare.Backup = true
+				servers.add(spare)
 			}
 		}
 		s.Say(d, convert.Converted, "the servers of the error location become backups, which get requests only while all other servers are down")

@@ -179,16 +179,16 @@ func lacksPort(address string) bool {
 }
 
 // serverName names a server after its address. taken has the others of its pool.
-func serverName(address registry.Endpoint, taken []registry.Server) string {
+func serverName(address registry.Endpoint, taken map[string]bool) string {
 	host, port := address.Split()
 	if socket := address.Socket(); socket != "" {
 		host = strings.TrimSuffix(path.Base(socket), path.Ext(socket))
 	}
 	name := convert.ValidName(host)
-	if slices.ContainsFunc(taken, func(s registry.Server) bool { return s.Name == name }) {
+	if taken[name] {
 		name = convert.ValidName(fmt.Sprintf("%s-%d", host[:min(len(host), registry.MaxName-len("-65535"))], port))
 	}
-	for i := 2; slices.ContainsFunc(taken, func(s registry.Server) bool { return s.Name == name }); i++ {
+	for i := 2; taken[name]; i++ {
 		name = fmt.Sprintf("server-%d", i)
 	}
 	return name
@@ -212,10 +212,11 @@ var algorithms = map[string]registry.Balance{
 func (c *converter) upstream(p *convert.Pool, u *directive.Directive) {
 	c.Say(u, convert.Converted, "")
 	c.Keep(u, &p.Comments, "")
+	servers := membersOf(p)
 	for _, d := range u.Block {
 		switch name := d.Name(); name {
 		case "server":
-			c.upstreamServer(p, d)
+			c.upstreamServer(servers, d)
 		case "least_conn", "ip_hash", "random", "least_time", "fair":
 			p.Balance = algorithms[name]
 			if name == "ip_hash" {
@@ -262,20 +263,38 @@ func (c *converter) upstream(p *convert.Pool, u *directive.Directive) {
 	}
 }
 
-// addServer puts a server into a pool. nginx spreads requests over all backups, where Pharos would use the first one.
-func addServer(p *convert.Pool, s registry.Server) {
+// members indexes the servers of a pool while more are added, since an upstream can have thousands.
+type members struct {
+	pool      *convert.Pool
+	names     map[string]bool
+	byAddress map[registry.Endpoint]int // The value is the index in pool.Servers.
+}
+
+func membersOf(p *convert.Pool) members {
+	m := members{p, map[string]bool{}, map[registry.Endpoint]int{}}
+	for i, s := range p.Servers {
+		m.names[s.Name], m.byAddress[s.Address] = true, i
+	}
+	return m
+}
+
+// add names a server and puts it into the pool. nginx spreads requests over all backups, where Pharos would use the first one.
+func (m members) add(s registry.Server) {
+	p := m.pool
 	p.AllBackups = p.AllBackups || s.Backup && slices.ContainsFunc(p.Servers, func(have registry.Server) bool { return have.Backup })
+	s.Name = serverName(s.Address, m.names)
+	m.names[s.Name], m.byAddress[s.Address] = true, len(p.Servers)
 	p.Servers = append(p.Servers, s)
 }
 
 // upstreamServer adds a server to a pool.
-func (c *converter) upstreamServer(p *convert.Pool, d *directive.Directive) {
+func (c *converter) upstreamServer(servers members, d *directive.Directive) {
+	p := servers.pool
 	s := registry.Server{Address: endpoint(d.Arg(1), 80)} // In an upstream, that is the port for https too.
 	if s.Address == "" {
 		c.Say(d, convert.Lost, "the value is not an address or a host name")
 		return
 	}
-	s.Name = serverName(s.Address, p.Servers)
 	c.Say(d, convert.Converted, "")
 	for _, word := range d.From(2) {
 		name, value, _ := strings.Cut(word, "=")
@@ -318,13 +337,13 @@ func (c *converter) upstreamServer(p *convert.Pool, d *directive.Directive) {
 	if slices.Contains(d.From(2), "down") {
 		s.Weight = new(int)
 	}
-	if i := slices.IndexFunc(p.Servers, func(have registry.Server) bool { return have.Address == s.Address }); i >= 0 {
+	if i, twice := servers.byAddress[s.Address]; twice {
 		c.Say(d, convert.Converted, "the duplicate servers are merged, and their weights are added")
 		mergeServer(&p.Servers[i], s)
 		return
 	}
 	number := len(p.Servers)
-	addServer(p, s)
+	servers.add(s)
 	c.Keep(d, &p.Comments, fmt.Sprintf("servers[%d]", number))
 	c.local(p, s.Address, d, number)
 }

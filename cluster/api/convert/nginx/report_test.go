@@ -209,6 +209,14 @@ func TestDisableSymlinksIsNoLossWhereItForbidsNothing(t *testing.T) {
 	}
 }
 
+func TestARegexForServerNamesKeepsItsLetterCase(t *testing.T) {
+	document, report := documentOf(t, `stream { map $ssl_preread_server_name $to { ~^[A-Z] capital:443; default other:443; }
+		server { listen 443; ssl_preread on; proxy_pass $to; } }`)
+	if !strings.Contains(document, `name_regex: "(?-i)`) {
+		t.Errorf("the route takes names in lower case, too:\n%s\n%s", document, report)
+	}
+}
+
 // nginx takes the first regex of a map that matches, but a listener takes the longest name.
 func TestRegexesForServerNamesKeepTheirOrder(t *testing.T) {
 	document, report := documentOf(t, `stream { map $ssl_preread_server_name $to {

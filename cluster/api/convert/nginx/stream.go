@@ -191,7 +191,7 @@ func (c *converter) serverNames(l *convert.Listener, v *server, pass *directive.
 	}
 	c.Say(m, convert.Converted, "")
 	c.Keep(m, &l.Comments, "server_names")
-	taken := map[string]bool{}
+	taken, places := convert.ServerNames{}, map[string]int{} // places has the index in l.ServerNames for each pool.
 	wild := len(m.All("hostnames")) > 0
 	for _, entry := range inOrderOfEntries(m) {
 		var names []string
@@ -212,7 +212,7 @@ func (c *converter) serverNames(l *convert.Listener, v *server, pass *directive.
 			names = namesOf(strings.TrimLeft(entry.Name(), "~*"))
 			// nginx takes the first regex that matches, but a listener takes the longest name.
 			if len(names) > 0 {
-				if names = slices.DeleteFunc(names, func(n string) bool { return isCovered(n, taken) }); len(names) == 0 {
+				if names = slices.DeleteFunc(names, taken.Covers); len(names) == 0 {
 					c.Say(entry, convert.NotNeeded, "this entry never matches, because others take all of its names first")
 					continue
 				}
@@ -232,14 +232,13 @@ func (c *converter) serverNames(l *convert.Listener, v *server, pass *directive.
 			c.routeByName(l, v, m, entry)
 			continue
 		}
-		for _, n := range names {
-			taken[n] = true
-		}
+		taken.Add(names)
 		c.Say(entry, convert.Converted, "")
 		pool := c.streamPool(v, l, entry, entry.Arg(1))
-		at := slices.IndexFunc(l.ServerNames, func(s registry.ServerName) bool { return s.Pool == pool })
-		if at < 0 {
+		at, known := places[pool]
+		if !known {
 			at = len(l.ServerNames)
+			places[pool] = at
 			l.ServerNames = append(l.ServerNames, registry.ServerName{Pool: pool})
 		}
 		l.ServerNames[at].Names = append(l.ServerNames[at].Names, names...)
@@ -265,7 +264,7 @@ func (c *converter) routeByName(l *convert.Listener, v *server, m, entry *direct
 			}
 		}
 	}
-	r := registry.ConnectionRoute{NameRegex: e.whole, NotNameRegex: strings.Join(taken, "|")}
+	r := registry.ConnectionRoute{NameRegex: convert.NameRegex(e.whole), NotNameRegex: strings.Join(taken, "|")}
 	if max(len(r.NameRegex), len(r.NotNameRegex)) > registry.MaxPattern || len(l.ConnectionRoutes) == allowed.ConnectionRoutes {
 		c.Say(entry, convert.Lost, "this regex, or the list of entries before it, is too long for connection_routes: list its names")
 		return
@@ -293,16 +292,6 @@ func namesOf(expression string) []string {
 		return nil
 	}
 	return convert.Distinct(names)
-}
-
-// isCovered reports whether a set has a name, or a wildcard above it.
-func isCovered(name string, taken map[string]bool) bool {
-	for i := range name {
-		if name[i] == '.' && taken["*"+name[i:]] {
-			return true
-		}
-	}
-	return taken[name]
 }
 
 // networks converts allow and deny for a whole listener. nginx takes the first rule that has a client, and
