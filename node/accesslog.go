@@ -21,14 +21,12 @@ type AccessLogSyslog struct {
 	// To is the server: udp://10.0.0.5:514, tcp://10.0.0.5:514, tls://logs.example.com:6514, or the path of
 	// a socket on this machine, such as /dev/log. Without a port, it is 514, or 6514 with tls.
 	To string `json:"to" required:"true"`
-	// Format says how messages are written: by RFC 5424, or with local as programs write to a socket of their own
-	// machine (syslog(3)). rsyslog and journald take only that at /dev/log, unless they are set up for more.
-	// Default: local with a socket, else rfc5424.
+	// Format is the format of the messages. The value local is the format that programs use for a socket on their own machine
+	// (syslog(3)). By default, rsyslog and journald accept only this format at /dev/log. Default: local with a socket, else rfc5424.
 	Format string `json:"format" words:"rfc5424 local"`
-	// Facility is that of the messages.
+	// Facility is the syslog facility of the messages.
 	Facility string `json:"facility" default:"local0" words:"kern user mail daemon auth syslog lpr news uucp cron authpriv ftp ntp audit alert clock local0 local1 local2 local3 local4 local5 local6 local7"`
-	// CA is a file in PEM with the certificates of the authorities that a server with tls is checked by.
-	// Default: those of the system.
+	// CA is a PEM file with the certificate authorities that verify a server with tls. Default: those of the system.
 	CA string `json:"ca"`
 	// Certificate is a file in PEM with the certificate to show to a server with tls. Default: none.
 	Certificate string `json:"certificate"`

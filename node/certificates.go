@@ -24,7 +24,7 @@ type ACMEDNS struct {
 	// present or cleanup, the name of a TXT record such as _acme-challenge.example.com, and its text. After
 	// present, it returns when the authority can see the record. Several records may have the same name.
 	Command string `json:"command" required:"true"`
-	// User is the one that the program runs as.
+	// User is the user that the program runs as.
 	User string `json:"user" default:"root" filled:"true"`
 	// Timeout is how long the program may take. When the node stops or is upgraded, a cleanup gets 2s, and the
 	// next leader repeats it if the order is still open.

@@ -22,73 +22,67 @@ import (
 // the cluster's. It is read by the same rules as the cluster's document, with the same
 // tags (cluster/registry/schema.go).
 type Config struct {
-	// Name is the node's, unique in the cluster: 1 to 63 of a-z, 0-9 and '-'.
+	// Name is the node's name, which must be unique in the cluster. It has 1 to 63 of the characters a-z, 0-9 and '-'.
 	Name string `json:"name" required:"true"`
-	// Address is where the other nodes reach its control port, host:port. Without a
-	// port, it is 7443.
+	// Address is the host:port at which the other nodes reach this node's control port. The port is 7443 if you leave it out.
 	Address string `json:"address" required:"true"`
-	// Gossip is where they reach its heartbeats (UDP and TCP), host:port.
-	// Default: the host of address, port 7946.
+	// Gossip is the host:port at which the other nodes exchange heartbeats with this node, by UDP and TCP. Default: the host of
+	// address, port 7946.
 	Gossip string `json:"gossip"`
-	// Addresses are the node's own, towards the routers: BGP next hops, and the
-	// first IPv4 one is the router ID. Default: the host of address.
+	// Addresses are the addresses by which routers reach this node. They are its BGP next hops, and the first IPv4 address is its
+	// router ID. Default: the host of address.
 	Addresses []netip.Addr `json:"addresses"`
-	// Peers are control addresses of other members, to be found before the
-	// cluster's state is known. `pharos join` writes them. Default: none.
+	// Peers are the control addresses of other members. The node contacts them before it knows the cluster's state. `pharos join`
+	// writes them. Default: none.
 	Peers []string `json:"peers"`
-	// DrainTimeout is how long a stopping node lets what is in flight finish.
+	// DrainTimeout is how long a stopping node waits for requests and connections in flight.
 	DrainTimeout time.Duration `json:"drain_timeout" default:"10s" filled:"true" always:"true" range:"0s..1h"`
-	// UpgradeTimeout is how long, after an upgrade, the old process lets the
-	// connections that it has accepted end by themselves.
+	// UpgradeTimeout is how long the old process continues to serve its open connections after an upgrade.
 	UpgradeTimeout time.Duration `json:"upgrade_timeout" default:"1h" filled:"true" always:"true" range:"0s..168h"`
-	// AccessLog is the file that takes a line for each request, as an absolute path or below the node's
-	// folder, or stdout. Its folder must exist. It is opened anew when it was moved away. What a line says is access_log of the
-	// cluster's configuration.
+	// AccessLog is the file that gets a line for each request, or stdout. A relative path begins in the data directory. The file's
+	// folder must exist. If the file is moved away, the node creates a new one. The key access_log of the cluster's configuration
+	// sets the content of a line.
 	AccessLog string `json:"access_log" default:"access.log" filled:"true" off:"off"`
-	// AccessLogFileMB is the size at which the access log's file is moved away, to be
-	// compressed, and a new one begins, in MB. Where logrotate moves it away, the node does
-	// not. Default: 100, or a quarter of access_log_total_mb if that is less.
+	// AccessLogFileMB is the size in MB at which the node rotates the access log: it compresses the file, and begins a new one. The
+	// node leaves this to logrotate if that moves the file. Default: 100, or a quarter of access_log_total_mb if that is less.
 	AccessLogFileMB int `json:"access_log_file_mb" range:"1..1000000"`
-	// AccessLogFileAge is the age at which the same is done.
+	// AccessLogFileAge is the age at which the node rotates the access log.
 	AccessLogFileAge time.Duration `json:"access_log_file_age" default:"24h" range:"1m..8760h"`
-	// AccessLogTotalMB is what all files of the access log may take, in MB, at least twice
-	// access_log_file_mb: the oldest are removed. 4000 MB have about a day at 1,000
-	// requests/s. Whatever it says, they leave 10 % of the disk free, 1 GB at most.
+	// AccessLogTotalMB limits the size of all files of the access log together, in MB. It must be at
+	// least twice access_log_file_mb. The oldest files are removed first. 4000 MB hold about a day at
+	// 1,000 requests/s. Regardless of this limit, the files leave 10 % of the disk free, or 1 GB if
+	// that is less.
 	AccessLogTotalMB int `json:"access_log_total_mb" default:"4000" range:"2..1000000000"`
 	// AccessLogSyslog is a syslog server that gets the lines as well. Default: none.
 	AccessLogSyslog *AccessLogSyslog `json:"access_log_syslog"`
-	// AccessLogJournald has systemd's journal get the lines as well. With lines of JSON, each field is one of the
-	// journal too: journalctl PHAROS_STATUS=502 finds what had that status.
+	// AccessLogJournald also sends the lines to systemd's journal. If the lines are JSON, each field becomes a field of the journal,
+	// so that journalctl PHAROS_STATUS=502 finds the requests with that status.
 	AccessLogJournald bool `json:"access_log_journald"`
-	// Engine moves the bytes: "epoll", "io_uring", or "auto", which is io_uring
-	// where the kernel allows it, as it takes up to a third less CPU time.
+	// Engine is the kernel interface for network I/O. With "auto", the node uses io_uring if the kernel allows it, since that takes
+	// up to a third less CPU time. Otherwise it uses epoll.
 	Engine string `json:"engine" default:"auto" words:"auto epoll io_uring"`
-	// Metrics is where Prometheus scrapes the node, host:port, over plain HTTP.
-	// Default: the host of address, port 9090.
+	// Metrics is the host:port at which Prometheus scrapes the node, over plain HTTP. Default: the host of address, port 9090.
 	Metrics string `json:"metrics" off:"off"`
-	// MetricsFrom are the networks that may ask for metrics, such as the one of Prometheus.
-	// Default: all.
+	// MetricsFrom are the networks whose clients may read the metrics, such as the network of Prometheus. Default: all.
 	MetricsFrom []netip.Prefix `json:"metrics_from" max:"1000"`
-	// ForwardFlows is how many flows the kernel can forward at a time: each takes 300
-	// bytes. An upgrade that changes it begins with none.
+	// ForwardFlows is how many flows the kernel can forward at a time. Each takes 300 bytes. An upgrade that changes this number
+	// starts with an empty table of flows.
 	ForwardFlows int `json:"forward_flows" default:"262144" range:"1024..67108864"`
-	// ForwardPorts are those that NAT in the kernel sends from, as 10000-29999: 1024 at
-	// least, and none that the kernel gives to sockets. Default: the most in a row beside
+	// ForwardPorts are the source ports for NAT in the kernel, such as 10000-29999. The range needs at
+	// least 1024 ports, and none that the kernel gives to sockets. Default: the largest range outside
 	// net.ipv4.ip_local_port_range.
 	ForwardPorts string `json:"forward_ports"`
-	// ForwardNative has network drivers forward packets of known flows (native XDP), where
-	// they leave by the interface that they came by: at a part of the cost. What a driver
-	// cannot do, the kernel does as without. It takes CAP_SYS_ADMIN. Drivers may interrupt
-	// the link for a moment when it begins and ends.
+	// ForwardNative lets network drivers forward the packets of known flows (native XDP), which costs much less. This applies to
+	// packets that leave by the interface on which they arrived. The kernel forwards all other packets as usual. It needs
+	// CAP_SYS_ADMIN. Drivers may interrupt the link for a moment when it is turned on or off.
 	ForwardNative bool `json:"forward_native"`
-	// CheckCommands is the folder of the programs that health checks may run on this node. Only
-	// root may be able to change it and them, and they run as nobody. Their arguments come from the
-	// cluster's configuration, so put no program there that an argument makes dangerous.
-	// Default: none may run.
+	// CheckCommands is the folder of the programs that health checks may run on this node. The folder and the programs must be
+	// writable only by root. The programs run as the user nobody. Their arguments come from the cluster's configuration, so do not
+	// add a program that an argument can make dangerous. Default: none may run.
 	CheckCommands string `json:"check_commands"`
-	// VIPHooks are told when a VIP comes to this node or goes. Default: none.
+	// VIPHooks are a program or a webhook that the node calls when it takes or releases a VIP. Default: none.
 	VIPHooks *VIPHooks `json:"vip_hooks"`
-	// ServerHooks are told when a server goes up or down. Default: none.
+	// ServerHooks are a program or a webhook that the node calls when a server goes up or down. Default: none.
 	ServerHooks *ServerHooks `json:"server_hooks"`
 	// ACMEDNS changes the DNS for certificates whose acme has challenge dns-01 and no dns. The leader of the
 	// cluster runs it, so each node needs it. Default: none.
@@ -118,8 +112,8 @@ var ErrNoConfig = errors.New("there is no node in this directory")
 // errNoFile says that there is a node, but for its file.
 var errNoFile = errors.New("the node file is missing or empty")
 
-// WithDefaults returns c with what is zero filled in. It is for a Config that a program
-// made: in one that was read, a time of 0s means what it says.
+// WithDefaults returns c with defaults in the fields that are zero. Use it only for a Config that a
+// program made, since 0s in a node file is a real value.
 func (c Config) WithDefaults() Config {
 	registry.FillIn(&c)
 	return c.derived()
@@ -288,7 +282,7 @@ type lostFile struct{ path, node string }
 // Error implements error.
 func (e *lostFile) Error() string { return fmt.Sprintf("%v: write %s", errNoFile, e.file()) }
 
-// file is what it has to be.
+// file describes the node file that the operator must write.
 func (e *lostFile) file() string {
 	return fmt.Sprintf("%s with the two lines \"name: %s\" and \"address: ADDRESS\", where ADDRESS is this machine's address, and add the other settings that it had", e.path, e.node)
 }

@@ -25,10 +25,9 @@ type VIPHooks struct {
 	// FAULT or STOP, and the priority. Its environment has PHAROS_VIP, PHAROS_VIP_ADDRESSES,
 	// PHAROS_VIP_MODE, PHAROS_VIP_STATE, PHAROS_VIP_BEFORE, PHAROS_VIP_REASON and PHAROS_NODE.
 	Command string `json:"command"`
-	// User is the one that the program runs as.
+	// User is the user that the program runs as.
 	User string `json:"user" default:"root" filled:"true"`
-	// Webhook is a URL that gets the same as JSON, by POST. If that fails, it is tried up to three
-	// times again.
+	// Webhook is a URL that gets the same information as JSON, by POST. A failed call is repeated up to three times.
 	Webhook string `json:"webhook"`
 	// Timeout is how long the program or an answer of the webhook may take. When the node stops, both
 	// get 5s at most after its drain.

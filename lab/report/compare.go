@@ -8,37 +8,37 @@ import (
 	"text/tabwriter"
 )
 
-// Comparison is what "pharos drill show A B -o json" writes: the second drill against the first.
+// Comparison is the output of "pharos drill show A B -o json". It compares the second drill with the first.
 type Comparison struct {
-	// Schema is 1, as of Document.
+	// Schema is the version of this format, which is 1.
 	Schema int `json:"schema"`
-	// A is the first.
+	// A is the first drill.
 	A Entry `json:"a"`
-	// B is the second.
+	// B is the second drill.
 	B Entry `json:"b"`
-	// Verdict is what differs, in a sentence.
+	// Verdict is the difference in one sentence.
 	Verdict string `json:"verdict"`
-	// Notes are what makes the two hard to compare.
+	// Notes are the circumstances that make the two drills hard to compare.
 	Notes []string `json:"notes,omitempty"`
-	// Figures are those of both. Of each of them less is better.
+	// Figures are the figures of both drills. For each figure, less is better.
 	Figures []Compared `json:"figures"`
 
 	a, b Document // for the drawings on the page
 }
 
-// Compared is a figure of two drills, each over its valid runs.
+// Compared is one figure of two drills. It covers the valid runs of each.
 type Compared struct {
-	// Figure is its name in Summary.
+	// Figure is the figure's name in Summary.
 	Figure string `json:"figure"`
-	// What says it for people.
+	// What is the figure's name for people.
 	What string `json:"what"`
 	// Unit is ms, connections or percent.
 	Unit string `json:"unit"`
-	// A is the first drill's.
+	// A is the value of the first drill.
 	A Row `json:"a"`
-	// B is the second drill's.
+	// B is the value of the second drill.
 	B Row `json:"b"`
-	// Change is B less A.
+	// Change is B minus A.
 	Change Row `json:"change"`
 }
 

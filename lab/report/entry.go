@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// History is what "pharos drill history -o json" writes.
+// History is the output of "pharos drill history -o json".
 type History struct {
-	// Schema is 1, as of Document.
+	// Schema is the version of this format, which is 1.
 	Schema int `json:"schema"`
-	// Drills are those that are kept, the newest first.
+	// Drills are the stored drills, the newest first.
 	Drills []Entry `json:"drills"`
 	// Skipped are files that could not be read.
 	Skipped []Skipped `json:"skipped,omitempty"`
@@ -21,39 +21,39 @@ type History struct {
 
 // Skipped is a file of the history that could not be read.
 type Skipped struct {
-	// File is its path.
+	// File is the file's path.
 	File string `json:"file"`
-	// Why it could not.
+	// Why is the reason why it could not be read.
 	Why string `json:"why"`
 }
 
-// Entry is a document in a few words.
+// Entry is a short description of a Document.
 type Entry struct {
-	// ID is its name in the history.
+	// ID is the document's name in the history.
 	ID string `json:"id,omitempty"`
-	// Started is when its first run began, UTC.
+	// Started is when its first run began, in UTC.
 	Started time.Time `json:"started"`
 	// Drill is the drill's name.
 	Drill string `json:"drill"`
-	// Node is what was broken, for people; in several runs all of it.
+	// Node is the broken nodes of all runs, as a text for people.
 	Node string `json:"node,omitempty"`
-	// Site is where.
+	// Site is the lab or the VIP that the drill tested.
 	Site string `json:"site"`
-	// By says who ran it.
+	// By says who ran the drill.
 	By *Operator `json:"by,omitempty"`
-	// Version is that of the pharos that ran the drill.
+	// Version is the version of Pharos that ran the drill.
 	Version string `json:"version,omitempty"`
-	// Runs is how many there were.
+	// Runs is the number of runs.
 	Runs int `json:"runs"`
-	// Valid says that every run shows something.
+	// Valid says that every run is valid.
 	Valid bool `json:"valid"`
-	// Passed says that every run is valid and holds every limit.
+	// Passed says that every run is valid and stays within all limits.
 	Passed bool `json:"passed"`
-	// Verdict is all of that in a sentence.
+	// Verdict is the result in one sentence.
 	Verdict string `json:"verdict"`
-	// LongestGapMS is that of the worst valid run.
+	// LongestGapMS is the longest outage of any valid run.
 	LongestGapMS float64 `json:"longest_gap_ms"`
-	// Failed is the failed new connections of the worst valid run.
+	// Failed is the highest number of failed new connections in any valid run.
 	Failed int `json:"failed"`
 }
 

@@ -11,33 +11,37 @@ import (
 	"github.com/pharos-lb/pharos/lab/traffic/record"
 )
 
-// Probes are all probes of a run in the order in which they were due, column by column: the values at one index belong to one probe. Times are microseconds.
+// Probes has all probes of a run, in the order in which they were due. Each array is a column: the values at one index belong to
+// one probe. Times are in microseconds.
 type Probes struct {
-	// FirstDueMS is when the first was due, in milliseconds as all times of a run; the next was due one interval later, and so on, whatever became of those before.
+	// FirstDueMS is when the first probe was due, in milliseconds like all times of a run. Each further probe was due one interval
+	// later, regardless of the earlier results.
 	FirstDueMS float64 `json:"first_due_ms"`
-	// IntervalMS is from one to the next.
+	// IntervalMS is the time between the due times of two probes.
 	IntervalMS float64 `json:"interval_ms"`
-	// DueUS is when each was due, where that is not every interval (parts of the record are missing, and the run is invalid).
+	// DueUS is the due time of each probe. It is present only if parts of the record are missing, and the run is invalid then.
 	DueUS []int64 `json:"due_us,omitempty"`
-	// LateUS is from when it was due until it was sent; -1: it never was.
+	// LateUS is the time from the due time until the probe was sent, or -1 if it was never sent.
 	LateUS []int32 `json:"late_us"`
-	// ConnectUS is from when it was due until it was connected; -1: it never was.
+	// ConnectUS is the time from the due time until the probe was connected, or -1 if it never connected.
 	ConnectUS []int32 `json:"connect_us"`
-	// TookUS is from when it was due until it was answered, or failed.
+	// TookUS is the time from the due time until the probe was answered or failed.
 	TookUS []int32 `json:"took_us"`
-	// Outcome has a letter for each: "." answered, "r" refused, "u" unreachable, "x" reset, "c" closed, "t" timed out, "w" a wrong answer, "n" not sent by the prober; as a capital: once established; "K" cut by the router's re-hash.
+	// Outcome has one letter for each probe: "." answered, "r" refused, "u" unreachable, "x" reset, "c" closed, "t" timed out, "w" a
+	// wrong answer, "n" not sent by the prober. A capital letter means that the connection was established before it failed. "K"
+	// means that it was cut when the router rehashed its flows.
 	Outcome string `json:"outcome"`
-	// Nodes are the names that node refers to; the first is empty: not known.
+	// Nodes are the names that node refers to. The first name is empty, and stands for an unknown node.
 	Nodes []string `json:"nodes"`
-	// Node is the index in nodes of the one that carried it.
+	// Node has, for each probe, the index in nodes of the node that carried it.
 	Node []int32 `json:"node"`
-	// Backends are the names that backend refers to; the first is empty: not known.
+	// Backends are the names that backend refers to. The first name is empty, and stands for an unknown backend.
 	Backends []string `json:"backends"`
-	// Backend is the index in backends of the one that answered.
+	// Backend has, for each probe, the index in backends of the backend that answered.
 	Backend []int32 `json:"backend"`
-	// Details are the texts that detail refers to; the first is empty: there is none.
+	// Details are the texts that detail refers to. The first text is empty, and stands for no error.
 	Details []string `json:"details"`
-	// Detail is the index in details of what exactly failed.
+	// Detail has, for each probe, the index in details of its exact error.
 	Detail []int32 `json:"detail"`
 }
 

@@ -10,76 +10,77 @@ import (
 // changes, the version does too.
 const Schema = 1
 
-// Document is what "-o json" writes: one drill, run once or several times.
+// Document is the output of "-o json". It describes one drill, which may have run several times.
 type Document struct {
-	// Schema is 1. Fields are only ever added to it.
+	// Schema is the version of this format, which is 1. Later releases only add fields to it.
 	Schema int `json:"schema"`
-	// ID is the document's name in the history; absent: it is not kept.
+	// ID is the document's name in the history. It is absent if the document is not stored.
 	ID string `json:"id,omitempty"`
-	// Version is that of the pharos that ran the drill.
+	// Version is the version of Pharos that ran the drill.
 	Version string `json:"version,omitempty"`
-	// By says who ran it.
+	// By says who ran the drill.
 	By *Operator `json:"by,omitempty"`
-	// Started is when the first run began, UTC.
+	// Started is when the first run began, in UTC.
 	Started time.Time `json:"started"`
-	// Passed says that every run is valid and holds every limit.
+	// Passed says that every run is valid and stays within all limits.
 	Passed bool `json:"passed"`
-	// Valid says that every run is. One that is not shows nothing, neither good nor bad.
+	// Valid says that every run is valid. An invalid run proves neither success nor failure.
 	Valid bool `json:"valid"`
-	// Verdict is all of that in a sentence.
+	// Verdict is the result in one sentence.
 	Verdict string `json:"verdict"`
-	// Runs are in the order in which they were made.
+	// Runs are the runs, in the order in which they were made.
 	Runs []Run `json:"runs"`
-	// Summary is there with more than one run.
+	// Summary is the summary of the runs. It is present if there is more than one run.
 	Summary *Summary `json:"summary,omitempty"`
 }
 
-// Operator is who ran a drill, as the machine that it was run from knows it.
+// Operator is the person who ran a drill, as known to the machine on which it ran.
 type Operator struct {
-	// User is the name that was logged in with, also where sudo made root of it.
+	// User is the login name. It stays the same if the person used sudo.
 	User string `json:"user"`
-	// Host is that machine's name.
+	// Host is the name of that machine.
 	Host string `json:"host"`
 }
 
-// Run is one run of a drill. Its times count from the beginning of the first
-// step, the injection (for the spread: from the first probe).
+// Run is one run of a drill. Its times count from the beginning of the first step, which injects the fault. For "pharos drill
+// spread", they count from the first probe.
 type Run struct {
 	// Drill is the drill's name.
 	Drill string `json:"drill"`
-	// Site is where: a lab, or a VIP.
+	// Site is the lab or the VIP that the drill tested.
 	Site string `json:"site"`
 	// Target is the address and port that the probes went to.
 	Target string `json:"target"`
-	// Node is what was broken, for people: a node, or several.
+	// Node is the broken node or nodes, as a text for people.
 	Node string `json:"node,omitempty"`
-	// Victim is the node that the verdict is about: it left, or had to stay.
+	// Victim is the node that the verdict is about. It had to leave the next hops, or had to stay in them.
 	Victim string `json:"victim,omitempty"`
-	// Segment says that there is no router: one node at a time has the VIP, and next hops are what the client's own machine sent to.
+	// Segment says that there is no router. One node at a time then holds the VIP, and the next hop is the node to which the
+	// client's machine sent its packets.
 	Segment bool `json:"segment"`
-	// Faults are what was broken, all at the same time.
+	// Faults are the injected faults. They were all active at the same time.
 	Faults []Fault `json:"faults,omitempty"`
-	// Started is when the run began, UTC.
+	// Started is when the run began, in UTC.
 	Started time.Time `json:"started"`
-	// Valid says that the run shows something.
+	// Valid says that the measurements of the run can be trusted.
 	Valid bool `json:"valid"`
-	// Passed says that it is valid and holds every limit.
+	// Passed says that the run is valid and stays within all limits.
 	Passed bool `json:"passed"`
-	// Verdict is all of that in a sentence.
+	// Verdict is the result in one sentence.
 	Verdict string `json:"verdict"`
-	// Invalid are the doubts: why the run shows nothing.
+	// Invalid are the reasons why the run is not valid.
 	Invalid []Reason `json:"invalid,omitempty"`
-	// Broken are the limits that do not hold.
+	// Broken are the limits that the run exceeded.
 	Broken []Reason `json:"broken,omitempty"`
-	// Limits are those that were judged.
+	// Limits are the limits that applied to the run.
 	Limits Limits `json:"limits"`
-	// Judged holds each limit against what was found; absent in a run that is not valid.
+	// Judged compares each limit with the measured value. It is absent if the run is not valid.
 	Judged []Judged `json:"judged,omitempty"`
 
 	Counts
-	// FailedReturn counts those of failed from the step on that brings the node back.
+	// FailedReturn counts the failed connections since the step that brings the node back. They are included in failed.
 	FailedReturn int `json:"failed_return"`
-	// FailedBy splits failed up, the most frequent kind first.
+	// FailedBy counts the failed connections by kind, the most frequent kind first.
 	FailedBy []Kind `json:"failed_by,omitempty"`
 	// FirstFailureMS is when the first failing probe was due.
 	FirstFailureMS *float64 `json:"first_failure_ms,omitempty"`
@@ -87,65 +88,68 @@ type Run struct {
 	LastFailureMS *float64 `json:"last_failure_ms,omitempty"`
 	// LongestGapMS is the length of the longest outage.
 	LongestGapMS float64 `json:"longest_gap_ms"`
-	// Outages are in the order of time.
+	// Outages are the outages, in the order of time.
 	Outages []Outage `json:"outages,omitempty"`
-	// BrokenAlive counts the connections that broke though their node lived.
+	// BrokenAlive counts the connections that broke although their node was alive.
 	BrokenAlive BrokenAlive `json:"broken_alive"`
-	// Phases are before, during and after; of the spread: all.
+	// Phases are the phases before, during and after the fault. "pharos drill spread" has only the phase "all".
 	Phases []Phase `json:"phases"`
-	// Steps are what was done, and when.
+	// Steps are the actions of the drill, with their times.
 	Steps []Step `json:"steps,omitempty"`
-	// Checks are what was tried as an operator, and what the clients had to see of this fault in particular.
+	// Checks are the drill's additional checks: commands that an operator would try, and effects of this fault that the clients had
+	// to see.
 	Checks []Check `json:"checks,omitempty"`
-	// NextHops are where the router sent what is for the target: at first, and from each change on. Without a router it is where the clients themselves sent it.
+	// NextHops are the router's next hops for the target, at the beginning and after each change. Without a router, they are the
+	// nodes to which the clients sent their packets.
 	NextHops []Hops `json:"next_hops,omitempty"`
-	// Router is whose record next_hops is, where there are several routers.
+	// Router is the router that next_hops describes, if there are several routers.
 	Router string `json:"router,omitempty"`
-	// OtherRouters are the records of the further ones.
+	// OtherRouters are the next hops of the other routers.
 	OtherRouters []RouterHops `json:"other_routers,omitempty"`
-	// Events are all of these, and outages, on one axis of time.
+	// Events are the steps, checks, changes of next hops and outages on one timeline.
 	Events []Event `json:"events,omitempty"`
-	// Clocks are those of other machines, by which their times were corrected.
+	// Clocks are the clocks of other machines. Their offsets were used to correct the times.
 	Clocks []Clock `json:"clocks,omitempty"`
-	// Windows are from one step to the next.
+	// Windows are the periods from one step to the next.
 	Windows []Window `json:"windows"`
 	// Held are the connections that were held open, by the node that carried them.
 	Held []Held `json:"held,omitempty"`
-	// HeldCut counts those of held that the router's re-hash cut.
+	// HeldCut counts the held connections that were cut when the router rehashed its flows.
 	HeldCut int `json:"held_cut"`
-	// FirstCarriedMS is when the first probe was due that the node carried after its return.
+	// FirstCarriedMS is the due time of the first probe that the node carried after its return.
 	FirstCarriedMS *float64 `json:"first_carried_ms,omitempty"`
-	// Prober is how the prober itself did.
+	// Prober is the performance of the prober itself.
 	Prober Prober `json:"prober"`
-	// Probes are all of them.
+	// Probes are the results of all probes.
 	Probes Probes `json:"probes"`
 }
 
-// Fault is one thing that was broken.
+// Fault is one injected fault.
 type Fault struct {
 	// Kind is a fixed word: kill, silence, link-down, ...
 	Kind string `json:"kind"`
-	// Node is the node that has it.
+	// Node is the node that has the fault.
 	Node string `json:"node"`
-	// From are the nodes that it is cut off from, where not from all machines.
+	// From are the nodes from which it is cut off. It is absent if the node is cut off from all machines.
 	From []string `json:"from,omitempty"`
 }
 
-// Counts are of new connections. Each is one of answered, failed, cut or not_sent.
+// Counts has the numbers of new connections. Each connection counts as exactly one of answered, failed, cut and not_sent.
 type Counts struct {
-	// Sent counts all, not_sent included.
+	// Sent counts all new connections, including not_sent.
 	Sent int `json:"sent"`
-	// Answered counts those with the whole, right answer in time.
+	// Answered counts the connections that got the complete and correct answer in time.
 	Answered int `json:"answered"`
-	// Failed counts those that their clients lost.
+	// Failed counts the connections that failed for their clients.
 	Failed int `json:"failed"`
-	// Cut counts those that were established, and reset by the router's re-hash (or the VIP's move), as the record of next hops proves.
+	// Cut counts the established connections that were reset because the router rehashed its flows, or because the VIP moved. The
+	// record of next hops must prove that cause.
 	Cut int `json:"cut"`
-	// NotSent counts those that the prober itself could not make; the run is invalid then.
+	// NotSent counts the connections that the prober itself could not make. The run is invalid then.
 	NotSent int `json:"not_sent"`
 }
 
-// Reason is why a run is invalid, or a limit broken.
+// Reason says why a run is invalid, or which limit it exceeded.
 type Reason struct {
 	// Code is a fixed word.
 	Code string `json:"code"`
@@ -153,35 +157,35 @@ type Reason struct {
 	Message string `json:"message"`
 }
 
-// Limits are what is allowed at most; absent: there is none.
+// Limits has the highest allowed values. An absent field means that there is no limit.
 type Limits struct {
-	// MaxGapMS is of the longest outage.
+	// MaxGapMS limits the longest outage.
 	MaxGapMS *float64 `json:"max_gap_ms,omitempty"`
-	// MaxFailed is of failed.
+	// MaxFailed limits the field failed.
 	MaxFailed *int `json:"max_failed,omitempty"`
-	// MaxReturnFailed is of failed_return.
+	// MaxReturnFailed limits the field failed_return.
 	MaxReturnFailed *int `json:"max_return_failed,omitempty"`
-	// MaxCut is of cut and held_cut together.
+	// MaxCut limits the sum of cut and held_cut.
 	MaxCut *int `json:"max_cut,omitempty"`
-	// MaxDeviation is of a node's share from an even one, before and after.
+	// MaxDeviation limits how far a node's share may be from an even share, before and after the fault.
 	MaxDeviation *float64 `json:"max_deviation_percent,omitempty"`
-	// MaxLateMS is how late the prober may be; beyond it the run is invalid.
+	// MaxLateMS is how late the prober may be. If it is later, the run is invalid.
 	MaxLateMS float64 `json:"max_late_ms"`
 }
 
-// Judged is a limit held against what was found.
+// Judged compares one limit with the measured value.
 type Judged struct {
-	// Code is the word that the reason has where it does not hold.
+	// Code is the code of the reason that is given if the limit is exceeded.
 	Code string `json:"code"`
-	// What says it for people: "longest gap".
+	// What is the name of the limit for people, such as "longest gap".
 	What string `json:"what"`
-	// Limit is what is allowed at most; absent: it is no matter of more or less.
+	// Limit is the highest allowed value. It is absent if the check has no number.
 	Limit *float64 `json:"limit,omitempty"`
-	// Found is what was found; absent where limit is.
+	// Found is the measured value. It is absent if limit is absent.
 	Found *float64 `json:"found,omitempty"`
-	// Unit is that of both: ms, connections or percent.
+	// Unit is the unit of limit and found: ms, connections or percent.
 	Unit string `json:"unit,omitempty"`
-	// Holds says that the limit does.
+	// Holds says that the run stays within the limit.
 	Holds bool `json:"holds"`
 }
 
@@ -191,33 +195,33 @@ type Kind struct {
 	Outcome string `json:"outcome"`
 	// Stage is connecting or established.
 	Stage string `json:"stage"`
-	// Count is how many.
+	// Count is the number of such probes.
 	Count int `json:"count"`
 }
 
-// Outage is failures with less than 500 ms from one to the next, whatever was answered between them.
+// Outage is a series of failures with less than 500 ms from one to the next. Successful probes between them do not end it.
 type Outage struct {
-	// StartMS is when the first of them was due.
+	// StartMS is when the first failed probe was due.
 	StartMS float64 `json:"start_ms"`
-	// LengthMS is to when the last was due, and one interval.
+	// LengthMS is the time until the last failed probe was due, plus one interval.
 	LengthMS float64 `json:"length_ms"`
-	// Failed is how many.
+	// Failed is the number of failed probes.
 	Failed int `json:"failed"`
 }
 
-// BrokenAlive counts established connections that broke though the node that carried them lived, and had not left by itself.
+// BrokenAlive counts the established connections that broke although their node was alive and had not left on purpose.
 type BrokenAlive struct {
-	// Probes counts new connections, those in cut included.
+	// Probes counts new connections, including those in cut.
 	Probes int `json:"probes"`
-	// Held counts those that were held open, those in held_cut included.
+	// Held counts connections that were held open, including those in held_cut.
 	Held int `json:"held"`
-	// Unknown counts those of both of which nobody can tell who carried them; no other count has them.
+	// Unknown counts the broken connections of both kinds whose node is not known. The other two fields do not include them.
 	Unknown int `json:"unknown"`
 }
 
-// Phase is a part of a run as its users would divide it: before the fault, during it and the recovery, after that.
+// Phase is a part of a run as users see it: before the fault, during the fault and the recovery, or after the recovery.
 type Phase struct {
-	// Name is before, during or after; of the spread: all.
+	// Name is before, during or after. For "pharos drill spread", it is all.
 	Name string `json:"name"`
 	// StartMS is when it began.
 	StartMS float64 `json:"start_ms"`
@@ -227,177 +231,182 @@ type Phase struct {
 	Latency
 }
 
-// Latency is of the answered connections, from when a probe was due until its whole answer was there: what a late prober or a long queue adds counts.
+// Latency has the latencies of the answered connections. Each counts from the time at which the probe was due until its whole
+// answer had arrived, so it includes delays of the prober and of queues.
 type Latency struct {
-	// P50MS is what half of them took at most.
+	// P50MS is the median latency.
 	P50MS float64 `json:"p50_ms"`
-	// P99MS is what 99 % took at most.
+	// P99MS is the 99th percentile of the latency.
 	P99MS float64 `json:"p99_ms"`
-	// P999MS is what 99.9 % took at most.
+	// P999MS is the 99.9th percentile of the latency.
 	P999MS float64 `json:"p999_ms"`
-	// MaxMS is the longest.
+	// MaxMS is the highest latency.
 	MaxMS float64 `json:"max_ms"`
 }
 
-// Step is one thing that was done.
+// Step is one action of the drill.
 type Step struct {
-	// Name is what was done: kill, start, drain, ...
+	// Name is the action: kill, start, drain, ...
 	Name string `json:"name"`
 	// AtMS is when it began.
 	AtMS float64 `json:"at_ms"`
-	// TookMS is how long it took to do.
+	// TookMS is how long the action took.
 	TookMS float64 `json:"took_ms"`
-	// Node is what it was done to, where that is not the drill's: nodes that leave and return in turn.
+	// Node is the node of this step. It is present only if it differs from the run's node, as when nodes leave and return in turn.
 	Node string `json:"node,omitempty"`
-	// Effect is what it must do to the router's next hops: leaves (the node does), returns, stays (nothing may change), vanish (all leave), refill (all that were there are) or none.
+	// Effect is the required effect on the router's next hops: leaves (the node leaves), returns (the node returns), stays (nothing
+	// may change), vanish (all nodes leave), refill (all earlier next hops return) or none.
 	Effect string `json:"effect"`
 }
 
-// Check is something that was tried as an operator would, or that the clients had to see.
+// Check is a command that an operator would try, or an effect that the clients had to see.
 type Check struct {
-	// What should be so.
+	// What is the expected result.
 	What string `json:"what"`
-	// AtMS is when it was tried.
+	// AtMS is when the check was made.
 	AtMS float64 `json:"at_ms"`
-	// Wrong is what was so instead; absent: it was as it should be.
+	// Wrong is the actual result. It is absent if the result was as expected.
 	Wrong string `json:"wrong,omitempty"`
 }
 
-// Hops are the next hops from a time on.
+// Hops has the next hops from a certain time on.
 type Hops struct {
-	// AtMS is when they came to be.
+	// AtMS is when these next hops took effect.
 	AtMS float64 `json:"at_ms"`
-	// Nodes are names where known, or addresses.
+	// Nodes are the names of the nodes, or their addresses if the names are not known.
 	Nodes []string `json:"nodes"`
 }
 
-// RouterHops is the record of a further router.
+// RouterHops has the next hops of another router.
 type RouterHops struct {
-	// Router is its name.
+	// Router is the router's name.
 	Router string `json:"router"`
-	// NextHops are where it sent what is for the target: at first, and from each change on.
+	// NextHops are its next hops for the target, at the beginning and after each change.
 	NextHops []Hops `json:"next_hops"`
 }
 
-// Event is something that happened.
+// Event is one entry of the timeline.
 type Event struct {
-	// AtMS is when.
+	// AtMS is when the event happened.
 	AtMS float64 `json:"at_ms"`
 	// Kind is step, check, hops, outage or carried.
 	Kind string `json:"kind"`
-	// Of is who did or saw it: drill, operator, router (its name where there are several; client where there is none) or clients.
+	// Of is the party that caused or observed the event: drill, operator, router or clients. With several routers, it is the
+	// router's name. Without a router, it is client.
 	Of string `json:"of"`
-	// Text says it for people.
+	// Text is a description for people.
 	Text string `json:"text"`
 }
 
-// Clock is another machine's, against the one that the drill was run from, which is the clients' and the one of all times here.
+// Clock compares the clock of another machine with that of the machine on which the drill ran. The clients use the latter, and so
+// do all times in the document.
 type Clock struct {
-	// Of is the machine: router, or client where there is none.
+	// Of is the machine: router, or client if there is no router.
 	Of string `json:"of"`
-	// Shared says that it is the same clock: there is nothing to correct.
+	// Shared says that both machines use the same clock, so no correction is needed.
 	Shared bool `json:"shared"`
-	// OffsetMS is how far it was ahead, as measured; its times were corrected by it.
+	// OffsetMS is how far the other clock was ahead. Its times were corrected by this offset.
 	OffsetMS float64 `json:"offset_ms"`
-	// WithinMS is how far from the truth that may be, either way.
+	// WithinMS is the largest possible error of the offset, in either direction.
 	WithinMS float64 `json:"within_ms"`
 }
 
 // Window is the time from one step to the next.
 type Window struct {
-	// Name is before, after, or the step's that it begins with.
+	// Name is before, after, or the name of the step with which the window begins.
 	Name string `json:"name"`
 	// StartMS is when it began.
 	StartMS float64 `json:"start_ms"`
 	// LengthMS is how long it lasted.
 	LengthMS float64 `json:"length_ms"`
 	Counts
-	// LongestGapMS is of the outages that began in it.
+	// LongestGapMS is the longest of the outages that began in the window.
 	LongestGapMS float64 `json:"longest_gap_ms"`
-	// ConvergedMS is from the step until the router showed its effect; absent: none was due, or it showed none.
+	// ConvergedMS is the time from the step until the router showed its effect. It is absent if no effect was required, or if the
+	// router showed none.
 	ConvergedMS *float64 `json:"converged_ms,omitempty"`
 	Latency
-	// Spread is over the router's next hops, after its last change in the window.
+	// Spread is the share of each next hop, after the router's last change in the window.
 	Spread []Share `json:"spread"`
-	// DeviationPercent is how far a node's share is from an even one at most, in percent of it.
+	// DeviationPercent is the largest difference between a node's share and an even share, in percent of the even share.
 	DeviationPercent float64 `json:"deviation_percent"`
 }
 
 // Share is one node's part of the answered connections.
 type Share struct {
-	// Node is its name.
+	// Node is the node's name.
 	Node string `json:"node"`
-	// Count is how many it carried.
+	// Count is how many connections the node carried.
 	Count int `json:"count"`
-	// Percent is of all in this.
+	// Percent is its percentage of all connections in the spread.
 	Percent float64 `json:"percent"`
 }
 
 // Held counts connections that were held open, by the node that carried them.
 type Held struct {
-	// Node is its name; empty: they ended before their first answer.
+	// Node is the node's name. It is empty for connections that ended before their first answer.
 	Node string `json:"node"`
-	// Alive counts those that lived until the end.
+	// Alive counts the connections that stayed open until the end.
 	Alive int `json:"alive"`
-	// Finished counts those that the node ended in order.
+	// Finished counts the connections that the node closed normally.
 	Finished int `json:"finished"`
-	// Cut counts those that the router's re-hash cut.
+	// Cut counts the connections that were cut when the router rehashed its flows.
 	Cut int `json:"cut"`
-	// Broken counts those that broke otherwise.
+	// Broken counts the connections that broke for another reason.
 	Broken int `json:"broken"`
-	// Refused counts those that could not be opened.
+	// Refused counts the connections that could not be opened.
 	Refused int `json:"refused"`
 }
 
-// Prober is how the prober itself did.
+// Prober describes the performance of the prober itself.
 type Prober struct {
-	// IntervalMS is the time from when one probe was due to the next.
+	// IntervalMS is the time between the due times of two probes.
 	IntervalMS float64 `json:"interval_ms"`
-	// MaxLateMS is how late it was with a probe at most.
+	// MaxLateMS is the longest delay with which the prober sent a probe.
 	MaxLateMS float64 `json:"max_late_ms"`
 	// CPUPerProbeUS is the CPU time that a probe cost, in microseconds.
 	CPUPerProbeUS float64 `json:"cpu_per_probe_us"`
 }
 
-// Summary is over all valid runs.
+// Summary has the median and the worst value of each figure, over all valid runs.
 type Summary struct {
-	// Runs is how many there are.
+	// Runs is the number of runs.
 	Runs int `json:"runs"`
-	// Valid is how many of them are.
+	// Valid is the number of valid runs.
 	Valid int `json:"valid"`
-	// Passed is how many of them did.
+	// Passed is the number of runs that passed.
 	Passed int `json:"passed"`
-	// Sent counts the new connections of all.
+	// Sent counts the new connections of all valid runs.
 	Sent int `json:"sent"`
-	// Gap is of longest_gap_ms.
+	// Gap summarizes longest_gap_ms.
 	Gap Row `json:"longest_gap_ms"`
-	// Failed is of failed.
+	// Failed summarizes the field failed.
 	Failed Row `json:"failed"`
-	// Return is of failed_return.
+	// Return summarizes failed_return.
 	Return Row `json:"failed_return"`
-	// Cut is of cut and held_cut together.
+	// Cut summarizes the sum of cut and held_cut.
 	Cut Row `json:"cut"`
-	// Alive is of broken_alive, probes and held together.
+	// Alive summarizes the sum of probes and held in broken_alive.
 	Alive Row `json:"broken_alive"`
-	// Leave is of converged_ms of the first step's window.
+	// Leave summarizes converged_ms of the first step's window.
 	Leave Row `json:"converged_ms"`
-	// P50 is of p50_ms of the phase "during".
+	// P50 summarizes p50_ms of the phase "during".
 	P50 Row `json:"p50_during_ms"`
-	// P99 is of p99_ms of the phase "during".
+	// P99 summarizes p99_ms of the phase "during".
 	P99 Row `json:"p99_during_ms"`
-	// P999 is of p999_ms of the phase "during".
+	// P999 summarizes p999_ms of the phase "during".
 	P999 Row `json:"p999_during_ms"`
-	// Uneven is of deviation_percent before the fault.
+	// Uneven summarizes deviation_percent before the fault.
 	Uneven Row `json:"deviation_before_percent"`
-	// Longest is which run had the longest gap, from 1; 0: there was no gap.
+	// Longest is the number of the run with the longest gap, counted from 1. It is 0 if there was no gap.
 	Longest int `json:"longest_gap_run"`
 }
 
 // Row is a figure over several runs.
 type Row struct {
-	// Median is the nearest-rank one.
+	// Median is the median, by the nearest-rank method.
 	Median float64 `json:"median"`
-	// Worst is the highest.
+	// Worst is the highest value.
 	Worst float64 `json:"worst"`
 }
 

@@ -238,9 +238,9 @@ type ApplyRequest struct {
 	// base, if set, is the version that the document was made from: any other
 	// present version is a FAILED_PRECONDITION. Not set: the last writer wins.
 	Base *uint64 `protobuf:"varint,6,opt,name=base,proto3,oneof" json:"base,omitempty"`
-	// allow_empty takes a document without a VIP, neighbor, certificate, listener
-	// or pool, which removes the whole configuration. Without it, that is an
-	// INVALID_ARGUMENT: it is mostly what a command that failed has left.
+	// allow_empty takes a document without a VIP, neighbor, certificate, listener or pool, which
+	// removes the whole configuration. Without it, that is an INVALID_ARGUMENT: such a document is
+	// usually the output of a command that failed.
 	AllowEmpty bool `protobuf:"varint,7,opt,name=allow_empty,json=allowEmpty,proto3" json:"allow_empty,omitempty"`
 	// comment is for the history: why this change is made.
 	Comment string `protobuf:"bytes,8,opt,name=comment,proto3" json:"comment,omitempty"`
@@ -370,7 +370,7 @@ type BeginTrialRequest struct {
 	// canary: one node runs the configuration, and it is kept unless that node does worse than the
 	// others. Otherwise all nodes run it, and it is kept only if EndTrial says so.
 	Canary        bool   `protobuf:"varint,12,opt,name=canary,proto3" json:"canary,omitempty"`
-	Node          string `protobuf:"bytes,13,opt,name=node,proto3" json:"node,omitempty"` // of a canary; empty: the cluster chooses one
+	Node          string `protobuf:"bytes,13,opt,name=node,proto3" json:"node,omitempty"` // the canary node; empty: the cluster chooses one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -745,7 +745,7 @@ type Trial struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`      // running, kept or taken_back
-	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"` // of the configuration on trial
+	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"` // the version of the configuration on trial
 	By            string                 `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`
 	Comment       string                 `protobuf:"bytes,5,opt,name=comment,proto3" json:"comment,omitempty"`
 	Canary        string                 `protobuf:"bytes,6,opt,name=canary,proto3" json:"canary,omitempty"` // the node; empty: all nodes run it, and it waits to be confirmed
@@ -876,7 +876,7 @@ func (x *Trial) GetFigures() []*TrialFigure {
 // TrialFigure compares the canary with the other nodes.
 type TrialFigure struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // listener: what clients got; pool: what the servers did
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // listener: the results of its clients; pool: the results of its servers
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Canary        *TrialMeasure          `protobuf:"bytes,3,opt,name=canary,proto3" json:"canary,omitempty"`
 	Others        *TrialMeasure          `protobuf:"bytes,4,opt,name=others,proto3" json:"others,omitempty"`
@@ -1334,7 +1334,7 @@ func (x *PoolServers) GetServers() int32 {
 	return 0
 }
 
-// TrialTrouble is something on the node that does not work.
+// TrialTrouble is a fault on the node.
 type TrialTrouble struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	What          string                 `protobuf:"bytes,1,opt,name=what,proto3" json:"what,omitempty"`
@@ -1400,7 +1400,7 @@ type Change struct {
 	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`     // vip, neighbor, certificate, listener, route, pool, server
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`     // routes: listener/route; servers: pool/server
 	Action        string                 `protobuf:"bytes,3,opt,name=action,proto3" json:"action,omitempty"` // add, change, remove
-	Fields        []string               `protobuf:"bytes,4,rep,name=fields,proto3" json:"fields,omitempty"` // what changed: "weight: 1 -> 3"
+	Fields        []string               `protobuf:"bytes,4,rep,name=fields,proto3" json:"fields,omitempty"` // the changed fields, such as "weight: 1 -> 3"
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1468,7 +1468,7 @@ type ApplyResponse struct {
 	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	Changes       []*Change              `protobuf:"bytes,2,rep,name=changes,proto3" json:"changes,omitempty"`
 	Nodes         []*NodeApplied         `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`       // with wait: each live node
-	Warnings      []string               `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"` // what is valid in the document, but probably a mistake
+	Warnings      []string               `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"` // settings that are valid, but probably mistakes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2012,7 +2012,7 @@ func (x *HistoryResponse) GetNextPageToken() string {
 // HistoryRecord is one change.
 type HistoryRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`   // of the configuration, after the change
+	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`   // the version of the configuration after the change
 	Revision      uint64                 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"` // counts all changes
 	Time          *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=time,proto3" json:"time,omitempty"`
 	By            string                 `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`     // name in the caller's certificate
@@ -2102,7 +2102,7 @@ func (x *HistoryRecord) GetChanges() []*Change {
 	return nil
 }
 
-// AuditLogRequest says which records are wanted. What is not set means all.
+// AuditLogRequest says which records are wanted. A field that is not set matches all records.
 type AuditLogRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Since   *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=since,proto3" json:"since,omitempty"`
@@ -2112,7 +2112,7 @@ type AuditLogRequest struct {
 	Outcome string                 `protobuf:"bytes,5,opt,name=outcome,proto3" json:"outcome,omitempty"` // done, refused or uncertain
 	Limit   int32                  `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`    // how many records at most, up to 1000; 0: 100
 	Latest  bool                   `protobuf:"varint,7,opt,name=latest,proto3" json:"latest,omitempty"`  // the last records that match, in place of the first
-	After   string                 `protobuf:"bytes,8,opt,name=after,proto3" json:"after,omitempty"`     // what follows: "next" of an earlier answer
+	After   string                 `protobuf:"bytes,8,opt,name=after,proto3" json:"after,omitempty"`     // continues an earlier answer: pass its field "next"
 	// wait is how long to wait if there is no such record yet, at most 1m.
 	Wait          *durationpb.Duration `protobuf:"bytes,9,opt,name=wait,proto3" json:"wait,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2290,13 +2290,13 @@ type AuditRecord struct {
 	Role          string                 `protobuf:"bytes,5,opt,name=role,proto3" json:"role,omitempty"` // view, operate, admin, node, or local for a user of the machine
 	From          string                 `protobuf:"bytes,6,opt,name=from,proto3" json:"from,omitempty"` // the caller's IP address
 	Action        string                 `protobuf:"bytes,7,opt,name=action,proto3" json:"action,omitempty"`
-	Object        string                 `protobuf:"bytes,8,opt,name=object,proto3" json:"object,omitempty"`                                      // what it was done to
+	Object        string                 `protobuf:"bytes,8,opt,name=object,proto3" json:"object,omitempty"`                                      // the object of the action
 	Outcome       string                 `protobuf:"bytes,9,opt,name=outcome,proto3" json:"outcome,omitempty"`                                    // done, refused or uncertain
 	Reason        string                 `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"`                                     // why it was refused or is uncertain
-	VersionBefore uint64                 `protobuf:"varint,11,opt,name=version_before,json=versionBefore,proto3" json:"version_before,omitempty"` // of the configuration, if the event changed it
+	VersionBefore uint64                 `protobuf:"varint,11,opt,name=version_before,json=versionBefore,proto3" json:"version_before,omitempty"` // the previous version of the configuration, if the event changed it
 	Version       uint64                 `protobuf:"varint,12,opt,name=version,proto3" json:"version,omitempty"`                                  // after it
 	Comment       string                 `protobuf:"bytes,13,opt,name=comment,proto3" json:"comment,omitempty"`
-	Count         uint64                 `protobuf:"varint,14,opt,name=count,proto3" json:"count,omitempty"` // of a record that stands for several events; 0: it is one
+	Count         uint64                 `protobuf:"varint,14,opt,name=count,proto3" json:"count,omitempty"` // the number of events that this record stands for; 0: a single event
 	First         *timestamppb.Timestamp `protobuf:"bytes,15,opt,name=first,proto3" json:"first,omitempty"`  // the time of the first of several events
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2991,7 +2991,7 @@ func (x *PoolChange) GetChanged() []string {
 type AcceptRemovalRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Pool          string                 `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
-	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"` // of the change, from GetRegistry
+	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"` // the id of the change, from GetRegistry
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3089,7 +3089,7 @@ type WatchRequest struct {
 	// after_revision is that of the last event that the caller has. The changes of the configuration
 	// since then come first. If the history does not reach back so far, that is an OUT_OF_RANGE.
 	AfterRevision *uint64  `protobuf:"varint,1,opt,name=after_revision,json=afterRevision,proto3,oneof" json:"after_revision,omitempty"`
-	Kinds         []string `protobuf:"bytes,2,rep,name=kinds,proto3" json:"kinds,omitempty"` // of events that are wanted; none: all
+	Kinds         []string `protobuf:"bytes,2,rep,name=kinds,proto3" json:"kinds,omitempty"` // the kinds of events to send; empty: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3145,14 +3145,14 @@ type Event struct {
 	// config: a new version. operation: an operator has set states or weights of servers.
 	// server, member, vip: one of these has another state.
 	Kind          string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
-	Name          string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`     // of the server (POOL/SERVER), member or VIP
+	Name          string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`     // the name of the server (POOL/SERVER), member or VIP
 	Before        string `protobuf:"bytes,4,opt,name=before,proto3" json:"before,omitempty"` // its state until then; empty: it was not there
 	State         string `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`   // its state now; empty: it is not there
 	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
 	Node          string `protobuf:"bytes,7,opt,name=node,proto3" json:"node,omitempty"`          // that has seen it
-	Version       uint64 `protobuf:"varint,8,opt,name=version,proto3" json:"version,omitempty"`   // of the configuration, after the event
+	Version       uint64 `protobuf:"varint,8,opt,name=version,proto3" json:"version,omitempty"`   // the version of the configuration after the event
 	Revision      uint64 `protobuf:"varint,9,opt,name=revision,proto3" json:"revision,omitempty"` // counts the changes of config and operation
-	By            string `protobuf:"bytes,10,opt,name=by,proto3" json:"by,omitempty"`             // who made a change of config or operation
+	By            string `protobuf:"bytes,10,opt,name=by,proto3" json:"by,omitempty"`             // the author of the change, for the kinds config and operation
 	Comment       string `protobuf:"bytes,11,opt,name=comment,proto3" json:"comment,omitempty"`   // why
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3320,9 +3320,9 @@ type NodeStatusResponse struct {
 	Revision        uint64                 `protobuf:"varint,15,opt,name=revision,proto3" json:"revision,omitempty"` // that runs here
 	Engine          string                 `protobuf:"bytes,16,opt,name=engine,proto3" json:"engine,omitempty"`      // that moves the bytes: epoll or io_uring, and why not io_uring
 	Steering        *SteeringStatus        `protobuf:"bytes,17,opt,name=steering,proto3" json:"steering,omitempty"`
-	CertificateEnds *timestamppb.Timestamp `protobuf:"bytes,18,opt,name=certificate_ends,json=certificateEnds,proto3" json:"certificate_ends,omitempty"` // of this node; it is renewed before
-	AuthorityEnds   *timestamppb.Timestamp `protobuf:"bytes,19,opt,name=authority_ends,json=authorityEnds,proto3" json:"authority_ends,omitempty"`       // of the cluster
-	Certificates    []*CertificateStatus   `protobuf:"bytes,20,rep,name=certificates,proto3" json:"certificates,omitempty"`                              // of the configuration that runs here
+	CertificateEnds *timestamppb.Timestamp `protobuf:"bytes,18,opt,name=certificate_ends,json=certificateEnds,proto3" json:"certificate_ends,omitempty"` // when this node's certificate expires; it is renewed before that
+	AuthorityEnds   *timestamppb.Timestamp `protobuf:"bytes,19,opt,name=authority_ends,json=authorityEnds,proto3" json:"authority_ends,omitempty"`       // when the cluster's CA expires
+	Certificates    []*CertificateStatus   `protobuf:"bytes,20,rep,name=certificates,proto3" json:"certificates,omitempty"`                              // the certificates of the configuration that this node runs
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -3814,7 +3814,7 @@ func (x *SteeringStatus) GetNodes() []*SteeringNode {
 type SteeringNode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"` // of its tunnel
+	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"` // the address of its tunnel
 	Works         bool                   `protobuf:"varint,3,opt,name=works,proto3" json:"works,omitempty"`    // packets can be handed on to it
 	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`   // why not
 	unknownFields protoimpl.UnknownFields
@@ -3944,10 +3944,10 @@ type VIPStatus struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Addresses     []string               `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	Announcing    bool                   `protobuf:"varint,3,opt,name=announcing,proto3" json:"announcing,omitempty"` // the gate is open
-	Reasons       []*Reason              `protobuf:"bytes,4,rep,name=reasons,proto3" json:"reasons,omitempty"`        // why not; when announcing: in spite of what
-	Since         *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`            // of the gate's last change
+	Reasons       []*Reason              `protobuf:"bytes,4,rep,name=reasons,proto3" json:"reasons,omitempty"`        // the reasons against announcing; the node may announce in spite of them
+	Since         *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`            // when the gate last opened or closed
 	Neighbors     []string               `protobuf:"bytes,6,rep,name=neighbors,proto3" json:"neighbors,omitempty"`    // established sessions that carry it
-	Arp           *ARPStatus             `protobuf:"bytes,7,opt,name=arp,proto3" json:"arp,omitempty"`                // of a VIP in mode arp
+	Arp           *ARPStatus             `protobuf:"bytes,7,opt,name=arp,proto3" json:"arp,omitempty"`                // set only for a VIP in mode arp
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4035,14 +4035,13 @@ func (x *VIPStatus) GetArp() *ARPStatus {
 type ARPStatus struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Held   bool                   `protobuf:"varint,1,opt,name=held,proto3" json:"held,omitempty"`    // this node answers for it
-	Holder string                 `protobuf:"bytes,2,opt,name=holder,proto3" json:"holder,omitempty"` // who does, as far as the node knows; empty: it knows of none
-	// Why it is held or not: lease, last-resort, gate-closed, no-carrier,
-	// link-unusable, conflict, yielded, held-by-other, returning, asking,
-	// no-majority.
+	Holder string                 `protobuf:"bytes,2,opt,name=holder,proto3" json:"holder,omitempty"` // the node that answers for the VIP; empty: this node knows of none
+	// This says why the node holds the VIP or not: lease, last-resort, gate-closed, no-carrier,
+	// link-unusable, conflict, yielded, held-by-other, returning, asking, no-majority.
 	Code          string                 `protobuf:"bytes,3,opt,name=code,proto3" json:"code,omitempty"`
 	Message       string                 `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`          // a sentence for a person
-	Since         *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`              // of the code
-	Epoch         uint64                 `protobuf:"varint,6,opt,name=epoch,proto3" json:"epoch,omitempty"`             // of the lease, rising from holder to holder; 0: the node has none
+	Since         *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`              // when the code last changed
+	Epoch         uint64                 `protobuf:"varint,6,opt,name=epoch,proto3" json:"epoch,omitempty"`             // the lease's epoch, which rises with each new holder; 0: the node has no lease
 	Conflicts     uint64                 `protobuf:"varint,7,opt,name=conflicts,proto3" json:"conflicts,omitempty"`     // with other machines, while this node answered
 	Transitions   uint64                 `protobuf:"varint,8,opt,name=transitions,proto3" json:"transitions,omitempty"` // times that this node came to hold it
 	Addresses     []*ARPAddress          `protobuf:"bytes,9,rep,name=addresses,proto3" json:"addresses,omitempty"`
@@ -4323,7 +4322,7 @@ func (x *SessionStatus) GetBfd() *BFDStatus {
 type BFDStatus struct {
 	state               protoimpl.MessageState `protogen:"open.v1"`
 	State               string                 `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`                                               // RFC 5880 4.1, in lower case: admin-down, down, init, up
-	Since               *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=since,proto3" json:"since,omitempty"`                                               // of the last change to or from up
+	Since               *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=since,proto3" json:"since,omitempty"`                                               // when the state last changed to or from up
 	RemoteState         string                 `protobuf:"bytes,3,opt,name=remote_state,json=remoteState,proto3" json:"remote_state,omitempty"`                // as the router said last
 	Transmit            *durationpb.Duration   `protobuf:"bytes,4,opt,name=transmit,proto3" json:"transmit,omitempty"`                                         // negotiated interval, before jitter; 0: nothing heard yet
 	Detection           *durationpb.Duration   `protobuf:"bytes,5,opt,name=detection,proto3" json:"detection,omitempty"`                                       // negotiated detection time
@@ -4450,18 +4449,18 @@ type Announcement struct {
 	Vip       string                 `protobuf:"bytes,1,opt,name=vip,proto3" json:"vip,omitempty"`
 	Neighbor  string                 `protobuf:"bytes,2,opt,name=neighbor,proto3" json:"neighbor,omitempty"`
 	Prefix    string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	Announced bool                   `protobuf:"varint,4,opt,name=announced,proto3" json:"announced,omitempty"` // the router was told of it
+	Announced bool                   `protobuf:"varint,4,opt,name=announced,proto3" json:"announced,omitempty"` // the route was sent to the router
 	Reasons   []*Reason              `protobuf:"bytes,5,rep,name=reasons,proto3" json:"reasons,omitempty"`      // why it was not, or why it will be told otherwise
-	// The rest is of what is announced, or would be if the reasons were not;
-	// empty where the configuration has it that it never is.
+	// The remaining fields describe the route that is announced, or that would be announced without
+	// these reasons. They are empty if the configuration rules the announcement out.
 	NextHop          string   `protobuf:"bytes,6,opt,name=next_hop,json=nextHop,proto3" json:"next_hop,omitempty"`
 	AsPath           []uint32 `protobuf:"varint,7,rep,packed,name=as_path,json=asPath,proto3" json:"as_path,omitempty"` // as the router sees it; empty within one AS
 	Med              *uint32  `protobuf:"varint,8,opt,name=med,proto3,oneof" json:"med,omitempty"`
 	LocalPreference  *uint32  `protobuf:"varint,9,opt,name=local_preference,json=localPreference,proto3,oneof" json:"local_preference,omitempty"`
 	Communities      []string `protobuf:"bytes,10,rep,name=communities,proto3" json:"communities,omitempty"`
 	LargeCommunities []string `protobuf:"bytes,11,rep,name=large_communities,json=largeCommunities,proto3" json:"large_communities,omitempty"`
-	// In place of a neighbor: where an address of a VIP in mode arp is answered
-	// for. announced: by this node, at this time.
+	// For a VIP in mode arp, this replaces the neighbor, and says where the node answers for the
+	// address. The field announced then says whether this node answers for it now.
 	Interface     string `protobuf:"bytes,12,opt,name=interface,proto3" json:"interface,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4583,7 +4582,7 @@ func (x *Announcement) GetInterface() string {
 
 type RoutingRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What is asked for; empty: all.
+	// These fields select the announcements. An empty field selects all.
 	Node     string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	Neighbor string `protobuf:"bytes,2,opt,name=neighbor,proto3" json:"neighbor,omitempty"`
 	Vip      string `protobuf:"bytes,3,opt,name=vip,proto3" json:"vip,omitempty"`
@@ -4728,7 +4727,7 @@ type NodeRoutingResponse struct {
 	Error         string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"` // why it could not be asked
 	Sessions      []*SessionStatus       `protobuf:"bytes,3,rep,name=sessions,proto3" json:"sessions,omitempty"`
 	Announcements []*Announcement        `protobuf:"bytes,4,rep,name=announcements,proto3" json:"announcements,omitempty"`
-	// In place of the sessions and announcements, if the answer is brief.
+	// A brief answer has this in place of the sessions and announcements.
 	Brief         *BriefRouting `protobuf:"bytes,5,opt,name=brief,proto3" json:"brief,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4992,7 +4991,7 @@ type ListenerStatus struct {
 	Accepted        uint64                 `protobuf:"varint,6,opt,name=accepted,proto3" json:"accepted,omitempty"`
 	Requests        uint64                 `protobuf:"varint,7,opt,name=requests,proto3" json:"requests,omitempty"`
 	Failed          uint64                 `protobuf:"varint,8,opt,name=failed,proto3" json:"failed,omitempty"`
-	Dataplane       string                 `protobuf:"bytes,9,opt,name=dataplane,proto3" json:"dataplane,omitempty"`                                     // who carries it now: user, "kernel (nat)" or another mode, or none
+	Dataplane       string                 `protobuf:"bytes,9,opt,name=dataplane,proto3" json:"dataplane,omitempty"`                                     // the dataplane in use: user, "kernel (nat)" or another mode, or none
 	DataplaneReason string                 `protobuf:"bytes,10,opt,name=dataplane_reason,json=dataplaneReason,proto3" json:"dataplane_reason,omitempty"` // why it is not the kernel, where that was asked for
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -5175,8 +5174,8 @@ type ServerStatus struct {
 	Created         *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=created,proto3" json:"created,omitempty"`
 	EffectiveWeight float64                `protobuf:"fixed64,14,opt,name=effective_weight,json=effectiveWeight,proto3" json:"effective_weight,omitempty"` // the weight times the factor of a slow start; 0 while it takes no new work
 	EjectedUntil    *timestamppb.Timestamp `protobuf:"bytes,15,opt,name=ejected_until,json=ejectedUntil,proto3" json:"ejected_until,omitempty"`            // absent: it is not ejected
-	// Of a server with a host name. Its own numbers are the sums of its addresses, and it is
-	// healthy if one of them is.
+	// These are the addresses of a server with a host name. The server's own numbers are the sums of
+	// its addresses, and it is healthy if one of them is.
 	Addresses     []*ServerAddress     `protobuf:"bytes,16,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	Age           *durationpb.Duration `protobuf:"bytes,17,opt,name=age,proto3" json:"age,omitempty"`                                    // since a resolver last had these addresses; absent: none are known
 	LookupError   string               `protobuf:"bytes,18,opt,name=lookup_error,json=lookupError,proto3" json:"lookup_error,omitempty"` // why the last attempt to look the name up failed
@@ -5610,7 +5609,7 @@ type Member struct {
 	ControlAddress string                 `protobuf:"bytes,2,opt,name=control_address,json=controlAddress,proto3" json:"control_address,omitempty"`
 	Addresses      []string               `protobuf:"bytes,3,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	Alive          bool                   `protobuf:"varint,4,opt,name=alive,proto3" json:"alive,omitempty"` // by gossip
-	Ready          bool                   `protobuf:"varint,5,opt,name=ready,proto3" json:"ready,omitempty"` // serves, and announces what it should
+	Ready          bool                   `protobuf:"varint,5,opt,name=ready,proto3" json:"ready,omitempty"` // the node serves, and announces all VIPs that it should
 	Draining       bool                   `protobuf:"varint,6,opt,name=draining,proto3" json:"draining,omitempty"`
 	Voter          bool                   `protobuf:"varint,7,opt,name=voter,proto3" json:"voter,omitempty"`
 	Leader         bool                   `protobuf:"varint,8,opt,name=leader,proto3" json:"leader,omitempty"`
@@ -6096,7 +6095,7 @@ func (x *ListOperatorsResponse) GetUnasked() []*Unasked {
 	return nil
 }
 
-// OperatorCertificate is one that an operator has.
+// OperatorCertificate is a certificate of an operator.
 type OperatorCertificate struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Serial        string                 `protobuf:"bytes,1,opt,name=serial,proto3" json:"serial,omitempty"` // in hex
@@ -6272,8 +6271,8 @@ func (*RevokeOperatorResponse) Descriptor() ([]byte, []int) {
 type RotateRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Secret        string                 `protobuf:"bytes,1,opt,name=secret,proto3" json:"secret,omitempty"` // "gossip-key", "ca" or "secrets"
-	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`         // of a rotation; empty: begin one, or go on with the one that runs
-	Grace         *durationpb.Duration   `protobuf:"bytes,3,opt,name=grace,proto3" json:"grace,omitempty"`   // of a CA: how long others have to learn the new one, before the members use it
+	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`         // the id of a rotation; empty: begin a rotation, or continue the running one
+	Grace         *durationpb.Duration   `protobuf:"bytes,3,opt,name=grace,proto3" json:"grace,omitempty"`   // for a CA: how long clients have to learn the new CA before the members use it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6471,7 +6470,7 @@ type CreateAPITokenRequest struct {
 	Role          string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"`         // view, operate or admin
 	Lifetime      *durationpb.Duration   `protobuf:"bytes,2,opt,name=lifetime,proto3" json:"lifetime,omitempty"` // 1m to 8760h (a year); default 90 days
 	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`         // empty: one is made up
-	Comment       string                 `protobuf:"bytes,4,opt,name=comment,proto3" json:"comment,omitempty"`   // what it is for
+	Comment       string                 `protobuf:"bytes,4,opt,name=comment,proto3" json:"comment,omitempty"`   // the purpose of the token
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6666,13 +6665,13 @@ func (x *ListAPITokensResponse) GetTokens() []*APIToken {
 	return nil
 }
 
-// APIToken is what is known of a token, beside its secret.
+// APIToken describes a token, without its secret.
 type APIToken struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Role          string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
 	Comment       string                 `protobuf:"bytes,3,opt,name=comment,proto3" json:"comment,omitempty"`
-	By            string                 `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"` // who made it
+	By            string                 `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"` // the creator of the token
 	Created       *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=created,proto3" json:"created,omitempty"`
 	Expires       *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=expires,proto3" json:"expires,omitempty"`
 	Revoked       *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=revoked,proto3" json:"revoked,omitempty"` // absent: it was not
@@ -7249,7 +7248,7 @@ type ListServersResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Servers       []*Server              `protobuf:"bytes,1,rep,name=servers,proto3" json:"servers,omitempty"`
 	Unasked       []*Unasked             `protobuf:"bytes,2,rep,name=unasked,proto3" json:"unasked,omitempty"`                                    // the nodes that gave no answer
-	Revision      uint64                 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`                                 // of what the asked node knows
+	Revision      uint64                 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`                                 // the revision of the asked node's state
 	NextPageToken string                 `protobuf:"bytes,4,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"` // empty: there are no more
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7993,7 +7992,7 @@ func (x *BuildResponse) GetReads() []string {
 
 type StandingRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Term          uint64                 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`    // of the newest entry in the caller's log
+	Term          uint64                 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`    // the term of the newest entry in the caller's log
 	Joined        *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=joined,proto3" json:"joined,omitempty"` // when the caller became a member, as it knows it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -8045,7 +8044,7 @@ func (x *StandingRequest) GetJoined() *timestamppb.Timestamp {
 
 type StandingResponse struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
-	LeftBehind bool                   `protobuf:"varint,1,opt,name=left_behind,json=leftBehind,proto3" json:"left_behind,omitempty"` // the caller is no member of this cluster, which is newer than what it knows
+	LeftBehind bool                   `protobuf:"varint,1,opt,name=left_behind,json=leftBehind,proto3" json:"left_behind,omitempty"` // the caller is no longer a member, and its state is older than the cluster's
 	// These are the times of the changes in this cluster's history. By them, the caller finds out
 	// which of its own changes this cluster does not have.
 	Changes       []*timestamppb.Timestamp `protobuf:"bytes,2,rep,name=changes,proto3" json:"changes,omitempty"`
@@ -8100,7 +8099,7 @@ func (x *StandingResponse) GetChanges() []*timestamppb.Timestamp {
 type ExpelRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	By            string                 `protobuf:"bytes,2,opt,name=by,proto3" json:"by,omitempty"` // who asked for it, for the audit log
+	By            string                 `protobuf:"bytes,2,opt,name=by,proto3" json:"by,omitempty"` // the caller's name, for the audit log
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8185,14 +8184,14 @@ func (*ExpelResponse) Descriptor() ([]byte, []int) {
 	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{119}
 }
 
-// DrillFault is something to break.
+// DrillFault is a fault to inject.
 type DrillFault struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // kill, restart, upgrade, drain, hang, freeze, silence, link-down, control-loss, control-deaf, bfd-loss, disk-full, ...
 	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
-	From          []string               `protobuf:"bytes,3,rep,name=from,proto3" json:"from,omitempty"`       // of control-loss and control-deaf: the nodes that it is cut off from; empty: all
-	Servers       []string               `protobuf:"bytes,4,rep,name=servers,proto3" json:"servers,omitempty"` // of faults of servers: those that the node finds dead, slow or failing, each as pool/name
-	Vip           string                 `protobuf:"bytes,5,opt,name=vip,proto3" json:"vip,omitempty"`         // of rogue: the address that another machine has, too
+	From          []string               `protobuf:"bytes,3,rep,name=from,proto3" json:"from,omitempty"`       // for control-loss and control-deaf: the nodes that it is cut off from; empty: all
+	Servers       []string               `protobuf:"bytes,4,rep,name=servers,proto3" json:"servers,omitempty"` // for faults of servers: the servers that the node finds dead, slow or failing, each as pool/name
+	Vip           string                 `protobuf:"bytes,5,opt,name=vip,proto3" json:"vip,omitempty"`         // for rogue: the address that another machine claims too
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8430,11 +8429,11 @@ func (x *BeginDrillResponse) GetExpires() *timestamppb.Timestamp {
 	return nil
 }
 
-// Guard is what one rule says to a drill.
+// Guard is the result of one safety rule for a drill.
 type Guard struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Code          string                 `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`       // a fixed word: quorum, keep, servers, healthy, one_drill, mended, allowed
-	Message       string                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"` // what is so, for a person
+	Message       string                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"` // the finding, as a sentence for people
 	Refuses       bool                   `protobuf:"varint,3,opt,name=refuses,proto3" json:"refuses,omitempty"`
 	Remedy        string                 `protobuf:"bytes,4,opt,name=remedy,proto3" json:"remedy,omitempty"`  // what to do about a refusal
 	Forced        bool                   `protobuf:"varint,5,opt,name=forced,proto3" json:"forced,omitempty"` // it would refuse, and was overridden
@@ -8657,9 +8656,9 @@ func (x *EndDrillRequest) GetId() string {
 
 type EndDrillResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Drill         string                 `protobuf:"bytes,1,opt,name=drill,proto3" json:"drill,omitempty"` // what ran; empty: none did
+	Drill         string                 `protobuf:"bytes,1,opt,name=drill,proto3" json:"drill,omitempty"` // the drill that was running; empty: there was none
 	By            string                 `protobuf:"bytes,2,opt,name=by,proto3" json:"by,omitempty"`
-	Faults        []*FaultStatus         `protobuf:"bytes,3,rep,name=faults,proto3" json:"faults,omitempty"`   // of the nodes that had one
+	Faults        []*FaultStatus         `protobuf:"bytes,3,rep,name=faults,proto3" json:"faults,omitempty"`   // the faults of the nodes that had one
 	Unasked       []*Unasked             `protobuf:"bytes,4,rep,name=unasked,proto3" json:"unasked,omitempty"` // theirs end by themselves
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -9028,7 +9027,7 @@ type FaultStatus struct {
 	Until         *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=until,proto3" json:"until,omitempty"` // mended then, whatever happens
 	MendBegan     *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=mend_began,json=mendBegan,proto3" json:"mend_began,omitempty"`
 	MendDone      *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=mend_done,json=mendDone,proto3" json:"mend_done,omitempty"`
-	Error         string                 `protobuf:"bytes,11,opt,name=error,proto3" json:"error,omitempty"`    // of the last thing that was tried
+	Error         string                 `protobuf:"bytes,11,opt,name=error,proto3" json:"error,omitempty"`    // the error of the last attempt
 	Met           *uint64                `protobuf:"varint,12,opt,name=met,proto3,oneof" json:"met,omitempty"` // packets, say, that met it
 	Now           *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=now,proto3" json:"now,omitempty"`        // the node's clock when it answered
 	unknownFields protoimpl.UnknownFields
@@ -9158,12 +9157,12 @@ func (x *FaultStatus) GetNow() *timestamppb.Timestamp {
 
 type NodeFaultRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// At most one of these; none: what is broken.
+	// At most one of these is set. With none, the call only returns the present fault.
 	Inject        *InjectFaultRequest `protobuf:"bytes,1,opt,name=inject,proto3" json:"inject,omitempty"`
 	Renew         *RenewFaultRequest  `protobuf:"bytes,2,opt,name=renew,proto3" json:"renew,omitempty"`
 	Revert        *RevertFaultRequest `protobuf:"bytes,3,opt,name=revert,proto3" json:"revert,omitempty"`
 	By            string              `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`
-	DryRun        bool                `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // of inject: say whether it could be
+	DryRun        bool                `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // with inject: only report whether the fault could be injected
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9525,7 +9524,7 @@ func (x *ListDeniedResponse) GetDenials() []*Denial {
 type Denial struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Clients       string                 `protobuf:"bytes,1,opt,name=clients,proto3" json:"clients,omitempty"` // the network
-	By            string                 `protobuf:"bytes,2,opt,name=by,proto3" json:"by,omitempty"`           // who has denied it
+	By            string                 `protobuf:"bytes,2,opt,name=by,proto3" json:"by,omitempty"`           // the operator who denied the network
 	Comment       string                 `protobuf:"bytes,3,opt,name=comment,proto3" json:"comment,omitempty"`
 	Since         *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=since,proto3" json:"since,omitempty"`
 	Until         *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=until,proto3" json:"until,omitempty"`
@@ -9609,7 +9608,7 @@ func (x *Denial) GetLeft() *durationpb.Duration {
 type TopClientsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`    // empty: of all
-	By            string                 `protobuf:"bytes,2,opt,name=by,proto3" json:"by,omitempty"`        // what the clients are sorted by: requests (the default), connections, bytes or refusals
+	By            string                 `protobuf:"bytes,2,opt,name=by,proto3" json:"by,omitempty"`        // the sort key: requests (the default), connections, bytes or refusals
 	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"` // how many clients; 0: 20
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -9762,7 +9761,7 @@ func (x *NodeClientsResponse) GetClients() []*ClientLoad {
 	return nil
 }
 
-// ClientLoad is what a client has caused in each of the last 10 to 20 seconds.
+// ClientLoad is a client's load per second, over the last 10 to 20 seconds.
 type ClientLoad struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Client        string                 `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"` // an IPv4 address, or a /64 of IPv6
@@ -9850,14 +9849,14 @@ func (x *ClientLoad) GetNodes() []string {
 type ActivityRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"` // empty: of all
-	Kind  string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"` // what it is about: cluster (the default), node, listener, route, pool or server
-	// names are the things that are wanted; none: all. A route is named LISTENER/ROUTE, and a server
-	// POOL/SERVER. The name of a listener or a pool stands for all that it has.
+	Kind  string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"` // the kind of objects: cluster (the default), node, listener, route, pool or server
+	// names selects the objects. If it is empty, all are selected. A route is named LISTENER/ROUTE,
+	// and a server POOL/SERVER. The name of a listener or a pool stands for all that it has.
 	Names []string `protobuf:"bytes,3,rep,name=names,proto3" json:"names,omitempty"`
 	// last is how far back the figures go, up to 1h. Up to 5m they are known for each 10 s, and beyond
 	// that for each minute, so they may go back that much further. 0: the last 10 to 20 seconds.
 	Last          *durationpb.Duration `protobuf:"bytes,4,opt,name=last,proto3" json:"last,omitempty"`
-	By            string               `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`             // what things are sorted by: requests (the default), errors, refusals, connections, bytes, latency (that of 95 %) or name
+	By            string               `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`             // the sort key: requests (the default), errors, refusals, connections, bytes, latency (its 95th percentile) or name
 	Limit         uint32               `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`      // how many things, up to 1000; 0: 20
 	History       bool                 `protobuf:"varint,7,opt,name=history,proto3" json:"history,omitempty"`  // tell also how the figures have changed; for 100 things at most
 	Contains      string               `protobuf:"bytes,8,opt,name=contains,proto3" json:"contains,omitempty"` // only things with this text in their names
@@ -9955,7 +9954,7 @@ type ActivityResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Activities    []*Activity            `protobuf:"bytes,1,rep,name=activities,proto3" json:"activities,omitempty"`
 	Unasked       []*Unasked             `protobuf:"bytes,2,rep,name=unasked,proto3" json:"unasked,omitempty"`
-	All           uint32                 `protobuf:"varint,3,opt,name=all,proto3" json:"all,omitempty"` // how many things there are, with those beyond the limit
+	All           uint32                 `protobuf:"varint,3,opt,name=all,proto3" json:"all,omitempty"` // the number of objects, including those beyond the limit
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10011,7 +10010,7 @@ func (x *ActivityResponse) GetAll() uint32 {
 	return 0
 }
 
-// Activity is what one thing has done.
+// Activity is the activity of one object.
 type Activity struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`       // empty: the cluster
@@ -10086,8 +10085,8 @@ type NodeFigures struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Node    string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	Figures *ActivityFigures       `protobuf:"bytes,2,opt,name=figures,proto3" json:"figures,omitempty"`
-	State   string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"` // of a server: HEALTHY, UNHEALTHY, DRAINING or MAINTENANCE
-	// Of a pool: how many servers it has, and how many of them take new work.
+	State   string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"` // for a server: HEALTHY, UNHEALTHY, DRAINING or MAINTENANCE
+	// For a pool, these say how many servers it has, and how many of them take new work.
 	Servers       uint32 `protobuf:"varint,4,opt,name=servers,proto3" json:"servers,omitempty"`
 	Healthy       uint32 `protobuf:"varint,5,opt,name=healthy,proto3" json:"healthy,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -10211,23 +10210,23 @@ func (x *ActivityMoment) GetFigures() *ActivityFigures {
 	return nil
 }
 
-// ActivityFigures are per second, but for the last four.
+// ActivityFigures are per second, except for the last four.
 type ActivityFigures struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Requests float64                `protobuf:"fixed64,1,opt,name=requests,proto3" json:"requests,omitempty"` // HTTP requests, connections and flows that have ended
 	// errors are those of the requests that failed by a fault of a node or a server. They were answered
-	// with a status of 5xx, or a server did not answer. Those of connections are known of listeners alone.
+	// with a status of 5xx, or a server did not answer. Failed connections are counted only for listeners.
 	Errors      float64 `protobuf:"fixed64,2,opt,name=errors,proto3" json:"errors,omitempty"`
-	Refusals    float64 `protobuf:"fixed64,3,opt,name=refusals,proto3" json:"refusals,omitempty"`              // requests and connections that the nodes have refused; known of nodes, listeners and routes
-	Connections float64 `protobuf:"fixed64,4,opt,name=connections,proto3" json:"connections,omitempty"`        // that clients have opened; known of listeners and nodes
-	BytesIn     float64 `protobuf:"fixed64,5,opt,name=bytes_in,json=bytesIn,proto3" json:"bytes_in,omitempty"` // bodies of requests, and what clients sent
+	Refusals    float64 `protobuf:"fixed64,3,opt,name=refusals,proto3" json:"refusals,omitempty"`              // requests and connections that the nodes have refused; counted for nodes, listeners and routes
+	Connections float64 `protobuf:"fixed64,4,opt,name=connections,proto3" json:"connections,omitempty"`        // connections that clients have opened; counted for listeners and nodes
+	BytesIn     float64 `protobuf:"fixed64,5,opt,name=bytes_in,json=bytesIn,proto3" json:"bytes_in,omitempty"` // bytes of request bodies, and bytes that clients sent on connections
 	BytesOut    float64 `protobuf:"fixed64,6,opt,name=bytes_out,json=bytesOut,proto3" json:"bytes_out,omitempty"`
 	// Half of the responses to HTTP requests began within median_ms, in milliseconds, 95 % within p95_ms,
 	// and 99 % within p99_ms. 0: there were none.
 	MedianMs float64 `protobuf:"fixed64,7,opt,name=median_ms,json=medianMs,proto3" json:"median_ms,omitempty"`
 	P95Ms    float64 `protobuf:"fixed64,8,opt,name=p95_ms,json=p95Ms,proto3" json:"p95_ms,omitempty"`
 	P99Ms    float64 `protobuf:"fixed64,9,opt,name=p99_ms,json=p99Ms,proto3" json:"p99_ms,omitempty"`
-	// open is what is open now: connections of clients, or requests and connections at pools and servers.
+	// open counts the open connections of clients, or the requests and connections at pools and servers.
 	Open          int64 `protobuf:"varint,10,opt,name=open,proto3" json:"open,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -10336,8 +10335,8 @@ func (x *ActivityFigures) GetOpen() int64 {
 type NodeActivityResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Lasted        *durationpb.Duration   `protobuf:"bytes,1,opt,name=lasted,proto3" json:"lasted,omitempty"` // the time that the totals are for
-	Bounds        []*durationpb.Duration `protobuf:"bytes,2,rep,name=bounds,proto3" json:"bounds,omitempty"` // of latency; the last element there is what took longer
-	Spans         []*ActivitySpan        `protobuf:"bytes,3,rep,name=spans,proto3" json:"spans,omitempty"`   // those of history
+	Bounds        []*durationpb.Duration `protobuf:"bytes,2,rep,name=bounds,proto3" json:"bounds,omitempty"` // the upper bounds of the buckets in latency; its last bucket counts longer times
+	Spans         []*ActivitySpan        `protobuf:"bytes,3,rep,name=spans,proto3" json:"spans,omitempty"`   // the periods of the elements of history
 	Activities    []*NodeActivity        `protobuf:"bytes,4,rep,name=activities,proto3" json:"activities,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -10785,15 +10784,15 @@ func (x *NodeCachesResponse) GetCaches() []*CacheStatus {
 	return nil
 }
 
-// CacheStatus is what a node's cache has of one route.
+// CacheStatus is the usage of one route's cache on one node.
 type CacheStatus struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Listener string                 `protobuf:"bytes,1,opt,name=listener,proto3" json:"listener,omitempty"`
 	Route    string                 `protobuf:"bytes,2,opt,name=route,proto3" json:"route,omitempty"`
 	Entries  int64                  `protobuf:"varint,3,opt,name=entries,proto3" json:"entries,omitempty"`
 	Bytes    int64                  `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	// Requests since the node's process started: those that the cache answered, and those that a
-	// server had to.
+	// These count the requests since the node's process started: those that the cache answered, and
+	// those that went to a server.
 	Hits          uint64 `protobuf:"varint,5,opt,name=hits,proto3" json:"hits,omitempty"`
 	Misses        uint64 `protobuf:"varint,6,opt,name=misses,proto3" json:"misses,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -10875,7 +10874,7 @@ func (x *CacheStatus) GetMisses() uint64 {
 type WAFReportRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"` // empty: of all
-	// The id of a request that was refused: the answer has this request alone.
+	// This is the id of a refused request. If it is set, the answer has only this request.
 	Id            string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -11030,17 +11029,17 @@ func (x *NodeWAFReportResponse) GetFindings() []*WAFFinding {
 	return nil
 }
 
-// WAFFinding is a rule that requests for a path have met since the node's process started, and that were
-// blocked or would have been. What was found longest ago makes room for others.
+// WAFFinding is a rule that requests for a path have matched since the node's process started, and that
+// were blocked or would have been. The oldest finding is dropped to make room for a new one.
 type WAFFinding struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Listener string                 `protobuf:"bytes,1,opt,name=listener,proto3" json:"listener,omitempty"`
 	Route    string                 `protobuf:"bytes,2,opt,name=route,proto3" json:"route,omitempty"` // empty: none
 	Path     string                 `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
 	Rule     uint32                 `protobuf:"varint,4,opt,name=rule,proto3" json:"rule,omitempty"`      // 0: a limit has refused the request
-	Message  string                 `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"` // what the rule says
+	Message  string                 `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"` // the rule's description
 	Requests uint64                 `protobuf:"varint,6,opt,name=requests,proto3" json:"requests,omitempty"`
-	Blocked  uint64                 `protobuf:"varint,7,opt,name=blocked,proto3" json:"blocked,omitempty"` // of these
+	Blocked  uint64                 `protobuf:"varint,7,opt,name=blocked,proto3" json:"blocked,omitempty"` // how many of these requests were blocked
 	// The last request. Secrets in it are masked.
 	Where         string                 `protobuf:"bytes,8,opt,name=where,proto3" json:"where,omitempty"` // the part that has met the rule
 	Value         string                 `protobuf:"bytes,9,opt,name=value,proto3" json:"value,omitempty"`
@@ -11177,10 +11176,10 @@ type PurgeCacheRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Each of these narrows what is removed. If all are empty, everything must be set.
 	Listener      string   `protobuf:"bytes,1,opt,name=listener,proto3" json:"listener,omitempty"`
-	Route         string   `protobuf:"bytes,2,opt,name=route,proto3" json:"route,omitempty"` // of the listener
+	Route         string   `protobuf:"bytes,2,opt,name=route,proto3" json:"route,omitempty"` // a route of that listener
 	Host          string   `protobuf:"bytes,3,opt,name=host,proto3" json:"host,omitempty"`   // as clients ask for it; * stands for any text
 	Path          string   `protobuf:"bytes,4,opt,name=path,proto3" json:"path,omitempty"`   // the same; without a question mark it stands for all queries
-	Tags          []string `protobuf:"bytes,5,rep,name=tags,proto3" json:"tags,omitempty"`   // of Cache-Tag or Surrogate-Key; one of them is enough
+	Tags          []string `protobuf:"bytes,5,rep,name=tags,proto3" json:"tags,omitempty"`   // tags from Cache-Tag or Surrogate-Key; one match is enough
 	Everything    bool     `protobuf:"varint,6,opt,name=everything,proto3" json:"everything,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -11515,7 +11514,7 @@ type PathExplanation struct {
 	Node        string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	Listener    string                 `protobuf:"bytes,2,opt,name=listener,proto3" json:"listener,omitempty"` // empty: there is none; refusal says why
 	Protocol    string                 `protobuf:"bytes,3,opt,name=protocol,proto3" json:"protocol,omitempty"`
-	Address     string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"` // of the listener
+	Address     string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"` // the listener's address
 	Vip         string                 `protobuf:"bytes,5,opt,name=vip,proto3" json:"vip,omitempty"`
 	Announced   bool                   `protobuf:"varint,6,opt,name=announced,proto3" json:"announced,omitempty"` // the node draws the VIP's traffic to itself now
 	Beside      []string               `protobuf:"bytes,7,rep,name=beside,proto3" json:"beside,omitempty"`        // other listeners with the same port
@@ -11526,16 +11525,16 @@ type PathExplanation struct {
 	Routes      []*RouteLook           `protobuf:"bytes,12,rep,name=routes,proto3" json:"routes,omitempty"`
 	OtherRoutes uint32                 `protobuf:"varint,13,opt,name=other_routes,json=otherRoutes,proto3" json:"other_routes,omitempty"` // that are left out, since they are for other hosts, or too many
 	Steps       []*StepLook            `protobuf:"bytes,14,rep,name=steps,proto3" json:"steps,omitempty"`
-	// What the client gets if the node answers itself.
+	// These describe the response if the node answers by itself.
 	Status   int32  `protobuf:"varint,15,opt,name=status,proto3" json:"status,omitempty"`
 	Location string `protobuf:"bytes,16,opt,name=location,proto3" json:"location,omitempty"`
 	Reason   string `protobuf:"bytes,17,opt,name=reason,proto3" json:"reason,omitempty"` // as in the access log
-	// What a server gets.
+	// These describe the request that a server gets.
 	Pools         []*PathPool   `protobuf:"bytes,18,rep,name=pools,proto3" json:"pools,omitempty"`
 	Method        string        `protobuf:"bytes,19,opt,name=method,proto3" json:"method,omitempty"`
 	Target        string        `protobuf:"bytes,20,opt,name=target,proto3" json:"target,omitempty"`
 	Host          string        `protobuf:"bytes,21,opt,name=host,proto3" json:"host,omitempty"`
-	Servers       []*PathServer `protobuf:"bytes,22,rep,name=servers,proto3" json:"servers,omitempty"`                         // of the pool; of several, of one of them
+	Servers       []*PathServer `protobuf:"bytes,22,rep,name=servers,proto3" json:"servers,omitempty"`                         // the servers of the pool; with several pools, those of one pool
 	Pool          string        `protobuf:"bytes,23,opt,name=pool,proto3" json:"pool,omitempty"`                               // that servers is about
 	Session       string        `protobuf:"bytes,24,opt,name=session,proto3" json:"session,omitempty"`                         // the server that the client's cookie names
 	ApplyError    string        `protobuf:"bytes,25,opt,name=apply_error,json=applyError,proto3" json:"apply_error,omitempty"` // why the node does not run the newest configuration
@@ -11881,7 +11880,7 @@ func (x *StepLook) GetNote() string {
 type PathPool struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Pool          string                 `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
-	Share         float64                `protobuf:"fixed64,2,opt,name=share,proto3" json:"share,omitempty"` // of the requests, from 0 to 1
+	Share         float64                `protobuf:"fixed64,2,opt,name=share,proto3" json:"share,omitempty"` // the share of the requests, from 0 to 1
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12069,8 +12068,8 @@ func (x *CompareRequestsRequest) GetNode() string {
 
 type CompareRequestsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Moves         []*RequestMove         `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`        // those with the most requests first
-	Requests      uint64                 `protobuf:"varint,2,opt,name=requests,proto3" json:"requests,omitempty"` // of the last hour, that were compared
+	Moves         []*RequestMove         `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`        // the groups with the most requests come first
+	Requests      uint64                 `protobuf:"varint,2,opt,name=requests,proto3" json:"requests,omitempty"` // how many requests of the last hour were compared
 	Unasked       []*Unasked             `protobuf:"bytes,3,rep,name=unasked,proto3" json:"unasked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -12235,7 +12234,7 @@ type RequestDestination struct {
 	Route         string                 `protobuf:"bytes,2,opt,name=route,proto3" json:"route,omitempty"`   // empty: none takes the request
 	Pools         string                 `protobuf:"bytes,3,opt,name=pools,proto3" json:"pools,omitempty"`   // with their shares if there are several; empty: the node answers itself
 	Answer        string                 `protobuf:"bytes,4,opt,name=answer,proto3" json:"answer,omitempty"` // that the client gets then
-	Host          string                 `protobuf:"bytes,5,opt,name=host,proto3" json:"host,omitempty"`     // what the server gets, of one request of the group
+	Host          string                 `protobuf:"bytes,5,opt,name=host,proto3" json:"host,omitempty"`     // the host that the server gets, for one request of the group
 	Target        string                 `protobuf:"bytes,6,opt,name=target,proto3" json:"target,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

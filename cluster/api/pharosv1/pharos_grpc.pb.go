@@ -83,14 +83,14 @@ type ControlClient interface {
 	Set(ctx context.Context, in *SetRequest, opts ...grpc.CallOption) (*ApplyResponse, error)
 	// Get returns the configuration that the asked node last learned of.
 	Get(ctx context.Context, in *GetRequest, opts ...grpc.CallOption) (*GetResponse, error)
-	// BeginTrial has one node, or all of them, run a configuration for a limited time.
-	// Until the trial ends, the configuration cannot be changed otherwise.
+	// BeginTrial makes one node, or all of them, run a configuration for a limited time. Until the
+	// trial ends, the configuration cannot be changed otherwise.
 	BeginTrial(ctx context.Context, in *BeginTrialRequest, opts ...grpc.CallOption) (*BeginTrialResponse, error)
 	// EndTrial keeps the configuration of a trial, or takes it back.
 	EndTrial(ctx context.Context, in *EndTrialRequest, opts ...grpc.CallOption) (*EndTrialResponse, error)
-	// GetTrial returns the trial that runs, or else the last one, with what was measured.
+	// GetTrial returns the running trial, or else the last one, with its measurements.
 	GetTrial(ctx context.Context, in *GetTrialRequest, opts ...grpc.CallOption) (*GetTrialResponse, error)
-	// History lists the latest changes of the configuration, and of what operators have set for
+	// History lists the latest changes of the configuration, and of the operators' settings for
 	// servers. The first release answers UNIMPLEMENTED.
 	History(ctx context.Context, in *HistoryRequest, opts ...grpc.CallOption) (*HistoryResponse, error)
 	// AuditLog lists who did what on the nodes: changes, refusals and logins. The first release
@@ -98,11 +98,11 @@ type ControlClient interface {
 	AuditLog(ctx context.Context, in *AuditLogRequest, opts ...grpc.CallOption) (*AuditLogResponse, error)
 	// Backup returns the state of the cluster. The first release answers UNIMPLEMENTED.
 	Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (*BackupResponse, error)
-	// Status says how the asked node is, and how it sees the others.
+	// Status returns the state of the asked node, and its view of the other nodes.
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusResponse, error)
-	// Watch sends an event for each change from now on: of the configuration, of what operators have
-	// set, of the members, and of servers and VIPs as the asked node sees them. It goes on until the
-	// caller or the node ends it. The first release answers UNIMPLEMENTED.
+	// Watch sends an event for each change from now on: of the configuration, of the operators'
+	// settings, of the members, and of servers and VIPs as the asked node sees them. It goes on until
+	// the caller or the node ends it. The first release answers UNIMPLEMENTED.
 	Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Event], error)
 	// Explain says, for each live node, why it does or does not announce a VIP.
 	Explain(ctx context.Context, in *ExplainRequest, opts ...grpc.CallOption) (*ExplainResponse, error)
@@ -112,8 +112,8 @@ type ControlClient interface {
 	// CompareRequests says which requests of the last hour another configuration would send elsewhere. Nothing is sent to
 	// a server.
 	CompareRequests(ctx context.Context, in *CompareRequestsRequest, opts ...grpc.CallOption) (*CompareRequestsResponse, error)
-	// Routing says, for each node, how its BGP sessions are, and what it
-	// announces to each of its neighbors, or why it does not.
+	// Routing returns the state of each node's BGP sessions, and its announcements to each neighbor.
+	// It gives the reason for each address that is not announced.
 	Routing(ctx context.Context, in *RoutingRequest, opts ...grpc.CallOption) (*RoutingResponse, error)
 	// Members lists the cluster's members.
 	Members(ctx context.Context, in *MembersRequest, opts ...grpc.CallOption) (*MembersResponse, error)
@@ -121,82 +121,83 @@ type ControlClient interface {
 	CreateToken(ctx context.Context, in *CreateTokenRequest, opts ...grpc.CallOption) (*CreateTokenResponse, error)
 	// RemoveMember takes a node out of the cluster.
 	RemoveMember(ctx context.Context, in *RemoveMemberRequest, opts ...grpc.CallOption) (*RemoveMemberResponse, error)
-	// ListOperators says which operators' certificates the live nodes know: those that were
-	// made on them, or used with them, and have not ended.
+	// ListOperators lists the operators' certificates that the live nodes have issued or seen, and
+	// that have not expired.
 	ListOperators(ctx context.Context, in *ListOperatorsRequest, opts ...grpc.CallOption) (*ListOperatorsResponse, error)
-	// RevokeOperator has all certificates of an operator refused that were made until now.
+	// RevokeOperator revokes all certificates that were issued for an operator until now.
 	RevokeOperator(ctx context.Context, in *RevokeOperatorRequest, opts ...grpc.CallOption) (*RevokeOperatorResponse, error)
-	// Rotate replaces a secret that all members share by a new one. It answers at once: the members
-	// do their parts one after another, and further calls with the rotation's id say how far they
-	// are. The first release answers UNIMPLEMENTED.
+	// Rotate replaces a secret that all members share by a new one. It returns at once. The members
+	// then change over one after another, and further calls with the rotation's id report the
+	// progress. The first release answers UNIMPLEMENTED.
 	Rotate(ctx context.Context, in *RotateRequest, opts ...grpc.CallOption) (*RotateResponse, error)
 	// CreateAPIToken makes a token by which a program can use this API without a certificate. The
 	// first release answers UNIMPLEMENTED.
 	CreateAPIToken(ctx context.Context, in *CreateAPITokenRequest, opts ...grpc.CallOption) (*CreateAPITokenResponse, error)
 	// ListAPITokens lists the tokens of this API, also those that were revoked or have expired lately.
 	ListAPITokens(ctx context.Context, in *ListAPITokensRequest, opts ...grpc.CallOption) (*ListAPITokensResponse, error)
-	// RevokeAPIToken has a token refused from now on.
+	// RevokeAPIToken revokes a token at once.
 	RevokeAPIToken(ctx context.Context, in *RevokeAPITokenRequest, opts ...grpc.CallOption) (*RevokeAPITokenResponse, error)
-	// Drain withdraws the asked node's VIPs, lets what is in flight finish and
-	// then closes its listeners. It returns when that is done.
+	// Drain withdraws the asked node's VIPs, waits for requests and connections in flight, and then
+	// closes its listeners. It returns when that is done.
 	Drain(ctx context.Context, in *DrainRequest, opts ...grpc.CallOption) (*DrainResponse, error)
-	// Undrain reverses Drain. It returns at once: the gate opens in its own time.
+	// Undrain reverses Drain. It returns at once. The node announces its VIPs again as soon as it is ready.
 	Undrain(ctx context.Context, in *UndrainRequest, opts ...grpc.CallOption) (*UndrainResponse, error)
-	// ListServers says how each server is, on each live node.
+	// ListServers returns the state of each server on each live node.
 	ListServers(ctx context.Context, in *ListServersRequest, opts ...grpc.CallOption) (*ListServersResponse, error)
-	// OperateServers puts servers into an operator's state, or gives them a
-	// weight, in the whole cluster: all that are named, or, if one is not there
-	// (NOT_FOUND), none. No configuration undoes it.
+	// OperateServers sets the administrative state or the weight of servers in the whole cluster. If
+	// one of the named servers does not exist, it changes none and answers NOT_FOUND. Applying a
+	// configuration does not undo it.
 	OperateServers(ctx context.Context, in *OperateServersRequest, opts ...grpc.CallOption) (*OperateServersResponse, error)
-	// TopClients says who causes the most load now, on all live nodes together.
+	// TopClients lists the clients that cause the most load now, on all live nodes together.
 	TopClients(ctx context.Context, in *TopClientsRequest, opts ...grpc.CallOption) (*TopClientsResponse, error)
-	// Activity says how many requests there were of late, how many failed and how long they took, for
-	// the cluster or each of its nodes, listeners, routes, pools or servers. Each node keeps the last hour
-	// in memory. The last release answers UNIMPLEMENTED.
+	// Activity says how many requests there were recently, how many failed and how long they took, for the
+	// cluster or each of its nodes, listeners, routes, pools or servers. Each node keeps the last hour in
+	// memory. The last release answers UNIMPLEMENTED.
 	Activity(ctx context.Context, in *ActivityRequest, opts ...grpc.CallOption) (*ActivityResponse, error)
-	// Deny has all nodes drop what clients send to VIPs, in the kernel, for a time. Their connections end. It is
-	// refused for addresses of nodes, routers and VIPs.
+	// Deny makes the kernels of all nodes drop the packets that some clients send to VIPs, for a limited time.
+	// The connections of these clients end. It is refused for addresses of nodes, routers and VIPs.
 	Deny(ctx context.Context, in *DenyRequest, opts ...grpc.CallOption) (*DenyResponse, error)
-	// Allow ends denials early. NOT_FOUND: there is none of that address or network.
+	// Allow ends denials early. It answers NOT_FOUND if that address or network is not denied.
 	Allow(ctx context.Context, in *AllowRequest, opts ...grpc.CallOption) (*AllowResponse, error)
 	// ListDenied says which clients are denied, by whom, why and until when.
 	ListDenied(ctx context.Context, in *ListDeniedRequest, opts ...grpc.CallOption) (*ListDeniedResponse, error)
-	// ListCaches says what the caches of the routes have, on each live node.
+	// ListCaches returns the usage of each route's cache on each live node.
 	ListCaches(ctx context.Context, in *ListCachesRequest, opts ...grpc.CallOption) (*ListCachesResponse, error)
-	// PurgeCache removes responses from the caches of all nodes. What servers were asked for before
-	// is not stored after it.
+	// PurgeCache removes responses from the caches of all nodes. Responses that are being fetched at
+	// that moment are not stored.
 	PurgeCache(ctx context.Context, in *PurgeCacheRequest, opts ...grpc.CallOption) (*PurgeCacheResponse, error)
-	// ListCertificates says of each certificate when it ends and, if the cluster orders it, when it is renewed,
-	// or why that fails.
+	// ListCertificates says when each certificate expires. If the cluster orders the certificate, it also says
+	// when it is renewed, or why that fails.
 	ListCertificates(ctx context.Context, in *ListCertificatesRequest, opts ...grpc.CallOption) (*ListCertificatesResponse, error)
-	// RenewCertificate has the cluster order a certificate from its authority now, also if an order has failed
-	// a moment ago. It returns at once. Authorities limit how many certificates they issue for a domain.
+	// RenewCertificate makes the cluster order a certificate from its authority now, even if an order has
+	// failed a moment ago. It returns at once. Authorities limit how many certificates they issue for a
+	// domain.
 	RenewCertificate(ctx context.Context, in *RenewCertificateRequest, opts ...grpc.CallOption) (*RenewCertificateResponse, error)
-	// WAFReport says what the web application firewall has found of late, on each live node.
+	// WAFReport returns the recent findings of the web application firewall on each live node.
 	WAFReport(ctx context.Context, in *WAFReportRequest, opts ...grpc.CallOption) (*WAFReportResponse, error)
-	// GetRegistry says which servers are from the table of the registry's database, how old that is, and
-	// which changes there wait for an operator. The first release answers UNIMPLEMENTED.
+	// GetRegistry says which servers come from the registry's database, when they were last read, and
+	// which changes wait for an operator. The first release answers UNIMPLEMENTED.
 	GetRegistry(ctx context.Context, in *GetRegistryRequest, opts ...grpc.CallOption) (*RegistryStatus, error)
 	// AcceptRemoval carries out a change that waits, since it removes more of a pool's servers than
-	// registry.max_removal. NOT_FOUND: no such change waits (any more).
+	// registry.max_removal. It answers NOT_FOUND if no such change is waiting.
 	AcceptRemoval(ctx context.Context, in *AcceptRemovalRequest, opts ...grpc.CallOption) (*AcceptRemovalResponse, error)
-	// BeginDrill says what speaks against breaking nodes now. If nothing does, the
-	// drill is the one that runs in the cluster until it ends or is not renewed.
+	// BeginDrill returns the reasons against breaking nodes now. If there are none, this drill
+	// becomes the cluster's only running drill, until it ends or is not renewed.
 	BeginDrill(ctx context.Context, in *BeginDrillRequest, opts ...grpc.CallOption) (*BeginDrillResponse, error)
-	// RenewDrill keeps a drill for longer. FAILED_PRECONDITION: it has ended.
+	// RenewDrill extends a drill. It answers FAILED_PRECONDITION if the drill has ended.
 	RenewDrill(ctx context.Context, in *RenewDrillRequest, opts ...grpc.CallOption) (*RenewDrillResponse, error)
-	// EndDrill lets others begin, and has what is still broken mended. Anyone may
+	// EndDrill reverts the remaining faults of a drill, and allows other drills to begin. Anyone may
 	// end any drill.
 	EndDrill(ctx context.Context, in *EndDrillRequest, opts ...grpc.CallOption) (*EndDrillResponse, error)
-	// InjectFault has a node break itself, for a drill that runs. Each fault ends by
-	// itself when its time is over. For operators alone, on nodes whose node file
-	// allows it. Any node hands it to the named one.
+	// InjectFault makes a node break itself, for a running drill. Each fault ends by itself when its
+	// time is over. Only operators may call it, and only for nodes whose node file allows drills. Any
+	// node forwards the call to the named node.
 	InjectFault(ctx context.Context, in *InjectFaultRequest, opts ...grpc.CallOption) (*FaultStatus, error)
-	// RenewFault has a node's fault last for so long from now on.
+	// RenewFault makes a node's fault last for the given time from now on.
 	RenewFault(ctx context.Context, in *RenewFaultRequest, opts ...grpc.CallOption) (*FaultStatus, error)
-	// RevertFault mends a node, and returns when that is done.
+	// RevertFault reverts a node's fault, and returns when that is done.
 	RevertFault(ctx context.Context, in *RevertFaultRequest, opts ...grpc.CallOption) (*FaultStatus, error)
-	// ListFaults says what is broken, and what was last.
+	// ListFaults lists the present fault of each node, or else its last one.
 	ListFaults(ctx context.Context, in *ListFaultsRequest, opts ...grpc.CallOption) (*ListFaultsResponse, error)
 }
 
@@ -700,14 +701,14 @@ type ControlServer interface {
 	Set(context.Context, *SetRequest) (*ApplyResponse, error)
 	// Get returns the configuration that the asked node last learned of.
 	Get(context.Context, *GetRequest) (*GetResponse, error)
-	// BeginTrial has one node, or all of them, run a configuration for a limited time.
-	// Until the trial ends, the configuration cannot be changed otherwise.
+	// BeginTrial makes one node, or all of them, run a configuration for a limited time. Until the
+	// trial ends, the configuration cannot be changed otherwise.
 	BeginTrial(context.Context, *BeginTrialRequest) (*BeginTrialResponse, error)
 	// EndTrial keeps the configuration of a trial, or takes it back.
 	EndTrial(context.Context, *EndTrialRequest) (*EndTrialResponse, error)
-	// GetTrial returns the trial that runs, or else the last one, with what was measured.
+	// GetTrial returns the running trial, or else the last one, with its measurements.
 	GetTrial(context.Context, *GetTrialRequest) (*GetTrialResponse, error)
-	// History lists the latest changes of the configuration, and of what operators have set for
+	// History lists the latest changes of the configuration, and of the operators' settings for
 	// servers. The first release answers UNIMPLEMENTED.
 	History(context.Context, *HistoryRequest) (*HistoryResponse, error)
 	// AuditLog lists who did what on the nodes: changes, refusals and logins. The first release
@@ -715,11 +716,11 @@ type ControlServer interface {
 	AuditLog(context.Context, *AuditLogRequest) (*AuditLogResponse, error)
 	// Backup returns the state of the cluster. The first release answers UNIMPLEMENTED.
 	Backup(context.Context, *BackupRequest) (*BackupResponse, error)
-	// Status says how the asked node is, and how it sees the others.
+	// Status returns the state of the asked node, and its view of the other nodes.
 	Status(context.Context, *StatusRequest) (*StatusResponse, error)
-	// Watch sends an event for each change from now on: of the configuration, of what operators have
-	// set, of the members, and of servers and VIPs as the asked node sees them. It goes on until the
-	// caller or the node ends it. The first release answers UNIMPLEMENTED.
+	// Watch sends an event for each change from now on: of the configuration, of the operators'
+	// settings, of the members, and of servers and VIPs as the asked node sees them. It goes on until
+	// the caller or the node ends it. The first release answers UNIMPLEMENTED.
 	Watch(*WatchRequest, grpc.ServerStreamingServer[Event]) error
 	// Explain says, for each live node, why it does or does not announce a VIP.
 	Explain(context.Context, *ExplainRequest) (*ExplainResponse, error)
@@ -729,8 +730,8 @@ type ControlServer interface {
 	// CompareRequests says which requests of the last hour another configuration would send elsewhere. Nothing is sent to
 	// a server.
 	CompareRequests(context.Context, *CompareRequestsRequest) (*CompareRequestsResponse, error)
-	// Routing says, for each node, how its BGP sessions are, and what it
-	// announces to each of its neighbors, or why it does not.
+	// Routing returns the state of each node's BGP sessions, and its announcements to each neighbor.
+	// It gives the reason for each address that is not announced.
 	Routing(context.Context, *RoutingRequest) (*RoutingResponse, error)
 	// Members lists the cluster's members.
 	Members(context.Context, *MembersRequest) (*MembersResponse, error)
@@ -738,82 +739,83 @@ type ControlServer interface {
 	CreateToken(context.Context, *CreateTokenRequest) (*CreateTokenResponse, error)
 	// RemoveMember takes a node out of the cluster.
 	RemoveMember(context.Context, *RemoveMemberRequest) (*RemoveMemberResponse, error)
-	// ListOperators says which operators' certificates the live nodes know: those that were
-	// made on them, or used with them, and have not ended.
+	// ListOperators lists the operators' certificates that the live nodes have issued or seen, and
+	// that have not expired.
 	ListOperators(context.Context, *ListOperatorsRequest) (*ListOperatorsResponse, error)
-	// RevokeOperator has all certificates of an operator refused that were made until now.
+	// RevokeOperator revokes all certificates that were issued for an operator until now.
 	RevokeOperator(context.Context, *RevokeOperatorRequest) (*RevokeOperatorResponse, error)
-	// Rotate replaces a secret that all members share by a new one. It answers at once: the members
-	// do their parts one after another, and further calls with the rotation's id say how far they
-	// are. The first release answers UNIMPLEMENTED.
+	// Rotate replaces a secret that all members share by a new one. It returns at once. The members
+	// then change over one after another, and further calls with the rotation's id report the
+	// progress. The first release answers UNIMPLEMENTED.
 	Rotate(context.Context, *RotateRequest) (*RotateResponse, error)
 	// CreateAPIToken makes a token by which a program can use this API without a certificate. The
 	// first release answers UNIMPLEMENTED.
 	CreateAPIToken(context.Context, *CreateAPITokenRequest) (*CreateAPITokenResponse, error)
 	// ListAPITokens lists the tokens of this API, also those that were revoked or have expired lately.
 	ListAPITokens(context.Context, *ListAPITokensRequest) (*ListAPITokensResponse, error)
-	// RevokeAPIToken has a token refused from now on.
+	// RevokeAPIToken revokes a token at once.
 	RevokeAPIToken(context.Context, *RevokeAPITokenRequest) (*RevokeAPITokenResponse, error)
-	// Drain withdraws the asked node's VIPs, lets what is in flight finish and
-	// then closes its listeners. It returns when that is done.
+	// Drain withdraws the asked node's VIPs, waits for requests and connections in flight, and then
+	// closes its listeners. It returns when that is done.
 	Drain(context.Context, *DrainRequest) (*DrainResponse, error)
-	// Undrain reverses Drain. It returns at once: the gate opens in its own time.
+	// Undrain reverses Drain. It returns at once. The node announces its VIPs again as soon as it is ready.
 	Undrain(context.Context, *UndrainRequest) (*UndrainResponse, error)
-	// ListServers says how each server is, on each live node.
+	// ListServers returns the state of each server on each live node.
 	ListServers(context.Context, *ListServersRequest) (*ListServersResponse, error)
-	// OperateServers puts servers into an operator's state, or gives them a
-	// weight, in the whole cluster: all that are named, or, if one is not there
-	// (NOT_FOUND), none. No configuration undoes it.
+	// OperateServers sets the administrative state or the weight of servers in the whole cluster. If
+	// one of the named servers does not exist, it changes none and answers NOT_FOUND. Applying a
+	// configuration does not undo it.
 	OperateServers(context.Context, *OperateServersRequest) (*OperateServersResponse, error)
-	// TopClients says who causes the most load now, on all live nodes together.
+	// TopClients lists the clients that cause the most load now, on all live nodes together.
 	TopClients(context.Context, *TopClientsRequest) (*TopClientsResponse, error)
-	// Activity says how many requests there were of late, how many failed and how long they took, for
-	// the cluster or each of its nodes, listeners, routes, pools or servers. Each node keeps the last hour
-	// in memory. The last release answers UNIMPLEMENTED.
+	// Activity says how many requests there were recently, how many failed and how long they took, for the
+	// cluster or each of its nodes, listeners, routes, pools or servers. Each node keeps the last hour in
+	// memory. The last release answers UNIMPLEMENTED.
 	Activity(context.Context, *ActivityRequest) (*ActivityResponse, error)
-	// Deny has all nodes drop what clients send to VIPs, in the kernel, for a time. Their connections end. It is
-	// refused for addresses of nodes, routers and VIPs.
+	// Deny makes the kernels of all nodes drop the packets that some clients send to VIPs, for a limited time.
+	// The connections of these clients end. It is refused for addresses of nodes, routers and VIPs.
 	Deny(context.Context, *DenyRequest) (*DenyResponse, error)
-	// Allow ends denials early. NOT_FOUND: there is none of that address or network.
+	// Allow ends denials early. It answers NOT_FOUND if that address or network is not denied.
 	Allow(context.Context, *AllowRequest) (*AllowResponse, error)
 	// ListDenied says which clients are denied, by whom, why and until when.
 	ListDenied(context.Context, *ListDeniedRequest) (*ListDeniedResponse, error)
-	// ListCaches says what the caches of the routes have, on each live node.
+	// ListCaches returns the usage of each route's cache on each live node.
 	ListCaches(context.Context, *ListCachesRequest) (*ListCachesResponse, error)
-	// PurgeCache removes responses from the caches of all nodes. What servers were asked for before
-	// is not stored after it.
+	// PurgeCache removes responses from the caches of all nodes. Responses that are being fetched at
+	// that moment are not stored.
 	PurgeCache(context.Context, *PurgeCacheRequest) (*PurgeCacheResponse, error)
-	// ListCertificates says of each certificate when it ends and, if the cluster orders it, when it is renewed,
-	// or why that fails.
+	// ListCertificates says when each certificate expires. If the cluster orders the certificate, it also says
+	// when it is renewed, or why that fails.
 	ListCertificates(context.Context, *ListCertificatesRequest) (*ListCertificatesResponse, error)
-	// RenewCertificate has the cluster order a certificate from its authority now, also if an order has failed
-	// a moment ago. It returns at once. Authorities limit how many certificates they issue for a domain.
+	// RenewCertificate makes the cluster order a certificate from its authority now, even if an order has
+	// failed a moment ago. It returns at once. Authorities limit how many certificates they issue for a
+	// domain.
 	RenewCertificate(context.Context, *RenewCertificateRequest) (*RenewCertificateResponse, error)
-	// WAFReport says what the web application firewall has found of late, on each live node.
+	// WAFReport returns the recent findings of the web application firewall on each live node.
 	WAFReport(context.Context, *WAFReportRequest) (*WAFReportResponse, error)
-	// GetRegistry says which servers are from the table of the registry's database, how old that is, and
-	// which changes there wait for an operator. The first release answers UNIMPLEMENTED.
+	// GetRegistry says which servers come from the registry's database, when they were last read, and
+	// which changes wait for an operator. The first release answers UNIMPLEMENTED.
 	GetRegistry(context.Context, *GetRegistryRequest) (*RegistryStatus, error)
 	// AcceptRemoval carries out a change that waits, since it removes more of a pool's servers than
-	// registry.max_removal. NOT_FOUND: no such change waits (any more).
+	// registry.max_removal. It answers NOT_FOUND if no such change is waiting.
 	AcceptRemoval(context.Context, *AcceptRemovalRequest) (*AcceptRemovalResponse, error)
-	// BeginDrill says what speaks against breaking nodes now. If nothing does, the
-	// drill is the one that runs in the cluster until it ends or is not renewed.
+	// BeginDrill returns the reasons against breaking nodes now. If there are none, this drill
+	// becomes the cluster's only running drill, until it ends or is not renewed.
 	BeginDrill(context.Context, *BeginDrillRequest) (*BeginDrillResponse, error)
-	// RenewDrill keeps a drill for longer. FAILED_PRECONDITION: it has ended.
+	// RenewDrill extends a drill. It answers FAILED_PRECONDITION if the drill has ended.
 	RenewDrill(context.Context, *RenewDrillRequest) (*RenewDrillResponse, error)
-	// EndDrill lets others begin, and has what is still broken mended. Anyone may
+	// EndDrill reverts the remaining faults of a drill, and allows other drills to begin. Anyone may
 	// end any drill.
 	EndDrill(context.Context, *EndDrillRequest) (*EndDrillResponse, error)
-	// InjectFault has a node break itself, for a drill that runs. Each fault ends by
-	// itself when its time is over. For operators alone, on nodes whose node file
-	// allows it. Any node hands it to the named one.
+	// InjectFault makes a node break itself, for a running drill. Each fault ends by itself when its
+	// time is over. Only operators may call it, and only for nodes whose node file allows drills. Any
+	// node forwards the call to the named node.
 	InjectFault(context.Context, *InjectFaultRequest) (*FaultStatus, error)
-	// RenewFault has a node's fault last for so long from now on.
+	// RenewFault makes a node's fault last for the given time from now on.
 	RenewFault(context.Context, *RenewFaultRequest) (*FaultStatus, error)
-	// RevertFault mends a node, and returns when that is done.
+	// RevertFault reverts a node's fault, and returns when that is done.
 	RevertFault(context.Context, *RevertFaultRequest) (*FaultStatus, error)
-	// ListFaults says what is broken, and what was last.
+	// ListFaults lists the present fault of each node, or else its last one.
 	ListFaults(context.Context, *ListFaultsRequest) (*ListFaultsResponse, error)
 	mustEmbedUnimplementedControlServer()
 }
@@ -2054,7 +2056,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Peer is what nodes say to one another.
+// Peer has the calls that nodes make to one another.
 type PeerClient interface {
 	// Register makes the caller a voting member, at its present address. Only the
 	// leader accepts it; others answer FAILED_PRECONDITION with a NotLeader detail.
@@ -2068,14 +2070,14 @@ type PeerClient interface {
 	// the members and of Raft's voters. Others than the leader answer as for
 	// Register.
 	Expel(ctx context.Context, in *ExpelRequest, opts ...grpc.CallOption) (*ExpelResponse, error)
-	// NodeStatus is the asked node's word on itself alone.
+	// NodeStatus returns the status of only the asked node.
 	NodeStatus(ctx context.Context, in *NodeStatusRequest, opts ...grpc.CallOption) (*NodeStatusResponse, error)
 	// NodeRouting is the asked node's part of Control.Routing.
 	NodeRouting(ctx context.Context, in *RoutingRequest, opts ...grpc.CallOption) (*NodeRoutingResponse, error)
 	// NodeFault is the asked node's part of the calls that concern faults.
 	NodeFault(ctx context.Context, in *NodeFaultRequest, opts ...grpc.CallOption) (*FaultStatus, error)
-	// NodeTrial is what the asked node says of itself in a trial. The first call for a trial
-	// has the node count what becomes of requests.
+	// NodeTrial returns the asked node's report for a trial. The first call for a trial makes the
+	// node begin to count the results of requests.
 	NodeTrial(ctx context.Context, in *NodeTrialRequest, opts ...grpc.CallOption) (*NodeTrialResponse, error)
 	// NodeOperators is the asked node's part of Control.ListOperators.
 	NodeOperators(ctx context.Context, in *ListOperatorsRequest, opts ...grpc.CallOption) (*ListOperatorsResponse, error)
@@ -2303,7 +2305,7 @@ func (c *peerClient) Standing(ctx context.Context, in *StandingRequest, opts ...
 // All implementations must embed UnimplementedPeerServer
 // for forward compatibility.
 //
-// Peer is what nodes say to one another.
+// Peer has the calls that nodes make to one another.
 type PeerServer interface {
 	// Register makes the caller a voting member, at its present address. Only the
 	// leader accepts it; others answer FAILED_PRECONDITION with a NotLeader detail.
@@ -2317,14 +2319,14 @@ type PeerServer interface {
 	// the members and of Raft's voters. Others than the leader answer as for
 	// Register.
 	Expel(context.Context, *ExpelRequest) (*ExpelResponse, error)
-	// NodeStatus is the asked node's word on itself alone.
+	// NodeStatus returns the status of only the asked node.
 	NodeStatus(context.Context, *NodeStatusRequest) (*NodeStatusResponse, error)
 	// NodeRouting is the asked node's part of Control.Routing.
 	NodeRouting(context.Context, *RoutingRequest) (*NodeRoutingResponse, error)
 	// NodeFault is the asked node's part of the calls that concern faults.
 	NodeFault(context.Context, *NodeFaultRequest) (*FaultStatus, error)
-	// NodeTrial is what the asked node says of itself in a trial. The first call for a trial
-	// has the node count what becomes of requests.
+	// NodeTrial returns the asked node's report for a trial. The first call for a trial makes the
+	// node begin to count the results of requests.
 	NodeTrial(context.Context, *NodeTrialRequest) (*NodeTrialResponse, error)
 	// NodeOperators is the asked node's part of Control.ListOperators.
 	NodeOperators(context.Context, *ListOperatorsRequest) (*ListOperatorsResponse, error)
