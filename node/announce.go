@@ -196,7 +196,7 @@ func describeRouting(v *View, self Config, sessions []bgp.SessionStatus, brief b
 	}
 }
 
-// wording has what announcements that follow each other usually have in common, as the API says it.
+// wording caches the API's texts that consecutive announcements usually share.
 type wording struct {
 	reasons perList[Reason, []*pharosv1.Reason]
 	prefix  lastText[netip.Prefix]

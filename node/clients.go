@@ -2,7 +2,7 @@ package node
 
 import "github.com/pharos-lb/pharos/cluster/api/pharosv1"
 
-// mostClients is how many clients a node tells of. The caller adds them up with those of the others.
+// mostClients is how many clients a node reports. The caller adds them up with those of the others.
 const mostClients = 200
 
 // Clients implements api.Node.

@@ -123,7 +123,7 @@ func (d *denier) wait(ctx context.Context, revision uint64) error {
 // killed in an upgrade. What that one has left there would drop packets of clients that are allowed again.
 func (d *denier) reclaim() { d.reclaims.Store(true) }
 
-// look carries out what the node's state says of denied clients.
+// look applies the list of denied clients from the node's state.
 func (d *denier) look(v *View, now time.Time) {
 	if d.reclaims.Swap(false) {
 		d.end()

@@ -61,7 +61,7 @@ func (n *names) changes() <-chan struct{} {
 }
 
 // locate gives the servers that have a host name in d, or come from a database, their addresses. pc is
-// what d was translated into. It follows the names of d and of the configuration that runs, which goes on
+// the translation of d. locate follows the names of d and of the configuration that runs, which goes on
 // if d is refused.
 func (r *reconciler) locate(pc proxy.Config, d fsm.Desired) proxy.Config {
 	if r.names.resolver == nil {
@@ -114,7 +114,7 @@ func (n *names) serve(pools []proxy.Pool) {
 }
 
 // withKnown gives the servers that have a host name in d, or come from a database, the addresses that they had last.
-// So a process that takes over can check them before it has clients. pc is what d was translated into.
+// So a process that takes over can check them before it has clients. pc is the translation of d.
 func withKnown(pc proxy.Config, d fsm.Desired, names resolver) proxy.Config {
 	c := d.Snapshot.Config
 	names.Follow(slices.DeleteFunc(questionsOf(c), ofRows))

@@ -16,7 +16,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/meter"
 )
 
-// recentFile has what the node has done in the last hour, from when its process stops until the next one starts.
+// recentFile keeps the node's activity of the last hour, from when its process stops until the next one starts.
 const recentFile = "recent.json"
 
 func loadRecent(dir string, now time.Time) *recent.Recorder {

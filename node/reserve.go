@@ -14,7 +14,7 @@ import (
 // removes it, and the node can store changes again at once. No other file can always be removed without harm.
 const (
 	reserveMost  = 16 << 20 // bytes: enough for a few changes of a configuration with 10,000 servers
-	reserveShare = 100      // it takes at most one part in so many of the file system
+	reserveShare = 100      // the reserve takes at most 1/reserveShare of the file system
 	// reserveRoom is how many times the size of the reserve must be free before the node makes it. So the node
 	// does not take back the space that an operator has just given it.
 	reserveRoom  = 10

@@ -215,8 +215,8 @@ type trialClient struct {
 // trialRoutes remembers which route the last request of each client took.
 type trialRoutes struct{ last sync.Map }
 
-// step returns the first step of a route. It notes the route for answers of the proxy itself, and has
-// the responses of servers say where they come from.
+// step returns the first step of a route. It notes the route for answers of the proxy itself, and
+// marks the responses of servers with their origin.
 func (t *trialRoutes) step(route string) step.Step {
 	where := &step.Rewrite{Texts: &step.Texts{ResponseHeaders: []step.FieldText{{
 		Name: trialHeader, Value: step.Text{{Variable: step.PoolName}, {Variable: step.Literal, Text: "/"}, {Variable: step.ServerName}},

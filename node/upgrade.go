@@ -45,7 +45,7 @@ import (
 // Until "done" the old process can take everything back, whatever happens to the new one:
 // until then, it goes on accepting connections and checking servers.
 
-// How long the new process may take for each step. The request sets the limit for the first
+// These are the timeouts for each step of the new process. The request sets the limit for the first
 // step.
 const (
 	acceptLimit = 20 * time.Second // to apply the configuration and open its gates

@@ -41,8 +41,8 @@ var (
 	}
 )
 
-// Activity implements pharosv1.ControlServer. If the history is wanted, it asks the nodes twice: which things come
-// first is known when all have answered, and only the history of those is sent.
+// Activity implements pharosv1.ControlServer. If the history is wanted, it asks the nodes twice. The first answers
+// decide which objects rank highest, and the nodes then send only the history of those.
 func (s *Server) Activity(ctx context.Context, request *pharosv1.ActivityRequest) (*pharosv1.ActivityResponse, error) {
 	by, err := checkActivity(request)
 	if err != nil {

@@ -104,8 +104,8 @@ func (s *Server) copyFrom(ctx context.Context, name string) {
 	}
 }
 
-// copyOnce copies what a member has and this node has not: the member's own records, and those
-// of nodes that cannot be asked themselves. If there is nothing, it waits for something new.
+// copyOnce copies the records that a member has and this node lacks: the member's own records, and
+// those of nodes that cannot be asked themselves. If there is nothing, it waits for something new.
 func (s *Server) copyOnce(ctx context.Context, member LiveMember, wait time.Duration) error {
 	conn, err := s.peers.conn(member.Name, member.Control)
 	if err != nil {

@@ -69,7 +69,7 @@ func recorded(method string, request any) bool {
 	return isControl(method) && roleFor(method, request) != security.View
 }
 
-// callRecord returns what is known of a call from its beginning on.
+// callRecord returns an audit record with the fields that are known when a call begins.
 func callRecord(ctx context.Context, method string, request any) audit.Record {
 	r := audit.Record{Action: actionOf(method), From: addressOf(ctx)}
 	if apply, ok := request.(*pharosv1.ApplyRequest); ok && apply.OfVersion != nil {

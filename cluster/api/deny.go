@@ -122,7 +122,7 @@ func (s *Server) denied(ctx context.Context, command fsm.Command) error {
 	return nil
 }
 
-// denials returns what is denied now. What ends first comes first.
+// denials returns the present denials, sorted by the time at which they end.
 func (s *Server) denials() []*pharosv1.Denial {
 	var all []*pharosv1.Denial
 	now := time.Now()

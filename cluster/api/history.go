@@ -21,7 +21,7 @@ const (
 	maxComment = 1000 // characters
 )
 
-// noteOf returns what the history says of a call beside the change itself.
+// noteOf returns the details of a call that the history stores with its change.
 func noteOf(ctx context.Context, comment string) (*fsm.Note, error) {
 	if n := len([]rune(comment)); n > maxComment {
 		return nil, status.Errorf(codes.InvalidArgument, "the comment has %d characters: at most %d are allowed", n, maxComment)

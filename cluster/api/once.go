@@ -83,7 +83,7 @@ type exactly struct {
 	allowed func(fsm.State) error
 }
 
-// once has the leader make a change, whatever others change meanwhile. The errors are those of submit.
+// once asks the leader to make a change, regardless of concurrent changes. The errors are those of submit.
 func (s *Server) once(ctx context.Context, c exactly) (fsm.Result, error) {
 	b, _ := ctx.Value(begunKey{}).(begun)
 	var doubt error         // If it is not nil, an earlier try may have taken effect or still may, and it says why.
@@ -156,9 +156,9 @@ func (s *Server) once(ctx context.Context, c exactly) (fsm.Result, error) {
 	}
 }
 
-// overwrite has the leader replace the configuration, whichever it is, exactly once. allowed
-// returns an error if the change must not be made in a state. size is that of the document. The
-// errors are those of submit.
+// overwrite asks the leader to replace the configuration exactly once, whatever its version is.
+// allowed returns an error if the change must not be made in a state. size is that of the document.
+// The errors are those of submit.
 func (s *Server) overwrite(ctx context.Context, command fsm.Command, size int, allowed func(fsm.State) error) (fsm.Result, error) {
 	config := command.ApplyConfig.Config
 	return s.once(ctx, exactly{
@@ -177,8 +177,8 @@ func (s *Server) overwrite(ctx context.Context, command fsm.Command, size int, a
 	})
 }
 
-// operate has the leader change what is set for servers, exactly once. Members of an earlier release know no
-// base for it: then it is repeated as often as it takes. The errors are those of submit.
+// operate asks the leader to change the operators' settings for servers, exactly once. Members of an earlier
+// release know no base for it: then it is repeated as often as it takes. The errors are those of submit.
 func (s *Server) operate(ctx context.Context, command fsm.Command) (fsm.Result, error) {
 	change := *command.OperateServers
 	with := func(base uint64) fsm.Command {

@@ -153,7 +153,7 @@ func (w *watcher) next() (*pharosv1.Event, error) {
 	return e, nil
 }
 
-// sight is what one look has shown.
+// sight is the state that one poll has observed.
 type sight struct {
 	state  fsm.State
 	things map[thing]condition

@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// Subject is what traffic is counted for.
+// Subject is the listener or pool for which traffic is counted.
 type Subject struct {
 	Kind string `json:"kind"` // Listener or Pool
 	Name string `json:"name"`
 }
 
-// The kinds of Subject. What is counted for a listener is what its clients got. What is counted for
-// a pool is what its servers did, with attempts that were repeated elsewhere.
+// The kinds of Subject. A listener counts the results that its clients got. A pool counts the
+// results of its servers, including attempts that were retried elsewhere.
 const (
 	Listener = "listener"
 	Pool     = "pool"
@@ -44,7 +44,7 @@ type Trouble struct {
 	Patience time.Duration
 }
 
-// Node is what a node says of itself.
+// Node is the report of one node.
 type Node struct {
 	Name     string
 	Counts   map[Subject]Counts
@@ -59,13 +59,13 @@ type Figure struct {
 	Others Measured `json:"others"`
 }
 
-// Measured is what was measured on one or more nodes.
+// Measured has the measurements of one or more nodes.
 type Measured struct {
 	Requests uint64        `json:"requests"`
 	Errors   uint64        `json:"errors"`
 	Median   time.Duration `json:"median"` // 0: nothing was measured
 	P95      time.Duration `json:"p95"`
-	// Of a pool: the servers that work, as the node sees it that finds most.
+	// For a pool, this is the highest number of working servers that any node sees.
 	Healthy int `json:"healthy"`
 	Servers int `json:"servers"`
 }

@@ -37,7 +37,7 @@ type comparison struct {
 	unusual        time.Duration // Answers with at least this latency are slow. It is 0 until it is known.
 }
 
-// NewJudge returns a Judge that will look at most so many times.
+// NewJudge returns a Judge for at most the given number of looks.
 func NewJudge(looks int) *Judge {
 	return &Judge{looks: float64(max(looks, 1)), before: map[string]map[Subject]Counts{}, about: map[Subject]*comparison{}, since: map[string]time.Duration{}}
 }
@@ -111,7 +111,7 @@ func (c *comparison) judge(limit float64) string {
 	if all, othersAll := c.canary.answers(), c.others.answers(); c.unusual > 0 && min(all, othersAll) >= fewest {
 		c.slow.see(window{float64(c.canary.slower(c.unusual)), float64(all), float64(c.others.slower(c.unusual)), float64(othersAll)}, limit/pause)
 	}
-	// What is slow is decided before the answers that are judged by it.
+	// The threshold for slow answers is fixed before the answers that it judges.
 	if c.usual = c.usual.plus(c.others); c.usual.answers() >= enough {
 		c.unusual = max(2*c.usual.Quantile(0.95), noticeable)
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// ACMECertificate is what the cluster has for a certificate with registry.ACME. The leader changes it while it
+// ACMECertificate is the cluster's state for a certificate with registry.ACME. The leader changes it while it
 // talks to the authority. Since each step is here, another node can go on where a leader has stopped.
 type ACMECertificate struct {
 	Version uint64 `json:"version"` // counts the changes
@@ -44,7 +44,7 @@ type ACMEOrder struct {
 	Challenges []ACMEChallenge `json:"challenges,omitempty"`
 }
 
-// ACMEChallenge is what an authority may ask, and the answer.
+// ACMEChallenge is a challenge of an authority, with its answer.
 type ACMEChallenge struct {
 	Type   string `json:"type"` // http-01 or tls-alpn-01
 	Domain string `json:"domain"`

@@ -9,7 +9,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// Row is what a database says of a server.
+// Row is the database row of one server.
 type Row struct {
 	Weight int      `json:"weight,omitempty"` // 1 to 256; 0 means 1, which most have
 	Backup bool     `json:"backup,omitempty"`
@@ -54,8 +54,8 @@ type Follow struct {
 	Origins map[string]Origin `json:"origins,omitempty"`
 }
 
-// Origin is what shows that a database was restored: a dump makes the table anew, and a copy of the
-// server's files takes its transactions back.
+// Origin has the values that reveal a restored database. Restoring a dump creates the table again,
+// and restoring the server's files lowers its transaction number.
 type Origin struct {
 	Table       uint32 `json:"table"`       // its OID
 	Transaction uint64 `json:"transaction"` // all that have written the rows have lower numbers
@@ -82,7 +82,7 @@ type FollowRows struct {
 	Follow  *Follow              `json:"follow,omitempty"` // replaces State.Follow; nil: it stays
 }
 
-// RowsFound is what was found of one source.
+// RowsFound is the result of reading one source.
 type RowsFound struct {
 	Of     uint64    `json:"of,omitempty"` // the version that the change was made for; 0: there was none
 	Change RowChange `json:"change,omitzero"`

@@ -80,7 +80,7 @@ var (
 	ErrTrialOver = errors.New("this trial is not running")
 )
 
-// Waits says what ends the trial, for the one who has to wait for it.
+// Waits explains to a waiting user how the trial will end.
 func (t Trial) Waits() string {
 	where := "all nodes"
 	if t.Canary != "" {

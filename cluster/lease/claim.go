@@ -11,7 +11,7 @@ type claim struct {
 	claim Claim // its epoch is zero while no attempt is under way
 	seq   uint64
 	sent  []ask         // the asks whose answers still count, oldest first
-	term  time.Duration // of the newest ask
+	term  time.Duration // the term of the newest request
 	// granted has, by member, the time until which the claim relies on the member's vote. That
 	// is Hold(term) after the newest ask was sent that the member granted.
 	granted map[string]time.Duration

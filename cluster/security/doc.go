@@ -20,9 +20,9 @@
 // # Rotations
 //
 // The CA, the cluster key and the gossip key can be replaced while the cluster works: see
-// fsm.Rotation. The new one is in the log, encrypted with the cluster key. So who has an old cluster
-// key, and the log of the time when it was replaced, also has the new one. Raft deletes old parts of
-// the log after its snapshots; copies of the files of that time should be deleted by hand.
+// fsm.Rotation. The new one is in the log, encrypted with the cluster key. So anyone who has an old
+// cluster key, and the log of the time when it was replaced, also has the new one. Raft deletes old
+// parts of the log after its snapshots; copies of the files of that time should be deleted by hand.
 //
 // # Operators
 //

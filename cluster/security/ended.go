@@ -25,8 +25,8 @@ import (
 //
 // A rotation deletes the old CA only when all members have certificates of the new one. So a node whose own
 // certificate is from a CA that has ended is no member. To all other nodes, the notice says nothing. It is
-// public, and names neither a node nor an operator, so it opens no door. Who has stolen an old certificate can
-// do nothing with it here. Who has stolen the key of an old CA can deceive only nodes that still trust that CA.
+// public, and names neither a node nor an operator, so it opens no door. A stolen old certificate is of no use
+// here. An attacker with the key of an old CA can deceive only nodes that still trust that CA.
 
 // endsKept is how many notices a node keeps. All of them have to fit into the answer to a node that joins.
 const endsKept = 32

@@ -27,7 +27,7 @@ type Identity struct {
 	held     atomic.Pointer[held]
 }
 
-// held is what an identity has at one time. It never changes.
+// held is a snapshot of an identity's certificates and keys. It never changes.
 type held struct {
 	certificate *tls.Certificate    // chain: node, CA
 	authorities []*x509.Certificate // the cluster's CA; during a rotation, the old and the new one
@@ -135,8 +135,8 @@ func (id *Identity) NotAfter() time.Time {
 // because its file has changed. Only one goroutine may receive from it.
 func (id *Identity) Replaced() <-chan struct{} { return id.replaced }
 
-// present returns what the identity has now. It reads the files again if they have changed. If the
-// new ones are unusable, what is in use stays.
+// present returns the identity's current snapshot. It reads the files again if they have changed.
+// If the new files are unusable, the old snapshot stays.
 func (id *Identity) present() *held {
 	now := id.held.Load()
 	if id.dir == "" {

@@ -32,8 +32,8 @@ type Admitter interface {
 
 // JoinServer answers nodes that want to join. Every member can run one.
 type JoinServer struct {
-	// Answered is told of each answer to a node that asked to join, with the reason if it was
-	// refused. Set it before Run. nil: nobody is told.
+	// Answered is called for each answer to a joining node, with the reason if the node was refused.
+	// Set it before Run. It may be nil.
 	Answered func(remote net.Addr, node, address string, reason error)
 
 	identity *Identity

@@ -24,8 +24,8 @@ type MuxConfig struct {
 	Identity  *Identity
 	Authorize Authorize // nil to admit every node with a certificate of the cluster
 	Logger    *slog.Logger
-	// Refused is told of each client that is not let in. It is not told of connections that
-	// break. nil: nobody is.
+	// Refused is called for each client that is refused, but not for connections that break. It may be
+	// nil.
 	Refused func(remote net.Addr, reason error)
 	// HandshakeTimeout limits the time for the TLS handshake of one connection. Default 5s.
 	HandshakeTimeout time.Duration

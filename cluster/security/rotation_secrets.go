@@ -64,7 +64,7 @@ func (id *Identity) Outdated(s fsm.State) map[string]string {
 		if _, err := id.openWith(secrets[0], purpose, sealed); err == nil {
 			return nil
 		}
-		// What neither key opens is not lost with the old one.
+		// A secret that neither key opens is already lost, so deleting the old key does no harm.
 		if plain, err := id.OpenSecret(purpose, sealed); err == nil {
 			again[sealed] = id.SealSecret(purpose, plain)
 		}

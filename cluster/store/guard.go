@@ -31,7 +31,7 @@ type guard struct {
 	newest   newestConfiguration
 	hang     hang
 	idle     *idlePacer
-	setTook  atomic.Int64 // The last successful write of a term or a vote took so many nanoseconds.
+	setTook  atomic.Int64 // The last successful write of a term or a vote took this many nanoseconds.
 
 	mu    sync.Mutex
 	fault error // error of the last write, nil if it succeeded

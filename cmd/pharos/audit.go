@@ -72,7 +72,7 @@ func (v eventView) details() string {
 	return strings.NewReplacer("\t", " ", "\n", " ").Replace(strings.Join(parts, "; "))
 }
 
-// auditFlags hold what is asked of the audit log.
+// auditFlags has the flags that select records of the audit log.
 type auditFlags struct {
 	since, by, node, outcome string
 	actions                  []string

@@ -81,8 +81,8 @@ func (l *lock) recipient(cmd *cobra.Command) (agefile.Recipient, error) {
 	return recipient, err
 }
 
-// passphraseWork is what it costs to try a passphrase: two to the power of it steps of scrypt, about a second. Tests
-// lower it, since the race detector makes each step ten times as slow.
+// passphraseWork sets the cost of trying a passphrase. scrypt makes 2^passphraseWork steps, which takes about a
+// second. Tests lower it, since the race detector makes each step ten times as slow.
 var passphraseWork = 18
 
 // open decrypts a backup.

@@ -27,7 +27,7 @@ func (c *drillCare) options() (drill.Care, error) {
 	return drill.Care{MaxLost: drillLimit(c.lost), MinHealthy: c.healthy}, nil
 }
 
-// anyNode is what --node says to break another node each time.
+// anyNode is the value of --node that breaks a different node each time.
 const anyNode = "any"
 
 // chooseAny returns a node at random. It is empty if the drill itself has to choose, since it is about a certain node,

@@ -12,7 +12,7 @@ import (
 // time may differ.
 type pathLine struct{ title, text, key string }
 
-// table prints what the nodes have in common once, and then what others do in another way.
+// table prints the result that the nodes have in common once, and then the differences of single nodes.
 func (v requestPathView) table(w io.Writer) {
 	type group struct {
 		nodes []string

@@ -139,7 +139,7 @@ func (s *shadow) unknownLines() int {
 	return 0
 }
 
-// progress is what is said each minute.
+// progress returns the line that is printed each minute.
 func (s *shadow) progress() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

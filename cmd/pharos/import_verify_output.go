@@ -145,8 +145,8 @@ func (p *proof) note(out compare.Outcome) {
 	}
 }
 
-// kindOf returns what is the same for requests that differ in the same way. Bodies and redirects often
-// say what was asked for, so their texts are not.
+// kindOf returns a key that groups requests with the same kind of difference. It leaves out the texts
+// of bodies and redirects, since these often repeat the request.
 func kindOf(out compare.Outcome) string {
 	kind := out.Request.Door.Name + " " + out.Place.Route + " " + out.Place.Pool
 	for _, d := range out.Differences {

@@ -19,7 +19,7 @@ import (
 	"github.com/pharos-lb/pharos/lab/compare/logs"
 )
 
-// This file decides what the old load balancer and the new document are asked.
+// This file chooses the requests that are sent to the old load balancer and to the new document.
 
 // logged returns requests of the access logs that show most of what is in them.
 func (p *proof) logged(ctx context.Context, in io.Reader) (iter.Seq[logs.Line], error) {

@@ -102,7 +102,7 @@ func (o *options) printTop(ctx context.Context, cmd *cobra.Command, client *api.
 	return o.show(cmd, list, list.table)
 }
 
-// activityView is what one thing does, as "top" shows it. The figures are per second, but for open and latencies.
+// activityView is the activity of one object, as "top" shows it. The figures are per second, except for open and the latencies.
 type activityView struct {
 	Name string `json:"name"`
 	activityFiguresView

@@ -21,8 +21,8 @@ type Options struct {
 	Tries int
 	// Pause is the time before another try after 429 or 503, which limits of clients cause; default 1 s.
 	Pause time.Duration
-	// GiveUp ends the comparison after so many requests in a row for which the old load balancer could
-	// not be reached. 0: never.
+	// GiveUp ends the comparison after this many requests in a row for which the old load balancer
+	// could not be reached. 0: never.
 	GiveUp int
 	// Explain says what the new load balancer did with a request. It may take out header fields that
 	// only serve this. Nil: nobody knows.

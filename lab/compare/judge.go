@@ -125,8 +125,8 @@ func withoutConsequences(all []Difference) []Difference {
 	})
 }
 
-// moody remembers which facts are new each time, so that this has to be found out for some requests
-// only.
+// moody remembers which facts change with every response, so that only some requests must be
+// repeated to find that out.
 type moody struct {
 	mu    sync.Mutex
 	found map[string]int

@@ -31,8 +31,8 @@ type ApplyLatency struct {
 // ErrNoServer means that the configuration has no server whose weight could be changed.
 var ErrNoServer = errors.New("the cluster's configuration has no pool with a server")
 
-// MeasureApply changes the weight of one server so many times, each time by apply --wait.
-// Then it restores the configuration.
+// MeasureApply changes the weight of one server the given number of times, each time by apply
+// --wait. Then it restores the configuration.
 func MeasureApply(ctx context.Context, control Control, changes int) (l ApplyLatency, err error) {
 	if changes < 1 || changes > 100_000 {
 		return l, fmt.Errorf("changes: %d is not between 1 and 100000", changes)

@@ -159,7 +159,7 @@ func lostBy(probes []record.Probe) (lost int) {
 func mostLost(most int) string { return fmt.Sprintf("clients lose at most %d requests", most) }
 
 // whileAttended is whileBroken under the guards of Care. If they have ended it, early is true, and the fault has to
-// be reverted. What the fault was to bring about by then is not judged.
+// be reverted. The expected effects of the fault are then not judged.
 func (r *run) whileAttended(ctx context.Context, whileBroken func(context.Context) error) (early bool, err error) {
 	attended, end := r.attend(ctx)
 	err = whileBroken(attended)

@@ -10,8 +10,8 @@ import (
 	"github.com/pharos-lb/pharos/lab/drill/oracle"
 )
 
-// Spread makes so many connections without a fault. It judges how evenly they were spread
-// over the nodes that the router has as next hops.
+// Spread makes the given number of connections without a fault. It judges how evenly they were
+// spread over the nodes that the router has as next hops.
 func Spread(ctx context.Context, site Site, connections int, o Options, log *slog.Logger) (Result, error) {
 	if err := o.Validate(); err != nil {
 		return Result{}, err

@@ -203,7 +203,7 @@ func (w *watcher) awaitDrop(ctx context.Context, node string, since time.Time) e
 		func(names []string) string { return w.words.awaited(node, names, false) })
 }
 
-// awaitThat waits until so returns true for the nodes that have the traffic. awaited
+// awaitThat waits until the function "so" returns true for the nodes that have the traffic. awaited
 // describes for an error what was expected, and what is the case instead.
 func (w *watcher) awaitThat(ctx context.Context, so func(names []string) bool, awaited func(names []string) string) error {
 	for {

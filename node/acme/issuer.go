@@ -67,7 +67,7 @@ type Issuer struct {
 	asked map[string]time.Time // when to ask again when to renew a certificate, by its chain
 }
 
-// outcome is what became of a certificate that was seen to.
+// outcome is the result of processing one certificate.
 type outcome struct {
 	name string
 	// unrecorded says that something has failed of which the cluster's state has no trace, so that nothing there
@@ -85,8 +85,8 @@ const (
 	longestStumble = 15 * time.Minute
 	// spreadLimit is how long the nodes may take to learn the answers to challenges.
 	spreadLimit = 20 * time.Second
-	// askAgain is when an authority is asked again when to renew, unless it says so itself, and askFailed
-	// the same if it did not answer (RFC 9773 4.3.3).
+	// askAgain is the interval for asking an authority when to renew, unless it names another one.
+	// askFailed is the interval after it did not answer (RFC 9773 4.3.3).
 	askAgain  = 6 * time.Hour
 	askFailed = time.Hour
 	longest   = 24 * time.Hour
@@ -278,7 +278,7 @@ type job struct {
 	auth   *authority
 }
 
-// attend does what is due for a certificate. It reports whether the cluster's state has what came of it.
+// attend does the work that is due for a certificate. It reports whether the result is stored in the cluster's state.
 func (i *Issuer) attend(ctx context.Context, name string) (recorded bool) {
 	state, _ := i.Cluster.Watch()
 	j := &job{Issuer: i, name: name, config: state.Snapshot.Config, have: state.ACME[name]}

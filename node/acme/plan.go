@@ -15,7 +15,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// Why a certificate is ordered.
+// These are the reasons for ordering a certificate.
 const (
 	whyFirst   = "it has not been issued yet"
 	whyDomains = "its domains have changed"

@@ -17,7 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// How long the database may take. Nothing but the age of what is known depends on it.
+// These are the timeouts for the database. They affect only how current the known servers are.
 const (
 	connectLimit = 5 * time.Second
 	queryLimit   = 15 * time.Second // for a statement about all rows
@@ -85,7 +85,7 @@ func Fault(text string) string {
 		return ""
 	}
 	if _, err := pgx.ParseConfig(text); err != nil {
-		// What it names may be on the nodes only, such as a service or a certificate.
+		// The string may name a service or a certificate that exists only on the nodes.
 		if reason := withoutText(err); !strings.Contains(reason, "no such file") && !strings.Contains(reason, "service") {
 			return "is not a valid PostgreSQL connection string: " + reason
 		}

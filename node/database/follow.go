@@ -15,7 +15,7 @@ import (
 // Channel is the one on which triggers tell of changes.
 const Channel = "pharos"
 
-// Trigger is the name of the trigger that tells of changes, as "pharos export sql" writes it.
+// Trigger is the name of the trigger that reports changes, as "pharos export sql" writes it.
 const Trigger = "pharos_notify"
 
 const (
@@ -27,8 +27,8 @@ const (
 
 // pace is how often the tables are looked at, and for how long.
 type pace struct {
-	// poll is the time between two looks if no trigger tells of a change. It holds for a table with the
-	// trigger, too: somebody may drop or disable that, a pooler keeps its messages, and logical replication skips it.
+	// poll is the time between two reads if no trigger reports a change. Tables with the trigger are polled too: the
+	// trigger may be dropped or disabled, a pooler does not forward its messages, and logical replication skips it.
 	poll  time.Duration
 	whole time.Duration // the longest time between two digests, whatever the mark says
 	limit time.Duration // for one look
@@ -36,7 +36,7 @@ type pace struct {
 
 var usualPace = pace{poll: 400 * time.Millisecond, whole: 10 * time.Second, limit: queryLimit}
 
-// Reading is all that the tables say.
+// Reading has the contents of all tables.
 type Reading struct {
 	// Sources has the rows by registry.Pool.Source. It has each source that is followed.
 	Sources map[string]Source
@@ -152,7 +152,7 @@ func (s *session) look(ctx context.Context) error {
 	began := time.Now()
 	limited, cancel := context.WithTimeout(ctx, s.pace.limit)
 	defer cancel()
-	// What changes between the mark, the digests and the rows is read twice, not missed.
+	// With this order, a change between reading the mark, the digests and the rows is read twice, and never missed.
 	mark := ""
 	if s.marked {
 		var err error

@@ -71,8 +71,8 @@ func (m *Mirror) Run(ctx context.Context) {
 	}
 }
 
-// session writes over one connection. What was missed before it is made up, since it begins with what the
-// table has.
+// session writes over one connection. It first reads the table, so it also writes the changes that were
+// missed before.
 func (m *Mirror) session(ctx context.Context) error {
 	conn, err := connect(ctx, m.Database)
 	if err != nil {
@@ -199,7 +199,7 @@ func (m *Mirror) read(ctx context.Context, conn *pgx.Conn) (map[place]written, e
 	return all, err
 }
 
-// changes is what has to be written.
+// changes has the differences that must be written.
 type changes struct {
 	insert []Server
 	update []written

@@ -48,7 +48,7 @@ type Message struct {
 	// Leases is the state of the old process's leases, in the format of package lease: what
 	// it has granted to other nodes, and what they keep for the successor. In Sessions.
 	Leases json.RawMessage `json:"leases,omitempty"`
-	// Told is what the hooks were told last, by VIP and by pool/server. In Sessions.
+	// Told has the last state that the hooks were called with, by VIP and by pool/server. In Sessions.
 	Told map[string]string `json:"told,omitempty"`
 }
 

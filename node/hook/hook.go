@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// State is what a node is for a VIP, or what its checks say of a server.
+// State is a node's role for a VIP, or the health of a server according to the node's checks.
 type State string
 
 // The states.

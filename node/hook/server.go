@@ -30,7 +30,7 @@ func (e Event) Subject() string {
 	return e.VIP
 }
 
-// serverMessage is what a webhook gets of a server.
+// serverMessage is the body that a webhook gets for a server.
 type serverMessage struct {
 	Node    string         `json:"node"`
 	Pool    string         `json:"pool"`

@@ -28,7 +28,7 @@ type waits struct {
 type reading struct {
 	at      time.Time
 	threads map[int]thread
-	stolen  map[string]time.Duration // The host of this virtual machine has taken each processor for so long.
+	stolen  map[string]time.Duration // The host of this virtual machine has taken each processor away for this long.
 }
 
 type thread struct {

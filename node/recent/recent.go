@@ -12,7 +12,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/meter"
 )
 
-// What is remembered, and how finely.
+// These constants set how long activity is remembered, and at which resolution.
 const (
 	// Step is how often the caller has to bring the counters.
 	Step = 10 * time.Second
@@ -57,7 +57,7 @@ const (
 	fields      = latency + len(meter.Bounds) + 1
 )
 
-// Counts is what was counted of one thing. It has an element for each of the fields.
+// Counts has the counters of one object. It has an element for each of the fields.
 type Counts [fields]uint64
 
 // Latency returns the part that counts responses by the time until they began. The bounds are meter.Bounds.
@@ -80,7 +80,7 @@ func (c *Counts) since(before *Counts) (d Counts) {
 	return d
 }
 
-// Reading is what the counters of one thing say now, since the node's process started.
+// Reading has the present counters of one object, since the node's process started.
 type Reading struct {
 	Key
 	Counts
@@ -94,10 +94,10 @@ type Now struct {
 	Healthy, Servers int    // A pool has Servers servers, and Healthy of them take new work.
 }
 
-// Readings has those of all things that exist. The Reading may change after each call of yield.
+// Readings yields a Reading for each object that exists. The Reading may change after each call of yield.
 type Readings = iter.Seq[*Reading]
 
-// Recorder remembers. All methods are safe for concurrent use.
+// Recorder keeps the recent activity of all objects. All methods are safe for concurrent use.
 type Recorder struct {
 	mu      sync.Mutex
 	from    time.Time // when the present step has begun
@@ -195,7 +195,7 @@ type Query struct {
 	History bool
 }
 
-// Answer is what the things have done that were asked for.
+// Answer has the activity of the objects that a query selects.
 type Answer struct {
 	Lasted     time.Duration // the time that Total is for
 	Spans      []Span        // with History: those that have ended, the oldest first
@@ -208,7 +208,7 @@ type Span struct {
 	Lasted time.Duration
 }
 
-// Activity is what one thing has done.
+// Activity is the activity of one object.
 type Activity struct {
 	Key
 	Now

@@ -26,11 +26,11 @@ const (
 type book struct {
 	entries map[Question]*entry
 	unknown int // entries that have neither records nor an answer yet
-	// recalled is what was known when the node last ran, until the first questions come.
+	// recalled has the answers from the node's last run. They are kept until the first questions come.
 	recalled map[subject]Result
 }
 
-// entry is what is known of one question.
+// entry is the state of one question.
 type entry struct {
 	Result
 	next    time.Time // when to ask
@@ -39,15 +39,15 @@ type entry struct {
 	failing time.Time     // when answers without an address began; zero: the last one had some
 }
 
-// subject is what a Question is about, whoever is asked and under whatever terms.
+// subject is the part of a Question that does not depend on the name servers or their settings.
 type subject struct {
 	name string
 	kind Type
 }
 
-// follow makes questions the ones that are asked. Those that are new are due at once. Until there
-// is an answer, they have the records of another question about the same name. Of questions that
-// are not followed any more, nothing is kept.
+// follow replaces the set of questions that are asked. New questions are due at once. Until there
+// is an answer, they have the records of another question about the same name. Questions that are
+// no longer in the set are forgotten.
 func (b *book) follow(questions []Question, now time.Time) {
 	next := make(map[Question]*entry, len(questions))
 	b.unknown = 0

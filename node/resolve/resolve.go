@@ -26,7 +26,7 @@ const (
 	Rows Type = "rows" // the rows of a database, which the cluster knows: a Resolver is never asked for them
 )
 
-// Question is what is asked for, and how.
+// Question is a name to look up, with the settings for the lookup.
 type Question struct {
 	Name string // a host name in lower case; a dot at the end means that no search domain is tried. With File: its path
 	Type Type
@@ -47,7 +47,7 @@ const (
 	OnlyIPv6 Family = "ipv6"
 )
 
-// Record is an address, with what else is known of the server there.
+// Record is an address, with the other known properties of its server.
 type Record struct {
 	Address  netip.Addr `json:"address"`
 	Port     uint16     `json:"port,omitempty"`     // 0: not known
@@ -77,7 +77,7 @@ type Answer struct {
 // Lookup answers a question. It is called by several goroutines.
 type Lookup func(context.Context, Question) Answer
 
-// Result is what is known of a question.
+// Result is the latest answer to a question.
 type Result struct {
 	Records   []Record  // in use
 	Confirmed time.Time // when an answer last had them; zero: never
@@ -151,7 +151,7 @@ func (r *Resolver) Follow(questions []Question) {
 	poke(r.unsaved)
 }
 
-// Result returns what is known of a question.
+// Result returns the latest answer to a question.
 func (r *Resolver) Result(q Question) Result {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -52,7 +52,7 @@ func (s *System) services(ctx context.Context, q Question) Answer {
 		return Answer{Err: err}
 	}
 	answer.Records = sorted(answer.Records)
-	// Of backups, the first one that works gets the work: with one priority, that is the heaviest.
+	// The first backup that works gets all traffic. Within one priority, the highest weight therefore comes first.
 	slices.SortStableFunc(answer.Records, func(a, b Record) int {
 		return cmp.Or(cmp.Compare(a.Priority, b.Priority), cmp.Compare(b.Weight, a.Weight))
 	})

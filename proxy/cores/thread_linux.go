@@ -11,7 +11,7 @@ import (
 // Schedule has the scheduler's counters of a thread (Linux, Documentation/scheduler/sched-stats.rst).
 type Schedule struct {
 	Ran    time.Duration
-	Waited time.Duration // The thread was ready to run for so long. The kernel adds a wait only when it has ended.
+	Waited time.Duration // This is how long the thread has waited for a processor. The kernel adds a wait only when it has ended.
 	Slices int64         // This is how often the thread got a processor.
 }
 

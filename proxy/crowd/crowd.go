@@ -52,7 +52,7 @@ type guest struct {
 // NewTalk returns a Talk of the node with this name. It has no parties.
 func NewTalk(self string) *Talk { return &Talk{self: self, bell: shed.NewBell()} }
 
-// Bell is what parties ring when they have something to tell.
+// Bell returns the bell that parties ring when they have news.
 func (t *Talk) Bell() *shed.Bell { return t.bell }
 
 // Use sets the parties. Each is called once, since it may have rung before it took part.

@@ -16,8 +16,8 @@ type handshake struct {
 	home    *pool.Server // This server has issued it. It is nil if that server takes no work.
 }
 
-// sessionServer returns the server that has the client's TLS session, or nil. It has the relay look at the
-// server's answer, if the pool keeps sessions.
+// sessionServer returns the server that has the client's TLS session, or nil. It makes the relay inspect
+// the server's answer, if the pool keeps sessions.
 func (r *relay) sessionServer() *pool.Server {
 	if r.pool.TLSSessions() == nil {
 		return nil

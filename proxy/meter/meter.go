@@ -62,7 +62,7 @@ func (c Class) String() string { return classNames[c] }
 // ClassOf returns the class of a status; 0: there was no response.
 func ClassOf(status int) Class { return min(Class(max(status, 0)/100), Classes-1) }
 
-// Bounds are the upper bounds of the buckets of durations. Another bucket has what took longer.
+// Bounds are the upper bounds of the buckets of durations. One further bucket counts longer durations.
 var Bounds = [...]time.Duration{
 	500 * time.Microsecond, time.Millisecond, 2500 * time.Microsecond, 5 * time.Millisecond, 10 * time.Millisecond, 25 * time.Millisecond,
 	50 * time.Millisecond, 100 * time.Millisecond, 250 * time.Millisecond, 500 * time.Millisecond, time.Second, 2500 * time.Millisecond,
@@ -81,7 +81,7 @@ func bucketOf(d time.Duration) int {
 // Unknown is a duration that is not counted.
 const Unknown time.Duration = -1
 
-// Request is what a meter counts of one request.
+// Request has the measurements of one request.
 type Request struct {
 	Method Method
 	Status int           // 0: there was no response
@@ -109,7 +109,7 @@ const earlyLoops = 7
 
 type laterParts [MaxLoops - earlyLoops]atomic.Pointer[part]
 
-// part is what one loop has counted. It is made by the first request, so that meters without traffic take
+// part has the counters of one loop. It is made by the first request, so that meters without traffic take
 // no memory. It has no pointers and takes whole cache lines, so it shares none with other memory.
 type part struct {
 	sums        struct{ in, out, first, total, refused atomic.Uint64 } // bytes, nanoseconds and requests

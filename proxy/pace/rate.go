@@ -4,7 +4,7 @@ const (
 	// lateShare is the share of late answers at which the rate stays as it is. It is below 5 %, since
 	// a flood also makes answers late before it is noticed.
 	lateShare = 0.02
-	// mostCut bounds the harm of a wrong decision: a client keeps at least one in so many of its requests.
+	// mostCut bounds the harm of a wrong decision: a client keeps at least 1/mostCut of its rate.
 	mostCut = 16
 )
 

@@ -8,7 +8,7 @@ import (
 // memory is the age at which a period counts for about a third of what it did.
 const memory = time.Minute
 
-// usual is what a listener's requests were like in the last minutes, while no client was paced.
+// usual describes a listener's requests in the last minutes, while no client was paced.
 type usual struct {
 	requests, seconds float64
 	answers           times

@@ -128,7 +128,7 @@ func (p *Pool) Tell(now time.Duration, say func(shed.News)) (again time.Duration
 // tellEvery is how often a pool's use is compared with what the other nodes were told.
 const tellEvery = 10 * time.Millisecond
 
-// Hear takes over what another node tells of a server. It counts from the next Tell on.
+// Hear records another node's report about a server. It counts from the next Tell on.
 func (p *Pool) Hear(node string, news shed.News, now time.Duration) {
 	p.together.shares.Hear(node, news, now)
 	p.together.bell.Ring()

@@ -11,7 +11,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 )
 
-// Prospect is what one server can expect of a request.
+// Prospect says how likely one server is to get a request.
 type Prospect struct {
 	*Server
 	// Share is how likely the request goes there first, from 0 to 1.

@@ -27,7 +27,7 @@ type Terms struct {
 	Idle     time.Duration // An unused connection is kept for this long. It must be above 0 and below the servers' own limit.
 }
 
-// noTerms are those of a pool that has not got any, and does not serve yet.
+// noTerms are the terms of a pool that does not serve yet.
 var noTerms Terms
 
 // Terms returns the present terms. Keep the pointer with each connection that

@@ -19,7 +19,7 @@ const (
 // maxCommonName is far above the 64 characters of RFC 5280. A longer name is left out, so that the header can be made.
 const maxCommonName = 1024
 
-// OfTLS returns what a header says of a client's TLS connection, or nothing if the connection is no such one.
+// OfTLS returns the part of a header that describes a client's TLS connection. It is empty if the connection has no TLS.
 func OfTLS(client any) Extra {
 	c, encrypted := client.(interface{ ConnectionState() tls.ConnectionState })
 	if !encrypted {

@@ -23,7 +23,7 @@ const lookEvery = time.Second
 // The cause may have been another one: its permissions, a full disk, or too many open files.
 const retryEvery = time.Minute
 
-// Part is what is made of files. It embeds a [State].
+// Part is an object that is built from files. It embeds a [State].
 type Part interface {
 	// Files returns the paths of the files, always the same ones.
 	Files() []string

@@ -176,7 +176,7 @@ type Rule struct {
 
 	Limits  []*shed.ClientLimiter // Some of the Steps check these limiters.
 	RetryOn []int                 // the statuses of servers for which another server is asked
-	// ErrorPools are asked in place of the targets, by the status that the client would get; nil: none.
+	// ErrorPools answer in place of the targets. The key is the status that the client would otherwise get. It may be nil.
 	ErrorPools map[int]ErrorPool
 
 	Targets []*pool.Pool // none, one, or as many as Split has weights

@@ -17,7 +17,7 @@ type Problem struct {
 	Code   string `json:"code"`   // a fixed word
 	Detail string `json:"detail"` // the cause
 	Remedy string `json:"remedy"`
-	// Faults has those of a document.
+	// Faults lists the faults of a document.
 	Faults []Fault `json:"faults,omitempty"`
 }
 
@@ -31,7 +31,7 @@ type Fault struct {
 
 const problemType = "application/problem+json"
 
-// kind says how HTTP tells of a status.
+// kind says how a status is reported over HTTP.
 type kind struct {
 	http         int
 	word, remedy string

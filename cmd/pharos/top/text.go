@@ -28,7 +28,7 @@ func Printable(text, kept string) string {
 
 func plain(text string) string { return Printable(text, "") }
 
-// fit returns text in exactly so many cells of the terminal, at the left or the right of them.
+// fit pads or cuts a text to the given number of terminal cells, aligned left or right.
 func fit(text string, width int, right bool) string {
 	text = ansi.Truncate(plain(text), max(width, 0), "~")
 	blanks := strings.Repeat(" ", max(width-ansi.StringWidth(text), 0))
@@ -69,7 +69,7 @@ func rate(n float64) string {
 	return strconv.FormatFloat(n, 'f', 0, 64) + unit
 }
 
-// took returns a time of so many milliseconds; 0: it is not known.
+// took formats a number of milliseconds. 0 means that the time is unknown.
 func took(ms float64) string {
 	switch {
 	case ms == 0:

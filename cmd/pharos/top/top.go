@@ -1,5 +1,5 @@
-// Package top is the live view of "pharos top": what it shows, and what keys do. It does no I/O. The caller tells
-// it of keys and answers, asks the nodes what [Model.Question] says, and draws what [Model.Render] returns.
+// Package top is the live view of "pharos top": what it shows, and what keys do. It does no I/O. The caller
+// passes it key presses and answers, sends [Model.Question] to the nodes, and draws the result of [Model.Render].
 package top
 
 import (
@@ -18,7 +18,7 @@ type Question struct {
 	Thing    string // If it is set, the model needs only the details of this thing.
 }
 
-// Answer is what the nodes say.
+// Answer is the nodes' reply to a question.
 type Answer struct {
 	Cluster *pharosv1.Activity   // all nodes together
 	Things  []*pharosv1.Activity // sorted
@@ -43,7 +43,7 @@ type Model struct {
 	failure string    // It says why no newer answer has arrived. It is empty if nothing has failed.
 }
 
-// list is what the user has set for one view.
+// list has the user's settings for one view.
 type list struct {
 	by       string
 	contains string

@@ -107,7 +107,7 @@ func (d *Dropper) Set(vips []netip.Addr, denials []Denial) error {
 		family, word := wordsOf(one.Network.Addr())
 		want[denyNetwork{Bits: uint32(32 + one.Network.Bits()), Family: family, Word: word}] = max(0, monotonic+one.Until.Sub(wall))
 	}
-	// What ends makes room for what begins: the maps may not have enough for both.
+	// Old entries are removed first, since the maps may not have room for both old and new ones.
 	gone := errors.Join(purge(d.objects.Denied, d.denied, want), purge(d.objects.Vips, d.vips, wantVIPs))
 	for key, until := range want {
 		if old, ok := d.denied[key]; ok && (old-until).Abs() < maxDrift {

@@ -129,7 +129,7 @@ func (c *converter) named(s *section, name string, depth int) (*formula, error) 
 		c.partly = ""
 		one, err := c.test(s, line.From(2))
 		if err != nil {
-			err = cmp.Or(c.unknowns[line], err) // What the empty value leads to is not the cause.
+			err = cmp.Or(c.unknowns[line], err) // The error that follows from the empty value would hide the real cause.
 			c.account.Say(line, convert.Lost, err.Error())
 			return nil, unable(fmt.Sprintf("this rule depends on the ACL %s in line %d: %s", name, line.At.Line, err))
 		}
@@ -144,7 +144,7 @@ func (c *converter) named(s *section, name string, depth int) (*formula, error) 
 	if !slices.ContainsFunc(lines, func(d *directive.Directive) bool {
 		return strings.HasPrefix(d.Arg(2), "var(") || c.lookups[d.Arg(2)] != nil
 	}) && !mentions(f, chance) {
-		c.conditions[s.head][key] = f // What a variable or a map stands for depends on the rule that asks, and each rule draws its own number.
+		c.conditions[s.head][key] = f // The value of a variable or a map depends on the rule that reads it, and each rule draws its own number.
 	}
 	return f, nil
 }

@@ -30,12 +30,12 @@ type action struct {
 
 // builder makes the routes of one listener. HAProxy goes through its rules one after the other. The
 // listener takes the first of its routes that matches. So a rule becomes a route with the rule's
-// condition, and what does not meet it goes on to the next one.
+// condition, and requests that do not meet it go on to the next route.
 //
 // Some conditions have no counterpart as a route's: those with a "not", and those of a rule that only
 // changes something. For these, the builder makes all further routes twice: first for requests that
-// meet the condition, then for all. What comes to the second ones does not meet it, since one of the
-// first has each request that does.
+// meet the condition, then for all. A request that reaches the second set does not meet the
+// condition, since the first set takes all requests that do.
 type builder struct {
 	c        *converter
 	frontend *section
@@ -61,7 +61,7 @@ type builder struct {
 	deepest      int                  // Conditions may be nested this deep.
 	full         bool                 // There were too many routes or steps.
 	unfinished   *directive.Directive // The routes of the rules from this line on are not complete.
-	finished     int                  // The rules before that line have made so many routes.
+	finished     int                  // This is how many routes the rules before that line have made.
 	skipper      skipper
 	kept         []kept
 	held         *[]pending         // If it is not nil, it collects the routes instead of the listener. See supposing.
@@ -298,7 +298,7 @@ func (b *builder) end(r *rule) {
 	}
 }
 
-// routesOf returns the routes for some conditions, or none if the listener could not have so many.
+// routesOf returns the routes for some conditions, or none if they would exceed the listener's limit.
 func (b *builder) routesOf(c conditions, r *rule) []registry.Route {
 	all := c.routes()
 	if len(all) > allowed.Routes {

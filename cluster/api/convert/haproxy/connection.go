@@ -12,15 +12,15 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// This file is about how servers are spoken to. The servers of one backend can differ in that.
+// This file converts the settings for connections to servers. They can differ between the servers of one backend.
 
-// speech has those settings of a server that have an effect on its connections. So equal ones mean the same.
+// speech has the settings of a server that affect its connections. Equal values therefore mean equal connections.
 type speech struct {
 	secure, insecure, http2, sendHost  bool
 	name, ca, certificate, alpn, proxy string
 }
 
-// speech returns how a server of a section is spoken to.
+// speech returns the connection settings of a server of a section.
 func (o settings) speech(s *section, http bool) speech {
 	w := speech{proxy: o.proxy, http2: http && (o.http2 || o.secure && strings.HasPrefix(o.alpn, "h2"))}
 	if o.tellsTLS && o.proxy == "v2" {
@@ -56,7 +56,7 @@ func (o settings) checkSpeech() speech {
 	return speech{secure: true, insecure: o.insecure, name: o.checkName, ca: o.ca, certificate: o.certificate}
 }
 
-// unspeakable says what has no counterpart in how a server and its checks are spoken to, or returns "".
+// unspeakable names a connection setting of a server or its checks that Pharos lacks, or returns "".
 func (o settings) unspeakable(w speech) string {
 	switch elsewhere := o.port > 0 || o.address != ""; {
 	case w.http2 && w.proxy != "":
@@ -140,13 +140,13 @@ func (all *speeches) note(p *convert.Pool, w speech) {
 	}
 }
 
-// contradicts reports whether a pool has a server at an address already that is spoken to in another way.
+// contradicts reports whether a pool already has a server at this address with other connection settings.
 func (all *speeches) contradicts(m *members, address registry.Endpoint, w speech) bool {
 	i, known := m.at[address]
 	return known && all.servers[i] != w
 }
 
-// connections gives a pool the common speech, and those of its servers that differ their own.
+// connections gives a pool the common connection settings. Each server that differs gets its own.
 func (c *converter) connections(p *convert.Pool, common speech, all speeches) {
 	made := c.connection(p, common, "tls")
 	p.TLS, p.HTTP2, p.SendProxy = made.TLS, made.HTTP2, made.SendProxy

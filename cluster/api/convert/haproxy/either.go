@@ -263,7 +263,8 @@ func (b *builder) needOf(a *atom) (*section, registry.Need) {
 	return to, registry.Need{Pool: b.c.pool(to, to.http(), b.bind.port).Name, Servers: least}
 }
 
-// needing has a route do what another one does while a backend has too few servers, or with below while it has enough.
+// needing makes a route act like another route while a backend has too few servers. With below, it does so while the backend has
+// enough.
 func (b *builder) needing(r *registry.Route, other registry.Route, a *atom, below bool) error {
 	to, need := b.needOf(a)
 	need.Below = below

@@ -175,7 +175,7 @@ func (c *converter) implyHTTP() {
 	}
 }
 
-// headerLimits has a listener take the header fields that HAProxy takes.
+// headerLimits raises a listener's limits, so that it accepts the same headers as HAProxy.
 func (c *converter) headerLimits(s *section, l *convert.Listener) {
 	l.Underscores = registry.UnderscoresKeep
 	if line := s.last("option", "http-restrict-req-hdr-names"); line != nil {

@@ -110,7 +110,7 @@ func refusalOf(line *directive.Directive) int {
 		usual, answers = "403", true
 	}
 	args := places(line.Words, "deny_status", "status")
-	status, _ := strconv.Atoi(cmp.Or(args["deny_status"], args["status"], usual)) // What is no number is no status either.
+	status, _ := strconv.Atoi(cmp.Or(args["deny_status"], args["status"], usual)) // A text that is not a number gives an invalid status, so the error can be ignored.
 	if !answers || !allowed.RefusalStatus.Holds(status) {
 		return 0
 	}

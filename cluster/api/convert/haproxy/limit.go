@@ -38,8 +38,8 @@ type rate struct {
 	refusal int           // 0: 429
 }
 
-// counters are what HAProxy counts of clients and Pharos can limit. The value says whether it is a
-// rate.
+// counters lists HAProxy's counters for clients that Pharos can limit. The value says whether it is
+// a rate.
 var counters = map[string]bool{"http_req_rate": true, "conn_rate": true, "sess_rate": true, "http_err_rate": true, "http_fail_rate": true, "conn_cur": false}
 
 // countedStatuses returns the statuses of the responses that a counter counts, as HAProxy's

@@ -12,7 +12,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// conditions are those of a route in the making: all must hold.
+// conditions has the conditions of a route that is being built. All must hold.
 type conditions struct {
 	hosts, paths [][]text // one of each list must hold
 	queries      [][]text // the same

@@ -225,7 +225,8 @@ func (c *converter) differs(s *section, a, b settings, templates bool) string {
 	return ""
 }
 
-// reconcile tells of the servers that have other timings than their pool gets. What only some servers ask for, all get.
+// reconcile reports the servers whose timings differ from those of their pool. An option that only some servers have applies to
+// all of them.
 func (c *converter) reconcile(common *settings, all map[*directive.Directive]settings) {
 	for _, o := range all {
 		common.close, common.observe = common.close || o.close, max(common.observe, o.observe) // layer7 includes layer4

@@ -146,7 +146,7 @@ func asksRequest(f *formula) bool {
 	return f.op == is && !asksResponse(f) || slices.ContainsFunc(f.parts, asksRequest)
 }
 
-// sides parts a condition into what a route asks of requests, and what its response_rules ask. Both must hold.
+// sides splits a condition into a part for the route, about requests, and a part for its response_rules. Both must hold.
 func sides(when *formula) (request, response *formula, err error) {
 	parts := []*formula{when}
 	switch {

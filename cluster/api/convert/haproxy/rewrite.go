@@ -224,7 +224,7 @@ func (w *rewriting) variant(t text) (v variant, all bool, err error) {
 	case t.how != begin || t.fold:
 		return v, false, unable("a route cannot combine this regex with its other conditions on the path")
 	case strings.HasPrefix(literal, t.text) && (anchored || t.text != "/"):
-		// What begins so matches at the beginning.
+		// Such a text can match only at the beginning.
 	case strings.HasPrefix(t.text, literal) && (anchored || literal != "") && !w.part && (rest == "(.*)" || rest == "(.*)$"):
 		regex = regexp.QuoteMeta(literal) + "(" + regexp.QuoteMeta(t.text[len(literal):]) + ".*)"
 		return variant{regex: "(?s)" + regex, path: w.path(0, "")}, true, nil

@@ -12,7 +12,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// sample is what HAProxy takes of a request to compare it, such as path_beg or req.hdr(host),lower.
+// sample is a part of a request that HAProxy fetches for a comparison, such as path_beg or req.hdr(host),lower.
 type sample struct {
 	on      subject
 	name    string

@@ -17,7 +17,7 @@ import (
 type swap struct {
 	from, to string
 	exact    bool // It is for the path that is from and no more.
-	keeps    bool // What follows from stays behind to.
+	keeps    bool // The text after the prefix "from" is kept, behind the prefix "to".
 }
 
 // maxSwaps bounds the rewritings of a route, since each rule can double their number.

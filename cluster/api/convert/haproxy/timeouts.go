@@ -58,8 +58,8 @@ func (c *converter) httpTimeouts(s *section, l *convert.Listener) {
 	}
 }
 
-// backendTimeouts has an HTTP listener wait as long as the most patient of its backends: for the next part of a response,
-// and after an upgrade.
+// backendTimeouts gives an HTTP listener the longest timeouts of its backends: for the next part of a response, and after
+// an upgrade.
 func (c *converter) backendTimeouts(l *convert.Listener, backends []*section) {
 	t := &l.Timeouts
 	client := t.Exchange

@@ -177,7 +177,7 @@ func replaceWhole(line, old, with string) string {
 	return regexp.MustCompile(`([ @=:/\[])`+regexp.QuoteMeta(old)+`($|[ :/\]])`).ReplaceAllString(line, "${1}$"+with+"${2}")
 }
 
-// all says of a directive, and of those in its braces, what became of it.
+// all reports one outcome for a directive and for all directives in its braces.
 func (v *virtual) all(d *directive.Directive, outcome convert.Outcome, note string) {
 	v.Say(d, outcome, note)
 	for _, inner := range d.Block {
@@ -187,8 +187,9 @@ func (v *virtual) all(d *directive.Directive, outcome convert.Outcome, note stri
 	}
 }
 
-// healthCheck returns the check that does what that of a real_server does, or nil. The defaults are those of
-// keepalived.conf(5). A check has the settings of its virtual_server and its real_server, unless it has its own.
+// healthCheck converts the check of a real_server. It returns nil if that is not possible. The defaults are
+// those of keepalived.conf(5). A check has the settings of its virtual_server and its real_server, unless it has
+// its own.
 func (v *virtual) healthCheck(d *directive.Directive, p probe) *registry.HealthCheck {
 	s := p.Directive
 	h := &registry.HealthCheck{Interval: time.Minute, Rise: 1}

@@ -17,7 +17,7 @@ var (
 		"interface": "interface", "priority": "priority", "advert_int": "advert_int", "nopreempt": "preempt", "sorry_server": "sorry_server",
 		"interval": "interval", "timeout": "timeout", "fall": "fall", "rise": "rise",
 	}
-	// needs has what a block must have to count.
+	// needs lists the contents without which keepalived ignores a block.
 	needs = map[string]string{"virtual_server": "real_server", "HTTP_GET": "url", "SSL_GET": "url", "url": "path"}
 	// definedBy has the block that defines the names of a list.
 	definedBy = map[string]string{"track_script": "vrrp_script", "track_process": "vrrp_track_process"}

@@ -38,7 +38,7 @@ func (c *converter) textOf(command string) (text string, read bool) {
 // commandOf returns the command of a script or a misc_path. It is the first word, which has the arguments in its quotes.
 func commandOf(s *directive.Directive) string { return strings.Join(strings.Fields(s.Arg(1)), " ") }
 
-// extraWords tells of the words behind a command, which look like its arguments.
+// extraWords reports the words after a command, which look like its arguments.
 func (c *converter) extraWords(s *directive.Directive) {
 	if s.Arg(2) != "" {
 		c.Say(s, convert.Converted, "keepalived passes only the arguments inside the same quotes as the program, so the others are omitted")

@@ -214,7 +214,7 @@ func (c *converter) trackLinks(i *instance, d *directive.Directive, own []string
 	}
 }
 
-// checkLink has the check of the VIP fail while a link is down. It returns what the user has to do for that.
+// checkLink makes the check of the VIP fail while a link is down. It returns what the user has to do for that.
 func (i *instance) checkLink(name string) string {
 	command := "grep -qx 1 " + shellWord("/sys/class/net/"+name+"/carrier")
 	check := &registry.HealthCheck{Command: []string{i.script()}, Interval: time.Second, Timeout: time.Second, Fall: 1, Rise: 1}
@@ -248,7 +248,7 @@ func lowers(line, script *directive.Directive) bool {
 	return err == nil && n != 0
 }
 
-// setAside says of a check and its settings why they are not needed.
+// setAside reports a check and its settings as not needed, with the reason.
 func (c *converter) setAside(script *directive.Directive, why string) {
 	c.Say(script, convert.NotNeeded, why)
 	for _, s := range script.Block {

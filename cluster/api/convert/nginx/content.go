@@ -202,7 +202,7 @@ func (s *site) serve(at *scope, p place, asks bool) {
 	}
 }
 
-// common converts what applies to servers and files: who may ask, and how often.
+// common converts the settings that apply to both servers and files: access rules and limits.
 func (s *site) common(at *scope, p place, r *registry.Route, asks bool) {
 	s.limits(at, p, r)
 	if asks {

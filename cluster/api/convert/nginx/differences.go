@@ -102,7 +102,7 @@ var whereTLS = []difference{
 	{"ssl_session_tickets", withAny("off"), convert.Converted, "Pharos still resumes sessions with tickets"},
 }
 
-// whereServerTLS applies where servers are spoken to with TLS.
+// whereServerTLS applies where the connections to servers use TLS.
 var whereServerTLS = []difference{
 	{"proxy_ssl_protocols", withNone("tlsv1.2", "tlsv1.3"), convert.Lost, "Pharos needs TLS 1.2 or later: enable it on the servers"},
 	{"proxy_ssl_protocols", withNone("tlsv1.2"), convert.Converted, "Pharos also accepts TLS 1.2 from a server that lacks TLS 1.3"},

@@ -10,7 +10,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// How the paths of a listener still differ from those of nginx.
+// These notes say how a listener's paths still differ from nginx's.
 const (
 	asSentNote    = "parts copied from the client's path stay unchanged, while nginx merges double slashes and decodes escapes such as %2F"
 	encodedNote   = "characters such as a space or ? in the client's path stay percent-encoded, while nginx decodes them"

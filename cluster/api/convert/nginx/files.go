@@ -93,7 +93,7 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	replaces = replaces && d == alias && strings.HasSuffix(from, "/") && strings.HasSuffix(to, "/") && isPath(from)
 	switch {
 	case d == nil:
-		// What the package has there is a page that says that nginx works.
+		// nginx's package has only a welcome page there.
 		s.answer(at, p, 404)
 		return
 	case strings.Contains(d.Arg(1), "$") && !replaces:

@@ -117,7 +117,7 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 			}
 			p.lostSet = p.lostSet || why != "" && d.Has("set")
 			inner := newScope(d, at)
-			if at.Name() == "if" { // Of several that hold, only the last one has its settings apply.
+			if at.Name() == "if" { // If several ifs hold, only the settings of the last one apply.
 				inner = newScope(d, at.up)
 			}
 			within := func(p place) {

@@ -61,8 +61,8 @@ func (c *converter) upstreamNamed(name string) *directive.Directive {
 	return c.upstreams[strings.ToLower(name)]
 }
 
-// pool returns the pool of a target, and makes it where there is none yet. kind parts pools of the same
-// servers that are spoken to in different ways.
+// pool returns the pool of a target, and makes it where there is none yet. kind separates pools that
+// have the same servers but different connection settings.
 func (c *converter) pool(t target, kind string, d *directive.Directive, settings func(*registry.Pool)) *pool {
 	key := strings.ToLower(t.host) + " " + kind
 	if known := c.pools[key]; known != nil {
@@ -202,7 +202,7 @@ func (c *converter) local(p *convert.Pool, address registry.Endpoint, d *directi
 	}
 }
 
-// algorithms are those without arguments that count.
+// algorithms lists the balancing directives whose arguments do not matter.
 var algorithms = map[string]registry.Balance{
 	"least_conn": registry.BalanceLeastConn, "ip_hash": registry.BalanceSourceHash, "random": registry.BalanceRandom,
 	"least_time": registry.BalanceLatency, "fair": registry.BalanceLatency,

@@ -166,7 +166,7 @@ func (s *site) paths(at *scope, p place, r registry.Route, uri string, d *direct
 	l := newLocationName(of.Directive)
 	ends := strings.HasSuffix(l.prefix, "/") && p.region == region{prefix: l.prefix} && !p.region.all() &&
 		p.files == nil && // The names of files would lose the route's path.
-		len(of.All("proxy_pass", "grpc_pass")) > 0 // That of an if redirects no path without the slash.
+		len(of.All("proxy_pass", "grpc_pass")) > 0 // A proxy_pass inside an if does not redirect the path that lacks the final slash.
 	switch {
 	case p.target != "" && (uri == "" || p.entire): // after a rewrite with break, the path of proxy_pass does not count
 		r.Rewrite.Path = p.target
@@ -264,7 +264,7 @@ func (s *site) httpPool(at *scope, t target, d *directive.Directive) *pool {
 	})
 }
 
-// tlsKind returns what parts the pools of servers that are spoken to with TLS.
+// tlsKind returns a key for the TLS settings, so that servers with different settings get separate pools.
 func tlsKind(at *scope) (kind string) {
 	for _, name := range []string{"proxy_ssl_name", "proxy_ssl_verify", "proxy_ssl_server_name", "proxy_ssl_certificate", "proxy_ssl_trusted_certificate"} {
 		kind += " " + at.value(name)

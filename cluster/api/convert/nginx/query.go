@@ -86,8 +86,8 @@ func parameterIn(query, name string) (value string, sent, known bool) {
 	return "", false, true
 }
 
-// decodedParameter returns a condition on a parameter as routes have it. nginx compares what the client has sent, and a
-// route what that means. why says what is lost by that.
+// decodedParameter returns a condition on a parameter as routes have it. nginx compares the raw text, while a route
+// compares the decoded value. why describes the resulting difference.
 func decodedParameter(c registry.Condition) (decoded registry.Condition, why string) {
 	if value, err := url.QueryUnescape(c.Value); err == nil {
 		c.Value = value

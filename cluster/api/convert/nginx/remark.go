@@ -27,7 +27,7 @@ type remarks struct {
 	about map[remark][]*directive.Directive
 }
 
-// remark has the report say something once for the present server.
+// remark adds a note to the report, at most once for the present server block.
 func (s *site) remark(d *directive.Directive, note string) {
 	r := remark{s.server.Directive, note}
 	if s.remarks.about == nil {

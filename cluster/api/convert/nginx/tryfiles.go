@@ -92,7 +92,7 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 		s.files(at, p, fallback, asks)
 		return true
 	}
-	// What is looked for last has servers, or is a file or a status.
+	// The last argument is a location with servers, a file or a status.
 	var then func(p place)
 	to, _, _ := strings.Cut(strings.TrimSuffix(last, "$is_args$args"), "?")
 	s.rewrittenAgain(d, to)

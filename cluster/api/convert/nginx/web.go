@@ -173,7 +173,7 @@ func (s *site) serverRoutes(n named) {
 		}
 		s.locate(p, v.root, nil)
 		if !slices.ContainsFunc(v.root.inner, func(l *location) bool { return l.prefix == "/" && !l.exact }) {
-			// What no location takes is a file of the server, if it has a root.
+			// A request that matches no location gets a file, if the server block has a root.
 			p.label = "rest"
 			s.content(v.scope, p)
 		}
@@ -198,7 +198,7 @@ func (s *site) simplify() {
 			}
 		}
 	}
-	// What no route takes is answered by 404 anyway.
+	// A request that matches no route gets 404 anyway.
 	if n := len(l.Routes); n > 1 {
 		last := l.Routes[n-1]
 		if reflect.DeepEqual(last, registry.Route{Name: last.Name, Respond: &registry.Respond{Status: 404, Body: pageOf(404)}}) {
