@@ -58,10 +58,13 @@ func splitEntries[E any](entries []E, namesOf func(*E) *[]string) []E {
 	return entries
 }
 
+// ignoresCase finds the flag i at the beginning of a regex, where it applies to all of it.
+var ignoresCase = Pattern(`^\(\?i[a-z]*\)`)
+
 // NameRegex returns a regex in the form that connection routes need. They ignore letter case unless the regex says
 // otherwise, so a rule for names with capitals would match all names. Clients send names in lower case.
 func NameRegex(regex string) string {
-	if regex == strings.ToLower(regex) || strings.HasPrefix(regex, "(?i") {
+	if regex == strings.ToLower(regex) || ignoresCase().MatchString(regex) {
 		return regex
 	}
 	return "(?-i)" + regex

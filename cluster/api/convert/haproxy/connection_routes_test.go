@@ -18,6 +18,7 @@ func TestRulesThatNoClientHelloMeets(t *testing.T) {
 	}
 	checkConversion(t, begin+"use_backend b if { req.ssl_sni -m reg ^[A-Z] }\n", `name_regex: "(?-i)[A-Z].*"`, "")
 	checkConversion(t, begin+"use_backend b if { req.ssl_sni -i -m reg ^[A-Z] }\n", `name_regex: "(?i)[A-Z].*"`, "")
+	checkConversion(t, begin+"acl some req.ssl_sni -i -m reg ^a[0-9]\nacl some req.ssl_sni -m reg ^[A-Z]\nuse_backend b if some\n", `name_regex: "(?-i)(?i:`, "")
 }
 
 func TestConnectionRoutesThatWouldDoHarmAreNotMade(t *testing.T) {
