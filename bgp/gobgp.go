@@ -320,28 +320,43 @@ func (e *engine) addPeer(ctx context.Context, addr netip.Addr) error {
 	return err
 }
 
-// connect connects to GoBGP from addr. It first waits until the peer is ready,
-// since GoBGP closes incoming connections in the state Idle.
+// connect connects to GoBGP from addr, and returns when GoBGP is ready for the router's OPEN.
 func (e *engine) connect(ctx context.Context, addr netip.Addr) (net.Conn, error) {
+	// GoBGP closes incoming connections in the state Idle.
+	if err := e.await(ctx, addr, api.PeerState_ACTIVE); err != nil {
+		return nil, err
+	}
+	d := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(addr, 0))}
+	conn, err := d.DialContext(ctx, "tcp4", fmt.Sprintf("127.0.0.1:%d", e.port))
+	if err != nil {
+		return nil, err
+	}
+	// GoBGP starts the handler of a state before it records that handler (peer.go: startFSMHandler). If it refuses an OPEN
+	// in between, it finds no connection, so it sends no NOTIFICATION and never closes the connection.
+	if err := e.await(ctx, addr, api.PeerState_OPENSENT); err != nil {
+		_ = conn.Close()
+		return nil, err
+	}
+	return conn, nil
+}
+
+// await waits until the peer at addr is in the given state. GoBGP answers only between two steps of its main goroutine,
+// so the change to that state is complete when await returns.
+func (e *engine) await(ctx context.Context, addr netip.Addr, state api.PeerState_SessionState) error {
 	for {
-		active := false
+		reached := false
 		err := e.server.ListPeer(ctx, &api.ListPeerRequest{Address: addr.String()}, func(p *api.Peer) {
-			active = p.GetState().GetSessionState() == api.PeerState_ACTIVE
+			reached = p.GetState().GetSessionState() == state
 		})
-		if err != nil {
-			return nil, err
-		}
-		if active {
-			break
+		if err != nil || reached {
+			return err
 		}
 		select {
 		case <-e.hook.stepped:
 		case <-ctx.Done():
-			return nil, ctx.Err()
+			return ctx.Err()
 		}
 	}
-	d := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(addr, 0))}
-	return d.DialContext(ctx, "tcp4", fmt.Sprintf("127.0.0.1:%d", e.port))
 }
 
 // detach removes the peer that attach made. GoBGP then closes its end of the

@@ -102,6 +102,9 @@ func (l *link) toRouter() {
 			if l.needless() {
 				continue
 			}
+		case typeNotification:
+			// The reason is recorded before the write, since the router may close the connection before the write returns.
+			l.session.observe(l, func(o *observer) { o.notifies(msg) })
 		}
 		// GoBGP's hold timer ends the session. This deadline only prevents the
 		// goroutine from blocking for ever.

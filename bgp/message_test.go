@@ -139,6 +139,7 @@ func FuzzMessage(f *testing.F) {
 			}
 			o.received(msg)
 			o.sent(msg)
+			o.notifies(msg)
 			for p := range o.told {
 				if p != p.Masked() {
 					t.Fatalf("prefix %s", p)

@@ -75,10 +75,13 @@ func (o *observer) sent(msg []byte) {
 	case typeKeepalive:
 		o.agreed = true
 		o.establish()
-	case typeNotification:
-		if n, err := parseNotification(msg); err == nil {
-			o.endBy(blame{o.weigh(n), o.sentWords(n)})
-		}
+	}
+}
+
+// notifies records a NOTIFICATION that is about to be sent to the router.
+func (o *observer) notifies(msg []byte) {
+	if n, err := parseNotification(msg); err == nil {
+		o.endBy(blame{o.weigh(n), o.sentWords(n)})
 	}
 }
 

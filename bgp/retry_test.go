@@ -2,6 +2,7 @@ package bgp
 
 import (
 	"log/slog"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -69,6 +70,32 @@ func TestASessionThatWeRefuseWasNeverEstablished(t *testing.T) {
 	st := awaitStatus(t, s, "one", "the reason", func(st SessionStatus) bool { return strings.Contains(st.LastError, "65001") })
 	if st.Flaps != 0 || !st.Since.IsZero() || !strings.Contains(st.LastError, "65099") {
 		t.Errorf("status: %+v", st)
+	}
+}
+
+// A router closes the connection as soon as it has read our NOTIFICATION, and the relay may notice this before its write
+// has returned. The reason for the end must still be ours.
+func TestOurRefusalIsTheReasonEvenIfTheConnectionEndsFirst(t *testing.T) {
+	r := newFakeRouter(t, openMessage(65001, 3))
+	router, err := net.DialTCP("tcp4", nil, r.listener.Addr().(*net.TCPAddr))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = router.Close() }()
+	if err := router.CloseWrite(); err != nil { // The connection thus ends during the relay's write.
+		t.Fatal(err)
+	}
+	s := newSession(paramsOf(state(), r.neighbor("one")), transport{}, nil, nil, slog.New(slog.DiscardHandler), func(bool) {})
+	relay, engine := net.Pipe()
+	l := &link{session: s, router: router, engine: relay, observer: newObserver(s.params)}
+	l.observer.received(r.open)
+	go func() {
+		_, _ = engine.Write(appendMessage(nil, typeNotification, codeOpen, openBadPeerAS))
+		_ = engine.Close()
+	}()
+	l.toRouter()
+	if got := l.observer.reason; !strings.Contains(got, "the router reports AS 65001") {
+		t.Errorf("the reason is %q, want the router's AS", got)
 	}
 }
 

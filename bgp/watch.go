@@ -62,7 +62,6 @@ func (s *Speaker) want(state State) error {
 // ended on purpose (FRR 8.4 and BIRD 2.0, against RFC 5882 3.2; BIRD then waits for a
 // minute). A BFD session that is up therefore continues until the router ends it. Its
 // failures are ignored.
-
 func (s *Speaker) isParting(neighbor string) bool {
 	s.watchMu.Lock()
 	defer s.watchMu.Unlock()
