@@ -192,6 +192,9 @@ func startMachine(t *testing.T, index int, dir string) *router {
 	r.run("ip", "addr", "add", fmt.Sprintf("10.0.%d.1/24", index), "dev", "eth0")
 	r.run("ip", "addr", "add", fmt.Sprintf("fd00:%d::1/64", index), "dev", "eth0", "nodad")
 	r.run("ip", "link", "set", "eth0", "up")
+	// If both ends have the same index, the kernel reports the link as up only within a second. Until then, FRR has no
+	// route to its neighbor, and it ends each session with TTL security right after the start.
+	eventually(t, "the router's link is up", func() bool { return strings.Contains(r.run("ip", "link", "show", "eth0"), "state UP") })
 	return r
 }
 
