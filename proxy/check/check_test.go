@@ -42,8 +42,10 @@ func compile(t testing.TB, s Spec) Probe {
 		return task.Probe
 	}
 	return func(ctx context.Context, server netip.AddrPort) error {
-		until, _ := ctx.Deadline()
-		timeout := time.Until(until)
+		timeout := patience
+		if until, limited := ctx.Deadline(); limited {
+			timeout = time.Until(until)
+		}
 		err := task.Probe(ctx, server)
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return err
