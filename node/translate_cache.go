@@ -27,6 +27,7 @@ func addCaches(out *proxy.Listener, l registry.Listener) {
 		out.Routes[i].Steps = append(out.Routes[i].Steps, &cache.Step{
 			Shelf: shelf(l.Name, r), MaxSize: r.Cache.MaxSize, MaxObject: r.Cache.MaxObject, Lifetimes: lifetimes(r.Cache), Known: known,
 			Key: cache.Key{Headers: r.Cache.KeyHeaders, Cookies: r.Cache.KeyCookies}, Ignore: ignored(r.Cache),
+			BySentTarget: r.FastCGI != nil || r.UWSGI != nil,
 		})
 	}
 }

@@ -12,13 +12,13 @@ import (
 // filesStep returns the step that serves static files.
 func filesStep(r registry.Route, f registry.Files) *files.Step {
 	s := &files.Step{
-		Prefix: r.Path, Index: f.Index, Endings: f.Endings, Fallback: fileName(f.Fallback), NotFound: fileName(f.NotFound), First: fileName(f.First),
+		Prefix: r.Path, Endings: f.Endings, Fallback: fileName(f.Fallback), NotFound: fileName(f.NotFound), First: fileName(f.First),
 		FirstOnly: f.FirstOnly, List: f.List, Hidden: f.Hidden, Headers: fields(f.Headers), FallbackHeaders: fields(f.FallbackHeaders), From: files.Directory(f.Root),
 	}
-	s.DefaultType = f.DefaultType
-	s.Pass = r.Pool != "" || len(r.Split) > 0
-	if s.Index == "none" {
-		s.Index = ""
+	s.DefaultType, s.Scripts = f.DefaultType, f.Scripts
+	s.Pass = r.PassesMissingFiles()
+	if f.Index != "none" && f.Index != "" {
+		s.Indexes = append([]string{f.Index}, f.OtherIndexes...)
 	}
 	if f.Root == "" {
 		texts := files.Memory{}

@@ -20,9 +20,9 @@ func TestRoutesWithFiles(t *testing.T) {
 	want := [][]step.Step{
 		{
 			&compress.Step{Codings: []compress.Coding{compress.Gzip}, Types: []string{"text/css"}, MinSize: 1024},
-			&files.Step{Prefix: "/docs", Index: "index.html", Fallback: "app one.html", Precompressed: []compress.Coding{compress.Brotli}, Headers: []http1.Field{step.Field("X-A", "b")}, From: files.Directory("/srv/www")},
+			&files.Step{Prefix: "/docs", Indexes: []string{"index.html"}, Fallback: "app one.html", Precompressed: []compress.Coding{compress.Brotli}, Headers: []http1.Field{step.Field("X-A", "b")}, From: files.Directory("/srv/www")},
 		},
-		{&files.Step{Index: "index.html", From: files.Memory{"robots.txt": "none"}}},
+		{&files.Step{Indexes: []string{"index.html"}, From: files.Memory{"robots.txt": "none"}}},
 	}
 	for i, r := range l.Routes {
 		if diff := cmp.Diff(want[i], r.Steps); diff != "" {

@@ -88,6 +88,7 @@ func proxyListener(l registry.Listener, addresses []netip.Addr, line logLine) pr
 		}
 		addCompression(&out, l)
 		addCaches(&out, l)
+		addGateways(&out, l)
 		addFirewalls(&out, l)
 		addAuth(&out, l)
 		addNaming(&out, l)

@@ -228,7 +228,7 @@ func directing(steps []step.Step) (out []step.Step) {
 		case *step.Redirect, *step.Respond, *step.Rewrite:
 			out = append(out, s)
 		case *files.Step:
-			if !s.Pass {
+			if !s.Pass && len(s.Scripts) == 0 {
 				out = append(out, &step.Respond{Status: 200}) // the name of the file does not matter
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/proxy/l7"
+	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/sources"
 	"github.com/pharos-lb/pharos/proxy/step"
 	"github.com/pharos-lb/pharos/proxy/step/auth"
@@ -28,7 +29,7 @@ type StepLook struct {
 // stepName returns what a step is called in an explanation. It returns "" for steps that only encode the
 // response, or have a part only in the log.
 func stepName(s step.Step) string {
-	switch s.(type) {
+	switch s := s.(type) {
 	case *step.Challenges:
 		return "certificate authority"
 	case *sources.Filter:
@@ -57,6 +58,11 @@ func stepName(s step.Step) string {
 		return "respond"
 	case *step.Rewrite:
 		return "rewrite"
+	case *step.Gateway:
+		if s.Protocol == step.UWSGI {
+			return "uwsgi"
+		}
+		return "fastcgi"
 	case *files.Step:
 		return "files"
 	case *cache.Step:
@@ -128,6 +134,11 @@ func changesOf(r *step.Result) string {
 		}
 		for _, name := range e.Remove {
 			all = append(all, "removes "+name)
+		}
+	}
+	if r.Variables != nil {
+		if i := slices.IndexFunc(r.Variables.Set, func(f http1.Field) bool { return string(f.Name) == "SCRIPT_FILENAME" }); i >= 0 {
+			all = append(all, "runs "+string(r.Variables.Set[i].Value))
 		}
 	}
 	if r.User != "" {

@@ -19,18 +19,7 @@ func TestARealRedisBehindAListenerThatEndsTLS(t *testing.T) {
 	eachEngine(t, func(t *testing.T, options Options) {
 		redis := proxytest.NewService(t, freeport.Local(t))
 		redis.StartRedis()
-		proxytest.Eventually(t, "Redis listens", func() bool {
-			select {
-			case <-redis.Ended():
-				t.Fatalf("Redis has ended:\n%s", redis.Log())
-			default:
-			}
-			c, err := net.Dial("tcp", redis.Address.String())
-			if err == nil {
-				_ = c.Close()
-			}
-			return err == nil
-		})
+		redis.AwaitListening()
 		config := oneListener(TCP, Server{Name: "a", Address: redis.Address, Weight: 1})
 		config.Certificates = []tls.Certificate{selfSigned(t, "web", "web.example", year)}
 		config.Listeners[0].TLS = &tls.ServerConfig{Certificates: []string{"web"}}

@@ -11,6 +11,12 @@ type Files struct {
 	Root    string       `json:"root" max:"4096"`
 	Content []InlineFile `json:"content" max:"100"`
 	Index   string       `json:"index" default:"index.html" format:"token"` // the file that is served for a directory; none turns this off
+	// OtherIndexes are tried in their order if a directory lacks Index.
+	OtherIndexes []string `json:"other_indexes" format:"token" max:"8"`
+	// Scripts are the endings of files that the route's pool runs, such as .php. Clients never get these files. If a request
+	// leads to one, also as an index or a fallback, the pool gets the request with that file's path. Other requests reach
+	// the pool only if they match no file and rewrite has a path for them.
+	Scripts []string `json:"scripts" format:"token" max:"8"`
 	// Fallback is the file that is served for paths that match no file, as single-page applications need. Without
 	// it, such paths get 404.
 	Fallback string `json:"fallback" format:"route_path"`
@@ -48,6 +54,14 @@ type InlineFile struct {
 	Body string `json:"body" max:"65536"`                         // the content of the file
 }
 
+// PassesMissingFiles reports whether the route's servers get the requests that match no file.
+func (r *Route) PassesMissingFiles() bool {
+	if r.Files != nil && len(r.Files.Scripts) > 0 && (r.Rewrite == nil || r.Rewrite.Path == "") {
+		return false
+	}
+	return r.Pool != "" || len(r.Split) > 0
+}
+
 // files checks the rules for several fields of files together.
 func (c *checker) files(p string, f Files) {
 	if !c.alone(p, f, "root", "content") {
@@ -64,6 +78,9 @@ func (c *checker) files(p string, f Files) {
 	}
 	if f.Fallback == "" && len(f.FallbackHeaders) > 0 {
 		c.useless(p, f, "fallback only", "fallback_headers")
+	}
+	if f.Index == "none" {
+		c.useless(p, f, "an index only", "other_indexes")
 	}
 	if f.FirstOnly {
 		c.useless(p, f, "first_only: false", "endings", "list", "hidden")

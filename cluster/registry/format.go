@@ -109,6 +109,10 @@ func checkFormat(format, s string) string {
 		return is(notLogKey(s))
 	case "file":
 		return is(notFile(s))
+	case "directory":
+		return is(notDirectory(s))
+	case "cgi_variable":
+		return is(notCGIVariable(s))
 	case "table":
 		return notTable(s)
 	case "cipher":
@@ -154,6 +158,14 @@ func notFile(s string) string {
 		return "must be the absolute path of a file, such as /etc/pharos/list.txt"
 	case path.Clean(s) != s:
 		return "must be written as " + path.Clean(s)
+	}
+	return ""
+}
+
+// notDirectory says why a string is not the path of a directory, or "".
+func notDirectory(s string) string {
+	if !path.IsAbs(s) || strings.ContainsFunc(s, unicode.IsControl) {
+		return "must be an absolute path without control characters, such as /var/www/html"
 	}
 	return ""
 }

@@ -189,6 +189,12 @@ func (g *generator) mendRoute(r *Route, i int) {
 			f.Endings, f.List, f.Hidden = nil, false, false
 		}
 		f.List = f.List && f.Root != ""
+		if f.Index == "none" {
+			f.OtherIndexes = nil
+		}
+		if len(f.Scripts) > 0 {
+			r.Pool = g.pools[0]
+		}
 		if f.Fallback == "" {
 			f.FallbackHeaders = nil
 		} else {
@@ -203,6 +209,7 @@ func (g *generator) mendRoute(r *Route, i int) {
 		r.Mirror, r.Rewrite, r.ErrorPages, r.RetryOn, r.ErrorPools, r.Cache, r.FailurePages = nil, nil, nil, nil, nil, nil, nil
 		r.AddContentLength = nil
 	}
+	mendGateway(r, action == 0)
 	if action == 2 || action == 3 {
 		r.Compress, r.WAF, r.Bandwidth = nil, nil, nil
 	}
@@ -217,6 +224,40 @@ func (g *generator) mendRoute(r *Route, i int) {
 	}
 }
 
+// gatewayPool is the pool of all routes with FastCGI or uwsgi, since the other pools may have settings for HTTP.
+const gatewayPool = "for-fastcgi-and-uwsgi"
+
+// addGatewayPool adds that pool with so many servers, if a route uses it.
+func addGatewayPool(c *Config, servers int) {
+	if !slices.ContainsFunc(c.Listeners, func(l Listener) bool { return slices.Contains(l.Pools(), gatewayPool) }) {
+		return
+	}
+	p := Pool{Name: gatewayPool, Balance: BalanceRoundRobin}
+	for i := range servers {
+		p.Servers = append(p.Servers, Server{Name: fmt.Sprint("s", i), Address: Endpoint(fmt.Sprint("10.0.0.1:", 9000+i)), Weight: new(1)})
+	}
+	c.Pools = append(c.Pools, p)
+}
+
+func mendGateway(r *Route, allowed bool) {
+	if !allowed || r.FastCGI == nil && r.UWSGI == nil {
+		r.FastCGI, r.UWSGI = nil, nil
+		return
+	}
+	r.Pool, r.Needs = gatewayPool, nil
+	if f := r.FastCGI; f != nil {
+		r.UWSGI = nil
+		if f.PathInfo != "" {
+			f.PathInfo = `(.+?\.php)(/.*)`
+		}
+		if f.LocalRoot == "" {
+			f.Fallback = ""
+		} else if f.Fallback != "" {
+			f.Fallback = f.Prefix + f.Fallback
+		}
+	}
+}
+
 // escapeTexts has the texts of a route mean the same although it says variables: true.
 func escapeTexts(r *Route) {
 	escape := func(s *string) { *s = strings.ReplaceAll(*s, "$", "$$") }
@@ -227,6 +268,8 @@ func escapeTexts(r *Route) {
 			m[name] = value
 		}
 	}
+	_, parameters := r.Parameters()
+	all(parameters)
 	if d := r.Redirect; d != nil {
 		path(&d.Path)
 		all(d.Headers)

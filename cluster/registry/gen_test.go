@@ -99,6 +99,7 @@ func genConfig() *rapid.Generator[Config] {
 		mendForwarding(&c)
 		mendUses(&c)
 		mendOthers(&c)
+		addGatewayPool(&c, least)
 		return c
 	})
 }
@@ -249,6 +250,7 @@ func (g *generator) text(format string) string {
 		"public_keys": regexp.QuoteMeta(somePublicKey()),
 		"tsig_name":   `[a-z]{1,5}(_[a-z]{1,3})?\.?`, "hmac": `([A-Za-z0-9_-]{4}){1,9}`, "secret": `([A-Za-z0-9+/]{4}){1,9}`,
 		"waf_rule": `9[0-9]{5}`, "waf_text": `[a-z_/*\[\]]{1,9}`, "rules": `SecMarker [a-z]{1,9}\n`,
+		"directory": `/[a-z /]{0,9}`, "cgi_variable": `[A-Z_]{1,9}`, "parameters": `[ -~é\n]{0,9}`,
 		"from": `[ -~é\n]{1,9}`, "to": `[ -~é\n]{0,9}`,
 		"http_url": `https?://[a-z]{1,9}(:8080)?/[a-z]{0,5}`, "htpasswd": `[a-zé ]{0,9}[a-z]:\$2y\$05\$[./A-Za-z0-9]{53}`,
 	}

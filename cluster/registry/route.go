@@ -38,8 +38,11 @@ type Route struct {
 	Respond  *Respond  `json:"respond"`
 	Files    *Files    `json:"files"`
 
+	FastCGI *FastCGI `json:"fastcgi"`                                                                   // the servers speak FastCGI; with Pool or Split
+	UWSGI   *UWSGI   `json:"uwsgi" null:"write {} for servers that speak uwsgi, or remove it for HTTP"` // the servers speak uwsgi; with Pool or Split
+
 	// Variables says that the paths, hosts and header fields of Redirect, Respond and Rewrite may have the
-	// variables below, written as ${client.address}, and so may the body of Respond. The character $ is then
+	// variables below, written as ${client.address}, and so may the body of Respond and the parameters of fastcgi and uwsgi. The character $ is then
 	// written as $$. A header field whose value is empty is left out. Otherwise, such texts are used literally.
 	// Filters change a value, as in ${host | field 1 '.' | upper}. The second list below has them. They leave an empty
 	// value empty, except for count and default. Values of the pool, the server and the response cannot have filters.

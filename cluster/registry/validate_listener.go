@@ -150,6 +150,7 @@ func (c *checker) uses(cfg Config) {
 			c.usedBy(element("pools", i), p, users[p.Name])
 		}
 	}
+	c.gatewayPools(cfg)
 }
 
 // usedBy checks a pool against the listeners that send to it.

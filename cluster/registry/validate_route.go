@@ -26,7 +26,9 @@ func (c *checker) route(p string, r Route, paths PathNormalization) {
 	}
 	forwards := c.has(p, "pool", &r) || c.has(p, "split", &r)
 	if !forwards {
-		c.useless(p, &r, "pool or split only", "mirror", "rewrite", "error_pages", "failure_pages", "retry_on", "error_pools", "cache", "add_content_length")
+		c.useless(p, &r, "pool or split only", "mirror", "rewrite", "error_pages", "failure_pages", "retry_on", "error_pools", "cache", "add_content_length", "fastcgi", "uwsgi")
+	} else if r.FastCGI != nil || r.UWSGI != nil {
+		c.gateway(p, &r)
 	}
 	if r.Auth != nil || r.Cache != nil || r.WAF != nil {
 		c.auth(p+".auth", r.Auth)
@@ -35,7 +37,10 @@ func (c *checker) route(p string, r Route, paths PathNormalization) {
 	}
 	if r.Files != nil {
 		c.files(p+".files", *r.Files)
-		if forwards && r.Files.Fallback != "" && notRoutePath(r.Files.Fallback) == "" {
+		if !forwards {
+			c.useless(p+".files", *r.Files, "pool or split only", "scripts")
+		}
+		if forwards && (r.PassesMissingFiles() || len(r.Files.Scripts) == 0) && r.Files.Fallback != "" && notRoutePath(r.Files.Fallback) == "" {
 			c.add(p+".files.fallback", "has no effect with a pool, which gets the requests that match no file")
 		}
 	} else if !forwards {
@@ -68,8 +73,8 @@ func (c *checker) route(p string, r Route, paths PathNormalization) {
 		c.routeLimit(element(p+".limits", i), l)
 	}
 	c.texts(p, r)
-	if r.Variables && r.Redirect == nil && r.Respond == nil && r.Rewrite == nil {
-		c.useless(p, &r, "redirect, respond or rewrite only", "variables")
+	if r.Variables && r.Redirect == nil && r.Respond == nil && r.Rewrite == nil && r.FastCGI == nil && r.UWSGI == nil {
+		c.useless(p, &r, "redirect, respond, rewrite, fastcgi or uwsgi only", "variables")
 	}
 }
 

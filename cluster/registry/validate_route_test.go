@@ -35,6 +35,16 @@ func TestRoutesThatAreRefused(t *testing.T) {
 		{`pool: app, when: [{text: "${host}", percent: }]`, "listeners[0].routes[0].when[0].percent: "},
 		{`pool: app, when: [{text: "${host}", regex: a, percent: 1}]`, "listeners[0].routes[0].when[0].percent: "},
 		{`pool: app, when: [{text: "${host}"}, {text: "${host}"}]`, "listeners[0].routes[0].when[1]: repeats [0]"},
+		{`respond: {status: 200}, uwsgi: {}`, "listeners[0].routes[0].uwsgi: works with pool or split only"},
+		{`pool: app, fastcgi: {root: /a}, uwsgi: {}`, "listeners[0].routes[0].uwsgi: "},
+		{`pool: app, fastcgi: {root: html}`, `listeners[0].routes[0].fastcgi.root: is "html", must be an absolute path`},
+		{`pool: app, fastcgi: {root: /a, path_info: "(.*)"}`, "listeners[0].routes[0].fastcgi.path_info: must have two groups"},
+		{`pool: app, fastcgi: {root: /a, fallback: /index.php}`, "listeners[0].routes[0].fastcgi.fallback: works with local_root only"},
+		{`pool: app, fastcgi: {root: /a, local_root: /a, prefix: /blog, fallback: /index.php}`, "listeners[0].routes[0].fastcgi.fallback: must begin with /blog/"},
+		{`pool: app, uwsgi: {parameters: {CONTENT_LENGTH: "1"}}`, "is set by the proxy, since it says where the body ends"},
+		{`pool: app, variables: true, uwsgi: {parameters: {A: "${server}"}}`, "listeners[0].routes[0].uwsgi.parameters.A: has ${server}"},
+		{`files: {root: /a, scripts: [.php]}`, "listeners[0].routes[0].files.scripts: works with pool or split only"},
+		{`files: {root: /a, index: none, other_indexes: [a]}`, "listeners[0].routes[0].files.other_indexes: works with an index only"},
 		{`pool: app, retry_on: [200]`, "listeners[0].routes[0].retry_on[0]: is 200, must be 400 to 599"},
 		{`pool: app, error_pages: [{status: [500], body: a}, {status: [502, 500], body: b}]`, "listeners[0].routes[0].error_pages[1].status[1]: 500 has page number 1 already"},
 		{`pool: app, rewrite: {request_headers: {remove: [X]}, reverse: true}`, "listeners[0].routes[0].rewrite.reverse: works with path or host only"},
@@ -109,6 +119,21 @@ func TestLimitsOnNewConnections(t *testing.T) {
 		_, err := Parse("f", []byte("vips: [{name: web, addresses: [198.51.100.1]}]\npools: [{name: app}]\nlisteners: [{name: a, vip: web, port: 80, pool: app, protocol: "+listener+"}]"))
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s:\ngot  %v\nwant %s", listener, err, want)
+		}
+	}
+}
+
+func TestPoolsOfGatewaysSpeakNoHTTP(t *testing.T) {
+	for keys, want := range map[string]string{
+		"http2: true":                           `pools[0].http2: cannot be used by route "r", which has uwsgi`,
+		"health_check: {http: /ping}":           `pools[0].health_check.http: would send HTTP to a port that route "r" uses for uwsgi`,
+		"health_check: {http: /ping, port: 81}": "",
+		"health_check: {}":                      "",
+	} {
+		_, err := Parse("f", []byte("vips: [{name: web, addresses: [198.51.100.1]}]\npools: [{name: app, servers: [{name: a, address: 10.0.0.1:80}], "+keys+"}]\n"+
+			"listeners: [{name: a, vip: web, port: 80, protocol: http, routes: [{name: r, pool: app, uwsgi: {}}]}]\n"))
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s:\ngot  %v\nwant %s", keys, err, want)
 		}
 	}
 }

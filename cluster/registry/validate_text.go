@@ -61,6 +61,10 @@ func (c *checker) texts(p string, r Route) {
 		t.fields(p+".respond.headers", d.Headers, early)
 		t.text(p+".respond.body", d.Body, early, func(string) string { return "" })
 	}
+	key, parameters := r.Parameters()
+	for _, name := range slices.Sorted(maps.Keys(parameters)) {
+		t.text(join(p+"."+key+".parameters", name), parameters[name], early, func(string) string { return "" })
+	}
 	if w := r.Rewrite; w != nil {
 		t.path(p+".rewrite.path", w.Path)
 		t.text(p+".rewrite.host", w.Host, early, notHostField)

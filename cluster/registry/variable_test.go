@@ -95,7 +95,7 @@ func TestTextsThatAreRefused(t *testing.T) {
 		{`pool: app, auth: {forward: {request_headers: {A: "${auth.A}"}, url: "http://a/"}}`, "4:119: listeners[0].routes[0].auth.forward.request_headers.A: has ${auth.A}, which is known in server_headers and sign_in"},
 		{`pool: app, auth: {forward: {sign_in: "/in?$1", url: "http://a/"}}`, "4:107: listeners[0].routes[0].auth.forward.sign_in: has a group of a regex"},
 		{`pool: app, auth: {forward: {request_headers: {X-A: "${pool}"}, url: "http://a/"}}`, "4:121: listeners[0].routes[0].auth.forward.request_headers.X-A: has ${pool}, which is known in"},
-		{`path: /a, pool: app, variables: true`, "4:102: listeners[0].routes[0].variables: works with redirect, respond or rewrite only"},
+		{`path: /a, pool: app, variables: true`, "4:102: listeners[0].routes[0].variables: works with redirect, respond, rewrite, fastcgi or uwsgi only"},
 		{`path: /a, pool: app, variables: true, rewrite: {response_headers: {add: {X-A: "${header.a b}"}}}`, `4:148: listeners[0].routes[0].rewrite.response_headers.add.X-A: has ${header.a b}, but "a b" is not a valid name: ' ' must not be in it (RFC 9110 5.6.2)`},
 	} {
 		document := "vips: [{name: web, addresses: [198.51.100.1]}]\npools: [{name: app, servers: [{name: a, address: 10.0.0.1:80}]}]\nlisteners:\n  - {name: a, vip: web, port: 80, protocol: http, routes: [{name: r, " + tt.route + "}]}\n"

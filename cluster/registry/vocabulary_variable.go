@@ -63,7 +63,7 @@ func (c *comparison) variables(path, at string, n node) {
 		keys = []string{"log_fields", "failure_headers"}
 		on := slices.ContainsFunc(n.pairs, func(p pair) bool { return p.key == "variables" && p.value.text == "true" })
 		if on && c.theirs[join(path, "variables")] != "" {
-			keys = append(keys, "redirect", "respond", "rewrite")
+			keys = append(keys, "redirect", "respond", "rewrite", "fastcgi", "uwsgi")
 		}
 	}
 	for _, p := range n.pairs {

@@ -11,7 +11,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/proxyproto"
 )
 
-// upstream is where an exchange's request goes: an HTTP/1.1 connection to a server, or one stream
+// upstream is where an exchange's request goes: a connection of HTTP/1.1, FastCGI or uwsgi, or one stream
 // of an HTTP/2 connection. It reports its events to the exchange's attempt and answer.
 type upstream interface {
 	// start sends the request's head, given as HTTP/1.1.
@@ -150,6 +150,10 @@ func (a *attempt) givenUp() {
 func (a *attempt) reach(fresh bool) {
 	x := a.x
 	x.become(connecting)
+	if how := x.steps.gateway(); how != nil {
+		a.reachGateway(how)
+		return
+	}
 	if a.terms.HTTP2 && x.request.protocol == nil && !a.plain {
 		x.w.multiplexed(x, fresh)
 		return

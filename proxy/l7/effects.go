@@ -33,6 +33,9 @@ type effects struct {
 	witness           step.Witness
 	mark              *step.Edits // fields that each final response gets; nil: none
 
+	gateway   *step.Gateway // nil: the servers speak HTTP
+	variables *step.Made    // the variables for a gateway
+
 	titleCase bool       // see step.Result
 	log       *step.Made // fields for the access log; nil: none
 

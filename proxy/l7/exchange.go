@@ -153,13 +153,14 @@ func (x *exchange) forward() {
 	}
 	req := x.w.view.req
 	p := passage{http: &x.site.HTTP, steps: x.steps.effects, jar: x.bond.jar, peer: x.peer.Addr(), client: x.request.client, chunked: x.request.chunked}
-	if switchable(req) {
+	gateway := x.steps.gateway()
+	if switchable(req) && (gateway == nil || gateway.Protocol == step.UWSGI && !x.request.chunked) {
 		p.protocol = req.Upgrade
 		x.request.replayable = false
 	}
 	measures := x.request.chunked && p.protocol == nil && x.upload.addsLength()
 	waits, expects := measures || x.upload.mustWait(req), req.Continue
-	req.Continue = expects && !waits // the server must not invite the body again
+	req.Continue = expects && !waits && gateway == nil // the server must not invite the body again
 	x.request.write(&x.w.view, &p)
 	x.request.key = target.Key(&x.w.view)
 	if x.rule != nil && x.rule.Mirror != nil {
@@ -171,6 +172,9 @@ func (x *exchange) forward() {
 	case waits:
 		x.upload.await(target, expects)
 	case x.upload.ungather():
+		if expects && gateway != nil && !x.request.done {
+			x.upload.invite() // These protocols have no informational responses.
+		}
 		x.admission.enter(target)
 	}
 }

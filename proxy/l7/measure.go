@@ -9,7 +9,8 @@ import (
 )
 
 // This file holds back a request whose body has no length, so that its server gets Content-Length. Beyond the limits,
-// the server gets chunks after all: most servers accept these, so that is better than a refusal.
+// the server gets chunks after all: most servers accept these, so that is better than a refusal. FastCGI and uwsgi have no
+// chunks, so their requests are refused then.
 
 const (
 	// longestMeasured limits one body.
@@ -29,7 +30,7 @@ func (u *upload) addsLength() bool {
 	if x.rule != nil && x.rule.AddLength != nil {
 		wanted = *x.rule.AddLength
 	}
-	return wanted && !x.request.grpc
+	return wanted && !x.request.grpc || x.steps.gateway() != nil
 }
 
 // measure is like await, but waits for the whole body. It goes on from the part that a step has seen.
@@ -57,16 +58,20 @@ func (u *upload) takeMeasured(b []byte, done bool, trailer []http1.Field) {
 	g.body = append(g.body, b...)
 	all := x.w.measured.Add(int64(cap(g.body)) - u.measured)
 	u.measured = int64(cap(g.body))
+	long, crowded := len(g.body) > longestMeasured, len(g.body) > enoughBody && all > maxMeasured
 	switch {
 	case done:
-	case len(g.body) > longestMeasured:
-		u.warn("the body is longer than 16 MiB")
-	case len(g.body) > enoughBody && all > maxMeasured:
-		u.warn("such bodies already take 128 MiB on this node")
-	default:
+	case !long && !crowded:
 		return
+	case x.steps.gateway() != nil:
+		x.fail(411, lengthRequired)
+		return
+	case long:
+		u.warn("the body is longer than 16 MiB")
+	default:
+		u.warn("such bodies already take 128 MiB on this node")
 	}
-	if r.again = g.body; done && len(r.late) == 0 {
+	if r.again = g.body; done && (len(r.late) == 0 || x.steps.gateway() != nil) {
 		r.announceLength()
 	}
 	target := g.target

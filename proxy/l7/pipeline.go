@@ -93,6 +93,9 @@ func (pl *pipeline) apply(r *step.Result, rest []step.Step) bool {
 	if r.ResponseEdits != nil {
 		pl.wants().responseEdits = append(pl.wants().responseEdits, r.ResponseEdits)
 	}
+	if r.Gateway != nil {
+		pl.wants().gateway, pl.wants().variables = r.Gateway, r.Variables
+	}
 	if r.TitleCase {
 		pl.wants().titleCase = true
 	}

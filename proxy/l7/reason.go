@@ -9,6 +9,7 @@ type reason = *step.Reason
 var (
 	malformedRequest = &step.Reason{Word: "malformed-request", Kind: "http_request_error"}
 	requestTooLarge  = &step.Reason{Word: "request-too-large", Kind: "http_request_error"}
+	lengthRequired   = &step.Reason{Word: "length-required", Kind: "http_request_error"}
 	requestTimeout   = &step.Reason{Word: "request-timeout", Kind: "http_request_error"}
 	noRoute          = &step.Reason{Word: "no-route", Kind: "destination_not_found"}
 	closedByRoute    = &step.Reason{Word: "closed-by-route", Kind: "http_request_denied"}

@@ -184,6 +184,7 @@ func (s watchedStep) Request(q step.Request) step.Result {
 	}
 	result.Encode, result.Substitute = nil, nil
 	s.r.out.Passed = append(s.r.out.Passed, Passed{s.Step, result, note, s.routed})
+	result.Gateway = nil // The exchange would wait for a body, which does not come.
 	return result
 }
 

@@ -26,6 +26,7 @@ type serverConn struct {
 	gone   bool
 	// negotiated is true if the server chose HTTP/1.1 although HTTP/2 was offered.
 	negotiated bool
+	framed     bool          // The response comes in records of FastCGI: see gatewayConn.
 	since      time.Duration // idle since
 	place      idlePlace
 
@@ -38,11 +39,17 @@ type serverConn struct {
 
 // dial begins a connection of HTTP/1.1 to x's server.
 func (w *worker) dial(x *exchange) *serverConn {
-	u := &serverConn{w: w, server: x.attempt.server, terms: x.attempt.terms, name: x.attempt.name, x: x, front: x.front}
-	u.timer.Fire = u.expired
-	u.conn = w.connect(x, true, u)
-	w.loop.Arm(&u.timer, x.attempt.terms.Connect)
+	u := &serverConn{}
+	u.dial(x, u)
 	return u
+}
+
+// dial connects a new u to x's server. h gets the events of the connection.
+func (u *serverConn) dial(x *exchange, h engine.Handler) {
+	u.w, u.server, u.terms, u.name, u.x, u.front = x.w, x.attempt.server, x.attempt.terms, x.attempt.name, x, x.front
+	u.timer.Fire = u.expired
+	u.conn = u.w.connect(x, true, h)
+	u.w.loop.Arm(&u.timer, u.terms.Connect)
 }
 
 // start sends a request's head.
@@ -175,6 +182,9 @@ func (u *serverConn) readHead(b []byte) (n int, fine bool) {
 	default:
 		u.reading, u.keep, u.untilEOF = true, res.KeepAlive, res.Body == http1.UntilEOF
 		u.res.ResetFor(res)
+		if u.framed && u.untilEOF {
+			res.Body = http1.Chunked // A record marks the end, as the last chunk does. So a cache may store the response.
+		}
 		x.answer.head(res)
 	}
 	return n, true
@@ -201,7 +211,7 @@ const (
 // splice passes most of a long body on with splice(2), which saves copying it through the process.
 func (u *serverConn) splice() {
 	x := u.x
-	if x == nil || x.steps.effects.needsBody() || x.state != responding || u.res.Left() < spliceFrom || x.answer.pending() > 0 {
+	if x == nil || u.framed || x.steps.effects.needsBody() || x.state != responding || u.res.Left() < spliceFrom || x.answer.pending() > 0 {
 		return
 	}
 	if c, ok := u.conn.(engine.Splicer); ok {

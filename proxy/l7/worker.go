@@ -86,10 +86,11 @@ type worker struct {
 	// One of each is enough, since no parsed message outlives a callback.
 	request        http1.Request
 	response       http1.Response
-	outgoing       http1.Request // the request's head, parsed again for an HTTP/2 server
+	outgoing       http1.Request // the request's head, parsed again for a server that does not speak HTTP/1.1
 	outgoing2      http2.Request
 	reason         []byte // the reason phrase for an HTTP/2 response
 	responseLimits http1.Limits
+	gateways       gatewayBuffers
 	view           view
 	answer         step.Answer
 	fields         []http1.Field // the header fields of the response

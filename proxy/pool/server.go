@@ -50,8 +50,8 @@ type Server struct {
 
 	tls      atomic.Pointer[serverTLS] // nil: not made yet
 	relayTLS atomic.Pointer[relayTLS]  // the same for relayed connections
-	logged   atomic.Int64              // time of the last logged failure, in Unix nanoseconds
-	muted    atomic.Uint64             // number of failures since then that were not logged
+	failures logLimit
+	messages logLimit // for the error output of scripts
 
 	// Traffic measures requests, connections and flows when they end.
 	Traffic meter.Light
@@ -141,13 +141,23 @@ const logEvery = time.Second
 // LogFailure reports whether to log a failure of the server that happened now.
 // muted is the number of failures since the last logged one that were not
 // logged.
-func (s *Server) LogFailure(now time.Time) (muted uint64, log bool) {
-	last := s.logged.Load()
-	if now.UnixNano()-last < int64(logEvery) || !s.logged.CompareAndSwap(last, now.UnixNano()) {
-		s.muted.Add(1)
+func (s *Server) LogFailure(now time.Time) (muted uint64, log bool) { return s.failures.admit(now) }
+
+// LogMessage is like LogFailure, for a message of the server's own. These count separately, so that they hide no failure.
+func (s *Server) LogMessage(now time.Time) (muted uint64, log bool) { return s.messages.admit(now) }
+
+type logLimit struct {
+	logged atomic.Int64  // time of the last logged event, in Unix nanoseconds
+	muted  atomic.Uint64 // number of events since then that were not logged
+}
+
+func (l *logLimit) admit(now time.Time) (muted uint64, log bool) {
+	last := l.logged.Load()
+	if now.UnixNano()-last < int64(logEvery) || !l.logged.CompareAndSwap(last, now.UnixNano()) {
+		l.muted.Add(1)
 		return 0, false
 	}
-	return s.muted.Swap(0), true
+	return l.muted.Swap(0), true
 }
 
 // standing says whether a server may get requests, according to its observed

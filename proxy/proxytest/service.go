@@ -2,6 +2,8 @@ package proxytest
 
 import (
 	"bytes"
+	"errors"
+	"net"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -84,6 +86,53 @@ func (s *Service) StartRedis(options ...string) {
 	s.t.Helper()
 	redis := Program(s.t, "redis-server", "redis-server")
 	s.Start(redis, append([]string{"--bind", s.Address.Addr().String(), "--port", s.Port(), "--dir", s.Dir, "--save", ""}, options...)...)
+}
+
+// StartPHP starts PHP-FPM, and waits until it listens.
+func (s *Service) StartPHP() {
+	s.t.Helper()
+	fpm := Program(s.t, "php-fpm*", "php-fpm")
+	s.WriteFiles(map[string]string{"fpm.conf": "[global]\nerror_log = " + s.Dir + "/fpm.log\n[www]\npm = static\npm.max_children = 3\nlisten = " + s.Address.String() + "\n"})
+	s.Start(fpm, "--nodaemonize", "--force-stderr", "--no-php-ini", "--allow-to-run-as-root", "--fpm-config", filepath.Join(s.Dir, "fpm.conf"), "-d", "log_errors=1", "-d", "post_max_size=0")
+	s.AwaitListening()
+}
+
+// StartUWSGI starts uWSGI with the code of a WSGI application, and waits until it listens.
+func (s *Service) StartUWSGI(code string) {
+	s.t.Helper()
+	uwsgi := Program(s.t, "uwsgi_python3", "uwsgi-plugin-python3")
+	s.WriteFiles(map[string]string{"app.py": code})
+	s.Start(uwsgi, "--socket", s.Address.String(), "--wsgi-file", "app.py", "--need-app", "--die-on-term", "--disable-logging", "--buffer-size", "65535")
+	s.t.Cleanup(func() { s.End(syscall.SIGKILL) }) // It misses a SIGTERM that comes while it loads Python.
+	s.AwaitListening()
+}
+
+// WriteFiles writes files by their paths in the server's folder.
+func (s *Service) WriteFiles(files map[string]string) {
+	s.t.Helper()
+	for name, text := range files {
+		name = filepath.Join(s.Dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(text), 0o644)); err != nil { // #nosec G301 G306
+			s.t.Fatal(err)
+		}
+	}
+}
+
+// AwaitListening waits until the server accepts connections.
+func (s *Service) AwaitListening() {
+	s.t.Helper()
+	Eventually(s.t, "the server listens", func() bool {
+		select {
+		case <-s.ended:
+			s.t.Fatalf("the server has ended:\n%s", s.Log())
+		default:
+		}
+		c, err := net.Dial("tcp", s.Address.String())
+		if err == nil {
+			_ = c.Close()
+		}
+		return err == nil
+	})
 }
 
 // Signal sends a signal to the server, if it still runs.

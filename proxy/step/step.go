@@ -134,6 +134,10 @@ type Result struct {
 	// TitleCase capitalizes field names for the server, as in Content-Type, if the client uses HTTP/2, which has
 	// them in lower case.
 	TitleCase bool
+	// Gateway makes the request go to its server by another protocol than HTTP; nil: it does not. The Set of Variables has
+	// the variables for it, and Remove has the names of those that are left out.
+	Gateway   *Gateway
+	Variables *Made
 	// Log lists in its Set the fields for the access log, which follow those of earlier steps; nil: none.
 	Log *Made
 

@@ -56,5 +56,19 @@
         path: /downloads
         files: {root: /srv/downloads, not_found: /404.html, endings: [.html], first: /maintenance.html, list: true}
       - {name: notice, path: /notice, files: {root: /srv/www, first: /notice.html, first_only: true, default_type: text/plain}}
+      - name: blog
+        path: /blog
+        pool: php
+        files: {root: /srv/blog, index: index.php, other_indexes: [index.html], scripts: [.php]}
+        fastcgi:
+          root: /srv/blog
+          prefix: /blog
+          index: index.php
+          path_info: (.+?\.php)(/.*)
+          local_root: /srv/blog
+          fallback: /blog/index.php
+          real_path: true
+          parameters: {APP_ENV: production}
+      - {name: legacy, path: /legacy, pool: php, uwsgi: {modifier: 5, parameters: {SCRIPT_NAME: /legacy}}}
       - {name: robots, path_exact: /robots.txt, files: {content: [{path: /robots.txt, body: "User-agent: *\nDisallow: /\n"}]}}
       - {name: as-it-is, path: /secret, pool: app, compress: {enabled: false}, waf: {enabled: false}}

@@ -69,6 +69,8 @@ pools:
   - name: media
     balance: least_conn
     servers: [{name: a, address: 10.0.1.41:5060}]
+  - name: php
+    servers: [{name: a, address: 10.0.1.42:9000}]
   - name: syslog
     servers: [{name: a, address: 10.0.1.40:514}]
   - name: albums

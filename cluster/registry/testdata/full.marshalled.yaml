@@ -423,6 +423,20 @@ listeners:
       - name: notice
         path: /notice
         files: {root: /srv/www, first: /notice.html, first_only: true, default_type: text/plain}
+      - name: blog
+        path: /blog
+        pool: php
+        files: {root: /srv/blog, index: index.php, other_indexes: [index.html], scripts: [".php"]}
+        fastcgi:
+          root: /srv/blog
+          prefix: /blog
+          index: index.php
+          path_info: "(.+?\\.php)(/.*)"
+          local_root: /srv/blog
+          fallback: /blog/index.php
+          real_path: true
+          parameters: {APP_ENV: production}
+      - {name: legacy, path: /legacy, pool: php, uwsgi: {modifier: 5, parameters: {SCRIPT_NAME: /legacy}}}
       - name: robots
         path_exact: /robots.txt
         files:
@@ -712,6 +726,10 @@ pools:
     balance: least_conn
     servers:
       - {name: a, address: "10.0.1.41:5060", weight: 1}
+  - name: php
+    balance: round_robin
+    servers:
+      - {name: a, address: "10.0.1.42:9000", weight: 1}
   - name: syslog
     balance: round_robin
     servers:

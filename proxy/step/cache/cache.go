@@ -23,7 +23,9 @@ type Step struct {
 	// Known says that the proxy knows who the users of the route are. Its responses are then treated as those
 	// to requests with Authorization.
 	Known bool
-	Store *Store // nil: the shared store of the process
+	// BySentTarget says that servers also get the target that the client has sent, as with FastCGI. So that is a part of the key.
+	BySentTarget bool
+	Store        *Store // nil: the shared store of the process
 
 	counts atomic.Pointer[tally] // nil: there was no request yet
 }

@@ -67,6 +67,9 @@ func (s *Step) appendKey(dst []byte, r step.Request, onward step.Onward) []byte 
 	for _, part := range [...][]byte{r.Host(), r.Port(), onward.Host, onward.Target} {
 		dst = append(append(dst, part...), 0)
 	}
+	if s.BySentTarget {
+		dst = append(append(dst, r.Target()...), 0)
+	}
 	for _, f := range onward.Fields { // these fields count only if a trusted proxy has sent them
 		switch f.Kind {
 		case http1.ForwardedHost, http1.ForwardedProto, http1.ForwardedOther:

@@ -19,7 +19,8 @@ import (
 // Step answers GET and HEAD with files.
 type Step struct {
 	Prefix    string   // the route's path, which the names of files do not have; empty: none
-	Index     string   // the file for a directory; empty: none
+	Indexes   []string // the files for a directory, of which the first that exists is used
+	Scripts   []string // Files with these endings are not sent. A server gets the request, with the file's path.
 	Endings   []string // suffixes to try if a name matches no file
 	Fallback  string   // the file for names that no file has; empty: they get 404
 	NotFound  string   // the file that is sent with this 404; empty: none
@@ -72,6 +73,7 @@ type asked struct {
 	directory bool   // the path ends in a slash
 	query     string // the rest of the target, with its question mark
 	head      bool
+	writes    bool // The method is neither GET nor HEAD, so only a script can answer.
 	accept    []byte
 	fields    http.Header // the conditions; nil: there are none
 }
@@ -79,13 +81,12 @@ type asked struct {
 // Request implements [step.Step].
 func (s *Step) Request(r step.Request) step.Result {
 	method := string(r.Method())
-	if method != http.MethodGet && method != http.MethodHead {
+	writes := method != http.MethodGet && method != http.MethodHead
+	if writes && len(s.Scripts) == 0 {
 		if s.Pass {
 			return step.Result{}
 		}
-		a := r.Answer(http.StatusMethodNotAllowed)
-		a.Add("Allow", "GET, HEAD") // RFC 9110 section 15.5.6
-		return step.Result{Answer: a}
+		return onlyReading(r)
 	}
 	read := r.Normalization().Read(r.Path())
 	name, fine := s.nameOf(string(read.Text))
@@ -97,7 +98,7 @@ func (s *Step) Request(r step.Request) step.Result {
 			return step.Result{Refusal: notFound}
 		}
 	}
-	q := &asked{name: name, path: string(r.Path()), head: method == http.MethodHead}
+	q := &asked{name: name, path: string(r.Path()), head: method == http.MethodHead, writes: writes}
 	q.query = string(r.Target()[len(q.path):])
 	if r.Normalization().DecodesSlashes() {
 		q.path = string(read.Sent(0))
@@ -120,6 +121,13 @@ func (s *Step) Request(r step.Request) step.Result {
 		return answer(r)
 	}
 	return step.Result{Wait: func(ctx context.Context) func(step.Request) step.Result { return s.find(ctx, q) }}
+}
+
+// onlyReading refuses the request's method.
+func onlyReading(r step.Request) step.Result {
+	a := r.Answer(http.StatusMethodNotAllowed)
+	a.Add("Allow", "GET, HEAD") // RFC 9110 section 15.5.6
+	return step.Result{Answer: a}
 }
 
 var notFound = step.Refusal{Status: http.StatusNotFound, Reason: &step.Reason{Word: "no-file"}}

@@ -67,7 +67,7 @@ func ask(t *testing.T, s *Step, r request) string {
 	}
 	c := result.Content
 	if c == nil {
-		return "passes"
+		return strings.TrimSpace("passes " + string(result.Target))
 	}
 	var out strings.Builder
 	fmt.Fprint(&out, c.Status)
@@ -135,7 +135,7 @@ func TestFilesHaveTheirHeaders(t *testing.T) {
 
 func TestRequestsWithoutAFilePass(t *testing.T) {
 	dir := site(t, map[string]string{"a.css": "style", "docs/index.html": "docs", "empty/x": ""})
-	s := &Step{Index: "index.html", Pass: true, From: Directory(dir)}
+	s := &Step{Indexes: []string{"index.html"}, Pass: true, From: Directory(dir)}
 	for _, tt := range []struct {
 		request
 		want string
@@ -172,7 +172,7 @@ func TestFiles(t *testing.T) {
 	if err := syscall.Mkfifo(filepath.Join(dir, "root/pipe"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	s := &Step{Index: "index.html", From: Directory(dir + "/root"), Precompressed: []compress.Coding{compress.Brotli, compress.Gzip}}
+	s := &Step{Indexes: []string{"index.html"}, From: Directory(dir + "/root"), Precompressed: []compress.Coding{compress.Brotli, compress.Gzip}}
 	const vary = " Vary: Accept-Encoding, "
 	for _, tt := range []struct {
 		name string
@@ -238,7 +238,7 @@ func TestWhereFilesAreLookedFor(t *testing.T) {
 	}{
 		{"behind the route's path", Step{Prefix: "/docs", From: memory}, "/docs/a/b.txt", "200 b"},
 		{"which may be written otherwise", Step{Prefix: "/do%63s/", From: memory}, "/%64ocs/a/b.txt", "200 b"},
-		{"without a slash", Step{Prefix: "/docs", Index: "index.html", From: memory}, "/docs", "301 Location: /docs/"},
+		{"without a slash", Step{Prefix: "/docs", Indexes: []string{"index.html"}, From: memory}, "/docs", "301 Location: /docs/"},
 		{"without an index", Step{From: memory}, "/", "404 no-file"},
 		{"the fallback", Step{Fallback: "index.html", From: memory}, "/user/7", "200 app"},
 		{"no fallback", Step{Fallback: "none", From: memory}, "/user/7", "404 no-file"},
@@ -257,7 +257,7 @@ func TestOtherNamesForAPath(t *testing.T) {
 	if err := os.Symlink("/etc", filepath.Join(dir, "down/etc")); err != nil {
 		t.Fatal(err)
 	}
-	s := &Step{Index: "index.html", Endings: []string{".htm", ".html"}, NotFound: "404.html", First: "maintenance.html", List: true, From: Directory(dir)}
+	s := &Step{Indexes: []string{"index.html"}, Endings: []string{".htm", ".html"}, NotFound: "404.html", First: "maintenance.html", List: true, From: Directory(dir)}
 	for _, tt := range []struct{ name, target, want string }{
 		{"an ending before a directory", "/about", "200 about"},
 		{"but not with a slash", "/about/index", "404 lost"},
@@ -459,5 +459,44 @@ func TestAConditionThatHoldsChangesNoField(t *testing.T) {
 	want := fieldsOf(map[string]string{"if-none-match": `"other"`})
 	if diff := cmp.Diff(want, fieldsOf(nil)); diff != "" || len(want) != 5 {
 		t.Errorf("with the condition, there are the fields %q; without it (-with +without):\n%s", want, diff)
+	}
+}
+
+func TestScriptsGoToAServerAndAreNeverSent(t *testing.T) {
+	dir := site(t, map[string]string{
+		"index.php": "code", "index.html": "page", "a b.php": "code", "UPPER.PHP": "code", "a.css": "style", "about.php": "code", "lost.php": "code",
+		"admin/index.php": "code", "docs/index.html": "docs", "empty/readme": "",
+	})
+	site := Step{Indexes: []string{"index.php", "index.html"}, Scripts: []string{".php"}, From: Directory(dir)}
+	with := func(change func(*Step)) Step { s := site; change(&s); return s }
+	for _, tt := range []struct {
+		step                 Step
+		method, target, want string
+	}{
+		{site, "GET", "/?a=1", "passes /index.php?a=1"},
+		{site, "POST", "/admin/", "passes /admin/index.php"},
+		{site, "GET", "/admin", "301 Location: /admin/"},
+		{site, "GET", "/docs/", "200 docs"},
+		{site, "DELETE", "/x/../a%20b.php", "passes /a%20b.php"},
+		{site, "GET", "/UPPER.PHP", "404 no-file"},
+		{site, "GET", "/a.css", "200 style"},
+		{site, "POST", "/a.css", "405 Allow: GET, HEAD"},
+		{site, "POST", "/missing.php", "404 no-file"},
+		{site, "GET", "/index.php/x.php", "404 no-file"},
+		{site, "GET", "/index.php/", "404 no-file"},
+		{site, "GET", "/empty/", "404 no-file"},
+		{with(func(s *Step) { s.Indexes = []string{"index.html", "index.php"} }), "GET", "/", "200 page"},
+		{with(func(s *Step) { s.Pass = true }), "POST", "/missing", "passes"},
+		{with(func(s *Step) { s.Prefix = "/blog" }), "GET", "/blog/admin/", "passes /blog/admin/index.php"},
+		{with(func(s *Step) { s.Endings = []string{".php"} }), "GET", "/about", "passes /about.php"},
+		{with(func(s *Step) { s.Fallback = "index.php" }), "PUT", "/missing?b", "passes /index.php?b"},
+		{with(func(s *Step) { s.NotFound = "lost.php" }), "GET", "/missing", "passes /lost.php"},
+		{with(func(s *Step) { s.First = "lost.php" }), "GET", "/a.css", "passes /lost.php"},
+	} {
+		for range 2 { // The second request finds the file in memory.
+			if got := ask(t, &tt.step, request{method: tt.method, target: tt.target}); got != tt.want {
+				t.Errorf("%s %s: %s, want %s", tt.method, tt.target, got, tt.want)
+			}
+		}
 	}
 }

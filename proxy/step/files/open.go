@@ -24,14 +24,19 @@ var opening = make(chan struct{}, 64)
 const inMemory = 64 << 10
 
 // find opens the file, and returns the function that gives the step's result.
-func (s *Step) find(ctx context.Context, q *asked) func(step.Request) step.Result {
+func (s *Step) find(ctx context.Context, q *asked) (answer func(step.Request) step.Result) {
+	onDisk(ctx, func() { answer = s.answer(q) })
+	return answer
+}
+
+// onDisk calls work when it may wait for a disk, unless the context ends before that.
+func onDisk(ctx context.Context, work func()) {
 	select {
 	case opening <- struct{}{}:
 		defer func() { <-opening }()
+		work()
 	case <-ctx.Done():
-		return nil
 	}
-	return s.answer(q)
 }
 
 // answer returns the answer to a request, with its file.
@@ -52,6 +57,12 @@ func (s *Step) answer(q *asked) func(step.Request) step.Result {
 		return always(s.missing(q))
 	case err != nil:
 		return always(step.Result{Refusal: refusal(err)})
+	case s.isScript(name):
+		f.close()
+		return always(s.run(q, name))
+	case q.writes:
+		f.close()
+		return onlyReading
 	}
 	coding := compress.Coding(0)
 	if len(s.Precompressed) > 0 {
@@ -74,6 +85,10 @@ func (s *Step) missing(q *asked) step.Result {
 	f, err := s.openFile(s.NotFound)
 	if err != nil {
 		return step.Result{Refusal: notFound}
+	}
+	if s.isScript(s.NotFound) {
+		f.close()
+		return s.run(q, s.NotFound)
 	}
 	// The conditions are about another file. They stay in q, which is answered again if that file was only not in memory.
 	plain := *q
@@ -121,13 +136,10 @@ func (s *Step) look(q *asked) (f *File, name string, err error) {
 	case err != nil:
 	case f.Directory:
 		f.close()
-		if !q.directory && !s.Pass && (s.Index != "" || s.List) { // otherwise nothing is behind the slash either
+		if !q.directory && !s.Pass && (len(s.Indexes) > 0 || s.List) { // otherwise nothing is behind the slash either
 			return nil, "", errSlash // relative links would lead elsewhere
 		}
-		if err = fs.ErrNotExist; s.Index != "" {
-			name = path.Join(name, s.Index)
-			f, err = s.openFile(name)
-		}
+		f, name, err = s.openIndex(name)
 		if err == nil && !q.directory {
 			f.close()
 			return nil, "", errSlash
@@ -145,6 +157,18 @@ func (s *Step) look(q *asked) (f *File, name string, err error) {
 	if err != nil && s.Fallback != "" && refusal(err).Status == http.StatusNotFound {
 		name = s.Fallback
 		f, err = s.openFile(name)
+	}
+	return f, name, err
+}
+
+// openIndex opens the first index file that a directory has, and returns its name.
+func (s *Step) openIndex(directory string) (f *File, name string, err error) {
+	err = fs.ErrNotExist
+	for _, index := range s.Indexes {
+		name = path.Join(directory, index)
+		if f, err = s.openFile(name); err == nil || refusal(err).Status != http.StatusNotFound {
+			break
+		}
 	}
 	return f, name, err
 }

@@ -1,0 +1,181 @@
+package step
+
+import (
+	"bytes"
+	"context"
+	"strconv"
+	"strings"
+
+	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/policy/dfa"
+)
+
+// GatewayProtocol is a protocol that carries the variables of CGI.
+type GatewayProtocol uint8
+
+// These are the protocols.
+const (
+	FastCGI GatewayProtocol = iota + 1
+	UWSGI
+)
+
+// Gateway is the step for a route whose servers speak FastCGI or uwsgi. It makes the variables of RFC 3875 section 4.1,
+// and package l7 adds those of the header fields. It must follow all steps that change the path.
+type Gateway struct {
+	Protocol GatewayProtocol
+	Modifier uint8   // It chooses the plugin of a uwsgi server.
+	Scripts  Scripts // They are for FastCGI.
+
+	// Fixed and the RequestHeaders of Texts are the configured variables, which replace the standard ones. Texts is not nil.
+	Fixed Edits
+	Texts *Texts
+}
+
+// Scripts says how a path names a script.
+type Scripts struct {
+	Root     string      // It is the servers' directory of scripts, without a final slash.
+	Prefix   string      // Root stands for this beginning of the path. It has no final slash.
+	Index    string      // It is the script for a path that ends with a slash. If it is empty, there is none.
+	Split    *dfa.Regexp // Its two groups are the script's path and PATH_INFO. If it is nil, the whole path names the script.
+	Local    string      // A script must exist in this directory of the node. If it is empty, nothing is checked.
+	Fallback string      // It is the path of the script that answers for a missing one. If it is empty, those get 404.
+	RealPath bool        // The node resolves the symbolic links in Root.
+	Disk     Disk        // It is needed for Local and RealPath.
+}
+
+// Disk looks at the files of the node. Its methods may block, and report false if the context ends.
+type Disk interface {
+	// Has reports whether a regular file has this absolute path.
+	Has(ctx context.Context, path string) bool
+	// Resolve returns a path without its symbolic links, and reports whether it exists.
+	Resolve(ctx context.Context, path string) (string, bool)
+}
+
+var noScript = &Reason{Word: "no-script"}
+
+// Request implements [Step].
+func (g *Gateway) Request(r Request) Result {
+	path, query, _ := bytes.Cut(r.Onward().Target, []byte("?"))
+	// The script's name must be the text that the routes have seen. Otherwise a route could refuse a script in vain.
+	// So an encoded slash stays encoded, unless the listener decodes it.
+	text := r.Normalization().Read(path).Text
+	if len(text) == 0 || text[0] != '/' || hasDotSegment(text) || bytes.IndexByte(text, 0) >= 0 {
+		return Result{Refusal: Refusal{Status: 400, Reason: dottedPath}}
+	}
+	c := call{uri: strings.ReplaceAll(string(text), "%25", "%"), query: string(query)}
+	if g.Protocol == UWSGI {
+		c.pathInfo = c.uri
+		return g.result(r, &c)
+	}
+	s := &g.Scripts
+	c.root = s.Root
+	if c.script, c.pathInfo = s.split(c.uri); !strings.HasPrefix(c.script, s.Prefix+"/") {
+		return Result{Refusal: Refusal{Status: 404, Reason: noScript}}
+	}
+	if s.Local == "" && !s.RealPath {
+		return g.result(r, &c)
+	}
+	return g.find(c)
+}
+
+// call has the parts of a request's target that a script gets.
+type call struct{ uri, query, root, script, pathInfo string }
+
+// split returns the path of the script, and the part of uri that follows it.
+func (s *Scripts) split(uri string) (script, pathInfo string) {
+	script = uri
+	if s.Split != nil {
+		// A group that ends within a segment could make a dot segment of its beginning.
+		if groups := s.Split.Standard().FindStringSubmatch(uri); groups != nil && !hasDotSegment([]byte(groups[1])) {
+			script, pathInfo = groups[1], groups[2]
+		}
+	}
+	if strings.HasSuffix(script, "/") {
+		script += s.Index
+	}
+	return script, pathInfo
+}
+
+// find looks for the script on the node's disk.
+func (g *Gateway) find(c call) Result {
+	s := &g.Scripts
+	return Result{Wait: func(ctx context.Context) func(Request) Result {
+		found := s.Local == "" || s.Disk.Has(ctx, s.Local+c.script[len(s.Prefix):])
+		if !found && s.Fallback != "" {
+			c.uri, c.script, c.pathInfo, found = s.Fallback, s.Fallback, "", true
+		}
+		if found && s.RealPath {
+			c.root, found = s.Disk.Resolve(ctx, s.Root+"/")
+		}
+		return func(r Request) Result {
+			if !found {
+				return Result{Refusal: Refusal{Status: 404, Reason: noScript}}
+			}
+			return g.result(r, &c)
+		}
+	}}
+}
+
+// result returns the variables for a call. The configured ones come first, since the first of a name counts.
+func (g *Gateway) result(r Request, c *call) Result {
+	f := g.Texts.filling(r)
+	v := f.made(g.Texts.RequestHeaders)
+	v.later = false // No variable is filled in later, and a decoded path may look like one.
+	v.Set, v.Remove = append(v.Set, g.Fixed.Set...), append(v.Remove, g.Fixed.Remove...)
+	b := r.Scratch()
+	v.putText("GATEWAY_INTERFACE", "CGI/1.1")
+	v.putText("SERVER_SOFTWARE", "pharos")
+	v.putText("SERVER_PROTOCOL", r.Protocol())
+	v.putBytes("SERVER_NAME", r.Host())
+	v.putBytes("SERVER_ADDR", r.VIP().AppendTo(b))
+	v.putBytes("SERVER_PORT", strconv.AppendUint(b, uint64(r.VIPPort()), 10))
+	v.putBytes("REMOTE_ADDR", r.Client().AppendTo(b))
+	if port := r.ClientPort(); port != 0 {
+		v.putBytes("REMOTE_PORT", strconv.AppendUint(b, uint64(port), 10))
+	}
+	if r.Secure() {
+		v.putText("REQUEST_SCHEME", "https")
+		v.putText("HTTPS", "on")
+	} else {
+		v.putText("REQUEST_SCHEME", "http")
+	}
+	v.putBytes("REQUEST_METHOD", r.Method())
+	v.putBytes("REQUEST_URI", r.Target())
+	v.putText("QUERY_STRING", c.query)
+	if c.pathInfo != "" {
+		v.putText("PATH_INFO", c.pathInfo)
+	}
+	if g.Protocol == FastCGI {
+		v.putText("DOCUMENT_ROOT", c.root)
+		v.putText("DOCUMENT_URI", c.uri)
+		v.putText("SCRIPT_NAME", c.script)
+		v.putText("SCRIPT_FILENAME", c.root, c.script[len(g.Scripts.Prefix):])
+		v.putText("REDIRECT_STATUS", "200") // php-cgi runs no script without it.
+		if c.pathInfo != "" {
+			v.putText("PATH_TRANSLATED", c.root, c.pathInfo)
+		}
+	}
+	return Result{Gateway: g, Variables: v}
+}
+
+// putText adds a field whose value is the joined parts.
+func (e *Made) putText(name string, parts ...string) {
+	begin := len(e.text)
+	e.text = append(e.text, name...)
+	for _, part := range parts {
+		e.text = append(e.text, part...)
+	}
+	e.setFrom(begin, len(name))
+}
+
+func (e *Made) putBytes(name string, value []byte) {
+	begin := len(e.text)
+	e.text = append(append(e.text, name...), value...)
+	e.setFrom(begin, len(name))
+}
+
+// setFrom adds the field that stands at the end of the buffer.
+func (e *Made) setFrom(begin, nameLength int) {
+	at, end := begin+nameLength, len(e.text)
+	e.Set = append(e.Set, http1.Field{Name: e.text[begin:at:at], Value: e.text[at:end:end]})
+}
