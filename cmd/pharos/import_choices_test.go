@@ -43,6 +43,12 @@ frontend trial
  bind :1003
  use_backend new if { path /new } { rand(2) eq 0 }
  default_backend old
+frontend first
+ bind :1000
+ default_backend old
+frontend second
+ bind :1000
+ use_backend new if { src 192.0.2.10 }
 frontend staff
  bind :1004 ssl crt /etc/haproxy/certs/orchard.example.pem ca-file AUTHORITIES verify optional
  http-request deny if { path /staff } !{ ssl_c_s_dn(cn) -m reg ^alice\.example$ }
@@ -135,6 +141,13 @@ func TestHashesChanceAndCertificatesChooseAsInHAProxy(t *testing.T) {
 			if !seen["one"] || !seen["two"] {
 				t.Errorf("%s, %+v: only these servers got requests: %v", who, tt, seen)
 			}
+		}
+		shared := map[string]int{}
+		for range 60 {
+			shared[get(1000, "/", "").Header.Get("Server")]++
+		}
+		if len(shared) != 2 || shared["one"]+shared["two"] != 60 {
+			t.Errorf("%s gives the connections of a port with two frontends to %v", who, shared)
 		}
 		for client, want := range map[string]string{"alice.example": "200 200 200", "bob.example": "403 200 200", "alice.example.net": "403 403 200", "nobody": "403 403 200"} {
 			if got := fmt.Sprint(get(1004, "/staff", client).StatusCode, get(1004, "/all", client).StatusCode, get(1004, "/", client).StatusCode); got != want {

@@ -118,6 +118,9 @@ func (b bind) differsIn(other bind) string {
 // secondBind reports a bind that has other terms than an earlier one for the same clients. It takes the place of that one
 // if only it requires client certificates, since its clients would otherwise get in without one.
 func (c *converter) secondBind(first *bind, b bind) {
+	if c.joinCertificates(first, b) {
+		return
+	}
 	word := first.differsIn(b)
 	note := fmt.Sprintf("port %d is bound twice with different %s, but one listener serves the clients of both: use the same options", b.port, word)
 	requires := func(b bind) bool { return b.tls && places(b.words, "verify")["verify"] == "required" }
@@ -127,6 +130,19 @@ func (c *converter) secondBind(first *bind, b bind) {
 		note = fmt.Sprintf("port %d is bound both with and without TLS: %s", b.port, byChance)
 	}
 	c.account.Say(b.line, convert.Lost, note)
+}
+
+// joinCertificates gives a bind the certificates of a second one, and reports whether the two differ in nothing else.
+func (c *converter) joinCertificates(first *bind, b bind) bool {
+	own, others := bindArguments(first.words), bindArguments(b.words)
+	if !b.tls || slices.ContainsFunc(clientTerms, func(word string) bool { return word != "crt" && !slices.Equal(own[word], others[word]) }) {
+		return false
+	}
+	for _, name := range others["crt"] {
+		first.words = append(slices.Clip(first.words), "crt", name)
+	}
+	c.account.Say(b.line, convert.Converted, fmt.Sprintf("port %d is bound twice: one listener has the certificates of both, and chooses by the server name", b.port))
+	return true
 }
 
 // addressesOf reads an address such as *:80, 192.0.2.1:80, :::80 or :8000-8010.

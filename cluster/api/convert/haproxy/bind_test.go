@@ -6,13 +6,34 @@ func TestASecondBindAtOnePortMustHaveTheSameTerms(t *testing.T) {
 	const first, lost = "bind :443 ssl crt a.pem\n", "port 443 is bound twice with different"
 	for _, tt := range []struct{ name, binds, has, lost string }{
 		{"the same for IPv6", first + "bind :::443 v6only name six tfo crt a.pem ssl", "", ""},
-		{"another certificate", first + "bind :443 ssl crt b.pem", "", lost + " crt"},
+		{"another certificate", first + "bind :443 ssl crt b.pem", "certificates: [a, b]", ""},
+		{"another certificate and other ciphers", first + "bind :443 ssl crt b.pem ciphers HIGH", "", lost + " crt"},
 		{"a PROXY header", first + "bind :::443 ssl crt a.pem accept-proxy", "", lost + " accept-proxy"},
 		{"the second asks for certificates", first + "bind :::443 ssl crt a.pem ca-file ca.pem verify required", "client_auth: require", lost},
 		{"the first asks for certificates", "bind :443 ssl crt a.pem ca-file ca.pem verify required\n" + first, "client_auth: require", lost},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			document, draft, err := convertText(t, []byte("listen web\nmode http\nserver s 192.0.2.1:80\n"+tt.binds))
+			if err != nil {
+				t.Fatal(err)
+			}
+			checkResult(t, document, draft, tt.has, tt.lost)
+		})
+	}
+}
+
+func TestFrontendsThatShareAPort(t *testing.T) {
+	const shared, lost = "pool: shared-80", "one already uses port 80"
+	for _, tt := range []struct{ name, one, two, has, lost string }{
+		{"the same address", "bind :80", "bind 0.0.0.0:80", shared, ""},
+		{"with TLS and without", "bind :80", "bind :80 ssl crt a.pem", shared, ""},
+		{"a rule on connections", "bind :80\ntcp-request connection reject if { src 10.0.0.0/8 }", "bind :80", `deny: ["10.0.0.0/8"]`, ""},
+		{"both families", "bind :80", "bind :::80 v6only", "", lost},
+		{"one with a PROXY header", "bind :80 accept-proxy", "bind :80", "", lost},
+		{"a rule on the destination", "bind :80\nhttp-request deny if { dst_port 81 }", "bind :80", "", lost},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			document, draft, err := convertText(t, []byte("defaults\nmode http\nlisten one\nserver s 192.0.2.1:80\n"+tt.one+"\nlisten two\nserver s 192.0.2.2:80\n"+tt.two))
 			if err != nil {
 				t.Fatal(err)
 			}

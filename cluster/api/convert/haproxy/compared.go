@@ -42,7 +42,10 @@ func (c *converter) ofTexts(s *section, e sample, values []string, fold bool) (*
 		}
 	case method:
 		if slices.ContainsFunc(texts, func(t text) bool { return t.how != equal || strings.Trim(t.text, "ABCDEFGHIJKLMNOPQRSTUVWXYZ-") != "" }) {
-			err = unable("routes can match only complete, upper-case method names")
+			e.on, e.name = templated, "${method}" // A route's methods are whole names in upper case.
+			if fold || e.fold {
+				err = unable("routes cannot ignore the letter case of a method: write the names in upper case")
+			}
 		}
 	}
 	if err != nil {

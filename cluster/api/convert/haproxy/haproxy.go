@@ -153,7 +153,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 			}
 		}
 	}
-	for _, change := range []func(){c.dropMisplaced, c.findDispatches, c.respell, c.orderOldRules, c.findBans} {
+	for _, change := range []func(){c.dropMisplaced, c.findDispatches, c.respell, c.orderOldRules, c.sharePorts, c.findBans} {
 		change()
 		c.forgetSearches()
 	}
@@ -203,6 +203,9 @@ func (c *converter) settle() {
 			c.account.Say(s.head, convert.Converted, "")
 		default:
 			c.account.Say(s.head, outcome, note)
+		}
+		if s.shared != "" {
+			c.account.Also(s.head, s.shared)
 		}
 		if s.kind == "global" || s.kind == "defaults" {
 			for _, line := range s.own {

@@ -113,7 +113,7 @@ var impossible = map[string]string{
 	"dispatch":   "dispatch is not converted: add the address to a pool as a server",
 	"errorfiles": "the http-errors section is not in the file, or this line is in a backend: set error_pages on the listener", "monitor-net": "monitor-net is not converted: write a route with sources and respond",
 	"disabled": "a listener or pool cannot be disabled: remove it from the document", "source": "Pharos cannot choose the source address: use send_proxy to tell servers the client's address", "tcp-response": "Pharos does not inspect the TCP data that servers send",
-	"stick": "this stick rule is not converted: use the pool's balance or persistence", "option http_proxy": "Pharos is not a forward proxy: list the servers in a pool", "fcgi-app": "Pharos does not support FastCGI: put an HTTP server in front of the application", "use-fcgi-app": "Pharos does not support FastCGI: put an HTTP server in front of the application",
+	"stick": "this stick rule is not converted: use the pool's balance or persistence", "option http_proxy": "Pharos is not a forward proxy: list the servers in a pool", "fcgi-app": noFastCGI, "use-fcgi-app": noFastCGI,
 	"ssl-f-use": "this line is not converted: add the certificate to the listener's tls.certificates", "acme.scheduler": "ACME settings are not converted: use certificates.acme", "tcp-request content lua": "Pharos does not run Lua",
 	"option transparent": forwarding, "transparent": forwarding, "crt": "this line is not converted: add the certificate to the listener's tls.certificates",
 	"option checkcache":                 "Pharos does not block cacheable responses that set a cookie: use the route's response_rules to add Cache-Control",
@@ -226,3 +226,5 @@ func (c *converter) noteDifferences(s *section) {
 		c.noteIgnored(line)
 	}
 }
+
+const noFastCGI = "the settings for FastCGI are not converted: set fastcgi on the routes to this pool"

@@ -167,7 +167,9 @@ func (o *settings) read(words []string) (lost string) {
 		case "no-send-proxy", "no-send-proxy-v2", "no-send-proxy-v2-ssl", "no-send-proxy-v2-ssl-cn":
 			o.proxy = ""
 		case "proto":
-			o.http2 = value == "h2"
+			if o.http2 = value == "h2"; value == "fcgi" {
+				note(noFastCGI)
+			}
 		case "alpn":
 			if all := strings.Split(value, ","); len(all) > allowed.ServerALPN || slices.ContainsFunc(all, func(one string) bool { return registry.Unfit("alpn", one) != "" }) {
 				note("%q is not a list of protocols", value)

@@ -125,7 +125,7 @@ func TestLessUsualServersAndBinds(t *testing.T) {
 		{name: "each host on a server", rules: own + "stick on hdr(host)\nserver s 192.0.2.8:80\nserver t 192.0.2.9:80", has: "header_hash"},
 		{name: "a stick that says nothing", rules: own + "stick none\nserver s 192.0.2.8:80", lost: "HAProxy also rejects this line"},
 		{name: "short for all addresses", rules: "bind tcp@0:81", has: "port: 81"},
-		{name: "two frontends at a port", rules: "listen other\nbind :80\nserver s 192.0.2.8:80", lost: "Pharos gives all of them to the first"},
+		{name: "two frontends at a port, of which one expects a PROXY header", rules: "listen other\nbind :80 accept-proxy\nserver s 192.0.2.8:80", lost: "Pharos gives all of them to the first"},
 		{name: "a port with TLS and without", rules: "bind :80 ssl crt a.pem", lost: "is bound both with and without TLS"},
 	})
 }
