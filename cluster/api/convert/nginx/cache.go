@@ -18,8 +18,8 @@ func (s *site) cache(at *scope, r *registry.Route) {
 		return
 	}
 	zone := s.zones[d.Arg(1)]
-	if zone == nil || zone.Name() != "proxy_cache_path" {
-		s.Say(d, convert.Lost, "there is no proxy_cache_path with this zone")
+	if zone == nil || !strings.HasSuffix(zone.Name(), "_cache_path") {
+		s.Say(d, convert.Lost, "there is no "+d.Name()+"_path with this zone")
 		return
 	}
 	s.Say(d, convert.Converted, "Pharos caches in memory, not on disk")

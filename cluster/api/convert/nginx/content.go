@@ -161,16 +161,33 @@ func (s *site) admitted(at *scope, p place, asks bool) place {
 
 // These directives make the content of a location.
 var (
-	proxiedContent   = []string{"proxy_pass", "grpc_pass"}
-	gatewayContent   = []string{"fastcgi_pass", "uwsgi_pass", "scgi_pass", "memcached_pass"}
+	proxiedContent   = []string{"proxy_pass", "grpc_pass", "fastcgi_pass", "uwsgi_pass"}
+	foreignContent   = []string{"scgi_pass", "memcached_pass"}
 	statusContent    = []string{"stub_status", "status", "api", "vhost_traffic_status_display", "check_status"}
 	generatedContent = []string{"empty_gif", "mp4", "flv", "dav_methods", "perl", "js_content", "content_by_lua_block", "content_by_lua_file", "content_by_lua", "echo"}
-	allContent       = slices.Concat(proxiedContent, gatewayContent, statusContent, generatedContent)
+	allContent       = slices.Concat(proxiedContent, foreignContent, statusContent, generatedContent)
 )
 
 // serve makes the route of a location's content.
 func (s *site) serve(at *scope, p place, asks bool) {
-	if files := at.own("try_files"); files != nil && s.tryFiles(at, s.admitted(at, p, asks), files, asks) {
+	if tries := at.own("try_files"); p.files != nil || hasContent(at) || tries != nil && !hasName(tries.Args(), "$uri/") {
+		s.serveAlike(at, p, asks)
+		return
+	}
+	s.byIndexScripts(at, p, func(p place) { s.serveAlike(at, p, asks) })
+}
+
+// hasContent reports whether a block answers with something other than files.
+func hasContent(at *scope) bool {
+	for (at.Name() == "if" || at.Name() == "limit_except") && len(at.All(allContent...)) == 0 {
+		at = at.up
+	}
+	return len(at.All(allContent...)) > 0
+}
+
+// serveAlike does that for a place in which all directories treat their index scripts alike.
+func (s *site) serveAlike(at *scope, p place, asks bool) {
+	if files := at.own("try_files"); files != nil && !triesScript(at, files) && s.tryFiles(at, s.admitted(at, p, asks), files, asks) {
 		return
 	}
 	for block := at; block != nil && block.up != nil; block = block.up {
@@ -179,7 +196,7 @@ func (s *site) serve(at *scope, p place, asks bool) {
 			case slices.Contains(proxiedContent, d.Name()):
 				s.proxy(at, p, d, asks)
 				return
-			case slices.Contains(gatewayContent, d.Name()):
+			case slices.Contains(foreignContent, d.Name()):
 				s.Say(d, convert.Lost, "Pharos does not support this protocol: serve the application over HTTP and add it to a pool; until then, these requests get 502")
 				s.answer(at, p.comesFrom(d), 502)
 				return

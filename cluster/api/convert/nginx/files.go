@@ -193,6 +193,12 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	if d == root {
 		s.indexLocations(at, s.admitted(at, p, asks), f, d)
 	}
+	if p.scripts != nil && p.files == nil {
+		p = s.admitted(at, p, asks).withGroups(unknown)
+		p.files = f
+		s.goOn(at, p.scripts.scope, p.comesFrom(p.scripts.index), p.scripts.index)
+		return
+	}
 	s.common(at, p, &r, asks)
 	s.add(p, r)
 	if d == alias && r.Path != "" && !strings.HasSuffix(r.Path, "/") { // /imgx must not go on to the routes of other locations.

@@ -92,6 +92,9 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 				p.certificate = true
 				continue
 			}
+			if testsScript(at, d) {
+				continue // See existence.
+			}
 			if found, done := s.fileTest(at, &p, d, rest, then); found {
 				if done {
 					return
@@ -194,10 +197,11 @@ func (p place) usesGroups() bool {
 	return groupText().MatchString(p.target) || slices.ContainsFunc(slices.Collect(maps.Values(p.vars.set)), groupText().MatchString)
 }
 
-// leadsToServers reports whether the proxy_pass of a location has a variable.
+// leadsToServers reports whether the address of a location's servers has a variable.
 func leadsToServers(at *scope, variable string) bool {
-	pass := at.own("proxy_pass")
-	return pass != nil && slices.Contains(pieces(pass.Arg(1)), piece{variable: strings.TrimPrefix(variable, "$")})
+	return slices.ContainsFunc(at.All("proxy_pass", "fastcgi_pass", "uwsgi_pass"), func(pass *directive.Directive) bool {
+		return slices.Contains(pieces(pass.Arg(1)), piece{variable: strings.TrimPrefix(variable, "$")})
+	})
 }
 
 // refusesWithoutCertificate reports whether an if refuses clients that have not shown a certificate, as people write it

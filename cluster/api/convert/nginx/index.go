@@ -22,16 +22,21 @@ func (s *site) index(f *registry.Files, d *directive.Directive) {
 			f.Index = name
 		}
 		note := ""
-		if len(d.Words) > 2 {
+		if len(d.Words) > 2 && !slices.ContainsFunc(d.Args(), isScript) {
 			note = "Pharos uses only one index file: " + name
 		}
 		s.Say(d, convert.Converted, note)
 		return
 	}
-	s.Say(d, convert.Lost, "Pharos sends static files unchanged")
+	if !slices.ContainsFunc(d.Args(), isScript) {
+		s.Say(d, convert.Lost, "an index must be the plain name of a file")
+		return
+	}
+	f.Index = "none" // byIndexScripts decides where a server runs it.
+	s.Say(d, convert.Converted, "")
 }
 
-func isStaticIndex(name string) bool { return !strings.HasSuffix(name, ".php") && isField(name, "") }
+func isStaticIndex(name string) bool { return !isScript(name) && isField(name, "") }
 
 // foreignIndex is a directory whose index file has another location.
 type foreignIndex struct {
@@ -67,7 +72,7 @@ func (s *site) foreignIndexes(at *scope, p place, f *registry.Files) (all []fore
 
 // isElsewhere reports whether the location answers with something other than the file below the root of a block.
 func (i foreignIndex) isElsewhere(at *scope) bool {
-	return len(i.All("proxy_pass", "grpc_pass", "return")) > 0 || i.get("alias") == nil && directoryOf(i.scope) != directoryOf(at)
+	return hasServers(i.location) || i.own("return") != nil || i.get("alias") == nil && directoryOf(i.scope) != directoryOf(at)
 }
 
 // isGuarded reports whether the location refuses requests that a block admits.
@@ -97,7 +102,7 @@ func (s *site) indexLocations(at *scope, p place, f *registry.Files, root *direc
 	}
 	for _, i := range s.foreignIndexes(at, p, f) {
 		fields := f.Fallback != i.file && len(i.All(fieldNames...)) > 0 // A fallback has them already.
-		followed := !i.sample && directoryOf(i.scope) == directoryOf(at) && i.own("proxy_pass") == nil
+		followed := !i.sample && directoryOf(i.scope) == directoryOf(at) && !hasServers(i.location)
 		if i.isElsewhere(at) || i.isGuarded(at) && !followed {
 			s.sayIndexIsLost(at, i, root)
 		}

@@ -16,6 +16,9 @@ func (s *site) mapped(at *scope, p place, url string) string {
 			texts = append(texts, d.Arg(2))
 		}
 	}
+	for _, d := range parameters(at) {
+		texts = append(texts, d.Arg(2))
+	}
 	return s.mapVariable(p, append(texts, responseTexts(at)...)...)
 }
 

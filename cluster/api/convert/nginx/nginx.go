@@ -120,7 +120,7 @@ func (c *converter) context(block *directive.Directive) {
 					c.zones[beforeColon(name)] = d
 				}
 			}
-		case "proxy_cache_path":
+		case "proxy_cache_path", "fastcgi_cache_path", "uwsgi_cache_path":
 			for _, word := range d.Args() {
 				if name, found := option(word, "keys_zone"); found {
 					c.zones[beforeColon(name)] = d

@@ -107,7 +107,7 @@ func onlyPass(l *scope) *directive.Directive {
 
 // isForServers reports whether only the X-Accel-Redirect of a server can lead to an internal location.
 func (s *site) isForServers(l *location) bool {
-	if l.exact || l.own("internal") == nil || len(l.All("root", "alias", "proxy_pass")) == 0 || !s.server.Has("proxy_pass") {
+	if l.exact || l.own("internal") == nil || len(l.All("root", "alias", "proxy_pass")) == 0 || !s.server.Has("proxy_pass", "fastcgi_pass", "uwsgi_pass") {
 		return false
 	}
 	var leads func(d *directive.Directive) bool

@@ -201,12 +201,20 @@ func reason(err error) string {
 	return err.Error()
 }
 
+// These texts leave out the variables that Pharos sends anyway.
+const (
+	fastCGIParams = "fastcgi_param SERVER_SOFTWARE nginx/$nginx_version;\nfastcgi_param SERVER_NAME $server_name;\n"
+	fastCGIConf   = "fastcgi_param SCRIPT_FILENAME $document_root$fastcgi_script_name;\n" + fastCGIParams
+)
+
 // standards are files that come with packages. Configurations include them by name.
 var standards = map[string]string{
-	"mime.types":             "",
-	"fastcgi_params":         "",
-	"fastcgi.conf":           "",
-	"uwsgi_params":           "",
+	"mime.types":     "",
+	"fastcgi_params": fastCGIParams,
+	"fastcgi.conf":   fastCGIConf,
+	"fastcgi-php.conf": "fastcgi_split_path_info ^(.+?\\.php)(/.*)$;\ntry_files $fastcgi_script_name =404;\nset $path_info $fastcgi_path_info;\n" +
+		"fastcgi_param PATH_INFO $path_info;\nfastcgi_index index.php;\n" + fastCGIConf,
+	"uwsgi_params":           "uwsgi_param SERVER_NAME $server_name;\n",
 	"scgi_params":            "",
 	"options-ssl-nginx.conf": "",
 	"proxy_params": "proxy_set_header Host $http_host;\nproxy_set_header X-Real-IP $remote_addr;\n" +

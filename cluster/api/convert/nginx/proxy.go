@@ -43,8 +43,11 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 		s.answer(at, p, 502)
 		return
 	}
-	if !strings.Contains(text, "://") {
-		text = "http://" + text // grpc_pass can do without
+	if at.module == "uwsgi" {
+		text = strings.Replace(strings.TrimPrefix(text, "uwsgi://"), "suwsgi://", "https://", 1)
+	}
+	if !strings.Contains(text, "://") || strings.HasPrefix(text, "unix:") {
+		text = "http://" + text // Only proxy_pass needs a scheme.
 	}
 	head, uri := splitURL(text)
 	if !ok || hasVariables(head, true) || s.continuesHost(p, head, uri) {
@@ -67,19 +70,25 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 		// With a variable anywhere, nginx takes what is behind the host for the whole path and query.
 		t.uri = ""
 		if uri != "" {
-			p.target = ownQuery(uri)
+			if p.target = ownQuery(uri); uri[0] == '?' {
+				p.target = "/" + p.target
+			}
 		}
 		if p.target == same {
 			p.target = ""
 		}
 		s.sayOfPath(p, d, p.target)
 	}
+	r := p.route()
+	if at.isGateway() && !s.gateway(at, p, &r) {
+		s.answer(at, p, 502)
+		return
+	}
 	pool := s.httpPool(at, t, d)
 	s.resolver(at, pool, t.host, strings.Contains(url, "$"))
-	if d.Name() == "proxy_pass" {
+	if d.Name() != "grpc_pass" {
 		s.remark(d, accelNote)
 	}
-	r := p.route()
 	r.Pool = pool.Name
 	r.Rewrite = &registry.Rewrite{ResponseRules: byResponse}
 	p.vars.upstream, p.vars.upstreamPort = t.host, "80"
@@ -91,10 +100,14 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 	if strings.HasPrefix(t.host, "unix:") {
 		p.vars.upstream = "localhost"
 	}
-	s.requestHeaders(at, p, &r, d)
+	if at.isGateway() {
+		s.differences(at, whereGateway)
+	} else {
+		s.requestHeaders(at, p, &r, d)
+		s.addLength(at, d, &r)
+	}
 	s.serversHeaders(at, p, r.Rewrite)
 	s.copyToFailures(at, &r)
-	s.addLength(at, d, &r)
 	passes := at.list("proxy_pass_header")
 	for _, h := range at.list("proxy_hide_header") {
 		s.Say(h, convert.Converted, "")
@@ -214,7 +227,7 @@ func (s *site) paths(at *scope, p place, r registry.Route, uri string, d *direct
 		}
 	}
 	s.reverse(at, p, &r, d)
-	r.Files = withoutAddedHeaders(p.files, r.Rewrite)
+	r.Files = withoutAddedHeaders(p.withScripts(at), r.Rewrite)
 	tidy(&r)
 	s.add(p, r)
 }

@@ -13,7 +13,8 @@ type scope struct {
 	up *scope
 	// A route asks for about a hundred directives, and a file has few of them. These two fields end most searches at once.
 	names nameFilter // It has the names in this block, and in those around it.
-	grpc  bool       // Requests go to servers by grpc_pass, whose settings begin with grpc_ in place of proxy_.
+	// module is grpc, fastcgi or uwsgi if requests go to servers by that module. Its settings begin with this word in place of proxy.
+	module string
 }
 
 // nameFilter is a Bloom filter with one hash function.
@@ -31,10 +32,13 @@ func (f *nameFilter) add(name string) { f[hashOf(name)/64] |= 1 << (hashOf(name)
 func (f *nameFilter) mayHave(name string) bool { return f[hashOf(name)/64]>>(hashOf(name)%64)&1 != 0 }
 
 func newScope(d *directive.Directive, up *scope) *scope {
-	s := &scope{Directive: d, up: up, grpc: len(d.All("grpc_pass")) > 0}
+	s := &scope{Directive: d, up: up}
+	if passes := d.All("grpc_pass", "fastcgi_pass", "uwsgi_pass"); len(passes) > 0 {
+		s.module = strings.TrimSuffix(passes[0].Name(), "_pass")
+	}
 	if up != nil {
-		if s.names = up.names; d.Name() == "if" || d.Name() == "limit_except" {
-			s.grpc = up.grpc
+		if s.names = up.names; (d.Name() == "if" || d.Name() == "limit_except") && len(d.All(proxiedContent...)) == 0 {
+			s.module = up.module
 		}
 	}
 	for name := range d.Names() {
@@ -43,14 +47,17 @@ func newScope(d *directive.Directive, up *scope) *scope {
 	return s
 }
 
+// isGateway reports whether the servers of a block speak FastCGI or uwsgi.
+func (s *scope) isGateway() bool { return s.module == "fastcgi" || s.module == "uwsgi" }
+
 // list returns directives that can stand several times, such as proxy_set_header. A block that has one of
 // them inherits none.
 func (s *scope) list(names ...string) []*directive.Directive {
-	if s != nil && s.grpc {
+	if s != nil && s.module != "" {
 		names = slices.Clone(names)
 		for i, name := range names {
 			if rest, found := strings.CutPrefix(name, "proxy_"); found {
-				names[i] = "grpc_" + rest
+				names[i] = s.module + "_" + rest
 			}
 		}
 		names = slices.Compact(names)

@@ -79,6 +79,7 @@ type place struct {
 	inside      bool                 // nginx itself has led the request here, so internal does not refuse it.
 	broken      bool                 // After a break, no more rewrites apply.
 	files       *registry.Files      // These files are tried before the request goes to a server.
+	scripts     *indexScripts        // This location runs the index files that are scripts. It may be nil.
 	fileTest    *scope               // This if has looked for the files.
 	first       string               // This file answers all requests as long as it exists.
 	firstOnly   bool                 // No other file is looked for.
@@ -158,6 +159,9 @@ func (s *site) add(p place, r registry.Route) {
 		return
 	}
 	s.draft.Spend(s.server.At, convert.CostOf(&r)+len(p.from))
+	if p.scripts != nil && r.Files != nil && r.Files.Scripts == nil {
+		s.Say(p.scripts.index, convert.Lost, indexElsewhere)
+	}
 	finish(&r) // This can take a condition away, so it comes first.
 	if !s.reach.Add(&r) {
 		return

@@ -63,6 +63,7 @@ var syntaxes = sync.OnceValue(func() map[string]*directive.Syntax {
 		"client_max_body_size, gzip_min_length": "SIZE",
 		"break, internal, ip_hash, least_conn":  "",
 
+		"fastcgi_param, uwsgi_param": "NAME VALUE [if_not_empty]",
 		"proxy_set_header, grpc_set_header, set, auth_request_set, sub_filter": "NAME VALUE",
 
 		"limit_req_status, limit_conn_status, proxy_next_upstream_tries, proxy_responses": "NUMBER",

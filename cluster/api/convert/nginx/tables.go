@@ -11,6 +11,9 @@ import (
 // unsaid returns what becomes of a directive that no part of the converter uses.
 func (c *converter) unsaid(d *directive.Directive) (convert.Outcome, string) {
 	name := d.Name()
+	if module, rest, _ := strings.Cut(name, "_"); (module == "fastcgi" || module == "uwsgi") && !slices.Contains(converted, name) {
+		name = "proxy_" + rest // Most settings of these modules are those of proxy_pass.
+	}
 	if name == "proxy_pass_request_headers" && d.Arg(1) == "on" {
 		return convert.NotNeeded, "it is the default"
 	}
@@ -67,7 +70,7 @@ var notNeeded = []struct {
 	}},
 	{"Pharos streams bodies and does not store them on disk", []string{
 		"proxy_buffer*", "proxy_busy_buffers_size", "proxy_max_temp_file_size", "proxy_temp_*", "proxy_request_buffering", "client_body_buffer_size", "client_body_temp_path",
-		"client_body_in_*", "fastcgi_temp_path", "uwsgi_temp_path", "scgi_temp_path", "grpc_buffer_size", "proxy_downstream_buffer", "proxy_upstream_buffer",
+		"client_body_in_*", "scgi_temp_path", "grpc_buffer_size", "proxy_downstream_buffer", "proxy_upstream_buffer",
 	}},
 	{"access_log in the document sets the log content, and the node file sets the destination", []string{
 		"log_format", "access_log", "status_zone", "log_not_found", "log_subrequest", "rewrite_log", "open_log_file_cache", "uninitialized_variable_warn",
@@ -101,7 +104,7 @@ var notNeeded = []struct {
 	}},
 	{"it matters only for encrypted keys, which are reported at their own lines", []string{"ssl_password_file", "proxy_ssl_password_file", "grpc_ssl_password_file"}},
 	{"the cache follows the servers' headers (RFC 9111)", []string{"proxy_cache_*", "proxy_no_cache", "proxy_ignore_headers"}},
-	{"Pharos does not use FastCGI, uwsgi, SCGI or memcached", []string{"fastcgi_*", "uwsgi_*", "scgi_*", "memcached_*"}},
+	{"Pharos does not use SCGI or memcached", []string{"scgi_*", "memcached_*"}},
 	{"this setting affects only how a directory listing looks", []string{"autoindex_*"}},
 	{"use pharos status, or the metrics on port 9090 of each node", []string{"vhost_traffic_status*", "req_status*", "check_shm_size", "check_status"}},
 	{"Pharos sends static files unchanged", []string{"mp4_*", "image_filter_*", "ssi_*", "xslt_*", "xml_entities", "min_delete_depth", "create_full_put_path", "dav_access"}},
@@ -149,4 +152,5 @@ var converted = []string{
 	"proxy_cache", "proxy_cache_path", "auth_basic", "auth_basic_user_file", "auth_request", "auth_request_set", "allow", "deny", "set_real_ip_from", "underscores_in_headers", "autoindex", "gzip_types",
 	"gzip_min_length", "gzip_static", "brotli_static", "brotli", "brotli_types", "more_set_headers", "more_clear_headers", "error_page", "sub_filter", "sub_filter_once", "sub_filter_types", "sub_filter_last_modified", "proxy_protocol", "proxy_ssl", "ssl_preread", "grpc_pass", "grpc_set_header", "grpc_connect_timeout", "grpc_read_timeout",
 	"grpc_send_timeout", "grpc_hide_header", "grpc_next_upstream", "grpc_ssl_verify", "grpc_ssl_name", "grpc_ssl_server_name", "grpc_ssl_trusted_certificate", "grpc_ssl_certificate", "grpc_ssl_certificate_key", "stream", "http",
+	"fastcgi_param", "fastcgi_index", "fastcgi_split_path_info", "fastcgi_keep_conn", "fastcgi_catch_stderr", "uwsgi_param", "uwsgi_modifier1", "uwsgi_modifier2", "uwsgi_string",
 }

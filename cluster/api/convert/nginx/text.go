@@ -261,6 +261,9 @@ func finish(r *registry.Route) {
 		texts, paths = append(texts, &w.Host), append(paths, &w.Path)
 		fields = append(fields, w.RequestHeaders.Set, w.RequestHeaders.Add, w.ResponseHeaders.Set, w.ResponseHeaders.Add, w.SuccessHeaders.Set, w.SuccessHeaders.Add)
 	}
+	if _, parameters := r.Parameters(); parameters != nil {
+		fields = append(fields, parameters)
+	}
 	if r.HostRegex != "" && len(r.Hosts) > 0 && !slices.ContainsFunc(r.Hosts, isWildcard) && !usesHostGroups(slices.Concat(texts, paths), fields) {
 		r.HostRegex = "" // it was there for its groups: see withHostMatching
 	}

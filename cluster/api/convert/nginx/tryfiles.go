@@ -77,7 +77,7 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 	if files && !byPath && !p.firstOnly && hasFiles {
 		s.Say(d, convert.Lost, "Pharos also serves the file that the path itself names: add $uri if all files of the directory are public")
 	}
-	if pass := at.own("proxy_pass"); pass != nil && files && (at.get("root") != nil || !strings.HasPrefix(last, "@")) {
+	if len(at.All(allContent...)) > 0 && files && (at.get("root") != nil || !strings.HasPrefix(last, "@")) {
 		s.Say(d, convert.Lost, "nginx forwards only the requests for which a local file exists, but Pharos forwards all requests")
 		return false
 	}
@@ -194,7 +194,7 @@ func (s *site) fileTest(at *scope, p *place, d *directive.Directive, rest []*dir
 	}
 	f := &registry.Files{Root: rootOf(root), Index: "none"}
 	inner := inOrder(d)
-	servers := len(at.All("proxy_pass", "grpc_pass")) > 0
+	servers := len(at.All(proxiedContent...)) > 0
 	if test == "-e" { // A directory passes this test too.
 		f.Index = ""
 		if named := at.get("index"); named != nil && slices.ContainsFunc(named.Args(), isStaticIndex) {
@@ -208,7 +208,7 @@ func (s *site) fileTest(at *scope, p *place, d *directive.Directive, rest []*dir
 	case missing && p.target != "" && p.files != nil: // the request has been here before
 	case triesOtherFiles(at.Directive, "$uri"), !missing && at.Directive == s.server.Directive && at.Has(allContent...):
 		return false, false
-	case missing && !servers && at.own("return") == nil && (len(inner) > 0 || len(d.All("proxy_pass", "grpc_pass")) > 0):
+	case missing && !servers && at.own("return") == nil && (len(inner) > 0 || len(d.All(proxiedContent...)) > 0):
 		// The rest of the location has the files.
 		for _, later := range returningIfs(rest) {
 			s.Say(later, convert.Lost, "nginx runs this if for existing files, but Pharos sends those at once: move it before the if that looks for the file")
@@ -216,9 +216,14 @@ func (s *site) fileTest(at *scope, p *place, d *directive.Directive, rest []*dir
 		taken := p.comesFrom(d)
 		taken.files, taken.fileTest = f, newScope(d, at)
 		s.fileHeaders(at, taken, f)
-		s.flow(newScope(d, at), taken, append(inner, rest...), then)
+		follow := func(p place) { s.flow(newScope(d, at), p, slices.Concat(inner, rest), then) }
+		if test == "-e" {
+			s.byIndexScripts(at, taken, follow)
+		} else {
+			follow(taken)
+		}
 		done = true
-	case !missing && !servers && len(inner) <= 1 && len(d.All("rewrite", "return", "proxy_pass")) == 0:
+	case !missing && !servers && len(inner) <= 1 && !d.Has("rewrite", "return") && !d.Has(proxiedContent...):
 		s.fileHeaders(newScope(d, at), *p, f)
 		p.files, p.fileTest = f, newScope(d, at)
 	default:

@@ -21,7 +21,7 @@ listeners:
     path_normalization: merge_slashes
     route_order: listed
     routes:
-      # Not possible: fastcgi_pass 192.0.2.82:9000: Pharos does not support this protocol: serve the application over HTTP and add it to a pool; until then, these requests get 502
+      # Not possible: scgi_pass 192.0.2.82:9000: Pharos does not support this protocol: serve the application over HTTP and add it to a pool; until then, these requests get 502
       - {name: php, path_regex: ".*\\.php", respond: {status: 502, body: "502 Bad Gateway\n"}}
       - {name: grpc.service-slash, path_exact: /grpc.Service, redirect: {path: /grpc.Service/, status: 301}}
       - name: grpc.service

@@ -1,0 +1,132 @@
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/nginx"
+	"github.com/pharos-lb/pharos/lab/compare/sandbox"
+	"github.com/pharos-lb/pharos/node"
+	"github.com/pharos-lb/pharos/proxy/proxytest"
+)
+
+// The applications answer with these variables and the request's body. An empty variable counts as a missing one.
+const (
+	commonVariables = `'REQUEST_METHOD', 'REQUEST_URI', 'QUERY_STRING', 'PATH_INFO', 'CONTENT_TYPE', 'CONTENT_LENGTH', 'DOCUMENT_ROOT', 'SERVER_PROTOCOL', 'SERVER_PORT',
+		'REQUEST_SCHEME', 'HTTPS', 'REMOTE_ADDR', 'HTTP_HOST', 'HTTP_COOKIE', 'HTTP_X_USER', 'STAGE'`
+	tellingScript = `<?php header('X-Secret: 1'); echo 'ran ', __FILE__;
+		foreach ([` + commonVariables + `, 'SCRIPT_NAME', 'PHP_SELF', 'SERVER_ADDR'] as $name) echo " $name=", $_SERVER[$name] ?? '';
+		if (empty($_SERVER['PATH_INFO'])) echo ' ', $_SERVER['DOCUMENT_URI']; // nginx's try_files cuts PATH_INFO off this variable.
+		echo ' ', file_get_contents('php://input');`
+	tellingApplication = `
+def application(env, start):
+    start('200 OK', [])
+    return [' '.join(name + '=' + env.get(name, '') for name in [` + commonVariables + `, 'SERVER_NAME']).encode('latin-1'), env['wsgi.input'].read()]
+`
+)
+
+var gatewayTargets = strings.Fields(`/ /?a=1 /a.css /missing /missing/page/?b=%20 /index.php /index.php?c /index.php/more /index.php/a%20b/x.php /other.php /missing.php
+	/a%20b.php /a.css/x.php /other.php/x.php /admin /admin/ /admin/?d /admin/index.php /admin/../other.php //admin//index.php /admin%2Findex.php /both/ /docs/
+	/uploads/ /uploads/deep/ /uploads/index.php /private/ /tool/index.php /.htaccess /caf%C3%A9 /100%25`)
+
+func TestScriptsAndTheirRoutesDoWhatNginxDoes(t *testing.T) {
+	t.Parallel()
+	s := sandbox.Enter(t)
+	if s == nil {
+		return
+	}
+	php := proxytest.NewService(t, netip.MustParseAddrPort("127.0.0.1:9000"))
+	php.StartPHP()
+	proxytest.NewService(t, netip.MustParseAddrPort("127.0.0.1:9001")).StartUWSGI(tellingApplication)
+	site := map[string]string{"a.css": "style", "both/index.html": "page", "docs/index.html": "docs"}
+	for _, name := range []string{"index", "other", "a b", "admin/index", "both/index", "uploads/index", "uploads/deep/index", "private/index"} {
+		site[name+".php"] = tellingScript
+	}
+	php.WriteFiles(site)
+	text, err := os.ReadFile("testdata/import/gateways.conf")
+	if err == nil {
+		err = os.CopyFS("/srv/site", os.DirFS(php.Dir))
+	}
+	if err == nil {
+		err = os.Symlink("site", "/srv/current")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	const file = "/etc/nginx/gateways.conf" // Debian's files for FastCGI and uwsgi are in this folder.
+	write(t, file, string(text))
+	config, entries := convertedBy(t, nginx.Read, convert.Source{Name: file, Text: text})
+	for _, e := range entries {
+		if isLost(e) {
+			t.Errorf("lost: %+v", e)
+		}
+	}
+	vip := config.VIPs[0].Addresses[0]
+	s.Own(vip)
+	s.Nginx(file, netip.AddrPortFrom(vip, 8008).String())
+	_, places, _ := startTrial(t, config)
+	ran := 0
+	for _, l := range config.Listeners {
+		old, place := netip.AddrPortFrom(vip, l.Port), places[slices.IndexFunc(places, func(p node.TrialListener) bool { return p.Name == l.Name })]
+		for _, target := range gatewayTargets {
+			for _, request := range []string{
+				"GET " + target + " HTTP/1.1\r\nHost: site.example\r\nCookie: a=1\r\nX-User: ann\r\nX-Stage: test\r\n\r\n",
+				"POST " + target + " HTTP/1.1\r\nHost: site.example\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhi\r\n0\r\n\r\n",
+			} {
+				want := shortAnswer(t, old, request)
+				got := shortAnswer(t, place.Address, fmt.Sprintf("PROXY TCP4 %s %[1]s 1 %d\r\n%s", vip, l.Port, request))
+				if ran += strings.Count(want, "REQUEST_URI"); got != want && !isKnownDifference(target, want, got) {
+					t.Errorf("port %d, %s:\nnginx  %s\nPharos %s", l.Port, request[:strings.Index(request, " HTTP/")], want, got)
+				}
+			}
+		}
+	}
+	if ran < 200 {
+		t.Errorf("only %d requests reached an application", ran)
+	}
+}
+
+// isKnownDifference reports whether the manual names a difference. None of them may run a script that nginx refuses.
+func isKnownDifference(target, nginx, pharos string) bool {
+	fallback := strings.HasPrefix(pharos, "200 ran /srv/site/index.php ")
+	if nginx == "403" && strings.HasSuffix(target, "/") { // The directory has no index that may be used.
+		return pharos == "404" || fallback
+	}
+	return nginx == "405" && fallback // The files of a route with a pool answer only GET and HEAD.
+}
+
+// shortAnswer returns the status of the answer to a request. A redirect also has its path, and a success its body.
+func shortAnswer(t *testing.T, address netip.AddrPort, request string) string {
+	t.Helper()
+	c, err := net.Dial("tcp", address.String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	_ = c.SetDeadline(time.Now().Add(time.Minute))
+	_, _ = io.WriteString(c, request)
+	res, err := http.ReadResponse(bufio.NewReader(c), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	body, err := io.ReadAll(res.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if to, err := res.Location(); err == nil {
+		return fmt.Sprint(res.StatusCode, " ", to.RequestURI())
+	} else if res.StatusCode == http.StatusOK {
+		return fmt.Sprintf("200 %s%s", body, res.Header.Get("X-Secret"))
+	}
+	return fmt.Sprint(res.StatusCode)
+}
