@@ -81,7 +81,7 @@ FRR_IMAGE ?=
 
 # Debian packages: what the lab runs on, and what tests and checks need beyond it.
 LAB_PACKAGES  := frr iproute2 nftables
-BENCH_PACKAGES := haproxy nginx-light libnginx-mod-stream wrk nghttp2-client util-linux mmdebstrap
+BENCH_PACKAGES := haproxy nginx-light libnginx-mod-stream wrk nghttp2-client util-linux mmdebstrap php-fpm
 FAILOVER_PACKAGES := keepalived haproxy bird2 iputils-arping knot unbound
 KERNEL_PACKAGES := qemu-system-x86 busybox-static cpio iproute2 xz-utils
 # A kernel that runs as a process; Debian has it for x86 alone.
@@ -274,7 +274,7 @@ deps-lab:
 	@if ! { [ -x /usr/lib/frr/bgpd ] && command -v ip >/dev/null && command -v nft >/dev/null; }; then $(call install,$(LAB_PACKAGES)); fi
 
 deps-bench:
-	@if ! { command -v haproxy >/dev/null && command -v nginx >/dev/null && command -v wrk >/dev/null && command -v h2load >/dev/null && command -v mmdebstrap >/dev/null; }; then $(call install,$(BENCH_PACKAGES)); fi
+	@if ! { command -v haproxy >/dev/null && command -v nginx >/dev/null && command -v wrk >/dev/null && command -v h2load >/dev/null && command -v mmdebstrap >/dev/null && dpkg -s php-fpm >/dev/null 2>&1; }; then $(call install,$(BENCH_PACKAGES)); fi
 
 deps-failover:
 	@if ! { command -v keepalived >/dev/null && command -v haproxy >/dev/null && [ -x /usr/sbin/bird ] && command -v arping >/dev/null && command -v knotd >/dev/null && command -v unbound >/dev/null; }; then $(call install,$(FAILOVER_PACKAGES)); fi

@@ -144,6 +144,13 @@ func (b *box) measure(ctx context.Context, c benchCase) (Outcome, error) {
 	if err := b.setRate(ctx, c); err != nil {
 		return out, err
 	}
+	if c.content == scripted {
+		php, err := b.startPHP(ctx)
+		if err != nil {
+			return out, err
+		}
+		defer php.End()
+	}
 	rounds := b.o.Rounds
 	if c.pools > 0 {
 		rounds = min(rounds, sizedRounds)

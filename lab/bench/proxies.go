@@ -280,6 +280,9 @@ func (b *box) pharosConfig(c benchCase) string {
 	pool("p2", asked+"    persistence: {cookie: SERVERID, format: plain}\n", ports)
 	pool("g", "    health_check: {interval: 2s}\n    http2: true\n", grpcBackends)
 	pool("t", "    health_check: {interval: 2s}\n", backends)
+	if c.content == scripted {
+		fmt.Fprintf(&s, "  - {name: php, servers: [{name: s0, address: %q}]}\n", phpAddress)
+	}
 	return s.String()
 }
 

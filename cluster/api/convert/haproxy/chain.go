@@ -101,8 +101,8 @@ func (c *converter) linkOf(backend *section, b bind) (link, bool) {
 	if backend == nil {
 		return link{}, false
 	}
-	servers := slices.DeleteFunc(slices.Clone(backend.own), func(d *directive.Directive) bool { return !strings.HasPrefix(d.Words[0], "server") })
-	if len(servers) != 1 || backend.http() || slices.Contains(servers[0].Words, "ssl") {
+	servers := backend.ownNamed("server")
+	if len(servers) != 1 || len(backend.ownNamed("server-template")) > 0 || backend.http() || slices.Contains(servers[0].Words, "ssl") {
 		return link{}, false
 	}
 	to, found := c.links[c.socketOf(servers[0].Arg(2))]

@@ -60,6 +60,12 @@ func (c *converter) sortByName(s *section, b bind) (plain []dividing, guards []*
 		return cmp.Or(rank(x)-rank(y), strings.Compare(x, y))
 	})
 	closed := s.closed()
+	var run []*formula // These names belong to the last rule. Joining them one by one would take quadratic time.
+	endRun := func() {
+		if len(run) > 0 {
+			plain[len(plain)-1].when, run = join(or, run...), nil
+		}
+	}
 	for _, name := range sorted {
 		if o.work > maxSorting {
 			return nil, nil
@@ -76,12 +82,13 @@ func (c *converter) sortByName(s *section, b bind) (plain []dividing, guards []*
 			t = text{how: end, text: name[1:]}
 		}
 		r.when, r.to = newAtom(atom{on: sni, texts: []text{t}}), cmp.Or(r.to, closed)
-		if last := len(plain) - 1; last >= 0 && plain[last].to == r.to && plain[last].when.op == is && len(plain[last].when.atom.texts) < allowed.ServerNames {
-			plain[last].when = join(or, plain[last].when, r.when)
-		} else {
+		if len(run) == 0 || plain[len(plain)-1].to != r.to || len(run) == allowed.ServerNames {
+			endRun()
 			plain = append(plain, r)
 		}
+		run = append(run, r.when)
 	}
+	endRun()
 	if !slices.ContainsFunc(plain, func(r dividing) bool { return r.when.op == is }) {
 		return nil, nil
 	}
