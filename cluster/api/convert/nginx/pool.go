@@ -251,6 +251,7 @@ func (c *converter) upstream(p *convert.Pool, u *directive.Directive) {
 			c.Say(d, convert.Converted, "")
 		}
 	}
+	c.upstreamCheck(p, newScope(u, nil))
 	if !fitWeights(p.Servers) {
 		c.Say(u, convert.Converted, fmt.Sprintf("the weights are scaled down in proportion, because the maximum is %d", allowed.Weight.High))
 	}

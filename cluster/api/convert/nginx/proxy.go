@@ -106,6 +106,7 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 		s.requestHeaders(at, p, &r, d)
 		s.addLength(at, d, &r)
 	}
+	s.locationCheck(at, pool.Pool, true, r.Rewrite.Host)
 	s.serversHeaders(at, p, r.Rewrite)
 	s.copyToFailures(at, &r)
 	passes := at.list("proxy_pass_header")

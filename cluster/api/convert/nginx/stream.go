@@ -170,6 +170,9 @@ func (c *converter) streamPool(v *server, l *convert.Listener, d *directive.Dire
 		}
 	})
 	c.resolver(v.scope, p, host, d.Name() != "proxy_pass")
+	if l.Protocol != registry.ProtocolUDP {
+		c.locationCheck(v.scope, p.Pool, false, "")
+	}
 	if d := v.get("proxy_connect_timeout"); d != nil {
 		if t, ok := duration(d.Arg(1)); ok && t > 0 {
 			p.connect = max(p.connect, t)

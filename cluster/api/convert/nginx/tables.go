@@ -76,7 +76,7 @@ var notNeeded = []struct {
 		"log_format", "access_log", "status_zone", "log_not_found", "log_subrequest", "rewrite_log", "open_log_file_cache", "uninitialized_variable_warn",
 	}},
 	{"Pharos uses HTTP/1.1 with keep-alive for server connections", []string{
-		"proxy_http_version", "keepalive", "keepalive_requests", "keepalive_time", "proxy_socket_keepalive", "so_keepalive", "zone", "chunked_transfer_encoding",
+		"proxy_http_version", "keepalive", "keepalive_requests", "check_keepalive_requests", "keepalive_time", "proxy_socket_keepalive", "so_keepalive", "zone", "chunked_transfer_encoding",
 	}},
 	{"Pharos uses secure TLS defaults", []string{
 		"ssl", "ssl_session_*", "ssl_prefer_server_ciphers", "ssl_ciphers", "ssl_dhparam", "ssl_ecdh_curve", "ssl_buffer_size", "ssl_early_data", "ssl_conf_command",
@@ -152,5 +152,5 @@ var converted = []string{
 	"proxy_cache", "proxy_cache_path", "auth_basic", "auth_basic_user_file", "auth_request", "auth_request_set", "allow", "deny", "set_real_ip_from", "underscores_in_headers", "autoindex", "gzip_types",
 	"gzip_min_length", "gzip_static", "brotli_static", "brotli", "brotli_types", "more_set_headers", "more_clear_headers", "error_page", "sub_filter", "sub_filter_once", "sub_filter_types", "sub_filter_last_modified", "proxy_protocol", "proxy_ssl", "ssl_preread", "grpc_pass", "grpc_set_header", "grpc_connect_timeout", "grpc_read_timeout",
 	"grpc_send_timeout", "grpc_hide_header", "grpc_next_upstream", "grpc_ssl_verify", "grpc_ssl_name", "grpc_ssl_server_name", "grpc_ssl_trusted_certificate", "grpc_ssl_certificate", "grpc_ssl_certificate_key", "stream", "http",
-	"fastcgi_param", "fastcgi_index", "fastcgi_split_path_info", "fastcgi_keep_conn", "fastcgi_catch_stderr", "uwsgi_param", "uwsgi_modifier1", "uwsgi_modifier2", "uwsgi_string",
+	"fastcgi_param", "fastcgi_index", "fastcgi_split_path_info", "fastcgi_keep_conn", "fastcgi_catch_stderr", "uwsgi_param", "uwsgi_modifier1", "uwsgi_modifier2", "uwsgi_string", "check_http_send", "check_http_expect_alive",
 }
