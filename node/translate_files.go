@@ -16,6 +16,9 @@ func filesStep(r registry.Route, f registry.Files) *files.Step {
 		FirstOnly: f.FirstOnly, List: f.List, Hidden: f.Hidden, Headers: fields(f.Headers), FallbackHeaders: fields(f.FallbackHeaders), From: files.Directory(f.Root),
 	}
 	s.DefaultType, s.Scripts = f.DefaultType, f.Scripts
+	if r.FastCGI != nil {
+		s.Withheld = ".php" // A forgotten key must not publish the passwords in a script.
+	}
 	s.Pass = r.PassesMissingFiles()
 	if f.Index != "none" && f.Index != "" {
 		s.Indexes = append([]string{f.Index}, f.OtherIndexes...)

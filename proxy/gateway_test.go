@@ -27,6 +27,7 @@ case '/sum': echo hash('sha256', file_get_contents('php://input')); break;
 case '/many': for ($i = 0; $i < 300; $i++) echo str_repeat('0123456789', 1000); break;
 case '/measured': header('Content-Length: 3000000'); echo str_repeat('0123456789', 300000); break;
 case '/fields': echo strlen($_SERVER['HTTP_X_A'] . $_SERVER['HTTP_X_B'] . $_SERVER['HTTP_X_C']); break;
+case '/name': echo $_SERVER['SERVER_NAME']; break;
 case '/die': echo 'half'; flush(); exec('kill -9 ' . getmypid()); break;
 case '/complain': error_log('the disk is full'); break;
 default: header('Cache-Control: max-age=600'); echo $_SERVER['REQUEST_URI'];
@@ -115,6 +116,17 @@ func TestBodiesPassAGatewayWhole(t *testing.T) {
 	})
 }
 
+func TestAnApplicationNeedNotReadTheBody(t *testing.T) {
+	eachGateway(t, func(t *testing.T, protocol step.GatewayProtocol) {
+		address := "http://" + listening(start(t, application(t, protocol)))
+		for _, n := range []int{10_000, 300_000} {
+			if got := post(t, client(t), address+"/a", bytes.NewReader(make([]byte, n))); got != "/a" {
+				t.Errorf("the answer to %d bytes is %q", n, got)
+			}
+		}
+	})
+}
+
 func TestAClientOfAGatewayKeepsItsConnection(t *testing.T) {
 	eachGateway(t, func(t *testing.T, protocol step.GatewayProtocol) {
 		c := dial(t, listening(start(t, application(t, protocol))))
@@ -161,6 +173,12 @@ func TestHeadsThatExceedOneRecord(t *testing.T) {
 			t.Errorf("fields that fit no record get %q", got)
 		}
 	})
+}
+
+func TestARequestWithoutAHostHasAServerName(t *testing.T) {
+	if got := raw(t, listening(start(t, application(t, step.FastCGI))), "GET /name HTTP/1.0\r\n\r\n"); !strings.Contains(got, "\r\n\r\n127.") {
+		t.Errorf("the answer is %q", got)
+	}
 }
 
 // lineWriter sends each line of a log to a channel.

@@ -1,15 +1,17 @@
 package registry
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
 )
 
 // FastCGI sends a route's requests to its pool by FastCGI, as PHP-FPM needs it. Scripts get the usual variables of CGI (RFC 3875),
-// and each header field as HTTP_NAME. REQUEST_URI is what the client has sent, and the path after rewrite names the script.
-// Each request has its own connection. A body without a length is held until it is complete, and gets 411 if it is
-// longer than 16 MiB. Mirrors and error pools still get HTTP.
+// except AUTH_TYPE, and each header field as HTTP_NAME. REQUEST_URI is what the client has sent, and the path after rewrite names
+// the script. That path is decoded, but %2F stays unless the listener's path_normalization decodes slashes.
+// Each request has its own connection. A body without a length is held until it is complete. It gets 411 if it is
+// longer than 16 MiB, or if such bodies already take 128 MiB on the node. Mirrors and error pools still get HTTP.
 type FastCGI struct {
 	// Root is the directory of the scripts on the servers. SCRIPT_FILENAME is this directory and the script's path.
 	Root string `json:"root" required:"true" format:"directory" max:"4096"`
@@ -70,6 +72,11 @@ func (c *checker) gateway(p string, r *Route) {
 	if f.LocalRoot == "" && c.sure(p+".local_root") {
 		c.useless(p, *f, "local_root only", "fallback")
 	}
+	_, named := f.Parameters["SCRIPT_FILENAME"]
+	same := func(a, b string) bool { return strings.TrimSuffix(a, "/") == strings.TrimSuffix(b, "/") }
+	if r.Files != nil && len(r.Files.Scripts) > 0 && !named && same(r.Files.Root, f.Root) && !same(r.Path, f.Prefix) {
+		c.add(p+".prefix", "must be %s, since files has the same root: otherwise the servers look for other scripts than files has found", cmp.Or(r.Path, "/"))
+	}
 	if prefix := strings.TrimSuffix(f.Prefix, "/") + "/"; f.Fallback != "" && !strings.HasPrefix(f.Fallback, prefix) {
 		c.add(p+".fallback", "must begin with %s, which is the prefix", prefix)
 	}
@@ -91,6 +98,12 @@ func (c *checker) gatewayPools(cfg Config) {
 			}
 		}
 	}
+	if len(users) == 0 {
+		return
+	}
+	for i := range cfg.Listeners {
+		c.oneProtocol(element("listeners", i), &cfg.Listeners[i], users)
+	}
 	for i := range cfg.Pools {
 		p := &cfg.Pools[i]
 		r := users[p.Name]
@@ -107,6 +120,38 @@ func (c *checker) gatewayPools(cfg Config) {
 		if h := p.HealthCheck; h != nil && (h.HTTP != "" || h.GRPC != nil) && h.Port == 0 &&
 			slices.ContainsFunc(p.AllServers(), func(s Server) bool { return s.CheckPort == 0 && !s.Unchecked }) {
 			c.add(path+".health_check."+h.Kind(), "would send HTTP to a port that route %s uses for %s: remove this key for a TCP check, or name a port that speaks HTTP", quote(r.Name), key)
+		}
+	}
+}
+
+// oneProtocol refuses a listener that sends another protocol to a pool of FastCGI or uwsgi. Such requests would fail, and
+// count against healthy servers. users has a route for each such pool.
+func (c *checker) oneProtocol(p string, l *Listener, users map[string]*Route) {
+	sends := func(at, pool, protocol string) {
+		if r := users[pool]; r != nil && pool != "" {
+			if key, _ := r.Parameters(); key != protocol {
+				c.add(at, "would send %s to pool %s, which route %s uses for %s: name another pool", cmp.Or(protocol, "HTTP"), quote(pool), quote(r.Name), key)
+			}
+		}
+	}
+	if l.Protocol.HTTP() {
+		sends(p+".pool", l.Pool, "")
+	}
+	for i := range l.Routes {
+		r, at := &l.Routes[i], element(p+".routes", i)
+		protocol, _ := r.Parameters()
+		sends(at+".pool", r.Pool, protocol)
+		for k, s := range r.Split {
+			sends(element(at+".split", k)+".pool", s.Pool, protocol)
+		}
+		for k, n := range r.Needs {
+			sends(element(at+".needs", k)+".spare_pool", n.SparePool, protocol)
+		}
+		for k, e := range r.ErrorPools {
+			sends(element(at+".error_pools", k)+".pool", e.Pool, "")
+		}
+		if r.Mirror != nil {
+			sends(at+".mirror.pool", r.Mirror.Pool, "")
 		}
 	}
 }

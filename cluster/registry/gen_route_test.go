@@ -224,19 +224,21 @@ func (g *generator) mendRoute(r *Route, i int) {
 	}
 }
 
-// gatewayPool is the pool of all routes with FastCGI or uwsgi, since the other pools may have settings for HTTP.
-const gatewayPool = "for-fastcgi-and-uwsgi"
+// Routes with FastCGI or uwsgi have their own pools, since a pool speaks one protocol.
+const fastCGIPool, uwsgiPool = "for-fastcgi", "for-uwsgi"
 
-// addGatewayPool adds that pool with so many servers, if a route uses it.
+// addGatewayPool adds each of those pools with so many servers, if a route uses it.
 func addGatewayPool(c *Config, servers int) {
-	if !slices.ContainsFunc(c.Listeners, func(l Listener) bool { return slices.Contains(l.Pools(), gatewayPool) }) {
-		return
+	for _, name := range []string{fastCGIPool, uwsgiPool} {
+		if !slices.ContainsFunc(c.Listeners, func(l Listener) bool { return slices.Contains(l.Pools(), name) }) {
+			continue
+		}
+		p := Pool{Name: name, Balance: BalanceRoundRobin}
+		for i := range servers {
+			p.Servers = append(p.Servers, Server{Name: fmt.Sprint("s", i), Address: Endpoint(fmt.Sprint("10.0.0.1:", 9000+i)), Weight: new(1)})
+		}
+		c.Pools = append(c.Pools, p)
 	}
-	p := Pool{Name: gatewayPool, Balance: BalanceRoundRobin}
-	for i := range servers {
-		p.Servers = append(p.Servers, Server{Name: fmt.Sprint("s", i), Address: Endpoint(fmt.Sprint("10.0.0.1:", 9000+i)), Weight: new(1)})
-	}
-	c.Pools = append(c.Pools, p)
 }
 
 func mendGateway(r *Route, allowed bool) {
@@ -244,9 +246,12 @@ func mendGateway(r *Route, allowed bool) {
 		r.FastCGI, r.UWSGI = nil, nil
 		return
 	}
-	r.Pool, r.Needs = gatewayPool, nil
+	r.Pool, r.Needs = uwsgiPool, nil
 	if f := r.FastCGI; f != nil {
-		r.UWSGI = nil
+		r.Pool, r.UWSGI = fastCGIPool, nil
+		if r.Files != nil && r.Files.Root != "" {
+			f.Root = r.Files.Root + "/scripts" // The same root would need the same prefix.
+		}
 		if f.PathInfo != "" {
 			f.PathInfo = `(.+?\.php)(/.*)`
 		}

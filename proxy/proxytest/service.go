@@ -102,7 +102,7 @@ func (s *Service) StartUWSGI(code string) {
 	s.t.Helper()
 	uwsgi := Program(s.t, "uwsgi_python3", "uwsgi-plugin-python3")
 	s.WriteFiles(map[string]string{"app.py": code})
-	s.Start(uwsgi, "--socket", s.Address.String(), "--wsgi-file", "app.py", "--need-app", "--die-on-term", "--disable-logging", "--buffer-size", "65535")
+	s.Start(uwsgi, "--socket", s.Address.String(), "--wsgi-file", "app.py", "--need-app", "--die-on-term", "--disable-logging", "--buffer-size", "65535", "--post-buffering", "65536")
 	s.t.Cleanup(func() { s.End(syscall.SIGKILL) }) // It misses a SIGTERM that comes while it loads Python.
 	s.AwaitListening()
 }

@@ -126,7 +126,11 @@ func (g *Gateway) result(r Request, c *call) Result {
 	v.putText("GATEWAY_INTERFACE", "CGI/1.1")
 	v.putText("SERVER_SOFTWARE", "pharos")
 	v.putText("SERVER_PROTOCOL", r.Protocol())
-	v.putBytes("SERVER_NAME", r.Host())
+	if host := r.Host(); len(host) > 0 {
+		v.putBytes("SERVER_NAME", host)
+	} else {
+		v.putBytes("SERVER_NAME", r.VIP().AppendTo(b)) // RFC 3875 section 4.1.14 requires a value.
+	}
 	v.putBytes("SERVER_ADDR", r.VIP().AppendTo(b))
 	v.putBytes("SERVER_PORT", strconv.AppendUint(b, uint64(r.VIPPort()), 10))
 	v.putBytes("REMOTE_ADDR", r.Client().AppendTo(b))

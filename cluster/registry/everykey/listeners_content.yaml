@@ -69,6 +69,6 @@
           fallback: /blog/index.php
           real_path: true
           parameters: {APP_ENV: production}
-      - {name: legacy, path: /legacy, pool: php, uwsgi: {modifier: 5, parameters: {SCRIPT_NAME: /legacy}}}
+      - {name: legacy, path: /legacy, pool: perl, uwsgi: {modifier: 5, parameters: {SCRIPT_NAME: /legacy}}}
       - {name: robots, path_exact: /robots.txt, files: {content: [{path: /robots.txt, body: "User-agent: *\nDisallow: /\n"}]}}
       - {name: as-it-is, path: /secret, pool: app, compress: {enabled: false}, waf: {enabled: false}}

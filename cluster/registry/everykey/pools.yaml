@@ -71,6 +71,8 @@ pools:
     servers: [{name: a, address: 10.0.1.41:5060}]
   - name: php
     servers: [{name: a, address: 10.0.1.42:9000}]
+  - name: perl
+    servers: [{name: a, address: 10.0.1.42:3031}]
   - name: syslog
     servers: [{name: a, address: 10.0.1.40:514}]
   - name: albums

@@ -436,7 +436,7 @@ listeners:
           fallback: /blog/index.php
           real_path: true
           parameters: {APP_ENV: production}
-      - {name: legacy, path: /legacy, pool: php, uwsgi: {modifier: 5, parameters: {SCRIPT_NAME: /legacy}}}
+      - {name: legacy, path: /legacy, pool: perl, uwsgi: {modifier: 5, parameters: {SCRIPT_NAME: /legacy}}}
       - name: robots
         path_exact: /robots.txt
         files:
@@ -730,6 +730,10 @@ pools:
     balance: round_robin
     servers:
       - {name: a, address: "10.0.1.42:9000", weight: 1}
+  - name: perl
+    balance: round_robin
+    servers:
+      - {name: a, address: "10.0.1.42:3031", weight: 1}
   - name: syslog
     balance: round_robin
     servers:

@@ -21,6 +21,7 @@ type Step struct {
 	Prefix    string   // the route's path, which the names of files do not have; empty: none
 	Indexes   []string // the files for a directory, of which the first that exists is used
 	Scripts   []string // Files with these endings are not sent. A server gets the request, with the file's path.
+	Withheld  string   // Files with this ending get 404, unless Scripts has it.
 	Endings   []string // suffixes to try if a name matches no file
 	Fallback  string   // the file for names that no file has; empty: they get 404
 	NotFound  string   // the file that is sent with this 404; empty: none
@@ -104,7 +105,8 @@ func (s *Step) Request(r step.Request) step.Result {
 		q.path = string(read.Sent(0))
 		q.name = strings.ReplaceAll(name, "%25", "%") // all other escapes are decoded already, so this one is not ambiguous
 	}
-	q.directory = strings.HasSuffix(q.path, "/")
+	// Routes have seen /a.php/. as /a.php/, so it must not lead to a file that they would refuse.
+	q.directory = bytes.HasSuffix(read.Text, []byte("/"))
 	if len(s.Precompressed) > 0 {
 		accept, _ := r.Header("accept-encoding")
 		q.accept = bytes.Clone(accept)

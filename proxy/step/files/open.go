@@ -49,6 +49,8 @@ func (s *Step) answer(q *asked) func(step.Request) step.Result {
 			a.Add("Location", "/"+strings.TrimLeft(q.path, "/")+"/"+q.query) // two slashes would begin a host's name
 			return step.Result{Answer: a}
 		}
+	case errors.Is(err, errList) && q.writes:
+		return onlyReading
 	case errors.Is(err, errList):
 		return always(s.listed(q))
 	case err != nil && s.Pass && refusal(err).Status == http.StatusNotFound:

@@ -15,9 +15,10 @@ import (
 
 // isScript reports whether a name has the ending of a script. It ignores the letter case, as some file systems do.
 func (s *Step) isScript(name string) bool {
-	return slices.ContainsFunc(s.Scripts, func(ending string) bool {
-		return len(name) >= len(ending) && strings.EqualFold(name[len(name)-len(ending):], ending)
-	})
+	has := func(ending string) bool {
+		return ending != "" && len(name) >= len(ending) && strings.EqualFold(name[len(name)-len(ending):], ending)
+	}
+	return has(s.Withheld) || slices.ContainsFunc(s.Scripts, has)
 }
 
 // run returns the result that sends a request to a server, with the path of the script that was found for it.
