@@ -252,7 +252,7 @@ func prepare(t *testing.T, folder, text string) {
 		texts = append(texts, string(part))
 	}
 	converttest.Files(t, folder, texts...)
-	for _, name := range []string{"mime.types", "fastcgi_params"} {
+	for _, name := range []string{"mime.types", "fastcgi_params", "scgi_params"} {
 		packaged, err := os.ReadFile("/etc/nginx/" + name)
 		if err != nil {
 			t.Fatal(err)

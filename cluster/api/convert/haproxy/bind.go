@@ -134,8 +134,19 @@ func (c *converter) secondBind(first *bind, b bind) {
 
 // joinCertificates gives a bind the certificates of a second one, and reports whether the two differ in nothing else.
 func (c *converter) joinCertificates(first *bind, b bind) bool {
+	options := func(words []string) (rest []string) {
+		for i := 0; i < len(words); i++ {
+			if words[i] == "crt" || words[i] == "name" {
+				i++
+			} else {
+				rest = append(rest, words[i])
+			}
+		}
+		return slices.Sorted(slices.Values(rest))
+	}
 	own, others := bindArguments(first.words), bindArguments(b.words)
-	if !b.tls || slices.ContainsFunc(clientTerms, func(word string) bool { return word != "crt" && !slices.Equal(own[word], others[word]) }) {
+	if !b.tls || !slices.Equal(options(first.words), options(b.words)) ||
+		slices.ContainsFunc(clientTerms, func(word string) bool { return word != "crt" && !slices.Equal(own[word], others[word]) }) {
 		return false
 	}
 	for _, name := range others["crt"] {

@@ -8,6 +8,7 @@ func TestASecondBindAtOnePortMustHaveTheSameTerms(t *testing.T) {
 		{"the same for IPv6", first + "bind :::443 v6only name six tfo crt a.pem ssl", "", ""},
 		{"another certificate", first + "bind :443 ssl crt b.pem", "certificates: [a, b]", ""},
 		{"another certificate and other ciphers", first + "bind :443 ssl crt b.pem ciphers HIGH", "", lost + " crt"},
+		{"another certificate at one interface", first + "bind :443 ssl crt b.pem interface eth1", "", lost + " crt"},
 		{"a PROXY header", first + "bind :::443 ssl crt a.pem accept-proxy", "", lost + " accept-proxy"},
 		{"the second asks for certificates", first + "bind :::443 ssl crt a.pem ca-file ca.pem verify required", "client_auth: require", lost},
 		{"the first asks for certificates", "bind :443 ssl crt a.pem ca-file ca.pem verify required\n" + first, "client_auth: require", lost},
@@ -29,6 +30,9 @@ func TestFrontendsThatShareAPort(t *testing.T) {
 		{"with TLS and without", "bind :80", "bind :80 ssl crt a.pem", shared, ""},
 		{"a rule on connections", "bind :80\ntcp-request connection reject if { src 10.0.0.0/8 }", "bind :80", `deny: ["10.0.0.0/8"]`, ""},
 		{"both families", "bind :80", "bind :::80 v6only", "", lost},
+		{"a bind that cannot move", "bind :80\nbind 127.0.0.1:80", "bind :80", "", lost},
+		{"a third frontend with a list", "bind :80", "bind :80\nlisten three\nbind :80,:82\nserver s 192.0.2.3:80", "", lost},
+		{"a backend that asks for the destination", "bind :80", "bind :80\nbackend b\nhttp-request deny if { dst_port 81 }", "", lost},
 		{"one with a PROXY header", "bind :80 accept-proxy", "bind :80", "", lost},
 		{"a rule on the destination", "bind :80\nhttp-request deny if { dst_port 81 }", "bind :80", "", lost},
 	} {

@@ -207,7 +207,7 @@ func (e *sample) take(converters []call) error {
 	for i, one := range converters {
 		switch {
 		case one.name == "lower" || one.name == "upper":
-			e.fold, e.upper = e.on != host && e.on != sni && e.on != method, one.name == "upper"
+			e.fold, e.upper = e.on != host && e.on != sni && (e.on != method || one.name == "lower"), one.name == "upper"
 		case one.name == "url_dec" && (e.on == path || e.on == query):
 			e.decoded = true
 		case e.on == host && (one.name == "host_only" || (one.name == "field" || one.name == "word") && slices.Equal(one.args, []string{"1", ":"})),

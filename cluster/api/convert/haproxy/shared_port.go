@@ -27,21 +27,36 @@ type sharer struct {
 func (c *converter) sharePorts() {
 	var order []string
 	byPlace := map[string][]sharer{}
+	stays := map[string]bool{} // A bind that cannot move would take the place from the new section.
 	for _, s := range c.sections {
-		if s.kind != "frontend" && s.kind != "listen" || isDisabled(s) || c.isStatistics(s) {
+		if s.kind == "backend" && slices.ContainsFunc(s.lines(), asksDestination) {
+			return // Behind a PROXY header, such rules are lost.
+		}
+		if s.kind != "frontend" && s.kind != "listen" || isDisabled(s) {
 			continue
 		}
-		for _, line := range s.ownNamed("bind") {
-			if all, _ := addressesOf(c.expand(line.Arg(1))); len(all) == 1 && !all[0].local && !strings.Contains(line.Arg(1), ",") {
-				at := fmt.Sprintf("%s %d", all[0].address, all[0].port)
-				if byPlace[at] = append(byPlace[at], sharer{s, line}); len(byPlace[at]) == 2 {
-					order = append(order, at)
+		statistics := c.isStatistics(s)
+		for _, line := range append(slices.Clip(s.ownNamed("bind")), s.head) {
+			addresses := c.expand(line.Arg(1))
+			if line == s.head {
+				addresses = line.Arg(2)
+			}
+			for address := range strings.SplitSeq(addresses, ",") {
+				all, _ := addressesOf(address)
+				c.draft.Spend(line.At, len(all)/8)
+				for _, b := range all {
+					at := fmt.Sprintf("%s %d", b.address, b.port)
+					if len(all) > 1 || b.local || address != addresses || line == s.head || statistics {
+						stays[at] = true
+					} else if byPlace[at] = append(byPlace[at], sharer{s, line}); len(byPlace[at]) == 2 {
+						order = append(order, at)
+					}
 				}
 			}
 		}
 	}
 	for i, at := range order {
-		if all := byPlace[at]; i < 256 && len(all) <= maxSharing && c.canShare(all) {
+		if all := byPlace[at]; !stays[at] && i < 256 && len(all) <= maxSharing && c.canShare(all) {
 			c.distribute(all, byte(i))
 		}
 	}
@@ -71,12 +86,15 @@ func (s sharer) canMove() bool {
 	}) {
 		return false
 	}
-	asksDestination := func(word string) bool { return word == "dst" || word == "dst_port" }
 	return !slices.ContainsFunc(s.lines(), func(d *directive.Directive) bool {
 		// A rule on the connection becomes one on the session, which runs after the header. Both kinds cannot be mixed.
-		return slices.ContainsFunc(d.Words, asksDestination) || begins(d, "tcp-request", "connection") &&
-			(s.acceptsProxy() || s.last("tcp-request", "session") != nil || len(s.ownNamed("bind")) > 1 || d.Arg(2) == "expect-proxy" || !slices.Contains(s.own, d))
+		return asksDestination(d) || begins(d, "tcp-request", "connection") &&
+			(s.acceptsProxy() || strings.HasPrefix(d.Arg(2), "track-sc") || s.last("tcp-request", "session") != nil || len(s.ownNamed("bind")) > 1 || d.Arg(2) == "expect-proxy" || !slices.Contains(s.own, d))
 	})
+}
+
+func asksDestination(d *directive.Directive) bool {
+	return slices.Contains(d.Words, "dst") || slices.Contains(d.Words, "dst_port")
 }
 
 // distribute does that for one port. number tells its local addresses from those of other ports.

@@ -211,7 +211,7 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 func (s *site) notFound(at *scope, f *registry.Files, root *directive.Directive) {
 	for _, d := range at.list("error_page") {
 		to := d.Arg(len(d.Words) - 1)
-		if f.Fallback != "" || f.NotFound != "" || !slices.Contains(d.Words, "404") || !isPath(to) || strings.HasSuffix(to, "/") {
+		if f.Fallback != "" || f.NotFound != "" || !slices.Contains(d.Words, "404") || !isPath(to) || strings.HasSuffix(to, "/") || s.runsScript(to) {
 			continue
 		}
 		l := s.server.find(to)

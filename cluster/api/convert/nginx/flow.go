@@ -93,6 +93,9 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 				continue
 			}
 			if testsScript(at, d) {
+				if slices.ContainsFunc(rest, func(later *directive.Directive) bool { return later.Name() == "rewrite" || later.Has("rewrite") }) {
+					s.Say(d, convert.Lost, "Pharos looks for the script after all rewrites: move this if behind them")
+				}
 				continue // See existence.
 			}
 			if found, done := s.fileTest(at, &p, d, rest, then); found {

@@ -68,7 +68,11 @@ func (s *site) gateway(at *scope, p place, r *registry.Route) bool {
 		case f == nil && name == "DOCUMENT_ROOT" && at.get("root") == nil:
 			s.Say(d, convert.NotNeeded, "the location has no root")
 		default:
-			s.parameter(at, p, d, f.inPlaceOfPaths(d), to)
+			own := f.inPlaceOfPaths(d)
+			s.parameter(at, p, d, own, to)
+			if p.scripts != nil && strings.Contains(strings.NewReplacer("${uri}", "$uri", "$document_uri", "$uri").Replace(own), "$uri") {
+				s.Say(d, convert.Lost, "for an index script, this parameter does not get the script's path: remove the line if the application does not need it")
+			}
 		}
 	}
 	return true

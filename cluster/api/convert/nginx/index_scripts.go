@@ -41,8 +41,11 @@ func (s *site) byIndexScripts(at *scope, p place, each func(place)) {
 		if !hasServers(l) && p.region.exact == "" {
 			l = s.server.find(own + "any-directory/" + name)
 		}
-		if l.Directive == at.Directive || !hasServers(l) && l.own("try_files") == nil {
+		if l.Directive == at.Directive || !hasServers(l) && l.own("try_files") == nil && !s.handsOn(l, name) {
 			continue // No server runs it.
+		}
+		if deeper := s.server.find(own + "any-directory/" + name); l.exact && p.region.exact == "" && hasServers(deeper) {
+			s.Say(d, convert.Lost, indexElsewhere)
 		}
 		conditions := s.reaching(l, p, own, name, d)
 		if root := at.get("root"); root == nil || aliasOf(at) != nil || p.target != "" || !onlyRuns(l) || len(part.when)+len(conditions) > allowed.Conditions ||
@@ -83,9 +86,16 @@ func onlyRuns(l *location) bool {
 func (s *site) reaching(l *location, p place, own, name string, d *directive.Directive) (all []registry.When) {
 	text, anywhere := decodedPath+strings.ReplaceAll(name, "$", "$$"), regexp.QuoteMeta(own)+"(.*/)?"+regexp.QuoteMeta(name)
 	if p.region.exact != "" {
-		return nil
+		anywhere = regexp.QuoteMeta(own + name)
 	} else if p.region.whole != "" {
 		anywhere = "/(.*/)?" + regexp.QuoteMeta(name)
+	}
+	for _, regex := range s.divertedByServer(anywhere) {
+		all = append(all, registry.When{Text: text, Regex: regex, Not: true})
+		s.Say(d, convert.Lost, indexElsewhere)
+	}
+	if p.region.exact != "" {
+		return all
 	}
 	if s.overlaps.of(anywhere, l.pattern()).first {
 		all = append(all, registry.When{Text: text, Regex: l.pattern()})
@@ -114,6 +124,36 @@ func (s *site) reaching(l *location, p place, own, name string, d *directive.Dir
 		except(inner, inner.pattern())
 	}
 	return all
+}
+
+// divertedByServer returns regexes for those of some paths that the server block rewrites or refuses. nginx takes these
+// steps again for the path of an index file.
+func (s *site) divertedByServer(paths string) (regexes []string) {
+	steps := s.server.All("if", "rewrite")
+	s.draft.Spend(s.server.At, len(steps))
+	for _, d := range steps {
+		operator, text := "~", d.Arg(1)
+		if d.Name() == "if" {
+			words := slices.DeleteFunc(slices.Clone(d.Args()), func(word string) bool { return word == "(" || word == ")" })
+			if len(words) != 3 || !d.Has("return", "rewrite") || !slices.Contains([]string{"$uri", "$document_uri"}, strings.TrimPrefix(words[0], "(")) {
+				continue
+			}
+			if operator, text = words[1], words[2]; d.Arg(len(d.Words)-1) != ")" {
+				text = strings.TrimSuffix(text, ")")
+			}
+		}
+		if operator == "=" {
+			text = "^" + regexp.QuoteMeta(text) + "$"
+		}
+		if e, err := newExpression(text, operator == "~*"); err != nil {
+			continue // The line itself is reported.
+		} else if operator[0] == '!' {
+			regexes = append(regexes, ".*")
+		} else if s.overlaps.of(paths, e.whole).both {
+			regexes = append(regexes, e.whole)
+		}
+	}
+	return regexes
 }
 
 // takesDirectoryToo reports whether a location with a regex gets each directory whose index file it gets, as /\.ht does.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 )
 
@@ -173,14 +174,18 @@ func (s *site) expressions(p place, all []*location) {
 	for _, l := range all {
 		at := p
 		part, groups, f := p.region.and(&s.overlaps, l.regex)
-		switch f {
-		case never:
+		switch {
+		case f == never:
 			continue
-		case uncertain:
-			s.Say(l.Directive, convert.Lost, "this location and "+p.region.pattern()+" cannot be combined into one regex")
-			continue
+		case f != uncertain:
+			at = at.narrow(part, l.regex, groups)
+		case len(p.when) < allowed.Conditions:
+			at = at.alsoMatching(l.regex)
+		default: // A later route could send what this location protects.
+			s.Say(l.Directive, convert.Lost, "this location and "+p.region.pattern()+" cannot be combined into one regex; until you write a route, these requests get 502")
+			s.answer(l.scope, p, 502)
+			return
 		}
-		at = at.narrow(part, l.regex, groups)
 		s.locate(at, l, nil)
 		s.enter(at, l)
 	}

@@ -332,7 +332,7 @@ func (s *site) readPage(to string) (body string, why error) {
 	if a := l.own("alias"); a != nil {
 		d = a
 	}
-	if to == "" || len(l.All(allContent...)) > 0 || l.own("return") != nil {
+	if to == "" || s.runsScript(to) || len(l.All(allContent...)) > 0 || l.own("return") != nil {
 		return "", elsewhere
 	}
 	root := "html" // nginx's default

@@ -38,8 +38,8 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 		return
 	}
 	text, ok := p.vars.text(url)
-	if name := inEnvironment().FindStringSubmatch(url); !ok && name != nil {
-		s.Say(d, convert.Lost, "set the environment variable "+name[1]+", with the value used for nginx; until then, these requests get 502")
+	if name := unsetIn(at, url, ok); name != "" {
+		s.Say(d, convert.Lost, unsetVariable(name)+"; until then, these requests get 502")
 		s.answer(at, p, 502)
 		return
 	}
@@ -276,6 +276,25 @@ func (s *site) httpPool(at *scope, t target, d *directive.Directive) *pool {
 			p.TLS = s.upstreamTLS(at, t.host)
 		}
 	})
+}
+
+// unsetIn returns the environment variable that an address lacks, also by way of set, or "". known says that it has a value.
+func unsetIn(at *scope, url string, known bool) string {
+	if known {
+		return ""
+	}
+	texts := []string{url}
+	for ; at != nil; at = at.up {
+		for _, d := range at.All("set") {
+			if strings.Contains(url, d.Arg(1)) {
+				texts = append(texts, d.Arg(2))
+			}
+		}
+	}
+	if name := inEnvironment().FindStringSubmatch(strings.Join(texts, " ")); name != nil {
+		return name[1]
+	}
+	return ""
 }
 
 // tlsKind returns a key for the TLS settings, so that servers with different settings get separate pools.

@@ -31,12 +31,16 @@ func (s *site) script(at *scope, p place) *script {
 		f.Index = d.Arg(1)
 	}
 	var info *directive.Directive
+	named := false
 	for _, d := range parameters(at) {
-		if d.Arg(1) == "SCRIPT_FILENAME" && !s.filename(f, p, d) {
+		if named = named || d.Arg(1) == "SCRIPT_FILENAME"; d.Arg(1) == "SCRIPT_FILENAME" && !s.filename(f, p, d) {
 			return nil
 		} else if d.Arg(1) == "PATH_INFO" {
 			info = d
 		}
+	}
+	if pass := at.own("fastcgi_pass"); pass != nil && !named {
+		s.late[pass] = "no line sets SCRIPT_FILENAME, which PHP needs, so Pharos names the script below the root"
 	}
 	f.Root = cmp.Or(f.Root, "/") // A parameter names the script then.
 	splits, checked := s.existence(f, p)
@@ -172,7 +176,7 @@ func (s *site) existence(f *script, p place) (splits, checked bool) {
 
 // missingScript converts what a try_files does if its script is missing.
 func (s *site) missingScript(f *script, at *scope, d *directive.Directive) {
-	rest := slices.DeleteFunc(slices.Clone(d.Words[2:]), func(word string) bool { return word == "$uri/" })
+	rest := slices.DeleteFunc(slices.Clone(d.Words[2:]), func(word string) bool { return word == "$uri/" || word == scriptName+"/" })
 	if len(rest) == 0 || rest[0] == "=404" || strings.Join(rest, " ") == "= 404" { // With the blank, nginx finds no file named 404.
 		return
 	}

@@ -147,6 +147,17 @@ func (p place) route() registry.Route {
 	return r
 }
 
+// alsoMatching returns the part of a place whose paths match a further regex. A route has groups of only one regex, so
+// this one becomes a condition, and its groups are unknown.
+func (p place) alsoMatching(e *expression) place {
+	p.when = append(slices.Clip(p.when), registry.When{Text: decodedPath, Regex: e.whole})
+	names := e.names()
+	for name := range names {
+		names[name] = unknown
+	}
+	return p.with(names).withGroups(unknown)
+}
+
 // add adds a route to the listener, unless one before it takes all its requests.
 func (s *site) add(p place, r registry.Route) {
 	if s.budget--; s.budget < 0 {
@@ -161,6 +172,9 @@ func (s *site) add(p place, r registry.Route) {
 	s.draft.Spend(s.server.At, convert.CostOf(&r)+len(p.from))
 	if p.scripts != nil && r.Files != nil && r.Files.Scripts == nil {
 		s.Say(p.scripts.index, convert.Lost, indexElsewhere)
+	}
+	if name := s.sentScript(r.Files); name != "" {
+		r = s.inPlaceOfSource(p, name)
 	}
 	finish(&r) // This can take a condition away, so it comes first.
 	if !s.reach.Add(&r) {

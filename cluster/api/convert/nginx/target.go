@@ -95,6 +95,8 @@ func (s *site) comparePath(p place, operator, value string, sent bool) ([]place,
 	}
 	part, groups, f := p.region.and(&s.overlaps, e)
 	switch {
+	case f == uncertain && len(p.when) < allowed.Conditions:
+		return []place{p.alsoMatching(e)}, some, ""
 	case f == uncertain:
 		return nil, f, "this pattern and the location's pattern cannot be combined into one regex: write a separate location for these paths"
 	case f == never:

@@ -126,10 +126,12 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 		s.Say(d, convert.Lost, "the fallback cannot contain variables: write a route for each value of "+to+"; until then, these requests get 404")
 	case !isPath(to):
 		// Without a slash in front, nginx finds no file, and only a location with a regex can take the request.
-		if strings.IndexAny(to, "$/") == 0 || l != s.server.root && len(l.All(allContent...)) > 0 {
+		if s.runsScript(to) {
+			s.Say(d, convert.Lost, to+" is not converted as a fallback: give a route files.endings and files.scripts; until then, these requests get 404")
+		} else if strings.IndexAny(to, "$/") == 0 || l != s.server.root && len(l.All(allContent...)) > 0 {
 			s.Say(d, convert.Lost, to+" is not converted as a fallback: if it names a file of this location, write =404 behind it; until then, these requests get 404")
 		}
-	case l.Directive != at.Directive && len(l.All("proxy_pass", "fastcgi_pass", "uwsgi_pass", "scgi_pass", "return")) > 0:
+	case l.Directive != at.Directive && len(l.All("proxy_pass", "fastcgi_pass", "uwsgi_pass", "scgi_pass", "return")) > 0, l.Directive != at.Directive && s.handsOn(l, to):
 		target, ok := p.vars.text(last)
 		if !ok {
 			s.Say(d, convert.Lost, target+" has no equivalent in a path")
