@@ -8,12 +8,14 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/haproxy"
 	"github.com/pharos-lb/pharos/cluster/api/convert/nginx"
 	"github.com/pharos-lb/pharos/lab/compare/sandbox"
 	"github.com/pharos-lb/pharos/node"
@@ -93,6 +95,49 @@ func TestScriptsAndTheirRoutesDoWhatNginxDoes(t *testing.T) {
 	}
 	if ran < 200 {
 		t.Errorf("only %d requests reached an application", ran)
+	}
+}
+
+func TestScriptsAndTheirRoutesDoWhatHAProxyDoes(t *testing.T) {
+	t.Parallel()
+	s := sandbox.Enter(t)
+	if s == nil {
+		return
+	}
+	php := proxytest.NewService(t, netip.MustParseAddrPort("127.0.0.1:9000"))
+	php.StartPHP()
+	const script = `<?php echo 'ran ', __FILE__;
+		foreach (['SCRIPT_NAME', 'PATH_INFO', 'QUERY_STRING', 'REQUEST_URI', 'HTTP_X_USER', 'STAGE'] as $name) echo " $name=", $_SERVER[$name] ?? '';
+		echo ' ', file_get_contents('php://input');`
+	php.WriteFiles(map[string]string{"index.php": script, "a b.php": script, "admin/index.php": script})
+	text := "defaults\nmode http\ntimeout connect 10s\ntimeout client 1m\ntimeout server 1m\n"
+	for i, lines := range []string{"", "index index.php\npath-info ^(/.+\\.php)(/.*)?$\nset-param STAGE test", "index index.php\npath-info ^(/.+\\.php)"} {
+		text += fmt.Sprintf("listen web%d\nbind :800%[1]d\nuse-fcgi-app app%[1]d\nserver php 127.0.0.1:9000 proto fcgi\nfcgi-app app%[1]d\nno option keep-conn\ndocroot %s\n%s\n", i, php.Dir, lines)
+	}
+	file := filepath.Join(t.TempDir(), "haproxy.cfg")
+	write(t, file, text)
+	config, entries := convertedBy(t, haproxy.Read, convert.Source{Name: file, Text: []byte(text)})
+	if i := slices.IndexFunc(entries, isLost); i >= 0 {
+		t.Errorf("lost: %+v", entries[i])
+	}
+	vip := config.VIPs[0].Addresses[0]
+	s.Own(vip)
+	s.HAProxy(file)
+	_, places, _ := startTrial(t, config)
+	ran := 0
+	for _, l := range config.Listeners {
+		place := places[slices.IndexFunc(places, func(p node.TrialListener) bool { return p.Name == l.Name })]
+		for _, target := range strings.Fields("/ /admin/?a /index.php?b=%20 /index.php/more /a%20b.php/c%20d /missing.php /admin") {
+			request := "POST " + target + " HTTP/1.1\r\nHost: site.example\r\nX-User: ann\r\nContent-Length: 2\r\n\r\nhi"
+			want := shortAnswer(t, netip.AddrPortFrom(vip, l.Port), request)
+			got := shortAnswer(t, place.Address, fmt.Sprintf("PROXY TCP4 %s %[1]s 1 %d\r\n%s", vip, l.Port, request))
+			if ran += strings.Count(want, "REQUEST_URI"); got != want {
+				t.Errorf("port %d, %s:\nHAProxy %s\nPharos  %s", l.Port, target, want, got)
+			}
+		}
+	}
+	if ran < 12 {
+		t.Errorf("only %d requests reached a script", ran)
 	}
 }
 

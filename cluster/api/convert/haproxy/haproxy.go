@@ -40,38 +40,39 @@ type converter struct {
 	heads    []*directive.Directive
 	byName   map[string]*section
 
-	conditions map[*directive.Directive]map[string]*formula // It caches the ACLs, by the head of their section.
-	partly     string                                       // It describes what the last condition leaves out, or is empty. See whole.
-	normalizes bool                                         // The file has a normalize-uri.
-	decoded    map[text]bool                                // It has the regexes for paths, and says whether url_dec or the import has decoded anything for them.
-	responding bool                                         // The converter is reading the condition of a response rule.
-	monitoring bool                                         // The converter is reading the condition of a monitor fail.
-	exact      bool                                         // The method opening is reading the condition.
-	tracking   bool                                         // The converter is reading the condition of a track-sc.
-	rules      map[*section][]*rule
-	pools      map[poolKey]*convert.Pool
-	encrypts   map[string]*directive.Directive                // It has the first server with ssl of each pool, by the name of the pool.
-	taken      map[string]*section                            // It says which section uses each address and port.
-	used       map[*section]bool                              // These sections have a pool.
-	portless   map[*section]bool                              // It says whether a server of a backend has the port that the client uses.
-	forServer  map[chosen]*section                            // These are the copies for use-server.
-	readers    map[string]map[*section][]*directive.Directive // See readersOf.
-	captures   map[*section][]*directive.Directive            // These lines take the slots of captures.
-	choosing   []*section                                     // These have a use-server.
-	members    map[*convert.Pool]*members
-	spares     map[*section]*section                     // It maps a backend to the section that provides its backup servers.
-	unbound    map[*section]*section                     // It maps a backend to its copy without persistence.
-	forced     map[*directive.Directive]*section         // These copies have one server. The key is a server or use-server line.
-	hosted     map[*section]map[string]*section          // It has the copies of a backend for single hosts, by host.
-	sendHost   map[*convert.Pool]bool                    // Some servers of these pools have send_host.
-	links      map[registry.Endpoint]link                // The key is the socket.
-	hops       []registry.Endpoint                       // Pools have servers at these links.
-	pages      map[*section]map[int]*directive.Directive // See pageLine.
-	lookups    map[string]*lookup                        // The key is the expression.
-	lists      map[string][]string                       // It caches the results of the method patterns.
-	compared   int                                       // It counts the values that have been read for conditions.
-	userlists  map[string][]string
-	tokenKeys  map[*directive.Directive]string // See hideTokenKey.
+	conditions   map[*directive.Directive]map[string]*formula // It caches the ACLs, by the head of their section.
+	partly       string                                       // It describes what the last condition leaves out, or is empty. See whole.
+	normalizes   bool                                         // The file has a normalize-uri.
+	decoded      map[text]bool                                // It has the regexes for paths, and says whether url_dec or the import has decoded anything for them.
+	responding   bool                                         // The converter is reading the condition of a response rule.
+	monitoring   bool                                         // The converter is reading the condition of a monitor fail.
+	exact        bool                                         // The method opening is reading the condition.
+	tracking     bool                                         // The converter is reading the condition of a track-sc.
+	rules        map[*section][]*rule
+	pools        map[poolKey]*convert.Pool
+	encrypts     map[string]*directive.Directive                // It has the first server with ssl of each pool, by the name of the pool.
+	taken        map[string]*section                            // It says which section uses each address and port.
+	used         map[*section]bool                              // These sections have a pool.
+	applications map[*section]*registry.FastCGI                 // See fastCGI.
+	portless     map[*section]bool                              // It says whether a server of a backend has the port that the client uses.
+	forServer    map[chosen]*section                            // These are the copies for use-server.
+	readers      map[string]map[*section][]*directive.Directive // See readersOf.
+	captures     map[*section][]*directive.Directive            // These lines take the slots of captures.
+	choosing     []*section                                     // These have a use-server.
+	members      map[*convert.Pool]*members
+	spares       map[*section]*section                     // It maps a backend to the section that provides its backup servers.
+	unbound      map[*section]*section                     // It maps a backend to its copy without persistence.
+	forced       map[*directive.Directive]*section         // These copies have one server. The key is a server or use-server line.
+	hosted       map[*section]map[string]*section          // It has the copies of a backend for single hosts, by host.
+	sendHost     map[*convert.Pool]bool                    // Some servers of these pools have send_host.
+	links        map[registry.Endpoint]link                // The key is the socket.
+	hops         []registry.Endpoint                       // Pools have servers at these links.
+	pages        map[*section]map[int]*directive.Directive // See pageLine.
+	lookups      map[string]*lookup                        // The key is the expression.
+	lists        map[string][]string                       // It caches the results of the method patterns.
+	compared     int                                       // It counts the values that have been read for conditions.
+	userlists    map[string][]string
+	tokenKeys    map[*directive.Directive]string // See hideTokenKey.
 
 	resumptions []resumption
 	bans        []*ban
@@ -118,7 +119,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 	defer convert.StopAtBudget(&err)
 	c := &converter{
 		decoded: map[text]bool{}, mistakes: map[*directive.Directive]*directive.Mistake{}, rateZones: map[*directive.Directive]string{}, listsNoted: map[*directive.Directive]bool{},
-		members: map[*convert.Pool]*members{}, portless: map[*section]bool{}, forServer: map[chosen]*section{}, captures: map[*section][]*directive.Directive{},
+		members: map[*convert.Pool]*members{}, portless: map[*section]bool{}, applications: map[*section]*registry.FastCGI{}, forServer: map[chosen]*section{}, captures: map[*section][]*directive.Directive{},
 		lastTwin: map[string]int{}, pages: map[*section]map[int]*directive.Directive{}, lookups: map[string]*lookup{}, lists: map[string][]string{},
 		draft: draft, byName: map[string]*section{}, conditions: map[*directive.Directive]map[string]*formula{},
 		rules: map[*section][]*rule{}, pools: map[poolKey]*convert.Pool{}, encrypts: map[string]*directive.Directive{}, spares: map[*section]*section{}, used: map[*section]bool{}, taken: map[string]*section{}, userlists: map[string][]string{},

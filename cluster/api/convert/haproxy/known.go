@@ -169,6 +169,8 @@ func outcomeOfSection(s *section) (convert.Outcome, string) {
 		return convert.NotNeeded, note
 	}
 	switch command := s.last("command"); {
+	case s.kind == "fcgi-app":
+		return convert.NotNeeded, "no converted backend uses this application"
 	case s.kind == "log-forward":
 		return convert.Lost, "Pharos does not parse syslog messages: write a udp or tcp listener with a pool of the log servers"
 	case s.kind == "program" && command != nil && filepath.Base(command.Arg(1)) == "dataplaneapi":
@@ -226,5 +228,3 @@ func (c *converter) noteDifferences(s *section) {
 		c.noteIgnored(line)
 	}
 }
-
-const noFastCGI = "the settings for FastCGI are not converted: set fastcgi on the routes to this pool"

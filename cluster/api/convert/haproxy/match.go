@@ -37,9 +37,11 @@ func (c conditions) and(a *atom) (out conditions, never bool, err error) {
 				return c, false, nil
 			}
 		}
+		before := c.hosts
 		c.hosts, never, err = narrow(c.hosts, a.texts)
 		if !never && len(c.hosts) > 1 && (len(c.hosts) > 2 || names(c.hosts[0]) == nil == (names(c.hosts[1]) == nil)) {
-			return c, false, unable("a route cannot combine these conditions on the host")
+			c.hosts = before // A route has only one regex for the host, so this one goes to when.
+			return c.and(newAtom(atom{on: templated, name: "${host}", texts: a.texts}).atom)
 		}
 		if len(c.hosts) == 2 && names(c.hosts[0]) == nil {
 			c.hosts = [][]text{c.hosts[1], c.hosts[0]}

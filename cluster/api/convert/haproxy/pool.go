@@ -136,6 +136,11 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 			break
 		}
 	}
+	for line, o := range all {
+		if o.fastCGI && c.fastCGI(s) == nil {
+			c.account.Say(line, convert.Lost, noFastCGI)
+		}
+	}
 	c.reconcile(common, all)
 	c.agents(s, p, all)
 	c.connections(p, common.speech(s, http), spoken)
@@ -147,6 +152,9 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 		}
 		settleTargets(p.HealthCheck, p.Servers, found)
 		c.checkGreeting(cmp.Or(common.checkedAs, s), p.HealthCheck, all)
+		if c.fastCGI(s) != nil {
+			c.checkByTCP(s, p)
+		}
 	}
 	if to := c.spares[cmp.Or(s.origin, s)]; to != nil && !http {
 		from := c.pool(to, http, port)

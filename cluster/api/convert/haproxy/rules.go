@@ -69,7 +69,7 @@ func (c *converter) forward(s *section) *rule {
 		r.does = action{pool: true, servers: s, answer: func(b *builder, r *registry.Route) string {
 			p := b.poolOf(s)
 			b.checkHash(s, p)
-			r.Pool = p.Name
+			r.Pool, r.FastCGI = p.Name, c.fastCGI(s)
 			return s.name
 		}}
 		return r

@@ -27,7 +27,7 @@ type settings struct {
 	redir, alpn, observe                                                string
 	family                                                              registry.Family
 	checkClear, checkProxy                                              bool
-	http2                                                               bool
+	http2, fastCGI                                                      bool
 	tracks                                                              string // the server whose health this one has
 	tellsTLS                                                            bool   // proxy-v2-options
 	closeBackups                                                        bool
@@ -167,9 +167,7 @@ func (o *settings) read(words []string) (lost string) {
 		case "no-send-proxy", "no-send-proxy-v2", "no-send-proxy-v2-ssl", "no-send-proxy-v2-ssl-cn":
 			o.proxy = ""
 		case "proto":
-			if o.http2 = value == "h2"; value == "fcgi" {
-				note(noFastCGI)
-			}
+			o.http2, o.fastCGI = value == "h2", value == "fcgi"
 		case "alpn":
 			if all := strings.Split(value, ","); len(all) > allowed.ServerALPN || slices.ContainsFunc(all, func(one string) bool { return registry.Unfit("alpn", one) != "" }) {
 				note("%q is not a list of protocols", value)

@@ -61,6 +61,8 @@ func TestTheOutcomeDependsOnTheValueAndThePlace(t *testing.T) {
 		{"a script as an error page", "error_page 404 /404.php", `root /srv; location ~ \.php$ { try_files /none @php; } location @php { fastcgi_pass php:9000; }`, lost, "!not_found"},
 		{"a script as a file", "try_files /index.php =404", "root /srv; location / { LINE } PHP", lost, "!first:"},
 		{"an address from the environment", "proxy_pass $app", "location / { set $app ${APP_URL}; LINE }", lost, "set the environment variable APP_URL"},
+		{"one server for two protocols", "fastcgi_pass 192.0.2.9:80", "location / { proxy_pass http://192.0.2.9:80; } location /a { LINE }", kept, "fastcgi:"},
+		{"a server of HTTP for a failed script", "error_page 502 = @other", "location / { LINE fastcgi_pass php:9000; } location @other { PASS }", lost, "!backup"},
 		{"a query without a path", "proxy_pass http://192.0.2.9$rest", "location / { set $rest ?$args; LINE }", kept, `path: "/?${query}"`},
 		{"slices", "slice 1m", "CACHE", lost, ""},
 		{"a loss behind a wildcard", "xslt_stylesheet a.xsl", "PROXY", lost, ""},

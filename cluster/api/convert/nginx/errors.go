@@ -70,7 +70,7 @@ func (s *site) spare(at *scope, d, first *directive.Directive) (*scope, *directi
 		return nil, nil
 	}
 	pass := onlyPass(server)
-	if pass == nil {
+	if pass == nil || at.isGateway() { // Backups would get FastCGI or uwsgi too.
 		return nil, nil
 	}
 	t, why := parseTarget(pass.Arg(1))
@@ -166,6 +166,9 @@ func (s *site) pointless(at *scope, d *directive.Directive, other *scope, status
 		for _, pass := range l.All("proxy_pass") {
 			t, _ := parseTarget(pass.Arg(1))
 			servers[t.host] = true
+		}
+		for _, pass := range l.All("fastcgi_pass", "uwsgi_pass") {
+			servers[pass.Arg(1)] = true
 		}
 	}
 	if pass := other.own("proxy_pass"); pass != nil && len(servers) == 1 {

@@ -258,6 +258,9 @@ func (s *site) httpPool(at *scope, t target, d *directive.Directive) *pool {
 		kind += " h2"
 		s.Say(at.get("proxy_http_version"), convert.Converted, "")
 	}
+	if at.isGateway() { // A pool speaks one protocol.
+		kind += " " + at.module
+	}
 	once := s.triesOnce(at)
 	if once {
 		kind += " once"
