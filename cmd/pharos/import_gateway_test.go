@@ -19,7 +19,6 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/convert/nginx"
 	"github.com/pharos-lb/pharos/lab/compare/sandbox"
 	"github.com/pharos-lb/pharos/node"
-	"github.com/pharos-lb/pharos/proxy/proxytest"
 )
 
 // The applications answer with these variables and the request's body. An empty variable counts as a missing one.
@@ -47,18 +46,13 @@ func TestScriptsAndTheirRoutesDoWhatNginxDoes(t *testing.T) {
 	if s == nil {
 		return
 	}
-	php := proxytest.NewService(t, netip.MustParseAddrPort("127.0.0.1:9000"))
-	php.StartPHP()
-	proxytest.NewService(t, netip.MustParseAddrPort("127.0.0.1:9001")).StartUWSGI(tellingApplication)
+	s.UWSGI("127.0.0.1:9001", tellingApplication)
 	site := map[string]string{"a.css": "style", "both/index.html": "page", "docs/index.html": "docs"}
 	for _, name := range []string{"index", "other", "a b", "admin/index", "both/index", "uploads/index", "uploads/deep/index", "private/index"} {
 		site[name+".php"] = tellingScript
 	}
-	php.WriteFiles(site)
+	s.PHP("127.0.0.1:9000", "/srv/site", site)
 	text, err := os.ReadFile("testdata/import/gateways.conf")
-	if err == nil {
-		err = os.CopyFS("/srv/site", os.DirFS(php.Dir))
-	}
 	if err == nil {
 		err = os.Symlink("site", "/srv/current")
 	}
@@ -104,15 +98,13 @@ func TestScriptsAndTheirRoutesDoWhatHAProxyDoes(t *testing.T) {
 	if s == nil {
 		return
 	}
-	php := proxytest.NewService(t, netip.MustParseAddrPort("127.0.0.1:9000"))
-	php.StartPHP()
 	const script = `<?php echo 'ran ', __FILE__;
 		foreach (['SCRIPT_NAME', 'PATH_INFO', 'QUERY_STRING', 'REQUEST_URI', 'HTTP_X_USER', 'STAGE'] as $name) echo " $name=", $_SERVER[$name] ?? '';
 		echo ' ', file_get_contents('php://input');`
-	php.WriteFiles(map[string]string{"index.php": script, "a b.php": script, "admin/index.php": script})
+	s.PHP("127.0.0.1:9000", "/srv/site", map[string]string{"index.php": script, "a b.php": script, "admin/index.php": script})
 	text := "defaults\nmode http\ntimeout connect 10s\ntimeout client 1m\ntimeout server 1m\n"
 	for i, lines := range []string{"", "index index.php\npath-info ^(/.+\\.php)(/.*)?$\nset-param STAGE test", "index index.php\npath-info ^(/.+\\.php)"} {
-		text += fmt.Sprintf("listen web%d\nbind :800%[1]d\nuse-fcgi-app app%[1]d\nserver php 127.0.0.1:9000 proto fcgi\nfcgi-app app%[1]d\nno option keep-conn\ndocroot %s\n%s\n", i, php.Dir, lines)
+		text += fmt.Sprintf("listen web%d\nbind :800%[1]d\nuse-fcgi-app app%[1]d\nserver php 127.0.0.1:9000 proto fcgi\nfcgi-app app%[1]d\nno option keep-conn\ndocroot /srv/site\n%s\n", i, lines)
 	}
 	file := filepath.Join(t.TempDir(), "haproxy.cfg")
 	write(t, file, text)

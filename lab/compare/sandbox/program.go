@@ -93,7 +93,7 @@ func (s *Sandbox) Check(program, file string) error {
 // there. Otherwise it uses the installed one.
 func (s *Sandbox) command(name string) []string {
 	s.t.Helper()
-	if root := os.Getenv("PHAROS_PEERS"); root != "" && name != "keepalived" { // That folder has no release of keepalived.
+	if root := os.Getenv("PHAROS_PEERS"); root != "" && name != "keepalived" && !filepath.IsAbs(name) { // That folder has only HAProxy and nginx for tests.
 		argv, err := peers.Command(root, name)
 		s.must(err)
 		return argv
