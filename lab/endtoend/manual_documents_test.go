@@ -32,7 +32,7 @@ func (r *reader) appliesConfigurations() {
 	r.asks("--location http://www.example.com/", "https://www.example.com/", "HTTP/2 200", "max-age=31536000")
 	r.does("n1", r.manual.command(r.t, "operations", "pharos explain request https"), "app1")
 
-	r.applies(r.document("path_regex"))
+	r.applies(r.document("/user/"))
 	r.asks("http://api.example.com/v1/x", `"backend":"b2"`)
 	r.asks("http://www.example.com/old/x", " 301 ", "/new/x")
 	r.asks("http://www.example.com/u/7", `"path":"/user/7"`)
@@ -45,6 +45,10 @@ func (r *reader) appliesConfigurations() {
 	r.applies(r.document("compress:"))
 	r.asks("--compressed http://www.example.com/assets/site.css", "Content-Encoding", "color: teal")
 	r.does("n1", r.manual.command(r.t, "operations", "pharos cache purge --path"))
+
+	// TestTheManualsExampleForPHPRunsTheRightScripts runs this document with PHP-FPM.
+	r.applies(r.document("fastcgi"))
+	r.asks("http://www.example.com/uploads/a.php", " 403 ")
 
 	r.put("/srv/www/photo", strings.Repeat("x", 1<<20+1))
 	r.applies(r.document("failure_headers"))
