@@ -315,7 +315,7 @@ func another(v reflect.Value) reflect.Value {
 	case reflect.Bool:
 		to.SetBool(!v.Bool())
 	case reflect.Int, reflect.Int64:
-		to.SetInt(v.Int() + int64(time.Second) + 1) // A second alone would not change the lowest byte.
+		to.SetInt(v.Int() + int64(time.Second) + 1) // The 1 also changes a field of which only the lowest byte is used.
 	case reflect.Uint8, reflect.Uint16, reflect.Uint32:
 		to.SetUint(v.Uint() + 1)
 	case reflect.Float64:

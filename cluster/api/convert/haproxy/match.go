@@ -40,7 +40,7 @@ func (c conditions) and(a *atom) (out conditions, never bool, err error) {
 		before := c.hosts
 		c.hosts, never, err = narrow(c.hosts, a.texts)
 		if !never && len(c.hosts) > 1 && (len(c.hosts) > 2 || names(c.hosts[0]) == nil == (names(c.hosts[1]) == nil)) {
-			c.hosts = before // A route has only one regex for the host, so this one goes to when.
+			c.hosts = before // A route has only one regex for the host, so this one becomes a condition in its key when.
 			return c.and(newAtom(atom{on: templated, name: "${host}", texts: a.texts}).atom)
 		}
 		if len(c.hosts) == 2 && names(c.hosts[0]) == nil {

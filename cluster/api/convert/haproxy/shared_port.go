@@ -23,7 +23,7 @@ type sharer struct {
 }
 
 // sharePorts moves the frontends of a shared port to local addresses, and adds a section that distributes the connections.
-// binds reports the cases that are left.
+// The method binds reports the ports that cannot be shared.
 func (c *converter) sharePorts() {
 	var order []string
 	byPlace := map[string][]sharer{}
@@ -97,7 +97,8 @@ func asksDestination(d *directive.Directive) bool {
 	return slices.Contains(d.Words, "dst") || slices.Contains(d.Words, "dst_port")
 }
 
-// distribute does that for one port. number tells its local addresses from those of other ports.
+// distribute moves the frontends of one port, and adds the section in front of them. Each port has another number, which
+// becomes a part of its local addresses.
 func (c *converter) distribute(all []sharer, number byte) {
 	first := all[0].line
 	b, _ := addressesOf(c.expand(first.Arg(1)))

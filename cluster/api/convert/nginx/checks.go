@@ -17,7 +17,8 @@ import (
 
 const byHand = ": set health_check on the pool"
 
-// checkNumbers reads the options that both directives have. fall and rise are their names for these two.
+// checkNumbers reads the options that check and health_check both have, and returns the other words. The arguments fall
+// and rise name the directive's options for the numbers of failed and passed checks.
 func (c *converter) checkNumbers(h *registry.HealthCheck, d *directive.Directive, fall, rise string) (others []string) {
 	for _, word := range d.Args() {
 		name, value, _ := strings.Cut(word, "=")

@@ -15,7 +15,7 @@ func TestActiveHealthChecksBecomeThoseOfThePool(t *testing.T) {
 	plus := func(line, match string) string {
 		return "http { upstream app { " + servers + " } match fine { " + match + " } server { location / { proxy_pass http://app; " + line + " } } }"
 	}
-	for _, tt := range []struct{ name, file, want string }{ // A check that is lost has no want.
+	for _, tt := range []struct{ name, file, want string }{ // If want is empty, the check must be reported as lost.
 		{"the defaults of check", tengine("check type=tcp;"), "health_check: {interval: 30s, timeout: 1s, fall: 5, rise: 2}"},
 		{"times in milliseconds", tengine("check interval=3000 rise=1 fall=4 timeout=500 port=81;"), "{port: 81, interval: 3s, timeout: 500ms, fall: 4, rise: 1}"},
 		{"a request", tengine(`check type=http; check_http_send "HEAD /up HTTP/1.0\r\nHost: a.example\r\n\r\n"; check_http_expect_alive http_2xx;`), "http: /up method: HEAD host: a.example"},

@@ -281,7 +281,8 @@ func (s *site) httpPool(at *scope, t target, d *directive.Directive) *pool {
 	})
 }
 
-// unsetIn returns the environment variable that an address lacks, also by way of set, or "". known says that it has a value.
+// unsetIn returns the name of an unset environment variable in an address, or in a set that the address uses. It returns ""
+// if there is none, or if known says that the whole address has a value.
 func unsetIn(at *scope, url string, known bool) string {
 	if known {
 		return ""

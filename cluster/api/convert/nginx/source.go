@@ -31,7 +31,7 @@ func (s *site) sentScript(f *registry.Files) string {
 	return ""
 }
 
-// inPlaceOfSource reports such a route, and returns one that refuses its requests.
+// inPlaceOfSource reports that a route would send a script, and returns a route that refuses those requests.
 func (s *site) inPlaceOfSource(p place, script string) registry.Route {
 	cause := s.server.Directive
 	for _, d := range p.from {
