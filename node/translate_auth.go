@@ -51,11 +51,16 @@ func authSteps(a, listener *registry.Auth) []step.Step {
 // identityFields returns the names of the header fields in which a tells servers about the user.
 func identityFields(a *registry.Auth) []string {
 	names := []string{a.UserHeader}
-	if a.Forward != nil {
-		for _, name := range slices.Concat(a.Forward.Headers, slices.Sorted(maps.Keys(a.Forward.ServerHeaders))) {
-			if !hasField(names, name) && !hasField(notIdentity, name) {
-				names = append(names, name)
-			}
+	var more []string
+	switch {
+	case a.Forward != nil:
+		more = slices.Concat(a.Forward.Headers, slices.Sorted(maps.Keys(a.Forward.ServerHeaders)))
+	case a.JWT != nil:
+		more = slices.Sorted(maps.Keys(a.JWT.ClaimHeaders))
+	}
+	for _, name := range more {
+		if !hasField(names, name) && !hasField(notIdentity, name) {
+			names = append(names, name)
 		}
 	}
 	return names
@@ -76,8 +81,14 @@ func hasField(names []string, name string) bool {
 func checkingSteps(a *registry.Auth) []step.Step {
 	switch {
 	case a.JWT != nil:
-		t := auth.Tokens{Keys: a.JWT.Keys, Issuer: a.JWT.Issuer, Audience: a.JWT.Audience, Claim: a.JWT.Claim, Header: a.UserHeader}
+		t := auth.Tokens{Keys: a.JWT.Keys, Issuer: a.JWT.Issuer, Audience: a.JWT.Audience, Claim: a.JWT.Claim, Cookie: a.JWT.Cookie, Header: a.UserHeader}
 		t.PublicKeys, _ = registry.PublicKeysOf(a.JWT.PublicKeys) // The cluster has accepted them. There are none with Keys.
+		for _, name := range slices.Sorted(maps.Keys(a.JWT.Secrets)) {
+			t.Secrets = append(t.Secrets, []byte(a.JWT.Secrets[name]))
+		}
+		for _, name := range slices.Sorted(maps.Keys(a.JWT.ClaimHeaders)) {
+			t.Fields = append(t.Fields, auth.ClaimField{Header: name, Claim: a.JWT.ClaimHeaders[name]})
+		}
 		return []step.Step{auth.NewJWT(t)}
 	case a.Forward != nil:
 		f := auth.Forward{URL: a.Forward.URL, Timeout: a.Forward.Timeout, Headers: slices.Clone(a.Forward.Headers), User: a.UserHeader}

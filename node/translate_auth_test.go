@@ -98,3 +98,13 @@ func TestPublicKeysOfAnIssuerReachTheStep(t *testing.T) {
 		t.Errorf("the step has the keys %v, want %v", got, key)
 	}
 }
+
+func TestAnOpenRouteRemovesTheListenersClaimHeaders(t *testing.T) {
+	l := listenerOf(t, `
+    auth: {jwt: {keys: "http://10.0.0.5/keys", claim_headers: {X-Role: role}}}
+    routes: [{name: open, path: /b, pool: app, auth: {enabled: false}}]
+`)
+	if got := l.Routes[0].Steps[0].Request(nil).RequestEdits.Remove; !slices.Equal(got, []string{"X-Forwarded-User", "X-Role"}) {
+		t.Errorf("the route removes %s", got)
+	}
+}

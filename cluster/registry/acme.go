@@ -123,21 +123,8 @@ func (c *checker) acme(p string, cert Certificate) {
 
 // secret checks a key in base64 that may be sealed.
 func (c *checker) secret(path, purpose string, s Secret, encoding *base64.Encoding, form string) {
-	if is, well := sealed(s); is {
-		if !well {
-			c.add(path, "has the prefix of a sealed key, but the rest is not base64")
-		}
-		if !well || c.open == nil {
-			return
-		}
-		opened, err := c.open(purpose, string(s))
-		if err != nil {
-			c.add(path, "%v", err)
-			return
-		}
-		s = Secret(opened)
-	}
-	if key, err := encoding.DecodeString(string(s)); err != nil || len(key) == 0 {
+	s, known := c.opened(path, purpose, s)
+	if key, err := encoding.DecodeString(string(s)); known && (err != nil || len(key) == 0) {
 		c.add(path, "must be %s, or sealed", form)
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 // Auth admits only authenticated requests, and passes the user's name to the server and the access log. It has
 // one of Basic, JWT, Forward and Certificate. A route's auth replaces the listener's. Clients still cannot send the
-// listener's user_header and forward.headers to the servers, except for Authorization, Cookie and the fields that Pharos
+// listener's user_header, forward.headers and jwt.claim_headers to the servers, except for Authorization, Cookie and the fields that Pharos
 // itself writes.
 type Auth struct {
 	Enabled     *bool            `json:"enabled" default:"true"` // false on a route turns off the listener's auth for that route
@@ -31,23 +31,6 @@ type BasicAuth struct {
 	// Users are lines as `htpasswd -nB` writes them, with bcrypt, apr1, SHA-256 or SHA-512. Anyone who can read
 	// the configuration can test guessed passwords against the hashes: bcrypt makes that slow.
 	Users []string `json:"users" required:"true" format:"htpasswd" least:"have at least one user" max:"10000"`
-}
-
-// JWTAuth asks for a token that its issuer has signed, as Authorization: Bearer (RFC 7519, RFC
-// 6750). The token must say when it expires. Set either keys or public_keys.
-type JWTAuth struct {
-	// Keys is the address of the issuer's keys (JWKS, RFC 7517). They are fetched again every 10
-	// minutes, and when a token names a new one.
-	Keys string `json:"keys" format:"http_url"`
-	// PublicKeys has the issuer's public keys or certificates in PEM, for an issuer that publishes none. A token
-	// may be signed with any of them, so list both the old and the new key during a rotation. Only the key of a
-	// certificate counts, and not its dates.
-	PublicKeys string `json:"public_keys" format:"public_keys" max:"16384"`
-	Issuer     string `json:"issuer" format:"header_value" max:"1024"` // the required value of the claim iss; absent: any issuer that signs with these keys
-	// Audience has the names of your application at the issuer. The claim aud must have one of these, and "*" stands for any.
-	// Absent: only tokens without that claim pass (RFC 7519 section 4.1.3).
-	Audience []string `json:"audience" format:"header_value" max:"32"`
-	Claim    string   `json:"claim" default:"sub" format:"token"` // the claim that names the user
 }
 
 // ForwardAuth asks another server about each request, as auth_request of nginx does, and
@@ -145,7 +128,7 @@ func notHTPasswd(s string) string {
 }
 
 // auth checks the rules for several fields together.
-func (c *checker) auth(p string, a *Auth) {
+func (c *checker) auth(p string, a *Auth, owner authOwner) {
 	if a == nil {
 		return
 	}
@@ -153,8 +136,8 @@ func (c *checker) auth(p string, a *Auth) {
 	if !c.alone(p, *a, "basic", "jwt", "forward", "certificate") && !off && c.sure(p+".enabled") {
 		c.add(p, "checks nothing: give it basic, jwt, forward or certificate")
 	}
-	if a.JWT != nil && !c.alone(p+".jwt", *a.JWT, "keys", "public_keys") && c.sure(p+".jwt") {
-		c.add(p+".jwt", "cannot verify tokens: give it keys or public_keys")
+	if a.JWT != nil {
+		c.jwt(p+".jwt", *a, owner)
 	}
 	if f := a.Forward; f != nil {
 		t := texts{checker: c, groups: noGroups, hostGroups: noGroups}

@@ -31,21 +31,6 @@ type CertificateFiles struct {
 // Sealed reports whether the key is encrypted.
 func (c Certificate) Sealed() bool { return strings.HasPrefix(string(c.Key), SealedPrefix) }
 
-// Unsealed returns the first secret of a configuration's certificates that is not encrypted, by its
-// purpose, or "".
-func (c Config) Unsealed() string {
-	found := ""
-	for _, cert := range c.Certificates {
-		_ = cert.mapSecrets(func(purpose, secret string) (string, error) { // never fails
-			if found == "" && !strings.HasPrefix(secret, SealedPrefix) {
-				found = purpose
-			}
-			return secret, nil
-		})
-	}
-	return found
-}
-
 // mapSecrets replaces each secret of a certificate by the result of change. It first copies the structs that
 // the certificate points to.
 func (c *Certificate) mapSecrets(change func(purpose, secret string) (string, error)) error {

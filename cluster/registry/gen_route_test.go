@@ -323,8 +323,16 @@ func (g *generator) mendAuth(a *Auth) {
 		a.JWT, a.Basic, a.Forward = nil, nil, nil
 	case a.JWT != nil:
 		a.Basic, a.Forward = nil, nil
-		if a.JWT.PublicKeys = ""; a.JWT.Keys == "" {
+		shared := len(a.JWT.Secrets) > 0
+		switch a.JWT.PublicKeys, a.JWT.Secrets = "", nil; {
+		case a.JWT.Keys != "":
+		case shared:
+			a.JWT.Secrets = map[string]Secret{single: Secret(strings.Repeat("s", MinTokenSecret))}
+		default:
 			a.JWT.PublicKeys = somePublicKey()
+		}
+		if len(a.JWT.ClaimHeaders) > 0 {
+			a.UserHeader, a.JWT.ClaimHeaders = "", map[string]string{"X-Role": "role"}
 		}
 	case a.Basic != nil:
 		a.Forward = nil

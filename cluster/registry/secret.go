@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 )
 
 // SealedPrefix is the beginning of an encrypted secret. After it, there is base64 (RFC 4648 4).
@@ -35,10 +36,9 @@ func (s Secret) Format(f fmt.State, _ rune) {
 	_, _ = io.WriteString(f, shown)
 }
 
-// MapKeys returns a copy in which each secret of a certificate, each neighbor's password, the
-// registry's database and the headers for the collector of traces are replaced by the result of change. It serves to encrypt secrets before they are stored, and to
-// decrypt them before they are used. It stops at the first error. The copy shares everything
-// with c except its certificates, neighbors, registry and tracing.
+// MapKeys returns a copy in which each Secret is replaced by the result of change. It serves to encrypt secrets
+// before they are stored, and to decrypt them before they are used. It stops at the first error. The copy shares everything
+// with c except its certificates, neighbors, registry, tracing, and the listeners that have secrets for tokens.
 func (c Config) MapKeys(change func(purpose, secret string) (string, error)) (Config, error) {
 	c.Certificates, c.Neighbors = slices.Clone(c.Certificates), slices.Clone(c.Neighbors)
 	if err := c.mapPasswords(change); err != nil {
@@ -65,7 +65,26 @@ func (c Config) MapKeys(change func(purpose, secret string) (string, error)) (Co
 		}
 		c.Tracing = &own
 	}
+	if err := c.mapTokenSecrets(change); err != nil {
+		return Config{}, err
+	}
 	return c, nil
+}
+
+// Unsealed returns the purpose of the first secret of a certificate or for tokens that is not encrypted, or "".
+func (c Config) Unsealed() string {
+	found := ""
+	look := func(purpose, secret string) (string, error) {
+		if found == "" && !strings.HasPrefix(secret, SealedPrefix) {
+			found = purpose
+		}
+		return secret, nil
+	}
+	for _, cert := range c.Certificates {
+		_ = cert.mapSecrets(look) // never fails
+	}
+	_ = c.mapTokenSecrets(look) // never fails
+	return found
 }
 
 // MapPasswords returns a copy in which each neighbor's password is replaced by the result of
@@ -91,4 +110,23 @@ func (c Config) mapPasswords(change func(purpose, secret string) (string, error)
 		n.Password = Secret(password)
 	}
 	return nil
+}
+
+// opened returns a secret in clear text. known is false if it is sealed and cannot be opened here.
+func (c *checker) opened(path, purpose string, s Secret) (clear Secret, known bool) {
+	is, well := sealed(s)
+	switch {
+	case !is:
+		return s, true
+	case !well:
+		c.add(path, "has the prefix of a sealed value, but the rest is not base64")
+		return "", false
+	case c.open == nil:
+		return "", false
+	}
+	text, err := c.open(purpose, string(s))
+	if err != nil {
+		c.add(path, "%v", err)
+	}
+	return Secret(text), err == nil
 }

@@ -20,6 +20,9 @@ const clear = "AwEHoUQDQgAEDY7o6ELM1z9DEqBb176VJ0nuBoM4EErcaPqYNvSZb8dglDl9Hmzh"
 // password is the password of a neighbor in the same file.
 const password = "correct horse battery staple"
 
+// tokenSecret is the secret of an issuer in everykey/listeners_content.yaml.
+const tokenSecret = "replace this text by the secret of the issuer"
+
 func TestAKeyIsNeverShown(t *testing.T) {
 	c := full(t)
 	if !strings.Contains(string(c.Certificates[0].Key), clear) {
@@ -38,7 +41,7 @@ func TestAKeyIsNeverShown(t *testing.T) {
 		shown[verb] = fmt.Sprintf(verb, c) + fmt.Sprintf(verb, c.Neighbors[0]) + fmt.Sprintf(verb, c.Certificates[0].Key) + fmt.Sprintf(verb, &c.Certificates[0])
 	}
 	for what, text := range shown {
-		if text == "" || strings.Contains(text, clear) || strings.Contains(text, password) || strings.Contains(text, fmt.Sprintf("%x", password)) || strings.Contains(text, "b3RoZXI") || strings.Contains(text, fmt.Sprintf("%x", clear)) {
+		if text == "" || strings.Contains(text, clear) || strings.Contains(text, password) || strings.Contains(text, tokenSecret) || strings.Contains(text, fmt.Sprintf("%x", password)) || strings.Contains(text, "b3RoZXI") || strings.Contains(text, fmt.Sprintf("%x", clear)) {
 			t.Errorf("%s shows the key: %s", what, text)
 		}
 	}
@@ -54,6 +57,7 @@ func TestNoFaultRepeatsAKey(t *testing.T) {
 		"vips: [{name: %s}]", "vips: %s", "listeners: [{via: %s, protocol: %s, vip: %s, pool: %s}]", "%s", "certificates: [%s]",
 		"certificates: [{name: %s, chain: %s, key: [%s], ocsp: %s}]", "certificates: [{key: {a: %s}}]", "pools: [{name: a, slow_start: %s, max_requests: %s, fail_open: %s, balance: %s, hash: {bound: %s}}]",
 		"listeners: [{trusted_sources: [%s], error_pages: [{status: [%s], body: %s, content_type: %s}], routes: [{hosts: [%s], path: %s, path_regex: %s, methods: [%s]}]}]",
+		"listeners: [{auth: {jwt: {secrets: [%s]}}, routes: [{auth: {jwt: {secrets: {a: [%s], b: %s}}}}]}]",
 		"pools: [{health_check: {headers: {A: %s}, expect_status: [%s], method: %s, host: %s, grpc: %s}, servers: [{address: %s}]}]",
 	} {
 		texts[at] = strings.ReplaceAll(at, "%s", quoted)
@@ -99,7 +103,7 @@ func TestMapKeys(t *testing.T) {
 		}
 		ordered := name == AccountPurpose("shop") || name == TSIGPurpose("shop")
 		if (name != KeyPurpose("api") || !strings.Contains(key, clear)) && (name != PasswordPurpose("tor1") || key != password) && (!ordered || key != "c2VjcmV0") && (name != RegistryPurpose || !strings.HasPrefix(key, "postgres://")) &&
-			(name != TracingPurpose("Authorization") || !strings.HasPrefix(key, "Basic ")) {
+			(name != TracingPurpose("Authorization") || !strings.HasPrefix(key, "Basic ")) && (!strings.HasPrefix(name, "token secret of route account of listener ") || key != tokenSecret) {
 			t.Errorf("%s with %s", name, key)
 		}
 		return SealedPrefix + "b25l", nil
@@ -126,7 +130,7 @@ func TestMapKeys(t *testing.T) {
 		t.Error(faults)
 	}
 	data, err := json.Marshal(sealed)
-	if err != nil || bytes.Contains(data, []byte(clear)) {
+	if err != nil || bytes.Contains(data, []byte(clear)) || bytes.Contains(data, []byte(tokenSecret)) {
 		t.Errorf("the sealed configuration has the key: %v", err)
 	}
 	sameValues(t, "the configuration before", before, c)

@@ -108,21 +108,8 @@ func (c *checker) tracing(cfg Config) {
 	}
 	for name, value := range t.Headers {
 		path := join(at+".headers", name)
-		if is, well := sealed(value); is {
-			if !well {
-				c.add(path, "has the prefix of a sealed value, but the rest is not base64")
-			}
-			if !well || c.open == nil {
-				continue
-			}
-			opened, err := c.open(TracingPurpose(name), string(value))
-			if err != nil {
-				c.add(path, "%v", err)
-				continue
-			}
-			value = Secret(opened)
-		}
-		if reason := notHeaderValue(string(value)); reason != "" || value == "" {
+		value, known := c.opened(path, TracingPurpose(name), value)
+		if known && (notHeaderValue(string(value)) != "" || value == "") {
 			c.add(path, "is not a value that a header field can have")
 		}
 	}

@@ -48,12 +48,12 @@ func (c *checker) listener(p string, l Listener) {
 	c.connectionRoutes(p, l)
 	c.errorPages(p+".error_pages", l.ErrorPages)
 	texts{checker: c}.fields(p+".failure_headers", l.FailureHeaders, unrouted)
-	c.auth(p+".auth", l.Auth)
+	c.auth(p+".auth", l.Auth, authOwner{listener: l.Name})
 	c.certificateAuth(p, l)
 	c.waf(p+".waf", l.WAF)
 	for i := range l.Routes {
 		if !c.passed(i) { // checksAlike must compare each setting that the check of a route depends on.
-			c.route(element(p+".routes", i), l.Routes[i], l.PathNormalization)
+			c.route(element(p+".routes", i), l.Routes[i], l.Name, l.PathNormalization)
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 // route checks the rules for several fields of a route together. There may be 10,000 routes, so it
 // makes no paths for parts that a route does not have.
-func (c *checker) route(p string, r Route, paths PathNormalization) {
+func (c *checker) route(p string, r Route, listener string, paths PathNormalization) {
 	c.alone(p, &r, "path", "path_exact", "path_regex")
 	if r.HostRegex != "" || r.PathRegex != "" {
 		c.anchored(p+".host_regex", r.HostRegex)
@@ -31,7 +31,7 @@ func (c *checker) route(p string, r Route, paths PathNormalization) {
 		c.gateway(p, &r)
 	}
 	if r.Auth != nil || r.Cache != nil || r.WAF != nil {
-		c.auth(p+".auth", r.Auth)
+		c.auth(p+".auth", r.Auth, authOwner{listener, r.Name})
 		c.cache(p+".cache", r.Cache)
 		c.waf(p+".waf", r.WAF)
 	}

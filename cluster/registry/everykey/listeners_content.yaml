@@ -48,6 +48,14 @@
               MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE+1Hf+GyAsagdwKvAt4vhbbfoVKDn
               KLHZqILo0ClKlGwjrh5/a4pJnsDirdjjR/L8krK6gSM4+BDkCH38JcKMwQ==
               -----END PUBLIC KEY-----
+      - name: account
+        path: /account
+        pool: app
+        auth:
+          jwt:
+            secrets: replace this text by the secret of the issuer
+            cookie: session
+            claim_headers: {X-Roles: realm_access.roles}
       - name: files
         path: /docs
         files: {root: /srv/www, index: index.htm, fallback: /index.html, precompressed: [br, gzip], hidden: true, headers: {Cache-Control: max-age=3600}, fallback_headers: {Cache-Control: no-cache}}

@@ -406,6 +406,14 @@ listeners:
               MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE+1Hf+GyAsagdwKvAt4vhbbfoVKDn
               KLHZqILo0ClKlGwjrh5/a4pJnsDirdjjR/L8krK6gSM4+BDkCH38JcKMwQ==
               -----END PUBLIC KEY-----
+      - name: account
+        path: /account
+        pool: app
+        auth:
+          jwt:
+            secrets: "replace this text by the secret of the issuer"
+            cookie: session
+            claim_headers: {X-Roles: realm_access.roles}
       - name: files
         path: /docs
         files:

@@ -20,10 +20,13 @@ import (
 type Tokens struct {
 	Keys       string             // the address of the issuer's keys
 	PublicKeys []crypto.PublicKey // the issuer's keys themselves, in place of Keys
+	Secrets    [][]byte           // secrets that the issuer shares with us, in place of Keys and PublicKeys
+	Cookie     string             // has the token; empty: Authorization has it
 	Issuer     string             // empty: any issuer that signs with these keys
 	Audience   []string           // one of them must be the token's, and * stands for any; empty: the token must have none
 	Claim      string             // names the user
 	Header     string             // tells the server the name
+	Fields     []ClaimField       // tell the server other claims
 }
 
 // JWT lets requests pass that have a token of a known issuer (RFC 6750 section 2.1, RFC 7519).
@@ -38,6 +41,7 @@ type JWT struct {
 // identity is the user that a token names.
 type identity struct {
 	user  string
+	edits *step.Edits // tell the server about the user; never changed, since all requests with the token share them
 	until time.Time
 }
 
@@ -49,10 +53,14 @@ func NewJWT(t Tokens) *JWT {
 	return &JWT{Tokens: t, proven: map[credentials]identity{}, keys: keysAt(t.Keys)}
 }
 
-// signatures lists the algorithms that use a public key. The others would need a shared secret.
-var signatures = []jose.SignatureAlgorithm{
-	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
-}
+// A step accepts the algorithms of only one of these lists. Otherwise anyone could sign a token by HMAC, with a
+// public key as the secret (RFC 8725 section 2.1).
+var (
+	withPublicKeys = []jose.SignatureAlgorithm{
+		jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
+	}
+	withSecrets = []jose.SignatureAlgorithm{jose.HS256, jose.HS384, jose.HS512}
+)
 
 // RFC 6750 section 3.
 var (
@@ -62,25 +70,44 @@ var (
 
 // Request implements [step.Step].
 func (j *JWT) Request(r step.Request) step.Result {
-	const scheme = "bearer "
-	value, _ := r.Header("authorization")
-	if len(value) <= len(scheme) || !http1.EqualFold(value[:len(scheme)], scheme) {
+	token := j.tokenOf(r)
+	if token == "" {
 		return step.Result{Refusal: noToken}
 	}
-	token := strings.Trim(string(value[len(scheme):]), " ")
 	c := proven.of("", token, "")
 	j.mu.Lock()
 	who, known := j.proven[c]
 	j.mu.Unlock()
 	if known && time.Now().Before(who.until) {
-		return identified(who.user, j.Header)
+		return who.result()
 	}
 	return inTurn(func() (func() step.Result, step.Refusal) { return j.check(token, c) })
 }
 
+// tokenOf returns the token of a request, or "". It looks in only one place: a server that reads the token again
+// must not find one that was not verified.
+func (j *JWT) tokenOf(r step.Request) string {
+	if j.Cookie != "" {
+		value, _ := r.Cookie(j.Cookie)
+		return string(value)
+	}
+	const scheme = "bearer "
+	value, _ := r.Header("authorization")
+	if len(value) <= len(scheme) || !http1.EqualFold(value[:len(scheme)], scheme) {
+		return ""
+	}
+	return strings.Trim(string(value[len(scheme):]), " ")
+}
+
+func (who identity) result() step.Result { return step.Result{User: who.user, RequestEdits: who.edits} }
+
 // check fetches the key for a token if necessary, and returns the function that verifies the token.
 func (j *JWT) check(token string, c credentials) (verify func() step.Result, refused step.Refusal) {
-	parsed, err := jwt.ParseSigned(token, signatures)
+	algorithms := withPublicKeys
+	if len(j.Secrets) > 0 {
+		algorithms = withSecrets
+	}
+	parsed, err := jwt.ParseSigned(token, algorithms)
 	if err != nil {
 		return nil, badToken
 	}
@@ -92,7 +119,7 @@ func (j *JWT) check(token string, c credentials) (verify func() step.Result, ref
 		for _, k := range keys {
 			if who, ok := j.verify(parsed, k); ok {
 				j.remember(c, who)
-				return identified(who.user, j.Header)
+				return who.result()
 			}
 		}
 		return step.Result{Refusal: badToken}
@@ -104,16 +131,19 @@ func (j *JWT) keysFor(id string) ([]jose.JSONWebKey, error) {
 	if j.Keys != "" {
 		return j.keys.find(id)
 	}
-	keys := make([]jose.JSONWebKey, len(j.PublicKeys))
-	for i, key := range j.PublicKeys {
-		keys[i].Key = key
+	var keys []jose.JSONWebKey
+	for _, key := range j.PublicKeys {
+		keys = append(keys, jose.JSONWebKey{Key: key})
+	}
+	for _, secret := range j.Secrets {
+		keys = append(keys, jose.JSONWebKey{Key: secret})
 	}
 	return keys, nil
 }
 
 func (j *JWT) verify(token *jwt.JSONWebToken, key jose.JSONWebKey) (identity, bool) {
 	var claims jwt.Claims
-	all := map[string]any{}
+	var all claimSet
 	if key.Algorithm != "" && key.Algorithm != token.Headers[0].Algorithm || token.Claims(key, &claims, &all) != nil {
 		return identity{}, false
 	}
@@ -122,7 +152,7 @@ func (j *JWT) verify(token *jwt.JSONWebToken, key jose.JSONWebKey) (identity, bo
 	if !j.isFor(claims.Audience) {
 		return identity{}, false
 	}
-	user, _ := all[j.Claim].(string)
+	user, _ := all.values[j.Claim].(string)
 	// Many issuers let users choose their names, and a name with a line break could add a header field to the server's request.
 	if claims.Expiry == nil || claims.ValidateWithLeeway(expected, jwt.DefaultLeeway) != nil || user == "" || strings.ContainsFunc(user, unicode.IsControl) {
 		return identity{}, false
@@ -131,7 +161,9 @@ func (j *JWT) verify(token *jwt.JSONWebToken, key jose.JSONWebKey) (identity, bo
 	if end := claims.Expiry.Time(); end.Before(until) {
 		until = end
 	}
-	return identity{user, until}, true
+	edits := identified(user, j.Header).RequestEdits
+	all.addTo(edits, j.Fields)
+	return identity{user, edits, until}, true
 }
 
 // isFor reports whether a token with an audience is meant for us. One that names others must be refused (RFC 7519

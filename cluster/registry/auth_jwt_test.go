@@ -1,0 +1,67 @@
+package registry
+
+import (
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// withTokens returns a document whose route has a name and the given keys in auth.jwt.
+func withTokens(route, keys string) []byte {
+	return fmt.Appendf(nil, `
+vips: [{name: v, addresses: [192.0.2.1]}]
+pools: [{name: app, servers: [{name: a, address: "10.0.0.1:80"}]}]
+listeners: [{name: web, vip: v, port: 80, protocol: http, routes: [{name: %s, pool: app, auth: {jwt: {%s}}}]}]
+`, route, keys)
+}
+
+func TestFaultsOfSharedSecretsAndClaims(t *testing.T) {
+	short := rand.Text()
+	good := "secrets: " + short + short
+	for keys, want := range map[string]string{
+		good: "",
+		"secrets: {old: " + short + short + ", new: x" + short + short + "}": "",
+		"secrets: " + short:                                  "jwt.secrets: must have 32 to 1024 bytes",
+		"secrets: {new: " + short + "}":                      "jwt.secrets.new: must have 32",
+		"secrets: {a b: " + short + short + "}":              "has a key that is not a name",
+		"secrets: 'sealed:v1:?'":                             "is not base64",
+		good + ", keys: 'http://10.0.0.5/'":                  "cannot be used with keys",
+		good + ", claim_headers: {x_forwarded_user: mail}":   "same header field as user_header",
+		good + ", claim_headers: {X-Role: role, X_Role: id}": "same header field as X-Role",
+		good + ", claim_headers: {X-Role: ''}":               "must be the name of a claim",
+	} {
+		_, err := Parse("d", withTokens("api", keys))
+		if got := fmt.Sprint(err); (err == nil) != (want == "") || !strings.Contains(got, want) || strings.Contains(got, short) {
+			t.Errorf("%s: got %s, want %q without the secret", keys, got, want)
+		}
+	}
+}
+
+// A sealed secret opens only at its own route, so nobody can use it elsewhere without knowing it.
+func TestASealedTokenSecretBelongsToItsRoute(t *testing.T) {
+	seal := func(purpose string) string { return SealedPrefix + base64.StdEncoding.EncodeToString([]byte(purpose)) }
+	open := func(purpose, sealed string) (string, error) {
+		if sealed != seal(purpose) {
+			return "", errors.New("was sealed for another purpose")
+		}
+		return rand.Text() + rand.Text(), nil
+	}
+	c, err := Parse("d", withTokens("api", "secrets: {new: "+rand.Text()+rand.Text()+"}"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c.Unsealed() == "" {
+		t.Error("a secret in clear text could be written to the log")
+	}
+	c, _ = c.MapKeys(func(purpose, _ string) (string, error) { return seal(purpose), nil })
+	keys := fmt.Sprintf("secrets: {new: '%s'}", string(c.Listeners[0].Routes[0].Auth.JWT.Secrets["new"]))
+	if _, err := ParseWith(open, "d", withTokens("api", keys)); err != nil || c.Unsealed() != "" {
+		t.Errorf("at its own route: %v", err)
+	}
+	if _, err := ParseWith(open, "d", withTokens("other", keys)); !strings.Contains(fmt.Sprint(err), "another purpose") {
+		t.Errorf("at another route: %v", err)
+	}
+}

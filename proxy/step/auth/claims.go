@@ -1,0 +1,74 @@
+package auth
+
+import (
+	"bytes"
+	"encoding/json"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/pharos-lb/pharos/proxy/step"
+)
+
+// ClaimField is a header field that tells the server a claim of the token.
+type ClaimField struct {
+	Header string
+	Claim  string // its name, or names with dots between them for a claim within an object
+}
+
+// claimSet has the claims of a token (RFC 7519 section 4).
+type claimSet struct{ values map[string]any }
+
+// UnmarshalJSON keeps numbers as they are written. A float64 would turn a long user ID into that of another user.
+func (c *claimSet) UnmarshalJSON(data []byte) error {
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.UseNumber()
+	return d.Decode(&c.values)
+}
+
+// addTo adds the edits for some fields. A field is removed if its claim is missing or cannot be written, since
+// the server would believe the client's own.
+func (c claimSet) addTo(edits *step.Edits, fields []ClaimField) {
+	for _, f := range fields {
+		if text, ok := claimText(c.find(f.Claim)); ok {
+			edits.Set = append(edits.Set, step.Field(f.Header, text))
+		} else {
+			edits.Remove = append(edits.Remove, f.Header)
+		}
+	}
+}
+
+// find returns a claim, or nil. It tries the whole name first, since many issuers name claims by URLs, which have dots.
+func (c claimSet) find(name string) any {
+	if value, ok := c.values[name]; ok {
+		return value
+	}
+	var at any = c.values
+	for part := range strings.SplitSeq(name, ".") {
+		object, _ := at.(map[string]any)
+		at = object[part]
+	}
+	return at
+}
+
+// claimText returns a claim as the value of a header field. Users can often choose their claims, so it refuses texts that the
+// server would read as something else: a line break begins another field, a comma another item, and outer spaces are dropped.
+func claimText(claim any) (text string, ok bool) {
+	switch v := claim.(type) {
+	case string:
+		return v, !strings.ContainsFunc(v, unicode.IsControl) && strings.Trim(v, " ") == v
+	case json.Number:
+		return v.String(), true
+	case bool:
+		return strconv.FormatBool(v), true
+	case []any:
+		items := make([]string, len(v))
+		for i, item := range v {
+			if items[i], ok = claimText(item); !ok || strings.Contains(items[i], ",") {
+				return "", false
+			}
+		}
+		return strings.Join(items, ","), ok
+	}
+	return "", false
+}

@@ -1,0 +1,105 @@
+package auth
+
+import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+)
+
+func newSecret() []byte { return []byte(rand.Text() + rand.Text() + rand.Text()) }
+
+// RFC 7518 section 3.2.
+func TestSharedSecretsVerifyTokens(t *testing.T) {
+	old, fresh := newSecret()[:32], newSecret()
+	_, private, _ := ed25519.GenerateKey(rand.Reader)
+	j := NewJWT(Tokens{Secrets: [][]byte{old, fresh}, Claim: "sub", Header: "X-User"})
+	claims := map[string]any{"sub": "alice", "exp": time.Now().Add(time.Hour).Unix()}
+	good := token(t, "", jose.HS256, old, claims)
+	for _, tt := range []struct{ name, authorization, want string }{
+		{"the first secret", good, "alice"},
+		{"the second secret, with a longer hash", token(t, "2027", jose.HS512, fresh, claims), "alice"},
+		{"another secret", token(t, "", jose.HS256, newSecret(), claims), "unauthorized"},
+		{"a private key", token(t, "", jose.EdDSA, private, claims), "unauthorized"},
+		{"no signature", "Bearer eyJhbGciOiJub25lIn0." + strings.Split(good, ".")[1] + ".", "unauthorized"},
+	} {
+		if got, _ := ask(t, j, tt.authorization); got != tt.want {
+			t.Errorf("%s: got %s, want %s", tt.name, got, tt.want)
+		}
+	}
+}
+
+// withCookie is a request with one cookie.
+type withCookie struct {
+	request
+	name, value string
+}
+
+func (r withCookie) Cookie(name string) ([]byte, bool) {
+	if name != r.name {
+		return nil, false
+	}
+	return []byte(r.value), true
+}
+
+func TestATokenInACookieIsTheOnlyOneThatCounts(t *testing.T) {
+	secret := newSecret()
+	j := NewJWT(Tokens{Secrets: [][]byte{secret}, Cookie: "session", Claim: "sub", Header: "X-User"})
+	bearer := token(t, "", jose.HS256, secret, map[string]any{"sub": "alice", "exp": time.Now().Add(time.Hour).Unix()})
+	for r, want := range map[withCookie]string{
+		{request{}, "session", bearer[len("Bearer "):]}:       "alice",
+		{request{}, "other", bearer[len("Bearer "):]}:         "",
+		{request{authorization: bearer}, "session", "forged"}: "",
+		{request{authorization: bearer}, "", ""}:              "",
+	} {
+		result := j.Request(r)
+		if result.Wait != nil {
+			result = result.Wait(t.Context())(r)
+		}
+		if result.User != want || (result.Refusal.Status == 0) != (want != "") {
+			t.Errorf("%+v: the user is %q and the status %d, want the user %q", r, result.User, result.Refusal.Status, want)
+		}
+	}
+}
+
+func TestClaimsBecomeHeaderFields(t *testing.T) {
+	const removed = "(removed)"
+	secret := newSecret()
+	for _, tt := range []struct{ claim, json, want string }{
+		{"role", `{"role": "admin"}`, "admin"},
+		{"id", `{"id": 9007199254740993}`, "9007199254740993"},
+		{"staff", `{"staff": false}`, "false"},
+		{"access.roles", `{"access": {"roles": ["a", "b"]}}`, "a,b"},
+		{"https://a.example/role", `{"https://a.example/role": "x"}`, "x"},
+		{"role", `{}`, removed},
+		{"role", `{"role": []}`, removed},
+		{"role", `{"role": {"a": 1}}`, removed},
+		{"role.name", `{"role": "a"}`, removed},
+		{"role", `{"role": "a\r\nX-Admin: 1"}`, removed},
+		{"role", `{"role": " admin"}`, removed},
+		{"role", `{"role": ["guest,admin"]}`, removed},
+	} {
+		var claims claimSet
+		if err := json.Unmarshal([]byte(tt.json), &claims); err != nil {
+			t.Fatal(err)
+		}
+		claims.values["sub"], claims.values["exp"] = "alice", time.Now().Add(time.Hour).Unix()
+		j := NewJWT(Tokens{Secrets: [][]byte{secret}, Claim: "sub", Header: "X-User", Fields: []ClaimField{{"X-Claim", tt.claim}}})
+		r := request{authorization: token(t, "", jose.HS256, secret, claims.values)}
+		j.Request(r).Wait(t.Context())
+		edits, got := j.Request(r).RequestEdits, "" // The second request gets what the step has remembered.
+		if slices.Contains(edits.Remove, "X-Claim") {
+			got = removed
+		} else if last := edits.Set[len(edits.Set)-1]; string(last.Name) == "X-Claim" {
+			got = string(last.Value)
+		}
+		if got != tt.want || !edits.AnySpelling {
+			t.Errorf("%s of %s is %q, want %q in place of any spelling of the client's field", tt.claim, tt.json, got, tt.want)
+		}
+	}
+}
