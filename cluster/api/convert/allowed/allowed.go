@@ -86,6 +86,8 @@ var (
 	Users             = registry.MaxOf[registry.BasicAuth]("Users")
 	Issuer            = registry.MaxOf[registry.JWTAuth]("Issuer")
 	Audience          = registry.MaxOf[registry.JWTAuth]("Audience")
+	TokenCookie       = registry.MaxOf[registry.JWTAuth]("Cookie")
+	ClaimHeaders      = registry.MaxOf[registry.JWTAuth]("ClaimHeaders")
 	ClientNames       = registry.MaxOf[registry.CertificateAuth]("CommonNames", "Organizations", "Fingerprints")
 	AuthHeaders       = registry.MaxOf[registry.ForwardAuth]("Headers", "RequestHeaders", "ServerHeaders", "ClientHeaders")
 	CacheKeys         = registry.MaxOf[registry.Cache]("KeyHeaders", "KeyCookies")

@@ -1,25 +1,33 @@
 package haproxy
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// HAProxy validates a JSON web token with a row of deny rules: one for the signature, and one for each claim. This file
-// makes one auth.jwt of such a row.
+// HAProxy validates a JSON web token with a row of rules: one refuses a wrong signature, others refuse wrong claims or copy
+// claims into header fields. This file makes one auth.jwt of such a row.
 
-// tokenTest is a rule that denies requests by one test of their bearer token.
-type tokenTest struct {
+// tokenUse is what a rule reads of a token.
+type tokenUse struct {
 	among  []string // These are the words of the other conditions, which select the requests.
+	cookie string   // This cookie has the token. If it is empty, Authorization has it.
 	calls  []call   // These converters are applied to the token.
-	values string   // The result is compared with these words.
-	must   bool     // A request passes if the comparison holds. Otherwise it passes if the comparison fails.
+}
+
+func (u tokenUse) sameToken(other tokenUse) bool {
+	return u.cookie == other.cookie && slices.Equal(u.among, other.among)
+}
+
+// tokenTest is a rule that refuses requests by one test of their token.
+type tokenTest struct {
+	tokenUse
+	values string // The result is compared with these words.
+	must   bool   // A request passes if the comparison holds. Otherwise it passes if the comparison fails.
 }
 
 // maxTokenRules bounds how far from the signature's rule the others are looked for.
@@ -29,7 +37,7 @@ const maxTokenRules = 32
 func (c *converter) tokenRules(s *section) map[*directive.Directive][]*rule {
 	made := map[*directive.Directive][]*rule{}
 	for i, line := range s.lines() {
-		if c.tokenKeys[line] == "" {
+		if _, verifies := c.tokenKeys[line]; !verifies {
 			continue
 		}
 		signature, ok := c.tokenTest(s, line)
@@ -40,47 +48,55 @@ func (c *converter) tokenRules(s *section) map[*directive.Directive][]*rule {
 		if c.whole(line); err != nil {
 			continue
 		}
-		auth := &registry.Auth{JWT: &registry.JWTAuth{PublicKeys: c.issuerKeys(line)}}
+		row := tokenRow{auth: &registry.JWTAuth{Cookie: signature.cookie}}
 		for _, other := range refusalsAround(s.lines(), i) {
-			if test, ok := c.tokenTest(s, other); ok && slices.Equal(test.among, signature.among) && c.requireClaim(s, other, test, auth.JWT) {
+			if test, ok := c.tokenTest(s, other); ok && test.sameToken(signature.tokenUse) && c.requireClaim(s, other, test, &row) {
 				made[other] = nil
 			}
 		}
-		if auth.JWT.Audience == nil {
-			auth.JWT.Audience = []string{"*"}
+		for _, other := range c.copyClaims(s, i, signature.tokenUse, row.auth) {
+			made[other] = nil
 		}
+		c.issuerKey(line, signature.calls[0], row)
+		if row.auth.Audience == nil {
+			row.auth.Audience = []string{"*"}
+		}
+		auth := &registry.Auth{JWT: row.auth}
 		made[line] = []*rule{{line: line, when: when, does: action{change: func(c *changes) error {
 			if c.auth != nil {
 				return unable("a route can have only one auth, and an earlier rule already sets it: use auth.forward for several checks")
 			}
 			c.auth = auth
+			for name := range auth.JWT.ClaimHeaders { // Routes change header fields after auth, so an earlier rule would win.
+				c.request.forget(strings.ToLower(name))
+				c.request.remove = slices.DeleteFunc(c.request.remove, func(n string) bool { return strings.EqualFold(n, name) })
+			}
 			return nil
 		}}}}
 	}
 	return made
 }
 
-var tokenKey = convert.Pattern(`(?s)^(.*?jwt_verify\([^,]*,)(.*)(\).*)$`)
-
-// hideTokenKey moves the key of a jwt_verify from its line to tokenKeys. With HMAC, it is the secret itself, which neither
-// the report nor a comment may repeat.
-func (c *converter) hideTokenKey(line *directive.Directive) {
-	for i, word := range line.Words {
-		if !strings.Contains(word, "jwt_verify(") {
-			continue
-		}
-		if m := tokenKey().FindStringSubmatch(word); m != nil {
-			c.tokenKeys[line], line.Words[i] = strings.Trim(m[2], `"'`), m[1]+"..."+m[3]
-			line.Source = strings.Join(strings.Fields(textOf(line)), " ")
-		}
-	}
+// tokenRow collects what the rules around the one for the signature ask for.
+type tokenRow struct {
+	auth       *registry.JWTAuth
+	algorithms []string // A rule accepts only these. It is nil if there is no such rule.
 }
 
-// refusalsAround returns the lines next to one line among which no request is changed, answered or let through.
+// refusesToken reports whether a line answers in a way for which status 401 can stand.
+func refusesToken(line *directive.Directive) bool {
+	return begins(line, "http-request", "deny") || begins(line, "http-request", "return", "status", "401") || begins(line, "http-request", "return", "status", "403")
+}
+
+// onlyRefuses reports whether a line neither changes a request nor lets it through.
+func onlyRefuses(line *directive.Directive) bool {
+	return line.Words[0] != "http-request" || refusesToken(line) || isVariableAction(line.Arg(1))
+}
+
+// refusalsAround returns the lines next to one line among which requests can only be refused.
 func refusalsAround(lines []*directive.Directive, i int) []*directive.Directive {
 	belongs := func(at int) bool {
-		return at >= max(0, i-maxTokenRules) && at < min(len(lines), i+maxTokenRules) &&
-			(lines[at].Words[0] != "http-request" || lines[at].Arg(1) == "deny" || isVariableAction(lines[at].Arg(1)))
+		return at >= max(0, i-maxTokenRules) && at < min(len(lines), i+maxTokenRules) && onlyRefuses(lines[at])
 	}
 	from, to := i, i
 	for belongs(from - 1) {
@@ -92,10 +108,10 @@ func refusalsAround(lines []*directive.Directive, i int) []*directive.Directive 
 	return lines[from:to]
 }
 
-// tokenTest reads a line whose condition ends with a test of the bearer token. ok is false for all other lines.
+// tokenTest reads a line whose condition ends with a test of a token. ok is false for all other lines.
 func (c *converter) tokenTest(s *section, line *directive.Directive) (t tokenTest, ok bool) {
 	at := slices.IndexFunc(line.Words, func(w string) bool { return w == "if" || w == "unless" })
-	if !begins(line, "http-request", "deny") || at < 0 || line.Words[len(line.Words)-1] != "}" {
+	if !refusesToken(line) || at < 0 || line.Words[len(line.Words)-1] != "}" {
 		return t, false
 	}
 	words := line.Words[at+1 : len(line.Words)-1]
@@ -103,25 +119,37 @@ func (c *converter) tokenTest(s *section, line *directive.Directive) (t tokenTes
 	for brace >= 0 && words[brace] != "{" && words[brace] != "!{" {
 		brace--
 	}
-	if brace < 0 || slices.ContainsFunc(words, func(w string) bool {
+	unless := line.Words[at] == "unless"
+	if brace < 0 || unless && brace > 0 || slices.ContainsFunc(words, func(w string) bool {
 		return w == "||" || w == "!" || strings.EqualFold(w, "or") || strings.Contains(w, " ")
 	}) {
 		return t, false
 	}
-	unless := line.Words[at] == "unless"
-	all := c.substitute(s, line, calls(words[brace+1]))
-	if unless && brace > 0 || len(all) < 2 || all[0].name != "http_auth_bearer" || len(all[0].args) > 0 || c.changedBefore(s, line, []string{"authorization"}) {
-		return t, false
-	}
-	values := strings.Join(words[brace+2:], " ")
+	t.values, t.must = strings.Join(words[brace+2:], " "), unless != (words[brace] == "!{")
 	for _, usual := range []string{"-m str ", "-m int ", "eq "} {
-		values = strings.TrimPrefix(values, usual)
+		t.values = strings.TrimPrefix(t.values, usual)
 	}
-	return tokenTest{among: words[:brace], calls: all[1:], values: values, must: unless != (words[brace] == "!{")}, true
+	t.tokenUse, ok = c.tokenUse(s, line, words[:brace], words[brace+1])
+	return t, ok
 }
 
-// substitute replaces a variable at the beginning of an expression by its value, if that is the same for all requests.
-func (c *converter) substitute(s *section, line *directive.Directive, all []call) []call {
+// tokenUse reads an expression of a line, for the requests that among selects. ok is false if it does not begin with a token.
+func (c *converter) tokenUse(s *section, line *directive.Directive, among []string, expression string) (u tokenUse, ok bool) {
+	all := c.substitute(s, line, among, calls(expression))
+	u = tokenUse{among: among, calls: all[1:]}
+	switch first := all[0]; {
+	case first.name == "http_auth_bearer" && len(first.args) == 0:
+		return u, !c.changedBefore(s, line, []string{"authorization"})
+	case (first.name == "req.cook" || first.name == "cook") && len(first.args) == 1:
+		u.cookie = first.args[0]
+		return u, registry.Unfit("token", u.cookie) == "" && len(u.cookie) <= allowed.TokenCookie && !c.changedBefore(s, line, []string{"cookie"})
+	}
+	return u, false
+}
+
+// substitute replaces a variable at the beginning of an expression by its value, if that is the same for all
+// requests that among selects.
+func (c *converter) substitute(s *section, line *directive.Directive, among []string, all []call) []call {
 	for _, before := range slices.Backward(s.lines()[:slices.Index(s.lines(), line)]) {
 		if all[0].name != "var" || len(all[0].args) != 1 {
 			break
@@ -130,7 +158,7 @@ func (c *converter) substitute(s *section, line *directive.Directive, all []call
 		if !slices.Contains(c.written[before], name) {
 			continue
 		}
-		if !begins(before, "http-request", "set-var("+name+")") || len(before.Words) != 3 {
+		if !begins(before, "http-request", "set-var("+name+")") || len(before.Words) < 3 || len(before.Words) > 3 && !c.sameSelection(s, before, line, among) {
 			break
 		}
 		all = append(calls(before.Arg(2)), all[1:]...)
@@ -138,49 +166,10 @@ func (c *converter) substitute(s *section, line *directive.Directive, all []call
 	return all
 }
 
-// requireClaim adds the test of a line to auth.jwt, and reports whether that is possible.
-func (c *converter) requireClaim(s *section, line *directive.Directive, t tokenTest, to *registry.JWTAuth) bool {
-	if len(t.calls[0].args) == 0 {
-		return false
-	}
-	claim, values, note := t.calls[0].name+" "+t.calls[0].args[0], strings.Fields(t.values), ""
-	if claim == "jwt_payload_query $.exp" && !t.must && t.values == "lt 0" && len(t.calls) == 2 && t.calls[1].name == "sub" {
-		now := c.substitute(s, line, []call{{name: "var", args: t.calls[1].args}})
-		if len(now) != 1 || now[0].name != "date" || len(now[0].args) > 0 {
-			return false
-		}
-		c.account.Say(line, convert.Converted, "Pharos accepts a token for one more minute, since clocks differ")
-		return true
-	}
-	switch {
-	case !t.must || len(t.calls) > 1 || len(values) == 0 || t.values[0] == '-' || registry.Unfit("header_value", t.values) != "":
-		return false
-	case claim == "jwt_header_query $.alg" && !strings.Contains(t.values, "HS") && !strings.Contains(t.values, "none"):
-		note = "Pharos accepts each signature algorithm that fits the key"
-	case claim == "jwt_payload_query $.iss" && len(values) == 1 && len(t.values) <= allowed.Issuer && to.Issuer == "":
-		to.Issuer = t.values
-	case claim == "jwt_payload_query $.aud" && len(values) <= allowed.Audience && !slices.Contains(values, "*") && to.Audience == nil:
-		to.Audience, note = distinct(values), "a token with several audiences passes if one of them matches"
-	default:
-		return false
-	}
-	c.account.Say(line, convert.Converted, note)
-	return true
-}
-
-// issuerKeys reads the file that jwt_verify names. If that fails, auth.jwt gets no key, so that nobody can apply a
-// document that lets all requests pass.
-func (c *converter) issuerKeys(line *directive.Directive) string {
-	data, _, err := c.file(c.tokenKeys[line])
-	keys := string(convert.PlainText(data))
-	if err != nil {
-		c.account.Say(line, convert.Lost, "the key is not a readable file, and Pharos does not support shared secrets (HMAC): add the issuer's key as auth.jwt.public_keys")
-		return ""
-	}
-	if reason := registry.Unfit("public_keys", keys); reason != "" {
-		c.account.Say(line, convert.Lost, fmt.Sprintf("auth.jwt.public_keys cannot have the file of this key: %s", reason))
-		return ""
-	}
-	c.account.Say(line, convert.Converted, "tokens must also have the claims exp and sub, and clients without a valid one get status 401")
-	return keys
+// sameSelection reports whether the condition of a set-var selects the same requests as among does in a later line.
+func (c *converter) sameSelection(s *section, set, later *directive.Directive, among []string) bool {
+	between := s.lines()[slices.Index(s.lines(), set):slices.Index(s.lines(), later)]
+	return set.Arg(3) == "if" && slices.Equal(set.Words[4:], among) && !slices.ContainsFunc(between, func(d *directive.Directive) bool {
+		return !onlyRefuses(d) && !copiesClaim(d)
+	})
 }

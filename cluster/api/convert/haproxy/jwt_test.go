@@ -33,22 +33,42 @@ func TestRulesThatValidateTokens(t *testing.T) {
 		{name: "a claim for other requests", rules: verified + "http-request allow if { path /a }\n" + issuer, lost: other},
 		{name: "an issuer that is refused", rules: verified + "http-request deny if { var(txn.iss) -m str login }", lost: other},
 		{name: "another claim", rules: verified + "http-request deny unless { http_auth_bearer,jwt_payload_query('$.scope') admin }", lost: other},
+		{name: "a cookie", rules: "http-request deny unless { req.cook(id),jwt_verify(ES256,issuer.crt) 1 }", has: "cookie: id"},
+		{name: "a claim of another token", rules: verified + "http-request deny unless { req.cook(id),jwt_payload_query('$.iss') login }", lost: "jwt_payload_query"},
+		{name: "a claim for the server", rules: verified + "http-request set-header X-Issuer %[var(txn.iss)]", has: "X-Issuer: iss"},
+		{name: "a claim before its check", rules: claims + "http-request set-header X-Issuer %[var(txn.iss)]\nhttp-request deny unless " + signed, lost: "http_auth_bearer"},
+		{name: "a claim for some requests", rules: verified + "http-request set-header X-Issuer %[var(txn.iss)] if { path /a }", lost: "http_auth_bearer"},
+		{name: "both kinds of algorithms", rules: verified + "http-request deny unless { var(txn.alg) ES256 HS256 }", lost: "variable"},
+		{
+			name: "a variable for other requests", lost: "http_auth_bearer",
+			rules: "http-request set-var(txn.t) http_auth_bearer if { path /a }\nhttp-request deny unless { var(txn.t),jwt_verify(ES256,issuer.crt) 1 }",
+		},
 		{name: "a token from elsewhere", rules: "http-request set-header Authorization %[urlp(token)]\n" + verified, lost: other},
 	})
 }
 
-func TestASharedSecretIsNotShownAndLeavesNoRouteOpen(t *testing.T) {
-	secret := rand.Text()
-	document, draft, err := convertText(t, []byte("listen web\nmode http\nbind :80\nserver a 192.0.2.1:80\n"+
-		"http-request deny unless { http_auth_bearer,jwt_verify(HS256,"+secret+") 1 }\n"+
-		"http-request set-header X-Valid %[req.cook(token),jwt_verify(HS256,"+secret+")]"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if all := string(document) + fmt.Sprint(draft.Entries); strings.Contains(all, secret) || !strings.Contains(all, "shared secrets") {
-		t.Errorf("the secret is shown, or the loss is not:\n%s", all)
-	}
-	if _, err := registry.Parse("document", document); err == nil || !strings.Contains(err.Error(), "give it keys or public_keys") {
-		t.Errorf("the document is not refused for its missing key: %v", err)
+func TestOnlyAuthHasASharedSecretAndNoRouteStaysOpenWithoutIt(t *testing.T) {
+	secret := "s" + rand.Text() // YAML needs no quotes for it.
+	for arguments, lost := range map[string]string{
+		"HS256," + secret + secret:                      "",
+		"HS256," + secret:                               "must have 32 to",
+		"HS256,'" + secret + `"` + secret + "'":         "with quotes",
+		"txn.alg," + secret + secret:                    "no rule says",
+		"RS256," + secret + secret:                      "does not exist",
+		"HS256,proc.a_name_that_is_as_long_as_a_secret": "from a variable",
+		`HS256,"${PHAROS_TEST_NOT_SET}"`:                "is not set",
+	} {
+		document, draft, err := convertText(t, []byte("listen web\nmode http\nbind :80\nserver a 192.0.2.1:80\n"+
+			"http-request deny unless { http_auth_bearer,jwt_verify("+arguments+") 1 }\n"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		checkResult(t, document, draft, "jwt:", lost)
+		if all := strings.Replace(string(document), "secrets: "+secret+secret, "", 1) + fmt.Sprint(draft.Entries); strings.Contains(all, secret) {
+			t.Errorf("%s: the secret is shown:\n%s", arguments, all)
+		}
+		if _, err := registry.Parse("document", document); strings.Contains(fmt.Sprint(err), "cannot verify tokens") != (lost != "") || lost == "" && err != nil {
+			t.Errorf("%s: the document must be refused only for a missing key: %v", arguments, err)
+		}
 	}
 }

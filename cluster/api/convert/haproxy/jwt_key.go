@@ -1,0 +1,86 @@
+package haproxy
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+var tokenKey = convert.Pattern(`(?s)^(.*?jwt_verify\([^,]*,)(.*)(\).*)$`)
+
+// hideTokenKey moves the key of a jwt_verify from its line to tokenKeys. With HMAC, it is the secret itself, which neither
+// the report nor a comment may repeat.
+func (c *converter) hideTokenKey(line *directive.Directive) {
+	for i, word := range line.Words {
+		if !strings.Contains(word, "jwt_verify(") {
+			continue
+		}
+		if m := tokenKey().FindStringSubmatch(word); m != nil {
+			c.tokenKeys[line], line.Words[i] = strings.Trim(m[2], `"'`), m[1]+"..."+m[3]
+			line.Source = strings.Join(strings.Fields(textOf(line)), " ")
+		}
+	}
+}
+
+// issuerKey gives auth.jwt the key of a jwt_verify. If that fails, auth.jwt gets no key, so that nobody can apply a
+// document that lets all requests pass.
+func (c *converter) issuerKey(line *directive.Directive, verify call, row tokenRow) {
+	key, algorithms := c.tokenKeys[line], row.algorithms
+	if len(verify.args) > 0 && !isVariable(verify.args[0]) {
+		algorithms = verify.args[:1]
+	}
+	err := c.unknowns[line]
+	switch {
+	case err != nil:
+	case isVariable(key):
+		err = unable("the key comes from a variable: add it as auth.jwt.public_keys or auth.jwt.secrets")
+	case len(algorithms) > 0 && !slices.ContainsFunc(algorithms, func(a string) bool { return !isHMAC(a) }):
+		row.auth.Secrets, err = sharedSecret(key)
+	case len(algorithms) == 0 && !keyFile().MatchString(key):
+		err = unable("no rule says whether the key is a file or a shared secret: add it as auth.jwt.public_keys or auth.jwt.secrets")
+	default:
+		row.auth.PublicKeys, err = c.publicKeys(key)
+	}
+	if err != nil {
+		c.account.Say(line, convert.Lost, err.Error())
+		return
+	}
+	c.account.Say(line, convert.Converted, "tokens must also have the claims exp and sub, and clients without a valid one get status 401 with the listener's own page")
+}
+
+var (
+	variableName = convert.Pattern(`^(?:proc|sess|txn|req|res)\.\w[\w.]*$`)
+	keyFile      = convert.Pattern(`^/|\.(?:pem|crt|cer|pub|key)$`)
+)
+
+func isVariable(argument string) bool { return variableName().MatchString(argument) }
+
+func isHMAC(algorithm string) bool { return strings.HasPrefix(algorithm, "HS") }
+
+// sharedSecret returns the key of an HMAC as auth.jwt.secrets. Its errors do not repeat the key.
+func sharedSecret(key string) (map[string]registry.Secret, error) {
+	switch {
+	case strings.ContainsAny(key, `"'\`) || strings.HasPrefix(key, registry.SealedPrefix):
+		return nil, unable("the import does not read a secret with quotes or backslashes: add it as auth.jwt.secrets")
+	case len(key) < registry.MinTokenSecret || len(key) > registry.MaxTokenSecret:
+		return nil, unable(fmt.Sprintf("a shared secret must have %d to %d bytes: give the issuer a new one, and add it as auth.jwt.secrets", registry.MinTokenSecret, registry.MaxTokenSecret))
+	}
+	return map[string]registry.Secret{"": registry.Secret(key)}, nil
+}
+
+// publicKeys reads the file that jwt_verify names. Its errors do not repeat the name, which could be a secret by mistake.
+func (c *converter) publicKeys(name string) (string, error) {
+	data, _, err := c.file(name)
+	if err != nil {
+		return "", unable("the file of the key does not exist on this machine, or cannot be read: add the issuer's key as auth.jwt.public_keys")
+	}
+	keys := string(convert.PlainText(data))
+	if reason := registry.Unfit("public_keys", keys); reason != "" {
+		return "", unable("auth.jwt.public_keys cannot have the file of this key: " + reason)
+	}
+	return keys, nil
+}
