@@ -99,7 +99,7 @@ func proxyListener(l registry.Listener, addresses []netip.Addr, line logLine) pr
 			out.Datagrams = site.Datagrams(*l.Datagrams)
 		}
 		for _, r := range l.ConnectionRoutes {
-			out.ConnectionRoutes = append(out.ConnectionRoutes, proxy.ConnectionRoute(r))
+			out.ConnectionRoutes = append(out.ConnectionRoutes, connectionRoute(r))
 		}
 		for _, n := range l.ServerNames {
 			out.ServerNames = append(out.ServerNames, proxy.ServerName(n))

@@ -78,3 +78,12 @@ func conditions(all []registry.Condition) []route.Field {
 	}
 	return out
 }
+
+// connectionRoute translates a route of a listener for TCP or TLS.
+func connectionRoute(r registry.ConnectionRoute) proxy.ConnectionRoute {
+	out := proxy.ConnectionRoute{Sources: r.Sources, NotSources: r.NotSources, NameRegex: r.NameRegex, NotNameRegex: r.NotNameRegex, Pool: r.Pool, Close: r.Close}
+	for _, w := range r.When {
+		out.When = append(out.When, proxy.PoolHealth(w))
+	}
+	return out
+}

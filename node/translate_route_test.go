@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pharos-lb/pharos/cluster/registry"
 	"github.com/pharos-lb/pharos/proxy"
 )
 
@@ -62,5 +63,16 @@ func TestRoutesThatDependOnTextsWithVariables(t *testing.T) {
 	}
 	if chosen < 25 || chosen > 55 {
 		t.Errorf("%d of 200 users are chosen, want about 40", chosen)
+	}
+}
+
+func TestAConnectionRouteAsksForOneServerByDefault(t *testing.T) {
+	c, err := registry.Parse("f", []byte("vips: [{name: web, addresses: [198.51.100.1]}]\npools: [{name: app}, {name: votes}]\n"+
+		"listeners: [{name: a, vip: web, port: 80, protocol: tcp, connection_routes: [{when: [{pool: votes}], pool: app}]}]\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := proxyConfig(c).Listeners[0].ConnectionRoutes[0].When; len(got) != 1 || got[0] != (proxy.PoolHealth{Pool: "votes", Servers: 1}) {
+		t.Errorf("the conditions are %+v", got)
 	}
 }

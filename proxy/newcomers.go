@@ -159,6 +159,11 @@ func (p *Proxy) leastWorking(c Pool) int {
 func neededServers(listeners []Listener) map[string]int {
 	most := map[string]int{}
 	for _, l := range listeners {
+		for _, r := range l.ConnectionRoutes {
+			for _, w := range r.When {
+				most[w.Pool] = max(most[w.Pool], w.Servers)
+			}
+		}
 		for i := range l.Routes {
 			for _, w := range l.Routes[i].Match.When {
 				if w.Pool != "" {

@@ -31,8 +31,16 @@ type FirstRule struct {
 type ConnectionRoute struct {
 	Sources, NotSources     []netip.Prefix
 	NameRegex, NotNameRegex string
+	When                    []PoolHealth
 	Pool                    string // It is empty with Close.
 	Close                   bool
+}
+
+// PoolHealth is [site.PoolHealth] as a configuration has it.
+type PoolHealth struct {
+	Pool    string
+	Servers int
+	Not     bool
 }
 
 func (r ConnectionRoute) compile(pools map[string]*servedPool) site.ConnectionRoute {
@@ -44,6 +52,9 @@ func (r ConnectionRoute) compile(pools map[string]*servedPool) site.ConnectionRo
 	}
 	out := site.ConnectionRoute{
 		Sources: sources.NewSet(r.Sources), NotSources: sources.NewSet(r.NotSources), Name: whole(r.NameRegex), NotName: whole(r.NotNameRegex),
+	}
+	for _, w := range r.When {
+		out.When = append(out.When, site.PoolHealth{Pool: pools[w.Pool].pool, Servers: w.Servers, Not: w.Not})
 	}
 	if !r.Close {
 		out.Pool = pools[r.Pool].pool

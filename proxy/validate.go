@@ -52,6 +52,9 @@ func (c Config) Validate() error {
 			if !r.Close {
 				sendsTo(r.Pool, "connection_routes[%d].pool", j)
 			}
+			for k, w := range r.When {
+				sendsTo(w.Pool, "connection_routes[%d].when[%d].pool", j, k)
+			}
 		}
 		if l.FirstBytes != nil {
 			for j, r := range l.FirstBytes.Rules {

@@ -318,6 +318,7 @@ listeners:
     connection_routes:
       - {not_sources: ["10.0.0.0/8"], name_regex: "admin\\..*", close: true}
       - {sources: ["10.1.0.0/16"], not_name_regex: "www\\..*", pool: plain}
+      - {when: [{pool: plain, servers: 2, not: true}], close: true}
     first_bytes:
       wait: 2s
       rules:

@@ -88,6 +88,7 @@ var (
 	Audience          = registry.MaxOf[registry.JWTAuth]("Audience")
 	TokenCookie       = registry.MaxOf[registry.JWTAuth]("Cookie")
 	ClaimHeaders      = registry.MaxOf[registry.JWTAuth]("ClaimHeaders")
+	ConnectionHealth  = registry.MaxOf[registry.ConnectionRoute]("When")
 	ClientNames       = registry.MaxOf[registry.CertificateAuth]("CommonNames", "Organizations", "Fingerprints")
 	AuthHeaders       = registry.MaxOf[registry.ForwardAuth]("Headers", "RequestHeaders", "ServerHeaders", "ClientHeaders")
 	CacheKeys         = registry.MaxOf[registry.Cache]("KeyHeaders", "KeyCookies")

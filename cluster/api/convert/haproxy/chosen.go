@@ -115,20 +115,20 @@ func (o *sorting) overlap(f, other *formula) bool {
 }
 
 // checkChosen reports the use-server in the backends of a frontend for bytes that sortByName has not converted. given are
-// the frontend's rules.
-func (c *converter) checkChosen(s *section, given []dividing) {
+// the frontend's rules. Connection routes have converted the lines of the backends in done.
+func (c *converter) checkChosen(s *section, given []dividing, done ...*section) {
 	mayLead := func(to *section) bool {
 		return s.last("default_backend", to.name) != nil || slices.ContainsFunc(given, func(r dividing) bool {
 			return r.to == to || r.to == nil && (r.line.Arg(1) == to.name || strings.Contains(r.line.Arg(1), "%"))
 		})
 	}
 	for _, to := range c.choosing {
-		if to.http() || to != s && !mayLead(to) {
+		if to.http() || slices.Contains(done, to) || to != s && !mayLead(to) {
 			continue
 		}
 		for _, line := range to.own {
 			if line.Words[0] == "use-server" {
-				c.account.Say(line, convert.Lost, "a non-HTTP listener can choose a server only by the server name (SNI), with TLS passthrough: create a pool with only this server")
+				c.account.Say(line, convert.Lost, "a non-HTTP listener can choose a server only by the server name (SNI) with TLS passthrough, or by the health of backends: create a pool with only this server")
 			}
 		}
 	}

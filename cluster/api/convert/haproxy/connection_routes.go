@@ -14,7 +14,8 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// This file is about frontends for TCP that choose by the client's address, or by server names that no list can express.
+// This file is about frontends for TCP that choose by the client's address, by the health of backends, or by server
+// names that no list can express.
 
 // connectionRules are the rules of such a frontend in HAProxy's order. Those without a backend close the connection.
 type connectionRules struct {
@@ -22,15 +23,18 @@ type connectionRules struct {
 	guards []*directive.Directive // The rules stand for these lines of tcp-request too.
 	name   subject                // Conditions on the server name have this subject.
 	needed bool                   // allow, deny and server_names cannot express the rules.
+
+	watched  map[string]*section // Conditions count the servers of these backends, by the names in their atoms.
+	choosing []*section          // The rules stand for the use-server lines of these backends too.
 }
 
 // routeConnections gives a listener connection_routes if its frontend needs them, and reports whether it has done so.
 func (c *converter) routeConnections(s *section, l *convert.Listener, b bind) bool {
-	all := connectionRules{name: sni}
+	all := connectionRules{name: sni, watched: map[string]*section{}}
 	if b.tls {
 		all.name = host
 	}
-	if readsHTTP(s) || !all.readGuards(c, s, b) || !all.readChoices(c, s, b) || !all.needed {
+	if readsHTTP(s) || !all.readGuards(c, s, b) || !all.readChoices(c, s, b) || !all.needed && !all.needsHealth() {
 		return false
 	}
 	rules := reachable(all.rules, hello, yes)
@@ -45,7 +49,7 @@ func (c *converter) routeConnections(s *section, l *convert.Listener, b bind) bo
 		return false
 	}
 	c.onlyProxies(l, b, c.sources(s, l, b, all.guards...).byNetwork())
-	c.checkChosen(s, all.rules)
+	c.checkChosen(s, all.rules, all.choosing...)
 	all.report(c, s)
 	if byName := slices.ContainsFunc(rules, func(r dividing) bool { return mentions(r.when, sni) }); !b.tls && (byName || !servesPlain) {
 		if l.Protocol = registry.ProtocolTLS; servesPlain {
@@ -53,6 +57,7 @@ func (c *converter) routeConnections(s *section, l *convert.Listener, b bind) bo
 		}
 	}
 	l.ConnectionRoutes = routes
+	all.watch(c, routes, b)
 	c.addPools(s, l, b, origins, rules[len(rules)-1].to)
 	return true
 }
@@ -63,6 +68,9 @@ func (o *connectionRules) report(c *converter, s *section) {
 		note := ""
 		if mentions(r.when, sni) && s.last("tcp-request", "inspect-delay") == nil {
 			note = "without inspect-delay, HAProxy sees the server name only if it happens to have arrived, but the listener waits up to 10s for it"
+		}
+		if r.line.Words[0] == "use-server" {
+			note = "this server gets its own pool: to drain it, drain it in each pool"
 		}
 		c.account.Say(r.line, convert.Converted, note)
 	}
@@ -97,7 +105,7 @@ func (o *connectionRules) condition(c *converter, s *section, b bind, line *dire
 	if when, _ = when.with(secure, truthOf(b.tls)); !b.handed && !slices.Contains(b.words, "accept-proxy") { // A PROXY header would name another port.
 		when = when.at(b)
 	}
-	if !when.onlyAbout(client, hello, o.name) || b.tls && mentions(when, hello) {
+	if !when.onlyAbout(client, hello, o.name, down, fewer) || !o.findWatched(c, when) || b.tls && mentions(when, hello) {
 		return nil
 	}
 	if b.handed && mentions(when, client) { // HAProxy may have seen the first frontend's address here, and not the client's.
@@ -126,7 +134,7 @@ func (o *connectionRules) readGuards(c *converter, s *section, b bind) bool {
 			continue
 		}
 		when = join(and, left, when)
-		o.rules, o.needed = append(o.rules, dividing{line: line, when: when}), o.needed || mentions(when, o.name)
+		o.rules, o.needed = append(o.rules, dividing{line: line, when: when}), o.needed || mentions(when, o.name, fewer)
 	}
 	return true
 }
@@ -147,11 +155,13 @@ func (o *connectionRules) readChoices(c *converter, s *section, b bind) bool {
 			_, reason := serverNames(ofTLS, b.tls)
 			o.needed = o.needed || reason != ""
 		}
+		o.readServerChoices(c, to, when)
 		o.rules = append(o.rules, dividing{line, when, to})
 	}
 	rest := dividing{line: s.head, when: &formula{op: always}}
 	if s.kind == "listen" && c.hasServers(s) {
 		rest.to = s
+		o.readServerChoices(c, s, rest.when)
 	}
 	o.rules = append(o.rules, rest)
 	return true
@@ -259,10 +269,11 @@ func eachWithEach(first, second []conjunction) (all []conjunction) {
 // connectionRouteOf reports false if the conjunction needs two lists of networks or two regexes. It also does so if a
 // regex or the list of excluded networks is too long.
 func connectionRouteOf(one conjunction) (r registry.ConnectionRoute, ok bool) {
+	one, r.When = withoutHealth(one)
 	r.Sources, r.NameRegex = unionOf(one.holding)
 	r.NotSources, r.NotNameRegex = unionOf(one.failing)
 	single := len(one.holding) < 2 || len(one.holding) == 2 && one.holding[0].on != one.holding[1].on
-	return r, single && len(r.NotSources) <= allowed.ConnectionSources && max(len(r.NameRegex), len(r.NotNameRegex)) <= registry.MaxPattern
+	return r, single && len(r.When) <= allowed.ConnectionHealth && len(r.NotSources) <= allowed.ConnectionSources && max(len(r.NameRegex), len(r.NotNameRegex)) <= registry.MaxPattern
 }
 
 // anyName matches each client that sends a server name.

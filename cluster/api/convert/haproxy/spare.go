@@ -10,7 +10,7 @@ import (
 
 // This file is about frontends for TCP that ask whether a backend has a server that works.
 
-const onlyBackups = "a tcp listener can fail over only to backup servers, and only when no other server of the pool is healthy: add the spare servers with backup"
+const onlyBackups = "together with the other rules of this frontend and its backends, a tcp listener can fail over only to backup servers: add the spare servers with backup, or write connection_routes with when"
 
 // spare makes the servers of one backend backups of another one, where the rules choose between these two alone. rules have the
 // conditions on servers, and rest gets the clients that meet none. It returns the backend whose pool gets all of these clients.
