@@ -30,6 +30,7 @@ type interimServer struct {
 	Unchecked    bool           `json:"unchecked,omitempty"`
 	CheckPort    uint16         `json:"check_port,omitempty"`
 	CheckAddress netip.Addr     `json:"check_address,omitzero"`
+	AgentPort    uint16         `json:"agent_port,omitempty"`
 	State        health.Admin   `json:"state,omitempty"`
 	Created      time.Time      `json:"created,omitzero"`
 	MaxInFlight  int            `json:"max_in_flight,omitempty"`

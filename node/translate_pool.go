@@ -53,7 +53,7 @@ func proxyPool(p registry.Pool) proxy.Pool {
 	for _, s := range servers {
 		server := proxy.Server{
 			Name: s.Name, Address: s.Address.AddrPort(), Weight: *s.Weight, Backup: s.Backup, MaxInFlight: s.MaxRequests,
-			Unchecked: s.Unchecked, CheckPort: s.CheckPort, CheckAddress: s.CheckAddress,
+			Unchecked: s.Unchecked, CheckPort: s.CheckPort, CheckAddress: s.CheckAddress, AgentPort: s.AgentPort,
 		}
 		if own := s.Connection; own != nil {
 			server.Connection = &proxy.Connection{TLS: poolTLS(own.TLS), HTTP2: own.HTTP2, SendProxy: string(own.SendProxy)}

@@ -46,6 +46,7 @@ func (p *Proxy) applyAgents(c Pool, s *servedPool) {
 		s.agents = make(map[*pool.Server]*askedAgent, len(c.Servers))
 		for i, m := range s.pool.Members() {
 			call := agentCall{*c.Agent, c.Servers[i].CheckAddress}
+			call.Port = cmp.Or(c.Servers[i].AgentPort, call.Port)
 			if c.Check != nil {
 				call.at = cmp.Or(call.at, c.Check.Address)
 			}

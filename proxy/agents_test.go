@@ -59,3 +59,18 @@ func TestTheAgentOfAServerIsAsked(t *testing.T) {
 		t.Errorf("the answer is %q", got)
 	}
 }
+
+func TestServersOfOneMachineHaveTheirOwnAgents(t *testing.T) {
+	agent := func(answer string) uint16 {
+		return proxytest.TCP(t, func(c *net.TCPConn) { _, _ = io.WriteString(c, answer) }).Port()
+	}
+	config := oneListener(TCP,
+		Server{Name: "a", Address: proxytest.TCP(t, naming("a")), Weight: 4},
+		Server{Name: "b", Address: proxytest.TCP(t, naming("b")), Weight: 4, AgentPort: agent("25%\n")})
+	config.Pools[0].Health.SlowStart, config.Pools[0].Agent = 0, &Agent{Port: agent("50%\n"), Interval: 50 * time.Millisecond}
+	p := start(t, config)
+	proxytest.Eventually(t, "each server has the weight of its agent", func() bool {
+		servers := p.Status().Pools[0].Servers
+		return servers[0].EffectiveWeight == 2 && servers[1].EffectiveWeight == 1
+	})
+}

@@ -284,6 +284,7 @@ type Server struct {
 	Unchecked    bool       // the pool's check leaves it out, and it counts as healthy
 	CheckPort    uint16     // overrides the port of the pool's check, unless it is 0
 	CheckAddress netip.Addr // overrides the address of the pool's check, unless it is zero
+	AgentPort    uint16     // overrides the port of the pool's agent, unless it is 0
 	State        health.Admin
 	Created      time.Time // zero: not known
 	MaxInFlight  int       // limit of concurrent requests or connections from this node; 0: no limit

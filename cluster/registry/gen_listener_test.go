@@ -120,7 +120,7 @@ func mendForwarding(c *Config) {
 		p := &c.Pools[slices.IndexFunc(c.Pools, func(p Pool) bool { return p.Name == l.Pool })]
 		*p = Pool{Name: p.Name, Balance: BalanceRoundRobin, HealthCheck: p.HealthCheck, Servers: p.Servers}
 		for j := range p.Servers {
-			p.Servers[j].MaxRequests, p.Servers[j].Connection = 0, nil
+			p.Servers[j].MaxRequests, p.Servers[j].AgentPort, p.Servers[j].Connection = 0, 0, nil
 		}
 		if len(c.Unforwardable(l.Name)) > 0 { // the servers are of the other family
 			l.Dataplane = DataplaneAuto

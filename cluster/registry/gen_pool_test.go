@@ -23,6 +23,9 @@ func (g *generator) pool(plain bool) Pool {
 		case !plain && p.HealthCheck == nil && g.bool("at a socket"):
 			s.Address = Endpoint(fmt.Sprintf("unix:/run/%s%d.sock", rapid.SampledFrom([]string{"", "App:80", "a %b/", "ä"}).Draw(g.T, "folder"), i))
 		}
+		if p.Agent == nil {
+			s.AgentPort = 0
+		}
 		s.Unchecked = s.Unchecked && p.HealthCheck != nil
 		if p.HealthCheck == nil {
 			s.CheckPort, s.CheckAddress, s.CheckHost = 0, netip.Addr{}, ""

@@ -210,6 +210,7 @@ type Server struct {
 	// looked up as the names of servers are, and the check goes to its first address. While it has no address, the
 	// server gets no work.
 	CheckHost string `json:"check_host" format:"server_host"`
+	AgentPort uint16 `json:"agent_port" range:"1..65535"` // where this server's agent listens, in place of agent.port
 	// Connection overrides the pool's connection settings for this server. Absent: as the pool says.
 	Connection *Connection `json:"connection" null:"write {} for a connection in clear and without a PROXY header, or remove it to use the settings of the pool"`
 }

@@ -35,6 +35,11 @@ func (c *checker) pool(p string, o Pool) {
 			c.useless(element(p+".servers", i), s, "health_check only", "check_port", "check_address", "check_host")
 		}
 	}
+	for i := range o.Servers {
+		if o.Agent == nil && o.Servers[i].AgentPort != 0 && c.sure(p+".agent") {
+			c.useless(element(p+".servers", i), o.Servers[i], "agent only", "agent_port")
+		}
+	}
 	c.limits(p, o)
 	if o.Retry.Budget == -1 {
 		c.useless(p+".retry", o.Retry, "a retry budget only, but budget is off", "min_per_second")

@@ -5,7 +5,7 @@
   - name: shop
     health_check: {http: /alive, drain_on: [404, "410-411"]}
     agent: {port: 9999, interval: 5s, send: "shop\n"}
-    servers: [{name: a, address: 10.0.2.20:80}]
+    servers: [{name: a, address: 10.0.2.20:80, agent_port: 9998}]
   - name: chain
     health_check:
       http: /

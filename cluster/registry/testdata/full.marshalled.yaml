@@ -780,7 +780,7 @@ pools:
       rise: 5
     agent: {port: 9999, interval: 5s, send: "shop\n"}
     servers:
-      - {name: a, address: "10.0.2.20:80", weight: 1}
+      - {name: a, address: "10.0.2.20:80", weight: 1, agent_port: 9998}
   - name: chain
     balance: round_robin
     health_check:
