@@ -22,7 +22,7 @@ func (s *Server) propose(ctx context.Context, command fsm.Command) (fsm.Result, 
 	command = s.cluster.State().WithOrder(command)
 	if c := command.ApplyConfig; c != nil {
 		if secret := c.Config.Unsealed(); secret != "" {
-			return fsm.Result{}, status.Errorf(codes.InvalidArgument, "the key of %s is not encrypted, so it must not be written to the log", secret)
+			return fsm.Result{}, status.Errorf(codes.InvalidArgument, "a secret is not encrypted (%s), so it must not be written to the log", secret)
 		}
 		// If this node has just read the document itself, the same check has passed already.
 		if checked := s.checked.Load(); checked == nil || !checked.Is(c.Config) {

@@ -122,7 +122,7 @@ func TestTheLeaderTakesNoKeyInClear(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = h.peer(t, "n2", "n1").Submit(t.Context(), &pharosv1.SubmitRequest{Command: encoded})
-	if status.Code(err) != codes.InvalidArgument || !strings.Contains(err.Error(), "certificate api is not encrypted") {
+	if status.Code(err) != codes.InvalidArgument || !strings.Contains(err.Error(), "not encrypted (certificate api)") {
 		t.Errorf("got %v", err)
 	}
 	if h.submitted() != before {

@@ -54,7 +54,8 @@ func (s *Server) Set(ctx context.Context, request *pharosv1.SetRequest) (respons
 // edited returns a configuration after an edit, and the size of its document. It returns gRPC statuses as errors.
 func (s *Server) edited(ctx context.Context, present registry.Config, edit Edit) (registry.Config, int, error) {
 	_, memory := s.leastMemory()
-	if config, size, ok := s.validator.Edit(present, edit, memory, s.identity.OpenSecret, s.refusals...); ok {
+	// A new secret takes the way of a whole document, where it is sealed.
+	if config, size, ok := s.validator.Edit(present, edit, memory, s.identity.OpenSecret, s.refusals...); ok && config.Unsealed() == "" {
 		s.checked.Store(&config)
 		return config, size.Bytes, nil
 	}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"strings"
@@ -38,6 +39,18 @@ func TestSetChangesOneThing(t *testing.T) {
 		answer, err := client.Set(t.Context(), c.request)
 		if got := changedObjects(answer.GetChanges()); err != nil || got != c.want || answer.GetVersion() != uint64(i+2) {
 			t.Errorf("%v: version %d has %q, want %q (error: %v)", c.request, answer.GetVersion(), got, c.want, err)
+		}
+	}
+}
+
+func TestSetSealsTheSecretOfAListener(t *testing.T) {
+	h := newHouse(t)
+	client, secret := h.client(t, "n1", "n1"), rand.Text()+rand.Text()
+	mustApply(t, client, apply(document))
+	for _, changes := range []int{1, 0} {
+		answer, err := client.Set(t.Context(), setting("listeners.http.auth", "{jwt: {secrets: s"+secret+"}}"))
+		if err != nil || len(answer.GetChanges()) != changes || strings.Contains(answer.String(), secret) {
+			t.Fatalf("the answer is %v, want %d changes without the secret (error: %v)", answer, changes, err)
 		}
 	}
 }

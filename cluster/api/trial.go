@@ -127,7 +127,7 @@ func (s *Server) checkTrial(state fsm.State, c fsm.BeginTrial) error {
 		return status.Error(codes.InvalidArgument, err.Error())
 	}
 	if secret := config.Unsealed(); secret != "" {
-		return status.Errorf(codes.InvalidArgument, "the key of %s is not encrypted, so it must not be written to the log", secret)
+		return status.Errorf(codes.InvalidArgument, "a secret is not encrypted (%s), so it must not be written to the log", secret)
 	}
 	if faults := s.faultsOf(config); len(faults) > 0 {
 		return invalid(faults)
