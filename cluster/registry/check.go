@@ -18,7 +18,7 @@ type checker struct {
 	unsure   map[string]bool           // the lists of which some names could not be read
 	known    map[string]map[string]int // the elements that can be referred to, by list and name
 	protocol Protocol                  // the protocol of the listener that is being checked
-	expands  bool                      // the route that is being checked says variables: true
+	expands  bool                      // the texts of the record that is being checked may have variables
 	regexps  map[string]int            // the number of groups in each valid pattern
 	states   int                       // the total number of states in all valid patterns
 	chains   map[string]parsedChain    // parsed certificate chains, by their text
@@ -59,6 +59,12 @@ func (c *checker) record(path string, v reflect.Value) {
 	case reflect.TypeFor[Route]():
 		c.expands = v.Field(schema.byKey["variables"].index).Bool() // Interface would copy the route
 		defer func() { c.expands = false }()
+	case reflect.TypeFor[Redirect](), reflect.TypeFor[Respond](), reflect.TypeFor[Rewrite](), reflect.TypeFor[HeaderEdit]():
+	default: // The texts of all other records are literal, also within a route with variables.
+		if c.expands {
+			c.expands = false
+			defer func() { c.expands = true }()
+		}
 	}
 	written, certain := c.doc.certainly(path)
 	for i := range schema.fields {
