@@ -42,7 +42,7 @@ type Files struct {
 	// DefaultType is the media type of files that have no extension, or one that neither Pharos nor the node's /etc/mime.types
 	// knows. Without it, they are sent as application/octet-stream.
 	DefaultType string `json:"default_type" format:"media_type"`
-	// Headers are added to responses with a file.
+	// Headers are added to responses with a file. For values with variables, or that depend on the media type, use the route's rewrite.
 	Headers map[string]string `json:"headers" keys:"response_header" format:"header_value" max:"64"`
 	// FallbackHeaders are added to responses with the fallback in place of Headers, such as Cache-Control:
 	// no-cache.

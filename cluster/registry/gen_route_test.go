@@ -206,7 +206,12 @@ func (g *generator) mendRoute(r *Route, i int) {
 		r.Files = &f
 	}
 	if action > 1 {
-		r.Mirror, r.Rewrite, r.ErrorPages, r.RetryOn, r.ErrorPools, r.Cache, r.FailurePages = nil, nil, nil, nil, nil, nil, nil
+		if w := r.Rewrite; w != nil && r.Files != nil && !w.ResponseHeaders.isZero() {
+			*w = Rewrite{ResponseHeaders: w.ResponseHeaders, SuccessHeaders: w.SuccessHeaders, ResponseRules: w.ResponseRules, ResponseBody: w.ResponseBody}
+		} else {
+			r.Rewrite = nil
+		}
+		r.Mirror, r.ErrorPages, r.RetryOn, r.ErrorPools, r.Cache, r.FailurePages = nil, nil, nil, nil, nil, nil
 		r.AddContentLength = nil
 	}
 	mendGateway(r, action == 0)

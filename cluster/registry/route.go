@@ -84,7 +84,7 @@ type Route struct {
 	ErrorPools []ErrorPool `json:"error_pools" max:"8"`
 
 	Mirror   *Mirror   `json:"mirror"`  // sends copies of requests to another pool; with Pool or Split
-	Rewrite  *Rewrite  `json:"rewrite"` // changes requests and responses; with Pool or Split
+	Rewrite  *Rewrite  `json:"rewrite"` // changes requests and responses; with Pool or Split, and for responses also with Files
 	Auth     *Auth     `json:"auth"`
 	Tracing  *Traced   `json:"tracing"`  // overrides the listener's tracing
 	Compress *Compress `json:"compress"` // compresses responses, in place of the listener's; with Pool, Split or Files

@@ -26,7 +26,7 @@ func (c *checker) route(p string, r Route, listener string, paths PathNormalizat
 	}
 	forwards := c.has(p, "pool", &r) || c.has(p, "split", &r)
 	if !forwards {
-		c.useless(p, &r, "pool or split only", "mirror", "rewrite", "error_pages", "failure_pages", "retry_on", "error_pools", "cache", "add_content_length", "fastcgi", "uwsgi")
+		c.useless(p, &r, "pool or split only", "mirror", "error_pages", "failure_pages", "retry_on", "error_pools", "cache", "add_content_length", "fastcgi", "uwsgi")
 	} else if r.FastCGI != nil || r.UWSGI != nil {
 		c.gateway(p, &r)
 	}
@@ -44,7 +44,7 @@ func (c *checker) route(p string, r Route, listener string, paths PathNormalizat
 			c.add(p+".files.fallback", "has no effect with a pool, which gets the requests that match no file")
 		}
 	} else if !forwards {
-		c.useless(p, &r, "pool, split or files only", "compress", "waf", "bandwidth")
+		c.useless(p, &r, "pool, split or files only", "rewrite", "compress", "waf", "bandwidth")
 	}
 	if len(r.Split) > 0 {
 		c.split(p+".split", r.Split)
@@ -63,7 +63,12 @@ func (c *checker) route(p string, r Route, listener string, paths PathNormalizat
 			c.useless(at, n, "pool or split only", "spare_pool")
 		}
 	}
-	if r.Rewrite != nil && forwards {
+	switch {
+	case r.Rewrite == nil:
+	case forwards:
+		c.rewrite(p+".rewrite", r, *r.Rewrite, paths)
+	case r.Files != nil:
+		c.useless(p+".rewrite", *r.Rewrite, "pool or split only", "path", "host", "reverse", "title_case", "request_headers")
 		c.rewrite(p+".rewrite", r, *r.Rewrite, paths)
 	}
 	if len(r.ErrorPages)+len(r.FailurePages)+len(r.ErrorPools) > 0 {

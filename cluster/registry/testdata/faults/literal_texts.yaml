@@ -18,3 +18,4 @@ listeners:
           response_rules: [{set: {A: "x\r\nB: y"}}]
           host: "${host}"
           request_headers: {set: {A: "${client.address}"}}
+      - {name: only-files, path: /f, files: {root: /a}, rewrite: {path: /b, request_headers: {remove: [A]}, response_headers: {remove: [B]}}}
