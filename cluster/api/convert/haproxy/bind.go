@@ -61,7 +61,7 @@ func (c *converter) binds(s *section) []bind {
 			c.account.Say(line, convert.Converted, note)
 			for _, b := range some {
 				b.line, b.words, b.tls = line, words, slices.Contains(words, "ssl")
-				at := fmt.Sprintf("%s %d", b.address, b.port)
+				at := b.place()
 				switch other, same := c.taken[at], slices.IndexFunc(all, b.sameClients); {
 				case other == nil:
 					c.taken[at] = s
@@ -132,8 +132,8 @@ func (c *converter) secondBind(first *bind, b bind) {
 	c.account.Say(b.line, convert.Lost, note)
 }
 
-// joinCertificates gives a bind the certificates of a second one, and reports whether the two differ in nothing else.
-func (c *converter) joinCertificates(first *bind, b bind) bool {
+// differsOnlyInCertificates reports whether two binds have TLS and the same options, except for crt.
+func (b bind) differsOnlyInCertificates(other bind) bool {
 	options := func(words []string) (rest []string) {
 		for i := 0; i < len(words); i++ {
 			if words[i] == "crt" || words[i] == "name" {
@@ -144,12 +144,17 @@ func (c *converter) joinCertificates(first *bind, b bind) bool {
 		}
 		return slices.Sorted(slices.Values(rest))
 	}
-	own, others := bindArguments(first.words), bindArguments(b.words)
-	if !b.tls || !slices.Equal(options(first.words), options(b.words)) ||
-		slices.ContainsFunc(clientTerms, func(word string) bool { return word != "crt" && !slices.Equal(own[word], others[word]) }) {
+	own, others := bindArguments(b.words), bindArguments(other.words)
+	return b.tls && slices.Equal(options(b.words), options(other.words)) &&
+		!slices.ContainsFunc(clientTerms, func(word string) bool { return word != "crt" && !slices.Equal(own[word], others[word]) })
+}
+
+// joinCertificates gives a bind the certificates of a second one, and reports whether the two differ in nothing else.
+func (c *converter) joinCertificates(first *bind, b bind) bool {
+	if !first.differsOnlyInCertificates(b) {
 		return false
 	}
-	for _, name := range others["crt"] {
+	for _, name := range bindArguments(b.words)["crt"] {
 		first.words = append(slices.Clip(first.words), "crt", name)
 	}
 	c.account.Say(b.line, convert.Converted, fmt.Sprintf("port %d is bound twice: one listener has the certificates of both, and chooses by the server name", b.port))

@@ -10,7 +10,8 @@ func TestASecondBindAtOnePortMustHaveTheSameTerms(t *testing.T) {
 		{"another certificate and other ciphers", first + "bind :443 ssl crt b.pem ciphers HIGH", "", lost + " crt"},
 		{"another certificate at one interface", first + "bind :443 ssl crt b.pem interface eth1", "", lost + " crt"},
 		{"a PROXY header", first + "bind :::443 ssl crt a.pem accept-proxy", "", lost + " accept-proxy"},
-		{"the second asks for certificates", first + "bind :::443 ssl crt a.pem ca-file ca.pem verify required", "client_auth: require", lost},
+		{"the second asks for certificates", first + "bind :443 ssl crt a.pem ca-file ca.pem verify required", "client_auth: require", lost},
+		{"only IPv6 asks for certificates", first + "bind :::443 ssl crt a.pem ca-file ca.pem verify required", `{sources: ["0.0.0.0/0"], pool: shared-443-ipv4}`, ""},
 		{"the first asks for certificates", "bind :443 ssl crt a.pem ca-file ca.pem verify required\n" + first, "client_auth: require", lost},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -25,13 +26,20 @@ func TestASecondBindAtOnePortMustHaveTheSameTerms(t *testing.T) {
 
 func TestFrontendsThatShareAPort(t *testing.T) {
 	const shared, lost = "pool: shared-80", "one already uses port 80"
+	const limits = "stick-table type ip size 1k store conn_rate(3s)\ntcp-request connection track-sc0 src\ntcp-request connection reject if { sc0_conn_rate gt 9 }"
 	for _, tt := range []struct{ name, one, two, has, lost string }{
 		{"the same address", "bind :80", "bind 0.0.0.0:80", shared, ""},
 		{"with TLS and without", "bind :80", "bind :80 ssl crt a.pem", shared, ""},
 		{"a rule on connections", "bind :80\ntcp-request connection reject if { src 10.0.0.0/8 }", "bind :80", `deny: ["10.0.0.0/8"]`, ""},
-		{"both families", "bind :80", "bind :::80 v6only", "", lost},
+		{"both families", "bind :80", "bind :::80 v6only", "pool: shared-80\n    connection_routes:\n      - {sources: [\"0.0.0.0/0\"], pool: shared-80-ipv4}", ""},
+		{"both families behind a proxy", "bind :80 accept-proxy", "bind :::80 accept-proxy", "", lost},
+		{"a backend has the name for IPv4", "bind :80", "bind :::80\nbackend shared-80-ipv4", "pool: shared-80-ipv4-2}", ""},
+		{"a limit on connections", "bind :80\nbind :81\n" + limits, "bind :80", "direct_clients: refuse\n    client_limit: {connection_rate: 3,", ""},
+		{"a rule on the connections of a proxy", "bind :80\nbind :81 accept-proxy\ntcp-request connection accept", "bind :80", "", lost},
+		{"an address in the head", "bind :80", "bind :81\nlisten three :80,:82\nserver s 192.0.2.3:80", "port: 82", ""},
+		{"a range", "bind :80", "bind :80-81", "", lost},
 		{"a bind that cannot move", "bind :80\nbind 127.0.0.1:80", "bind :80", "", lost},
-		{"a third frontend with a list", "bind :80", "bind :80\nlisten three\nbind :80,:82\nserver s 192.0.2.3:80", "", lost},
+		{"a third frontend with a list", "bind :80", "bind :80\nlisten three\nbind :80,:82\nserver s 192.0.2.3:80", `{name: three, address: "203.0.113.1:61003"`, ""},
 		{"a backend that asks for the destination", "bind :80", "bind :80\nbackend b\nhttp-request deny if { dst_port 81 }", "", lost},
 		{"one with a PROXY header", "bind :80 accept-proxy", "bind :80", "", lost},
 		{"a rule on the destination", "bind :80\nhttp-request deny if { dst_port 81 }", "bind :80", "", lost},

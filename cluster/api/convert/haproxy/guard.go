@@ -129,8 +129,11 @@ func hasContent(line *directive.Directive) bool {
 // limitOpenings makes a limit on the new connections of a listener for HTTP.
 func (c *converter) limitOpenings(l *convert.Listener, line *directive.Directive, r *rate, rest *formula, exempt []netip.Prefix) error {
 	const other = unable("an HTTP listener can have only one limit on new connections, and can exempt clients only by network: set client_limit.connection_rate")
-	if rest, exempt = exempting(rest, exempt); l == nil || rest.op != always || len(exempt) > allowed.Exempt || r.byRequest || r.key != registry.ClientKeyAddress || len(l.AcceptProxy) > 0 {
+	if rest, exempt = exempting(rest, exempt); l == nil || rest.op != always || len(exempt) > allowed.Exempt || r.byRequest || r.key != registry.ClientKeyAddress {
 		return other
+	}
+	if len(l.AcceptProxy) > 0 && (r.beforeHeader || beforeHeader(line)) {
+		return unable("HAProxy counts the connections of the proxy in front here, but client_limit.connection_rate counts those of the clients that this proxy reports")
 	}
 	if l.ClientLimit == nil {
 		l.ClientLimit = &registry.ClientLimit{Exempt: exempt, IPv6Prefix: r.ipv6Prefix}

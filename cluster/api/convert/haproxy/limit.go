@@ -30,6 +30,7 @@ type rate struct {
 	onlyIPv4      bool                 // Other clients are not counted.
 	opened        bool                 // The rate is one of connections.
 	byRequest     bool                 // Only rules for requests track clients, so that conn_rate counts each request, and sess_rate nothing.
+	beforeHeader  bool                 // A rule tracks the connection before its PROXY header is read.
 	sessions      bool                 // The rate is sess_rate.
 	statuses      []int                // the rate counts only requests that end with one of these; empty: all
 	tracker       *directive.Directive // The sample has a value only behind this track-sc; nil: it always has one.
@@ -181,6 +182,9 @@ func onConnection(d *directive.Directive) bool {
 	return begins(d, "tcp-request", "connection") || begins(d, "tcp-request", "session")
 }
 
+// beforeHeader reports whether HAProxy applies a rule before it reads a PROXY header, so that src is the proxy in front.
+func beforeHeader(d *directive.Directive) bool { return begins(d, "tcp-request", "connection") }
+
 // trackedIn returns which requests are counted in a table that a sample such as src_conn_rate looks into, with a key such as src.
 func (c *converter) trackedIn(table *section, key string, limit *rate) (*formula, error) {
 	if table == nil || table.last("stick-table") == nil {
@@ -212,7 +216,7 @@ func (c *converter) tracked(s *section, lines []*directive.Directive, limit *rat
 		return nil, nil, unable("no directive tracks clients for this counter")
 	}
 	words := tracking(lines[0])[1:]
-	limit.byRequest = !slices.ContainsFunc(lines, onConnection)
+	limit.byRequest, limit.beforeHeader = !slices.ContainsFunc(lines, onConnection), slices.ContainsFunc(lines, beforeHeader)
 	var rule *directive.Directive
 	if lines[0].Words[0] == "http-request" {
 		rule = lines[0]

@@ -58,6 +58,8 @@ func TestWhatIsCounted(t *testing.T) {
 		{name: "such requests keep connections out", rules: opened + track + strings.Replace(reject, "sc0_", "src_", 1), lost: "set client_limit.connection_rate"},
 		{name: "such requests are no sessions", rules: opened + track + "\nhttp-request deny if { sc0_sess_rate gt 9 }", lost: "set client_limit.connection_rate"},
 		{name: "new connections", rules: opened + connects + reject, has: "{connection_rate: 3, connection_burst: 9}"},
+		{name: "new connections of the proxy in front", rules: "bind :81 accept-proxy\n" + opened + connects + reject, lost: "connections of the proxy in front"},
+		{name: "new connections of its clients", rules: "bind :81 accept-proxy\n" + opened + strings.ReplaceAll(connects+reject, "connection", "session"), has: "{connection_rate: 3, connection_burst: 9"},
 		{name: "new and open connections", rules: opened + connects + reject + " || { src_conn_cur gt 4 }", has: "{connections: 4, connection_rate: 3, connection_burst: 9}"},
 		{name: "new connections of most networks", rules: opened + connects + "\nhttp-request deny if { sc0_conn_rate gt 9 } !{ src 10.0.0.0/8 }", has: "connection_burst: 9, exempt: ["},
 		{name: "new connections for one path", rules: opened + connects + "\nhttp-request deny if { sc0_conn_rate gt 9 } { path /a }", lost: "set client_limit.connection_rate"},
