@@ -20,6 +20,7 @@ type action struct {
 	answer   func(*builder, *registry.Route) string
 	replaces *rewriting // It rewrites the path.
 	moves    *rewriting // It rewrites the path of a redirect. See redirectMoved.
+	follows  bool       // It is a redirect to the path that earlier rules have rewritten.
 	edits    *edited    // It changes this header field of requests.
 	asks     *asking    // It asks for a password.
 	pool     bool       // It is true if answer fills in a pool.
@@ -50,6 +51,7 @@ type builder struct {
 
 	have         conditions
 	assumed      map[string]bool // It says which atoms are known to be true or false, by their keys.
+	asked        [][]*atom       // Earlier routes take all requests that meet one of these lists, and ask them for a password.
 	changes      []*rule
 	within       int // The builder is inside this many nested conditions.
 	reachedDepth int // This is the highest value that within has had.
@@ -135,10 +137,10 @@ func (b *builder) known(a *atom) truth {
 
 // run makes the routes for all requests that have come so far. The last rule always ends the search.
 func (b *builder) run(rules []*rule) {
-	changes, guarding := len(b.changes), b.guarding
+	changes, asked, guarding := len(b.changes), len(b.asked), b.guarding
 	var denied []string
 	defer func() {
-		b.changes, b.guarding = b.changes[:changes], guarding
+		b.changes, b.asked, b.guarding = b.changes[:changes], b.asked[:asked], guarding
 		for _, key := range denied {
 			delete(b.assumed, key)
 		}
@@ -194,7 +196,9 @@ func (b *builder) run(rules []*rule) {
 					if r.does.to != nil && slices.ContainsFunc(needed, asksForTunnel) {
 						b.c.account.Say(r.line, convert.Lost, "Pharos refuses CONNECT, since it is not a forward proxy: use a tcp listener for those clients")
 					}
-					b.apart(rules[i:], needed)
+					if b.apart(rules[i:], needed); r.does.asks != nil {
+						b.asked = append(b.asked, needed)
+					}
 				}
 			}
 			i++ // for requests that are left, the rule does not hold
@@ -245,6 +249,9 @@ func (b *builder) apart(rules []*rule, conditions []*atom) {
 		}
 		b.have = next
 	}
+	if len(users) > 0 && b.isTaken() {
+		return
+	}
 	for _, a := range users { // These come last, since it may depend on the other conditions who is asked.
 		if err := b.askFirst(rules, a); err != nil {
 			b.c.account.Say(rules[0].line, convert.Lost, err.Error())
@@ -276,11 +283,13 @@ func (b *builder) end(r *rule) {
 			b.c.account.Say(change.line, convert.Lost, err.Error())
 		}
 	}
-	if r.does.moves != nil && b.rewritten(r, &changes, r.does.moves) {
+	if w := r.does.moves; w != nil && (b.movedByFilters(r, &changes) || b.rewritten(r, &changes, w)) {
 		return
 	}
 	if r.does.pool {
 		b.originalTo(r.does.servers, &changes)
+	}
+	if r.does.pool || r.does.follows {
 		if b.rewrittenByFilters(r, &changes) {
 			return
 		}
@@ -360,6 +369,8 @@ func (b *builder) add(route registry.Route, r *rule, changes *changes, path stri
 	}
 	if r.does.moves != nil {
 		moveTo(&route, path)
+	} else if r.does.follows && path != "" && !followPath(&route, path) {
+		b.c.account.Say(r.line, convert.Lost, "an earlier rule rewrites the path, and the import cannot apply this redirect's converters to the new path")
 	}
 	changes.apply(&route, path)
 	if !changes.placed {

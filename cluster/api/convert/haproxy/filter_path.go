@@ -82,9 +82,26 @@ func (b *builder) rewrittenByFilters(r *rule, changes *changes) bool {
 		return false
 	}
 	path := changes.filteredPath()
-	if path == "" {
+	if path != "" {
+		b.addWithPath(r, changes, path)
+	}
+	return path != ""
+}
+
+// movedByFilters does the same for a redirect that changes the path itself.
+func (b *builder) movedByFilters(r *rule, all *changes) bool {
+	if !b.lacksVariants(r.does.moves) {
 		return false
 	}
+	path := (&changes{inOrder: []*rewriting{r.does.moves}}).filteredPath()
+	if path != "" {
+		b.addWithPath(r, all, path)
+	}
+	return path != ""
+}
+
+// addWithPath makes the routes for a rule, and replaces the whole path in each of them.
+func (b *builder) addWithPath(r *rule, changes *changes, path string) {
 	variants, _, _ := (&rewriting{regex: "^.*$", with: "/"}).variants(b.have.paths) // This regex fits each condition.
 	have := b.have
 	have.paths = nil
@@ -94,7 +111,6 @@ func (b *builder) rewrittenByFilters(r *rule, changes *changes) bool {
 			b.add(route, r, changes, path)
 		}
 	}
-	return true
 }
 
 func (b *builder) lacksVariants(w *rewriting) bool {

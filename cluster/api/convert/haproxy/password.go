@@ -73,6 +73,14 @@ func (b *builder) isAdmitted(a *atom) bool {
 	return slices.ContainsFunc(b.changes, func(r *rule) bool { return r.does.asks != nil && isAmong(r.does.asks.users, a.name) })
 }
 
+// isTaken reports whether the routes so far take all requests that meet the present conditions, since a rule asks
+// them for a password.
+func (b *builder) isTaken() bool {
+	fails := func(a *atom) bool { return !b.assumed[a.key] && (triesEach(a.compare) || b.have.known(a) != yes) }
+	b.work += len(b.asked) * workOfUnit
+	return slices.ContainsFunc(b.asked, func(all []*atom) bool { return !slices.ContainsFunc(all, fails) })
+}
+
 // askFirst has the routes from here on ask for the users of an atom. That is possible if the rules would ask all others.
 func (b *builder) askFirst(rules []*rule, a *atom) error {
 	asks := b.asksOthers(rules, a)

@@ -2,6 +2,7 @@ package haproxy
 
 import (
 	"regexp"
+	"regexp/syntax"
 	"slices"
 	"strconv"
 	"strings"
@@ -183,7 +184,7 @@ func (w *rewriting) anywhere(t text) (out []variant, all, ok bool) {
 
 // variant is variants for one condition.
 func (w *rewriting) variant(t text) (v variant, all bool, err error) {
-	if t == (text{match, w.regex, false}) { // The condition says no more than the rewriting.
+	if t.how == match && !t.fold && sameRegex(t.text, w.regex) { // The condition says no more than the rewriting.
 		v, _, err = w.variant(text{how: begin, text: "/"})
 		return v, true, err
 	}
@@ -261,6 +262,16 @@ func (w *rewriting) variant(t text) (v variant, all bool, err error) {
 		return v, false, unable("the path regex has too many capture groups: a route can use at most nine")
 	}
 	return variant{regex: "(?s)" + regex, path: w.path(shift, tail)}, all, nil
+}
+
+// sameRegex reports whether two regexes differ at most in their spelling, such as \/ for a slash.
+func sameRegex(a, b string) bool {
+	if a == b {
+		return true
+	}
+	first, err := syntax.Parse(a, syntax.Perl)
+	second, other := syntax.Parse(b, syntax.Perl)
+	return err == nil && other == nil && first.Equal(second)
 }
 
 // constant returns the new path of a whole path.

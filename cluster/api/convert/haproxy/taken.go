@@ -81,6 +81,11 @@ func (b *builder) withEarlierValues(r *rule) *rule {
 			r = moved
 			continue
 		}
+		if part == "/" && b.canFollow(r) {
+			r = new(*r)
+			r.does.follows = true
+			continue
+		}
 		// Of a value with commas, HAProxy would take the last part.
 		if set := before.does.edits; plain && set != nil && set.how == "set" && set.value != "" && !strings.Contains(set.value, ",") &&
 			part != "cookie" && (part != "host" || !strings.Contains(e.value, "${host}")) {

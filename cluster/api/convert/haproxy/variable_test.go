@@ -67,7 +67,7 @@ func TestTextsDoNotTakeWhatRulesHaveChanged(t *testing.T) {
 		{name: "a cookie", rules: "http-request del-header Cookie\nhttp-request set-header X-A %[req.cook(a)]", lost: changed},
 		{name: "in the other order", rules: "http-request set-header X-A %[hdr(host)]\n" + host},
 		{name: "by a variable", rules: "http-request set-var(txn.h) hdr(host)\n" + host + "http-request set-header X-A %[var(txn.h)]", has: "${header.Host}"},
-		{name: "the path of a redirect", rules: "http-request replace-path ^/a/(.*) /\\1\nredirect scheme https", lost: changed},
+		{name: "the path of a redirect", rules: "http-request replace-path ^/a/(.*) /\\1\nredirect scheme https", has: `redirect: {scheme: https, path: "/$1", status: 302}`},
 		{name: "a redirect of other paths", rules: "http-request replace-path ^/a/(.*) /c/\\1\nredirect scheme https if { path_beg /b/ }"},
 		{name: "the last value of a list", rules: "http-request set-header X-A %[hdr(x-forwarded-for)]", has: "${header.x-forwarded-for | item -1}"},
 	})
