@@ -225,6 +225,9 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 	if name := all[0].name; (name == "req.ssl_ver" || name == "req_ssl_ver") && len(all) == 1 &&
 		(with.way == "found" || takesEachHello().MatchString(strings.Join(with.values, " "))) {
 		return newAtom(atom{on: hello}), nil
+	} else if (name == "req.ssl_ver" || name == "req_ssl_ver") && s.last("mode") != nil && s.http() {
+		c.sayNoVersion(s)
+		return &formula{op: never}, nil
 	}
 	if c.staysZero(all, with) {
 		return &formula{op: never}, nil
@@ -246,6 +249,8 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 	case c.responding && e.measure != "":
 		return nil, unable(all[0].name + " has no equivalent for responses")
 	case c.responding:
+	case with.way == "found" && !slices.ContainsFunc(e.others, func(one call) bool { return !alwaysSucceeds(one) }):
+		e.others = nil
 	case len(e.others) == 0 && with.way == "len" && e.on != payload:
 		return ofLength(e, with.values)
 	case len(e.others) == 0 && with.way == "ip" && e.on == field:

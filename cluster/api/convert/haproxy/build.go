@@ -334,7 +334,7 @@ func (b *builder) rewritten(r *rule, changes *changes, w *rewriting) bool {
 	have.paths = nil
 	for _, route := range b.routesOf(have, r) {
 		for _, v := range variants {
-			if err := fits("redirect_path", withSlashForGroup(v.path)); err != nil {
+			if err := fits("redirect_path", w.checked(v.path)); err != nil {
 				b.c.account.Say(w.line, convert.Lost, err.Error())
 				return false
 			}
@@ -345,8 +345,11 @@ func (b *builder) rewritten(r *rule, changes *changes, w *rewriting) bool {
 	return all
 }
 
-// withSlashForGroup lets a path that begins with a group be checked, since the group holds the first slash.
-func withSlashForGroup(path string) string {
+// checked returns a new path in a form that can be checked. A group at its beginning holds the first slash.
+func (w *rewriting) checked(path string) string {
+	if w.intoQuery {
+		path = strings.ReplaceAll(path, "?", "q")
+	}
 	if strings.HasPrefix(path, "$") {
 		return "/" + path
 	}

@@ -34,7 +34,7 @@ func (c *converter) ofTexts(s *section, e sample, values []string, fold bool) (*
 		return c.bySpelling(e, texts)
 	case query:
 		if !e.decoded {
-			texts, err = decodedParameters(texts)
+			return c.ofParameter(e, texts)
 		}
 	case wholeQuery:
 		if slices.ContainsFunc(texts, func(t text) bool { return t.holds("") }) {

@@ -24,8 +24,25 @@ func (c *converter) filtered(s *section, all []call) (string, error) {
 		return "", unable("HAProxy encodes the bytes of an address, but route variables have its text")
 	case variable == "${path}": // A route for /a also takes /b/../a, whose first segment must not be b.
 		variable = "${path.normalized}"
+	case strings.EqualFold(variable, "${header.host}"):
+		all = withoutBackslashes(all)
 	}
 	return withConverters(variable, all[1:], filters...)
+}
+
+// withoutBackslashes removes the backslash from delimiters such as \. in field(1,\.). HAProxy takes it for a second
+// delimiter, but no valid host has one.
+func withoutBackslashes(all []call) []call {
+	all = slices.Clone(all)
+	for i, one := range all {
+		if one.name == "url_dec" {
+			break
+		}
+		if (one.name == "field" || one.name == "word") && len(one.args) == 2 {
+			all[i].args = []string{one.args[0], cmp.Or(strings.ReplaceAll(one.args[1], `\`, ""), one.args[1])}
+		}
+	}
+	return all
 }
 
 // withConverters adds some filters to a variable, and then those for converters.
@@ -154,10 +171,21 @@ func hasFilters(text string) bool {
 // groups are the path, the host, and the name of another header field.
 var oneValued = convert.Pattern(`^(?:(path)|(?:req\.)?f?hdr\(((?i:host))\)|(?:req\.)?hdr\(([^,()]+),-?[1-9]\d*\)|method|src)(?:,|$)`)
 
+// anyValued finds a header field without a position, of which a variable takes one value. The group is the name.
+var anyValued = convert.Pattern(`^(?:req\.)?hdr\(([^,()]+)\),`)
+
+// alwaysSucceeds reports whether a converter gives a value for each text.
+func alwaysSucceeds(one call) bool {
+	return one.name == "regsub" || plainFilters[one.name] != ""
+}
+
 // testFiltered reads a condition on the result of converters. If filters cannot express it, it returns the given error.
 // Like other conditions, it tests the decoded path and the host without its port, so another spelling cannot avoid it.
 func (c *converter) testFiltered(s *section, expression string, with comparison, otherwise error) (*formula, error) {
 	m := oneValued().FindStringSubmatch(expression)
+	if field := anyValued().FindStringSubmatch(expression); m == nil && field != nil && c.ofVariable {
+		m = []string{"", "", "", field[1]}
+	}
 	if m == nil || c.responds() || with.way == "found" || len(with.values) == 0 {
 		return nil, otherwise
 	}

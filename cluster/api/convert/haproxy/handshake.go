@@ -47,3 +47,9 @@ func (c *converter) handshake(t *registry.ListenerTLS, b bind) {
 		c.account.Say(from, convert.Converted, note)
 	}
 }
+
+// sayNoVersion notes that req.ssl_ver has no value in a section for HTTP. It reads the bytes of a handshake, but HAProxy
+// has either decrypted those, or parsed them as a request.
+func (c *converter) sayNoVersion(s *section) {
+	c.account.Say(s.last("mode"), convert.Converted, "with HTTP, req.ssl_ver matches no client, as in HAProxy: the listener's tls.min_version limits the versions")
+}

@@ -47,6 +47,7 @@ type converter struct {
 	responding   bool                                         // The converter is reading the condition of a response rule.
 	monitoring   bool                                         // The converter is reading the condition of a monitor fail.
 	exact        bool                                         // The method opening is reading the condition.
+	ofVariable   bool                                         // The converter is reading a condition on the expression of a set-var.
 	tracking     bool                                         // The converter is reading the condition of a track-sc.
 	rules        map[*section][]*rule
 	pools        map[poolKey]*convert.Pool
@@ -80,16 +81,16 @@ type converter struct {
 	allows      map[*directive.Directive]*formula       // It has the conditions of http-request allow that use no variables.
 	untracked   map[*directive.Directive][]netip.Prefix // It caches the results of acceptedBefore.
 
-	at        *directive.Directive                   // The converter is reading this HTTP rule. It may be nil.
-	valued    *valued                                // See withValues.
-	writers   map[string][]*directive.Directive      // It lists the lines that change a variable, by the variable's name.
-	written   map[*directive.Directive][]string      // It lists the variables that a line changes.
-	elsewhere map[string]bool                        // Something other than a rule changes these variables.
-	assigned  map[[2]*directive.Directive]assignment // The key is the head of the section and the line.
-	changed   map[string]string                      // It maps a request part (see partOf) to the first words of a rule that changes it.
-	takenOnce map[string]bool                        // A variable, a capture, a map or the name of a backend takes these header fields.
-	shared    map[string]bool                        // A line reads these header fields, or lines change them in different ways.
-	raised    map[string]bool                        // It says for the counter kinds gpc and gpt whether anything changes them.
+	at        *directive.Directive                     // The converter is reading this HTTP rule. It may be nil.
+	valued    *valued                                  // See withValues.
+	writers   map[string][]*directive.Directive        // It lists the lines that change a variable, by the variable's name.
+	written   map[*directive.Directive][]string        // It lists the variables that a line changes.
+	elsewhere map[string]bool                          // Something other than a rule changes these variables.
+	assigned  map[[2]*directive.Directive][]assignment // The key is the head of the section and the line.
+	changed   map[string]string                        // It maps a request part (see partOf) to the first words of a rule that changes it.
+	takenOnce map[string]bool                          // A variable, a capture, a map or the name of a backend takes these header fields.
+	shared    map[string]bool                          // A line reads these header fields, or lines change them in different ways.
+	raised    map[string]bool                          // It says for the counter kinds gpc and gpt whether anything changes them.
 
 	env      environment
 	unknowns map[*directive.Directive]error // It says why a line lacks the value of an environment variable.
@@ -125,7 +126,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 		rules: map[*section][]*rule{}, pools: map[poolKey]*convert.Pool{}, encrypts: map[string]*directive.Directive{}, spares: map[*section]*section{}, used: map[*section]bool{}, taken: map[string]*section{}, userlists: map[string][]string{},
 		certificates: map[string]string{}, incomplete: map[string]string{}, links: map[registry.Endpoint]link{}, unbound: map[*section]*section{},
 		forced: map[*directive.Directive]*section{}, writers: map[string][]*directive.Directive{}, elsewhere: map[string]bool{},
-		assigned: map[[2]*directive.Directive]assignment{}, changed: map[string]string{}, shared: map[string]bool{}, takenOnce: map[string]bool{}, raised: map[string]bool{},
+		assigned: map[[2]*directive.Directive][]assignment{}, changed: map[string]string{}, shared: map[string]bool{}, takenOnce: map[string]bool{}, raised: map[string]bool{},
 		written: map[*directive.Directive][]string{}, sendHost: map[*convert.Pool]bool{}, hosted: map[*section]map[string]*section{}, tokenKeys: map[*directive.Directive]string{},
 		raisers: map[*directive.Directive]*banRule{}, allows: map[*directive.Directive]*formula{}, untracked: map[*directive.Directive][]netip.Prefix{},
 	}

@@ -105,7 +105,14 @@ func (c *converter) oldRule(s *section, line *directive.Directive) ([]*rule, err
 		if !ok {
 			return nil, unable("this regex cannot be converted to a path rewrite: write the route's rewrite by hand")
 		}
-		does = rewrite(&rewriting{line: line, regex: c.regexForPath(regex, false), with: escape(with)})
+		w := &rewriting{line: line, regex: c.regexForPath(regex, false), with: escape(with)}
+		if strings.Contains(with, "?") {
+			// The last group must carry the rest of the line, which has the query and the version.
+			if _, err := c.inURI(w); err != nil || !strings.HasSuffix(w.with, "?${query}") || strings.Contains(regex+with, " ") {
+				return nil, notQuery
+			}
+		}
+		does = rewrite(w)
 	default:
 		return nil, unable(name + " has no equivalent: use rewrite.request_headers on a route")
 	}

@@ -12,6 +12,15 @@ func TestRulesOfHAProxy1ApplyInItsOrder(t *testing.T) {
 	})
 }
 
+func TestARuleOfHAProxy1MovesThePathIntoTheQuery(t *testing.T) {
+	const line, part = `reqrep ^([^\ ]*)\ `, "not a part of the query"
+	checkWays(t, []way{
+		{name: "with the rest of the line", rules: line + `/a/?(.*) \1\ /render?url=http://app/\2`, has: `path: "/render?url=http://app/$1?${query}"`},
+		{name: "without the version", rules: line + `/a/(\w+) \1\ /item?id=\2`, lost: part},
+		{name: "with a group for the version", rules: line + `/a\ (.*) \1\ /item?id=1\ \2`, lost: part},
+	})
+}
+
 func TestVerdictsOfHAProxy1(t *testing.T) {
 	const unclear = "begins with a header name"
 	checkWays(t, []way{

@@ -83,7 +83,8 @@ func (c *converter) checkBeforeTrust(s *section, rules []*rule) {
 			continue
 		}
 		asks := slices.ContainsFunc(rules, func(r *rule) bool { return r.line == line && mentions(r.when, client) })
-		if a := c.assigned[[2]*directive.Directive{s.head, line}]; asks || ofClient().MatchString(textOf(line)) || a.when != nil && mentions(a.when, client) {
+		asks = asks || slices.ContainsFunc(c.assigned[[2]*directive.Directive{s.head, line}], func(a assignment) bool { return mentions(a.when, client) })
+		if asks || ofClient().MatchString(textOf(line)) {
 			c.account.Say(line, convert.Lost, "before set-src, src is the address of the proxy in front, but routes see the client address that this proxy reports: "+restrictProxies)
 		}
 	}

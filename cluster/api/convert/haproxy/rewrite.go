@@ -22,6 +22,8 @@ type rewriting struct {
 	fold  bool   // The regex matches in upper and in lower case.
 	sure  bool   // the regex must match the path of each request, since HAProxy would look in the query next
 
+	intoQuery bool // The text of with has a new query too, which can use the groups.
+
 	ofSent bool   // It takes the path as the client has sent it, whatever earlier rules have made of that.
 	swaps  []swap // They do the same with the requests at this point; nil: none do. See settled.
 

@@ -128,7 +128,7 @@ func (w *rewriting) beginning() (from string, anchored bool) {
 
 // gives returns the condition that all paths meet which the rewriting has replaced.
 func (w *rewriting) gives() text {
-	to := w.with[:strings.IndexAny(w.with+"$", `\$%`)]
+	to := w.with[:strings.IndexAny(w.with+"$", `\$%?`)]
 	if _, anchored := w.beginning(); w.part && !anchored || !strings.HasPrefix(to, "/") {
 		to = ""
 	}
@@ -169,7 +169,7 @@ func (w *rewriting) before(f *formula) *formula {
 	case f.op == and || f.op == or:
 		return join(f.op, parts...)
 	case f.op != is || a.early:
-	case a.on == rawPath || a.on == rawTarget:
+	case a.on == rawPath || a.on == rawTarget || w.intoQuery && (a.on == query || a.on == wholeQuery):
 		return either(w.matches(), newAtom(atom{on: untold}), f)
 	case a.on == path && w.swaps != nil:
 		var any []*formula

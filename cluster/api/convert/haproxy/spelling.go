@@ -132,20 +132,3 @@ func (c *converter) regexForPath(regex string, fold bool) string {
 }
 
 var keptEscapes = strings.NewReplacer("%2F", "_", "%25", "_")
-
-// decodedParameters returns conditions on a parameter for its decoded value, which routes compare.
-func decodedParameters(texts []text) ([]text, error) {
-	for i, t := range texts {
-		decoded, err := url.QueryUnescape(t.text)
-		possible := err == nil
-		if t.how == match {
-			decoded, possible = convert.ForDecoded(t.text)
-			possible = possible && !strings.Contains(t.text, `\+`)
-		}
-		if !possible {
-			return nil, unable("routes match decoded parameters: write the characters without encoding, or use the route's query_regex")
-		}
-		texts[i].text = decoded
-	}
-	return texts, nil
-}

@@ -46,7 +46,7 @@ func partsIn(line *directive.Directive) (parts []string) {
 func (b *builder) lastChange(part string) *rule {
 	for _, r := range slices.Backward(b.changes) {
 		e, w := r.does.edits, r.does.replaces
-		if e != nil && strings.EqualFold(e.name, part) || w != nil && (part == "/" || part == "?" && w.query != "") && w.mayMatch(b.have.paths) {
+		if e != nil && strings.EqualFold(e.name, part) || w != nil && (part == "/" || part == "?" && (w.query != "" || w.intoQuery)) && w.mayMatch(b.have.paths) {
 			return r
 		}
 	}

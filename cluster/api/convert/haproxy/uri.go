@@ -118,8 +118,17 @@ func (c *converter) inURI(w *rewriting) (*formula, error) {
 	}
 	ended := withoutAnchor(parsed, syntax.OpEndText)
 	switch {
-	case strings.Contains(w.with, "?"), strings.Contains(w.regex, `\?`):
+	case strings.Contains(w.regex, `\?`):
 		return nil, notQuery
+	case strings.Contains(w.with, "?"):
+		if w.part || w.sure || strings.Count(w.with, "?") > 1 || takesQuestionMark(parsed) || uses > 1 || uses == 1 && !last || ended != nil && ended != parsed {
+			return nil, notQuery
+		}
+		if w.intoQuery = true; uses == 1 {
+			w.with += "?${query}" // The last group has the old query too. A route leaves out the question mark before an empty one.
+		} else if ended == nil {
+			return newAtom(atom{on: wholeQuery, texts: []text{noQuery}}), nil
+		}
 	case takesQuestionMark(parsed), uses > 1, uses == 1 && !last, ended != nil && ended != parsed:
 		c.partly = string(notQuery) + ", and this regex can match in the query: restrict the rule to the path"
 	case ended == nil:

@@ -173,15 +173,15 @@ func (c *converter) assignedIn(s *section, name string, reader *directive.Direct
 			return nil, unable(fmt.Sprintf("line %d changes the variable %s, but only a plain http-request set-var can be converted", line.At.Line, name))
 		case ends != nil:
 			return nil, unable(fmt.Sprintf("because of the rule in line %d, some requests do not get the variable %s: set it before that rule", ends.At.Line, name))
-		case len(set) == maxAssignments:
+		case len(set) >= maxAssignments:
 			return nil, unable(fmt.Sprintf("more than %d rules set the variable %s: write a route for each value", maxAssignments, name))
 		default:
-			a, err := c.assignment(s, line)
+			some, err := c.assignment(s, line)
 			if err != nil {
 				c.account.Say(line, convert.Lost, err.Error())
 				return nil, unable(fmt.Sprintf("this rule depends on the variable %s in line %d, which cannot be converted", name, line.At.Line))
 			}
-			set = append(set, a)
+			set = append(set, some...)
 		}
 	}
 	return set, nil
@@ -192,43 +192,72 @@ func answers(line *directive.Directive) bool {
 	return line.Words[0] == "http-request" && slices.Contains([]string{"auth", "deny", "redirect", "return", "tarpit"}, line.Arg(1))
 }
 
-// assignment reads a set-var.
-func (c *converter) assignment(s *section, line *directive.Directive) (assignment, error) {
+// assignment reads a set-var. It has several values if it copies a variable that has several.
+func (c *converter) assignment(s *section, line *directive.Directive) ([]assignment, error) {
 	key := [2]*directive.Directive{s.head, line}
-	if a, known := c.assigned[key]; known && a.when != nil {
-		return a, nil
+	if all, known := c.assigned[key]; known && all != nil {
+		return all, nil
 	} else if known { // It has failed before, or sections that lead to each other have come back to it.
-		return a, unable("the rule's condition depends on the variable that it sets")
+		return nil, unable("the rule's condition depends on the variable that it sets")
 	}
-	c.assigned[key] = assignment{}
+	c.assigned[key] = nil
 	defer c.reading(line)()
-	defer func(responding bool, partly string) { c.responding, c.partly = responding, partly }(c.responding, c.partly)
-	c.responding = false
+	defer func(responding, ofVariable bool, partly string) {
+		c.responding, c.ofVariable, c.partly = responding, ofVariable, partly
+	}(c.responding, c.ofVariable, c.partly)
+	c.responding, c.ofVariable = false, false
 	words, when, err := c.plainCondition(s, line.Args())
 	if err != nil {
-		return assignment{}, err
+		return nil, err
 	}
 	c.whole(line)
 	a := assignment{c.asItCame(when), strings.Join(words[1:], " ")}
 	_, counts := when.with(over, yes)
 	switch {
-	case a.expression == "" || strings.Contains(a.expression, "var("):
-		return a, unable("a variable can be set to a string or a part of the request, but not to another variable")
+	case a.expression == "" || strings.LastIndex(a.expression, "var(") > 0:
+		return nil, unable("a variable can be set only to a string, a part of the request or another variable")
 	case when.size() > maxParts:
-		return a, unable("too many conditions depend on one another: write these routes by hand")
+		return nil, tooEntangled
 	case len(counts) > 0:
-		return a, unable("a limit can only refuse clients; it cannot set a variable")
+		return nil, unable("a limit can only refuse clients; it cannot set a variable")
 	}
-	read := when.reads()
-	if e, err := c.sample(s, a.expression); err == nil && !e.early {
+	all, read := []assignment{a}, when.reads()
+	if strings.HasPrefix(a.expression, "var(") {
+		if all, err = c.copied(s, a); err != nil {
+			return nil, err
+		}
+	} else if e, err := c.sample(s, a.expression); err == nil && !e.early {
 		read = append(read, partOf(e.on, e.name))
 	}
 	if c.changedBefore(s, line, read) {
-		return a, changedEarlier
+		return nil, changedEarlier
 	}
 	c.account.Say(line, convert.Converted, "")
-	c.assigned[key] = a
-	return a, nil
+	c.assigned[key] = all
+	return all, nil
+}
+
+const tooEntangled = unable("too many conditions depend on one another: write these routes by hand")
+
+// copied returns the values of a set-var whose expression begins with another variable. The result is never nil.
+func (c *converter) copied(s *section, to assignment) ([]assignment, error) {
+	values, err := c.assignments(s, calls(to.expression)[0].args)
+	if err != nil {
+		return nil, err
+	}
+	_, converters, _ := strings.Cut(to.expression, ")")
+	all := []assignment{}
+	for _, from := range values {
+		if from.expression == "" {
+			continue // Without a value, set-var leaves the variable as it is.
+		}
+		a := assignment{join(and, to.when, from.when), from.expression + converters}
+		if c.draft.Spend(c.at.At, a.when.weight()); a.when.size() > maxParts || len(a.expression) > maxTaken {
+			return nil, tooEntangled
+		}
+		all = append(all, a)
+	}
+	return all, nil
 }
 
 // testVariable reads a condition whose first word begins with the sample var.
@@ -258,8 +287,8 @@ func (c *converter) testVariable(s *section, words []string) (*formula, error) {
 
 // testAssigned is test for the expression of a set-var, which has seen the request as it came.
 func (c *converter) testAssigned(s *section, words []string) (*formula, error) {
-	defer func(responding bool) { c.responding = responding }(c.responding)
-	c.responding = false
+	defer func(responding, ofVariable bool) { c.responding, c.ofVariable = responding, ofVariable }(c.responding, c.ofVariable)
+	c.responding, c.ofVariable = false, true
 	holds, err := c.test(s, words)
 	if err != nil {
 		return nil, err

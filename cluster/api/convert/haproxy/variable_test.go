@@ -14,7 +14,9 @@ func TestVariablesStandForWhatRulesHaveSet(t *testing.T) {
 		marks = " set-header X-A 1"
 	)
 	chain := "http-request set-var(txn.v0) bool(1) if { path /a }\n"
+	copies := chain
 	for i := range 60 {
+		copies += fmt.Sprintf("http-request set-var(txn.v%d) var(txn.v%d,x) if { path /%[1]d }\nhttp-request set-var(txn.v%[1]d) var(txn.v%[2]d)\n", i+1, i)
 		chain += fmt.Sprintf("http-request set-var(txn.v%d) bool(1) if { var(txn.v%d) -m bool } METH_GET || !{ var(txn.v%[2]d) -m bool }\n", i+1, i)
 	}
 	checkWays(t, []way{
@@ -51,6 +53,7 @@ func TestVariablesStandForWhatRulesHaveSet(t *testing.T) {
 			name: "sections that lead to each other", lost: "depends on the variable that it sets",
 			rules: "listen x\nbind :81\n" + set + "int(1)" + asks + "use_backend %[var(txn.v)]\nlisten y\nbind :82\n" + set + "int(1)" + asks + "use_backend %[var(txn.v)]",
 		},
+		{name: "a long chain of copies ends", rules: copies + "use_backend a if { var(txn.v60) -m found }", lost: "too many conditions"},
 		{name: "a long chain ends", rules: chain + "use_backend a if { var(txn.v60) -m bool }", lost: "too many conditions"},
 	})
 }
