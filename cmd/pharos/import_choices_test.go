@@ -49,6 +49,18 @@ frontend first
 frontend second
  bind :1000
  use_backend new if { src 192.0.2.10 }
+listen segments
+ bind :997
+ stick-table type string size 1k
+ stick on path,field(2,/)
+ server a ONE
+ server b TWO
+frontend six
+ bind :::999 v4v6
+ default_backend new
+frontend four
+ bind :998,:999
+ default_backend old
 frontend staff
  bind :1004 ssl crt /etc/haproxy/certs/orchard.example.pem ca-file AUTHORITIES verify optional
  http-request deny if { path /staff } !{ ssl_c_s_dn(cn) -m reg ^alice\.example$ }
@@ -99,8 +111,12 @@ func TestHashesChanceAndCertificatesChooseAsInHAProxy(t *testing.T) {
 	for _, who := range []string{"HAProxy", "Pharos"} {
 		get := func(port uint16, target, client string) *http.Response {
 			address, header := netip.AddrPortFrom(vip, port).String(), ""
-			if who == "Pharos" {
+			if ofIPv6 := target == "/six"; who == "Pharos" && ofIPv6 {
+				address, header = doors[port], fmt.Sprintf("PROXY TCP6 2001:db8::7 2001:db8::1 40000 %d\r\n", port)
+			} else if who == "Pharos" {
 				address, header = doors[port], fmt.Sprintf("PROXY TCP4 %s %s 40000 %d\r\n", vip, vip, port)
+			} else if ofIPv6 {
+				address = netip.AddrPortFrom(netip.IPv6Loopback(), port).String()
 			}
 			c, err := net.Dial("tcp", address)
 			if err != nil {
@@ -125,6 +141,7 @@ func TestHashesChanceAndCertificatesChooseAsInHAProxy(t *testing.T) {
 			together bool
 		}{
 			{1001, "/%d/a/b", "/%d?c", true},
+			{997, "/%d/a/b", "/%d?c", true},
 			{1002, "/a?user=%d", "/b?c=d&user=%d", true},
 			{1003, "/new?%d", "/old?%d", false},
 		} {
@@ -148,6 +165,11 @@ func TestHashesChanceAndCertificatesChooseAsInHAProxy(t *testing.T) {
 		}
 		if len(shared) != 2 || shared["one"]+shared["two"] != 60 {
 			t.Errorf("%s gives the connections of a port with two frontends to %v", who, shared)
+		}
+		for range 10 {
+			if got := get(998, "/", "").Header.Get("Server") + get(999, "/", "").Header.Get("Server") + get(999, "/six", "").Header.Get("Server"); got != "oneonetwo" {
+				t.Errorf("%s gives two clients of IPv4 and one of IPv6 to %q", who, got)
+			}
 		}
 		for client, want := range map[string]string{"alice.example": "200 200 200", "bob.example": "403 200 200", "alice.example.net": "403 403 200", "nobody": "403 403 200"} {
 			if got := fmt.Sprint(get(1004, "/staff", client).StatusCode, get(1004, "/all", client).StatusCode, get(1004, "/", client).StatusCode); got != want {

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -36,12 +37,12 @@ listen web
  server a SECURE ssl verify none sni str(a.example)
  server b NAMED ssl verify none sni str(b.example)
  server c PLAIN
- server d TOLD send-proxy
+ server d TOLD send-proxy check-send-proxy port OWN
  server e BOTH ssl verify none send-proxy-v2
 listen bytes
  mode tcp
  bind :1002
- server d TOLD send-proxy
+ server d TOLD send-proxy check-send-proxy port OWN
  server c PLAIN
  server a SECURE ssl verify none sni str(a.example)
  server b NAMED ssl verify none sni str(b.example)
@@ -112,6 +113,7 @@ func TestUnlikeServersAreSpokenToAsByHAProxy(t *testing.T) {
 			}
 		}))
 	}
+	text = regexp.MustCompile(`:(\d+)(.* port )OWN`).ReplaceAllString(text, ":${1}${2}${1}")
 	vip, doors := bothRun(t, s, text, 1002)
 	for port, door := range doors {
 		for address, header := range map[string]string{

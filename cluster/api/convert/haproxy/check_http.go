@@ -51,8 +51,8 @@ func (c *converter) httpCheck(s *section, h *registry.HealthCheck) {
 			c.account.Say(line, convert.Lost, "an HTTP health check can only send a request and test the response")
 		}
 	}
-	simple := h.Body+h.NotBody+h.Send == "" && len(h.DrainOn)+len(h.ExpectHeaders) == 0 // A dialogue can stand for it.
-	if h.HTTP != "" && h.HTTP[0] != '/' && registry.Unfit("path", "/"+h.HTTP) == "" && simple {
+	simple := h.NotBody+h.Send == "" && len(h.DrainOn)+len(h.ExpectHeaders) == 0 // A dialogue can stand for it.
+	if h.HTTP != "" && h.HTTP[0] != '/' && registry.Unfit("path", "/"+h.HTTP) == "" && simple && h.Body == "" {
 		asProxy(h)
 		return
 	}
@@ -60,7 +60,7 @@ func (c *converter) httpCheck(s *section, h *registry.HealthCheck) {
 		c.account.Say(s.head, convert.Lost, "the health check path "+reason)
 		h.HTTP = "/"
 	}
-	if registry.Unfit("method", h.Method) != "" && isToken(h.Method) && simple && len(h.Headers) == 0 {
+	if registry.Unfit("method", h.Method) != "" && isToken(h.Method) && simple && len(h.Headers) == 0 && dialogueFindsBody(h) {
 		asDialogue(h, h.Host) // It sends the method as it is written, such as get.
 		return
 	}
@@ -106,7 +106,20 @@ func asDialogue(h *registry.HealthCheck, host string) {
 		{Send: h.Method + " " + h.HTTP + version + "\r\n\r\n"},
 		{Expect: `^HTTP/1\.[01] (` + regexOfStatuses(h.ExpectStatus) + ")"},
 	}
-	h.HTTP, h.Method, h.Host, h.Headers, h.ExpectStatus = "", "", "", nil, nil
+	if h.Body != "" {
+		h.Dialogue = append(h.Dialogue, registry.CheckLine{Expect: inBody(h.Body)})
+	}
+	h.HTTP, h.Method, h.Host, h.Body, h.Headers, h.ExpectStatus = "", "", "", "", nil, nil
+}
+
+// inBody returns a regex that finds another one behind the head of a response.
+func inBody(regex string) string { return `\n\r?\n(?s:.*)(?:` + regex + ")" }
+
+// dialogueFindsBody reports whether a dialogue can test the body as a check does. With a host, it speaks HTTP/1.1, whose
+// bodies can come in chunks. An anchor would refer to the lines of the whole response.
+func dialogueFindsBody(h *registry.HealthCheck) bool {
+	return h.Body == "" || h.Host == "" && !strings.ContainsAny(h.Body, "^$") && !strings.Contains(h.Body, `\A`) &&
+		!strings.Contains(h.Body, `\z`) && fitsRegex(inBody(h.Body))
 }
 
 // regexOfStatuses returns a regex for sorted statuses. It names each ten once, so that it fits into a document even for

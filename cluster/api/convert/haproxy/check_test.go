@@ -1,6 +1,9 @@
 package haproxy
 
-import "testing"
+import (
+	"regexp"
+	"testing"
+)
 
 const checkedBackend = "default_backend own\nbackend own\n"
 
@@ -18,4 +21,16 @@ func TestOptionsBehindAPatternAreNoPartOfIt(t *testing.T) {
 		{name: "a status", rules: request + "expect status 204 comment alive", has: "204"},
 		{name: "a header", rules: request + "expect hdr name x-up comment alive", has: "name: x-up"},
 	})
+}
+
+func TestADialogueLooksForATextOnlyInTheBody(t *testing.T) {
+	for response, want := range map[string]bool{
+		"HTTP/1.0 200 OK\r\nA: b\r\n\r\nok":     true,
+		"HTTP/1.0 200 OK\n\nall\r\n\r\nis up\n": true,
+		"HTTP/1.0 200 ok\r\nA: up\r\n\r\ndown":  false,
+	} {
+		if got := regexp.MustCompile("(?m)" + inBody("ok|up")).MatchString(response); got != want {
+			t.Errorf("%q: got %t, want %t", response, got, want)
+		}
+	}
 }

@@ -56,6 +56,13 @@ func (o settings) checkSpeech() speech {
 	return speech{secure: true, insecure: o.insecure, name: o.checkName, ca: o.ca, certificate: o.certificate}
 }
 
+// checksLikeRequests reports whether a check with a PROXY header names the server's own port, and asks again for the
+// TLS that it would have without a port.
+func (o settings) checksLikeRequests(server registry.Endpoint) bool {
+	_, port := server.Split()
+	return o.checkProxy && o.proxy != "" && o.port == int(port) && o.address == "" && (!o.secure || o.checkTLS)
+}
+
 // unspeakable names a connection setting of a server or its checks that Pharos lacks, or returns "".
 func (o settings) unspeakable(w speech) string {
 	switch elsewhere := o.port > 0 || o.address != ""; {

@@ -22,37 +22,53 @@ func atMonitor(uri string) *formula {
 	return join(and, newAtom(atom{on: path, texts: []text{{how: equal, text: name}}}), newAtom(atom{on: wholeQuery, texts: []text{query}}))
 }
 
-// monitor returns the answer at the monitor-uri of a frontend. It is 503 while a condition of monitor fail holds.
-func (c *converter) monitor(s *section) action {
-	does := respond("monitor", alive)
-	answer := does.answer
-	does.answer = func(b *builder, r *registry.Route) string {
-		for _, line := range s.own {
-			if !begins(line, "monitor", "fail") {
-				continue
-			}
-			if err := b.needs(s, line, r); err != nil {
+// monitorRules returns the answers at the monitor-uri of a frontend. That is 503 while a condition of monitor fail holds.
+func (c *converter) monitorRules(s *section, uri *directive.Directive) (rules []*rule) {
+	at := atMonitor(uri.Arg(1))
+	var lines []*directive.Directive // These lines become the needs of one route.
+	shortages := map[*directive.Directive][]*formula{}
+	for _, line := range s.ownNamed("monitor") {
+		if line.Arg(1) != "fail" {
+			continue
+		}
+		c.monitoring = true
+		_, when, err := c.condition(s, line.Args())
+		c.monitoring = false
+		if err == nil && !slices.ContainsFunc(failures(when), func(f *formula) bool { return f.op != is || f.atom.on != fewer }) {
+			lines, shortages[line] = append(lines, line), failures(when)
+			continue
+		}
+		if _, when, err = c.condition(s, line.Args()); err == nil && mentions(when, over, user) {
+			err = unable("the answer of a monitor route cannot depend on a limit or a login")
+		}
+		if err != nil {
+			c.account.Say(line, convert.Lost, err.Error())
+			continue
+		}
+		c.account.Say(line, convert.Converted, "")
+		c.whole(line)
+		rules = append(rules, &rule{line: line, when: join(and, at, when), does: action{answer: func(b *builder, r *registry.Route) string {
+			r.Respond = new(b.standard(s, 503))
+			return "monitor-fails"
+		}}})
+	}
+	return append(rules, &rule{line: uri, when: at, does: action{answer: func(b *builder, r *registry.Route) string {
+		for _, line := range lines {
+			if err := b.needs(shortages[line], r); err != nil {
 				c.account.Say(line, convert.Lost, err.Error())
 			}
 			c.account.Say(line, convert.Converted, "")
 		}
-		return answer(b, r)
-	}
-	return does
+		return respond("monitor", alive).answer(b, r)
+	}}})
 }
 
-// needs adds what a monitor fail asks for to a route.
-func (b *builder) needs(s *section, line *directive.Directive, r *registry.Route) error {
+// needs makes a route fail if one of some backends has too few servers.
+func (b *builder) needs(shortages []*formula, r *registry.Route) error {
 	c := b.c
-	c.monitoring = true
-	_, when, err := c.condition(s, line.Args())
-	c.monitoring = false
-	if err != nil || when.op == never {
-		return err
-	}
-	for _, one := range failures(when) {
-		if one.op != is || one.atom.on != fewer || len(r.Needs) == allowed.Needs {
-			return unable("a monitor route can fail only when one of the listed pools has too few healthy servers: use the route's needs setting")
+	for _, one := range shortages {
+		if len(r.Needs) == allowed.Needs {
+			return unable(fmt.Sprintf("a monitor route can depend on at most %d pools", allowed.Needs))
 		}
 		name, number, _ := strings.Cut(one.atom.name, " ")
 		to := c.backend(name)

@@ -91,6 +91,9 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 			}
 			w := o.speech(s, http)
 			address, _ := c.serverAddress(line.Arg(2), port)
+			if o.checksLikeRequests(address) {
+				o.port = 0
+			}
 			if lost == "" && spoken.contradicts(c.membersOf(p), address, w) {
 				lost = "a pool cannot have two servers with the same address and different connection settings: move this server to its own pool"
 			}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 // This file is about http-request replace-header, which gives a field a new value if a regex is found in the old one.
@@ -23,7 +24,7 @@ func (c *converter) replaceField(s *section, line *directive.Directive, args []s
 	if reason := notRegex(text{how: match, text: regex}); reason != "" {
 		return nil, unable(reason)
 	}
-	if key == "cookie" || slices.Contains(lists, key) || key != "host" && line.Arg(1) == "replace-value" {
+	if slices.Contains(lists, key) || key != "host" && line.Arg(1) == "replace-value" {
 		return nil, unable("a route can only replace a whole header, and this header can have several values")
 	}
 	if c.readsLater(s, line, key) {
@@ -34,6 +35,9 @@ func (c *converter) replaceField(s *section, line *directive.Directive, args []s
 		return nil, err
 	}
 	found := atom{on: field, name: name, texts: []text{{how: match, text: regex}}}
+	if key == "cookie" {
+		found.compare = registry.CompareFirst // Clients send one field, and Pharos joins the fields of HTTP/2 as HAProxy does.
+	}
 	if key == "host" {
 		found.on, found.name, found.texts[0] = host, "", plainer(found.texts[0])
 	}
@@ -43,7 +47,7 @@ func (c *converter) replaceField(s *section, line *directive.Directive, args []s
 	case key == "host" && value == `\1` && beforePort().MatchString(regex):
 		holds, value, same = &formula{op: always}, "${host}", true // Routes compare hosts without their ports anyway.
 	case matchesAll(regex) && (!derived || strings.Count(regex, "(") == 1 && !strings.Contains(regex, "()")):
-		if holds = newAtom(atom{on: field, name: name}); key == "host" {
+		if holds = newAtom(atom{on: field, name: name, compare: found.compare}); key == "host" {
 			holds = &formula{op: always}
 		}
 		value = groupOf().ReplaceAllStringFunc(value, func(group string) string {

@@ -40,8 +40,20 @@ func (c *converter) lookUp(s *section, p *convert.Pool, all map[*directive.Direc
 	}
 	p.Resolvers = c.resolvers(chosen.resolvers)
 	p.Resolvers.Family = chosen.family
+	hostOf := func(line *directive.Directive) string {
+		address, _ := c.serverAddress(line.Arg(2), port)
+		return address.Host()
+	}
+	asked := map[string]bool{} // HAProxy asks the chosen name servers for these names too.
 	for _, line := range named {
-		if all[line].resolvers == "" && len(p.Resolvers.Names) == 0 && slices.Equal(p.Resolvers.Addresses, []registry.Endpoint{dockerResolver}) {
+		if line.Words[0] == "server" && all[line].resolvers == chosen.resolvers {
+			asked[hostOf(line)] = true
+		}
+	}
+	for _, line := range named {
+		if host := hostOf(line); line.Words[0] == "server" && all[line].resolvers == "" && chosen.resolvers != "" && host != "" && asked[host] && !isCheckHost(all[line].address) {
+			c.account.Say(line, convert.Converted, "HAProxy resolves this name only when it starts, but the pool follows the answers of "+chosen.resolvers+", as for the other server of that name")
+		} else if all[line].resolvers == "" && len(p.Resolvers.Names) == 0 && slices.Equal(p.Resolvers.Addresses, []registry.Endpoint{dockerResolver}) {
 			c.account.Say(line, convert.Converted, "the pool asks Docker's name server for this name too, as the container's own resolver does")
 		} else if all[line].resolvers != chosen.resolvers && len(p.Resolvers.Addresses)+len(p.Resolvers.Names) > 0 {
 			c.account.Say(line, convert.Lost, "the pool resolves all its host names with the name servers of "+chosen.resolvers+": make sure that they can resolve this name, or use its IP address")

@@ -119,7 +119,7 @@ func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule
 				c.account.Say(line, convert.NotNeeded, "a later monitor-uri overrides this one")
 				continue
 			}
-			rules = []*rule{{line: line, when: atMonitor(line.Arg(1)), does: c.monitor(s)}}
+			rules = c.monitorRules(s, line)
 		case "option":
 			if line.Arg(1) == "forwarded" && line == s.last("option", "forwarded") {
 				rules = forwarded(line)

@@ -61,7 +61,8 @@ func TestMonitorURI(t *testing.T) {
 		{name: "from the defaults", text: "monitor-uri /up\n" + stats, up: "200", old: "503"},
 		{name: "before a password", text: stats + "stats auth a:b\nmonitor-uri /up", up: "200", old: "503"},
 		{name: "it depends on servers", text: stats + "monitor-uri /up\nmonitor fail if { nbsrv(a) lt 1 }", up: "200", old: "503"},
-		{name: "it depends on the client", text: stats + "monitor-uri /up\nmonitor fail if { src 192.0.2.7 }", up: "200", old: "503", lost: "a monitor route can fail only when"},
+		{name: "it depends on the client", text: stats + "monitor-uri /up\nmonitor fail if { hdr(x-a) 1 }", up: "200", old: "503"},
+		{name: "it depends on the handshake", text: stats + "monitor-uri /up\nmonitor fail if { ssl_fc_npn a }", up: "200", old: "503", lost: "cannot match on ssl_fc_npn"},
 		{name: "the last one counts", text: "monitor-uri /old\nfrontend web\nbind :80\nmonitor-uri /up\ndefault_backend a", up: "200", old: "a"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

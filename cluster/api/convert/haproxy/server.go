@@ -274,10 +274,13 @@ func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o sett
 	if i, known := c.membersOf(p).at[address]; known {
 		same := &p.Servers[i]
 		if same.Backup == s.Backup {
+			if !s.Backup && *s.Weight > 0 {
+				same.MaxRequests = limitOfBoth(*same, s)
+			}
 			weight := min(*same.Weight+*s.Weight, allowed.Weight.High)
 			same.Weight = &weight
 		} else if same.Backup {
-			same.Backup, same.Weight = false, s.Weight
+			same.Backup, same.Weight, same.MaxRequests = false, s.Weight, s.MaxRequests
 		}
 		c.account.Say(line, convert.Converted, fmt.Sprintf("this server is merged into %s, which has the same address and gets the sum of both weights", same.Name))
 		return
@@ -296,6 +299,17 @@ func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o sett
 	}
 	c.account.Say(line, convert.Converted, note)
 	c.account.Keep(line, &p.Comments, fmt.Sprintf("servers[%d]", len(p.Servers)-1))
+}
+
+// limitOfBoth returns how many requests an address gets at most from two servers. The second one has a weight.
+func limitOfBoth(first, second registry.Server) int {
+	switch {
+	case *first.Weight == 0:
+		return second.MaxRequests
+	case first.MaxRequests == 0 || second.MaxRequests == 0:
+		return 0
+	}
+	return allowed.ServerRequests.Clamp(first.MaxRequests + second.MaxRequests)
 }
 
 // behindPort finds a path behind a port, as in app:8080/orders. HAProxy 2 reads the digits, and ignores the rest.

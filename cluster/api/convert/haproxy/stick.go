@@ -71,6 +71,8 @@ func (c *converter) stick(s *section, p *convert.Pool, http bool) {
 // hashBy has a pool hash a part of requests, and reports whether it can.
 func hashBy(p *convert.Pool, e sample, http bool) bool {
 	switch {
+	case http && e.on == path && e.takesFirstPart() && !e.fold && !e.decoded:
+		p.Balance, p.Hash = registry.BalanceURIHash, registry.Hash{Segments: 1}
 	case slices.ContainsFunc(e.others, mergesValues) || e.on != client && !http:
 		return false
 	case e.on == client:

@@ -11,6 +11,8 @@ func TestWhatAPoolHashes(t *testing.T) {
 		{name: "the host", rules: own + "balance hash req.hdr(host)", has: "hash: {name: Host}"},
 		{name: "a digest", rules: own + "stick on req.hdr(authorization),sha1", has: "hash: {name: authorization}"},
 		{name: "a part of a cookie", rules: own + "stick on cookie(id),field(1,.)", lost: "session persistence can use only"},
+		{name: "the first segment", rules: own + "stick on path,field(2,/)", has: "balance: uri_hash\n    hash: {segments: 1}"},
+		{name: "a later segment", rules: own + "stick on path,field(3,/)", lost: "session persistence can use only"},
 		{name: "a table comes first", rules: own + "balance uri depth 1\nstick on urlp(id)", has: "hash: {name: id}"},
 	})
 }

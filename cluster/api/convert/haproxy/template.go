@@ -1,7 +1,9 @@
 package haproxy
 
 import (
+	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,12 +24,7 @@ func (c *converter) template(s *section, p *convert.Pool, line *directive.Direct
 		c.account.Say(line, convert.Lost, reason)
 		return
 	}
-	first, last, ranged := strings.Cut(line.Arg(2), "-")
-	most, err := strconv.Atoi(first)
-	if ranged {
-		end, _ := strconv.Atoi(last)
-		most = end - most + 1
-	}
+	_, most, err := slotsOf(line)
 	if err != nil {
 		most = allowed.DNSServers.Default
 	}
@@ -53,6 +50,58 @@ func (c *converter) template(s *section, p *convert.Pool, line *directive.Direct
 	}
 	p.ServersByDNS = append(p.ServersByDNS, found)
 	c.account.Keep(line, &p.Comments, fmt.Sprintf("servers_by_dns[%d]", len(p.ServersByDNS)-1))
+}
+
+// slotsOf returns the number of the first server of a server-template, and how many servers it has.
+func slotsOf(line *directive.Directive) (first, count int, err error) {
+	from, to, ranged := strings.Cut(line.Arg(2), "-")
+	if first, err = strconv.Atoi(from); !ranged {
+		return 1, first, err
+	}
+	last, _ := strconv.Atoi(to)
+	return first, last - first + 1, err
+}
+
+// joinTemplates makes one server of each server-template at an IP address. It gets the sums of the weights and limits.
+func (c *converter) joinTemplates(s *section) {
+	if len(s.ownNamed("server-template")) == 0 {
+		return
+	}
+	var defaults settings
+	alone, allBackups := len(serverLines(s)) == 1, s.last("option", "allbackups") != nil
+	for _, line := range s.lines() {
+		if line.Words[0] == "default-server" {
+			defaults.read(line.Args())
+		}
+		if line.Words[0] != "server-template" {
+			continue
+		}
+		at, notAddress := netip.ParseAddrPort(c.expand(line.Arg(3)))
+		first, count, err := slotsOf(line)
+		if notAddress != nil || err != nil || count < 1 || count > allowed.DNSServers.High {
+			continue
+		}
+		o := defaults
+		if o.read(line.From(4)) != "" || at.Addr().IsUnspecified() && !o.disabled {
+			continue
+		}
+		if o.disabled || o.backup && !allBackups { // Only the first backup gets requests.
+			count = 1
+		}
+		words, weight := slices.Concat([]string{"server", line.Arg(1) + strconv.Itoa(first)}, line.From(3)), count**cmp.Or(o.weight, new(1))
+		if !alone && weight > allowed.Weight.High || count*o.most > allowed.ServerRequests.High {
+			continue
+		}
+		if count > 1 && !alone {
+			words = append(words, "weight", strconv.Itoa(weight))
+		}
+		if count > 1 && o.most > 0 {
+			words = append(words, "maxconn", strconv.Itoa(count*o.most))
+		}
+		if line.Words = words; o.disabled {
+			c.account.Say(line, convert.Converted, "these disabled servers become one with weight 0: a program that fills them through HAProxy's runtime API must now change the pool")
+		}
+	}
 }
 
 // templateName returns the name that a server-template asks for, or why it has none.
