@@ -222,12 +222,8 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 	} else if l != nil {
 		return c.testLookup(s, l, with)
 	}
-	if name := all[0].name; (name == "req.ssl_ver" || name == "req_ssl_ver") && len(all) == 1 &&
-		(with.way == "found" || takesEachHello().MatchString(strings.Join(with.values, " "))) {
-		return newAtom(atom{on: hello}), nil
-	} else if (name == "req.ssl_ver" || name == "req_ssl_ver") && s.last("mode") != nil && s.http() {
-		c.sayNoVersion(s)
-		return &formula{op: never}, nil
+	if name := all[0].name; (name == "req.ssl_ver" || name == "req_ssl_ver") && len(all) == 1 {
+		return c.ofRecordVersion(s, with)
 	}
 	if c.staysZero(all, with) {
 		return &formula{op: never}, nil

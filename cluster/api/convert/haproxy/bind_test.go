@@ -37,6 +37,7 @@ func TestFrontendsThatShareAPort(t *testing.T) {
 		{"a limit on connections", "bind :80\nbind :81\n" + limits, "bind :80", "direct_clients: refuse\n    client_limit: {connection_rate: 3,", ""},
 		{"a rule on the connections of a proxy", "bind :80\nbind :81 accept-proxy\ntcp-request connection accept", "bind :80", "", lost},
 		{"an address in the head", "bind :80", "bind :81\nlisten three :80,:82\nserver s 192.0.2.3:80", "port: 82", ""},
+		{"a rule on the PROXY header", "bind :80\nhttp-request deny unless { fc_rcvd_proxy }", "bind :80", "", lost},
 		{"a range", "bind :80", "bind :80-81", "", lost},
 		{"a bind that cannot move", "bind :80\nbind 127.0.0.1:80", "bind :80", "", lost},
 		{"a third frontend with a list", "bind :80", "bind :80\nlisten three\nbind :80,:82\nserver s 192.0.2.3:80", `{name: three, address: "203.0.113.1:61003"`, ""},

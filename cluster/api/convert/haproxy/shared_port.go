@@ -36,7 +36,7 @@ func (c *converter) sharePorts() {
 	byPlace := map[string][]sharer{}
 	stays := map[string]bool{} // A bind that cannot move would take the place from the new section.
 	for _, s := range c.sections {
-		if s.kind == "backend" && slices.ContainsFunc(s.lines(), asksDestination) {
+		if s.kind == "backend" && slices.ContainsFunc(s.lines(), seesMove) {
 			return // Behind a PROXY header, such rules are lost.
 		}
 		statistics := listens(s) && c.isStatistics(s)
@@ -179,12 +179,13 @@ func (s sharer) canMove() bool {
 	// A rule on the connection becomes one on the session, which runs after the header. Both kinds cannot be mixed.
 	fixed := s.last("tcp-request", "session") != nil || slices.ContainsFunc(bindLines(s.section), acceptsProxy)
 	return !slices.ContainsFunc(s.lines(), func(d *directive.Directive) bool {
-		return asksDestination(d) || beforeHeader(d) && (fixed || d.Arg(2) == "expect-proxy" || !slices.Contains(s.own, d))
+		return seesMove(d) || beforeHeader(d) && (fixed || d.Arg(2) == "expect-proxy" || !slices.Contains(s.own, d))
 	})
 }
 
-func asksDestination(d *directive.Directive) bool {
-	return slices.Contains(d.Words, "dst") || slices.Contains(d.Words, "dst_port")
+// seesMove reports whether a rule would notice the PROXY header of a frontend that has moved.
+func seesMove(d *directive.Directive) bool {
+	return slices.Contains(d.Words, "dst") || slices.Contains(d.Words, "dst_port") || slices.Contains(d.Words, "fc_rcvd_proxy")
 }
 
 // distribute moves the binds of one port, and adds the section in front of them. Each port has another number, which
