@@ -36,7 +36,8 @@ func (c *converter) replaceField(s *section, line *directive.Directive, args []s
 	}
 	found := atom{on: field, name: name, texts: []text{{how: match, text: regex}}}
 	if key == "cookie" {
-		found.compare = registry.CompareFirst // Clients send one field, and Pharos joins the fields of HTTP/2 as HAProxy does.
+		// Clients send one field, and Pharos joins those of HTTP/2. A second field must not get a cookie past the rule.
+		found.compare = registry.CompareAny
 	}
 	if key == "host" {
 		found.on, found.name, found.texts[0] = host, "", plainer(found.texts[0])
