@@ -37,10 +37,17 @@ func (c *converter) agents(s *section, p *convert.Pool, all map[*directive.Direc
 			c.account.Say(line, convert.Lost, err.Error())
 		case p.Agent == nil:
 			p.Agent, p.FailOpen = &a, new(false)
-		case p.Agent.Port != a.Port || p.Agent.Send != a.Send:
-			c.account.Say(line, convert.Lost, "all agents of a pool must use the same port and receive the same text: move this server to its own pool")
+		case p.Agent.Send != a.Send:
+			c.account.Say(line, convert.Lost, "all agents of a pool must receive the same text: move this server to its own pool")
+		case p.Agent.Port != a.Port && !hasAgentPort(p, line, a.Port):
+			c.account.Say(line, convert.Lost, "only a server with an address of its own can have another agent port than its pool: move this one to its own pool")
 		default:
 			p.Agent.Interval = min(p.Agent.Interval, a.Interval)
+		}
+	}
+	for i := range p.Servers {
+		if s := &p.Servers[i]; p.Agent == nil || s.AgentPort == p.Agent.Port {
+			s.AgentPort = 0
 		}
 	}
 	for _, line := range lines {
@@ -48,4 +55,10 @@ func (c *converter) agents(s *section, p *convert.Pool, all map[*directive.Direc
 			c.account.Also(line, "Pharos contacts the agent port on every server of the pool; this has no effect on servers where no agent listens")
 		}
 	}
+}
+
+// hasAgentPort reports whether a line has become a server with a port for its agent. A template has not, nor has a line that
+// was merged into another server.
+func hasAgentPort(p *convert.Pool, line *directive.Directive, port uint16) bool {
+	return line.Words[0] == "server" && slices.ContainsFunc(p.Servers, func(s registry.Server) bool { return s.AgentPort == port })
 }

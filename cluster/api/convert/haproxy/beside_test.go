@@ -19,7 +19,7 @@ func TestAPathMeetsATextAndARegex(t *testing.T) {
 			name: "an ending", rules: `use_backend b if { path_end .json } { path_reg ^/u/[0-9]+ }`,
 			goes: map[string]string{"h/u/7.json": "b", "h/u/.json": "rest", "h/u/7": "rest"},
 		},
-		{name: "two regexes, of which one is for the decoded path", rules: `use_backend a if { path_reg a[0-9] } { path,url_dec -m reg b[0-9] }`, lost: "a route cannot combine these conditions on the path"},
+		{name: "two regexes, of which one is for the decoded path", rules: `use_backend a if { path_reg a[0-9] } { path,url_dec -m reg b[0-9] }`, has: `when: [{text: "${path.decoded}", regex: ".*b[0-9].*"}]`},
 	})
 }
 

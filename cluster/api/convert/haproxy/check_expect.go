@@ -79,6 +79,8 @@ func withoutOptions(words []string) []string {
 func expectInBody(h *registry.HealthCheck, regex string, not bool) error {
 	if not && h.NotBody != "" {
 		regex = "(?:" + h.NotBody + ")|" + regex
+	} else if both, ok := bothTexts(h.Body, regex); ok && !not {
+		regex, h.Body = both, ""
 	}
 	switch {
 	case !fitsRegex(regex):
@@ -93,6 +95,26 @@ func expectInBody(h *registry.HealthCheck, regex string, not bool) error {
 		h.Body = regex
 	}
 	return nil
+}
+
+// bothTexts returns a regex that finds two others in any order. They must be plain texts that cannot overlap.
+func bothTexts(first, second string) (regex string, ok bool) {
+	plain := func(regex string) string {
+		if text := strings.ReplaceAll(regex, `\`, ""); regexp.QuoteMeta(text) == regex {
+			return text
+		}
+		return ""
+	}
+	a, b := plain(first), plain(second)
+	if !fitsRegex(first+second) || strings.Contains(a, b) || strings.Contains(b, a) {
+		return "", false
+	}
+	for n := 1; n < min(len(a), len(b)); n++ {
+		if strings.HasSuffix(a, b[:n]) || strings.HasSuffix(b, a[:n]) {
+			return "", false
+		}
+	}
+	return "(?s)" + first + ".*" + second + "|" + second + ".*" + first, true
 }
 
 // expectField adds a condition such as hdr name set-cookie value -m beg id=.

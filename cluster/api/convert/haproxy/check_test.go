@@ -18,6 +18,8 @@ func TestOptionsBehindAPatternAreNoPartOfIt(t *testing.T) {
 		{name: "the name of an option as a text", rules: dialogue + "expect string comment comment x", has: "{expect: comment}"},
 		{name: "a comment on a connection", rules: dialogue + "connect comment ssl", has: "health_check: {interval"},
 		{name: "a body", rules: request + "expect string ok comment alive", has: "body: ok\n"},
+		{name: "two texts in a body", rules: request + "expect string up\nhttp-check expect string 1.0", has: `body: "(?s)up.*1\\.0|1\\.0.*up"`},
+		{name: "two texts that can overlap", rules: request + "expect string up\nhttp-check expect string ping", lost: "only one regex"},
 		{name: "a status", rules: request + "expect status 204 comment alive", has: "204"},
 		{name: "a header", rules: request + "expect hdr name x-up comment alive", has: "name: x-up"},
 	})

@@ -38,7 +38,7 @@ func TestRulesThatValidateTokens(t *testing.T) {
 		{name: "a claim for the server", rules: verified + "http-request set-header X-Issuer %[var(txn.iss)]", has: "X-Issuer: iss"},
 		{name: "a claim before its check", rules: claims + "http-request set-header X-Issuer %[var(txn.iss)]\nhttp-request deny unless " + signed, lost: "http_auth_bearer"},
 		{name: "a claim for some requests", rules: verified + "http-request set-header X-Issuer %[var(txn.iss)] if { path /a }", lost: "http_auth_bearer"},
-		{name: "both kinds of algorithms", rules: verified + "http-request deny unless { var(txn.alg) ES256 HS256 }", lost: "variable"},
+		{name: "both kinds of algorithms", rules: verified + "http-request deny unless { var(txn.alg) ES256 HS256 }", lost: other},
 		{
 			name: "a variable for other requests", lost: "http_auth_bearer",
 			rules: "http-request set-var(txn.t) http_auth_bearer if { path /a }\nhttp-request deny unless { var(txn.t),jwt_verify(ES256,issuer.crt) 1 }",

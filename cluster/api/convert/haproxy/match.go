@@ -47,14 +47,14 @@ func (c conditions) and(a *atom) (out conditions, never bool, err error) {
 			c.hosts = [][]text{c.hosts[1], c.hosts[0]}
 		}
 	case path:
-		c.paths, never, err = narrow(c.paths, a.texts)
-		if !never && len(c.paths) > 1 {
-			return c, false, unable("a route cannot combine these conditions on the path")
+		before := c
+		if c.paths, never, err = narrow(c.paths, a.texts); !never && len(c.paths) > 1 {
+			return before.and(newAtom(atom{on: templated, name: "${path.decoded}", texts: a.texts}).atom)
 		}
 	case wholeQuery:
-		c.queries, never, err = narrow(c.queries, a.texts)
-		if !never && len(c.queries) > 1 {
-			return c, false, unable("a route cannot combine these conditions on the query")
+		before := c
+		if c.queries, never, err = narrow(c.queries, a.texts); !never && len(c.queries) > 1 {
+			return before.and(newAtom(atom{on: templated, name: "${query}", texts: a.texts}).atom)
 		}
 	case method:
 		var both []string

@@ -69,7 +69,9 @@ func exactly(words []string) *formula {
 			v != "" && v == strings.TrimSpace(v) && !strings.ContainsAny(v, `,"`) && registry.Unfit("header_value", v) == "":
 			one = newAtom(atom{on: headed, name: all[0].args[0], texts: []text{{how, v, fold}}})
 		case fold:
-		case name == "req.ssl_alpn" && whole && registry.Unfit("alpn", v) == "":
+		case name == "req.ssl_alpn" && way == "sub" && v == "h2": // The only other protocol with this text is h2c, which is not for TLS.
+			one = newAtom(atom{on: offered, name: v})
+		case name == "req.ssl_alpn" && (whole || way == "sub" && v == "http/1.1") && registry.Unfit("alpn", v) == "":
 			one = newAtom(atom{on: offered, name: v})
 		case plain[name] == payload && len(all[0].args) == 2:
 			one = bytesAt(all[0].args, way, v)

@@ -24,6 +24,8 @@ func TestOpeningsThatAreLost(t *testing.T) {
 			"", "protocols before the server name",
 		},
 		{"bytes that TLS may have before a name", waits + " use_backend a if { req.payload(2,1) -m bin 03 }\n use_backend b if { req.ssl_sni a.example }\n", "", other},
+		{"parts of the usual protocols", waits + " use_backend a if { req.ssl_alpn -m sub h2 http/1.1 }\n", "h2, http/1.1", ""},
+		{"a part of several protocols", waits + " use_backend a if { req.ssl_alpn -m sub http }\n", "", "req.ssl_alpn"},
 		{"a field without waiting", " use_backend a if { hdr(upgrade) ssh }\n", "wait: 100ms", ""},
 		{"a part of a field", waits + " use_backend a if { hdr(upgrade) -m sub ssh }\n", "Upgrade: \".*ssh.*\"", ""},
 		{"a field in any case beside another", waits + " use_backend a if { hdr(a) -i b } { hdr(c) d }\n", "header_regexes: {C: d}", ""},

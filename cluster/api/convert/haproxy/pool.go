@@ -167,6 +167,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 		spareTemplates(p, from)
 		for _, spare := range from.Servers {
 			spare.Backup, spare.Unchecked = true, spare.Unchecked || from.HealthCheck == nil
+			spare.AgentPort = 0
 			if !checked {
 				spare.CheckPort, spare.CheckAddress, spare.CheckHost = 0, netip.Addr{}, ""
 			}

@@ -257,6 +257,9 @@ func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o sett
 		}
 	}
 	s := registry.Server{Address: address, Backup: o.backup, Unchecked: !o.check, MaxRequests: o.most, Weight: o.weight}
+	if o.asksAgent { // The method agents moves the port of the first server to the pool.
+		s.AgentPort = uint16(o.agentPort)
+	}
 	if o.check { // settleTargets moves what all servers have in common to the pool.
 		s.CheckPort = uint16(o.port)
 		if a, fits := checkAddress(o.address); fits {
