@@ -16,31 +16,68 @@ import (
 type replacement struct {
 	registry.FieldReplacement
 	result string // an expression for the values that it makes, or for more than these
+	// marking is for an attribute of cookies. It does the same, and marks the attribute so that later lines miss it.
+	marking registry.FieldReplacement
 }
 
+// doneMark marks a value that a line has changed. No address begins with it, and no attribute of a cookie ends with it.
+const doneMark = "<done>"
+
 // replace adds the replacements of a list of directives to a route, and reports whether all have one. nginx stops at the
-// first that matches, and a route goes on. So none may match what an earlier one has made.
+// first that matches, and a route goes on. So a value is marked if a later one could match what an earlier one has made.
 func (s *site) replace(r *registry.Route, list []*directive.Directive, of func(*directive.Directive) (replacement, bool)) bool {
 	var all []replacement
 	var rule registry.ResponseRule
+	overlapping := false
 	for _, d := range list {
 		one, ok := of(d)
 		if slices.Contains(all, one) {
 			continue
 		}
 		again := func(earlier replacement) bool { return s.overlaps.of(earlier.result, one.Regex).both }
-		if !ok || len(all) == allowed.FieldReplacements || len(one.Regex) > 1000 || one.With == "" || !isField(one.Field, one.With) || slices.ContainsFunc(all, again) {
+		if !ok || len(all) == allowed.FieldReplacements || len(one.Regex) > 1000 || one.With == "" || !isField(one.Field, one.With) {
 			return false
 		}
+		overlapping = overlapping || slices.ContainsFunc(all, again)
 		all, rule.Replace = append(all, one), append(rule.Replace, one.FieldReplacement)
+	}
+	rules := []registry.ResponseRule{rule}
+	if overlapping {
+		if rules = onlyFirst(all); rules == nil || len(r.Rewrite.ResponseRules)+len(rules) > allowed.ResponseRules/2 { // Other directives need rules too.
+			return false
+		}
 	}
 	for _, d := range list {
 		s.Say(d, convert.Converted, "")
 	}
 	if len(all) > 0 {
-		r.Rewrite.ResponseRules = append(r.Rewrite.ResponseRules, rule)
+		r.Rewrite.ResponseRules = append(r.Rewrite.ResponseRules, rules...)
 	}
 	return true
+}
+
+// onlyFirst returns rules that apply only the first replacement that matches a value, or nil if that is not possible.
+// The last rule removes the mark.
+func onlyFirst(all []replacement) (rules []registry.ResponseRule) {
+	field := all[0].Field
+	for i, one := range all {
+		rule := registry.ResponseRule{Replace: []registry.FieldReplacement{one.marking}}
+		switch {
+		case field == "Location":
+			rule.Replace[0] = registry.FieldReplacement{Field: field, Regex: one.Regex, With: doneMark + one.With}
+			if i > 0 {
+				rule.Unless = []registry.Condition{{Name: field, Regex: doneMark + ".*"}}
+			}
+		case one.marking.Field == "":
+			return nil
+		}
+		rules = append(rules, rule)
+	}
+	unmark := registry.FieldReplacement{Field: field, Regex: doneMark + "(.*)", With: "$1"}
+	if field != "Location" {
+		unmark.Regex, unmark.With = "(.*?; *(?i:path|domain))"+doneMark+"(.*)", "$1$2"
+	}
+	return append(rules, registry.ResponseRule{Replace: []registry.FieldReplacement{unmark}})
 }
 
 // fixedText returns a text whose variables have the same values for all requests of a place.
@@ -98,7 +135,15 @@ func (p place) newLocation(old, now string) (replacement, bool) {
 func (p place) newCookiePath(d *directive.Directive) (replacement, bool) {
 	old, known := p.fixedText(d.Arg(1))
 	now, ok := p.fixedText(d.Arg(2))
-	return cookieReplacement(`(.*?; *(?i:path) *= *)`+regexp.QuoteMeta(old)+"(.*)", "$1"+literal(now)+"$2"), known && ok && !strings.HasPrefix(old, "~")
+	return attributeReplacement("path", ` *= *`, regexp.QuoteMeta(old)+"(.*)", now), known && ok && !strings.HasPrefix(old, "~")
+}
+
+// attributeReplacement replaces the beginning of an attribute's value. The regex old ends with a group for the rest of the cookie.
+func attributeReplacement(name, between, old, now string) replacement {
+	before := "(.*?; *(?i:" + name + ")"
+	one := cookieReplacement(before+between+")"+old, "$1"+literal(now)+"$2")
+	one.marking = cookieReplacement(before+")("+between+")"+old, "$1"+doneMark+"$2"+literal(now)+"$3").FieldReplacement
+	return one
 }
 
 // newCookieDomain returns the replacement for a proxy_cookie_domain. A cookie without a domain is for the client's host.
@@ -107,10 +152,12 @@ func (p place) newCookieDomain(d *directive.Directive) (replacement, bool) {
 	known = known && !strings.HasPrefix(old, "~")
 	domain := `(?i:` + regexp.QuoteMeta(strings.TrimPrefix(old, ".")) + `) *(;.*|)`
 	if d.Arg(2) == "$host" {
-		return cookieReplacement(`(.*?); *(?i:domain) *= *\.?`+domain, "$1$2"), known
+		one := cookieReplacement(`(.*?); *(?i:domain) *= *\.?`+domain, "$1$2")
+		one.marking = one.FieldReplacement // No attribute is left for later lines.
+		return one, known
 	}
 	now, ok := p.fixedText(d.Arg(2))
-	return cookieReplacement(`(.*?; *(?i:domain) *= *\.?)`+domain, "$1"+literal(strings.TrimPrefix(now, "."))+"$2"), known && ok
+	return attributeReplacement("domain", ` *= *\.?`, domain, strings.TrimPrefix(now, ".")), known && ok
 }
 
 // cookieFlags has the attributes that proxy_cookie_flags adds.
@@ -138,5 +185,5 @@ func (place) newCookieFlags(d *directive.Directive) (replacement, bool) {
 }
 
 func cookieReplacement(regex, with string) replacement {
-	return replacement{registry.FieldReplacement{Field: "Set-Cookie", Regex: regex, With: with}, ".*"}
+	return replacement{FieldReplacement: registry.FieldReplacement{Field: "Set-Cookie", Regex: regex, With: with}, result: ".*"}
 }

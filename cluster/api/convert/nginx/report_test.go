@@ -60,7 +60,7 @@ func TestWhatDiffersIsReported(t *testing.T) {
 		{"forbidden links in an if", "root /srv; disable_symlinks ON; location / { if (!-f $request_filename) {" + pass + "} }", "Pharos follows symbolic links"},
 		{"forbidden links before error_page", "root /srv; disable_symlinks on; location / { error_page 404 = @app; } location @app {" + pass + "}", "Pharos follows symbolic links"},
 		{"no body for the server", "location / { proxy_pass_request_body off;" + pass + "}", "Pharos always forwards the request body"},
-		{"two paths of cookies", "location / { proxy_cookie_path /a /b; proxy_cookie_path /b /c;" + pass + "}", "use rewrite.response_rules to change Set-Cookie"},
+		{"a regex for the paths of cookies", "location / { proxy_cookie_path /a /b; proxy_cookie_path ~^/b /c;" + pass + "}", "use rewrite.response_rules to change Set-Cookie"},
 		{"a redirect for what no file is for", "root /srv; location / { try_files $uri @away; } location @away { return 302 /login; }", "until you change it, all requests get this response"},
 		{"files in two directories", "root /srv/a; location / { try_files $uri @b; } location @b { root /srv/b; }", "a route can serve files from only one directory"},
 		{"a fallback below an alias", "root /srv/a; location /b/ { alias /srv/c/; } location / { try_files $uri /b/index.html; }", "is in another directory"},

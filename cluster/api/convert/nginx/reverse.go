@@ -115,8 +115,9 @@ func (s *site) cookies(at *scope, p place, r *registry.Route) {
 		of   func(place, *directive.Directive) (replacement, bool)
 	}{{"proxy_cookie_domain", place.newCookieDomain}, {"proxy_cookie_path", place.newCookiePath}, {"proxy_cookie_flags", place.newCookieFlags}} {
 		var all []*directive.Directive
-		for _, d := range at.list(kind.name) {
-			if d.Arg(1) == "off" || d.Arg(1) == d.Arg(2) {
+		lines := at.list(kind.name)
+		for i, d := range lines {
+			if d.Arg(1) == "off" || d.Arg(1) == d.Arg(2) && i == len(lines)-1 { // An earlier line keeps its cookies from the later ones.
 				s.Say(d, convert.NotNeeded, "it changes nothing")
 			} else {
 				all = append(all, d)
