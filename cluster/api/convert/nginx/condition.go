@@ -145,6 +145,8 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		return []place{p}, some, ""
 	}
 	switch name {
+	case "is_args":
+		return s.compareQuestionMark(p, operator, value)
 	case "request_uri":
 		return s.compareTarget(p, operator, value)
 	case "uri", "document_uri":

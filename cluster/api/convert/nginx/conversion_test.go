@@ -159,8 +159,8 @@ func TestASetInOneLocationLeavesTheRequestToTheOthers(t *testing.T) {
 		})
 	}
 	checkConversions(t, append(all,
-		conversion{name: "a condition", server: sets + "location / { if ($args ~ debug) { return 403; }" + withPass + "}", want: []string{"query_regex", "status: 403"}, lost: "setting $args"},
-		conversion{name: "a path", server: sets + "location / { proxy_pass http://192.0.2.9/x$is_args$args; }", want: []string{"/x?${query}"}, lost: "setting $args"},
+		conversion{name: "a condition", server: sets + "location / { if ($args ~ debug) { return 403; }" + withPass + "}", want: []string{"query_regex", "status: 403"}},
+		conversion{name: "a path", server: sets + "location / { proxy_pass http://192.0.2.9/x$is_args$args; }", want: []string{"/x?${query}"}},
 	))
 }
 

@@ -41,7 +41,7 @@ func (s *site) compareEntryByParts(p place, m, entry *directive.Directive) ([]pl
 		}
 		s.Say(m, convert.Converted, "the paths in this map become route conditions, which are case-sensitive")
 	}
-	if operator != "=" && len(source) == 1 && isSent(source[0].variable) && fixed("", operator, text) == every {
+	if operator != "=" && len(source) == 1 && (isSent(source[0].variable) || source[0].variable == "is_args") && fixed("", operator, text) == every {
 		return s.compareUnlessEmpty(p, source[0].variable, operator, text)
 	}
 	return s.comparePieces(p, source, operator, text)

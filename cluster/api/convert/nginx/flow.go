@@ -54,12 +54,13 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 		}
 		switch d.Name() {
 		case "set":
-			if name := s.mapVariable(p, d.Arg(2)); name != "" && leadsToServers(at, d.Arg(1)) {
+			if name := s.mapVariable(p, d.Arg(2)); name != "" && (d.Arg(1) == "$args" || leadsToServers(at, d.Arg(1))) {
 				s.byMap(p, s.maps["$"+name], name, func(p place) { s.flow(at, p, steps[i:], then) })
 				return
 			}
 			if d.Arg(1) == "$args" {
-				s.Say(d, convert.Lost, "setting $args is not converted: put the query in the route's rewrite.path")
+				p = s.setQuery(at, p, d)
+				continue
 			}
 			value, ok := p.vars.text(d.Arg(2))
 			if !ok {

@@ -2,6 +2,7 @@ package nginx
 
 import (
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -49,6 +50,57 @@ func (s *site) withQuery(p place, d *directive.Directive, path string) string {
 	}
 	return path + "&" + query
 }
+
+// compareQuestionMark is compare for $is_args, which is a question mark if there is a query, and empty otherwise.
+func (s *site) compareQuestionMark(p place, operator, value string) ([]place, fate, string) {
+	if e, err := newExpression(value, operator == "~*"); operator != "=" && (err != nil || e.numGroups() > 0) {
+		return nil, uncertain, "this regex for $is_args is not converted: compare $args with an empty text"
+	}
+	switch with, without := fixed("?", operator, value), fixed("", operator, value); {
+	case with == without:
+		return []place{p}, with, ""
+	case with == every:
+		return s.compare(p, "args", "~", "^.+$")
+	}
+	return s.compare(p, "args", "=", "")
+}
+
+// setQuery converts set $args. Servers get the normalised path with the new query, as after a rewrite.
+func (s *site) setQuery(at *scope, p place, d *directive.Directive) place {
+	for at.Name() == "if" {
+		at = at.up
+	}
+	query, ok := p.vars.text(d.Arg(2))
+	path, _, _ := strings.Cut(p.target, "?")
+	if path == "" {
+		path = normalPath
+	}
+	passes := at.All(proxiedContent...)
+	if !ok || len(passes) == 0 || at.own("try_files") != nil || len(path+query) >= registry.MaxPath || strings.ContainsFunc(query, isNotInQuery) {
+		s.Say(d, convert.Lost, "setting $args is converted only for a valid query, in a location that passes all requests to servers: put the query in the route's rewrite.path")
+		if !ok {
+			query = unknown
+		}
+		return p.with(map[string]string{"args": query})
+	}
+	// The path of a proxy_pass replaces the location's prefix, so the route must know what follows that.
+	if _, uri := splitURL(passes[0].Arg(1)); passes[0].Name() == "proxy_pass" && p.target == "" && strings.HasPrefix(uri, "/") {
+		if p.region.exact != "" {
+			path = literal(p.region.exact)
+		} else if p.region.prefix != "" {
+			path, p.region = literal(p.region.prefix)+"$1", region{whole: regexp.QuoteMeta(p.region.prefix) + "(.*)"}
+		}
+	}
+	note := ""
+	if strings.HasSuffix(query, "&${query}") {
+		note = "servers get no & in front of an empty query, while nginx sends it"
+	}
+	s.Say(d, convert.Converted, note)
+	s.fromPath = append(s.fromPath, d)
+	return p.at(path + "?" + query)
+}
+
+func isNotInQuery(c rune) bool { return c <= ' ' || c > '~' || c == '#' }
 
 // byQuery calls each for a place, or for its requests with and without a query if a text has $args after a rewrite has
 // added parameters. nginx writes the & behind these only if the client has sent a query.

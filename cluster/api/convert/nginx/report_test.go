@@ -75,7 +75,7 @@ func TestWhatDiffersIsReported(t *testing.T) {
 		{"try_files in a circle", "location / { try_files $uri @a; } location @a { try_files $uri @a; }", "this directive causes an internal redirect loop"},
 		{"files before a location that refuses", "root /srv; if (!-e $request_filename) { rewrite ^ /index.html last; } location /private { deny all; }", "Pharos would send the files before a location can refuse the request"},
 		{"files without their types", "root /srv; location / { types {} default_type application/octet-stream; }", "Pharos derives the content type from the file name"},
-		{"another query", "location / { set $args a=1;" + pass + "}", "put the query in the route's rewrite.path"},
+		{"another query", "set $args a=1; location / {" + pass + "}", "put the query in the route's rewrite.path"},
 		{"an expression for a host with its port", "if ($http_host ~ :81$) { return 403; }", "routes cannot match the port in the Host header"},
 		{"no fields for the server", "location / { proxy_pass_request_headers off;" + pass + "}", "Pharos forwards the client's headers"},
 		{"a page of another server", "error_page 502 /50x.html; location /api {" + pass + "} location / { proxy_pass http://web; }", "the page comes from a server"},

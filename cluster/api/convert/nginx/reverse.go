@@ -17,6 +17,8 @@ func (s *site) reverse(at *scope, p place, r *registry.Route, pass *directive.Di
 	w := r.Rewrite
 	from, to, replaces := prefixes(p, r)
 	possible := w.Host != "" && !strings.Contains(w.Host, "$") && (w.Path == "" || replaces && p.target == "")
+	// Servers get the host of proxy_pass, so their redirects can have it. nginx has no default for an address with variables.
+	namesItself := w.Host != "" && pass.Name() == "proxy_pass" && strings.Contains(strings.ToLower(pass.Arg(1)), "://"+w.Host) && !strings.Contains(pass.Arg(1), "$")
 	moves := w.Path != "" && from != to
 	all := at.list("proxy_redirect")
 	byDefault := !slices.ContainsFunc(all, func(d *directive.Directive) bool { return d.Arg(1) != "default" })
@@ -35,6 +37,7 @@ func (s *site) reverse(at *scope, p place, r *registry.Route, pass *directive.Di
 	switch off := slices.IndexFunc(all, func(d *directive.Directive) bool { return d.Arg(1) == "off" }); {
 	case off >= 0:
 		s.Say(all[off], convert.NotNeeded, "Pharos forwards Location unchanged")
+	case byDefault && !possible && namesItself && s.replace(r, all, exactly): // rewrite.reverse cannot undo such a path.
 	case byDefault && (!possible || pass.Name() == "grpc_pass" || !moves && at.get("proxy_cookie_domain") == nil):
 		w.Reverse = possible
 		for _, d := range all {

@@ -107,7 +107,7 @@ func foldVariables(word string) string {
 // text returns a text of Pharos that means the same as one of nginx. In it, the character $ is $$, as in
 // a route that says variables: true. ok is false if a variable has no counterpart; then text is its name.
 func (v *values) text(s string) (text string, ok bool) {
-	s = strings.ReplaceAll(s, "$is_args$args", "?$args")
+	s = strings.ReplaceAll(strings.ReplaceAll(s, "$is_args$args", "?$args"), "$is_args$query_string", "?$args")
 	var b strings.Builder
 	for _, p := range pieces(s) {
 		if p.variable == "" {

@@ -117,13 +117,21 @@ listeners:
         path_exact: /twice
         pool: blog
         variables: true
-        rewrite: {path: "/c?y=2&x=1&${query}", host: "blog:8080"}
+        rewrite:
+          path: "/c?y=2&x=1&${query}"
+          host: "blog:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://blog:8080/(.*)", with: "/$1"}]}
       - {name: unnamed-2, path_exact: /away, redirect: {path: "/c?x=1&${query}", status: 302}, variables: true}
       - name: unnamed-3
         path_exact: /dropped
         pool: blog
         variables: true
-        rewrite: {path: "/c?y=1", host: "blog:8080"}
+        rewrite:
+          path: "/c?y=1"
+          host: "blog:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://blog:8080/(.*)", with: "/$1"}]}
       - {name: unnamed-4, path_exact: /known, respond: {status: 200, content_type: text/plain, body: "1"}}
       - {name: guarded, path_exact: /guard, respond: {status: 403, body: "403 Forbidden\n"}}
       - name: guarded-2
@@ -136,14 +144,29 @@ listeners:
         path_exact: /search
         pool: blog
         variables: true
-        rewrite: {path: "/index?key=a?${query}", host: "blog:8080"}
-      - {name: unnamed-5, path_exact: /spaces, pool: blog, rewrite: {path: "/a%20b%2520c", host: "blog:8080"}}
+        rewrite:
+          path: "/index?key=a?${query}"
+          host: "blog:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://blog:8080/index\\?key=a(.*)", with: "/search$1"}]}
+      - name: unnamed-5
+        path_exact: /spaces
+        pool: blog
+        rewrite:
+          path: "/a%20b%2520c"
+          host: "blog:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://blog:8080/(.*)", with: "/$1"}]}
       - {name: find-slash, path_exact: /find, redirect: {path: /find/, status: 301}}
       - name: find
         path_regex: "/find/(.*)"
         pool: blog
         variables: true
-        rewrite: {path: "/index?path=/$1?${query}", host: "blog:8080"}
+        rewrite:
+          path: "/index?path=/$1?${query}"
+          host: "blog:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://blog:8080/index\\?path=/(.*)", with: "/find/$1"}]}
   # Groups, conditions and fields.
   - name: http-8244
     vip: vip-1
@@ -220,12 +243,26 @@ listeners:
         variables: true
         rewrite: {host: "blog:8080", reverse: true, request_headers: {set: {X-To: "${vip.address}"}}}
       - {name: php-denied, path_regex: ".*\\.php", respond: {status: 403, body: "403 Forbidden\n"}}
-      - {name: in, path_regex: "/inner/.*", pool: shop, rewrite: {path: /in/a, host: "shop:8080"}}
+      - name: in
+        path_regex: "/inner/.*"
+        pool: shop
+        rewrite:
+          path: /in/a
+          host: "shop:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://shop:8080/(.*)", with: "/$1"}]}
       - {name: in-slash, path_exact: /in, respond: {status: 404, body: "404 Not Found\n"}}
       - {name: in-2, path_regex: "/in/.*", respond: {status: 404, body: "404 Not Found\n"}}
       # Ask 8245: /a/7/b /a/7/b.php /q/a?b=c /q/a /set /inner/a /in/a
       # Ask 8245: /year /year?answer-status=404 /hour /hour?answer-status=404 /past /policy
-      - {name: b, path_regex: "/a/(\\d+)/(.*)", pool: blog, rewrite: {path: "/b/$1/x/$2", host: "blog:8080"}}
+      - name: b
+        path_regex: "/a/(\\d+)/(.*)"
+        pool: blog
+        rewrite:
+          path: "/b/$1/x/$2"
+          host: "blog:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://blog:8080/(.*)", with: "/$1"}]}
       - {name: a, path_regex: "/a/.*", respond: {status: 404, body: "404 Not Found\n"}}
       - {name: b-slash, path_exact: /b, redirect: {path: /b/, status: 301}}
       - {name: b-2, path: /b/, pool: blog, rewrite: {host: "blog:8080", reverse: true}}

@@ -49,13 +49,24 @@ listeners:
           response_rules:
             - {replace: [{field: Location, regex: "http://api:8080/v1/(.*)", with: "/api/$1"}]}
       - {name: old-slash, path_exact: /old, redirect: {path: /old/, status: 301}}
-      - {name: old, path_regex: "/old/(.*)", pool: api, rewrite: {path: "/new/$1", host: "api:8080"}}
+      - name: old
+        path_regex: "/old/(.*)"
+        pool: api
+        rewrite:
+          path: "/new/$1"
+          host: "api:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://api:8080/(.*)", with: "/$1"}]}
       - {name: all-slash, path_exact: /all, redirect: {path: /all/, status: 301}}
       - name: unnamed
         path_regex: "/all/.*"
         pool: api
         variables: true
-        rewrite: {path: "/v2${path.normalized}", host: "api:8080"}
+        rewrite:
+          path: "/v2${path.normalized}"
+          host: "api:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://api:8080/(.*)", with: "/$1"}]}
       - {name: root-2, pool: web, rewrite: {host: "web:8080", reverse: true}}
   - name: http-8302
     vip: vip-1

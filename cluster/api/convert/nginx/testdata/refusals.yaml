@@ -87,16 +87,35 @@ listeners:
       - {name: gone, path_exact: /gone, respond: {status: 410, body: "410 Gone\n"}}
       - {name: closed-denied, path_regex: "/closed.*", respond: {status: 403, body: "403 Forbidden\n"}}
       - {name: old-slash, path_exact: /old, redirect: {path: /old/, status: 301}}
-      - {name: old, path_regex: "/old/(.*)", pool: shop, rewrite: {path: "/new/$1", host: "shop:8080"}}
+      - name: old
+        path_regex: "/old/(.*)"
+        pool: shop
+        rewrite:
+          path: "/new/$1"
+          host: "shop:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://shop:8080/(.*)", with: "/$1"}]}
       - name: c
         path_regex: "/c/(.*)"
         pool: shop
         files: {root: /srv/refusals}
-        rewrite: {path: "/$1", host: "shop:8080"}
+        rewrite:
+          path: "/$1"
+          host: "shop:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://shop:8080/(.*)", with: "/$1"}]}
       # Ask 8246: /a /b /c/a.js /c/none /d
       - {name: a-denied, path_regex: "/a.*", respond: {status: 403, body: "403 Forbidden\n"}}
       - {name: b, path_regex: "/b.*", respond: {status: 410, body: "410 Gone\n"}}
-      - {name: old-2, path_regex: "/d.*", pool: shop, variables: true, rewrite: {path: "/new/d?", host: "shop:8080"}}
+      - name: old-2
+        path_regex: "/d.*"
+        pool: shop
+        variables: true
+        rewrite:
+          path: "/new/d?"
+          host: "shop:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://shop:8080/(.*)", with: "/$1"}]}
   # What is empty, and what is somewhere in the query.
   - name: http-8247
     vip: vip-1

@@ -15,7 +15,14 @@ listeners:
     route_order: listed
     routes:
       - {name: status, path_exact: /status, respond: {status: 204}}
-      - {name: shop, path_exact: /basket, pool: shop, rewrite: {path: /v2/cart, host: "shop:8080"}}
+      - name: shop
+        path_exact: /basket
+        pool: shop
+        rewrite:
+          path: /v2/cart
+          host: "shop:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://shop:8080/v2/(.*)", with: "/shop/$1"}]}
       - {name: dynamic-slash, path_exact: /dynamic, redirect: {path: /dynamic/, status: 301}}
       - name: dynamic
         path_regex: "/dynamic/(.*)"
@@ -25,7 +32,11 @@ listeners:
       - name: secret
         path_regex: "/private/(.*)"
         pool: accounts
-        rewrite: {path: "/secret/$1", host: "accounts:8080"}
+        rewrite:
+          path: "/secret/$1"
+          host: "accounts:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://accounts:8080/(.*)", with: "/$1"}]}
       - {name: secret-slash, path_exact: /secret, respond: {status: 404, body: "404 Not Found\n"}}
       - {name: secret-2, path_regex: "/secret/.*", respond: {status: 404, body: "404 Not Found\n"}}
       - {name: shop-slash, path_exact: /shop, redirect: {path: /shop/, status: 301}}
@@ -47,17 +58,46 @@ listeners:
       - name: secret-3
         path_regex: "/old/private/(.*)"
         pool: accounts
-        rewrite: {path: "/secret/$1", host: "accounts:8080"}
+        rewrite:
+          path: "/secret/$1"
+          host: "accounts:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://accounts:8080/(.*)", with: "/$1"}]}
       - {name: old-slash-2, path_exact: /old/secret, redirect: {path: /secret/, status: 301}}
       - name: secret-4
         path_regex: "/old/secret/(.*)"
         pool: accounts
-        rewrite: {path: "/secret/$1", host: "accounts:8080"}
+        rewrite:
+          path: "/secret/$1"
+          host: "accounts:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://accounts:8080/(.*)", with: "/$1"}]}
       - {name: status-2, path_exact: /old/status, respond: {status: 204}}
-      - {name: shop-3, path_exact: /old/basket, pool: shop, rewrite: {path: /v2/cart, host: "shop:8080"}}
+      - name: shop-3
+        path_exact: /old/basket
+        pool: shop
+        rewrite:
+          path: /v2/cart
+          host: "shop:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://shop:8080/v2/(.*)", with: "/shop/$1"}]}
       - {name: old-slash-3, path_exact: /old/shop, redirect: {path: /shop/, status: 301}}
-      - {name: shop-4, path_regex: "/old/shop/(.*)", pool: shop, rewrite: {path: "/v2/$1", host: "shop:8080"}}
-      - {name: root, path_regex: "/old/(.*)", pool: blog, rewrite: {path: "/$1", host: "blog:8080"}}
+      - name: shop-4
+        path_regex: "/old/shop/(.*)"
+        pool: shop
+        rewrite:
+          path: "/v2/$1"
+          host: "shop:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://shop:8080/v2/(.*)", with: "/shop/$1"}]}
+      - name: root
+        path_regex: "/old/(.*)"
+        pool: blog
+        rewrite:
+          path: "/$1"
+          host: "blog:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://blog:8080/(.*)", with: "/$1"}]}
       - {name: root-2, pool: blog, rewrite: {host: "blog:8080", reverse: true}}
   - name: http-8212
     vip: vip-1
@@ -70,7 +110,14 @@ listeners:
     route_order: listed
     routes:
       # Ask 8212: /app/a/b /v1/a.css /v1/none.css /pages/a?b=c /api/a
-      - {name: backend, path_regex: "/api/(.*)", pool: blog, rewrite: {path: "/backend/$1", host: "blog:8080"}}
+      - name: backend
+        path_regex: "/api/(.*)"
+        pool: blog
+        rewrite:
+          path: "/backend/$1"
+          host: "blog:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://blog:8080/(.*)", with: "/backend/$1"}]}
       - {name: backend-slash, path_exact: /backend, redirect: {path: /backend/, status: 301}}
       - name: backend-2
         path: /backend/
@@ -85,7 +132,11 @@ listeners:
         pool: blog
         files: {root: /srv/rewritten, index: none}
         variables: true
-        rewrite: {path: "/page?path=${path.normalized}", host: "blog:8080"}
+        rewrite:
+          path: "/page?path=${path.normalized}"
+          host: "blog:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://blog:8080/(.*)", with: "/backend/$1"}]}
       - {name: unnamed, path_regex: "/app/.*", files: {root: /srv/rewritten, first: /missing.html, first_only: true}}
       - {name: v1, path_exact: /v1, files: {root: /srv/rewritten}}
       - {name: v1-2, path: /v1/, files: {root: /srv/rewritten/assets}}
@@ -129,27 +180,56 @@ listeners:
       - name: php
         path_regex: "/old/shop/((?:(?i-s:.*\\.PHP)))"
         pool: accounts
-        rewrite: {path: "/new/shop/$1", host: "accounts:8080"}
+        rewrite:
+          path: "/new/shop/$1"
+          host: "accounts:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://accounts:8080/(.*)", with: "/$1"}]}
       - name: git-denied
         path_regex: "/old/shop/((?:(?:(?-s:.*/\\.git.*|\\.git.*))))"
         respond: {status: 403, body: "403 Forbidden\n"}
       - name: api-admin
         path_regex: "/old/shop/((?:(?:(?-s:.*/api/admin/.*|api/admin/.*))))"
         respond: {status: 401, body: "401 Unauthorized\n"}
-      - {name: new-shop, path_regex: "/old/shop/(.*)", pool: shop, rewrite: {path: "/new/shop/$1", host: "shop:8080"}}
+      - name: new-shop
+        path_regex: "/old/shop/(.*)"
+        pool: shop
+        rewrite:
+          path: "/new/shop/$1"
+          host: "shop:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://shop:8080/(.*)", with: "/$1"}]}
       - {name: old-slash-2, path_exact: /old/safe, redirect: {path: /new/safe/, status: 301}}
-      - {name: new-safe-2, path_regex: "/old/safe/(.*)", pool: shop, rewrite: {path: "/new/safe/$1", host: "shop:8080"}}
+      - name: new-safe-2
+        path_regex: "/old/safe/(.*)"
+        pool: shop
+        rewrite:
+          path: "/new/safe/$1"
+          host: "shop:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://shop:8080/(.*)", with: "/$1"}]}
       - name: php-2
         path_regex: "/old/((?:(?i-s:.*\\.PHP)))"
         pool: accounts
-        rewrite: {path: "/new/$1", host: "accounts:8080"}
+        rewrite:
+          path: "/new/$1"
+          host: "accounts:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://accounts:8080/(.*)", with: "/$1"}]}
       - name: git-denied-2
         path_regex: "/old/((?:(?:(?-s:.*/\\.git.*|\\.git.*))))"
         respond: {status: 403, body: "403 Forbidden\n"}
       - name: api-admin-2
         path_regex: "/old/((?:(?:(?-s:.*/api/admin/.*|api/admin/.*))))"
         respond: {status: 401, body: "401 Unauthorized\n"}
-      - {name: root, path_regex: "/old/(.*)", pool: blog, rewrite: {path: "/new/$1", host: "blog:8080"}}
+      - name: root
+        path_regex: "/old/(.*)"
+        pool: blog
+        rewrite:
+          path: "/new/$1"
+          host: "blog:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://blog:8080/(.*)", with: "/$1"}]}
       - {name: php-3, path_regex: "(?i).*\\.php", pool: accounts, rewrite: {host: "accounts:8080", reverse: true}}
       - {name: git-denied-3, path_regex: ".*/\\.git.*", respond: {status: 403, body: "403 Forbidden\n"}}
       - {name: api-admin-3, path_regex: ".*/api/admin/.*", respond: {status: 401, body: "401 Unauthorized\n"}}
@@ -158,7 +238,14 @@ listeners:
       - name: api-admin-4
         path_regex: "/v1/((?:(?:(?-s:.*/api/admin/.*|api/admin/.*|admin/.*))))"
         respond: {status: 401, body: "401 Unauthorized\n"}
-      - {name: root-2, path_regex: "/v1/(.*)", pool: blog, rewrite: {path: "/api/$1", host: "blog:8080"}}
+      - name: root-2
+        path_regex: "/v1/(.*)"
+        pool: blog
+        rewrite:
+          path: "/api/$1"
+          host: "blog:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://blog:8080/(.*)", with: "/$1"}]}
       - {name: root-3, pool: blog, rewrite: {host: "blog:8080", reverse: true}}
 pools:
   - name: shop

@@ -24,13 +24,42 @@ listeners:
         pool: shop
         rewrite: {host: "shop:8080", reverse: true}
       - {name: blog-slash, path_exact: /blog, redirect: {path: /blog/, status: 301}}
-      - {name: blog, path_regex: "/blog/(.*)", pool: blog, rewrite: {path: "/$1", host: "blog:8080"}}
+      - name: blog
+        path_regex: "/blog/(.*)"
+        pool: blog
+        rewrite:
+          path: "/$1"
+          host: "blog:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://blog:8080/(.*)", with: "/$1"}]}
       - {name: docs-slash, path_exact: /docs, redirect: {path: /docs/, status: 301}}
-      - {name: docs, path_regex: "/docs/(.*)", pool: docs, rewrite: {path: "/manual/$1", host: "docs:8080"}}
+      - name: docs
+        path_regex: "/docs/(.*)"
+        pool: docs
+        rewrite:
+          path: "/manual/$1"
+          host: "docs:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://docs:8080/(.*)", with: "/$1"}]}
       # Ask 8201: /shop /shop/ /shop/cart?id=1 /shopping/shop/a /blog /blog/ /blog/a/b /docs/ /docs/a /wiki/a
-      - {name: shop, path_regex: "(?:|/shop.*?)/shop/(.*).*", pool: shop, rewrite: {path: "/$1", host: "shop:8080"}}
+      - name: shop
+        path_regex: "(?:|/shop.*?)/shop/(.*).*"
+        pool: shop
+        rewrite:
+          path: "/$1"
+          host: "shop:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://shop:8080/(.*)", with: "/$1"}]}
       - {name: shop-2, path_regex: "/shop.*", pool: shop, rewrite: {host: "shop:8080", reverse: true}}
-      - {name: wiki, path_regex: "/wiki(/.*)", pool: wiki, variables: true, rewrite: {path: "$1", host: "wiki:8080"}}
+      - name: wiki
+        path_regex: "/wiki(/.*)"
+        pool: wiki
+        variables: true
+        rewrite:
+          path: "$1"
+          host: "wiki:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://wiki:8080/(.*)", with: "/$1"}]}
       - {name: wiki-2, path_regex: "/wiki.*", pool: wiki, rewrite: {host: "wiki:8080", reverse: true}}
   # An if of the server leaves some paths to the locations.
   - name: http-8202
@@ -55,7 +84,11 @@ listeners:
         path_regex: "/health.*"
         pool: blog
         variables: true
-        rewrite: {path: "${path.normalized}", host: "blog:8080"}
+        rewrite:
+          path: "${path.normalized}"
+          host: "blog:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://blog:8080/(.*)", with: "/$1"}]}
       # Ask 8202: / /shop/a /health /health/db /health/db/a /healthy /status
       - {name: root-2, redirect: {scheme: https, host: www.example.com, status: 302}}
   # The path of proxy_pass replaces the prefix of the location, and nothing else.
@@ -70,10 +103,24 @@ listeners:
     route_order: listed
     routes:
       # Ask 8203: /media /media/a.js /media/assets/a.css /media/none
-      - {name: root, path_exact: /media, pool: blog, rewrite: {path: /site-media, host: "blog:8080"}}
+      - name: root
+        path_exact: /media
+        pool: blog
+        rewrite:
+          path: /site-media
+          host: "blog:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://blog:8080/site-(.*)", with: "/$1"}]}
       - {name: media, path: /media/, files: {root: /srv/images}}
       # Ask 8203: / /a /img /img/a.js
-      - {name: root-2, path_exact: /img, pool: blog, rewrite: {path: /site-img, host: "blog:8080"}}
+      - name: root-2
+        path_exact: /img
+        pool: blog
+        rewrite:
+          path: /site-img
+          host: "blog:8080"
+          response_rules:
+            - {replace: [{field: Location, regex: "http://blog:8080/site-(.*)", with: "/$1"}]}
       - {name: img, path: /img/, files: {root: /srv/images}}
       - name: root-3
         path_regex: "/(.*)"
