@@ -159,6 +159,10 @@ func (s *site) byExceptions(p place, all []exception, each func(p place, cached 
 		return
 	}
 	taken, negated, f, why := s.condition(p, &directive.Directive{Words: []string{"if", all[0].text}})
+	if name := s.mapVariable(p, all[0].text); f == uncertain && name != "" {
+		s.byMap(p, s.maps["$"+name], name, func(p place) { s.byExceptions(p, all, each) })
+		return
+	}
 	if parts := pieces(all[0].text); len(parts) > 1 {
 		why = "routes cannot match a text with several parts: write each variable as an argument of its own"
 	} else if p.lostSet && len(parts) == 1 && !isSent(parts[0].variable) {

@@ -125,7 +125,7 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		return []place{p}, f, ""
 	}
 	now, changed := p.vars.set[name]
-	if operator == "=" && value == "" && now != unknown && strings.Trim(variableText().ReplaceAllString(now, ""), "0?") != "" {
+	if operator == "=" && value == "" && !strings.HasPrefix(now, unknown) && strings.Trim(variableText().ReplaceAllString(now, ""), "0?") != "" {
 		return nil, never, "" // whatever its variables are, it has other text as well
 	}
 	if _, rewritten := p.vars.set["args"]; rewritten && strings.HasPrefix(name, "arg_") {
@@ -224,7 +224,7 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 	case "args", "query_string":
 		whole := cmp.Or(field.Regex, regexp.QuoteMeta(field.Value))
 		if e != nil {
-			p = p.with(e.groupsOf("${query}"))
+			p = p.with(e.partsOf("${query}"))
 		}
 		switch p.queryRegex {
 		case "":
@@ -265,7 +265,7 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 				if prefix == "http_" && strings.Contains(spelling, "_") {
 					whole = "${header." + strings.ToLower(spelling) + "}"
 				}
-				part = part.with(e.groupsOf(whole))
+				part = part.with(e.partsOf(whole))
 			}
 			return part, c
 		}

@@ -187,7 +187,14 @@ func hasContent(at *scope) bool {
 
 // serveAlike does that for a place in which all directories treat their index scripts alike.
 func (s *site) serveAlike(at *scope, p place, asks bool) {
-	if files := at.own("try_files"); files != nil && !triesScript(at, files) && s.tryFiles(at, s.admitted(at, p, asks), files, asks) {
+	files := at.own("try_files")
+	if files != nil {
+		if name := s.mapVariable(p, files.Arg(len(files.Words)-1)); name != "" {
+			s.byMap(p, s.maps["$"+name], name, func(p place) { s.serveAlike(at, p, asks) })
+			return
+		}
+	}
+	if files != nil && !triesScript(at, files) && s.tryFiles(at, s.admitted(at, p, asks), files, asks) {
 		return
 	}
 	for block := at; block != nil && block.up != nil; block = block.up {

@@ -62,11 +62,7 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 				p = s.setQuery(at, p, d)
 				continue
 			}
-			value, ok := p.vars.text(d.Arg(2))
-			if !ok {
-				// It is of no consequence unless somebody asks for it.
-				value = unknown
-			}
+			value := p.vars.valueOf(d.Arg(2)) // An unknown value is of no consequence unless somebody asks for it.
 			if _, fixed := size(value); d.Arg(1) == "$limit_rate" && !fixed {
 				s.Say(d, convert.Lost, noFixedRate)
 			}
@@ -258,7 +254,7 @@ func (s *site) respond(at *scope, p place, d *directive.Directive) {
 		return
 	}
 	body := d.Arg(2)
-	if text, ok := p.vars.text(body); ok {
+	if text, ok := p.vars.withFilters().text(body); ok {
 		body = text
 		if strings.Contains(text, "?${query}") {
 			s.Say(d, convert.Converted, emptyQueryNote)

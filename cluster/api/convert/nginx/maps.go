@@ -152,13 +152,7 @@ func (s *site) resolved(p place, text string, each func(p place, value string)) 
 		s.byMap(p, s.maps["$"+name], name, func(p place) { s.resolved(p, text, each) })
 		return
 	}
-	s.bySpellings(p, []string{text}, func(p place) {
-		value, ok := p.vars.text(withAddress(text))
-		if !ok {
-			value = unknown
-		}
-		each(p, value)
-	})
+	s.bySpellings(p, []string{text}, func(p place) { each(p, p.vars.valueOf(withAddress(text))) })
 }
 
 // sayUnusedEntries reports the entries that the conversion of a map has not reached. They would otherwise count as unknown directives.

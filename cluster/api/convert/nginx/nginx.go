@@ -44,6 +44,7 @@ type converter struct {
 	followed           map[*directive.Directive]bool   // Routes implement these error_page directives.
 	late               map[*directive.Directive]string // A converted directive gets this note after all its other notes.
 	remarks            remarks
+	defined            *definitions
 	overlaps           overlaps                                   // It compares the regexes for paths.
 	loopback           map[*convert.Listener]*directive.Directive // It has the listen directive of each loopback listener.
 	earlier            []*convert.Pool                            // These pools come from earlier files.
@@ -73,6 +74,8 @@ func Read(draft *convert.Draft, file convert.Source) (err error) {
 	c := &converter{Account: account, draft: draft, pathOf: p.path, certificates: map[string]string{}, followed: map[*directive.Directive]bool{}, budget: maxRoutes}
 	c.loopback, c.earlier = map[*convert.Listener]*directive.Directive{}, draft.Pools
 	c.late = map[*directive.Directive]string{}
+	c.defined = &definitions{names: map[string]bool{}, unread: p.unread}
+	c.defined.add(all)
 	main := &directive.Directive{Block: all}
 	// A file of conf.d has no http block around it.
 	if len(main.All("http", "stream")) == 0 {

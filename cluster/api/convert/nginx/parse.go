@@ -1,6 +1,7 @@
 package nginx
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"path/filepath"
@@ -28,6 +29,7 @@ type parser struct {
 	included int                               // directives of included files
 	open     map[string]bool                   // files that are being read, so that one cannot include itself
 	read     map[string][]*directive.Directive // files that were read before
+	unread   string                            // the first included file that cannot be read
 
 	places   map[*directive.Directive][]convert.Position // where the words of a directive are, until its syntax is checked
 	mistakes map[*directive.Directive]*directive.Mistake
@@ -169,6 +171,7 @@ func (p *parser) include(d *directive.Directive) ([]*directive.Directive, error)
 			standard, known := standards[filepath.Base(name)]
 			if !known {
 				p.account.Say(d, convert.Lost, "the file cannot be read: "+reason(err))
+				p.unread = cmp.Or(p.unread, name)
 				continue
 			}
 			p.account.Say(d, convert.Converted, "the import could not read this file and used its standard content")

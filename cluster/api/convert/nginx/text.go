@@ -63,6 +63,7 @@ type values struct {
 	upstreamPort string            // $proxy_port
 	groups       int               // The regex for the path has this many groups, which are $1, $2 and so on.
 	emptyGroups  bool              // $1 to $9 are empty, unless set has them.
+	filters      bool              // Texts can have filters: see withFilters.
 	settable     map[string]bool   // These variables are empty until a set directive assigns them.
 	set          map[string]string // It has the values from set and from regex groups, in the syntax of Pharos.
 }
@@ -136,7 +137,10 @@ const unknown = "\x00"
 
 func (v *values) variable(name string) (text string, known bool) {
 	if text, known = v.set[name]; known {
-		return text, text != unknown
+		if rest, hidden := strings.CutPrefix(text, unknown); hidden {
+			return rest, rest != "" && v.filters
+		}
+		return text, true
 	}
 	if v.settable[name] || v.emptyGroups && isGroup(name) {
 		return "", true // No set has been carried out, or no expression has matched.

@@ -19,6 +19,9 @@ var samePath = strings.NewReplacer("${uri}", "$uri", "$document_uri", "$uri", "$
 // tryFiles converts try_files. It reports whether that made the route.
 func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) bool {
 	last := d.Arg(len(d.Words) - 1)
+	if text, known := p.fixedText(last); known && !p.lostSet && !strings.Contains(last, "uri") && !strings.Contains(text, "$") && strings.IndexAny(text, "@/") == 0 {
+		last = text // A map or a set has chosen it.
+	}
 	files, index := false, "none" // files says whether to look for files. index is the file for a directory.
 	fallback := ""                // This file is tried after the files that the path names.
 	hasFiles := cmp.Or(at.get("root"), at.get("alias")) != nil

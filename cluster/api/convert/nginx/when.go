@@ -14,8 +14,6 @@ import (
 // This file uses the key when for the conditions that no other key of a route can have.
 
 var (
-	// afterRouting finds the groups of regexes, which have no value while the route is chosen.
-	afterRouting = convert.Pattern(`\$(?:\{?[1-9]|\{host\.)`)
 	// spelledOtherwise finds the variables of Pharos whose text can differ from that of nginx.
 	spelledOtherwise = convert.Pattern(`\$\{(?:path|port|tls\.cipher|date\.http|certificate\.pem|node|header\.(?:cookie|x-forwarded-for)\})|\?\$\{query\}`)
 	byName           = convert.Pattern(`\$\{(?:header|cookie|query)\.`) // It finds the parts that a client can send several times.
@@ -30,10 +28,12 @@ const maxTried = 200
 
 // whenText returns a text of nginx as that of a condition. exact reports whether it always has nginx's value.
 func (s *site) whenText(p place, source string) (text string, ok, exact bool) {
-	text, ok = p.vars.text(source)
-	ok = ok && len(text) <= allowed.WhenText && len(p.when)+2 <= allowed.When && !afterRouting().MatchString(text) && !convert.NeedsResponse(text) &&
+	text, ok = p.vars.withFilters().text(source)
+	alike := !spelledOtherwise().MatchString(text) // The groups of a path are decoded, as in nginx.
+	text, early := p.beforeRouting(text)
+	ok = ok && early && len(text) <= allowed.WhenText && len(p.when)+2 <= allowed.When && !convert.NeedsResponse(text) &&
 		convert.UnfitText("header_value", "."+text+".") == ""
-	exact = ok && !spelledOtherwise().MatchString(text) && !slices.ContainsFunc(pieces(source), func(one piece) bool {
+	exact = ok && alike && !slices.ContainsFunc(pieces(source), func(one piece) bool {
 		given := p.vars.set[one.variable] // A set or a map may have copied such a variable.
 		return slices.Contains(approximated, one.variable) || s.hasSpellings(one.variable) || strings.Contains(given, "${host}") ||
 			strings.Contains(given, "${client.address}") || s.underscores != nil && strings.Contains(given, "${header.")
@@ -65,7 +65,7 @@ func (s *site) compareText(p place, d *directive.Directive, source, operator, va
 		if err != nil || len(e.whole) > registry.MaxPattern {
 			return nil, uncertain
 		}
-		w.Regex, p = e.whole, p.with(e.groupsOf(text))
+		w.Regex, p = e.whole, p.with(e.partsOf(text))
 	}
 	if !exact || !hasVariables(w.Text, true) {
 		return nil, uncertain

@@ -1,0 +1,32 @@
+package nginx
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestALossNamesAVariableThatNothingDefines(t *testing.T) {
+	const header = "location / { proxy_set_header X-Id $final_id;" + withPass + "}"
+	checkConversions(t, []conversion{
+		{name: "a part of a configuration", server: header, lost: "no imported line defines $final_id: import the main file"},
+		{name: "an include is missing", server: "include /etc/missing.conf; location / { proxy_pass http://$app; }", lost: "defines $app: it may be in /etc/missing.conf"},
+	})
+	for _, text := range []string{
+		"server { location / { proxy_set_header X-Id $connection;" + withPass + "} }",
+		"server { set $final_id $pid;" + header + "}",
+		"geoip2 a.mmdb { $final_id country; } server {" + header + "}",
+		"js_set $final_id main.id; server {" + header + "}",
+	} {
+		if _, report := documentOf(t, text); strings.Contains(report, "no imported line") || !strings.Contains(report, "has no equivalent") {
+			t.Errorf("%s has the report %s", text, report)
+		}
+	}
+}
+
+func TestAMapOfAMapDecidesWhatIsCached(t *testing.T) {
+	checkConversions(t, []conversion{{
+		name: "two maps", want: []string{"cache:"},
+		server: "location / { proxy_cache a; proxy_cache_bypass $skip;" + withPass + `} } proxy_cache_path /c keys_zone=a:1m;
+			map $uri $public { ~^/public/ 1; default 0; } map "$public:$request_method" $skip { 1:GET 0; default 1; } server { listen 81;`,
+	}})
+}
