@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -38,7 +39,39 @@ def application(env, start):
 
 var gatewayTargets = strings.Fields(`/ /?a=1 /a.css /missing /missing/page/?b=%20 /index.php /index.php?c /index.php/more /index.php/a%20b/x.php /other.php /missing.php
 	/a%20b.php /a.css/x.php /other.php/x.php /admin /admin/ /admin/?d /admin/index.php /admin/../other.php //admin//index.php /admin%2Findex.php /both/ /docs/
-	/uploads/ /uploads/deep/ /uploads/index.php /private/ /tool/index.php /.htaccess /caf%C3%A9 /100%25`)
+	/uploads/ /uploads/deep/ /uploads/index.php /private/ /tool/index.php /.htaccess /caf%C3%A9 /100%25
+	/other /other?e=1 /b.css?v=1 /private/index.php/x /both/index.php?f`)
+
+// moreServers send the whole path to a script. The first one follows the example in Nextcloud's manual.
+const moreServers = `
+    server {
+        listen 8010;
+        index index.php index.html /index.php$request_uri;
+        location = / { if ($http_user_agent ~ ^DavClnt) { return 302 /remote.php/webdav/$is_args$args; } }
+        location ~ ^/(?:private|tests)(?:$|/) { return 404; }
+        location ~ ^/(?:\.|console) { return 404; }
+        location ~ \.php(?:$|/) {
+            rewrite ^/(?!index|both|admin\/.+|.+\/deep(er)?\/index) /index.php$request_uri;
+            fastcgi_split_path_info ^(.+?\.php)(/.*)$;
+            set $path_info $fastcgi_path_info;
+            try_files $fastcgi_script_name =404;
+            include fastcgi.conf;
+            fastcgi_param PATH_INFO $path_info;
+            fastcgi_pass php;
+        }
+        location ~ \.(?:css|js)$ { try_files $uri /index.php$request_uri; }
+        location / { try_files $uri $uri/ /index.php$request_uri; }
+    }
+    server {
+        listen 8011;
+        location / { try_files $uri $uri.php$is_args$args; }
+        location ~ ^/private/ { deny all; }
+        location ~ \.php$ { try_files $uri =404; include fastcgi.conf; fastcgi_pass php; }
+    }
+`
+
+// fromRequestURI finds the variables in which nginx keeps the client's spelling of $request_uri, as the report says.
+var fromRequestURI = regexp.MustCompile(` (PATH_INFO|PHP_SELF)=.*? (CONTENT_TYPE|SERVER_ADDR)=`)
 
 func TestScriptsAndTheirRoutesDoWhatNginxDoes(t *testing.T) {
 	t.Parallel()
@@ -59,6 +92,7 @@ func TestScriptsAndTheirRoutesDoWhatNginxDoes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	text = []byte(strings.TrimSuffix(string(text), "}\n") + moreServers + "}\n")
 	const file = "/etc/nginx/gateways.conf" // Debian's files for FastCGI and uwsgi are in this folder.
 	write(t, file, string(text))
 	config, entries := convertedBy(t, nginx.Read, convert.Source{Name: file, Text: text})
@@ -81,7 +115,10 @@ func TestScriptsAndTheirRoutesDoWhatNginxDoes(t *testing.T) {
 			} {
 				want := shortAnswer(t, old, request)
 				got := shortAnswer(t, place.Address, fmt.Sprintf("PROXY TCP4 %s %[1]s 1 %d\r\n%s", vip, l.Port, request))
-				if ran += strings.Count(want, "REQUEST_URI"); got != want && !isKnownDifference(target, want, got) {
+				if l.Port == 8010 && (strings.ContainsAny(target, "%?") || strings.Contains(target, "..") || strings.Contains(target, "//")) {
+					want, got = fromRequestURI.ReplaceAllString(want, " $2="), fromRequestURI.ReplaceAllString(got, " $2=")
+				}
+				if ran += strings.Count(want, "REQUEST_URI"); got != want && !isKnownDifference(l.Port, target, want, got) {
 					t.Errorf("port %d, %s:\nnginx  %s\nPharos %s", l.Port, request[:strings.Index(request, " HTTP/")], want, got)
 				}
 			}
@@ -134,12 +171,15 @@ func TestScriptsAndTheirRoutesDoWhatHAProxyDoes(t *testing.T) {
 }
 
 // isKnownDifference reports whether the manual names a difference. None of them may run a script that nginx refuses.
-func isKnownDifference(target, nginx, pharos string) bool {
+func isKnownDifference(port uint16, target, nginx, pharos string) bool {
 	fallback := strings.HasPrefix(pharos, "200 ran /srv/site/index.php ")
 	if nginx == "403" && strings.HasSuffix(target, "/") { // The directory has no index that may be used.
 		return pharos == "404" || fallback
 	}
-	return nginx == "405" && fallback // The files of a route with a pool answer only GET and HEAD.
+	if port == 8010 && nginx == "301 "+target+"/" { // nginx would rewrite the index of this directory to the fallback.
+		return fallback
+	}
+	return nginx == "405" && (fallback || port == 8011 && pharos == "404") // The files of a route with a pool answer only GET and HEAD.
 }
 
 // shortAnswer returns the status of the answer to a request. A redirect also has its path, and a success its body.

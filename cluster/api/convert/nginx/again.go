@@ -39,19 +39,21 @@ func (s *site) expressionsAgain(p place, d *directive.Directive) {
 }
 
 // slashAgain follows the requests whose rewritten path is that of a location without its final slash. nginx redirects them.
-func (s *site) slashAgain(p place, l *location, now region, d *directive.Directive) {
+// It reports false if there may be such requests, and it cannot follow them.
+func (s *site) slashAgain(p place, l *location, now region, d *directive.Directive) bool {
 	path, found := strings.CutSuffix(l.prefix, "/")
 	begin, _, _ := strings.Cut(p.target, "$")
 	if !found || path == "" || !strings.HasPrefix(path, begin) || !addsSlash(l) || len(s.server.root.byPrefix[path]) > 0 {
-		return
+		return true
 	}
 	if from, to, replaces := p.replacedPrefix(); replaces && strings.HasPrefix(path, to) {
 		p.region, p.label = region{exact: from + path[len(to):]}, p.label+"-slash"
 		s.checkRedirect(p, d)
 		s.withValues(l.scope, p, nil, func(p place) { s.redirectTo(l.scope, p, d, 301, strings.ReplaceAll(l.prefix, "$", "$$")) })
 	} else if !replaces && now.has(path) {
-		s.Say(d, convert.Lost, severalLocations)
+		return false
 	}
+	return true
 }
 
 // dividesWithin reports whether a location within another one takes some of the rewritten paths, but not all. If the outer

@@ -94,7 +94,7 @@ func TestTheLastArgumentOfTryFilesCanBeginWithThePath(t *testing.T) {
 		{name: "nginx redirects to the slash of a server", server: "root /srv; location / { try_files $uri $uri/; } location /api/ {" + withPass + "}", want: []string{"path_exact: /api,"}},
 		{name: "the ending has a login", server: ending + `location ~ ^/staff/.*\.\w+$ {` + withLogin + "}", never: "endings", lost: lost},
 		{name: "one file has a login", server: ending + "location = /staff.html {" + withLogin + "}", never: "endings", lost: lost},
-		{name: "the index has a server", server: index + `location ~ \.htm$ {` + withPass + "}", never: "index: index.htm", lost: lost},
+		{name: "the index has a server", server: index + `location ~ \.htm$ {` + withPass + "}", never: "index: index.htm", want: []string{"${path.normalized}/index.htm?"}},
 		{name: "the ending is rewritten", server: ending + `rewrite ^/(.*)\.html$ /pages/$1 permanent;`, never: "endings", lost: lost},
 		{name: "an if sees the ending", server: ending + `if ($uri ~ \.html$) { return 403; }`, never: "endings", lost: lost},
 		{name: "the ending leaves the location", server: `root /srv; location ~ ^/\w+$ { try_files $uri $uri.html; }`, never: "endings", lost: lost},
@@ -217,5 +217,18 @@ func TestVariablesReadFieldsWithUnderscores(t *testing.T) {
 			server: on + "if ($bad) { return 200 no; } } map $http_api_key $bad { a 1; b 1; c 1; } server { listen 81;",
 		},
 		{name: "a hash", server: on + "location / { proxy_pass http://a; } } upstream a { hash $http_api_key; server b; } server { listen 81;", lost: "hashes only one"},
+	})
+}
+
+func TestRewrittenPathsReachNothingThatNginxKeepsBack(t *testing.T) {
+	checkConversions(t, []conversion{
+		{
+			name: "a path repeats the prefix", want: []string{"status: 404"}, note: "a path that repeats the prefix gets 404",
+			server: `location ~ ^/static/\w+/(.*)$ { rewrite ^/static/\w+/(.*) /$1 last; } location /admin { deny all; } location / {` + withPass + "}",
+		},
+		{
+			name: "a script is rewritten to files", want: []string{"status: 502"}, lost: "would send the source",
+			server: `root /srv; location ~ \.php$ { rewrite ^/(.*)\.php$ /$1.txt last; fastcgi_pass 192.0.2.9:9000; }`,
+		},
 	})
 }

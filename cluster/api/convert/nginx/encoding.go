@@ -3,7 +3,6 @@ package nginx
 import (
 	"fmt"
 	"net/url"
-	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -47,7 +46,7 @@ func (s *site) sayOfPath(p place, d *directive.Directive, target string) {
 
 // hasNormalPath reports whether a text has the normalised path, or a part of it.
 func hasNormalPath(text string) bool {
-	return strings.Contains(text, normalPath) || slices.ContainsFunc(anyVariable().FindAllString(text, -1), func(v string) bool { return isGroup(v[1:]) })
+	return strings.Contains(text, normalPath) || hasPathGroup(text)
 }
 
 // takesFromPath notes a directive that hands on a part of the normalised path. Only rewrite and the fixed

@@ -124,6 +124,10 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	}
 	if p.target != "" && (d == alias || !rewrittenFiles(p, &r, f)) {
 		s.Say(d, convert.Lost, "for static files, a rewrite can only point to one file or replace one directory with another")
+		if s.mayBeScript(p) { // The route would send the file of the original path.
+			s.add(p, s.inPlaceOfSource(p, "scripts"))
+			return
+		}
 	} else if p.target != "" {
 		s.withoutSlash(p, r.Path)
 	}

@@ -62,6 +62,7 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 				p = s.setQuery(at, p, d)
 				continue
 			}
+			p.copiedGroup = p.copiedGroup || groupText().MatchString(d.Arg(2))
 			value := p.vars.valueOf(d.Arg(2)) // An unknown value is of no consequence unless somebody asks for it.
 			if _, fixed := size(value); d.Arg(1) == "$limit_rate" && !fixed {
 				s.Say(d, convert.Lost, noFixedRate)

@@ -1,6 +1,7 @@
 package nginx
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -16,6 +17,11 @@ import (
 
 // anyVariable finds $$, and each variable of Pharos with its filters.
 var anyVariable = convert.Pattern(`\$\$|\$[1-9]|\$\{(?:[^}']|'[^']*')*\}`)
+
+// hasPathGroup reports whether a text has a group of the route's regex. Those within filters do not count.
+func hasPathGroup(text string) bool {
+	return slices.ContainsFunc(anyVariable().FindAllString(text, -1), func(found string) bool { return isGroup(found[1:]) })
+}
 
 // withFilters returns a copy whose texts can have filters. They suit conditions, header fields and parameters.
 func (v values) withFilters() *values {

@@ -116,3 +116,9 @@ func (s *site) indexLocations(at *scope, p place, f *registry.Files, root *direc
 		}
 	}
 }
+
+// endsWithIndex reports whether nginx uses a path for each directory that has none of the other index files.
+func endsWithIndex(at *scope, path string) bool {
+	d := at.get("index")
+	return d != nil && strings.HasPrefix(path, "/") && d.Arg(len(d.Words)-1) == path
+}

@@ -48,7 +48,9 @@ func (s *site) byIndexScripts(at *scope, p place, each func(place)) {
 			s.Say(d, convert.Lost, indexElsewhere)
 		}
 		conditions := s.reaching(l, p, own, name, d)
-		if root := at.get("root"); root == nil || aliasOf(at) != nil || p.target != "" || !onlyRuns(l) || len(part.when)+len(conditions) > allowed.Conditions ||
+		kept, possible := s.unrewritten(at, p, l, name, d)
+		conditions = append(conditions, kept...)
+		if root := at.get("root"); !possible || root == nil || aliasOf(at) != nil || p.target != "" || !onlyRuns(l) || len(part.when)+len(conditions) > allowed.Conditions ||
 			part.scripts != nil && part.scripts.location != l {
 			s.Say(d, convert.Lost, indexElsewhere)
 			each(p)
@@ -69,7 +71,7 @@ func isScript(name string) bool { return strings.HasSuffix(name, scriptEnding) &
 func hasServers(l *location) bool { return len(l.All(proxiedContent...)) > 0 }
 
 // onlyRuns reports whether a location sends all its requests to servers with their paths. The route for an index script
-// cannot test or change that path.
+// cannot test or change that path. See unrewritten for its rewrites.
 func onlyRuns(l *location) bool {
 	if pass := l.own("proxy_pass"); pass != nil {
 		if _, uri := splitURL(pass.Arg(1)); uri != "" || !strings.Contains(pass.Arg(1), "://") {
@@ -78,7 +80,7 @@ func onlyRuns(l *location) bool {
 	}
 	tries := l.own("try_files")
 	return hasServers(l) && (tries == nil || triesScript(l.scope, tries)) &&
-		!slices.ContainsFunc(l.All("if", "rewrite", "return", "limit_except"), func(d *directive.Directive) bool { return !testsScript(l.scope, d) })
+		!slices.ContainsFunc(l.All("if", "return", "limit_except"), func(d *directive.Directive) bool { return !testsScript(l.scope, d) })
 }
 
 // reaching returns the conditions under which the index file of a directory belongs to l. Other locations often

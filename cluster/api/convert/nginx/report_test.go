@@ -14,8 +14,8 @@ func TestWhatDiffersIsReported(t *testing.T) {
 	}
 	const pass = " proxy_pass http://192.0.2.9; "
 	for _, tt := range []struct{ name, text, want string }{
-		{"a rewrite whose paths lead to several locations", "rewrite ^/(.*)/$ /$1; location /a {" + pass + "} location / { return 404; }", "the rewritten paths match several locations"},
-		{"a rewrite that gives paths the ending of an expression", `location /a/ { rewrite ^/a/(.*)/(.*)$ /b/$2.$1 last; } location ~ \.php$ { deny all; } location /b/ {` + pass + "}", "the rewritten paths match several locations"},
+		{"a rewrite whose paths lead to several locations", "rewrite ^/(.*)/$ /$1; location /a { location /a/b { deny all; }" + pass + "} location / { return 404; }", "the rewritten paths match several locations"},
+		{"a rewrite that gives paths an ending from the query", `location /a/ { rewrite ^/a/(.*)$ /b/$1.$arg_type last; } location ~ \.php$ { deny all; } location /b/ {` + pass + "}", "the rewritten paths match several locations"},
 		{"a group that was kept over a rewrite", `location ~ ^/s/(\w+)/(\w+)$ { set $a $1; rewrite ^/s/\w+/(\w+)$ /$1/$a break;` + pass + "}", "$a has no equivalent"},
 		{"a named group after a rewrite", `location ~ ^/n/(?<id>\w+)/ { rewrite ^/n/\w+/(.*)$ /$1 break; proxy_set_header X-Id $id;` + pass + "}", "$id has no equivalent"},
 		{"a parameter that a rewrite has taken from the path", "location /a/ { rewrite ^/a/(.*) /b?x=$1 last; } location /b { if ($arg_x = 1) { return 403; }" + pass + "}", "routes match the original request, not the rewritten one"},

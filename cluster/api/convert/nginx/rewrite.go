@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -21,7 +22,10 @@ const noPathMatches = "no path of this location matches"
 
 // rewrite carries out a rewrite. It reports whether no request of the place is left.
 func (s *site) rewrite(at *scope, p *place, d *directive.Directive, rest []*directive.Directive, then next) (done bool) {
-	e, err := s.overlaps.expression(d.Arg(1))
+	if p.scripts != nil && p.target == "" && p.inside && slices.Contains(p.scripts.Block, d) {
+		return false // The conditions of the place say that it does not match the index script: see unrewritten.
+	}
+	e, except, err := s.regexOf(d)
 	if err != nil {
 		s.Say(d, convert.Lost, "Pharos uses RE2, which does not support this regex: "+shortError(err))
 		return false
@@ -33,6 +37,14 @@ func (s *site) rewrite(at *scope, p *place, d *directive.Directive, rest []*dire
 	}
 	if f == uncertain && !strings.Contains(d.Arg(2), "$") {
 		taken, f = p.matchingAll(&s.overlaps, e)
+	}
+	if f == uncertain && p.target == "" && len(p.when) < allowed.When && len(e.names()) == 0 && !groupText().MatchString(d.Arg(2)) {
+		taken, f = p.alsoMatching(e), some
+	}
+	if except != nil && f == every {
+		taken, f = s.except(taken, except)
+	} else if except != nil {
+		f = uncertain
 	}
 	switch {
 	case f == uncertain && p.target != "":
@@ -109,6 +121,12 @@ func (p place) matching(known *overlaps, e *expression) (place, fate) {
 	if f == never || f == every && (now.exact != "" || e.numGroups() == 0) {
 		return p.with(groups), f
 	}
+	path, _, _ := strings.Cut(p.target, "?")
+	if before, ok := e.remainder(); ok && f == every && strings.Contains(e.text, "(.*)") && isPath(cmp.Or(before, "/")) && !strings.Contains(before, "$") {
+		if rest, begins := strings.CutPrefix(path, before); begins && !strings.Contains(p.target, "${path}") { // The group has all that follows.
+			return p.withGroups("").with(map[string]string{"1": rest}), every
+		}
+	}
 	return p, uncertain
 }
 
@@ -150,7 +168,9 @@ func (p place) rewritten() region {
 		return region{exact: plain(path)}
 	}
 	groups := map[string]string{"${path}": "(?:" + withoutGroups(p.region.pattern()) + ")", "$$": `\$`}
-	groups[normalPath] = groups["${path}"]
+	if groups[normalPath] = groups["${path}"]; strings.HasSuffix(path, "${path}") && path != "${path}" {
+		groups["${path}"] = "/.*" // The client may have spelled it in any way, and nginx has the query behind it.
+	}
 	var look func(*syntax.Regexp)
 	look = func(re *syntax.Regexp) {
 		if re.Op == syntax.OpCapture {
@@ -216,18 +236,21 @@ func (s *site) relocate(p place) {
 	others := slices.Clone(s.server.root.inner)
 	slices.SortStableFunc(others, func(a, b *location) int { return cmp.Compare(len(b.prefix), len(a.prefix)) })
 	from, to, replaces := p.replacedPrefix()
+	several := false
 	for _, other := range others {
 		if s.dividesWithin(other, now, replaces && l.regex == nil) {
-			s.Say(d, convert.Lost, severalLocations)
+			several = true
 		}
-		s.slashAgain(p, other, now, d)
+		if !s.slashAgain(p, other, now, d) {
+			several = true
+		}
 		rest, below := strings.CutPrefix(other.prefix, to)
 		switch {
 		case s.budget < 0:
 			return
 		case replaces && other.regex != nil && l.regex == nil: // see expressionsAgain
 		case other == l && l.regex != nil && s.overlaps.of(now.whole, l.regex.whole).first:
-			s.Say(d, convert.Lost, severalLocations)
+			several = true
 		case other == l && l.regex == nil && (!replaces || !below || rest == ""):
 		case replaces && other != l && below && slices.Contains(other.Block, d):
 			s.Say(d, convert.Converted, "if a path repeats the prefix, Pharos rewrites it only once")
@@ -241,8 +264,13 @@ func (s *site) relocate(p place) {
 			s.expressionsAgain(part, d)
 			s.arrive(part, other)
 		case other != l && s.takesFrom(other, l, now, p):
-			s.Say(d, convert.Lost, severalLocations)
+			several = true
 		}
+	}
+	if several && !replaces && s.byNewPath(p, d, now) {
+		return
+	} else if several {
+		s.Say(d, convert.Lost, severalLocations)
 	}
 	if l.regex == nil {
 		s.expressionsAgain(p, d)
@@ -286,6 +314,7 @@ func (s *site) takesFrom(other, found *location, now region, p place) bool {
 // sampleOf returns one of the paths that a text with variables stands for.
 func sampleOf(target string) string {
 	path, _, _ := strings.Cut(target, "?")
+	path = strings.ReplaceAll(strings.ReplaceAll(path, "${path}", "/x"), normalPath, "/x")
 	return "/" + strings.TrimLeft(variableText().ReplaceAllString(path, "x"), "/")
 }
 

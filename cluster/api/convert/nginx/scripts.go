@@ -54,6 +54,9 @@ func (s *site) script(at *scope, p place) *script {
 			return nil
 		}
 		s.Say(d, convert.Converted, "")
+		if strings.Contains(p.target, "${path}") {
+			s.late[d] = "PATH_INFO is decoded, normalised and without the query, while nginx copies it from $request_uri unchanged"
+		}
 		if f.PathInfo = e.whole; info == nil {
 			set(&f.Parameters, "PATH_INFO", "")
 		}

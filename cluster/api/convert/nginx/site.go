@@ -68,6 +68,7 @@ type place struct {
 	movedBy     *directive.Directive // This rewrite has changed the path, and no location has been searched for it yet.
 	entered     *location            // This location matched the path that the client sent. It is nil until one does.
 	maxBody     *int64               // This is the lowest limit of the locations that nginx has searched for the request. It is nil before the first.
+	copiedGroup bool                 // A set has copied a numbered group.
 	sentGroups  bool                 // The groups of its regex come from $request_uri.
 	needsGroups bool                 // The if or the entry of a map that is being compared uses the groups of its expression.
 	forValue    bool                 // The entry of a map is being compared for its value, and not for an if.

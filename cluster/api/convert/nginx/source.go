@@ -14,6 +14,11 @@ func (s *site) runsScript(path string) bool {
 	return strings.HasSuffix(path, scriptEnding) && s.server.Has("fastcgi_pass")
 }
 
+// mayBeScript reports whether the path that a client has sent can name such a script.
+func (s *site) mayBeScript(p place) bool {
+	return s.server.Has("fastcgi_pass") && (p.entered == nil || hasServers(p.entered)) && s.overlaps.of(p.region.pattern(), `.*\`+scriptEnding).both
+}
+
 // handsOn reports whether the location of a script may reach a server by an if, a rewrite or a try_files.
 func (s *site) handsOn(l *location, path string) bool {
 	return l != s.server.root && s.runsScript(path) && !isPath(l.Arg(1)) && (l.Has(allContent...) || len(l.All("try_files", "rewrite")) > 0)

@@ -56,10 +56,17 @@ func newLongerPaths(known *overlaps, g region, suffix string) longerPaths {
 		l.other += "|.*/" + l.added
 	}
 	l.whole = "(?:" + old + ")" + l.added
-	for i := range len(suffix) { // These paths do not end in the suffix.
-		l.other += fmt.Sprintf(`|(?:.*[^\x%02x])?%s`, suffix[i], regexp.QuoteMeta(suffix[i+1:]))
-	}
+	l.other += "|" + withoutSuffix(suffix)
 	return l
+}
+
+// withoutSuffix returns a regex for the texts that do not end in a suffix.
+func withoutSuffix(suffix string) string {
+	var all []string
+	for i := range len(suffix) {
+		all = append(all, fmt.Sprintf(`(?:.*[^\x%02x])?%s`, suffix[i], regexp.QuoteMeta(suffix[i+1:])))
+	}
+	return strings.Join(all, "|")
 }
 
 // newIn reports whether a regex may match one of the paths although it does not match that path without the suffix.

@@ -65,7 +65,7 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 			s.Say(d, convert.Lost, "Pharos looks up files only by the request path with an optional suffix, not as "+word)
 		}
 	}
-	if index == "" && !stays && !strings.HasPrefix(last, "=") && at.value("autoindex") != "on" {
+	if index == "" && !stays && !strings.HasPrefix(last, "=") && at.value("autoindex") != "on" && !endsWithIndex(at, last) {
 		s.late[d] = "a directory without an index file gets " + cmp.Or(fallback, last) + ", while nginx answers 403"
 	}
 	if index == "index.html" {
@@ -99,7 +99,7 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 	var then func(p place)
 	to, _, _ := strings.Cut(strings.TrimSuffix(last, "$is_args$args"), "?")
 	s.rewrittenAgain(d, to)
-	switch l := s.server.find(to); {
+	switch l, server := s.server.find(to), s.onlyServer(at, p, last); {
 	case strings.HasPrefix(last, "@"):
 		named := s.server.namedLocation(last)
 		if named == nil {
@@ -125,6 +125,12 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 			s.Say(d, convert.Lost, "Pharos answers 404 for a missing file and cannot use another status")
 		}
 	case stays:
+	case server != nil:
+		target, _ := p.vars.text(last)
+		if server.own("proxy_pass") != nil && strings.Contains(target, "${path}") {
+			s.late[d] = "servers get the client's percent-encoding, while nginx encodes it a second time"
+		}
+		then = func(p place) { s.goOn(at, server.scope, p.at(ownQuery(target)).withoutGroupsOf(server), d) }
 	case strings.Contains(to, "$") && !strings.HasPrefix(to, "$uri"):
 		s.Say(d, convert.Lost, "the fallback cannot contain variables: write a route for each value of "+to+"; until then, these requests get 404")
 	case !isPath(to):

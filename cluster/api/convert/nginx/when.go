@@ -29,7 +29,8 @@ const maxTried = 200
 // whenText returns a text of nginx as that of a condition. exact reports whether it always has nginx's value.
 func (s *site) whenText(p place, source string) (text string, ok, exact bool) {
 	text, ok = p.vars.withFilters().text(source)
-	alike := !spelledOtherwise().MatchString(text) // The groups of a path are decoded, as in nginx.
+	// The groups of a path are decoded, as in nginx. But a set or an if encodes a numbered group again.
+	alike := !spelledOtherwise().MatchString(text) && !(hasPathGroup(text) && (p.copiedGroup || groupText().MatchString(source)))
 	text, early := p.beforeRouting(text)
 	ok = ok && early && len(text) <= allowed.WhenText && len(p.when)+2 <= allowed.When && !convert.NeedsResponse(text) &&
 		convert.UnfitText("header_value", "."+text+".") == ""
