@@ -1,11 +1,14 @@
 package nginx
 
 import (
+	"cmp"
 	"net"
 	"net/netip"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/registry"
@@ -58,6 +61,10 @@ func (c *converter) localListeners() {
 				why = noUnixSocket
 			}
 			c.Keep(d, &c.draft.Comments, "")
+			if l.Socket.Socket() == "" && slices.ContainsFunc(c.draft.Listeners, func(o *convert.Listener) bool { return hasPort(o) && doesTheSame(o, l) }) {
+				c.Say(d, convert.Converted, "programs on the nodes must connect to the VIP, where the listener of this port does the same")
+				continue
+			}
 			c.Say(d, convert.Lost, why)
 			continue
 		}
@@ -67,4 +74,18 @@ func (c *converter) localListeners() {
 			c.Say(d, convert.Lost, "this listener moves to the VIP: use the VIP as the address of the servers that lead here")
 		}
 	}
+}
+
+// usualTimeout is the default of proxy_timeout.
+const usualTimeout = 10 * time.Minute
+
+// doesTheSame reports whether a listener for all addresses can replace a local one. Rules on addresses would see the VIP in
+// place of a loopback address, so there must be none.
+func doesTheSame(public, local *convert.Listener) bool {
+	a, b := public.Listener, local.Listener
+	a.Name = b.Name
+	if a.Protocol == registry.ProtocolTCP && cmp.Or(a.Timeouts.Idle, usualTimeout) == cmp.Or(b.Timeouts.Idle, usualTimeout) {
+		a.Timeouts.Idle = b.Timeouts.Idle
+	}
+	return public.Bind == "" && reflect.DeepEqual(a, b) && !slices.ContainsFunc(a.Networks(), func(list *[]netip.Prefix) bool { return len(*list) > 0 })
 }
