@@ -42,7 +42,7 @@ var gatewayTargets = strings.Fields(`/ /?a=1 /a.css /missing /missing/page/?b=%2
 	/uploads/ /uploads/deep/ /uploads/index.php /private/ /tool/index.php /.htaccess /caf%C3%A9 /100%25
 	/other /other?e=1 /b.css?v=1 /private/index.php/x /both/index.php?f`)
 
-// moreServers send the whole path to a script. The first one follows the example in Nextcloud's manual.
+// moreServers make the name of a script from the path. The first one follows the example in Nextcloud's manual.
 const moreServers = `
     server {
         listen 8010;
@@ -67,6 +67,12 @@ const moreServers = `
         location / { try_files $uri $uri.php$is_args$args; }
         location ~ ^/private/ { deny all; }
         location ~ \.php$ { try_files $uri =404; include fastcgi.conf; fastcgi_pass php; }
+    }
+    server {
+        listen 8012;
+        fastcgi_index index.php;
+        location / { include fastcgi.conf; fastcgi_param STAGE <$fastcgi_script_name>; fastcgi_pass php; }
+        location /docs { include fastcgi_params; fastcgi_param SCRIPT_FILENAME /srv/site/index.php; fastcgi_pass php; }
     }
 `
 

@@ -232,3 +232,27 @@ func TestRewrittenPathsReachNothingThatNginxKeepsBack(t *testing.T) {
 		},
 	})
 }
+
+func TestTheStatusOfAScriptForMissingFilesIsALoss(t *testing.T) {
+	const php, lost = ` location ~ \.php$ { fastcgi_pass 192.0.2.9:9000; }`, "clients get the status of the server in place of "
+	checkConversions(t, []conversion{
+		{name: "nginx keeps the status", server: "root /srv; error_page 404 /404.php;" + php, want: []string{"path: /404.php"}, lost: lost + "404"},
+		{name: "nginx changes the status", server: "root /srv; error_page 404 =410 /404.php;" + php, lost: lost + "410"},
+		{name: "the script decides", server: "root /srv; error_page 404 = /404.php;" + php},
+	})
+}
+
+func TestALoopbackListenerThatDoesTheSameAsAPublicOneIsLeftOut(t *testing.T) {
+	for local, want := range map[string]string{
+		"proxy_pass api;":                    "programs on the nodes must connect to the VIP",
+		"proxy_pass api; proxy_timeout 10m;": "programs on the nodes must connect to the VIP",
+		"proxy_pass api; proxy_timeout 1h;":  "choose another port",
+		"proxy_pass 192.0.2.8:6443;":         "choose another port",
+		"proxy_pass api; proxy_protocol on;": "choose another port",
+	} {
+		document, report := documentOf(t, "stream { upstream api { server 192.0.2.9:6443; } server { listen 6443; proxy_pass api; } server { listen 127.0.0.1:6443; "+local+" } }")
+		if !strings.Contains(report, want) || strings.Count(document, "port: 6443") != 1 {
+			t.Errorf("%s must have the note %q and one listener:\n%s\n%s", local, want, document, report)
+		}
+	}
+}

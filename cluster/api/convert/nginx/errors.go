@@ -1,6 +1,7 @@
 package nginx
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -40,8 +41,10 @@ func (s *site) orElse(at *scope, p place) bool {
 			continue
 		}
 		s.Say(d, convert.Converted, "requests that match no file go to the server")
-		if !slices.Contains(d.Words, "=") {
+		if status, changes := newStatus(d); status == "200" {
 			s.late[d] = "the client gets the server's status"
+		} else if !changes || status != "" {
+			s.Say(d, convert.Lost, "for a missing file, clients get the status of the server in place of "+cmp.Or(status, "404")+": make the server send that status, and write = before the page")
 		}
 		s.Say(server.Directive, convert.Converted, "")
 		s.Say(root, convert.Converted, "the directory must exist on every node")

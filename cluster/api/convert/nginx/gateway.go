@@ -49,7 +49,7 @@ func (s *site) gateway(at *scope, p place, r *registry.Route) bool {
 			return false
 		}
 		r.FastCGI = &f.FastCGI
-		to = &f.Parameters
+		to, p = &f.Parameters, f.withIndex(p)
 	} else {
 		r.UWSGI = &registry.UWSGI{Modifier: s.modifier(at)}
 		to = &r.UWSGI.Parameters

@@ -19,6 +19,7 @@ type script struct {
 	registry.FastCGI
 	at       *scope
 	filename *directive.Directive // Root stands for this SCRIPT_FILENAME. It may be nil.
+	index    string               // fastcgi_index ends $fastcgi_script_name for some requests of the place. It is empty if there are none.
 	emptied  bool                 // try_files has made $fastcgi_path_info empty.
 }
 
@@ -29,6 +30,9 @@ func (s *site) script(at *scope, p place) *script {
 	if d := at.get("fastcgi_index"); d != nil && s.Fits(d, "token", d.Arg(1)) {
 		s.Say(d, convert.Converted, "")
 		f.Index = d.Arg(1)
+		if s.mayEndInSlash(p) {
+			f.index = f.Index
+		}
 	}
 	var info *directive.Directive
 	named := false
@@ -47,6 +51,9 @@ func (s *site) script(at *scope, p place) *script {
 	if !checked {
 		return nil
 	}
+	if f.filename == nil && f.LocalRoot == "" { // A parameter names the file, so the index changes only SCRIPT_NAME.
+		f.Index = cmp.Or(f.Index, f.index)
+	}
 	if d := at.get("fastcgi_split_path_info"); d != nil && splits {
 		e, err := newExpression(d.Arg(1), false)
 		if err != nil || e.numGroups() != 2 {
@@ -64,6 +71,17 @@ func (s *site) script(at *scope, p place) *script {
 		s.Say(d, convert.NotNeeded, "the whole path must name a file here")
 	}
 	return f
+}
+
+// mayEndInSlash reports whether the servers of a place can get the path of a directory.
+func (s *site) mayEndInSlash(p place) bool {
+	paths := p.region
+	if p.target != "" {
+		paths = p.rewritten()
+	} else if p.scripts != nil {
+		return false // They get the path of the index script.
+	}
+	return s.overlaps.of(paths.pattern(), ".*/").both
 }
 
 // directoryIn returns the directory that a text names, if that is the same for all requests of a place.
@@ -212,7 +230,7 @@ func (f *script) sends(d *directive.Directive) bool {
 	case "SCRIPT_FILENAME":
 		return d == f.filename
 	case "SCRIPT_NAME":
-		return value == scriptName
+		return value == scriptName && (f.index == "" || f.Index != "")
 	case "DOCUMENT_URI":
 		return value == "$document_uri" || value == "$uri"
 	case "DOCUMENT_ROOT":
@@ -237,8 +255,26 @@ func (f *script) inPlaceOfPaths(d *directive.Directive) string {
 	if f.emptied || f.PathInfo == "" {
 		value = strings.ReplaceAll(value, pathInfo, "")
 	}
-	if f.PathInfo == "" { // This ignores fastcgi_index, which matters only if the path ends with a slash.
+	if f.PathInfo == "" && f.index == "" {
 		value = strings.ReplaceAll(value, scriptName, "${uri}")
 	}
 	return value
+}
+
+// withIndex returns a place in which $fastcgi_script_name ends in fastcgi_index, if the path ends in a slash. f is nil for uwsgi.
+func (f *script) withIndex(p place) place {
+	if f == nil || f.index == "" || f.PathInfo != "" {
+		return p
+	}
+	path, ok := p.vars.variable("uri")
+	if !ok {
+		return p
+	}
+	if !hasVariables(path, true) {
+		return p.with(map[string]string{scriptName[1:]: path + literal(f.index)})
+	}
+	if text, ok := filtered(strings.ReplaceAll(path, normalPath, decodedPath), replacing("/$", "/"+literal(f.index))); ok {
+		return p.with(map[string]string{scriptName[1:]: unknown + text})
+	}
+	return p
 }
