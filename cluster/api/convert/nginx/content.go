@@ -155,6 +155,7 @@ func (s *site) admitted(at *scope, p place, asks bool) place {
 		s.auth(at, p, &own)
 	}
 	p.before.Auth = cmp.Or(p.before.Auth, own.Auth)
+	p.before.WAF = cmp.Or(p.before.WAF, s.firewall(at))
 	p.before.Limits = firstLimits(p.before.Limits, own.Limits)
 	return p
 }
@@ -232,6 +233,7 @@ func (s *site) common(at *scope, p place, r *registry.Route, asks bool) {
 	if asks {
 		s.auth(at, p, r)
 	}
+	r.WAF = cmp.Or(p.before.WAF, s.firewall(at))
 	s.compress(at, r)
 	s.bandwidth(at, p, r)
 	s.differences(at, whereServed)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 // Format returns the format for the import command.
@@ -43,6 +44,7 @@ type converter struct {
 	certificates       map[string]string               // It has the names of certificates, by their files.
 	followed           map[*directive.Directive]bool   // Routes implement these error_page directives.
 	late               map[*directive.Directive]string // A converted directive gets this note after all its other notes.
+	firewalls          map[string]*registry.WAF        // The key has the directives of ModSecurity that apply.
 	remarks            remarks
 	defined            *definitions
 	overlaps           overlaps                                   // It compares the regexes for paths.
@@ -73,7 +75,7 @@ func Read(draft *convert.Draft, file convert.Source) (err error) {
 	}
 	c := &converter{Account: account, draft: draft, pathOf: p.path, certificates: map[string]string{}, followed: map[*directive.Directive]bool{}, budget: maxRoutes}
 	c.loopback, c.earlier = map[*convert.Listener]*directive.Directive{}, draft.Pools
-	c.late = map[*directive.Directive]string{}
+	c.late, c.firewalls = map[*directive.Directive]string{}, map[string]*registry.WAF{}
 	c.defined = &definitions{names: map[string]bool{}, unread: p.unread}
 	c.defined.add(all)
 	main := &directive.Directive{Block: all}

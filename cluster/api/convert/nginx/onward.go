@@ -29,6 +29,9 @@ func (s *site) goOn(from, to *scope, p place, d *directive.Directive) {
 			s.Say(limit, convert.Lost, "in Pharos, this limit also counts requests for the files that nginx serves before it reaches this location: write a route without the limit for their paths")
 		}
 	}
+	if own := s.firewall(to); own != nil && p.before.WAF != nil && own != p.before.WAF {
+		s.Say(to.get("modsecurity"), convert.Lost, "a route has only the waf of the location that looks for files: use the same rules in both locations")
+	}
 	if p.files != nil {
 		s.checkBandwidths(from, to)
 	}

@@ -221,6 +221,9 @@ func (s *site) relocate(p place) {
 	s.depth++
 	defer func() { s.depth-- }()
 	p.movedBy, p.inside = nil, true
+	if p.entered != nil { // ModSecurity has seen the request before the rewrite.
+		p.before.WAF = cmp.Or(p.before.WAF, s.firewall(p.entered.scope))
+	}
 	now := p.rewritten()
 	if now.exact != "" {
 		if l := s.server.find(now.exact + "/"); l.prefix == now.exact+"/" && addsSlash(l) && s.server.find(now.exact).prefix != now.exact {

@@ -88,7 +88,7 @@ type place struct {
 	endings     []string             // These suffixes may be added to the path to find a file.
 	// certificate says that clients without a certificate are refused.
 	certificate bool
-	// before has the auth and the limits of the location in which nginx has looked for a file. They hold as well where
+	// before has the auth, the waf and the limits of the location in which nginx has looked for a file. They hold as well where
 	// try_files or error_page lead from there.
 	before registry.Route
 }
@@ -187,6 +187,9 @@ func (s *site) add(p place, r registry.Route) {
 	encodePaths(&r)
 	s.limitBody(p, &r)
 	r.Auth = cmp.Or(r.Auth, p.before.Auth)
+	if r.Files != nil {
+		r.WAF = cmp.Or(r.WAF, p.before.WAF)
+	}
 	r.Limits = firstLimits(p.before.Limits, r.Limits)
 	if s.secure && (s.server.certificate || p.certificate) {
 		if r.Auth == nil {

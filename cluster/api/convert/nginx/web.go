@@ -110,6 +110,7 @@ func (c *converter) httpListener(socket *socket) {
 		s.listenerSettings(v)
 	}
 	s.shareFailurePages()
+	s.shareFirewall()
 	s.trust(socket)
 	l.HTTP2 = c.turnedOff(socket, "http2", "Pharos offers HTTP/2 to all server blocks on this port, because not all of them turn it off")
 	l.AccessLog = c.turnedOff(socket, "access_log", "Pharos still logs these requests, because the log can be turned off only for a whole listener")

@@ -1,0 +1,45 @@
+package nginx
+
+import "testing"
+
+func TestModSecurityBecomesAWAF(t *testing.T) {
+	const usual, root = "modsecurity on; modsecurity_rules_file modsecurity/main.conf;", "location / {" + withPass + "}"
+	inline := func(rules string) string { return "modsecurity on; modsecurity_rules '" + rules + "';" + root }
+	checkConversions(t, []conversion{
+		{
+			name: "the usual setup", server: usual + root, never: "900990", note: "assumes the core rule set without exclusions",
+			want: []string{"mode: block", "paranoia: 2", "SecRuleRemoveById 920350", "id:1001", "X-Staff", "max_body: 1048576", "beyond_limits: block"},
+		},
+		{name: "a location turns it off", server: usual + root + "location /a { modsecurity off;" + withPass + "}", want: []string{"mode: block", "enabled: false"}},
+		{
+			name: "a location adds rules", want: []string{"mode: block", "mode: detect"},
+			server: usual + root + "location /a { modsecurity_rules 'SecRuleEngine DetectionOnly';" + withPass + "}",
+		},
+		{
+			name: "only the location of the files has it", want: []string{"mode: block"},
+			server: "root /srv; location / {" + usual + "try_files $uri @app; } location @app {" + withPass + "}",
+		},
+		{name: "only the location of a rewrite has it", server: "location /a {" + usual + "rewrite ^ /b last; }" + root, want: []string{"mode: block"}},
+		{name: "a rule has a reserved id", server: inline(`SecAction "id:942100,deny"`), lost: "reserved"},
+		{name: "the engine is off", server: inline("SecRuleEngine Off"), never: "waf"},
+		{name: "the module is off", server: "modsecurity_rules_file missing.conf;" + root, never: "waf"},
+		{name: "there is no core rule set", server: inline("SecRuleEngine On"), want: []string{"SecRuleRemoveById 901000-989999"}},
+		{
+			name: "the file is missing", server: "modsecurity on; modsecurity_rules_file /etc/missing.conf;" + root,
+			want: []string{"mode: block"}, never: "SecRuleRemoveById", lost: "/etc/missing.conf cannot be read: the file does not exist",
+		},
+		{name: "a missing file may turn the engine on", server: inline("SecRuleEngine Off\nInclude missing.conf"), want: []string{"mode: block"}, lost: "some rules are missing"},
+		{name: "rules come from a server", server: "modsecurity on; modsecurity_rules_remote key https://a.example/;" + root, want: []string{"mode: block"}, lost: "does not download"},
+		{
+			name: "a link of a chain needs a file", never: "  SecRule ARGS", lost: "f:2: the rule 7 is left out",
+			server: inline("SecRuleEngine On\nSecRule ARGS a \"id:7,deny,chain\"\nSecRule REMOTE_ADDR \"@ipMatchFromFile a.txt\""),
+		},
+		{name: "an unknown setting", server: inline("SecGeoLookupDb a.mmdb"), lost: "SecGeoLookupDb has no equivalent"},
+		{name: "each match refuses", server: inline(`SecDefaultAction "phase:2,deny"`), lost: "the default action is always pass"},
+		{
+			name: "uploads have a higher limit", never: "beyond_limits: block", lost: "inspects the first 131072 bytes",
+			server: inline("SecRuleEngine On\nSecRequestBodyAccess On\nSecRequestBodyLimit 13107200\nSecRequestBodyNoFilesLimit 131072"),
+		},
+		{name: "a file includes itself", server: "modsecurity on; modsecurity_rules_file modsecurity/endless.conf;" + root, lost: "includes itself"},
+	})
+}

@@ -1,0 +1,268 @@
+package nginx
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// This file reads SecLang, the language of ModSecurity's rules. Pharos has the core rule set and the recommended rules built
+// in, so only the settings and the operator's own rules remain.
+
+// maxRules limits the bytes of waf.rules.
+var maxRules = registry.MaxOf[registry.WAF]("Rules")
+
+// These are the range and the default of waf.max_body.
+const leastInspected, mostInspected, usuallyInspected = 1 << 10, 4 << 20, 128 << 10
+
+// secRules collects the rules of one block.
+type secRules struct {
+	*converter
+	open     map[string]bool      // These files are being read.
+	files    int                  // It counts the files that have been read.
+	source   *directive.Directive // This line of nginx is being read.
+	losses   []string             // They belong to source.
+	settings map[string]string    // The names and the values are in lower case.
+	waf      registry.WAF
+	own      strings.Builder
+	core     bool // The core rule set is included.
+	partly   bool // Some files cannot be read.
+}
+
+// statement is a directive of SecLang. A chain of rules is one statement.
+type statement struct {
+	text string
+	line int
+}
+
+var (
+	chainsOn = convert.Pattern(`(?i)[",]\s*chain\s*(?:[,"]|$)|\schain$`)
+	ruleID   = convert.Pattern(`\bid:\s*'?(\d+)`)
+	// coreFile finds the files of the core rule set, except the two that are meant for the operator's exclusions.
+	coreFile      = convert.Pattern(`^(?:REQUEST|RESPONSE)-9(?:0[1-9]|[1-8]\d)[-.]|^REQUEST-999-COMMON-`)
+	coreDirectory = convert.Pattern(`(?i)(?:crs|coreruleset).*/rules/[^/]*\*[^/]*$`)
+	paranoia      = convert.Pattern(`(?i)setvar:'?tx\.(?:blocking_)?paranoia_level=([1-4])\b`)
+	// beyondRules finds what needs files, other servers, or values that outlast a request.
+	beyondRules = convert.Pattern(`(?i)@(?:rbl|inspectfile|geolookup|pmfromfile|pmf|ipmatchfromfile|ipmatchf|fuzzyhash|validateschema|validatedtd|verifycc|verifyssn)\b|` +
+		`\b(?:initcol|setsid|setuid|exec):|\bsetvar:'?!?(?:ip|session|user|global|resource)\.|^SecRule\s+"?&?(?:ip|session|user|global|resource|geo):`)
+	forResponse = convert.Pattern(`(?i)\bphase:\s*'?(?:3|4|response)\b`)
+	// idleSetting finds the settings for logs, temporary files and the engine's own limits.
+	idleSetting = convert.Pattern(`^sec(?:audit|debug|tmp|upload|pcre|datadir|statusengine|unicodemapfile|collectiontimeout|componentsignature|argumentslimit|` +
+		`requestbody(?:inmemorylimit|jsondepthlimit)|responsebody(?:mimetype|limit))|^(?:secargumentseparator &|seccookieformat 0)$`)
+)
+
+// statementsOf splits a text. A line that ends with a backslash goes on in the next one.
+func statementsOf(text string) (all []statement) {
+	var one, link strings.Builder
+	begin := 0
+	for i, line := range strings.Split(strings.TrimPrefix(text, "\uFEFF")+"\n", "\n") {
+		if line = strings.TrimSpace(line); link.Len() == 0 && (line == "" || line[0] == '#') {
+			continue
+		}
+		begin = cmp.Or(begin, i+1)
+		part, continues := strings.CutSuffix(line, `\`)
+		if link.WriteString(part); continues {
+			continue
+		}
+		if one.WriteString(link.String()); chainsOn().MatchString(link.String()) {
+			one.WriteByte('\n')
+		} else {
+			all, begin = append(all, statement{one.String(), begin}), 0
+			one.Reset()
+		}
+		link.Reset()
+	}
+	if one.Len() > 0 { // The check of the rules names this chain without an end.
+		all = append(all, statement{strings.TrimSpace(one.String()), begin})
+	}
+	return all
+}
+
+// readSource reads the rules that a line of nginx has or names, and reports what becomes of them.
+func (r *secRules) readSource(d *directive.Directive) {
+	r.source, r.losses = d, nil
+	switch d.Name() {
+	case "modsecurity_rules":
+		r.read(d.At.File, d.Arg(1), d.At.Line-1)
+	case "modsecurity_rules_file":
+		r.include(r.pathOf(d.Arg(1)), false)
+	default:
+		r.partly, r.losses = true, []string{"Pharos does not download rules: put them into waf.rules_files"}
+	}
+	const shown = 5
+	if more := len(r.losses) - shown; more > 0 {
+		r.losses = append(r.losses[:shown], fmt.Sprintf("%d more lines are not converted", more))
+	}
+	if r.Say(d, convert.Converted, ""); len(r.losses) > 0 {
+		r.Say(d, convert.Lost, strings.Join(r.losses, "; "))
+	}
+}
+
+// include reads the files that a pattern names.
+func (r *secRules) include(pattern string, optional bool) {
+	names := []string{pattern}
+	if strings.ContainsAny(pattern, "*?[") {
+		names, _ = r.draft.System.Glob(pattern)
+		if len(names) == 0 && (coreDirectory().MatchString(pattern) || coreFile().MatchString(filepath.Base(pattern))) {
+			r.core = true
+			r.late[r.source] = "no file matches " + pattern + ", so the import assumes the core rule set without exclusions"
+		} else if len(names) == 0 && !optional {
+			r.partly, r.losses = true, append(r.losses, "no file matches "+pattern+" on this machine")
+		}
+	}
+	for _, name := range names {
+		r.draft.Spend(r.source.At, 10)
+		if coreFile().MatchString(filepath.Base(name)) {
+			r.core = true
+			continue
+		}
+		if r.files++; r.open[name] || r.files > maxIncludes || len(r.open) > maxDepth {
+			r.partly, r.losses = true, append(r.losses, name+" includes itself, or too many files are included")
+			return
+		}
+		text, err := r.draft.ReadFile(name)
+		if err != nil && !optional {
+			r.partly, r.losses = true, append(r.losses, name+" cannot be read: "+reason(err))
+		}
+		r.open[name] = true
+		r.read(name, string(text), 0)
+		delete(r.open, name)
+	}
+}
+
+// read converts the statements of a text, which begins behind some lines of a file.
+func (r *secRules) read(file, text string, before int) {
+	r.draft.Spend(r.source.At, len(text)/100)
+	for _, one := range statementsOf(text) {
+		r.draft.Spend(r.source.At, 2)
+		if why := r.convert(file, one.text); why != "" {
+			r.losses = append(r.losses, fmt.Sprintf("%s:%d: %s", file, before+one.line, why))
+		}
+	}
+}
+
+// convert converts one statement. If that is not possible, it says why.
+func (r *secRules) convert(file, text string) (why string) {
+	words := strings.Fields(text)
+	if len(words) == 0 {
+		return ""
+	}
+	name, value := strings.ToLower(words[0]), strings.Trim(strings.Join(words[1:], " "), `"`)
+	switch name {
+	case "include", "includeoptional":
+		if !filepath.IsAbs(value) {
+			value = filepath.Join(filepath.Dir(file), value)
+		}
+		r.include(value, name != "include")
+	case "secruleengine", "secrequestbodyaccess", "secresponsebodyaccess", "secrequestbodylimit", "secrequestbodynofileslimit", "secrequestbodylimitaction":
+		r.settings[name] = strings.ToLower(value)
+	case "secdefaultaction": // The core rule set of Pharos has its own, and a phase can have only one.
+		if !slices.Contains(strings.Split(strings.ReplaceAll(value, " ", ""), ","), "pass") {
+			return "the default action is always pass, and the score of all rules decides: write deny in your own rules"
+		}
+	case "secrule", "secaction":
+		return r.rule(text)
+	case "secmarker", "secruleremovebyid", "secruleremovebytag", "secruleremovebymsg", "secruleupdatetargetbyid", "secruleupdatetargetbytag",
+		"secruleupdatetargetbymsg", "secruleupdateactionbyid":
+		return r.keep(text)
+	default:
+		if !idleSetting().MatchString(name + " " + value) {
+			return words[0] + " has no equivalent in a waf"
+		}
+	}
+	return ""
+}
+
+// rule converts a SecRule or a SecAction.
+func (r *secRules) rule(text string) (why string) {
+	id := 0
+	if m := ruleID().FindStringSubmatch(text); m != nil {
+		id, _ = strconv.Atoi(m[1])
+	}
+	switch level := paranoia().FindStringSubmatch(text); {
+	case id >= 200000 && id <= 200007, id == 900990: // These are the recommended rules, and the version of the core rule set.
+		return ""
+	case id >= 200010 && id <= 200012, id >= 901000 && id <= 989999:
+		return fmt.Sprintf("the id %d is reserved for the built-in rules: give this rule another one", id)
+	case level != nil && strings.EqualFold(strings.Fields(text)[0], "SecAction") && strings.Count(text, "setvar:") == 1:
+		r.waf.Paranoia, _ = strconv.Atoi(level[1])
+		return ""
+	}
+	for link := range strings.SplitSeq(text, "\n") {
+		if found := beyondRules().FindString(link); found != "" {
+			return fmt.Sprintf("the rule %d is left out, since rules cannot use %s", id, strings.TrimRight(found, ":."))
+		}
+	}
+	r.waf.Responses = r.waf.Responses || forResponse().MatchString(text)
+	return r.keep(text)
+}
+
+func (r *secRules) keep(text string) (why string) {
+	if r.own.Len()+len(text)+len(withoutCore) >= maxRules {
+		return "the rules are too long for the document: put the rest into waf.rules_files"
+	}
+	r.own.WriteString(text + "\n")
+	return ""
+}
+
+// withoutCore removes the core rule set, which Pharos always loads.
+const withoutCore = "SecRuleRemoveById 901000-989999\n"
+
+// finish returns the waf, or nil if the engine is off. on is the line that turns ModSecurity on.
+func (r *secRules) finish(on *directive.Directive) *registry.WAF {
+	w := &r.waf
+	notes := []string{"Pharos inspects only requests for servers and files"}
+	switch engine := r.settings["secruleengine"]; {
+	case r.partly && engine != "on" && engine != "detectiononly":
+		w.Mode = registry.WAFBlock // A missing file may turn the engine on, so the site must not stay open.
+		r.Say(on, convert.Lost, "some rules are missing: import them too; until then, the waf blocks with the core rule set")
+	case engine == "off":
+		r.Say(on, convert.NotNeeded, "SecRuleEngine is off")
+		return nil
+	case engine == "on":
+		w.Mode = registry.WAFBlock
+	default: // Without SecRuleEngine, ModSecurity refuses nothing.
+		w.Mode = registry.WAFDetect
+	}
+	if r.core || r.partly {
+		notes = append(notes, "it uses all of its own copy of the core rule set, version 4, and runs your rules before that")
+	} else {
+		r.own.WriteString(withoutCore)
+	}
+	if r.settings["secrequestbodyaccess"] != "on" {
+		notes = append(notes, "it also inspects bodies")
+	}
+	w.Rules, w.Responses = r.own.String(), w.Responses || r.core && r.settings["secresponsebodyaccess"] == "on"
+	r.Say(on, convert.Converted, strings.Join(notes, "; "))
+	r.bodyLimit(on)
+	return w
+}
+
+// bodyLimit converts the limits for bodies. ModSecurity has a second one for bodies with files, which a waf lacks.
+func (r *secRules) bodyLimit(on *directive.Directive) {
+	whole, _ := strconv.Atoi(r.settings["secrequestbodylimit"])
+	withoutFiles, _ := strconv.Atoi(r.settings["secrequestbodynofileslimit"])
+	limit := cmp.Or(min(whole, withoutFiles), whole, withoutFiles)
+	if limit <= 0 || r.settings["secrequestbodyaccess"] != "on" {
+		return
+	}
+	inspected := min(max(limit, leastInspected), mostInspected)
+	if inspected != usuallyInspected {
+		r.waf.MaxBody = inspected
+	}
+	switch {
+	case r.waf.Mode != registry.WAFBlock || r.settings["secrequestbodylimitaction"] == "processpartial":
+	case inspected == whole:
+		r.waf.BeyondLimits = registry.WAFBeyondBlock
+	default:
+		r.Say(on, convert.Lost, fmt.Sprintf("ModSecurity refuses a body beyond its limits, but the waf inspects the first %d bytes and passes the rest: "+
+			"set beyond_limits to block, if no upload is larger than max_body", inspected))
+	}
+}
