@@ -233,11 +233,22 @@ func TestRewrittenPathsReachNothingThatNginxKeepsBack(t *testing.T) {
 	})
 }
 
+func TestTheReportSaysHowANewQueryDiffers(t *testing.T) {
+	checkConversions(t, []conversion{
+		{name: "a header", server: "location / { set $args k=$http_x;" + withPass + "}", note: "so it cannot add parameters"},
+		{name: "the old query comes last", server: "location / { set $args k=1&$args;" + withPass + "}", note: "no & in front of an empty query"},
+	})
+}
+
 func TestTheStatusOfAScriptForMissingFilesIsALoss(t *testing.T) {
 	const php, lost = ` location ~ \.php$ { fastcgi_pass 192.0.2.9:9000; }`, "clients get the status of the server in place of "
 	checkConversions(t, []conversion{
 		{name: "nginx keeps the status", server: "root /srv; error_page 404 /404.php;" + php, want: []string{"path: /404.php"}, lost: lost + "404"},
 		{name: "nginx changes the status", server: "root /srv; error_page 404 =410 /404.php;" + php, lost: lost + "410"},
+		{
+			name: "only one file could be missing", note: "the client gets the server's status",
+			server: "root /srv; error_page 404 /index.php; location = /robots.txt { } location / { try_files $uri /index.php; }" + php,
+		},
 		{name: "the script decides", server: "root /srv; error_page 404 = /404.php;" + php},
 	})
 }

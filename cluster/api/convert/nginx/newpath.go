@@ -22,11 +22,17 @@ type taker struct {
 	patterns []string // The paths match all of these. The last taker has none.
 }
 
+// maxCompared is how many locations a server can have for this. A request tries their conditions one after the other.
+const maxCompared = 200
+
 // takers returns the locations of some paths in the order in which nginx tries them. It leaves out those for which had is
-// true. It returns nil if one of them has locations within it.
+// true. It returns nil if one of them has locations within it, or if there are too many.
 func (s *site) takers(now region, had func(*location) bool) (all []taker) {
 	root := s.server.root
-	s.draft.Spend(root.At, 4*len(root.inner))
+	if len(root.inner) > maxCompared || s.overlaps.steps > maxAllSteps {
+		return nil
+	}
+	s.draft.Spend(root.At, 2*len(root.inner))
 	add := func(l *location, path string, patterns ...string) {
 		if len(all) > 0 && len(all[len(all)-1].patterns) == 0 || had(l) ||
 			slices.ContainsFunc(patterns, func(pattern string) bool { return !s.overlaps.of(now.whole, pattern).both }) {

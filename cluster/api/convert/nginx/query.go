@@ -91,14 +91,20 @@ func (s *site) setQuery(at *scope, p place, d *directive.Directive) place {
 			path, p.region = literal(p.region.prefix)+"$1", region{whole: regexp.QuoteMeta(p.region.prefix) + "(.*)"}
 		}
 	}
-	note := ""
+	var notes []string
 	if strings.HasSuffix(query, "&${query}") {
-		note = "servers get no & in front of an empty query, while nginx sends it"
+		notes = append(notes, "servers get no & in front of an empty query, while nginx sends it")
 	}
-	s.Say(d, convert.Converted, note)
+	if hasVariables(fromQuery().ReplaceAllString(query, ""), true) {
+		notes = append(notes, "Pharos percent-encodes a value that does not come from the query, so it cannot add parameters")
+	}
+	s.Say(d, convert.Converted, strings.Join(notes, "; "))
 	s.fromPath = append(s.fromPath, d)
 	return p.at(path + "?" + query)
 }
+
+// fromQuery finds the query and its parameters in a text of Pharos.
+var fromQuery = convert.Pattern(`\$\{query[^}]*\}`)
 
 func isNotInQuery(c rune) bool { return c <= ' ' || c > '~' || c == '#' }
 

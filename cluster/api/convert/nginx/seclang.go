@@ -139,9 +139,9 @@ func (r *secRules) include(pattern string, optional bool) {
 
 // read converts the statements of a text, which begins behind some lines of a file.
 func (r *secRules) read(file, text string, before int) {
-	r.draft.Spend(r.source.At, len(text)/100)
+	r.draft.Spend(r.source.At, len(text)/200)
 	for _, one := range statementsOf(text) {
-		r.draft.Spend(r.source.At, 2)
+		r.draft.Spend(r.source.At, 4+len(one.text)/2) // Several regexes read each statement.
 		if why := r.convert(file, one.text); why != "" {
 			r.losses = append(r.losses, fmt.Sprintf("%s:%d: %s", file, before+one.line, why))
 		}
